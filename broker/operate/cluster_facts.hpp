@@ -19,7 +19,8 @@ struct peer_facts {
   // What the other node has told: topics and filters that its clients subscribe to, and clients
   // that have a session there.
   uint64_t topics = 0, clients = 0;
-  bool in_step = true;  // that was right when the other node last compared it
+  bool in_step = true;       // that was right when the other node last compared it
+  bool knew_former = false;  // it has known an earlier process of this node
 };
 
 struct member_facts {

@@ -30,6 +30,7 @@ struct forward {
   std::vector<uint32_t> counts;   // how many records each has
   bool copies = false;            // of retained messages, for the other node's store alone
   uint32_t retained = 0;          // how many of the messages are
+  bool promised = false;          // some have QoS 1 or 2
 };
 // The other node has the messages of these batches, but for those that are refused.
 struct forwarded {
@@ -60,6 +61,7 @@ struct learn {
   uint32_t peer = 0;
   uint32_t question = 0;
   std::shared_ptr<const proto::Interests> what;
+  bool all_told = false;  // by all its parts: what it wanted before it was away does not hold
 };
 // The answer to learn: what the part knows of the slots of a digest.
 struct learned {
@@ -81,6 +83,7 @@ struct peer_leaving {
 // What this node knew of the other one is void. The other one may join again at once.
 struct peer_left {
   uint32_t peer = 0;
+  bool away = false;  // its sessions will be back: the peer goes on taking messages for them
 };
 
 // The other node has dialled this one, or this one the other, and both have said Hello.
@@ -93,7 +96,8 @@ struct attach_peer {
 struct peer_standing {
   proto::Member process;
   bool alive = true;
-  bool gone = false;  // its process has ended: it will not come back with what it had
+  bool gone = false;     // its process has ended
+  bool removed = false;  // an operator says that the node does not come back
 };
 struct say_gossip {
   proto::Gossip what;
@@ -150,6 +154,7 @@ struct hand_over_wills;
 struct publish_orphan {
   std::string client_id;
   std::shared_ptr<const core::will> what;
+  uint32_t dead_peer = ~0u;  // that node, which may have started again; ~0: not known
 };
 // To a session: it tells its will again, because the node that keeps it has gone, or will go.
 struct tell_will {};
@@ -176,6 +181,8 @@ struct transfer {
   peer_actor other;
   std::shared_ptr<const proto::Transfer> what;
   std::string messages = {};
+  // To a peer, with STATE and END: it calls this when a crash cannot lose the step any more.
+  std::function<void()> safe = {};
 };
 struct hand_over_wills {
   peer_actor to;
@@ -187,6 +194,8 @@ struct hand_over_delayed {
 struct peer_joined {
   uint32_t peer = 0;
   peer_actor who;
+  bool stores =
+      false;  // while that node is silent, the peer answers when its own disk has messages
 };
 
 }  // namespace dunlin
