@@ -51,9 +51,9 @@ role::role(role_lines lines, std::vector<std::string> closed_groups)
     l.written = std::move(r);
     (l.written.allows ? permissions_ : denials_).push_back(std::move(l));
   }
-  // Their order has no meaning, and a placeholder costs as much as two filters without one.
-  std::stable_partition(permissions_.begin(), permissions_.end(),
-                        [](const line& l) { return !l.has_placeholder; });
+  size_t places = 0;
+  for (line& l : permissions_)
+    if (l.has_placeholder) l.place = places++;
 }
 
 bool role::may_use_id(const core::topic_user& who) const {
@@ -68,20 +68,22 @@ std::string role::make_id(std::string unique, std::string_view user_name) const 
 
 // -- the rights of a client -----------------------------------------------------
 
+// A name must not open topics that begin with '$', or those of single clients ({parent}/p2p/...).
 rights::rights(role_ptr r, const core::topic_user& who) : role_(std::move(r)) {
-  if (core::topic_pattern::fits(who.client_id)) who_.client_id = who.client_id;
-  if (core::topic_pattern::fits(who.user_name)) who_.user_name = who.user_name;
+  core::topic_user fitting;
+  if (core::topic_pattern::fits(who.client_id)) fitting.client_id = who.client_id;
+  if (core::topic_pattern::fits(who.user_name)) fitting.user_name = who.user_name;
+  for (const role::line& l : role_->permissions_) {
+    if (!l.has_placeholder) continue;
+    std::string& filled = filled_.emplace_back();
+    if (!l.pattern.fill(fitting, filled) || (filled[0] == '$' && l.filter[0] != '$') ||
+        (is_p2p(filled) && !l.is_p2p))
+      filled.clear();
+  }
 }
 
-// The filter for this client, until the next call on this thread. Empty: the right is not for it. A
-// name must not open topics that begin with '$', or those of single clients ({parent}/p2p/...).
 std::string_view rights::filter_of(const role::line& l) const {
-  if (!l.has_placeholder) return l.filter;
-  static thread_local std::string filled;
-  filled.clear();
-  if (!l.pattern.fill(who_, filled)) return {};
-  const bool opens_more = (filled[0] == '$' && l.filter[0] != '$') || (is_p2p(filled) && !l.is_p2p);
-  return opens_more ? std::string_view() : filled;
+  return l.has_placeholder ? filled_[l.place] : l.filter;
 }
 
 decision rights::may_publish(std::string_view topic, uint8_t qos, bool retain) const {

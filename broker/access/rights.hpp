@@ -71,6 +71,7 @@ class role {
     std::string group, filter;    // parts of written.filter
     core::topic_pattern pattern;  // the same filter, if it has placeholders
     bool has_placeholder = false;
+    size_t place = 0;     // in rights::filled_, if it has placeholders
     bool is_p2p = false;  // it names {parent}/p2p/...
   };
 
@@ -85,7 +86,7 @@ using role_ptr = std::shared_ptr<const role>;
 // The rights of one client.
 class rights {
  public:
-  // The views in `who` must outlive it. A user name that nobody has checked must be empty.
+  // A user name that nobody has checked must be empty.
   rights(role_ptr r, const core::topic_user& who);
 
   decision may_publish(std::string_view topic, uint8_t qos, bool retain) const;
@@ -100,7 +101,8 @@ class rights {
   std::string_view filter_of(const role::line& l) const;
 
   role_ptr role_;
-  core::topic_user who_;  // a value that fits into no filter is empty
+  // The permissions that have placeholders, filled in. Empty: that one is not for this client.
+  std::vector<std::string> filled_;
 };
 
 }  // namespace dunlin::access

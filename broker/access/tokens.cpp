@@ -46,7 +46,7 @@ std::optional<token> read_token(std::string_view text, std::string_view secret) 
   std::from_chars(end.data(), end.data() + end.size(), t.end_s);
   t.subscribe = actions.find('R') != std::string_view::npos;
   t.publish = actions.find('W') != std::string_view::npos;
-  take(rest, '\0');  // it makes two tokens for the same rights differ
+  t.id = take(rest, '\0');
   while (!rest.empty()) t.filters.emplace_back(take(rest, '\0'));
   return t;
 }

@@ -22,6 +22,7 @@ struct token {
   bool publish = false, subscribe = false;
   uint64_t end_s = 0;  // since 1970
   std::vector<std::string> filters = {};
+  std::string id = {};  // random, and given by make_token(); a revocation names it
 };
 inline constexpr uint64_t token_seconds_min = 60, token_seconds_max = 30 * 24 * 3600;
 
@@ -33,7 +34,7 @@ std::optional<token> read_token(std::string_view text, std::string_view secret);
 class tokens {
  public:
   // With the numbers that the product gives.
-  enum fault : uint8_t { fine = 0, forged = 1, expired = 2, other_action = 5 };
+  enum fault : uint8_t { fine = 0, forged = 1, expired = 2, revoked = 3, other_action = 5 };
   struct one {
     std::string type;
     token what;
@@ -47,6 +48,7 @@ class tokens {
   fault add(std::string_view type, std::string_view text, std::string_view secret, uint64_t now_ms);
 
   std::vector<one>& all() { return all_; }
+  const std::vector<one>& all() const { return all_; }
   role_ptr role() const;
 
  private:

@@ -61,18 +61,22 @@ void incoming::settle(slot& s) {
 }
 
 void incoming::write_code(const slot& s, mqtt::version v, uint32_t ack_bytes_max,
-                          std::string& out) {
+                          refusal_texts* texts, std::string& out) {
   const auto type = s.qos == 1 ? packet_type::puback : packet_type::pubrec;
+  const auto own = texts ? texts->extract(s.id) : refusal_texts::node_type();
   if (ack_bytes_max != 0 && is_error(s.code)) {
     mqtt::ack a{type, s.id, s.code, mqtt::explain(s.code), {}};
     constexpr size_t around = 9;  // header 2, identifier 2, code 1, property length 1, property 3
+    constexpr size_t longer = 4;  // a long text makes each of the two lengths take 3 bytes
+    if (own && own.mapped().size() + around + longer <= ack_bytes_max)
+      a.reason_string = own.mapped();
     if (a.reason_string.size() + around <= ack_bytes_max) return mqtt::encode(a, v, out);
   }
   mqtt::encode_ack(type, s.id, s.code, v, out);
 }
 
 mqtt::reason incoming::drain(mqtt::version v, std::string& out, uint64_t* pubacks,
-                             uint64_t* pubrecs, uint32_t ack_bytes_max) {
+                             uint64_t* pubrecs, uint32_t ack_bytes_max, refusal_texts* texts) {
   while (!reads_.empty() && reads_.front().answers_due == 0) {
     read& r = reads_.front();
     // Makes room for all acknowledgements of the read at once: a success always takes four bytes.
@@ -91,7 +95,7 @@ mqtt::reason incoming::drain(mqtt::version v, std::string& out, uint64_t* puback
           --r.slots;
           return s.code;
         }
-        write_code(s, v, ack_bytes_max, out);
+        write_code(s, v, ack_bytes_max, texts, out);
         at = out.size();
         out.resize(at + bytes * (r.slots - 1));
       } else {

@@ -31,6 +31,9 @@ struct refusal {
   mqtt::reason code = mqtt::reason::unspecified_error;
 };
 
+// Reason strings for refused messages, by packet identifier.
+using refusal_texts = absl::flat_hash_map<uint16_t, std::string>;
+
 class incoming {
  public:
   static constexpr uint32_t no_slot = ~0u;
@@ -49,8 +52,9 @@ class incoming {
   // Appends the acknowledgements that are due. MQTT 3.x has no way to refuse a message: drain()
   // then stops and returns the reason, and the caller closes the connection. In 5.0 a refusal
   // carries a reason string if the packet stays within `ack_bytes_max` [MQTT-3.4.2-2, 3.5.2-2].
+  // That string is taken out of `texts`, or else it is the general one of the code.
   mqtt::reason drain(mqtt::version v, std::string& out, uint64_t* pubacks, uint64_t* pubrecs,
-                     uint32_t ack_bytes_max = 0);
+                     uint32_t ack_bytes_max = 0, refusal_texts* texts = nullptr);
 
   // Whether a QoS 2 PUBLISH with this identifier came before and was not released. If so, the
   // session does not route it again, and either acknowledges it now (answer) or with the first one
@@ -91,7 +95,8 @@ class incoming {
     bool on_this_connection = true;  // so it counts as unacknowledged
   };
 
-  static void write_code(const slot& s, mqtt::version v, uint32_t ack_bytes_max, std::string& out);
+  static void write_code(const slot& s, mqtt::version v, uint32_t ack_bytes_max,
+                         refusal_texts* texts, std::string& out);
   void receive_again(qos2& q);
   void settle(slot& s);
 

@@ -264,6 +264,7 @@ bool client::refuse(const mqtt::publish& p, reason r) {
   if (session_.trace()) session_.trace()->note("refused", mqtt::to_string(r), std::string(p.topic));
   if (r == reason::not_authorized && login_ && login_->ends_connection())
     return fail(r, "it may not publish to this topic");
+  if (r == reason::not_authorized && login_ && p.qos && is_v5(session_)) login_->name_topic_of(p);
   if (p.qos)
     session_.state().from_client.add_answer(p.packet_id, p.qos,
                                             is_v5(session_) ? r : reason::success);
@@ -282,8 +283,8 @@ void client::send_acks() {
   uint64_t pubacks = 0, pubrecs = 0;
   const uint32_t most =
       problem_information_ ? session_.state().to_client.client().packet_bytes_max : 0;
-  const reason r =
-      incoming.drain(version_of(session_), session_.connection()->out(), &pubacks, &pubrecs, most);
+  const reason r = incoming.drain(version_of(session_), session_.connection()->out(), &pubacks,
+                                  &pubrecs, most, login_ ? login_->refusals() : nullptr);
   auto& sent = session_.home().count().packets_sent;
   if (pubacks) sent[packet_type::puback].add(pubacks);
   if (pubrecs) sent[packet_type::pubrec].add(pubrecs);

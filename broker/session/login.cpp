@@ -55,6 +55,14 @@ bool login::may_subscribe(std::string_view filter) {
   return answer.allowed || passes(access::act::subscribe, filter, answer);
 }
 
+// Beyond the limits, the acknowledgement has the general reason string of its code.
+void login::name_topic_of(const mqtt::publish& p) {
+  constexpr size_t waiting_max = 64, topic_bytes_max = 1024;
+  if (!refusals_) refusals_ = std::make_unique<core::refusal_texts>();
+  if (refusals_->size() < waiting_max && p.topic.size() <= topic_bytes_max)
+    (*refusals_)[p.packet_id] = "the client may not publish to " + std::string(p.topic);
+}
+
 // The log has one line a minute for each client. An MQTT 3 client learns nothing of a refused
 // message, so this line is what its owner has to go by.
 bool login::passes(access::act what, std::string_view topic, const access::decision& answer) {

@@ -12,6 +12,7 @@
 
 #include "broker/access/rights.hpp"
 #include "broker/access/tokens.hpp"
+#include "broker/core/incoming.hpp"
 #include "broker/mqtt/packet.hpp"
 #include "broker/routing/actors.hpp"
 #include "broker/session/reauthentication.hpp"
@@ -42,6 +43,9 @@ class login {
     return answer.allowed || passes(access::act::publish, p.topic, answer);
   }
   bool may_subscribe(std::string_view filter);
+  // Keeps the topic of a forbidden message for the reason string of its acknowledgement.
+  void name_topic_of(const mqtt::publish& p);
+  core::refusal_texts* refusals() { return refusals_.get(); }
   // Whether the client is disconnected when it asks for what is forbidden.
   bool ends_connection() const { return rights_ && rights_->role().ends_connection(); }
   bool with_tokens() const { return tokens_ != nullptr; }
@@ -65,7 +69,8 @@ class login {
   client& client_;
   const uint64_t wall_ahead_ms_;  // of the reactor's clock, when the connection began
   std::optional<access::rights> rights_;
-  std::unique_ptr<access::tokens> tokens_;  // null: it used none
+  std::unique_ptr<access::tokens> tokens_;         // null: it used none
+  std::unique_ptr<core::refusal_texts> refusals_;  // null: nothing was forbidden yet
   std::optional<reauthentication> authentication_;
   uint64_t told_ms_ = 0;         // when the log had the last line about this client
   uint32_t untold_ = 0;          // what was forbidden since
