@@ -1,6 +1,13 @@
 #include "broker/core/long_queue.hpp"
 
 namespace dunlin::core {
+namespace {
+
+bool has_expired(const long_queue::stored& s, int64_t time_of_day_ms) {
+  return s.expires_s != 0 && s.expires_s * 1000ll <= time_of_day_ms;
+}
+
+}  // namespace
 
 uint32_t expiry_s(const mqtt::message& m, int64_t clock_ms) {
   if (m.expires_ms() == mqtt::message::never) return 0;
@@ -40,13 +47,29 @@ size_t long_queue::let_go(const std::vector<uint64_t>& numbers, int64_t clock_ms
 
 std::vector<uint64_t> long_queue::drop_expired(int64_t time_of_day_ms) {
   std::vector<uint64_t> numbers;
-  while (!messages_due_ && !stored_.empty() && stored_.front().expires_s != 0 &&
-         stored_.front().expires_s * 1000ll <= time_of_day_ms) {
-    numbers.push_back(stored_.front().number);
-    stored_bytes_ -= stored_.front().bytes;
-    stored_.pop_front();
-  }
+  while (!stored_.empty() && has_expired(stored_.front(), time_of_day_ms))
+    numbers.push_back(drop_oldest());
   return numbers;
+}
+
+uint64_t long_queue::drop_oldest() {
+  if (stored_.empty()) return 0;
+  const uint64_t number = stored_.front().number;
+  stored_bytes_ -= stored_.front().bytes;
+  stored_.pop_front();
+  if (messages_due_) ++dropped_;
+  return number;
+}
+
+long_queue::amount long_queue::expired(uint64_t now_ms, int64_t clock_ms) const {
+  amount a;
+  for (size_t i = 0; i < stored_.size(); ++i, ++a.messages) {
+    if (!has_expired(stored_[i], static_cast<int64_t>(now_ms) + clock_ms)) return a;
+    a.bytes += stored_[i].bytes;
+  }
+  for (size_t i = 0; i < recent_.size() && recent_[i].msg->expired(now_ms); ++i, ++a.messages)
+    a.bytes += recent_[i].msg->footprint();
+  return a;
 }
 
 std::vector<uint64_t> long_queue::to_read(size_t most) {
@@ -66,7 +89,8 @@ std::vector<delivery> long_queue::take_read(std::vector<mqtt::message_ptr> found
   messages_due_ = false;
   std::vector<delivery> all;
   all.reserve(found.size());
-  for (mqtt::message_ptr& m : found) {
+  for (size_t i = std::exchange(dropped_, 0); i < found.size(); ++i) {
+    mqtt::message_ptr& m = found[i];
     stored& s = stored_.front();
     stored_bytes_ -= s.bytes;
     if (m)

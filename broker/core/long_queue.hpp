@@ -42,6 +42,13 @@ class long_queue {
   uint64_t bytes() const { return stored_bytes_ + recent_bytes_; }
   uint64_t bytes_in_memory() const { return recent_bytes_; }
 
+  struct amount {
+    size_t messages = 0;
+    uint64_t bytes = 0;
+  };
+  // The messages in front that have expired. `clock_ms`: as in let_go().
+  amount expired(uint64_t now_ms, int64_t clock_ms) const;
+
   // When the node starts.
   void add(stored&& s) {
     stored_bytes_ += s.bytes;
@@ -61,6 +68,9 @@ class long_queue {
   size_t let_go(const std::vector<uint64_t>& numbers, int64_t clock_ms);
   // Drops the first messages on the disk as long as they have expired. Returns their numbers.
   std::vector<uint64_t> drop_expired(int64_t time_of_day_ms);
+  // Drops the first message on the disk, also while it is being read. Returns its number; 0: there
+  // is none.
+  uint64_t drop_oldest();
 
   // -- reading --
   // The numbers of the first messages, up to about 1 MiB. None while an answer is due.
@@ -79,7 +89,10 @@ class long_queue {
   }
 
   // Answers of the store come later, when the queue may be gone.
-  std::weak_ptr<long_queue*> handle() const { return self_; }
+  std::weak_ptr<long_queue*> handle() {
+    if (!self_) self_ = std::make_shared<long_queue*>(this);
+    return self_;
+  }
 
  private:
   static constexpr uint64_t read_bytes = 1 << 20;
@@ -87,9 +100,10 @@ class long_queue {
   ring<stored> stored_;
   ring<delivery> recent_;  // behind them
   uint64_t stored_bytes_ = 0, recent_bytes_ = 0;
-  size_t taken_ = 0;  // of recent_, since the store was asked for numbers
+  size_t taken_ = 0;      // of recent_, since the store was asked for numbers
+  uint32_t dropped_ = 0;  // of stored_, since the store was asked for messages
   bool numbers_due_ = false, messages_due_ = false;
-  const std::shared_ptr<long_queue*> self_ = std::make_shared<long_queue*>(this);
+  std::shared_ptr<long_queue*> self_;  // made on first use
 };
 
 }  // namespace dunlin::core

@@ -191,6 +191,16 @@ void outgoing::enqueue(delivery&& d, const limits& l, tally& t) {
   queue_.push_back(std::move(d));
 }
 
+bool outgoing::drop_oldest(uint64_t now_ms, tally& t) {
+  if (queue_.empty()) return false;
+  delivery& d = queue_.front();
+  queue_bytes_ -= d.msg->footprint();
+  ++(d.msg->expired(now_ms) ? t.expired : t.queue_full);
+  release(d, t);
+  queue_.pop_front();
+  return true;
+}
+
 void outgoing::pump(uint64_t now_ms, std::string& out, size_t out_bytes_max, tally& t) {
   if (!connected_) return;
   while (window_open() && out.size() <= out_bytes_max) {

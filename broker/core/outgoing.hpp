@@ -74,6 +74,9 @@ class outgoing {
   // while its output is full: then a QoS 0 message is dropped and any other is queued, within `l`.
   void offer(delivery&& d, const limits& l, uint64_t now_ms, std::string* out, bool room, tally& t);
 
+  // Drops the first message of the queue to make room, or returns false: there is none.
+  bool drop_oldest(uint64_t now_ms, tally& t);
+
   // The client has forgotten what is in flight: it is queued again, in front, as if never sent.
   void send_anew();
 

@@ -8,7 +8,7 @@ namespace dunlin {
 
 void begin_last_wills(node& n) {
   if (!n.context().disk) return;
-  const int64_t alive_ms = store::all_of(*n.context().disk).kept().alive_ms;
+  const int64_t alive_ms = n.context().disk->kept().alive_ms;
   auto* wills = new stored_wills(n.context());  // never destroyed, as the node
   wills->begin();
   if (!n.others()) return;

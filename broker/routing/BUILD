@@ -91,7 +91,7 @@ dunlin_library(
         "//broker/operate:client_events",
         "//broker/operate:traces",
         "//broker/settings",
-        "//broker/store:session_store",
+        "//broker/store:node_store",
         "//runtime:work_pool",
         "//third_party:absl_hash",
     ],

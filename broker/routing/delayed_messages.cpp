@@ -71,12 +71,14 @@ void delayed_messages::remove_published() {
 std::vector<core::delayed::entry> delayed_messages::take_due() {
   auto& count = home_.count();
   std::vector<core::delayed::entry> due;
+  last_due_ = 0;
   for (size_t n = 0; n < due_per_turn && messages_.due_ms() <= home_.now_ms(); ++n) {
     core::delayed::entry e = messages_.pop();
     count.delayed.sub();
     count.delayed_published.add();
     if (const uint64_t number = take_number(*e.msg)) {
       published_.push_back({home_.now_ms(), number});
+      ++last_due_;
       if (!settle_timer_.armed()) home_.timers().set(settle_timer_, home_.now_ms() + settle_ms);
     }
     if (e.msg->expired(home_.now_ms())) {
@@ -92,6 +94,13 @@ std::vector<core::delayed::entry> delayed_messages::take_due() {
   else
     arm();
   return due;
+}
+
+std::vector<store::change> delayed_messages::take_removals() {
+  std::vector<store::change> c;
+  for (; last_due_ > 0; --last_due_, published_.pop_back())
+    c.push_back(removed(published_.back().number));
+  return c;
 }
 
 void delayed_messages::arm() {

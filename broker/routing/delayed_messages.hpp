@@ -34,14 +34,17 @@ class delayed_messages {
   // A bounded number of messages that are due. When there are more, on_due comes again in the next
   // turn.
   std::vector<core::delayed::entry> take_due();
+  // What removes those of the last take_due() from the disk, for a caller who can write it together
+  // with their receivers.
+  std::vector<store::change> take_removals();
   // Calls f(entry, wait_ms) for each message, in the order of their times, and forgets them:
   // another node has them from now on.
   template <class F>
   void give_away(F f);
 
  private:
-  // A message that has been published stays on the disk for a moment, in which the sessions of its
-  // receivers are written.
+  // Otherwise a published message stays on the disk for a moment, in which rules, registries and
+  // other nodes store it.
   static constexpr uint64_t settle_ms = 1000;
   struct published {
     uint64_t at_ms = 0, number = 0;
@@ -70,6 +73,7 @@ class delayed_messages {
   uint64_t counted_bytes_ = 0;
   net::member_timer<&delayed_messages::ask_now> timer_{*this};
   std::deque<published> published_;
+  size_t last_due_ = 0;  // so many at its end are of the last take_due()
   net::member_timer<&delayed_messages::remove_published> settle_timer_{*this};
 };
 

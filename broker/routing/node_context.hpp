@@ -21,7 +21,7 @@
 #include "broker/operate/traces.hpp"
 #include "broker/routing/actors.hpp"
 #include "broker/settings/present_settings.hpp"
-#include "broker/store/session_store.hpp"
+#include "broker/store/node_store.hpp"
 #include "runtime/work_pool.hpp"
 
 namespace dunlin {
@@ -36,9 +36,9 @@ struct node_context : present_settings {
   std::atomic<uint32_t> offline_sessions{0};
   std::atomic<uint32_t> sessions_lost{0};  // with their node, which shuts down
   std::atomic<bool> draining{false};
-  std::atomic<bool> joined{false};             // it has all that the other nodes had for it
-  std::atomic<uint32_t> nodes_away{0};         // whose stored sessions will be back
-  std::unique_ptr<store::session_store> disk;  // null: sessions end with the process
+  std::atomic<bool> joined{false};          // it has all that the other nodes had for it
+  std::atomic<uint32_t> nodes_away{0};      // whose stored sessions will be back
+  std::unique_ptr<store::node_store> disk;  // null: sessions end with the process
   guard::node_guard guard;
   reactor_watch::all watches;  // by the reactor's index
   operate::traces traces;

@@ -90,6 +90,12 @@ void outbox::end_batch(const caf::strong_actor_ptr& publisher, uint32_t read,
     due_.push_back({nullptr, publisher, std::move(a)});
 }
 
+void outbox::end_batch_with(std::vector<store::change> changes) {
+  for (store::change& c : changes) to_store_.add(std::move(c));
+  end_batch(nullptr, 0, {});
+  to_store_.send_changes();
+}
+
 void outbox::end_batch_of(session_target& t, batch_end& b) {
   t.in_batch = false;
   const auto n = static_cast<uint32_t>(t.unfinished());

@@ -147,6 +147,12 @@ class outbox {
     if (!std::exchange(r.in_batch_, true)) relays_.push_back(&r);
   }
 
+  // Whether sessions of this node are the only receivers of the present batch so far.
+  bool only_sessions() const { return relays_.empty(); }
+  // Ends a batch that nobody waits for. The store writes `changes` in one step with what the batch
+  // has for stored sessions.
+  void end_batch_with(std::vector<store::change> changes);
+
   // All messages of the batch have been added. `publisher` gets `accepted` when nothing blocks the
   // batch; null: nobody waits. `items` are all that the publisher sent, in case that the node's
   // store refuses them. `read_ns`: as in publish_batch.

@@ -249,14 +249,18 @@ void shard::publish_delayed() {
   use_present_settings();
   router& to_clients = router::of_this_thread();
   std::vector<core::refusal> nobody_waits;
+  bool all_here = true;  // this shard knows every receiver
   for (auto& e : delayed_.take_due()) {
     publish_item item{std::move(e.msg), core::incoming::no_slot, {}};
-    if (node_context::p2p_target(item.msg->topic()).empty())
+    if (node_context::p2p_target(item.msg->topic()).empty()) {
       publish_one(item, e.publisher, 1, nobody_waits);
-    else
+    } else {
       to_clients.add(node_, std::move(item));
+      all_here = false;
+    }
   }
-  outbox_.end_batch(nullptr, 0, {});
+  outbox_.end_batch_with(all_here && outbox_.only_sessions() ? delayed_.take_removals()
+                                                             : std::vector<store::change>{});
   to_clients.send_unanswered(node_, {});
   outbox_.flush();
 }

@@ -38,6 +38,12 @@ class store_target {
       take_noted(b, items);
   }
   void forget_batch() { noted_.clear(); }
+  // Is written together with the messages of this turn, or not at all.
+  void add(store::change c) { next_.changes.push_back(std::move(c)); }
+  // Also when the turn has brought no message.
+  void send_changes() {
+    if (!next_.changes.empty()) send_request();
+  }
   void send() {
     if (!next_.add.empty()) [[unlikely]]
       send_request();

@@ -15,7 +15,7 @@ void restore_messages(node_context& n, const std::function<void()>& done) {
     std::vector<store::delayed_message> delayed;
   };
   const auto parts = std::make_shared<std::vector<part>>(n.shards.size());
-  store::kept_messages& kept = store::all_of(*n.disk).kept();
+  store::kept_messages& kept = n.disk->kept();
   for (mqtt::message_ptr& m : std::exchange(kept.retained, {}))
     (*parts)[n.shard_of(m->topic())].retained.push_back(std::move(m));
   for (store::delayed_message& d : std::exchange(kept.delayed, {}))

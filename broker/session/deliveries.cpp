@@ -67,7 +67,7 @@ void deliveries::take(deliver& d, bool ended) {
   core::outgoing::limits queue = s.node().in_force().queue();
   queue.memory_max = s.node().guard.kept.queue_max(c != nullptr);
   if (s.status().is_stored()) [[unlikely]] {
-    queue.bytes_max = std::min(queue.bytes_max, store::all_of(*s.node().disk).queue_bytes_max());
+    queue.bytes_max = std::min(queue.bytes_max, s.node().disk->queue_bytes_max());
     disk_queue rest(s, *this);
     std::erase_if(d.items, [&](core::delivery& i) { return rest.take(i, queue, now, t); });
     rest.let_go();

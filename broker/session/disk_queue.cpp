@@ -18,7 +18,7 @@ constexpr size_t few = 250;
 constexpr size_t in_memory_connected = 5000;
 
 store::node_store::queues& queues_of(session_base& s) {
-  return store::all_of(*s.node().disk).long_queues(s.home().index());
+  return s.node().disk->long_queues(s.home().index());
 }
 
 struct room {
@@ -117,7 +117,7 @@ bool disk_queue::take(core::delivery& d, const core::outgoing::limits& l, uint64
 }
 
 void disk_queue::drop_expired(core::tally& t) {
-  const store::session_store& disk = *session_.node().disk;
+  const store::node_store& disk = *session_.node().disk;
   remove(
       rest_->waiting.drop_expired(static_cast<int64_t>(session_.home().now_ms()) + disk.clock_ms()),
       t.expired);
@@ -161,11 +161,10 @@ void disk_queue::refill() {
   if (!rest_ || (rest_->when_empty.empty() && session_.state().to_client.queued_messages() >= few))
     return;
   if (auto numbers = rest_->waiting.to_read(page_messages); !numbers.empty())
-    store::all_of(*session_.node().disk)
-        .read(std::move(numbers), later<std::vector<mqtt::message_ptr>>(
-                                      [](disk_queue& q, std::vector<mqtt::message_ptr> found) {
-                                        q.came(std::move(found));
-                                      }));
+    session_.node().disk->read(
+        std::move(numbers),
+        later<std::vector<mqtt::message_ptr>>(
+            [](disk_queue& q, std::vector<mqtt::message_ptr> found) { q.came(std::move(found)); }));
   give(rest_->waiting.take_recent(rest_->when_empty.empty() ? page_messages : ~size_t{0}));
   end_if_empty();
 }

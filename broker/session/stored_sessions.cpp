@@ -88,7 +88,7 @@ void on_registries(node_context& n, const std::function<void(registry&, size_t)>
 
 void restore_sessions(node_context& n, const std::function<void()>& done) {
   const auto by_registry = std::make_shared<std::vector<sessions>>(n.registries.size());
-  auto messages = std::exchange(store::all_of(*n.disk).kept().waiting, {});
+  auto messages = std::exchange(n.disk->kept().waiting, {});
   for (store::stored_session& s : n.disk->load()) {
     const auto m = messages.find(s.queue);
     (*by_registry)[n.registry_of(s.head.client_id)].push_back(

@@ -15,10 +15,9 @@ constexpr uint64_t patience_ms = 5000;  // as for clients of a node that has die
 }  // namespace
 
 void stored_wills::begin() {
-  store::session_store& disk = *node_.disk;
+  store::node_store& disk = *node_.disk;
   store::request r;
-  auto all = std::make_shared<std::vector<store::kept_will>>(
-      std::exchange(store::all_of(disk).kept().wills, {}));
+  auto all = std::make_shared<std::vector<store::kept_will>>(std::exchange(disk.kept().wills, {}));
   for (store::kept_will& w : *all)
     store::make_orphan(disk.new_queue(), w, disk.clock_ms(), r.changes);
   if (!r.changes.empty()) disk.write(std::move(r));

@@ -13,7 +13,6 @@ dunlin_library(
         ":database_files",
         ":ledger",
         ":node_store",
-        ":session_store",
         "//base:log",
         "//base:wall_clock",
         "//proto:config",

@@ -239,7 +239,7 @@ void disk_store::refuse(std::vector<item>& items) {
 
 }  // namespace
 
-absl::StatusOr<std::unique_ptr<session_store>> open_on_disk(disk_options options) {
+absl::StatusOr<std::unique_ptr<node_store>> open_on_disk(disk_options options) {
   auto opened = std::make_unique<disk_store>(options);
   absl::Status s = opened->open();
   if (absl::IsDataLoss(s) && opened->repair(s).ok()) {  // a read has found a damaged block

@@ -10,7 +10,7 @@
 #include <memory>
 #include <string>
 
-#include "broker/store/session_store.hpp"
+#include "broker/store/node_store.hpp"
 #include "proto/config.pb.h"
 
 namespace rocksdb {
@@ -26,6 +26,6 @@ struct disk_options {
 };
 
 // Reads everything, so it may take a while. Its destructor writes what is left.
-absl::StatusOr<std::unique_ptr<session_store>> open_on_disk(disk_options options);
+absl::StatusOr<std::unique_ptr<node_store>> open_on_disk(disk_options options);
 
 }  // namespace dunlin::store

@@ -1,9 +1,7 @@
 // Everything that a node's store has beside the sessions: retained and delayed messages and wills,
 // and the messages that wait on the disk alone.
 //
-//   for (auto& m : store::all_of(*node.disk).kept().retained) ...
-//
-// Every session_store is one.
+//   for (auto& m : node.disk->kept().retained) ...
 #pragma once
 
 #include <absl/container/flat_hash_map.h>
@@ -85,7 +83,5 @@ class node_store : public session_store {
  private:
   std::array<queues, reactors_max> long_queues_;
 };
-
-inline node_store& all_of(session_store& s) { return static_cast<node_store&>(s); }
 
 }  // namespace dunlin::store

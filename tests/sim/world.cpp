@@ -73,7 +73,7 @@ void ask(caf::event_based_actor* self, const rules::ingress_actor& ingress,
 }  // namespace
 
 world::world(const proto::Limits& limits, size_t reactors, bool clustered,
-             std::unique_ptr<store::session_store> disk) {
+             std::unique_ptr<store::node_store> disk) {
   log::configure(log::level::off, log::format::text);
   system_.await_actors_before_shutdown(false);
   settings initial;

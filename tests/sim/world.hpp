@@ -36,7 +36,7 @@ class world {
  public:
   // `clustered`: the node can join others (nodes.hpp). `disk`: null: sessions end with the node.
   explicit world(const proto::Limits& limits = {}, size_t reactors = 1, bool clustered = false,
-                 std::unique_ptr<store::session_store> disk = {});
+                 std::unique_ptr<store::node_store> disk = {});
   ~world();
 
   // -- clients --

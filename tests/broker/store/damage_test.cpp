@@ -20,13 +20,13 @@ namespace {
 
 constexpr size_t sessions = 100, messages = 30;
 
-std::unique_ptr<session_store> open(const std::string& path) {
+std::unique_ptr<node_store> open(const std::string& path) {
   auto s = open_on_disk({.path = path});
   EXPECT_TRUE(s.ok()) << s.status();
   return s.ok() ? std::move(*s) : nullptr;
 }
 
-void write(session_store& s, request r) {
+void write(node_store& s, request r) {
   std::promise<void> written;
   s.write(std::move(r), [&](bool ok) {
     EXPECT_TRUE(ok);
@@ -35,7 +35,7 @@ void write(session_store& s, request r) {
   written.get_future().wait();
 }
 
-void fill(session_store& s, size_t first) {
+void fill(node_store& s, size_t first) {
   for (size_t i = first; i < first + sessions / 2; ++i) {
     const uint64_t queue = s.new_queue();
     request r;
@@ -53,8 +53,7 @@ void fill(session_store& s, size_t first) {
 struct found {
   size_t sessions = 0, messages = 0, retained = 0;
 };
-found look_at(session_store& s) {
-  node_store& all = all_of(s);
+found look_at(node_store& all) {
   found f{.sessions = all.load().size(), .retained = all.kept().retained.size()};
   for (const auto& [queue, waiting] : all.kept().waiting) {
     std::vector<uint64_t> numbers;

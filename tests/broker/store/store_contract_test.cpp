@@ -28,19 +28,19 @@ namespace {
 // A store that ends and begins again.
 struct medium {
   virtual ~medium() = default;
-  virtual std::unique_ptr<session_store> start() = 0;
+  virtual std::unique_ptr<node_store> start() = 0;
   // From here on nothing reaches the disk.
-  virtual void cut(session_store& s) = 0;
+  virtual void cut(node_store& s) = 0;
 };
 
 struct real_disk : medium {
-  std::unique_ptr<session_store> start() override {
+  std::unique_ptr<node_store> start() override {
     env.free_disk();
     auto s = open_on_disk({.path = dir / "sessions", .env = env.get()});
     EXPECT_TRUE(s.ok()) << s.status();
     return std::move(*s);
   }
-  void cut(session_store&) override { env.fill_disk(); }
+  void cut(node_store&) override { env.fill_disk(); }
   rules::temp_dir dir;
   rules::faulty_env env;
 };
@@ -48,21 +48,21 @@ struct real_disk : medium {
 // A machine that loses its power.
 struct cut_disk : medium {
   cut_disk(fakes::seeded_random& r, proto::Store::Sync sync) : env(r) { how.set_sync(sync); }
-  std::unique_ptr<session_store> start() override {
+  std::unique_ptr<node_store> start() override {
     env.restore();
     auto s = open_on_disk({.path = dir / "sessions", .sync = how, .env = env.get()});
     EXPECT_TRUE(s.ok()) << s.status();
     return std::move(*s);
   }
-  void cut(session_store&) override { env.cut(); }
+  void cut(node_store&) override { env.cut(); }
   rules::temp_dir dir;
   proto::Store how;
   storage::power_cut_env env;
 };
 
 struct fake_disk : medium {
-  std::unique_ptr<session_store> start() override { return std::make_unique<fakes::fake_store>(d); }
-  void cut(session_store& s) override { static_cast<fakes::fake_store&>(s).hold(); }
+  std::unique_ptr<node_store> start() override { return std::make_unique<fakes::fake_store>(d); }
+  void cut(node_store& s) override { static_cast<fakes::fake_store&>(s).hold(); }
   fakes::fake_store::disk d;
 };
 
@@ -92,8 +92,7 @@ std::vector<mqtt::message_ptr> read(node_store& s, std::vector<uint64_t> numbers
   return found.get_future().get();
 }
 
-model model_of(session_store& store) {
-  node_store& disk = all_of(store);
+model model_of(node_store& disk) {
   model m;
   for (stored_session& s : disk.load()) {
     std::vector<uint64_t> numbers;
@@ -108,7 +107,7 @@ model model_of(session_store& store) {
   return m;
 }
 
-request random_request(fakes::seeded_random& random, session_store& s, model& m, int step) {
+request random_request(fakes::seeded_random& random, node_store& s, model& m, int step) {
   request r;
   const auto some = [&] {
     return std::next(m.begin(), static_cast<std::ptrdiff_t>(random.below(m.size())));
@@ -181,7 +180,7 @@ int check_promise(medium& on, int rounds, bool may_lose = false) {
       };
       const bool asks = random.one_in(3);
       if (asks) asked = i;
-      s->write(std::move(r), asks ? session_store::answer(done) : nullptr);
+      s->write(std::move(r), asks ? node_store::answer(done) : nullptr);
     }
     s.reset();
     auto again = on.start();
