@@ -56,6 +56,10 @@ role::role(role_lines lines, std::vector<std::string> closed_groups)
     if (l.has_placeholder) l.place = places++;
 }
 
+bool role::names_group(std::string_view group) const {
+  return std::ranges::find(permissions_, group, &line::group) != permissions_.end();
+}
+
 bool role::may_use_id(const core::topic_user& who) const {
   return any_client_id_ || (!who.user_name.empty() && owner_of(who.client_id) == who.user_name);
 }

@@ -59,6 +59,8 @@ class role {
   const std::string& name() const { return name_; }
   bool enforced() const { return enforced_; }
   bool ends_connection() const { return ends_connection_; }
+  // Whether a permission is for "$share/GROUP/...".
+  bool names_group(std::string_view group) const;
   // A user owns the client IDs USER and GROUP@@@USER.
   bool may_use_id(const core::topic_user& who) const;
   // Makes a client ID of `unique` that its user may use again.

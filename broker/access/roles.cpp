@@ -34,6 +34,13 @@ role_table::role_table(std::vector<role_lines> all, bool enforced) : enforced_(e
   }
 }
 
+bool role_table::keeps_out(const role& r, std::string_view filter) const {
+  const auto shared = mqtt::parse_shared(filter);
+  return enforced_ && shared && !r.names_group(shared->group) &&
+         std::ranges::any_of(all_,
+                             [&](const role_ptr& o) { return o->names_group(shared->group); });
+}
+
 void role_table::give(std::string_view user_name, std::string_view role) {
   given_[std::string(user_name)] = role;
 }

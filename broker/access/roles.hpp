@@ -27,6 +27,9 @@ class role_table {
   // Null: there is no such role.
   role_ptr find(std::string_view name) const;
   std::string_view role_of(std::string_view user_name) const;
+  // Whether the filter is of a shared group that a role here names and `r` does not. Rights of
+  // tokens, keys and single users are made without this table, and cannot know that.
+  bool keeps_out(const role& r, std::string_view filter) const;
 
  private:
   bool enforced_;

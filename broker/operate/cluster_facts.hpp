@@ -31,6 +31,7 @@ struct member_facts {
   std::string standing = {};            // alive, suspected, dead, left
   bool reachable = true;                // false: others hear it and this node does not
   std::optional<peer_facts> link = {};  // nothing: it was not told in time
+  bool other_roles = false;             // its access.roles differ from those of this node
 };
 
 // The node at this address and the one that tells it do not accept each other.
