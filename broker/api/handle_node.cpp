@@ -46,6 +46,7 @@ Node describe_node(const provider& p) {
   n.set_reactors(facts.reactors);
   n.set_reactors_in_use(facts.reactors);
   n.set_roles(std::string(facts.roles));
+  n.set_store_refuses(facts.store_refuses);
   if (p.load) fill(p.load->facts(), *n.mutable_overload());
   const auto reasons = p.not_ready();
   n.set_state(reasons.empty() ? "ready" : "not ready");

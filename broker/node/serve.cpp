@@ -315,6 +315,7 @@ std::shared_ptr<api::provider> service::provide() {
     f.reactors = static_cast<uint32_t>(counters.size());
     if (const auto roles = node_.shared_settings()->roles)
       f.roles = roles->enforced() ? "enforced" : "tried";
+    f.store_refuses = node_.context().disk && node_.context().disk->count().refuses;
     return f;
   };
   provide_rules(*p, *backend_);

@@ -22,6 +22,13 @@ std::string render_store(const store::session_store& s) {
   number("dunlin_store_bytes", metric_type::gauge,
          "Messages on the disk before compression, with those that are no longer needed.",
          n.disk_bytes);
+  number("dunlin_store_refused_total", metric_type::counter,
+         "Messages for stored sessions that were refused, because the disk was full or failed.",
+         n.refused);
+  number("dunlin_store_refuses", metric_type::gauge, "1 while the disk is full or fails.",
+         n.refuses);
+  number("dunlin_store_waiting_requests", metric_type::gauge, "Requests that wait for the disk.",
+         n.requests);
   return w.take();
 }
 

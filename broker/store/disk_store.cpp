@@ -45,6 +45,7 @@ class disk_store final : public node_store {
   int64_t clock_ms() const override { return clock_ms_; }
   void write(request r, answer done) override {
     const bool may_wait = r.add.empty() && r.changes.empty() && !done;
+    count_.requests.fetch_add(1, std::memory_order_relaxed);
     item i{std::move(r), std::move(done)};
     may_wait ? writer_->push_lazy(std::move(i)) : writer_->push(std::move(i));
   }
@@ -112,8 +113,13 @@ absl::Status disk_store::open() {
     if (auto s = load(f); !s.ok()) return s;
   loaded_ = ledger_.start();
   note_numbers();
-  writer_ = std::make_unique<storage::group_commit<item>>(
-      [this](std::vector<item>& items) { return handle(items); });
+  writer_ = std::make_unique<storage::group_commit<item>>([this](std::vector<item>& items) {
+    const auto requests = std::ranges::count_if(items, [](const item& i) { return i.damage.ok(); });
+    const clock::time_point wake = handle(items);
+    count_.requests -= static_cast<uint64_t>(requests);
+    count_.refuses = !has_room_ || !db_.fault().ok();
+    return wake;
+  });
   reader_ = std::make_unique<storage::group_commit<question>>(
       [this](std::vector<question>& asked) { return answer_all(asked); });
   return absl::OkStatus();
@@ -180,6 +186,7 @@ clock::time_point disk_store::handle(std::vector<item>& items) {
   look_at_room();
   size_t bytes = 0;
   for (size_t i = 0; i < items.size(); ++i) {
+    if (!has_room_) count_.refused += items[i].what.add.size();
     if (!has_room_ && remove_new(items[i].what) && items[i].done)
       std::exchange(items[i].done, nullptr)(false);
     for (const entry& e : items[i].what.add) bytes += e.what.msg->footprint();
@@ -192,7 +199,7 @@ clock::time_point disk_store::handle(std::vector<item>& items) {
     refuse(items);
     return clock::now() + retry_interval;
   }
-  return std::min(db_.sync_when_due(), alive_at_);
+  return std::min(db_.sync_when_due(), has_room_ ? alive_at_ : room_at_);
 }
 
 void disk_store::note_numbers() {
@@ -231,6 +238,7 @@ bool disk_store::write_batch() {
 
 void disk_store::refuse(std::vector<item>& items) {
   for (item& i : items) {
+    count_.refused += i.what.add.size();
     i.what.add.clear();
     ledger_.take(std::move(i.what));
     if (i.done) i.done(false);

@@ -5,7 +5,7 @@
 namespace dunlin::store {
 namespace {
 
-constexpr uint8_t head_version = 1, subscription_version = 1;
+constexpr uint8_t head_version = 1, subscription_version = 1, mark_version = 1;
 
 std::string session_key(uint64_t queue, char kind, std::string_view rest = {}) {
   std::string key;
@@ -54,6 +54,12 @@ change remove_subscription(uint64_t queue, std::string_view filter) {
   return {.in = family::sessions, .key = session_key(queue, 's', filter), .removes = true};
 }
 
+change put_awaits_retained(uint64_t queue, bool awaits) {
+  change c{.in = family::sessions, .key = session_key(queue, 'r'), .removes = !awaits};
+  if (awaits) put_number(c.value, mark_version);
+  return c;
+}
+
 bool read_session_part(std::string_view key, std::string_view value, stored_session& into) {
   byte_reader in{value};
   const auto version = in.number<uint8_t>();
@@ -67,6 +73,10 @@ bool read_session_part(std::string_view key, std::string_view value, stored_sess
     into.head.client_id = in.string();
     into.head.user_name = in.string();
     return in.whole() && version == head_version;
+  }
+  if (key[8] == 'r') {
+    into.awaits_retained = true;
+    return in.whole() && version == mark_version;
   }
   const auto bits = in.number<uint8_t>();
   core::subscription s{{.qos = static_cast<uint8_t>(bits & 3),

@@ -2,6 +2,7 @@
 //   meta      "format", "numbers", "alive"   (ledger.cpp)
 //   sessions  queue, 'h'                      a session's head
 //             queue, 's', topic filter        one of its subscriptions
+//             queue, 'r'                      retained messages are on their way to its client
 //   groups    the group's number              who waits for which message, and what is finished
 //   messages  the first message's number      some messages (pieces.hpp)
 //   kept      'r', 'd', 'w' or 'o', and more  retained messages and the like (kept_records.hpp)
@@ -26,6 +27,7 @@ change put_head(uint64_t queue, const head& h);
 change remove_head(uint64_t queue);
 change put_subscription(uint64_t queue, std::string_view filter, const core::subscription& s);
 change remove_subscription(uint64_t queue, std::string_view filter);
+change put_awaits_retained(uint64_t queue, bool awaits);
 
 // Adds what the key says to the session. False: the value is damaged or of a newer version.
 bool read_session_part(std::string_view key, std::string_view value, stored_session& into);

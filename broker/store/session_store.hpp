@@ -58,6 +58,7 @@ struct stored_session {
   store::head head;
   std::vector<std::pair<std::string, core::subscription>> subscriptions;
   std::vector<core::delivery> messages;  // in the order in which they were published
+  bool awaits_retained = false;          // retained messages were on their way to its client
 };
 
 class session_store {
@@ -73,6 +74,9 @@ class session_store {
     std::atomic<uint64_t> written{0};  // of them; the others were finished before
     std::atomic<uint64_t> waiting{0};  // not finished
     std::atomic<uint64_t> disk_bytes{0};
+    std::atomic<uint64_t> refused{0};   // messages, each for one session
+    std::atomic<uint64_t> requests{0};  // that wait for the store's thread
+    std::atomic<bool> refuses{false};   // the disk is full or fails
   };
 
   virtual ~session_store() = default;

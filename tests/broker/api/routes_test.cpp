@@ -212,7 +212,7 @@ TEST_F(RoutesTest, TheNodeTellsItsFacts) {
                 "\",\"uptimeS\":1.5,\"connections\":3,\"sessions\":4,\"subscriptions\":5,"
                 "\"retainedMessages\":6,"
                 "\"reactors\":2,\"state\":\"ready\",\"reasons\":[],\"reactorsInUse\":2,"
-                "\"roles\":\"none\"}\n");
+                "\"roles\":\"none\",\"storeRefuses\":false}\n");
 }
 TEST_F(RoutesTest, MeasuredTopicsTellTheirCounts) {
   EXPECT_EQ(ask("GET", "/api/v1/topics").body,
