@@ -73,6 +73,8 @@ struct provider {
   // Lets the cluster forget a dead node; gives false if no dead node has the name. Null where the
   // node is alone.
   std::function<void(const std::string& node, std::function<void(bool)>)> remove_node;
+  // The node begins to give all its clients and sessions to others. Returns whether that is over.
+  std::function<bool()> empty_node;
   // Asks the API of another node. Null where the node is alone.
   std::function<void(const std::string& node, request, respond)> ask_node;
   std::function<std::string(const std::vector<rules::rule_status>&,

@@ -164,7 +164,9 @@ struct keep_delayed {
   uint32_t wait_s = 0;
 };
 // To a registry: the node shuts down, and gives its sessions to other nodes.
-struct hand_over_sessions {};
+struct hand_over_sessions {
+  bool patiently = false;  // they wait while no node takes them
+};
 
 struct accepted;
 struct describe_client;
