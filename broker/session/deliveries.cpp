@@ -18,6 +18,16 @@ uint16_t lower(uint32_t of_node, uint16_t of_client) {
   return static_cast<uint16_t>(std::min<uint32_t>(of_node, of_client));
 }
 
+// Whether it has retained messages for a new subscription. The store has no copy of those.
+bool has_retained(const core::outgoing& o) {
+  bool found = false;
+  o.for_each_from(0, [&](const core::delivery& d, auto, bool) {
+    found = d.msg && d.retain && !d.stored;
+    return !found;
+  });
+  return found;
+}
+
 }  // namespace
 
 // -- messages -----------------------------------------------------------------
@@ -58,16 +68,19 @@ void deliveries::take(deliver& d, bool ended) {
   if (ended || s.past().include(d)) [[unlikely]] {
     return_past(d.items);
   } else if (d.page) {
-    if (!pages_due_) pages_due_ = std::make_unique<std::vector<page_due>>();
-    pages_due_->push_back({d.shard, d.page});
+    note_page(d);
   }
   if (s.status().is_stored() && !d.page) [[unlikely]]
     store_messages(s, d.items);
   net::connection* c = s.connection();
   core::outgoing::limits queue = s.node().in_force().queue();
   queue.memory_max = s.node().guard.kept.queue_max(c != nullptr);
-  if (s.status().is_stored()) [[unlikely]] {
+  if (s.status().is_stored()) [[unlikely]]
     queue.bytes_max = std::min(queue.bytes_max, s.node().disk->queue_bytes_max());
+  if (!c) return_late(d.items);
+  if (s.node().limits().queue_full() == proto::Limits::DROP_OLDEST) [[unlikely]] {
+    take_dropping_oldest(d.items, queue, t);
+  } else if (s.status().is_stored()) [[unlikely]] {
     disk_queue rest(s, *this);
     std::erase_if(d.items, [&](core::delivery& i) { return rest.take(i, queue, now, t); });
     rest.let_go();
@@ -84,12 +97,39 @@ void deliveries::take(deliver& d, bool ended) {
     c->changed();
     if (d.read_ns) s.home().count().delivery_times.add(net::monotonic_ns() - d.read_ns);
   } else {
-    return_late(d.items);
     for (auto& item : d.items) to_client.offer(std::move(item), queue, now, nullptr, false, t);
   }
   count(t);
   s.status().arriving.fetch_sub(arrived);
   update_flow();
+}
+
+// Each message is queued whatever the limits say, and then the oldest ones go. A queue that is over
+// its limits already keeps its size. A message that alone is over them costs no other one.
+void deliveries::take_dropping_oldest(std::vector<core::delivery>& items,
+                                      const core::outgoing::limits& l, core::tally& t) {
+  core::outgoing& first = session_.state().to_client;
+  disk_queue rest(session_, *this);
+  net::connection* c = session_.connection();
+  const uint64_t now = session_.home().now_ms();
+  const bool slow = session_.status().slow.load(std::memory_order_relaxed);
+  const size_t most = output_max();
+  const core::outgoing::limits lifted{.queue_qos0 = l.queue_qos0, .memory_max = l.memory_max};
+  const auto messages = [&] { return first.queued_messages() + rest.messages(); };
+  const auto bytes = [&] { return first.queued_bytes() + rest.bytes(); };
+  for (core::delivery& d : items) {
+    const size_t messages_max = std::max<size_t>(l.messages_max, messages());
+    const uint64_t bytes_max = std::max(l.bytes_max, bytes());
+    const bool displaces = !d.exempt && d.msg->footprint() <= bytes_max;
+    const core::outgoing::limits& own = displaces ? lifted : l;
+    const bool room = c && (c->unsent() <= most || (!slow && d.qos == 0));
+    if (!session_.status().is_stored() || !rest.take(d, own, now, t))
+      first.offer(std::move(d), own, now, c ? &c->out() : nullptr, room, t);
+    while (displaces && (messages() > messages_max || bytes() > bytes_max))
+      if (!first.drop_oldest(now, t)) rest.drop_oldest(t);
+  }
+  items.clear();
+  rest.let_go();
 }
 
 // How much may wait for the client to read it. It is less when the node is short of memory.
@@ -122,7 +162,10 @@ void deliveries::pump() {
 
 void deliveries::acknowledged(core::tally& t) {
   count(t);
-  if (session_.status().is_stored()) disk_queue(session_, *this).refill();
+  if (session_.status().is_stored()) {
+    disk_queue(session_, *this).refill();
+    if (pages_due_) ask_retained();
+  }
   if (session_.state().to_client.has_sendable()) {
     pump();
     update_flow();
@@ -228,6 +271,25 @@ void deliveries::release_publishers() {
   for (const auto& r : n.registries) caf::anon_send(r, drained{&status});
 }
 
+// -- retained messages for new subscriptions ----------------------------------
+
+void deliveries::note_page(const deliver& d) {
+  if (!pages_due_) {
+    pages_due_ = std::make_unique<std::vector<page_due>>();
+    store_awaits_retained(session_, true);
+  }
+  pages_due_->push_back({d.shard, d.page});
+}
+
+void deliveries::note_lost_retained() {
+  pages_due_ = std::make_unique<std::vector<page_due>>(1, page_due{0, 0});
+}
+
+bool deliveries::take_lost_retained() {
+  return pages_due_ &&
+         std::erase_if(*pages_due_, [](const page_due& p) { return p.page == 0; }) > 0;
+}
+
 // Asks for the next pages of retained messages when the present ones are sent. While the client is
 // offline the rest waits.
 void deliveries::ask_retained() {
@@ -237,9 +299,11 @@ void deliveries::ask_retained() {
   if (!c || session_.state().to_client.queued_messages() > queued_max ||
       c->unsent() > n.limits().output_low_bytes())
     return;
-  const auto due = std::exchange(pages_due_, nullptr);
-  for (const page_due& p : *due)
+  for (const page_due& p : std::exchange(*pages_due_, {}))
     caf::anon_send(n.shards[p.shard], more_retained{&session_.status(), p.page});
+  if (session_.status().is_stored() && has_retained(session_.state().to_client)) return;
+  pages_due_.reset();
+  store_awaits_retained(session_, false);
 }
 
 // -- shared subscriptions -----------------------------------------------------
@@ -372,17 +436,20 @@ void deliveries::describe(operate::session_facts& f) const {
   const core::outgoing& o = session_.state().to_client;
   f.queued_messages = o.queued_messages();
   f.queued_bytes = o.queued_bytes();
-  // Without those in front that have expired. It looks no further: a list asks many clients.
+  // Without those that have expired. It does not search all of a long queue: a list asks many
+  // clients.
+  size_t patience = 1000;
   const uint64_t now_ms = session_.home().now_ms();
   o.for_each_from(o.end_sequence() - o.first_sequence(), [&](const auto& d, auto, bool) {
-    if (!d.msg->expired(now_ms)) return false;
+    if (!d.msg->expired(now_ms)) return --patience > 0;
     --f.queued_messages;
     f.queued_bytes -= d.msg->footprint();
     return true;
   });
   const disk_queue rest(session_, const_cast<deliveries&>(*this));
-  f.queued_messages += rest.messages();
-  f.queued_bytes += rest.bytes();
+  const core::long_queue::amount expired = rest.expired();
+  f.queued_messages += rest.messages() - expired.messages;
+  f.queued_bytes += rest.bytes() - expired.bytes;
   f.in_flight = o.in_flight();
   f.dropped = lag_ ? lag_->dropped() : 0;
   const net::connection* c = session_.connection();

@@ -39,6 +39,11 @@ class deliveries {
   // Adds to the counters what has become of messages, and tells the store.
   void count(core::tally& t);
 
+  // The node ended while retained messages were on their way to the client.
+  void note_lost_retained();
+  // Whether that was so. The caller asks the shards for them again.
+  bool take_lost_retained();
+
   // -- shared subscriptions: what this client will not get goes to other members --
   // The session ends: `shared` are the subscriptions that it had.
   void return_all(const std::vector<core::filter_parts>& shared);
@@ -53,9 +58,12 @@ class deliveries {
  private:
   struct page_due {
     uint32_t shard;
-    uint64_t page;
+    uint64_t page;  // 0: see note_lost_retained()
   };
   size_t output_max() const;
+  void take_dropping_oldest(std::vector<core::delivery>& items, const core::outgoing::limits& l,
+                            core::tally& t);
+  void note_page(const deliver& d);
   void ask_retained();
   void begin_grace_period();
   void end_grace_period();
@@ -76,7 +84,9 @@ class deliveries {
   static operate::slow_subscriber describe_lag(const void* owner, uint64_t now_ms);
 
   session_base& session_;
-  std::unique_ptr<std::vector<page_due>> pages_due_;  // of retained messages, to be asked for
+  // Of retained messages, to be asked for. A stored session keeps the list, and a mark on the disk,
+  // until its client has acknowledged those that came.
+  std::unique_ptr<std::vector<page_due>> pages_due_;
   std::unique_ptr<grace_period> grace_;
   // Since the client first fell behind, or lost a message.
   std::unique_ptr<operate::lag> lag_;

@@ -54,6 +54,11 @@ void store_subscription(session_base& s, std::string_view filter,
                                : store::remove_subscription(queue, filter)}});
 }
 
+void store_awaits_retained(session_base& s, bool awaits) {
+  if (s.status().is_stored())
+    write(s, {.changes = {store::put_awaits_retained(queue_of(s), awaits)}});
+}
+
 void store_messages(session_base& s, std::vector<core::delivery>& all) {
   if (!s.status().is_stored()) return;
   store::request r;
@@ -108,6 +113,7 @@ void end_storing(session_base& s) {
   if (!s.status().is_stored()) return;
   store::request r{.queue = s.status().queue.exchange(0)};
   r.changes.push_back(store::remove_head(r.queue));
+  r.changes.push_back(store::put_awaits_retained(r.queue, false));
   for (const auto& [filter, subscription] : s.state().subscriptions())
     r.changes.push_back(store::remove_subscription(r.queue, filter.view()));
   s.state().to_client.for_each_from(0, [&](const core::delivery& d, core::outgoing::stage, bool) {

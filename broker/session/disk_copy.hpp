@@ -20,6 +20,8 @@ class session_base;
 void store_head(session_base& s);
 // `wanted`: null: the subscription has ended.
 void store_subscription(session_base& s, std::string_view filter, const core::subscription* wanted);
+// Whether retained messages are on their way to the client. Then it gets them again after a crash.
+void store_awaits_retained(session_base& s, bool awaits);
 // Messages that came past the shards, from another node. The publisher does not wait for them.
 void store_messages(session_base& s, std::vector<core::delivery>& all);
 // Everything that has come from another node, and is not stored yet. Returns whether the session

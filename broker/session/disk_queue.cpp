@@ -123,6 +123,26 @@ void disk_queue::drop_expired(core::tally& t) {
       t.expired);
 }
 
+void disk_queue::drop_oldest(core::tally& t) {
+  const size_t before = messages();
+  drop_expired(t);
+  if (messages() < before) return end_if_empty();
+  if (const uint64_t number = rest_->waiting.drop_oldest()) {
+    remove({number}, t.queue_full);
+  } else {
+    core::delivery d = std::move(rest_->waiting.take_recent(1).front());
+    pass(1);
+    ++(d.msg->expired(session_.home().now_ms()) ? t.expired : t.queue_full);
+    t.finished.push_back({std::move(d.msg), d.share});
+  }
+  end_if_empty();
+}
+
+core::long_queue::amount disk_queue::expired() const {
+  if (!rest_) return {};
+  return rest_->waiting.expired(session_.home().now_ms(), session_.node().disk->clock_ms());
+}
+
 void disk_queue::remove(const std::vector<uint64_t>& numbers, uint64_t& counted) {
   if (numbers.empty()) return;
   pass(numbers.size());

@@ -28,12 +28,15 @@ class disk_queue {
 
   size_t messages() const { return rest_ ? rest_->waiting.size() : 0; }
   uint64_t bytes() const { return rest_ ? rest_->waiting.bytes() : 0; }
+  core::long_queue::amount expired() const;  // of the first ones
 
   // When the node starts. The client may have got the first `sent` messages.
   void restore(std::vector<core::long_queue::stored> all, size_t sent);
 
   // Takes a new message if its place is here. Otherwise core::outgoing gets it.
   bool take(core::delivery& d, const core::outgoing::limits& l, uint64_t now_ms, core::tally& t);
+  // Makes room by at least one message. There has to be one.
+  void drop_oldest(core::tally& t);
   // All new messages of this moment have been taken.
   void let_go();
   // Gives core::outgoing more messages when it has few, at once or when the disk has answered.

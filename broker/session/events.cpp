@@ -19,6 +19,15 @@ std::string_view why_dropped(const core::tally& t) {
   return t.slow_subscriber ? "slow_subscriber" : "too_large";
 }
 
+// In memory and on the disk.
+size_t waiting(session_base& s) {
+  const size_t first = s.state().to_client.queued_messages();
+  if (!s.status().is_stored()) return first;
+  const auto& all = s.node().disk->long_queues(s.home().index());
+  const auto rest = all.find(s.status().queue);
+  return first + (rest == all.end() ? 0 : rest->second->waiting.size());
+}
+
 // One line a second on each reactor: a message may be lost for many clients at once.
 void log_dropped(session_base& s, std::string_view reason) {
   constexpr uint64_t told_every_ms = 1000;
@@ -58,17 +67,15 @@ void note_disconnected(operate::client_events& all, std::string_view client_id, 
 void note_dropped(session_base& s, const core::tally& t,
                   std::shared_ptr<const std::atomic<uint64_t>> count) {
   const std::string_view reason = why_dropped(t);
-  const core::outgoing& o = s.state().to_client;
   const std::string detail = std::string(s.connection() ? "connected" : "offline") + ", " +
-                             std::to_string(o.queued_messages()) + " messages wait";
+                             std::to_string(waiting(s)) + " messages wait";
   s.node().events.add(s.client_id(), {wall_clock_ms(), kind::messages_dropped, reason,
                                       core::shared_text(detail), std::move(count)});
   log_dropped(s, reason);
 }
 
 void note_session_end(session_base& s, end_reason why) {
-  const std::string detail =
-      std::to_string(s.state().to_client.queued_messages()) + " messages were waiting";
+  const std::string detail = std::to_string(waiting(s)) + " messages were waiting";
   s.node().events.add(s.client_id(),
                       {wall_clock_ms(), kind::session_ended,
                        why == end_reason::expired ? "expired" : "", core::shared_text(detail)});

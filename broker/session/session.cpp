@@ -245,6 +245,7 @@ void session::begin(attach_connection& a) {
     return disconnect(departure::lost, reason::packet_too_large,
                       "CONNACK is over the client's maximum packet size");
   }
+  if (deliveries_.take_lost_retained()) ask_retained_again(*this);
   deliveries_.connect(r);
   announce_member(*this);
   auto_subscribe(*this);

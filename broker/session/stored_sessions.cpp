@@ -53,6 +53,7 @@ void restore(registry& r, stored&& of_client) {
   session& made = *session_of(e.who);
   made.status().queue = s.queue;
   made.state().connected(s.head.expiry_s, s.head.user_name, nullptr);
+  if (s.awaits_retained) made.deliveries().note_lost_retained();
   const bool qos2 = may_have_qos2(s, messages);
   core::session_copy c = copy_of(std::move(s), r.node(), r.home().now_ms());
   c.out_of_step = qos2;

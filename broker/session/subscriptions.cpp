@@ -122,6 +122,14 @@ uint32_t subscribe_again(session_base& s, uint32_t token) {
   return due;
 }
 
+void ask_retained_again(session_base& s) {
+  for (const auto& [text, subscription] : s.state().subscriptions()) {
+    const core::filter_parts parts(text);
+    if (parts.group.empty() && subscription.options.retain_handling != 2)
+      join_shards(s, parts, subscription, true, 0);
+  }
+}
+
 uint32_t leave_shards(session_base& s, uint32_t token, answers wanted) {
   uint32_t due = 0;
   for (const auto& [filter, subscription] : s.state().subscriptions()) {

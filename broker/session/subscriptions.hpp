@@ -24,6 +24,8 @@ void auto_subscribe(session_base& s);
 // Subscribes in the shards to what the session has brought from another node. Returns how many
 // shards will answer with `token`.
 uint32_t subscribe_again(session_base& s, uint32_t token);
+// Asks the shards once more for the retained messages of all subscriptions that want them.
+void ask_retained_again(session_base& s);
 // Which shards answer: all, or only those of shared subscriptions, which may have sent messages
 // that other members must get.
 enum class answers : uint8_t { all, of_shared };
