@@ -12,8 +12,10 @@ void channel::send(proto::Frame& header, std::string body, std::string* out) {
   const bool take = header.has_transfer() && header.transfer().step() == proto::Transfer::TAKE;
   kept_frame& f = kept_.emplace_back(kept_frame{last_, 0, 0, take, {}, std::move(body)});
   append_header(header, f.body.size(), f.header);
-  for (const uint32_t n : header.messages().count()) f.messages += n;
-  f.retained = header.messages().copies() ? f.messages : header.messages().retained();
+  if (!header.has_serial()) {  // otherwise the caller has the messages as well, and repeats them
+    for (const uint32_t n : header.messages().count()) f.messages += n;
+    f.retained = header.messages().copies() ? f.messages : header.messages().retained();
+  }
   if (out) out->append(f.header).append(f.body);
   kept_bytes_ += f.size();
   kept_messages_ += f.messages;

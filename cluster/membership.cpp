@@ -23,6 +23,8 @@ constexpr uint64_t step_max = 250;
 
 bool up(const news& n) { return n.standing() == news::ALIVE || n.standing() == news::SUSPECTED; }
 
+bool is_removed(const news& n) { return n.standing() == news::LEFT && n.process_gone(); }
+
 // A node that listens on all addresses tells only its port. The others see the rest when it
 // connects to them (cluster/greeting.cpp).
 bool lacks_host(const proto::Member& m) { return m.address().starts_with(':'); }
@@ -94,7 +96,7 @@ void membership::process_gone(const proto::Member& process, uint64_t now_ms) {
 bool membership::remove(const std::string& name, uint64_t now_ms) {
   advance(now_ms);
   auto found = peers_.find(name);
-  if (found == peers_.end() || found->second.known.standing() != news::DEAD) return false;
+  if (found == peers_.end() || up(found->second.known)) return false;
   give_up(found->second, news::LEFT, "an operator has removed it", true);
   return true;
 }
@@ -231,8 +233,8 @@ void membership::learn(const news& n) {
   if ((!known || later) && lacks_host(process)) return;  // meet() brings the whole address
   peer& p = known && !later ? found->second : introduce(process);
   if (process.incarnation() < p.known.member().incarnation()) return;
-  if (std::pair(n.refutation(), n.standing()) <=
-      std::pair(p.known.refutation(), p.known.standing())) {
+  if (std::tuple(n.refutation(), n.standing(), is_removed(n)) <=
+      std::tuple(p.known.refutation(), p.known.standing(), is_removed(p.known))) {
     return;
   }
   bool heard = lived_ - p.heard < options_.suspicion_ms;
@@ -282,7 +284,7 @@ void membership::spread(peer& p) {
 }
 
 void membership::set(peer& p, const news& n) {
-  const bool changed = n.standing() != p.known.standing();
+  const bool changed = n.standing() != p.known.standing() || is_removed(n) != is_removed(p.known);
   const bool will_leave = n.member().leaving() && !p.known.member().leaving();
   const std::string address = p.known.member().address();
   p.known = n;
@@ -297,7 +299,8 @@ void membership::set(peer& p, const news& n) {
                                : n.evidence().empty()        ? "it has said goodbye"
                                                              : n.evidence();
   const bool gone = n.standing() == news::LEFT || (n.standing() == news::DEAD && n.process_gone());
-  effects_.changes.push_back({p.known.member(), standing(n.standing()), gone, evidence});
+  effects_.changes.push_back(
+      {p.known.member(), standing(n.standing()), gone, evidence, is_removed(n)});
 }
 
 void membership::give_up(peer& p, news::Standing to, const std::string& evidence,

@@ -55,6 +55,7 @@ struct membership_effects {
     cluster::standing standing;
     bool gone;  // the process has ended; false: it is only silent, and may come back as it was
     std::string evidence;  // for the log: "no answer to n1 for 2.0 s, also not to n2, n3"
+    bool removed = false;  // by an operator
   };
   std::vector<message> messages;
   std::vector<change> changes;
@@ -81,8 +82,8 @@ class membership {
   // A connection to this process was refused: nobody listens there, and so it is dead at once.
   void process_gone(const proto::Member& process, uint64_t now_ms);
 
-  // An operator says that this dead node does not come back: everybody sees it as one that left.
-  // False if no dead node has the name.
+  // An operator says that this node does not come back: everybody sees it as one that left.
+  // False unless a node with this name has died or left.
   bool remove(const std::string& name, uint64_t now_ms);
 
   // This node tells all others that it will shut down.

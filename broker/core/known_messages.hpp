@@ -23,6 +23,7 @@ class known_messages {
     if (m.stamp()) all_.insert(key(m));
   }
   bool contains(const mqtt::message& m) const { return m.stamp() && all_.contains(key(m)); }
+  size_t size() const { return all_.size(); }
   bool empty() const { return all_.empty(); }
 
  private:

@@ -24,6 +24,7 @@ void registry_side::handle(node from, step s) {
     m->heard_ms = now_ms_;
     m->answered = true;
   }
+  const bool arrives = m && m->at == state::arriving && m->other == from;
   switch (s.what->step()) {
     case Transfer::TAKE:
       return take(from, std::move(s), m);
@@ -36,6 +37,7 @@ void registry_side::handle(node from, step s) {
         return tell(from, client_id, Transfer::GONE);
       return go_on(client_id, *m);
     case Transfer::CLAIM:
+      if (s.what->clean_start()) return discard(from, std::move(s));
       return claimed(from, std::move(s), m);
     case Transfer::PUSH:
       if (effects_.shuts_down()) return tell(from, client_id, Transfer::REFUSE);
@@ -47,10 +49,10 @@ void registry_side::handle(node from, step s) {
     case Transfer::WAIT:
       return;
     case Transfer::STATE:
-      if (s.what->merge()) return merge(from, std::move(s), m);
+      if (s.what->merge() || !arrives) return merge(from, std::move(s), m);
       [[fallthrough]];
     case Transfer::END:
-      if (effects_.epoch(client_id)) effects_.give_session(client_id, from, std::move(s));
+      if (arrives) effects_.give_session(client_id, from, std::move(s));
   }
 }
 
@@ -185,16 +187,20 @@ void registry_side::go_on(const std::string& client_id, move& m) {
       m.fence = 0;
       return effects_.make_session(client_id, m.other, std::exchange(m.offer, {}));
     case state::offering:
-      // Other nodes may still have something for the session here, since they do not know yet
-      // where the client is.
       m.at = state::leaving;
-      return ask_fences(client_id, m, effects_.reachable());
+      return await_rest(client_id, m);
     case state::leaving:
       if (effects_.epoch(client_id))
         effects_.remove_session(client_id, m.other,
                                 m.claim ? *m.claim : make_step(client_id, Transfer::RELEASE));
       return forget(client_id);
   }
+}
+
+// Other nodes may still have something for the session here, since they do not know yet where the
+// client is. Without a fence, the next tick comes here again.
+void registry_side::await_rest(const std::string& client_id, move& m) {
+  if (!effects_.expects_nodes()) ask_fences(client_id, m, effects_.reachable());
 }
 
 void registry_side::arrived(const std::string& client_id, uint64_t now_ms) {
@@ -212,12 +218,14 @@ void registry_side::tick(uint64_t now_ms) {
     const bool fences = m.at == state::fencing || m.at == state::leaving;
     const bool waits_long = m.answered && m.at != state::ending;
     const uint64_t patience = waits_long ? later_patience_ms : patience_ms;
-    if (!fences && now_ms >= m.heard_ms + patience) late.push_back(client_id);
+    if (fences ? m.fence == 0 : now_ms >= m.heard_ms + patience) late.push_back(client_id);
   }
   for (const std::string& client_id : late) {
     move* const m = find(client_id);
     if (!m || (m->at == state::asking && ask_next(client_id, *m, 1))) continue;
-    if (m->at == state::ending)
+    if (m->at == state::leaving)
+      await_rest(client_id, *m);
+    else if (m->at == state::ending)
       finish(client_id, outcome::ended);
     else if (m->comes())
       begin_anew(client_id, outcome::no_answer);
@@ -274,8 +282,11 @@ void registry_side::ended(const std::string& client_id, uint64_t now_ms) {
 void registry_side::lost(node who, uint64_t now_ms) {
   now_ms_ = now_ms;
   std::vector<std::string> all;
-  for (const auto& [client_id, m] : moves_)
+  refusing_.erase(who);
+  for (auto& [client_id, m] : moves_) {
     if (m.other == who) all.push_back(client_id);
+    if (m.at == state::leaving) m.fence = 0;  // it may be back at once, with what it has kept
+  }
   for (const std::string& client_id : all) gone(who, client_id, find(client_id), 1);
 }
 
@@ -314,6 +325,24 @@ void registry_side::claimed(node from, step s, move* m) {
   gives_way.other = from;
   gives_way.claim = std::move(s);
   go_on(client_id, gives_way);
+}
+
+void registry_side::begun_anew(const std::string& client_id, uint32_t epoch) {
+  for (node n : effects_.who_has(client_id, true)) {
+    Transfer t;
+    t.set_epoch(epoch);
+    t.set_clean_start(true);
+    effects_.send(n, make_step(client_id, Transfer::CLAIM, std::move(t)));
+  }
+}
+
+// The client has begun anew at another node while this one was away [MQTT-3.1.2-4].
+void registry_side::discard(node from, step s) {
+  const std::string client_id = s.what->client_id();
+  const auto epoch = effects_.epoch(client_id);
+  if (!epoch || *epoch >= s.what->epoch()) return;
+  effects_.remove_session(client_id, from, std::move(s));
+  ended(client_id, now_ms_);
 }
 
 // What another session of the client had follows the client, which may be on its way already.

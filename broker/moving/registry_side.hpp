@@ -30,9 +30,12 @@ class registry_side {
     // -- what the registry knows --
     // The last CONNECT of the client's session here; none: there is no session.
     virtual std::optional<uint32_t> epoch(const std::string& client_id) const = 0;
+    // `with_silent`: also nodes that are silent or away.
     virtual std::vector<node> who_has(const std::string& client_id, bool with_silent) const = 0;
     virtual std::vector<node> reachable() const = 0;  // all nodes that are not silent
     virtual bool shuts_down() const = 0;
+    // Nodes that may have kept messages for this one will be reachable in a moment.
+    virtual bool expects_nodes() const = 0;
 
     // -- what it does --
     virtual void send(node to, step s) = 0;
@@ -69,6 +72,8 @@ class registry_side {
   void lost(node who, uint64_t now_ms);
   // Another node has a session of this client, and so has this one: one of the two must end.
   void compare(const std::string& client_id, node other);
+  // The client has begun anew here: its sessions end at nodes that could not be asked.
+  void begun_anew(const std::string& client_id, uint32_t epoch);
   // To be called about every patience_ms / 4 while sessions come.
   void tick(uint64_t now_ms);
 
@@ -119,6 +124,8 @@ class registry_side {
   void gone(node from, const std::string& client_id, move* m, size_t times_max);
   void offered(node from, step s, move* m);
   void claimed(node from, step s, move* m);
+  void discard(node from, step s);
+  void await_rest(const std::string& client_id, move& m);
   void merge(node from, step s, move* m);
   void end_elsewhere(const std::string& client_id, move& m);
   void ask_fences(const std::string& client_id, move& m, const std::vector<node>& of);

@@ -26,6 +26,7 @@ enum question : uint32_t {
   taken = ~0u - 3,           // the other node has what was sent
   lost_with_will = ~0u - 4,  // the client is at no other node: its will is published now
   published_will = ~0u - 5,  // another node has published it, because this one seemed to be dead
+  step_is_safe = ~0u - 6,    // a crash cannot lose one of the steps any more
 };
 
 core::copied_subscriptions subscriptions_of(const proto::Transfer& t);
@@ -82,6 +83,8 @@ class session_side {
   // The client has another session, on a node that does not answer. Its messages come later, and
   // those that this session got too are dropped.
   void expect_another() { remembers_ = true; }
+  // Of a long absence it remembers only the first messages.
+  void save_memory() { remembers_ = remembers_ && known_.size() < 1000; }
   // Removes messages that have come before.
   uint32_t drop_known(std::vector<core::delivery>& all);
 

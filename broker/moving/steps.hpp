@@ -35,6 +35,10 @@
 // there), and when the client has two sessions after a network split. Then both nodes CLAIM the
 // client, and the session with the earlier CONNECT gives way: it begins with "leaving", and the
 // other session merges its messages.
+//
+// A crash of either node loses nothing of a stored session. B sends RELEASE when its disk has the
+// subscriptions. A deletes the session when B's disk has the messages, or its own backlog for B
+// (broker/peers/disk_backlog.hpp). If it crashes before, the client has two sessions.
 #pragma once
 
 #include <cstdint>

@@ -33,7 +33,10 @@ absl::Status cluster_port::open() {
     return absl::Status(fd.status().code(),
                         absl::StrCat("cluster.listen: ", fd.status().message()));
   socket_ = *fd;
-  return absl::OkStatus();
+  if (config_.store.sessions() != proto::Store::DISK) return absl::OkStatus();
+  auto backlogs = open_peer_disks(config_.data_dir + "/peers", config_.store);
+  if (backlogs.ok()) disks_ = std::move(*backlogs);
+  return backlogs.status();
 }
 
 void cluster_port::make_others() {
@@ -67,6 +70,7 @@ other_nodes::options cluster_port::options_for_others() {
     if (has_ended) store_incarnation(config_.data_dir, later.incarnation());
     ::kill(::getpid(), SIGTERM);
   };
+  o.away = {disks_, config_.store.away_s() * 1000ull, config_.store.away_bytes_max()};
   o.random_seed = std::random_device{}();
   return o;
 }

@@ -24,6 +24,7 @@ struct cluster_config {
   proto::Cluster values;
   std::string data_dir;
   net::transport_options transport;
+  proto::Store store;
 };
 
 class cluster_port {
@@ -52,6 +53,7 @@ class cluster_port {
   const api_server serve_api_;
   net::transport_ptr transport_;
   net::transport_ptr without_tls_;  // null unless nodes may come with or without TLS
+  peer_disks disks_;
   int socket_ = -1;
   std::unique_ptr<net::tcp_listener> listener_;
   std::unique_ptr<cluster::resolver> resolver_;

@@ -24,12 +24,13 @@ constexpr milliseconds hand_over_every{200};
 
 class drainage {
  public:
-  drainage(node& n, milliseconds at_most) : node_(n), at_most_(at_most) {}
+  drainage(node& n, milliseconds at_most, std::function<bool()> interrupted = {})
+      : node_(n), at_most_(at_most), interrupted_(std::move(interrupted)) {}
 
   void run() {
     node_context& context = node_.context();
     other_nodes* others = node_.others();
-    if (others && !others->has_company()) others = nullptr;
+    if (others && !others->has_company() && !is_patient()) others = nullptr;
     if (others) announce_leaving(*others);
     context.draining = true;
     node_.listeners().stop();
@@ -43,6 +44,7 @@ class drainage {
   }
 
  private:
+  bool is_patient() const { return interrupted_ != nullptr; }
   template <metrics::relaxed_counter metrics::counters::*which>
   uint64_t total() const {
     return node_.total([](net::reactor& r) { return (r.count().*which).value(); });
@@ -95,7 +97,7 @@ class drainage {
 
   void hand_over_rest(other_nodes& others) {
     node_context& context = node_.context();
-    for (const auto& r : context.registries) caf::anon_send(r, hand_over_sessions{});
+    for (const auto& r : context.registries) caf::anon_send(r, hand_over_sessions{is_patient()});
     // More than once, because other nodes may have given something to this one before they heard
     // that it shuts down, or may shut down as well meanwhile.
     bool has_heir = true;
@@ -107,10 +109,11 @@ class drainage {
                      others.hand_over_messages(std::move(done));
                    }).value_or(false);
       }
-      return sessions() + (has_heir ? kept_messages() : 0) == 0;
+      return sessions() + (has_heir || is_patient() ? kept_messages() : 0) == 0;
     });
     flush(others);  // until this node has sent everything
     flush(others);  // until the others have it
+    if (is_patient()) return;
     // What is on the disk is back when this node starts again.
     const bool stored = context.disk != nullptr;
     if (const uint64_t lost = (stored ? 0 : sessions()) + context.sessions_lost)
@@ -125,6 +128,7 @@ class drainage {
   void wait(milliseconds since_begin, Holds holds) {
     const auto until = begin_ + since_begin;
     for (auto now = clock::now(); now < until && !holds(); now = clock::now()) {
+      if (is_patient() && interrupted_()) return;
       if (now >= next_report_) {
         next_report_ = now + report_every;
         log::info("draining", {{"clients", clients()}, {"sessions", sessions()}});
@@ -135,6 +139,7 @@ class drainage {
 
   node& node_;
   const milliseconds at_most_;
+  const std::function<bool()> interrupted_;
   const clock::time_point begin_ = clock::now();
   clock::time_point next_report_ = begin_;
 };
@@ -142,5 +147,9 @@ class drainage {
 }  // namespace
 
 void drain(node& n, milliseconds at_most) { drainage(n, at_most).run(); }
+
+void empty_node(node& n, std::function<bool()> interrupted) {
+  drainage(n, std::chrono::years(1), std::move(interrupted)).run();
+}
 
 }  // namespace dunlin

@@ -11,6 +11,7 @@
 #pragma once
 
 #include <chrono>
+#include <functional>
 
 #include "broker/node/node.hpp"
 
@@ -18,5 +19,8 @@ namespace dunlin {
 
 // Returns when nothing is left, or after `at_most`. Called by the main thread.
 void drain(node& n, std::chrono::milliseconds at_most);
+// The same without a time limit, for a node that goes for good. Sessions wait for a node that takes
+// them.
+void empty_node(node& n, std::function<bool()> interrupted);
 
 }  // namespace dunlin

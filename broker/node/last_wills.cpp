@@ -15,7 +15,8 @@ void begin_last_wills(node& n) {
   // A node that was there when the last process ended has published the wills.
   n.others()->describe([&n, wills, alive_ms](const operate::cluster_facts& f) {
     if (std::ranges::any_of(f.others, [&](const operate::member_facts& m) {
-          return m.standing == "alive" && m.started_ms < alive_ms;
+          return m.standing == "alive" &&
+                 (m.started_ms < alive_ms || (m.link && m.link->knew_former));
         }))
       n.reactors()[0]->post([wills] { wills->forget(); });
   });

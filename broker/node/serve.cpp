@@ -96,7 +96,7 @@ node_config to_node_config(const config& c, api_server serve_api) {
   n.name = c.node().name();
   if (c.has_cluster())
     n.cluster = cluster_config{c.cluster(), c.node().data_dir(),
-                               configuration::to_transport_options(c.cluster())};
+                               configuration::to_transport_options(c.cluster()), c.store()};
   return n;
 }
 

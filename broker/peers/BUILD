@@ -6,6 +6,73 @@ package(default_visibility = [
 ])
 
 dunlin_library(
+    name = "absence",
+    srcs = ["absence.cpp"],
+    hdrs = ["absence.hpp"],
+    deps = [
+        ":disk_backlog",
+        ":link",
+        ":local_parts",
+        "//base:log",
+    ],
+)
+
+dunlin_library(
+    name = "disk_backlog",
+    srcs = ["disk_backlog.cpp"],
+    hdrs = ["disk_backlog.hpp"],
+    deps = [
+        ":stored_frames",
+    ],
+)
+
+dunlin_library(
+    name = "peer_disk",
+    srcs = ["peer_disk.cpp"],
+    hdrs = ["peer_disk.hpp"],
+    deps = [
+        "//base:log",
+        "//base:wall_clock",
+        "//rules:spool",
+        "//runtime:reactor",
+        "//storage:group_commit",
+    ],
+)
+
+dunlin_library(
+    name = "kept_frame",
+    srcs = ["kept_frame.cpp"],
+    hdrs = ["kept_frame.hpp"],
+    deps = [
+        "//base:bytes",
+        "//broker/core:forwarded",
+        "//broker/core:incoming",
+        "//broker/core:session_copy",
+        "//proto:cluster",
+    ],
+)
+
+dunlin_library(
+    name = "confirmations",
+    srcs = ["confirmations.cpp"],
+    hdrs = ["confirmations.hpp"],
+    deps = [
+        ":link",
+        ":local_parts",
+    ],
+)
+
+dunlin_library(
+    name = "stored_frames",
+    srcs = ["stored_frames.cpp"],
+    hdrs = ["stored_frames.hpp"],
+    deps = [
+        ":peer_disk",
+        ":kept_frame",
+    ],
+)
+
+dunlin_library(
     name = "fences",
     hdrs = ["fences.hpp"],
     deps = ["//broker/routing:peer_messages"],
@@ -35,6 +102,7 @@ dunlin_library(
     srcs = ["link.cpp"],
     hdrs = ["link.hpp"],
     deps = [
+        ":peer_disk",
         "//base:log",
         "//broker/operate:cluster_facts",
         "//broker/routing:peer_messages",
@@ -84,9 +152,11 @@ dunlin_library(
     srcs = ["message_exchange.cpp"],
     hdrs = ["message_exchange.hpp"],
     deps = [
+        ":absence",
         ":jobs",
         ":link",
         ":local_parts",
+        ":confirmations",
         "//broker/core:forwarded",
         "//broker/routing:router",
         "//broker/routing:shared_groups",
@@ -126,10 +196,12 @@ dunlin_library(
     srcs = ["session_exchange.cpp"],
     hdrs = ["session_exchange.hpp"],
     deps = [
+        ":absence",
         ":fences",
         ":kept_wills",
         ":link",
         ":local_parts",
+        ":confirmations",
         "//broker/core:forwarded",
         "//broker/routing:router",
     ],

@@ -49,17 +49,21 @@ void other_nodes::flush(std::function<void()> done) {
     std::vector<peer_actor> alive;
     for (const auto& [name, other] : others_)
       if (other.alive) alive.push_back(other.actor);
-    if (alive.empty()) return done();
-    spawn_function(system_, [alive, done](function_actor* self) -> caf::behavior {
-      for (const peer_actor& p : alive)
-        self->send(p, want_fence{caf::actor_cast<caf::strong_actor_ptr>(self), {}});
-      const auto due = std::make_shared<size_t>(alive.size());
-      return {[self, done, due](const fence_passed&) {
-        if (--*due > 0) return;
-        done();
-        self->quit();
-      }};
-    });
+    alive.empty() ? done() : after_fences(alive, done);
+  });
+}
+
+void other_nodes::after_fences(const std::vector<peer_actor>& of,
+                               const std::function<void()>& done) {
+  spawn_function(system_, [of, done](function_actor* self) -> caf::behavior {
+    for (const peer_actor& p : of)
+      self->send(p, want_fence{caf::actor_cast<caf::strong_actor_ptr>(self), {}});
+    const auto due = std::make_shared<size_t>(of.size());
+    return {[self, done, due](const fence_passed&) {
+      if (--*due > 0) return;
+      done();
+      self->quit();
+    }};
   });
 }
 

@@ -29,6 +29,8 @@ struct job {
   uint64_t count = 0, sum = 0;  // for its digest
   bool lacks_copies = false;    // of retained messages
   bool fence = false;           // the other node has sent a Fence: all parts have to answer
+  uint64_t serial = 0;          // of its frame; 0: it has none
+  bool repeated = false;        // that frame has come before: all parts have to answer
 };
 
 class jobs {

@@ -141,6 +141,8 @@ proto::Hello node_link::hello(const half& h, proto::Hello begun) const {
   begun.set_taken(h.frames.taken());
   begun.set_taken_from(greeting_.process);
   begun.set_parts(options_.parts);
+  if (options_.away->disks) begun.set_stores(true);
+  if (greeting_.follows_another) begun.set_knew_former(true);
   return begun;
 }
 
@@ -172,9 +174,11 @@ void node_link::attach(half& h, net::connection_ptr c, const proto::Hello& said,
       drop_backlog();
       ours.frames = theirs.frames = {};
     }
-    greeting_ = {now.first, now.second, said.parts()};
+    const bool follows = again ? greeting_.follows_another : greeting_.process != 0;
+    greeting_ = {now.first, now.second, said.parts(), said.stores(), follows};
     user_.met(again);
   }
+  if (said.knew_former()) greeting_.knew_former = true;
   h.close();
   h.connection = std::move(c);
   if (answer) cluster::append_frame(hello(h, std::move(*answer)), {}, h.connection->out());
@@ -276,6 +280,7 @@ void node_link::measure(const proto::Gossip& g) {
 }
 
 void node_link::describe(operate::peer_facts& f) const {
+  f.knew_former = greeting_.knew_former;
   f.dialled = ours.connection != nullptr;
   f.accepted = theirs.connection != nullptr;
   if (ours.connection) f.round_trip_ms = round_trip_.ms();

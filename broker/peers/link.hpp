@@ -15,6 +15,7 @@
 #include <utility>
 
 #include "broker/operate/cluster_facts.hpp"
+#include "broker/peers/peer_disk.hpp"
 #include "broker/routing/peer_messages.hpp"
 #include "cluster/channel.hpp"
 #include "cluster/greeting.hpp"
@@ -42,6 +43,12 @@ struct peer_events {
   api_server serve_api;
 };
 
+// What this node keeps for each one that is away (absence.hpp).
+struct away_options {
+  peer_disks disks = {};  // empty: this node stores no sessions
+  uint64_t ms = 0, bytes_max = 0;
+};
+
 struct peer_options {
   uint32_t number = 0;  // of this peer, in this node
   uint32_t parts = 0;   // shards and registries that this node has
@@ -49,6 +56,7 @@ struct peer_options {
   proto::Member other;
   dialler dial;
   const peer_events* events = nullptr;
+  const away_options* away = nullptr;
 };
 
 class node_link {
@@ -102,6 +110,8 @@ class node_link {
   bool is_known() const { return greeting_.since != 0; }  // both have said Hello
   bool is_silent() const { return silent_; }  // nobody waits for it, but its frames are kept
   uint32_t their_part_count() const { return greeting_.parts; }
+  uint64_t their_process() const { return greeting_.process; }
+  bool they_store() const { return greeting_.stores; }
 
   half ours{*this}, theirs{*this};
 
@@ -128,6 +138,9 @@ class node_link {
     uint64_t process = 0;  // its incarnation, to which the frames of both halves belong
     uint64_t since = 0;    // 0: it has been forgotten
     uint32_t parts = 0;
+    bool stores = false;
+    bool follows_another = false;  // this node has known an earlier process of it
+    bool knew_former = false;      // and the other way round
   };
 
   void dial();

@@ -22,21 +22,22 @@ std::shared_ptr<const proto::Interests> no_news(bool complete = false) {
 
 // -- from the other node ------------------------------------------------------
 
-bool message_exchange::publish(const proto::Messages& m, std::string_view body) {
+bool message_exchange::publish(const proto::Messages& m, std::string_view body, uint64_t serial) {
   if (m.batch_size() != m.count_size()) return false;
+  if (serial) batches_due_[serial] = m.batch_size();
   for (int i = 0; i < m.batch_size(); ++i)
-    if (!publish_batch_of(m, i, body)) return false;
+    if (!publish_batch_of(m, i, body, serial)) return false;
   return body.empty();
 }
 
 // False: the messages are damaged.
-bool message_exchange::publish_batch_of(const proto::Messages& m, int batch,
-                                        std::string_view& body) {
+bool message_exchange::publish_batch_of(const proto::Messages& m, int batch, std::string_view& body,
+                                        uint64_t serial) {
   using kind = core::publisher::kind;
   const node_context& node = parts_.node;
   router& r = router::of_this_thread();
   const uint32_t read = jobs_.new_number();
-  job j{m.part(), m.batch(batch)};
+  job j{.part = m.part(), .id = m.batch(batch), .serial = serial};
   core::forwarded f;
   bool whole = true;
   for (uint32_t n = m.count(batch); n > 0; --n) {
@@ -72,6 +73,12 @@ bool message_exchange::publish_batch_of(const proto::Messages& m, int batch,
   return whole;
 }
 
+// Its messages may still be on their way to the disk.
+void message_exchange::came_again(uint64_t serial) {
+  const job j{.answers_due = parts_.count(), .serial = serial, .repeated = true};
+  parts_.tell_all(dunlin::learn{parts_.peer, jobs_.begin(j), no_news()});
+}
+
 void message_exchange::learn(const proto::Interests& i) {
   part_facts& t = their_parts_[i.part()];
   t.clients = i.clients();
@@ -91,6 +98,9 @@ void message_exchange::answered(const proto::Answers& a) {
   absl::flat_hash_map<uint32_t, forwarded> by_part;
   for (const auto& r : a.refusal()) {
     if (r.answer() >= static_cast<uint32_t>(answers)) continue;
+    if (a.part(static_cast<int>(r.answer())) == no_part &&
+        mqtt::is_error(static_cast<mqtt::reason>(r.code())))
+      absence_.lost(1, "it cannot store what has waited for it");
     auto& refusals = by_part[a.part(static_cast<int>(r.answer()))].refusals;
     const uint64_t batch = a.batch(static_cast<int>(r.answer()));
     if (refusals.empty() || refusals.back().batch != batch) refusals.push_back({batch, {}});
@@ -103,6 +113,8 @@ void message_exchange::answered(const proto::Answers& a) {
   }
   for (const auto& k : a.known())
     parts_.tell(k.part(), announced{parts_.peer, k.serial(), k.differs()});
+  if (disk_backlog* kept = absence_.kept())
+    for (const uint64_t serial : a.confirmed()) kept->confirm(serial);
 }
 
 // Each part first sends what it has to this peer, and then tells the peer that it has done so.
@@ -112,14 +124,24 @@ void message_exchange::asked(const proto::Fence& f) {
   parts_.tell_all(dunlin::learn{parts_.peer, jobs_.begin(std::move(j)), no_news()});
 }
 
-// A process that has just begun has no clients yet, so nobody waits for what they want.
+void message_exchange::pass_fence(uint64_t number) {
+  const auto pass = [this, number] {
+    proto::Frame f;
+    f.mutable_fence()->set_passed(true);
+    f.mutable_fence()->set_number(number);
+    link_.ours.send(f);
+  };
+  absence_.kept() ? absence_.kept()->when_sent(pass) : pass();
+}
+
+// A process that has just begun wants nothing that the former one did not, so nobody waits for it.
 void message_exchange::met(bool again) {
-  if (!again) end_waiting();
+  if (!again) end_waiting(false);
 }
 
 // See joining_nodes.hpp.
-void message_exchange::end_waiting() {
-  parts_.tell_all(dunlin::learn{parts_.peer, jobs_.new_number(), no_news(true)});
+void message_exchange::end_waiting(bool all_told) {
+  parts_.tell_all(dunlin::learn{parts_.peer, jobs_.new_number(), no_news(true), all_told});
 }
 
 // A part may have sent something before it hears that the node is gone. The node must not get that
@@ -127,6 +149,7 @@ void message_exchange::end_waiting() {
 // from the part before its answer.
 void message_exchange::forgotten() {
   jobs_.clear();
+  batches_due_.clear();
   their_parts_.clear();
   answers_.Clear();
   for (uint32_t part = 0; part < parts_.count(); ++part) {
@@ -139,7 +162,8 @@ void message_exchange::forgotten() {
 // -- from shards and registries -----------------------------------------------
 
 void message_exchange::on(forward& f) {
-  if (!link_.is_known()) {
+  disk_backlog* const kept = f.copies ? nullptr : absence_.kept();
+  if (!link_.is_known() && !kept) {
     const uint64_t all = std::accumulate(f.counts.begin(), f.counts.end(), uint64_t{0});
     if (!f.copies) parts_.self.home().count().forwards_lost.add(all - f.retained);
     return;
@@ -151,7 +175,10 @@ void message_exchange::on(forward& f) {
   m.mutable_count()->Add(f.counts.begin(), f.counts.end());
   if (f.copies) m.set_copies(true);
   if (f.retained) m.set_retained(f.retained);
-  link_.ours.send(frame, std::move(f.records));
+  if (kept && (f.promised || !kept->is_in_step()))
+    kept->add(std::move(frame), std::move(f.records));
+  else
+    link_.ours.send(frame, std::move(f.records));
 }
 
 void message_exchange::on(const announce& a) {
@@ -184,12 +211,16 @@ void message_exchange::on(const learned& l) {
   if (!done) return;
   finish(*done);
   if (done->interests && done->interests->complete()) heard_all_of(*done);
+  if (done->interests && done->interests->clients() && !done->interests->has_digest())
+    their_sessions_ = done->count;
+  if (their_sessions_ > 0 || all_parts_have(&part_facts::told))
+    absence_.has_sessions(their_sessions_ > 0);
 }
 
 // A part of the other node has told everything that its clients want.
 void message_exchange::heard_all_of(const job& j) {
   part_facts& t = their_parts_[j.part];
-  if (!std::exchange(t.told, true) && all_parts_have(&part_facts::told)) end_waiting();
+  if (!std::exchange(t.told, true) && all_parts_have(&part_facts::told)) end_waiting(true);
   if (j.lacks_copies || std::exchange(t.complete, true)) return;
   if (all_parts_have(&part_facts::complete)) events_.caught_up(link_.name());
 }
@@ -201,12 +232,8 @@ bool message_exchange::all_parts_have(bool part_facts::*what) const {
 }
 
 void message_exchange::finish(const job& j) {
-  if (j.fence) {
-    proto::Frame f;
-    f.mutable_fence()->set_passed(true);
-    f.mutable_fence()->set_number(j.id);
-    return link_.ours.send(f);
-  }
+  if (j.fence) return pass_fence(j.id);
+  if (j.repeated) return confirmations_.confirm_when_stored(j.serial);
   auto& a = *answers_.mutable_answers();
   if (j.interests) {
     auto& k = *a.add_known();
@@ -229,6 +256,9 @@ void message_exchange::finish(const job& j) {
   }
   a.add_part(j.part);
   a.add_batch(j.id);
+  if (j.serial == 0 || --batches_due_[j.serial] > 0) return;
+  batches_due_.erase(j.serial);
+  a.add_confirmed(j.serial);
 }
 
 void message_exchange::send_answers() {
@@ -238,6 +268,11 @@ void message_exchange::send_answers() {
 }
 
 void message_exchange::describe(operate::peer_facts& f) const {
+  if (const disk_backlog* kept = absence_.kept()) {
+    const auto [messages, bytes] = kept->size();
+    f.backlog_messages += messages;
+    f.backlog_bytes += bytes;
+  }
   for (const auto& [part, t] : their_parts_) {
     (t.clients ? f.clients : f.topics) +=
         static_cast<uint64_t>(std::max<int64_t>(static_cast<int64_t>(t.count), 0));

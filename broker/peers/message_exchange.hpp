@@ -9,6 +9,8 @@
 #include <cstdint>
 #include <string_view>
 
+#include "broker/peers/absence.hpp"
+#include "broker/peers/confirmations.hpp"
 #include "broker/peers/jobs.hpp"
 #include "broker/peers/link.hpp"
 #include "broker/peers/local_parts.hpp"
@@ -17,11 +19,13 @@ namespace dunlin {
 
 class message_exchange {
  public:
-  message_exchange(const local_parts& p, const peer_events& e, node_link& l)
-      : parts_(p), events_(e), link_(l) {}
+  message_exchange(const local_parts& p, const peer_events& e, node_link& l, absence& a,
+                   confirmations& r)
+      : parts_(p), events_(e), link_(l), absence_(a), confirmations_(r) {}
 
   // -- from the other node --
-  bool publish(const proto::Messages& m, std::string_view body);
+  bool publish(const proto::Messages& m, std::string_view body, uint64_t serial);
+  void came_again(uint64_t serial);
   void learn(const proto::Interests& i);
   void answered(const proto::Answers& a);
   // This node answers a Fence after it has sent everything that it has for the other node by now.
@@ -49,19 +53,25 @@ class message_exchange {
     bool in_step = true;    // the last digest was right
   };
 
-  bool publish_batch_of(const proto::Messages& m, int batch, std::string_view& body);
+  bool publish_batch_of(const proto::Messages& m, int batch, std::string_view& body,
+                        uint64_t serial);
   void finish(const job& j);
   void heard_all_of(const job& j);
-  void end_waiting();
+  void end_waiting(bool all_told);
+  void pass_fence(uint64_t number);
   bool all_parts_have(bool part_facts::*what) const;
 
   const local_parts& parts_;
   const peer_events& events_;
   node_link& link_;
+  absence& absence_;
+  confirmations& confirmations_;
   proto::Frame answers_;  // that leave at the end of the turn
   jobs jobs_;
+  absl::flat_hash_map<uint64_t, int> batches_due_;    // by the serial of their frame
   absl::flat_hash_map<uint32_t, uint32_t> ends_due_;  // parts, by the number of the question
   absl::flat_hash_map<uint32_t, part_facts> their_parts_;
+  uint64_t their_sessions_ = 0;
 };
 
 }  // namespace dunlin

@@ -50,56 +50,66 @@ other_nodes::other_nodes(caf::actor_system& system, node_context& n, options o)
       self_{options_.config.name(), options_.config.secret(), member_of(options_),
             options_.config.has_accepted_secret() ? std::optional(options_.config.accepted_secret())
                                                   : std::nullopt},
-      membership_(self_.node, {}, options_.random_seed),
+      membership_(self_.node,
+                  {.forget_after_ms =
+                       std::max(cluster::membership_options{}.forget_after_ms, options_.away.ms)},
+                  options_.random_seed),
       events_(make_events()) {}
 
 // Peers call these on their own threads.
 peer_events other_nodes::make_events() {
-  return {.heard =
-              [this](const std::string& name) {
-                first().post([this, name] {
-                  membership_.heard_from(name, now_ms());
-                  act();
-                });
-              },
-          .gossip =
-              [this](const std::string& from, const proto::Gossip& g) {
-                first().post([this, from, g] {
-                  membership_.receive(from, g, now_ms());
-                  act();
-                });
-              },
-          .process_gone =
-              [this](const proto::Member& m) {
-                first().post([this, m] {
-                  membership_.process_gone(m, now_ms());
-                  act();
-                });
-              },
-          .reached =
-              [this](const std::string& name) {
-                first().post([this, name] {
-                  others_[name].reached = true;
-                  update_ready();
-                });
-              },
-          .caught_up =
-              [this](const std::string& name) {
-                first().post([this, name] {
-                  others_[name].caught_up = true;
-                  update_ready();
-                });
-              },
-          .refused =
-              [this](const proto::Hello& theirs) {
-                // A later process may have this node's name.
-                first().post([this, theirs] {
-                  if (theirs.later_has_ended()) return replaced_by(theirs.members(0), true);
-                  for (const auto& m : theirs.members()) membership_.meet(m, now_ms());
-                  act();
-                });
-              },
-          .serve_api = options_.serve_api};
+  return {
+      .heard =
+          [this](const std::string& name) {
+            first().post([this, name] {
+              membership_.heard_from(name, now_ms());
+              act();
+            });
+          },
+      .gossip =
+          [this](const std::string& from, const proto::Gossip& g) {
+            first().post([this, from, g] {
+              membership_.receive(from, g, now_ms());
+              act();
+            });
+          },
+      .process_gone =
+          [this](const proto::Member& m) {
+            first().post([this, m] {
+              membership_.process_gone(m, now_ms());
+              act();
+            });
+          },
+      .reached =
+          [this](const std::string& name) {
+            first().post([this, name] {
+              others_[name].reached = true;
+              update_ready();
+            });
+          },
+      .caught_up =
+          [this](const std::string& name) { first().post([this, name] { catch_up_with(name); }); },
+      .refused =
+          [this](const proto::Hello& theirs) {
+            // A later process may have this node's name.
+            first().post([this, theirs] {
+              if (theirs.later_has_ended()) return replaced_by(theirs.members(0), true);
+              for (const auto& m : theirs.members()) membership_.meet(m, now_ms());
+              act();
+            });
+          },
+      .serve_api = options_.serve_api};
+}
+
+// What has waited for this node on the other one's disk comes before a fence. It is for the stored
+// sessions, and no new client shall get it.
+void other_nodes::catch_up_with(const std::string& name) {
+  const auto done = [this, name] {
+    others_[name].caught_up = true;
+    update_ready();
+  };
+  if (!options_.away.disks) return done();
+  after_fences({others_[name].actor}, [this, done] { first().post(done); });
 }
 
 void other_nodes::start() {
@@ -272,12 +282,12 @@ void other_nodes::act_on(const cluster::membership_effects::change& c) {
   if (!e.actor) {
     const auto number = static_cast<uint32_t>(others_.size() - 1);
     const auto parts = static_cast<uint32_t>(node_.shards.size() + node_.registries.size());
-    e.actor =
-        spawn_pinned<peer>(system_, *node_.reactors[number % node_.reactors.size()], node_,
-                           peer_options{number, parts, &self_, c.process, options_.dial, &events_});
+    e.actor = spawn_pinned<peer>(
+        system_, *node_.reactors[number % node_.reactors.size()], node_,
+        peer_options{number, parts, &self_, c.process, options_.dial, &events_, &options_.away});
   }
   if (c.standing != cluster::standing::suspected)
-    caf::anon_send(e.actor, peer_standing{c.process, alive && e.reachable, c.gone});
+    caf::anon_send(e.actor, peer_standing{c.process, alive && e.reachable, c.gone, c.removed});
 }
 
 // Other nodes may hear a node that this one does not. Then nobody here waits for that node.
@@ -323,6 +333,7 @@ void other_nodes::update_ready() {
                          (absent_.empty() || now_ms() > started_ms_ + absent_patience_ms);
   if (!all_asked && !late) return;
   progress_ = progress::joined;
+  node_.joined = true;
   log::info("cluster_joined", {{"nodes", others_.size() + 1}});
   if (!others_.empty()) return;
   for (const std::string& address : absent_)

@@ -43,6 +43,7 @@ class other_nodes {
     // this node starts again, with an incarnation that is later still.
     std::function<void(const proto::Member& later, bool has_ended)> replaced;
     uint64_t random_seed = 0;
+    away_options away;
   };
   other_nodes(caf::actor_system& system, node_context& n, options o);
 
@@ -72,8 +73,8 @@ class other_nodes {
 
   // For operators. Any thread; answers within about a second, on another thread.
   void describe(std::function<void(operate::cluster_facts)> done);
-  // Forgets a dead node, here and at all others. Calls `done` with false if no dead node has the
-  // name. Any thread.
+  // Forgets a node that has died or left, here and at all others. Calls `done` with false if no
+  // such node has the name. Any thread.
   void remove(const std::string& node, std::function<void(bool)> done);
   // Asks the HTTP API of another node. Any thread.
   void call(const std::string& node, proto::ApiCall c, api_answered done);
@@ -108,6 +109,8 @@ class other_nodes {
   void tell_hindrance(const std::string& name, const entry& other) const;
   void update_ready();
   peer_events make_events();
+  void catch_up_with(const std::string& name);
+  void after_fences(const std::vector<peer_actor>& of, const std::function<void()>& done);
 
   net::reactor& first() const { return *node_.reactors[0]; }
   uint64_t now_ms() const { return first().now_ms(); }

@@ -11,8 +11,10 @@ peer::peer(caf::actor_config& c, node_context& n, peer_options o)
       options_(std::move(o)),
       parts_{*this, n, options_.number},
       link_(home(), *this, options_),
-      messages_(parts_, *options_.events, link_),
-      sessions_(parts_, link_),
+      absence_(parts_, options_, link_, [this](const proto::Answers& a) { messages_.answered(a); }),
+      confirmations_(parts_, link_),
+      messages_(parts_, *options_.events, link_, absence_, confirmations_),
+      sessions_(parts_, link_, absence_, confirmations_),
       operators_(parts_, *options_.events, link_) {}
 
 peer::behavior_type peer::make_behavior() {
@@ -24,6 +26,7 @@ peer::behavior_type peer::make_behavior() {
           [this](const peer_standing& s) {
             link_.stand(s);
             sessions_.stand(s);
+            if (s.removed) absence_.removed();
           },
           [this](transfer& t) { sessions_.on(t); },
           [this](want_fence& w) { sessions_.on(w); },
@@ -63,13 +66,17 @@ bool peer::take(node_link::half& h, std::string_view header, std::string_view bo
   proto::Frame& f = received_;
   if (!f.ParseFromArray(header.data(), static_cast<int>(header.size()))) return false;
   if (!h.frames.take(f)) return true;  // it came before
-  if (f.has_messages()) return messages_.publish(f.messages(), body);
+  if (f.has_serial() && !confirmations_.is_new(f.serial())) {
+    messages_.came_again(f.serial());
+    return true;
+  }
+  if (f.has_messages()) return messages_.publish(f.messages(), body, f.serial());
   if (f.has_interests()) messages_.learn(f.interests());
   if (f.has_answers()) messages_.answered(f.answers());
   if (f.has_fence()) f.fence().passed() ? sessions_.passed(f.fence()) : messages_.asked(f.fence());
   if (f.has_will()) return sessions_.take(f.will(), body);
   if (f.has_delayed()) return sessions_.take(f.delayed(), body);
-  if (f.has_transfer()) sessions_.take(h, f.transfer(), body);
+  if (f.has_transfer()) sessions_.take(h, f.transfer(), body, f.serial());
   if (f.has_api_call()) operators_.serve(f.api_call());
   if (f.has_api_answer()) operators_.answered(f.api_answer());
   if (f.has_bans()) operators_.learn_bans(f.bans());
@@ -81,7 +88,8 @@ bool peer::take(node_link::half& h, std::string_view header, std::string_view bo
 }
 
 void peer::met(bool again) {
-  parts_.tell_all(peer_joined{options_.number, self()});
+  absence_.met();
+  parts_.tell_all(peer_joined{options_.number, self(), absence_.kept() != nullptr});
   // A node that has said goodbye answers for a moment longer.
   if (link_.is_silent()) parts_.tell_all(peer_silent{options_.number, true});
   messages_.met(again);
@@ -91,11 +99,12 @@ void peer::met(bool again) {
 
 void peer::silence_changed() {
   parts_.tell_all(peer_silent{options_.number, link_.is_silent()});
+  absence_.silence_changed();
   if (link_.is_silent()) sessions_.fell_silent();
 }
 
 void peer::forgotten() {
-  parts_.tell_all(peer_left{options_.number});
+  absence_.forgotten();
   sessions_.forgotten();
   messages_.forgotten();
 }

@@ -4,6 +4,7 @@
 //   message_exchange   messages, and what the clients of both nodes want
 //   session_exchange   sessions that move, wills, delayed messages
 //   operator_exchange  requests to the API, bans
+//   absence, confirmations  what has to outlive a crash of either node
 #pragma once
 
 #include <string_view>
@@ -39,6 +40,8 @@ class peer : public pinned<peer_actor::base>, private node_link::user {
   const local_parts parts_;
   node_link link_;
   proto::Frame received_;
+  absence absence_;
+  confirmations confirmations_;
   message_exchange messages_;
   session_exchange sessions_;
   operator_exchange operators_;

@@ -11,11 +11,13 @@ namespace dunlin {
 
 // -- sessions -----------------------------------------------------------------
 
-void session_exchange::take(node_link::half& h, const proto::Transfer& t,
-                            std::string_view messages) {
-  parts_.self.send(parts_.node.registry_for(t.client_id()),
-                   transfer{caf::actor_cast<peer_actor>(&parts_.self),
-                            std::make_shared<const proto::Transfer>(t), std::string(messages)});
+void session_exchange::take(node_link::half& h, const proto::Transfer& t, std::string_view messages,
+                            uint64_t serial) {
+  const auto step = std::make_shared<const proto::Transfer>(t);
+  if (serial) confirmations_.confirm_after(step, serial);
+  parts_.self.send(
+      parts_.node.registry_for(t.client_id()),
+      transfer{caf::actor_cast<peer_actor>(&parts_.self), step, std::string(messages)});
   // The other node keeps the messages until it hears that they are here.
   proto::Frame confirmation;
   if (!messages.empty()) h.say(confirmation);
@@ -26,7 +28,19 @@ void session_exchange::on(transfer& t) {
   if (link_.is_silent() && t.what->step() == proto::Transfer::TAKE) return;
   proto::Frame frame;
   *frame.mutable_transfer() = *t.what;
-  link_.ours.send(frame, std::move(t.messages));
+  disk_backlog* const kept = absence_.kept();
+  const auto step = t.what->step();
+  if (step == proto::Transfer::CLAIM && t.what->clean_start()) {
+    if (kept) kept->add(std::move(frame), {});
+  } else if (kept && (step == proto::Transfer::STATE || step == proto::Transfer::END)) {
+    // The step may be one of a third node, which keeps it as long as somebody holds it here.
+    kept->add(std::move(frame), std::move(t.messages), [held = t.what, safe = std::move(t.safe)] {
+      if (safe) safe();
+    });
+  } else {
+    link_.ours.send(frame, std::move(t.messages));
+    if (t.safe) t.safe();
+  }
 }
 
 void session_exchange::on(want_fence& w) {
@@ -120,7 +134,8 @@ bool session_exchange::take(const proto::Will& w, std::string_view message) {
 
 void session_exchange::publish_orphans() {
   for (auto& o : wills_.take_due(now_ms()))
-    caf::anon_send(parts_.node.registry_for(o.client_id), publish_orphan{o.client_id, o.what});
+    caf::anon_send(parts_.node.registry_for(o.client_id),
+                   publish_orphan{o.client_id, o.what, o.adopted ? ~0u : parts_.peer});
   orphans_changed();
 }
 

@@ -7,6 +7,8 @@
 #include <string_view>
 #include <vector>
 
+#include "broker/peers/absence.hpp"
+#include "broker/peers/confirmations.hpp"
 #include "broker/peers/fences.hpp"
 #include "broker/peers/kept_wills.hpp"
 #include "broker/peers/link.hpp"
@@ -16,10 +18,12 @@ namespace dunlin {
 
 class session_exchange {
  public:
-  session_exchange(const local_parts& p, node_link& l) : parts_(p), link_(l) {}
+  session_exchange(const local_parts& p, node_link& l, absence& a, confirmations& r)
+      : parts_(p), link_(l), absence_(a), confirmations_(r) {}
 
   // -- from the other node --
-  void take(node_link::half& h, const proto::Transfer& t, std::string_view messages);
+  void take(node_link::half& h, const proto::Transfer& t, std::string_view messages,
+            uint64_t serial);
   // False: the message is damaged.
   bool take(const proto::Will& w, std::string_view message);
   bool take(const proto::Delayed& d, std::string_view message);
@@ -48,6 +52,8 @@ class session_exchange {
 
   const local_parts& parts_;
   node_link& link_;
+  absence& absence_;
+  confirmations& confirmations_;
   fences fences_;
   kept_wills wills_;      // of the other node's clients
   bool leaving_ = false;  // that node shuts down

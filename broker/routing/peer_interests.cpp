@@ -21,6 +21,12 @@ uint32_t slot_of_text(std::string_view text) {
   return mqtt::has_wildcard(first) ? uint32_t{0} : slot_of(stable_hash(first));
 }
 
+// A member's text ends with its readiness (shared_groups.hpp).
+std::string when_offline(std::string text) {
+  if (text.find('\0') != std::string::npos) text.back() = '0';
+  return text;
+}
+
 bool within(const proto::Interests::Slots& s, uint32_t slot) {
   return slot >= s.first() && slot <= s.last();
 }
@@ -157,9 +163,14 @@ peer_interests::known_peer* peer_interests::find_peer(uint32_t number) const {
 
 void peer_interests::on(const peer_joined& j) {
   if (j.peer >= all_.size()) all_.resize(j.peer + 1);
-  all_[j.peer] = std::make_unique<known_peer>(known_peer{
-      std::make_unique<peer_target>(j, place_.part, home_, outbox_, owner_.again, last_batch_)});
-  ++joined_;
+  const auto former = former_.find(j.peer);
+  const auto to = former != former_.end()
+                      ? former->second.to
+                      : std::make_shared<peer_target>(j, place_.part, home_, outbox_, owner_.again,
+                                                      last_batch_);
+  to->set_away(false);
+  to->set_silent(false);
+  all_[j.peer] = std::make_unique<known_peer>(known_peer{to});
   joining_.joined(j.peer);
   next_page_.ask();
   if (!compare_timer_.armed())
@@ -183,14 +194,39 @@ void peer_interests::on(const peer_leaving& l) {
 }
 
 void peer_interests::on(const peer_left& l) {
-  known_peer* p = find_peer(l.peer);
-  if (!p) return;
-  p->to->set_silent(true);
-  for (const std::string& text : p->texts) owner_.on_text(text, *p->to, false);
-  all_[l.peer] = nullptr;
-  if (--joined_ == 0) compare_timer_.cancel();
+  if (known_peer* p = find_peer(l.peer)) {
+    remember(*p);
+    all_[l.peer] = nullptr;
+    while (!all_.empty() && !all_.back()) all_.pop_back();
+  }
+  if (!l.away && former_.contains(l.peer)) {
+    former_[l.peer].to->give_up();
+    forget_former(l.peer);
+  }
+  if (none()) compare_timer_.cancel();
   joining_.told(l.peer);
   release_waiting();
+}
+
+void peer_interests::remember(known_peer& p) {
+  p.to->set_silent(true);
+  p.to->set_away(true);
+  former_interests& former = former_[p.to->number()];
+  former.to = p.to;
+  former.keys.swap(p.keys);
+  former.keys.merge(p.keys);
+  for (const std::string& text : p.texts) {
+    std::string now = when_offline(text);
+    if (now != text) owner_.on_text(now, *p.to, true);
+    former.texts.insert(std::move(now));
+  }
+}
+
+void peer_interests::forget_former(uint32_t number) {
+  const auto former = former_.extract(number);
+  if (!former) return;
+  for (const std::string& text : former.mapped().texts)
+    owner_.on_text(text, *former.mapped().to, false);
 }
 
 // -- what their clients want --------------------------------------------------
@@ -199,6 +235,11 @@ learned peer_interests::on(const learn& l) {
   known_peer* p = find_peer(l.peer);
   if (!p) return {l.question};
   const proto::Interests& i = *l.what;
+  if (l.all_told) forget_former(l.peer);
+  if (const auto former = former_.find(l.peer); former != former_.end()) {
+    for (uint64_t key : i.added()) former->second.keys.erase(key);
+    for (const std::string& text : i.added_text()) former->second.texts.erase(when_offline(text));
+  }
   if (i.has_void_()) forget(*p, i.void_());
   for (uint64_t key : i.added())
     if (is_mine(slot_of(key)) && p->keys.insert(key).second) p->known.add(key);
@@ -219,7 +260,7 @@ learned peer_interests::on(const learn& l) {
   // The peer's actor says it when all parts of that node have told everything.
   p->has_told = p->has_told || (i.complete() && !i.has_part());
   p->has_told ? joining_.told(l.peer) : joining_.heard(l.peer);
-  if (!i.has_digest()) return {l.question};
+  if (!i.has_digest()) return {l.question, p->keys.size()};
   // Nodes with equally many reactors have equal slots in each part.
   const auto& slots = i.digest().slots();
   const auto own = own_slots();
@@ -250,7 +291,10 @@ void peer_interests::forget(known_peer& p, const proto::Interests::Slots& slots)
 }
 
 void peer_interests::on(const forwarded& f) {
-  if (known_peer* p = find_peer(f.peer)) p->to->answered(f);
+  if (known_peer* p = find_peer(f.peer))
+    p->to->answered(f);
+  else if (former_.contains(f.peer))
+    former_[f.peer].to->answered(f);
 }
 
 }  // namespace dunlin

@@ -5,6 +5,9 @@
 // nobody else's. Every 10 s the other nodes get a digest of what they were told. If one of them
 // knows something else, it is told everything again.
 //
+// What a node wanted when it went away with stored sessions holds until it has told all anew.
+// Meanwhile it gets messages (find_receivers), but takes no part in anything else.
+//
 //   peer_interests p(home(), outbox, {part, index, count}, {...});
 //   p.own().add(topic_key("a/b"));  p.when_told([] { ... });  p.tell();
 //   p.find(topic_key("a/b"), [&](peer_target& t) { t.add(item, true); });
@@ -14,6 +17,7 @@
 
 #include <deque>
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
 #include <vector>
@@ -59,7 +63,7 @@ class peer_interests {
   };
   peer_interests(net::reactor& home, outbox& o, const place& p, owner w);
 
-  bool none() const { return joined_ == 0; }
+  bool none() const { return all_.empty(); }
 
   // -- what their clients want --
   template <class F>
@@ -67,6 +71,14 @@ class peer_interests {
     for (const auto& p : all_)
       if (p && p->keys.contains(key)) f(*p->to);
   }
+  // The same, with the nodes that wanted it when they went away.
+  template <class F>
+  void find_receivers(uint64_t key, F&& f) const {
+    find(key, f);
+    for (const auto& [number, p] : former_)
+      if (p.keys.contains(key)) f(*p.to);
+  }
+  bool has_receivers() const { return !none() || !former_.empty(); }
   template <class F>
   void for_each(F&& f) const {
     for (const auto& p : all_)
@@ -76,6 +88,11 @@ class peer_interests {
   peer_actor who(uint32_t number) const {
     const known_peer* p = find_peer(number);
     return p ? p->to->who() : peer_actor();
+  }
+  // The same, also if it is away.
+  peer_actor receiver(uint32_t number) const {
+    const auto p = former_.find(number);
+    return p != former_.end() ? p->second.to->who() : who(number);
   }
   // A peer that is not silent and will not shut down, mostly the same one for a key; ~0: there is
   // none.
@@ -116,7 +133,7 @@ class peer_interests {
   static constexpr uint64_t compare_every_ms = 10'000;
 
   struct known_peer {
-    std::unique_ptr<peer_target> to;
+    std::shared_ptr<peer_target> to;
     absl::flat_hash_set<uint64_t> keys = {};
     absl::flat_hash_set<std::string> texts = {};
     interests_digest known = {};  // of those in the slots of the owner
@@ -125,6 +142,12 @@ class peer_interests {
     uint64_t told = 0;      // the last serial that it has confirmed
     // The next page for a node that is new here. Null: it has been told everything.
     std::unique_ptr<own_interests::position> next = std::make_unique<own_interests::position>();
+  };
+  // What a node wanted when it went away, and has not told again yet.
+  struct former_interests {
+    std::shared_ptr<peer_target> to;
+    absl::flat_hash_set<uint64_t> keys;
+    absl::flat_hash_set<std::string> texts;
   };
   struct waiting {
     uint64_t serial, since_ms;
@@ -138,6 +161,8 @@ class peer_interests {
   void send_pages();
   void send_page(known_peer& p);
   void compare();
+  void remember(known_peer& p);
+  void forget_former(uint32_t number);
   void forget(known_peer& p, const proto::Interests::Slots& slots);
   interests_digest known_of(const known_peer& p, const proto::Interests::Slots& slots) const;
   void release_waiting();
@@ -147,8 +172,8 @@ class peer_interests {
   outbox& outbox_;
   const place place_;
   const owner owner_;
-  std::vector<std::unique_ptr<known_peer>> all_;  // by number; null: it has gone
-  size_t joined_ = 0;
+  std::vector<std::unique_ptr<known_peer>> all_;  // by number; null: it has gone, never the last
+  std::map<uint32_t, former_interests> former_;   // by number
   joining_nodes joining_;
   uint64_t last_batch_ = 0;  // of all peer_targets
 

@@ -63,7 +63,7 @@ struct learn {
   std::shared_ptr<const proto::Interests> what;
   bool all_told = false;  // by all its parts: what it wanted before it was away does not hold
 };
-// The answer to learn: what the part knows of the slots of a digest.
+// The answer to learn: what the part knows of the slots of a digest, or else of all slots.
 struct learned {
   uint32_t question = 0;
   uint64_t count = 0, sum = 0;

@@ -18,21 +18,24 @@ void peer_target::add_for_member(const publish_item& item, const core::filter_pt
 }
 
 void peer_target::append(const publish_item& item, bool sole_receiver, std::string_view member) {
-  if (silent_ && item.msg->qos() == 0 && !item.msg->retain())
+  if (silent_ && item.msg->qos() == 0 && (away_ || !item.msg->retain()))
     return home_.count().forwards_dropped.add();
   home_.count().forwarded.add();
   outbox_.touch(*this);
   if (item.msg->retain()) ++next_.retained;
   core::append_forwarded(*item.msg, {item.slot, sole_receiver, item.route.view(), member},
                          home_.now_ms(), next_.records);
+  promised_ |= item.msg->qos() > 0;
   ++count_;
 }
 
 void peer_target::end_batch(batch_end& b) {
-  const uint64_t obligation = silent_ ? 0 : b.add_obligation();
+  const bool promised = std::exchange(promised_, false);
+  next_.promised |= promised;
+  const uint64_t obligation = silent_ && !(promised && peer_.stores) ? 0 : b.add_obligation();
   const uint64_t number = ++last_batch_;
   if (obligation || !shared_.empty())
-    awaited_.emplace(number, batch{obligation, std::exchange(shared_, {})});
+    awaited_.emplace(number, batch{obligation, std::exchange(shared_, {}), promised});
   next_.batches.push_back(number);
   next_.counts.push_back(std::exchange(count_, 0));
   if (next_.records.size() >= records_bytes_max) send();
@@ -65,8 +68,16 @@ void peer_target::set_silent(bool silent) {
   if (!silent) return;
   for (auto& [number, b] : std::exchange(awaited_, {})) {
     for (dispatch_again& d : b.shared) again_(std::move(d));
-    if (b.obligation) outbox_.obligation_met(b.obligation);
+    if (b.promised && peer_.stores)
+      awaited_.emplace(number, batch{b.obligation, {}, true});
+    else if (b.obligation)
+      outbox_.obligation_met(b.obligation);
   }
+}
+
+void peer_target::give_up() {
+  peer_.stores = false;
+  set_silent(true);
 }
 
 }  // namespace dunlin

@@ -43,8 +43,14 @@ class peer_target final : public relay {
   void send() override;
 
   void answered(const forwarded& f);
-  // Nobody waits for a silent node. It gets QoS 1, QoS 2 and retained messages when it comes back.
+  // Nobody waits for a silent node, only for this node's disk if that one stores sessions. It gets
+  // QoS 1, QoS 2 and retained messages when it comes back.
   void set_silent(bool silent);
+  // It is no member of the cluster now, but its stored sessions will be back.
+  void set_away(bool away) { away_ = away; }
+  bool is_away() const { return away_; }
+  // No answer will come any more.
+  void give_up();
   bool is_silent() const { return silent_; }
   size_t unanswered() const { return awaited_.size(); }  // batches
 
@@ -56,19 +62,21 @@ class peer_target final : public relay {
   struct batch {
     uint64_t obligation = 0;                  // 0: no publisher waits
     std::vector<dispatch_again> shared = {};  // its messages for members of shared subscriptions
+    bool promised = false;                    // some of its messages have QoS 1 or 2
   };
 
   void append(const publish_item& item, bool sole_receiver, std::string_view member);
 
-  const peer_joined peer_;
+  peer_joined peer_;
   net::reactor& home_;
   outbox& outbox_;
   const lost& again_;
   uint64_t& last_batch_;
   forward next_;
-  bool silent_ = false;
+  bool silent_ = false, away_ = false;
   uint32_t count_ = 0;                            // messages of the present batch
   std::vector<dispatch_again> shared_;            // among them
+  bool promised_ = false;                         // as in batch
   absl::flat_hash_map<uint64_t, batch> awaited_;  // by number
 };
 

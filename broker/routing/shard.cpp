@@ -118,8 +118,8 @@ void shard::match(std::string_view topic) {
     else
       last_.entries.push_back(e);
   });
-  if (peers_ && !peers_->none())
-    peers_->find(topic_key(topic), [&](peer_target& p) { add_peer(&p); });
+  if (peers_ && peers_->has_receivers())
+    peers_->find_receivers(topic_key(topic), [&](peer_target& p) { add_peer(&p); });
   last_.topic.assign(topic);
   last_.valid = true;
   const auto& meters = settings_->topics.meters;
@@ -233,7 +233,11 @@ inline void shard::route(const entry& e, const publish_item& item, const core::p
 
 // A retained message goes to every node: a subscriber may come anywhere.
 void shard::route_to_peers(const publish_item& item, bool sole_receivers) {
-  if (item.msg->retain()) return peers_->for_each([&](peer_target& p) { p.add(item, false); });
+  if (item.msg->retain()) {
+    for (peer_target* p : last_.peers)
+      if (p->is_away()) p->add(item, false);
+    return peers_->for_each([&](peer_target& p) { p.add(item, false); });
+  }
   const bool alone = sole_receivers && last_.peers.size() == 1;
   for (peer_target* p : last_.peers) p->add(item, alone);
 }

@@ -8,8 +8,14 @@ namespace dunlin {
 
 void shard::route_to_group(group& g, const publish_item& item, const core::publisher& from,
                            size_t expected, bool again) {
-  if (group::member* m = groups_.pick(g, item.routed_to(), from, settings_->topics))
-    give(g, *m, item, expected, again);
+  group::member* m = groups_.pick(g, item.routed_to(), from, settings_->topics);
+  if (!m) return;
+  // All are offline. One whose node is here can give the message to the first that comes back.
+  const auto is_here = [](const group::member& i) { return !i.node || !i.node->is_away(); };
+  if (auto& all = g.of.members(); !is_here(*m)) [[unlikely]]
+    if (const auto other = std::find_if(all.begin(), all.end(), is_here); other != all.end())
+      m = &*other;
+  give(g, *m, item, expected, again);
 }
 
 void shard::give(group& g, group::member& m, const publish_item& item, size_t expected,

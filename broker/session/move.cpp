@@ -49,6 +49,7 @@ session_move& session_move::begin(session& s, const peer_actor& other) {
 void session_move::on(const transfer& t) {
   session& s = session_;
   const bool came = side_.comes();
+  if (came) steps_.push_back(t.what);
   if (!side_.on({t.what, t.messages}, s.home().now_ms()))
     log::error("session_damaged", {{"client_id", s.client_id()}});
   if (t.what->step() == Transfer::RELEASE) {
@@ -67,6 +68,11 @@ void session_move::on(const transfer& t) {
 // The client has connected to another node, which takes the session or has a later one.
 void session_move::give_up_client(session& s, const transfer& t) {
   const bool taken = t.what->step() == Transfer::TAKE;
+  if (!taken) drop_will(s);  // the client came back there some time ago
+  if (t.what->clean_start() && !taken) {
+    s.home().count().sessions.sub();
+    return s.end(end_reason::elsewhere);
+  }
   if (t.what->clean_start()) {
     s.past().add({}, 1);  // the session lives until everybody has its client's will
     s.end(end_reason::elsewhere);
@@ -75,7 +81,6 @@ void session_move::give_up_client(session& s, const transfer& t) {
     m.wait_for_answers();
     return m.go_on();
   }
-  if (!taken) drop_will(s);  // the client came back there some time ago
   s.disconnect(departure::taken_over, reason::session_taken_over,
                "the client has connected to another node");
   // The session has ended with its connection. After a TAKE the registry ends it, unless its client
@@ -113,6 +118,7 @@ bool session_move::on_timer() {
 }
 
 void session_move::answered(uint32_t question) {
+  if (question == moving::step_is_safe) --unsafe_steps_;
   side_.answered(question);
   go_on();
 }
@@ -121,7 +127,7 @@ void session_move::go_on() {
   session& s = session_;
   const bool ended = side_.at() == moving::session_side::state::ending;
   side_.go_on(s.state().from_client.unanswered(), s.home().now_ms());
-  if (side_.at() != moving::session_side::state::gone) return;
+  if (side_.at() != moving::session_side::state::gone || unsafe_steps_ > 0) return;
   if (ended) s.past().shard_answered();
   end_storing(s);
   core::tally not_dropped;
@@ -133,7 +139,14 @@ void session_move::go_on() {
 void session_move::send(moving::step m, uint64_t messages) {
   session_.home().count().published.sub(messages);
   session_.home().count().queued.sub(messages);
-  session_.send(other_, transfer{{}, std::move(m.what), std::move(m.messages)});
+  transfer t{{}, std::move(m.what), std::move(m.messages)};
+  if (t.what->step() == Transfer::STATE && session_.status().is_stored()) {
+    ++unsafe_steps_;
+    t.safe = [who = caf::actor_cast<session_actor>(&session_)] {
+      caf::anon_send(who, subscribed{moving::step_is_safe});
+    };
+  }
+  session_.send(other_, std::move(t));
 }
 
 void session_move::ask_other() {
@@ -150,7 +163,13 @@ void session_move::return_shared() {
 
 // -- the session comes --------------------------------------------------------
 
-uint32_t session_move::begin_with(core::session_copy& c) { return session_.begin_with(c); }
+uint32_t session_move::begin_with(core::session_copy& c) {
+  const uint32_t answers = session_.begin_with(c);
+  steps_.clear();
+  if (!side_.comes() || !session_.status().is_stored()) return answers;
+  when_stored(session_, subscribed{moving::joined_shards});
+  return answers + 1;
+}
 
 bool session_move::hold(deliver& d) {
   if (side_.comes()) {
@@ -178,10 +197,16 @@ void session_move::stop() {
 
 void session_move::expect_another() {
   side_.expect_another();
+  awaits_node_ = session_.node().disk != nullptr;
   session_.home().timers().set(end_timer_, session_.home().now_ms() + late_max_ms);
 }
 
-void session_move::end() { session_.move().reset(); }
+void session_move::end() {
+  if (!awaits_node_) return session_.move().reset();
+  awaits_node_ = session_.node().nodes_away > 0;
+  side_.save_memory();
+  session_.home().timers().set(end_timer_, session_.home().now_ms() + late_max_ms);
+}
 
 // -- two sessions of one client -----------------------------------------------
 

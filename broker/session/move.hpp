@@ -4,6 +4,7 @@
 // A part of its session, from the first step of a move until a minute after the last one.
 #pragma once
 
+#include <memory>
 #include <vector>
 
 #include "broker/moving/session_side.hpp"
@@ -56,6 +57,10 @@ class session_move final : private moving::session_side::effects {
   peer_actor other_;
   moving::session_side side_;
   std::vector<deliver> held_;
+  // Whose messages are not stored yet: the other node keeps them so long (peers/confirmations.hpp).
+  std::vector<std::shared_ptr<const proto::Transfer>> steps_;
+  uint32_t unsafe_steps_ = 0;  // that were sent
+  bool awaits_node_ = false;   // that has another session of the client
   net::member_timer<&session_move::end> end_timer_{*this};
 };
 

@@ -69,11 +69,12 @@ registry::behavior_type registry::make_behavior() {
           },
           [this](const peer_joined& p) {
             peers_->on(p);
+            relocations_->found();
             lost_->ask();
             find_keepers(registry_entry::nobody);
           },
           [this](const peer_silent& p) {
-            if (p.silent) relocations_->lost(p.peer);
+            p.silent ? relocations_->lost(p.peer) : relocations_->found();
             peers_->on(p);
             lost_->on(p);
             if (!p.silent) find_keepers(registry_entry::nobody);
@@ -96,7 +97,7 @@ registry::behavior_type registry::make_behavior() {
           },
           [this](const keep_will& w) { keep(w); },
           [this](const publish_orphan& o) { publish(o); },
-          [this](const hand_over_sessions&) { relocations_->push_all(); }};
+          [this](const hand_over_sessions& h) { relocations_->on(h); }};
 }
 
 // What batches have brought so far leaves before anything else is handled.
@@ -129,12 +130,14 @@ void registry::open_here(open_session& o) {
   if (e.will_keeper == registry_entry::no_client) e.will_keeper = registry_entry::no_will;
   attach_connection a{std::move(o.connection), std::move(o.request), existed, e.epoch};
   if (lost_) lost_->came(client_id);
-  if (!peers_ || existed) return send(e.who, std::move(a));
+  if (!peers_) return send(e.who, std::move(a));
+  if (a.request->clean_start) relocations_->begun_anew(client_id, e.epoch);
   // Another node that has the client does not answer. It hears of this CONNECT when it does.
-  peers_->find(client_key(client_id), [&](const peer_target& p) {
-    a.has_another = !a.request->clean_start;
-    relocations_->claim(client_id, p.number());
+  peers_->find_receivers(client_key(client_id), [&](const peer_target& p) {
+    if (!existed || p.is_away()) a.has_another = !a.request->clean_start;
+    if (!existed) relocations_->claim(client_id, p.number());
   });
+  if (existed) return send(e.who, std::move(a));
   // CONNACK means that messages for the client find it from every node.
   peers_->when_told(
       [who = e.who, a = std::move(a)]() mutable { caf::anon_send(who, std::move(a)); });
@@ -258,7 +261,20 @@ void registry::find_keepers(uint32_t peer) {
 void registry::publish(const publish_orphan& o) {
   const registry_entry* here = find(o.client_id);
   bool elsewhere = here && here->will_keeper != registry_entry::no_client;
-  if (peers_) peers_->find(client_key(o.client_id), [&](const peer_target&) { elsewhere = true; });
+  peer_actor restarted;
+  if (peers_)
+    peers_->find(client_key(o.client_id), [&](const peer_target& p) {
+      if (p.number() == o.dead_peer)
+        restarted = p.who();
+      else
+        elsewhere = true;
+    });
+  if (restarted && !elsewhere) {
+    // The session may be from that node's disk. Only it knows whether the client has come back.
+    auto due = std::make_shared<core::will>(*o.what);
+    due->delay_s = 0;
+    return send(restarted, keep_will{o.client_id, std::move(due), true});
+  }
   if (elsewhere || (lost_ && lost_->came_back(o.client_id))) return;
   log::info("will_of_dead_node", {{"client_id", o.client_id}, {"topic", o.what->msg->topic()}});
   router& r = router::of_this_thread();
@@ -281,8 +297,10 @@ bool registry::publish_elsewhere(const publish_item& item, const core::publisher
   const bool from_peer = from.what == core::publisher::kind::peer;
   if (!peers_ || (from_peer && !item.may_be_passed_on())) return false;
   std::vector<peer_target*> there;
-  peers_->find(client_key(node_context::p2p_target(item.routed_to())),
-               [&](peer_target& p) { there.push_back(&p); });
+  const uint64_t key = client_key(node_context::p2p_target(item.routed_to()));
+  const auto add = [&there](peer_target& p) { there.push_back(&p); };
+  peers_->find(key, add);
+  if (there.empty()) peers_->find_receivers(key, add);
   for (peer_target* p : there) {
     if (from_peer)
       p->add(item.passed_on(), false);

@@ -66,13 +66,18 @@ void relocations::tick() {
   peers_.tell();  // registry::handled() does not run after a timer
 }
 
+void relocations::on(const hand_over_sessions& h) {
+  pushes_patiently_ = h.patiently;
+  push_all();
+}
+
 void relocations::push_all() {
   const std::vector<node> takers = side_.takers();
   for (const std::string& client_id : registry_.some_sessions(pushed_at_once)) {
     const registry_entry* e = registry_.find(client_id);
     if (!e || side_.leaves(client_id)) continue;
     if (takers.empty()) {
-      registry_.lose(*e);
+      if (!pushes_patiently_) registry_.lose(*e);
       continue;
     }
     // The node that keeps the client's will gets the session too: it knows whether the client comes
@@ -94,7 +99,7 @@ std::optional<uint32_t> relocations::epoch(const std::string& client_id) const {
 
 std::vector<node> relocations::who_has(const std::string& client_id, bool with_silent) const {
   std::vector<node> all;
-  peers_.find(client_key(client_id), [&](const peer_target& p) {
+  peers_.find_receivers(client_key(client_id), [&](const peer_target& p) {
     if (with_silent || !p.is_silent()) all.push_back(p.number());
   });
   return all;
@@ -110,14 +115,20 @@ std::vector<node> relocations::reachable() const {
 
 bool relocations::shuts_down() const { return registry_.node().draining; }
 
+bool relocations::expects_nodes() const {
+  const node_context& n = registry_.node();
+  if (!n.disk || n.draining) return false;
+  return !n.joined || (n.nodes_away > 0 && now_ms() < found_ms_ + finding_ms);
+}
+
 // -- what it does -------------------------------------------------------------
 
 transfer relocations::carry(node other, moving::step s) const {
-  return {peers_.who(other), std::move(s.what), std::move(s.messages)};
+  return {peers_.receiver(other), std::move(s.what), std::move(s.messages)};
 }
 
 void relocations::send(node to, moving::step s) {
-  if (const auto who = peers_.who(to)) registry_.send(who, carry(to, std::move(s)));
+  if (const auto who = peers_.receiver(to)) registry_.send(who, carry(to, std::move(s)));
 }
 
 void relocations::ask_fence(node of, const std::string& client_id, uint64_t number) {

@@ -28,9 +28,14 @@ class relocations final : private moving::registry_side::effects {
   void on(const session_arrived& a);
   void on(const fence_passed& f);
   // This node shuts down: it asks the others to take its sessions, some at a time.
-  void push_all();
+  void on(const hand_over_sessions& h);
   // A node is silent or gone: nobody waits for it.
   void lost(uint32_t peer);
+  // A node has joined, or is heard again.
+  void found() { found_ms_ = now_ms(); }
+  void begun_anew(const std::string& client_id, uint32_t epoch) {
+    side_.begun_anew(client_id, epoch);
+  }
   // The session of this client has ended here.
   void ended(const std::string& client_id);
   // Another node has told its clients.
@@ -41,11 +46,14 @@ class relocations final : private moving::registry_side::effects {
 
  private:
   static constexpr size_t pushed_at_once = 1000;
+  // When a split ends, the other nodes are found within this time after the first one.
+  static constexpr uint64_t finding_ms = 3000;
 
   std::optional<uint32_t> epoch(const std::string& client_id) const override;
   std::vector<moving::node> who_has(const std::string& client_id, bool with_silent) const override;
   std::vector<moving::node> reachable() const override;
   bool shuts_down() const override;
+  bool expects_nodes() const override;
 
   void send(moving::node to, moving::step s) override;
   void ask_fence(moving::node of, const std::string& client_id, uint64_t number) override;
@@ -61,11 +69,14 @@ class relocations final : private moving::registry_side::effects {
   uint64_t now_ms() const;
   void watch();  // calls tick() soon, while a session moves
   void tick();
+  void push_all();
 
   registry& registry_;
   peer_interests& peers_;
   moving::registry_side side_;
   absl::flat_hash_map<std::string, open_session> waiting_;  // by client ID
+  uint64_t found_ms_ = 0;
+  bool pushes_patiently_ = false;
   net::member_timer<&relocations::tick> timer_{*this};
   net::member_timer<&relocations::push_all> push_timer_{*this};
 };

@@ -151,7 +151,8 @@ void session::on(accepted& a) {
 }
 
 void session::on(subscribed& s) {
-  if (s.token == moving::left_shards || s.token == moving::joined_shards) {
+  if (s.token == moving::left_shards || s.token == moving::joined_shards ||
+      s.token == moving::step_is_safe) {
     if (move_) move_->answered(s.token);
     return;
   }
@@ -208,7 +209,7 @@ void session::begin(attach_connection& a) {
                                                  state_.will_due_ms() <= home().now_ms());
   enter(phase::active);
   if (a.has_another) {
-    move_ = std::make_unique<session_move>(*this, peer_actor());
+    if (!move_) move_ = std::make_unique<session_move>(*this, peer_actor());
     move_->expect_another();
   }
   if (!kept)
@@ -385,6 +386,7 @@ uint32_t session::begin_with(core::session_copy& c) {
   connects_.set_epoch(c.epoch);
   if (c.out_of_step) connects_.set_out_of_step();
   const bool subscribes = !c.subscriptions.empty();
+  if (subscribes) connects_.note_subscribing();
   const bool is_new_here = store_copy(*this, c);
   home().count().subscriptions.add(core::restore(state_, c, home().now_ms()));
   if (is_new_here) store_head(*this);

@@ -47,6 +47,8 @@ core::session_copy copy_of(store::stored_session&& s, const node_context& n, uin
 
 void restore(registry& r, stored&& of_client) {
   auto& [s, messages] = of_client;
+  // It had left for another node, and was back before the former copy could be deleted.
+  if (const registry_entry* former = r.find(s.head.client_id)) r.end(*former, end_reason::expired);
   const registry_entry& e = r.make(s.head.client_id, r.home());
   e.epoch = s.head.epoch;
   e.will_keeper = registry_entry::no_client;

@@ -57,3 +57,10 @@ dunlin_library(
         "//broker/store:pieces",
     ],
 )
+
+dunlin_library(
+    name = "fake_peer_disk",
+    testonly = True,
+    hdrs = ["fake_peer_disk.hpp"],
+    deps = ["//broker/peers:peer_disk"],
+)

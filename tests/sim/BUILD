@@ -52,6 +52,8 @@ dunlin_library(
         ":world",
         "//broker/peers:peer",
         "//tests/fakes:fake_connection",
+        "//tests/fakes:fake_peer_disk",
+        "//tests/fakes:fake_store",
         "//tests/fakes:random",
     ],
 )

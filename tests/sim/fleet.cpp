@@ -29,6 +29,7 @@ void fleet::connect(device& d) {
   for (size_t i = 0; i < nodes_.size() && !nodes_.runs(at); ++i) at = (at + 1) % nodes_.size();
   if (!nodes_.runs(at)) return;
   if (d.connection > 0 && d.wants == wish::here) ++d.losses;  // the node ends the former connection
+  if (d.wants == wish::here && !d.online && d.c->open()) d.c->lose();  // it has waited in vain
   d.story += " connects@" + std::to_string(at) + ":" + std::to_string(nodes_.now_ms());
   d.wants = wish::here;
   d.online = false;
@@ -80,7 +81,6 @@ void fleet::read(device& d) {
   }
   if (d.wants != wish::here) return;
   const bool late = !d.online && nodes_.now_ms() > d.since_ms + patience_ms;
-  if (late && d.c->open()) d.c->lose();
   if (late || !d.c->open()) connect(d);
 }
 

@@ -3,7 +3,11 @@
 #include <algorithm>
 #include <deque>
 #include <functional>
+#include <map>
 #include <memory>
+
+#include "tests/fakes/fake_peer_disk.hpp"
+#include "tests/fakes/fake_store.hpp"
 
 namespace dunlin::sim {
 namespace {
@@ -39,9 +43,23 @@ class slow_names {
 
 }  // namespace
 
+struct nodes::disk {
+  fakes::fake_store::disk sessions;
+  std::map<std::string, fakes::fake_peer_disk::content> peers;
+  fakes::fake_store* store = nullptr;  // of the present process
+  bool hangs = false;
+
+  void work() {
+    if (hangs) return;
+    store->release();
+    store->hold();
+    for (auto& [name, p] : peers) p.work();
+  }
+};
+
 nodes::nodes(fakes::seeded_random& r, const std::vector<size_t>& reactors,
-             const proto::Limits& limits)
-    : random_(r), limits_(limits), nodes_(reactors.size()) {
+             const proto::Limits& limits, std::optional<proto::Store> store)
+    : random_(r), limits_(limits), store_(std::move(store)), nodes_(reactors.size()) {
   for (size_t i = 0; i < reactors.size(); ++i) nodes_[i].reactors = reactors[i];
   for (size_t i = 0; i < reactors.size(); ++i) start(i);
   for (int i = 0; i < 1000 && !all_ready(); ++i) advance(step_ms_);
@@ -55,12 +73,22 @@ nodes::~nodes() {
   for (node& n : nodes_)
     if (n.w) ended_.push_back(std::move(n.w));
   for (auto& w : ended_) w->run();
+  for (node& n : nodes_)
+    if (n.stored)
+      for (auto& [name, p] : n.stored->peers) p.jobs.clear();  // they hold sessions
   clients_.clear();
 }
 
 void nodes::start(size_t i) {
   node& n = nodes_[i];
-  n.w = std::make_unique<world>(limits_, n.reactors, nodes_.size() > 1);
+  std::unique_ptr<fakes::fake_store> store;
+  if (store_) {
+    if (!n.stored) n.stored = std::make_shared<disk>();
+    store = std::make_unique<fakes::fake_store>(n.stored->sessions, static_cast<int64_t>(now_ms_));
+    n.stored->store = store.get();
+  }
+  n.w = std::make_unique<world>(limits_, n.reactors, nodes_.size() > 1, std::move(store));
+  if (store_) n.stored->store->hold();
   // The clocks of two machines do not quite agree.
   n.w->pass(random_.below(1000));
   n.w->run();
@@ -76,6 +104,11 @@ void nodes::start(size_t i) {
   for (size_t k = 0; k < nodes_.size(); ++k) o.config.add_seeds(address(k));
   o.resolve = [names = std::make_shared<slow_names>(n.w->reactor(0))](
                   const std::string& seed, auto found) { names->resolve(seed, found); };
+  if (store_)
+    o.away = {[d = n.stored.get()](const std::string& name, net::reactor&) {
+                return std::make_unique<fakes::fake_peer_disk>(d->peers[name]);
+              },
+              store_->away_s() * 1000ull, store_->away_bytes_max()};
   o.replaced = [](const proto::Member&, bool) {};
   o.dial = net_.start(address(i), n.w->reactor(0),
                       [w = n.w.get()](net::connection_ptr c) { w->others().accept(std::move(c)); });
@@ -86,9 +119,18 @@ void nodes::kill(size_t i) {
   node& n = nodes_[i];
   n.alive = n.paused = false;
   net_.end(address(i));
+  if (n.stored)
+    for (auto& [name, p] : n.stored->peers) p.jobs.clear();
   for (guest& g : clients_)
     if (g.at == i && g.c.open()) g.c.lose(), g.c.forget_connection();
   ended_.push_back(std::move(n.w));
+}
+
+void nodes::hang_disk(size_t i, bool hangs) { nodes_[i].stored->hangs = hangs; }
+
+void nodes::fill_disk(size_t i, bool full) {
+  nodes_[i].stored->store->fill_disk(full);
+  for (auto& [name, p] : nodes_[i].stored->peers) p.full = full;
 }
 
 void nodes::cut(size_t a, size_t b) {
@@ -152,6 +194,8 @@ void nodes::advance(uint64_t ms) {
     net_.pass(step_ms_);
     for (node& n : nodes_)
       if (n.alive) n.w->pass(step_ms_);
+    for (node& n : nodes_)
+      if (n.stored && n.alive && !n.paused && !random_.one_in(3)) n.stored->work();
     work();
   }
 }
@@ -159,6 +203,7 @@ void nodes::advance(uint64_t ms) {
 void nodes::run() {
   constexpr int patience = 300;  // steps
   work();
+  if (store_) advance(30 * step_ms_);
   for (int i = 0; i < patience && net_.is_busy(); ++i) advance(step_ms_);
 }
 

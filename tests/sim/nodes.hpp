@@ -8,6 +8,7 @@
 
 #include <deque>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -19,9 +20,10 @@ namespace dunlin::sim {
 class nodes {
  public:
   // One node for each number of reactors. They have found each other when this returns. A single
-  // one does not look for others.
+  // one does not look for others. With `store`, each has a disk that outlives its process, and
+  // takes a step of the clock or some for a write.
   explicit nodes(fakes::seeded_random& r, const std::vector<size_t>& reactors = {1, 1, 1},
-                 const proto::Limits& limits = {});
+                 const proto::Limits& limits = {}, std::optional<proto::Store> store = {});
   ~nodes();
 
   size_t size() const { return nodes_.size(); }
@@ -54,6 +56,9 @@ class nodes {
   void kill(size_t i);
   void start(size_t i);
   bool runs(size_t i) const { return nodes_[i].alive; }
+  // Its disk takes no more writes, or does so again.
+  void hang_disk(size_t i, bool hangs = true);
+  void fill_disk(size_t i, bool full = true);
   // Both ways.
   void cut(size_t a, size_t b);
   void heal(size_t a, size_t b);
@@ -61,7 +66,9 @@ class nodes {
   bool all_ready() const;
 
  private:
+  struct disk;
   struct node {
+    std::shared_ptr<disk> stored;  // null: it has none
     std::unique_ptr<world> w;
     size_t reactors = 1;
     bool alive = false, paused = false;
@@ -76,6 +83,7 @@ class nodes {
 
   fakes::seeded_random& random_;
   const proto::Limits limits_;
+  const std::optional<proto::Store> store_;
   uint64_t now_ms_ = 1'000'000, step_ms_ = 10;
   network net_{random_};
   std::vector<node> nodes_;

@@ -72,6 +72,7 @@ struct place final : registry_side::effects {
     return {has_client.begin(), has_client.end()};
   }
   std::vector<node> reachable() const override;
+  bool expects_nodes() const override { return false; }
   bool shuts_down() const override { return false; }
   void send(node to, step s) override;
   void ask_fence(node of, const std::string&, uint64_t number) override;

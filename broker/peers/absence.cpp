@@ -1,0 +1,68 @@
+#include "broker/peers/absence.hpp"
+
+#include <utility>
+
+#include "base/log.hpp"
+
+namespace dunlin {
+
+absence::absence(const local_parts& p, const peer_options& o, node_link& l, answered a)
+    : parts_(p), options_(o), link_(l), answered_(std::move(a)) {
+  if (!o.away->disks) return;
+  disk_backlog::effects& self = *this;
+  backlog_ = std::make_unique<disk_backlog>(self, o.away->disks(l.name(), p.self.home()),
+                                            o.self->node.incarnation(), o.away->bytes_max);
+}
+
+void absence::met() {
+  if (!backlog_) return;
+  timer_.cancel();
+  last_loss_ = nullptr;
+  if (!link_.they_store()) return give_up("it has started without its stored sessions");
+  keeps_ = true;
+  silence_changed();
+}
+
+void absence::silence_changed() {
+  if (!backlog_) return;
+  const bool here = link_.is_known() && !link_.is_silent();
+  here&& keeps_ ? backlog_->is_here(link_.their_process()) : backlog_->is_away();
+  const bool away = keeps_ && !here;
+  if (std::exchange(counted_, away) != away)
+    away ? ++parts_.node.nodes_away : --parts_.node.nodes_away;
+}
+
+void absence::forgotten() {
+  if (!keeps_) return parts_.tell_all(peer_left{parts_.peer});
+  backlog_->is_forgotten();
+  if (!has_sessions_ && !backlog_->has_stored()) return give_up("it has gone without sessions");
+  parts_.tell_all(peer_left{parts_.peer, true});
+  silence_changed();
+  net::reactor& home = parts_.self.home();
+  home.timers().set(timer_, home.now_ms() + options_.away->ms);
+}
+
+void absence::give_up(const char* why) {
+  if (!backlog_) return;
+  timer_.cancel();
+  backlog_->give_up(why);
+  if (std::exchange(keeps_, false)) parts_.tell_all(peer_left{parts_.peer});
+  silence_changed();
+}
+
+void absence::lost(uint64_t messages, const char* why) {
+  if (messages == 0) return;
+  parts_.self.home().count().forwards_lost.add(messages);
+  if (std::exchange(last_loss_, why) != why)
+    log::warn("messages_lost", {{"node", link_.name()}, {"messages", messages}, {"why", why}});
+}
+
+int64_t absence::wall_ms() const {
+  return parts_.node.disk->clock_ms() + static_cast<int64_t>(parts_.self.home().now_ms());
+}
+
+void absence::transmit(proto::Frame& header, std::string body) {
+  link_.ours.send(header, std::move(body));
+}
+
+}  // namespace dunlin

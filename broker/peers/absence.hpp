@@ -1,0 +1,57 @@
+// What this node does for another one whose stored sessions are away: from its silence or its death
+// until it is back, or until store.away_s is over. The shards and registries go on sending what its
+// clients wanted, and the backlog (disk_backlog.hpp) keeps it.
+//
+// A part of the peer. It does nothing unless both nodes store sessions.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "broker/peers/disk_backlog.hpp"
+#include "broker/peers/link.hpp"
+#include "broker/peers/local_parts.hpp"
+
+namespace dunlin {
+
+class absence final : private disk_backlog::effects {
+ public:
+  using answered = std::function<void(const proto::Answers&)>;
+  absence(const local_parts& p, const peer_options& o, node_link& l, answered a);
+
+  // Null: nothing is kept for the node beyond what the link keeps.
+  disk_backlog* kept() const { return keeps_ ? backlog_.get() : nullptr; }
+
+  // -- as in node_link::user --
+  void met();
+  void silence_changed();
+  void forgotten();
+
+  void has_sessions(bool any) { has_sessions_ = any; }
+  // An operator says that it does not come back.
+  void removed() { give_up("an operator has removed it"); }
+
+  void lost(uint64_t messages, const char* why) override;
+
+ private:
+  int64_t wall_ms() const override;
+  void transmit(proto::Frame& header, std::string body) override;
+  void answer(const proto::Answers& a) override { answered_(a); }
+
+  void lose_patience() { give_up("it was away for longer than store.away_s"); }
+  void give_up(const char* why);
+
+  const local_parts& parts_;
+  const peer_options& options_;
+  node_link& link_;
+  const answered answered_;
+  std::unique_ptr<disk_backlog> backlog_;  // null: this node has no disk
+  bool keeps_ = false, has_sessions_ = false;
+  bool counted_ = false;             // in node_context::nodes_away
+  const char* last_loss_ = nullptr;  // the log tells each cause once for an absence
+  net::member_timer<&absence::lose_patience> timer_{*this};
+};
+
+}  // namespace dunlin
