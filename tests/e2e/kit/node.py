@@ -2,6 +2,7 @@
 
     node = Dunlin(binary, folder); node.start(); ... node.kill9(); node.start(); ... node.stop()
 """
+import fcntl
 import itertools
 import json
 import os
@@ -23,6 +24,9 @@ SANITIZER_MARKS = ("WARNING: ThreadSanitizer", "ERROR: AddressSanitizer", "ERROR
 # the node binds it. Several test processes at once begin at different places.
 PORTS = range(11000, 24000)
 _next_port = itertools.count(os.getpid() * 211)
+# A port is free, too, while its node starts again. So a process holds a lock on one byte of this
+# file for each port that it has taken, until it ends.
+_taken = os.open(f"/tmp/dunlin-test-ports-{os.getuid()}", os.O_CREAT | os.O_RDWR, 0o600)
 
 
 def free_ports(count):
@@ -31,6 +35,7 @@ def free_ports(count):
         with socket.socket() as s:
             s.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
             try:
+                fcntl.lockf(_taken, fcntl.LOCK_EX | fcntl.LOCK_NB, 1, PORTS[n % len(PORTS)])
                 s.bind(("127.0.0.1", PORTS[n % len(PORTS)]))
             except OSError:
                 continue
