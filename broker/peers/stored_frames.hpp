@@ -1,4 +1,4 @@
-// The part of a backlog (disk_backlog.hpp) that is on the disk: a queue that is read from its front, and
+// The part of a disk_backlog that is on the disk: a queue that is read from its front, and
 // from there again when the other node was away before it has confirmed everything.
 //
 //   stored_frames s(std::move(disk));

@@ -234,14 +234,26 @@ dunlin_library(
     deps = [":nodes"],
 )
 
-dunlin_test(
-    name = "random_cluster_sim_test",
+dunlin_library(
+    name = "time_of_day",
+    testonly = True,
+    srcs = ["time_of_day.cpp"],
+    hdrs = ["time_of_day.hpp"],
+)
+
+[dunlin_test(
+    name = name,
     size = "medium",
     deps = [
         ":cluster_fixture",
         ":fleet",
+        ":time_of_day",
     ],
-)
+) for name in [
+    "away_sim_test",
+    "random_away_sim_test",
+    "random_cluster_sim_test",
+]]
 
 dunlin_test(
     name = "cluster_access_sim_test",

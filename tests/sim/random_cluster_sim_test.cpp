@@ -7,7 +7,6 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
-#include <chrono>
 #include <cstdlib>
 #include <map>
 #include <set>
@@ -19,14 +18,7 @@
 #include "tests/fakes/log_lines.hpp"
 #include "tests/sim/fleet.hpp"
 #include "tests/sim/nodes.hpp"
-
-static const dunlin::sim::nodes* running = nullptr;
-
-// The time of day moves with the simulation: nodes number the CONNECTs of a client by it.
-std::chrono::system_clock::time_point std::chrono::system_clock::now() noexcept {
-  const uint64_t ms = running ? running->now_ms() : 1'000'000;
-  return time_point(std::chrono::hours(24 * 365 * 57) + std::chrono::milliseconds(ms));
-}
+#include "tests/sim/time_of_day.hpp"
 
 namespace dunlin::sim {
 namespace {
@@ -79,10 +71,8 @@ class simulation {
   explicit simulation(uint64_t seed)
       : random_(seed), nodes_(random_, {1, 3, 2}), fleet_(nodes_, random_) {
     log::configure(log::level::error, log::format::text);
-    running = &nodes_;
     for (size_t at = 0; at < nodes_.size(); ++at) add_clients(at);
   }
-  ~simulation() { running = nullptr; }
 
   void run() {
     for (int round = 0; round < 6; ++round) {
@@ -111,9 +101,7 @@ class simulation {
         if (s.late.contains(m.payload) && was_subscribed(s, m)) return name + ": out of order";
       }
     }
-    // Known fault: after a standstill, one run in fifty shows a lost device as online. So only long
-    // rounds judge that, and they name the seeds.
-    return std::getenv("SIM_SEEDS") ? fleet_.fault() : "";
+    return fleet_.fault();
   }
   size_t messages() const { return messages_.size(); }
 
@@ -318,6 +306,7 @@ class simulation {
 
   fakes::seeded_random random_;
   nodes nodes_;
+  const time_of_day clock_{nodes_};
   fleet fleet_;
   std::vector<publisher> publishers_;
   std::vector<subscriber> subscribers_;

@@ -1,0 +1,240 @@
+// Nodes with disks die, stand still or are cut off, and come back with their sessions.
+#include <optional>
+#include <string>
+
+#include "tests/sim/cluster_fixture.hpp"
+#include "tests/sim/time_of_day.hpp"
+
+namespace dunlin::sim {
+namespace {
+
+constexpr uint64_t minute = 60'000;
+const connect_options stored = persistent(7200);
+
+// The client s at node 0 has a stored session that subscribes to t; p is at node 1.
+class AwaySim : public ClusterSim {
+ protected:
+  nodes& begin(const proto::Store& store = {}) {
+    nodes_ = std::make_unique<nodes>(random_, std::vector<size_t>{2, 1, 1}, proto::Limits{}, store);
+    clock_.emplace(*nodes_);
+    s = &nodes_->connect(0, "s", stored);
+    p = &nodes_->connect(1, "p");
+    nodes_->subscribe(*s, "t", 2);
+    return *nodes_;
+  }
+  void wait(uint64_t ms) {
+    nodes_->set_step(50);
+    nodes_->advance(ms);
+    nodes_->set_step(10);
+  }
+  void kill(size_t i) {
+    nodes_->kill(i);
+    wait(2000);
+  }
+  void start_again(size_t i) {
+    nodes_->start(i);
+    wait(8000);
+    EXPECT_TRUE(nodes_->all_ready());
+  }
+  // Returns the code of PUBACK, or -1.
+  int publish(std::string_view payload, std::string_view topic = "t",
+              const mqtt::publish_properties& props = {}) {
+    p->publish(topic, payload, 1, false, props);
+    nodes_->run();
+    const auto got = p->take_packets();
+    return got.empty() ? -1 : static_cast<int>(got[0].code);
+  }
+  std::string come(size_t to, const connect_options& o = stored) {
+    nodes_->begin_connect(to, *s, o);
+    wait(4000);
+    return s->payloads();
+  }
+  uint64_t lost() {
+    return (*nodes_)[1].total([](const metrics::counters& c) -> auto& { return c.forwards_lost; });
+  }
+
+  client *s = nullptr, *p = nullptr;
+  std::optional<time_of_day> clock_;
+};
+
+TEST_F(AwaySim, WhatIsPublishedDuringARestartOfTenMinutesArrivesInOrder) {
+  nodes& n = begin();
+  n.kill(0);
+  p->publish("t", "1", 1);  // before the others know
+  wait(10 * minute);
+  EXPECT_EQ(p->take_packets().size(), 1u);
+  EXPECT_EQ(publish("2"), 0);
+  start_again(0);
+  EXPECT_EQ(publish("3"), 0);
+  EXPECT_EQ(come(0), "1 2 3");
+  EXPECT_EQ(lost(), 0u);
+}
+
+TEST_F(AwaySim, WhatADeadNodeHadTakenAndNotStoredComesAgain) {
+  nodes& n = begin();
+  s->lose();
+  n.hang_disk(0);
+  EXPECT_EQ(publish("1"), -1);
+  kill(0);
+  EXPECT_EQ(p->take_packets().size(), 1u);
+  n.hang_disk(0, false);
+  start_again(0);
+  EXPECT_EQ(come(0), "1");
+}
+
+TEST_F(AwaySim, ASplitOfHoursLosesAndRepeatsNothing) {
+  nodes& n = begin();
+  n.net().cut(nodes::address(0), nodes::address(1));  // it arrives, and its answer does not
+  p->publish("t", "1", 2);
+  n.advance(200);
+  n.cut(0, 1), n.cut(0, 2);
+  wait(120 * minute);
+  p->publish("t", "2", 2);
+  n.run();
+  n.heal(0, 1), n.heal(0, 2);
+  wait(15'000);
+  EXPECT_EQ(s->payloads(), "1 2");
+}
+
+TEST_F(AwaySim, PublishersWaitForTheDiskOfTheirOwnNodeAndHearWhenItIsFull) {
+  nodes& n = begin();
+  kill(0);
+  n.hang_disk(1);
+  EXPECT_EQ(publish("1"), -1);
+  n.hang_disk(1, false);
+  EXPECT_EQ(publish("2"), 0);
+  n.fill_disk(1);
+  EXPECT_EQ(publish("3"), 0x97);
+  n.fill_disk(1, false);
+  EXPECT_EQ(publish("4"), 0);
+  start_again(0);
+  EXPECT_EQ(come(0), "1 2 4");
+}
+
+TEST_F(AwaySim, TheBacklogOutlivesItsOwnNode) {
+  begin();
+  kill(0);
+  EXPECT_EQ(publish("1", "x/p2p/s"), 0);
+  kill(1);
+  start_again(1);
+  start_again(0);
+  EXPECT_EQ(come(2), "1");
+}
+
+TEST_F(AwaySim, MessagesExpireWhileTheyWait) {
+  begin();
+  kill(0);
+  mqtt::publish_properties props;
+  props.message_expiry = 60;
+  publish("short", "t", props);
+  props.message_expiry = 600;
+  publish("long", "t", props);
+  wait(2 * minute);
+  start_again(0);
+  EXPECT_EQ(come(0), "long");
+}
+
+TEST_F(AwaySim, AClientThatWentElsewhereGetsWhatItMissedAndNothingTwice) {
+  nodes& n = begin();
+  s->lose();
+  publish("1");
+  kill(0);
+  publish("2");
+  EXPECT_EQ(come(2), "");
+  n.subscribe(*s, "t");
+  publish("3");
+  wait(10 * minute);
+  publish("4");
+  EXPECT_EQ(s->payloads(), "3 4");
+  start_again(0);
+  EXPECT_EQ(s->payloads(), "1 2");
+}
+
+TEST_F(AwaySim, ACleanStartElsewhereEndsTheSessionOnTheDisk) {
+  begin();
+  kill(0);
+  publish("1");
+  come(2, {});
+  s->disconnect();
+  start_again(0);
+  EXPECT_EQ(publish("2"), 0x10);
+  EXPECT_EQ(come(0), "");
+}
+
+TEST_F(AwaySim, AClientWithoutAStoredSessionGetsNoOldCommands) {
+  begin();
+  come(0, {});
+  kill(0);
+  publish("old", "x/p2p/s");
+  come(2, {});
+  start_again(0);
+  EXPECT_EQ(s->payloads(), "");
+}
+
+TEST_F(AwaySim, OtherMembersOfASharedSubscriptionGetItsShare) {
+  nodes& n = begin();
+  client& other = n.connect(2, "other", stored);
+  n.subscribe(*s, "$share/g/work"), n.subscribe(other, "$share/g/work");
+  kill(0);
+  publish("1", "work"), publish("2", "work");
+  EXPECT_EQ(other.payloads(), "1 2");
+  other.unsubscribe("$share/g/work");
+  n.run();
+  publish("3", "work");
+  start_again(0);
+  EXPECT_EQ(come(0), "3");
+}
+
+TEST_F(AwaySim, TheWillComesThoughItsSessionIsBackAtOnce) {
+  nodes& n = begin();
+  connect_options o = stored;
+  o.will.emplace();
+  o.will->topic = "will", o.will->payload = "gone";
+  come(0, o);
+  n.subscribe(*p, "will");
+  kill(0);
+  start_again(0);
+  EXPECT_EQ(p->payloads(), "gone");
+}
+
+// -- limits --
+
+TEST_F(AwaySim, AFullBacklogKeepsWhatItHasAndCountsTheRest) {
+  proto::Store limits;
+  limits.set_away_bytes_max(10);
+  begin(limits);
+  kill(0);
+  publish("1"), publish("2");
+  EXPECT_EQ(lost(), 1u);
+  start_again(0);
+  EXPECT_EQ(come(0), "1");
+}
+
+TEST_F(AwaySim, ANodeThatIsAwayForTooLongIsGivenUp) {
+  proto::Store limits;
+  limits.set_away_s(100);
+  begin(limits);
+  kill(0);
+  publish("1");
+  wait(2 * minute);
+  EXPECT_EQ(lost(), 1u);
+  EXPECT_EQ(publish("2"), 0x10);
+  start_again(0);
+  publish("3");
+  EXPECT_EQ(come(0), "3");
+}
+
+TEST_F(AwaySim, ANodeThatIsRemovedIsGivenUpEverywhere) {
+  nodes& n = begin();
+  n[0].others().leave();
+  n.run();
+  kill(0);
+  EXPECT_EQ(publish("1"), 0);
+  n[2].others().remove("n0", [](bool removed) { EXPECT_TRUE(removed); });
+  wait(2000);
+  EXPECT_EQ(lost(), 1u);
+  EXPECT_EQ(publish("2"), 0x10);
+}
+
+}  // namespace
+}  // namespace dunlin::sim
