@@ -41,6 +41,8 @@ const std::vector<shape>& shapes() {
       {"POST /api/v1/drain", "Ends the node.", "", nullptr, d(Health()), 202},
       {"GET /api/v1/cluster", "The nodes of the cluster.", "", nullptr, d(Cluster())},
       {"DELETE /api/v1/cluster/nodes/{name}", "Forgets a dead node.", "", nullptr, d(Done())},
+      {"POST /api/v1/cluster/nodes/{name}/empty", "Moves all that a node has to the others.", "",
+       nullptr, d(Health())},
       {"GET /api/v1/troubles", "What is wrong now.", "", nullptr, d(Troubles())},
       {"GET /api/v1/history", "The last hour.", "", nullptr, d(History())},
       {"GET /api/v1/listeners", "The listeners.", "", nullptr, d(Listeners())},

@@ -1,4 +1,6 @@
 // The nodes of the cluster, as this one sees them.
+#include <algorithm>
+
 #include "broker/api/describe.hpp"
 #include "broker/api/proto_json.hpp"
 #include "broker/api/routes.hpp"
@@ -55,6 +57,38 @@ response alone() {
                         "its configuration has no `cluster`");
 }
 
+// Answers with all that would be lost if this node went for good now.
+void empty_this_node(const provider& p, const operate::cluster_facts& f, const respond& done) {
+  if (std::ranges::none_of(f.others, [](const auto& m) { return m.standing == "alive"; }))
+    return done(error_response(409, "no other node is alive that could take its sessions",
+                               "start another node"));
+  Health left;
+  if (!p.empty_node()) left.add_reasons(std::to_string(p.node().sessions) + " sessions");
+  for (const auto& m : f.others)
+    if (!m.link || m.link->backlog_messages > 0)
+      left.add_reasons("messages for node " + clean(m.name) + " (" + m.standing + ")");
+  p.rule_statuses([left, done](const std::vector<rules::rule_status>& all) mutable {
+    for (const auto& r : all)
+      if (r.type != "inbound" && r.lag > 0)
+        left.add_reasons(std::to_string(r.lag) + " messages of rule " + clean(r.id));
+    left.set_status(left.reasons().empty() ? "empty" : "draining");
+    done(json_response(left));
+  });
+}
+
+void empty_node(const std::shared_ptr<const provider>& p, const request& q, const respond& done) {
+  if (!p->cluster) return done(alone());
+  p->cluster([p, q, done](const std::optional<operate::cluster_facts>& f) {
+    if (!f) return done(error_response(503, "the node did not answer in time", "try again"));
+    const std::string& name = q.parameters.at("name");
+    if (name == f->self.name) return empty_this_node(*p, *f, done);
+    if (std::ranges::none_of(f->others, [&](const auto& m) { return m.name == name; }))
+      return done(error_response(404, "no node has the name \"" + clean(name) + '"',
+                                 "see `dunlin cluster status`"));
+    p->ask_node(name, q, done);
+  });
+}
+
 }  // namespace
 
 void add_cluster(router& r, std::shared_ptr<const provider> p) {
@@ -65,6 +99,8 @@ void add_cluster(router& r, std::shared_ptr<const provider> p) {
       done(json_response(describe_cluster(*f, p->now_ms())));
     });
   });
+  r.add("POST", "/api/v1/cluster/nodes/{name}/empty", right::operate,
+        [p](const request& q, const respond& done) { empty_node(p, q, done); });
   r.add("DELETE", "/api/v1/cluster/nodes/{name}", right::operate,
         [p](const request& q, respond done) {
           if (!p->remove_node) return done(alone());
@@ -72,7 +108,7 @@ void add_cluster(router& r, std::shared_ptr<const provider> p) {
           p->remove_node(name, [done, name](bool removed) {
             if (!removed)
               return done(error_response(409, "no dead node has the name \"" + clean(name) + '"',
-                                         "to remove a node that runs, stop it"));
+                                         "empty a node that runs, and then stop it"));
             Done out;
             out.set_count(1);
             done(json_response(out));

@@ -3,6 +3,7 @@
 #include <chrono>
 #include <iostream>
 #include <thread>
+#include <utility>
 
 #include "broker/cli/cluster_text.hpp"
 #include "broker/cli/command_line.hpp"
@@ -125,8 +126,30 @@ int show_status(const node_command& c) {
 }
 
 int list_rules(const node_command& c) { return show(c, "/api/v1/rules", rules_text); }
+
+int empty_node(const node_command& c, const std::string& path) {
+  for (std::string told;; std::this_thread::sleep_for(std::chrono::milliseconds(500))) {
+    api::Health h;
+    if (!understood(ask(c, "POST", path + "/empty"), h)) return failed;
+    if (h.status() == "empty") break;
+    std::string left;
+    for (const auto& reason : h.reasons()) left += (left.empty() ? "" : ", ") + printable(reason);
+    if (std::exchange(told, left) != left) std::cerr << "it still has " << left << '\n';
+  }
+  std::cout << "it is empty and takes no clients: stop it now\n";
+  return ok;
+}
+
 int remove_node(const node_command& c, const std::string& name) {
-  const auto reply = ask(c, "DELETE", "/api/v1/cluster/nodes/" + api::percent_encode(name));
+  const std::string path = "/api/v1/cluster/nodes/" + api::percent_encode(name);
+  api::Cluster cluster;
+  if (!understood(ask(c, "GET", "/api/v1/cluster"), cluster)) return failed;
+  const auto is_gone = [&name](const api::ClusterNode& n) {
+    return n.name() == name && (n.standing() == "dead" || n.standing() == "left");
+  };
+  if (std::none_of(cluster.others().begin(), cluster.others().end(), is_gone))
+    return empty_node(c, path);
+  const auto reply = ask(c, "DELETE", path);
   if (!reply) return failed;
   if (reply->status != 200) return refused(*reply);
   std::cout << "removed\n";
@@ -149,7 +172,7 @@ void add_node_commands(command_line& c) {
   c.ask(
       c.top(), "drain",
       "end a running node: its clients and sessions go to the other nodes before. Without another "
-      "node, sessions are lost",
+      "node, sessions stay on its disk",
       drain_node);
   CLI::App& cluster = c.group("cluster", "look at the cluster that a node belongs to");
   c.ask(cluster, "status", "list its nodes as the asked one sees them, with the links to them",
@@ -159,7 +182,9 @@ void add_node_commands(command_line& c) {
         "follow them",
         rebalance);
   const auto name = std::make_shared<std::string>();
-  c.ask(cluster, "remove", "forget a dead node that does not come back, at all nodes",
+  c.ask(cluster, "remove",
+        "for a node that goes for good: one that runs gives all its sessions to the others; a dead "
+        "one is forgotten, with what waits for it",
         [name](const node_command& n) { return remove_node(n, *name); })
       .add_option("NAME", *name, "the name of the node")
       ->required();

@@ -262,6 +262,7 @@ dunlin_library(
         ":last_wills",
         ":node",
         ":service_manager",
+        ":signals",
         ":store_metrics",
         "//base:log",
         "//base:version",
@@ -280,4 +281,11 @@ dunlin_library(
         "//broker/product:openapi",
         "//broker/store:disk_store",
     ],
+)
+
+dunlin_library(
+    name = "signals",
+    srcs = ["signals.cpp"],
+    hdrs = ["signals.hpp"],
+    deps = [":file_watch"],
 )

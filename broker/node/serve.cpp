@@ -42,6 +42,7 @@
 #include "broker/node/manage.hpp"
 #include "broker/node/node.hpp"
 #include "broker/node/service_manager.hpp"
+#include "broker/node/signals.hpp"
 #include "broker/node/store_metrics.hpp"
 #include "broker/operate/reloader.hpp"
 #include "broker/product/openapi.hpp"
@@ -59,15 +60,6 @@ void raise_open_files() {
     l.rlim_cur = l.rlim_max;
     ::setrlimit(RLIMIT_NOFILE, &l);
   }
-}
-
-sigset_t awaited_signals() {
-  sigset_t s;
-  ::sigemptyset(&s);
-  ::sigaddset(&s, SIGTERM);
-  ::sigaddset(&s, SIGINT);
-  ::sigaddset(&s, SIGHUP);  // reload
-  return s;
 }
 
 std::string random_id() {
@@ -129,13 +121,6 @@ void log_openness(const config& c) {
               {{"why", "access.enforce is off: the node only tells what the roles would refuse"}});
 }
 
-// Whether a signal to stop waits for the main thread.
-bool must_stop() {
-  sigset_t waiting;
-  ::sigpending(&waiting);
-  return ::sigismember(&waiting, SIGTERM) || ::sigismember(&waiting, SIGINT);
-}
-
 // A running node, whose parts are stopped in the order that loses nothing.
 class service {
  public:
@@ -154,6 +139,7 @@ class service {
   absl::Status start();
   // Reads the configuration again and answers who asked for it; on the main thread.
   void reload();
+  void empty_if_asked();
   void stop();
   int exit_code() const { return node_.must_start_again() ? 1 : 0; }
 
@@ -185,7 +171,8 @@ class service {
   std::unique_ptr<api::http_server> product_;  // null without product.address
   // For the API; the reloader belongs to the main thread.
   std::atomic<std::shared_ptr<const loaded_config>> in_force_;
-  std::atomic<bool> ready_{false}, draining_{false};
+  enum class phase : uint8_t { starting, ready, emptying, empty, stopping };
+  std::atomic<phase> phase_{phase::starting};
   std::atomic<bool> refused_{false};  // the last reload
   const std::chrono::steady_clock::time_point started_ = std::chrono::steady_clock::now();
 };
@@ -215,7 +202,7 @@ absl::Status service::start() {
   if (auto s = node_.start_listeners(); !s.ok()) return s;
   log_openness(config_);
   for (const auto& a : node_.listeners().addresses()) log::info("listening", {{"address", a}});
-  ready_ = true;
+  if (phase_ == phase::starting) phase_ = phase::ready;
   backend_->serve_clients();
   log::info("ready", {{"version", version}, {"reactors", node_.reactors().size()}});
   return absl::OkStatus();
@@ -294,11 +281,11 @@ std::shared_ptr<api::provider> service::provide() {
   auto p = std::make_shared<api::provider>();
   p->faults = [this] { return stalled_reactors(node_.context().watches, monotonic_ms()); };
   p->not_ready = [this]() -> std::vector<std::string> {
-    if (draining_) return {"draining"};
+    if (phase_ > phase::ready) return {"draining"};
     if (!node_.has_joined())
       return {node_.is_refused() ? "the other nodes refuse this one: see `dunlin cluster status`"
                                  : "joining the cluster"};
-    if (!ready_) return {"starting"};
+    if (phase_ == phase::starting) return {"starting"};
     return overload_reasons(node_.guard().load.facts());
   };
   std::vector<const metrics::counters*> counters;
@@ -344,8 +331,13 @@ std::shared_ptr<api::provider> service::provide() {
   p->load = &node_.guard().load;
   p->reload = [this](reload_answer done) { ask_reload(std::move(done)); };
   p->drain = [this] {
-    draining_ = true;
+    phase_ = phase::stopping;
     ::kill(::getpid(), SIGTERM);
+  };
+  p->empty_node = [this] {
+    phase now = phase::ready;
+    if (phase_.compare_exchange_strong(now, phase::emptying)) ::kill(::getpid(), SIGUSR1);
+    return now == phase::empty;
   };
   in_force_ = std::make_shared<const loaded_config>(reloader_.now());
   p->configuration = [this] { return in_force_.load(); };
@@ -409,6 +401,7 @@ void service::reload_certificates(operate::reload_outcome& told) {
 
 std::vector<std::string> service::put_in_force(const config& wanted,
                                                const operate::changes& changed) {
+  if (phase_ > phase::ready) return {"the node is being removed from its cluster"};
   if (changed.empty()) return {};  // what a snapshot counts (measured topics) goes on
   if (auto s = backend_->prepare(wanted); !s.ok()) return {std::string(s.message())};
   if (auto faults = node_.listeners().change(to_listeners(wanted)); !faults.empty()) return faults;
@@ -429,8 +422,16 @@ void service::put_rules_in_force(const config& wanted) {
   node_.bind(backend_->rules());
 }
 
+// The process goes on, because Kubernetes and systemd would start it again.
+void service::empty_if_asked() {
+  if (phase_ != phase::emptying) return;
+  backend_->end_commands(std::chrono::steady_clock::now() + rules_stop_max);
+  empty_node(node_, must_stop);
+  if (!must_stop()) phase_ = phase::empty;
+}
+
 void service::stop() {
-  draining_ = true;
+  phase_ = phase::stopping;
   for (const auto& done : take_waiting()) done({.faults = {"the node shuts down"}});
   const std::chrono::seconds at_most(config_.node().drain_s());
   const auto now = std::chrono::steady_clock::now();
@@ -447,17 +448,6 @@ void service::stop() {
   node_.guard().ban_list.close();
   node_.stop();
   node_.context().disk.reset();  // writes what is left
-}
-
-// Waits for a signal. A changed file counts as SIGHUP.
-int next_signal(const sigset_t& signals, std::optional<file_watch>& file) {
-  constexpr timespec between_looks{.tv_sec = 1, .tv_nsec = 0};
-  for (;;) {
-    const int got =
-        file ? ::sigtimedwait(&signals, nullptr, &between_looks) : ::sigwaitinfo(&signals, nullptr);
-    if (got > 0) return got;
-    if (file && file->changed()) return SIGHUP;
-  }
 }
 
 }  // namespace
@@ -482,7 +472,8 @@ int serve(const loaded_config& loaded) {
   }
   tell_service_manager("READY=1");
   int got = next_signal(signals, file);
-  for (; got == SIGHUP; got = next_signal(signals, file)) s->reload();
+  for (; got == SIGHUP || got == SIGUSR1; got = next_signal(signals, file))
+    got == SIGHUP ? s->reload() : s->empty_if_asked();
   log::info("stopping", {{"signal", ::strsignal(got)}});
   tell_service_manager("STOPPING=1");
   s->stop();

@@ -157,7 +157,8 @@ def test_every_route_has_an_example_that_works(make_node):
     shown, receipt = set(), ""
     for method, path, body in sorted(examples(), key=lambda e: e[1] == "/api/v1/drain"):  # that one ends the node
         status, text = node.api.call(method, path, body and json.loads(body.replace("RECEIPT", receipt)))
-        refused = {"/api/v1/cluster": 404, "/api/v1/cluster/nodes/n3": 404}
+        refused = {"/api/v1/cluster": 404, "/api/v1/cluster/nodes/n3": 404,
+                   "/api/v1/cluster/nodes/n3/empty": 404}
         assert status in (refused.get(path, 200), 201, 202), (method, path, status, text)
         if found := re.search(r'"receipt":"([^"]+)"', text):
             receipt = found[1]

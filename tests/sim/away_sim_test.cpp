@@ -125,9 +125,9 @@ TEST_F(AwaySim, MessagesExpireWhileTheyWait) {
   begin();
   kill(0);
   mqtt::publish_properties props;
-  props.message_expiry = 60;
+  props.message_expiry_interval = 60;
   publish("short", "t", props);
-  props.message_expiry = 600;
+  props.message_expiry_interval = 600;
   publish("long", "t", props);
   wait(2 * minute);
   start_again(0);

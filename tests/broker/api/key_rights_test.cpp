@@ -26,6 +26,7 @@ const std::map<std::string, std::string> expected = {
     {"POST /api/v1/drain", "oa"},
     {"GET /api/v1/cluster", "voa"},
     {"DELETE /api/v1/cluster/nodes/{name}", "oa"},
+    {"POST /api/v1/cluster/nodes/{name}/empty", "oa"},
     {"GET /api/v1/rules", "voa"},
     {"GET /api/v1/rules/{id}", "voa"},
     {"GET /api/v1/rules/{id}/dead-letters", "voa"},
