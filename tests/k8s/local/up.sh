@@ -2,7 +2,7 @@
 # Starts a Kubernetes with $NODES nodes and returns when they are ready: tests/k8s/local/up.sh
 set -euo pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/env.sh"
-[ -x "$K8S_CACHE/bin/kubernetes" ] || { echo "Kubernetes is not built: tests/k8s/local/build.sh" >&2; exit 1; }
+[ -x "$K8S_CACHE/bin/addons" ] || { echo "Kubernetes is not built: tests/k8s/local/build.sh" >&2; exit 1; }
 if kill -0 "$(cat "$K8S_RUN/pid" 2>/dev/null)" 2>/dev/null; then
   if [ ! "$K8S_CACHE/images/dunlin.tar" -nt "$K8S_RUN/ready" ]; then
     echo "It runs already; tests/k8s/local/down.sh ends it."

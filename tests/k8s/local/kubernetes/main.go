@@ -23,20 +23,10 @@ import (
 	kubelet "k8s.io/kubernetes/cmd/kubelet/app"
 )
 
-// What a cluster needs besides: small parts of our own.
-var ours = map[string]func([]string) error{"netpol": netpol, "dns": dns, "metrics": metrics}
-
 func main() {
 	name := filepath.Base(os.Args[0])
 	if name == "kubernetes" && len(os.Args) > 1 {
 		name, os.Args = os.Args[1], os.Args[1:]
-	}
-	if run := ours[name]; run != nil {
-		if err := run(os.Args); err != nil {
-			fmt.Fprintln(os.Stderr, err)
-			os.Exit(1)
-		}
-		return
 	}
 	var cmd *cobra.Command
 	switch name {
@@ -60,7 +50,7 @@ func main() {
 		}
 		return
 	default:
-		fmt.Fprintln(os.Stderr, "kubernetes etcd|kube-apiserver|kube-controller-manager|kube-scheduler|kube-proxy|kubelet|kubectl|netpol|dns|metrics ...")
+		fmt.Fprintln(os.Stderr, "kubernetes etcd|kube-apiserver|kube-controller-manager|kube-scheduler|kube-proxy|kubelet|kubectl ...")
 		os.Exit(2)
 	}
 	os.Exit(cli.Run(cmd))
