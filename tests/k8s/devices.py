@@ -144,6 +144,8 @@ class Devices:
         for s in self.senders:
             s.start()
         wait_until(lambda: all(s.acknowledged for s in self.senders), 20, "every device has sent something")
+        for s in self.senders:
+            s.waited = 0.0  # not the time that the receivers took to connect
         return self
 
     def lost(self):

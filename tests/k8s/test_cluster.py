@@ -7,7 +7,7 @@ import pytest
 from devices import Devices
 from kit.node import wait_until
 from kit.wire import Wire
-from kubernetes import Forward, address, await_ready, get, kubectl, manifests, pods, seconds_between, standings
+from kubernetes import Forward, address, as_the_manual_says, await_ready, get, kubectl, manifests, pods, seconds_between, standings
 
 FOLDERS = ["overlays/single", "overlays/cluster", "overlays/tls", "overlays/rocketmq", "overlays/autoscaler", "load", "monitoring"]
 
@@ -102,9 +102,15 @@ def test_a_cluster_grows_and_shrinks_under_load(cluster):
     with Devices(address()) as devices:
         kubectl("scale", "statefulset/dunlin", "--replicas=5")
         await_ready(5)
-        kubectl("scale", "statefulset/dunlin", "--replicas=3")
+        with Forward("dunlin-4", 1883) as port:
+            sleeper = Wire.open(port, "sleeper", clean=False)
+            sleeper.subscribe("wake", 1)
+            sleeper.disconnect()
+        Wire.open(address(), "waker").publish_acked("wake", "up")
+        as_the_manual_says("for n in 4 3")
         await_ready(3, 90)
     devices.check(disconnects_max=2, offline_max=1.0)
+    assert Wire.open(address(), "sleeper", clean=False).take().payload == b"up"
     reader = Wire.open(address(), "reader")
     reader.subscribe("kept/#", 1)
     assert {reader.take().topic for _ in range(100)} == {f"kept/{i}" for i in range(100)}
@@ -123,9 +129,11 @@ def test_the_stateful_set_is_replaced_without_its_pods(cluster):
     """The step of docs/upgrade.md for what Kubernetes does not change in a StatefulSet, such as the size of its volumes."""
     before = {name: pod["metadata"]["uid"] for name, pod in pods().items()}
     spec = get("statefulset", "dunlin")["spec"]
-    spec["volumeClaimTemplates"][0]["spec"]["resources"]["requests"]["storage"] = "19Gi"
+    requests = spec["volumeClaimTemplates"][0]["spec"]["resources"]["requests"]
     other = {"apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": {"name": "dunlin"}, "spec": spec}
-    kubectl("delete", "statefulset", "dunlin", "--cascade=orphan")
-    kubectl("apply", "--filename", "-", stdin=json.dumps(other))
-    await_ready(3)
-    assert {name: pod["metadata"]["uid"] for name, pod in pods().items()} == before
+    for size in ("19Gi", requests["storage"]):  # and back, for tests that apply the manifests again
+        requests["storage"] = size
+        kubectl("delete", "statefulset", "dunlin", "--cascade=orphan")
+        kubectl("apply", "--filename", "-", stdin=json.dumps(other))
+        await_ready(3)
+        assert {name: pod["metadata"]["uid"] for name, pod in pods().items()} == before

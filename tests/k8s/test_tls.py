@@ -4,9 +4,7 @@ This file comes last, because the cluster stays like that.
 """
 
 import os
-import re
 import socket
-import subprocess
 
 import pytest
 import yaml
@@ -15,9 +13,9 @@ from devices import Devices
 from kit.certificates import Authority
 from kit.wire import Wire
 from kubernetes import (
-    NAMESPACE,
     ROOT,
     address,
+    as_the_manual_says,
     await_ready,
     get,
     kubectl,
@@ -26,7 +24,7 @@ from kubernetes import (
     standings,
 )
 
-pytestmark = pytest.mark.local
+pytestmark = [pytest.mark.local, pytest.mark.timeout(480)]  # five rolling restarts
 
 
 def apply(folder, *components):
@@ -52,13 +50,8 @@ def test_a_running_cluster_gets_a_new_secret_and_tls(cluster, tmp_path):
         *("create", "secret", "generic", "dunlin-tls"),
         *(f"--from-file={name}={path}" for name, path in files.items()),
     )
-    page = (ROOT / "docs/kubernetes.md").read_text()
-    steps = re.search(r"```\n(old=.*?)```", page, re.S)[1].replace("-n dunlin", f"-n {NAMESPACE}")
     with Devices(address()) as devices:
-        done = subprocess.run(
-            ["bash", "-e"], input=steps, capture_output=True, text=True, timeout=170
-        )
-        assert done.returncode == 0, done.stdout + done.stderr
+        as_the_manual_says("old=")
         apply(tmp_path, "tls", "tls-optional")
         apply(tmp_path, "tls")
     devices.check(disconnects_max=8, offline_max=1.0)

@@ -310,11 +310,7 @@ metadata:
 spec:
   behavior:
     scaleDown:
-      policies:
-      - periodSeconds: 120
-        type: Pods
-        value: 1
-      stabilizationWindowSeconds: 600
+      selectPolicy: Disabled
   maxReplicas: 10
   metrics:
   - resource:

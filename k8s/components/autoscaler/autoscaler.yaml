@@ -16,6 +16,5 @@ spec:
       metric: {name: dunlin_connections}
       target: {type: AverageValue, averageValue: 200k}
   behavior:
-    scaleDown:                # each node that goes moves its clients, so one at a time and not at once
-      stabilizationWindowSeconds: 600
-      policies: [{type: Pods, value: 1, periodSeconds: 120}]
+    scaleDown:                # a node has to give its sessions away first: `dunlin cluster remove`
+      selectPolicy: Disabled

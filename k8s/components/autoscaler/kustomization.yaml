@@ -1,4 +1,4 @@
-# More nodes when the processors or the connections are many, and fewer afterwards. Before you add this to a cluster that runs, let
+# More nodes when the processors or the connections are many, but never fewer. Before you add this to a cluster that runs, let
 # kubectl forget how many pods it has asked for. Otherwise it goes back to one, and then to three:
 #   kubectl -n dunlin annotate statefulset/dunlin kubectl.kubernetes.io/last-applied-configuration-
 apiVersion: kustomize.config.k8s.io/v1alpha1
