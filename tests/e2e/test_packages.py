@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 
 from conftest import ROOT, missing
+from kit.certificates import Authority
 from kit.node import wait_until
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(900)]
@@ -227,3 +228,54 @@ def test_the_debian_package_brings_a_service_and_its_manual(machine):
 def test_package_sh_explains_itself(tmp_path):
     assert "tools/package.sh [FOLDER]" in run(ROOT / "tools/package.sh", "--help", cwd=tmp_path)
     assert not list(tmp_path.iterdir())
+
+
+def test_the_checklist_for_production(machine, tmp_path):
+    """The configuration and the commands of docs/production.md, with the service of the package."""
+    page = (ROOT / "docs/production.md").read_text()
+    install(machine)
+    authority = Authority(tmp_path)
+    pair, folder = authority.server(), machine.root / "etc/dunlin"
+    (folder / "tls").mkdir()
+    shutil.copy(pair.certificate, folder / "tls/fullchain.pem")
+    shutil.copy(pair.key, folder / "tls/privkey.pem")
+    (folder / "ops.key").write_text(run("openssl", "rand", "-hex", "32"))
+    shown = re.search(r"```yaml\n(.*?)```", page, re.S)[1].replace("...", "PASSWORD")
+    (folder / "dunlin.yaml").write_text(shown)
+
+    def says(command):
+        assert command.replace("|", r"\|") in page
+        return machine.run("sh", "-c", command)[1]
+
+    def do(commands):
+        code, told = machine.run("sh", "-ec", commands)
+        assert code == 0, told + machine.run("journalctl", "-u", "dunlin", "-n", "20")[1]
+
+    def client(command):
+        """A program that the bare Debian lacks, in its network."""
+        return subprocess.getoutput(f"nsenter --net --target {machine.first()[0]} {command}")
+
+    do(re.search(r"```\nopenssl rand.*?\n(.*?)```", page, re.S)[1])
+    checked = says("dunlin check")
+    assert checked.startswith("ok") and "warning" not in checked, checked
+    assert "listener: tcp" not in checked
+    publish = re.search("^mosquitto_pub .*", page, re.M)[0].replace("mqtt.example.org", "localhost")
+    publish = publish.replace("--capath /etc/ssl/certs", f"--cafile {authority.certificate}")
+    assert client(f"{publish} --disable-clean-session") == ""
+    assert "not authorised" in client(publish.replace("-u lamp1 -P PASSWORD", ""))
+    assert "refused" in says("dunlin access test lamp1 lamp1 publish home/lamp2/on")
+    assert "this needs a key" in client("curl http://127.0.0.1:8080/api/v1/node")
+    assert "dunlin_connections" in client("curl http://127.0.0.1:8090/metrics")
+    assert "1048576" in says("systemctl show dunlin -p LimitNOFILE")
+    assert "memory" in says("dunlin status")
+    assert "connects_per_s" in says("dunlin show-config | grep limits.address")
+
+    says("systemctl kill --signal=KILL dunlin")
+    wait_until(lambda: "lamp1" in says("dunlin clients list"), 30, "the session", every=0.5)
+    do("""dunlin store backup /backup; systemctl stop dunlin
+          find /var/lib/dunlin -mindepth 1 -delete
+          cp -a /backup/. /var/lib/dunlin/; chown -R dunlin:dunlin /var/lib/dunlin
+          systemctl reset-failed; systemctl start dunlin""")
+    assert "lamp1" in says("dunlin clients list")
+    (folder / "dunlin.yaml").write_text(shown + "bogus: 1\n")
+    assert "nothing was changed" in says("dunlin reload")
