@@ -56,19 +56,23 @@ end_to_end() { # name, options of pytest...
   E2E_STRICT=1 "$(tests/e2e/venv.sh)" -m pytest tests/e2e -q --junitxml="$STAGE_LOGS/$1.xml" -p no:cacheprovider --durations=8 \
     -o timeout=$((60 * ${E2E_SLOW:-1})) "${@:2}"
 }
-devices() { end_to_end devices -m "not rocketmq and not alone"; }
+programs="test_real_clients or test_guides or test_server_sdk or test_packages or test_conformance"
+devices() { end_to_end devices -m "not rocketmq and not alone" -k "not ($programs)"; }
+programs() { end_to_end programs -m "not rocketmq and not alone" -k "$programs"; }
 rocketmq_rules() { end_to_end rocketmq_rules -m rocketmq -k test_rules_rocketmq; }
 # With ports of its own, since it runs beside the one above.
-rocketmq_rest() { E2E_RMQ_OFFSET=15000 end_to_end rocketmq_rest -m rocketmq -k "not test_rules_rocketmq"; }
+rocketmq_rest() { E2E_RMQ_OFFSET=20400 end_to_end rocketmq_rest -m rocketmq -k "not test_rules_rocketmq"; }
 # Its node is killed under load some ten times.
 crashes() { "$(tests/e2e/venv.sh)" -m pytest tests/crash -q --junitxml="$STAGE_LOGS/crashes.xml" -p no:cacheprovider; }
 
-at_once() { # functions...: one test waits where another computes
-  local name rc=0
+at_once() { # functions..., three at a time: one test waits where another computes
+  local name job jobs=() rc=0
   for name in "$@"; do
+    while (($(jobs -rp | wc -l) >= 3)); do sleep 1; done
     { $name >"$STAGE_LOGS/$name.log" 2>&1 || { echo "== $name"; tail -n 100 "$STAGE_LOGS/$name.log"; false; }; } &
+    jobs+=($!)
   done
-  for name in "$@"; do wait -n || rc=1; done
+  for job in "${jobs[@]}"; do wait "$job" || rc=1; done
   return $rc
 }
 
@@ -108,14 +112,15 @@ bazel_test parsers-asan --config=asan -- "${parsers[@]}"
 bazel_test unit //...
 stage "packages of other languages" 1200 fetch_patiently
 export DUNLIN_BIN=$(bazel_info bazel-bin)/broker/dunlin
-stage "linters" 600 tools/lint.py || reports+=("linters")
+stage "linters" 600 tools/lint.py --brief || reports+=("linters")
 report "$STAGE_LOGS/devices.xml"
+report "$STAGE_LOGS/programs.xml"
 if ((quick)); then
-  stage "end to end" 2100 devices
+  STAGE_TAIL=200 stage "end to end" 2100 at_once devices programs
 else
   report "$STAGE_LOGS/rocketmq_rules.xml"
   report "$STAGE_LOGS/rocketmq_rest.xml"
-  STAGE_TAIL=200 stage "end to end, RocketMQ" 2100 at_once devices rocketmq_rules rocketmq_rest
+  STAGE_TAIL=200 stage "end to end, RocketMQ" 2100 at_once devices rocketmq_rules rocketmq_rest programs
 fi
 report "$STAGE_LOGS/crashes.xml"
 stage "end to end, kill -9" 300 crashes

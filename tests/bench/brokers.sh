@@ -19,13 +19,21 @@ built() { # LABEL -> the path of its program, built now
   )
 }
 port_is_open() { (exec 3<>"/dev/tcp/127.0.0.1/$1") 2>/dev/null; }
-free_ports() { # -> the first of five ports that nobody uses: two source trees may be tested at the same time
-  local first port
-  while first=$((20000 + RANDOM % 12000)); do
-    for port in $(seq "$first" $((first + 4))); do port_is_open "$port" && continue 2; done
-    echo "$first"
-    return
-  done
+# Scripts that run at the same time take turns by a counter in a file, so none gets ports that another has not opened yet.
+free_ports() { # -> the first of five ports that nobody uses
+  local counter=/tmp/dunlin-test-ports.$UID turn first port
+  {
+    flock 9
+    turn=$(tr -cd 0-9 <&9)
+    for _ in $(seq 150); do
+      turn=$(((turn + 1) % 150)) first=$((32000 + 5 * turn))
+      for port in $(seq "$first" $((first + 4))); do port_is_open "$port" && continue 2; done
+      echo "$turn" >"$counter"
+      echo "$first"
+      return
+    done
+    return 1
+  } 9<>"$counter"
 }
 wait_port() { # PORT PID: until it listens, at most START_MAX_S (10), or the process is gone
   local i

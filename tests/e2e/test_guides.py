@@ -37,8 +37,8 @@ class Running(Process):
     def __init__(self, folder, page, name, addresses):
         super().__init__(folder, name)
         code = program(page, name)
-        for of_page, of_test in addresses.items():
-            code = code.replace(of_page, of_test)
+        # In one pass: the port 18083 that stands for 1883 is not the page's 8083.
+        code = re.sub("|".join(map(re.escape, addresses)), lambda m: addresses[m[0]], code)
         self.source = self.folder / name
         self.source.write_text(code)
 

@@ -26,7 +26,7 @@ def run(script, *arguments, seconds=300):
     """With ports that no other test uses."""
     env = {
         **os.environ,
-        "PORT_BASE": str(24100 + os.getpid() % 100 * 70),
+        "PORT_BASE": str(24100 + os.getpid() % 50 * 70),
         "PYTHONDONTWRITEBYTECODE": "1",
     }
     done = subprocess.run(

@@ -1,8 +1,11 @@
 """The RocketMQ queue by itself against a real RocketMQ: rocketmq_queue.sh says what each part is."""
+import os
 import subprocess
 from pathlib import Path
 
 import pytest
+
+from kit.rocketmq import OFFSET
 
 pytestmark = [pytest.mark.rocketmq, pytest.mark.timeout(630)]
 SCRIPT = Path(__file__).with_name("rocketmq_queue.sh")
@@ -12,7 +15,8 @@ SCRIPT = Path(__file__).with_name("rocketmq_queue.sh")
 def test_rocketmq_queue(parts):
     # By `timeout`, so that the script stops its servers when it takes too long.
     done = subprocess.run(["timeout", "-k", "30", "570", SCRIPT, *parts.split()], stdout=subprocess.PIPE,
-                          stderr=subprocess.STDOUT, text=True)
+                          stderr=subprocess.STDOUT, text=True,
+                          env={**os.environ, "RMQ_PORT_OFFSET": str(OFFSET + 300)})
     print(done.stdout[-8000:])
     assert done.returncode == 0
     assert "\nall passed\n" in done.stdout

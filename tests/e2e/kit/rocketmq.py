@@ -12,6 +12,8 @@ from kit.node import port_open, wait_until
 ROOT = Path(__file__).resolve().parents[3]
 TOOLS = ROOT / "tools" / "rocketmq"
 JAVA = ROOT / "tests" / "e2e" / "java" / "run.sh"
+# Ports of the tests: 11000 to 23999 free_ports(), 24100 to 27599 tests/released, 28080 to 31612
+# RocketMQ, 32000 to 32749 shell scripts. A test process has the offsets OFFSET to OFFSET + 300.
 OFFSET = int(os.environ.get("E2E_RMQ_OFFSET", "20000"))
 
 
