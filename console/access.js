@@ -60,7 +60,7 @@ export async function access(page) {
   const catalog = (place, ...rest) => paged(place, ...rest).catch((e) => fill(place,
     el('h2', rest[0]), el('p.hint', text(`${e.message}. ${e.hint}`))));
   if (parts.users) await catalog(parts.users, 'Users', '/api/v1/users', (a) => (a.users ?? []).map((u) => [
-    user_link(u.name), u.topics?.length ? 'rights of its own' : text(u.role || 'default')]), ['User', 'Role']);
+    user_link(u.name), u.topics?.length || u.signMode ? 'rights of its own' : text(u.role || 'default')]), ['User', 'Role']);
   if (parts.devices) await catalog(parts.devices, 'Devices', '/api/v1/devices', (a) => (a.devices ?? [])
     .map((d) => [text(d.clientId), time(d.changedMs)]), ['Device', 'Secret since']);
   if (parts.keys) fill(parts.keys, el('h2', 'Keys of the API'), table('', ['Key', 'Role', 'Queues'],
@@ -98,7 +98,7 @@ export async function user(page, name) {
     el('section.buttons', button('Remove this user', remove)));
   await page.keep_fresh(async () => {
     const u = await get(path`/api/v1/users/${name}`), own = u.topics ?? [];
-    fill(rights, facts([['Role', own.length ? '' : text(u.role || 'default')], ['Since', time(u.createdMs)],
+    fill(rights, facts([['Role', own.length || u.signMode ? '' : text(u.role || 'default')], ['Since', time(u.createdMs)],
       ['Changed', time(u.changedMs)]]), own.length > 0 && [el('h2', 'Its rights'),
       table('', ['May', 'Topics', ''], own.map((t) => [what_of(t), text(t.filter),
         !same(t, {...nothing, allow: t.allow}) && button('Take away', take_away(t), '', `Take away: ${what_of(t)} to ${t.filter}`)]))]);

@@ -8,6 +8,7 @@ import {client, clients} from './clients.js';
 import {now} from './now.js';
 import {rule, rules} from './rules.js';
 import {topics} from './topics.js';
+import {try_out} from './try_out.js';
 
 const fresh_ms = 5000;
 const pages = [
@@ -16,6 +17,7 @@ const pages = [
   ['rules', 'Rules', rules, rule],
   ['topics', 'Topics', topics],
   ['access', 'Access', access, user],
+  ['mqtt', 'MQTT', try_out],
 ];
 const main = document.getElementById('main');
 const stale = document.getElementById('stale');

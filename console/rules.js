@@ -1,6 +1,6 @@
 // Rules and queues, and the messages that a rule could not hand on.
 
-import {call, get, may, path} from './api.js';
+import {call, find, get, may, path} from './api.js';
 import {button, el, facts, fill, sure, table, text} from './dom.js';
 import {bytes, count, duration, number, rate, time} from './format.js';
 
@@ -16,7 +16,7 @@ function draw_rules(place, all) {
       return [rule_link(r.id), state(r), rate(r.rate), number(r.lag), dead(r.deadLetters),
         text(from), text(to)];
     }))
-    : el('p.hint', 'The configuration has no rules.'));
+    : el('p.hint', 'The node has no rules.'));
 }
 
 function draw_queues(place, all) {
@@ -64,12 +64,19 @@ export async function rule(page, id) {
   const ask_and_remove = async () => {
     if (await sure(`Delete all dead letters of ${id}?`, 'Delete')) await remove();
   };
+  const switches = el('div.buttons');
+  const switch_to = (name) => button(name, async () => {
+    await call('POST', `${here}/${name.toLowerCase()}`).catch((e) => fill(said, text(e.message)));
+    page.refresh();
+  });
   fill(page.place, el('p.back', el('a', {href: '#/rules'}, 'Rules and queues')), el('h1', text(id)), now,
-    said, letters);
+    switches, said, letters);
   await page.keep_fresh(async () => {
-    const [known, kept] = await Promise.all([get(here), get(`${here}/dead-letters`, {max: 50})]);
-    const all = kept.deadLetters ?? [];
+    const [known, kept] = await Promise.all([get(here), find(`${here}/dead-letters`, {max: 50})]);
+    const all = kept?.deadLetters ?? [];
     draw_rule(now, known);
+    fill(switches, known.source === 'api' && may('POST /api/v1/rules/{id}/pause')
+      && switch_to(known.state === 'paused' ? 'Resume' : 'Pause'));
     fill(letters, el('h2', 'Dead letters'), all.length ? [el('div.buttons',
       may(`POST ${letters_route}/retry`) && button('Try all again', retry, 'first'),
       may(`DELETE ${letters_route}`) && button('Delete all', ask_and_remove)),

@@ -78,3 +78,21 @@ cc_proto(
         "//tests:__subpackages__",
     ],
 )
+
+# The schemas of the HTTP API with their comments, as the bytes of an array. The comments become the descriptions of its OpenAPI document.
+genrule(
+    name = "commented_gen",
+    srcs = [
+        "api.proto",
+        "catalog.proto",
+        "config.proto",
+    ],
+    outs = ["commented.inc"],
+    cmd = "protoc -I. --include_source_info -o $@.set $(SRCS) && od -An -v -tu1 $@.set | sed 's/[0-9]\\+/&,/g' > $@ && rm $@.set",
+)
+
+cc_library(
+    name = "commented",
+    textual_hdrs = ["commented.inc"],
+    visibility = ["//broker/api:__pkg__"],
+)

@@ -30,8 +30,9 @@ void work_pool::run(reactor& r, std::function<void()> work, std::function<void()
 }
 
 void work_pool::work_on(std::stop_token stopping) {
-  constexpr int priority = 5;  // about a third of a reactor's share where both want the core
-  ::setpriority(PRIO_PROCESS, 0, priority);  // on Linux: of this thread
+  constexpr int nicer = 5;  // about a third of a reactor's share where both want the core
+  ::setpriority(PRIO_PROCESS, 0,
+                ::getpriority(PRIO_PROCESS, 0) + nicer);  // on Linux: of this thread
   std::unique_lock lock(mutex_);
   while (wake_.wait(lock, stopping, [this] { return !jobs_.empty(); })) {
     if (stopping.stop_requested()) return;

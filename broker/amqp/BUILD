@@ -35,6 +35,8 @@ dunlin_library(
         ":protocol",
         "//base:crypto",
         "//broker/access:rights",
+        "//broker/catalog",
+        "//broker/catalog:accounts",
         "//broker/settings",
     ],
 )
@@ -67,12 +69,13 @@ dunlin_library(
     ],
     hdrs = ["server.hpp"],
     deps = [
-        ":queue_reader",
         ":backend_login",
         ":messages",
         ":protocol",
+        ":queue_reader",
         "//base:log",
         "//base:wall_clock",
+        "//broker/catalog:accounts",
         "//broker/guard:failed_logins",
         "//broker/routing:node_context",
         "//broker/settings:listener_profile",

@@ -6,6 +6,7 @@
 #include "base/log.hpp"
 #include "base/wall_clock.hpp"
 #include "broker/amqp/messages.hpp"
+#include "broker/catalog/accounts.hpp"
 #include "broker/guard/failed_logins.hpp"
 #include "rules/mapping.hpp"
 #include "runtime/spawn_function.hpp"
@@ -16,7 +17,7 @@ namespace {
 // Of one channel. The SDK closes a channel that gives it 30,000 for all of its four.
 constexpr size_t unsettled_max = 1000;
 constexpr size_t unanswered_max = 1000;  // over: the client is read again later
-constexpr uint64_t look_every_ms = 1000;
+constexpr uint64_t look_every_ms = 500;
 constexpr std::chrono::seconds inject_timeout{30};
 
 constexpr fault wrong_login{code::access_refused,
@@ -61,9 +62,46 @@ size_t connection::consume(std::string_view bytes) {
 // -- login --
 
 void connection::on(event::log_in& l) {
+  login_.sent = std::move(l);
+  check_login();
+}
+
+void connection::check_login() {
+  node_context& n = server_.node_;
+  if (!login_.sent.custom) return on_checked(amqp::log_in(login_.sent, n.in_force()));
+  if (std::exchange(login_.is_at_worker, true)) return;
+  const auto who = std::make_shared<std::optional<backend>>();
+  n.workers.run(
+      conn_->reactor(),
+      [who, sent = login_.sent, s = n.shared_settings()] {
+        *who = amqp::log_in(sent, *s, catalog::sources_of_this_node().items);
+      },
+      [who, weak = weak_from_this()] {
+        if (const auto self = weak.lock(); self && !self->over_) self->on_checked(std::move(*who));
+      });
+}
+
+void connection::on_checked(std::optional<backend> who) {
+  login_.is_at_worker = false;
+  if (!std::exchange(who_, std::move(who))) return answer_login();
+  if (who_ && !server_.node_.guard.banned({{}, who_->name, conn_->peer()}) &&
+      std::ranges::all_of(login_.queues, [this](const auto& q) { return may_consume(q); }))
+    return;
+  constexpr fault lost{code::access_refused,
+                       "the key or user is gone, is banned or has lost a right"};
+  log::warn("amqp_refused", {{"address", conn_->peer()}, {"why", lost.why}});
+  end(lost);
+}
+
+bool connection::may_consume(const std::string& queue) const {
+  if (!who_) return false;
+  return queue == status_queue ? !who_->is_user || who_->may_read("#")
+                               : who_->may_read(queue + "/#");
+}
+
+void connection::answer_login() {
   const node_context& n = server_.node_;
   auto& r = conn_->reactor();
-  who_ = amqp::log_in(l, n.in_force());
   const std::string name = who_ ? who_->name : std::string();
   if (const auto no =
           server_.node_.guard.admit(listener_->guard, {{}, name, conn_->peer()}, r.now_ms())) {
@@ -75,13 +113,14 @@ void connection::on(event::log_in& l) {
         conn_->peer(), n.guard.policy_in_force().addresses.failures(), r.now_ms());
     log::warn("amqp_refused", {{"address", conn_->peer()}, {"why", wrong_login.why}});
     if (delay_ms == 0) return end(wrong_login);
-    refused_ = true;
+    login_.is_refused = true;
     due_ms_ = r.now_ms() + delay_ms;
     return conn_->pause_reading();
   }
   log::info("amqp_login", {{"user", name}, {"address", conn_->peer()}});
   due_ms_ = r.now_ms() + 500u * protocol::heartbeat_s;
   protocol_.logged_in(conn_->out());
+  conn_->changed();
 }
 
 // -- messages to devices --
@@ -131,9 +170,8 @@ void connection::on(event::consume& c) {
     protocol_.close_channel(conn_->out(), c.channel, {code, why});
     channels_.erase(c.channel);
   };
-  const bool may =
-      is_status ? !who_->is_user || who_->may_read("#") : who_->may_read(c.queue + "/#");
-  if (!may) return refuse(code::access_refused, "this key or user may not read " + c.queue);
+  if (!may_consume(c.queue))
+    return refuse(code::access_refused, "this key or user may not read " + c.queue);
   if (!server_.sources_.find(c.queue, c.group))
     return refuse(
         code::not_found,
@@ -141,6 +179,7 @@ void connection::on(event::consume& c) {
                         ", queue: status}"
                   : "no rule fills this queue: add {id: " + c.queue +
                         ", type: outbound, topic: " + c.queue + ", queue: " + c.queue + "}");
+  login_.queues.insert(c.queue);
   protocol_.consuming(conn_->out(), c.channel, c.tag);
   channels_.try_emplace(c.channel, *this, c.channel).first->second.consume(c);
 }
@@ -229,12 +268,15 @@ void connection::channel::settle_one(delivered d, bool accepted) {
 // -- the end --
 
 void connection::look_at_time() {
+  const auto self = shared_from_this();  // the check may end this connection
+  if (who_) check_login();
+  if (over_) return;
   auto& r = conn_->reactor();
   const uint64_t now_ms = r.now_ms();
   if (server_.node_.draining) return end(shutting_down);
   r.timers().set(timer_, now_ms + look_every_ms);
   if (now_ms < due_ms_) return;
-  if (refused_) return end(wrong_login);
+  if (login_.is_refused) return end(wrong_login);
   if (!protocol_.open()) {
     r.count().connect_timeouts.add();
     return close();

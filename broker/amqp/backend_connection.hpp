@@ -7,6 +7,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -66,6 +67,10 @@ class connection final : public net::consumer, public std::enable_shared_from_th
   void on(event::settle& s);
   void on(event::end_channel& e) { channels_.erase(e.channel); }
   void on(event::end&) { close(); }
+  void check_login();
+  void on_checked(std::optional<backend> who);
+  void answer_login();
+  bool may_consume(const std::string& queue) const;
   void send_published();
   void on_injected(const std::vector<event::publish>& all, const rules::injected& answer);
   void fetch();
@@ -78,6 +83,12 @@ class connection final : public net::consumer, public std::enable_shared_from_th
   const listener_ptr listener_;
   protocol protocol_;
   std::optional<backend> who_;
+  // The node checks the login again and again, since keys, users, rights and bans change.
+  struct {
+    event::log_in sent;
+    std::set<std::string> queues;  // that the client has begun to consume
+    bool is_at_worker = false, is_refused = false;
+  } login_;
   std::map<uint16_t, channel> channels_;
   std::vector<delivered> accepted_;        // of this read
   std::vector<event::publish> published_;  // of this read, without their bodies
@@ -85,7 +96,7 @@ class connection final : public net::consumer, public std::enable_shared_from_th
   size_t unanswered_ = 0;  // published messages
   uint64_t heard_ms_;      // when the client sent something
   uint64_t due_ms_ = 0;    // of the login, or of its refusal; then of the next heartbeat
-  bool refused_ = false, over_ = false;
+  bool over_ = false;
   net::member_timer<&connection::look_at_time> timer_{*this};
 };
 

@@ -1,6 +1,7 @@
 #include "broker/amqp/backend_login.hpp"
 
 #include "base/crypto.hpp"
+#include "broker/catalog/accounts.hpp"
 
 namespace dunlin::amqp {
 namespace {
@@ -14,9 +15,24 @@ std::string key_of(std::string_view user) {
   return text.substr(begin, text.find(':', begin) - begin);
 }
 
+std::optional<backend> from_catalog(const std::string& name, const event::log_in& l,
+                                    const settings& s, const catalog::store& items) {
+  const auto found = items.find("user/" + name);
+  if (!found.ok()) return {};
+  const catalog::User user = found->value_or(catalog::Item()).user();
+  if (!crypto::equal(access::sign(user.secret(), l.sign_key), l.password) || user.secret().empty())
+    return {};
+  catalog::login here;
+  here.roles = s.roles;
+  const catalog::verdict v = let_in(user, here);
+  if (v.code != mqtt::reason::success) return {};
+  return backend{name, true, v.role};
+}
+
 }  // namespace
 
-std::optional<backend> log_in(const event::log_in& l, const settings& s) {
+std::optional<backend> log_in(const event::log_in& l, const settings& s,
+                              const catalog::store* items) {
   backend b{key_of(l.user)};
   if (b.name.empty()) return {};
   if (!l.custom) {
@@ -24,20 +40,23 @@ std::optional<backend> log_in(const event::log_in& l, const settings& s) {
     b.role = s.product->role();
     return b;
   }
+  if (items && !(s.users && s.users->has(b.name))) return from_catalog(b.name, l, s, *items);
   if (!s.users || !s.users->is_signature(b.name, l.sign_key, l.password)) return {};
   b.is_user = true;
   if (!s.roles) return b;
   b.role = s.roles->find(s.roles->role_of(b.name));
-  if (!b.role) return {};
+  if (!b.role && s.roles->enforced()) return {};
   return b;
 }
 
 bool backend::may_publish(std::string_view topic) const {
-  return !role || access::rights(role, {{}, name}).may_publish(topic, 1, false).allowed;
+  return !role || !role->enforced() ||
+         access::rights(role, {{}, name}).may_publish(topic, 1, false).allowed;
 }
 
 bool backend::may_read(std::string_view filter) const {
-  return !role || access::rights(role, {{}, name}).may_subscribe(filter).allowed;
+  return !role || !role->enforced() ||
+         access::rights(role, {{}, name}).may_subscribe(filter).allowed;
 }
 
 }  // namespace dunlin::amqp

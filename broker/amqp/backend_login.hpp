@@ -1,4 +1,4 @@
-// Who an AMQP client is, and where it may publish. Pure.
+// Who an AMQP client is, and where it may publish.
 //
 // The user name is base64("0:INSTANCE:KEY") and the password signs the client's `signKey`, however
 // old that is: the SDK sends the one of its first start for months.
@@ -13,6 +13,7 @@
 
 #include "broker/access/rights.hpp"
 #include "broker/amqp/protocol.hpp"
+#include "broker/catalog/catalog.hpp"
 #include "broker/settings/settings.hpp"
 
 namespace dunlin::amqp {
@@ -25,6 +26,8 @@ struct backend {
   bool may_read(std::string_view filter) const;
 };
 
-std::optional<backend> log_in(const event::log_in& l, const settings& s);
+// With `items` it also finds users of the catalog, and may wait for the disk.
+std::optional<backend> log_in(const event::log_in& l, const settings& s,
+                              const catalog::store* items = nullptr);
 
 }  // namespace dunlin::amqp

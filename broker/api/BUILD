@@ -61,10 +61,13 @@ dunlin_library(
     srcs = ["document.cpp"],
     hdrs = ["document.hpp"],
     deps = [
+        ":proto_json",
         ":route_table",
         "//base:version",
         "//proto:api",
         "//proto:catalog",
+        "//proto:commented",
+        "//proto:config",
         "//third_party:protobuf",
     ],
 )
@@ -216,6 +219,19 @@ dunlin_library(
 )
 
 dunlin_library(
+    name = "role_watch",
+    srcs = ["role_watch.cpp"],
+    hdrs = ["role_watch.hpp"],
+    deps = [
+        ":proto_json",
+        ":provider",
+        ":route_table",
+        "//proto:api",
+        "//third_party:protobuf",
+    ],
+)
+
+dunlin_library(
     name = "route_table",
     srcs = ["route_table.cpp"],
     hdrs = ["route_table.hpp"],
@@ -239,7 +255,10 @@ dunlin_library(
         "handle_node.cpp",
         "handle_queues.cpp",
         "handle_retained.cpp",
+        "handle_rule_changes.cpp",
+        "handle_rule_trial.cpp",
         "handle_rules.cpp",
+        "handle_tokens.cpp",
         "handle_traces.cpp",
         "routes.cpp",
     ],
@@ -262,12 +281,16 @@ dunlin_library(
         "//base:utf8",
         "//base:version",
         "//base:wall_clock",
+        "//broker/access:product_keys",
         "//broker/catalog",
         "//broker/catalog:accounts",
+        "//broker/catalog:revocations",
         "//broker/catalog:sharing",
+        "//broker/config:rule_json",
         "//broker/metrics:queue_metrics",
         "//broker/mqtt:topic",
         "//proto:api",
+        "//rules:mapping",
         "//rules:record",
     ],
 )

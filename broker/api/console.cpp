@@ -1,5 +1,7 @@
 #include "broker/api/console.hpp"
 
+#include <algorithm>
+#include <cctype>
 #include <string>
 #include <string_view>
 
@@ -12,9 +14,19 @@ namespace {
 // Only the console's own files run or are shown, no other site may frame it, and a script that
 // makes markup from text fails.
 constexpr std::string_view policy =
-    "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; "
+    "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; "
     "base-uri 'none'; form-action 'none'; frame-ancestors 'none'; "
-    "require-trusted-types-for 'script'; trusted-types 'none'";
+    "require-trusted-types-for 'script'; trusted-types 'none'; connect-src 'self'";
+
+// The MQTT client of the page may reach the other ports of the host that the page came from.
+std::string websockets_for(const request& r) {
+  const auto header = r.headers.find("host");
+  if (header == r.headers.end()) return {};
+  const std::string host = header->second.substr(0, header->second.find(':'));
+  const auto is_plain = [](unsigned char c) { return std::isalnum(c) || c == '.' || c == '-'; };
+  if (host.empty() || !std::ranges::all_of(host, is_plain)) return {};
+  return " ws://" + host + ":* wss://" + host + ":*";
+}
 
 std::string type_of(std::string_view name) {
   if (name.ends_with(".html")) return "text/html; charset=utf-8";
@@ -23,9 +35,9 @@ std::string type_of(std::string_view name) {
   return "image/svg+xml";
 }
 
-response answer_with(const console::page& p) {
+response answer_with(const console::page& p, const request& q) {
   response r{200, type_of(p.name), std::string(p.text)};
-  r.headers = {{"Content-Security-Policy", std::string(policy)},
+  r.headers = {{"Content-Security-Policy", std::string(policy) + websockets_for(q)},
                {"X-Content-Type-Options", "nosniff"},
                {"Referrer-Policy", "no-referrer"},
                {"Cache-Control", "no-cache"}};  // after an upgrade, old and new files do not mix
@@ -40,7 +52,7 @@ void add_console(router& r) {
   for (const auto& p : console::pages()) {
     const bool first = p.name == "index.html";
     r.add("GET", "/console/" + std::string(first ? "" : p.name), right::none,
-          [&p](const request&, const respond& done) { done(answer_with(p)); });
+          [&p](const request& q, const respond& done) { done(answer_with(p, q)); });
   }
   for (const char* path : {"/", "/console"})
     r.add("GET", path, right::none, [](const request&, const respond& done) {

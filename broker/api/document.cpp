@@ -1,14 +1,18 @@
 #include "broker/api/document.hpp"
 
+#include <absl/strings/ascii.h>
 #include <google/protobuf/descriptor.h>
+#include <google/protobuf/descriptor.pb.h>
 #include <google/protobuf/struct.pb.h>
 
 #include <map>
 #include <utility>
 
 #include "base/version.hpp"
+#include "broker/api/proto_json.hpp"
 #include "proto/api.pb.h"
 #include "proto/catalog.pb.h"
+#include "proto/config.pb.h"
 
 namespace dunlin::api {
 namespace {
@@ -52,6 +56,15 @@ const std::vector<shape>& shapes() {
       {"GET /api/v1/audit", "Who changed something.", "", nullptr, d(Audit())},
       {"GET /api/v1/rules", "All rules.", "", nullptr, d(Rules())},
       {"GET /api/v1/rules/{id}", "One rule.", "", nullptr, d(Rule())},
+      {"GET /api/v1/rules/{id}/definition", "A rule as it was written.", "", nullptr,
+       d(proto::Rule())},
+      {"PUT /api/v1/rules/{id}", "Makes or replaces a rule.", "", d(proto::Rule()),
+       d(proto::Rule())},
+      {"DELETE /api/v1/rules/{id}", "Removes a rule.", "", nullptr, d(Done())},
+      {"POST /api/v1/rules/{id}/pause", "Pauses a rule.", "", nullptr, d(proto::Rule())},
+      {"POST /api/v1/rules/{id}/resume", "Lets a rule go on.", "", nullptr, d(proto::Rule())},
+      {"POST /api/v1/rules/test", "What rules would make of a message.", "", d(RuleTrial()),
+       d(RuleEffects())},
       {"GET /api/v1/rules/{id}/dead-letters", "Messages that a rule could not hand on.",
        "max:number", nullptr, d(DeadLetters())},
       {"POST /api/v1/rules/{id}/dead-letters/retry", "Gives dead letters back.", "max:number",
@@ -108,6 +121,21 @@ const std::vector<shape>& shapes() {
       {"GET /api/v1/devices/{id}", "One device, with its secret.", "", nullptr,
        d(catalog::Device())},
       {"DELETE /api/v1/devices/{id}", "Removes a credential.", "", nullptr, d(Done())},
+      {"GET /api/v1/identities", "Logins and rights of single client IDs.", "from:text", nullptr,
+       d(catalog::Users())},
+      {"POST /api/v1/identities", "Adds or replaces those of a client ID.", "", d(catalog::User()),
+       d(catalog::User()), 201},
+      {"GET /api/v1/identities/{id}", "Those of one client ID.", "", nullptr, d(catalog::User())},
+      {"DELETE /api/v1/identities/{id}", "Removes those of a client ID.", "", nullptr, d(Done())},
+      {"GET /api/v1/resources", "Groups and tags of the replaced product.", "from:text", nullptr,
+       d(catalog::Resources())},
+      {"POST /api/v1/resources", "Adds or replaces a group.", "", d(catalog::Resource()),
+       d(catalog::Resource()), 201},
+      {"GET /api/v1/resources/{id}", "One group.", "", nullptr, d(catalog::Resource())},
+      {"DELETE /api/v1/resources/{id}", "Removes a group.", "", nullptr, d(Done())},
+      {"POST /api/v1/tokens", "Makes a token.", "", d(Token()), d(Token()), 201},
+      {"POST /api/v1/tokens/check", "What a token allows.", "", d(Token()), d(Token())},
+      {"POST /api/v1/tokens/revoke", "Ends a token.", "", d(Token()), d(Token())},
       {"GET /api/v1/catalog/sums", "Sums of all users and devices, to compare nodes.", "known:text",
        nullptr, d(catalog::Sums())},
       {"GET /api/v1/catalog/items", "All users and devices as they are stored.",
@@ -124,14 +152,66 @@ const shape* find(const router::route_info& r) {
   return nullptr;
 }
 
+// The messages of the program have no comments, so Bazel embeds the schemas once more.
+class comments {
+ public:
+  comments() {
+    static constexpr unsigned char bytes[] = {
+#include "proto/commented.inc"
+    };
+    google::protobuf::FileDescriptorSet files;
+    files.ParseFromArray(bytes, sizeof bytes);
+    pool_.AllowUnknownDependencies();
+    for (const auto& file : files.file()) pool_.BuildFile(file);
+  }
+  // Adds the comment of the message or field to its schema.
+  std::string describe(const Descriptor& m, std::string schema) const {
+    return add(pool_.FindMessageTypeByName(m.full_name()), std::move(schema));
+  }
+  std::string describe(const FieldDescriptor& f, std::string schema) const {
+    if (f.message_type() && !f.is_repeated()) return schema;  // nothing may stand beside $ref
+    return add(pool_.FindFieldByName(f.full_name()), std::move(schema));
+  }
+
+ private:
+  static std::string add(const auto* commented, std::string schema) {
+    google::protobuf::SourceLocation at;
+    if (!commented || !commented->GetSourceLocation(&at)) return schema;
+    google::protobuf::Value text;
+    text.set_string_value(at.leading_comments + at.trailing_comments);
+    absl::RemoveExtraAsciiWhitespace(text.mutable_string_value());
+    if (text.string_value().empty()) return schema;
+    std::string json = to_json(text);
+    json.pop_back();  // the end of the line
+    return schema.insert(schema.size() - 1, R"(,"description":)" + json);
+  }
+
+  google::protobuf::DescriptorPool pool_;
+};
+
+// The API has a message Rule, too.
+std::string name_of(const Descriptor& m) {
+  return &m == proto::Rule::descriptor() ? "RuleDefinition" : m.name();
+}
+
+// Only the configuration has enums. It writes them in lower case.
+std::string words_of(const google::protobuf::EnumDescriptor& e) {
+  std::string out;
+  for (int i = 0; i < e.value_count(); ++i)
+    out += (i > 0 ? ",\"" : "\"") + absl::AsciiStrToLower(e.value(i)->name()) + '"';
+  return out;
+}
+
 std::string reference(const Descriptor& m) {
-  return R"({"$ref":"#/components/schemas/)" + m.name() + "\"}";
+  return R"({"$ref":"#/components/schemas/)" + name_of(m) + "\"}";
 }
 
 std::string schema(const FieldDescriptor& f) {
   switch (f.cpp_type()) {
     case FieldDescriptor::CPPTYPE_MESSAGE:
       return reference(*f.message_type());
+    case FieldDescriptor::CPPTYPE_ENUM:
+      return R"({"type":"string","enum":[)" + words_of(*f.enum_type()) + "]}";
     case FieldDescriptor::CPPTYPE_BOOL:
       return R"({"type":"boolean"})";
     case FieldDescriptor::CPPTYPE_STRING:
@@ -141,14 +221,16 @@ std::string schema(const FieldDescriptor& f) {
       return R"({"type":"number"})";
     case FieldDescriptor::CPPTYPE_UINT32:
       return R"({"type":"integer","minimum":0,"maximum":4294967295})";
-    default:
-      return R"({"type":"integer"})";
+    default:  // protobuf writes the 64 bits of a sum as text
+      return f.type() == FieldDescriptor::TYPE_FIXED64 ? R"({"type":"string"})"
+                                                       : R"({"type":"integer"})";
   }
 }
 
 // Adds the message, and those that its fields have.
-void describe(const Descriptor& m, std::map<std::string, std::string>& schemas) {
-  if (!schemas.emplace(m.name(), "").second) return;
+void describe(const Descriptor& m, const comments& said,
+              std::map<std::string, std::string>& schemas) {
+  if (!schemas.emplace(name_of(m), "").second) return;
   if (&m == google::protobuf::Struct::descriptor()) {  // any object
     schemas[m.name()] = R"({"type":"object"})";
     return;
@@ -164,10 +246,10 @@ void describe(const Descriptor& m, std::map<std::string, std::string>& schemas) 
       one = R"({"type":"array","items":)" + schema(f) + '}';
     else
       one = schema(f);
-    if (f.message_type() != nullptr && !f.is_map()) describe(*f.message_type(), schemas);
-    fields += (i > 0 ? "," : "") + ('"' + f.json_name()) + "\":" + one;
+    if (f.message_type() != nullptr && !f.is_map()) describe(*f.message_type(), said, schemas);
+    fields += (i > 0 ? "," : "") + ('"' + f.json_name()) + "\":" + said.describe(f, one);
   }
-  schemas[m.name()] = R"({"type":"object","properties":{)" + fields + "}}";
+  schemas[name_of(m)] = said.describe(m, R"({"type":"object","properties":{)" + fields + "}}");
 }
 
 std::string parameter(const std::string& name, const char* in, bool required,
@@ -217,12 +299,13 @@ bool is_documented(const router::route_info& r) { return find(r) != nullptr; }
 
 std::string openapi_document(const std::vector<router::route_info>& routes) {
   std::map<std::string, std::string> schemas, paths;
-  describe(*Error::descriptor(), schemas);
+  const comments said;
+  describe(*Error::descriptor(), said, schemas);
   for (const auto& r : routes) {
     const shape* s = find(r);
     if (s == nullptr) continue;
-    if (s->body != nullptr) describe(*s->body, schemas);
-    if (s->answer != nullptr) describe(*s->answer, schemas);
+    if (s->body != nullptr) describe(*s->body, said, schemas);
+    if (s->answer != nullptr) describe(*s->answer, said, schemas);
     std::string method = r.method;
     for (char& c : method) c = static_cast<char>(c + ('a' - 'A'));
     auto& path = paths[r.pattern];

@@ -16,10 +16,10 @@ namespace dunlin::api {
 
 namespace {
 
-using calls = std::shared_ptr<const catalog_calls>;
 using catalog::Device;
 using catalog::Devices;
 using catalog::Item;
+using catalog::Resource;
 using catalog::User;
 using catalog::Users;
 
@@ -30,12 +30,17 @@ std::string make_secret() {
   return crypto::to_base64(crypto::random_bytes(secret_bytes));
 }
 
-// What differs between the two kinds of items.
+// What differs between the kinds of items.
 template <class T>
 struct kind;
 
 template <>
 struct kind<User> {
+  using message = User;
+  static bool is_usable(const catalog_calls& c) { return c.has_roles(); }
+  static std::string fault(const User& u) {
+    return u.client_id().empty() ? fault_of(u) : "clientId belongs to /api/v1/identities";
+  }
   static constexpr const char *prefix = "user/", *parameter = "name";
   static constexpr const char *all = "/api/v1/users", *one = "/api/v1/users/{name}";
   static constexpr const char* form = R"(send {"name": "ann", "role": "default"})";
@@ -51,8 +56,46 @@ struct kind<User> {
     u.clear_hash();
   }
 };
+struct of_client_id;
+template <>
+struct kind<of_client_id> : kind<User> {
+  static std::string fault(const User& u) {
+    return u.client_id().empty() ? "clientId is missing" : fault_of(u);
+  }
+  static constexpr const char *prefix = "client/", *parameter = "id";
+  static constexpr const char *all = "/api/v1/identities", *one = "/api/v1/identities/{id}";
+  static constexpr const char* form = R"(send {"clientId": "c1", "topics": [{"filter": "a/#"}]})";
+  static std::string id(const User& u) { return u.client_id(); }
+  static void complete(User&, const User&) {}
+};
+template <>
+struct kind<Resource> {
+  using message = Resource;
+  static bool is_usable(const catalog_calls&) { return true; }
+  static std::string fault(const Resource& r) {
+    constexpr size_t tags_max = 20, text_bytes_max = 128;
+    if (!good_name(r.id())) return "an id has up to 127 of A-Z a-z 0-9 _ - %";
+    if (r.tags().size() > tags_max) return "a resource has at most 20 tags";
+    for (const auto& [key, value] : r.tags())
+      if (key.empty() || std::max(key.size(), value.size()) > text_bytes_max)
+        return "a tag has a key, and its key and its value have at most 128 bytes";
+    return {};
+  }
+  static constexpr const char *prefix = "resource/", *parameter = "id";
+  static constexpr const char *all = "/api/v1/resources", *one = "/api/v1/resources/{id}";
+  static constexpr const char* form = R"(send {"id": "GID_lamps", "tags": {"site": "north"}})";
+  static std::string id(const Resource& r) { return r.id(); }
+  static const Resource& of(const Item& i) { return i.resource(); }
+  static Resource* add(catalog::Resources& to) { return to.add_resources(); }
+  static void complete(Resource&, const Resource&) {}
+  static void put(const Resource& r, Item& to) { *to.mutable_resource() = r; }
+  static void hide(Resource&) {}
+};
 template <>
 struct kind<Device> {
+  using message = Device;
+  static bool is_usable(const catalog_calls& c) { return c.has_roles() || c.product(); }
+  static std::string fault(const Device& d) { return fault_of(d); }
   static constexpr const char *prefix = "device/", *parameter = "id";
   static constexpr const char *all = "/api/v1/devices", *one = "/api/v1/devices/{id}";
   static constexpr const char* form = R"(send {"clientId": "GID_lamps@@@lamp1"})";
@@ -73,35 +116,24 @@ response no_catalog() {
                         "write access.roles (docs/access.md) and reload; devices that sign need "
                         "product.topics");
 }
-response disk_fault(const absl::Status& s) {
-  return error_response(503, std::string(s.message()), "the log of the node says more");
-}
 response not_found(const std::string& id) {
   return error_response(404, "there is no \"" + clean(id) + "\" in the catalog");
 }
 
-// Calls f with the catalog on a thread that may read the disk; answers 409 where there is none.
-template <class F>
-void read(const calls& c, const respond& done, F f) {
-  catalog::store* const items = c->items();
-  if (!items) return done(no_catalog());
-  c->on_worker([items, f = std::move(f)] { f(*items); });
-}
-
 template <class T, class List>
-void list(const calls& c, const request& r, const respond& done) {
+void list(const catalog_ptr& c, const request& r, const respond& done) {
   parameters q(r);
   const std::string from = q.text("from");
   q.nothing_else();
   if (q.wrong()) return done(error_response(400, *q.wrong()));
-  read(c, done, [from, done](const catalog::store& items) {
+  with_catalog(c, done, [from, done](const catalog::store& items) {
     const auto page = items.read(kind<T>::prefix, from, page_bytes, false);
     if (!page.ok()) return done(disk_fault(page.status()));
     List out;
     for (const std::string& bytes : page->items()) {
       Item item;
       item.ParseFromString(bytes);
-      T& one = *kind<T>::add(out);
+      auto& one = *kind<T>::add(out);
       one = kind<T>::of(item);
       kind<T>::hide(one);
     }
@@ -111,28 +143,21 @@ void list(const calls& c, const request& r, const respond& done) {
 }
 
 template <class T>
-void show(const calls& c, const request& r, const respond& done) {
+void show(const catalog_ptr& c, const request& r, const respond& done) {
   const std::string id = r.parameters.at(kind<T>::parameter);
-  read(c, done, [id, done](const catalog::store& items) {
+  with_catalog(c, done, [id, done](const catalog::store& items) {
     const auto found = items.find(kind<T>::prefix + id);
     if (!found.ok()) return done(disk_fault(found.status()));
     done(*found ? json_response(kind<T>::of(**found)) : not_found(id));
   });
 }
 
-void store(const calls& c, catalog::store& items, Item item, const response& good,
-           const respond& done) {
-  items.put({std::move(item)}, [c, good, done](const absl::Status& s) {
-    if (!s.ok()) return done(disk_fault(s));
-    c->when_shared([good, done] { done(good); });
-  });
-}
-
 // Makes it, or puts it in the place of the one that there is.
 template <class T>
-void add(const calls& c, const request& r, const respond& done) {
-  if (std::is_same_v<T, User> && !c->has_roles()) return done(no_catalog());
-  T what;
+void add(const catalog_ptr& c, const request& r, const respond& done) {
+  using message = typename kind<T>::message;
+  if (!kind<T>::is_usable(*c)) return done(no_catalog());
+  message what;
   if (const auto wrong = from_json(r.body, what))
     return done(error_response(400, *wrong, kind<T>::form));
   catalog::store* const items = c->items();
@@ -140,21 +165,21 @@ void add(const calls& c, const request& r, const respond& done) {
   c->on_worker([c, what, items, done]() mutable {
     const auto before = items->find(kind<T>::prefix + kind<T>::id(what));
     if (!before.ok()) return done(disk_fault(before.status()));
-    const T old = *before ? kind<T>::of(**before) : T();
+    const message old = kind<T>::of(before->value_or(Item()));
     kind<T>::complete(what, old);
-    if (const auto fault = fault_of(what); !fault.empty())
+    if (const auto fault = kind<T>::fault(what); !fault.empty())
       return done(error_response(400, fault, kind<T>::form));
     what.set_changed_ms(static_cast<double>(wall_clock_ms()));
     what.set_created_ms(*before ? old.created_ms() : what.changed_ms());
     Item item;
     item.set_key(kind<T>::prefix + kind<T>::id(what));
     kind<T>::put(what, item);
-    store(c, *items, std::move(item), json_response(what, 201), done);
+    store_items(c, {std::move(item)}, json_response(what, 201), done);
   });
 }
 
 template <class T>
-void remove(const calls& c, const request& r, const respond& done) {
+void remove(const catalog_ptr& c, const request& r, const respond& done) {
   const std::string id = r.parameters.at(kind<T>::parameter);
   catalog::store* const items = c->items();
   if (!items) return done(no_catalog());
@@ -166,12 +191,12 @@ void remove(const calls& c, const request& r, const respond& done) {
     if (!*found) return done(not_found(id));
     Done one;
     one.set_count(1);
-    store(c, *items, std::move(item), json_response(one), done);
+    store_items(c, {std::move(item)}, json_response(one), done);
   });
 }
 
 template <class T, class List>
-void add_routes(router& r, const calls& c) {
+void add_routes(router& r, const catalog_ptr& c) {
   r.add("GET", kind<T>::all, right::administer,
         [c](const request& q, respond done) { list<T, List>(c, q, done); });
   r.add("POST", kind<T>::all, right::administer,
@@ -193,18 +218,18 @@ response show_sums(const catalog_calls& c, const request& r) {
   return json_response(sums);
 }
 
-void show_page(const calls& c, const request& r, const respond& done) {
+void show_page(const catalog_ptr& c, const request& r, const respond& done) {
   parameters q(r);
   const std::string from = q.text("from"), within = q.text("within");
   q.nothing_else();
   if (q.wrong()) return done(error_response(400, *q.wrong()));
-  read(c, done, [from, within, done](const catalog::store& items) {
+  with_catalog(c, done, [from, within, done](const catalog::store& items) {
     const auto page = items.read(within, from, page_bytes, true);
     done(page.ok() ? json_response(*page) : disk_fault(page.status()));
   });
 }
 
-void take_page(const calls& c, const request& r, const respond& done) {
+void take_page(const catalog_ptr& c, const request& r, const respond& done) {
   catalog::Page page;
   if (const auto wrong = from_json(r.body, page))
     return done(error_response(400, *wrong, "send a page of GET /api/v1/catalog/items"));
@@ -222,14 +247,37 @@ void take_page(const calls& c, const request& r, const respond& done) {
 }  // namespace
 
 std::shared_ptr<const catalog_calls>& calls_of_this_node() {
-  static auto calls = std::make_shared<const catalog_calls>(
-      catalog_calls{.items = [] { return nullptr; }, .has_roles = [] { return false; }});
+  static auto calls =
+      std::make_shared<const catalog_calls>(catalog_calls{.items = [] { return nullptr; },
+                                                          .has_roles = [] { return false; },
+                                                          .product = [] { return nullptr; }});
   return calls;
 }
 
-void add_catalog(router& r, std::shared_ptr<const catalog_calls> c) {
+response disk_fault(const absl::Status& s) {
+  return error_response(503, std::string(s.message()), "the log of the node says more");
+}
+
+void with_catalog(const catalog_ptr& c, const respond& done,
+                  std::function<void(catalog::store&)> f) {
+  catalog::store* const items = c->items();
+  if (!items) return done(no_catalog());
+  c->on_worker([items, f = std::move(f)] { f(*items); });
+}
+
+void store_items(const catalog_ptr& c, std::vector<Item> items, const response& good,
+                 const respond& done) {
+  c->items()->put(std::move(items), [c, good, done](const absl::Status& s) {
+    if (!s.ok()) return done(disk_fault(s));
+    c->when_shared([good, done] { done(good); });
+  });
+}
+
+void add_catalog(router& r, const catalog_ptr& c) {
   add_routes<User, Users>(r, c);
   add_routes<Device, Devices>(r, c);
+  add_routes<of_client_id, Users>(r, c);
+  add_routes<Resource, catalog::Resources>(r, c);
   r.add("GET", "/api/v1/catalog/sums", right::administer,
         [c](const request& q, respond done) { done(show_sums(*c, q)); });
   r.add("GET", "/api/v1/catalog/items", right::administer,

@@ -5,22 +5,46 @@
 #include <functional>
 #include <memory>
 
+#include "broker/access/product_keys.hpp"
+#include "broker/api/provider.hpp"
 #include "broker/api/route_table.hpp"
 #include "broker/catalog/catalog.hpp"
 
 namespace dunlin::api {
 
 struct catalog_calls {
-  // Null: the configuration has neither access.roles nor product.topics.
+  // Null: nothing in the configuration could use a catalog.
   std::function<catalog::store*()> items = {};
   std::function<bool()> has_roles = {};
+  std::function<std::shared_ptr<const access::product_keys>()> product = {};  // null: none
   // Runs it on a thread that may wait for the disk.
   std::function<void(std::function<void()>)> on_worker = {};
   // Calls it when the other nodes have what was changed until now, and soon if one does not answer.
   std::function<void(std::function<void()>)> when_shared = {};
+
+  // The rules in force: those of the file and those of the catalog.
+  std::function<std::vector<proto::Rule>()> rules = {};
+  // Whether the node could run the rule, as a new one or in the place of the one with its ID.
+  std::function<absl::Status(const proto::Rule&)> check_rule = {};
+  // Calls it when the node runs the rules that its catalog has now, or cannot do so.
+  std::function<void(catalog::store::done)> when_in_force = {};
 };
 
-void add_catalog(router& r, std::shared_ptr<const catalog_calls> c);
+using catalog_ptr = std::shared_ptr<const catalog_calls>;
+
+// Each in its handle_*.cpp.
+void add_catalog(router& r, const catalog_ptr& c);
+void add_tokens(router& r, const catalog_ptr& c);
+void add_rule_changes(router& r, const std::shared_ptr<const provider>& p, const catalog_ptr& c);
+void add_rule_trial(router& r, const catalog_ptr& c);
+
+// Calls `f` with the catalog on a thread that may read the disk; answers 409 where there is none.
+void with_catalog(const catalog_ptr& c, const respond& done,
+                  std::function<void(catalog::store&)> f);
+// Answers `good` when the items are on the disk and at the other nodes.
+void store_items(const catalog_ptr& c, std::vector<catalog::Item> items, const response& good,
+                 const respond& done);
+response disk_fault(const absl::Status& s);
 
 // Those of this process, which has no catalog until they are set. Before make_routes().
 std::shared_ptr<const catalog_calls>& calls_of_this_node();

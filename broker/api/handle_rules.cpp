@@ -41,11 +41,28 @@ Rules describe_rules(const std::vector<rules::rule_status>& all) {
 
 namespace {
 
-response show_one(const std::vector<rules::rule_status>& all, const std::string& id) {
+// A rule that was removed has no source.
+void set_source(const provider& p, Rule& r) {
+  if (!p.configuration || r.state() == "draining" || r.state() == "removed") return;
+  const auto file = p.configuration();
+  r.set_source("api");
+  for (const auto& configured : file->values.rules())
+    if (configured.id() == r.id()) r.set_source("config");
+}
+
+response show_all(const provider& p, const std::vector<rules::rule_status>& all) {
+  Rules out = describe_rules(all);
+  for (Rule& r : *out.mutable_rules()) set_source(p, r);
+  return json_response(out);
+}
+
+response show_one(const provider& p, const std::vector<rules::rule_status>& all,
+                  const std::string& id) {
   for (const auto& r : all) {
     if (r.id != id) continue;
     Rule out;
     fill(r, out);
+    set_source(p, out);
     return json_response(out);
   }
   return error_response(404, "there is no rule \"" + id + "\"", "GET /api/v1/rules lists them");
@@ -95,12 +112,11 @@ response counted(const absl::StatusOr<size_t>& letters) {
 void add_rules(router& r, std::shared_ptr<const provider> p) {
   r.add("GET", "/api/v1/rules", right::read, [p](const request&, respond done) {
     p->rule_statuses(
-        [done](std::vector<rules::rule_status> all) { done(json_response(describe_rules(all))); });
+        [p, done](const std::vector<rules::rule_status>& all) { done(show_all(*p, all)); });
   });
   r.add("GET", "/api/v1/rules/{id}", right::read, [p](const request& q, respond done) {
-    p->rule_statuses([done, id = q.parameters.at("id")](std::vector<rules::rule_status> all) {
-      done(show_one(all, id));
-    });
+    p->rule_statuses(
+        [p, done, id = q.parameters.at("id")](const auto& all) { done(show_one(*p, all, id)); });
   });
   r.add("POST", "/api/v1/rules/{id}/dead-letters/retry", right::operate,
         [p](const request& q, respond done) {

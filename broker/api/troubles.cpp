@@ -40,6 +40,10 @@ void look_at(const Cluster& c, Troubles& to) {
           "node " + n.name() +
               (n.standing() == "alive" ? " cannot be reached" : " is " + n.standing()),
           "see `dunlin cluster status`");
+  for (const auto& n : c.others())
+    if (n.other_roles())
+      add(to, "node " + n.name(), "node " + n.name() + " has other roles than this one",
+          "give all nodes the same access.roles, and reload them");
 }
 
 }  // namespace

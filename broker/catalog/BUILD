@@ -44,9 +44,29 @@ dunlin_library(
 )
 
 dunlin_library(
+    name = "outdated",
+    srcs = ["outdated.cpp"],
+    hdrs = ["outdated.hpp"],
+    deps = [
+        ":catalog",
+        "//base:wall_clock",
+        "//third_party:absl_status",
+    ],
+)
+
+dunlin_library(
     name = "remembered",
     hdrs = ["remembered.hpp"],
     deps = ["//proto:catalog"],
+)
+
+dunlin_library(
+    name = "revocations",
+    srcs = ["revocations.cpp"],
+    hdrs = ["revocations.hpp"],
+    deps = [
+        "//broker/access:tokens",
+    ],
 )
 
 dunlin_library(

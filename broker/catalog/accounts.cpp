@@ -31,7 +31,9 @@ const std::string& nobodys_hash() {
 bool is_right(const User& u, const login& l) {
   const bool same = crypto::equal(u.secret(), l.password);
   const bool is_signature = crypto::equal(access::sign(u.secret(), l.client_id), l.password);
-  if (!u.secret().empty() && (same || is_signature)) return true;
+  const bool right =
+      (same && u.sign_mode() != "signed") || (is_signature && u.sign_mode() != "origin");
+  if (!u.secret().empty() && right) return true;
   return access::verify_hash(u.hash().empty() ? nobodys_hash() : u.hash(), l.password);
 }
 
@@ -87,13 +89,45 @@ verdict check_device(const login& l, const access::product_login& form, const st
       .user = device.key(), .is_checked = true, .is_elsewhere = true, .role = l.product->role()};
 }
 
+// The user of the login, with what the catalog has for its client ID. It has no name if nobody
+// knows it.
+absl::StatusOr<User> find_user(const login& l, const store& items) {
+  const auto by_name = items.find("user/" + l.user_name);
+  if (!by_name.ok()) return by_name.status();
+  const auto by_id = items.find("client/" + l.client_id);
+  if (!by_id.ok()) return by_id.status();
+  User user = by_name->value_or(Item()).user();
+  if (!user.name().empty() && user.sign_mode().empty()) return user;  // it is no custom identity
+  const User client = by_id->value_or(Item()).user();
+  if (!client.secret().empty() && client.name() == l.user_name) {
+    user.set_name(client.name());
+    user.set_secret(client.secret());
+    user.set_sign_mode(client.sign_mode());
+    user.set_any_client_id(true);
+  }
+  user.mutable_topics()->MergeFrom(client.topics());
+  return user;
+}
+
+std::string fault_of_topics(const User& u) {
+  for (const Right& r : u.topics()) {
+    if (!mqtt::valid_topic_filter(r.filter())) return '"' + r.filter() + "\" is not a topic filter";
+    if (!is_act(r.allow()) || !is_act(r.deny()) || (!r.allow().empty() && !r.deny().empty()))
+      return "allow or deny is all, publish or subscribe";
+    if (!r.deny().empty() && core::topic_pattern(r.filter(), 0).has_placeholder())
+      return "a denial takes no placeholder, since it would not apply to all clients";
+  }
+  return {};
+}
+
 }  // namespace
 
 verdict let_in(const User& u, const login& l) {
   verdict v{.user = u.name(), .is_checked = true, .is_elsewhere = true};
   if (!l.roles) return v;  // everybody may do everything
   const std::string name = u.role().empty() ? std::string(access::default_role) : u.role();
-  v.role = u.topics_size() > 0 ? role_of(u, l.roles->enforced()) : l.roles->find(name);
+  const bool has_own = u.topics_size() > 0 || !u.sign_mode().empty();
+  v.role = has_own ? role_of(u, l.roles->enforced()) : l.roles->find(name);
   if (!v.role && l.roles->enforced())
     return {reason::not_authorized, "there is no role \"" + name + "\" in access.roles"};
   return v;
@@ -127,9 +161,9 @@ verdict check(const login& l, const sources& s) {
     return s.items ? check_device(l, *form, *s.items) : refuse(l, is_configured);
   User user;
   if (s.items) {
-    const auto found = s.items->find("user/" + l.user_name);
+    auto found = find_user(l, *s.items);
     if (!found.ok()) return refuse_for_fault(found.status());
-    if (*found) user = (*found)->user();
+    user = std::move(*found);
     if (is_right(user, l) && !is_configured) return let_in(user, l);
   }
   const bool is_unknown = user.name().empty() && !is_configured;
@@ -145,18 +179,20 @@ verdict check(const login& l, const sources& s) {
 std::string own_role(std::string_view user_name) { return "user/" + std::string(user_name); }
 
 std::string fault_of(const User& u) {
+  const bool has_login = !(u.name() + u.secret() + u.hash() + u.role()).empty();
+  if (!u.client_id().empty() && !has_login) return fault_of_topics(u);
+  if (!u.client_id().empty() || !u.sign_mode().empty()) {
+    if (u.sign_mode() != "origin" && u.sign_mode() != "signed")
+      return "signMode is origin or signed";
+    if (!u.role().empty() || !u.hash().empty()) return "a custom identity has no role and no hash";
+  }
   if (u.name().empty() || u.name().size() > 65'535) return "a user has a name";
   if (access::parse_product_login(u.name())) return "the name has the form of another login";
   if (u.secret().empty() == u.hash().empty()) return "a user has a secret or a hash";
   if (!u.hash().empty() && (!access::is_password_hash(u.hash()) || access::is_slow_hash(u.hash())))
     return "the hash is none that mosquitto_passwd makes; slower ones belong into access.users";
   if (!u.role().empty() && u.topics_size() > 0) return "a user has a role or topics, not both";
-  for (const Right& r : u.topics()) {
-    if (!mqtt::valid_topic_filter(r.filter())) return '"' + r.filter() + "\" is not a topic filter";
-    if (!is_act(r.allow()) || !is_act(r.deny()) || (!r.allow().empty() && !r.deny().empty()))
-      return "allow or deny is all, publish or subscribe";
-  }
-  return {};
+  return fault_of_topics(u);
 }
 
 std::string fault_of(const Device& d) {

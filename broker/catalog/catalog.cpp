@@ -287,6 +287,21 @@ void disk_catalog::forget_old_removals(const group& g, rocksdb::WriteBatch& b) {
 
 }  // namespace
 
+absl::Status for_each(const store& items, std::string_view kind,
+                      const std::function<void(const Item&)>& visit) {
+  constexpr size_t page_bytes = 64 << 10;
+  std::string from;
+  do {
+    const auto page = items.read(kind, from, page_bytes, false);
+    if (!page.ok()) return page.status();
+    Item item;
+    for (const std::string& bytes : page->items())
+      if (item.ParseFromString(bytes)) visit(item);
+    from = page->next();
+  } while (!from.empty());
+  return absl::OkStatus();
+}
+
 absl::StatusOr<std::unique_ptr<store>> open(options o) {
   auto opened = std::make_unique<disk_catalog>(std::move(o));
   if (auto s = opened->open(); !s.ok()) return s;

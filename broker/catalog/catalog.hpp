@@ -75,6 +75,10 @@ class store {
 
 absl::StatusOr<std::unique_ptr<store>> open(options o);
 
+// Calls `visit` with each item of one kind, such as "rule/". Blocks.
+absl::Status for_each(const store& items, std::string_view kind,
+                      const std::function<void(const Item&)>& visit);
+
 // Where an item stands among the others: "user/3a7/ann". The middle is its group.
 std::string place_of(std::string_view key);
 

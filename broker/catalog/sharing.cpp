@@ -62,6 +62,11 @@ void sharing::compare(const std::string& node) {
   });
 }
 
+bool sharing::is_comparing() {
+  const std::lock_guard lock(mutex_);
+  return !busy_.empty();
+}
+
 // Takes the items of these groups, from the last group to the first.
 void sharing::fetch(const std::string& node, std::vector<std::string> groups,
                     const std::string& from) {

@@ -49,6 +49,7 @@ class sharing {
   void when_shared(std::function<void()> done);
 
   void compare(const std::string& node);
+  bool is_comparing();
 
  private:
   // Ends when the last answer to a change has come.

@@ -19,7 +19,7 @@ constexpr const char* items_path = "/api/v1/catalog/items";
 
 void print(const catalog::User& u) {
   std::cout << printable(u.name());
-  if (u.topics_size() > 0)
+  if (u.topics_size() > 0 || !u.sign_mode().empty())
     std::cout << "  topics of its own";
   else
     std::cout << "  role " << printable(u.role().empty() ? "default" : u.role());
@@ -205,7 +205,8 @@ void add_catalog_commands(command_line& c) {
   add_device_commands(c);
   const auto file = std::make_shared<std::string>(), role = std::make_shared<std::string>(),
              format = std::make_shared<std::string>();  // as long as the commands
-  CLI::App& all = c.group("catalog", "save and load all users and devices of these two");
+  CLI::App& all =
+      c.group("catalog", "save and load all users, devices and rules that the API has made");
   c.ask(all, "save", "write them into a file, with their secrets",
         [file](const node_command& n) { return save(n, *file); })
       .add_option("file", *file, "the file")

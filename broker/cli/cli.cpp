@@ -2,6 +2,7 @@
 
 #include <iostream>
 #include <memory>
+#include <set>
 
 #include "base/crypto.hpp"
 #include "base/log.hpp"
@@ -17,6 +18,24 @@ namespace dunlin {
 using namespace commands;
 
 namespace {
+
+// RocketMQ makes neither topics nor consumer groups by itself.
+void print_needs_of_rocketmq(const config& c) {
+  constexpr const char* where = " -n NAMESERVER:9876 -c DefaultCluster ";
+  std::set<std::string> topics, groups;
+  for (const auto& r : c.rules()) {
+    topics.insert(r.queue() + (r.order() == proto::Rule::DEVICE ? " -a +message.type=FIFO" : ""));
+    if (r.type() == proto::Rule::INBOUND)
+      groups.insert(r.group().empty() ? "DUNLIN_" + r.id() : r.group());
+  }
+  for (const auto& l : c.listeners())
+    if (l.transport() == proto::Listener::AMQP || l.transport() == proto::Listener::AMQP_TLS)
+      groups.insert("server-sdk");
+  for (const auto& t : topics)
+    std::cout << "  RocketMQ needs: mqadmin updateTopic" << where << "-t " << t << '\n';
+  for (const auto& g : groups)
+    std::cout << "  RocketMQ needs: mqadmin updateSubGroup" << where << "-g " << g << '\n';
+}
 
 void print_summary(const loaded_config& c) {
   const auto& v = c.values;
@@ -45,6 +64,7 @@ void print_summary(const loaded_config& c) {
                                                    : topic + " to queue " + r.queue())
               << '\n';
   }
+  if (!v.rocketmq().endpoint().empty()) print_needs_of_rocketmq(v);
 }
 
 std::string quoted(const std::string& s) {  // in YAML

@@ -57,6 +57,10 @@ std::string hint(const api::ClusterNode& n, const api::ClusterNode& self) {
            " is the address of this node (cluster.advertise) and that no firewall blocks it";
   if (!n.link().in_step())
     return name + " and this node know different subscriptions; " + name + " tells its own again";
+  if (n.other_roles())
+    return name +
+           " has other roles, so a client's rights depend on where it connects: give all nodes the "
+           "same access.roles, and reload them";
   return {};
 }
 

@@ -154,6 +154,19 @@ dunlin_library(
 )
 
 dunlin_library(
+    name = "rule_json",
+    srcs = ["rule_json.cpp"],
+    hdrs = ["rule_json.hpp"],
+    deps = [
+        ":check",
+        ":render",
+        "//proto:config",
+        "//third_party:absl_status",
+        "//third_party:protobuf",
+    ],
+)
+
+dunlin_library(
     name = "to_settings",
     srcs = ["to_settings.cpp"],
     hdrs = ["to_settings.hpp"],

@@ -37,6 +37,14 @@ void check_trust(const checker& k) {
            "other machines reach " + c.listen() +
                ", and whoever connects there can join the cluster: set cluster.secret or "
                "cluster.tls");
+  const bool makes_secrets = k.config.product().has_address() ||
+                             std::ranges::any_of(k.config.http().keys(), [](const auto& key) {
+                               return key.role() == proto::HttpKey::ADMIN;
+                             });
+  if (at && !only_this_machine(at->host) && !c.has_tls() && makes_secrets)
+    k.warn("cluster.listen",
+           "the secrets of users and devices that the API makes go to the other nodes as plain "
+           "text: set cluster.tls");
 }
 
 }  // namespace

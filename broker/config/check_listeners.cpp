@@ -68,7 +68,7 @@ class listeners_check {
       k_.fault(path + ".path", '"' + l.path() + "\" is not the path of a URL", "for example /mqtt");
     if (has_tls(l.transport())) certificates(path, l);
     if (has_amqp(l.transport()) && k_.config.product().keys().empty() &&
-        k_.config.access().users().empty())
+        k_.config.access().users().empty() && k_.config.access().roles().empty())
       k_.fault(path + ".transport", "no backend can log in: there are no keys",
                "add product.keys: [{id: ..., secret_file: ...}]");
   }

@@ -6,6 +6,20 @@ package(default_visibility = [
 ])
 
 dunlin_library(
+    name = "added_rules",
+    srcs = ["added_rules.cpp"],
+    hdrs = ["added_rules.hpp"],
+    deps = [
+        ":backend",
+        ":catalog_port",
+        ":signals",
+        "//base:log",
+        "//base:wall_clock",
+        "//broker/config:rule_json",
+    ],
+)
+
+dunlin_library(
     name = "backend",
     srcs = ["backend.cpp"],
     hdrs = ["backend.hpp"],
@@ -214,14 +228,18 @@ dunlin_library(
     srcs = ["catalog_port.cpp"],
     hdrs = ["catalog_port.hpp"],
     deps = [
+        ":guard_hooks",
         ":login_service",
         ":node",
+        ":signals",
         "//base:log",
         "//broker/api:proto_json",
         "//broker/api:provider",
         "//broker/api:routes",
         "//broker/catalog",
         "//broker/catalog:accounts",
+        "//broker/catalog:outdated",
+        "//broker/catalog:revocations",
         "//broker/catalog:sharing",
         "//broker/session:client_list",
         "//broker/settings",
@@ -250,6 +268,7 @@ dunlin_library(
     srcs = ["serve.cpp"],
     hdrs = ["serve.hpp"],
     deps = [
+        ":added_rules",
         ":backend",
         ":catalog_port",
         ":cluster_metrics",
@@ -270,6 +289,7 @@ dunlin_library(
         "//broker/api:console",
         "//broker/api:http_server",
         "//broker/api:node_calls",
+        "//broker/api:role_watch",
         "//broker/api:routes",
         "//broker/config",
         "//broker/config:last_run",

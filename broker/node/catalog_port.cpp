@@ -2,20 +2,41 @@
 
 #include <algorithm>
 #include <chrono>
+#include <filesystem>
+#include <thread>
 #include <utility>
 
 #include "base/log.hpp"
 #include "broker/api/proto_json.hpp"
+#include "broker/catalog/outdated.hpp"
+#include "broker/catalog/revocations.hpp"
+#include "broker/node/guard_hooks.hpp"
 #include "broker/node/login_service.hpp"
+#include "broker/node/signals.hpp"
 #include "broker/session/client_list.hpp"
 
 namespace dunlin {
 
 namespace {
 
+using catalog::revocations;
+
 constexpr std::chrono::milliseconds compare_interval{1'000};
 // The API waits no longer until the other nodes have a change.
 constexpr std::chrono::milliseconds share_max{500};
+constexpr std::chrono::seconds catch_up_max{60};
+
+// Rules may come from an administrator of this node, or of another one.
+bool needs_catalog(const proto::Config& c) {
+  const auto is_admin = [](const proto::HttpKey& k) { return k.role() == proto::HttpKey::ADMIN; };
+  return c.access().roles_size() > 0 || c.product().topics_size() > 0 ||
+         std::ranges::any_of(c.http().keys(), is_admin) ||
+         (c.has_cluster() && !c.rocketmq().endpoint().empty());
+}
+
+bool is_for_logins(const std::string& key) {
+  return key.starts_with("user/") || key.starts_with("device/") || key.starts_with("client/");
+}
 
 std::string name_of(const std::string& key) { return key.substr(key.find('/') + 1); }
 
@@ -23,7 +44,10 @@ std::string name_of(const std::string& key) { return key.substr(key.find('/') + 
 
 absl::Status catalog_port::open(const proto::Config& c) {
   if (auto s = set_others(c.access()); !s.ok()) return s;
-  return open_items(c);
+  if (auto s = open_items(c); !s.ok() || !items_) return s;
+  const catalog::Sums sums = items_->sums();
+  if (std::ranges::any_of(sums.groups(), is_for_logins, &catalog::Sum::group)) offer_to_logins();
+  return absl::OkStatus();
 }
 
 absl::Status catalog_port::set_others(const proto::Access& a) {
@@ -47,21 +71,35 @@ absl::Status catalog_port::set_others(const proto::Access& a) {
 }
 
 absl::Status catalog_port::open_items(const proto::Config& c) {
-  if (items_ || (c.access().roles_size() == 0 && c.product().topics_size() == 0))
+  const std::string path = data_dir_ + "/catalog";
+  std::error_code unknown;
+  if (items_ || (!needs_catalog(c) && !std::filesystem::exists(path, unknown)))
     return absl::OkStatus();
-  auto opened = catalog::open({.path = data_dir_ + "/catalog", .sync = c.store()});
+  auto opened = catalog::open({.path = path, .sync = c.store()});
   if (!opened.ok()) return opened.status();
+  if (c.has_cluster() && (*opened)->sums().groups_size() > 0)
+    if (auto s = catalog::check_last_run(path); !s.ok()) return s;
+  const auto remember = [](const catalog::Item& i) {
+    revocations::of_this_node().set(i.key(), true);
+  };
+  if (auto s = catalog::for_each(**opened, revocations::kind, remember); !s.ok()) return s;
   items_ = std::move(*opened);
   items_->on_change([this](const std::vector<catalog::changed>& all) { on_change(all); });
   opened_ = items_.get();
-  if (items_->sums().groups_size() > 0) catalog::set_items_of_this_node(items_.get());
   return absl::OkStatus();
 }
 
-std::shared_ptr<const api::catalog_calls> catalog_port::calls() {
+// Logins go to a worker and to the disk only when they could find something there.
+void catalog_port::offer_to_logins() {
+  const auto now = node_.shared_settings();
+  if (now->roles || now->product) catalog::set_items_of_this_node(items_.get());
+}
+
+std::shared_ptr<api::catalog_calls> catalog_port::calls() {
   auto c = std::make_shared<api::catalog_calls>();
   c->items = [this] { return opened_.load(); };
   c->has_roles = [this] { return node_.shared_settings()->roles != nullptr; };
+  c->product = [this] { return node_.shared_settings()->product; };
   c->on_worker = [this](std::function<void()> f) {
     // First, so that a node that has just joined gets a change at once, too.
     find_others(
@@ -82,22 +120,38 @@ std::shared_ptr<const api::catalog_calls> catalog_port::calls() {
 
 // On the catalog's thread.
 void catalog_port::on_change(const std::vector<catalog::changed>& all) {
-  catalog::set_items_of_this_node(items_.get());
+  const auto has = [&](const auto& is_of_kind) {
+    return std::ranges::any_of(all, is_of_kind, &catalog::changed::key);
+  };
+  if (has(is_for_logins)) offer_to_logins();
+  if (has([](const std::string& key) { return key.starts_with("rule/"); })) rules_changed_();
   std::vector<std::string> from_here, users;
   for (const catalog::changed& c : all) {
     if (c.from_here) from_here.push_back(c.bytes);
-    if (!c.replaces) continue;
     const std::string name = name_of(c.key);
-    if (c.key.starts_with("device/"))
+    if (c.key.starts_with("user/") && c.replaces) users.push_back(name);
+    if ((c.key.starts_with("device/") && c.replaces) || c.key.starts_with("client/"))
       caf::anon_send(node_.context().registry_for(name),
                      disconnect_client{name, mqtt::reason::not_authorized,
-                                       "the credential of the device has changed"});
-    else
-      users.push_back(name);
+                                       "its credential or its rights have changed"});
+    if (catalog::Item i; c.key.starts_with(revocations::kind) && i.ParseFromString(c.bytes)) {
+      revocations::of_this_node().set(c.key, i.revoked());
+      if (i.revoked()) check_tokens_soon();
+    }
   }
   if (catalog::sharing* const s = shared_; s && !from_here.empty()) s->changed(from_here);
   std::ranges::sort(users);
   if (!users.empty()) disconnect_users(std::move(users), {});
+}
+
+// Nobody knows which clients have a token, so all sessions look, once for many revocations.
+void catalog_port::check_tokens_soon() {
+  constexpr std::chrono::milliseconds collect{500};
+  if (tokens_due_.exchange(true)) return;
+  provider_->after(collect, [this] {
+    tokens_due_ = false;
+    check_rights(node_.context());
+  });
 }
 
 // They connect again, and then they have their new rights.
@@ -119,17 +173,27 @@ void catalog_port::disconnect_users(std::vector<std::string> names, operate::cli
 // -- the other nodes ------------------------------------------------------------
 
 void catalog_port::share(std::shared_ptr<const api::provider> p) {
-  if (!p->cluster) return;  // the node is alone
   provider_ = std::move(p);
-  look_at_others();
+  if (provider_->cluster) look_at_others();
 }
 
 void catalog_port::look_at_others() {
   if (catalog::store* const items = opened_; items && !sharing_) {
     sharing_ = std::make_unique<catalog::sharing>(*items, calls_to_others());
     shared_ = sharing_.get();
+    keep_noting_run();
   }
-  find_others([this] {
+  compare_with_others([] {});
+  provider_->after(compare_interval, [this] { look_at_others(); });
+}
+
+void catalog_port::keep_noting_run() {
+  catalog::note_run(data_dir_ + "/catalog");
+  provider_->after(std::chrono::hours(1), [this] { keep_noting_run(); });
+}
+
+void catalog_port::compare_with_others(const std::function<void()>& begun) {
+  find_others([this, begun] {
     std::vector<std::string> alive;
     {
       const std::lock_guard lock(mutex_);
@@ -137,12 +201,23 @@ void catalog_port::look_at_others() {
     }
     if (catalog::sharing* const s = shared_)
       for (const auto& name : alive) s->compare(name);
+    begun();
   });
-  provider_->after(compare_interval, [this] { look_at_others(); });
+}
+
+bool catalog_port::catch_up() {
+  catalog::sharing* const s = shared_;
+  if (!s) return false;
+  const auto begun = std::make_shared<std::atomic<bool>>(false);
+  compare_with_others([begun] { *begun = true; });
+  const auto until = std::chrono::steady_clock::now() + catch_up_max;
+  while ((!*begun || s->is_comparing()) && std::chrono::steady_clock::now() < until && !must_stop())
+    std::this_thread::sleep_for(std::chrono::milliseconds(5));
+  return true;
 }
 
 void catalog_port::find_others(std::function<void()> next) {
-  if (!provider_) return next();  // the node is alone
+  if (!provider_->cluster) return next();  // the node is alone
   provider_->cluster([this, next](const std::optional<operate::cluster_facts>& c) {
     std::vector<std::string> alive;
     if (c)

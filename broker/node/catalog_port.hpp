@@ -30,16 +30,26 @@ class catalog_port {
  public:
   catalog_port(node& n, std::string data_dir) : node_(n), data_dir_(std::move(data_dir)) {}
 
-  // Opens the catalog where there are roles or topics of the product, and takes the keys of web
-  // tokens and the address of the login service.
+  // Opens the catalog where anything could use it, and takes the keys of web tokens and
+  // the address of the login service.
   absl::Status open(const proto::Config& c);
-  std::shared_ptr<const api::catalog_calls> calls();
+  const catalog::store* items() const { return opened_; }  // null: there is no catalog
+  // Before share(). The catalog's thread calls it.
+  void on_changed_rules(std::function<void()> f) { rules_changed_ = std::move(f); }
+  std::shared_ptr<api::catalog_calls> calls();
   void share(std::shared_ptr<const api::provider> p);
+  // Waits until the node has what the other nodes have, for a minute at most. Else its first
+  // clients would be refused, or their messages would miss a rule. False: nothing is shared.
+  bool catch_up();
 
  private:
   absl::Status open_items(const proto::Config& c);
   absl::Status set_others(const proto::Access& a);
   void on_change(const std::vector<catalog::changed>& all);
+  void offer_to_logins();
+  void check_tokens_soon();
+  void keep_noting_run();
+  void compare_with_others(const std::function<void()>& begun);
   void disconnect_users(std::vector<std::string> names, operate::client_place from);
   catalog::sharing::calls calls_to_others();
   void ask(const std::string& name, api::request r, std::function<void(const std::string*)> done);
@@ -56,8 +66,10 @@ class catalog_port {
   std::shared_ptr<const api::provider> provider_;  // null: not shared yet
   std::unique_ptr<catalog::sharing> sharing_;
   std::atomic<catalog::sharing*> shared_{nullptr};  // sharing_, for other threads
-  std::mutex mutex_;                                // of others_
-  std::vector<std::string> others_;                 // that are alive
+  std::function<void()> rules_changed_;
+  std::atomic<bool> tokens_due_{false};  // the sessions will check their tokens soon
+  std::mutex mutex_;                     // of others_
+  std::vector<std::string> others_;      // that are alive
 };
 
 }  // namespace dunlin

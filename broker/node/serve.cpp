@@ -24,12 +24,14 @@
 #include "broker/api/console.hpp"
 #include "broker/api/http_server.hpp"
 #include "broker/api/node_calls.hpp"
+#include "broker/api/role_watch.hpp"
 #include "broker/api/routes.hpp"
 #include "broker/config/last_run.hpp"
 #include "broker/config/listener_options.hpp"
 #include "broker/config/to_settings.hpp"
 #include "broker/metrics/metrics.hpp"
 #include "broker/metrics/upkeep.hpp"
+#include "broker/node/added_rules.hpp"
 #include "broker/node/backend.hpp"
 #include "broker/node/catalog_port.hpp"
 #include "broker/node/cluster_metrics.hpp"
@@ -154,7 +156,6 @@ class service {
   std::vector<reload_answer> take_waiting();
   void reload_certificates(operate::reload_outcome& told);
   std::vector<std::string> put_in_force(const config& wanted, const operate::changes& changed);
-  void put_rules_in_force(const config& wanted);
 
   const config& config_;  // that it was started with
   node node_;
@@ -165,6 +166,7 @@ class service {
     std::vector<reload_answer> answers;
   } waiting_;  // for a reload
   std::optional<backend> backend_;
+  std::optional<added_rules> rules_;
   api::router routes_;
   std::unique_ptr<api::http_server> http_;
   std::unique_ptr<api::http_server> health_;   // null without http.health_address
@@ -174,7 +176,6 @@ class service {
   enum class phase : uint8_t { starting, ready, emptying, empty, stopping };
   std::atomic<phase> phase_{phase::starting};
   std::atomic<bool> refused_{false};  // the last reload
-  const std::chrono::steady_clock::time_point started_ = std::chrono::steady_clock::now();
 };
 
 absl::Status service::start() {
@@ -190,14 +191,17 @@ absl::Status service::start() {
   backend_.emplace(config_, node_.context(), node_.system(), node_.ingress());
   node_.listeners().serve_backends(
       [this](const auto& c, const auto& l) { return backend_->serve(c, l); });
-  if (auto s = backend_->prepare(config_); !s.ok()) return s;
-  put_rules_in_force(config_);
+  rules_.emplace(node_, *backend_, catalog_);
+  if (auto s = rules_->prepare(config_); !s.ok()) return s;
+  rules_->put_in_force();
   if (auto s = start_http(); !s.ok()) return s;
   if (auto s = node_.start_cluster(); !s.ok()) return s;
   // The first client already finds what the clients of the other nodes want.
   while (!node_.has_joined() && !must_stop())
     std::this_thread::sleep_for(std::chrono::milliseconds(10));
   if (!node_.has_joined()) return absl::OkStatus();  // it has to stop before it has begun
+  if (catalog_.catch_up())
+    if (auto s = rules_->refresh(); !s.ok()) return s;
   begin_last_wills(node_);
   if (auto s = node_.start_listeners(); !s.ok()) return s;
   log_openness(config_);
@@ -216,9 +220,13 @@ absl::Status service::open_store() {
 }
 
 absl::Status service::start_http() {
+  in_force_ = std::make_shared<const loaded_config>(reloader_.now());
   const auto known = provide();
-  api::calls_of_this_node() = catalog_.calls();
+  const auto calls = catalog_.calls();
+  rules_->provide(*known, *calls);
+  api::calls_of_this_node() = calls;
   routes_ = api::make_routes(known);  // other nodes ask, too
+  api::watch_roles(known, routes_);
   catalog_.share(known);
   api::keep_history(known);
   if (config_.product().has_address())
@@ -290,11 +298,11 @@ std::shared_ptr<api::provider> service::provide() {
   };
   std::vector<const metrics::counters*> counters;
   for (auto* r : node_.reactors()) counters.push_back(&r->count());
-  p->node = [this, counters] {
+  p->node = [this, counters, started = std::chrono::steady_clock::now()] {
     using metrics::total;
     api::node_facts f;
     f.name = config_.node().name();
-    f.uptime_s = std::chrono::duration<double>(std::chrono::steady_clock::now() - started_).count();
+    f.uptime_s = std::chrono::duration<double>(std::chrono::steady_clock::now() - started).count();
     f.connections = total(counters, &metrics::counters::connections);
     f.sessions = total(counters, &metrics::counters::sessions);
     f.subscriptions = total(counters, &metrics::counters::subscriptions);
@@ -336,10 +344,10 @@ std::shared_ptr<api::provider> service::provide() {
   };
   p->empty_node = [this] {
     phase now = phase::ready;
-    if (phase_.compare_exchange_strong(now, phase::emptying)) ::kill(::getpid(), SIGUSR1);
+    if (phase_.compare_exchange_strong(now, phase::emptying))
+      on_main_thread([this] { empty_if_asked(); });
     return now == phase::empty;
   };
-  in_force_ = std::make_shared<const loaded_config>(reloader_.now());
   p->configuration = [this] { return in_force_.load(); };
   provide_facts(*p, node_);
   provide_control(*p, node_);
@@ -393,8 +401,8 @@ void service::reload_certificates(operate::reload_outcome& told) {
     told.changed.push_back({key, "certificates", "read again", operate::in_force::new_connections});
   for (const auto& wrong : report.wrong) told.warnings.push_back(wrong);
   const config& now = reloader_.now().values;
-  if (!backend_->certificates_changed(now) || !backend_->prepare(now).ok()) return;
-  put_rules_in_force(now);
+  if (!backend_->certificates_changed(now) || !rules_->prepare(now).ok()) return;
+  rules_->put_in_force();
   told.changed.push_back(
       {"rocketmq.tls", "certificates", "read again", operate::in_force::at_once});
 }
@@ -403,7 +411,7 @@ std::vector<std::string> service::put_in_force(const config& wanted,
                                                const operate::changes& changed) {
   if (phase_ > phase::ready) return {"the node is being removed from its cluster"};
   if (changed.empty()) return {};  // what a snapshot counts (measured topics) goes on
-  if (auto s = backend_->prepare(wanted); !s.ok()) return {std::string(s.message())};
+  if (auto s = rules_->prepare(wanted); !s.ok()) return {std::string(s.message())};
   if (auto faults = node_.listeners().change(to_listeners(wanted)); !faults.empty()) return faults;
   node_.put(to_settings(wanted));
   configure_log(wanted);
@@ -413,13 +421,8 @@ std::vector<std::string> service::put_in_force(const config& wanted,
     log_openness(wanted);
     check_rights(node_.context());
   }
-  put_rules_in_force(wanted);
+  rules_->put_in_force();
   return {};
-}
-
-void service::put_rules_in_force(const config& wanted) {
-  backend_->put_in_force(wanted);
-  node_.bind(backend_->rules());
 }
 
 // The process goes on, because Kubernetes and systemd would start it again.
@@ -455,10 +458,7 @@ void service::stop() {
 int serve(const loaded_config& loaded) {
   raise_open_files();
   ::umask(077);  // what it stores holds the messages of its clients
-  // Blocked in every thread that is made from here on; this one waits for them.
-  const sigset_t signals = awaited_signals();
-  ::pthread_sigmask(SIG_BLOCK, &signals, nullptr);
-  std::signal(SIGPIPE, SIG_IGN);
+  block_signals();
 
   std::optional<file_watch> file;
   if (loaded.source.watch && !loaded.file.empty()) file.emplace(loaded.file);
@@ -471,9 +471,8 @@ int serve(const loaded_config& loaded) {
     std::quick_exit(2);
   }
   tell_service_manager("READY=1");
-  int got = next_signal(signals, file);
-  for (; got == SIGHUP || got == SIGUSR1; got = next_signal(signals, file))
-    got == SIGHUP ? s->reload() : s->empty_if_asked();
+  int got = next_signal(file);
+  for (; got == SIGHUP; got = next_signal(file)) s->reload();
   log::info("stopping", {{"signal", ::strsignal(got)}});
   tell_service_manager("STOPPING=1");
   s->stop();

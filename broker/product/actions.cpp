@@ -15,6 +15,8 @@ fault to_fault(const api::response& r) {
   if (api::from_answer(r.body, e)) e.set_error("the node answered " + std::to_string(r.status));
   const std::string text = e.error() + (e.hint().empty() ? "" : ". Hint: " + e.hint());
   if (r.status >= 500) return {503, "ServiceUnavailable", text};
+  if (r.status == 403) return {400, "PermissionCheckFailed", text};
+  if (r.status == 429) return {429, "Throttling", text};
   return {400, "ParameterCheckFailed", text};
 }
 
@@ -68,8 +70,9 @@ void exchange::ask_query(const std::string& method, const std::string& path,
 const std::vector<action>& actions() {
   static const std::vector<action> all = [] {
     std::vector<action> out;
-    for (const auto& part : {message_actions(), token_actions(), ban_actions(), device_actions(),
-                             identity_actions(), instance_actions(), refused_actions()})
+    for (const auto& part :
+         {message_actions(), token_actions(), ban_actions(), device_actions(), identity_actions(),
+          instance_actions(), trace_actions(), refused_actions()})
       out.insert(out.end(), part.begin(), part.end());
     return out;
   }();

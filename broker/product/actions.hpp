@@ -64,11 +64,17 @@ struct action {
   const char* name;
   std::vector<const char*> needs;  // "ClientIdList.1" for a list
   void (*run)(const exchange_ptr& x);
+  // It reads an item and writes it back. Such calls take turns, or one would undo another.
+  bool takes_turns = false;
 };
 const std::vector<action>& actions();
 
 // An error in the form that the SDKs read.
 api::response to_response(const fault& f, const std::string& request_id);
+
+inline fault wrong_parameter(const std::string& what) {
+  return {400, "ParameterCheckFailed", what};
+}
 
 // The lines of actions(), each in a file of its own.
 std::vector<action> message_actions();
@@ -77,6 +83,7 @@ std::vector<action> ban_actions();
 std::vector<action> device_actions();
 std::vector<action> identity_actions();
 std::vector<action> instance_actions();
+std::vector<action> trace_actions();
 std::vector<action> refused_actions();
 
 }  // namespace dunlin::product

@@ -1,11 +1,15 @@
-// Custom identities and their permissions: users of the catalog with rights of their own
-// (docs/access.md).
+// Custom identities and their permissions. Those of the type USER are users of the catalog with
+// a sign mode; those of the type CLIENT are kept by their client ID (docs/product.md).
+//
+// A key of the product neither sees nor changes other users, and gives no right beyond
+// product.topics. Else it could get more rights than the operator has given to it.
+#include <absl/strings/ascii.h>
 #include <absl/strings/numbers.h>
 
 #include <algorithm>
 #include <functional>
 
-#include "broker/api/proto_json.hpp"
+#include "broker/catalog/catalog.hpp"
 #include "broker/product/actions.hpp"
 #include "proto/catalog.pb.h"
 #include "proto/product.pb.h"
@@ -13,94 +17,81 @@
 namespace dunlin::product {
 namespace {
 
-const std::string path = "/api/v1/users";
+using catalog::User;
+
 constexpr std::pair<const char*, const char*> acts[] = {
     {"PUB_SUB", "all"}, {"PUB", "publish"}, {"SUB", "subscribe"}};
 
-fault wrong_parameter(const std::string& what) { return {400, "ParameterCheckFailed", what}; }
+std::string path_of(bool of_client) { return of_client ? "/api/v1/identities" : "/api/v1/users"; }
+bool is_of_client(const User& u) { return !u.client_id().empty(); }
+const std::string& id_of(const User& u) { return is_of_client(u) ? u.client_id() : u.name(); }
+bool is_operators(const User& u) { return !u.name().empty() && u.sign_mode().empty(); }
 
-// Only users have rights of their own here. A client ID has a credential instead.
-bool is_of_user(const exchange_ptr& x) {
-  if ((*x)["IdentityType"] == "USER") return true;
-  x->refuse(wrong_parameter(
-      "IdentityType is USER. For a single client ID, RegisterDeviceCredential makes a secret"));
-  return false;
-}
-
-void answer_done(const exchange_ptr& x) {
-  CodedResult out;
+void answer_success(const exchange& x, auto out) {
   out.set_code(200);
   out.set_success(true);
   out.set_message("operation success");
-  x->answer(out);
+  x.answer(out);
 }
 
-void put(const exchange_ptr& x, const catalog::User& u) {
-  x->ask("POST", path, api::to_request_json(u), [x](const std::string&) { answer_done(x); });
+// -- changes --------------------------------------------------------------------
+
+// Stores the identity, or removes it when nothing is left of it.
+void put(const exchange_ptr& x, const User& u) {
+  const auto answer = [x](const std::string&) { answer_success(*x, CodedResult()); };
+  const std::string path = path_of(is_of_client(u));
+  if (u.secret().empty() && (!is_of_client(u) || u.topics().empty()))
+    return x->look_for("DELETE", path + '/' + api::percent_encode(id_of(u)), answer);
+  x->ask("POST", path, api::to_request_json(u), answer);
 }
 
-using go_on = std::function<void(catalog::User)>;
-void with_user(const exchange_ptr& x, const std::string& name, const go_on& then) {
-  x->look_for("GET", path + '/' + api::percent_encode(name), [x, name, then](const std::string& b) {
-    catalog::User u;
-    if (b.empty() || api::from_answer(b, u))
-      return x->refuse({404, "ResourceNotFound", "there is no identity \"" + name + '"'});
-    then(std::move(u));
-  });
+// Finds the identity that one of the two parameters names. One that is not stored has no secret.
+void with_identity(const exchange_ptr& x, const char* user_parameter, const char* client_parameter,
+                   const std::function<void(User&)>& then) {
+  const bool of_client = (*x)["IdentityType"] == "CLIENT";
+  if (!of_client && (*x)["IdentityType"] != "USER")
+    return x->refuse(wrong_parameter("IdentityType is USER or CLIENT"));
+  const std::string parameter = of_client ? client_parameter : user_parameter, id = (*x)[parameter];
+  if (id.empty()) return x->refuse(wrong_parameter("the parameter " + parameter + " is missing"));
+  x->look_for(
+      "GET", path_of(of_client) + '/' + api::percent_encode(id), [=](const std::string& body) {
+        User u;
+        api::from_answer(body, u);
+        if (is_operators(u))
+          return x->refuse({400, "PermissionCheckFailed", '"' + id + "\" is no custom identity"});
+        of_client ? u.set_client_id(id) : u.set_name(id);
+        then(u);
+      });
 }
 
-void add_identity(const exchange_ptr& x) {
-  if (!is_of_user(x)) return;
-  catalog::User u;
-  u.set_name((*x)["Username"]);
-  u.set_secret((*x)["Secret"]);
-  u.set_any_client_id(true);
-  put(x, u);
+void refuse_unknown(const exchange& x, const User& u) {
+  x.refuse({404, "ResourceNotFound", "there is no identity \"" + id_of(u) + '"'});
 }
 
-void change_identity(const exchange_ptr& x) {
-  if (!is_of_user(x)) return;
-  with_user(x, (*x)["Username"], [x](catalog::User u) {
-    u.clear_hash();
+template <bool must_exist>
+void set_identity(const exchange_ptr& x) {
+  if ((*x)["Secret"].empty()) return x->refuse(wrong_parameter("Secret is empty"));
+  if ((*x)["SignMode"] != "ORIGIN" && (*x)["SignMode"] != "SIGNED")
+    return x->refuse(wrong_parameter("SignMode is ORIGIN or SIGNED"));
+  with_identity(x, "Username", "ClientId", [x](User& u) {
+    if (must_exist && u.secret().empty()) return refuse_unknown(*x, u);
+    u.set_name((*x)["Username"]);
     u.set_secret((*x)["Secret"]);
+    u.set_sign_mode(absl::AsciiStrToLower((*x)["SignMode"]));
+    u.set_any_client_id(true);
     put(x, u);
   });
 }
 
+// The permissions of a client ID stay, since they hold for other identities, too.
 void remove_identity(const exchange_ptr& x) {
-  if (!is_of_user(x)) return;
-  x->look_for("DELETE", path + '/' + api::percent_encode((*x)["Username"]),
-              [x](const std::string&) { answer_done(x); });
-}
-
-void list_identities(const exchange_ptr& x) {
-  const auto add = [](const catalog::User& u, Identities& to) {
-    auto& one = *to.mutable_data()->add_results();
-    one.set_username(u.name());
-    one.set_identity_type("USER");
-    one.set_secret(u.secret());
-  };
-  const auto answer = [x](Identities& out) {
-    out.set_code(200);
-    out.set_success(true);
-    x->answer(out);
-  };
-  if (x->given.has("Username"))
-    return with_user(x, (*x)["Username"], [add, answer](const catalog::User& u) {
-      Identities out;
-      add(u, out);
-      answer(out);
-    });
-  const std::string from = api::percent_encode((*x)["NextToken"]);
-  x->ask_query("GET", path, from.empty() ? "" : "from=" + from,
-               [add, answer](const std::string& body) {
-                 catalog::Users page;
-                 api::from_answer(body, page);
-                 Identities out;
-                 for (const auto& u : page.users()) add(u, out);
-                 out.mutable_data()->set_next_token(page.next());
-                 answer(out);
-               });
+  with_identity(x, "Username", "ClientId", [x](User& u) {
+    if (u.name() != (*x)["Username"]) return answer_success(*x, CodedResult());
+    u.clear_secret();
+    u.clear_sign_mode();
+    if (is_of_client(u)) u.clear_name();
+    put(x, u);
+  });
 }
 
 // The right of the request. Nothing when the act or the effect is unknown.
@@ -117,72 +108,139 @@ std::optional<catalog::Right> read_right(const exchange& x) {
 
 // Takes the former right for the topic away, and adds the new one if there is one.
 void change_permission(const exchange_ptr& x, const std::optional<catalog::Right>& wanted) {
-  with_user(x, (*x)["Identity"], [x, wanted](catalog::User u) {
+  with_identity(x, "Identity", "Identity", [x, wanted](User& u) {
+    if (!is_of_client(u) && u.secret().empty()) return refuse_unknown(*x, u);
     const std::string filter = (*x)["Topic"];
     auto& all = *u.mutable_topics();
     all.erase(std::remove_if(all.begin(), all.end(),
                              [&](const catalog::Right& r) { return r.filter() == filter; }),
               all.end());
     if (wanted) *all.Add() = *wanted;
-    u.clear_role();
     put(x, u);
   });
 }
 
 void set_permission(const exchange_ptr& x) {
-  if (!is_of_user(x)) return;
   const auto wanted = read_right(*x);
   if (!wanted)
     return x->refuse(
         wrong_parameter("PermitAction is PUB, SUB or PUB_SUB, and Effect is ALLOW or DENY"));
+  const std::string& filter = wanted->filter();
+  if (filter.starts_with('$') || !access::rights(x->keys->role(), {}).may_subscribe(filter).allowed)
+    return x->refuse({400, "PermissionCheckFailed",
+                      '"' + filter + "\" is not a topic filter below one of product.topics"});
   change_permission(x, wanted);
 }
 
-void remove_permission(const exchange_ptr& x) {
-  if (is_of_user(x)) change_permission(x, {});
+void remove_permission(const exchange_ptr& x) { change_permission(x, {}); }
+
+// -- lists ----------------------------------------------------------------------
+
+bool is_wanted(const exchange& x, const char* parameter, const std::string& value) {
+  return x.given[parameter].empty() || x.given[parameter] == value;
+}
+const char* type_of(bool of_client) { return of_client ? "CLIENT" : "USER"; }
+
+void add_results(const exchange& x, const User& u, Identities::Page& to) {
+  if (u.name().empty() || !is_wanted(x, "Username", u.name()) ||
+      !is_wanted(x, "ClientId", u.client_id()))
+    return;
+  auto& one = *to.add_results();
+  one.set_username(u.name());
+  one.set_client_id(u.client_id());
+  one.set_identity_type(type_of(is_of_client(u)));
+  one.set_secret(u.secret());
+  one.set_sign_mode(absl::AsciiStrToUpper(u.sign_mode()));
 }
 
-void list_permissions(const exchange_ptr& x) {
-  if (!x->given.has("Identity"))
-    return x->refuse(wrong_parameter("name the Identity; QueryCustomAuthIdentity lists them"));
-  with_user(x, (*x)["Identity"], [x](const catalog::User& u) {
-    Permissions out;
-    out.set_code(200);
-    out.set_success(true);
-    const std::string only = (*x)["Topic"];
-    for (const auto& r : u.topics()) {
-      if (!only.empty() && r.filter() != only) continue;
-      auto& one = *out.mutable_data()->add_results();
-      one.set_identity(u.name());
-      one.set_identity_type("USER");
-      one.set_topic(r.filter());
-      one.set_effect(r.deny().empty() ? "ALLOW" : "DENY");
-      const std::string& act = r.deny().empty() ? r.allow() : r.deny();
-      for (const auto& [name, known] : acts)
-        if (act == known || (act.empty() && known == std::string("all")))
-          one.set_permit_action(name);
-    }
-    x->answer(out);
-  });
+void add_results(const exchange& x, const User& u, Permissions::Page& to) {
+  for (const auto& r : u.topics()) {
+    if (!is_wanted(x, "Topic", r.filter())) continue;
+    auto& one = *to.add_results();
+    one.set_identity(id_of(u));
+    one.set_identity_type(type_of(is_of_client(u)));
+    one.set_topic(r.filter());
+    one.set_effect(r.deny().empty() ? "ALLOW" : "DENY");
+    const std::string& act = r.deny().empty() ? r.allow() : r.deny();
+    for (const auto& [name, known] : acts)
+      if ((act.empty() ? "all" : act) == known) one.set_permit_action(name);
+  }
 }
+
+// Goes through the users and then through the client IDs, until the answer is full. The next token
+// is the place in the catalog where it stopped, so the permissions of one identity stay together.
+template <class Answer>
+struct listing : std::enable_shared_from_this<listing<Answer>> {
+  exchange_ptr x;
+  std::string only_user, only_client;  // empty: all
+  int size = 0;
+  Answer out;
+
+  void read(bool of_client, const std::string& from) {
+    if (!is_wanted(*x, "IdentityType", type_of(of_client))) return take(of_client, {});
+    const std::string& only = of_client ? only_client : only_user;
+    const auto then = [self = this->shared_from_this(), of_client, only](const std::string& body) {
+      catalog::Users page;
+      if (only.empty())
+        api::from_answer(body, page);
+      else if (!body.empty())
+        api::from_answer(body, *page.add_users());
+      self->take(of_client, page);
+    };
+    if (only.empty())
+      return x->ask_query("GET", path_of(of_client), "from=" + api::percent_encode(from), then);
+    x->look_for("GET", path_of(of_client) + '/' + api::percent_encode(only), then);
+  }
+
+  void take(bool of_client, const catalog::Users& page) {
+    auto& data = *out.mutable_data();
+    for (const User& u : page.users()) {
+      if (is_operators(u)) continue;
+      if (data.results_size() >= size) {
+        data.set_next_token(catalog::place_of((of_client ? "client/" : "user/") + id_of(u)));
+        return answer_success(*x, out);
+      }
+      add_results(*x, u, data);
+    }
+    if (!page.next().empty()) return read(of_client, page.next());
+    of_client ? answer_success(*x, out) : read(true, "");
+  }
+};
+
+template <class Answer>
+void list(const exchange_ptr& x, const char* user_parameter, const char* client_parameter) {
+  const auto l = std::make_shared<listing<Answer>>();
+  if (!absl::SimpleAtoi((*x)["Size"], &l->size) || l->size < 1 || l->size > 100)
+    return x->refuse(wrong_parameter("Size is 1 to 100"));
+  l->x = x;
+  l->only_user = (*x)[user_parameter];
+  l->only_client = (*x)[client_parameter];
+  const std::string from = (*x)["NextToken"];
+  l->read(from.starts_with("client/"), from);
+}
+
+void list_identities(const exchange_ptr& x) { list<Identities>(x, "Username", "ClientId"); }
+void list_permissions(const exchange_ptr& x) { list<Permissions>(x, "Identity", "Identity"); }
 
 }  // namespace
 
 std::vector<action> identity_actions() {
+  constexpr bool in_turn = true;
   const std::vector<const char*> identity = {"InstanceId", "Username", "IdentityType"};
   const std::vector<const char*> with_secret = {"InstanceId", "Username", "Secret", "SignMode",
                                                 "IdentityType"};
   const std::vector<const char*> permission = {"InstanceId", "Identity",     "IdentityType",
                                                "Topic",      "PermitAction", "Effect"};
-  return {{"AddCustomAuthIdentity", with_secret, add_identity},
-          {"UpdateCustomAuthIdentity", with_secret, change_identity},
-          {"DeleteCustomAuthIdentity", identity, remove_identity},
+  return {{"AddCustomAuthIdentity", with_secret, set_identity<false>, in_turn},
+          {"UpdateCustomAuthIdentity", with_secret, set_identity<true>, in_turn},
+          {"DeleteCustomAuthIdentity", identity, remove_identity, in_turn},
           {"QueryCustomAuthIdentity", {"InstanceId", "Size"}, list_identities},
-          {"AddCustomAuthPermission", permission, set_permission},
-          {"UpdateCustomAuthPermission", permission, set_permission},
+          {"AddCustomAuthPermission", permission, set_permission, in_turn},
+          {"UpdateCustomAuthPermission", permission, set_permission, in_turn},
           {"DeleteCustomAuthPermission",
            {"InstanceId", "Identity", "IdentityType", "Topic"},
-           remove_permission},
+           remove_permission,
+           in_turn},
           {"QueryCustomAuthPermission", {"InstanceId", "Size"}, list_permissions}};
 }
 

@@ -1,6 +1,7 @@
 #include "broker/product/openapi.hpp"
 
 #include <algorithm>
+#include <deque>
 #include <mutex>
 
 #include "base/log.hpp"
@@ -12,6 +13,41 @@ namespace dunlin::product {
 namespace {
 
 constexpr const char* known_version = "2020-04-20";
+
+// Runs calls one after the other. Each has its connection, so http.connections_max limits them.
+class turns {
+ public:
+  void begin(std::function<void()> call) {
+    std::unique_lock lock(mutex_);
+    waiting_.push_back(std::move(call));
+    run_next(lock);
+  }
+  // The call whose turn it was has its answer.
+  void end() {
+    std::unique_lock lock(mutex_);
+    is_taken_ = false;
+    run_next(lock);
+  }
+
+ private:
+  // A loop, since many calls that answer at once would else fill the stack.
+  void run_next(std::unique_lock<std::mutex>& lock) {
+    if (std::exchange(is_in_loop_, true)) return;
+    while (!is_taken_ && !waiting_.empty()) {
+      const auto call = std::move(waiting_.front());
+      waiting_.pop_front();
+      is_taken_ = true;
+      lock.unlock();
+      call();
+      lock.lock();
+    }
+    is_in_loop_ = false;
+  }
+
+  std::mutex mutex_;
+  std::deque<std::function<void()>> waiting_;
+  bool is_taken_ = false, is_in_loop_ = false;
+};
 
 class front {
  public:
@@ -38,7 +74,13 @@ class front {
       return done(refusal);
     }
     const auto& a = *find_action(c->action);
-    a.run(std::make_shared<const exchange>(exchange{*c, node_, keys, id, r.by.address, done}));
+    const auto x = std::make_shared<exchange>(exchange{*c, node_, keys, id, r.by.address, done});
+    if (!a.takes_turns) return a.run(x);
+    x->done = [this, done](api::response answer) {
+      done(std::move(answer));
+      turns_.end();
+    };
+    turns_.begin([run = a.run, x] { run(x); });
   }
 
  private:
@@ -91,6 +133,7 @@ class front {
   const std::shared_ptr<const node_side> node_;
   std::mutex mutex_;
   nonces seen_;
+  turns turns_;
 };
 
 }  // namespace

@@ -9,17 +9,9 @@ constexpr const char* certificates =
     "Instead, sign the devices' certificates with your own authority and name it as `tls.ca` of a "
     "listener, with `client_certificate: required`; `tls.crl` has those that are revoked.";
 constexpr const char* traces =
-    "Instead, trace the client that sends or receives the message: `dunlin trace CLIENT-ID`.";
+    "Instead, trace the client that sends or receives the message: `dunlin trace client ID`.";
 constexpr const char* sni =
     "Instead, name the certificates of each host in `tls.sni` of a listener.";
-constexpr const char* groups =
-    "Instead, do nothing: clients may use any group, and `dunlin clients list GID_a@@@` "
-    "lists those of one.";
-constexpr const char* tags =
-    "Instead, tell nodes apart by `node.name`: one node or cluster is one instance.";
-constexpr const char* revocation =
-    "Instead, ban the client (`dunlin bans add`), or change the secret of the key in product.keys, "
-    "which ends all tokens of this key.";
 constexpr const char* recovery =
     "Instead, run several nodes as a cluster: each takes the clients of one that fails.";
 
@@ -39,13 +31,6 @@ constexpr std::pair<const char*, const char*> all[] = {
     {"DeleteDeviceCertificate", certificates},
     {"QueryMqttTraceMessagePublish", traces},
     {"QueryMqttTraceMessageSubscribe", traces},
-    {"QueryMqttTraceMessageOfClient", traces},
-    {"DeleteGroupId", groups},
-    {"ListGroupId", groups},
-    {"TagResources", tags},
-    {"UntagResources", tags},
-    {"ListTagResources", tags},
-    {"RevokeToken", revocation},
     {"SetSniConfig", sni},
     {"DisasterRecovery", recovery},
     {"DisasterDowngrade", recovery}};

@@ -2,67 +2,70 @@
 #include <absl/strings/numbers.h>
 #include <absl/strings/str_split.h>
 
-#include <algorithm>
-
-#include "broker/access/rights.hpp"
-#include "broker/access/tokens.hpp"
 #include "broker/product/actions.hpp"
+#include "proto/api.pb.h"
 #include "proto/product.pb.h"
 
 namespace dunlin::product {
 namespace {
 
-constexpr size_t resources_max = 100;
+constexpr int resources_max = 100;
 
-fault wrong_parameter(const std::string& what) { return {400, "ParameterCheckFailed", what}; }
-
-// Returns what is wrong with the request, or nothing.
-std::optional<fault> read(const exchange& x, access::token& t) {
-  const std::string actions = x["Actions"];
-  for (const absl::string_view a : absl::StrSplit(actions, ',')) {
-    if (a != "R" && a != "W") return wrong_parameter("Actions is R, W or R,W");
-    (a == "R" ? t.subscribe : t.publish) = true;
-  }
-  const std::vector<std::string> filters = absl::StrSplit(x["Resources"], ',');
-  if (filters.size() > resources_max)
-    return fault{400, "ApplyTokenOverFlow", "a token has at most 100 resources"};
-  const access::rights all(x.keys->role(), {});
-  for (const std::string& filter : filters)
-    if (!all.may_subscribe(filter).allowed)
-      return fault{400, "PermissionCheckFailed",
-                   "\"" + filter + "\" is not a topic filter below one of product.topics"};
-  t.filters = filters;
-  int64_t end_ms = 0;
-  const int64_t now_ms = x.node->now_ms();
-  if (!absl::SimpleAtoi(x["ExpireTime"], &end_ms) ||
-      end_ms < now_ms + static_cast<int64_t>(access::token_seconds_min) * 1000)
-    return wrong_parameter("ExpireTime is in milliseconds since 1970, and at least 60 s from now");
-  // A longer one becomes shorter, as in the product.
-  t.end_s = std::min(static_cast<uint64_t>(end_ms) / 1000,
-                     static_cast<uint64_t>(now_ms) / 1000 + access::token_seconds_max);
-  return {};
+// Asks a route about a token of the caller's key.
+void ask(const exchange_ptr& x, const std::string& path, api::Token t,
+         const std::function<void(const api::Token&)>& then) {
+  t.set_key(x->given.key);
+  t.set_token((*x)["Token"]);
+  x->ask("POST", path, api::to_request_json(t), [then](const std::string& body) {
+    api::Token answer;
+    api::from_answer(body, answer);
+    then(answer);
+  });
 }
 
 void apply(const exchange_ptr& x) {
-  access::token t;
-  if (const auto wrong = read(*x, t)) return x->refuse(*wrong);
-  Token out;
-  out.set_token(access::make_token(t, x->keys->secret_of(x->given.key)));
-  x->answer(out);
+  api::Token t;
+  const std::string actions = (*x)["Actions"], resources = (*x)["Resources"];
+  for (const absl::string_view a : absl::StrSplit(actions, ',')) {
+    if (a != "R" && a != "W") return x->refuse(wrong_parameter("Actions is R, W or R,W"));
+    a == "R" ? t.set_subscribe(true) : t.set_publish(true);
+  }
+  for (const absl::string_view filter : absl::StrSplit(resources, ','))
+    t.add_filters(std::string(filter));
+  if (t.filters_size() > resources_max)
+    return x->refuse({400, "ApplyTokenOverFlow", "a token has at most 100 resources"});
+  int64_t end_ms = 0;
+  if (!absl::SimpleAtoi((*x)["ExpireTime"], &end_ms))
+    return x->refuse(wrong_parameter("ExpireTime is in milliseconds since 1970"));
+  t.set_until_ms(static_cast<double>(end_ms));
+  ask(x, "/api/v1/tokens", std::move(t), [x](const api::Token& made) {
+    Token out;
+    out.set_token(made.token());
+    x->answer(out);
+  });
 }
 
 void query(const exchange_ptr& x) {
-  const auto t = access::read_token((*x)["Token"], x->keys->secret_of(x->given.key));
-  TokenState out;
-  out.set_token_status(t && static_cast<int64_t>(t->end_s) * 1000 > x->node->now_ms());
-  x->answer(out);
+  ask(x, "/api/v1/tokens/check", {}, [x](const api::Token& t) {
+    TokenState out;
+    out.set_token_status(t.state() == "valid");
+    x->answer(out);
+  });
+}
+
+void revoke(const exchange_ptr& x) {
+  ask(x, "/api/v1/tokens/revoke", {}, [x](const api::Token&) {
+    Result out;
+    x->answer(out);
+  });
 }
 
 }  // namespace
 
 std::vector<action> token_actions() {
   return {{"ApplyToken", {"InstanceId", "Resources", "Actions", "ExpireTime"}, apply},
-          {"QueryToken", {"InstanceId", "Token"}, query}};
+          {"QueryToken", {"InstanceId", "Token"}, query},
+          {"RevokeToken", {"InstanceId", "Token"}, revoke}};
 }
 
 }  // namespace dunlin::product

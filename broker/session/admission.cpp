@@ -1,6 +1,7 @@
 #include "broker/session/admission.hpp"
 
 #include "base/log.hpp"
+#include "broker/catalog/revocations.hpp"
 #include "broker/session/topic_rules.hpp"
 
 namespace dunlin {
@@ -30,6 +31,9 @@ std::string admit(const node_context& n, const identity& who, connect_request& r
   r.user_is_checked = who.is_checked;
   r.role = who.role;
   r.with = who.with;
+  if (who.with)
+    for (const auto& t : who.with->all())
+      if (catalog::revocations::of_this_node().has(t.what)) return "a token is revoked";
   const settings& s = n.in_force();
   if (!s.roles && !r.role) return {};
   const std::string_view user = who.is_checked ? std::string_view(who.user_name) : "";

@@ -32,9 +32,13 @@ bool is_automatic(const session& s, std::string_view filter) {
 
 // Ends the subscriptions that the client has no right to. Returns the first; empty: there was none.
 std::string end_forbidden(session& s, const access::rights& r) {
+  const auto& roles = s.node().in_force().roles;
+  const auto is_allowed = [&](std::string_view filter) {
+    return r.may_subscribe(filter).allowed && !(roles && roles->keeps_out(r.role(), filter));
+  };
   std::vector<std::string> forbidden;
   for (const auto& [filter, subscription] : s.state().subscriptions())
-    if (!r.may_subscribe(filter.view()).allowed && !is_automatic(s, filter.view()))
+    if (!is_allowed(filter.view()) && !is_automatic(s, filter.view()))
       forbidden.emplace_back(filter.view());
   if (forbidden.empty()) return {};
   uint32_t due = 0;
@@ -103,7 +107,10 @@ std::optional<access::role_ptr> role_of(const login& l, const settings& now,
     return l.with_tokens() && !is_device ? had : now.product->role();
   }
   if (!now.roles) return nullptr;
-  if (had && had->name() == catalog::own_role(user)) return had;
+  if (had && had->name() == catalog::own_role(user)) {
+    if (now.roles->enforced() && !had->enforced()) return {};  // only a new login gives its rights
+    return had;
+  }
   const access::role_ptr role = had ? now.roles->find(had->name()) : nullptr;
   if (now.roles->enforced() && !role) return {};
   return role;
@@ -126,6 +133,10 @@ std::optional<access::role_ptr> present_role(session& s, std::string_view user) 
 
 void apply_changed_rights(session& s) {
   if (s.moves()) return;  // the other node looks when the client connects
+  if (login* l = s.client_side().login(); l && s.connection() && !l->tokens_hold()) {
+    drop_will(s);
+    return s.disconnect(departure::by_server, reason::not_authorized, "its token is not valid");
+  }
   const core::topic_user who = s.client_side().checked_user();
   const auto role = present_role(s, who.user_name);
   const bool connected = s.connection() != nullptr;

@@ -9,6 +9,7 @@
 
 #include "base/log.hpp"
 #include "base/wall_clock.hpp"
+#include "broker/catalog/revocations.hpp"
 #include "broker/session/session.hpp"
 
 namespace dunlin {
@@ -51,7 +52,9 @@ void login::set_role(access::role_ptr r) {
 
 bool login::may_subscribe(std::string_view filter) {
   if (!rights_) return true;
-  const auto answer = rights_->may_subscribe(filter);
+  const auto& roles = session_.node().in_force().roles;
+  const bool is_closed = roles && roles->keeps_out(rights_->role(), filter);
+  const auto answer = is_closed ? access::decision() : rights_->may_subscribe(filter);
   return answer.allowed || passes(access::act::subscribe, filter, answer);
 }
 
@@ -117,8 +120,10 @@ bool login::tokens_hold() {
   const uint64_t now = wall_now_ms();
   for (auto& t : tokens_->all()) {
     const std::string type = ",\"type\":\"" + t.type + "\"}";
-    if (now >= t.end_ms()) {
-      client_.tell("$SYS/tokenInvalidNotice", "{\"code\":2" + type);
+    const bool has_ended = now >= t.end_ms();
+    if (has_ended || catalog::revocations::of_this_node().has(t.what)) {
+      const auto code = has_ended ? access::tokens::expired : access::tokens::revoked;
+      client_.tell("$SYS/tokenInvalidNotice", "{\"code\":" + std::to_string(code) + type);
       return false;
     }
     if (!t.told && now + notice_ms >= t.end_ms()) {

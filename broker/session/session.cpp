@@ -93,7 +93,10 @@ session::behavior_type session::handlers() {
             leave_if_banned(*running_);
           },
           [](begin_trace& b) { running_->on(b); },
-          [](disconnect_client& d) { running_->disconnect(departure::by_server, d.code, d.why); },
+          [](disconnect_client& d) {
+            if (d.code == reason::not_authorized) drop_will(*running_);  // it may be forbidden now
+            running_->disconnect(departure::by_server, d.code, d.why);
+          },
           [](const describe_client&) { return running_->facts(); },
           [](const return_unsent& r) {
             if (!running_->connection())

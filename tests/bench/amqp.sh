@@ -22,7 +22,7 @@ RABBIT=/usr/lib/rabbitmq/bin/rabbitmq-server
 [ -x $RABBIT ] || { echo "rabbitmq-server is missing: apt-get install rabbitmq-server" >&2; exit 2; }
 DUNLIN_BIN=${DUNLIN_BIN:-$(built //broker:dunlin)}
 TMP=$(mktemp -d)
-trap 'stop_process "${RABBIT_PID:-}"; stop_process "${DUNLIN_PID:-}"; rm -rf "$TMP"' EXIT
+trap 'stop_process "${RABBIT_PID:-}"; stop_process "${EPMD_PID:-}"; stop_process "${DUNLIN_PID:-}"; rm -rf "$TMP"' EXIT
 trap 'exit 130' INT TERM
 
 cat >"$TMP/dunlin.yaml" <<C
@@ -37,11 +37,13 @@ C
 "$DUNLIN_BIN" serve --config "$TMP/dunlin.yaml" >"$TMP/dunlin.log" 2>&1 &
 DUNLIN_PID=$!
 printf 'listeners.tcp.1 = 127.0.0.1:%s\nlog.console = false\n' $((PORT + 3)) >"$TMP/rabbitmq.conf"
-: >"$TMP/plugins"
+echo '[].' >"$TMP/plugins"
+epmd -address 127.0.0.1 -port $((PORT + 5)) & # else Erlang starts one that stays
+EPMD_PID=$!
 HOME=$TMP RABBITMQ_NODENAME=bench@localhost RABBITMQ_CONFIG_FILE=$TMP/rabbitmq RABBITMQ_MNESIA_BASE=$TMP/mnesia \
   RABBITMQ_LOG_BASE=$TMP/log RABBITMQ_ENABLED_PLUGINS_FILE=$TMP/plugins RABBITMQ_DIST_PORT=$((PORT + 4)) \
   ERL_EPMD_ADDRESS=127.0.0.1 ERL_EPMD_PORT=$((PORT + 5)) \
-  RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS="-kernel inet_dist_use_interface {127,0,0,1}" \
+  RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS="-start_epmd false -kernel inet_dist_use_interface {127,0,0,1}" \
   $RABBIT >"$TMP/rabbitmq.log" 2>&1 &
 RABBIT_PID=$!
 START_MAX_S=60 wait_port $((PORT + 3)) $RABBIT_PID || { tail "$TMP/rabbitmq.log" >&2; exit 2; }

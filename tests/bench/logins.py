@@ -5,8 +5,10 @@
 The script starts a node, puts the credentials into its catalog over the HTTP API, and starts the
 node again. It also drops the files of the catalog from the page cache, so each login reads from
 the disk. Then different devices log in at the given rate for 10 s (--seconds), from 2 processes,
-and the script prints the times from the TCP connection to CONNACK. The clients need a core for
-themselves. The exit code is 1 if a login fails, or if 99 % of them take longer than 100 ms."""
+and the script prints the times from when a login was due to its CONNACK. The clients need a core
+for themselves. With --wrong, so many logins a second with a wrong secret come from the same
+address meanwhile. The exit code is 1 if a login gets the wrong answer, or if more than 1 % of the
+good ones take longer than 100 ms."""
 
 import argparse
 import base64
@@ -17,8 +19,9 @@ import json
 import multiprocessing
 import os
 import random
-import selectors
+import select
 import socket
+import struct
 import subprocess
 import sys
 import tempfile
@@ -27,6 +30,7 @@ from pathlib import Path
 
 KEY = "the-key-of-the-benchmark"
 PAGE_ITEMS = 500
+SOCKETS_MAX = 900  # of one process
 
 
 def varint(n: int) -> bytes:
@@ -116,31 +120,32 @@ class Node:
         return size
 
 
-def log_in(port: int, devices: list[int], rate: float, out: multiprocessing.Queue) -> None:
-    """Puts the times in ms; a login that fails has none."""
-    times, failed, waiting = [], 0, selectors.DefaultSelector()
+def log_in(port: int, devices: list[int], rate: float, good: bool) -> tuple[list[float], float]:
+    """The times in ms of the logins that got the right answer, and the seconds for all."""
     packets = [connect_packet(i) for i in devices]
-    begin, sent, open_sockets = time.perf_counter(), 0, 0
-    while sent < len(packets) or open_sockets:
-        # Not more than a few, or the answers would wait when it is late.
-        for _ in range(10):
-            if sent == len(packets) or time.perf_counter() - begin < sent / rate:
-                break
-            began = time.perf_counter()
-            s = socket.create_connection(("127.0.0.1", port))
+    if not good:
+        packets = [p[:-1] + b"!" for p in packets]
+    connack = b"\x20\2\0" + (b"\0" if good else b"\4")
+    times, answers = [], select.epoll()
+    waiting: dict[int, tuple[socket.socket, float]] = {}
+    begin, sent = time.perf_counter(), 0
+    while sent < len(packets) or waiting:
+        due = min(len(packets), int((time.perf_counter() - begin) * rate))
+        while sent < due and len(waiting) < SOCKETS_MAX:
+            s = socket.socket()
+            # Closed connections must not keep their ports: the kernel would search for free ones.
+            s.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+            s.connect(("127.0.0.1", port))
             s.send(packets[sent])
-            waiting.register(s, selectors.EVENT_READ, began)
-            sent, open_sockets = sent + 1, open_sockets + 1
-        for key, _ in waiting.select(0.0005):
-            answer = key.fileobj.recv(16)
-            if answer[:1] == b"\x20" and answer[3:4] == b"\0":
-                times.append((time.perf_counter() - key.data) * 1000)
-            else:
-                failed += 1
-            waiting.unregister(key.fileobj)
-            key.fileobj.close()
-            open_sockets -= 1
-    out.put((times, failed, time.perf_counter() - begin))
+            answers.register(s, select.EPOLLIN)
+            sent += 1
+            waiting[s.fileno()] = s, begin + sent / rate
+        for number, _ in answers.poll(0.001):
+            s, was_due = waiting.pop(number)
+            if s.recv(16) == connack:
+                times.append((time.perf_counter() - was_due) * 1000)
+            s.close()
+    return times, time.perf_counter() - begin
 
 
 def main() -> int:
@@ -148,6 +153,7 @@ def main() -> int:
     options.add_argument("--devices", type=int, default=1_000_000)
     options.add_argument("--rate", type=int, default=5_000)
     options.add_argument("--seconds", type=int, default=10)
+    options.add_argument("--wrong", type=int, default=0)
     options.add_argument("--port", type=int, default=26900)
     o = options.parse_args()
     with tempfile.TemporaryDirectory() as folder:
@@ -160,23 +166,23 @@ def main() -> int:
         print(f"they take {node.cool() / 1e6:.0f} MB on the disk")
         node.start()
         chosen = random.sample(range(o.devices), min(o.devices, o.rate * o.seconds))
-        out: multiprocessing.Queue = multiprocessing.Queue()
-        workers = [
-            multiprocessing.Process(target=log_in, args=(o.port, part, o.rate / 2, out))
-            for part in (chosen[::2], chosen[1::2])
-        ]
+        work = [(o.port, part, o.rate / 2, True) for part in (chosen[::2], chosen[1::2])]
+        strangers = random.choices(range(o.devices), k=o.wrong * o.seconds)
         cpu_s = node.cpu_s()
-        for worker in workers:
-            worker.start()
-        results = [out.get() for _ in workers]
-        cpu_s = node.cpu_s() - cpu_s
-        node.stop()
-    times = sorted(t for r in results for t in r[0])
-    failed, seconds = sum(r[1] for r in results), max(r[2] for r in results)
+        try:
+            with multiprocessing.Pool(3) as pool:
+                *good, bad = pool.starmap(log_in, [*work, (o.port, strangers, o.wrong, False)])
+            cpu_s = node.cpu_s() - cpu_s
+        finally:
+            node.stop()
+    times, logins = sorted(t for r in good for t in r[0]), len(chosen) + len(strangers)
+    failed, seconds = logins - len(times) - len(bad[0]), max(r[1] for r in good)
+    if strangers:
+        print(f"{len(bad[0])} wrong logins refused ({len(bad[0]) / bad[1]:.0f}/s)")
     at = {p: times[int(len(times) * p / 100)] for p in (50, 99, 99.9)} if times else {99: 1e9}
     print(f"{len(times)} logins in {seconds:.1f} s ({len(times) / seconds:.0f}/s), {failed} failed")
     print("  ".join(f"{p} %: {ms:.1f} ms" for p, ms in at.items()))
-    print(f"a login costs the node {cpu_s / max(len(times), 1) * 1e6:.0f} µs of a core")
+    print(f"a login costs the node {cpu_s / logins * 1e6:.0f} µs of a core")
     return int(failed > 0 or at[99] > 100)
 
 

@@ -1,5 +1,6 @@
 """schemathesis makes requests from the API's own OpenAPI 3 document, good ones and bad ones."""
 
+import json
 import subprocess
 import sys
 from pathlib import Path
@@ -24,6 +25,11 @@ def test_every_answer_is_as_the_document_says(make_node):
             "rules": [{"id": "report", "type": "outbound", "topic": "sensors", "queue": "up"}],
         }
     )
+    node.api.key = KEY
+    node.api.call("POST", "/api/v1/users", {"name": "ann"})  # empty lists fit every schema
+    schemas = json.loads(node.api.get("/api/v1/openapi.json")[1])["components"]["schemas"]
+    assert schemas["Error"]["properties"]["hint"]["description"] == "what to do"
+    assert "first level" in schemas["RuleDefinition"]["properties"]["topic"]["description"]
     done = subprocess.run(
         [
             str(Path(sys.executable).with_name("schemathesis")),

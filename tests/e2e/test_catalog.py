@@ -4,6 +4,7 @@ import base64
 import hashlib
 import hmac
 import json
+import shutil
 import socket
 import subprocess
 import threading
@@ -13,6 +14,7 @@ import pytest
 
 from kit import wire
 from kit.node import wait_until
+from kit.operator import reload, rewrite
 from kit.wire import Wire
 
 pytestmark = pytest.mark.dunlin
@@ -111,6 +113,7 @@ def test_bad_requests_change_nothing(make_node):
         {},
         {"name": "a", "role": "x", "topics": [{"filter": "#"}]},
         {"name": "a", "topics": [{"filter": "a/#/b"}]},
+        {"name": "a", "topics": [{"filter": "a/%u", "deny": "all"}]},
         {"name": "Signature|a|b"},
         {"name": "a", "hash": "$7$nonsense"},
     ):
@@ -167,6 +170,82 @@ def test_every_node_of_a_cluster_has_them(make_cluster):
     n3.thaw()
     wait_until(lambda: device_login(n3, later)[1] == 0, 5, "n3 has what it missed")
     wait_until(lambda: device_login(n3, device)[1] == 4, 5, "n3 knows that it was removed")
+
+
+def test_a_node_that_was_away_for_a_month_does_not_bring_users_back(make_cluster):
+    n1, n2 = make_cluster(2, CONFIG).nodes
+    _, device = call(n2, "POST", "/api/v1/devices", {"clientId": "d1"})
+    wait_until(lambda: device_login(n1, device)[1] == 0, 10, "n1 has it")
+    n2.stop()
+    (note,) = n2.folder.rglob("catalog/last_run")
+    note.write_text(str(int(note.read_text()) - 31 * 86_400_000))
+    command = [n2.binary, "serve", "--config", n2.config_path]
+    refused = subprocess.run(command, cwd=n2.folder, capture_output=True, text=True, timeout=30)
+    assert refused.returncode == 2 and "over 30 days" in refused.stderr
+    shutil.rmtree(note.parent)
+    n2.start()
+    assert device_login(n2, device)[1] == 0
+
+
+def test_a_node_with_other_roles_is_named(make_cluster):
+    n1, n2 = make_cluster(2, CONFIG).nodes
+    roles, n2.api.key = CONFIG["access"]["roles"], KEY
+    rewrite(n2, access={"roles": roles[:2]})
+    assert reload(n2)[0] == 200
+    wait_until(lambda: "other roles" in str(call(n1, "GET", "/api/v1/troubles")), 20, "a trouble")
+    assert "other roles" in dunlin(n1, "cluster", "status").stdout
+    rewrite(n2, access={"roles": roles[::-1]})
+    assert reload(n2)[0] == 200
+    wait_until(lambda: not call(n1, "GET", "/api/v1/troubles")[1]["troubles"], 20, "no trouble")
+
+
+OWN = {"name": "ann", "secret": "s", "topics": [{"filter": "home/#"}]}
+
+
+def test_a_group_that_a_role_names_is_closed_to_rights_from_elsewhere(make_node):
+    roles = [{"name": "default", "topics": [{"filter": "$share/reports/#", "allow": "subscribe"}]}]
+    node = make_node({**CONFIG, "access": {"roles": roles}})
+    call(node, "POST", "/api/v1/users", OWN)
+    ann, _ = log_in(node, "ann", "ann", "s")
+    assert ann.subscribe("$share/open/home/#", 1) == 1
+    assert ann.subscribe("$share/reports/home/#", 1) == 0x87
+    device, _ = device_login(node, call(node, "POST", "/api/v1/devices", {"clientId": "d"})[1])
+    with pytest.raises((AssertionError, wire.Closed)):
+        device.subscribe("$share/reports/home/#", 1)
+
+
+def test_own_rights_hold_when_the_trial_of_roles_ends(make_node):
+    node = make_node({**CONFIG, "access": {**CONFIG["access"], "enforce": False}})
+    call(node, "POST", "/api/v1/users", OWN)
+    ann, _ = log_in(node, "ann", "ann", "s")
+    assert ann.subscribe("#", 1) == 1
+    rewrite(node, access=CONFIG["access"])
+    assert reload(node)[0] == 200
+    assert [p.reason for p in ann.expect_closed()] == [0x87]
+
+
+def test_a_removed_user_leaves_no_will(make_node):
+    node = make_node(CONFIG)
+    call(node, "POST", "/api/v1/users", OWN)
+    watcher = Wire.open(node.port, "watcher", 5)
+    watcher.subscribe("home/#", 1)
+    will = {"topic": "home/door", "payload": b"open"}
+    ann = Wire.open(node.port, "ann", 5, user="ann", password="s", will=will)
+    call(node, "DELETE", "/api/v1/users/ann")
+    ann.expect_closed()
+    watcher.expect_nothing()
+
+
+def test_each_refusal_names_its_topic_if_the_client_takes_so_much(make_node):
+    node = make_node(CONFIG)
+    call(node, "POST", "/api/v1/users", OWN)
+    ann = Wire.open(
+        node.port, "ann", 5, user="ann", password="s", props={"maximum_packet_size": 300}
+    )
+    topics = ["a/1", "home/1", "b" * 200, "c" * 300]
+    ann.send(b"".join(wire.publish(t, b"", 5, 1, n + 1) for n, t in enumerate(topics)))
+    told = [ann.expect("puback").props.get("reason_string", "") for _ in topics]
+    assert [t in text for t, text in zip(topics, told, strict=True)] == [True, False, True, False]
 
 
 def flood(port, stopping, count):

@@ -128,6 +128,35 @@ def test_a_dead_letter_is_tried_again(node, page, tmp_path):
     page.see("None. The rule handed on every message")
 
 
+def test_a_rule_of_the_api_is_paused(node, page):
+    rule = {"type": "outbound", "topic": "meters", "queue": "readings"}
+    assert node.api.call("PUT", "/api/v1/rules/billing", rule)[0] == 200
+    for name in ("Rules", "billing", "Pause"):
+        page.click(name)
+    page.see("Resume")
+    assert node.api.rule("billing")["state"] == "paused"
+    page.click("Resume")
+    page.see("running")
+
+
+def test_the_mqtt_client_of_the_page(make_node, page, tmp_path):
+    other = make_node({"access": CONFIG["access"]}, start=False).add_websocket().start()
+    page.open(f"http://127.0.0.1:{other.http_port}/console/#/mqtt")
+    page.write("User name", "app")
+    for field, words, answer in [
+        ("Password", "no", "wrong user name or password"),
+        ("Password", "pw", "connect: done"),
+        ("Filter", "$SYS/#", "not allowed"),
+        ("Filter", "home/#", "subscribe to home/#: done"),
+        ("Topic", "home/é", "publish to home/é: done"),
+        ("Message", STRANGER + "x" * 300, STRANGER),
+    ]:
+        page.write(field, words)
+        page.press("Enter")
+        page.see(answer)
+    show(page, tmp_path, "mqtt", PHONE)
+
+
 def test_a_right_is_taken_away(node, page, tmp_path):
     rights = [{"filter": "home/#"}, {"filter": "doors/#", "allow": "publish"}]
     user = {"name": "installer", "secret": "pw", "anyClientId": True, "topics": rights}

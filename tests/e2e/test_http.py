@@ -150,18 +150,22 @@ def test_every_route_has_an_example_that_works(make_node):
         "rules": [{"id": "report", "type": "outbound", "topic": "sensors", "queue": "sensors_up"}],
         "http": {"keys": [{"name": "admin", "role": "admin", "secret": ADMIN}]},
         "access": {"roles": everything},
+        "product": {"keys": [{"id": "LTAI5tExample", "secret": ADMIN}], "topics": ["home"]},
     })
     node.api.key = ADMIN
     lamp, door = Wire.open(node.port, "lamp"), Wire.open(node.port, "door")
     routes = json.loads(node.api.get("/api/v1")[1])["routes"]
-    shown, receipt = set(), ""
+    shown, receipt, token = set(), "", ""
     for method, path, body in sorted(examples(), key=lambda e: e[1] == "/api/v1/drain"):  # that one ends the node
-        status, text = node.api.call(method, path, body and json.loads(body.replace("RECEIPT", receipt)))
+        filled = body and json.loads(body.replace("RECEIPT", receipt).replace("TOKEN", token))
+        status, text = node.api.call(method, path, filled)
         refused = {"/api/v1/cluster": 404, "/api/v1/cluster/nodes/n3": 404,
                    "/api/v1/cluster/nodes/n3/empty": 404}
         assert status in (refused.get(path, 200), 201, 202), (method, path, status, text)
         if found := re.search(r'"receipt":"([^"]+)"', text):
             receipt = found[1]
+        if path == "/api/v1/tokens":
+            token = json.loads(text)["token"]
         fits = [r["path"] for r in routes if r["method"] == method
                 and re.fullmatch(re.sub(r"\{\w+\}", "[^/]+", r["path"]), path.split("?")[0])]
         shown |= {(method, p) for p in fits}

@@ -1,13 +1,20 @@
-"""The steps of docs/migrate.md from a Mosquitto. Only addresses and passwords are put in."""
+"""The steps of docs/migrate.md. Only addresses and passwords are put in."""
 
+import base64
+import hmac
 import re
 import subprocess
 from pathlib import Path
 
 import pytest
 import yaml
+from alibabacloud_onsmqtt20200420 import models
+from alibabacloud_onsmqtt20200420.client import Client
+from alibabacloud_tea_openapi.models import Config
 
+from kit.amqp import Amqp
 from kit.node import Process, free_ports, wait_until
+from kit.operator import dunlin
 from kit.wire import Wire
 
 pytestmark = pytest.mark.dunlin
@@ -15,7 +22,7 @@ PAGE = (Path(__file__).resolve().parents[2] / "docs/migrate.md").read_text()
 
 
 def block(begin):
-    return re.search(rf"^```\n({re.escape(begin)}.*?)^```$", PAGE, re.M | re.S)[1]
+    return re.search(rf"^```\w*\n({re.escape(begin)}.*?)^```$", PAGE, re.M | re.S)[1]
 
 
 def mosquitto(folder, name, configuration):
@@ -55,3 +62,75 @@ def test_clients_of_both_brokers_reach_each_other_while_they_move(make_node, tmp
         client.expect_nothing()
     for process in (join, old):
         process.terminate()
+
+
+def test_the_limits_and_listeners_of_the_tables_exist(make_node):
+    node = make_node({})
+    sections = re.findall(r"`((?:limits|listeners): .*?)`", PAGE)
+    assert len(sections) >= 8
+    for section in sections:
+        node.config_path.write_text(section.replace("...", "1000").replace("0.0.0.0", "127.0.0.1"))
+        code, _, told = dunlin(node, "check")
+        assert code == 0, (section, told)
+
+
+def test_the_rights_from_emqx_decide_as_its_lines_say(make_node):
+    node = make_node(yaml.safe_load(block("access:")))
+    lamp, backend = (
+        Wire.open(node.port, f"any-{u}", 5, user=u, password="SECRET") for u in ("lamp1", "backend")
+    )
+    assert (lamp.subscribe("devices/lamp1/config", 1), lamp.subscribe("#", 1)) == (1, 0x87)
+    assert lamp.publish_acked("devices/lamp1/state") < 0x80
+    assert (
+        lamp.publish_acked("devices/lamp1/config") == lamp.publish_acked("devices/lamp2/a") == 0x87
+    )
+    backend.publish_acked("$delayed/1/devices/lamp1/config", "dim")
+    assert lamp.take().payload == b"dim"
+
+
+def product(make_node, secret):
+    openapi, amqp = (f"127.0.0.1:{port}" for port in free_ports(2))
+    config = {
+        "product": {
+            "keys": [{"id": "K", "secret": secret}],
+            "topics": ["home"],
+            "address": openapi,
+        },
+        "http": {"keys": [{"name": "admin", "role": "admin", "secret": secret}]},
+        "rules": [{"id": "home", "type": "outbound", "topic": "home", "queue": "up"}],
+    }
+    node = make_node(config, start=False)
+    node.config["listeners"].append({"name": "sdk", "transport": "amqp", "address": amqp})
+    node.start()
+    node.sdk = Client(Config("K", secret, endpoint=openapi, protocol="http"))
+    node.reader = Amqp(int(amqp.split(":")[1]), "K", secret)
+    node.reader.consume("home")
+    return node
+
+
+def test_a_device_of_the_product_moves_with_its_credential(make_node):
+    secret = "the-same-secret-at-both-of-them"
+    old, new = product(make_node, secret), product(make_node, secret)
+    for n in range(120):  # more than a page
+        asked = models.RegisterDeviceCredentialRequest(instance_id="i", client_id=f"GID_a@@@{n}")
+        had = old.sdk.register_device_credential(asked).body.device_credential
+    script = {}
+    exec(block("import json"), script)
+    script["copy_devices"](old.sdk, "i", "GID_a", new.api.base, secret)
+    new.api.key = secret
+    assert new.api.get("/api/v1/devices")[1].count("GID_a@@@") == 120
+
+    name, user = had.client_id, f"DeviceCredential|{had.device_access_key_id}|i"
+    signature = hmac.digest(had.device_access_key_secret.encode(), name.encode(), "sha1")
+    command = models.SendMessageRequest(
+        instance_id="i", mqtt_topic=f"home/p2p/{name}", payload="on"
+    )
+    for at in (old, new):
+        device = Wire.open(at.port, name, user=user, password=base64.b64encode(signature).decode())
+        for broker in (old, new):
+            broker.sdk.send_message(command)
+        assert device.take().payload == b"on"
+        device.expect_nothing()
+        device.publish_acked("home/state", "is on")
+        assert at.reader.take()[1] == b"is on"
+        device.disconnect()

@@ -65,6 +65,24 @@ dunlin_fuzz(
 )
 
 dunlin_fuzz(
+    name = "token_fuzz",
+    deps = [
+        ":require",
+        "//broker/access:tokens",
+    ],
+)
+
+dunlin_fuzz(
+    name = "catalog_fuzz",
+    deps = [
+        ":require",
+        "//broker/catalog:accounts",
+        "//broker/catalog:sharing",
+        "//tests/rules:temp_dir",
+    ],
+)
+
+dunlin_fuzz(
     name = "cluster_fuzz",
     deps = [
         ":require",

@@ -17,6 +17,8 @@ files_of() { # target
     decode_*) ls broker/mqtt/decode*.cpp broker/mqtt/wire.hpp ;;
     topic_*) ls broker/mqtt/topic.cpp broker/mqtt/ascii.hpp ;;
     scram_*) ls broker/access/scram*.cpp broker/access/crypto*.cpp ;;
+    token_*) ls broker/access/tokens.cpp ;;
+    catalog_*) ls broker/catalog/{catalog,accounts}.cpp ;;
     config_*) ls broker/config/*.cpp ;;
     proxy_*) ls net/proxy_protocol*.cpp ;;
     websocket_*) ls net/websocket*.cpp ;;

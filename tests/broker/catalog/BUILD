@@ -24,6 +24,12 @@ dunlin_test(
 )
 
 dunlin_test(
+    name = "revocations_test",
+    size = "small",
+    deps = ["//broker/catalog:revocations"],
+)
+
+dunlin_test(
     name = "sharing_test",
     size = "small",
     deps = [

@@ -28,7 +28,7 @@ def method(channel: int, number: tuple[int, int], arguments: bytes = b"") -> byt
 
 
 class Amqp:
-    def __init__(self, port: int, key: str, secret: str):
+    def __init__(self, port: int, key: str, secret: str, custom: bool = False):
         self.socket = socket.create_connection(("127.0.0.1", port), timeout=10)
         self.input = b""
         user = base64.b64encode(f"0:any:{key}".encode())
@@ -36,7 +36,8 @@ class Amqp:
         self.socket.sendall(b"AMQP\0\0\x09\x01")
         self.expect((10, 10))
         answer = b"\0" + user + b"\0" + password
-        start_ok = table({b"signKey": b"17"}) + short(b"PLAIN") + long(answer) + short(b"en_US")
+        client = {b"signKey": b"17"} | ({b"customAuth": b"true"} if custom else {})
+        start_ok = table(client) + short(b"PLAIN") + long(answer) + short(b"en_US")
         self.socket.sendall(method(0, (10, 11), start_ok))
         self.expect((10, 30))
         self.socket.sendall(method(0, (10, 31), struct.pack(">HIH", 16, 131072, 30)))

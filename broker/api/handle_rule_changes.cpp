@@ -1,0 +1,113 @@
+// Makes, changes, pauses and removes rules. They are items of the catalog, so they stay after a
+// restart and every node runs them (broker/node/added_rules.hpp).
+#include <optional>
+
+#include "broker/api/handle_catalog.hpp"
+#include "broker/config/rule_json.hpp"
+#include "proto/api.pb.h"
+
+namespace dunlin::api {
+namespace {
+
+// A request about one rule, and what the node has under its ID.
+struct rule_call {
+  catalog_ptr node;
+  std::string id, body;
+  respond done;
+  std::optional<proto::Rule> configured = {};
+  std::string place = {};   // of the configured one: "dunlin.yaml:5:10"
+  std::string stored = {};  // in the catalog, as JSON; empty: none
+};
+
+response show(const proto::Rule& r) {
+  return {200, "application/json", configuration::to_json(r) + '\n'};
+}
+
+response wrong_rule(const absl::Status& s) {
+  return error_response(absl::IsInvalidArgument(s) ? 400 : 409, std::string(s.message()),
+                        "docs/rules.md describes rules");
+}
+
+response not_of_the_api(const rule_call& c) {
+  if (!c.configured)
+    return error_response(404, "there is no rule \"" + c.id + '"', "GET /api/v1/rules lists them");
+  return error_response(409, "the rule \"" + c.id + "\" is in the configuration (" + c.place + ')',
+                        "change it there, and reload");
+}
+
+// An empty `json` removes the rule.
+void store(const rule_call& c, const std::string& json, const response& good) {
+  catalog::Item item;
+  item.set_key("rule/" + c.id);
+  if (!json.empty()) item.set_rule(json);
+  store_items(c.node, {item}, good, [node = c.node, done = c.done](const response& answer) {
+    node->when_in_force(
+        [answer, done](const absl::Status& s) { done(s.ok() ? answer : disk_fault(s)); });
+  });
+}
+
+void put(const rule_call& c) {
+  if (c.configured) return c.done(not_of_the_api(c));
+  auto rule = configuration::read_rule(c.body);
+  if (!rule.ok()) return c.done(wrong_rule(rule.status()));
+  if (rule->has_id() && rule->id() != c.id)
+    return c.done(error_response(400, "the body has another id than the path", "leave it out"));
+  rule->set_id(c.id);
+  if (const auto s = c.node->check_rule(*rule); !s.ok()) return c.done(wrong_rule(s));
+  store(c, configuration::to_json(*rule), show(*rule));
+}
+
+template <bool paused>
+void set_paused(const rule_call& c) {
+  if (c.configured || c.stored.empty()) return c.done(not_of_the_api(c));
+  auto rule = configuration::read_rule(c.stored);
+  if (!rule.ok()) return c.done(wrong_rule(rule.status()));
+  rule->set_paused(paused);
+  store(c, configuration::to_json(*rule), show(*rule));
+}
+
+// If the file has got a rule with the same ID since, that one stays.
+void remove(const rule_call& c) {
+  if (c.stored.empty()) return c.done(not_of_the_api(c));
+  Done one;
+  one.set_count(1);
+  store(c, "", json_response(one));
+}
+
+void show_definition(const rule_call& c) {
+  if (c.configured) return c.done(show(*c.configured));
+  c.done(c.stored.empty() ? not_of_the_api(c) : response{200, "application/json", c.stored + '\n'});
+}
+
+handler with_rule(const std::shared_ptr<const provider>& p, const catalog_ptr& node,
+                  void (*then)(const rule_call&)) {
+  return [p, node, then](const request& r, const respond& done) {
+    rule_call c{node, r.parameters.at("id"), r.body, done};
+    const auto file = p->configuration();
+    for (int i = 0; i < file->values.rules_size(); ++i) {
+      if (file->values.rules(i).id() != c.id) continue;
+      c.configured = file->values.rules(i);
+      c.place = place_of(*file, "rules." + std::to_string(i) + ".id");
+    }
+    if (r.method != "PUT" && !node->items()) return then(c);
+    with_catalog(node, done, [c, then](const catalog::store& items) mutable {
+      const auto found = items.find("rule/" + c.id);
+      if (!found.ok()) return c.done(disk_fault(found.status()));
+      c.stored = found->value_or(catalog::Item()).rule();
+      then(c);
+    });
+  };
+}
+
+}  // namespace
+
+void add_rule_changes(router& r, const std::shared_ptr<const provider>& p, const catalog_ptr& c) {
+  const std::string one = "/api/v1/rules/{id}";
+  r.add("GET", one + "/definition", right::read, with_rule(p, c, show_definition));
+  r.add("PUT", one, right::administer, with_rule(p, c, put));
+  r.add("DELETE", one, right::administer, with_rule(p, c, remove));
+  r.add("POST", one + "/pause", right::administer, with_rule(p, c, set_paused<true>));
+  r.add("POST", one + "/resume", right::administer, with_rule(p, c, set_paused<false>));
+}
+
+}  // namespace dunlin::api

@@ -1,0 +1,89 @@
+// Tells what rules would make of a message, with the mapping that they use. Nothing is sent.
+#include "base/wall_clock.hpp"
+#include "broker/api/handle_catalog.hpp"
+#include "broker/api/proto_json.hpp"
+#include "broker/config/rule_json.hpp"
+#include "broker/mqtt/topic.hpp"
+#include "proto/api.pb.h"
+#include "rules/mapping.hpp"
+
+namespace dunlin::api {
+namespace {
+
+bool takes(const proto::Rule& r, const RuleTrial& in) {
+  if (r.type() == proto::Rule::INBOUND) return r.queue() == in.queue();
+  if (mqtt::matches("+/p2p/+/#", in.topic())) return false;  // it is for one client alone
+  return r.type() == proto::Rule::OUTBOUND && mqtt::matches(r.topic() + "/#", in.topic());
+}
+
+void try_outbound(const proto::Rule& r, const RuleTrial& in, RuleEffect& out) {
+  out.set_queue(r.queue());
+  out.set_qos(in.qos());
+  if (r.format() == proto::Rule::ENVELOPE) return out.set_tag(std::string(rules::envelope_tag));
+  rules::device_message m;
+  m.topic = in.topic();
+  m.payload = in.payload();
+  m.client_id = in.client_id();
+  m.qos = static_cast<uint8_t>(in.qos());
+  m.born_ms = wall_clock_ms();
+  for (const auto& [name, value] : in.properties()) m.user_properties.emplace_back(name, value);
+  rules::queue_message mapped;
+  if (const auto wrong = rules::to_queue(m, m.born_ms, mapped))
+    return out.set_dead_letter(clean(wrong->reason));
+  out.set_tag(mapped.tag);
+  for (const auto& [name, value] : mapped.properties) (*out.mutable_properties())[name] = value;
+}
+
+void try_inbound(const proto::Rule& r, const RuleTrial& in, RuleEffect& out) {
+  rules::queue_message m;
+  m.body = in.payload();
+  m.born_ms = wall_clock_ms();
+  for (const auto& [name, value] : in.properties()) m.properties.emplace_back(name, value);
+  const auto result = rules::from_queue(m, r.topic(), m.born_ms);
+  if (const auto* wrong = std::get_if<rules::unmappable>(&result))
+    return out.set_dead_letter(clean(wrong->reason));
+  const auto& mapped = std::get<rules::inbound_message>(result);
+  out.set_topic(clean(mapped.topic));
+  out.set_qos(mapped.qos);
+  for (const auto& [name, value] : mapped.user_properties)
+    (*out.mutable_properties())[clean(name)] = clean(value);
+}
+
+absl::StatusOr<std::vector<proto::Rule>> rules_to_try(const catalog_calls& c, const RuleTrial& in) {
+  if (!in.has_rule()) return c.rules();
+  auto rule = configuration::read_rule(to_json(in.rule()));
+  if (!rule.ok()) return rule.status();
+  if (!rule->has_id()) rule->set_id("tried");
+  if (auto s = c.check_rule(*rule); !s.ok()) return s;
+  return std::vector{*rule};
+}
+
+response run_trial(const catalog_calls& c, const request& r) {
+  constexpr const char* form = R"(send {"topic": "sensors/1", "payload": "21"})";
+  RuleTrial in;
+  if (const auto wrong = from_json(r.body, in)) return error_response(400, *wrong, form);
+  if (in.topic().empty() == in.queue().empty())
+    return error_response(400, "the message has either a topic or a queue", form);
+  if (in.qos() > 2 || (in.queue().empty() && !mqtt::valid_topic_name(in.topic())))
+    return error_response(400, "qos is 0, 1 or 2, and a topic has no wildcard", form);
+  const auto all = rules_to_try(c, in);
+  if (!all.ok()) return error_response(400, std::string(all.status().message()));
+  RuleEffects out;
+  for (const proto::Rule& rule : *all) {
+    if (!takes(rule, in)) continue;
+    RuleEffect& effect = *out.add_effects();
+    effect.set_rule(rule.id());
+    effect.set_paused(rule.paused());
+    (rule.type() == proto::Rule::INBOUND ? try_inbound : try_outbound)(rule, in, effect);
+  }
+  return json_response(out);
+}
+
+}  // namespace
+
+void add_rule_trial(router& r, const catalog_ptr& c) {
+  r.add("POST", "/api/v1/rules/test", right::operate,
+        [c](const request& q, const respond& done) { done(run_trial(*c, q)); });
+}
+
+}  // namespace dunlin::api

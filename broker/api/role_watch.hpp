@@ -1,0 +1,17 @@
+// Finds the nodes whose access.roles differ from those of this node. It asks them now and then, so
+// that `dunlin cluster status` never waits for a node that does not answer.
+//
+//   watch_roles(provider, routes);   // provider->cluster fills in member_facts::other_roles
+#pragma once
+
+#include <memory>
+
+#include "broker/api/provider.hpp"
+#include "broker/api/route_table.hpp"
+
+namespace dunlin::api {
+
+// Call it before other threads use the provider. `routes` must stay as long as the node runs.
+void watch_roles(const std::shared_ptr<provider>& p, const router& routes);
+
+}  // namespace dunlin::api

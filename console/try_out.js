@@ -1,0 +1,75 @@
+// Connects as a device would, with its password and its rights: subscribe, publish, see what comes.
+
+import {get} from './api.js';
+import {el, fill, table, text} from './dom.js';
+import {time} from './format.js';
+import {connect} from './mqtt.js';
+
+const lines_max = 100, payload_bytes_max = 200;
+const meanings = {0: 'done', 0x10: 'done, but nobody subscribes', 0x86: 'wrong user name or password',
+  0x87: 'not allowed', 0x8a: 'banned', 0x8e: 'another client has taken its ID', 0x97: 'over a limit'};
+
+function field(label, more = {}) {
+  const id = label.replace(' ', '-');
+  const input = el('input', {id, autocomplete: 'off', spellcheck: 'false', ...more});
+  return {input, parts: el('div', el('label', {for: id}, label), input)};
+}
+
+function form(name, fields, action) {
+  const submit = (event) => { event.preventDefault(); action(...fields.map((f) => f.input.value)); };
+  return el('form.fields', {onsubmit: submit}, fields.map((f) => f.parts), el('button', name));
+}
+
+async function first_address() {
+  const all = (await get('/api/v1/listeners')).listeners ?? [];
+  const found = all.find((l) => l.transport === 'websocket' && location.protocol === 'http:')
+    ?? all.find((l) => l.transport === 'websocket_tls');
+  return found && `${found.transport === 'websocket' ? 'ws' : 'wss'}://${location.hostname}:`
+    + `${found.address.split(':').at(-1)}/mqtt`;
+}
+
+export async function try_out(page) {
+  const address = await first_address();
+  if (!address) return fill(page.place, el('h1', 'MQTT client'), el('p.hint',
+    'It needs a listener with the transport websocket, or websocket_tls if this page uses HTTPS.'));
+  const said = el('p', {role: 'status'}), seen = el('section'), lines = [];
+  let client, drawing;
+  const draw = () => {
+    drawing = null;
+    fill(seen, table('The last messages', ['Time', 'Topic', 'Message'],
+      lines.map(([at, topic, payload]) => [time(at), text(topic), text(payload)])));
+  };
+  const on = {
+    answer(what, code) {
+      if (what === 'connect') acts.hidden = code !== 0;
+      fill(said, text(what), `: ${meanings[code] ?? `code 0x${code.toString(16)}`}.`);
+    },
+    message({topic, retained, payload}) {
+      lines.unshift([Date.now(), retained ? `${topic} (retained)` : topic,
+        new TextDecoder().decode(payload.subarray(0, payload_bytes_max))]);
+      lines.splice(lines_max);
+      drawing ??= setTimeout(draw, 200);
+    },
+    closed() {
+      acts.hidden = true;
+      said.append(' The connection has ended.');
+    },
+  };
+  const open = (url, id, user, password) => {
+    client?.close();
+    fill(said);
+    try {
+      client = connect(url, {id, user, password}, on);
+    } catch (e) {
+      fill(said, text(e.message));
+    }
+  };
+  const acts = el('div', {hidden: true},
+    form('Subscribe', [field('Filter', {required: true})], (filter) => client.subscribe(filter)),
+    form('Publish', [field('Topic', {required: true}), field('Message')], (...m) => client.publish(...m)));
+  page.on_leave(() => client?.close());
+  fill(page.place, el('h1', 'MQTT client'),
+    el('p.hint', 'The ID of a device ends the session of that device. Without an ID, the node makes one.'),
+    form('Connect', [field('Address', {value: address}), field('Client ID'), field('User name'),
+      field('Password', {type: 'password'})], open), acts, said, seen);
+}

@@ -1,0 +1,247 @@
+"""What the official Python SDK changes in the catalog, and what devices and backends notice."""
+
+import base64
+import hmac
+import json
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+from alibabacloud_onsmqtt20200420 import models
+from alibabacloud_onsmqtt20200420.client import Client
+from alibabacloud_tea_openapi.models import Config
+from kit import wire
+from kit.amqp import Amqp
+from kit.node import free_ports
+from kit.operator import reload, rewrite
+from kit.wire import Wire
+from Tea.exceptions import TeaException
+
+pytestmark = pytest.mark.dunlin
+KEY, SECRET, INSTANCE = "LTAI5tTest", "TestSecret0123456789", "mqtt-cn-test001"
+ADMIN = "the-key-of-an-administrator"
+BASE = {
+    "product": {"keys": [{"id": KEY, "secret": SECRET}], "topics": ["home"], "instance": INSTANCE},
+    "http": {"keys": [{"name": "admin", "role": "admin", "secret": ADMIN}]},
+    "access": {"anonymous": False, "roles": [{"name": "default", "topics": [{"filter": "#"}]}]},
+}
+CLOSE = (10, 50)  # of an AMQP connection
+
+
+@pytest.fixture
+def node(make_node):
+    openapi, amqp = free_ports(2)
+    product = {**BASE["product"], "address": f"127.0.0.1:{openapi}"}
+    rules = [{"id": "home", "type": "outbound", "topic": "home", "queue": "up"}]
+    node = make_node({**BASE, "product": product, "rules": rules}, start=False)
+    node.config["listeners"].append(
+        {"name": "sdk", "transport": "amqp", "address": f"127.0.0.1:{amqp}"}
+    )
+    node.amqp_port, node.api.key = amqp, ADMIN
+    node.sdk = Client(Config(KEY, SECRET, endpoint=product["address"], protocol="http"))
+    return node.start()
+
+
+def act(node, action, **parameters):
+    """The body of the answer, or the code of the error."""
+    request = getattr(models, action.title().replace("_", "") + "Request")(**parameters)
+    request.instance_id = INSTANCE
+    try:
+        return getattr(node.sdk, action)(request).body
+    except TeaException as e:
+        return e.code
+
+
+def sign(client_id, secret):
+    return base64.b64encode(hmac.digest(secret.encode(), client_id.encode(), "sha1")).decode()
+
+
+def comes_in(node, client_id, user, password):
+    c = Wire(node.port, 5)
+    c.send(wire.connect(client_id, 5, user=user, password=password))
+    return c if c.expect("connack").reason == 0 else None
+
+
+def with_token(node, client_id, token):
+    return comes_in(node, client_id, f"Token|{KEY}|{INSTANCE}", f"R|{token}")
+
+
+def expect_revocation(device):
+    notice = device.expect("publish")
+    assert notice.topic == "$SYS/tokenInvalidNotice"
+    assert json.loads(notice.payload) == {"code": 3, "type": "R"}
+    device.expect_closed()
+
+
+def in_an_hour():
+    return int(time.time() + 3600) * 1000
+
+
+def test_a_revoked_token_ends_for_good_and_others_stay(node):
+    wanted = {"actions": "R", "expire_time": in_an_hour()}
+    first, second = (act(node, "apply_token", resources="home/a", **wanted).token for _ in "12")
+    one, other = with_token(node, "one", first), with_token(node, "other", second)
+    assert act(node, "revoke_token", token=first).request_id
+    expect_revocation(one)
+    other.ping()
+    other.publish("$SYS/uploadToken", json.dumps({"token": first, "type": "R"}), 1)
+    expect_revocation(other)
+    node.kill9()
+    node.start()
+    assert not with_token(node, "one", first) and with_token(node, "other", second)
+    assert act(node, "query_token", token=first).token_status is False
+    assert act(node, "revoke_token", token=first[:-8]) == "ParameterCheckFailed"
+    assert first not in node.log()
+
+
+@pytest.mark.parametrize("resources", ["other/a", "#", "home/a\0#", "home/#/a"])
+def test_a_token_stays_below_the_topics_of_the_product(node, resources):
+    answer = act(node, "apply_token", resources=resources, actions="R", expire_time=in_an_hour())
+    assert answer == "PermissionCheckFailed"
+
+
+def test_a_revocation_holds_at_every_node(make_cluster):
+    n1, n2 = make_cluster(2, {**BASE, "access": {}}).nodes
+    n1.api.key = ADMIN
+    wanted = {"key": KEY, "filters": ["home/a"], "subscribe": True, "untilMs": in_an_hour()}
+    made = json.loads(n1.api.call("POST", "/api/v1/tokens", wanted)[1])
+    device = with_token(n2, "one", made["token"])
+    assert n1.api.call("POST", "/api/v1/tokens/revoke", made)[0] == 200
+    expect_revocation(device)
+
+
+def test_groups_and_tags(node):
+    north = json.dumps([{"key": "site", "value": "north"}])
+    act(node, "create_group_id", group_id="GID_lamps", tags=north)
+    act(node, "create_group_id", group_id="GID_doors")
+    assert act(node, "create_group_id", group_id="GID_doors") == "GroupIdAlreadyExsited"
+    assert act(node, "delete_group_id", group_id="instance") == "ParameterCheckFailed"
+    assert act(node, "list_group_id", tags="{") == "ParameterCheckFailed"
+    instance = {"resource_type": "instance", "resource_id": [INSTANCE]}
+    tags = [models.TagResourcesRequestTag("site", "north"), models.TagResourcesRequestTag("a", "b")]
+    assert act(node, "list_instances", tags=north).instances == []
+    assert act(node, "tag_resources", tag=tags, **instance).data is True
+    (lamps,) = act(node, "list_group_id", tags=north).data
+    assert (lamps.group_id, lamps.tags[0].tag_value) == ("GID_lamps", "north")
+    act(node, "delete_group_id", group_id="GID_lamps")
+    assert [g.group_id for g in act(node, "list_group_id").data] == ["GID_doors"]
+    assert len(act(node, "list_instances", tags=north).instances[0].mqtt_tags) == 2
+    act(node, "untag_resources", tag_key=["site"], **instance)
+    (left,) = act(node, "list_tag_resources", **instance).tag_resources
+    assert (left.resource_id, left.tag_key, left.tag_value) == (INSTANCE, "a", "b")
+    act(node, "untag_resources", all=True, **instance)
+    assert act(node, "list_tag_resources", **instance).tag_resources == []
+
+
+def test_the_messages_of_a_client_while_it_is_traced(node):
+    def query(**page):
+        window = {"client_id": "lamp", "begin_time": 0, "end_time": in_an_hour(), "page_size": 2}
+        return act(node, "query_mqtt_trace_message_of_client", **window, **page)
+
+    assert query(current_page=1) == "ResourceNotFound"
+    assert node.api.call("POST", "/api/v1/traces", {"clientId": "lamp"})[0] == 201
+    lamp = comes_in(node, "lamp", f"Signature|{KEY}|{INSTANCE}", sign("lamp", SECRET))
+    for _ in range(1200):  # more than a page of the trace
+        lamp.publish("home/a", "x")
+    lamp.ping()
+    act(node, "send_message", mqtt_topic="home/p2p/lamp", payload="on")
+    lamp.take()
+    lamp.ping()
+    last = query(current_page=1, reverse=True)
+    assert last.total == 1201
+    assert [m.action for m in last.message_of_client_list] == ["sub", "pub_mqtt"]
+    assert [len(query(current_page=n).message_of_client_list) for n in (601, 602)] == [1, 0]
+
+
+def add_identity(node, name, mode="ORIGIN", secret="s", client_id=None):
+    kind = {"identity_type": "CLIENT" if client_id else "USER", "client_id": client_id}
+    return act(
+        node, "add_custom_auth_identity", username=name, secret=secret, sign_mode=mode, **kind
+    )
+
+
+def permit(node, identity, topic, kind="USER", effect="ALLOW"):
+    right = {"topic": topic, "permit_action": "PUB_SUB", "effect": effect}
+    return act(node, "add_custom_auth_permission", identity=identity, identity_type=kind, **right)
+
+
+def test_an_identity_has_its_sign_mode_and_no_right_but_its_own(node):
+    add_identity(node, "plain")
+    add_identity(node, "signs", "SIGNED")
+    assert comes_in(node, "c", "signs", sign("c", "s")) and not comes_in(node, "c", "signs", "s")
+    assert not comes_in(node, "c", "plain", sign("c", "s"))
+    client = comes_in(node, "c", "plain", "s")
+    assert client.subscribe("home/a", 1) == 0x87
+    permit(node, "plain", "home/#")
+    client.expect_closed()
+    assert comes_in(node, "c", "plain", "s").subscribe("home/a", 1) == 1
+
+
+def test_a_client_id_has_a_secret_and_rights_of_its_own(node):
+    add_identity(node, "fleet")
+    permit(node, "fleet", "home/#")
+    add_identity(node, "fleet", secret="own", client_id="c1")
+    assert not comes_in(node, "c2", "fleet", "own") and not comes_in(node, "c1", "fleet", "s")
+    client = comes_in(node, "c1", "fleet", "own")
+    permit(node, "c1", "home/door", "CLIENT", "DENY")
+    client.expect_closed()
+    client = comes_in(node, "c1", "fleet", "own")
+    assert (client.subscribe("home/a", 1), client.subscribe("home/door", 1)) == (1, 0x87)
+    act(
+        node,
+        "delete_custom_auth_identity",
+        username="fleet",
+        identity_type="CLIENT",
+        client_id="c1",
+    )
+    assert not comes_in(node, "c1", "fleet", "own")
+    assert comes_in(node, "c1", "fleet", "s").subscribe("home/door", 1) == 0x87
+
+
+def test_a_key_of_the_product_gets_no_more_rights_by_identities(node):
+    node.api.call("POST", "/api/v1/users", {"name": "boss", "secret": "b"})
+    assert act(node, "query_custom_auth_identity", size=9, username="boss").data.results == []
+    assert add_identity(node, "boss") == "PermissionCheckFailed"
+    add_identity(node, "boss", client_id="boss")
+    assert not comes_in(node, "boss", "boss", "s")
+    add_identity(node, "mine")
+    assert permit(node, "mine", "#") == "PermissionCheckFailed"
+
+
+def test_changes_at_the_same_time_all_stay_and_lists_have_pages(node):
+    for n in range(7):
+        add_identity(node, f"u{n}", client_id=f"c{n}" if n > 3 else None)
+    with ThreadPoolExecutor(10) as threads:
+        list(threads.map(lambda n: permit(node, "u0", f"home/{n}"), range(40)))
+    assert len(act(node, "query_custom_auth_permission", size=100).data.results) == 40
+    pages, token = [], None
+    while token != "":
+        page = act(node, "query_custom_auth_identity", size=3, next_token=token).data
+        pages.append([one.username for one in page.results])
+        token = page.next_token
+    assert [len(page) for page in pages] == [3, 3, 1]
+    assert len(set().union(*pages)) == 7
+
+
+def test_an_identity_reads_over_amqp_while_it_has_the_right(node):
+    add_identity(node, "reader")
+    permit(node, "reader", "home/#")
+    with pytest.raises(AssertionError, match="signature is wrong"):
+        Amqp(node.amqp_port, "reader", "wrong", custom=True)
+    backend = Amqp(node.amqp_port, "reader", "s", custom=True)
+    backend.consume("home")
+    comes_in(node, "lamp", "reader", "s").publish_acked("home/a", "x")
+    assert backend.take()[1] == b"x"
+    permit(node, "reader", "home/door", effect="DENY")
+    assert b"lost a right" in backend.expect(CLOSE)
+
+
+@pytest.mark.parametrize("how", ["secret", "ban"])
+def test_an_amqp_connection_ends_with_its_key(node, how):
+    backend = Amqp(node.amqp_port, KEY, SECRET)
+    if how == "ban":
+        node.api.call("POST", "/api/v1/bans", {"userName": KEY})
+    else:
+        rewrite(node, product={**node.config["product"], "keys": [{"id": KEY, "secret": "x" * 20}]})
+        assert reload(node)[0] == 200
+    backend.expect(CLOSE)
