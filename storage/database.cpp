@@ -1,6 +1,7 @@
 #include "storage/database.hpp"
 
 #include <rocksdb/env.h>
+#include <rocksdb/filter_policy.h>
 #include <rocksdb/listener.h>
 #include <rocksdb/options.h>
 #include <rocksdb/table.h>
@@ -25,14 +26,19 @@ constexpr const char* needs_newer_version =
 constexpr const char* not_repaired =
     "its damaged files cannot be repaired. Restore them, or move the directory away";
 
-rocksdb::ColumnFamilyOptions family_options(size_t write_buffer_bytes,
+rocksdb::ColumnFamilyOptions family_options(const column_family& f,
                                             const std::shared_ptr<rocksdb::Cache>& cache) {
   rocksdb::ColumnFamilyOptions options;
-  options.write_buffer_size = write_buffer_bytes;
+  options.write_buffer_size = f.write_buffer_bytes;
   options.max_write_buffer_number = 3;
   options.compression = rocksdb::kLZ4Compression;
   rocksdb::BlockBasedTableOptions table;
   table.block_size = 32 << 10;  // backlogs are read in order
+  if (f.read_by_key) {  // a read then unpacks one small block, and not a large one of each file
+    constexpr double bits_per_key = 10;
+    table.block_size = 4 << 10;
+    table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(bits_per_key));
+  }
   table.block_cache = cache;
   options.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
   // The files of a backlog that was sent hold only deletions. RocksDB compacts such files at once;
@@ -63,8 +69,7 @@ struct no_recovery : rocksdb::EventListener {
 std::vector<rocksdb::ColumnFamilyDescriptor> descriptors(const std::vector<column_family>& all) {
   const auto cache = rocksdb::NewLRUCache(16 << 20);
   std::vector<rocksdb::ColumnFamilyDescriptor> wanted;
-  for (const auto& f : all)
-    wanted.emplace_back(f.name, family_options(f.write_buffer_bytes, cache));
+  for (const auto& f : all) wanted.emplace_back(f.name, family_options(f, cache));
   return wanted;
 }
 

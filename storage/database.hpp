@@ -37,6 +37,7 @@ namespace dunlin::storage {
 struct column_family {
   std::string name;           // RocksDB wants the first one to be called "default"
   size_t write_buffer_bytes;  // in memory until RocksDB writes them to a file of their own
+  bool read_by_key = false;   // mostly single keys at random, and not many in their order
 };
 
 struct database_options {

@@ -48,7 +48,9 @@ class disk_catalog final : public store {
       : now_ms_(o.now_ms ? std::move(o.now_ms) : wall_clock_ms),
         db_({.path = std::move(o.path),
              .name = "catalog",
-             .families = {{"default", 1 << 20}, {"items", 16 << 20}, {"removals", 1 << 20}},
+             .families = {{"default", 1 << 20},
+                          {.name = "items", .write_buffer_bytes = 16 << 20, .read_by_key = true},
+                          {"removals", 1 << 20}},
              .sync = std::move(o.sync),
              .env = o.env}) {}
 
