@@ -163,12 +163,15 @@ void shard::publish(publish_batch& b, const caf::strong_actor_ptr& from) {
     return;
   const std::string_view topic = item.routed_to();
   if (!last_.valid || topic != last_.topic) match(topic);
-  const auto gets = [&from](const entry& e) { return takes(e, from); };
-  const bool taken = std::ranges::any_of(last_.entries, gets);
-  if (last_.meters) {
+  size_t taken = 0;
+  for (const entry& e : last_.entries) {
+    if (!takes(e, from)) continue;
+    ++taken;
+    route(e, item, from, expected);
+  }
+  if (last_.meters) [[unlikely]] {
     auto& meters = *settings_->topics.meters;
-    meters.published(home().index(), last_.meters, item.msg->payload().size(),
-                     static_cast<size_t>(std::ranges::count_if(last_.entries, gets)));
+    meters.published(home().index(), last_.meters, item.msg->payload().size(), taken);
     if (!taken && last_.peers.empty()) meters.dropped(home().index(), last_.meters);
   }
   const bool for_all = item.msg->retain() && kept;
@@ -187,8 +190,6 @@ void shard::publish(publish_batch& b, const caf::strong_actor_ptr& from) {
       refusals.push_back({item.slot, reason::no_matching_subscribers});
     return;
   }
-  for (const entry& e : last_.entries)
-    if (gets(e)) route(e, item, from, expected);
   if (item.msg->retain() && !feeds_.empty()) [[unlikely]]
     tell_feeds(item, from);
 }
