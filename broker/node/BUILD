@@ -187,6 +187,7 @@ dunlin_library(
         ":guard_hooks",
         ":listeners",
         "//base:log",
+        "//broker/guard:memory",
         "//broker/routing:ingress",
         "//broker/routing:node_context",
         "//broker/routing:shard",

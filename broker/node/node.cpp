@@ -6,6 +6,7 @@
 #include <thread>
 
 #include "base/log.hpp"
+#include "broker/guard/memory.hpp"
 #include "broker/node/guard_hooks.hpp"
 #include "broker/routing/ingress.hpp"
 #include "broker/routing/shard.hpp"
@@ -89,6 +90,7 @@ void node::restore_sessions() {
   dunlin::restore_sessions(
       node_, [this, restored] { restore_messages(node_, [restored] { restored->set_value(); }); });
   restored->get_future().wait();
+  guard::give_memory_back();  // that this thread has read the store into
 }
 
 void node::bind(const std::vector<rules::running_rule>& rules) {

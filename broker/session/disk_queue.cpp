@@ -77,7 +77,7 @@ void disk_queue::end_if_empty() {
 void disk_queue::restore(std::vector<core::long_queue::stored> all, size_t sent) {
   if (all.empty()) return;
   begin();
-  rest_->sent = sent;
+  rest_->sent = std::min(sent, all.size());
   for (core::long_queue::stored& s : all) rest_->waiting.add(std::move(s));
 }
 

@@ -13,11 +13,11 @@ namespace dunlin {
 namespace {
 
 using waiting = std::vector<core::long_queue::stored>;
-struct stored {
-  store::stored_session session;
-  waiting messages;  // that are not in memory
-};
-using sessions = std::vector<stored>;
+
+template <class Actor, class Handle>
+Actor& actor_of(const Handle& h) {
+  return *static_cast<Actor*>(caf::actor_cast<caf::abstract_actor*>(h));
+}
 
 // The client does not know whether it has a QoS 2 message that was under way. So its next CONNACK
 // says that there is no session; the subscriptions and the queue stay.
@@ -45,8 +45,7 @@ core::session_copy copy_of(store::stored_session&& s, const node_context& n, uin
   return c;
 }
 
-void restore(registry& r, stored&& of_client) {
-  auto& [s, messages] = of_client;
+session& restore(registry& r, store::stored_session s, waiting messages) {
   // It had left for another node, and was back before the former copy could be deleted.
   if (const registry_entry* former = r.find(s.head.client_id)) r.end(*former, end_reason::expired);
   const registry_entry& e = r.make(s.head.client_id, r.home());
@@ -65,45 +64,96 @@ void restore(registry& r, stored&& of_client) {
   // The first ones may have been sent, and are sent again as such.
   disk_queue(made, made.deliveries())
       .restore(std::move(messages), qos2 ? 0 : r.node().limits().inflight_max());
-  made.wait_for_client();
+  return made;
 }
 
-// What members of shared subscriptions had not been sent goes to members that are there.
-void return_shared(const registry& r) {
-  r.sessions().for_each([](const registry_entry& e) {
-    for (const core::filter_parts& p : session_of(e.who)->state().shared_subscriptions())
-      caf::anon_send(e.who, return_unsent{p.filter, p.group});
-  });
-}
+// Makes the sessions of one registry on its reactor, some in each turn. So the shards keep up with
+// their subscriptions, and the node does not take the reactor for overloaded.
+class restorer : public std::enable_shared_from_this<restorer> {
+ public:
+  // What all restorers share. Each takes only its own sessions and their messages.
+  struct common {
+    std::vector<store::stored_session> sessions;
+    absl::flat_hash_map<uint64_t, waiting> messages;
+    std::vector<std::shared_ptr<restorer>> by_registry;  // until all sessions are made
+    std::function<void()> done;
+    std::atomic<size_t> making, subscribing;  // restorers
+  };
 
-// Calls f(registry, its index) on each registry's reactor, and then `done` on one of them.
-void on_registries(node_context& n, const std::function<void(registry&, size_t)>& f,
-                   const std::function<void()>& done) {
-  const auto left = std::make_shared<std::atomic<size_t>>(n.registries.size());
-  for (size_t i = 0; i < n.registries.size(); ++i)
-    n.reactors[i]->post([&n, i, f, done, left] {
-      f(*static_cast<registry*>(caf::actor_cast<caf::abstract_actor*>(n.registries[i])), i);
-      if (left->fetch_sub(1) == 1) done();
+  restorer(node_context& n, size_t index, std::shared_ptr<common> all)
+      : node_(n), index_(index), all_(std::move(all)) {}
+
+  void add(store::stored_session& s) { own_.push_back(&s); }
+  void begin() { when_shard_is_idle(&restorer::make_some); }
+
+ private:
+  static constexpr size_t per_turn = 128;
+
+  void when_shard_is_idle(void (restorer::*step)()) {
+    node_.reactors[index_]->post([self = shared_from_this(), this, step] {
+      if (actor_of<caf::scheduled_actor>(node_.shards[index_]).mailbox().blocked())
+        (this->*step)();
+      else
+        when_shard_is_idle(step);
     });
-}
+  }
+  void make_some() {
+    for (const size_t end = std::min(next_ + per_turn, own_.size()); next_ < end; ++next_) {
+      const auto m = all_->messages.find(own_[next_]->queue);
+      session& made = restore(actor_of<registry>(node_.registries[index_]), std::move(*own_[next_]),
+                              m == all_->messages.end() ? waiting() : std::move(m->second));
+      if (made.state().expires_at_ms() <= made.home().now_ms()) {
+        expired_.push_back(caf::actor_cast<session_actor>(&made));
+        continue;
+      }
+      made.wait_for_client();
+      if (made.state().shares()) members_.push_back(caf::actor_cast<session_actor>(&made));
+    }
+    if (next_ < own_.size()) return begin();
+    if (--all_->making > 0) return;
+    // Sessions subscribe in the shards of other reactors, too.
+    all_->sessions = std::vector<store::stored_session>();
+    all_->messages = absl::flat_hash_map<uint64_t, waiting>();
+    for (const auto& r : std::exchange(all_->by_registry, {}))
+      r->when_shard_is_idle(&restorer::end);
+  }
+  // Now that all members of shared subscriptions are there, they get what others give back: those
+  // that have expired, and those that are offline.
+  void end() {
+    auto& r = actor_of<registry>(node_.registries[index_]);
+    for (const session_actor& who : expired_)
+      if (const registry_entry* e = r.find(session_of(who)->client_id()); e && e->who == who)
+        r.end(*e, end_reason::expired);
+    for (const session_actor& who : members_)
+      for (const core::filter_parts& p : session_of(who)->state().shared_subscriptions())
+        caf::anon_send(who, return_unsent{p.filter, p.group});
+    if (--all_->subscribing == 0) all_->done();
+  }
+
+  node_context& node_;
+  const size_t index_;
+  const std::shared_ptr<common> all_;
+  std::vector<store::stored_session*> own_;
+  size_t next_ = 0;                     // of own_
+  std::vector<session_actor> expired_;  // with the node, or while it was down
+  std::vector<session_actor> members_;  // of shared subscriptions
+};
 
 }  // namespace
 
 void restore_sessions(node_context& n, const std::function<void()>& done) {
-  const auto by_registry = std::make_shared<std::vector<sessions>>(n.registries.size());
-  auto messages = std::exchange(n.disk->kept().waiting, {});
-  for (store::stored_session& s : n.disk->load()) {
-    const auto m = messages.find(s.queue);
-    (*by_registry)[n.registry_of(s.head.client_id)].push_back(
-        {std::move(s), m == messages.end() ? waiting() : std::move(m->second)});
-  }
-  const auto make_all = [by_registry](registry& r, size_t i) {
-    for (stored& s : std::exchange((*by_registry)[i], {})) restore(r, std::move(s));
-  };
-  on_registries(n, make_all, [&n, done] {
-    on_registries(
-        n, [](registry& r, size_t) { return_shared(r); }, done);
-  });
+  const auto all = std::make_shared<restorer::common>();
+  all->sessions = n.disk->load();
+  all->messages = std::exchange(n.disk->kept().waiting, {});
+  all->done = done;
+  all->making = all->subscribing = n.registries.size();
+  std::vector<std::shared_ptr<restorer>> by_registry(n.registries.size());
+  for (size_t i = 0; i < by_registry.size(); ++i)
+    by_registry[i] = std::make_shared<restorer>(n, i, all);
+  for (store::stored_session& s : all->sessions)
+    by_registry[n.registry_of(s.head.client_id)]->add(s);
+  all->by_registry = by_registry;
+  for (const auto& r : by_registry) r->begin();
 }
 
 }  // namespace dunlin

@@ -157,7 +157,7 @@ void groups::write_group(group& g, std::vector<change>& out) {
     put_number(value, e.share);
   }
   named_.clear();
-  g.contents = {};
+  g.contents = std::vector<mqtt::message_ptr>();
   g.index_bytes = value.size() + group_bytes;
   g.pieces_bytes = pieces.bytes();
   disk_bytes_ += g.index_bytes + g.pieces_bytes;
@@ -168,7 +168,10 @@ bool groups::load(uint64_t number, std::string_view value) {
   byte_reader in{value};
   if (in.number<uint8_t>() != group_version) return false;
   group g{.number = number, .index_bytes = value.size() + group_bytes};
-  for (auto messages = in.number<uint32_t>(); messages > 0 && in.whole(); --messages) {
+  auto messages = in.number<uint32_t>();
+  g.messages.reserve(std::min<size_t>(messages, value.size()));
+  g.receivers.reserve(g.messages.capacity());
+  for (; messages > 0 && in.whole(); --messages) {
     const auto offset = in.number<uint32_t>();
     const auto bytes = in.number<uint32_t>();
     const auto expires_s = in.number<uint32_t>();
@@ -189,7 +192,7 @@ bool groups::load(uint64_t number, std::string_view value) {
     const finished_entry e{in.number<uint64_t>(), in.number<uint64_t>(), in.number<uint32_t>()};
     if (group* of = group_of(e.number)) finish(*of, e);
   }
-  g.contents = {};
+  g.contents = std::vector<mqtt::message_ptr>();
   disk_bytes_ += g.index_bytes + g.pieces_bytes;
   on_disk_.push_back(std::move(g));
   return in.whole();
@@ -265,7 +268,7 @@ void groups::rewrite(const lives& l, std::vector<change>& out) {
                            bytes < rewritten_at_once && end->last() - merged.number <= ~0u;
        ++end) {
     if (!read_contents(*end)) {
-      end->contents = {};
+      end->contents = std::vector<mqtt::message_ptr>();
       break;
     }
     bytes += end->index_bytes + end->pieces_bytes;
@@ -294,6 +297,8 @@ bool groups::write(const lives& l, std::vector<change>& out) {
   std::erase_if(named_, [&](const finished_entry& e) { return e.number < first; });
   group g{.number = next_.number};
   g.messages.reserve(next_.waiting);
+  g.receivers.reserve(next_.waiting);
+  g.contents.reserve(next_.waiting);
   append_waiting(g, next_, [](uint64_t) { return true; });
   const bool has_messages = g.waiting > 0;
   written_ += g.receivers.size();

@@ -21,6 +21,35 @@ change put_meta(const char* key, Number value) {
   return c;
 }
 
+// Finds sessions in a list that is sorted by queue. Most queues follow each other without a gap, so
+// this takes less time than a hash table, which would miss the cache for each message.
+class places {
+ public:
+  explicit places(const std::vector<stored_session>& all)
+      : none_(static_cast<uint32_t>(all.size())) {
+    for (uint32_t i = 0; i < none_; ++i) {
+      if (runs_.empty() || all[i].queue != all[i - 1].queue + 1)
+        runs_.push_back({all[i].queue, i, 0});
+      ++runs_.back().size;
+    }
+  }
+  // The size of the list: no session has this queue.
+  uint32_t operator()(uint64_t queue) const {
+    auto r = std::ranges::upper_bound(runs_, queue, {}, &run::queue);
+    if (r == runs_.begin()) return none_;
+    --r;
+    return queue - r->queue < r->size ? r->place + static_cast<uint32_t>(queue - r->queue) : none_;
+  }
+
+ private:
+  struct run {
+    uint64_t queue;
+    uint32_t place, size;
+  };
+  std::vector<run> runs_;
+  uint32_t none_;
+};
+
 }  // namespace
 
 bool ledger::load(const change& c) {
@@ -40,7 +69,16 @@ std::vector<stored_session> ledger::start() {
   next_queue_ = bound_;
   // The head of a session that had just begun may be missing.
   std::erase_if(loaded_, [](const stored_session& s) { return s.head.client_id.empty(); });
+  live_.reserve(loaded_.size());
   for (const stored_session& s : loaded_) live_.insert(s.queue);
+  places place_of(loaded_);
+  std::vector<uint32_t> counts(loaded_.size() + 1), entry_places;
+  entry_places.reserve(groups_.waiting());
+  groups_.for_each([&](uint64_t queue, uint32_t, core::long_queue::stored&&) {
+    ++counts[entry_places.emplace_back(place_of(queue))];
+  });
+  std::vector<std::vector<core::long_queue::stored>> waiting(loaded_.size());
+  for (size_t i = 0; i < waiting.size(); ++i) waiting[i].reserve(counts[i]);
   // What another member of a shared subscription may get has to be in memory.
   struct of_group {
     uint64_t queue;
@@ -48,14 +86,19 @@ std::vector<stored_session> ledger::start() {
     core::long_queue::stored what;
   };
   std::vector<of_group> shared, of_nobody;
+  auto next_place = entry_places.begin();
   groups_.for_each([&](uint64_t queue, uint32_t share, core::long_queue::stored&& s) {
-    if (!live_.contains(queue))
+    const uint32_t place = *next_place++;
+    if (place == loaded_.size())
       of_nobody.push_back({queue, share, std::move(s)});
     else if (share)
       shared.push_back({queue, share, std::move(s)});
     else
-      kept_.waiting[queue].push_back(std::move(s));
+      waiting[place].push_back(std::move(s));
   });
+  kept_.waiting.reserve(std::min(waiting.size(), entry_places.size()));
+  for (size_t i = 0; i < waiting.size(); ++i)
+    if (!waiting[i].empty()) kept_.waiting.emplace(loaded_[i].queue, std::move(waiting[i]));
   for (const of_group& i : of_nobody) groups_.finish(i.queue, i.what.number, i.share);
   std::vector<uint64_t> numbers;
   numbers.reserve(shared.size());
@@ -78,7 +121,9 @@ std::vector<stored_session> ledger::start() {
 
 // They are sorted by their queues, as their keys are.
 stored_session& ledger::session_of(uint64_t queue) {
-  const auto s = std::ranges::lower_bound(loaded_, queue, {}, &stored_session::queue);
+  const bool at_end = !loaded_.empty() && loaded_.back().queue <= queue;
+  const auto s = std::ranges::lower_bound(at_end ? loaded_.end() - 1 : loaded_.begin(),
+                                          loaded_.end(), queue, {}, &stored_session::queue);
   if (s != loaded_.end() && s->queue == queue) return *s;
   stored_session made;
   made.queue = queue;

@@ -30,23 +30,24 @@ change remove_piece(uint64_t first) {
 }
 
 bool piece_writer::add(uint64_t number, const mqtt::message& m) {
-  std::string message;
-  append_message(m, clock_ms_, message);
-  if (value_.size() + message.size() > bytes_max) end();
+  message_.clear();
+  append_message(m, clock_ms_, message_);
+  if (value_.size() + message_.size() > bytes_max) end();
   const bool begins = value_.empty();
   if (begins) {
     first_ = number;
     put_number(value_, piece_version);
   }
   put_number(value_, static_cast<uint32_t>(number - first_));
-  put_string(value_, message);
+  put_string(value_, message_);
   return begins;
 }
 
 void piece_writer::end() {
   if (value_.empty()) return;
   bytes_ += value_.size();
-  change c{messages_family, {}, std::exchange(value_, {})};
+  change c{messages_family, {}, value_};
+  value_.clear();
   put_key_number(c.key, first_);
   out_.push_back(std::move(c));
 }

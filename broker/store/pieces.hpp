@@ -35,7 +35,8 @@ class piece_writer {
   const int64_t clock_ms_;
   std::vector<change>& out_;
   uint64_t first_ = 0;
-  std::string value_;  // empty: there is no piece yet
+  std::string value_;    // empty: there is no piece yet
+  std::string message_;  // keeps its memory for the next one
   uint64_t bytes_ = 0;
 };
 
