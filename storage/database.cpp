@@ -8,6 +8,8 @@
 #include <rocksdb/utilities/table_properties_collectors.h>
 #include <rocksdb/write_buffer_manager.h>
 
+#include <algorithm>
+#include <array>
 #include <filesystem>
 #include <optional>
 #include <system_error>
@@ -123,6 +125,22 @@ bool only_the_end_is_torn(const database_options& o) {
   return before && before == last_record(recovery::kSkipAnyCorruptedRecords);
 }
 
+// RocksDB names each damaged file but its logs.
+bool names_a_file(const rocksdb::Status& s) {
+  const std::string text = s.ToString();
+  return std::ranges::any_of(std::array{".sst", "MANIFEST", "CURRENT"}, [&](const char* name) {
+    return text.find(name) != std::string::npos;
+  });
+}
+
+std::string logs_in(const std::string& path) {
+  std::error_code fault;
+  std::string all;
+  for (const auto& file : std::filesystem::directory_iterator(path, fault))
+    if (file.path().extension() == ".log") all += (all.empty() ? "" : " ") + file.path().string();
+  return all;
+}
+
 // RocksDB calls it a corruption when it does not know the form of a table.
 bool is_of_newer_version(const rocksdb::Status& s) {
   return s.ToString().find("unsupported format_version") != std::string::npos;
@@ -168,12 +186,20 @@ rocksdb::Status database::open_files() {
     db_.reset(opened);
     return s;
   };
-  auto s = open(recovery::kTolerateCorruptedTailRecords);
-  if (!s.IsCorruption() || is_of_newer_version(s) || !only_the_end_is_torn(options_)) return s;
+  auto s = open(recovery::kAbsoluteConsistency);
+  if (!s.IsCorruption() || is_of_newer_version(s)) return s;
+  const std::string logs = logs_in(options_.path);
+  s = open(recovery::kTolerateCorruptedTailRecords);
+  if (s.IsCorruption() && only_the_end_is_torn(options_)) s = open(recovery::kPointInTimeRecovery);
+  if (s.IsCorruption() && !names_a_file(s)) return rocksdb::Status::Corruption(logs, s.ToString());
+  if (!s.ok()) return s;
   log::warn("database_end_torn",
             {{"database", options_.name},
-             {"hint", "the machine has ended during a write, which was not confirmed"}});
-  return open(recovery::kPointInTimeRecovery);
+             {"files", logs},
+             {"hint",
+              "if the node or its machine has ended during a write, that write was not confirmed. "
+              "Otherwise the newest records are lost"}});
+  return s;
 }
 
 // The disk may be full, and what it has can still be read.

@@ -41,6 +41,12 @@ queue_size size_of(const store::inspection& i, const store::stored_session& s) {
   return size;
 }
 
+// Without the records of those that were removed.
+std::ptrdiff_t retained_in(const store::inspection& i) {
+  return std::ranges::count_if(i.kept().retained,
+                               [](const auto& m) { return !m->payload().empty(); });
+}
+
 // -- check --------------------------------------------------------------------
 
 int check(const loaded_config& c) {
@@ -57,7 +63,7 @@ int check(const loaded_config& c) {
   }
   for (const auto& f : faults) std::cout << f << '\n';
   std::cout << (faults.empty() ? "ok: " : "damaged: ") << i->sessions().size() << " sessions, "
-            << messages << " messages, " << i->kept().retained.size() << " retained messages\n";
+            << messages << " messages, " << retained_in(*i) << " retained messages\n";
   if (!faults.empty())
     std::cerr << "Hint: the node leaves out what it cannot read, and serves the rest\n";
   return faults.empty() ? ok : failed;
@@ -78,7 +84,7 @@ int stats(const loaded_config& c) {
   }
   std::cout << table({{"sessions", std::to_string(queues.size())},
                       {"messages for them", std::to_string(total.messages), bytes(total.bytes)},
-                      {"retained messages", std::to_string(i->kept().retained.size())},
+                      {"retained messages", std::to_string(retained_in(*i))},
                       {"delayed messages", std::to_string(i->kept().delayed.size())},
                       {"wills", std::to_string(i->kept().wills.size())}});
   const auto end =

@@ -10,6 +10,7 @@ namespace dunlin {
 namespace {
 
 constexpr size_t due_per_turn = 256;
+constexpr uint64_t full_disk_pause_ms = 1000;
 
 }  // namespace
 
@@ -72,6 +73,11 @@ std::vector<core::delayed::entry> delayed_messages::take_due() {
   auto& count = home_.count();
   std::vector<core::delayed::entry> due;
   last_due_ = 0;
+  // Their publishers have their acknowledgements, so the store must not refuse these messages.
+  if (node_.disk && node_.disk->count().refuses) {
+    home_.timers().set(timer_, home_.now_ms() + full_disk_pause_ms);
+    return due;
+  }
   for (size_t n = 0; n < due_per_turn && messages_.due_ms() <= home_.now_ms(); ++n) {
     core::delayed::entry e = messages_.pop();
     count.delayed.sub();

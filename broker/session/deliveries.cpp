@@ -117,10 +117,12 @@ void deliveries::take_dropping_oldest(std::vector<core::delivery>& items,
   const core::outgoing::limits lifted{.queue_qos0 = l.queue_qos0, .memory_max = l.memory_max};
   const auto messages = [&] { return first.queued_messages() + rest.messages(); };
   const auto bytes = [&] { return first.queued_bytes() + rest.bytes(); };
+  // A message that the store refuses must not cost one that was acknowledged.
+  const bool refused = session_.status().is_stored() && session_.node().disk->count().refuses;
   for (core::delivery& d : items) {
     const size_t messages_max = std::max<size_t>(l.messages_max, messages());
     const uint64_t bytes_max = std::max(l.bytes_max, bytes());
-    const bool displaces = !d.exempt && d.msg->footprint() <= bytes_max;
+    const bool displaces = !refused && !d.exempt && d.msg->footprint() <= bytes_max;
     const core::outgoing::limits& own = displaces ? lifted : l;
     const bool room = c && (c->unsent() <= most || (!slow && d.qos == 0));
     if (!session_.status().is_stored() || !rest.take(d, own, now, t))

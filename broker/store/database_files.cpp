@@ -24,14 +24,16 @@ found_messages find_messages(const storage::database& db, const std::vector<uint
                              int64_t clock_ms) {
   const std::unique_ptr<rocksdb::Iterator> at(
       db->NewIterator({}, db.family(static_cast<size_t>(messages_family))));
+  rocksdb::Status first_fault;  // the iterator forgets it at its next seek
   auto all = read_messages(numbers, clock_ms, [&](uint64_t number) -> piece {
     std::string key;
     put_key_number(key, number);
     at->SeekForPrev(key);
+    if (first_fault.ok()) first_fault = at->status();
     if (!at->Valid()) return {};
     return {key_number(at->key().ToStringView()), at->value().ToString()};
   });
-  return {std::move(all), at->status()};
+  return {std::move(all), first_fault};
 }
 
 }  // namespace dunlin::store

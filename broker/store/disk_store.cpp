@@ -31,7 +31,9 @@ class disk_store final : public node_store {
         limits_(o.sync),
         db_(files_at(std::move(o.path), std::move(o.sync), o.env)),
         ledger_(clock_ms_, [this](const auto& numbers) {
-          return find_messages(db_, numbers, clock_ms_).messages;
+          found_messages all = find_messages(db_, numbers, clock_ms_);
+          last_read_ = all.status;
+          return std::move(all.messages);
         }) {}
 
   absl::Status open();
@@ -80,6 +82,7 @@ class disk_store final : public node_store {
   const std::string path_;
   const proto::Store limits_;
   storage::database db_;
+  rocksdb::Status last_read_;  // of the ledger
   ledger ledger_;
   std::vector<stored_session> loaded_;
   clock::time_point alive_at_;  // when the store notes the time again
@@ -112,7 +115,10 @@ absl::Status disk_store::open() {
   for (const family f : {family::meta, family::sessions, family::groups, kept_family})
     if (auto s = load(f); !s.ok()) return s;
   loaded_ = ledger_.start();
+  if (!last_read_.ok()) return db_.error("cannot be read", last_read_);
   note_numbers();
+  look_at_room();
+  count_.refuses = !has_room_;
   writer_ = std::make_unique<storage::group_commit<item>>([this](std::vector<item>& items) {
     const auto requests = std::ranges::count_if(items, [](const item& i) { return i.damage.ok(); });
     const clock::time_point wake = handle(items);
@@ -120,6 +126,7 @@ absl::Status disk_store::open() {
     count_.refuses = !has_room_ || !db_.fault().ok();
     return wake;
   });
+  if (!has_room_) write({}, {});  // the writer then looks at the disk every second
   reader_ = std::make_unique<storage::group_commit<question>>(
       [this](std::vector<question>& asked) { return answer_all(asked); });
   return absl::OkStatus();
@@ -183,7 +190,6 @@ clock::time_point disk_store::handle(std::vector<item>& items) {
     ledger_.note_time(wall_clock_ms());
     if (items.empty()) items.emplace_back();
   }
-  look_at_room();
   size_t bytes = 0;
   for (size_t i = 0; i < items.size(); ++i) {
     if (!has_room_) count_.refused += items[i].what.add.size();
@@ -199,7 +205,8 @@ clock::time_point disk_store::handle(std::vector<item>& items) {
     refuse(items);
     return clock::now() + retry_interval;
   }
-  return std::min(db_.sync_when_due(), has_room_ ? alive_at_ : room_at_);
+  look_at_room();  // last, so that the node knows of a full disk before anything is refused
+  return std::min(db_.sync_when_due(), room_at_);
 }
 
 void disk_store::note_numbers() {
