@@ -130,7 +130,6 @@ start_broker() { # NAME PORT CORES DIR: sets BROKER_PID
       ;;
     limit) command=("$LIMIT_BIN" "$port") ;;
     mosquitto) mosquitto_conf "$port" >"$dir/mosquitto.conf"; command=("$MOSQUITTO" -c "$dir/mosquitto.conf") ;;
-    mosquitto_disk) mosquitto_conf "$port" "$dir" >"$dir/mosquitto.conf"; command=("$MOSQUITTO" -c "$dir/mosquitto.conf") ;;
     flashmq) flashmq_conf "$port" "$dir" >"$dir/flashmq.conf"; command=("$FLASHMQ_BIN" --config-file "$dir/flashmq.conf") ;;
     *) echo "unknown broker $name" >&2; return 1 ;;
   esac

@@ -1,6 +1,7 @@
 // Makes the store of a node that was busy for long, to measure how it starts:
 //
 //   fill_store data/sessions 1000000 10   # sessions, messages for each
+//   fill_store data/sessions 10000 0 news  # all subscribe to this filter, not to one of their own
 //
 // The messages of a session lie far apart, as they do when all clients get one now and then.
 #include <cstdlib>
@@ -16,8 +17,8 @@
 using namespace dunlin;
 
 int main(int argc, char** argv) {
-  if (argc != 4) {
-    std::cerr << "fill_store FOLDER SESSIONS MESSAGES\n";
+  if (argc != 4 && argc != 5) {
+    std::cerr << "fill_store FOLDER SESSIONS MESSAGES [FILTER]\n";
     return 2;
   }
   const size_t sessions = std::strtoull(argv[2], nullptr, 10);
@@ -45,7 +46,8 @@ int main(int argc, char** argv) {
       h.expiry_s = 604'800;
       r.changes.push_back(store::put_head(queues.back(), h));
       r.changes.push_back(store::put_subscription(
-          queues.back(), "devices/" + std::to_string(i) + "/down", {{.qos = 1}}));
+          queues.back(), argc == 5 ? argv[4] : "devices/" + std::to_string(i) + "/down",
+          {{.qos = 1}}));
     }
     write(std::move(r));
   }
