@@ -16,6 +16,16 @@ for _name in [n for n in os.environ if n.startswith("DUNLIN_")]:
 
 
 @pytest.fixture
+def disk(tmp_path):
+    """A test names it before make_node, so that its nodes end first."""
+    from disk import Disk
+    if os.geteuid() != 0 or not os.path.exists("/dev/loop-control"):
+        pytest.skip("a file system of its own needs root and a loop device")
+    with Disk(tmp_path) as made:
+        yield made
+
+
+@pytest.fixture
 def make_node(tmp_path):
     """make_node(config) -> a started Dunlin, which is ended with the test."""
     from kit.node import Dunlin

@@ -44,7 +44,7 @@ def test_what_was_written_for_a_released_version_works(dunlin_bin):
 
 
 @pytest.mark.parametrize("ended", ["stop", "kill"])
-@pytest.mark.parametrize("version", ["0.1", "0.2"])
+@pytest.mark.parametrize("version", ["0.1", "0.2", "0.3"])
 def test_data_of_a_released_version_are_opened(dunlin_bin, tmp_path, version, ended):
     with tarfile.open(HERE / f"data-{version}.tar.gz") as archive:
         archive.extractall(tmp_path)

@@ -22,6 +22,7 @@ dunlin_library(
         ":model",
         "//broker/access:roles",
         "//broker/node:guard_hooks",
+        "//tests/fakes:fake_store",
         "//tests/fakes:random",
         "//tests/sim:nodes",
     ],

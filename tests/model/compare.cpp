@@ -87,10 +87,10 @@ std::string driver::differs(const copy& want, const sim::received& got, const ac
   return "";
 }
 
-// A message that is sent again must keep its packet identifier.
+// A message that is sent again must keep its packet identifier, unless the node has crashed.
 void driver::learn(actor& a, const copy& want, const sim::received& got) {
   if (want.qos == 0) return;
-  if (want.dup && a.packet_ids[want.serial] != got.id)
+  if (want.dup && a.packet_ids.contains(want.serial) && a.packet_ids[want.serial] != got.id)
     a.answers.insert("the identifier " + std::to_string(a.packet_ids[want.serial]) + " again");
   a.packet_ids[want.serial] = got.id;
   if (a.prompt) model_.acknowledged(a.id(), want.due_ms);

@@ -65,6 +65,7 @@ void driver::step() {
   actor& a = actors_[random_.below(actors_.size())];
   if (random_.one_in(20)) return advance();
   if (rights_change_ && random_.one_in(30)) return change_rights();
+  if (store_ && random_.one_in(60) && model_.crash_is_certain()) return restart();
   if (!model_.connected(a.id())) return connect(a);
   step_connected(a);
 }
@@ -114,7 +115,7 @@ connection driver::random_connection(actor& a) {
   if (small_window(a)) c.receive_max = 1 + random_.below(4);
   if (a.prompt && a.v5() && random_.one_in(3)) c.payload_max = packet_max;
   // Clients that are disconnected together would publish their wills in any order.
-  if (!rights_change_ && random_.one_in(2)) {
+  if (!rights_change_ && !store_ && random_.one_in(2)) {
     will& w = c.last_will.emplace();
     w.what = {"w/" + a.id(), "will" + std::to_string(++next_payload_),
               static_cast<int>(random_.below(3)), random_.one_in(3)};
@@ -198,6 +199,19 @@ void driver::advance() {
     model_.advance(nodes_.now_ms());
     if (before && !model_.connected(actors_[0].id())) actors_[0].answers.insert("disconnect 8D");
   }
+}
+
+void driver::restart() {
+  note("the node crashes and starts again");
+  ++restarts_;
+  if (store_) store_->hold();
+  // The clock of each node begins at the same moment, while the time of day goes on.
+  auto next = std::make_unique<fakes::fake_store>(disk_, static_cast<int64_t>(nodes_.now_ms()));
+  store_ = next.get();
+  nodes_.replace(
+      std::make_unique<sim::world>(proto::Limits(), nodes_[0].reactors(), false, std::move(next)));
+  model_.crash();
+  for (actor& a : actors_) a.to_release.clear(), a.packet_ids.clear();
 }
 
 // -- rights ---------------------------------------------------------------------

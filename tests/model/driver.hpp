@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "tests/fakes/fake_store.hpp"
 #include "tests/fakes/random.hpp"
 #include "tests/model/model.hpp"
 #include "tests/sim/nodes.hpp"
@@ -22,6 +23,9 @@ class driver {
   explicit driver(uint64_t seed, size_t nodes = 1);
   // From now on the rights of all clients change at random. For one node.
   void change_rights_too() { rights_change_ = true; }
+  // The node gets a disk, and crashes at random. For one node, before run().
+  void crash_too() { restart(); }
+  size_t restarts() const { return restarts_; }
   // Empty, or the first difference with the seed, the step and the operations before it.
   std::string run(size_t steps);
   size_t copies_compared() const { return copies_compared_; }
@@ -63,6 +67,7 @@ class driver {
   void acknowledge(actor& a);
   void ping(actor& a);
   void change_rights();
+  void restart();
   void advance();
   message random_message();
   connection random_connection(actor& a);
@@ -89,12 +94,14 @@ class driver {
 
   uint64_t seed_;
   fakes::seeded_random random_;
+  fakes::fake_store::disk disk_;
+  fakes::fake_store* store_ = nullptr;  // null: the node has no disk
   sim::nodes nodes_;
   server model_;
   std::deque<actor> actors_;
   std::vector<std::string> history_;
   std::map<std::string, std::vector<sim::received>> left_over_;  // of shared subscriptions
-  size_t copies_compared_ = 0;
+  size_t copies_compared_ = 0, restarts_ = 0;
   bool rights_change_ = false;
   int next_payload_ = 0;
 };

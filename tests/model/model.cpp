@@ -55,7 +55,8 @@ bool server::connect(const std::string& client, const connection& c) {
     begin_anew(client, sessions_[client]);
   const bool present = sessions_.contains(client) && !sessions_[client].begins_anew;
   session& s = sessions_[client];
-  s.begins_anew = false;
+  s.begins_anew = s.left_by_crash = false;
+  for (copy& queued : s.queue) queued.begun = queued.dup && !expired(queued);
   s.how = c;
   s.connected = true;
   s.will_due_ms = s.expires_ms = {};
@@ -162,6 +163,35 @@ void server::advance(uint64_t to_ms) {
   now_ms_ = to_ms;
 }
 
+// -- crashes --------------------------------------------------------------------
+
+bool server::crash_is_certain() const {
+  for (const auto& [client, s] : sessions_)
+    for (const flight& f : s.in_flight)
+      if (f.c.for_new_subscription && !f.pubrec_came && s.how.expiry_s > 0) return false;
+  return true;
+}
+
+void server::crash() {
+  std::erase_if(sessions_, [](const auto& s) { return s.second.how.expiry_s == 0; });
+  for (auto& [client, s] : sessions_) {
+    s.left_by_crash |= std::exchange(s.connected, false);
+    if (s.left_by_crash) s.expires_ms = now_ms_ + s.how.expiry_s * 1000ull;
+    forget_exchanges(s);
+    s.begins_anew =
+        std::ranges::any_of(s.subscriptions, [](auto& f) { return f.second.qos == 2; }) ||
+        std::ranges::any_of(s.queue, [](const copy& c) { return c.qos == 2; });
+    for (copy& c : s.queue) c.dup = !s.begins_anew, c.begun = false;
+  }
+}
+
+void server::forget_exchanges(session& s) {
+  s.received_once.clear();
+  for (auto f = s.in_flight.rbegin(); f != s.in_flight.rend(); ++f)
+    if (!f->pubrec_came) s.queue.push_front(f->c);
+  s.in_flight.clear();
+}
+
 // -- subscriptions --------------------------------------------------------------
 
 bool server::receives(const std::string& client, const std::string& topic) const {
@@ -182,6 +212,7 @@ void server::subscribe(const std::string& client, const std::string& filter,
   for (const auto& [topic, k] : retained_) {
     if (!matches(filter, topic)) continue;
     copy c = copy_of(k, std::min(s.qos, k.what.qos), true);
+    c.for_new_subscription = true;
     if (s.id) c.ids.insert(s.id);
     deliver(client, c);
   }
@@ -258,10 +289,7 @@ bool server::end_forbidden(session& s) const {
 
 void server::begin_anew(const std::string& client, session& s) {
   s.begins_anew = true;
-  s.received_once.clear();
-  for (auto f = s.in_flight.rbegin(); f != s.in_flight.rend(); ++f)
-    if (!f->pubrec_came) s.queue.push_front(f->c);
-  s.in_flight.clear();
+  forget_exchanges(s);
   std::erase_if(s.queue, [&](const copy& c) { return !receives(client, c.topic); });
 }
 

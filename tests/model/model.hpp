@@ -70,8 +70,10 @@ struct copy {
   uint64_t due_ms = 0;        // when it must be sent
   bool loose_expiry = false;  // a will: a timer publishes it, so its expiry is not exact
   bool released = false;
-  bool maybe = false;   // the client may or may not get it
-  uint64_t serial = 0;  // for QoS 1 and 2: the number of the message in this session
+  bool for_new_subscription = false;  // a retained message
+  bool begun = false;                 // it counts as sent, so it does not expire any more
+  bool maybe = false;                 // the client may or may not get it
+  uint64_t serial = 0;                // for QoS 1 and 2: the number of the message in this session
 };
 
 // A message of a shared subscription. Exactly one of these clients must get it.
@@ -116,6 +118,12 @@ class server {
 
   void advance(uint64_t to_ms);
 
+  // The server ends at once, and starts with what docs/store.md says that it has stored. No client
+  // may have a will.
+  void crash();
+  // False while retained messages are on their way: those come again in any order.
+  bool crash_is_certain() const;
+
   // -- what they must see --
   bool connected(const std::string& client) const;
   bool has_session(const std::string& client) const { return sessions_.contains(client); }
@@ -142,7 +150,8 @@ class server {
     std::set<uint16_t> received_once;  // QoS 2 identifiers that are not released
     std::optional<uint64_t> will_due_ms, expires_ms;
     uint64_t heard_ms = 0;
-    bool begins_anew = false;  // its client hears that there is no session
+    bool left_by_crash = false;  // its expiry counts from the last start
+    bool begins_anew = false;    // its client hears that there is no session
   };
   struct kept {
     message what;
@@ -164,11 +173,12 @@ class server {
   void end_session(const std::string& client);
   // False: the client may have all its subscriptions.
   bool end_forbidden(session& s) const;
+  static void forget_exchanges(session& s);
   void begin_anew(const std::string& client, session& s);
   void publish_will(const std::string& client);
   std::optional<std::pair<uint64_t, std::string>> next_event() const;
   void happen(const std::string& client);
-  bool expired(const copy& c) const { return c.expires_ms && now_ms_ >= *c.expires_ms; }
+  bool expired(const copy& c) const { return !c.begun && c.expires_ms && now_ms_ >= *c.expires_ms; }
   static bool too_large(const session& s, const copy& c) {
     return s.how.payload_max && c.payload.size() > *s.how.payload_max;
   }

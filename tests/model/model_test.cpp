@@ -55,6 +55,15 @@ TEST_P(ModelRun, RightsChangeWhileClientsUseThem) {
   EXPECT_GT(d.copies_compared(), steps() / 4);
 }
 
+TEST_P(ModelRun, TheNodeCrashesAndStartsAgain) {
+  driver d(GetParam());
+  d.crash_too();
+  const std::string fault = d.run(steps());
+  if (!fault.empty()) FAIL() << fault;
+  EXPECT_GT(d.copies_compared(), steps() / 4);
+  EXPECT_GT(d.restarts(), steps() / 500);
+}
+
 // A new seed each time; DUNLIN_SEED repeats a run.
 TEST(Model, AnotherSeed) {
   fakes::seeded_random random;

@@ -18,6 +18,7 @@ import time
 import kit
 from kit import Client, Node, base_config, call, user_properties
 from fill_rules import RULES
+from sessions import FOREVER, fill_sessions, stores_sessions
 
 
 def put(topic, messages):
@@ -231,11 +232,14 @@ def main():
     os.makedirs(folder)
     expected = {"program": kit.run(program, "version")[1].strip(), "ended": how}
     guard = {"flapping_connects_max": 5, "flapping_ban_s": 31536000}
+    forever = FOREVER if stores_sessions(program) else {}
     end = Node.kill if how == "kill" else Node.stop
-    node = Node(program, folder, base_config(rules=RULES, guard=guard)).start()
+    node = Node(program, folder, base_config(rules=RULES, guard=guard, **forever)).start()
     fill_queue(expected)
     fill_rules_that_send(expected)
     fill_bans(expected)
+    if stores_sessions(program):
+        fill_sessions(expected, "first")
     end(node)
     more = (
         {
@@ -247,6 +251,7 @@ def main():
         if cluster
         else {}
     )
+    more.update(forever)
     node = Node(
         program,
         folder,
@@ -255,6 +260,8 @@ def main():
         ),
     ).start()
     p = fill_spools(expected)
+    if stores_sessions(program):  # the first ones are in tables now, and these stay in the log
+        fill_sessions(expected, "second")
     end(node)
     p.drop()
     with open(os.path.join(folder, "expected.json"), "w") as f:

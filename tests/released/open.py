@@ -15,6 +15,7 @@ import time
 import kit
 from kit import Client, Node, Refused, base_config, call
 from fill_rules import RULES
+from sessions import check_sessions, stores_sessions
 
 faults, notes = [], []
 
@@ -200,6 +201,8 @@ def main():
         try:
             node.start()
             check_bans(expected)
+            if stores_sessions(program):
+                check_sessions(expected, check)
             check_dead_letters(expected)
             check_receipts(expected)
             check_queue(expected)

@@ -182,6 +182,7 @@ dunlin_library(
     size = "small",
     deps = [
         ":stored_fixture",
+        "//broker/session:client_list",
         "//tests/fakes:random",
     ],
 ) for name in [

@@ -3,6 +3,7 @@
 #include <string>
 #include <vector>
 
+#include "broker/session/client_list.hpp"
 #include "tests/fakes/random.hpp"
 #include "tests/sim/stored_fixture.hpp"
 
@@ -26,6 +27,24 @@ class LongQueueSim : public StoredSim {
     client& s = world_->make_client("s");
     world_->connect(s, persistent());
     return s;
+  }
+  // The client "s" has subscribed, and is offline.
+  void begin_dropping_oldest(uint32_t messages_max, uint64_t bytes_max = 1 << 30) {
+    proto::Limits limits;
+    limits.set_queue_messages_max(messages_max);
+    limits.set_queue_bytes_max(bytes_max);
+    limits.set_queue_full(proto::Limits::DROP_OLDEST);
+    begin(limits);
+    client& s = ready("s", persistent());
+    subscribe(s, "t");
+    s.disconnect();
+  }
+  uint64_t listed_messages() {
+    uint64_t n = ~0ull;
+    list_clients(world_->dir(), {.prefix = "s"},
+                 [&](const operate::client_page& p) { n = p.items.at(0).queued_messages; });
+    world_->run();
+    return n;
   }
   static std::string numbers(int first, int end) {
     std::string text;
@@ -107,6 +126,72 @@ TEST_F(LongQueueSim, ExpiredMessagesMakeRoom) {
   publish(p, 1000, 1100);
   EXPECT_EQ(world_->dropped(drop_reason::queue_full), 0u);
   EXPECT_EQ(back().payloads(), numbers(1000, 1100));
+}
+
+TEST_F(LongQueueSim, ListsLeaveOutWhatHasExpired) {
+  begin();
+  client& s = ready("s", persistent());
+  subscribe(s, "t");
+  s.disconnect();
+  client& p = ready("p");
+  mqtt::publish_properties soon;
+  soon.message_expiry_interval = 10;
+  publish(p, 0, 5);
+  publish(p, 5, 1000, soon);
+  publish(p, 1000, 1010);
+  EXPECT_EQ(listed_messages(), 1010u);
+  world_->advance(12'000);
+  EXPECT_EQ(listed_messages(), 15u);
+}
+
+TEST_F(LongQueueSim, TheOldestGoAndDoNotComeBackAfterACrash) {
+  begin_dropping_oldest(1000);
+  publish(ready("p"), 0, 2500);
+  EXPECT_EQ(world_->dropped(drop_reason::queue_full), 1500u);
+  EXPECT_EQ(store().waiting_entries(), 1000u);
+  const operate::client_event e = world_->dir().events.of("s", 100).back();
+  EXPECT_EQ(e.reason, "queue_full");
+  EXPECT_EQ(e.detail.view(), "offline, 1000 messages wait");
+  EXPECT_EQ(e.count->load(), 1500u);
+  crash();
+  publish(ready("p"), 2500, 2600);
+  EXPECT_EQ(back().payloads(), numbers(1600, 2600));
+  EXPECT_EQ(store().waiting_entries(), 0u);
+}
+
+TEST_F(LongQueueSim, TheOldestGoBeforeTheyAreWritten) {
+  begin_dropping_oldest(600);
+  store().hold();
+  for (int i = 0; i < 30; ++i) publish(ready("p" + std::to_string(i)), 50 * i, 50 * i + 50);
+  store().release();
+  world_->run();
+  EXPECT_EQ(store().waiting_entries(), 600u);
+  EXPECT_EQ(back().payloads(), numbers(900, 1500));
+}
+
+TEST_F(LongQueueSim, TheOldestMakeRoomInBytesButNotForWhatNeverFits) {
+  begin_dropping_oldest(1000, 3500);
+  client& p = ready("p");
+  for (const char c : {'a', 'b', 'c'}) p.publish("t", std::string(1000, c), 1);
+  p.publish("t", std::string(2000, 'd'), 1);
+  p.publish("t", std::string(4000, 'e'), 1);
+  world_->run();
+  EXPECT_EQ(back().payloads(), std::string(1000, 'c') + " " + std::string(2000, 'd'));
+}
+
+TEST_F(LongQueueSim, TheOldestGoWithoutADiskAndWhatIsInFlightStays) {
+  begin_dropping_oldest(10);
+  client& slow = ready("slow", {.receive_max = 1});
+  subscribe(slow, "t");
+  slow.auto_ack = false;
+  publish(ready("p"), 1, 31);
+  const auto first = slow.take_packets();
+  ASSERT_EQ(first.size(), 1u);
+  EXPECT_EQ(first[0].payload, "1");
+  slow.auto_ack = true;
+  slow.ack(mqtt::packet_type::puback, first[0].id);
+  world_->run();
+  EXPECT_EQ(slow.payloads(), numbers(21, 31));
 }
 
 TEST_F(LongQueueSim, ACleanStartEndsAllOfIt) {

@@ -52,6 +52,12 @@ class nodes {
   void pause(size_t i) { nodes_[i].paused = true; }
   void go_on(size_t i) { nodes_[i].paused = false; }
   bool is_paused(size_t i) const { return nodes_[i].paused; }
+  // Kills the only node. One that the test has made takes its place.
+  void replace(std::unique_ptr<world> w) {
+    kill(0);
+    nodes_[0].w = std::move(w);
+    nodes_[0].alive = true;
+  }
   // The process ends at once, with its clients' connections.
   void kill(size_t i);
   void start(size_t i);

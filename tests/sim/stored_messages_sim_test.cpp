@@ -77,6 +77,39 @@ TEST_F(StoredMessagesSim, ARetainedMessageThatHasExpiredLeavesTheDisk) {
   EXPECT_FALSE(disk_has("while"));
 }
 
+TEST_F(StoredMessagesSim, RetainedMessagesThatWereNotAcknowledgedComeAgain) {
+  begin();
+  ready("p").publish("config", "7", 1, true);
+  world_->run();
+  client& first = ready("s", persistent());
+  first.auto_ack = false;
+  first.subscribe("config", 1);
+  world_->run();
+  EXPECT_EQ(first.payloads(), "7");
+  crash().run();  // its client does not come before the next crash
+  for (const char* due : {"7", ""}) {
+    crash();
+    client& s = world_->make_client("s");
+    world_->connect(s, persistent());
+    EXPECT_EQ(s.payloads(), due);
+  }
+}
+
+TEST_F(StoredMessagesSim, ACrashRightAfterItsTimeDoesNotDoubleADelayedMessage) {
+  begin();
+  client& first = ready("s", persistent());
+  subscribe(first, "t");
+  first.disconnect();
+  ready("p").publish("$delayed/10/t", "once", 1);
+  world_->run();
+  world_->advance(10'300);
+  ASSERT_EQ(store().waiting_entries(), 1u);
+  crash().advance(2000);
+  client& s = world_->make_client("s");
+  world_->connect(s, persistent());
+  EXPECT_EQ(s.payloads(), "once");
+}
+
 TEST_F(StoredMessagesSim, DelayedMessagesSurviveACrash) {
   begin();
   subscribe(ready("late", persistent()), "t");

@@ -27,7 +27,7 @@ TEST(LongQueue, KeepsItsOrderWhateverIsInMemory) {
     for (const delivery& d : all) ASSERT_EQ(d.msg->payload(), std::to_string(next++));
   };
   for (int step = 0; step < 50'000; ++step) {
-    const size_t what = random.below(10);
+    const size_t what = random.below(11);
     if (what < 5) {
       q.add(delivery{.msg = message(last++), .qos = 1, .stored = true});
     } else if (what == 5 && asked.empty()) {
@@ -53,6 +53,11 @@ TEST(LongQueue, KeepsItsOrderWhateverIsInMemory) {
       EXPECT_TRUE(lost.empty());
     } else if (what == 9 && read.empty()) {
       take(q.take_recent(random.below(20)));
+    } else if (what == 10) {
+      for (size_t n = random.below(4); n > 0; --n)
+        if (const uint64_t number = q.drop_oldest()) {
+          ASSERT_EQ(number, static_cast<uint64_t>(++next));
+        }
     }
     ASSERT_EQ(q.size(), static_cast<size_t>(last - next));
   }
