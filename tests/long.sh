@@ -31,7 +31,7 @@ long_round() { # name
   case $1 in
     model) seeds 200 "$bin/model/model_test" --gtest_filter='*AnotherSeed' ;;
     node) seeds 200 "$bin/sim/random_sim_test" ;;
-    cluster) SIM_SEEDS=300 "$bin/sim/random_cluster_sim_test" ;;
+    cluster) SIM_SEEDS=300 "$bin/sim/random_cluster_sim_test" && SIM_SEEDS=300 "$bin/sim/random_away_sim_test" ;;
     membership) MEMBERSHIP_RUNS=1000 "$bin/cluster/membership_sim_test" --gtest_filter='*200*' ;;
     faults) tests/e2e/cluster_night.sh 30 ;;
     crash) DUNLIN_BIN=$bin/../broker/dunlin CRASH_ROUNDS=200 "$(tests/e2e/venv.sh)" -m pytest tests/crash -q -k acknowledged ;;
@@ -44,7 +44,7 @@ long_round() { # name
 
 trap 'end_stage; exit 130' INT TERM
 tools/setup.sh build test fuzz </dev/null || fail "set-up"
-stage build 3600 run_bazel build //broker:dunlin //tests/{model:model_test,sim:random_sim_test,sim:random_cluster_sim_test,cluster:membership_sim_test} ||
+stage build 3600 run_bazel build //broker:dunlin //tests/{model:model_test,sim:random_sim_test,sim:random_{cluster,away}_sim_test,cluster:membership_sim_test} ||
   fail "the build"
 bin=$(bazel_info bazel-bin)/tests
 passed=0 failed=0

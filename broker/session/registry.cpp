@@ -11,9 +11,22 @@
 #include "broker/session/lost_clients.hpp"
 #include "broker/session/relocations.hpp"
 #include "broker/store/kept_records.hpp"
+#include "broker/store/records.hpp"
 #include "runtime/carried.hpp"
 
 namespace dunlin {
+namespace {
+
+// Messages for the client come to its new session before its CONNACK, and no longer to the former
+// one.
+void store_at_once(store::session_store& disk, const registry_entry& e, const connect_request& r) {
+  if (r.session_expiry_s == 0) return;
+  e.status()->queue = disk.new_queue();
+  const store::head h{r.client_id, r.user_name, r.session_expiry_s, e.epoch};
+  disk.write({.changes = {store::put_head(e.status()->queue, h)}});
+}
+
+}  // namespace
 
 uint32_t epoch_now() {
   constexpr int64_t begin_ms = 1'767'225'600'000;
@@ -138,6 +151,7 @@ void registry::open_here(open_session& o) {
     if (!existed) relocations_->claim(client_id, p.number());
   });
   if (existed) return send(e.who, std::move(a));
+  if (a.has_another && node_.disk) store_at_once(*node_.disk, e, *a.request);
   // CONNACK means that messages for the client find it from every node.
   peers_->when_told(
       [who = e.who, a = std::move(a)]() mutable { caf::anon_send(who, std::move(a)); });

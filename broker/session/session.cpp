@@ -201,7 +201,9 @@ void session::begin(attach_connection& a) {
   if (phase_ == phase::forgotten) return a.connection->close();
   const bool anew = r.clean_start || belongs_to_another(*this, r);
   const bool kept = a.existed && !anew && phase_ != phase::closing;
-  if (!kept && status_.is_stored()) {
+  // A new session keeps what has come for its client in place of another one.
+  const bool discards = !kept && (a.existed || !a.has_another);
+  if (discards && status_.is_stored()) {
     // The client hears that it begins anew when the former session cannot come back after a crash.
     discard_state();
     return when_stored(*this, std::move(a));
@@ -215,7 +217,7 @@ void session::begin(attach_connection& a) {
     if (!move_) move_ = std::make_unique<session_move>(*this, peer_actor());
     move_->expect_another();
   }
-  if (!kept)
+  if (discards)
     discard_state();
   else if (!present)
     state_.forget_exchanges();

@@ -50,7 +50,7 @@ def test_the_status_shows_the_links_and_a_node_that_was_killed(make_cluster):
     assert metrics["dunlin_cluster_nodes", (("standing", "dead"),)] == 1
     assert metrics["dunlin_peer_connected", (("node", "n3"),)] == 0
 
-    assert dunlin(n1, "cluster", "remove", "n2")[0] == 1  # it runs
+    assert n1.api.call("DELETE", "/api/v1/cluster/nodes/n2")[0] == 409  # it runs
     code, out, err = dunlin(n1, "cluster", "remove", "n3")
     assert code == 0 and out == "removed\n", err
     wait_until(lambda: others(n2)["n3"]["standing"] == "left", 10, "n2 hears of it")

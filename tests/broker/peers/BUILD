@@ -12,3 +12,12 @@ package(default_visibility = ["//tests:__subpackages__"])
     "kept_wills",
     "shared_bans",
 ]]
+
+dunlin_test(
+    name = "disk_backlog_test",
+    size = "small",
+    deps = [
+        "//broker/peers:disk_backlog",
+        "//tests/fakes:fake_peer_disk",
+    ],
+)

@@ -1,0 +1,69 @@
+"""Real nodes with disks: one is away for a while, or goes for good."""
+import json
+
+import pytest
+
+from kit.node import wait_until
+from kit.operator import dunlin
+
+pytestmark = pytest.mark.dunlin
+
+
+def leave_session(node, name, topic):
+    device = node.client(name, clean=False)
+    device.subscribe(topic, 1)
+    device.disconnect()
+
+
+def backlog(node, other):
+    others = json.loads(node.api.get("/api/v1/cluster")[1])["others"]
+    return next((o["standing"], o["link"]["backlogMessages"]) for o in others if o["name"] == other)
+
+
+def test_what_was_published_for_a_dead_node_outlives_the_others_too(make_cluster):
+    cluster = make_cluster(3)
+    n1, n2, n3 = cluster.nodes
+    leave_session(n1, "lamp", "lamp/#")
+    payloads = [str(n).ljust(20_000).encode() for n in range(200)]  # more than is read at once
+    sender = n2.client("sender")
+    for n, payload in enumerate(payloads):
+        if n == 50:
+            n1.kill9()
+        sender.publish_acked("lamp/set", payload)
+    assert backlog(n2, "n1") == ("dead", 150)
+    n2.kill9()
+    n3.kill9()
+    cluster.start()
+    wait_until(lambda: backlog(n2, "n1") == ("alive", 0), 10, "an empty backlog")
+    lamp = n3.client("lamp", clean=False)
+    assert lamp.connack.session_present
+    assert [lamp.take().payload for _ in payloads] == payloads
+    lamp.expect_nothing(0.3)
+
+
+def test_remove_empties_a_node_that_runs(make_cluster):
+    n1, n2, n3 = make_cluster(3, {"node": {"drain_s": 1}}).nodes
+    names = [f"lamp-{n}" for n in range(30)]
+    for name in names:
+        leave_session(n3, name, "all")
+    n1.client("sender").publish_acked("all", "on")
+    code, out, err = dunlin(n1, "cluster", "remove", "n3")
+    assert (code, "stop it now" in out) == (0, True), err
+    assert n3.running() and not n3.api.ready()
+    n3.stop()
+    for name in names:
+        assert n2.client(name, clean=False).take().payload == b"on"
+
+
+def test_remove_gives_up_a_dead_node_and_spares_the_last_one(make_cluster):
+    n1, n2 = make_cluster(2).nodes
+    leave_session(n2, "lamp", "lamp")
+    n2.kill9()
+    n1.client("sender").publish_acked("lamp", "on")
+    assert backlog(n1, "n2") == ("dead", 1)
+    for name, why in (("n1", "no other node is alive"), ("n9", "no node has the name")):
+        code, _, err = dunlin(n1, "cluster", "remove", name)
+        assert (code, why in err) == (1, True), err
+    assert dunlin(n1, "cluster", "remove", "n2")[0] == 0
+    n1.await_log("messages_lost node=n2 messages=1")
+    assert backlog(n1, "n2") == ("left", 0) and n1.api.ready()
