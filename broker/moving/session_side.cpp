@@ -45,6 +45,7 @@ core::copied_subscriptions subscriptions_of(const Transfer& t) {
 }
 
 void session_side::send(Transfer::Step s, Transfer t, std::string bytes, uint64_t n) {
+  if (s == Transfer::STATE) t.set_user_name(std::string(out_->user_name()));
   if (gives_way_) {
     t.set_merge(true);
     t.set_epoch(out_->epoch());

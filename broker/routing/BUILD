@@ -262,6 +262,7 @@ dunlin_library(
         "//rules:record",
         "//runtime:carried",
         "//runtime:pinned",
+        "//runtime:spawn_function",
     ],
 )
 

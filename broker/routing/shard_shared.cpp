@@ -3,8 +3,24 @@
 #include <utility>
 
 #include "broker/routing/shard.hpp"
+#include "runtime/spawn_function.hpp"
 
 namespace dunlin {
+namespace {
+
+// Stands in for a publisher: the former member's copies go when another node has the new ones.
+caf::strong_actor_ptr write_when_accepted(caf::actor_system& system, net::reactor& home,
+                                          node_context& n, const store::request& r) {
+  return caf::actor_cast<caf::strong_actor_ptr>(
+      spawn_function(system, [&home, &n, r](function_actor* self) -> caf::behavior {
+        return {[&home, &n, r, self](const accepted&) {
+          home.post([&n, r] { n.disk->write(r); });
+          self->quit();
+        }};
+      }));
+}
+
+}  // namespace
 
 void shard::route_to_group(group& g, const publish_item& item, const core::publisher& from,
                            size_t expected, bool again) {
@@ -53,6 +69,10 @@ void shard::publish_to_member(dunlin::publish_to_member& p) {
 // Messages that were counted when they were published must not count twice.
 void shard::dispatch_again(const dunlin::dispatch_again& d) {
   use_present_settings();
+  store::request former{.queue = d.queue};
+  const uint32_t share = core::share_of(d.group.view(), d.filter.view());
+  if (d.queue)
+    for (const auto& m : d.messages) former.finished.push_back({m, share});
   if (group* g = groups_.find(d.group, d.filter)) {
     for (const auto& m : d.messages) {
       // The store may have the former member's copy, and knows it by the object.
@@ -60,6 +80,9 @@ void shard::dispatch_again(const dunlin::dispatch_again& d) {
       route_to_group(*g, {item, core::incoming::no_slot, {}}, {}, 1, true);
     }
     if (d.counted) home().count().published.sub(d.messages.size());
+    if (d.queue &&
+        std::ranges::any_of(g->of.members(), [](const auto& m) { return m.node != nullptr; }))
+      return outbox_.end_batch(write_when_accepted(system(), home(), node_, former), 0, {});
     outbox_.end_batch(nullptr, 0, {});
   } else {
     home().count().dropped[metrics::drop_reason::no_subscriber].add(d.messages.size());
@@ -67,9 +90,6 @@ void shard::dispatch_again(const dunlin::dispatch_again& d) {
   }
   if (d.queue == 0) return;
   outbox_.flush();  // first the new member's copy
-  store::request former{.queue = d.queue};
-  const uint32_t share = core::share_of(d.group.view(), d.filter.view());
-  for (const auto& m : d.messages) former.finished.push_back({m, share});
   node_.disk->write(std::move(former));
 }
 

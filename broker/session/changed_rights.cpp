@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -164,6 +165,26 @@ void apply_rights(session& s, const connect_request& r) {
   const std::string_view user = r.user_is_checked ? std::string_view(r.user_name) : "";
   const std::string lost = end_forbidden(s, access::rights(r.role, {s.client_id(), user}));
   if (!lost.empty() || s.connects().out_of_step()) drop_unwanted(s);
+}
+
+std::function<bool(std::string_view)> may_inherit(session& s, std::string_view former_user) {
+  const auto all = [](std::string_view) { return true; };
+  const settings& now = s.node().in_force();
+  if (!now.product && !(now.roles && now.roles->enforced())) return all;
+  if (!former_user.empty() && former_user != s.user().user_name) return {};
+  if (!s.connection()) {
+    s.connects().set_out_of_step();  // so apply_rights() looks at the queue
+    return all;
+  }
+  const core::topic_user who = s.client_side().checked_user();
+  const auto role = present_role(s, who.user_name);
+  if (!role) return {};
+  if (!*role || !(*role)->enforced()) return all;
+  return [&s, r = std::make_shared<access::rights>(*role, who),
+          is_wanted = wanted_topics(s)](std::string_view t) {
+    return r->may_subscribe(t).allowed || is_automatic(s, t) ||
+           (!mqtt::has_wildcard(t) && is_wanted(t));
+  };
 }
 
 }  // namespace dunlin

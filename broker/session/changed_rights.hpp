@@ -4,6 +4,9 @@
 // session. So it subscribes again and sees the refusal: MQTT has no other way to tell it.
 #pragma once
 
+#include <functional>
+#include <string_view>
+
 #include "broker/routing/actors.hpp"
 
 namespace dunlin {
@@ -14,5 +17,9 @@ class session;
 void apply_changed_rights(session& s);
 // The client of a session that was kept has connected, and has no answer yet.
 void apply_rights(session& s, const connect_request& r);
+
+// Which topics and filters the session may take from another one of its client, which this user
+// had. Empty: none, because it is another user's.
+std::function<bool(std::string_view)> may_inherit(session& s, std::string_view former_user);
 
 }  // namespace dunlin

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "base/log.hpp"
+#include "broker/session/changed_rights.hpp"
 #include "broker/session/disk_copy.hpp"
 #include "broker/session/session.hpp"
 #include "broker/session/subscriptions.hpp"
@@ -214,10 +215,12 @@ void session_move::end() {
 void session_move::merge(session& s, const transfer& t) {
   const uint32_t epoch = t.what->epoch();  // of the CONNECT that the other one saw last
   if (s.connects().has_discarded(epoch)) return;
+  const auto may_have = may_inherit(s, t.what->user_name());
+  if (!may_have) return;
   // The subscriptions return only if no confirmed SUBSCRIBE or UNSUBSCRIBE says otherwise.
   if (!s.connects().has_subscribed() && t.what->subscription_size() > 0) {
     for (const auto& [filter, subscription] : moving::subscriptions_of(*t.what))
-      if (s.state().subscribe(filter, subscription)) {
+      if (may_have(filter.view()) && s.state().subscribe(filter, subscription)) {
         s.home().count().subscriptions.add();
         store_subscription(s, filter.view(), &subscription);
       }
@@ -226,7 +229,7 @@ void session_move::merge(session& s, const transfer& t) {
   std::string_view rest = t.messages;
   deliver d;
   for (core::copied c; !rest.empty() && core::take_copied(rest, s.home().now_ms(), c);)
-    if (c.d.msg) d.items.push_back(std::move(c.d));
+    if (c.d.msg && may_have(c.d.msg->topic())) d.items.push_back(std::move(c.d));
   s.home().count().published.add(d.items.size());
   s.status().arriving.fetch_add(static_cast<uint32_t>(d.items.size()));
   s.take(d);

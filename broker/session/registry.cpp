@@ -17,13 +17,18 @@
 namespace dunlin {
 namespace {
 
-// Messages for the client come to its new session before its CONNACK, and no longer to the former
-// one.
-void store_at_once(store::session_store& disk, const registry_entry& e, const connect_request& r) {
-  if (r.session_expiry_s == 0) return;
-  e.status()->queue = disk.new_queue();
+// The client has another session. What was for that one comes to the new one from now on, before
+// its CONNACK: so it has to know its user, and to be stored.
+void begin_at_once(const registry_entry& e, const connect_request& r) {
+  // It has not had a message yet, so no other thread uses it.
+  session& s = *session_of(e.who);
+  s.state().set_user_name(r.user_name);
+  s.state().set_expiry(r.session_expiry_s);
+  const auto& disk = s.node().disk;
+  if (!disk || r.session_expiry_s == 0) return;
+  s.status().queue = disk->new_queue();
   const store::head h{r.client_id, r.user_name, r.session_expiry_s, e.epoch};
-  disk.write({.changes = {store::put_head(e.status()->queue, h)}});
+  disk->write({.changes = {store::put_head(s.status().queue, h)}});
 }
 
 }  // namespace
@@ -151,7 +156,7 @@ void registry::open_here(open_session& o) {
     if (!existed) relocations_->claim(client_id, p.number());
   });
   if (existed) return send(e.who, std::move(a));
-  if (a.has_another && node_.disk) store_at_once(*node_.disk, e, *a.request);
+  if (a.has_another) begin_at_once(e, *a.request);
   // CONNACK means that messages for the client find it from every node.
   peers_->when_told(
       [who = e.who, a = std::move(a)]() mutable { caf::anon_send(who, std::move(a)); });

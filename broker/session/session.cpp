@@ -208,7 +208,7 @@ void session::begin(attach_connection& a) {
     discard_state();
     return when_stored(*this, std::move(a));
   }
-  if (kept) apply_rights(*this, r);
+  if (!discards) apply_rights(*this, r);
   const bool present = kept && !connects_.out_of_step();
   const bool will_is_due = state_.has_will() && (anew || phase_ == phase::closing ||
                                                  state_.will_due_ms() <= home().now_ms());

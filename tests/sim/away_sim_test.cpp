@@ -185,6 +185,22 @@ TEST_F(AwaySim, OtherMembersOfASharedSubscriptionGetItsShare) {
   EXPECT_EQ(come(0), "3");
 }
 
+TEST_F(AwaySim, AMemberKeepsAMessageOnItsDiskUntilTheNextOneHasIt) {
+  nodes& n = begin();
+  n.subscribe(*s, "$share/g/work");
+  s->lose();
+  n.run();
+  publish("1", "work");
+  client& other = n.connect(2, "other", stored);
+  n.net().cut(nodes::address(0), nodes::address(2));
+  other.subscribe("$share/g/work", 1);
+  n.advance(400);
+  kill(0);
+  n.heal(0, 2);
+  start_again(0);
+  EXPECT_EQ(other.payloads(), "1");
+}
+
 TEST_F(AwaySim, TheWillComesThoughItsSessionIsBackAtOnce) {
   nodes& n = begin();
   connect_options o = stored;

@@ -1,6 +1,8 @@
 // Whose session it is, and what its client may do, when the client changes its node.
+#include <chrono>
 #include <memory>
 #include <string>
+#include <thread>
 #include <utility>
 #include <vector>
 
@@ -40,7 +42,39 @@ class ClusterAccessSim : public ClusterSim {
     nodes_->run();
     return c.take();
   }
+  // u1 has left two messages at node 0. During a split, `user` has the same ID at node 1.
+  std::string after_a_split(const char* user, const char* may_read, bool stays) {
+    nodes& n = start({1, 1});
+    roles_at(0, {{"#"}}), roles_at(1, {{may_read}});
+    client &s = n.connect(0, "shared", as("u1")), &p = n.connect(0, "p");
+    n.subscribe(s, "open"), n.subscribe(s, "secret");
+    s.lose();
+    p.publish("open", "open", 1);
+    n.run();
+    p.publish("secret", "secret", 1);
+    n.cut(0, 1);
+    n.advance(5000);
+    std::this_thread::sleep_for(
+        std::chrono::milliseconds(110));  // CONNECTs count by the time of day
+    connect_to(1, s, user);
+    if (!stays) s.lose();
+    n.heal(0, 1);
+    n.advance(10'000);
+    p.publish("secret", "secret", 1);
+    if (!stays) n.begin_connect(1, s, as(user));
+    n.run();
+    return s.payloads();
+  }
 };
+
+TEST_F(ClusterAccessSim, TwoSessionsOfDifferentUsersDoNotBecomeOne) {
+  for (const bool stays : {true, false}) EXPECT_EQ(after_a_split("u2", "#", stays), "") << stays;
+}
+
+TEST_F(ClusterAccessSim, AFormerSessionBringsOnlyWhatItsClientMayReadNow) {
+  for (const bool stays : {true, false})
+    EXPECT_EQ(after_a_split("u1", "open", stays), "open") << stays;
+}
 
 TEST_F(ClusterAccessSim, ASessionThatMovesStillBelongsToItsUser) {
   nodes& n = start({1, 1});

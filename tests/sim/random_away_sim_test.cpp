@@ -26,6 +26,7 @@ struct subscriber {
   bool ready = false;  // it has CONNACK, and SUBACK if it has asked
   uint64_t back_ms = 0;
   std::set<std::string> due = {}, got = {};
+  size_t before_connect = 0;  // messages that were published by then
 };
 struct sent_message {
   std::string payload;
@@ -138,7 +139,8 @@ class simulation {
                                : (random_.one_in(2) ? "x/p2p/" : "own/") + subscribers_[to].c->id();
     const std::string payload = topic + " of " + p.c->id() + " at " +
                                 std::to_string(nodes_.now_ms()) + " #" +
-                                std::to_string(++published_);
+                                std::to_string(published_.size());
+    published_.push_back(payload);
     p.flying[p.c->publish(topic, payload, 1)] = {payload, to};
   }
 
@@ -168,6 +170,10 @@ class simulation {
       }
       note(s.c->id() + " " + r.text, s.node);
       s.ready = r.type == mqtt::packet_type::suback || r.text.ends_with("present");
+      // The former session may give way before the new one has subscribed (docs/reliability.md).
+      if (r.type == mqtt::packet_type::suback && nodes_.runs(0) && nodes_.runs(1) && nodes_.runs(2))
+        for (size_t i = s.before_connect; i < published_.size(); ++i)
+          if (!published_[i].starts_with("x/p2p/")) s.got.insert(published_[i]);
       const std::string own = "own/" + s.c->id();
       if (r.type == mqtt::packet_type::connack && !s.ready && s.c->open())
         s.c->subscribe({{own, {.qos = 1}}, {"all/#", {.qos = 1}}});
@@ -176,6 +182,7 @@ class simulation {
     s.ready = false;
     if (clients_move_) s.node = random_.below(nodes_.size());
     if (nodes_.now_ms() < s.back_ms || !serves(s.node)) return;
+    s.before_connect = published_.size();
     note(s.c->id() + " connects", s.node);
     nodes_.begin_connect(s.node, *s.c, {.clean = false, .expiry_s = 3600});
   }
@@ -186,7 +193,7 @@ class simulation {
   std::vector<publisher> publishers_;  // one at each node
   std::vector<subscriber> subscribers_;
   bool clients_move_ = true;
-  size_t published_ = 0;
+  std::vector<std::string> published_;
   std::string story_;  // of the round
 };
 
