@@ -28,6 +28,12 @@ class connect_history {
   bool has_subscribed() const { return has_subscribed_; }
   void note_subscribing() { has_subscribed_ = true; }
 
+  // The client has published a retained message to the topic of its will.
+  void note_presence(uint64_t now_ms) { presence_s_ = static_cast<uint16_t>(now_ms / 1000) | 1; }
+  bool was_present_within(uint16_t s, uint64_t now_ms) const {
+    return presence_s_ != 0 && static_cast<uint16_t>(now_ms / 1000 + 1 - presence_s_) <= s;
+  }
+
   // The client does not know what this session has under way: it had another one meanwhile, or it
   // has not heard that this one is new. So its next CONNACK says that there is no session; the
   // subscriptions and the queue stay.
@@ -53,6 +59,7 @@ class connect_history {
 
  private:
   uint32_t epoch_ = 0, former_epoch_ = 0;
+  uint16_t presence_s_ = 0;  // goes round; 0: never
   // Bits, because a session just fits into a block of the allocator.
   bool clean_start_ : 1 = false, former_clean_start_ : 1 = false;
   bool told_present_ : 1 = false, out_of_step_ : 1 = false, has_subscribed_ : 1 = false;

@@ -248,8 +248,12 @@ inline bool client::is_allowed(mqtt::publish& p) {
     }
   }
   if (p.qos > promised().qos_max()) return fail(reason::qos_not_supported, "QoS above the maximum");
-  if (p.retain && !promised().retain_available())
-    return fail(reason::retain_not_supported, "retained messages are switched off");
+  if (p.retain) [[unlikely]] {
+    if (!promised().retain_available())
+      return fail(reason::retain_not_supported, "retained messages are switched off");
+    if (session_.state().has_will() && session_.state().last_will().msg->topic() == p.topic)
+      session_.connects().note_presence(session_.home().now_ms());
+  }
   if (!within_limits(p.topic, session_.node().limits()))
     return fail(reason::topic_name_invalid, "topic name longer or deeper than allowed");
   if (is_v5(session_) && p.qos > 0 &&

@@ -51,8 +51,11 @@ void take_will_answer(session& s, uint32_t question) {
     if (!s.connection()) publish_will(s);
     return;
   }
-  drop_will(s);
-  s.disconnect(departure::by_server, mqtt::reason::unspecified_error,
+  // A standstill was longer than this. So what was read since may have replaced the will, which
+  // then has to come once more, unless the client is elsewhere.
+  const bool replaced = s.connects().was_present_within(60, s.home().now_ms());
+  if (!replaced) drop_will(s);
+  s.disconnect(replaced ? departure::lost : departure::by_server, mqtt::reason::unspecified_error,
                "its will was published while this node stood still, so it has to connect again");
 }
 

@@ -86,6 +86,22 @@ TEST_F(ClusterWillsSim, AClientThatHasLeftANodeThatStandsStillIsNotLost) {
     }
 }
 
+TEST_F(ClusterWillsSim, WhatANodeReadsAfterItsStandstillDoesNotReplaceTheWillForGood) {
+  for (const bool persistent : {false, true})
+    for (const bool closes : {false, true}) {
+      nodes& n = start();
+      client& c = n.make_client("c");
+      come(c, 0, device(true, persistent));
+      n.pause(0);
+      c.publish("state", "here", 1, true);
+      if (closes) c.lose();
+      n.advance(80'000);
+      n.go_on(0);
+      n.advance(12'000);
+      EXPECT_EQ(state(), "gone") << persistent << closes;
+    }
+}
+
 TEST_F(ClusterWillsSim, AClientThatHasSaidGoodbyeElsewhereIsNotLost) {
   nodes& n = start();
   client& watcher = n.connect(1, "watcher");
