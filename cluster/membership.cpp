@@ -45,6 +45,14 @@ void membership::meet(const proto::Member& process, uint64_t now_ms) {
   if (found != peers_.end()) remind(found->second);
 }
 
+void membership::miss(const std::string& name, uint64_t now_ms) {
+  advance(now_ms);
+  if (peers_.contains(name) || name == self_.member().name()) return;
+  peer& p = peers_[name];
+  p.known.mutable_member()->set_name(name);  // without an incarnation: all news is later
+  give_up(p, news::DEAD, "it was away when this node ended", true);
+}
+
 void membership::receive(const std::string& from, const proto::Gossip& gossip, uint64_t now_ms) {
   advance(now_ms);
   learn(gossip.sender());

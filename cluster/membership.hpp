@@ -74,6 +74,9 @@ class membership {
   // been replaced.
   void meet(const proto::Member& process, uint64_t now_ms);
 
+  // An earlier process of this node has known that one. It is dead until anything is heard of it.
+  void miss(const std::string& name, uint64_t now_ms);
+
   void receive(const std::string& from, const proto::Gossip& gossip, uint64_t now_ms);
 
   // Bytes of any kind have come from this node, so it is alive.

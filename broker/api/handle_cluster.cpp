@@ -64,7 +64,8 @@ void empty_this_node(const provider& p, const operate::cluster_facts& f, const r
     return done(error_response(409, "no other node is alive that could take its sessions",
                                "start another node"));
   Health left;
-  if (!p.empty_node()) left.add_reasons(std::to_string(p.node().sessions) + " sessions");
+  if (const uint64_t sessions = p.node().sessions; !p.empty_node())
+    left.add_reasons(sessions ? std::to_string(sessions) + " sessions" : "its last steps to take");
   for (const auto& m : f.others)
     if (!m.link || m.link->backlog_messages > 0)
       left.add_reasons("messages for node " + clean(m.name) + " (" + m.standing + ")");

@@ -215,16 +215,19 @@ void registry_side::tick(uint64_t now_ms) {
   now_ms_ = now_ms;
   std::vector<std::string> late;
   for (const auto& [client_id, m] : moves_) {
-    const bool fences = m.at == state::fencing || m.at == state::leaving;
     const bool waits_long = m.answered && m.at != state::ending;
-    const uint64_t patience = waits_long ? later_patience_ms : patience_ms;
-    if (fences ? m.fence == 0 : now_ms >= m.heard_ms + patience) late.push_back(client_id);
+    uint64_t patience = waits_long ? later_patience_ms : patience_ms;
+    if (m.at == state::fencing) patience /= 2;  // before the other node takes its offer back
+    if (m.at == state::leaving ? m.fence == 0 : now_ms >= m.heard_ms + patience)
+      late.push_back(client_id);
   }
   for (const std::string& client_id : late) {
     move* const m = find(client_id);
     if (!m || (m->at == state::asking && ask_next(client_id, *m, 1))) continue;
     if (m->at == state::leaving)
       await_rest(client_id, *m);
+    else if (m->at == state::fencing)
+      go_on(client_id, *m);
     else if (m->at == state::ending)
       finish(client_id, outcome::ended);
     else if (m->comes())

@@ -19,7 +19,8 @@
 //                                                    client gets a new one
 //   ending     GONE: the client begins anew, and     after 1 s the client goes on
 //              everybody has its former will
-//   fencing    a fence from every node               nobody waits for a silent node
+//   fencing    a fence from every node               nobody waits for a silent node; after 5 s it
+//                                                    goes on, and messages may come twice
 //   arriving   the END of the messages               after 10 s the client goes on with what has
 //                                                    come; the rest follows, as after a split
 //   offering   the RELEASE                           after 10 s, or if B is silent or says GONE,

@@ -35,7 +35,7 @@ absl::Status cluster_port::open() {
   socket_ = *fd;
   if (config_.store.sessions() != proto::Store::DISK) return absl::OkStatus();
   auto backlogs = open_peer_disks(config_.data_dir + "/peers", config_.store);
-  if (backlogs.ok()) disks_ = std::move(*backlogs);
+  if (backlogs.ok()) away_ = std::move(*backlogs);
   return backlogs.status();
 }
 
@@ -70,7 +70,7 @@ other_nodes::options cluster_port::options_for_others() {
     if (has_ended) store_incarnation(config_.data_dir, later.incarnation());
     ::kill(::getpid(), SIGTERM);
   };
-  o.away = {disks_, config_.store.away_s() * 1000ull, config_.store.away_bytes_max()};
+  o.away = away_;
   o.random_seed = std::random_device{}();
   return o;
 }

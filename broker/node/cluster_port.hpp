@@ -53,7 +53,7 @@ class cluster_port {
   const api_server serve_api_;
   net::transport_ptr transport_;
   net::transport_ptr without_tls_;  // null unless nodes may come with or without TLS
-  peer_disks disks_;
+  away_options away_;
   int socket_ = -1;
   std::unique_ptr<net::tcp_listener> listener_;
   std::unique_ptr<cluster::resolver> resolver_;

@@ -32,7 +32,6 @@ dunlin_library(
     hdrs = ["peer_disk.hpp"],
     deps = [
         "//base:log",
-        "//base:wall_clock",
         "//rules:spool",
         "//runtime:reactor",
         "//storage:group_commit",

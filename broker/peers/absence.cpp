@@ -17,7 +17,8 @@ absence::absence(const local_parts& p, const peer_options& o, node_link& l, answ
 void absence::met() {
   if (!backlog_) return;
   timer_.cancel();
-  last_loss_ = nullptr;
+  logged_ = 0;
+  lost(0, "while it was away");
   if (!link_.they_store()) return give_up("it has started without its stored sessions");
   keeps_ = true;
   silence_changed();
@@ -42,19 +43,28 @@ void absence::forgotten() {
   home.timers().set(timer_, home.now_ms() + options_.away->ms);
 }
 
+void absence::stand(const peer_standing& s) {
+  if (s.removed) return give_up("an operator has removed it");
+  if (keeps_ || !backlog_ || !backlog_->has_stored()) return;
+  keeps_ = true;  // what an earlier process has left
+  forgotten();
+}
+
 void absence::give_up(const char* why) {
   if (!backlog_) return;
   timer_.cancel();
+  logged_ = 0;
   backlog_->give_up(why);
   if (std::exchange(keeps_, false)) parts_.tell_all(peer_left{parts_.peer});
   silence_changed();
 }
 
 void absence::lost(uint64_t messages, const char* why) {
-  if (messages == 0) return;
   parts_.self.home().count().forwards_lost.add(messages);
-  if (std::exchange(last_loss_, why) != why)
-    log::warn("messages_lost", {{"node", link_.name()}, {"messages", messages}, {"why", why}});
+  unlogged_ += messages;
+  if (unlogged_ <= logged_) return;
+  log::warn("messages_lost", {{"node", link_.name()}, {"messages", unlogged_}, {"why", why}});
+  logged_ += std::exchange(unlogged_, 0);
 }
 
 int64_t absence::wall_ms() const {

@@ -30,8 +30,7 @@ class absence final : private disk_backlog::effects {
   void forgotten();
 
   void has_sessions(bool any) { has_sessions_ = any; }
-  // An operator says that it does not come back.
-  void removed() { give_up("an operator has removed it"); }
+  void stand(const peer_standing& s);
 
   void lost(uint64_t messages, const char* why) override;
 
@@ -49,8 +48,8 @@ class absence final : private disk_backlog::effects {
   const answered answered_;
   std::unique_ptr<disk_backlog> backlog_;  // null: this node has no disk
   bool keeps_ = false, has_sessions_ = false;
-  bool counted_ = false;             // in node_context::nodes_away
-  const char* last_loss_ = nullptr;  // the log tells each cause once for an absence
+  bool counted_ = false;                // in node_context::nodes_away
+  uint64_t unlogged_ = 0, logged_ = 0;  // lost messages; the log tells when they have doubled
   net::member_timer<&absence::lose_patience> timer_{*this};
 };
 

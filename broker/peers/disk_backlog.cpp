@@ -127,6 +127,7 @@ void disk_backlog::give_up(const char* why) {
 
 disk_backlog::amount disk_backlog::size() const {
   amount a{stored_.messages(), stored_.bytes()};
+  if (a.messages == 0 && a.bytes > 0) a.messages = 1;  // those of sessions are not counted
   for (const auto& [serial, i] : sent_)
     a.messages += i.frame.messages();  // the link has their bytes
   for (const item& i : waiting_) {

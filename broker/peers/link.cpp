@@ -96,7 +96,7 @@ void node_link::heard() {
 // -- dialling and greeting ----------------------------------------------------
 
 void node_link::dial() {
-  if (ours.connection || std::exchange(dialling_, true)) return;
+  if (ours.connection || other_.address().empty() || std::exchange(dialling_, true)) return;
   // The peer lives until the call has ended.
   options_.dial(
       home_, other_.address(), [this, p = user_.self()](net::connection_ptr c, int error) {

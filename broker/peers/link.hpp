@@ -43,12 +43,6 @@ struct peer_events {
   api_server serve_api;
 };
 
-// What this node keeps for each one that is away (absence.hpp).
-struct away_options {
-  peer_disks disks = {};  // empty: this node stores no sessions
-  uint64_t ms = 0, bytes_max = 0;
-};
-
 struct peer_options {
   uint32_t number = 0;  // of this peer, in this node
   uint32_t parts = 0;   // shards and registries that this node has

@@ -114,6 +114,7 @@ void other_nodes::catch_up_with(const std::string& name) {
 
 void other_nodes::start() {
   started_ms_ = now_ms();
+  for (const std::string& name : options_.away.missed) membership_.miss(name, now_ms());
   tick();
 }
 

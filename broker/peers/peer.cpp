@@ -26,7 +26,7 @@ peer::behavior_type peer::make_behavior() {
           [this](const peer_standing& s) {
             link_.stand(s);
             sessions_.stand(s);
-            if (s.removed) absence_.removed();
+            absence_.stand(s);
           },
           [this](transfer& t) { sessions_.on(t); },
           [this](want_fence& w) { sessions_.on(w); },

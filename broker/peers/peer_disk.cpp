@@ -8,7 +8,6 @@
 #include <vector>
 
 #include "base/log.hpp"
-#include "base/wall_clock.hpp"
 #include "runtime/reactor.hpp"
 #include "storage/group_commit.hpp"
 
@@ -109,7 +108,7 @@ class spooled final : public peer_disk {
 
 }  // namespace
 
-absl::StatusOr<peer_disks> open_peer_disks(const std::string& path, const proto::Store& s) {
+absl::StatusOr<away_options> open_peer_disks(const std::string& path, const proto::Store& s) {
   auto spool = rules::spool::open({.path = path, .sync = s});
   if (!spool.ok()) return spool.status();
   const auto nodes = (*spool)->rules();
@@ -118,22 +117,17 @@ absl::StatusOr<peer_disks> open_peer_disks(const std::string& path, const proto:
   f->path = path;
   f->reserve_bytes = s.reserve_bytes();
   f->spool = *spool;
+  away_options away{.ms = s.away_s() * 1000ull, .bytes_max = s.away_bytes_max()};
   for (const std::string& node : *nodes) {
-    auto left = f->spool->attach(node);
+    const auto left = f->spool->attach(node);
     if (!left.ok()) return left.status();
-    if (left->oldest_ms && left->oldest_ms + s.away_s() * 1000ll < wall_clock_ms()) {
-      log::warn("messages_lost", {{"node", node},
-                                  {"messages", left->messages},
-                                  {"why", "they have waited for longer than store.away_s"}});
-      f->remove(node, left->first_sequence, left->next_sequence, left->next_message);
-      left->first_sequence = left->next_sequence;
-      left->messages = left->bytes = 0;
-    }
+    if (left->first_sequence < left->next_sequence) away.missed.push_back(node);
     f->at_start[node] = *left;
   }
-  return peer_disks([f](const std::string& node, net::reactor& home) {
+  away.disks = [f](const std::string& node, net::reactor& home) {
     return std::make_unique<spooled>(f, node, home);
-  });
+  };
+  return away;
 }
 
 }  // namespace dunlin

@@ -1,7 +1,7 @@
 // The place on this node's disk where frames wait for one other node (disk_backlog.hpp).
 //
-//   auto disks = open_peer_disks("data/peers", config.store());
-//   std::unique_ptr<peer_disk> disk = (*disks)("n2", reactor);
+//   auto away = open_peer_disks("data/peers", config.store());
+//   std::unique_ptr<peer_disk> disk = away->disks("n2", reactor);
 #pragma once
 
 #include <absl/status/statusor.h>
@@ -32,10 +32,13 @@ class peer_disk {
   virtual void read(uint64_t from, uint64_t to, size_t bytes_max, found f) = 0;
 };
 
-using peer_disks =
-    std::function<std::unique_ptr<peer_disk>(const std::string& node, net::reactor& home)>;
-
-// Removes what has waited for longer than store.away_s.
-absl::StatusOr<peer_disks> open_peer_disks(const std::string& path, const proto::Store& s);
+// What this node keeps for each one that is away (absence.hpp).
+struct away_options {
+  // Empty: this node stores no sessions.
+  std::function<std::unique_ptr<peer_disk>(const std::string& node, net::reactor& home)> disks = {};
+  uint64_t ms = 0, bytes_max = 0;
+  std::vector<std::string> missed = {};  // nodes for which an earlier process has left something
+};
+absl::StatusOr<away_options> open_peer_disks(const std::string& path, const proto::Store& s);
 
 }  // namespace dunlin

@@ -60,6 +60,8 @@ def test_remove_gives_up_a_dead_node_and_spares_the_last_one(make_cluster):
     leave_session(n2, "lamp", "lamp")
     n2.kill9()
     n1.client("sender").publish_acked("lamp", "on")
+    n1.kill9()
+    n1.start()  # only its disk knows of n2 now
     assert backlog(n1, "n2") == ("dead", 1)
     for name, why in (("n1", "no other node is alive"), ("n9", "no node has the name")):
         code, _, err = dunlin(n1, "cluster", "remove", name)

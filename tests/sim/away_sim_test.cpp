@@ -121,6 +121,21 @@ TEST_F(AwaySim, TheBacklogOutlivesItsOwnNode) {
   EXPECT_EQ(come(2), "1");
 }
 
+TEST_F(AwaySim, ABacklogThatIsSlowCostsNoOtherClientItsSession) {
+  nodes& n = begin();
+  client& other = n.connect(2, "other", stored);
+  n.pause(0);
+  wait(5000);
+  publish("1");
+  n.hang_disk(1);
+  n.go_on(0);
+  wait(5000);
+  n.begin_connect(0, other, stored);
+  wait(7000);
+  EXPECT_EQ(other.take(), "connack 00 present");
+  n.hang_disk(1, false);
+}
+
 TEST_F(AwaySim, MessagesExpireWhileTheyWait) {
   begin();
   kill(0);

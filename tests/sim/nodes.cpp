@@ -109,6 +109,9 @@ void nodes::start(size_t i) {
                 return std::make_unique<fakes::fake_peer_disk>(d->peers[name]);
               },
               store_->away_s() * 1000ull, store_->away_bytes_max()};
+  if (store_)
+    for (const auto& [name, p] : n.stored->peers)
+      if (!p.entries.empty()) o.away.missed.push_back(name);
   o.replaced = [](const proto::Member&, bool) {};
   o.dial = net_.start(address(i), n.w->reactor(0),
                       [w = n.w.get()](net::connection_ptr c) { w->others().accept(std::move(c)); });
