@@ -118,7 +118,7 @@ void connection::answer_login() {
     return conn_->pause_reading();
   }
   log::info("amqp_login", {{"user", name}, {"address", conn_->peer()}});
-  due_ms_ = r.now_ms() + 500u * protocol::heartbeat_s;
+  due_ms_ = r.now_ms() + uint64_t{500} * protocol::heartbeat_s;
   protocol_.logged_in(conn_->out());
   conn_->changed();
 }
@@ -281,7 +281,7 @@ void connection::look_at_time() {
     r.count().connect_timeouts.add();
     return close();
   }
-  const uint64_t interval_ms = 1000u * protocol_.heartbeat();
+  const uint64_t interval_ms = uint64_t{1000} * protocol_.heartbeat();
   if (interval_ms == 0) return;
   if (now_ms - heard_ms_ > 2 * interval_ms) {
     log::info("amqp_silent", {{"address", conn_->peer()}});

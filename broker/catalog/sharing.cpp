@@ -57,6 +57,7 @@ void sharing::compare(const std::string& node) {
       for (const Sum& s : theirs->groups()) sums[s.group()] ^= s.sum();
     std::erase_if(sums, [&](const auto& s) { return s.second == 0 || !theirs; });
     std::vector<std::string> groups;
+    groups.reserve(sums.size());
     for (const auto& [name, sum] : sums) groups.push_back(name);
     fetch(node, std::move(groups), "");
   });

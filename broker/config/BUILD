@@ -148,6 +148,7 @@ dunlin_library(
     hdrs = ["render.hpp"],
     deps = [
         ":fill",
+        "//base:json_string",
         "//proto:config",
         "//third_party:protobuf",
     ],

@@ -1,7 +1,6 @@
 #include "broker/config/render.hpp"
 
-#include <cstdio>
-
+#include "base/json_string.hpp"
 #include "broker/config/fill.hpp"
 #include "proto/config.pb.h"
 
@@ -36,17 +35,9 @@ std::string render_entry(const Message& m, const FieldDescriptor& f, int i) {
 }  // namespace
 
 std::string quoted(const std::string& s) {
-  std::string out = "\"";
-  for (const char c : s) {
-    char code[8];
-    if (c == '"' || c == '\\')
-      out.append("\\").append(1, c);
-    else if (static_cast<unsigned char>(c) < 0x20)
-      out.append(code, static_cast<size_t>(std::snprintf(code, sizeof code, "\\u%04x", c)));
-    else
-      out += c;
-  }
-  return out + '"';
+  std::string out;
+  append_json_string(out, s);
+  return out;
 }
 
 std::string render(const Message& m, const FieldDescriptor& f) {

@@ -36,7 +36,7 @@ void remove(const retry_ptr& r, size_t taken) {
   };
   const auto& id = r->rule.config.id();
   if (damaged.empty()) return r->rule.store->remove_dead_letters(id, taken, r->counted, removed);
-  r->rule.store->add_dead_letters(id, std::move(damaged), [r, id, taken, removed](absl::Status s) {
+  r->rule.store->add_dead_letters(id, std::move(damaged), [r, id, taken, removed](const auto& s) {
     if (!s.ok()) return removed(s);
     r->rule.store->remove_dead_letters(id, taken, r->counted, removed);
   });

@@ -13,7 +13,7 @@ namespace {
 constexpr size_t page_bytes = 64 << 10;
 constexpr size_t page_topics = 1024;  // looked at, whether or not the other node lacks them
 // How long removals are known: in memory alone, and on the disk.
-constexpr uint64_t removals_kept_ms = 3'600'000, removals_stored_ms = 30 * 24 * removals_kept_ms;
+constexpr uint64_t removals_kept_ms = 3'600'000, removals_stored_ms = removals_kept_ms * 24 * 30;
 constexpr size_t removals_max = 100'000;  // of a node; over: the oldest are forgotten
 
 }  // namespace
@@ -75,6 +75,7 @@ void retained_part::write_down(const publish_item& item, bool awaited) {
 
 void retained_part::forget(const std::vector<std::string>& topics) {
   std::vector<store::change> c;
+  c.reserve(topics.size());
   for (const std::string& topic : topics) c.push_back(store::forget_retained(topic));
   disk_.write(std::move(c));
 }

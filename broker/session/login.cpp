@@ -16,7 +16,7 @@ namespace dunlin {
 
 namespace {
 
-constexpr uint64_t notice_ms = 5 * 60'000;  // before a token ends, its client hears of it
+constexpr uint64_t notice_ms = 300'000;  // before a token ends, its client hears of it
 
 }  // namespace
 
