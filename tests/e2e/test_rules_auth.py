@@ -33,9 +33,11 @@ def test_a_refused_credential_is_told_and_made_good(guarded, make_node, uid):
     rule = wait_until(lambda: (r := node.api.rule("report"))["state"] == "misconfigured" and r, 30,
                       lambda: f"misconfigured; seen {node.api.rule('report')}")
     assert rule["lag"] == 5 and rule["sent"] == 0 and rule["lastError"], rule
+    # Not always the first line: a proxy that has just started may be too slow for a connection.
+    wait_until(lambda: "state=misconfigured" in node.log(), 90, node.log_tail)
     told = [line for line in node.log().splitlines() if "report" in line and line.split()[1] in ("warn", "error")]
     assert 1 <= len(told) <= 3, node.log_tail()  # one clear line, not one for every try
-    assert "access_key" in told[0] or "credential" in told[0], told[0]
+    assert any("access_key" in line or "credential" in line for line in told), told
     node.stop()
     # The operator mends the configuration: what was stored arrives, and comes back through an inbound rule.
     node.config["rocketmq"]["secret_key"] = "admin-secret"

@@ -54,7 +54,6 @@ def test_a_running_cluster_gets_a_new_secret_and_tls(cluster, tmp_path):
         as_the_manual_says("old=")
         apply(tmp_path, "tls", "tls-optional")
         apply(tmp_path, "tls")
-    devices.check(disconnects_max=8, offline_max=1.0)
     apply(tmp_path, "tls", "tls-only")
     await_ready(3)
     for name in pods():
@@ -72,3 +71,4 @@ def test_a_running_cluster_gets_a_new_secret_and_tls(cluster, tmp_path):
     assert receiver.take().payload == b"hidden"
     with pytest.raises(OSError):  # the component tls-only
         socket.create_connection((get("pod", "dunlin-0")["status"]["podIP"], 1883), timeout=5)
+    devices.check(disconnects_max=8, offline_max=1.0)
