@@ -4,6 +4,8 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <filesystem>
+#include <fstream>
 #include <map>
 #include <mutex>
 #include <tuple>
@@ -41,6 +43,17 @@ std::string_view group_of(std::string_view place) {
 }
 
 std::string_view view(const rocksdb::Slice& s) { return {s.data(), s.size()}; }
+
+// After a start the whole fleet logs in, and its reads would reach nearly every block, one at a
+// time. Reading the files in order brings them into the cache of the kernel much sooner.
+void read_ahead(const std::string& path) {
+  constexpr std::streamsize bytes_max = 1 << 30;  // what is beyond is read when a login needs it
+  std::streamsize left = bytes_max;
+  std::error_code none_yet;
+  for (const auto& file : std::filesystem::directory_iterator(path, none_yet))
+    if (file.path().extension() == ".sst")
+      left -= std::ifstream(file.path(), std::ios::binary).ignore(left).gcount();
+}
 
 class disk_catalog final : public store {
  public:
@@ -305,6 +318,7 @@ absl::Status for_each(const store& items, std::string_view kind,
 }
 
 absl::StatusOr<std::unique_ptr<store>> open(options o) {
+  read_ahead(o.path);
   auto opened = std::make_unique<disk_catalog>(std::move(o));
   if (auto s = opened->open(); !s.ok()) return s;
   return opened;

@@ -22,7 +22,7 @@ RABBIT=/usr/lib/rabbitmq/bin/rabbitmq-server
 [ -x $RABBIT ] || { echo "rabbitmq-server is missing: apt-get install rabbitmq-server" >&2; exit 2; }
 DUNLIN_BIN=${DUNLIN_BIN:-$(built //broker:dunlin)}
 TMP=$(mktemp -d)
-trap 'stop_process "${RABBIT_PID:-}"; stop_process "${EPMD_PID:-}"; stop_process "${DUNLIN_PID:-}"; rm -rf "$TMP"' EXIT
+trap 'set +e; stop_process "${RABBIT_PID:-}"; stop_process "${EPMD_PID:-}"; stop_process "${DUNLIN_PID:-}"; rm -rf "$TMP"' EXIT
 trap 'exit 130' INT TERM
 
 cat >"$TMP/dunlin.yaml" <<C

@@ -3,7 +3,7 @@
     DUNLIN_BIN=bazel-bin/broker/dunlin tests/bench/logins.py [--devices 1000000] [--rate 5000]
 
 The script starts a node, puts the credentials into its catalog over the HTTP API, and starts the
-node again. It also drops the files of the catalog from the page cache, so each login reads from
+node again. It also drops the files of the catalog from the page cache, so the node has to read
 the disk. Then different devices log in at the given rate for 10 s (--seconds), from 2 processes,
 and the script prints the times from when a login was due to its CONNACK. The clients need a core
 for themselves. With --wrong, so many logins a second with a wrong secret come from the same
@@ -46,16 +46,24 @@ def field(number: int, value: bytes) -> bytes:
     return varint(number << 3 | 2) + varint(len(value)) + value
 
 
+def credential(i: int) -> tuple[bytes, bytes]:
+    """A key and a secret, as long and as random as those that the node makes."""
+    text = base64.b64encode(hashlib.sha384(b"%d" % i).digest())
+    return b"DC." + text[:32], b"DC." + text[32:]
+
+
 def item(i: int, stamp: int) -> bytes:
     """An Item of proto/catalog.proto."""
-    device = field(1, b"d%d" % i) + field(2, b"DC.k%d" % i) + field(3, b"DC.s%d" % i)
+    key, secret = credential(i)
+    device = field(1, b"d%d" % i) + field(2, key) + field(3, secret)
     return field(1, b"device/d%d" % i) + varint(2 << 3) + varint(stamp) + field(4, device)
 
 
 def connect_packet(i: int) -> bytes:
     client = f"d{i}"
-    mac = hmac.new(f"DC.s{i}".encode(), client.encode(), hashlib.sha1).digest()
-    texts = [client, f"DeviceCredential|DC.k{i}|bench", base64.b64encode(mac).decode()]
+    key, secret = credential(i)
+    mac = hmac.new(secret, client.encode(), hashlib.sha1).digest()
+    texts = [client, f"DeviceCredential|{key.decode()}|bench", base64.b64encode(mac).decode()]
     body = b"\0\4MQTT\4\xc2\0\0" + b"".join(len(t).to_bytes(2, "big") + t.encode() for t in texts)
     return b"\x10" + varint(len(body)) + body
 
@@ -164,7 +172,9 @@ def main() -> int:
         print(f"{o.devices} credentials stored in {time.time() - began:.0f} s")
         node.stop()
         print(f"they take {node.cool() / 1e6:.0f} MB on the disk")
+        began = time.time()
         node.start()
+        print(f"the node starts in {time.time() - began:.1f} s")
         chosen = random.sample(range(o.devices), min(o.devices, o.rate * o.seconds))
         work = [(o.port, part, o.rate / 2, True) for part in (chosen[::2], chosen[1::2])]
         strangers = random.choices(range(o.devices), k=o.wrong * o.seconds)

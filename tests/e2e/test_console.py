@@ -84,6 +84,7 @@ def busy_minute(node):
         time.sleep(1)
 
 
+@pytest.mark.timeout(300)  # the pictures need a minute of traffic
 def test_why_a_lamp_missed_messages(node, page, tmp_path):
     if PICTURES:
         busy_minute(node)
