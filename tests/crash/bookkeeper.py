@@ -103,8 +103,8 @@ class Subscriber(Client):
                 continue
             publisher, number = message.payload.decode().split()
             self.received[publisher].append(int(number))
-            if self.delay_s:
-                time.sleep(self.delay_s if not self.fleet.quiet.is_set() else 0)
+            if self.delay_s and not self.fleet.quiet.is_set():
+                time.sleep(self.delay_s)
             if not self.fleet.quiet.is_set() and self.random.random() < self.away:
                 wire.close()
                 time.sleep(self.random.uniform(0, 0.5))
