@@ -123,7 +123,7 @@ else
   STAGE_TAIL=200 stage "end to end, RocketMQ" 2100 at_once devices rocketmq_rules rocketmq_rest programs
 fi
 report "$STAGE_LOGS/crashes.xml"
-stage "end to end, kill -9" 300 crashes
+stage "end to end, kill -9" 900 crashes
 report "$STAGE_LOGS/alone.xml"
 stage "end to end, what measures waiting" 600 end_to_end alone -m alone
 finish
