@@ -71,6 +71,7 @@ struct no_recovery : rocksdb::EventListener {
 std::vector<rocksdb::ColumnFamilyDescriptor> descriptors(const std::vector<column_family>& all) {
   const auto cache = rocksdb::NewLRUCache(16 << 20);
   std::vector<rocksdb::ColumnFamilyDescriptor> wanted;
+  wanted.reserve(all.size());
   for (const auto& f : all) wanted.emplace_back(f.name, family_options(f, cache));
   return wanted;
 }
