@@ -1,6 +1,6 @@
 // The limits that the guard applies to clients, listeners and the node. 0 means no limit.
 //
-// broker/config/to_policy.cpp makes them from the configuration; a reload replaces them as a whole.
+// broker/config/to_settings.cpp makes them from the configuration; a reload replaces all of them.
 #pragma once
 
 #include <cstdint>
