@@ -4,7 +4,8 @@
     fill.py PROGRAM FOLDER stop|kill [--cluster]     FOLDER/data and FOLDER/expected.json
 
 stop: both of its nodes end by SIGTERM; kill: by SIGKILL. --cluster: the second node is one of a
-cluster (from 0.2 on), so that its incarnation is stored, too. Works with 0.1 and later.
+cluster (from 0.2 on), so that its incarnation is stored, too. From 0.3 on it also fills
+FOLDER/pair (pair.py). Works with 0.1 and later.
 data-VERSION.tar.gz holds the folders `stop` and `kill` of a released version.
 """
 
@@ -18,6 +19,7 @@ import time
 import kit
 from kit import Client, Node, base_config, call, user_properties
 from fill_rules import RULES
+from pair import fill_pair
 from sessions import FOREVER, fill_sessions, stores_sessions
 
 
@@ -264,6 +266,8 @@ def main():
         fill_sessions(expected, "second")
     end(node)
     p.drop()
+    if cluster and stores_sessions(program):
+        fill_pair(program, folder, expected, end)
     with open(os.path.join(folder, "expected.json"), "w") as f:
         json.dump(expected, f, indent=1, ensure_ascii=False)
     print(f"{folder}: {expected['program']}, ended by {how}; lag {expected['lag']}")

@@ -13,6 +13,7 @@ import tempfile
 import time
 
 import kit
+import pair
 from kit import Client, Node, Refused, base_config, call
 from fill_rules import RULES
 from sessions import check_sessions, stores_sessions
@@ -208,6 +209,9 @@ def main():
             check_queue(expected)
             check_devices(expected)
             check(node.stop() == 0, "the node does not end well")
+            if pair.FOLDER in expected and stores_sessions(program):
+                shutil.copytree(os.path.join(folder, pair.FOLDER), os.path.join(work, pair.FOLDER))
+                pair.check_pair(program, work, expected[pair.FOLDER], check)
         except Exception as e:  # all that was found until then is told, too
             faults.append(f"{type(e).__name__}: {e}")
         finally:
