@@ -51,18 +51,18 @@ spec:
         summary: "{{ or $labels.pod $labels.instance }} has no connection with {{ $labels.node }}."
         runbook: "Compare `dunlin cluster status` at both nodes, and look for node_refused in their logs: another secret, certificate or version."
     - alert: DunlinBacklogGrows
-      expr: deriv(dunlin_peer_backlog_bytes[2m]) > 0 and dunlin_peer_backlog_bytes > 16e6
+      expr: dunlin_peer_backlog_bytes > 16e6 and deriv(dunlin_peer_backlog_bytes[2m]) > 0
       for: 30s
       labels: {severity: warning}
       annotations:
         summary: "{{ $value | humanize1024 }}B from {{ or $labels.pod $labels.instance }} wait for {{ $labels.node }}."
-        runbook: "{{ $labels.node }} is slower than its messages come: look at its processor time. At 256 MiB messages are lost."
+        runbook: "{{ $labels.node }} is away, or slower than its messages come. docs/cluster.md has the limits at which messages are lost."
     - alert: DunlinMessagesLost
       expr: increase(dunlin_forwards_lost_total[5m]) > 0
       labels: {severity: critical}
       annotations:
         summary: "{{ or $labels.pod $labels.instance }} has lost {{ $value | humanize }} messages for another node."
-        runbook: "A node was silent for more than a minute, or its backlog was full. Find it with DunlinNodeMissing; devices may have to send again."
+        runbook: "A node was away for too long, or its backlog was full. Find it with DunlinNodeMissing; devices may have to send again."
     - alert: DunlinMessagesDropped
       expr: sum by (namespace, pod, instance, reason) (rate(dunlin_messages_dropped_total{reason!~"no_subscriber|session_ended"}[5m])) > 1
       for: 5m
