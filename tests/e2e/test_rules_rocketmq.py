@@ -148,7 +148,8 @@ def test_rocketmq_killed_under_load_loses_nothing(rocketmq, make_node, bulk, uid
             during, during_95 = pair.measure()
             time.sleep(max(0, end - time.monotonic()))
             assert load.acked_count() - acked > 300, "devices get no acknowledgements while RocketMQ is away"
-            rocketmq.start()
+            with load.paused():
+                rocketmq.start()
             wait_until(lambda: node.api.rule("report")["lag"] < 500, 60, lambda: f"flows; seen {node.api.rule('report')}")
             load.stop(settle=10)
     finally:
@@ -171,7 +172,9 @@ def test_device_order_survives_a_killed_proxy(rocketmq, make_node, backend, uid)
             wait_until(lambda: node.api.rule("report")["sent"] > 200, 30, lambda: str(node.api.rule("report")))
             rocketmq.kill("proxy")
             time.sleep(3)
-            rocketmq.start()
+            with load.paused():
+                rocketmq.start()
+            time.sleep(2)  # new messages meet those that have waited
             load.stop(settle=10)
     finally:
         rocketmq.start()

@@ -81,14 +81,16 @@ rmq_fetch() {
   exec 8>&-
 }
 
-# Compiles one Java file once into a directory: rmq_javac FILE CLASSPATH DIRECTORY
+# Compiles Java files once into a directory, whose name has to change with them: rmq_javac DIRECTORY CLASSPATH FILE...
 rmq_javac() {
-  local class
-  class=$3/$(basename "$1" .java).class
-  [ "$class" -nt "$1" ] && return 0
+  local to=$1 classpath=$2
+  shift 2
+  [ -d "$to" ] && return 0
   command -v javac >/dev/null || rmq_fail "javac is missing: apt-get install openjdk-17-jdk-headless"
-  mkdir -p "$3"
-  javac -nowarn -Xlint:none -proc:none -d "$3" -cp "$2" "$1" || rmq_fail "$1 does not compile"
+  rm -rf "$to.$$" && mkdir -p "$to.$$"
+  javac -nowarn -Xlint:none -proc:none -d "$to.$$" -cp "$classpath" "$@" >&2 || rmq_fail "$* does not compile"
+  # Another run may have been faster. It never sees a class that is half written.
+  mv -T "$to.$$" "$to" 2>/dev/null || rm -rf "$to.$$"
 }
 
 rmq_java_small() {  # java with the flags of a short-lived command

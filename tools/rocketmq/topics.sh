@@ -8,8 +8,8 @@ set -euo pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/env.sh"
 [ $# -gt 0 ] || rmq_fail "usage: topics.sh dunlin.yaml | --topic T[:TYPE] | --group G[:ordered] ..."
 rmq_fetch "$RMQ_HERE/pom.xml" "$RMQ_LIB" -Drocketmq.version="$RMQ_VERSION"
-CLASSES=$RMQ_CACHE/tools-$RMQ_VERSION
-rmq_javac "$RMQ_HERE/Topics.java" "$RMQ_LIB/*" "$CLASSES"
+CLASSES=$RMQ_CACHE/tools-$RMQ_VERSION-$(cksum <"$RMQ_HERE/Topics.java" | cut -d' ' -f1)
+rmq_javac "$CLASSES" "$RMQ_LIB/*" "$RMQ_HERE/Topics.java"
 if [ "$AUTH" = 1 ]; then
   export RMQ_USER=${RMQ_USER:-admin} RMQ_PASSWORD=${RMQ_PASSWORD:-admin-secret}
 fi

@@ -8,6 +8,7 @@
 #include <map>
 #include <memory>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include "tests/fakes/random.hpp"
@@ -30,6 +31,11 @@ struct one_node {
 struct network {
   network() {
     for (const char* name : {"a", "b", "c"}) nodes[name] = std::make_unique<one_node>(*this, name);
+  }
+  // A comparison runs on the threads of two nodes, so none may go before all have ended.
+  ~network() {
+    for (const auto& [name, node] : nodes)
+      while (node->shares->is_comparing()) std::this_thread::yield();
   }
   bool joins(const std::string& a, const std::string& b) const { return cut != a && cut != b; }
   std::string state(const std::string& name) { return nodes[name]->items->sums().DebugString(); }

@@ -18,13 +18,7 @@ HERE=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 LIB=$RMQ_CACHE/clients-$(cksum <"$HERE/pom.xml" | cut -d' ' -f1)
 CLASSES=$LIB-classes-$(cat "$HERE"/*.java | cksum | cut -d' ' -f1)
 rmq_fetch "$HERE/pom.xml" "$LIB"
-if [ ! -e "$CLASSES/.complete" ]; then
-  rm -rf "$CLASSES.$$" && mkdir -p "$CLASSES.$$"
-  javac -nowarn -Xlint:none -proc:none -d "$CLASSES.$$" -cp "$LIB/*" "$HERE"/*.java >&2 || rmq_fail "$HERE does not compile"
-  touch "$CLASSES.$$/.complete"
-  # Another run may have been faster.
-  mv -T "$CLASSES.$$" "$CLASSES" 2>/dev/null || rm -rf "$CLASSES.$$"
-fi
+rmq_javac "$CLASSES" "$LIB/*" "$HERE"/*.java
 [ "$1" != --fetch ] || exit 0
 CLASS=$1
 shift

@@ -1,4 +1,5 @@
 """Load and latency: devices that publish at a rate and know what was acknowledged; a pair that measures."""
+import contextlib
 import select
 import statistics
 import struct
@@ -86,6 +87,13 @@ class Load:
                     by_socket[s].read()
         except (Closed, OSError) as e:
             self.error = e
+
+    @contextlib.contextmanager
+    def paused(self):
+        """Around a step whose length depends on the machine: else a slow one has more to check."""
+        window, self.window = self.window, 0
+        yield
+        self.window = window
 
     def stop(self, settle=0.0):
         """Sends no more, waits up to `settle` seconds for the acknowledgements that are due, closes."""

@@ -118,7 +118,7 @@ class Consumer:
             assert self.process.poll() is None, f"{self.name} has ended: {self.errors[-5:]}"
             assert time.monotonic() < deadline, (
                 f"{self.name}: not within {seconds} s; {len(self.messages)} messages came: {self.messages[-3:]}")
-            time.sleep(0.05)
+            time.sleep(0.2)
         return list(self.messages)
 
     def close(self):
