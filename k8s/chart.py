@@ -6,6 +6,7 @@
 kubectl builds the base, and then each component on top of it. What a component adds or removes
 stands in the template between `if` and `end`. The script needs kubectl and PyYAML."""
 
+import hashlib
 import json
 import os
 import re
@@ -133,6 +134,12 @@ def yaml_text(value: Any) -> str:
     return text.removesuffix("...\n").strip()
 
 
+def sum_of_manifests() -> str:
+    """So that a test without kubectl notices a template that is out of date."""
+    files = [file for part in ("base", "components") for file in (HERE / part).rglob("*.yaml")]
+    return hashlib.sha256(b"".join(file.read_bytes() for file in sorted(files))).hexdigest()[:16]
+
+
 def main() -> None:
     base = build([])
     changes = []
@@ -145,7 +152,8 @@ def main() -> None:
         template.write((name,), get(base, name), of_object, "", "---")
     text = re.sub(r"^( *)-\n +(?=\w)", r"\1- ", "\n".join(template.lines), flags=re.M)
     text = text.replace("dunlin.dunlin.svc", "dunlin.{{ .Release.Namespace }}.svc")
-    print("# Made by k8s/chart.py from the manifests in k8s.\n" + text)
+    print(f"# Made by k8s/chart.py from the manifests in k8s, whose sum is {sum_of_manifests()}.")
+    print(text)
 
 
 if __name__ == "__main__":

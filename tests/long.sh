@@ -9,15 +9,17 @@
 #   rocketmq     RocketMQ and the node killed under load, away for 30 s
 #   queue        the queue of RocketMQ, whose processes are killed one by one
 #   kubernetes   installs, changes and loads Dunlin on a real Kubernetes; its first build takes 13 minutes of processor time
+#   released     version 0.2, built from its commit, opens what this one stores and forms a cluster with it
+#   lint         clang-tidy over all new C++, for which ./test.sh may lack the time
 #   fuzz         every fuzzer for 10 minutes
 # Without a name, all of them: about three hours on two cores. The last line is "N passed, N failed"; logs are in .run/logs.
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit 1
 . tools/lib.sh
-all=(model node cluster membership faults crash rocketmq queue kubernetes fuzz)
+all=(model node cluster membership faults crash rocketmq queue kubernetes released lint fuzz)
 [ $# -gt 0 ] || set -- "${all[@]}"
 for name in "$@"; do
-  [[ " ${all[*]} " = *" $name "* ]] || { sed -n '2,13s/^# //p' "$0"; exit 2; }
+  [[ " ${all[*]} " = *" $name "* ]] || { sed -n '2,15s/^# //p' "$0"; exit 2; }
 done
 
 seeds() { # count, command...: each time with other random numbers; the test prints those of a failure
@@ -26,6 +28,15 @@ seeds() { # count, command...: each time with other random numbers; the test pri
     DUNLIN_SEED=$((RANDOM * 32768 + RANDOM)) "${@:2}" --gtest_brief=1 || return
     echo "$n of $1"
   done
+}
+released() {
+  local commit=9843637 kept
+  kept=$DUNLIN_CACHE/released/$commit
+  if [ ! -x "$kept/dunlin" ]; then
+    mkdir -p "$kept/source" && git archive $commit | tar -x -C "$kept/source" &&
+      (cd "$kept/source" && run_bazel build //broker:dunlin && cp bazel-bin/broker/dunlin .. && bazel clean --expunge) || return
+  fi
+  RELEASED_PROGRAM=$kept/dunlin DUNLIN_BIN=$bin/../broker/dunlin "$(tests/e2e/venv.sh)" -m pytest tests/e2e/test_released.py -q
 }
 long_round() { # name
   case $1 in
@@ -38,6 +49,8 @@ long_round() { # name
     rocketmq) tests/e2e/faults_30s.sh ;;
     queue) tests/e2e/rocketmq_queue.sh ;;
     kubernetes) tests/k8s/run.sh ;;
+    released) released ;;
+    lint) tools/lint.py ;;
     fuzz) tests/fuzz/long.sh 600 ;;
   esac
 }

@@ -94,7 +94,7 @@ def new_lines() -> dict[str, list[list[int]]]:
     known = subprocess.run(["git", "cat-file", "-e", TIDY_SINCE], cwd=ROOT, capture_output=True)
     if known.returncode:
         print(f"clang-tidy looks at nothing, because this clone lacks the commit {TIDY_SINCE}")
-        return {}
+        return {} if "--brief" in sys.argv else sys.exit(1)
     sources = "--", "*.cpp", "*.hpp"
     untracked = git("ls-files", "-o", "--exclude-standard", *sources)
     found = {name: [[1, len((ROOT / name).read_bytes().splitlines())]] for name in untracked}

@@ -101,3 +101,8 @@ dunlin_library(
         "//third_party:cjose",
     ],
 )
+
+dunlin_library(
+    name = "login_changes",
+    hdrs = ["login_changes.hpp"],
+)

@@ -39,6 +39,7 @@ class product_keys {
   std::string_view secret_of(std::string_view id) const;  // empty: there is no such key
   bool is_signature(std::string_view id, std::string_view client_id,
                     std::string_view password) const;
+  bool has_secrets_of(const product_keys& o) const { return secrets_ == o.secrets_; }
   const role_ptr& role() const { return role_; }
 
  private:

@@ -172,13 +172,13 @@ void connection::on(event::consume& c) {
   };
   if (!may_consume(c.queue))
     return refuse(code::access_refused, "this key or user may not read " + c.queue);
-  if (!server_.sources_.find(c.queue, c.group))
-    return refuse(
-        code::not_found,
-        is_status ? "no rule reports this group: add {id: status, type: status, group: " + c.group +
-                        ", queue: status}"
-                  : "no rule fills this queue: add {id: " + c.queue +
-                        ", type: outbound, topic: " + c.queue + ", queue: " + c.queue + "}");
+  if (!server_.sources_.find(c.queue, c.group)) {
+    const std::string& name = is_status ? c.group : c.queue;
+    return refuse(code::not_found,
+                  "no rule gives this a queue of its own: add {id: " + name +
+                      (is_status ? ", type: status, group: " : ", type: outbound, topic: ") + name +
+                      ", queue: " + name + "}");
+  }
   login_.queues.insert(c.queue);
   protocol_.consuming(conn_->out(), c.channel, c.tag);
   channels_.try_emplace(c.channel, *this, c.channel).first->second.consume(c);

@@ -15,6 +15,12 @@ std::string key_of(std::string_view user) {
   return text.substr(begin, text.find(':', begin) - begin);
 }
 
+// The SDKs sign milliseconds since 1970. A device signs its client ID in the same way, and that
+// password must not open the queues of the backends.
+bool is_time(std::string_view text) {
+  return text.size() == 13 && text.find_first_not_of("0123456789") == std::string_view::npos;
+}
+
 std::optional<backend> from_catalog(const std::string& name, const event::log_in& l,
                                     const settings& s, const catalog::store& items) {
   const auto found = items.find("user/" + name);
@@ -34,7 +40,7 @@ std::optional<backend> from_catalog(const std::string& name, const event::log_in
 std::optional<backend> log_in(const event::log_in& l, const settings& s,
                               const catalog::store* items) {
   backend b{key_of(l.user)};
-  if (b.name.empty()) return {};
+  if (b.name.empty() || !is_time(l.sign_key)) return {};
   if (!l.custom) {
     if (!s.product || !s.product->is_signature(b.name, l.sign_key, l.password)) return {};
     b.role = s.product->role();

@@ -7,6 +7,7 @@
 //   if (auto from = sources.find("STATUS", "GID_lamps")) ...
 #pragma once
 
+#include <algorithm>
 #include <memory>
 #include <mutex>
 #include <string>
@@ -36,13 +37,19 @@ class sources {
     rules_ = std::move(rules);
     queue_ = std::move(queue);
   }
-  // `group` is for status_queue. Null: no rule fills such a queue.
+  // `group` is for status_queue. Null: no rule fills such a queue, or rules for other topics or
+  // groups fill it too, whose messages the backend would read and remove.
   source_ptr find(std::string_view name, std::string_view group) const {
+    const auto is_wanted = [&](const proto::Rule& r) {
+      return name == status_queue ? r.type() == proto::Rule::STATUS && r.group() == group
+                                  : r.type() == proto::Rule::OUTBOUND && r.topic() == name &&
+                                        r.format() == proto::Rule::MESSAGE;
+    };
     const std::lock_guard lock(mutex_);
     for (const auto& r : rules_)
-      if (name == status_queue ? r.type() == proto::Rule::STATUS && r.group() == group
-                               : r.type() == proto::Rule::OUTBOUND && r.topic() == name &&
-                                     r.format() == proto::Rule::MESSAGE)
+      if (is_wanted(r) && std::ranges::none_of(rules_, [&](const proto::Rule& o) {
+            return o.type() != proto::Rule::INBOUND && o.queue() == r.queue() && !is_wanted(o);
+          }))
         return std::make_shared<const source>(source{queue_, r.queue()});
     return {};
   }

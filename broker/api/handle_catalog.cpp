@@ -2,6 +2,7 @@
 
 #include <optional>
 #include <string>
+#include <type_traits>
 #include <utility>
 
 #include "base/crypto.hpp"
@@ -37,7 +38,7 @@ struct kind;
 template <>
 struct kind<User> {
   using message = User;
-  static bool is_usable(const catalog_calls& c) { return c.has_roles(); }
+  static bool is_usable(const catalog_calls& c) { return c.roles() != nullptr; }
   static std::string fault(const User& u) {
     return u.client_id().empty() ? fault_of(u) : "clientId belongs to /api/v1/identities";
   }
@@ -94,7 +95,7 @@ struct kind<Resource> {
 template <>
 struct kind<Device> {
   using message = Device;
-  static bool is_usable(const catalog_calls& c) { return c.has_roles() || c.product(); }
+  static bool is_usable(const catalog_calls& c) { return c.product() != nullptr; }
   static std::string fault(const Device& d) { return fault_of(d); }
   static constexpr const char *prefix = "device/", *parameter = "id";
   static constexpr const char *all = "/api/v1/devices", *one = "/api/v1/devices/{id}";
@@ -112,9 +113,9 @@ struct kind<Device> {
 };
 
 response no_catalog() {
-  return error_response(409, "the configuration has no roles, so everybody may do everything",
-                        "write access.roles (docs/access.md) and reload; devices that sign need "
-                        "product.topics");
+  return error_response(409, "the configuration has no use for this",
+                        "users need access.roles, and devices need product.topics "
+                        "(docs/access.md): write them, and reload");
 }
 response not_found(const std::string& id) {
   return error_response(404, "there is no \"" + clean(id) + "\" in the catalog");
@@ -160,6 +161,10 @@ void add(const catalog_ptr& c, const request& r, const respond& done) {
   message what;
   if (const auto wrong = from_json(r.body, what))
     return done(error_response(400, *wrong, kind<T>::form));
+  if constexpr (std::is_same_v<T, User>)
+    if (const auto roles = c->roles(); roles && !what.role().empty() && !roles->find(what.role()))
+      return done(error_response(400, "there is no role \"" + clean(what.role()) + '"',
+                                 "add it to access.roles first, and reload"));
   catalog::store* const items = c->items();
   if (!items) return done(no_catalog());
   c->on_worker([c, what, items, done]() mutable {
@@ -249,7 +254,7 @@ void take_page(const catalog_ptr& c, const request& r, const respond& done) {
 std::shared_ptr<const catalog_calls>& calls_of_this_node() {
   static auto calls =
       std::make_shared<const catalog_calls>(catalog_calls{.items = [] { return nullptr; },
-                                                          .has_roles = [] { return false; },
+                                                          .roles = [] { return nullptr; },
                                                           .product = [] { return nullptr; }});
   return calls;
 }

@@ -6,6 +6,7 @@
 #include <memory>
 
 #include "broker/access/product_keys.hpp"
+#include "broker/access/roles.hpp"
 #include "broker/api/provider.hpp"
 #include "broker/api/route_table.hpp"
 #include "broker/catalog/catalog.hpp"
@@ -15,7 +16,7 @@ namespace dunlin::api {
 struct catalog_calls {
   // Null: nothing in the configuration could use a catalog.
   std::function<catalog::store*()> items = {};
-  std::function<bool()> has_roles = {};
+  std::function<std::shared_ptr<const access::role_table>()> roles = {};      // null: none
   std::function<std::shared_ptr<const access::product_keys>()> product = {};  // null: none
   // Runs it on a thread that may wait for the disk.
   std::function<void(std::function<void()>)> on_worker = {};

@@ -109,17 +109,6 @@ absl::StatusOr<User> find_user(const login& l, const store& items) {
   return user;
 }
 
-std::string fault_of_topics(const User& u) {
-  for (const Right& r : u.topics()) {
-    if (!mqtt::valid_topic_filter(r.filter())) return '"' + r.filter() + "\" is not a topic filter";
-    if (!is_act(r.allow()) || !is_act(r.deny()) || (!r.allow().empty() && !r.deny().empty()))
-      return "allow or deny is all, publish or subscribe";
-    if (!r.deny().empty() && core::topic_pattern(r.filter(), 0).has_placeholder())
-      return "a denial takes no placeholder, since it would not apply to all clients";
-  }
-  return {};
-}
-
 }  // namespace
 
 verdict let_in(const User& u, const login& l) {
@@ -178,9 +167,21 @@ verdict check(const login& l, const sources& s) {
 
 std::string own_role(std::string_view user_name) { return "user/" + std::string(user_name); }
 
+std::string fault_of_rights(const User& u) {
+  if (!u.role().empty() && u.topics_size() > 0) return "a user has a role or topics, not both";
+  for (const Right& r : u.topics()) {
+    if (!mqtt::valid_topic_filter(r.filter())) return '"' + r.filter() + "\" is not a topic filter";
+    if (!is_act(r.allow()) || !is_act(r.deny()) || (!r.allow().empty() && !r.deny().empty()))
+      return "allow or deny is all, publish or subscribe";
+    if (!r.deny().empty() && core::topic_pattern(r.filter(), 0).has_placeholder())
+      return "a denial takes no placeholder, since it would not apply to all clients";
+  }
+  return {};
+}
+
 std::string fault_of(const User& u) {
   const bool has_login = !(u.name() + u.secret() + u.hash() + u.role()).empty();
-  if (!u.client_id().empty() && !has_login) return fault_of_topics(u);
+  if (!u.client_id().empty() && !has_login) return fault_of_rights(u);
   if (!u.client_id().empty() || !u.sign_mode().empty()) {
     if (u.sign_mode() != "origin" && u.sign_mode() != "signed")
       return "signMode is origin or signed";
@@ -191,8 +192,7 @@ std::string fault_of(const User& u) {
   if (u.secret().empty() == u.hash().empty()) return "a user has a secret or a hash";
   if (!u.hash().empty() && (!access::is_password_hash(u.hash()) || access::is_slow_hash(u.hash())))
     return "the hash is none that mosquitto_passwd makes; slower ones belong into access.users";
-  if (!u.role().empty() && u.topics_size() > 0) return "a user has a role or topics, not both";
-  return fault_of_topics(u);
+  return fault_of_rights(u);
 }
 
 std::string fault_of(const Device& d) {

@@ -66,6 +66,7 @@ std::string own_role(std::string_view user_name);
 // What is wrong with a user or device that somebody wants to put into the catalog; empty: nothing.
 std::string fault_of(const User& u);
 std::string fault_of(const Device& d);
+std::string fault_of_rights(const User& u);  // its role and its topics alone
 
 // Those of this process, for the handshake. Any thread.
 bool has_sources();

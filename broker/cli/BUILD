@@ -67,6 +67,7 @@ dunlin_library(
         "//broker/config",
         "//broker/config:last_run",
         "//broker/config:to_settings",
+        "//broker/guard:ban_writer",
         "//broker/mqtt:topic",
         "//broker/session:topic_rules",
         "//third_party:absl_status",
@@ -85,6 +86,7 @@ dunlin_library(
         "//base:utf8",
         "//broker/store:inspection",
         "//storage:copy_database",
+        "//storage:data_format",
     ],
 )
 

@@ -17,7 +17,7 @@ namespace dunlin::commands {
 namespace {
 
 struct question {
-  std::string user, client, act, topic;
+  std::string user, client, act, topic, role;
   bool retain = false;
   uint32_t qos = 0;
 };
@@ -45,15 +45,19 @@ answer about_topic(const settings& s, const access::rights& r, const question& q
   return {d.allowed, "role " + r.role().name() + ": " + explain(d)};
 }
 
+std::string role_name(const settings& s, const question& q) {
+  return q.role.empty() ? std::string(s.roles->role_of(q.user)) : q.role;
+}
+
 access::role_ptr role_of(const settings& s, const question& q) {
   if (s.product && access::parse_product_login(q.user)) return s.product->role();
-  return s.roles ? s.roles->find(s.roles->role_of(q.user)) : nullptr;
+  return s.roles ? s.roles->find(role_name(s, q)) : nullptr;
 }
 
 answer decide(const settings& s, const question& q) {
   const access::role_ptr role = role_of(s, q);
   if (!role && !s.roles) return {true, "there are no access.roles, so everybody may do everything"};
-  if (!role) return {false, "there is no role " + std::string(s.roles->role_of(q.user))};
+  if (!role) return {false, "there is no role " + role_name(s, q)};
   const core::topic_user who{q.client, q.user};
   if (!q.client.empty() && !role->may_use_id(who))
     return {false, "role " + role->name() + ": the client ID does not belong to the user"};
@@ -65,6 +69,13 @@ int test_access(const loaded_config& c, const question& q) {
   const settings s = to_settings(c.values);
   const answer a = decide(s, q);
   std::cout << (a.allowed ? "allowed: " : "refused: ") << printable(a.why) << '\n';
+  if (const auto form = access::parse_product_login(q.user); form && s.product) {
+    if (form->mode == "Token") std::cerr << "such a client may do only what its tokens allow\n";
+  } else if (s.roles && q.role.empty() && !q.user.empty() && !(s.users && s.users->has(q.user))) {
+    std::cerr
+        << "access.users does not have this user, so its role is assumed. Hint: `dunlin users "
+           "list` shows the roles of other users, and --role takes one\n";
+  }
   if (!a.allowed && s.roles && !s.roles->enforced())
     std::cerr << "access.enforce is off: the node allows it, and only counts and logs it\n";
   return a.allowed ? ok : failed;
@@ -126,6 +137,7 @@ void add_access_commands(command_line& c) {
       ->required()
       ->check(CLI::IsMember({"connect", "publish", "subscribe"}));
   test.add_option("topic", q->topic, "the topic, or the filter of a subscription");
+  test.add_option("--role", q->role, "of a user who is not in access.users");
   test.add_flag("--retain", q->retain, "publish a retained message");
   test.add_option("--qos", q->qos, "of the message")->check(CLI::Range(0, 2));
   add_token_command(c, access);

@@ -1,7 +1,5 @@
 #include "broker/cli/catalog_commands.hpp"
 
-#include <sys/stat.h>
-
 #include <fstream>
 #include <iostream>
 #include <memory>
@@ -10,6 +8,7 @@
 #include "base/wall_clock.hpp"
 #include "broker/catalog/accounts.hpp"
 #include "broker/catalog/item_stamps.hpp"
+#include "broker/guard/ban_writer.hpp"
 #include "proto/catalog.pb.h"
 
 namespace dunlin::commands {
@@ -79,21 +78,18 @@ int cannot(const char* what, const std::string& file) {
 
 // One page in each line. Only its owner may read the file: it has secrets.
 int save(const node_command& c, const std::string& file) {
-  ::umask(077);
-  std::ofstream out(file, std::ios::trunc);
-  if (!out) return cannot("write", file);
-  std::string next;
+  std::string all, next;
   uint64_t count = 0;
   do {
     const auto reply =
         ask(c, "GET", std::string(items_path) + "?from=" + api::percent_encode(next));
     catalog::Page page;
     if (!understood(reply, page)) return failed;
-    out << reply->body;
+    all += reply->body;
     count += static_cast<uint64_t>(page.items_size());
     next = page.next();
   } while (!next.empty());
-  if (!out.flush()) return cannot("write", file);
+  if (!guard::replace_file(file, all).ok()) return cannot("write", file);
   std::cout << count << " items saved\n";
   return ok;
 }
@@ -155,22 +151,34 @@ int import_file(const node_command& c, const std::string& file, const std::strin
   return ok;
 }
 
+// A user who is there already keeps its rights, unless `role` names others.
+int add_user(const node_command& c, const std::string& path, const std::string& name,
+             const std::string& role) {
+  catalog::User u;
+  if (role.empty()) {
+    const auto before = ask(c, "GET", path + "/" + api::percent_encode(name));
+    if (!before || (before->status != 404 && !understood(before, u))) return failed;
+    u.clear_secret();
+    u.clear_hash();
+  } else {
+    u.set_role(role);
+  }
+  u.set_name(name);
+  return add(c, path, u);
+}
+
 void add_user_commands(command_line& c) {
   constexpr const char* path = "/api/v1/users";
-  const auto u = std::make_shared<catalog::User>();
   const auto text = std::make_shared<std::pair<std::string, std::string>>();  // name, role
   CLI::App& users = c.group("users", "list, add or remove users while the node runs");
   c.ask(users, "list", "list the users that are not in the configuration",
         [](const node_command& n) { return list<catalog::Users>(n, path); });
   CLI::App& add_one =
       c.ask(users, "add", "add a user, or give one another secret; prints the secret",
-            [u, text](const node_command& n) {
-              u->set_name(text->first);
-              u->set_role(text->second);
-              return add(n, path, *u);
-            });
+            [text](const node_command& n) { return add_user(n, path, text->first, text->second); });
   add_one.add_option("name", text->first, "the user name")->required();
-  add_one.add_option("--role", text->second, "of access.roles (default: \"default\")");
+  add_one.add_option("--role", text->second,
+                     "of access.roles (default: the one it has, or \"default\")");
   c.ask(users, "remove", "remove a user, and disconnect its clients",
         [text](const node_command& n) { return remove(n, path, text->first); })
       .add_option("name", text->first, "the user name")

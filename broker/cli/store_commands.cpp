@@ -13,6 +13,7 @@
 #include "broker/cli/text.hpp"
 #include "broker/store/inspection.hpp"
 #include "storage/copy_database.hpp"
+#include "storage/data_format.hpp"
 
 namespace dunlin::commands {
 namespace {
@@ -212,19 +213,30 @@ int backup(const loaded_config& c, const std::string& to) {
   return ok;
 }
 
+// Adds a command that runs only on data whose form this version knows.
+CLI::App& add_command(command_line& c, CLI::App& store, const char* name, const char* help,
+                      std::function<int(const loaded_config&)> run) {
+  return c.configured(store, name, help, [run = std::move(run)](const loaded_config& l) {
+    const auto s = storage::check_format(l.values.node().data_dir());
+    if (s.ok()) return run(l);
+    std::cerr << s.message() << '\n';
+    return wrong_configuration;
+  });
+}
+
 }  // namespace
 
 void add_store_commands(command_line& c) {
   CLI::App& store = c.group("store", "look into what a node has on its disk, and copy it");
-  c.configured(store, "check", "read everything, and name what is damaged", check);
-  c.configured(store, "stats", "count what is stored, and show the longest queues", stats);
+  add_command(c, store, "check", "read everything, and name what is damaged", check);
+  add_command(c, store, "stats", "count what is stored, and show the longest queues", stats);
   const auto client_id = std::make_shared<std::string>();
-  c.configured(store, "export", "print sessions and messages, one JSON object in a line",
-               [client_id](const loaded_config& l) { return export_all(l, *client_id); })
+  add_command(c, store, "export", "print sessions and messages, one JSON object in a line",
+              [client_id](const loaded_config& l) { return export_all(l, *client_id); })
       .add_option("CLIENT", *client_id, "only the session of this client, with its messages");
   const auto to = std::make_shared<std::string>();
-  c.configured(store, "backup", "copy everything in node.data_dir while the node runs",
-               [to](const loaded_config& l) { return backup(l, *to); })
+  add_command(c, store, "backup", "copy everything in node.data_dir while the node runs",
+              [to](const loaded_config& l) { return backup(l, *to); })
       .add_option("FOLDER", *to, "a new folder")
       ->required();
 }

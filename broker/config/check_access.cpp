@@ -137,7 +137,9 @@ void check_access(const checker& k) {
   check_product(k);
   check_openapi(k);
   check_logins(k);
-  if (!a.anonymous() && a.users_size() == 0)
+  const bool knows_others = a.roles_size() > 0 || a.has_jwt() || a.http().has_url() ||
+                            k.config.product().keys_size() + k.config.product().topics_size() > 0;
+  if (!a.anonymous() && a.users_size() == 0 && !knows_others)
     k.warnings.push_back(k.where("access.anonymous").to_string() +
                          ": access.anonymous: false refuses every client without a certificate: "
                          "access.users is empty");

@@ -9,6 +9,7 @@ struct protection {
   const char* key;  // has an origin when the opening line is written
   const char* opening_line;
   bool (*closes)(const config& c);
+  bool (*is_needed)(const config& c) = [](const config&) { return true; };
 };
 
 constexpr protection protections[] = {
@@ -19,26 +20,41 @@ constexpr protection protections[] = {
     {"access.anonymous", "access: {anonymous: true}",
      [](const config& c) { return !c.access().anonymous(); }},
     {"http.keys", "http: {keys: []}", [](const config& c) { return c.http().keys_size() > 0; }},
+    {"cluster.secret", "cluster: {secret: \"\"}",
+     [](const config& c) { return !c.cluster().secret().empty(); },
+     [](const config& c) { return c.has_cluster() && !c.cluster().has_tls(); }},
 };
 
-// Each listener that demands certificates is a protection of its own, by its name.
-constexpr const char* no_certificate = "tls: {client_certificate: none} at a listener";
+// Each listener has protections of its own, by its name.
+struct listener_protection {
+  const char* key;
+  const char* opening_line;
+  bool (*closes)(const proto::Listener& l);
+  bool (*is_written)(const proto::Listener& l, const config& c);  // one way or the other
 
-std::string key_of(const proto::Listener& l) {
-  return "listeners." + l.name() + ".tls.client_certificate";
-}
+  std::string key_at(const proto::Listener& l) const { return "listeners." + l.name() + key; }
+};
 
-bool demands(const proto::Listener& l) {
-  return l.tls().client_certificate() == proto::ClientCertificate::REQUIRED;
-}
+constexpr listener_protection listener_protections[] = {
+    {".tls.client_certificate", "tls: {client_certificate: none} at a listener",
+     [](const proto::Listener& l) {
+       return l.tls().client_certificate() == proto::ClientCertificate::REQUIRED;
+     },
+     [](const proto::Listener& l, const config&) { return l.tls().has_client_certificate(); }},
+    {".anonymous", "anonymous: true at a listener",
+     [](const proto::Listener& l) { return l.has_anonymous() && !l.anonymous(); },
+     [](const proto::Listener& l, const config& c) {
+       return l.has_anonymous() || !c.access().anonymous();
+     }},
+};
 
-// Whether a listener that demanded certificates demands them still, or a line says that it does
-// not. If the listener is gone, another one may say so.
-bool certificates_are_settled(const std::string& key, const config& wanted) {
+// Whether the listener has this protection still, or a line says that it does not. If the listener
+// is gone, another one may say so.
+bool is_settled(const listener_protection& p, const std::string& key, const config& wanted) {
   const auto& all = wanted.listeners();
-  const auto says = [](const proto::Listener& l) { return l.tls().has_client_certificate(); };
+  const auto says = [&](const proto::Listener& l) { return p.is_written(l, wanted); };
   const auto same = std::find_if(all.begin(), all.end(),
-                                 [&](const proto::Listener& l) { return key_of(l) == key; });
+                                 [&](const proto::Listener& l) { return p.key_at(l) == key; });
   return same != all.end() ? says(*same) : std::any_of(all.begin(), all.end(), says);
 }
 
@@ -49,7 +65,8 @@ closures closed_by(const loaded_config& c) {
   for (const auto& p : protections)
     if (p.closes(c.values)) out.insert(p.key);
   for (const auto& l : c.values.listeners())
-    if (demands(l)) out.insert(key_of(l));
+    for (const auto& p : listener_protections)
+      if (p.closes(l)) out.insert(p.key_at(l));
   return out;
 }
 
@@ -62,11 +79,14 @@ std::vector<std::string> opened_silently(const closures& before, const loaded_co
                   opening_line);
   };
   for (const auto& p : protections)
-    if (before.contains(p.key) && !p.closes(wanted.values) && !wanted.origins.contains(p.key))
+    if (before.contains(p.key) && p.is_needed(wanted.values) && !p.closes(wanted.values) &&
+        !wanted.origins.contains(p.key))
       missing(p.key, p.opening_line);
   for (const std::string& key : before)
-    if (key.starts_with("listeners.") && !certificates_are_settled(key, wanted.values))
-      missing(key, no_certificate);
+    for (const auto& p : listener_protections)
+      if (key.starts_with("listeners.") && key.ends_with(p.key) &&
+          !is_settled(p, key, wanted.values))
+        missing(key, p.opening_line);
   return out;
 }
 

@@ -50,16 +50,6 @@ std::shared_ptr<const access::role_table> to_roles(const config& c) {
   return table;
 }
 
-std::shared_ptr<const access::product_keys> to_product_keys(const config& c) {
-  const auto& p = c.product();
-  if (p.keys_size() == 0 && p.topics_size() == 0) return nullptr;
-  auto keys = std::make_shared<access::product_keys>(
-      std::vector<std::string>(p.topics().begin(), p.topics().end()));
-  for (const auto& k : p.keys())
-    if (auto secret = configuration::secret_of(k); secret.ok()) keys->add(k.id(), *secret);
-  return keys;
-}
-
 guard::ban to_ban(const proto::Ban& b) {
   using guard::ban_kind;
   guard::ban out;
@@ -142,6 +132,16 @@ topic_settings to_topics(const config& c) {
 }
 
 }  // namespace
+
+std::shared_ptr<const access::product_keys> to_product_keys(const config& c) {
+  const auto& p = c.product();
+  if (p.keys_size() == 0 && p.topics_size() == 0) return nullptr;
+  auto keys = std::make_shared<access::product_keys>(
+      std::vector<std::string>(p.topics().begin(), p.topics().end()));
+  for (const auto& k : p.keys())
+    if (auto secret = configuration::secret_of(k); secret.ok()) keys->add(k.id(), *secret);
+  return keys;
+}
 
 settings to_settings(const config& c) {
   settings s;

@@ -11,5 +11,7 @@ namespace dunlin {
 
 // `c` must be one that load_config() has accepted.
 settings to_settings(const config& c);
+// A part of them, with what the files of the secrets have now. Null: there are no keys and topics.
+std::shared_ptr<const access::product_keys> to_product_keys(const config& c);
 
 }  // namespace dunlin

@@ -22,7 +22,8 @@ bool search_now(const outgoing* q, uint64_t now_ms) {
 
 }  // namespace
 
-outgoing::flight_entry* outgoing::find(uint16_t id) {
+// The functions that run for each message are inline.
+[[gnu::always_inline]] inline outgoing::flight_entry* outgoing::find(uint16_t id) {
   if (id == 0 || flight_.empty()) return nullptr;
   const uint64_t first = first_sequence_ % ids;
   const uint64_t index = (id - 1u + ids - first) % ids;
@@ -31,13 +32,13 @@ outgoing::flight_entry* outgoing::find(uint16_t id) {
   return f.at == stage::done ? nullptr : &f;
 }
 
-// Inline, since it runs for each message.
 [[gnu::always_inline]] inline void outgoing::put_in_flight(delivery&& d) {
   if (d.msg) flight_bytes_ += static_cast<uint32_t>(d.msg->footprint());
   flight_.emplace_back(std::move(d), stage::published);
 }
 
-void outgoing::finish(flight_entry& f, uint64_t tally::*how, tally& t) {
+[[gnu::always_inline]] inline void outgoing::finish(flight_entry& f, uint64_t tally::*how,
+                                                    tally& t) {
   t.*how += 1;
   flight_bytes_ -= static_cast<uint32_t>(f.d.msg->footprint());
   release(f.d, t);
@@ -46,7 +47,7 @@ void outgoing::finish(flight_entry& f, uint64_t tally::*how, tally& t) {
   pop_done();
 }
 
-void outgoing::pop_done() {
+[[gnu::always_inline]] inline void outgoing::pop_done() {
   while (!flight_.empty() && flight_.front().at == stage::done) {
     flight_.pop_front();
     ++first_sequence_;
@@ -54,7 +55,7 @@ void outgoing::pop_done() {
   }
 }
 
-// Inline, since it runs for each message. False when the packet exceeds the client's maximum size
+// False when the packet exceeds the client's maximum size
 // [MQTT-3.1.2-24].
 inline bool outgoing::write(const delivery& d, bool again, uint16_t id, uint64_t now_ms,
                             std::string& out) {
@@ -82,7 +83,8 @@ bool outgoing::write_v5(const delivery& d, mqtt::send_form form, std::string& ou
   return true;
 }
 
-bool outgoing::transmit(size_t index, bool again, uint64_t now_ms, std::string& out, tally& t) {
+[[gnu::always_inline]] inline bool outgoing::transmit(size_t index, bool again, uint64_t now_ms,
+                                                      std::string& out, tally& t) {
   flight_entry& f = flight_[index];
   const uint16_t id = id_of(first_sequence_ + index);
   if (f.at == stage::done) {
@@ -131,10 +133,9 @@ inline void outgoing::send_qos0(const delivery& d, uint64_t now_ms, std::string&
   ++t.delivered;
 }
 
-void outgoing::offer(delivery&& d, const limits& l, uint64_t now_ms, std::string* out, bool room,
-                     tally& t) {
-  ++t.queued;
-  // Expired messages make room for this one: those in front at once, the others where it pays.
+// Expired messages make room for this one: those in front at once, the others where it pays.
+[[gnu::noinline]] void outgoing::make_room(const delivery& d, const limits& l, uint64_t now_ms,
+                                           tally& t) {
   const auto full = [&] {
     const uint64_t bytes = queue_bytes_ + d.msg->footprint();
     return queue_.size() >= l.messages_max || bytes > l.bytes_max || bytes > l.memory_max;
@@ -147,11 +148,16 @@ void outgoing::offer(delivery&& d, const limits& l, uint64_t now_ms, std::string
     ++t.expired;
     release(first, t);
   };
-  if (!queue_.empty() && full()) [[unlikely]] {
-    while (!queue_.empty() && queue_.front().msg->expired(now_ms)) look_at_first();
-    if (full() && search_now(this, now_ms))
-      for (size_t n = queue_.size(); n > 0; --n) look_at_first();
-  }
+  if (!full()) return;
+  while (!queue_.empty() && queue_.front().msg->expired(now_ms)) look_at_first();
+  if (full() && search_now(this, now_ms))
+    for (size_t n = queue_.size(); n > 0; --n) look_at_first();
+}
+
+void outgoing::offer(delivery&& d, const limits& l, uint64_t now_ms, std::string* out, bool room,
+                     tally& t) {
+  ++t.queued;
+  if (!queue_.empty()) make_room(d, l, now_ms, t);
   if (d.msg->expired(now_ms)) {
     ++t.expired;
     return release(d, t);

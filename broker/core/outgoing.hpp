@@ -158,6 +158,7 @@ class outgoing {
   bool write_v5(const delivery& d, mqtt::send_form form, std::string& out);
   bool write_with_alias(const delivery& d, mqtt::send_form& form, std::string& out);
   void send_qos0(const delivery& d, uint64_t now_ms, std::string& out, tally& t);
+  void make_room(const delivery& d, const limits& l, uint64_t now_ms, tally& t);
   void enqueue(delivery&& d, const limits& l, tally& t);
 
   client_limits client_;

@@ -18,6 +18,7 @@ struct publisher {
   enum class kind : uint8_t { node, rule, client, peer, copy };
   kind what = kind::node;
   bool traced = false;         // an operator watches this client
+  bool is_answered = false;    // by a node that has shut down since, so no limit may refuse it
   shared_text client_id = {};  // empty unless a client published the message
 
   bool is_client(std::string_view id) const { return !client_id.empty() && client_id.view() == id; }

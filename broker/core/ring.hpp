@@ -34,7 +34,8 @@ class ring {
 
   template <class... A>
   T& emplace_back(A&&... a) {
-    if (size_ == capacity_) grow();
+    if (size_ == capacity_) [[unlikely]]
+      grow();
     T* at = slots_ + ((head_ + size_) & (capacity_ - 1));
     new (at) T{std::forward<A>(a)...};
     ++size_;
@@ -57,12 +58,13 @@ class ring {
  private:
   static constexpr uint32_t first_capacity = 8, kept_capacity_max = 64;
 
-  void release() {
+  [[gnu::noinline]] void release() {
     ::operator delete(slots_);
     slots_ = nullptr;
     capacity_ = head_ = 0;
   }
-  void grow() {
+  // Not inline, so that emplace_back() is.
+  [[gnu::noinline]] void grow() {
     const uint32_t capacity = capacity_ ? capacity_ * 2 : first_capacity;
     T* slots = static_cast<T*>(::operator new(capacity * sizeof(T)));
     for (uint32_t i = 0; i < size_; ++i) {

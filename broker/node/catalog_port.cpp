@@ -98,7 +98,7 @@ void catalog_port::offer_to_logins() {
 std::shared_ptr<api::catalog_calls> catalog_port::calls() {
   auto c = std::make_shared<api::catalog_calls>();
   c->items = [this] { return opened_.load(); };
-  c->has_roles = [this] { return node_.shared_settings()->roles != nullptr; };
+  c->roles = [this] { return node_.shared_settings()->roles; };
   c->product = [this] { return node_.shared_settings()->product; };
   c->on_worker = [this](std::function<void()> f) {
     // First, so that a node that has just joined gets a change at once, too.
@@ -129,8 +129,12 @@ void catalog_port::on_change(const std::vector<catalog::changed>& all) {
   for (const catalog::changed& c : all) {
     if (c.from_here) from_here.push_back(c.bytes);
     const std::string name = name_of(c.key);
-    if (c.key.starts_with("user/") && c.replaces) users.push_back(name);
-    if ((c.key.starts_with("device/") && c.replaces) || c.key.starts_with("client/"))
+    const bool of_user = c.key.starts_with("user/") && c.replaces;
+    const bool of_client =
+        (c.key.starts_with("device/") && c.replaces) || c.key.starts_with("client/");
+    if (of_user || of_client) node_.context().login_changes.note(name);
+    if (of_user) users.push_back(name);
+    if (of_client)
       caf::anon_send(node_.context().registry_for(name),
                      disconnect_client{name, mqtt::reason::not_authorized,
                                        "its credential or its rights have changed"});
@@ -154,10 +158,10 @@ void catalog_port::check_tokens_soon() {
   });
 }
 
-// They connect again, and then they have their new rights.
+// They connect again, and then they have their new rights. Those that are offline lose their wills.
 void catalog_port::disconnect_users(std::vector<std::string> names, operate::client_place from) {
   constexpr size_t most = 1'000;
-  operate::client_query q{.from = std::move(from), .most = most, .connected = true};
+  operate::client_query q{.from = std::move(from), .most = most};
   if (names.size() == 1) q.user = names[0];
   list_clients(node_.context(), std::move(q), [this, names](const operate::client_page& page) {
     const auto users = node_.shared_settings()->users;

@@ -21,14 +21,25 @@ uint64_t now_ms() {
       duration_cast<milliseconds>(steady_clock::now().time_since_epoch()).count());
 }
 
-catalog::verdict to_verdict(const catalog::LoginAnswer& a, const catalog::login& l) {
-  if (!a.allow())
-    return {reason::bad_user_name_or_password, "the login service (access.http) refuses it"};
+catalog::User to_user(const catalog::LoginAnswer& a, const std::string& name) {
   catalog::User u;
-  u.set_name(l.user_name);
+  u.set_name(name);
   u.set_role(a.role());
   *u.mutable_topics() = a.topics();
-  return let_in(u, l);
+  return u;
+}
+
+catalog::verdict to_verdict(const catalog::LoginAnswer& a, const catalog::login& l) {
+  if (a.allow()) return let_in(to_user(a, l.user_name), l);
+  return {reason::bad_user_name_or_password, "the login service (access.http) refuses it"};
+}
+
+// Returns what is wrong with the answer. A field that the node does not know may be meant to forbid
+// something. The parser's own words stay out of the log, since they repeat the text.
+std::string read_answer(const std::string& body, catalog::LoginAnswer& into) {
+  if (api::from_json(body, into) || !into.has_allow())
+    return "its answer is not JSON with allow, and at most role, topics and cacheS beside it";
+  return fault_of_rights(to_user(into, {}));
 }
 
 std::string to_json(const catalog::login& l) {
@@ -61,7 +72,7 @@ login_service::~login_service() {
 
 void login_service::ask(const catalog::login& l, std::function<void(catalog::verdict)> done) {
   const std::string who = l.client_id + '\0' + l.user_name + '\0' + l.password;
-  question q{crypto::hmac_sha256(secret_, who), l, std::move(done)};
+  question q{crypto::hmac_sha256(secret_, who), l, std::move(done), now_ms()};
   std::unique_lock lock(mutex_);
   std::optional<catalog::verdict> now;
   if (const auto* known = remembered_.fresh(q.key, now_ms()))
@@ -94,8 +105,11 @@ void login_service::work(std::stop_token stopping) {
     if (!any || stopping.stop_requested()) return;
     const question q = std::move(waiting_.front());
     waiting_.pop_front();
+    // Its client may have given up, and a service that hangs would get all that have waited.
+    std::optional<catalog::verdict> late;
+    if (now_ms() - q.asked_ms >= options_.timeout_ms()) late = without_service(q);
     lock.unlock();
-    q.done(answer(q));
+    q.done(late ? std::move(*late) : answer(q));
     lock.lock();
   }
 }
@@ -106,11 +120,9 @@ catalog::verdict login_service::answer(const question& q) {
       api::call(place, "POST", path, to_json(q.who),
                 std::chrono::milliseconds(options_.timeout_ms()), {}, {.ca = options_.ca()});
   catalog::LoginAnswer a;
-  const std::string fault =
-      !reply.ok() ? std::string(reply.status().message())
-      : reply->status != 200
-          ? "status " + std::to_string(reply->status)
-          : api::from_answer(reply->body, a).value_or(a.has_allow() ? "" : "it has no \"allow\"");
+  const std::string fault = !reply.ok()            ? std::string(reply.status().message())
+                            : reply->status != 200 ? "status " + std::to_string(reply->status)
+                                                   : read_answer(reply->body, a);
   const std::lock_guard lock(mutex_);
   if (fault.empty()) {
     remembered_.answered(q.key, a, now_ms());

@@ -32,6 +32,7 @@ class login_service final : public catalog::service {
     std::string key;  // what `remembered_` knows it by
     catalog::login who;
     std::function<void(catalog::verdict)> done;
+    uint64_t asked_ms = 0;
   };
   void work(std::stop_token stopping);
   catalog::verdict answer(const question& q);

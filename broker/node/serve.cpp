@@ -1,5 +1,7 @@
 #include "broker/node/serve.hpp"
 
+#include <absl/strings/ascii.h>
+#include <absl/strings/escaping.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -13,10 +15,10 @@
 #include <iostream>
 #include <mutex>
 #include <optional>
-#include <random>
 #include <thread>
 #include <utility>
 
+#include "base/crypto.hpp"
 #include "base/log.hpp"
 #include "base/log_writer.hpp"
 #include "base/version.hpp"
@@ -65,11 +67,7 @@ void raise_open_files() {
 }
 
 std::string random_id() {
-  static thread_local std::mt19937_64 random{std::random_device{}()};
-  char text[33];
-  std::snprintf(text, sizeof text, "%016llX%016llX", static_cast<unsigned long long>(random()),
-                static_cast<unsigned long long>(random()));
-  return text;
+  return absl::AsciiStrToUpper(absl::BytesToHexString(crypto::random_bytes(16)));
 }
 
 std::vector<listener_config> to_listeners(const config& c) {
@@ -121,6 +119,17 @@ void log_openness(const config& c) {
   else if (!c.access().enforce())
     log::warn("everything_allowed",
               {{"why", "access.enforce is off: the node only tells what the roles would refuse"}});
+}
+
+// The file of a secret may have changed where no key of the configuration has.
+void reload_product_keys(node& n, const config& c, operate::reload_outcome& told) {
+  settings s = *n.shared_settings();
+  const auto keys = to_product_keys(c);
+  if (!keys || !s.product || keys->has_secrets_of(*s.product)) return;
+  s.product = keys;
+  n.put(std::move(s));
+  check_rights(n.context());
+  told.changed.push_back({"product.keys", "secrets", "read again", operate::in_force::at_once});
 }
 
 // A running node, whose parts are stopped in the order that loses nothing.
@@ -186,6 +195,7 @@ absl::Status service::start() {
   if (auto s = node_.open(); !s.ok()) return s;
   if (auto s = open_store(); !s.ok()) return s;
   if (auto s = catalog_.open(config_); !s.ok()) return s;
+  node_.context().starting = true;
   node_.start_core();
   node_.restore_sessions();
   backend_.emplace(config_, node_.context(), node_.system(), node_.ingress());
@@ -202,6 +212,7 @@ absl::Status service::start() {
   if (!node_.has_joined()) return absl::OkStatus();  // it has to stop before it has begun
   if (catalog_.catch_up())
     if (auto s = rules_->refresh(); !s.ok()) return s;
+  node_.context().starting = false;
   begin_last_wills(node_);
   if (auto s = node_.start_listeners(); !s.ok()) return s;
   log_openness(config_);
@@ -262,13 +273,8 @@ absl::Status service::start_health(std::shared_ptr<const api::provider> known) {
 
 // For backends of the replaced product.
 absl::Status service::start_product(const std::shared_ptr<const api::provider>& known) {
-  const auto& configured = config_.product();
-  proto::Http options = config_.http();
-  options.set_address(configured.address());
-  options.clear_tls();
-  if (configured.has_tls()) *options.mutable_tls() = configured.tls();
   auto server = api::http_server::start(
-      options,
+      product::to_http(config_),
       product::make_openapi(
           {.ask = [this](api::request r,
                          api::respond done) { routes_.dispatch(std::move(r), std::move(done)); },
@@ -382,12 +388,14 @@ void service::reload() {
     configuration::note_run(config_.node().data_dir(), reloader_.now());
     in_force_ = std::make_shared<const loaded_config>(reloader_.now());
     reload_certificates(outcome);
+    reload_product_keys(node_, reloader_.now().values, outcome);
     // Keys of web tokens, too, may have changed where no key of the configuration has.
     if (auto s = catalog_.open(reloader_.now().values); !s.ok())
       outcome.warnings.push_back(std::string(s.message()));
     // The files of its keys may have changed, too.
-    for (const auto& server : {http_.get(), health_.get(), product_.get()})
+    for (const auto& server : {http_.get(), health_.get()})
       if (server) server->change(reloader_.now().values.http());
+    if (product_) product_->change(product::to_http(reloader_.now().values));
   }
   refused_ = !outcome.faults.empty();
   log_reload(outcome);

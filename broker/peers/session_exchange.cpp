@@ -177,6 +177,7 @@ bool session_exchange::take(const proto::Delayed& d, std::string_view message) {
   router& r = router::of_this_thread();
   r.add(parts_.node, {std::move(f.msg), core::incoming::no_slot, {}, d.wait_s()});
   r.send_unanswered(parts_.node, {.what = core::publisher::kind::client,
+                                  .is_answered = true,
                                   .client_id = core::shared_text(d.client_id())});
   return true;
 }

@@ -147,6 +147,17 @@ api::router make_openapi(node_side node) {
   return r;
 }
 
+proto::Http to_http(const proto::Config& c) {
+  // The SDKs put a message of up to 64 KiB into the query, with three characters for a byte.
+  constexpr uint32_t header_bytes_min = 256 << 10;
+  proto::Http options = c.http();
+  options.set_address(c.product().address());
+  options.set_header_bytes_max(std::max(options.header_bytes_max(), header_bytes_min));
+  options.clear_tls();
+  if (c.product().has_tls()) *options.mutable_tls() = c.product().tls();
+  return options;
+}
+
 api::response in_form_of_the_product(api::response r) {
   api::Error e;
   if (r.status < 400 || r.body.find("\"RequestId\"") != std::string::npos ||

@@ -1,7 +1,7 @@
 // Answers the SDKs of the replaced product at product.address (docs/product.md): finds out who
 // calls, checks the signature and runs the action.
 //
-//   http_server::start(options, make_openapi(node), in_form_of_the_product);
+//   http_server::start(to_http(config), make_openapi(node), in_form_of_the_product);
 #pragma once
 
 #include "broker/api/route_table.hpp"
@@ -10,6 +10,8 @@
 namespace dunlin::product {
 
 api::router make_openapi(node_side node);
+// The options of its server: those of the HTTP API, with the address and certificates of `product`.
+proto::Http to_http(const proto::Config& c);
 
 // Errors that the HTTP server makes itself. The SDKs fail on any other form.
 api::response in_form_of_the_product(api::response r);

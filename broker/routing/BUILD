@@ -85,6 +85,7 @@ dunlin_library(
         ":actors",
         "//base:stable_hash",
         "//base:wall_clock",
+        "//broker/access:login_changes",
         "//broker/guard:node_guard",
         "//broker/guard:reactor_watch",
         "//broker/mqtt:topic",

@@ -103,6 +103,7 @@ struct connect_request {
   bool user_is_checked = false;                // it is not only what the client says
   access::role_ptr role;                       // null: it may do everything
   std::shared_ptr<const access::tokens> with;  // that gave it the role; null: none
+  uint64_t changes_seen = 0;                   // login_changes::count() before it was checked
   listener_ptr listener;
   bool clean_start = true;
   bool assigned_id = false;         // the node made the client ID

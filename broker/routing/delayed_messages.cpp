@@ -10,7 +10,7 @@ namespace dunlin {
 namespace {
 
 constexpr size_t due_per_turn = 256;
-constexpr uint64_t full_disk_pause_ms = 1000;
+constexpr uint64_t pause_ms = 100;
 
 }  // namespace
 
@@ -31,7 +31,7 @@ bool delayed_messages::has_room(size_t bytes) const {
 
 bool delayed_messages::keep(const publish_item& item, const core::publisher& from) {
   core::delayed::entry e{item.msg, from};
-  if (!has_room(e.footprint())) return false;
+  if (!from.is_answered && !has_room(e.footprint())) return false;
   const uint64_t due_ms = home_.now_ms() + item.delay_s * 1000ull;
   if (disk_.is_there()) {
     const uint64_t number = disk_.new_number();
@@ -73,9 +73,9 @@ std::vector<core::delayed::entry> delayed_messages::take_due() {
   auto& count = home_.count();
   std::vector<core::delayed::entry> due;
   last_due_ = 0;
-  // Their publishers have their acknowledgements, so the store must not refuse these messages.
-  if (node_.disk && node_.disk->count().refuses) {
-    home_.timers().set(timer_, home_.now_ms() + full_disk_pause_ms);
+  // Their publishers have their acknowledgements, so they wait until every receiver can get them.
+  if (node_.starting || (node_.disk && node_.disk->count().refuses)) {
+    home_.timers().set(timer_, home_.now_ms() + pause_ms);
     return due;
   }
   for (size_t n = 0; n < due_per_turn && messages_.due_ms() <= home_.now_ms(); ++n) {

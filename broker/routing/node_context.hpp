@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "base/stable_hash.hpp"
+#include "broker/access/login_changes.hpp"
 #include "broker/guard/node_guard.hpp"
 #include "broker/guard/reactor_watch.hpp"
 #include "broker/mqtt/topic.hpp"
@@ -35,11 +36,13 @@ struct node_context : present_settings {
   absl::flat_hash_map<std::string, rules::status_actor> status_rules;  // by group ID
   std::atomic<uint32_t> offline_sessions{0};
   std::atomic<uint32_t> sessions_lost{0};  // with their node, which shuts down
+  std::atomic<bool> starting{false};       // it does not know yet all who want a message
   std::atomic<bool> draining{false};
   std::atomic<bool> joined{false};          // it has all that the other nodes had for it
   std::atomic<uint32_t> nodes_away{0};      // whose stored sessions will be back
   std::unique_ptr<store::node_store> disk;  // null: sessions end with the process
   guard::node_guard guard;
+  access::login_changes login_changes;
   reactor_watch::all watches;  // by the reactor's index
   operate::traces traces;
   operate::client_events events;

@@ -174,6 +174,7 @@ void outbox::send_pending(session_target& t, uint64_t page, uint32_t shard) {
   const auto n = static_cast<uint32_t>(t.pending.size());
   home_.count().published.add(n);
   t.status->arriving.fetch_add(n);
+  if (page == 0) t.usual = n;
   deliver d{{}, page, shard, t.generation, std::exchange(t.read_ns, 0)};
   d.items.swap(t.pending);
   caf::anon_send(t.who, std::move(d));

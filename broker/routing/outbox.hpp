@@ -78,6 +78,7 @@ class batch_end {
   // The publisher has to wait for one more receiver. Returns the ID for outbox::obligation_met();
   // 0: nobody waits for this batch.
   uint64_t add_obligation();
+  bool is_awaited() const { return publisher_ != nullptr; }
 
  private:
   friend class outbox;
@@ -116,8 +117,8 @@ class outbox {
   // Adds a message for a session. If another subscription has brought the same message, the two are
   // merged: the higher QoS and all subscription identifiers (MQTT 5.0 section 3.3.4). `expected`:
   // how many messages the batch may still bring.
-  void add(session_target& t, const mqtt::message_ptr& msg, uint8_t qos, bool retain, uint32_t id,
-           size_t expected) {
+  [[gnu::always_inline]] void add(session_target& t, const mqtt::message_ptr& msg, uint8_t qos,
+                                  bool retain, uint32_t id, size_t expected) {
     begin(t, expected);
     if (core::delivery* d = t.plain_delivery_of(msg)) {
       if (qos > d->qos) d->qos = qos;
@@ -194,7 +195,7 @@ class outbox {
   // should still be in the cache.
   static constexpr uint32_t deliveries_max = 256;
 
-  void begin(session_target& t, size_t expected) {
+  [[gnu::always_inline]] void begin(session_target& t, size_t expected) {
     if (t.in_batch) return;
     t.queue = t.status->queue.load(std::memory_order_relaxed);
     if (t.in_chunk && !t.pending.empty()) {

@@ -1,22 +1,27 @@
 #include "broker/routing/store_target.hpp"
 
+#include <algorithm>
+
 #include "broker/routing/outbox.hpp"
 
 namespace dunlin {
 
 void store_target::take_noted(batch_end& b, std::span<const publish_item> items) {
   const size_t before = next_.add.size();
+  if (before == 0) next_.add.reserve(std::max(noted_.size(), usual_));
+  const bool owed = items.empty() || !b.is_awaited();
   for (const place& p : noted_) {
     core::delivery& d = p.to->pending[p.index];
     if (d.qos == 0) continue;
     d.stored = true;
-    next_.add.push_back({p.to->queue, d});
+    next_.add.push_back({p.to->queue, d, owed});
   }
   noted_.clear();
   if (next_.add.size() == before) return;
   const uint64_t id = b.add_obligation();
   if (id == 0) return;
   source& s = sources_.emplace_back(source{id, {}});
+  s.slots.reserve(items.size());
   // Both lists have the order in which the messages were published.
   auto next = next_.add.begin() + static_cast<std::ptrdiff_t>(before);
   for (const publish_item& i : items) {
@@ -28,6 +33,7 @@ void store_target::take_noted(batch_end& b, std::span<const publish_item> items)
 
 void store_target::send_request() {
   const uint64_t number = ++last_request_;
+  usual_ = next_.add.size();
   open_.emplace(number, std::exchange(sources_, {}));
   node_.disk->write(std::exchange(next_, {}),
                     [&home = home_, self = std::weak_ptr(self_), number](bool stored) {

@@ -72,6 +72,7 @@ class store_target {
   std::vector<source> sources_;                              // of next_
   absl::flat_hash_map<uint64_t, std::vector<source>> open_;  // by the request's number
   uint64_t last_request_ = 0;
+  size_t usual_ = 0;  // how many entries it had
   // The store may answer when the shard has ended.
   const std::shared_ptr<store_target*> self_ = std::make_shared<store_target*>(this);
 };

@@ -142,7 +142,8 @@ void apply_changed_rights(session& s) {
   const auto role = present_role(s, who.user_name);
   const bool connected = s.connection() != nullptr;
   if (!role) {
-    if (!connected) return;
+    // Of other users nothing is known while their clients are offline.
+    if (!connected && !s.client_side().has_configured_user()) return;
     drop_will(s);
     return s.disconnect(departure::by_server, reason::not_authorized,
                         "its user or its role is gone");
@@ -165,6 +166,15 @@ void apply_rights(session& s, const connect_request& r) {
   const std::string_view user = r.user_is_checked ? std::string_view(r.user_name) : "";
   const std::string lost = end_forbidden(s, access::rights(r.role, {s.client_id(), user}));
   if (!lost.empty() || s.connects().out_of_step()) drop_unwanted(s);
+}
+
+void catch_up_with_changes(session& s, const connect_request& r) {
+  const access::login_changes& changes = s.node().login_changes;
+  const bool all = changes.has_all_since(r.changes_seen);
+  if (all || s.node().guard.ban_list.any()) s.send(&s, check_ban{all});
+  if (r.with && (changes.has_since(r.user_name, r.changes_seen) ||
+                 changes.has_since(r.client_id, r.changes_seen)))
+    s.send(&s, disconnect_client{{}, reason::not_authorized, "its user has changed"});
 }
 
 std::function<bool(std::string_view)> may_inherit(session& s, std::string_view former_user) {

@@ -17,6 +17,8 @@ class session;
 void apply_changed_rights(session& s);
 // The client of a session that was kept has connected, and has no answer yet.
 void apply_rights(session& s, const connect_request& r);
+// The client has connected: lets the session look at bans and rights that came after its CONNECT.
+void catch_up_with_changes(session& s, const connect_request& r);
 
 // Which topics and filters the session may take from another one of its client, which this user
 // had. Empty: none, because it is another user's.

@@ -55,7 +55,10 @@ void client::connect(const connect_request& r) {
   problem_information_ = r.problem_information;
   is_bridge_ = r.bridge;
   keep_alive_s_ = r.keep_alive_s;
-  user_is_checked_ = r.user_is_checked;
+  const auto& users = session_.node().in_force().users;
+  user_ = r.user_is_checked ? user_kind::other : user_kind::unchecked;
+  if (r.user_is_checked && !r.with && users && users->has(r.user_name))
+    user_ = user_kind::configured;
   login_ = dunlin::login::of(session_, *this, r);
 }
 
@@ -164,7 +167,7 @@ void client::end_read(read_acks& acks, uint64_t began_ns) {
 }
 
 // Inline, like on_publish(): it runs once for each packet.
-inline bool client::handle(const mqtt::frame& f, read_acks& acks) {
+[[gnu::always_inline]] inline bool client::handle(const mqtt::frame& f, read_acks& acks) {
   session_.home().count().packets_received[f.type].add();
   switch (f.type) {
     case packet_type::publish:
@@ -236,7 +239,7 @@ inline bool client::on_publish(const mqtt::frame& f) {
 }
 
 // False: the packet is a fault of the client, and its connection has ended.
-inline bool client::is_allowed(mqtt::publish& p) {
+[[gnu::always_inline]] inline bool client::is_allowed(mqtt::publish& p) {
   if (is_v5(session_)) {
     if (!p.props.subscription_identifiers.empty())
       return fail(reason::protocol_error, "a client's PUBLISH with a subscription identifier");

@@ -101,6 +101,9 @@ void deliveries::take(deliver& d, bool ended) {
   }
   count(t);
   s.status().arriving.fetch_sub(arrived);
+  // When memory is short, also a message that the client could get at once goes to the disk_queue.
+  if (c && s.status().is_stored() && to_client.in_flight() == 0) [[unlikely]]
+    pump();
   update_flow();
 }
 

@@ -66,7 +66,7 @@ void store_messages(session_base& s, std::vector<core::delivery>& all) {
     if (d.stored || d.qos == 0) continue;
     d.msg = d.msg->under(d.msg->topic());  // the store may have this one for other sessions
     d.stored = true;
-    r.add.push_back({queue_of(s), d});
+    r.add.push_back({queue_of(s), d, true});
   }
   if (!r.add.empty()) write(s, std::move(r));
 }
@@ -82,7 +82,7 @@ bool store_copy(session_base& s, core::session_copy& c) {
   for (core::copied& m : c.messages) {
     if (m.d.stored || m.d.qos == 0 || m.at != core::outgoing::stage::published) continue;
     m.d.stored = true;
-    r.add.push_back({queue_of(s), m.d});
+    r.add.push_back({queue_of(s), m.d, true});
   }
   if (!r.add.empty() || !r.changes.empty()) write(s, std::move(r));
   return is_new;

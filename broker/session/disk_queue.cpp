@@ -15,7 +15,8 @@ constexpr size_t page_messages = 500;
 // core::outgoing gets the next page when it has fewer messages than this.
 constexpr size_t few = 250;
 // While the client is connected, it mostly takes the newest messages soon.
-constexpr size_t in_memory_connected = 5000;
+constexpr size_t in_memory_connected = 5000, in_memory_offline = 50;
+constexpr uint64_t large_bytes = 256 << 10;  // see receiver_status::large_queue
 
 store::node_store::queues& queues_of(session_base& s) {
   return s.node().disk->long_queues(s.home().index());
@@ -67,6 +68,8 @@ void disk_queue::end() {
   const auto when_empty = std::move(rest_->when_empty);
   queues_of(session_).erase(session_.status().queue);
   rest_ = nullptr;
+  // One that moves is all in memory now, and counts as large until it has gone.
+  if (when_empty.empty()) session_.status().large_queue.store(false, std::memory_order_relaxed);
   for (const auto& f : when_empty) f();
 }
 
@@ -79,6 +82,11 @@ void disk_queue::restore(std::vector<core::long_queue::stored> all, size_t sent)
   begin();
   rest_->sent = std::min(sent, all.size());
   for (core::long_queue::stored& s : all) rest_->waiting.add(std::move(s));
+  note_size();
+}
+
+void disk_queue::note_size() {
+  if (bytes() > large_bytes) session_.status().large_queue.store(true, std::memory_order_relaxed);
 }
 
 // -- new messages -------------------------------------------------------------
@@ -91,16 +99,21 @@ size_t disk_queue::in_memory_max() const {
 bool disk_queue::take(core::delivery& d, const core::outgoing::limits& l, uint64_t now_ms,
                       core::tally& t) {
   const core::outgoing& first = session_.state().to_client;
-  if (!d.stored || d.share || (!rest_ && first.queued_messages() < in_memory_max())) return false;
-  ++t.queued;
+  if (!d.stored || d.share) return false;
   const size_t size = d.msg->footprint();
+  if (!rest_ && first.queued_messages() < in_memory_max() &&
+      first.queued_bytes() + size <= l.memory_max)
+    return false;
+  ++t.queued;
   const auto is_full = [&](const room& gone) {
     return first.queued_messages() + messages() - gone.messages >= l.messages_max ||
            first.queued_bytes() + bytes() + size - gone.bytes > l.bytes_max;
   };
   if (rest_ && is_full({})) drop_expired(t);
   const bool full = is_full({}) && is_full(taken_by_expired(first, now_ms));
-  const bool no_memory = rest_ && rest_->waiting.bytes_in_memory() + size > l.memory_max;
+  // Otherwise the message leaves the memory before its publisher hears of it.
+  const bool no_memory = rest_ && rest_->waiting.bytes_in_memory() + size > l.memory_max &&
+                         session_.node().disk->count().refuses;
   uint64_t core::tally::*end = nullptr;
   if (d.msg->expired(now_ms))
     end = &core::tally::expired;
@@ -155,8 +168,14 @@ void disk_queue::remove(const std::vector<uint64_t>& numbers, uint64_t& counted)
 
 void disk_queue::let_go() {
   if (!rest_) return;
-  auto all = rest_->waiting.to_let_go(session_.connection() ? in_memory_connected
-                                                            : in_memory_max() / 10 + 1);
+  note_size();
+  const bool connected = session_.connection() != nullptr;
+  const guard::kept_memory& kept = session_.node().guard.kept;
+  const bool at_once =
+      kept.is_short() || rest_->waiting.bytes_in_memory() > kept.queue_max(connected);
+  auto all = rest_->waiting.to_let_go(at_once     ? 1
+                                      : connected ? in_memory_connected
+                                                  : in_memory_offline);
   if (all.empty()) return;
   // The store has got the messages before, so they have their numbers when it answers.
   const auto tell = later<std::vector<uint64_t>>(
@@ -173,6 +192,7 @@ void disk_queue::numbered(const std::vector<uint64_t>& numbers) {
   core::tally t{.refused = rest_->waiting.let_go(numbers, session_.node().disk->clock_ms())};
   deliveries_.count(t);
   end_if_empty();
+  if (!numbers.empty()) let_go();  // more may have come meanwhile
 }
 
 // -- messages for the client --------------------------------------------------

@@ -53,6 +53,7 @@ class disk_queue {
   void begin();
   void end();
   void end_if_empty();
+  void note_size();
   void drop_expired(core::tally& t);
   void remove(const std::vector<uint64_t>& numbers, uint64_t& counted);
   void give(std::vector<core::delivery> all);

@@ -169,6 +169,7 @@ class handshake final : public net::consumer {
       return refuse(v, m->code, m->why, answer);
     }
     const auto& c = *std::get_if<mqtt::connect>(&result);
+    changes_seen_ = node_.login_changes.count();
     client_id_ = c.client_id;
     user_name_ = c.user_name.value_or("");
     packet_bytes_max_ = c.props.maximum_packet_size.value_or(~0u);
@@ -355,6 +356,7 @@ class handshake final : public net::consumer {
   void accept(const mqtt::connect& c, const identity& who) {
     auto r = to_request(c, node_.limits(), conn_->reactor().now_ms());
     r->listener = listener_;
+    r->changes_seen = changes_seen_;
     if (who.proof) {
       r->enhanced = true;
       r->authentication_data = *who.proof;
@@ -402,6 +404,7 @@ class handshake final : public net::consumer {
   listener_ptr listener_;
   std::string client_id_, user_name_;  // of the CONNECT, for the log
   uint64_t due_ms_ = 0;
+  uint64_t changes_seen_ = 0;  // as in connect_request
   net::member_timer<&handshake::look_at_time> timer_{*this};
   std::shared_ptr<exchange> exchange_;
   std::shared_ptr<late_check> check_;

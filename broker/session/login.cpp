@@ -22,7 +22,7 @@ constexpr uint64_t notice_ms = 300'000;  // before a token ends, its client hear
 
 core::topic_user client::checked_user() const {
   core::topic_user who = session_.user();
-  if (!user_is_checked_) who.user_name = {};
+  if (user_ == user_kind::unchecked) who.user_name = {};
   return who;
 }
 

@@ -5,6 +5,7 @@
 #include "base/log.hpp"
 #include "broker/session/changed_rights.hpp"
 #include "broker/session/disk_copy.hpp"
+#include "broker/session/disk_queue.hpp"
 #include "broker/session/session.hpp"
 #include "broker/session/subscriptions.hpp"
 #include "broker/session/wills.hpp"
@@ -33,18 +34,25 @@ session_move::session_move(session& s, peer_actor other)
 
 void session_move::take_step(session& s, const transfer& t) {
   const Transfer::Step step = t.what->step();
+  // The step comes again when the whole queue is in memory. A clean start needs none of it.
+  const auto again = [who = caf::actor_cast<session_actor>(&s), t] { caf::anon_send(who, t); };
+  if (!t.what->clean_start() && disk_queue(s, s.deliveries()).when_all_is_in_memory(again)) {
+    if (step == Transfer::TAKE)
+      s.send(t.other, transfer{{}, moving::make_step(s.client_id(), Transfer::WAIT).what});
+    return;
+  }
   if (step == Transfer::TAKE || step == Transfer::CLAIM) return give_up_client(s, t);
   if (step == Transfer::STATE && (t.what->merge() || !s.moves())) return merge(s, t);
   if (step == Transfer::OFFER && !s.moves()) begin(s, t.other);
-  if (s.move() && !t.what->merge()) s.move()->on(t);
+  if (s.move_ && !t.what->merge()) s.move_->on(t);
 }
 
 // A session that moves on at once still knows what must not come again.
 session_move& session_move::begin(session& s, const peer_actor& other) {
-  if (!s.move()) s.move() = std::make_unique<session_move>(s, other);
-  s.move()->other_ = other;
-  s.move()->end_timer_.cancel();
-  return *s.move();
+  if (!s.move_) s.move_ = std::make_unique<session_move>(s, other);
+  s.move_->other_ = other;
+  s.move_->end_timer_.cancel();
+  return *s.move_;
 }
 
 void session_move::on(const transfer& t) {
@@ -203,7 +211,7 @@ void session_move::expect_another() {
 }
 
 void session_move::end() {
-  if (!awaits_node_) return session_.move().reset();
+  if (!awaits_node_) return session_.move_.reset();
   awaits_node_ = session_.node().nodes_away > 0;
   side_.save_memory();
   session_.home().timers().set(end_timer_, session_.home().now_ms() + late_max_ms);

@@ -166,10 +166,13 @@ bool registry::gives_way(const std::string& client_id) const {
   return relocations_->leaves(client_id);
 }
 
-std::vector<std::string> registry::some_sessions(size_t most) const {
+std::vector<std::string> registry::some_sessions(size_t most, size_t large_max) const {
   std::vector<std::string> ids;
+  size_t large = 0;
   for (uint32_t slot = 0; slot < slot_count && ids.size() < most; ++slot)
-    sessions_.for_each_in(slot, [&](const registry_entry& e) { ids.emplace_back(e.client_id()); });
+    sessions_.for_each_in(slot, [&](const registry_entry& e) {
+      if (!e.status()->large_queue || ++large <= large_max) ids.emplace_back(e.client_id());
+    });
   return ids;
 }
 

@@ -42,8 +42,8 @@ class registry : public pinned<registry_actor::base> {
   void open(open_session& o);
   // Gives the connection to the client's session here, or to a new one.
   void open_here(open_session& o);
-  // The client IDs of so many sessions, or a few more.
-  std::vector<std::string> some_sessions(size_t most) const;
+  // The client IDs of so many sessions, or a few more. At most `large_max` have a large queue.
+  std::vector<std::string> some_sessions(size_t most, size_t large_max) const;
   // The client has connected to another node, which gets what its session has here.
   bool gives_way(const std::string& client_id) const;
   // Ends the session, unless its client has connected again since.

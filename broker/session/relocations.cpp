@@ -73,7 +73,7 @@ void relocations::on(const hand_over_sessions& h) {
 
 void relocations::push_all() {
   const std::vector<node> takers = side_.takers();
-  for (const std::string& client_id : registry_.some_sessions(pushed_at_once)) {
+  for (const std::string& client_id : registry_.some_sessions(pushed_at_once, large_at_once)) {
     const registry_entry* e = registry_.find(client_id);
     if (!e || side_.leaves(client_id)) continue;
     if (takers.empty()) {

@@ -45,7 +45,8 @@ class relocations final : private moving::registry_side::effects {
   bool leaves(const std::string& client_id) const { return side_.leaves(client_id); }
 
  private:
-  static constexpr size_t pushed_at_once = 1000;
+  // Few with a large queue: both nodes hold it in memory, and short ones should not wait for it.
+  static constexpr size_t pushed_at_once = 1000, large_at_once = 4;
   // When a split ends, the other nodes are found within this time after the first one.
   static constexpr uint64_t finding_ms = 3000;
 

@@ -102,14 +102,7 @@ session::behavior_type session::handlers() {
             if (!running_->connection())
               running_->deliveries_.return_unsent(core::share_of(r.group.view(), r.filter.view()));
           },
-          [](const transfer& t) {
-            // It comes again when the whole queue is in memory.
-            const auto again = [who = caf::actor_cast<session_actor>(running_), t] {
-              caf::anon_send(who, t);
-            };
-            if (!disk_queue(*running_, running_->deliveries_).when_all_is_in_memory(again))
-              session_move::take_step(*running_, t);
-          },
+          [](const transfer& t) { session_move::take_step(*running_, t); },
           [](const fence_passed&) {
             if (running_->move_) running_->move_->answered(moving::taken);
           },
@@ -231,14 +224,13 @@ void session::begin(attach_connection& a) {
   if (had_will || state_.has_will()) share_will(*this);
   if (a.connection->closed()) {
     drop_will(*this);
-    return keep_or_end();
+    return keep_or_end(false);
   }
   connection_ = std::move(a.connection);
   client_.connect(r);
   status_.online.store(true);
   store_head(*this);
-  if (node_.guard.ban_list.any())
-    send(this, check_ban{});  // it may have been banned since its CONNECT
+  catch_up_with_changes(*this, r);
   if (node_.traces.any()) [[unlikely]]
     if (auto t = trace_ ? nullptr : node_.traces.find(client_id(), home().now_ms()))
       trace_ = std::make_unique<tracer>(*this, std::move(t));  // it began before its client came
@@ -294,7 +286,8 @@ void session::disconnect(departure how, reason code, std::string_view why) {
   const bool lost = how == departure::lost || code == reason::keep_alive_timeout;
   const bool due = state_.has_will() && (state_.expiry_s() == 0 || state_.last_will().delay_s == 0);
   if (!lost && due) publish_will(*this);
-  keep_or_end();
+  // A client that has only changed its connection, or has to, does not count as offline.
+  keep_or_end(how == departure::taken_over || node_.draining.load());
   // What is in flight stays for the client to come back [MQTT-4.8.2-4]; what it never saw goes to
   // members that are there.
   if (!state_.shares() || phase_ == phase::closing) return;
@@ -302,10 +295,10 @@ void session::disconnect(departure how, reason code, std::string_view why) {
   deliveries_.return_unsent(0);
 }
 
-void session::keep_or_end() {
+void session::keep_or_end(bool beyond_limit) {
   state_.disconnected(home().now_ms());
   const bool room = node_.offline_sessions.load() < node_.limits().offline_sessions_max();
-  const bool stays = state_.expiry_s() > 0 && room;
+  const bool stays = state_.expiry_s() > 0 && (room || beyond_limit);
   if (stays) {
     wait_for_client();
     return store_head(*this);

@@ -41,7 +41,7 @@ class session final : public session_base {
   client& client_side() { return client_; }
   // Null unless the session moves, or may still get messages twice because of another session of
   // its client.
-  std::unique_ptr<session_move>& move() { return move_; }
+  const session_move* move() const { return move_.get(); }
   bool moves() const { return move_ && is_moving(); }
 
   // -- the two doors of its state, while it has no client --
@@ -72,6 +72,8 @@ class session final : public session_base {
   operate::session_facts facts() const;  // for operators
 
  private:
+  friend class session_move;  // begins and ends itself
+
   void handled() override { end_call(); }
   static behavior_type handlers();
 
@@ -85,7 +87,7 @@ class session final : public session_base {
   void enter(phase p);
   void on_timer();
   void look_at_time();
-  void keep_or_end();
+  void keep_or_end(bool beyond_limit);  // of limits.offline_sessions_max
   void release_itself();
   void discard_state();
 

@@ -11,7 +11,7 @@
 
 namespace dunlin {
 
-void publish_will(session& s) {
+void publish_will(session_base& s) {
   node_context& node = s.node();
   mqtt::message_ptr msg = s.state().take_will(s.home().now_ms());
   share_will(s);
@@ -38,7 +38,7 @@ void publish_will(session& s) {
   in.end_read(batches);
 }
 
-void publish_due_will(session& s) {
+void publish_due_will(session_base& s) {
   if (!s.node().clustered || s.node().draining) return publish_will(s);
   auto copy = std::make_shared<const core::will>(s.state().last_will());
   s.send(s.node().registry_for(s.client_id()),
@@ -59,13 +59,13 @@ void take_will_answer(session& s, uint32_t question) {
                "its will was published while this node stood still, so it has to connect again");
 }
 
-void drop_will(session& s) {
+void drop_will(session_base& s) {
   if (!s.state().has_will()) return;
   s.state().forget_will();
   share_will(s);
 }
 
-void share_will(session& s) {
+void share_will(session_base& s) {
   node_context& node = s.node();
   if (!node.clustered && !node.disk) return;
   keep_will w{std::string(s.client_id()), nullptr};

@@ -9,17 +9,18 @@
 namespace dunlin {
 
 class session;
+class session_base;
 
-void publish_will(session& s);
+void publish_will(session_base& s);
 // The client is lost, and its will is due. In a cluster the registry finds out first whether the
 // client is at another node by now (lost_clients.hpp).
-void publish_due_will(session& s);
+void publish_due_will(session_base& s);
 // What the registry says of the will. `question`: one of those in moving::question that end with
 // "will".
 void take_will_answer(session& s, uint32_t question);
 // The client does not want it to be published any more.
-void drop_will(session& s);
+void drop_will(session_base& s);
 // Gives the will to the disk and to another node, or tells them that there is none any more.
-void share_will(session& s);
+void share_will(session_base& s);
 
 }  // namespace dunlin

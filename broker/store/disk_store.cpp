@@ -1,10 +1,14 @@
 #include "broker/store/disk_store.hpp"
 
+#include <sched.h>
+
 #include <algorithm>
 #include <chrono>
+#include <cstdlib>
 #include <deque>
 #include <filesystem>
 #include <iterator>
+#include <optional>
 #include <system_error>
 #include <utility>
 
@@ -20,21 +24,33 @@ namespace {
 using clock = std::chrono::steady_clock;
 
 constexpr std::chrono::milliseconds retry_interval{500};
-constexpr std::chrono::seconds alive_interval{60}, room_interval{1};
+constexpr std::chrono::seconds room_interval{1};
+constexpr int64_t alive_interval_ms = 60'000;
 // One write has about so many bytes: what comes meanwhile waits for it.
 constexpr size_t batch_bytes_max = 16 << 20;
+
+int64_t broker_ms() {
+  return std::chrono::duration_cast<std::chrono::milliseconds>(clock::now().time_since_epoch())
+      .count();
+}
+
+// The thread does not take a core from the reactor that wakes it. Where cores are few, its groups
+// are larger then, and more messages are acknowledged before they have to be written.
+void let_others_finish() {
+  static thread_local const int once = [] {
+    const sched_param none{};
+    return ::sched_setscheduler(0, SCHED_BATCH, &none);
+  }();
+  (void)once;
+}
 
 class disk_store final : public node_store {
  public:
   explicit disk_store(disk_options o)
       : path_(o.path),
         limits_(o.sync),
-        db_(files_at(std::move(o.path), std::move(o.sync), o.env)),
-        ledger_(clock_ms_, [this](const auto& numbers) {
-          found_messages all = find_messages(db_, numbers, clock_ms_);
-          last_read_ = all.status;
-          return std::move(all.messages);
-        }) {}
+        wall_ms_(o.wall_ms ? std::move(o.wall_ms) : wall_clock_ms),
+        db_(files_at(std::move(o.path), std::move(o.sync), o.env)) {}
 
   absl::Status open();
   absl::Status repair(const absl::Status& damage) {
@@ -42,9 +58,9 @@ class disk_store final : public node_store {
     return db_.recover();
   }
   std::vector<stored_session> load() override { return std::exchange(loaded_, {}); }
-  kept_messages& kept() override { return ledger_.kept(); }
-  uint64_t new_queue() override { return ledger_.new_queue(); }
-  int64_t clock_ms() const override { return clock_ms_; }
+  kept_messages& kept() override { return ledger_->kept(); }
+  uint64_t new_queue() override { return ledger_->new_queue(); }
+  int64_t clock_ms() const override { return ledger_->clock_ms(); }
   void write(request r, answer done) override {
     const bool may_wait = r.add.empty() && r.changes.empty() && !done;
     count_.requests.fetch_add(1, std::memory_order_relaxed);
@@ -69,24 +85,22 @@ class disk_store final : public node_store {
   absl::Status load(family f);
   clock::time_point answer_all(std::vector<question>& asked);
   clock::time_point handle(std::vector<item>& items);
+  bool remove_new(request& r);
   void look_at_room();
   void note_numbers();
   bool commit();
   bool write_batch();
   void refuse(std::vector<item>& items);
 
-  // What the wall clock shows when the broker's clock shows 0.
-  const int64_t clock_ms_ = wall_clock_ms() - std::chrono::duration_cast<std::chrono::milliseconds>(
-                                                  clock::now().time_since_epoch())
-                                                  .count();
   const std::string path_;
   const proto::Store limits_;
+  const std::function<int64_t()> wall_ms_;
   storage::database db_;
-  rocksdb::Status last_read_;  // of the ledger
-  ledger ledger_;
+  rocksdb::Status last_read_;     // of the ledger
+  std::optional<ledger> ledger_;  // from open() on
   std::vector<stored_session> loaded_;
-  clock::time_point alive_at_;  // when the store notes the time again
-  clock::time_point room_at_;   // when it looks at the disk again
+  int64_t alive_ms_ = 0;       // wall clock: when the store has noted the time
+  clock::time_point room_at_;  // when it looks at the disk again
   bool has_room_ = true;
   // What is being written. After a fault it is written again before anything else, because it may
   // be on the disk already.
@@ -103,7 +117,7 @@ absl::Status disk_store::load(family f) {
   const std::unique_ptr<rocksdb::Iterator> at(
       db_->NewIterator({}, db_.family(static_cast<size_t>(f))));
   for (at->SeekToFirst(); at->Valid(); at->Next())
-    if (!ledger_.load({f, at->key().ToString(), at->value().ToString()}))
+    if (!ledger_->load({f, at->key().ToString(), at->value().ToString()}))
       return db_.error("cannot be read",
                        rocksdb::Status::NotSupported("unknown form of value: another version of "
                                                      "dunlin has written it. Use that one again"));
@@ -112,14 +126,23 @@ absl::Status disk_store::load(family f) {
 
 absl::Status disk_store::open() {
   if (auto s = db_.open(); !s.ok()) return s;
+  std::string alive;
+  const auto read = db_->Get({}, ledger::alive_key, &alive);
+  if (!read.ok() && !read.IsNotFound()) return db_.error("cannot be read", read);
+  ledger_.emplace(ledger::time_at_start(alive, wall_ms_()) - broker_ms(), [this](const auto& n) {
+    found_messages all = find_messages(db_, n, clock_ms());
+    last_read_ = all.status;
+    return std::move(all.messages);
+  });
   for (const family f : {family::meta, family::sessions, family::groups, kept_family})
     if (auto s = load(f); !s.ok()) return s;
-  loaded_ = ledger_.start();
+  loaded_ = ledger_->start();
   if (!last_read_.ok()) return db_.error("cannot be read", last_read_);
   note_numbers();
   look_at_room();
   count_.refuses = !has_room_;
   writer_ = std::make_unique<storage::group_commit<item>>([this](std::vector<item>& items) {
+    let_others_finish();
     const auto requests = std::ranges::count_if(items, [](const item& i) { return i.damage.ok(); });
     const clock::time_point wake = handle(items);
     count_.requests -= static_cast<uint64_t>(requests);
@@ -138,7 +161,7 @@ clock::time_point disk_store::answer_all(std::vector<question>& asked) {
   for (; !asked_.empty(); asked_.pop_front()) {
     const auto open = db_.lock_for_reading();
     if (!open.ok()) return clock::now() + retry_interval;
-    found_messages all = find_messages(db_, asked_.front().numbers, clock_ms_);
+    found_messages all = find_messages(db_, asked_.front().numbers, clock_ms());
     if (!all.status.ok()) {
       writer_->push({.damage = db_.error("cannot be read", all.status)});
       return clock::now() + retry_interval;
@@ -151,12 +174,11 @@ clock::time_point disk_store::answer_all(std::vector<question>& asked) {
 // -- writing ------------------------------------------------------------------
 
 // Takes out what would need more room. Returns whether there was any.
-bool remove_new(request& r) {
-  const bool any = !r.add.empty();
-  r.add.clear();
-  return std::erase_if(r.changes,
-                       [](const change& c) { return c.in == kept_family && !c.removes; }) > 0 ||
-         any;
+bool disk_store::remove_new(request& r) {
+  const auto is_new = [](const change& c) { return c.in == kept_family && !c.removes; };
+  const size_t refused = r.refuse();
+  count_.refused += refused;
+  return refused + std::erase_if(r.changes, is_new) > 0;
 }
 
 // Deletes need some room, too, and so does the next start.
@@ -185,18 +207,18 @@ clock::time_point disk_store::handle(std::vector<item>& items) {
     refuse(items);
     return clock::now() + retry_interval;
   }
-  if (clock::now() >= alive_at_) {
-    alive_at_ = clock::now() + alive_interval;
-    ledger_.note_time(wall_clock_ms());
+  // By the wall clock, so that a jump of it is noted at once.
+  if (std::abs(wall_ms_() - alive_ms_) >= alive_interval_ms) {
+    alive_ms_ = wall_ms_();
+    ledger_->note_time(alive_ms_, broker_ms());
     if (items.empty()) items.emplace_back();
   }
   size_t bytes = 0;
   for (size_t i = 0; i < items.size(); ++i) {
-    if (!has_room_) count_.refused += items[i].what.add.size();
     if (!has_room_ && remove_new(items[i].what) && items[i].done)
       std::exchange(items[i].done, nullptr)(false);
     for (const entry& e : items[i].what.add) bytes += e.what.msg->footprint();
-    ledger_.take(std::move(items[i].what));
+    ledger_->take(std::move(items[i].what));
     if (items[i].done) waiting_.push_back(std::move(items[i].done));
     if (i + 1 < items.size() && bytes < batch_bytes_max) continue;
     bytes = 0;
@@ -210,7 +232,7 @@ clock::time_point disk_store::handle(std::vector<item>& items) {
 }
 
 void disk_store::note_numbers() {
-  const groups& g = ledger_.groups();
+  const groups& g = ledger_->groups();
   count_.taken = g.taken();
   count_.written = g.written();
   count_.waiting = g.waiting();
@@ -218,7 +240,7 @@ void disk_store::note_numbers() {
 }
 
 bool disk_store::commit() {
-  batch_ = ledger_.next();
+  batch_ = ledger_->next();
   note_numbers();
   if (write_batch()) return true;
   log::error("sessions_not_stored",
@@ -231,7 +253,9 @@ bool disk_store::commit() {
 
 // Answers who waits for it when it has been written.
 bool disk_store::write_batch() {
-  rocksdb::WriteBatch b;
+  size_t bytes = 0;
+  for (const change& c : batch_.changes) bytes += c.key.size() + c.value.size() + 16;
+  rocksdb::WriteBatch b(bytes);
   for (const change& c : batch_.changes) {
     auto* const family = db_.family(static_cast<size_t>(c.in));
     c.removes ? b.Delete(family, c.key) : b.Put(family, c.key, c.value);
@@ -245,9 +269,8 @@ bool disk_store::write_batch() {
 
 void disk_store::refuse(std::vector<item>& items) {
   for (item& i : items) {
-    count_.refused += i.what.add.size();
-    i.what.add.clear();
-    ledger_.take(std::move(i.what));
+    count_.refused += i.what.refuse();
+    ledger_->take(std::move(i.what));
     if (i.done) i.done(false);
   }
 }

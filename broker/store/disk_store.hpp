@@ -7,6 +7,7 @@
 
 #include <absl/status/statusor.h>
 
+#include <functional>
 #include <memory>
 #include <string>
 
@@ -21,8 +22,9 @@ namespace dunlin::store {
 
 struct disk_options {
   std::string path;
-  proto::Store sync = {};       // when a write reaches the disk
-  rocksdb::Env* env = nullptr;  // tests: a file system with faults
+  proto::Store sync = {};                 // when a write reaches the disk
+  rocksdb::Env* env = nullptr;            // tests: a file system with faults
+  std::function<int64_t()> wall_ms = {};  // tests: another wall clock
 };
 
 // Reads everything, so it may take a while. Its destructor writes what is left.

@@ -130,6 +130,7 @@ void groups::for_each(
 void groups::write_group(group& g, std::vector<change>& out) {
   piece_writer pieces(clock_ms_, out);
   std::string value;
+  value.reserve(16 * g.messages.size() + 9 * g.receivers.size() + 20 * named_.size() + 256);
   put_number(value, group_version);
   put_number(value, static_cast<uint32_t>(g.messages.size()));
   auto ids = g.ids.begin();
@@ -306,7 +307,13 @@ bool groups::write(const lives& l, std::vector<change>& out) {
     write_group(g, out);
     on_disk_.push_back(std::move(g));
   }
-  next_ = {.number = next_number_++};
+  // The lists keep their memory for the next group.
+  next_.number = next_number_++;
+  next_.waiting = 0;
+  next_.messages.clear();
+  next_.receivers.clear();
+  next_.ids.clear();
+  next_.contents.clear();
   return has_messages;
 }
 

@@ -11,7 +11,7 @@ namespace {
 
 // Of all that is in the store. A program that knows only older forms must not open it.
 constexpr uint32_t format = 2;
-constexpr const char *format_key = "format", *numbers_key = "numbers", *alive_key = "alive";
+constexpr const char *format_key = "format", *numbers_key = "numbers";
 constexpr uint64_t numbers_at_once = 1ull << 32;
 
 template <class Number>
@@ -51,6 +51,19 @@ class places {
 };
 
 }  // namespace
+
+int64_t ledger::time_at_start(std::string_view alive, int64_t wall_ms) {
+  byte_reader in{alive};
+  const auto wall_then_ms = in.number<int64_t>();
+  const auto own_then_ms = in.number<int64_t>();
+  return in.whole() ? own_then_ms + std::max<int64_t>(wall_ms - wall_then_ms, 0) : wall_ms;
+}
+
+void ledger::note_time(int64_t wall_ms, int64_t broker_ms) {
+  alive_.clear();
+  put_number(alive_, wall_ms);
+  put_number(alive_, clock_ms_ + broker_ms);
+}
 
 bool ledger::load(const change& c) {
   if (c.in == family::sessions)
@@ -155,8 +168,7 @@ ledger::batch ledger::next() {
   for (auto& [key, c] : std::exchange(changes_, {})) b.changes.push_back(std::move(c));
   const auto lives = [this](uint64_t queue) { return live_.contains(queue); };
   if (groups_.write(lives, b.changes)) b.durable = true;
-  if (const int64_t now = std::exchange(alive_ms_, 0))
-    b.changes.push_back(put_meta(alive_key, now));
+  if (!alive_.empty()) b.changes.push_back({family::meta, alive_key, std::exchange(alive_, {})});
   const uint64_t used = std::max(groups_.next_number(), next_queue_.load());
   if (!b.changes.empty() && used > bound_) {
     bound_ = used + numbers_at_once;

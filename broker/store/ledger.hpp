@@ -16,6 +16,7 @@
 #include <cstdint>
 #include <map>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -36,7 +37,13 @@ class ledger {
   ledger(int64_t clock_ms, const groups::reader& read)
       : clock_ms_(clock_ms), read_(read), groups_(clock_ms, read) {}
 
+  int64_t clock_ms() const { return clock_ms_; }
+
   // -- when the node starts --
+  // What the store's clock shows: as much more than at the last note_time() as the wall clock does.
+  // `alive`: the value of alive_key, or nothing.
+  static int64_t time_at_start(std::string_view alive, int64_t wall_ms);
+  static constexpr const char* alive_key = "alive";
   // The keys of each family come in order, without those of messages_family. False: the value is
   // damaged or of another version.
   bool load(const change& c);
@@ -48,7 +55,7 @@ class ledger {
   uint64_t new_queue() { return next_queue_.fetch_add(1); }  // from any thread
   void take(request&& r);
   // The next batch says that the node is alive at this time.
-  void note_time(int64_t wall_ms) { alive_ms_ = wall_ms; }
+  void note_time(int64_t wall_ms, int64_t broker_ms);
   batch next();
 
   const store::groups& groups() const { return groups_; }
@@ -65,7 +72,7 @@ class ledger {
   // Numbers of messages and queues begin here after a restart, so that none comes again.
   uint64_t bound_ = 1;
   std::atomic<uint64_t> next_queue_{1};
-  int64_t alive_ms_ = 0;                // to be written; 0: nothing
+  std::string alive_;                   // to be written
   std::vector<stored_session> loaded_;  // until start()
   kept_messages kept_;
 };

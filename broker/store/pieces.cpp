@@ -36,6 +36,7 @@ bool piece_writer::add(uint64_t number, const mqtt::message& m) {
   const bool begins = value_.empty();
   if (begins) {
     first_ = number;
+    value_.reserve(bytes_max + 16);
     put_number(value_, piece_version);
   }
   put_number(value_, static_cast<uint32_t>(number - first_));
@@ -46,8 +47,7 @@ bool piece_writer::add(uint64_t number, const mqtt::message& m) {
 void piece_writer::end() {
   if (value_.empty()) return;
   bytes_ += value_.size();
-  change c{messages_family, {}, value_};
-  value_.clear();
+  change c{messages_family, {}, std::exchange(value_, {})};
   put_key_number(c.key, first_);
   out_.push_back(std::move(c));
 }

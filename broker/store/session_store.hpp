@@ -26,6 +26,8 @@ namespace dunlin::store {
 struct entry {
   uint64_t queue = 0;
   core::delivery what;
+  // No publisher waits who could hear of a refusal, so the store takes it whatever its disk says.
+  bool owed = false;
 };
 
 // A key of the database and its new value.
@@ -44,6 +46,11 @@ struct request {
   uint64_t queue = 0;  // of `finished`
   std::vector<core::finished> finished = {};
   std::vector<change> changes = {};  // of heads and subscriptions: records.hpp makes them
+
+  // Takes out the entries that may be refused, and returns how many.
+  size_t refuse() {
+    return std::erase_if(add, [](const entry& e) { return !e.owed; });
+  }
 };
 
 struct head {
@@ -64,8 +71,8 @@ struct stored_session {
 class session_store {
  public:
   // Called once, on a thread of the store. false: the disk fails, and the messages are refused.
-  // Changes and finished messages are kept until it works again, and so are the messages of the
-  // write that has failed, because it may be on the disk already.
+  // Changes, finished and owed messages are kept until it works again, and so are the messages of
+  // the write that has failed, because it may be on the disk already.
   using answer = std::function<void(bool stored)>;
 
   // For operators, from any thread.
@@ -83,7 +90,8 @@ class session_store {
 
   // Every session that was stored when the process began. Call it once, before anything else.
   virtual std::vector<stored_session> load() = 0;
-  // What the wall clock shows, in milliseconds, when the broker's clock shows 0.
+  // What the store's clock shows, in milliseconds, when the broker's clock shows 0. It begins as
+  // the wall clock, but does not follow a correction of it, and never goes back.
   virtual int64_t clock_ms() const = 0;
   // From any thread. Never the same again, also after a restart.
   virtual uint64_t new_queue() = 0;

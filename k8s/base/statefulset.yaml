@@ -36,10 +36,10 @@ spec:
         resources:
           requests: {cpu: "1", memory: 1Gi}
           limits: {memory: 1Gi}         # the node keeps its queues within a part of it
-        startupProbe:                   # opening the data of a large spool takes time
+        startupProbe:                   # reading or repairing a full volume takes time
           httpGet: {path: /healthz, port: health}
           periodSeconds: 1
-          failureThreshold: 300
+          failureThreshold: 3600
         livenessProbe:                  # fails when the process hangs, never because of load
           httpGet: {path: /healthz, port: health}
           periodSeconds: 10

@@ -68,10 +68,10 @@ P
 }
 rate() { "$HERE/../e2e/java/run.sh" AmqpRate --count "$COUNT" "$@"; }
 key=$(printf '0:any:KEY' | base64)
-password=$(printf 17 | openssl dgst -sha1 -hmac SECRET -binary | base64)
+password=$(printf 1700000000000 | openssl dgst -sha1 -hmac SECRET -binary | base64)
 for _ in $(seq "$ROUNDS"); do
   fill
-  rate --port $((PORT + 1)) --vhost MQTT --user "$key" --password "$password" --sign-key 17 --queue home >>"$TMP/dunlin.rates"
+  rate --port $((PORT + 1)) --vhost MQTT --user "$key" --password "$password" --sign-key 1700000000000 --queue home >>"$TMP/dunlin.rates"
   rate --port $((PORT + 3)) --user guest --password guest --queue bench --fill yes >>"$TMP/rabbitmq.rates"
 done
 median() { sort -n "$1" | sed -n "$(((ROUNDS + 1) / 2))p"; }

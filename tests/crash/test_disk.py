@@ -101,6 +101,23 @@ def test_what_a_full_disk_refuses_costs_no_delayed_or_queued_message(disk, make_
     assert [s.take().payload for _ in queue] == queue
 
 
+def test_a_shared_subscription_keeps_its_queue_on_a_full_disk(disk, make_node):
+    node = make_node({"node": {"data_dir": disk.data_dir}})
+    props = {"session_expiry": 3600, "receive_maximum": 1}
+    member = Wire.open(node.port, "member", 5, clean=False, props=props)
+    member.subscribe("$share/workers/jobs", 1)
+    p, jobs = Wire.open(node.port, "writer", 5), [str(n).encode() for n in range(20)]
+    assert {p.publish_acked("jobs", job) for job in jobs} == {0}
+    with disk.full():
+        wait_until(lambda: node.api.metrics()["dunlin_store_refuses", ()], 20, "a full disk")
+        member.disconnect()  # what it was never sent goes back to the subscription
+        wait_until(lambda: node.api.metrics()["dunlin_connections", ()] == 1, 20, "it has gone")
+    wait_until(lambda: p.publish_acked("jobs", "end") == 0, 20, "the store takes a message")
+    node.kill9()
+    member = session(node.start(), "member")
+    assert list(iter(lambda: member.take().payload, b"end")) == jobs
+
+
 def test_damage_in_each_kind_of_file_is_named_and_the_rest_is_served(make_node, tmp_path):
     node, queues = make_node({}), {}
     for name in ("a", "b", "c"):  # each start writes the log into tables

@@ -107,6 +107,54 @@ def test_users_have_a_role_or_topics(make_node):
     assert call(node, "GET", "/api/v1/users/ann")[0] == 404
 
 
+def test_another_secret_leaves_the_rights_of_a_user_as_they_are(make_node):
+    node = make_node(CONFIG)
+    topics = [{"filter": "news/#", "allow": "subscribe", "deny": ""}]
+    call(node, "POST", "/api/v1/users", {"name": "ann", "secret": "s", "topics": topics})
+    dunlin(node, "users", "add", "bob", "--role", "backend")
+    for name in ("ann", "bob"):
+        assert dunlin(node, "users", "add", name).returncode == 0
+    ann, bob = (call(node, "GET", f"/api/v1/users/{name}")[1] for name in ("ann", "bob"))
+    assert ann["secret"] != "s" and ann["topics"] == topics and bob["role"] == "backend"
+    done = dunlin(node, "users", "add", "bob", "--role", "backnd")
+    assert done.returncode == 1 and 'no role "backnd"' in done.stderr
+
+
+def test_a_user_who_is_removed_loses_a_will_that_waits(make_node):
+    users = [{"name": "bob", "password": "s"}, {"name": "eve", "password": "s"}]
+    node = make_node({**CONFIG, "access": {**CONFIG["access"], "users": users}})
+    call(node, "POST", "/api/v1/users", {"name": "ann", "secret": "s"})
+    watcher = Wire.open(node.port, "watcher")
+    watcher.subscribe("will/#", 1)
+    for name in ("ann", "bob", "eve"):
+        will = {"topic": f"will/{name}", "props": {"will_delay": 3}}
+        more = {"will": will, "props": {"session_expiry": 60}}
+        Wire.open(node.port, name, 5, user=name, password="s", **more).close()
+    wait_until(lambda: node.api.metrics()["dunlin_connections", ()] == 1, 10, "they are lost")
+    call(node, "DELETE", "/api/v1/users/ann")
+    rewrite(node, access={**CONFIG["access"], "users": users[1:]})
+    assert reload(node)[0] == 200
+    assert watcher.take().topic == "will/eve"
+    watcher.expect_nothing()
+
+
+def test_a_save_that_fails_leaves_the_last_one(make_node, tmp_path):
+    node, file = make_node(CONFIG), tmp_path / "saved"
+    file.touch(0o644)
+    dunlin(node, "users", "add", "ann")
+    assert dunlin(node, "catalog", "save", str(file)).returncode == 0
+    saved = file.read_text()
+    node.stop()
+    assert dunlin(node, "catalog", "save", str(file)).returncode == 1
+    assert saved and file.read_text() == saved and file.stat().st_mode & 0o777 == 0o600
+
+
+def test_a_device_gets_no_credential_that_it_could_not_use(make_node):
+    node = make_node({"http": CONFIG["http"], "access": CONFIG["access"]})
+    status, answer = call(node, "POST", "/api/v1/devices", {"clientId": "GID_a@@@1"})
+    assert status == 409 and "product.topics" in answer["hint"]
+
+
 def test_bad_requests_change_nothing(make_node):
     node = make_node(CONFIG)
     for body in (

@@ -9,7 +9,7 @@ import pytest
 
 from kit import wire
 from kit.node import wait_until
-from kit.operator import dunlin
+from kit.operator import dunlin, rewrite
 from kit.wire import Wire
 
 pytestmark = pytest.mark.dunlin
@@ -120,6 +120,31 @@ def test_a_file_that_is_written_slowly_is_read_when_it_is_whole(node):
     assert "reload_refused" not in node.log()
 
 
+def test_a_listener_that_lets_no_stranger_in_stays_closed(make_node):
+    node = make_node({"access": {"users": [{"name": "ann", "password": "right"}]}}, start=False)
+    (listener,) = node.config["listeners"]
+    listener["anonymous"] = False
+    node.start()
+    del listener["anonymous"]
+    rewrite(node)
+    code, _, err = dunlin(node, "reload")
+    assert code == 2 and "listeners.tcp.anonymous" in err and not lets_in(node), err
+    listener["anonymous"] = True
+    rewrite(node)
+    assert dunlin(node, "reload")[0] == 0 and lets_in(node)
+
+
+def test_a_cluster_does_not_lose_its_secret(make_cluster):
+    (node,) = make_cluster(1, {"cluster": {"secret": "between-the-nodes"}}).nodes
+    del node.config["cluster"]["secret"]
+    rewrite(node)
+    code, _, err = dunlin(node, "check")
+    assert code == 2 and "cluster.secret" in err, err
+    node.config["cluster"]["secret"] = ""
+    rewrite(node)
+    assert dunlin(node, "check")[0] == 0
+
+
 def key_file(node):
     path = node.folder / "key"
     path.write_text(SECRET + "\n")
@@ -147,13 +172,7 @@ def test_data_of_a_newer_version_are_not_touched(node):
     node.stop()
     (node.data_dir / "format").write_text("999 9.8.7\n")
     before = {p: p.stat().st_mtime_ns for p in node.data_dir.rglob("*")}
-    for command in ("check", "serve"):
-        done = subprocess.run(
-            [node.binary, command, "--config", str(node.config_path)],
-            cwd=node.folder,
-            timeout=30,
-            capture_output=True,
-            text=True,
-        )
-        assert done.returncode == 2 and "dunlin 9.8.7 or later" in done.stderr, done
+    for command in ("check", "serve", "store check", "store export", "store backup copy"):
+        code, _, err = dunlin(node, *command.split())
+        assert code == 2 and "dunlin 9.8.7 or later" in err, (command, err)
     assert before == {p: p.stat().st_mtime_ns for p in node.data_dir.rglob("*")}

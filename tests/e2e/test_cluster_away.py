@@ -69,3 +69,15 @@ def test_remove_gives_up_a_dead_node_and_spares_the_last_one(make_cluster):
     assert dunlin(n1, "cluster", "remove", "n2")[0] == 0
     n1.await_log("messages_lost node=n2 messages=1")
     assert backlog(n1, "n2") == ("left", 0) and n1.api.ready()
+
+
+def test_a_node_takes_the_delayed_messages_of_one_that_stops_also_beyond_its_limit(make_cluster):
+    n1, n2 = make_cluster(2, {"limits": {"delayed_messages_max": 2}}).nodes
+    lamp = n2.client("lamp")
+    lamp.subscribe("lamp/#", 1)
+    for node in (n1, n2):
+        p = node.client(f"p{node.port}", 5)
+        assert [p.publish_acked("$delayed/4/lamp/set", n) for n in "abc"] == [0, 0, 0x97]
+        p.disconnect()
+    n1.stop()
+    assert sorted(lamp.take().payload for _ in range(4)) == [b"a", b"a", b"b", b"b"]

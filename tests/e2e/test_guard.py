@@ -10,6 +10,7 @@ import pytest
 
 from kit.slow import SLOW
 from kit.node import wait_until
+from kit.operator import dunlin
 from kit.wire import Closed, Wire, connect, publish, subscribe, unsubscribe
 
 pytestmark = pytest.mark.dunlin
@@ -376,3 +377,10 @@ def test_short_of_memory_it_refuses_holds_and_recovers(make_node):
 
 def states_in_log(node):
     return {line.split("state=")[1].split()[0] for line in node.log().splitlines() if " overload state=" in line}
+
+
+def test_a_ban_shows_the_time_that_is_left(make_node):
+    node = make_node()
+    assert dunlin(node, "bans", "add", "--client", "dev7", "--seconds", "1h")[0] == 0
+    (shown,) = json.loads(node.api.get("/api/v1/bans")[1])["bans"]
+    assert 3500 < shown["durationS"] <= 3600

@@ -2,6 +2,7 @@
 
 import os
 import re
+import runpy
 import subprocess
 from pathlib import Path
 
@@ -45,3 +46,10 @@ def test_the_program_accepts_every_variable_and_file_of_the_manifests(dunlin_bin
         text=True,
     )
     assert done.returncode == 0 and done.stderr.count("warning") == 2, done
+
+
+def test_the_chart_is_made_from_the_present_manifests():
+    made_from = runpy.run_path(FOLDER / "chart.py")["sum_of_manifests"]()
+    assert made_from in (FOLDER / "chart/templates/dunlin.yaml").read_text(), (
+        "run $(tests/e2e/venv.sh) k8s/chart.py > k8s/chart/templates/dunlin.yaml"
+    )

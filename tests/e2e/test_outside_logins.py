@@ -11,6 +11,8 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 import pytest
 
 from kit import wire
+from kit.node import wait_until
+from kit.operator import reload, rewrite
 from kit.wire import Wire
 
 pytestmark = pytest.mark.dunlin
@@ -68,6 +70,8 @@ def test_web_tokens(make_node, tmp_path):
 class Service(ThreadingHTTPServer):
     """Answers with `answer`, after `delay` seconds."""
 
+    request_queue_size = 128
+
     def __init__(self):
         super().__init__(("127.0.0.1", 0), Handler)
         self.answer, self.status, self.delay, self.asked = {"allow": True}, 200, 0, []
@@ -94,10 +98,7 @@ class Handler(BaseHTTPRequestHandler):
 
 
 def test_the_login_service(make_node):
-    service = Service()
-    url = f"http://127.0.0.1:{service.server_port}/mqtt"
-    http = {"url": url, "timeout_ms": 500}
-    node = make_node({"access": {"anonymous": False, "roles": ROLES, "http": http}})
+    service, node = with_service(make_node, timeout_ms=500)
     service.answer = {"allow": True, "cacheS": 60}
     c, code = log_in(node, "ann", "pw")
     assert (code, c.subscribe("home/ann/#", 1), c.subscribe("home/#", 1)) == (0, 1, 0x87)
@@ -125,4 +126,53 @@ def test_the_login_service(make_node):
     assert log_in(node, "carl", "pw")[1] == 0x88  # after so many faults the node does not ask
     assert time.monotonic() - began < 0.4
     assert "pw" not in [word.strip('",') for word in node.log().split()]
+    service.shutdown()
+
+
+def with_service(make_node, **http):
+    service = Service()
+    http["url"] = f"http://127.0.0.1:{service.server_port}/mqtt"
+    return service, make_node({"access": {"anonymous": False, "roles": ROLES, "http": http}})
+
+
+@pytest.mark.parametrize(
+    "rights",
+    [
+        {"topics": [{"filter": "#", "allow": "read"}]},
+        {"topics": [{"filter": "secret/#", "permission": "deny"}]},
+        {"topics": [{"filter": "#"}, {"filter": "%u/pin", "deny": "all"}]},
+        {"topics": [{"filter": "a/#/b"}]},
+        {"topics": [{"filter": "#"}], "role": "default"},
+        {"roles": "reader"},
+    ],
+)
+def test_rights_that_the_node_does_not_understand_let_nobody_in(make_node, rights):
+    service, node = with_service(make_node)
+    service.answer = {"allow": True, **rights}
+    assert log_in(node, "ann", "pw", client_id="ann")[1] == 0x88
+    node.await_log("login_service_failed")
+    service.shutdown()
+
+
+def test_a_known_device_gets_in_behind_many_that_wait_for_a_hanging_service(make_node):
+    service, node = with_service(make_node, timeout_ms=1000)
+    assert log_in(node, "ann", "pw")[1] == 0
+    service.delay = 2
+    crowd = [Wire(node.port, 5) for _ in range(640)]  # 20 rounds of 32 questions
+    for n, c in enumerate(crowd):
+        c.send(wire.connect(f"c{n}", 5, user=f"u{n}", password="pw"))
+    assert log_in(node, "ann", "pw")[1] == 0
+    assert len(service.asked) < 200
+    service.shutdown()
+
+
+def test_a_right_that_goes_during_a_login_is_gone_after_it(make_node):
+    service, node = with_service(make_node)
+    service.answer, service.delay = {"allow": True, "role": "backend"}, 1.5
+    c = Wire(node.port, 5)
+    c.send(wire.connect("c1", 5, user="ann", password="pw"))
+    wait_until(lambda: service.asked, 10, "the service is asked")
+    rewrite(node, access={**node.config["access"], "roles": ROLES[:1]})
+    assert reload(node)[0] == 200
+    assert c.expect_closed()[-1].reason == 0x87
     service.shutdown()

@@ -234,6 +234,8 @@ def test_the_checklist_for_production(machine, tmp_path):
     """The configuration and the commands of docs/production.md, with the service of the package."""
     page = (ROOT / "docs/production.md").read_text()
     install(machine)
+    load = re.search("`(dunlin-load .*) 60` at a node for tests", page)[1]
+    assert machine.run("sh", "-c", f"{load} 1")[0] == 0
     authority = Authority(tmp_path)
     pair, folder = authority.server(), machine.root / "etc/dunlin"
     (folder / "tls").mkdir()

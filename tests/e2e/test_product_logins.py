@@ -126,3 +126,16 @@ def test_no_secret_is_shown(broker):
     assert "LTAI5tTest" in shown.stdout
     for secret in (SECRET, mosquitto_hash("pw"), sign("mine", "pw")):
         assert secret not in shown.stdout + broker.log()
+
+
+def test_a_reload_reads_the_secret_of_a_key_again(make_node, tmp_path):
+    file = tmp_path / "secret"
+    file.write_text(SECRET)
+    keys = [{"id": "LTAI5tTest", "secret_file": str(file)}]
+    node = make_node({"product": {"keys": keys, "topics": ["home"]}})
+    user = "Signature|LTAI5tTest|any"
+    assert log_in(node, "c1", user, sign("c1"))[1] == 0
+    file.write_text("AnotherSecret0123456789")
+    assert "product.keys" in node.api.call("POST", "/api/v1/reload")[1]
+    assert log_in(node, "c1", user, sign("c1"))[1] == 4
+    assert log_in(node, "c1", user, sign("c1", "AnotherSecret0123456789"))[1] == 0

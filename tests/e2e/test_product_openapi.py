@@ -110,6 +110,18 @@ def test_errors_have_the_form_that_the_sdk_reads(node, authority):
     assert SECRET not in node.log()
 
 
+@pytest.mark.parametrize("algorithm", [None, "v2"])
+def test_a_message_may_have_the_64_kb_of_the_product(node, authority, algorithm):
+    device, payload = Wire.open(node.port, "GID_a@@@1"), "é" * 32768
+    request = models.SendMessageRequest(
+        instance_id=INSTANCE, mqtt_topic="home/p2p/GID_a@@@1", payload=payload
+    )
+    for _ in range(2):
+        sdk(node, authority, signature_algorithm=algorithm).send_message(request)
+        assert device.take().payload == payload.encode()
+        node.api.call("POST", "/api/v1/reload")
+
+
 def test_a_token_lets_a_device_in(node, authority):
     backend = sdk(node, authority)
     applied = backend.apply_token(

@@ -169,7 +169,7 @@ def test_inbound_comes_again_when_the_node_dies_in_between(make_node, uid):
     node.kill9()
     putting.join(40)
     before |= {m.payload for m in s.rest()}
-    node.config["rules"] = []  # the sessions are gone with the node, so the test looks at the queue itself
+    node.config["rules"] = []  # the clean session is gone with the node, so the test looks at the queue itself
     node.start()
     every = {b.encode() for b in stored}
     after = {m.body for m in Embedded(node, "DUNLIN_command").receive(

@@ -6,6 +6,7 @@ import time
 import pytest
 from kit.amqp import Amqp
 from kit.node import free_ports, wait_until
+from kit.operator import reload, rewrite
 from kit.server_sdk import KEY, SECRET, Sdk
 from kit.wire import Wire
 
@@ -123,3 +124,16 @@ def test_a_program_that_never_acknowledges_and_strangers_hold_up_nobody(node, ui
     assert len(set(again)) == 1000
     for s in strangers:
         s.close()
+
+
+def test_the_password_of_a_device_is_none_of_a_backend(node):
+    with pytest.raises(AssertionError, match="the signature is wrong"):
+        Amqp(node.amqp_port, KEY, SECRET, signed=b"GID_lamp@@@1")
+
+
+def test_a_program_does_not_read_a_queue_that_has_other_topics_too(node):
+    billing = {"id": "billing", "type": "outbound", "topic": "billing", "queue": "home_up"}
+    rewrite(node, rules=[*RULES, billing])
+    assert reload(node)[0] == 200
+    with pytest.raises(AssertionError, match="a queue of its own"):
+        Amqp(node.amqp_port, KEY, SECRET).consume("home")

@@ -43,14 +43,25 @@ class fake_store final : public store::node_store {
     if (!held_) release();
   }
 
-  void read(std::vector<uint64_t> numbers, found f) override { f(find(numbers)); }
+  void read(std::vector<uint64_t> numbers, found f) override {
+    if (!reads_held_) return f(find(numbers));
+    reads_.emplace_back(std::move(numbers), std::move(f));
+  }
+  void hold_reads() { reads_held_ = true; }
+  // Returns how many have waited.
+  size_t release_reads() {
+    reads_held_ = false;
+    const auto all = std::exchange(reads_, {});
+    for (const auto& [numbers, f] : all) f(find(numbers));
+    return all.size();
+  }
 
   void hold() { held_ = true; }
   void release() {
     held_ = false;
     auto written = std::exchange(waiting_, {});
     for (auto& [r, done] : written) {
-      if (full_) r.add.clear();
+      if (full_) r.refuse();
       ledger_.take(std::move(r));
     }
     if (!full_) put(ledger_.next().changes, disk_);
@@ -93,7 +104,8 @@ class fake_store final : public store::node_store {
   store::ledger ledger_;
   std::vector<store::stored_session> loaded_;
   std::vector<std::pair<store::request, answer>> waiting_;
-  bool held_ = false, full_ = false;
+  std::vector<std::pair<std::vector<uint64_t>, found>> reads_;
+  bool held_ = false, reads_held_ = false, full_ = false;
 };
 
 }  // namespace dunlin::fakes

@@ -73,7 +73,10 @@ dunlin_library(
 [dunlin_test(
     name = name,
     size = "small",
-    deps = [":sim_test"],
+    deps = [
+        ":sim_test",
+        "//tests/fakes:log_lines",
+    ],
 ) for name in [
     "session_sim_test",
     "publish_sim_test",

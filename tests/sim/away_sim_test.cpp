@@ -1,7 +1,10 @@
 // Nodes with disks die, stand still or are cut off, and come back with their sessions.
+#include <gmock/gmock.h>
+
 #include <optional>
 #include <string>
 
+#include "tests/fakes/fake_store.hpp"
 #include "tests/sim/cluster_fixture.hpp"
 #include "tests/sim/time_of_day.hpp"
 
@@ -48,6 +51,17 @@ class AwaySim : public ClusterSim {
     nodes_->begin_connect(to, *s, o);
     wait(4000);
     return s->payloads();
+  }
+  // More messages than an offline session has in memory.
+  void fill_queues(std::string_view topic) {
+    for (int i = 0; i < 1000; ++i) {
+      p->publish(topic, std::string(1000, 'x'), 1);
+      if (i % 50 == 0) nodes_->run();
+    }
+    wait(100);
+  }
+  fakes::fake_store& disk(size_t i) {
+    return static_cast<fakes::fake_store&>(*(*nodes_)[i].dir().disk);
   }
   uint64_t lost() {
     return (*nodes_)[1].total([](const metrics::counters& c) -> auto& { return c.forwards_lost; });
@@ -134,6 +148,39 @@ TEST_F(AwaySim, ABacklogThatIsSlowCostsNoOtherClientItsSession) {
   wait(7000);
   EXPECT_EQ(other.take(), "connack 00 present");
   n.hang_disk(1, false);
+}
+
+TEST_F(AwaySim, AClientWaitsWhileItsOldNodeReadsItsLongQueue) {
+  nodes& n = begin();
+  s->lose();
+  fill_queues("t");
+  disk(0).hold_reads();
+  n.begin_connect(2, *s, stored);
+  wait(5000);
+  EXPECT_EQ(s->take(), "");
+  disk(0).release_reads();
+  wait(1000);
+  EXPECT_THAT(s->take(), testing::StartsWith("connack 00 present"));
+}
+
+TEST_F(AwaySim, ANodeThatStopsReadsFewLargeQueuesAtATimeAndShortOnesDoNotWait) {
+  nodes& n = begin();
+  s->lose();
+  for (int i = 0; i < 30; ++i) {
+    client& c = n.connect(0, "large" + std::to_string(i), stored);
+    n.subscribe(c, "much");
+    c.lose();
+  }
+  fill_queues("much");
+  disk(0).hold_reads();
+  n[0].dir().draining = true;
+  for (const auto& r : n[0].dir().registries) caf::anon_send(r, hand_over_sessions{});
+  wait(500);
+  const auto sessions = [](const metrics::counters& c) -> auto& { return c.sessions; };
+  EXPECT_EQ(n[0].total(sessions), 30u);
+  EXPECT_LE(disk(0).release_reads(), 2 * 4u);
+  wait(5000);
+  EXPECT_EQ(n[0].total(sessions), 0u);
 }
 
 TEST_F(AwaySim, MessagesExpireWhileTheyWait) {

@@ -206,5 +206,33 @@ TEST_F(LongQueueSim, ACleanStartEndsAllOfIt) {
   EXPECT_EQ(ready("s", persistent()).payloads(), "");
 }
 
+TEST_F(LongQueueSim, ShortMemoryCostsNoMessageOfAStoredSession) {
+  world& w = begin();
+  client &s = ready("s", persistent()), &here = ready("here", persistent()), &p = ready("p");
+  subscribe(s, "t");
+  subscribe(here, "t");
+  s.disconnect();
+  p.publish("large", std::string(200'000, 'x'), 1, true);
+  w.run();
+  w.change_settings([](settings& c) { c.guard.kept_memory_bytes = 100'000; });
+  w.advance(300);
+  ASSERT_TRUE(w.dir().guard.kept.is_short());
+  publish(p, 0, 200);
+  EXPECT_EQ(here.payloads(), numbers(0, 200));
+  EXPECT_EQ(back().payloads(), numbers(0, 200));
+  EXPECT_EQ(w.dropped(drop_reason::memory_full), 0u);
+}
+
+TEST_F(LongQueueSim, AClientThatChangesItsConnectionIsNoOfflineSessionTooMany) {
+  proto::Limits limits;
+  limits.set_offline_sessions_max(1);
+  begin(limits);
+  ready("other", persistent()).disconnect();
+  subscribe(ready("s", persistent()), "t");
+  client& s = back();
+  publish(ready("p"), 0, 3);
+  EXPECT_EQ(s.payloads(), numbers(0, 3));
+}
+
 }  // namespace
 }  // namespace dunlin::sim

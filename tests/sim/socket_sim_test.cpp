@@ -1,8 +1,12 @@
 // What the node does with a client that does not read, that sends half packets, or that it could
 // not read in time.
+#include <gmock/gmock.h>
+
 #include <string>
 
 #include "base/crypto.hpp"
+#include "base/log.hpp"
+#include "tests/fakes/log_lines.hpp"
 #include "tests/sim/sim_test.hpp"
 
 namespace dunlin::sim {
@@ -69,10 +73,13 @@ TEST_F(SocketSim, AClientThatReadsNothingIsCutAndASlowOneIsNot) {
     slow.connection().unblock(1);
   }
   EXPECT_TRUE(deaf.open());
+  log::configure(log::level::warn, log::format::text);
+  fakes::log_lines logged;
   for (int i = 0; i < 30; ++i) {
     w.advance(1000);
     slow.connection().unblock(1);
   }
+  EXPECT_THAT(logged.end(), testing::ContainsRegex("client_id=deaf .*output_timeout_s"));
   EXPECT_FALSE(deaf.open());
   EXPECT_TRUE(slow.open()) << "it takes a byte each second";
   EXPECT_EQ(disconnected(reason::quota_exceeded), 1u);

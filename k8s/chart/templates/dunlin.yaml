@@ -1,4 +1,4 @@
-# Made by k8s/chart.py from the manifests in k8s.
+# Made by k8s/chart.py from the manifests in k8s, whose sum is b2cb33b6478459d4.
 ---
 apiVersion: v1
 data:
@@ -211,7 +211,7 @@ spec:
             - ALL
           readOnlyRootFilesystem: true
         startupProbe:
-          failureThreshold: 300
+          failureThreshold: 3600
           httpGet:
             path: /healthz
             port: health

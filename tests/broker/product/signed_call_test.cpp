@@ -147,5 +147,11 @@ TEST(Nonces, ARequestCountsOnce) {
   EXPECT_EQ(seen.take("k", "1", now_ms + 4 * clock_difference_ms_max), nonces::fresh);
 }
 
+TEST(Nonces, RequestsGoOnAtTheRateThatFitsIntoHalfAnHour) {
+  nonces seen(1801);
+  for (int64_t s = 0; s < 10'000; ++s)
+    ASSERT_EQ(seen.take("k", std::to_string(s), now_ms + s * 1000), nonces::fresh) << s;
+}
+
 }  // namespace
 }  // namespace dunlin::product

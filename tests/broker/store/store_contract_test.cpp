@@ -250,5 +250,25 @@ TEST(StoreContract, AStoreGoesOnWhenItsDiskIsFreeAgain) {
   EXPECT_EQ(all.begin()->second.messages.back().msg->payload(), "taken");
 }
 
+TEST(StoreClock, NeitherACorrectedNorAWrongWallClockAgesAnything) {
+  constexpr int64_t year_ms = 365LL * 24 * 3600 * 1000;
+  const rules::temp_dir dir;
+  std::atomic<int64_t> wall_ms = 30 * year_ms;
+  // What the store's clock shows at a start. Then the wall clock jumps.
+  const auto run = [&](int64_t jump_ms) {
+    const auto s = *open_on_disk({.path = dir / "s", .wall_ms = [&] { return wall_ms.load(); }});
+    wall_ms += jump_ms;
+    s->write({});
+    const auto now = std::chrono::steady_clock::now().time_since_epoch();
+    return (s->clock_ms() + now / std::chrono::milliseconds(1) + year_ms / 2) / year_ms;
+  };
+  EXPECT_EQ(run(20 * year_ms), 30);
+  EXPECT_EQ(run(0), 30) << "the wall clock was corrected while the node ran";
+  wall_ms += year_ms;
+  EXPECT_EQ(run(0), 31) << "the node was down for a year";
+  wall_ms -= 9 * year_ms;
+  EXPECT_EQ(run(0), 31) << "the machine has started with an old time";
+}
+
 }  // namespace
 }  // namespace dunlin::store

@@ -28,15 +28,17 @@ def method(channel: int, number: tuple[int, int], arguments: bytes = b"") -> byt
 
 
 class Amqp:
-    def __init__(self, port: int, key: str, secret: str, custom: bool = False):
+    def __init__(
+        self, port: int, key: str, secret: str, custom: bool = False, signed=b"1700000000000"
+    ):
         self.socket = socket.create_connection(("127.0.0.1", port), timeout=10)
         self.input = b""
         user = base64.b64encode(f"0:any:{key}".encode())
-        password = base64.b64encode(hmac.new(secret.encode(), b"17", hashlib.sha1).digest())
+        password = base64.b64encode(hmac.new(secret.encode(), signed, hashlib.sha1).digest())
         self.socket.sendall(b"AMQP\0\0\x09\x01")
         self.expect((10, 10))
         answer = b"\0" + user + b"\0" + password
-        client = {b"signKey": b"17"} | ({b"customAuth": b"true"} if custom else {})
+        client = {b"signKey": signed} | ({b"customAuth": b"true"} if custom else {})
         start_ok = table(client) + short(b"PLAIN") + long(answer) + short(b"en_US")
         self.socket.sendall(method(0, (10, 11), start_ok))
         self.expect((10, 30))
