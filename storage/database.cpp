@@ -68,6 +68,13 @@ struct no_recovery : rocksdb::EventListener {
   }
 };
 
+// RocksDB aborts the process when a full disk takes no more of its file LOG. Faults come back as
+// results anyway.
+struct no_text_log : rocksdb::Logger {
+  using Logger::Logv;
+  void Logv(const char*, va_list) override {}
+};
+
 std::vector<rocksdb::ColumnFamilyDescriptor> descriptors(const std::vector<column_family>& all) {
   const auto cache = rocksdb::NewLRUCache(16 << 20);
   std::vector<rocksdb::ColumnFamilyDescriptor> wanted;
@@ -98,8 +105,7 @@ rocksdb::DBOptions db_options(rocksdb::Env* env,
   options.write_buffer_manager = write_buffers();
   options.max_open_files = 256;
   options.max_background_jobs = 2;
-  options.keep_log_file_num = 2;
-  options.max_log_file_size = 4 << 20;
+  options.info_log = std::make_shared<no_text_log>();
   options.stats_dump_period_sec = 0;
   options.bytes_per_sync = 1 << 20;
   options.max_bgerror_resume_count = 0;

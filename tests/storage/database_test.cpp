@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include <filesystem>
 #include <random>
 
 #include "tests/rules/temp_dir.hpp"
@@ -130,6 +131,10 @@ TEST_F(DatabaseTest, ADamagedBlockIsFoundByAReadAndCutOut) {
   rocksdb::WriteBatch batch;
   batch.Put(db.family(0), "new", "value");
   EXPECT_TRUE(db.write(batch, true).ok());
+}
+
+TEST_F(DatabaseTest, HasNoTextLogThatAFullDiskCouldBreak) {
+  EXPECT_FALSE(std::filesystem::exists(options().path + "/LOG"));
 }
 
 }  // namespace
