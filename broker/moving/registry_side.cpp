@@ -37,8 +37,9 @@ void registry_side::handle(node from, step s) {
         return tell(from, client_id, Transfer::GONE);
       return go_on(client_id, *m);
     case Transfer::CLAIM:
+      if (m && m->at == state::checking && m->other == from) forget(client_id);  // it has given up
       if (s.what->clean_start()) return discard(from, std::move(s));
-      return claimed(from, std::move(s), m);
+      return claimed(from, std::move(s), find(client_id));
     case Transfer::PUSH:
       if (effects_.shuts_down()) return tell(from, client_id, Transfer::REFUSE);
       if (!m && !effects_.epoch(client_id)) ask(client_id, moves_[client_id], from);
@@ -186,13 +187,15 @@ void registry_side::go_on(const std::string& client_id, move& m) {
       m.at = state::arriving;
       m.fence = 0;
       return effects_.make_session(client_id, m.other, std::exchange(m.offer, {}));
+    case state::checking:
+      return effects_.epoch(client_id) ? give_up(client_id, m) : ended(client_id, now_ms_);
     case state::offering:
       m.at = state::leaving;
       return await_rest(client_id, m);
     case state::leaving:
       if (effects_.epoch(client_id))
         effects_.remove_session(client_id, m.other,
-                                m.claim ? *m.claim : make_step(client_id, Transfer::RELEASE));
+                                m.cause ? *m.cause : make_step(client_id, Transfer::RELEASE));
       return forget(client_id);
   }
 }
@@ -246,16 +249,25 @@ void registry_side::take(node from, step s, move* m) {
     return tell(from, client_id, Transfer::WAIT);
   }
   if (!effects_.epoch(client_id)) return tell(from, client_id, Transfer::GONE);
-  if (s.what->clean_start()) {
-    tell(from, client_id, Transfer::WAIT);
-    return effects_.remove_session(client_id, from, std::move(s));
-  }
+  const bool has_will = effects_.has_will(client_id);
+  if (has_will || s.what->clean_start()) tell(from, client_id, Transfer::WAIT);
   move& leaving = moves_[client_id];
-  leaving.at = state::offering;
+  leaving.at = state::checking;
   leaving.other = from;
   leaving.heard_ms = now_ms_;
   leaving.answered = true;
-  effects_.give_session(client_id, from, std::move(s));
+  leaving.cause = std::move(s);
+  ask_fences(client_id, leaving, has_will ? std::vector{from} : std::vector<node>());
+}
+
+// The other node still waits for the answer to its TAKE.
+void registry_side::give_up(const std::string& client_id, move& m) {
+  step s = *std::exchange(m.cause, {});
+  m.at = state::offering;
+  m.fence = 0;
+  if (!s.what->clean_start()) return effects_.give_session(client_id, m.other, std::move(s));
+  effects_.remove_session(client_id, m.other, std::move(s));
+  forget(client_id);
 }
 
 void registry_side::forget(const std::string& client_id) {
@@ -326,7 +338,7 @@ void registry_side::claimed(node from, step s, move* m) {
   move& gives_way = moves_[client_id];
   gives_way.at = state::offering;
   gives_way.other = from;
-  gives_way.claim = std::move(s);
+  gives_way.cause = std::move(s);
   go_on(client_id, gives_way);
 }
 

@@ -30,6 +30,7 @@ class registry_side {
     // -- what the registry knows --
     // The last CONNECT of the client's session here; none: there is no session.
     virtual std::optional<uint32_t> epoch(const std::string& client_id) const = 0;
+    virtual bool has_will(const std::string& client_id) const = 0;  // its session here
     // `with_silent`: also nodes that are silent or away.
     virtual std::vector<node> who_has(const std::string& client_id, bool with_silent) const = 0;
     virtual std::vector<node> reachable() const = 0;  // all nodes that are not silent
@@ -88,7 +89,7 @@ class registry_side {
   static constexpr uint64_t patience_ms = 1000, later_patience_ms = 10'000;
 
  private:
-  enum class state : uint8_t { asking, ending, fencing, arriving, offering, leaving };
+  enum class state : uint8_t { asking, ending, fencing, arriving, checking, offering, leaving };
   struct move {
     state at = state::asking;
     node other = 0;
@@ -102,7 +103,8 @@ class registry_side {
     uint64_t heard_ms = 0;  // from the other node
     std::vector<step> offer = {};
     // -- the session goes --
-    std::optional<step> claim = {};  // of the later session, which gets what this one has
+    // The TAKE that is checked, or the CLAIM of the later session, which gets what this one has.
+    std::optional<step> cause = {};
 
     bool comes() const { return at <= state::arriving; }
   };
@@ -121,6 +123,7 @@ class registry_side {
   void finish(const std::string& client_id, outcome how);
 
   void take(node from, step s, move* m);
+  void give_up(const std::string& client_id, move& m);
   void gone(node from, const std::string& client_id, move* m, size_t times_max);
   void offered(node from, step s, move* m);
   void claimed(node from, step s, move* m);

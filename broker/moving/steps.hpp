@@ -6,7 +6,8 @@
 // proto::Transfer.
 //
 //   at B: registry   session      step            at A: registry   session
-//   asking                        TAKE ->         offering         closes the former connection
+//   asking                        TAKE ->         checking
+//                                                 offering         closes the former connection
 //                                 <- OFFER                         sends its subscriptions, and
 //   fencing                                                        still queues messages
 //   arriving         joining      RELEASE ->      leaving
@@ -23,6 +24,8 @@
 //                                                    goes on, and messages may come twice
 //   arriving   the END of the messages               after 10 s the client goes on with what has
 //                                                    come; the rest follows, as after a split
+//   checking   a fence from B, if the client has a   after 10 s, or if B is silent, the session
+//              will                                  stays; after a CLAIM it gives way
 //   offering   the RELEASE                           after 10 s, or if B is silent or says GONE,
 //                                                    the session stays
 //   leaving    a fence from every node               nobody waits for a silent node
@@ -31,6 +34,10 @@
 // before its session subscribes, or the client could get a message again that it has from A. A asks
 // for it because other nodes may have sent something before they knew of B. B drops the messages
 // that come from both. So none is lost, and none with QoS 1 or 2 comes twice.
+//
+// A TAKE publishes the will of the former connection. If A has stood still, B may have given up and
+// let the client in long ago, and the will would say that a connected client is gone. Then B's
+// CLAIM comes before the fence that A is checking for.
 //
 // The same steps follow when A shuts down (PUSH: B asks for the session, though its client is not
 // there), and when the client has two sessions after a network split. Then both nodes CLAIM the

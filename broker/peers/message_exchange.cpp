@@ -43,7 +43,8 @@ bool message_exchange::publish_batch_of(const proto::Messages& m, int batch, std
   for (uint32_t n = m.count(batch); n > 0; --n) {
     whole = core::take_forwarded(body, parts_.self.home().now_ms(), f);
     if (!whole) break;
-    if (f.slot != core::incoming::no_slot && f.sole_receiver) f.slot |= publish_item::sole_receiver;
+    if (f.sole_receiver && f.msg->qos() > 0)
+      f.slot = std::min(f.slot, publish_item::unawaited) | publish_item::sole_receiver;
     if (f.member.empty()) {
       if (f.route.empty())
         r.add(node, std::move(f.msg), f.slot, r.repeats(f.msg->topic()));
@@ -210,7 +211,10 @@ void message_exchange::on(const learned& l) {
   const auto done = jobs_.answered(l.question, add);
   if (!done) return;
   finish(*done);
-  if (done->interests && done->interests->complete()) heard_all_of(*done);
+  // Only this node may have seen retained messages differ, because one was under way. Then the
+  // other one sends no copies, and its next digest shows that none are missing.
+  if (done->interests && (done->interests->complete() || done->interests->has_digest()))
+    heard_all_of(*done);
   if (done->interests && done->interests->clients() && !done->interests->has_digest())
     their_sessions_ = done->count;
   if (their_sessions_ > 0 || all_parts_have(&part_facts::told))

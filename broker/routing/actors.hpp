@@ -49,6 +49,8 @@ struct publish_item {
   // node. If the client has moved on, this node passes the message on. If nobody wants it, the
   // publisher hears that.
   static constexpr uint32_t sole_receiver = 1u << 31;
+  // The slot of such a message if no publisher waits for it: a will, or a delayed message.
+  static constexpr uint32_t unawaited = sole_receiver - 2;
 
   mqtt::message_ptr msg;
   uint32_t slot = core::incoming::no_slot;  // names it in a refusal; none with QoS 0
@@ -57,6 +59,7 @@ struct publish_item {
   uint32_t delay_s = 0;  // the shard keeps it for so long
 
   bool may_be_passed_on() const { return slot != core::incoming::no_slot && slot & sole_receiver; }
+  bool is_awaited() const { return (slot & ~sole_receiver) < unawaited; }
   publish_item passed_on() const { return {msg, slot & ~sole_receiver, route}; }
 
   std::string_view routed_to() const { return route.empty() ? msg->topic() : route.view(); }

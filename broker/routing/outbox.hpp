@@ -78,7 +78,6 @@ class batch_end {
   // The publisher has to wait for one more receiver. Returns the ID for outbox::obligation_met();
   // 0: nobody waits for this batch.
   uint64_t add_obligation();
-  bool is_awaited() const { return publisher_ != nullptr; }
 
  private:
   friend class outbox;

@@ -9,12 +9,11 @@ namespace dunlin {
 void store_target::take_noted(batch_end& b, std::span<const publish_item> items) {
   const size_t before = next_.add.size();
   if (before == 0) next_.add.reserve(std::max(noted_.size(), usual_));
-  const bool owed = items.empty() || !b.is_awaited();
   for (const place& p : noted_) {
     core::delivery& d = p.to->pending[p.index];
     if (d.qos == 0) continue;
     d.stored = true;
-    next_.add.push_back({p.to->queue, d, owed});
+    next_.add.push_back({p.to->queue, d, true});
   }
   noted_.clear();
   if (next_.add.size() == before) return;
@@ -26,8 +25,8 @@ void store_target::take_noted(batch_end& b, std::span<const publish_item> items)
   auto next = next_.add.begin() + static_cast<std::ptrdiff_t>(before);
   for (const publish_item& i : items) {
     if (next == next_.add.end()) break;
-    if (next->what.msg == i.msg && i.slot != core::incoming::no_slot) s.slots.push_back(i.slot);
-    while (next != next_.add.end() && next->what.msg == i.msg) ++next;
+    if (next->what.msg == i.msg && i.is_awaited()) s.slots.push_back(i.slot);
+    for (; next != next_.add.end() && next->what.msg == i.msg; ++next) next->owed = !i.is_awaited();
   }
 }
 

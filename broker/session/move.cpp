@@ -68,6 +68,8 @@ void session_move::on(const transfer& t) {
   if (is_under_way()) return;
   release_held();
   if (came || s.present_phase() == session::phase::offline) s.wait_for_client();
+  // No shard here knows that it keeps messages for a member that comes back.
+  if (came && s.state().shares()) s.deliveries().return_unsent(0);
   if (came && t.what->step() == Transfer::END)
     s.send(s.node().registry_for(s.client_id()), session_arrived{std::string(s.client_id())});
 }

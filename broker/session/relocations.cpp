@@ -97,6 +97,11 @@ std::optional<uint32_t> relocations::epoch(const std::string& client_id) const {
   return e ? std::optional(e->epoch) : std::nullopt;
 }
 
+bool relocations::has_will(const std::string& client_id) const {
+  const uint32_t keeper = registry_.find(client_id)->will_keeper;
+  return keeper != registry_entry::no_will && keeper != registry_entry::no_client;
+}
+
 std::vector<node> relocations::who_has(const std::string& client_id, bool with_silent) const {
   std::vector<node> all;
   peers_.find_receivers(client_key(client_id), [&](const peer_target& p) {

@@ -51,6 +51,7 @@ class relocations final : private moving::registry_side::effects {
   static constexpr uint64_t finding_ms = 3000;
 
   std::optional<uint32_t> epoch(const std::string& client_id) const override;
+  bool has_will(const std::string& client_id) const override;
   std::vector<moving::node> who_has(const std::string& client_id, bool with_silent) const override;
   std::vector<moving::node> reachable() const override;
   bool shuts_down() const override;

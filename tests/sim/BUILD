@@ -277,3 +277,22 @@ dunlin_test(
         "//broker/session:client_list",
     ],
 )
+
+# The same tests with nodes that store their sessions, but for two that count on a disk that takes no time.
+[sh_test(
+    name = name.replace("_test", "_on_disks_test"),
+    size = "medium",
+    srcs = [name],
+    args = ["--gtest_filter=-*.ClientsGoOneAfterTheOther:*.ASessionWithManyLongSubscriptionsFollowsItsClient"],
+    env = {"SIM_DISKS": "1"},
+) for name in [
+    "cluster_access_sim_test",
+    "cluster_retained_sim_test",
+    "cluster_shared_sim_test",
+    "cluster_sim_test",
+    "cluster_wills_sim_test",
+    "drain_sim_test",
+    "move_sim_test",
+    "roaming_sim_test",
+    "takeover_sim_test",
+]]

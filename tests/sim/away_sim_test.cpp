@@ -175,7 +175,7 @@ TEST_F(AwaySim, ANodeThatStopsReadsFewLargeQueuesAtATimeAndShortOnesDoNotWait) {
   disk(0).hold_reads();
   n[0].dir().draining = true;
   for (const auto& r : n[0].dir().registries) caf::anon_send(r, hand_over_sessions{});
-  wait(500);
+  wait(3000);
   const auto sessions = [](const metrics::counters& c) -> auto& { return c.sessions; };
   EXPECT_EQ(n[0].total(sessions), 30u);
   EXPECT_LE(disk(0).release_reads(), 2 * 4u);
@@ -312,6 +312,63 @@ TEST_F(AwaySim, ANodeThatIsRemovedIsGivenUpEverywhere) {
   wait(2000);
   EXPECT_EQ(lost(), 1u);
   EXPECT_EQ(publish("2"), 0x10);
+}
+
+TEST_F(AwaySim, TheFirstMemberThatIsBackGetsWhatAnotherOneHasBroughtFromItsNode) {
+  nodes& n = begin();
+  client& other = n.connect(2, "other", stored);
+  for (client* member : {s, &other}) {
+    n.subscribe(*member, "$share/g/jobs");
+    member->lose();
+  }
+  for (int i = 0; i < 20; ++i) publish("x", "jobs");
+  n[2].dir().draining = true;
+  for (const auto& r : n[2].dir().registries) caf::anon_send(r, hand_over_sessions{});
+  wait(3000);
+  EXPECT_EQ(come(0).size(), 2 * 20 - 1u);
+}
+
+TEST_F(AwaySim, ADelayedMessageFollowsAClientThatMovedWhileItsNodeStoodStill) {
+  for (const char* topic : {"$delayed/1/t", "$delayed/1/x/p2p/s"}) {
+    clock_.reset();
+    nodes& n = begin();
+    publish("late", topic);
+    n.pause(1);
+    s->lose();
+    n.begin_connect(2, *s, stored);
+    wait(5000);
+    n.go_on(1);
+    wait(5000);
+    EXPECT_EQ(s->payloads(), "late") << topic;
+  }
+}
+
+TEST_F(AwaySim, AFullDiskRefusesNoDelayedMessageOfAnotherNode) {
+  nodes& n = begin();
+  s->lose();
+  publish("late", "$delayed/1/t");
+  n.fill_disk(0);
+  wait(3000);
+  n.fill_disk(0, false);
+  wait(1000);
+  kill(0);
+  start_again(0);
+  EXPECT_EQ(come(0), "late");
+}
+
+// Each of two nodes compares the other's retained messages with its own at another moment.
+TEST_F(AwaySim, ANodeGetsReadyWhileRetainedMessagesChange) {
+  nodes& n = begin();
+  for (int round = 0; round < 500; ++round) {
+    kill(2);
+    n.start(2);
+    for (int i = 0; i < 40; ++i) {
+      if (random_.one_in(4)) p->publish("state", std::to_string(100 * round + i), 0, true);
+      n.advance(10);
+    }
+    for (int i = 0; i < 30 && !n.all_ready(); ++i) wait(500);
+    ASSERT_TRUE(n.all_ready()) << round;
+  }
 }
 
 }  // namespace

@@ -193,5 +193,26 @@ TEST_F(ClusterWillsSim, AClientWhoseNodeDiedAndThatHasComeBackForAMomentIsNotLos
   EXPECT_EQ(count(watcher, "gone"), 1u) << "of the other one";
 }
 
+// The new node asks for the session, and gives up. The old one reads the question when it goes on.
+TEST_F(ClusterWillsSim, AQuestionThatHasWaitedInASocketPublishesNoWill) {
+  for (const bool persistent : {false, true})
+    for (const uint64_t ms : {2000, 5000}) {
+      SCOPED_TRACE(std::to_string(ms) + (persistent ? " persistent" : ""));
+      nodes& n = start();
+      client& watcher = n.connect(1, "watcher");
+      n.subscribe(watcher, "state");
+      client& c = n.make_client("c");
+      come(c, 0, device(true, persistent));
+      n.pause(0);
+      c.forget_connection();
+      come(c, 1, device(true, persistent));
+      n.advance(ms - 1300);
+      n.go_on(0);
+      n.advance(12'000);
+      EXPECT_EQ(count(watcher, "gone"), 0u);
+      EXPECT_EQ(state(), "here");
+    }
+}
+
 }  // namespace
 }  // namespace dunlin::sim

@@ -71,6 +71,7 @@ struct place final : registry_side::effects {
   std::vector<node> who_has(const std::string&, bool) const override {
     return {has_client.begin(), has_client.end()};
   }
+  bool has_will(const std::string&) const override;
   std::vector<node> reachable() const override;
   bool expects_nodes() const override { return false; }
   bool shuts_down() const override { return false; }
@@ -259,6 +260,8 @@ uint32_t session::begin_with(core::session_copy& c) {
 }
 
 // -- a registry ---------------------------------------------------------------
+
+bool place::has_will(const std::string&) const { return all.random.one_in(2); }
 
 std::vector<node> place::reachable() const {
   std::vector<node> others;
