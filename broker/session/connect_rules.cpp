@@ -27,6 +27,11 @@ size_t characters(std::string_view utf8) {
       std::count_if(utf8.begin(), utf8.end(), [](char c) { return (c & 0xC0) != 0x80; }));
 }
 
+// Mosquitto as a bridge comes with a will about its own state. The node lets it in without that.
+bool has_will(const mqtt::connect& c) {
+  return c.will && !c.will->topic.starts_with("$SYS/broker/connection/");
+}
+
 mqtt::malformed check_will(const mqtt::will_message& w, const settings& s, bool short_of_memory) {
   const proto::Limits& limits = s.limits;
   if (short_of_memory && w.topic.size() + w.payload.size() + w.props.forwarded.size() >
@@ -65,7 +70,7 @@ mqtt::malformed check_connect(const mqtt::connect& c, const settings& s, bool sh
   if (c.client_id.size() > limits.client_id_bytes_max() ||
       (c.ver == mqtt::version::v31 && characters(c.client_id) > limits.client_id_v31_max()))
     return {reason::client_identifier_not_valid, "client ID too long"};
-  if (c.will) return check_will(*c.will, s, short_of_memory);
+  if (has_will(c)) return check_will(*c.will, s, short_of_memory);
   return {reason::success, {}};
 }
 
@@ -95,7 +100,7 @@ std::shared_ptr<connect_request> to_request(const mqtt::connect& c, const proto:
     r->problem_information = c.props.request_problem_information.value_or(true);
     r->response_information = c.props.request_response_information.value_or(false);
   }
-  if (c.will) {
+  if (has_will(c)) {
     const auto& w = *c.will;
     r->last_will =
         core::will{mqtt::message::make({w.topic, w.payload, w.qos, w.retain, w.props, now_ms}),

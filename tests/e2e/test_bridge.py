@@ -16,7 +16,7 @@ def bridge(broker, tmp_path):
     file.write_text(
         f"listener {port} 127.0.0.1\nallow_anonymous true\n"
         f"connection dunlin\naddress 127.0.0.1:{broker.port}\n"
-        "remote_clientid site\nnotifications false\ntopic plant/# both 1\n"
+        "remote_clientid site\ntopic plant/# both 1\n"
     )
     mosquitto = Process(tmp_path, "mosquitto")
     mosquitto.launch(["mosquitto", "-v", "-c", str(file)])
