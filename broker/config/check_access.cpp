@@ -35,6 +35,8 @@ void check_user(const checker& k, int i) {
             "give one of the three; dunlin scram-user NAME makes a scram line");
   else if (u.password().size() > text_bytes_max)
     k.fault(path + ".password", "is longer than a client can send", "65535 bytes at most");
+  else if (access::is_password_hash(u.password()))
+    k.warn(path + ".password", "looks like a hash, which belongs under the key hash");
   else if (!u.scram().empty() && !access::parse_verifier(u.scram()))
     k.fault(path + ".scram", "is not a SCRAM-SHA-256 line",
             "SCRAM-SHA-256$4096:SALT$STORED:SERVER, the last three in base64, 4096 to 100000 "

@@ -20,8 +20,7 @@ void check_logins(const checker& k) {
                       ? parse_address(url.substr(host, url.find('/', host) - host))
                       : std::nullopt;
   if (!at)
-    k.fault("access.http.url", '"' + url + "\" is not the address of a service",
-            "write https://HOST:PORT/PATH");
+    k.fault("access.http.url", "is not the address of a service", "write https://HOST:PORT/PATH");
   else if (!tls && !only_this_machine(at->host))
     k.warn("access.http.url", "passwords cross the network as plain text: use https");
 }

@@ -28,6 +28,13 @@ bool is_path(const FieldDescriptor& f) {
   return std::find(std::begin(names), std::end(names), f.name()) != std::end(names);
 }
 
+// Faults go to the log, so they do not repeat a text that stands in the place of such a section.
+bool has_secret(const Descriptor& d) {
+  for (int i = 0; i < d.field_count(); ++i)
+    if (d.field(i)->options().GetExtension(proto::secret)) return true;
+  return false;
+}
+
 // Keys of former versions, and why they have no effect.
 constexpr std::pair<std::string_view, const char*> former[] = {
     {"node.reactors_min", "has no effect any more: node.reactors says how many there are"}};
@@ -39,7 +46,8 @@ class filler {
   void section(const node& n, Message& into, const std::string& path) {
     if (n.what == node::kind::null) return;  // "http:" with every key commented out
     if (n.what != node::kind::map) {
-      wrong_.add(n.where, path, "must be a section of keys, not " + kind_of(n),
+      wrong_.add(n.where, path,
+                 "must be a section of keys, not " + kind_of(n, into.GetDescriptor()),
                  "write " + example(*into.GetDescriptor()));
       return;
     }
@@ -48,6 +56,9 @@ class filler {
       const std::string below = path.empty() ? key : path + '.' + key;
       if (const char* why = is_former(below))
         warnings_.push_back(value.key_where.to_string() + ": " + below + ": " + why);
+      else if (const size_t colon = key.find(':'); colon != key.npos)  // the value may be secret
+        wrong_.add(value.key_where, below.substr(0, below.size() - key.size() + colon),
+                   "has no space behind its colon", "write KEY: VALUE");
       else if (field == nullptr)
         unknown(value, key, below, *into.GetDescriptor());
       else if (field->is_repeated())
@@ -60,13 +71,15 @@ class filler {
   }
 
  private:
-  static std::string kind_of(const node& n) {
+  // `wanted`: the section that should stand there, if any.
+  static std::string kind_of(const node& n, const Descriptor* wanted = nullptr) {
     switch (n.what) {
       case node::kind::list:
         return "a list";
       case node::kind::map:
         return "a section of keys";
       case node::kind::scalar:
+        if (wanted && has_secret(*wanted)) return "a single value";
         return "the single value " + quoted(n.text.substr(0, 80));
       case node::kind::null:
         break;
@@ -88,7 +101,7 @@ class filler {
   void list(const node& n, Message& into, const FieldDescriptor& f, const std::string& path) {
     if (n.what == node::kind::null) return;
     if (n.what != node::kind::list) {
-      wrong_.add(n.where, path, "must be a list, not " + kind_of(n),
+      wrong_.add(n.where, path, "must be a list, not " + kind_of(n, f.message_type()),
                  f.message_type()
                      ? "write each entry as - {" + f.message_type()->field(0)->name() + ": ...}"
                      : "write [a, b]");

@@ -211,7 +211,8 @@ void apply_settings(const std::vector<std::string>& settings, const Descriptor& 
   for (const auto& s : settings) {
     const size_t equals = s.find('=');
     if (equals == std::string::npos || equals == 0) {
-      wrong.add({"--set " + s}, "", "must have the form KEY=VALUE",
+      // "KEY:VALUE" or "KEY VALUE": the value may be secret.
+      wrong.add({"--set " + s.substr(0, s.find_first_of(": "))}, "", "must have the form KEY=VALUE",
                 "for example --set http.address=127.0.0.1:8081");
       continue;
     }

@@ -43,6 +43,11 @@ std::string quoted(const std::string& s) {
 std::string render(const Message& m, const FieldDescriptor& f) {
   const auto& r = *m.GetReflection();
   if (f.options().GetExtension(proto::secret) && !r.GetString(m, &f).empty()) return hidden;
+  if (f.name() == "url") {  // services take their keys in the query
+    const std::string url = r.GetString(m, &f);
+    if (const size_t query = url.find('?'); query != url.npos)
+      return quoted(url.substr(0, query) + "?(hidden)");
+  }
   switch (f.cpp_type()) {
     case FieldDescriptor::CPPTYPE_BOOL:
       return r.GetBool(m, &f) ? "true" : "false";

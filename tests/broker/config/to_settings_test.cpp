@@ -17,6 +17,17 @@ std::string fault(const std::string& text) {
   return loaded.ok() ? "ok" : std::string(loaded.status().message());
 }
 
+TEST(ConfigFault, RepeatsNoSecretThatStandsAtAWrongPlace) {
+  for (const char* text :
+       {"access: {users: [{name: a, password:SECRET}]}", "access: {users: [\"a:SECRET\"]}",
+        "access: {users: SECRET}", "http: {keys: [SECRET]}", "cluster: SECRET",
+        "access: {http: {url: \"https://a:SECRET@host/login\"}}"}) {
+    const std::string told = fault(text);
+    EXPECT_NE(told, "ok") << text;
+    EXPECT_EQ(told.find("SECRET"), told.npos) << told;
+  }
+}
+
 TEST(ConfigGuard, ByDefaultOnlyOverloadIsLookedAt) {
   const auto p = policy("");
   EXPECT_TRUE(p.bans.empty());
