@@ -158,7 +158,7 @@ launch() { # number of the node
 await_ready() { # number of the node
   local deadline=$((SECONDS + 60)) at
   at=$(address_at "$1" "$http")
-  until curl -fsS -o /dev/null --max-time 2 "http://$at/readyz" 2>/dev/null; do
+  until curl -fsS --insecure -o /dev/null --max-time 2 "$scheme://$at/readyz" 2>/dev/null; do
     if ! kill -0 "${pids[$1]}" 2>/dev/null; then
       wait "${pids[$1]}"
       result=$?
@@ -167,7 +167,7 @@ await_ready() { # number of the node
       exit "$result"
     fi
     if ((SECONDS >= deadline)); then
-      say "The node is not ready after 60 s (http://$at/readyz); its log is $( ((nodes > 1)) && echo "$STATE/n$1/log" || echo above)."
+      say "The node is not ready after 60 s ($scheme://$at/readyz); its log is $( ((nodes > 1)) && echo "$STATE/n$1/log" || echo above)."
       stop_all
       exit 1
     fi
@@ -213,7 +213,7 @@ cluster_hints() {
   local n
   printf '\n%s nodes run as one broker:\n\n' "$nodes"
   for n in $(seq "$nodes"); do
-    echo "  n$n  MQTT $(address_at "$n" "$mqtt")  HTTP http://$(address_at "$n" "$http")  log $STATE/n$n/log"
+    echo "  n$n  MQTT $(address_at "$n" "$mqtt")  HTTP $scheme://$(address_at "$n" "$http")  log $STATE/n$n/log"
   done
   cat <<H
 
@@ -227,13 +227,13 @@ Try in another terminal:
     mosquitto_pub $(client_at 1) -t chat/p2p/GID_demo@@@phone -q 1 -m 'for you alone'
   kill a node and see what the others do; it starts again after 20 s
     kill -9 \$(cat $STATE/n$nodes/pid)
-    $NODE cluster status --url http://$http
+    $NODE cluster status --url $scheme://$http
 H
 }
 node_hints() {
   cat <<H
 
-Dunlin runs: MQTT at $mqtt, HTTP at http://$http (metrics, health, rules). Try in another terminal:
+Dunlin runs: MQTT at $mqtt, HTTP at $scheme://$http (metrics, health, rules). Try in another terminal:
 
   device to device
     mosquitto_sub $at -t 'chat/#' -v
@@ -262,13 +262,13 @@ H
     cat <<H
   device to backend: the rule "report" takes sensors/# to the embedded queue sensors_up
     mosquitto_pub $at -t sensors/room1/temperature -q 1 -m 21.5
-    curl -s 'http://$http/api/v1/queues/sensors_up/messages?group=try&max=10&wait=5s'
+    curl -s '$scheme://$http/api/v1/queues/sensors_up/messages?group=try&max=10&wait=5s'
   backend to device: the rule "command" takes the queue sensors_down to sensors/...
     mosquitto_sub $at -t 'sensors/#' -v
-    curl -s -X POST 'http://$http/api/v1/queues/sensors_down/messages' -d '{"messages": [{"body": "on", "properties": {"mqttSecondTopic": "/room1/set"}}]}'
+    curl -s -X POST '$scheme://$http/api/v1/queues/sensors_down/messages' -d '{"messages": [{"body": "on", "properties": {"mqttSecondTopic": "/room1/set"}}]}'
 H
   fi
-  ((nodes > 1 && !rocketmq)) || printf '  what the rules do\n    curl -s http://%s/api/v1/rules\n' "$http"
+  ((nodes > 1 && !rocketmq)) || printf '  what the rules do\n    curl -s %s/api/v1/rules\n' "$scheme://$http"
   printf '\nCtrl-C stops everything.\n\n'
 }
 
@@ -278,6 +278,7 @@ install_and_build
 configure
 mqtt=$(setting 'listeners\.0\.address' 127.0.0.1:1883)
 http=$(setting 'http\.address' 127.0.0.1:8080)
+scheme=http$([ -z "$(setting 'http\.tls\.certificate' '')" ] || echo s)
 ((rocketmq)) && start_rocketmq
 start_nodes
 hints
