@@ -46,7 +46,7 @@ function draw_bans(place, all, refresh) {
 
 const draw_changes = (place, all) => fill(place, el('h2', 'What people changed at this node'), all.length
   ? table('', ['Time', 'Key', 'From', 'Request', 'Answer'], all.map((c) => [time(c.atMs),
-    c.key ? text(c.key) : 'none', text(c.address), [c.method, ' ', text(c.path)], c.status]))
+    c.key ? text(c.key) : 'none', text(c.address), [c.method, ' ', text(c.path), ' ', text(c.subject)], c.status]))
   : el('p.hint', 'Nothing since it began.'));
 
 export async function access(page) {

@@ -53,7 +53,7 @@ export async function clients(page) {
   const submit = (event) => { event.preventDefault(); search(); };
   fill(page.place, el('h1', 'Clients'), el('form.search', {onsubmit: submit, role: 'search'},
     el('label', {for: 'prefix'}, 'Client ID begins with'), begins,
-    el('label', {for: 'connected'}, 'State'), connected, el('button.first', 'Search')), results);
+    el('span', el('label', {for: 'connected'}, 'State '), connected), el('button.first', 'Search')), results);
   connected.addEventListener('change', () => search());
   await search();
 }
@@ -125,7 +125,8 @@ export async function client(page, id) {
   await page.keep_fresh(async () => {
     const [found, past] = await Promise.all([find(here),
       may('GET /api/v1/clients/{id}/events') && get(`${here}/events`, {max: 100})]);
-    fill(said_of, found ? verdict(found) : el('p.verdict', 'No node has a session of this client.'));
+    fill(said_of, found ? verdict(found) : el('p.verdict', 'No node has a session of this client, so nothing ',
+      'is kept for it. A clean session, or one without an expiry, ends with its connection.'));
     if (found) draw_client(now, found);
     draw_events(events, past);
   });

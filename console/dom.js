@@ -44,11 +44,15 @@ export function fill(place, ...parts) {
   if (place.isEqualNode(next)) return;
   const focused = place.contains(document.activeElement) && label(document.activeElement);
   place.replaceChildren(...next.childNodes);
-  if (focused) [...place.querySelectorAll(focusable)].find((e) => label(e) === focused)?.focus();
+  if (!focused) return;
+  const all = [...place.querySelectorAll(focusable)];
+  (all.find((e) => label(e) === focused) ?? document.querySelector('main')).focus({preventScroll: true});
 }
 
-// Text of a stranger: it cannot change the direction of the text around it.
-export const text = (value) => el('bdi', value);
+// Text of a stranger: it cannot change the direction of the text around it, nor pose as another
+// text by characters that turn it around.
+const turning = /[\u061c\u200e\u200f\u202a-\u202e\u2066-\u2069]/g;
+export const text = (value) => el('bdi', typeof value === 'string' ? value.replace(turning, '\ufffd') : value);
 
 export function table(caption, columns, rows) {
   return el('div.scroll', el('table', el('caption', caption),

@@ -13,7 +13,7 @@ function draw_rules(place, all) {
   fill(place, el('h2', 'Rules'), all.length
     ? table('', ['Rule', 'State', 'Rate', 'Waiting', 'Dead letters', 'From', 'To'], all.map((r) => {
       const [from, to] = r.type === 'inbound' ? [r.queue, r.topic] : [r.topic || 'status', r.queue];
-      return [rule_link(r.id), state(r), rate(r.rate), number(r.lag), dead(r.deadLetters),
+      return [rule_link(r.id), state(r), rate(r.rate), number(r.lag), dead(r.deadLettersKept),
         text(from), text(to)];
     }))
     : el('p.hint', 'The node has no rules.'));
@@ -46,7 +46,7 @@ function draw_rule(place, r) {
     facts([['State', state(r)], ['Topic', text(r.topic)], ['Queue', text(r.queue)],
       ['Taken', count(r.taken, 'message')], ['Handed on', `${number(r.sent)}, now ${rate(r.rate)}`],
       ['Waiting', r.lag ? `${number(r.lag)}, the oldest for ${duration(r.oldestMs / 1000)}` : '0'],
-      ['Expired', number(r.expired)], ['Dead letters', dead(r.deadLetters)]]));
+      ['Expired', number(r.expired)], ['Dead letters', dead(r.deadLettersKept)]]));
 }
 
 const body = (d) => (d.body === undefined ? el('span.hint', 'not text') : text(d.body.slice(0, 200)));
@@ -82,6 +82,6 @@ export async function rule(page, id) {
       may(`DELETE ${letters_route}`) && button('Delete all', ask_and_remove)),
     table('', ['Time', 'Why', 'Topic', 'Client or message ID', 'Message'], all.map((d) => [time(d.timeMs),
       text(d.reason), text(d.topic), text(d.clientId), body(d)]))]
-      : el('p.hint', 'None. The rule handed on every message that it took.'));
+      : el('p.hint', 'None.'));
   });
 }

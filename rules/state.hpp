@@ -18,8 +18,9 @@ struct rule_status {
   std::string state;
   // Messages since the start.
   uint64_t taken = 0, sent = 0, refused = 0, dead_letters = 0, expired = 0;
-  uint64_t damaged = 0;  // lost, because their part of the spool's disk was damaged
-  double rate = 0;       // messages sent per second, over the last seconds
+  uint64_t dead_letters_kept = 0;  // in the spool now
+  uint64_t damaged = 0;            // lost, because their part of the spool's disk was damaged
+  double rate = 0;                 // messages sent per second, over the last seconds
   // Messages taken and not yet sent (outbound), or received and not yet acknowledged (inbound).
   uint64_t lag = 0;
   int64_t oldest_ms = 0;  // age of the oldest of them

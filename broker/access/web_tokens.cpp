@@ -120,6 +120,8 @@ web_tokens::holder web_tokens::read(std::string_view token, int64_t now_s) const
     return {"it is of another issuer (iss)"};
   if (!options_.audience.empty() && !names(json_object_get(claims.get(), "aud"), options_.audience))
     return {"it is for another audience (aud)"};
+  const json_t* const role = json_object_get(claims.get(), options_.role_claim.c_str());
+  if (role && !json_is_string(role)) return {"its role is not one name"};
   holder who{.user = text_of(claims.get(), "sub"),
              .role = text_of(claims.get(), options_.role_claim.c_str())};
   if (who.user.empty()) return {"it names no user (sub)"};

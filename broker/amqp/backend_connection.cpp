@@ -125,10 +125,17 @@ void connection::answer_login() {
 
 // -- messages to devices --
 
+// The SDK shows no reason. The log limits lines that repeat.
+static void tell_refusal(std::string_view topic, const char* why) {
+  log::warn("amqp_message_refused", {{"topic", topic}, {"why", why}});
+}
+
 void connection::on(event::publish& p) {
-  if (!who_->may_publish(p.topic))
+  if (!who_->may_publish(p.topic)) {
+    tell_refusal(p.topic, "it may not publish there (product.topics, or the rights of the user)");
     return protocol_.confirm(conn_->out(), p.channel, p.number, false);
-  published_.push_back({p.channel, p.number, {}, {}, {}});
+  }
+  published_.push_back({p.channel, p.number, p.topic, {}, {}});
   to_devices_.messages.push_back(to_inbound(std::move(p)));
 }
 
@@ -154,6 +161,8 @@ void connection::on_injected(const std::vector<event::publish>& all,
   if (over_) return;
   for (size_t i = 0; i < all.size(); ++i) {
     const bool taken = i < answer.results.size() && answer.results[i] != rules::injection::refused;
+    if (!taken)
+      tell_refusal(all[i].topic, "the topic is not valid, or a limit or the disk refuses it");
     protocol_.confirm(conn_->out(), all[i].channel, all[i].number, taken);
   }
   const bool paused = unanswered_ > unanswered_max;
@@ -172,6 +181,8 @@ void connection::on(event::consume& c) {
   };
   if (!may_consume(c.queue))
     return refuse(code::access_refused, "this key or user may not read " + c.queue);
+  if (c.queue.find('/') != std::string::npos)
+    return refuse(code::not_found, "subscribe to the parent topic, which has no slash");
   if (!server_.sources_.find(c.queue, c.group)) {
     const std::string& name = is_status ? c.group : c.queue;
     return refuse(code::not_found,

@@ -1,7 +1,8 @@
 // The last requests that changed something at this node: who, from where, and what became of it.
 //
 // The router tells it each such request (router::on_change), GET /api/v1/audit shows it, and the
-// log has a line for each. It has no queries and no bodies, since tokens and secrets stand there.
+// log has a line for each. It has no queries, and of a body only the name, since tokens and secrets
+// stand there.
 #pragma once
 
 #include <cstdint>

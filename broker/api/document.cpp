@@ -1,6 +1,7 @@
 #include "broker/api/document.hpp"
 
 #include <absl/strings/ascii.h>
+#include <absl/strings/str_replace.h>
 #include <google/protobuf/descriptor.h>
 #include <google/protobuf/descriptor.pb.h>
 #include <google/protobuf/struct.pb.h>
@@ -278,13 +279,22 @@ std::string parameters_of(const router::route_info& r, std::string_view query) {
   return out;
 }
 
+// "get_clients_id_events": code generators name their functions by it.
+std::string id_of(const router::route_info& r) {
+  std::string id = absl::StrReplaceAll(
+      r.method + r.pattern,
+      {{"/api/v1", ""}, {"/", "_"}, {"-", "_"}, {".", "_"}, {"{", ""}, {"}", ""}});
+  return absl::AsciiStrToLower(id);
+}
+
 std::string operation(const router::route_info& r, const shape& s) {
   const auto content = [](const Descriptor* m) {
     return m == nullptr ? std::string(R"({"text/plain":{"schema":{"type":"string"}}})")
                         : R"({"application/json":{"schema":)" + reference(*m) + "}}";
   };
-  std::string out = R"({"summary":")" + std::string(s.says) + R"(","description":"Right: )" +
-                    to_string(r.needs) + R"(","parameters":[)" + parameters_of(r, s.query) + ']';
+  std::string out = R"({"operationId":")" + id_of(r) + R"(","summary":")" + std::string(s.says) +
+                    R"(","description":"Right: )" + to_string(r.needs) + R"(","parameters":[)" +
+                    parameters_of(r, s.query) + ']';
   if (s.body != nullptr)
     out += R"(,"requestBody":{"required":true,"content":)" + content(s.body) + '}';
   out += R"(,"responses":{")" + std::to_string(s.status) + R"(":{"description":"done","content":)" +

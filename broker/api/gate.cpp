@@ -38,7 +38,8 @@ response forbidden(const std::string& key, role is, right needed) {
           403,
           name + (is == role::backend ? "may exchange messages, but not change anything"
                                       : "may read, but not change anything"),
-          "use a key whose role is operator");
+          "use a key whose role is operator: this route needs the right \"" +
+              std::string(to_string(needed)) + '"');
   }
 }
 

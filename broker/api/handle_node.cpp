@@ -47,6 +47,8 @@ Node describe_node(const provider& p) {
   n.set_reactors_in_use(facts.reactors);
   n.set_roles(std::string(facts.roles));
   n.set_store_refuses(facts.store_refuses);
+  n.set_configuration_refused(facts.configuration_refused);
+  n.set_login_service_fails(facts.login_service_fails);
   if (p.load) fill(p.load->facts(), *n.mutable_overload());
   const auto reasons = p.not_ready();
   n.set_state(reasons.empty() ? "ready" : "not ready");

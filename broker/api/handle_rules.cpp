@@ -21,6 +21,7 @@ void fill(const rules::rule_status& from, Rule& to) {
   to.set_sent(static_cast<double>(from.sent));
   to.set_refused(static_cast<double>(from.refused));
   to.set_dead_letters(static_cast<double>(from.dead_letters));
+  to.set_dead_letters_kept(static_cast<double>(from.dead_letters_kept));
   to.set_expired(static_cast<double>(from.expired));
   to.set_rate(from.rate);
   to.set_lag(static_cast<double>(from.lag));

@@ -43,7 +43,7 @@ struct node_facts {
   int64_t connections = 0, sessions = 0, subscriptions = 0, retained_messages = 0;
   uint32_t reactors = 0;
   std::string_view roles = "none";  // or tried, enforced
-  bool store_refuses = false;
+  bool store_refuses = false, configuration_refused = false, login_service_fails = false;
 };
 
 struct topic_facts {

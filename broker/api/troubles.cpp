@@ -18,6 +18,12 @@ void look_at(const Node& n, Troubles& to) {
   if (n.store_refuses())
     add(to, "node", "the disk is full or fails: the node refuses messages that it has to store",
         "free some space on the volume of node.data_dir, and see the log");
+  if (n.configuration_refused())
+    add(to, "node", "the last reload was refused: the node runs with the former configuration",
+        "`dunlin check` names the faults; mend them before the node starts again");
+  if (n.login_service_fails())
+    add(to, "node", "the login service (access.http) fails: new clients cannot connect",
+        "see login_service_failed in the log");
   const auto& o = n.overload();
   if (!o.state().empty() && o.state() != "normal")
     add(to, "node", "the node is overloaded (" + o.state() + ", because of: " + o.cause() + ")",
@@ -26,6 +32,9 @@ void look_at(const Node& n, Troubles& to) {
 }
 
 void look_at(const Rule& r, Troubles& to) {
+  if (const auto n = static_cast<uint64_t>(r.dead_letters_kept()))
+    add(to, "rule " + r.id(), "rule " + r.id() + " has dead letters: " + std::to_string(n),
+        "its page in the console shows why, and tries them again or deletes them");
   if (r.state() == "running" || r.state() == "paused") return;
   const std::string why = r.last_error().empty() ? "" : ": " + r.last_error();
   add(to, "rule " + r.id(), "rule " + r.id() + " is " + r.state() + why, "");

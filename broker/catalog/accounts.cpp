@@ -127,6 +127,10 @@ sources sources_of_this_node() {
   const std::lock_guard lock(mutex);
   return this_node;
 }
+bool service_fails() {
+  const auto service = sources_of_this_node().service;
+  return service && service->fails();
+}
 void set_items_of_this_node(const store* items) {
   const std::lock_guard lock(mutex);
   this_node.items = items;

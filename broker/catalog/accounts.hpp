@@ -47,6 +47,7 @@ class service {
   virtual ~service() = default;
   // Any thread. `done` is called once, on any thread and within a bounded time.
   virtual void ask(const login& l, std::function<void(verdict)> done) = 0;
+  virtual bool fails() = 0;  // the last question got no answer that the node could use
 };
 
 // Who knows users besides the configuration.
@@ -71,6 +72,7 @@ std::string fault_of_rights(const User& u);  // its role and its topics alone
 // Those of this process, for the handshake. Any thread.
 bool has_sources();
 sources sources_of_this_node();
+bool service_fails();
 void set_items_of_this_node(const store* items);
 void set_others_of_this_node(std::shared_ptr<const access::web_tokens> tokens,
                              std::shared_ptr<service> service);

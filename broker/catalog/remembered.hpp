@@ -49,6 +49,7 @@ class remembered {
     next_try_ms_ = now_ms + pause_ms();  // one client tries for all
     return true;
   }
+  bool fails() const { return faults_ > 0; }
   void failed(uint64_t now_ms) {
     ++faults_;
     next_try_ms_ = now_ms + pause_ms();

@@ -121,6 +121,7 @@ int import_file(const node_command& c, const std::string& file, const std::strin
   if (!in) return cannot("read", file);
   std::vector<catalog::User> users;
   for (std::string line; std::getline(in, line);) {
+    if (line.ends_with('\r')) line.pop_back();
     if (line.empty() || line[0] == '#') continue;
     const size_t colon = line.find(':');
     catalog::User& u = users.emplace_back();
@@ -147,7 +148,7 @@ int import_file(const node_command& c, const std::string& file, const std::strin
     if (page.items_size() == users_in_page && send(c, page) != ok) return failed;
   }
   if (page.items_size() > 0 && send(c, page) != ok) return failed;
-  std::cout << users.size() << " users imported\n";
+  std::cout << users.size() << " users imported; they replace users of the same names\n";
   return ok;
 }
 

@@ -205,6 +205,13 @@ int backup(const loaded_config& c, const std::string& to) {
     std::cerr << to << ": is there already. Hint: name a new folder\n";
     return failed;
   }
+  const auto whole = [&](const std::string& p) {
+    return (fs::weakly_canonical(fs::absolute(p, none), none) / "").string();
+  };
+  if (whole(to).starts_with(whole(c.values.node().data_dir()))) {
+    std::cerr << to << ": is inside node.data_dir. Hint: name a folder beside it\n";
+    return failed;
+  }
   if (const auto s = copy_all(c.values.node().data_dir(), to); !s.ok()) {
     std::cerr << s.message() << '\n';
     return failed;

@@ -12,6 +12,9 @@ std::string render_upkeep(const upkeep& u) {
   w.family("dunlin_configuration_refused", metric_type::gauge,
            "1 while the configuration file has faults, so that the node keeps the former one.");
   w.sample({}, int64_t{u.configuration_refused});
+  w.family("dunlin_login_service_fails", metric_type::gauge,
+           "1 while the last question to access.http has got no answer that the node could use.");
+  w.sample({}, int64_t{u.login_service_fails});
   std::error_code ec;
   const auto disk = std::filesystem::space(u.data_dir, ec);
   if (ec) return w.take();

@@ -1,5 +1,5 @@
-// What an operator has to look after, as Prometheus text: a configuration that was refused, and the
-// room for data. Its place is behind the text of metrics.hpp.
+// What an operator has to look after, as Prometheus text: a configuration that was refused, a
+// login service that fails, and the room for data. Its place is behind the text of metrics.hpp.
 #pragma once
 
 #include <string>
@@ -8,6 +8,7 @@ namespace dunlin::metrics {
 
 struct upkeep {
   bool configuration_refused = false;  // by the last reload; the node runs with the former one
+  bool login_service_fails = false;
   std::string data_dir;
 };
 

@@ -1,5 +1,7 @@
 #include "broker/node/login_service.hpp"
 
+#include <google/protobuf/struct.pb.h>
+
 #include <chrono>
 #include <optional>
 #include <utility>
@@ -39,6 +41,13 @@ catalog::verdict to_verdict(const catalog::LoginAnswer& a, const catalog::login&
 std::string read_answer(const std::string& body, catalog::LoginAnswer& into) {
   if (api::from_json(body, into) || !into.has_allow())
     return "its answer is not JSON with allow, and at most role, topics and cacheS beside it";
+  google::protobuf::Struct given;
+  api::from_json(body, given);
+  if (given.fields().contains("topics") && into.topics().empty() && into.role().empty()) {
+    catalog::Right& nothing = *into.add_topics();  // an empty list is not the role "default"
+    nothing.set_filter("#");
+    nothing.set_deny("all");
+  }
   return fault_of_rights(to_user(into, {}));
 }
 
@@ -90,6 +99,11 @@ void login_service::ask(const catalog::login& l, std::function<void(catalog::ver
   wake_.notify_one();
 }
 
+bool login_service::fails() {
+  const std::lock_guard lock(mutex_);
+  return remembered_.fails();
+}
+
 // With the lock.
 catalog::verdict login_service::without_service(const question& q) {
   if (const auto* known = remembered_.known(q.key, now_ms())) return to_verdict(*known, q.who);
@@ -129,7 +143,9 @@ catalog::verdict login_service::answer(const question& q) {
     return to_verdict(a, q.who);
   }
   remembered_.failed(now_ms());
-  log::warn("login_service_failed", {{"url", place}, {"why", fault}});
+  log::warn(
+      "login_service_failed",
+      {{"url", place}, {"why", fault.substr(0, fault.find(". Hint:"))}});  // it is for commands
   return without_service(q);
 }
 

@@ -26,6 +26,7 @@ class login_service final : public catalog::service {
   explicit login_service(proto::LoginService options);
   ~login_service() override;
   void ask(const catalog::login& l, std::function<void(catalog::verdict)> done) override;
+  bool fails() override;
 
  private:
   struct question {

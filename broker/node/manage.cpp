@@ -71,6 +71,13 @@ void provide_facts(api::provider& p, node& n) {
   for (auto* r : n.reactors()) counters.push_back(&r->count());
   p.totals = [counters = std::move(counters)] { return totals(counters); };
   p.listeners = [&n] { return n.listeners().numbers(); };
+  p.topics = [&n] {
+    std::vector<api::topic_facts> all;
+    if (const auto meters = n.shared_settings()->topics.meters)
+      for (const auto& m : meters->read())
+        all.push_back({std::string(m.filter), m.in, m.in_bytes, m.out, m.out_bytes, m.dropped});
+    return all;
+  };
   p.publish = [&system = n.system(), ingress = n.ingress()](
                   operate::publication m, std::function<void(operate::published)> done) {
     spawn_function(system, [ingress, done = std::move(done),

@@ -317,6 +317,8 @@ std::shared_ptr<api::provider> service::provide() {
     if (const auto roles = node_.shared_settings()->roles)
       f.roles = roles->enforced() ? "enforced" : "tried";
     f.store_refuses = node_.context().disk && node_.context().disk->count().refuses;
+    f.configuration_refused = refused_;
+    f.login_service_fails = catalog::service_fails();
     return f;
   };
   provide_rules(*p, *backend_);
@@ -326,19 +328,13 @@ std::shared_ptr<api::provider> service::provide() {
                        render_guard(node_.guard()) +
                        metrics::render_listeners(node_.listeners().numbers()) +
                        metrics::render_upkeep({.configuration_refused = refused_,
+                                               .login_service_fails = catalog::service_fails(),
                                                .data_dir = config_.node().data_dir()});
     if (const auto meters = node_.shared_settings()->topics.meters)
       text += metrics::render(*meters);
     if (const auto& disk = node_.context().disk) text += render_store(*disk);
     if (cluster) text += render_cluster(*cluster);
     return text;
-  };
-  p->topics = [this] {
-    std::vector<api::topic_facts> all;
-    if (const auto meters = node_.shared_settings()->topics.meters)
-      for (const auto& m : meters->read())
-        all.push_back({std::string(m.filter), m.in, m.in_bytes, m.out, m.out_bytes, m.dropped});
-    return all;
   };
   p->queue = backend_->embedded_queue();
   p->bans = &node_.guard().ban_list;

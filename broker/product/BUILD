@@ -26,6 +26,7 @@ dunlin_library(
         "//broker/api:http",
         "//broker/api:proto_json",
         "//broker/catalog",
+        "//broker/mqtt:topic",
         "//proto:api",
         "//proto:catalog",
         "//proto:config",

@@ -1,6 +1,7 @@
 // Messages to devices, and who is online.
 #include "broker/access/rights.hpp"
 #include "broker/api/proto_json.hpp"
+#include "broker/mqtt/topic.hpp"
 #include "broker/product/actions.hpp"
 #include "proto/api.pb.h"
 #include "proto/product.pb.h"
@@ -22,6 +23,9 @@ void send_message(const exchange_ptr& x) {
   if (!may_use(x->node->configured(), topic))
     return x->refuse({400, "PermissionCheckFailed",
                       "the topic \"" + topic + "\" is not below one of product.topics"});
+  if (!mqtt::valid_topic_name(topic) || topic.ends_with("/p2p/"))
+    return x->refuse(
+        {400, "ParameterCheckFailed", "MqttTopic has no wildcard, and a client ID behind p2p/"});
   api::Publish m;
   m.set_topic(topic);
   m.set_payload_base64(std::string(x->given["Payload"]));

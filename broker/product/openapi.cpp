@@ -163,6 +163,10 @@ api::response in_form_of_the_product(api::response r) {
   if (r.status < 400 || r.body.find("\"RequestId\"") != std::string::npos ||
       api::from_answer(r.body, e))
     return r;
+  if (r.status == 431) {  // the parameters are in the query
+    r.status = 413;
+    e.set_hint("the Payload of a message may have 64 KiB");
+  }
   const char* code = r.status == 413   ? "RequestEntityTooLarge"
                      : r.status == 404 ? "InvalidAction.NotFound"
                      : r.status == 503 ? "ServiceUnavailable"

@@ -178,6 +178,7 @@ def test_the_commands_read_and_copy_the_store_of_a_running_node(make_node, tmp_p
     backup = str(tmp_path / "backup")
     assert dunlin(node, "store", "backup", backup)[0] == 0
     assert dunlin(node, "store", "backup", backup)[0] == 1
+    assert dunlin(node, "store", "backup", str(node.data_dir / "in"))[0] == 1
     assert take_queue(make_node({"node": {"data_dir": backup}}), "lamp") == queue
     assert dunlin(node, "clients", "end", "lamp")[0] == 0
     wait_until(lambda: "0 sessions, 0 messages" in dunlin(node, "store", "check")[1], 10, "empty")

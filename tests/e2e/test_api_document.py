@@ -27,7 +27,10 @@ def test_every_answer_is_as_the_document_says(make_node):
     )
     node.api.key = KEY
     node.api.call("POST", "/api/v1/users", {"name": "ann"})  # empty lists fit every schema
-    schemas = json.loads(node.api.get("/api/v1/openapi.json")[1])["components"]["schemas"]
+    document = json.loads(node.api.get("/api/v1/openapi.json")[1])
+    names = [o["operationId"] for path in document["paths"].values() for o in path.values()]
+    assert len(set(names)) == len(names)
+    schemas = document["components"]["schemas"]
     assert schemas["Error"]["properties"]["hint"]["description"] == "what to do"
     assert "first level" in schemas["RuleDefinition"]["properties"]["topic"]["description"]
     done = subprocess.run(

@@ -118,6 +118,11 @@ def test_a_trace_runs_while_one_looks(node, page):
 def test_a_dead_letter_is_tried_again(node, page, tmp_path):
     node.api.queue_put("jobs", "turn on", {"mqttSecondTopic": "/p2p/heater"})
     wait_until(lambda: node.api.dead_letters("commands"), 20, "a dead letter")
+
+    def troubles():
+        return node.api.get("/api/v1/troubles")[1]
+
+    wait_until(lambda: "rule commands has dead letters: 1" in troubles(), 10, troubles)
     page.click("Rules")
     page.click("commands")
     page.see("turn on")
@@ -126,7 +131,7 @@ def test_a_dead_letter_is_tried_again(node, page, tmp_path):
     page.click("Try all again")
     assert heater.take().payload == b"turn on"
     page.see("1 message tried again")
-    page.see("None. The rule handed on every message")
+    wait_until(lambda: "dead letters" not in troubles(), 10, "the trouble is over")
 
 
 def test_a_rule_of_the_api_is_paused(node, page):

@@ -53,6 +53,7 @@ def test_web_tokens(make_node, tmp_path):
     good = token()
     for wrong in (
         token(seconds=-1),
+        token(role=["guest"]),
         token(algorithm="none"),
         token(algorithm="none").rsplit(".", 1)[0] + ".",
         token(secret=b"x" * 40),
@@ -109,6 +110,10 @@ def test_the_login_service(make_node):
     service.answer = {"allow": True, "topics": [{"filter": "news/#"}]}
     c, code = log_in(node, "bob", "pw", client_id="bob")
     assert (code, c.subscribe("news/a", 1), c.subscribe("home/bob/a", 1)) == (0, 1, 0x87)
+    service.answer = {"allow": True, "topics": []}
+    c, code = log_in(node, "dan", "pw", client_id="dan")
+    assert (code, c.subscribe("home/dan/a", 1)) == (0, 0x87)
+    assert "login service" not in node.api.get("/api/v1/troubles")[1]
     service.answer = {"allow": False}
     assert log_in(node, "eve", "pw")[1] == 0x86
     # A service that fails is no wrong password, and known devices get in.
@@ -125,6 +130,8 @@ def test_the_login_service(make_node):
     began = time.monotonic()
     assert log_in(node, "carl", "pw")[1] == 0x88  # after so many faults the node does not ask
     assert time.monotonic() - began < 0.4
+    assert "login service" in node.api.get("/api/v1/troubles")[1]
+    assert node.api.metrics()["dunlin_login_service_fails", ()] == 1
     assert "pw" not in [word.strip('",') for word in node.log().split()]
     service.shutdown()
 

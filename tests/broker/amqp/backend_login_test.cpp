@@ -50,7 +50,7 @@ TEST(AmqpLogin, OneChangedByteIsRefused) {
 
 TEST(AmqpLogin, WithCustomAuthItIsAUser) {
   event::log_in l{crypto::to_base64("0:mqtt-cn-test001:meter-user"),
-                  access::sign("cust0m-Secret", "17"), "17", true};
+                  access::sign("cust0m-Secret", "1700000000000"), "1700000000000", true};
   const auto who = log_in(l, some_settings());
   ASSERT_TRUE(who);
   EXPECT_EQ(who->name, "meter-user");

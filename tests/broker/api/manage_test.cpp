@@ -73,11 +73,13 @@ TEST(AuditLog, TellsTheNewestFirstAndNoQuery) {
   r.by = {.key = "ops", .is = role::operator_, .address = "10.0.0.5"};
   log.add(r, 200, 5);
   r.path = "/api/v1/reload";
+  r.body = R"({"name": "ann", "secret": "secret"})";
   log.add(r, 422, 6);
   const Audit shown = log.show();
   ASSERT_EQ(shown.changes_size(), 2);
   EXPECT_EQ(shown.changes(0).path(), "/api/v1/reload");
   EXPECT_EQ(shown.changes(0).status(), 422u);
+  EXPECT_EQ(shown.changes(0).subject(), "ann");
   EXPECT_EQ(shown.changes(1).key(), "ops");
   EXPECT_EQ(shown.changes(1).address(), "10.0.0.5");
   EXPECT_EQ(shown.SerializeAsString().find("secret"), std::string::npos);

@@ -178,6 +178,9 @@ TEST_F(OpenApi, WhatIsWrongHasTheCodesOfTheProduct) {
   EXPECT_NE(call("SendMessage", "InstanceId=inst&MqttTopic=homes&Payload=x")
                 .body.find("PermissionCheckFailed"),
             std::string::npos);
+  EXPECT_NE(call("SendMessage", "InstanceId=inst&MqttTopic=home%2Fp2p%2F&Payload=x")
+                .body.find("ParameterCheckFailed"),
+            std::string::npos);
   node_answer_ = api::error_response(503, "busy", "try again");
   const auto busy = call("CloseConnection", "InstanceId=inst&ClientId=a");
   EXPECT_EQ(busy.status, 503);
