@@ -212,7 +212,8 @@ TEST_F(RoutesTest, TheNodeTellsItsFacts) {
                 "\",\"uptimeS\":1.5,\"connections\":3,\"sessions\":4,\"subscriptions\":5,"
                 "\"retainedMessages\":6,"
                 "\"reactors\":2,\"state\":\"ready\",\"reasons\":[],\"reactorsInUse\":2,"
-                "\"roles\":\"none\",\"storeRefuses\":false}\n");
+                "\"roles\":\"none\",\"storeRefuses\":false,\"configurationRefused\":false,"
+                "\"loginServiceFails\":false}\n");
 }
 TEST_F(RoutesTest, MeasuredTopicsTellTheirCounts) {
   EXPECT_EQ(ask("GET", "/api/v1/topics").body,
@@ -257,7 +258,7 @@ TEST_F(RoutesTest, RulesAreShownWithPlainNumbers) {
       "\"taken\":12345678901,\"sent\":0,\"refused\":0,\"deadLetters\":0,\"expired\":0,\"rate\":0.5,"
       "\"lag\":0,"
       "\"oldestMs\":0,\"spoolBytes\":0,\"lastError\":\"topic \\\"q\\\" is missing\xEF\xBF\xBD\","
-      "\"lastErrorMs\":1700000000123,\"damaged\":0,\"source\":\"\"}\n");
+      "\"lastErrorMs\":1700000000123,\"damaged\":0,\"source\":\"\",\"deadLettersKept\":0}\n");
   std::string one = answer_.body;
   one.pop_back();
   EXPECT_EQ(ask("GET", "/api/v1/rules").body, "{\"rules\":[" + one + "]}\n");
