@@ -31,6 +31,7 @@ class kept_wills {
     will_ptr what;
     uint64_t due_ms;
     bool adopted = false;
+    bool is_final = false;  // the process that had the client cannot come back
   };
   // The clients have so much time to connect to another node before their wills are published. A
   // will with a longer delay is published after that delay.
@@ -47,15 +48,15 @@ class kept_wills {
   // The client's node is dead already, and another node has kept the will until now.
   void adopt(const std::string& client_id, will_ptr w, uint64_t now_ms) {
     const uint64_t due_ms = now_ms + w->delay_s * 1000ull;
-    orphans_.push_back({client_id, std::move(w), due_ms, true});
+    orphans_.push_back({client_id, std::move(w), due_ms, true, true});
   }
   // The node is here, and takes care of its clients. `again`: it is the process that seemed to be
   // dead. Returns the clients whose wills were due meanwhile: the node must not publish them again.
   std::vector<std::string> owner_met(bool again) {
     auto published = std::exchange(published_, {});
-    if (!again) return {};
-    std::erase_if(orphans_, [](const orphan& o) { return !o.adopted; });
-    return published;
+    if (again) std::erase_if(orphans_, [](const orphan& o) { return !o.is_final; });
+    for (orphan& o : orphans_) o.is_final = true;
+    return again ? published : std::vector<std::string>();
   }
   uint64_t next_due_ms() const {  // ~0: there is none
     uint64_t next = ~0ull;
@@ -69,7 +70,7 @@ class kept_wills {
                               std::make_move_iterator(orphans_.end()));
     orphans_.erase(due, orphans_.end());
     for (const orphan& o : taken)
-      if (!o.adopted) published_.push_back(o.client_id);
+      if (!o.is_final) published_.push_back(o.client_id);
     return taken;
   }
   size_t orphans() const { return orphans_.size(); }

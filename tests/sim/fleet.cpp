@@ -67,6 +67,11 @@ void fleet::nodes_have_forgotten() {
   for (device& d : devices_) ++d.losses;
 }
 
+void fleet::wills_are_lost() {
+  for (device& d : devices_)
+    if (d.wants == wish::lost) d.wants = wish::away;
+}
+
 void fleet::read() {
   for (device& d : devices_) read(d);
   for (service& s : services_) read(s);

@@ -29,6 +29,8 @@ class fleet {
   // Nodes were apart for so long that they have forgotten each other. Both sides may have told that
   // a device was lost.
   void nodes_have_forgotten();
+  // Devices that are lost by now may be shown as anything.
+  void wills_are_lost();
   // Lets devices that are cut off come back. Then each connects once more.
   void settle();
   // Empty when every node shows each device as it is, no loss was told twice, and each device has

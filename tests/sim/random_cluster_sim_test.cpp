@@ -11,6 +11,7 @@
 #include <map>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/log.hpp"
@@ -230,6 +231,9 @@ class simulation {
 
   void restart(size_t node) {
     read();
+    // The node that dies now may keep wills of the last one, which are not due yet.
+    if (nodes_.now_ms() < std::exchange(killed_ms_, nodes_.now_ms()) + 7000)
+      fleet_.wills_are_lost();
     nodes_.kill(node);
     for (subscriber& s : subscribers_)
       if (s.node == node) s.gone = true;
@@ -313,7 +317,7 @@ class simulation {
   std::vector<sent_message> messages_;
   size_t clients_ = 0;
   trouble trouble_ = trouble::none;
-  uint64_t round_ms_ = 0;
+  uint64_t round_ms_ = 0, killed_ms_ = 0;
 };
 
 TEST(RandomCluster, EveryAcknowledgedMessageReachesEverySubscriberOnce) {

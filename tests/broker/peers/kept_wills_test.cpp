@@ -49,5 +49,16 @@ TEST(KeptWills, AnotherProcessOfTheNodeKnowsNothingOfThem) {
   EXPECT_TRUE(w.owner_met(false).empty());
 }
 
+TEST(KeptWills, NorDoesItWhenItHasStoodStillLater) {
+  kept_wills w;
+  w.keep("a", will()), w.keep("b", will(600));
+  w.owner_died(0);
+  w.owner_met(false);
+  EXPECT_EQ(names(w.take_due(10'000)), "a");
+  w.owner_died(100'000);
+  EXPECT_TRUE(w.owner_met(true).empty()) << "it would drop the next will of a";
+  EXPECT_EQ(names(w.take_due(~0ull)), "b");
+}
+
 }  // namespace
 }  // namespace dunlin
