@@ -15,6 +15,7 @@ import os
 import shutil
 import sys
 import time
+from pathlib import Path
 
 import kit
 from kit import Client, Node, base_config, call, user_properties
@@ -268,6 +269,9 @@ def main():
     p.drop()
     if cluster and stores_sessions(program):
         fill_pair(program, folder, expected, end)
+    for note in Path(folder).rglob("data/closed"):  # it and its link have a path of this machine
+        note.write_text("dunlin.yaml\n" + note.read_text().partition("\n")[2])
+        (note.parent.parent / ".dunlin.yaml.closed").unlink(missing_ok=True)
     with open(os.path.join(folder, "expected.json"), "w") as f:
         json.dump(expected, f, indent=1, ensure_ascii=False)
     print(f"{folder}: {expected['program']}, ended by {how}; lag {expected['lag']}")

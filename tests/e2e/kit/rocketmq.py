@@ -35,7 +35,7 @@ class RocketMQ:
         """tls: the proxy's certificate (kit.certificates.Pair); it speaks plain text too.
         joins: another RocketMQ, whose cluster gets this one as its second broker, on 127.0.0.2."""
         self.env = {**os.environ, "RMQ_PORT_OFFSET": str(offset), "MODE": mode, "AUTH": "1" if auth else "0"}
-        # These servers live for minutes, in which Java's second compiler would take more time than it saves.
+        # In the minutes that these servers live, Java's second compiler costs more than it saves.
         self.env["JDK_JAVA_OPTIONS"] = "-XX:TieredStopAtLevel=1"
         if tls:
             self.env |= {"RMQ_CERTIFICATE": str(tls.certificate), "RMQ_KEY": str(tls.key)}
