@@ -15,9 +15,9 @@ using namespace std::chrono_literals;
 using rules::outcome;
 using rules::queue_result;
 
-constexpr size_t batch_max = 500;     // messages of one receive()
-constexpr uint64_t retry_ms = 2'000;  // while the queue fails
-constexpr std::chrono::milliseconds poll = 10s;
+constexpr size_t batch_max = 500;               // messages of one receive()
+constexpr uint64_t retry_ms = 2'000;            // while the queue fails
+constexpr std::chrono::milliseconds poll = 5s;  // a node that stops waits so long
 // A message that the client has not dealt with by then comes again.
 constexpr std::chrono::milliseconds invisible = 10min;
 // The waits of RocketMQ, 4.8 hours in all.
@@ -25,7 +25,7 @@ constexpr std::chrono::seconds waits[] = {10s,  30s,  60s,  120s, 180s,  240s,  
                                           420s, 480s, 540s, 600s, 20min, 30min, 1h,   2h};
 constexpr uint32_t attempts_max = std::size(waits);
 
-std::atomic<size_t> unsettled_calls{0};
+std::atomic<size_t> unsettled_calls{0}, receive_calls{0};
 
 void settled(const char* what, const queue_result& r) {
   --unsettled_calls;
@@ -42,6 +42,7 @@ void nack(delivered d, std::chrono::milliseconds wait) {
 }  // namespace
 
 size_t unsettled() { return unsettled_calls; }
+size_t receiving() { return receive_calls; }
 
 void accept(std::vector<delivered> all) {
   std::map<source_ptr, std::vector<rules::queue_message>> by_source;
@@ -72,6 +73,7 @@ void consumer::fetch() {
 
 void consumer::receive(const source_ptr& from, size_t most) {
   ++running_;
+  ++receive_calls;
   from->queue->receive({.topic = from->topic,
                         .group = std::string(consumer_group),
                         .messages_max = most,
@@ -83,6 +85,7 @@ void consumer::receive(const source_ptr& from, size_t most) {
                          auto& to = self->reactor_;
                          to.post([self, from, r = std::make_shared<rules::received>(std::move(r))] {
                            self->on_received(from, std::move(*r));
+                           --receive_calls;
                          });
                        });
 }

@@ -68,5 +68,7 @@ void reject(delivered d);
 void give_back(delivered d);
 // How many of these calls the queues have not answered.
 size_t unsettled();
+// How many calls for messages the queues have not answered.
+size_t receiving();
 
 }  // namespace dunlin::amqp

@@ -37,7 +37,7 @@ bool server::serve(const net::connection_ptr& c, const listener_ptr& l) {
   return true;
 }
 
-void server::stop() {
+void server::stop(bool queue_outlives_node) {
   for (auto* r : node_.reactors) {
     std::promise<void> done;
     r->post([&, all = &open_[r->index()]] {
@@ -47,8 +47,9 @@ void server::stop() {
     done.get_future().wait();
   }
   // A queue that is closed now would forget what it has not answered.
-  const auto until = std::chrono::steady_clock::now() + std::chrono::seconds(3);
-  while (unsettled() > 0 && std::chrono::steady_clock::now() < until)
+  const auto until = std::chrono::steady_clock::now() + std::chrono::seconds(8);
+  while (((queue_outlives_node && receiving() > 0) || unsettled() > 0) &&
+         std::chrono::steady_clock::now() < until)
     std::this_thread::sleep_for(std::chrono::milliseconds(10));
 }
 

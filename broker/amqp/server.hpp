@@ -7,7 +7,7 @@
 //   s.use(rules, queue);              // at each reload
 //   s.listen(config.listeners());     // before
 //   if (s.serve(connection, listener)) return;    // on the connection's reactor
-//   s.stop();                         // gives back what backends have not acknowledged
+//   s.stop(false);                    // gives back what backends have not acknowledged
 #pragma once
 
 #include <caf/all.hpp>
@@ -38,8 +38,9 @@ class server {
   // Its connections come from those of these listeners that speak AMQP.
   void listen(const google::protobuf::RepeatedPtrField<proto::Listener>& all);
   bool serve(const net::connection_ptr& c, const listener_ptr& l);
-  // Not on a reactor: it waits for them.
-  void stop();
+  // Not on a reactor: it waits for them. A queue that outlives this node would hide from the other
+  // nodes what is on its way here, so that is awaited and given back too.
+  void stop(bool queue_outlives_node);
 
  private:
   friend class connection;

@@ -226,7 +226,7 @@ void backend::wait_while_any(is_busy busy, std::chrono::steady_clock::time_point
 }
 
 void backend::stop(std::chrono::milliseconds at_most) {
-  amqp_.stop();
+  amqp_.stop(queue_ != embedded_);
   std::vector<caf::actor> waiting;
   auto stop = [&](const auto& rule) {
     if (!rule) return;

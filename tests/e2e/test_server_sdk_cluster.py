@@ -1,5 +1,7 @@
 """The official server-sdk against three nodes behind one address, with RocketMQ behind them."""
 
+import time
+
 import pytest
 from kit.cluster import Cluster
 from kit.node import free_ports, wait_until
@@ -14,8 +16,9 @@ pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(300)]
 def nodes(rocketmq, dunlin_bin, tmp_path, uid):
     queue = f"home_{uid}"
     rocketmq.topics(queue, groups=["server-sdk"])
+    far = Relay(rocketmq.grpc_port, delay_s=0.4)  # messages are on their way when a node stops
     config = {
-        "rocketmq": {"endpoint": rocketmq.endpoint},
+        "rocketmq": {"endpoint": f"127.0.0.1:{far.port}"},
         "product": {"keys": [{"id": KEY, "secret": SECRET}], "topics": ["home"]},
         "rules": [{"id": "home", "type": "outbound", "topic": "home", "queue": queue}],
     }
@@ -27,6 +30,7 @@ def nodes(rocketmq, dunlin_bin, tmp_path, uid):
         )
     yield cluster.start().nodes
     assert not cluster.end()
+    far.cut()
 
 
 def test_nothing_is_lost_while_each_node_restarts(nodes, uid):
@@ -37,6 +41,9 @@ def test_nothing_is_lost_while_each_node_restarts(nodes, uid):
             # New connections go to the next node, and the present one ends.
             balancer.to = nodes[(at + 1) % 3].amqp_port
             pub = Wire.open(nodes[(at + 2) % 3].port, f"{uid}p{at}", 4)
+            pub.publish_acked("home/x", f"first {at}")
+            wait_until(lambda at=at: f"first {at}" in sdk.bodies(), 60, "it reads at this node")
+            time.sleep(2)  # RocketMQ has answered the acknowledgement
             for n in range(40):
                 if n == 20:
                     node.stop()

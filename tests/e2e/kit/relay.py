@@ -2,12 +2,14 @@
 import contextlib
 import socket
 import threading
+import time
 
 
 class Relay:
     """Relay(port).port leads to port until cut()."""
 
-    def __init__(self, to):
+    def __init__(self, to, delay_s=0):
+        self.delay_s = delay_s
         self.to, self.sockets, self.pumps, self.is_cut = to, [], [], False
         self.lock = threading.Lock()
         self.listener = socket.create_server(("127.0.0.1", 0))
@@ -29,10 +31,10 @@ class Relay:
                 if self.is_cut:
                     self.cut()
 
-    @staticmethod
-    def _pump(a, b):
+    def _pump(self, a, b):
         with contextlib.suppress(OSError):
             while data := a.recv(1 << 16):
+                time.sleep(self.delay_s)
                 b.sendall(data)
         for s in (a, b):
             with contextlib.suppress(OSError):
