@@ -22,7 +22,8 @@ void lost_clients::on(const keep_will& w) {
 }
 
 void lost_clients::ask() {
-  if (fences_due_ > 0 || next_.empty() || timer_.armed() || peers_.joining().any()) return;
+  if (fences_due_ > 0 || next_.empty()) return;
+  if (joining_.armed() || rest_.armed() || peers_.joining().any()) return;
   asked_ = std::exchange(next_, {});
   again_ = false;
   ++fence_;
@@ -79,13 +80,19 @@ void lost_clients::on(const learn& l) {
 
 void lost_clients::on(const peer_silent& p) {
   again_ = again_ || p.silent;
+  bool any_silent = false;
+  peers_.for_each([&](const peer_target& t) { any_silent = any_silent || t.is_silent(); });
+  if (!any_silent)
+    rest_.cancel();
+  else if (!p.silent)
+    registry_.home().timers().set(rest_, registry_.home().now_ms() + rest_max_ms);
   ask();
 }
 
 void lost_clients::on(const peer_left& p) {
   again_ = true;
   connects_.node_left(p.peer);
-  registry_.home().timers().set(timer_, registry_.home().now_ms() + join_max_ms);
+  registry_.home().timers().set(joining_, registry_.home().now_ms() + join_max_ms);
 }
 
 void lost_clients::came(const std::string& client_id) {

@@ -3,8 +3,8 @@
 // A client of this node is lost, and its session ends with its connection. This node may have stood
 // still or lost its network, and the client may have gone elsewhere. So the session waits until
 // every other node has answered a fence: after that this node has heard of all their clients. If no
-// other node answers, it waits until one is heard again, or has been forgotten. The will of a
-// session that outlives its connection waits in the same way.
+// other node answers, it waits until one is heard again, or has been forgotten, and then a moment
+// for the rest. The will of a session that outlives its connection waits in the same way.
 //
 // The node of another client is lost, and this one keeps its will: see came_back().
 //
@@ -52,6 +52,8 @@ class lost_clients {
   static constexpr uint32_t here = ~0u;
   // A node that has forgotten this one joins again at once.
   static constexpr uint64_t join_max_ms = 500;
+  // After a cut, silent nodes are heard again one by one: a link dials every 3 s.
+  static constexpr uint64_t rest_max_ms = 5000;
 
   void answer(question& q);
   void is_lost(const question& q);
@@ -62,7 +64,7 @@ class lost_clients {
   uint64_t fence_ = 0;       // of those who are asked
   uint32_t fences_due_ = 0;  // 0: nobody is asked
   bool again_ = false;       // a node has fallen silent or left since: its fence says nothing
-  net::member_timer<&lost_clients::ask> timer_{*this};
+  net::member_timer<&lost_clients::ask> joining_{*this}, rest_{*this};
   recent_connects connects_;
 };
 

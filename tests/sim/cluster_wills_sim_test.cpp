@@ -160,21 +160,25 @@ TEST_F(ClusterWillsSim, AClientThatStaysAtANodeThatStandsStillForMinutesIsNotSho
 
 // The node goes on, and cannot ask the others before it has its network again.
 TEST_F(ClusterWillsSim, AClientThatHasLeftANodeWithoutNetworkIsNotLost) {
-  nodes& n = start();
-  client& watcher = n.connect(1, "watcher");
-  n.subscribe(watcher, "state");
-  client& c = n.make_client("c");
-  come(c, 0, device());
-  n.cut(0, 1), n.cut(0, 2);
-  n.advance(5000);
-  c.lose();
-  come(c, 1, device());
-  n.advance(5000);
-  n.heal(0, 1), n.heal(0, 2);
-  n.advance(12'000);
-  EXPECT_TRUE(c.open());
-  EXPECT_EQ(count(watcher, "gone"), 0u);
-  EXPECT_EQ(state(), "here");
+  for (const bool clients_node_is_last : {false, true}) {
+    nodes& n = start();
+    client& watcher = n.connect(1, "watcher");
+    n.subscribe(watcher, "state");
+    client& c = n.make_client("c");
+    come(c, 0, device());
+    n.cut(0, 1), n.cut(0, 2);
+    n.advance(5000);
+    c.lose();
+    come(c, 1, device());
+    n.advance(5000);
+    n.heal(0, 2);
+    if (clients_node_is_last) n.advance(1500);
+    n.heal(0, 1);
+    n.advance(12'000);
+    EXPECT_TRUE(c.open());
+    EXPECT_EQ(count(watcher, "gone"), 0u);
+    EXPECT_EQ(state(), "here");
+  }
 }
 
 TEST_F(ClusterWillsSim, AClientWhoseNodeDiedAndThatHasComeBackForAMomentIsNotLost) {
