@@ -47,6 +47,7 @@ class DrainSim : public ClusterSim {
 
 TEST_F(DrainSim, SessionsAreFoundAtAnotherNodeWithWhatWasPublishedMeanwhile) {
   nodes& n = start({2, 1, 1});
+  n.advance(3000);  // until then a session that moves waits for nodes that are away
   client& s = n.connect(0, "s", persistent());
   client& p = n.connect(1, "p");
   n.subscribe(s, "t");
