@@ -91,7 +91,7 @@ void peer::met(bool again) {
   absence_.met();
   parts_.tell_all(peer_joined{options_.number, self(), absence_.kept() != nullptr});
   // A node that has said goodbye answers for a moment longer.
-  if (link_.is_silent()) parts_.tell_all(peer_silent{options_.number, true});
+  parts_.tell_all(peer_silent{options_.number, link_.is_silent()});
   messages_.met(again);
   sessions_.met(again);
   operators_.met();

@@ -87,7 +87,6 @@ registry::behavior_type registry::make_behavior() {
           },
           [this](const peer_joined& p) {
             peers_->on(p);
-            relocations_->found();
             lost_->ask();
             find_keepers(registry_entry::nobody);
           },
