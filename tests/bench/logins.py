@@ -1,3 +1,4 @@
+#!/usr/bin/env python3
 """How long the logins of a large fleet take: a million devices of the catalog with a cold cache.
 
     DUNLIN_BIN=bazel-bin/broker/dunlin tests/bench/logins.py [--devices 1000000] [--rate 5000]
