@@ -75,7 +75,7 @@ class registry_side {
   void compare(const std::string& client_id, node other);
   // The client has begun anew here: its sessions end at nodes that could not be asked.
   void begun_anew(const std::string& client_id, uint32_t epoch);
-  // To be called about every patience_ms / 4 while sessions come.
+  // To be called about every patience_ms / 4 while it is not idle().
   void tick(uint64_t now_ms);
 
   bool moves(const std::string& client_id) const { return moves_.contains(client_id); }

@@ -48,7 +48,11 @@ class kept_wills {
   // The client's node is dead already, and another node has kept the will until now.
   void adopt(const std::string& client_id, will_ptr w, uint64_t now_ms) {
     const uint64_t due_ms = now_ms + w->delay_s * 1000ull;
-    orphans_.push_back({client_id, std::move(w), due_ms, true, true});
+    orphans_.push_back({.client_id = client_id,
+                        .what = std::move(w),
+                        .due_ms = due_ms,
+                        .adopted = true,
+                        .is_final = true});
   }
   // The node is here, and takes care of its clients. `again`: it is the process that seemed to be
   // dead. Returns the clients whose wills were due meanwhile: the node must not publish them again.

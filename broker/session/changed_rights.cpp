@@ -10,8 +10,8 @@
 
 #include "broker/catalog/accounts.hpp"
 #include "broker/mqtt/topic.hpp"
+#include "broker/session/client.hpp"
 #include "broker/session/disk_queue.hpp"
-#include "broker/session/session.hpp"
 #include "broker/session/subscriptions.hpp"
 #include "broker/session/topic_rules.hpp"
 #include "broker/session/wills.hpp"
@@ -23,7 +23,7 @@ using mqtt::reason;
 namespace {
 
 // The operator has made the subscription (topics.auto_subscribe), so it needs no right.
-bool is_automatic(const session& s, std::string_view filter) {
+bool is_automatic(const session_base& s, std::string_view filter) {
   const auto& all = s.node().in_force().topics.auto_subscribe;
   return std::any_of(all.begin(), all.end(), [&](const auto_subscription& a) {
     std::string made;
@@ -32,7 +32,7 @@ bool is_automatic(const session& s, std::string_view filter) {
 }
 
 // Ends the subscriptions that the client has no right to. Returns the first; empty: there was none.
-std::string end_forbidden(session& s, const access::rights& r) {
+std::string end_forbidden(client_host& s, const access::rights& r) {
   const auto& roles = s.node().in_force().roles;
   const auto is_allowed = [&](std::string_view filter) {
     return r.may_subscribe(filter).allowed && !(roles && roles->keeps_out(r.role(), filter));
@@ -49,7 +49,7 @@ std::string end_forbidden(session& s, const access::rights& r) {
 }
 
 // Whether a topic is one that the session subscribes to now.
-std::function<bool(std::string_view)> wanted_topics(session& s) {
+std::function<bool(std::string_view)> wanted_topics(session_base& s) {
   std::vector<core::filter_ptr> all;
   for (const auto& [filter, subscription] : s.state().subscriptions()) all.push_back(filter);
   return [all = std::move(all), id = std::string(s.client_id())](std::string_view topic) {
@@ -63,7 +63,7 @@ std::function<bool(std::string_view)> wanted_topics(session& s) {
 
 // Drops the queued messages that no subscription matches any more. The client is offline and will
 // begin anew, so nothing is in flight.
-void drop_unwanted(session& s) {
+void drop_unwanted(client_host& s) {
   s.state().forget_exchanges();
   const auto is_wanted = wanted_topics(s);
   disk_queue(s, s.deliveries()).keep_only(is_wanted);
@@ -86,7 +86,7 @@ void drop_unwanted(session& s) {
   s.deliveries().count(dropped);
 }
 
-void check_will(session& s, const access::rights& r) {
+void check_will(session_base& s, const access::rights& r) {
   if (!s.state().has_will()) return;
   const mqtt::message& will = *s.state().last_will().msg;
   const settings& now = s.node().in_force();
@@ -118,9 +118,10 @@ std::optional<access::role_ptr> role_of(const login& l, const settings& now,
 }
 
 // The role that the client has now; null: it may do everything. Nothing: it may not be here.
-std::optional<access::role_ptr> present_role(session& s, std::string_view user) {
+std::optional<access::role_ptr> present_role(const client& c, std::string_view user) {
+  const session_base& s = c.owner();
   const settings& now = s.node().in_force();
-  if (const login* l = s.client_side().login(); l && (l->ends_connection() || l->with_tokens()))
+  if (const login* l = c.login(); l && (l->ends_connection() || l->with_tokens()))
     return role_of(*l, now, user);
   if (!now.roles) return nullptr;
   const access::role_ptr role = now.roles->find(now.roles->role_of(user));
@@ -132,23 +133,22 @@ std::optional<access::role_ptr> present_role(session& s, std::string_view user) 
 
 }  // namespace
 
-void apply_changed_rights(session& s) {
-  if (s.moves()) return;  // the other node looks when the client connects
-  if (login* l = s.client_side().login(); l && s.connection() && !l->tokens_hold()) {
+void apply_changed_rights(client_host& s, client& c) {
+  if (login* l = c.login(); l && s.connection() && !l->tokens_hold()) {
     drop_will(s);
     return s.disconnect(departure::by_server, reason::not_authorized, "its token is not valid");
   }
-  const core::topic_user who = s.client_side().checked_user();
-  const auto role = present_role(s, who.user_name);
+  const core::topic_user who = c.checked_user();
+  const auto role = present_role(c, who.user_name);
   const bool connected = s.connection() != nullptr;
   if (!role) {
     // Of other users nothing is known while their clients are offline.
-    if (!connected && !s.client_side().has_configured_user()) return;
+    if (!connected && !c.has_configured_user()) return;
     drop_will(s);
     return s.disconnect(departure::by_server, reason::not_authorized,
                         "its user or its role is gone");
   }
-  if (connected) s.client_side().set_role(*role);
+  if (connected) c.set_role(*role);
   if (!*role || !(*role)->enforced()) return;
   const access::rights rights(*role, who);
   check_will(s, rights);
@@ -161,14 +161,14 @@ void apply_changed_rights(session& s) {
 
 // What was on its way when a subscription ended may have come since, so the queue is looked at also
 // when the subscriptions have ended before.
-void apply_rights(session& s, const connect_request& r) {
+void apply_rights(client_host& s, const connect_request& r) {
   if (!r.role || !r.role->enforced()) return;
   const std::string_view user = r.user_is_checked ? std::string_view(r.user_name) : "";
   const std::string lost = end_forbidden(s, access::rights(r.role, {s.client_id(), user}));
   if (!lost.empty() || s.connects().out_of_step()) drop_unwanted(s);
 }
 
-void catch_up_with_changes(session& s, const connect_request& r) {
+void catch_up_with_changes(session_base& s, const connect_request& r) {
   const access::login_changes& changes = s.node().login_changes;
   const bool all = changes.has_all_since(r.changes_seen);
   if (all || s.node().guard.ban_list.any()) s.send(&s, check_ban{all});
@@ -177,7 +177,8 @@ void catch_up_with_changes(session& s, const connect_request& r) {
     s.send(&s, disconnect_client{{}, reason::not_authorized, "its user has changed"});
 }
 
-std::function<bool(std::string_view)> may_inherit(session& s, std::string_view former_user) {
+std::function<bool(std::string_view)> may_inherit(const client& c, std::string_view former_user) {
+  session_base& s = c.owner();
   const auto all = [](std::string_view) { return true; };
   const settings& now = s.node().in_force();
   if (!now.product && !(now.roles && now.roles->enforced())) return all;
@@ -186,8 +187,8 @@ std::function<bool(std::string_view)> may_inherit(session& s, std::string_view f
     s.connects().set_out_of_step();  // so apply_rights() looks at the queue
     return all;
   }
-  const core::topic_user who = s.client_side().checked_user();
-  const auto role = present_role(s, who.user_name);
+  const core::topic_user who = c.checked_user();
+  const auto role = present_role(c, who.user_name);
   if (!role) return {};
   if (!*role || !(*role)->enforced()) return all;
   return [&s, r = std::make_shared<access::rights>(*role, who),

@@ -11,17 +11,19 @@
 
 namespace dunlin {
 
-class session;
+class client;
+class client_host;
+class session_base;
 
 // The configuration has changed. May end the connection.
-void apply_changed_rights(session& s);
+void apply_changed_rights(client_host& s, client& c);
 // The client of a session that was kept has connected, and has no answer yet.
-void apply_rights(session& s, const connect_request& r);
+void apply_rights(client_host& s, const connect_request& r);
 // The client has connected: lets the session look at bans and rights that came after its CONNECT.
-void catch_up_with_changes(session& s, const connect_request& r);
+void catch_up_with_changes(session_base& s, const connect_request& r);
 
 // Which topics and filters the session may take from another one of its client, which this user
 // had. Empty: none, because it is another user's.
-std::function<bool(std::string_view)> may_inherit(session& s, std::string_view former_user);
+std::function<bool(std::string_view)> may_inherit(const client& c, std::string_view former_user);
 
 }  // namespace dunlin

@@ -9,7 +9,6 @@
 #include "broker/routing/router.hpp"
 #include "broker/session/disk_copy.hpp"
 #include "broker/session/replies.hpp"
-#include "broker/session/session.hpp"
 #include "broker/session/subscriptions.hpp"
 #include "broker/session/topic_rules.hpp"
 
@@ -44,8 +43,6 @@ reason refused_by_policy(const mqtt::publish& p, const node_context& n) {
 }
 
 }  // namespace
-
-session_base& client::owner() const { return session_; }
 
 // -- the connection begins and ends -------------------------------------------
 
@@ -258,10 +255,12 @@ inline bool client::on_publish(const mqtt::frame& f) {
       session_.connects().note_presence(session_.home().now_ms());
   }
   if (!within_limits(p.topic, session_.node().limits()))
-    return fail(reason::topic_name_invalid, "topic name longer or deeper than allowed");
+    return fail(reason::topic_name_invalid,
+                "topic name over limits.topic_bytes_max or topic_levels_max");
   if (is_v5(session_) && p.qos > 0 &&
       session_.state().from_client.unacknowledged() >= promised().receive_max())
-    return fail(reason::receive_maximum_exceeded, "more unacknowledged PUBLISH than allowed");
+    return fail(reason::receive_maximum_exceeded,
+                "more unacknowledged PUBLISH than limits.receive_max");
   return true;
 }
 

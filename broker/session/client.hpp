@@ -12,6 +12,7 @@
 #include "broker/core/client_aliases.hpp"
 #include "broker/routing/actors.hpp"
 #include "broker/routing/node_context.hpp"
+#include "broker/session/client_host.hpp"
 #include "broker/session/login.hpp"
 #include "broker/session/output_watch.hpp"
 #include "broker/session/pending_answers.hpp"
@@ -20,27 +21,16 @@
 
 namespace dunlin {
 
-class session;
-class session_base;
-
-// How a connection ends.
-enum class departure : uint8_t {
-  by_client,  // DISCONNECT came
-  lost,       // closed without one
-  by_server,
-  taken_over,  // the client connected again
-};
-
 class client final : public net::consumer {
  public:
-  explicit client(session& s) : session_(s) {}
+  explicit client(client_host& s) : session_(s) {}
 
   // The client has connected. Nothing is read before start_reading().
   void connect(const connect_request& r);
   // Closes the connection and forgets all that belonged to it but the connection itself.
   void disconnect(departure how);
   // What it has in common with the other parts of its session.
-  session_base& owner() const;
+  session_base& owner() const { return session_; }
   // Null: nothing is known of its user, who may do everything.
   dunlin::login* login() const { return login_.get(); }
   void set_role(access::role_ptr r);
@@ -112,7 +102,7 @@ class client final : public net::consumer {
   bool answer_later(uint32_t token, pending_answers::answer a);
   void answer(const pending_answers::answer& a);
 
-  session& session_;
+  client_host& session_;
   std::shared_ptr<const proto::Limits> promised_;
   guard::listener_guard* listener_ = nullptr;
   // Packed, because a session just fits into a block of the allocator.

@@ -42,7 +42,8 @@ mqtt::malformed check_will(const mqtt::will_message& w, const settings& s, bool 
   if (w.retain && !limits.retain_available())  // [MQTT-3.2.2-13]
     return {reason::retain_not_supported, "retained messages are switched off"};
   if (!within_limits(w.topic, limits))
-    return {reason::topic_name_invalid, "will topic longer or deeper than allowed"};
+    return {reason::topic_name_invalid,
+            "will topic over limits.topic_bytes_max or topic_levels_max"};
   if (w.topic.substr(0, 5) == "$SYS/")
     return {reason::not_authorized, "a will in $SYS, which is the server's own"};
   if (limits.payload_bytes_max() && w.payload.size() > limits.payload_bytes_max())

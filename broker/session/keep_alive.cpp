@@ -4,7 +4,6 @@
 
 #include "broker/session/client.hpp"
 #include "broker/session/replies.hpp"
-#include "broker/session/session.hpp"
 
 namespace dunlin {
 

@@ -10,7 +10,7 @@
 #include "base/log.hpp"
 #include "base/wall_clock.hpp"
 #include "broker/catalog/revocations.hpp"
-#include "broker/session/session.hpp"
+#include "broker/session/client.hpp"
 
 namespace dunlin {
 
@@ -31,12 +31,12 @@ void client::set_role(access::role_ptr r) {
   if (login_) login_->set_role(std::move(r));
 }
 
-login::login(session& s, client& c)
+login::login(session_base& s, client& c)
     : session_(s), client_(c), wall_ahead_ms_(wall_clock_ms() - s.home().now_ms()) {}
 
 uint64_t login::wall_now_ms() const { return session_.home().now_ms() + wall_ahead_ms_; }
 
-std::unique_ptr<login> login::of(session& s, client& c, const connect_request& r) {
+std::unique_ptr<login> login::of(session_base& s, client& c, const connect_request& r) {
   if (!r.role && !r.enhanced) return nullptr;
   auto l = std::make_unique<login>(s, c);
   l->set_role(r.role);

@@ -19,15 +19,15 @@
 
 namespace dunlin {
 
-class session;
+class session_base;
 
 class login {
  public:
   static constexpr uint64_t never = ~0ull;
 
-  login(session& s, client& c);
+  login(session_base& s, client& c);
   // Null: there is nothing to know.
-  static std::unique_ptr<login> of(session& s, client& c, const connect_request& r);
+  static std::unique_ptr<login> of(session_base& s, client& c, const connect_request& r);
 
   // Null: the client may do everything.
   void set_role(access::role_ptr r);
@@ -65,7 +65,7 @@ class login {
   uint64_t wall_now_ms() const;
   bool passes(access::act what, std::string_view topic, const access::decision& answer);
 
-  session& session_;
+  session_base& session_;
   client& client_;
   const uint64_t wall_ahead_ms_;  // of the reactor's clock, when the connection began
   std::optional<access::rights> rights_;

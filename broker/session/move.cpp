@@ -22,15 +22,9 @@ namespace {
 constexpr uint64_t answers_max_ms = 500;
 constexpr uint64_t late_max_ms = 60'000;  // a message may come again for so long
 
-void tell_registry(session& s, transfer t) {
-  const node_context& node = s.node();
-  s.send(node.registry_for(s.client_id()), std::move(t));
-}
-
 }  // namespace
 
-session_move::session_move(session& s, peer_actor other)
-    : session_(s), other_(std::move(other)), side_(*this, s.client_id()) {}
+session_move::session_move(session& s) : session_(s), side_(*this, s.client_id()) {}
 
 void session_move::take_step(session& s, const transfer& t) {
   const Transfer::Step step = t.what->step();
@@ -44,15 +38,15 @@ void session_move::take_step(session& s, const transfer& t) {
   if (step == Transfer::TAKE || step == Transfer::CLAIM) return give_up_client(s, t);
   if (step == Transfer::STATE && (t.what->merge() || !s.moves())) return merge(s, t);
   if (step == Transfer::OFFER && !s.moves()) begin(s, t.other);
-  if (s.move_ && !t.what->merge()) s.move_->on(t);
+  if (s.move() && !t.what->merge()) s.move()->on(t);
 }
 
 // A session that moves on at once still knows what must not come again.
 session_move& session_move::begin(session& s, const peer_actor& other) {
-  if (!s.move_) s.move_ = std::make_unique<session_move>(s, other);
-  s.move_->other_ = other;
-  s.move_->end_timer_.cancel();
-  return *s.move_;
+  session_move& m = s.begin_move();
+  m.other_ = other;
+  m.end_timer_.cancel();
+  return m;
 }
 
 void session_move::on(const transfer& t) {
@@ -104,7 +98,7 @@ void session_move::give_up_client(session& s, const transfer& t) {
     }
     const auto gone = moving::make_step(s.client_id(), Transfer::GONE);
     s.send(t.other, transfer{{}, gone.what});
-    return tell_registry(s, {t.other, gone.what});
+    return s.send(s.node().registry_for(s.client_id()), transfer{t.other, gone.what});
   }
   session_move& m = begin(s, t.other);
   if (taken) return m.side_.offer(s.take_state());
@@ -197,7 +191,7 @@ bool session_move::hold(deliver& d) {
 }
 
 void session_move::release_held() {
-  session_.home().timers().set(end_timer_, session_.home().now_ms() + late_max_ms);
+  end_later();
   for (deliver& d : std::exchange(held_, {})) session_.take(d);
 }
 
@@ -209,14 +203,18 @@ void session_move::stop() {
 void session_move::expect_another() {
   side_.expect_another();
   awaits_node_ = session_.node().disk != nullptr;
+  end_later();
+}
+
+void session_move::end_later() {
   session_.home().timers().set(end_timer_, session_.home().now_ms() + late_max_ms);
 }
 
 void session_move::end() {
-  if (!awaits_node_) return session_.move_.reset();
+  if (!awaits_node_) return session_.end_move();
   awaits_node_ = session_.node().nodes_away > 0;
   side_.save_memory();
-  session_.home().timers().set(end_timer_, session_.home().now_ms() + late_max_ms);
+  end_later();
 }
 
 // -- two sessions of one client -----------------------------------------------
@@ -225,7 +223,7 @@ void session_move::end() {
 void session_move::merge(session& s, const transfer& t) {
   const uint32_t epoch = t.what->epoch();  // of the CONNECT that the other one saw last
   if (s.connects().has_discarded(epoch)) return;
-  const auto may_have = may_inherit(s, t.what->user_name());
+  const auto may_have = may_inherit(s.client_side(), t.what->user_name());
   if (!may_have) return;
   // The subscriptions return only if no confirmed SUBSCRIBE or UNSUBSCRIBE says otherwise.
   if (!s.connects().has_subscribed() && t.what->subscription_size() > 0) {
@@ -238,8 +236,13 @@ void session_move::merge(session& s, const transfer& t) {
   }
   std::string_view rest = t.messages;
   deliver d;
-  for (core::copied c; !rest.empty() && core::take_copied(rest, s.home().now_ms(), c);)
+  for (core::copied c; !rest.empty();) {
+    if (!core::take_copied(rest, s.home().now_ms(), c)) {
+      log::error("session_damaged", {{"client_id", s.client_id()}});
+      break;
+    }
     if (c.d.msg && may_have(c.d.msg->topic())) d.items.push_back(std::move(c.d));
+  }
   s.home().count().published.add(d.items.size());
   s.status().arriving.fetch_add(static_cast<uint32_t>(d.items.size()));
   s.take(d);

@@ -1,7 +1,8 @@
 // Carries out what a session does to leave this node, or to come to it
 // (broker/moving/session_side.hpp).
 //
-// A part of its session, from the first step of a move until a minute after the last one.
+// A part of its session, from the first step of a move until a minute after the last one. It is the
+// only part that gets the whole session, because it begins and ends it.
 #pragma once
 
 #include <memory>
@@ -17,7 +18,7 @@ class session;
 
 class session_move final : private moving::session_side::effects {
  public:
-  session_move(session& s, peer_actor other);
+  explicit session_move(session& s);
 
   // The registry has a step for the session.
   static void take_step(session& s, const transfer& t);
@@ -51,6 +52,7 @@ class session_move final : private moving::session_side::effects {
   void on(const transfer& t);
   void wait_for_answers();
   void release_held();
+  void end_later();
   void end();  // nothing comes twice any more
 
   session& session_;

@@ -2,7 +2,6 @@
 
 #include <utility>
 
-#include "broker/session/base.hpp"
 #include "broker/session/client.hpp"
 
 namespace dunlin {

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "broker/session/base.hpp"
 #include "broker/session/client.hpp"
 
 namespace dunlin {

@@ -3,7 +3,6 @@
 #include <utility>
 
 #include "base/crypto.hpp"
-#include "broker/session/base.hpp"
 #include "broker/session/client.hpp"
 
 namespace dunlin {

@@ -23,7 +23,7 @@ using mqtt::reason;
 
 namespace {
 
-void leave_if_banned(session& s) {
+void leave_if_banned(client_host& s) {
   if (!s.connection()) return;
   const auto ban =
       s.node().guard.banned({s.client_id(), s.state().user_name(), s.connection()->peer()});
@@ -32,7 +32,7 @@ void leave_if_banned(session& s) {
 }
 
 // Roles may let several users have the same client ID. None of them gets what waits for another.
-bool belongs_to_another(const session& s, const connect_request& r) {
+bool belongs_to_another(const session_base& s, const connect_request& r) {
   const std::string_view user = s.user().user_name;
   return r.role && r.role->enforced() && !user.empty() && user != r.user_name;
 }
@@ -49,7 +49,7 @@ void fetch(session_actor who, net::reactor& home, attach_connection& a) {
       });
 }
 
-void report_presence(session& s, rules::client_event_kind kind) {
+void report_presence(session_base& s, rules::client_event_kind kind) {
   const auto* rule = s.node().status_rule(s.client_id());
   if (rule && s.connection()) s.send(*rule, presence_event(kind, s.client_id(), *s.connection()));
 }
@@ -61,7 +61,7 @@ void report_presence(session& s, rules::client_event_kind kind) {
 static_assert(sizeof(caf::actor_storage<session>) <= 1536);
 
 session::session(caf::actor_config& c, node_context& n, std::string_view client_id)
-    : session_base(c, n, client_id), deliveries_(*this), client_(*this) {}
+    : client_host(c, n, client_id), deliveries_(*this), client_(*this) {}
 
 session::~session() {
   // Messages that were sent to this session and arrived after it had ended. Whoever has its last
@@ -89,7 +89,8 @@ session::behavior_type session::handlers() {
           [](attach_connection& a) { running_->on(a); },
           [](const end_session& e) { running_->end(e.why); },
           [](const check_ban& c) {
-            if (c.rights) apply_changed_rights(*running_);
+            // Of a session that moves, the other node looks at them when the client connects.
+            if (c.rights && !running_->moves()) apply_changed_rights(*running_, running_->client_);
             leave_if_banned(*running_);
           },
           [](begin_trace& b) { running_->on(b); },
@@ -152,8 +153,10 @@ void session::on(subscribed& s) {
     if (move_) move_->answered(s.token);
     return;
   }
-  if (s.token == moving::lost_with_will || s.token == moving::published_will)
-    return take_will_answer(*this, s.token);
+  if (s.token == moving::lost_with_will || s.token == moving::published_will) {
+    if (!moves()) take_will_answer(*this, s.token);
+    return;
+  }
   if (s.token != moving::past_left) return client_.shard_answered(s.token);
   past_.shard_answered();
   if (phase_ == phase::forgotten && !past_.are_awaited()) quit();
@@ -206,10 +209,7 @@ void session::begin(attach_connection& a) {
   const bool will_is_due = state_.has_will() && (anew || phase_ == phase::closing ||
                                                  state_.will_due_ms() <= home().now_ms());
   enter(phase::active);
-  if (a.has_another) {
-    if (!move_) move_ = std::make_unique<session_move>(*this, peer_actor());
-    move_->expect_another();
-  }
+  if (a.has_another) begin_move().expect_another();
   if (discards)
     discard_state();
   else if (!present)
@@ -365,6 +365,13 @@ void session::end(end_reason why) {
   // Messages of shared subscriptions that are still on their way to it go to other members first.
   if (!past_.are_awaited()) quit();
 }
+
+session_move& session::begin_move() {
+  if (!move_) move_ = std::make_unique<session_move>(*this);
+  return *move_;
+}
+
+void session::end_move() { move_.reset(); }
 
 bool session::is_moving() const { return move_->is_under_way(); }
 

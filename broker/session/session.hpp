@@ -6,6 +6,7 @@
 // parts by lifetime:
 //   core::session_state  what outlives a connection, as a plain value
 //   session_base         that state, and what else the parts share (base.hpp)
+//   client_host          what the parts that serve a connection may ask for (client_host.hpp)
 //   client               what belongs to one connection: packets that come in, and their answers
 //   deliveries           messages on their way to the client, and back-pressure on their publishers
 // This class joins them: connections come and go, and the session ends. wills.hpp has what it does
@@ -17,15 +18,13 @@
 
 #include "broker/core/session_copy.hpp"
 #include "broker/routing/actors.hpp"
-#include "broker/session/base.hpp"
 #include "broker/session/client.hpp"
-#include "broker/session/deliveries.hpp"
 
 namespace dunlin {
 
 class session_move;
 
-class session final : public session_base {
+class session final : public client_host {
  public:
   session(caf::actor_config& c, node_context& n, std::string_view client_id);
   ~session() override;
@@ -37,11 +36,13 @@ class session final : public session_base {
   // -- its parts --
   // Messages for the client.
   void take(deliver& d);
-  dunlin::deliveries& deliveries() { return deliveries_; }
+  dunlin::deliveries& deliveries() override { return deliveries_; }
   client& client_side() { return client_; }
   // Null unless the session moves, or may still get messages twice because of another session of
   // its client.
-  const session_move* move() const { return move_.get(); }
+  session_move* move() const { return move_.get(); }
+  session_move& begin_move();  // or the one that it has
+  void end_move();
   bool moves() const { return move_ && is_moving(); }
 
   // -- the two doors of its state, while it has no client --
@@ -62,18 +63,15 @@ class session final : public session_base {
     forgotten,  // the registry does not know it any more
   };
   phase present_phase() const { return phase_; }
-  // Ends the connection, if there is one.
-  void disconnect(departure how, mqtt::reason code, std::string_view why);
+  void disconnect(departure how, mqtt::reason code, std::string_view why) override;
   void wait_for_client();
   void end(end_reason why);
   void moved_away();  // another node has the session now
-  void wake_at(uint64_t ms) { home().timers().set(timer_, ms); }
+  void wake_at(uint64_t ms) override { home().timers().set(timer_, ms); }
 
   operate::session_facts facts() const;  // for operators
 
  private:
-  friend class session_move;  // begins and ends itself
-
   void handled() override { end_call(); }
   static behavior_type handlers();
 

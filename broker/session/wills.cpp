@@ -6,7 +6,7 @@
 
 #include "broker/moving/session_side.hpp"
 #include "broker/routing/router.hpp"
-#include "broker/session/session.hpp"
+#include "broker/session/client_host.hpp"
 #include "broker/session/topic_rules.hpp"
 
 namespace dunlin {
@@ -45,8 +45,8 @@ void publish_due_will(session_base& s) {
          keep_will{std::string(s.client_id()), std::move(copy), true});
 }
 
-void take_will_answer(session& s, uint32_t question) {
-  if (!s.state().has_will() || s.moves()) return;
+void take_will_answer(client_host& s, uint32_t question) {
+  if (!s.state().has_will()) return;
   if (question == moving::lost_with_will) {
     if (!s.connection()) publish_will(s);
     return;

@@ -8,7 +8,7 @@
 
 namespace dunlin {
 
-class session;
+class client_host;
 class session_base;
 
 void publish_will(session_base& s);
@@ -17,7 +17,7 @@ void publish_will(session_base& s);
 void publish_due_will(session_base& s);
 // What the registry says of the will. `question`: one of those in moving::question that end with
 // "will".
-void take_will_answer(session& s, uint32_t question);
+void take_will_answer(client_host& s, uint32_t question);
 // The client does not want it to be published any more.
 void drop_will(session_base& s);
 // Gives the will to the disk and to another node, or tells them that there is none any more.

@@ -182,7 +182,8 @@ def test_wrong_logins_are_slowed_down_and_right_ones_are_not(make_node):
 
 
 def test_the_log_names_the_client_and_the_key_of_a_limit(make_node):
-    node = make_node({"limits": {"subscriptions_per_client_max": 1, "inflight_max": 2}})
+    limits = {"subscriptions_per_client_max": 1, "inflight_max": 2, "receive_max": 5}
+    node = make_node({"limits": limits})
     many, feeder = Wire.open(node.port, "many", 5), Wire.open(node.port, "feeder", 5)
     many.send(subscribe(1, [("a", 1), ("b", 1)], 5))
     assert many.expect("suback").codes == [1, QUOTA]
@@ -190,6 +191,11 @@ def test_the_log_names_the_client_and_the_key_of_a_limit(make_node):
     for n in range(5):
         feeder.send(publish("a", b"x", 5, qos=1, pid=n + 1))
     node.await_log("messages_wait_for_acknowledgements client_id=many key=limits.inflight_max")
+    eager = Wire.open(node.port, "eager", 5)
+    eager.send(b"".join(publish("c", b"x", 5, qos=2, pid=n + 1) for n in range(6)))
+    node.await_log("limits.receive_max")
+    Wire.open(node.port, "deep", 5).send(publish("d/" * 5000, b"x", 5))
+    node.await_log("limits.topic_bytes_max or topic_levels_max")
     for version in (4, 5):
         long = Wire(node.port, version)
         will = {"topic": "t", "payload": b"y" * 5000}
