@@ -221,6 +221,7 @@ dunlin_library(
         ":endpoint",
         ":options",
         ":report",
+        "//base:host_port",
     ],
 )
 

@@ -106,11 +106,15 @@ drain_end engine::drain() {
   });
 }
 
+// --drain-max is for the last messages: while more are sent, it begins anew.
 drain_end engine::wait_sent(uint64_t wanted) {
-  return settle([&] {
-    return state_.sent.load(std::memory_order_acquire) >= wanted &&
-           total(&worker_counters::in_flight) == 0;
-  });
+  const auto sent = [&] { return state_.sent.load(std::memory_order_acquire); };
+  for (;;) {
+    const uint64_t before = sent();
+    const drain_end end =
+        settle([&] { return sent() >= wanted && total(&worker_counters::in_flight) == 0; });
+    if (end != drain_end::cut_off || sent() == before || stop_requested()) return end;
+  }
 }
 
 drain_end engine::wait_received(uint64_t wanted) {

@@ -8,6 +8,7 @@
 #include <chrono>
 #include <thread>
 
+#include "base/host_port.hpp"
 #include "load/endpoint.hpp"
 #include "load/merge.hpp"
 
@@ -69,8 +70,9 @@ std::string team::gather() {
 
 std::string team::wait_for_others() {
   const std::string& first = options_.first_worker;
-  const int port = std::atoi(first.c_str() + first.rfind(':') + 1);
-  const int listener = listen_at(uint16_t(port));
+  const auto at = split_host_port(first);
+  if (!at) return "--first-worker " + first + ": write it as host:port";
+  const int listener = listen_at(uint16_t(std::atoi(std::string(at->port).c_str())));
   if (listener < 0) return "--first-worker " + first + ": this port is taken";
   limit_wait(listener, options_.setup_max);
   while (others_.size() + 1 < options_.workers) {

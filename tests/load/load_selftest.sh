@@ -56,6 +56,8 @@ load fan-in $QUICK --publishers 6 --subscribers 3 --threads 2 --qos 1
 check "two threads check the same" 0 'r["expected"] == 3 * r["sent"]' 'r["missing"] == 0'
 load fan-out $QUICK --subscribers 20 --outstanding 10
 check "fan-out counts every receiver" 0 'r["expected"] == 20 * r["sent"]'
+load fan-in --count 1500 --rate 1000 --publishers 1 --drain-max 0.5
+check "sending may take longer than --drain-max" 0 'r["sent"] == 1500' 'r["missing"] == 0'
 load fan-in $QUICK --outstanding 0 --publishers 3
 check "a flood is counted like the rest" 0 'r["expected"] == r["sent"]' 'r["missing"] == 0'
 load pairs $QUICK --pairs 5 --qos 1 --payload 5000
