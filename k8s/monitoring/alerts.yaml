@@ -94,6 +94,13 @@ groups:
     annotations:
       summary: "{{ or $labels.pod $labels.instance }} refuses {{ $value | humanize }} clients a second ({{ $labels.reason }})."
       runbook: "The log names the clients (connect_refused). Devices may have old passwords, or a limit is too low for them."
+  - alert: DunlinLoginServiceFails
+    expr: dunlin_login_service_fails == 1
+    for: 1m
+    labels: {severity: critical}
+    annotations:
+      summary: "{{ or $labels.pod $labels.instance }} gets no usable answer from the service for logins (access.http)."
+      runbook: "`dunlin status` and the log say why. Of the clients that only this service knows, those of the last hour can still connect."
   - alert: DunlinRuleStuck
     expr: dunlin_rule_oldest_seconds > 60 unless ignoring(state) dunlin_rule_state{state="paused"} == 1
     for: 2m

@@ -20,6 +20,7 @@ tests:
   - {series: 'dunlin_overload_memory_high_bytes{pod="dunlin-0"}', values: 100x60}
   - {series: 'dunlin_reactor_busy_seconds_total{pod="dunlin-0", reactor="0"}', values: 0+29x60}
   - {series: 'dunlin_connects_refused_total{pod="dunlin-0", reason="not_authorized"}', values: 0+100x60}
+  - {series: 'dunlin_login_service_fails{pod="dunlin-0"}', values: 1x60}
   - {series: 'dunlin_rule_oldest_seconds{pod="dunlin-0", rule="report"}', values: 100x60}
   - {series: 'dunlin_rule_state{pod="dunlin-0", rule="report", state="misconfigured"}', values: 1x60}
   - {series: 'dunlin_rule_dead_letters_total{pod="dunlin-0", rule="report"}', values: 0+1x60}
@@ -41,6 +42,7 @@ tests:
     - {labels: '{alertname="DunlinMemoryHigh"}', value: 1}
     - {labels: '{alertname="DunlinReactorsBusy"}', value: 1}
     - {labels: '{alertname="DunlinConnectsRefused"}', value: 1}
+    - {labels: '{alertname="DunlinLoginServiceFails"}', value: 1}
     - {labels: '{alertname="DunlinRuleStuck"}', value: 1}
     - {labels: '{alertname="DunlinRuleFails"}', value: 1}
     - {labels: '{alertname="DunlinDeadLetters"}', value: 1}
@@ -63,6 +65,7 @@ tests:
   - {series: 'dunlin_overload_memory_bytes{pod="dunlin-0"}', values: 50x60}
   - {series: 'dunlin_overload_memory_high_bytes{pod="dunlin-0"}', values: 100x60}
   - {series: 'dunlin_reactor_busy_seconds_total{pod="dunlin-0", reactor="0"}', values: 0+15x60}
+  - {series: 'dunlin_login_service_fails{pod="dunlin-0"}', values: 0x60}
   - {series: 'dunlin_rule_oldest_seconds{pod="dunlin-0", rule="report"}', values: 0.1x60}
   - {series: 'dunlin_rule_state{pod="dunlin-0", rule="report", state="running"}', values: 1x60}
   - {series: 'dunlin_rule_state{pod="dunlin-0", rule="report", state="stopped"}', values: 0x60}
