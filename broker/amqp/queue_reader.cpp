@@ -15,9 +15,8 @@ using namespace std::chrono_literals;
 using rules::outcome;
 using rules::queue_result;
 
-constexpr size_t batch_max = 500;               // messages of one receive()
-constexpr uint64_t retry_ms = 2'000;            // while the queue fails
-constexpr std::chrono::milliseconds poll = 5s;  // a node that stops waits so long
+constexpr size_t batch_max = 500;     // messages of one receive()
+constexpr uint64_t retry_ms = 2'000;  // while the queue fails
 // A message that the client has not dealt with by then comes again.
 constexpr std::chrono::milliseconds invisible = 10min;
 // The waits of RocketMQ, 4.8 hours in all.
@@ -77,7 +76,7 @@ void consumer::receive(const source_ptr& from, size_t most) {
   from->queue->receive({.topic = from->topic,
                         .group = std::string(consumer_group),
                         .messages_max = most,
-                        .wait = poll,
+                        .wait = poll_time,
                         .invisible = invisible,
                         .calls = calls_,
                         .attempts_max = attempts_max},

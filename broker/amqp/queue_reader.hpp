@@ -8,6 +8,7 @@
 //   c->end();            // what still comes is given back
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <memory>
 #include <string>
@@ -18,6 +19,9 @@
 #include "runtime/reactor.hpp"
 
 namespace dunlin::amqp {
+
+// How long one call for messages may stay with the queue. A node that stops waits for it.
+constexpr std::chrono::seconds poll_time{5};
 
 // The client has it, and has not dealt with it yet.
 struct delivered {

@@ -47,7 +47,7 @@ void server::stop(bool queue_outlives_node) {
     done.get_future().wait();
   }
   // A queue that is closed now would forget what it has not answered.
-  const auto until = std::chrono::steady_clock::now() + std::chrono::seconds(8);
+  const auto until = std::chrono::steady_clock::now() + poll_time + std::chrono::seconds(3);
   while (((queue_outlives_node && receiving() > 0) || unsettled() > 0) &&
          std::chrono::steady_clock::now() < until)
     std::this_thread::sleep_for(std::chrono::milliseconds(10));
