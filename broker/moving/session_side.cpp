@@ -119,7 +119,9 @@ void session_side::go_on(uint32_t unanswered, uint64_t now_ms) {
   if (answers_due_ > 0) return;
   if (at_ == state::ending && (late_ || unanswered == 0)) {
     at_ = state::gone;
-    return send(Transfer::GONE, {});
+    Transfer t;
+    t.set_clean_start(true);
+    return send(Transfer::GONE, std::move(t));
   }
   if (at_ == state::leaving && (late_ || unanswered == 0)) {
     at_ = state::sending;

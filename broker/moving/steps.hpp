@@ -37,7 +37,8 @@
 //
 // A TAKE publishes the will of the former connection. If A has stood still, B may have given up and
 // let the client in long ago, and the will would say that a connected client is gone. Then B's
-// CLAIM comes before the fence that A is checking for.
+// CLAIM comes before the fence that A is checking for. If B has stood still, the will waits in A's
+// backlog for B, and so do the steps that let the client in.
 //
 // The same steps follow when A shuts down (PUSH: B asks for the session, though its client is not
 // there), and when the client has two sessions after a network split. Then both nodes CLAIM the

@@ -9,6 +9,16 @@
 
 namespace dunlin {
 
+namespace {
+
+// Such a step must not overtake the client's will, which may wait in the backlog.
+bool follows_messages(const proto::Transfer& t) {
+  return t.step() == proto::Transfer::STATE || t.step() == proto::Transfer::END ||
+         (t.step() == proto::Transfer::GONE && t.clean_start());
+}
+
+}  // namespace
+
 // -- sessions -----------------------------------------------------------------
 
 void session_exchange::take(node_link::half& h, const proto::Transfer& t, std::string_view messages,
@@ -29,10 +39,9 @@ void session_exchange::on(transfer& t) {
   proto::Frame frame;
   *frame.mutable_transfer() = *t.what;
   disk_backlog* const kept = absence_.kept();
-  const auto step = t.what->step();
-  if (step == proto::Transfer::CLAIM && t.what->clean_start()) {
+  if (t.what->step() == proto::Transfer::CLAIM && t.what->clean_start()) {
     if (kept) kept->add(std::move(frame), {});
-  } else if (kept && (step == proto::Transfer::STATE || step == proto::Transfer::END)) {
+  } else if (kept && follows_messages(*t.what)) {
     // The step may be one of a third node, which keeps it as long as somebody holds it here.
     kept->add(std::move(frame), std::move(t.messages), [held = t.what, safe = std::move(t.safe)] {
       if (safe) safe();

@@ -18,9 +18,11 @@ namespace dunlin {
 class stamps {
  public:
   explicit stamps(net::reactor& home)
-      : home_(home),
-        part_(std::random_device{}() & ((1 << part_bits) - 1)),
-        clock_ahead_ms_(static_cast<uint64_t>(wall_clock_ms()) - home.now_ms()) {}
+      : home_(home), part_(std::random_device{}() & ((1 << part_bits) - 1)) {
+    // Until its first turn the reactor's clock is behind, by the time it took to open the store.
+    home.post(
+        [this] { clock_ahead_ms_ = static_cast<uint64_t>(wall_clock_ms()) - home_.now_ms(); });
+  }
 
   // The stamp of a message that was published so many milliseconds ago.
   uint64_t before(uint64_t ms) const {
@@ -33,12 +35,14 @@ class stamps {
     last_ = std::max(last + 1, before(0) >> part_bits) << part_bits | part_;
     m.set_stamp(last_);
   }
+  static bool are_of_one_part(uint64_t a, uint64_t b) { return (a ^ b) % (1 << part_bits) == 0; }
 
  private:
   static constexpr uint64_t part_bits = 10, count_bits = 12;
 
   net::reactor& home_;
-  const uint64_t part_, clock_ahead_ms_;  // of the reactor's clock
+  const uint64_t part_;
+  uint64_t clock_ahead_ms_ = 0;  // of the reactor's clock
   uint64_t last_ = 0;
 };
 

@@ -235,6 +235,7 @@ dunlin_library(
         "lost_clients.hpp",
         "registry.hpp",
         "relocations.hpp",
+        "standstill.hpp",
         "table.hpp",
     ],
     deps = [

@@ -174,7 +174,7 @@ void catch_up_with_changes(session_base& s, const connect_request& r) {
   if (all || s.node().guard.ban_list.any()) s.send(&s, check_ban{all});
   if (r.with && (changes.has_since(r.user_name, r.changes_seen) ||
                  changes.has_since(r.client_id, r.changes_seen)))
-    s.send(&s, disconnect_client{{}, reason::not_authorized, "its user has changed"});
+    s.send(&s, disconnect_client{{}, reason::not_authorized, "its user was changed or removed"});
 }
 
 std::function<bool(std::string_view)> may_inherit(const client& c, std::string_view former_user) {

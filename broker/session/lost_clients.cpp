@@ -71,10 +71,15 @@ void lost_clients::is_lost(const question& q) {
 
 void lost_clients::on(const learn& l) {
   const net::reactor& home = registry_.home();
-  if (l.what->clients())
-    for (uint64_t key : l.what->added())
-      if (part_of(slot_of(key), registry_.node().registries.size()) == home.index())
-        connects_.add(key, l.peer, home.now_ms());
+  if (!l.what->clients()) return ask();
+  for (uint64_t key : l.what->added())
+    if (part_of(slot_of(key), registry_.node().registries.size()) == home.index())
+      connects_.add(key, l.peer, home.now_ms());
+  // A node that comes back also tells of sessions whose clients are elsewhere, and then ends them.
+  for (uint64_t key : l.what->removed())
+    if (connects_.find(key) == l.peer)
+      peers_.find(key,
+                  [&](const peer_target& p) { connects_.add(key, p.number(), home.now_ms()); });
   ask();
 }
 

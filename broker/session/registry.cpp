@@ -87,6 +87,7 @@ registry::behavior_type registry::make_behavior() {
           },
           [this](const peer_joined& p) {
             peers_->on(p);
+            relocations_->node_has_joined();
             lost_->ask();
             find_keepers(registry_entry::nobody);
           },

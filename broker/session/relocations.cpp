@@ -14,7 +14,7 @@ using moving::node;
 using moving::registry_side;
 
 relocations::relocations(registry& r, peer_interests& p)
-    : registry_(r), peers_(p), side_(*this, r.node().name) {}
+    : registry_(r), peers_(p), side_(*this, r.node().name), standstill_(r.home()) {}
 
 uint64_t relocations::now_ms() const { return registry_.home().now_ms(); }
 
@@ -22,15 +22,14 @@ uint64_t relocations::now_ms() const { return registry_.home().now_ms(); }
 
 bool relocations::seek(open_session& o) {
   const std::string client_id = o.request->client_id;
-  if (!side_.moves(client_id)) {
-    if (registry_.find(client_id) || who_has(client_id, false).empty()) return false;
-    if (o.connection->has_hung_up()) {
-      // This node stood still, and the client has gone where its session is.
-      drop_connect(std::move(o.connection));
-      return true;
-    }
+  const bool is_here = !side_.moves(client_id) && registry_.find(client_id);
+  // The client has given up waiting, and may be at another node by now.
+  if (o.connection->has_hung_up() &&
+      (standstill_.has_just_ended() || (!is_here && !who_has(client_id, false).empty()))) {
+    drop_connect(std::move(o.connection));
+    return true;
   }
-  if (!side_.seek(client_id, o.request->clean_start, now_ms())) return false;
+  if (is_here || !side_.seek(client_id, o.request->clean_start, now_ms())) return false;
   drop_connect(std::exchange(waiting_[client_id], std::move(o)).connection);
   watch();
   return true;

@@ -13,6 +13,7 @@
 #include "broker/moving/registry_side.hpp"
 #include "broker/routing/actors.hpp"
 #include "broker/routing/peer_interests.hpp"
+#include "broker/session/standstill.hpp"
 
 namespace dunlin {
 
@@ -42,6 +43,7 @@ class relocations final : private moving::registry_side::effects {
   void compare(const learn& l);
   // Tells another node the client's last CONNECT here. The earlier one of two sessions gives way.
   void claim(const std::string& client_id, uint32_t peer) { side_.compare(client_id, peer); }
+  void node_has_joined() { standstill_.begin_to_watch(); }
   bool leaves(const std::string& client_id) const { return side_.leaves(client_id); }
 
  private:
@@ -76,6 +78,7 @@ class relocations final : private moving::registry_side::effects {
   registry& registry_;
   peer_interests& peers_;
   moving::registry_side side_;
+  standstill standstill_;
   absl::flat_hash_map<std::string, open_session> waiting_;  // by client ID
   uint64_t found_ms_ = 0;
   bool pushes_patiently_ = false;

@@ -224,7 +224,6 @@ dunlin_library(
     "cluster_retained_sim_test",
     "cluster_shared_sim_test",
     "cluster_sim_test",
-    "cluster_wills_sim_test",
     "drain_sim_test",
     "roaming_sim_test",
     "takeover_sim_test",
@@ -255,6 +254,7 @@ dunlin_library(
     ],
 ) for name in [
     "away_sim_test",
+    "cluster_wills_sim_test",
     "random_away_sim_test",
     "random_cluster_sim_test",
 ]]

@@ -1,15 +1,22 @@
 // Devices with a will "gone" that change their node, and nodes that stand still, lose their network
 // or die: a client that is connected is not shown as lost, and a lost one is told once.
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "tests/sim/cluster_fixture.hpp"
+#include "tests/sim/time_of_day.hpp"
 
 namespace dunlin::sim {
 namespace {
 
 class ClusterWillsSim : public ClusterSim {
  protected:
+  nodes& start(const std::vector<size_t>& reactors = {1, 1, 1}) {
+    clock_.reset();
+    clock_.emplace(ClusterSim::start(reactors));
+    return *nodes_;
+  }
   static connect_options device(bool retain = true, bool persistent = false) {
     connect_options o;
     if (persistent) o.clean = false, o.expiry_s = 3600;
@@ -47,6 +54,8 @@ class ClusterWillsSim : public ClusterSim {
     for (const received& r : watcher.take_packets()) n += r.payload == payload;
     return n;
   }
+
+  std::optional<time_of_day> clock_;
 };
 
 TEST_F(ClusterWillsSim, AConnackMeansThatAllNodesKnowTheClient) {
@@ -216,6 +225,69 @@ TEST_F(ClusterWillsSim, AQuestionThatHasWaitedInASocketPublishesNoWill) {
       EXPECT_EQ(count(watcher, "gone"), 0u);
       EXPECT_EQ(state(), "here");
     }
+}
+
+// With disks, the node that starts again tells the others of a session that is not the client's.
+TEST_F(ClusterWillsSim, AFormerSessionDoesNotKeepAWillFromBeingPublished) {
+  nodes& n = start();
+  client& c = n.make_client("c");
+  come(c, 2, device(true, true));
+  n.advance(1000);
+  n.kill(2);
+  n.advance(1000);
+  come(c, 1, device(true, true));
+  n.start(2);
+  n.advance(10'000);
+  ASSERT_TRUE(c.open());
+  n.kill(1);
+  n.advance(10'000);
+  EXPECT_EQ(state(), "gone");
+}
+
+TEST_F(ClusterWillsSim, AConnectThatItsClientHasGivenUpTakesNoSession) {
+  for (const bool persistent : {false, true})
+    for (const size_t first : {0, 1}) {
+      SCOPED_TRACE(std::to_string(first) + (persistent ? " persistent" : ""));
+      nodes& n = start();
+      client& c = n.make_client("c");
+      come(c, first, device(true, persistent));
+      n.pause(1);
+      c.lose();
+      n.advance(1000);
+      client& attempt = n.make_client("c");
+      n.begin_connect(1, attempt, device(true, persistent));
+      n.advance(3000);
+      attempt.lose();
+      come(c, 2, device(true, persistent));
+      n.advance(1000);
+      n.go_on(1);
+      n.advance(12'000);
+      EXPECT_TRUE(c.open());
+      EXPECT_EQ(state(), "here");
+    }
+}
+
+// The client goes to the node of the watcher, or to a third one.
+TEST_F(ClusterWillsSim, AWatcherAtANodeThatStoodStillSeesTheWillBeforeTheClientIsBack) {
+  for (int round = 0; round < 5; ++round)
+    for (const bool persistent : {false, true})
+      for (const size_t to : {1, 2}) {
+        SCOPED_TRACE(std::to_string(to) + (persistent ? " persistent" : ""));
+        nodes& n = start();
+        client& watcher = n.connect(1, "watcher");
+        n.subscribe(watcher, "state");
+        client& c = n.make_client("c");
+        come(c, 0, device(true, persistent));
+        n.pause(1);
+        c.forget_connection();
+        if (to == 2) come(c, 2, device(true, persistent));
+        n.advance(5000);
+        n.go_on(1);
+        if (to == 1) come(c, 1, device(true, persistent));
+        n.advance(12'000);
+        EXPECT_EQ(watcher.take_packets().back().payload, "here");
+        EXPECT_EQ(state(), "here");
+      }
 }
 
 }  // namespace
