@@ -19,6 +19,7 @@ dunlin_library(
     hdrs = ["database.hpp"],
     deps = [
         ":repair",
+        ":repair_count",
         ":sync_times",
         "//base:log",
         "//proto:config",
@@ -45,6 +46,11 @@ dunlin_library(
     hdrs = ["repair.hpp"],
     visibility = ["//visibility:private"],
     deps = ["//third_party:rocksdb"],
+)
+
+dunlin_library(
+    name = "repair_count",
+    hdrs = ["repair_count.hpp"],
 )
 
 dunlin_library(

@@ -59,33 +59,34 @@ void copy_logs(const fs::path& at, std::error_code& fault) {
   }
 }
 
+absl::Status not_copied(const std::string& from, const std::string& to, std::error_code fault) {
+  return absl::UnavailableError(
+      absl::StrCat(from, ": cannot be copied to ", to, ": ", fault.message()));
+}
+
 }  // namespace
 
-absl::Status copy_database(const std::string& from, const std::string& to) {
-  // Hard links need the same file system.
-  const fs::path near = absl::StrCat(from, ".copy-", ::getpid());
-  std::error_code fault;
+absl::Status link_database(const std::string& from, const std::string& to) {
+  std::error_code fault, ignored;
   int left = attempts;
-  while (!take(from, near, fault) && !fault && --left > 0) std::this_thread::sleep_for(pause);
-  if (!fault && left > 0) copy_logs(near, fault);
-  if (!fault && left > 0) {
-    fs::create_directories(fs::path(to).parent_path(), fault);
-    fault.clear();
-    fs::rename(near, to, fault);
-    if (fault == std::errc::cross_device_link) {
-      fault.clear();
-      fs::copy(near, to, fs::copy_options::recursive, fault);
-    }
-  }
-  std::error_code ignored;
+  while (!take(from, to, fault) && !fault && --left > 0) std::this_thread::sleep_for(pause);
+  if (!fault && left > 0) copy_logs(to, fault);
+  if (!fault && left > 0) return absl::OkStatus();
+  fs::remove_all(to, ignored);
+  if (fault) return not_copied(from, to, fault);
+  return absl::UnavailableError(
+      absl::StrCat(from, ": its files change too fast to be copied. Hint: try again"));
+}
+
+// The links hold the files while they are copied.
+absl::Status copy_database(const std::string& from, const std::string& to) {
+  const std::string near = absl::StrCat(from, ".copy-", ::getpid());
+  if (auto s = link_database(from, near); !s.ok()) return s;
+  std::error_code fault, ignored;
+  fs::create_directories(fs::path(to).parent_path(), ignored);
+  fs::copy(near, to, fs::copy_options::recursive, fault);
   fs::remove_all(near, ignored);
-  if (fault)
-    return absl::UnavailableError(
-        absl::StrCat(from, ": cannot be copied to ", to, ": ", fault.message()));
-  if (left == 0)
-    return absl::UnavailableError(
-        absl::StrCat(from, ": its files change too fast to be copied. Hint: try again"));
-  return absl::OkStatus();
+  return fault ? not_copied(from, to, fault) : absl::OkStatus();
 }
 
 }  // namespace dunlin::storage

@@ -3,8 +3,7 @@
 //
 //   if (auto s = storage::copy_database("data/sessions", "backup/sessions"); !s.ok()) return s;
 //
-// The copy has everything that was written before the call. Its tables are hard links where both
-// places are on one file system, because a table never changes.
+// The copy has everything that was written before the call. `to` must not exist.
 #pragma once
 
 #include <absl/status/status.h>
@@ -13,7 +12,8 @@
 
 namespace dunlin::storage {
 
-// `to` must not exist.
 absl::Status copy_database(const std::string& from, const std::string& to);
+// Faster, on the same file system: the tables are hard links. So damage to them hits both.
+absl::Status link_database(const std::string& from, const std::string& to);
 
 }  // namespace dunlin::storage

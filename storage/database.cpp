@@ -17,6 +17,7 @@
 
 #include "base/log.hpp"
 #include "storage/repair.hpp"
+#include "storage/repair_count.hpp"
 #include "storage/sync_times.hpp"
 
 namespace dunlin::storage {
@@ -222,6 +223,7 @@ rocksdb::Status database::repair_files(std::string_view reason) {
   log::error("database_damaged", {{"database", options_.name}, {"reason", reason}});
   auto s = repair(options_.path, db_options(options_.env), descriptors(options_.families));
   repaired_ = true;
+  ++repair_count;
   if (s.ok()) {
     log::warn("database_repaired",
               {{"database", options_.name},

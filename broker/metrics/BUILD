@@ -25,6 +25,7 @@ dunlin_library(
         "//broker/mqtt:reason",
         "//rules:state",
         "//runtime:counters",
+        "//storage:repair_count",
         "//storage:sync_times",
     ],
 )

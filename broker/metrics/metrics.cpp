@@ -7,6 +7,7 @@
 #include "broker/metrics/prometheus_text.hpp"
 #include "broker/mqtt/packet.hpp"
 #include "broker/mqtt/reason.hpp"
+#include "storage/repair_count.hpp"
 #include "storage/sync_times.hpp"
 
 namespace dunlin::metrics {
@@ -255,6 +256,9 @@ void write_times(text_writer& w, const blocks& reactors) {
   w.family("dunlin_disk_sync_seconds", metric_type::histogram,
            "Time that a database took to sync a write to the disk.");
   w.sample({}, {&storage::sync_times});
+  w.family("dunlin_disk_repairs_total", metric_type::counter,
+           "Times that a database has found damaged files. What it could not read is lost.");
+  w.sample({}, static_cast<int64_t>(storage::repair_count.load()));
 }
 
 void write_rules(text_writer& w, const std::vector<rules::rule_status>& all) {

@@ -97,7 +97,7 @@ absl::StatusOr<std::unique_ptr<inspection>> inspection::of(const std::string& pa
   const std::string begin = path + ".read-";
   remove_old_copies(begin);
   const std::string copy = begin + std::to_string(::getpid());
-  if (auto s = storage::copy_database(path, copy); !s.ok()) return s;
+  if (auto s = storage::link_database(path, copy); !s.ok()) return s;
   auto made = std::make_unique<copied_store>(copy);
   if (auto s = made->read(); !s.ok()) return s;
   return made;

@@ -36,6 +36,12 @@ spec:
       annotations:
         summary: "{{ or $labels.pod $labels.instance }} has {{ $value | humanize1024 }}B left for its data."
         runbook: "`dunlin rules` shows what waits there: messages that a rule cannot pass on, or that nobody reads. Or make the volume larger."
+    - alert: DunlinDiskDamaged
+      expr: dunlin_disk_repairs_total > 0
+      labels: {severity: critical}
+      annotations:
+        summary: "{{ or $labels.pod $labels.instance }} has found damaged files since its start, and lost what it could not read."
+        runbook: "The log names them (database_damaged), and the clients that miss messages (messages_unreadable). Check the disk; a restart ends this alert."
     - alert: DunlinNodeMissing
       expr: dunlin_cluster_nodes{standing=~"dead|suspected"} > 0
       for: 1m

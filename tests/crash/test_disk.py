@@ -142,6 +142,7 @@ def test_damage_in_each_kind_of_file_is_named_and_the_rest_is_served(make_node, 
         assert sum(got[name] == queues[name] for name in queues) >= 2, case
         assert all(set(got[name]) <= set(queues[name]) for name in queues), case
         node.await_log(file.name)
+        assert node.api.metrics()["dunlin_disk_repairs_total", ()] > 0, case
         node.kill9()
 
 
@@ -175,8 +176,11 @@ def test_the_commands_read_and_copy_the_store_of_a_running_node(make_node, tmp_p
     assert [m["payload"].encode() for m in messages] == queue
     assert (kept["topic"], kept["payload_base64"]) == ("kept", "/w==")
     assert dunlin(node, "store", "export", "nobody")[0] == 1
+    node.kill9()
+    node.start()  # it writes its log into tables
     backup = str(tmp_path / "backup")
     assert dunlin(node, "store", "backup", backup)[0] == 0
+    assert {f.stat().st_nlink for f in (tmp_path / "backup").rglob("*.sst")} == {1}
     assert dunlin(node, "store", "backup", backup)[0] == 1
     assert dunlin(node, "store", "backup", str(node.data_dir / "in"))[0] == 1
     assert take_queue(make_node({"node": {"data_dir": backup}}), "lamp") == queue

@@ -8,6 +8,7 @@ tests:
   input_series:
   - {series: 'up{job="monitoring/dunlin", pod="dunlin-0"}', values: 0x60}
   - {series: 'dunlin_configuration_refused{pod="dunlin-0"}', values: 1x60}
+  - {series: 'dunlin_disk_repairs_total{pod="dunlin-0"}', values: 1x60}
   - {series: 'dunlin_data_free_bytes{pod="dunlin-0"}', values: 10x60}
   - {series: 'dunlin_data_size_bytes{pod="dunlin-0"}', values: 100x60}
   - {series: 'dunlin_cluster_nodes{pod="dunlin-0", standing="dead"}', values: 1x60}
@@ -33,6 +34,7 @@ tests:
     - {labels: '{alertname="DunlinAllNodesDown"}', value: 1}
     - {labels: '{alertname="DunlinConfigurationRefused"}', value: 1}
     - {labels: '{alertname="DunlinDiskFull"}', value: 1}
+    - {labels: '{alertname="DunlinDiskDamaged"}', value: 1}
     - {labels: '{alertname="DunlinNodeMissing"}', value: 1}
     - {labels: '{alertname="DunlinNodesDisconnected"}', value: 1}
     - {labels: '{alertname="DunlinBacklogGrows"}', value: 1}
@@ -52,6 +54,7 @@ tests:
   input_series:
   - {series: 'up{job="monitoring/dunlin", pod="dunlin-0"}', values: 1x60}
   - {series: 'dunlin_configuration_refused{pod="dunlin-0"}', values: 0x60}
+  - {series: 'dunlin_disk_repairs_total{pod="dunlin-0"}', values: 0x60}
   - {series: 'dunlin_data_free_bytes{pod="dunlin-0"}', values: 50x60}
   - {series: 'dunlin_data_size_bytes{pod="dunlin-0"}', values: 100x60}
   - {series: 'dunlin_cluster_nodes{pod="dunlin-0", standing="dead"}', values: 0x60}
