@@ -68,6 +68,8 @@ void add_client_options(CLI::App& app, options& o, raw& r) {
   auto* key = app.add_option("--key", o.certificates.key, "tls, wss: the clients' key, PEM");
   app.add_option("--cert", o.certificates.cert, "tls, wss: the clients' certificate, PEM")
       ->needs(key);
+  app.add_option("--user", o.user, "the user name of all clients");
+  app.add_option("--password", o.password, "its password")->envname("MQTT_PASSWORD");
   app.add_flag("--allow-remote", o.allow_remote, "targets beyond the loopback addresses");
   app.add_option("--mqtt", r.version, "3.1.1 or 5")
       ->check(CLI::IsMember({"3.1.1", "5"}))

@@ -32,6 +32,7 @@ struct options {
   uint8_t qos = 0;
   uint8_t subscribe_qos = 0;  // default: qos
   bool persistent = false;
+  std::string user, password;  // of all clients; empty: none
   uint16_t keep_alive_s = 300;
   std::string client_prefix;  // default: one of this run
 

@@ -146,6 +146,8 @@ void worker::say_connect(client& c) {
   p.clean_start = !options_.persistent;
   p.keep_alive_s = options_.keep_alive_s;
   p.client_id = c.id;
+  if (!options_.user.empty()) p.user_name = options_.user;
+  if (p.user_name && !options_.password.empty()) p.password = options_.password;
   if (options_.persistent) p.props.session_expiry_interval = 3600;
   mqtt::encode(p, c.out);
   c.state = link::handshake;

@@ -234,8 +234,6 @@ def test_the_checklist_for_production(machine, tmp_path):
     """The configuration and the commands of docs/production.md, with the service of the package."""
     page = (ROOT / "docs/production.md").read_text()
     install(machine)
-    load = re.search("`(dunlin-load .*) 60` at a node for tests", page)[1]
-    assert machine.run("sh", "-c", f"{load} 1")[0] == 0
     authority = Authority(tmp_path)
     pair, folder = authority.server(), machine.root / "etc/dunlin"
     (folder / "tls").mkdir()
@@ -265,6 +263,9 @@ def test_the_checklist_for_production(machine, tmp_path):
     publish = publish.replace("--capath /etc/ssl/certs", f"--cafile {authority.certificate}")
     assert client(f"{publish} --disable-clean-session") == ""
     assert "not authorised" in client(publish.replace("-u lamp1 -P PASSWORD", ""))
+    load = re.search("^(.* dunlin-load .*) 60$", page, re.M)[1]
+    shutil.copy(authority.certificate, machine.root / "ca.pem")
+    do(f"{load} 1 --ca /ca.pem".replace("mqtt.example.org", "localhost"))
     assert "refused" in says("dunlin access test lamp1 lamp1 publish home/lamp2/on")
     assert "this needs a key" in client("curl http://127.0.0.1:8080/api/v1/node")
     assert "dunlin_connections" in client("curl http://127.0.0.1:8090/metrics")
@@ -279,5 +280,6 @@ def test_the_checklist_for_production(machine, tmp_path):
           cp -a /backup/. /var/lib/dunlin/; chown -R dunlin:dunlin /var/lib/dunlin
           systemctl reset-failed; systemctl start dunlin""")
     assert "lamp1" in says("dunlin clients list")
+    assert says("dunlin store check").startswith("ok")
     (folder / "dunlin.yaml").write_text(shown + "bogus: 1\n")
     assert "nothing was changed" in says("dunlin reload")
