@@ -132,6 +132,8 @@ options_of() { # number of the node -> the array own: what it does not share wit
   own=(--set "node.name=n$1" --set "node.data_dir=$STATE/n$1/data" --set "http.address=$(address_at "$1" "$http")"
     --set "cluster.listen=127.0.0.1:$((7945 + $1))")
   for n in $(seq "$nodes"); do own+=(--set "cluster.seeds.$((n - 1))=127.0.0.1:$((7945 + n))"); done
+  address=$(setting 'http\.health_address' '')
+  [ -z "$address" ] || own+=(--set "http.health_address=$(address_at "$1" "$address")")
   for ((n = 0; ; ++n)); do
     address=$(setting "listeners\.$n\.address" '')
     [ -n "$address" ] || break
@@ -188,16 +190,22 @@ start_nodes() { # at the same time, since a node may wait for the others before 
 
 # Starts each node again that ends, after a time in which one can see what the others do without it.
 keep_cluster() {
-  local n code
+  local n due=() ready
   while sleep 1 9>&- & wait $!; do
     for n in "${!pids[@]}"; do
-      kill -0 "${pids[$n]}" && continue
+      [ -z "${due[n]-}" ] && ! kill -0 "${pids[$n]}" || continue
       wait "${pids[$n]}"
-      code=$?
-      say "Node n$n has ended (exit code $code). It starts again in 20 s."
-      sleep 20 9>&- &
-      wait $!
+      say "Node n$n has ended (exit code $?). It starts again in 20 s."
+      due[n]=$((SECONDS + 20))
+    done
+    ready=()
+    for n in "${!due[@]}"; do
+      ((SECONDS >= due[n])) || continue
       launch "$n"
+      ready+=("$n")
+      unset "due[n]"
+    done
+    for n in "${ready[@]}"; do
       await_ready "$n"
       say "Node n$n is ready again."
     done
@@ -213,7 +221,7 @@ cluster_hints() {
   local n
   printf '\n%s nodes run as one broker:\n\n' "$nodes"
   for n in $(seq "$nodes"); do
-    echo "  n$n  MQTT $(address_at "$n" "$mqtt")  HTTP $scheme://$(address_at "$n" "$http")  log $STATE/n$n/log"
+    echo "  n$n  MQTT $(address_at "$n" "$mqtt")  HTTP $scheme://$(address_at "$n" "$http")  log $STATE/n$n/log  data $STATE/n$n/data"
   done
   cat <<H
 
@@ -227,7 +235,7 @@ Try in another terminal:
     mosquitto_pub $(client_at 1) -t chat/p2p/GID_demo@@@phone -q 1 -m 'for you alone'
   kill a node and see what the others do; it starts again after 20 s
     kill -9 \$(cat $STATE/n$nodes/pid)
-    $NODE cluster status --url $scheme://$http
+    $NODE cluster status --set http.address=$http
 H
 }
 node_hints() {
@@ -245,6 +253,8 @@ H
 }
 hints() {
   local at java=${RMQ_PORT_OFFSET:+RMQ_PORT_OFFSET=$RMQ_PORT_OFFSET }
+  local curl='curl -sS'
+  [ "$scheme" = http ] || curl+=' --insecure'  # the certificate need not name this address
   at=$(client_at 1)
   if ((nodes > 1)); then cluster_hints; else node_hints; fi
   if ((rocketmq)); then
@@ -262,13 +272,13 @@ H
     cat <<H
   device to backend: the rule "report" takes sensors/# to the embedded queue sensors_up
     mosquitto_pub $at -t sensors/room1/temperature -q 1 -m 21.5
-    curl -s '$scheme://$http/api/v1/queues/sensors_up/messages?group=try&max=10&wait=5s'
+    $curl '$scheme://$http/api/v1/queues/sensors_up/messages?group=try&max=10&wait=5s'
   backend to device: the rule "command" takes the queue sensors_down to sensors/...
     mosquitto_sub $at -t 'sensors/#' -v
-    curl -s -X POST '$scheme://$http/api/v1/queues/sensors_down/messages' -d '{"messages": [{"body": "on", "properties": {"mqttSecondTopic": "/room1/set"}}]}'
+    $curl -X POST '$scheme://$http/api/v1/queues/sensors_down/messages' -d '{"messages": [{"body": "on", "properties": {"mqttSecondTopic": "/room1/set"}}]}'
 H
   fi
-  ((nodes > 1 && !rocketmq)) || printf '  what the rules do\n    curl -s %s/api/v1/rules\n' "$scheme://$http"
+  ((nodes > 1 && !rocketmq)) || printf '  what the rules do\n    %s %s/api/v1/rules\n' "$curl" "$scheme://$http"
   printf '\nCtrl-C stops everything.\n\n'
 }
 
