@@ -29,6 +29,11 @@ void check_groups(const checker& k) {
   }
 }
 
+void check_placeholders(const checker& k, const std::string& path, const std::string& text) {
+  if (text.find("${") != std::string::npos)
+    k.warn(path, "\"${\" is plain text: the placeholders are %u and %c");
+}
+
 void check_rewrites(const checker& k) {
   core::topic_rewrite rules;
   const auto& all = k.config.topics().rewrite();
@@ -39,6 +44,7 @@ void check_rewrites(const checker& k) {
         rules.add({r.action() != Topics::Rewrite::SUBSCRIBE, r.action() != Topics::Rewrite::PUBLISH,
                    r.filter(), r.regex(), r.to()});
     if (fault) k.fault(path + '.' + std::string(fault->key), fault->what, fault->hint);
+    check_placeholders(k, path + ".to", r.to());
   }
 }
 
@@ -47,6 +53,7 @@ void check_auto_subscriptions(const checker& k) {
   for (int i = 0; i < all.size(); ++i) {
     const std::string path = "topics.auto_subscribe." + std::to_string(i);
     const std::string& filter = all[i].filter();
+    check_placeholders(k, path + ".filter", filter);
     const std::string example = core::topic_pattern(filter, 0).example();
     if (!mqtt::valid_topic_filter(example))
       k.fault(path + ".filter", '"' + filter + "\" is not a topic filter",

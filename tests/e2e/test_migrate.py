@@ -35,28 +35,38 @@ def mosquitto(folder, name, configuration):
 def test_clients_of_both_brokers_reach_each_other_while_they_move(make_node, tmp_path):
     passwords = tmp_path / "passwd"
     subprocess.run(["mosquitto_passwd", "-c", "-b", passwords, "lamp1", "one"], check=True)
+    subprocess.run(["mosquitto_passwd", "-b", passwords, "SITE\\o'hara", "two"], check=True)
+    subprocess.run(["mosquitto_passwd", "-b", passwords, "bridge", "all"], check=True)
+    passwords.chmod(0o644)
+    with passwords.open("a") as file:
+        file.write("\n#gone:" + passwords.read_text().split(":")[-1])
     command = block("sed ").replace("/etc/mosquitto/passwd", str(passwords))
     users = yaml.safe_load(subprocess.check_output(["bash", "-c", command], text=True))
-    users.append({"name": "bridge", "password": "all"})
+    assert [u["name"] for u in users] == ["lamp1", "SITE\\o'hara", "bridge"]
     node = make_node({"access": {"anonymous": False, "users": users}})
 
     port, between = free_ports(2)
-    old = mosquitto(tmp_path, "old", f"listener {port} 127.0.0.1\nallow_anonymous true\n")
+    lines = [f"listener {port} 127.0.0.1", "user root", f"password_file {passwords}"]
+    lines.append(re.search("`(max_queued_messages .*?)`", PAGE)[1])
+    old = mosquitto(tmp_path, "old", "\n".join(lines) + "\n")
     wait_until(lambda: "running" in old.log(), 10, old.log_tail)
-    Wire.open(port, "first", 5).publish_acked("home/before", "1", retain=True)
+    lamp = {"user": "lamp1", "password": "one"}
+    first = Wire.open(port, "first", 5, **lamp)
+    for n in range(1500):  # more than Mosquitto queues by default
+        first.publish_acked(f"many/{n}", "x", retain=True)
+    first.publish_acked("home/before", "1", retain=True)
 
     text = block("listener 1999").replace("listener 1999", f"listener {between}")
     text = text.replace("192.0.2.1:1883", f"127.0.0.1:{port}").replace("SECRET", "all")
     join = mosquitto(tmp_path, "join", text.replace("192.0.2.7:1883", f"127.0.0.1:{node.port}"))
     wait_until(lambda: join.log().count("Received SUBACK") == 2, 20, join.log_tail)
 
-    wait_until(lambda: "home/before" in node.api.get("/api/v1/retained")[1], 10, "it came over")
-    lamp = {"user": "lamp1", "password": "one"}
-    clients = [Wire.open(node.port, "here", 5, **lamp), Wire.open(port, "there", 5)]
+    wait_until(lambda: node.api.metrics()["dunlin_retained_messages", ()] == 1501, 30, "all came")
+    clients = [Wire.open(node.port, "here", 5, **lamp), Wire.open(port, "there", 5, **lamp)]
     for client in clients:
         client.subscribe("home/#", 1)
     Wire.open(node.port, "sender", 5, **lamp).publish_acked("home/here", "2")
-    Wire.open(port, "sender", 5).publish_acked("home/there", "3")
+    Wire.open(port, "sender", 5, **lamp).publish_acked("home/there", "3")
     for client in clients:
         assert sorted(client.take().payload for _ in range(3)) == [b"1", b"2", b"3"]
         client.expect_nothing()
@@ -134,3 +144,19 @@ def test_a_device_of_the_product_moves_with_its_credential(make_node):
         device.publish_acked("home/state", "is on")
         assert at.reader.take()[1] == b"is on"
         device.disconnect()
+
+
+def test_check_warns_of_the_placeholders_of_emqx(make_node):
+    node = make_node({})
+    rewrite = {"filter": "a/#", "regex": "^a/(.+)$", "to": "b/${clientid}/$1"}
+    topics = {"rewrite": [rewrite], "auto_subscribe": [{"filter": "c/${clientid}"}]}
+    node.config_path.write_text(yaml.safe_dump({"topics": topics}))
+    code, out, told = dunlin(node, "check")
+    assert (code, (out + told).count("the placeholders are %u and %c")) == (0, 2)
+
+
+def test_a_password_with_a_comma_stays_out_of_the_error(make_node):
+    node = make_node({})
+    node.config_path.write_text("access: {users: [{name: a, password: top,hidden}]}")
+    code, out, told = dunlin(node, "check")
+    assert code == 2 and "put the secret in quotes" in told and "hidden" not in out + told
