@@ -93,7 +93,7 @@ void consumer::on_received(const source_ptr& from, rules::received r) {
   --running_;
   calls_ = std::max(calls_, r.calls);
   const bool failed = r.result.what != outcome::ok;
-  if (failed && !std::exchange(told_, true))
+  if (failed && owner_ && !std::exchange(told_, true))
     log::warn("amqp_queue_fails", {{"queue", from->topic}, {"why", r.result.error}});
   if (!failed) told_ = false;
   for (auto& m : r.messages) {

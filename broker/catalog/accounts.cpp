@@ -195,7 +195,8 @@ std::string fault_of(const User& u) {
   if (access::parse_product_login(u.name())) return "the name has the form of another login";
   if (u.secret().empty() == u.hash().empty()) return "a user has a secret or a hash";
   if (!u.hash().empty() && (!access::is_password_hash(u.hash()) || access::is_slow_hash(u.hash())))
-    return "the hash is none that mosquitto_passwd makes; slower ones belong into access.users";
+    return "the hash is none that mosquitto_passwd makes. Hint: its option -U hashes plain "
+           "passwords, and access.users takes bcrypt and yescrypt";
   return fault_of_rights(u);
 }
 

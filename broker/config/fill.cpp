@@ -24,7 +24,8 @@ std::string quoted(std::string_view text) { return '"' + std::string(text) + '"'
 
 // Keys of these names hold paths of files, wherever they stand.
 bool is_path(const FieldDescriptor& f) {
-  constexpr std::string_view names[] = {"certificate", "key", "ca", "crl", "secret_file"};
+  constexpr std::string_view names[] = {"certificate", "key",         "ca",
+                                        "crl",         "secret_file", "keys_file"};
   return std::find(std::begin(names), std::end(names), f.name()) != std::end(names);
 }
 
@@ -59,6 +60,9 @@ class filler {
       else if (const size_t colon = key.find(':'); colon != key.npos)  // the value may be secret
         wrong_.add(value.key_where, below.substr(0, below.size() - key.size() + colon),
                    "has no space behind its colon", "write KEY: VALUE");
+      else if (!field && value.what == node::kind::null && has_secret(*into.GetDescriptor()))
+        wrong_.add(value.key_where, path, "has a word that is no key",
+                   "if it is a part of a secret, put the secret in quotes");
       else if (field == nullptr)
         unknown(value, key, below, *into.GetDescriptor());
       else if (field->is_repeated())

@@ -167,9 +167,9 @@ void catalog_port::disconnect_users(std::vector<std::string> names, operate::cli
     const auto users = node_.shared_settings()->users;
     for (const auto& c : page.items)
       if (std::ranges::binary_search(names, c.user) && !(users && users->has(c.user)))
-        caf::anon_send(
-            node_.context().registry_for(c.client_id),
-            disconnect_client{c.client_id, mqtt::reason::not_authorized, "its user has changed"});
+        caf::anon_send(node_.context().registry_for(c.client_id),
+                       disconnect_client{c.client_id, mqtt::reason::not_authorized,
+                                         "its user was changed or removed"});
     if (page.next) disconnect_users(names, *page.next);
   });
 }

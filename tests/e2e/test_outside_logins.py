@@ -4,6 +4,7 @@ import base64
 import hashlib
 import hmac
 import json
+import subprocess
 import threading
 import time
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -37,6 +38,15 @@ def token(algorithm="HS256", secret=SECRET, seconds=60, **claims):
     claims = {"sub": "ann", "exp": int(time.time()) + seconds, **claims}
     text = ".".join(base64url(json.dumps(p).encode()) for p in ({"alg": algorithm}, claims))
     return f"{text}.{base64url(hmac.new(secret, text.encode(), hashlib.sha256).digest())}"
+
+
+def test_the_keys_of_web_tokens_are_found_beside_the_configuration(make_node):
+    node = make_node({})
+    keys = {"keys": [{"kty": "oct", "k": base64url(SECRET)}]}
+    (node.folder / "keys.json").write_text(json.dumps(keys))
+    file = node.folder / "tokens.yaml"
+    file.write_text("access: {jwt: {keys_file: keys.json}}\n")
+    subprocess.run([node.binary, "check", "--config", file], cwd="/", check=True)
 
 
 def test_web_tokens(make_node, tmp_path):
