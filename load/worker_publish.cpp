@@ -162,7 +162,7 @@ void worker::send_again(client& c) {
 uint64_t worker::unsent(const publisher& p) const {
   if (options_.rate == 0) return 0;
   uint64_t n = 0;
-  while (due(p, p.sent + n) < state_.times.until()) ++n;
+  while (p.sent + n < p.limit && due(p, p.sent + n) < state_.times.until()) ++n;
   return n;
 }
 
