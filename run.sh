@@ -193,7 +193,7 @@ keep_cluster() {
   local n due=() ready
   while sleep 1 9>&- & wait $!; do
     for n in "${!pids[@]}"; do
-      [ -z "${due[n]-}" ] && ! kill -0 "${pids[$n]}" || continue
+      if [ -n "${due[n]-}" ] || kill -0 "${pids[$n]}"; then continue; fi
       wait "${pids[$n]}"
       say "Node n$n has ended (exit code $?). It starts again in 20 s."
       due[n]=$((SECONDS + 20))

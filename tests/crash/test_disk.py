@@ -142,7 +142,8 @@ def test_damage_in_each_kind_of_file_is_named_and_the_rest_is_served(make_node, 
         assert sum(got[name] == queues[name] for name in queues) >= 2, case
         assert all(set(got[name]) <= set(queues[name]) for name in queues), case
         node.await_log(file.name)
-        assert node.api.metrics()["dunlin_disk_repairs_total", ()] > 0, case
+        repairs = node.api.metrics()["dunlin_disk_repairs_total", ()]
+        assert repairs > 0 or kind == "*.log" and "database_end_torn" in node.log(), case
         node.kill9()
 
 

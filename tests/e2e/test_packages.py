@@ -265,6 +265,7 @@ def test_the_checklist_for_production(machine, tmp_path):
     assert "not authorised" in client(publish.replace("-u lamp1 -P PASSWORD", ""))
     load = re.search("^(.* dunlin-load .*) 60$", page, re.M)[1]
     shutil.copy(authority.certificate, machine.root / "ca.pem")
+    (machine.root / "etc/hosts").write_text("127.0.0.1 localhost\n")
     do(f"{load} 1 --ca /ca.pem".replace("mqtt.example.org", "localhost"))
     assert "refused" in says("dunlin access test lamp1 lamp1 publish home/lamp2/on")
     assert "this needs a key" in client("curl http://127.0.0.1:8080/api/v1/node")
