@@ -53,6 +53,8 @@ enableCompaction=false
 mappedFileSizeTimerLog=10485760
 timerRollWindowSlot=7200
 timerMaxDelaySec=7200
+# Each flush compares the whole timer wheel, which takes a quarter of a core at the default of 1 s.
+timerFlushIntervalMs=20000
 fileReservedTime=2
 diskMaxUsedSpaceRatio=95
 waitTimeMillsInSendQueue=3000

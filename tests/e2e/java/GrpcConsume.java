@@ -12,7 +12,7 @@ import org.apache.rocketmq.client.apis.message.MessageView;
 /** The official gRPC client's SimpleConsumer: prints and acks each message until --count have come or --seconds are over. */
 public class GrpcConsume {
   static ClientConfiguration configuration(Common c) {
-    ClientConfigurationBuilder b = ClientConfiguration.newBuilder().setEndpoints(c.get("endpoint")).enableSsl(false).setRequestTimeout(Duration.ofSeconds(5));
+    ClientConfigurationBuilder b = ClientConfiguration.newBuilder().setEndpoints(c.get("endpoint")).enableSsl(false).setRequestTimeout(Duration.ofSeconds(20));
     if (c.options.containsKey("access-key")) b.setCredentialProvider(new StaticSessionCredentialsProvider(c.get("access-key"), c.get("secret-key")));
     return b.build();
   }

@@ -24,6 +24,7 @@ public class RemotingConsume {
       CountDownLatch left = new CountDownLatch(c.number("count", Integer.MAX_VALUE));
       DefaultMQPushConsumer consumer = new DefaultMQPushConsumer(c.get("group"), credential(c));
       consumer.setNamesrvAddr(c.get("namesrv"));
+      consumer.setMqClientApiTimeout(20000);
       consumer.setConsumeFromWhere(ConsumeFromWhere.CONSUME_FROM_FIRST_OFFSET);
       consumer.subscribe(c.get("topic"), "*");
       consumer.registerMessageListener((MessageListenerConcurrently) (messages, context) -> {

@@ -13,7 +13,8 @@ public class RemotingSend {
     Common.main(a, c -> {
       DefaultMQProducer producer = new DefaultMQProducer("dunlin_e2e_producer", RemotingConsume.credential(c));
       producer.setNamesrvAddr(c.get("namesrv"));
-      producer.setSendMsgTimeout(5000);
+      producer.setMqClientApiTimeout(20000);  // the first call also loads the classes, which takes seconds on a busy machine
+      producer.setSendMsgTimeout(20000);
       producer.start();
       c.forEachMessage(given -> {
         Common.Outgoing o = c.complete(given);
