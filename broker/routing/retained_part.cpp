@@ -14,7 +14,6 @@ constexpr size_t page_bytes = 64 << 10;
 constexpr size_t page_topics = 1024;  // looked at, whether or not the other node lacks them
 // How long removals are known: in memory alone, and on the disk.
 constexpr uint64_t removals_kept_ms = 3'600'000, removals_stored_ms = removals_kept_ms * 24 * 30;
-constexpr uint64_t late_ms = 100;  // no message from another node takes so long without a fault
 constexpr size_t removals_max = 100'000;  // of a node; over: the oldest are forgotten
 
 }  // namespace
@@ -110,22 +109,6 @@ void retained_part::share(peer_interests& p) {
 
 void retained_part::peer_has_left(uint32_t peer) {
   std::erase_if(copying_, [peer](const copying& c) { return c.peer == peer; });
-}
-
-void retained_part::repeat_later_ones(publish_batch& b) {
-  absl::flat_hash_set<std::string_view> topics;  // only the last message of each counts
-  const uint64_t late = peers_->stamps().before(late_ms);
-  for (size_t i = b.items.size(); i-- > 0;) {
-    const mqtt::message& m = *b.items[i].msg;
-    if (!m.retain() || !topics.insert(m.topic()).second || m.stamp() > late) continue;
-    core::retained::budget one{1};
-    messages_.collect(m.topic(), {}, one, home_.now_ms(), [&](const mqtt::message_ptr& kept) {
-      if (kept->stamp() <= m.stamp() || kept->payload() == m.payload()) return;
-      // One from the same place is a copy, and the message itself is still to come.
-      if (!stamps::are_of_one_part(kept->stamp(), m.stamp()))
-        b.items.push_back({kept->under(kept->topic()), core::incoming::no_slot, {}});
-    });
-  }
 }
 
 void retained_part::add_sums(proto::Interests& i) {

@@ -41,9 +41,6 @@ class retained_part {
 
   // -- in a cluster --
   void share(peer_interests& p);
-  // A batch from another node is late after a fault, and its subscribers may have had later
-  // retained messages from elsewhere. Adds those again, so that the last one they see is right.
-  void repeat_later_ones(publish_batch& b);
   void add_sums(proto::Interests& i);
   // Returns whether this node has all that the other one has told of.
   bool send_differences(const learn& l);

@@ -130,7 +130,6 @@ void shard::publish(publish_batch& b, const caf::strong_actor_ptr& from) {
   std::vector<core::refusal> refusals;
   batch_ms_ = 0;
   use_present_settings();
-  if (b.from.what == core::publisher::kind::peer) retained_.repeat_later_ones(b);
   size_t left = b.items.size();
   const bool large = index_.is_large();
   for (const publish_item& item : b.items) {

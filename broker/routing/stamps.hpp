@@ -35,7 +35,6 @@ class stamps {
     last_ = std::max(last + 1, before(0) >> part_bits) << part_bits | part_;
     m.set_stamp(last_);
   }
-  static bool are_of_one_part(uint64_t a, uint64_t b) { return (a ^ b) % (1 << part_bits) == 0; }
 
  private:
   static constexpr uint64_t part_bits = 10, count_bits = 12;

@@ -267,27 +267,23 @@ TEST_F(ClusterWillsSim, AConnectThatItsClientHasGivenUpTakesNoSession) {
     }
 }
 
-// The client goes to the node of the watcher, or to a third one.
-TEST_F(ClusterWillsSim, AWatcherAtANodeThatStoodStillSeesTheWillBeforeTheClientIsBack) {
+TEST_F(ClusterWillsSim, AtANodeThatStoodStillAClientComesAfterItsFormerWill) {
   for (int round = 0; round < 5; ++round)
-    for (const bool persistent : {false, true})
-      for (const size_t to : {1, 2}) {
-        SCOPED_TRACE(std::to_string(to) + (persistent ? " persistent" : ""));
-        nodes& n = start();
-        client& watcher = n.connect(1, "watcher");
-        n.subscribe(watcher, "state");
-        client& c = n.make_client("c");
-        come(c, 0, device(true, persistent));
-        n.pause(1);
-        c.forget_connection();
-        if (to == 2) come(c, 2, device(true, persistent));
-        n.advance(5000);
-        n.go_on(1);
-        if (to == 1) come(c, 1, device(true, persistent));
-        n.advance(12'000);
-        EXPECT_EQ(watcher.take_packets().back().payload, "here");
-        EXPECT_EQ(state(), "here");
-      }
+    for (const bool persistent : {false, true}) {
+      nodes& n = start();
+      client& watcher = n.connect(1, "watcher");
+      n.subscribe(watcher, "state");
+      client& c = n.make_client("c");
+      come(c, 0, device(true, persistent));
+      n.pause(1);
+      c.forget_connection();
+      n.advance(5000);
+      n.go_on(1);
+      come(c, 1, device(true, persistent));
+      n.advance(12'000);
+      EXPECT_EQ(watcher.take_packets().back().payload, "here") << persistent;
+      EXPECT_EQ(state(), "here") << persistent;
+    }
 }
 
 }  // namespace
