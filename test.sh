@@ -38,7 +38,7 @@ report() { # file: the next stage writes it, and the end counts it; one that is 
 }
 bazel_test() { # name, options and targets...
   report "$STAGE_LOGS/$1.json"
-  stage "bazel test: $1" 3600 run_bazel test --keep_going --build_event_json_file="$STAGE_LOGS/$1.json" "${@:2}"
+  stage "bazel test: $1" 4200 run_bazel test --keep_going --build_event_json_file="$STAGE_LOGS/$1.json" "${@:2}"
 }
 
 # Packages of Python, Node, Go, Rust and Java for the end-to-end tests. The network may need a second try.

@@ -16,3 +16,6 @@ trim_cache "$TMP" 1
 [ "$(left)" = "1 2 3 4" ] || fail "1 GB is enough for four files of 1 MB, but these are left: $(left)"
 trim_cache "$TMP" 0.002
 [ "$(left)" = "2 4" ] || fail "the two that were read last should be left, not: $(left)"
+head -c 17M /dev/zero >"$TMP/a folder/program"
+trim_cache "$TMP" 0.018
+[ "$(left)" = "2 4" ] || fail "a large file should go before older small ones, but these are left: $(left)"
