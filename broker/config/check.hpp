@@ -76,6 +76,9 @@ void check_roles(const checker& k);      // access.roles
 void check_rules(const checker& k);
 void check_topics(const checker& k);
 
+// Warns of what other brokers would take for a placeholder.
+void check_placeholders(const checker& k, const std::string& path, const std::string& text);
+
 // Loads the certificates of the `tls` section at `path`.
 void check_certificates(const checker& k, const std::string& path, const net::tls_options& o);
 

@@ -21,9 +21,7 @@ void check_filter(const checker& k, const TopicRight& r, const std::string& path
   if (!mqtt::valid_topic_filter(pattern.example()))
     return k.fault(path + ".filter", '"' + r.filter() + "\" is not a topic filter",
                    "for example \"home/+/on\" or \"devices/%u/#\"");
-  for (const std::string other : {"%U", "%C", "${"})
-    if (r.filter().find(other) != std::string::npos)
-      k.warn(path + ".filter", '"' + other + "\" is plain text: the placeholders are %u and %c");
+  check_placeholders(k, path + ".filter", r.filter());
   if (shared && core::topic_pattern(shared->group, 0).has_placeholder())
     k.fault(path + ".filter", "the group of a shared subscription has no placeholder",
             "write its name");

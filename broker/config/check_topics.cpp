@@ -29,11 +29,6 @@ void check_groups(const checker& k) {
   }
 }
 
-void check_placeholders(const checker& k, const std::string& path, const std::string& text) {
-  if (text.find("${") != std::string::npos)
-    k.warn(path, "\"${\" is plain text: the placeholders are %u and %c");
-}
-
 void check_rewrites(const checker& k) {
   core::topic_rewrite rules;
   const auto& all = k.config.topics().rewrite();
@@ -81,6 +76,12 @@ void check_meters(const checker& k) {
 }
 
 }  // namespace
+
+void check_placeholders(const checker& k, const std::string& path, const std::string& text) {
+  for (const std::string other : {"%U", "%C", "${"})
+    if (text.find(other) != std::string::npos)
+      k.warn(path, '"' + other + "\" is plain text: the placeholders are %u and %c");
+}
 
 void check_topics(const checker& k) {
   check_groups(k);
