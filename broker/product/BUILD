@@ -52,6 +52,7 @@ dunlin_library(
         "//base:log",
         "//broker/api:proto_json",
         "//broker/api:route_table",
+        "//broker/config:tree",
         "//proto:api",
     ],
 )

@@ -6,6 +6,7 @@
 
 #include "base/log.hpp"
 #include "broker/api/proto_json.hpp"
+#include "broker/config/tree.hpp"
 #include "broker/product/nonces.hpp"
 #include "proto/api.pb.h"
 
@@ -13,6 +14,23 @@ namespace dunlin::product {
 namespace {
 
 constexpr const char* known_version = "2020-04-20";
+
+// A parameter that is almost one that may be left out: the call would do something else than meant.
+// Others that the node does not know may be those of a newer SDK.
+std::optional<fault> find_misspelt(const parameters& given) {
+  static const std::vector<std::string> known = {
+      "All",       "ClientId",     "ClientIdList", "CurrentPage", "GroupId", "Identity",
+      "NextToken", "IdentityType", "PageNo",       "PageSize",    "Reverse", "ResourceId",
+      "Resources", "ResourceType", "SignMode",     "Size",        "Tag",     "TagKey",
+      "Tags",      "Token",        "Topic",        "Username"};
+  for (const auto& [name, value] : given) {
+    const std::string stem = name.substr(0, name.find('.'));
+    if (const auto meant = configuration::nearest(stem, known); !meant.empty() && meant != stem)
+      return wrong_parameter("there is no parameter " + stem + ". Hint: did you mean " + meant +
+                             "?");
+  }
+  return {};
+}
 
 // Runs calls one after the other. Each has its connection, so http.connections_max limits them.
 class turns {
@@ -109,6 +127,8 @@ class front {
       if (!c.has(name))
         return fault{400, "ParameterCheckFailed",
                      "the parameter " + std::string(name) + " is missing"};
+    for (const parameters* given : {&c.query, &c.form})
+      if (auto wrong = find_misspelt(*given)) return wrong;
     const std::string instance(c.has("InstanceId") ? c["InstanceId"] : c["MqttInstanceId"]);
     const std::string own = node_->configured().instance();
     if (!instance.empty() && !own.empty() && instance != own)

@@ -167,6 +167,12 @@ TEST_F(OpenApi, AParameterThatIsMissingIsNamed) {
       EXPECT_TRUE(asked_.empty()) << a.name;
     }
 }
+TEST_F(OpenApi, AMisspeltParameterIsNotLeftOut) {
+  const auto r = call("QueryCustomAuthIdentity", "InstanceId=inst&Size=10&UserName=anna");
+  EXPECT_EQ(r.status, 400);
+  EXPECT_NE(r.body.find("did you mean Username?"), std::string::npos) << r.body;
+  EXPECT_EQ(call("QueryToken", "InstanceId=inst&Token=x&OfANewerSdk=1").status, 200);
+}
 TEST_F(OpenApi, WhatIsWrongHasTheCodesOfTheProduct) {
   EXPECT_NE(call("SendMesage", "").body.find("InvalidAction.NotFound"), std::string::npos);
   EXPECT_EQ(call("QueryToken", "InstanceId=inst&Token=x", "n1").status, 200);
