@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/log.hpp"
+#include "rules/queue/embedded_queue.hpp"
 
 namespace dunlin::amqp {
 namespace {
@@ -73,20 +74,31 @@ void consumer::fetch() {
 void consumer::receive(const source_ptr& from, size_t most) {
   ++running_;
   ++receive_calls;
-  from->queue->receive({.topic = from->topic,
-                        .group = std::string(consumer_group),
-                        .messages_max = most,
-                        .wait = poll_time,
-                        .invisible = invisible,
-                        .calls = calls_,
-                        .attempts_max = attempts_max},
-                       [self = shared_from_this(), from](rules::received r) {
-                         auto& to = self->reactor_;
-                         to.post([self, from, r = std::make_shared<rules::received>(std::move(r))] {
-                           self->on_received(from, std::move(*r));
-                           --receive_calls;
-                         });
-                       });
+  const rules::receive_request what{.topic = from->topic,
+                                    .group = std::string(consumer_group),
+                                    .messages_max = most,
+                                    .wait = poll_time,
+                                    .invisible = invisible,
+                                    .calls = calls_,
+                                    .attempts_max = attempts_max};
+  auto done = [self = shared_from_this(), from](rules::received r) {
+    auto& to = self->reactor_;
+    to.post([self, from, r = std::make_shared<rules::received>(std::move(r))] {
+      self->on_received(from, std::move(*r));
+      --receive_calls;
+    });
+  };
+  if (const auto inside = std::dynamic_pointer_cast<rules::embedded_queue>(from->queue))
+    end_wait_ = [inside, cancel = inside->poll(what, std::move(done))] { cancel(); };
+  else
+    from->queue->receive(what, std::move(done));
+}
+
+// A message that a call takes from now on has had one more of its deliveries.
+void consumer::end() {
+  owner_ = nullptr;
+  retry_.cancel();  // the queue's thread may destroy this object
+  if (end_wait_) std::exchange(end_wait_, nullptr)();
 }
 
 void consumer::on_received(const source_ptr& from, rules::received r) {

@@ -10,6 +10,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -46,10 +47,7 @@ class consumer : public std::enable_shared_from_this<consumer> {
       : reactor_(r), sources_(all), name_(std::move(name)), group_(std::move(group)), owner_(&o) {}
 
   void fetch();
-  void end() {
-    owner_ = nullptr;
-    retry_.cancel();  // the queue's thread may destroy this object
-  }
+  void end();
 
  private:
   void receive(const source_ptr& from, size_t most);
@@ -60,7 +58,8 @@ class consumer : public std::enable_shared_from_this<consumer> {
   const std::string name_, group_;
   owner* owner_;
   size_t calls_ = 1, running_ = 0;
-  bool told_ = false;  // that the queue fails
+  std::function<void()> end_wait_;  // of the last call to the queue inside the node
+  bool told_ = false;               // that the queue fails
   net::member_timer<&consumer::fetch> retry_{*this};
 };
 

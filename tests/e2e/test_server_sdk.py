@@ -126,6 +126,17 @@ def test_a_program_that_never_acknowledges_and_strangers_hold_up_nobody(node, ui
         s.close()
 
 
+def test_programs_that_have_gone_do_not_use_up_the_deliveries_of_a_message(node, uid):
+    for _ in range(20):
+        gone = Amqp(node.amqp_port, KEY, SECRET)
+        gone.consume("home")
+        gone.close()
+    there = Amqp(node.amqp_port, KEY, SECRET)
+    there.consume("home")
+    Wire.open(node.port, uid, 4).publish_acked("home/x", "1")
+    assert there.take()[1] == b"1"
+
+
 def test_the_password_of_a_device_is_none_of_a_backend(node):
     with pytest.raises(AssertionError, match="the signature is wrong"):
         Amqp(node.amqp_port, KEY, SECRET, signed=b"GID_lamp@@@1")
