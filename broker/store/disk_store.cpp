@@ -7,6 +7,7 @@
 #include <cstdlib>
 #include <deque>
 #include <filesystem>
+#include <future>
 #include <iterator>
 #include <optional>
 #include <system_error>
@@ -116,11 +117,15 @@ class disk_store final : public node_store {
 absl::Status disk_store::load(family f) {
   const std::unique_ptr<rocksdb::Iterator> at(
       db_->NewIterator({}, db_.family(static_cast<size_t>(f))));
-  for (at->SeekToFirst(); at->Valid(); at->Next())
-    if (!ledger_->load({f, at->key().ToString(), at->value().ToString()}))
+  change c{f, {}};
+  for (at->SeekToFirst(); at->Valid(); at->Next()) {
+    c.key = at->key().ToStringView();
+    c.value = at->value().ToStringView();
+    if (!ledger_->load(c))
       return db_.error("cannot be read",
                        rocksdb::Status::NotSupported("unknown form of value: another version of "
                                                      "dunlin has written it. Use that one again"));
+  }
   return at->status().ok() ? absl::OkStatus() : db_.error("cannot be read", at->status());
 }
 
@@ -134,8 +139,11 @@ absl::Status disk_store::open() {
     last_read_ = all.status;
     return std::move(all.messages);
   });
-  for (const family f : {family::meta, family::sessions, family::groups, kept_family})
+  if (auto s = load(family::meta); !s.ok()) return s;
+  auto queues = std::async(std::launch::async, [this] { return load(family::groups); });
+  for (const family f : {family::sessions, kept_family})
     if (auto s = load(f); !s.ok()) return s;
+  if (auto s = queues.get(); !s.ok()) return s;
   loaded_ = ledger_->start();
   if (!last_read_.ok()) return db_.error("cannot be read", last_read_);
   note_numbers();

@@ -44,8 +44,8 @@ class ledger {
   // `alive`: the value of alive_key, or nothing.
   static int64_t time_at_start(std::string_view alive, int64_t wall_ms);
   static constexpr const char* alive_key = "alive";
-  // The keys of each family come in order, without those of messages_family. False: the value is
-  // damaged or of another version.
+  // The keys of each family come in order, without those of messages_family; those of groups may
+  // come on a thread of their own. False: the value is damaged or of another version.
   bool load(const change& c);
   // Everything has been loaded.
   std::vector<stored_session> start();
