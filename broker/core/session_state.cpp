@@ -60,8 +60,10 @@ mqtt::message_ptr will::message(uint64_t now_ms) const {
   if (!expiry_s) return msg;
   auto props = mqtt::parse_forwarded(msg->properties());
   props.message_expiry_interval = expiry_s;
-  return mqtt::message::make(
-      {msg->topic(), msg->payload(), msg->qos(), msg->retain(), props, now_ms});
+  auto made =
+      mqtt::message::make({msg->topic(), msg->payload(), msg->qos(), msg->retain(), props, now_ms});
+  made->set_stamp(msg->stamp());
+  return made;
 }
 
 void session_state::clear(tally& t) {

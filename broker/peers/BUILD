@@ -201,8 +201,10 @@ dunlin_library(
         ":link",
         ":local_parts",
         ":confirmations",
+        "//base:wall_clock",
         "//broker/core:forwarded",
         "//broker/routing:router",
+        "//broker/routing:stamps",
     ],
 )
 

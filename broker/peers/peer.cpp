@@ -100,7 +100,7 @@ void peer::met(bool again) {
 void peer::silence_changed() {
   parts_.tell_all(peer_silent{options_.number, link_.is_silent()});
   absence_.silence_changed();
-  if (link_.is_silent()) sessions_.fell_silent();
+  sessions_.silence_changed();
 }
 
 void peer::forgotten() {

@@ -4,8 +4,10 @@
 #include <memory>
 #include <utility>
 
+#include "base/wall_clock.hpp"
 #include "broker/core/forwarded.hpp"
 #include "broker/routing/router.hpp"
+#include "broker/routing/stamps.hpp"
 
 namespace dunlin {
 
@@ -88,6 +90,11 @@ void session_exchange::met(bool again) {
   orphans_changed();
 }
 
+void session_exchange::silence_changed() {
+  silent_since_ms_ = link_.is_silent() ? wall_clock_ms() : 0;
+  if (link_.is_silent()) end_fences(fences_.take_all());
+}
+
 void session_exchange::forgotten() {
   end_fences(fences_.take_all());
   wills_.owner_died(now_ms());
@@ -142,9 +149,12 @@ bool session_exchange::take(const proto::Will& w, std::string_view message) {
 }
 
 void session_exchange::publish_orphans() {
-  for (auto& o : wills_.take_due(now_ms()))
+  for (auto& o : wills_.take_due(now_ms())) {
+    // It may be this node that is cut off, and the client may have said since that it is online.
+    if (!o.adopted && o.what->msg->retain()) o.what->msg->set_stamp(stamps::at(silent_since_ms_));
     caf::anon_send(parts_.node.registry_for(o.client_id),
                    publish_orphan{o.client_id, o.what, o.adopted ? ~0u : parts_.peer});
+  }
   orphans_changed();
 }
 

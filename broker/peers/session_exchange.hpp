@@ -32,7 +32,7 @@ class session_exchange {
   // -- about the other node --
   void met(bool again);  // as in node_link::user
   void forgotten();
-  void fell_silent() { end_fences(fences_.take_all()); }
+  void silence_changed();
   void stand(const peer_standing& s);
 
   // -- from shards and registries --
@@ -55,8 +55,9 @@ class session_exchange {
   absence& absence_;
   confirmations& confirmations_;
   fences fences_;
-  kept_wills wills_;      // of the other node's clients
-  bool leaving_ = false;  // that node shuts down
+  kept_wills wills_;             // of the other node's clients
+  bool leaving_ = false;         // that node shuts down
+  int64_t silent_since_ms_ = 0;  // time of day; 0: it is not silent
   uint64_t counted_orphans_ = 0;
   net::member_timer<&session_exchange::publish_orphans> orphans_timer_{*this};
 };

@@ -155,9 +155,10 @@ void shard::publish(publish_batch& b, const caf::strong_actor_ptr& from) {
   // What comes from another node stays here, and so does what this node says of itself.
   const bool leaves = peers_ && (from.what == core::publisher::kind::client ||
                                  from.what == core::publisher::kind::rule);
-  if (leaves && (item.msg->qos() > 0 || item.msg->retain())) [[unlikely]]
-    peers_->stamps().put_on(
-        *item.msg, item.msg->retain() ? retained_.messages().stamp_of(item.msg->topic()) : 0);
+  if (leaves && item.msg->retain()) [[unlikely]]
+    peers_->stamps().put_on_retained(*item.msg, retained_.messages().stamp_of(item.msg->topic()));
+  else if (leaves && item.msg->qos() > 0) [[unlikely]]
+    peers_->stamps().put_on(*item.msg);
   const bool kept = !item.msg->retain() || retained_.keep(item, from, refusals);
   if (from.what == core::publisher::kind::copy) [[unlikely]]
     return;

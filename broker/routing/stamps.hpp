@@ -35,6 +35,14 @@ class stamps {
     last_ = std::max(last + 1, before(0) >> part_bits) << part_bits | part_;
     m.set_stamp(last_);
   }
+  // A retained message may come with a time of day, as `at(ms)`. It then replaces what this node
+  // has, `kept`, but nothing that was published elsewhere since that time.
+  static uint64_t at(int64_t ms) { return static_cast<uint64_t>(ms) << (count_bits + part_bits); }
+  void put_on_retained(const mqtt::message& m, uint64_t kept) {
+    if (m.stamp() == 0) return put_on(m, kept);
+    const uint64_t last = std::max(std::min(m.stamp(), before(0)), kept) >> part_bits;
+    m.set_stamp((last + 1) << part_bits | part_);
+  }
 
  private:
   static constexpr uint64_t part_bits = 10, count_bits = 12;

@@ -171,6 +171,12 @@ dunlin_library(
 )
 
 dunlin_library(
+    name = "epoch",
+    hdrs = ["epoch.hpp"],
+    deps = ["//base:wall_clock"],
+)
+
+dunlin_library(
     name = "events",
     srcs = ["events.cpp"],
     hdrs = ["events.hpp"],
@@ -239,12 +245,12 @@ dunlin_library(
         "table.hpp",
     ],
     deps = [
+        ":epoch",
         ":handshake",
         ":recent_connects",
         ":session",
         "//base:log",
         "//base:stable_hash",
-        "//base:wall_clock",
         "//broker/moving:registry_side",
         "//broker/moving:session_side",
         "//broker/routing:actors",
@@ -361,8 +367,10 @@ dunlin_library(
     hdrs = ["wills.hpp"],
     deps = [
         ":client_host",
+        ":epoch",
         ":topic_rules",
         "//broker/moving:session_side",
         "//broker/routing:router",
+        "//broker/routing:stamps",
     ],
 )

@@ -27,6 +27,7 @@ void lost_clients::ask() {
   asked_ = std::exchange(next_, {});
   again_ = false;
   ++fence_;
+  asked_ms_ = registry_.home().now_ms();
   peers_.for_each([&](peer_target& p) {
     if (p.is_silent()) return;
     ++fences_due_;
@@ -59,7 +60,9 @@ void lost_clients::answer(question& q) {
   peers_.find(client_key(q.who.client_id), [&](const peer_target&) { elsewhere = true; });
   // Both nodes have claimed the client when they heard of each other's session. One more fence, and
   // this node knows whether its own session was the last one.
-  if (elsewhere && !std::exchange(q.compared, true)) return next_.push_back(std::move(q));
+  // The answers may also have waited in the sockets while this node stood still.
+  const bool old = registry_.home().now_ms() > asked_ms_ + answer_max_ms;
+  if ((elsewhere || old) && !std::exchange(q.compared, true)) return next_.push_back(std::move(q));
   is_lost(q);
 }
 
@@ -102,6 +105,10 @@ void lost_clients::on(const peer_left& p) {
 
 void lost_clients::came(const std::string& client_id) {
   connects_.add(client_key(client_id), here, registry_.home().now_ms());
+}
+
+void lost_clients::went(std::string_view client_id, uint32_t peer) {
+  connects_.add(client_key(client_id), peer, registry_.home().now_ms());
 }
 
 bool lost_clients::came_back(const std::string& client_id) const {

@@ -13,6 +13,7 @@
 
 #include <cstdint>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "broker/routing/actors.hpp"
@@ -38,8 +39,9 @@ class lost_clients {
   void on(const peer_left& p);
   void ask();
 
-  // The client has connected here.
+  // The client has connected here, or at another node.
   void came(const std::string& client_id);
+  void went(std::string_view client_id, uint32_t peer);
   // The client's node has died. Whether the client has connected to another one since.
   bool came_back(const std::string& client_id) const;
 
@@ -54,6 +56,7 @@ class lost_clients {
   static constexpr uint64_t join_max_ms = 500;
   // After a cut, silent nodes are heard again one by one: a link dials every 3 s.
   static constexpr uint64_t rest_max_ms = 5000;
+  static constexpr uint64_t answer_max_ms = 500;  // after that, the nodes are asked once more
 
   void answer(question& q);
   void is_lost(const question& q);
@@ -61,9 +64,9 @@ class lost_clients {
   registry& registry_;
   peer_interests& peers_;
   std::vector<question> next_, asked_;
-  uint64_t fence_ = 0;       // of those who are asked
-  uint32_t fences_due_ = 0;  // 0: nobody is asked
-  bool again_ = false;       // a node has fallen silent or left since: its fence says nothing
+  uint64_t fence_ = 0, asked_ms_ = 0;  // of those who are asked
+  uint32_t fences_due_ = 0;            // 0: nobody is asked
+  bool again_ = false;  // a node has fallen silent or left since: its fence says nothing
   net::member_timer<&lost_clients::ask> joining_{*this}, rest_{*this};
   recent_connects connects_;
 };

@@ -86,19 +86,19 @@ void session_move::give_up_client(session& s, const transfer& t) {
     m.wait_for_answers();
     return m.go_on();
   }
+  // The session ends with its connection, so there is nothing to offer: the client begins anew.
+  const bool ends = s.present_phase() == session::phase::closing || s.state().expiry_s() == 0;
+  if (ends && taken) {
+    Transfer anew;
+    anew.set_clean_start(true);
+    return s.send(s.node().registry_for(s.client_id()),
+                  transfer{t.other, moving::make_step(s.client_id(), Transfer::TAKE, anew).what});
+  }
   s.disconnect(departure::taken_over, reason::session_taken_over,
                "the client has connected to another node");
-  // The session has ended with its connection. After a TAKE the registry ends it, unless its client
-  // is just connecting here again. After a CLAIM the registry has forgotten it already, so it ends
-  // itself.
-  if (s.present_phase() == session::phase::closing) {
-    if (!taken) {
-      s.home().count().sessions.sub();
-      return s.end(end_reason::expired);
-    }
-    const auto gone = moving::make_step(s.client_id(), Transfer::GONE);
-    s.send(t.other, transfer{{}, gone.what});
-    return s.send(s.node().registry_for(s.client_id()), transfer{t.other, gone.what});
+  if (s.present_phase() == session::phase::closing) {  // the registry has forgotten it already
+    s.home().count().sessions.sub();
+    return s.end(end_reason::expired);
   }
   session_move& m = begin(s, t.other);
   if (taken) return m.side_.offer(s.take_state());

@@ -4,9 +4,9 @@
 #include <utility>
 
 #include "base/log.hpp"
-#include "base/wall_clock.hpp"
 #include "broker/moving/session_side.hpp"
 #include "broker/routing/router.hpp"
+#include "broker/session/epoch.hpp"
 #include "broker/session/handshake.hpp"
 #include "broker/session/lost_clients.hpp"
 #include "broker/session/relocations.hpp"
@@ -32,11 +32,6 @@ void begin_at_once(const registry_entry& e, const connect_request& r) {
 }
 
 }  // namespace
-
-uint32_t epoch_now() {
-  constexpr int64_t begin_ms = 1'767'225'600'000;
-  return static_cast<uint32_t>((wall_clock_ms() - begin_ms) / 100);
-}
 
 registry::registry(caf::actor_config& c, node_context& n)
     : pinned(c), node_(n), outbox_(home(), n) {
@@ -205,6 +200,13 @@ void registry::lose(const registry_entry& e) {
   end(e, end_reason::expired);
 }
 
+void registry::give_away(const registry_entry& e, uint32_t peer) {
+  lost_->went(e.client_id(), peer);
+  if (e.has_will() && node_.disk && !node_.draining)
+    node_.disk->write({.changes = {store::remove_will(e.client_id())}});
+  remove(e);
+}
+
 void registry::remove(const registry_entry& e) {
   if (session_target* t = outbox_.find(e.status())) outbox_.forget_if_unused(*t);
   if (peers_) {
@@ -282,22 +284,21 @@ void registry::find_keepers(uint32_t peer) {
 
 void registry::publish(const publish_orphan& o) {
   const registry_entry* here = find(o.client_id);
-  bool elsewhere = here && here->will_keeper != registry_entry::no_client;
-  peer_actor restarted;
+  if (here && here->will_keeper != registry_entry::no_client) return;
+  peer_actor restarted, other;
   if (peers_)
     peers_->find(client_key(o.client_id), [&](const peer_target& p) {
-      if (p.number() == o.dead_peer)
-        restarted = p.who();
-      else
-        elsewhere = true;
+      (p.number() == o.dead_peer ? restarted : other) = p.who();
     });
-  if (restarted && !elsewhere) {
-    // The session may be from that node's disk. Only it knows whether the client has come back.
+  if (here && other) return;
+  if (other || restarted) {
+    // The session may be from a disk, or from a node that was stopped. Only the node that has it
+    // knows whether the client has come back.
     auto due = std::make_shared<core::will>(*o.what);
     due->delay_s = 0;
-    return send(restarted, keep_will{o.client_id, std::move(due), true});
+    return send(other ? other : restarted, keep_will{o.client_id, std::move(due), true});
   }
-  if (elsewhere || (lost_ && lost_->came_back(o.client_id))) return;
+  if (!here && lost_ && lost_->came_back(o.client_id)) return;
   log::info("will_of_dead_node", {{"client_id", o.client_id}, {"topic", o.what->msg->topic()}});
   router& r = router::of_this_thread();
   r.add(node_, {o.what->message(home().now_ms()), core::incoming::no_slot, {}});

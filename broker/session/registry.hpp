@@ -38,6 +38,9 @@ class registry : public pinned<registry_actor::base> {
   const registry_entry* find(uint64_t key) const { return sessions_.find(key); }
   // The entry of this client; makes its session on that reactor where there is none.
   const registry_entry& make(std::string_view client_id, net::reactor& home);
+  void expect(size_t sessions) {
+    sessions_.reserve(sessions, home().index(), node_.registries.size());
+  }
   // A client has connected.
   void open(open_session& o);
   // Gives the connection to the client's session here, or to a new one.
@@ -53,9 +56,8 @@ class registry : public pinned<registry_actor::base> {
   // Ends a session that no other node takes when this one shuts down. If it is stored, it comes
   // back with this node.
   void lose(const registry_entry& e);
-  // Removes the session from the table, and tells the other nodes. The caller ends the session, or
-  // lets it send its messages to another node first.
-  void remove(const registry_entry& e);
+  // The session is this peer's from now on. The caller ends it, or lets it send its messages first.
+  void give_away(const registry_entry& e, uint32_t peer);
 
   // When the node shuts down, at most so many of its clients have to go in a second, because the
   // other nodes have to let them in. More go only when it would take longer than goodbyes_max.
@@ -73,6 +75,7 @@ class registry : public pinned<registry_actor::base> {
     outbox_.flush();
   }
 
+  void remove(const registry_entry& e);  // from the table; the other nodes are told
   void begin_goodbyes();
   void say_goodbyes();
   void publish(publish_batch& b, const caf::strong_actor_ptr& from);

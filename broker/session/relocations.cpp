@@ -97,8 +97,7 @@ std::optional<uint32_t> relocations::epoch(const std::string& client_id) const {
 }
 
 bool relocations::has_will(const std::string& client_id) const {
-  const uint32_t keeper = registry_.find(client_id)->will_keeper;
-  return keeper != registry_entry::no_will && keeper != registry_entry::no_client;
+  return registry_.find(client_id)->has_will();
 }
 
 std::vector<node> relocations::who_has(const std::string& client_id, bool with_silent) const {
@@ -161,7 +160,7 @@ void relocations::remove_session(const std::string& client_id, node to, moving::
   const session_actor who = e->who;
   if (s.what->step() == proto::Transfer::CLAIM)
     log::info("session_given_up", {{"client_id", client_id}, {"why", "a later one is elsewhere"}});
-  registry_.remove(*e);
+  registry_.give_away(*e, to);
   registry_.send(who, carry(to, std::move(s)));
 }
 
@@ -178,10 +177,13 @@ void relocations::admit(const std::string& client_id, registry_side::outcome how
                                     {"why", "the node that has it does not answer"},
                                     {"hint", "the client begins a new session"}});
   if (how == registry_side::outcome::ended) o.request->clean_start = true;
-  if (o.connection->has_hung_up())
-    drop_connect(std::move(o.connection));
-  else
-    registry_.open_here(o);
+  if (!o.connection->has_hung_up()) return registry_.open_here(o);
+  drop_connect(std::move(o.connection));
+  // The session has come without its former will, which may not have been due yet.
+  const auto& will = o.request->last_will;
+  if (will && will->delay_s > 0 && registry_.find(client_id))
+    if (const auto keeper = peers_.who(peers_.one_for(client_key(client_id))))
+      registry_.send(keeper, keep_will{client_id, std::make_shared<const core::will>(*will), true});
 }
 
 void relocations::connect_again(const std::string& client_id) {

@@ -222,10 +222,7 @@ void session::begin(attach_connection& a) {
   state_.connected(r.session_expiry_s, r.user_name,
                    r.last_will ? std::make_unique<core::will>(*r.last_will) : nullptr);
   if (had_will || state_.has_will()) share_will(*this);
-  if (a.connection->closed()) {
-    drop_will(*this);
-    return keep_or_end(false);
-  }
+  if (a.connection->closed()) return keep_or_end(false);
   connection_ = std::move(a.connection);
   client_.connect(r);
   status_.online.store(true);
@@ -346,11 +343,9 @@ void session::end(end_reason why) {
                "the server shuts down");
     return;
   }
-  if (why == end_reason::elsewhere) {
-    if (phase_ == phase::closing) drop_will(*this);  // its client was lost, and has come back there
+  if (why == end_reason::elsewhere)
     disconnect(departure::taken_over, reason::session_taken_over,
                "the client has connected to another node");
-  }
   const bool due = why == end_reason::elsewhere || phase_ == phase::closing;
   if (due && state_.has_will()) publish_will(*this);
   // Its client may have come back at the same moment.

@@ -98,9 +98,11 @@ class restorer : public std::enable_shared_from_this<restorer> {
     });
   }
   void make_some() {
+    auto& r = actor_of<registry>(node_.registries[index_]);
+    if (next_ == 0) r.expect(own_.size());
     for (const size_t end = std::min(next_ + per_turn, own_.size()); next_ < end; ++next_) {
       const auto m = all_->messages.find(own_[next_]->queue);
-      session& made = restore(actor_of<registry>(node_.registries[index_]), std::move(*own_[next_]),
+      session& made = restore(r, std::move(*own_[next_]),
                               m == all_->messages.end() ? waiting() : std::move(m->second));
       if (made.state().expires_at_ms() <= made.home().now_ms()) {
         expired_.push_back(caf::actor_cast<session_actor>(&made));

@@ -19,20 +19,17 @@
 
 namespace dunlin {
 
-// Of two CONNECTs at different nodes the later one should have the higher number: tenths of a
-// second since 2026, which are enough for 13 years.
-uint32_t epoch_now();
-
 // The client ID is in the session's status. A second copy here would be a third of the table.
 struct registry_entry {
   session_actor who;
-  // Names the last CONNECT of the client, also across nodes: see epoch_now().
+  // Names the last CONNECT of the client, also across nodes: see epoch.hpp.
   mutable uint32_t epoch = 0;
   // The node that keeps the client's will (its number as a peer), or one of these.
   static constexpr uint32_t no_will = ~0u, nobody = ~0u - 1;
   static constexpr uint32_t no_client = ~0u - 2;  // it has not connected to this node yet
   mutable uint32_t will_keeper = no_will;
 
+  bool has_will() const { return will_keeper != no_will && will_keeper != no_client; }
   receiver_status* status() const { return status_of(who); }
   std::string_view client_id() const { return status()->client_id.view(); }
 };
@@ -52,6 +49,11 @@ class session_table {
   const registry_entry& make(std::string_view client_id, F construct_with) {
     const named n{stable_hash(client_id), client_id};
     return *slots_[slot_of(n.key)].lazy_emplace(n, construct_with);
+  }
+  // For so many sessions of this part. A table that grows has to read the ID of each session.
+  void reserve(size_t sessions, size_t part, size_t parts) {
+    for (uint32_t slot = 0; slot < slot_count; ++slot)
+      if (part_of(slot, parts) == part) slots_[slot].reserve(sessions * parts / slot_count);
   }
   void erase(const registry_entry& e) { slots_[slot_of(stable_hash(e.client_id()))].erase(e); }
 

@@ -6,7 +6,9 @@
 
 #include "broker/moving/session_side.hpp"
 #include "broker/routing/router.hpp"
+#include "broker/routing/stamps.hpp"
 #include "broker/session/client_host.hpp"
+#include "broker/session/epoch.hpp"
 #include "broker/session/topic_rules.hpp"
 
 namespace dunlin {
@@ -24,6 +26,11 @@ void publish_will(session_base& s) {
       return;
     }
     if (topic != msg->topic()) msg = msg->under(topic);
+  }
+  // The client may have said since that it is online, at a node that this one does not hear.
+  if (node.clustered && msg->retain()) {
+    msg = msg->under(msg->topic());
+    msg->set_stamp(stamps::at(time_of_epoch_ms(s.connects().epoch())));
   }
   router& r = router::of_this_thread();
   // While a read of the client is handled, the will leaves with what the client published before

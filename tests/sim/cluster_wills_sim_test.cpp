@@ -167,6 +167,23 @@ TEST_F(ClusterWillsSim, AClientThatStaysAtANodeThatStandsStillForMinutesIsNotSho
   }
 }
 
+// The others have said that the client is not there, and the node reads that when it goes on.
+TEST_F(ClusterWillsSim, AnAnswerThatHasWaitedInASocketPublishesNoWill) {
+  for (uint64_t ms = 10; ms <= 100; ms += 10) {
+    nodes& n = start();
+    client& c = n.make_client("c");
+    come(c, 0, device());
+    c.lose();
+    n.advance(ms);
+    n.pause(0);
+    n.advance(100);
+    come(c, 1, device());
+    n.go_on(0);
+    n.advance(12'000);
+    EXPECT_EQ(state(), "here") << ms;
+  }
+}
+
 // The node goes on, and cannot ask the others before it has its network again.
 TEST_F(ClusterWillsSim, AClientThatHasLeftANodeWithoutNetworkIsNotLost) {
   for (const bool clients_node_is_last : {false, true}) {
@@ -187,6 +204,23 @@ TEST_F(ClusterWillsSim, AClientThatHasLeftANodeWithoutNetworkIsNotLost) {
     EXPECT_TRUE(c.open());
     EXPECT_EQ(count(watcher, "gone"), 0u);
     EXPECT_EQ(state(), "here");
+  }
+}
+
+// The node forgets the others, and publishes the will.
+TEST_F(ClusterWillsSim, AClientThatHasLeftANodeWithoutNetworkForMinutesIsNotShownAsLost) {
+  for (const bool persistent : {false, true}) {
+    nodes& n = start();
+    client& c = n.make_client("c");
+    come(c, 0, device(true, persistent));
+    n.cut(0, 1), n.cut(0, 2);
+    n.advance(5000);
+    c.lose();
+    come(c, 1, device(true, persistent));
+    n.advance(90'000);
+    n.heal(0, 1), n.heal(0, 2);
+    n.advance(12'000);
+    EXPECT_EQ(state(), "here") << persistent;
   }
 }
 
@@ -267,22 +301,100 @@ TEST_F(ClusterWillsSim, AConnectThatItsClientHasGivenUpTakesNoSession) {
     }
 }
 
+// The node that keeps the will back is asked for the session, but the client has not come back.
+TEST_F(ClusterWillsSim, AConnectThatItsClientHasGivenUpDoesNotHideItsLoss) {
+  for (const bool persistent : {false, true}) {
+    nodes& n = start();
+    client& c = n.make_client("c");
+    come(c, 2, device(true, persistent));
+    n.cut(0, 2);
+    n.cut(1, 2);
+    client& attempt = n.make_client("c");
+    n.begin_connect(0, attempt, device(true, persistent));
+    n.advance(50);
+    attempt.lose();
+    c.lose();
+    n.advance(1300);
+    n.heal(0, 2);
+    n.heal(1, 2);
+    n.advance(12'000);
+    EXPECT_EQ(state(), "gone") << persistent;
+  }
+}
+
+TEST_F(ClusterWillsSim, AClientThatIsLostAgainWhileItsSessionMovesIsTold) {
+  connect_options o = device(true, true);
+  o.will->delay_interval_s = 3;
+  nodes& n = start();
+  n.advance(5000);
+  client& c = n.make_client("c");
+  come(c, 0, o);
+  c.lose();
+  n.run();
+  n.begin_connect(1, c, o);
+  n.advance(10);
+  c.lose();
+  n.advance(12'000);
+  EXPECT_EQ(state(), "gone");
+}
+
+// One of the two keeps the will, and publishes it when it has forgotten the others.
+TEST_F(ClusterWillsSim, AClientThatMovesWhileTheKeeperOfItsWillIsCutOffIsNotLost) {
+  for (const size_t alone : {1, 2}) {
+    nodes& n = start();
+    const size_t next = 3 - alone;
+    client& c = n.make_client("c");
+    come(c, 0, device());
+    for (const size_t other : {size_t{0}, next}) n.cut(alone, other);
+    n.advance(4000);
+    come(c, next, device());
+    n.advance(75'000);
+    for (const size_t other : {size_t{0}, next}) n.heal(alone, other);
+    n.advance(15'000);
+    EXPECT_EQ(state(), "here") << alone;
+  }
+}
+
+TEST_F(ClusterWillsSim, AVisitToTheKeeperOfAWillInASplitDoesNotKeepItFromBeingPublished) {
+  for (const size_t visited : {1, 2}) {
+    nodes& n = start();
+    client& c = n.make_client("c");
+    come(c, 0, device());
+    for (const size_t other : {1, 2}) n.cut(0, other);
+    n.advance(4000);
+    c.forget_connection();
+    come(c, visited, device());
+    n.advance(1000);
+    c.forget_connection();
+    come(c, 0, device());
+    for (const size_t other : {1, 2}) n.heal(0, other);
+    n.advance(10'000);
+    ASSERT_TRUE(c.open());
+    n.kill(0);
+    n.advance(12'000);
+    EXPECT_EQ(state(), "gone") << visited;
+  }
+}
+
 TEST_F(ClusterWillsSim, AtANodeThatStoodStillAClientComesAfterItsFormerWill) {
+  connect_options without_expiry = device();
+  without_expiry.clean = false;
   for (int round = 0; round < 5; ++round)
-    for (const bool persistent : {false, true}) {
+    for (const connect_options& o : {device(), device(true, true), without_expiry}) {
+      SCOPED_TRACE(std::to_string(o.clean) + " " + std::to_string(o.expiry_s.value_or(0)));
       nodes& n = start();
       client& watcher = n.connect(1, "watcher");
       n.subscribe(watcher, "state");
       client& c = n.make_client("c");
-      come(c, 0, device(true, persistent));
+      come(c, 0, o);
       n.pause(1);
       c.forget_connection();
       n.advance(5000);
       n.go_on(1);
-      come(c, 1, device(true, persistent));
+      come(c, 1, o);
       n.advance(12'000);
-      EXPECT_EQ(watcher.take_packets().back().payload, "here") << persistent;
-      EXPECT_EQ(state(), "here") << persistent;
+      EXPECT_EQ(watcher.take_packets().back().payload, "here");
+      EXPECT_EQ(state(), "here");
     }
 }
 

@@ -173,6 +173,25 @@ TEST_F(DrainSim, AWillOutlivesTheNodeThatKeepsItForADeadOne) {
   EXPECT_EQ(watcher.payloads(), "gone gone gone gone gone");
 }
 
+// The second stop may give the will to one node, and the session to another.
+TEST_F(DrainSim, AWillWithADelayOutlivesARollingRestart) {
+  nodes& n = start({1, 1, 1, 1});
+  client& watcher = n.connect(3, "watcher");
+  n.subscribe(watcher, "will");
+  connect_options o = with_will(persistent());
+  o.will->delay_interval_s = 20;
+  for (int i = 0; i < 30; ++i) n.connect(0, "c" + std::to_string(i), o);
+  n.advance(3000);
+  for (const size_t i : {0, 1}) {
+    disconnect_clients(i);
+    n.advance(100);
+    hand_over_rest(i);
+    leave(i);
+  }
+  n.advance(30'000);
+  EXPECT_EQ(watcher.take_packets().size(), 30u);
+}
+
 // Each of the two keeps wills of the other one's clients.
 TEST_F(DrainSim, TheWillsOfNodesThatStopTogetherArePublished) {
   for (const bool at_once : {true, false}) {

@@ -10,8 +10,14 @@ constexpr std::string_view state = "state/";
 
 fleet::fleet(nodes& n, fakes::seeded_random& r) : nodes_(n), random_(r) {
   for (size_t at = 0; at < n.size(); ++at) add_service(at);
-  for (int i = 0; i < 6; ++i)
-    devices_.push_back({&n.make_client("d" + std::to_string(i)), i % 2 == 1});
+  const connect_options persistent{.clean = false, .expiry_s = 3600};
+  for (const connect_options& o : {connect_options{}, persistent, connect_options{}, persistent,
+                                   connect_options{.clean = false}, persistent}) {
+    device d{&n.make_client("d" + std::to_string(devices_.size())), "", o};
+    d.topic = std::string(state) + d.c->id();
+    devices_.push_back(std::move(d));
+  }
+  devices_.back().will_delay_s = 2;
 }
 
 void fleet::add_service(size_t at) {
@@ -33,14 +39,12 @@ void fleet::connect(device& d) {
   d.story += " connects@" + std::to_string(at) + ":" + std::to_string(nodes_.now_ms());
   d.wants = wish::here;
   d.online = false;
+  d.unsure = false;
   d.greetings = 0;
   d.since_ms = nodes_.now_ms();
   ++d.connection;
-  mqtt::will_message will;
-  const std::string topic = std::string(state) + d.c->id();
-  will.topic = topic, will.payload = "offline", will.qos = 1, will.retain = true;
-  connect_options o{.clean = !d.persistent, .will = will};
-  if (d.persistent) o.expiry_s = 3600;
+  connect_options o = d.options;
+  o.will = {d.topic, "offline", 1, true, d.will_delay_s};
   nodes_.begin_connect(at, *d.c, o);
 }
 
@@ -64,7 +68,7 @@ void fleet::step() {
 }
 
 void fleet::nodes_have_forgotten() {
-  for (device& d : devices_) ++d.losses;
+  for (device& d : devices_) ++d.losses, d.unsure = d.wants == wish::here;
 }
 
 void fleet::wills_are_lost() {
@@ -82,7 +86,7 @@ void fleet::read(device& d) {
     if (r.type == mqtt::packet_type::publish) ++d.greetings;
     if (r.type != mqtt::packet_type::connack || d.wants != wish::here) continue;
     d.online = true;
-    d.c->publish(std::string(state) + d.c->id(), "online", 1, true);
+    d.c->publish(d.topic, "online", 1, true);
   }
   if (d.wants != wish::here) return;
   const bool late = !d.online && nodes_.now_ms() > d.since_ms + patience_ms;
@@ -113,6 +117,7 @@ void fleet::settle() {
     nodes_.advance(20);
     read();
     if (i != 200) continue;
+    before_ = wrongly_shown();
     for (device& d : devices_)
       if (d.wants == wish::here) connect(d);
   }
@@ -120,7 +125,7 @@ void fleet::settle() {
 
 std::string fleet::state_at(size_t at, const device& d) {
   client& w = nodes_.connect(at, "watcher");
-  w.subscribe(std::string(state) + d.c->id(), 1);
+  w.subscribe(d.topic, 1);
   nodes_.run();
   const std::string shown = w.payloads();
   w.disconnect();
@@ -129,8 +134,9 @@ std::string fleet::state_at(size_t at, const device& d) {
 }
 
 std::string fleet::fault() {
+  if (!before_.empty()) return before_;
   for (const device& d : devices_) {
-    const std::string name = d.c->id() + (d.persistent ? " (persistent)" : "");
+    const std::string& name = d.c->id();
     if (d.wants == wish::here && !d.online) return name + " cannot connect";
     if (d.wants == wish::here && d.greetings < services_.size())
       return name + " has heard only " + std::to_string(d.greetings) + " services";
@@ -139,11 +145,17 @@ std::string fleet::fault() {
         return name + " was lost " + std::to_string(d.losses) + " times, and " +
                std::to_string(told->second) + " times told at node " + std::to_string(s.at) +
                d.story;
-    if (d.wants == wish::away) continue;
+  }
+  return wrongly_shown();
+}
+
+std::string fleet::wrongly_shown() {
+  for (const device& d : devices_) {
+    if (d.wants == wish::away || (d.wants == wish::here && d.unsure)) continue;
     for (size_t at = 0; at < nodes_.size(); ++at) {
       const std::string shown = state_at(at, d);
       if (shown != (d.wants == wish::here ? "online" : "offline"))
-        return name + " is shown as '" + shown + "' at node " + std::to_string(at) + d.story;
+        return d.c->id() + " is shown as '" + shown + "' at node " + std::to_string(at) + d.story;
     }
   }
   return {};

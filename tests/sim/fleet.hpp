@@ -27,7 +27,7 @@ class fleet {
   // A node runs again, without the sessions of its service.
   void node_started(size_t at) { add_service(at); }
   // Nodes were apart for so long that they have forgotten each other. Both sides may have told that
-  // a device was lost.
+  // a device was lost, and in a split of three sides also of one that is connected.
   void nodes_have_forgotten();
   // Devices that are lost by now may be shown as anything.
   void wills_are_lost();
@@ -41,9 +41,12 @@ class fleet {
   enum class wish : uint8_t { here, lost, away };
   struct device {
     client* c;
-    bool persistent;
+    std::string topic;
+    connect_options options;  // without the will
+    uint32_t will_delay_s = 0;
     wish wants = wish::away;
     bool online = false;      // CONNACK has come on the present connection
+    bool unsure = false;      // it has not connected since the nodes forgot each other
     uint64_t since_ms = 0;    // when it began to connect
     uint32_t connection = 0;  // counts them
     uint32_t losses = 0;      // how often it may have been told as lost
@@ -62,11 +65,13 @@ class fleet {
   void read(service& s);
   void note(const service& s, const std::string& id);
   std::string state_at(size_t at, const device& d);
+  std::string wrongly_shown();
 
   nodes& nodes_;
   fakes::seeded_random& random_;
   std::vector<device> devices_;
   std::vector<service> services_;
+  std::string before_;  // what was shown wrongly before all devices connected once more
 };
 
 }  // namespace dunlin::sim
