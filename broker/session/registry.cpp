@@ -285,6 +285,8 @@ void registry::find_keepers(uint32_t peer) {
 void registry::publish(const publish_orphan& o) {
   const registry_entry* here = find(o.client_id);
   if (here && here->will_keeper != registry_entry::no_client) return;
+  // The will keeps the time of its node's silence only if it is this node that is cut off.
+  if (peers_ && !peers_->none()) o.what->msg->set_stamp(0);
   peer_actor restarted, other;
   if (peers_)
     peers_->find(client_key(o.client_id), [&](const peer_target& p) {

@@ -179,6 +179,10 @@ void relocations::admit(const std::string& client_id, registry_side::outcome how
   if (how == registry_side::outcome::ended) o.request->clean_start = true;
   if (!o.connection->has_hung_up()) return registry_.open_here(o);
   drop_connect(std::move(o.connection));
+  // A node that has not read the TAKE yet must not publish a will for it.
+  if (how != registry_side::outcome::ready)
+    for (const node n : who_has(client_id, true))
+      send(n, moving::make_step(client_id, proto::Transfer::GONE));
   // The session has come without its former will, which may not have been due yet.
   const auto& will = o.request->last_will;
   if (will && will->delay_s > 0 && registry_.find(client_id))

@@ -301,6 +301,23 @@ TEST_F(ClusterWillsSim, AConnectThatItsClientHasGivenUpTakesNoSession) {
     }
 }
 
+TEST_F(ClusterWillsSim, AConnectThatItsClientHasGivenUpEndsNoConnectionAfterACut) {
+  for (const bool persistent : {false, true}) {
+    nodes& n = start();
+    client& c = n.make_client("c");
+    come(c, 2, device(true, persistent));
+    n.cut(0, 2);
+    client& attempt = n.make_client("c");
+    n.begin_connect(0, attempt, device(true, persistent));
+    n.advance(50);
+    attempt.lose();
+    n.advance(1400);
+    n.heal(0, 2);
+    n.advance(12'000);
+    EXPECT_TRUE(c.open()) << persistent;
+  }
+}
+
 // The node that keeps the will back is asked for the session, but the client has not come back.
 TEST_F(ClusterWillsSim, AConnectThatItsClientHasGivenUpDoesNotHideItsLoss) {
   for (const bool persistent : {false, true}) {
