@@ -81,12 +81,15 @@ export async function user(page, name) {
     page.refresh();
   };
   const same = (a, b) => a.filter === b.filter && a.allow === b.allow && a.deny === b.deny;
+  const verb = (t) => t.deny ? 'Lift the denial' : 'Take away';
   const take_away = (t) => async () => {
-    if (!await sure(`Take "${what_of(t)}" to ${t.filter} away from ${name}?`, 'Take away')) return;
+    const question = t.deny ? `Lift the denial of ${t.filter}? Then ${name} may do there what its other rights allow.`
+      : `Take "${what_of(t)}" to ${t.filter} away from ${name}?`;
+    if (!await sure(question, verb(t))) return;
     await change((all) => {
       const left = all.filter((other) => !same(other, t));
       return left.length ? left : [nothing];
-    }, `${name} may not ${what_of(t)} to ${t.filter} any more.`)
+    }, t.deny ? `${t.filter} is not denied to ${name} any more.` : `${name} may not ${what_of(t)} to ${t.filter} any more.`)
       .catch((e) => fill(said, text(`${e.message}. ${e.hint ?? ''}`)));
   };
   const remove = async () => {
@@ -101,6 +104,6 @@ export async function user(page, name) {
     fill(rights, facts([['Role', own.length || u.signMode ? '' : text(u.role || 'default')], ['Since', time(u.createdMs)],
       ['Changed', time(u.changedMs)]]), own.length > 0 && [el('h2', 'Its rights'),
       table('', ['May', 'Topics', ''], own.map((t) => [what_of(t), text(t.filter),
-        !same(t, {...nothing, allow: t.allow}) && button('Take away', take_away(t), '', `Take away: ${what_of(t)} to ${t.filter}`)]))]);
+        !same(t, {...nothing, allow: t.allow}) && button(verb(t), take_away(t), '', `${verb(t)}: ${what_of(t)} to ${t.filter}`)]))]);
   });
 }
