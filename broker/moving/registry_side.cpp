@@ -168,7 +168,10 @@ void registry_side::answered(const std::string& client_id, uint64_t number, uint
   now_ms_ = now_ms;
   move* const m = find(client_id);
   if (!m || m->fence != number || --m->fences_due > 0) return;
-  m->heard_ms = now_ms;
+  const bool old = now_ms > std::exchange(m->heard_ms, now_ms) + patience_ms / 2;
+  // The answer may have waited in the socket while this node stood still: it asks once more.
+  if (old && m->at == state::checking && std::exchange(m->asked, {m->other}).empty())
+    return ask_fences(client_id, *m, m->asked);
   go_on(client_id, *m);
 }
 

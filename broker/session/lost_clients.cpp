@@ -111,8 +111,8 @@ void lost_clients::went(std::string_view client_id, uint32_t peer) {
   connects_.add(client_key(client_id), peer, registry_.home().now_ms());
 }
 
-bool lost_clients::came_back(const std::string& client_id) const {
-  return connects_.find(client_key(client_id)).has_value();
+std::optional<uint32_t> lost_clients::came_back(const std::string& client_id) const {
+  return connects_.find(client_key(client_id));
 }
 
 }  // namespace dunlin

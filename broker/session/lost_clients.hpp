@@ -12,6 +12,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -42,8 +43,8 @@ class lost_clients {
   // The client has connected here, or at another node.
   void came(const std::string& client_id);
   void went(std::string_view client_id, uint32_t peer);
-  // The client's node has died. Whether the client has connected to another one since.
-  bool came_back(const std::string& client_id) const;
+  // The client's node has died. The node that has had the client since, or `here`.
+  std::optional<uint32_t> came_back(const std::string& client_id) const;
 
  private:
   struct question {

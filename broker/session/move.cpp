@@ -100,6 +100,8 @@ void session_move::give_up_client(session& s, const transfer& t) {
     s.home().count().sessions.sub();
     return s.end(end_reason::expired);
   }
+  // The will of a lost client stays behind, and the registry may not have answered for it yet.
+  if (s.state().has_will() && s.state().will_due_ms() <= s.home().now_ms()) publish_will(s);
   session_move& m = begin(s, t.other);
   if (taken) return m.side_.offer(s.take_state());
   if (!m.side_.join_later_session(s.take_state()))

@@ -293,6 +293,9 @@ void registry::publish(const publish_orphan& o) {
       (p.number() == o.dead_peer ? restarted : other) = p.who();
     });
   if (here && other) return;
+  const auto since = lost_ ? lost_->came_back(o.client_id) : std::nullopt;
+  // Its session there may have expired by now.
+  if (!here && since == o.dead_peer) restarted = peers_->who(o.dead_peer);
   if (other || restarted) {
     // The session may be from a disk, or from a node that was stopped. Only the node that has it
     // knows whether the client has come back.
@@ -300,7 +303,7 @@ void registry::publish(const publish_orphan& o) {
     due->delay_s = 0;
     return send(other ? other : restarted, keep_will{o.client_id, std::move(due), true});
   }
-  if (!here && lost_ && lost_->came_back(o.client_id)) return;
+  if (!here && since) return;
   log::info("will_of_dead_node", {{"client_id", o.client_id}, {"topic", o.what->msg->topic()}});
   router& r = router::of_this_thread();
   r.add(node_, {o.what->message(home().now_ms()), core::incoming::no_slot, {}});

@@ -2,6 +2,7 @@
 // or die: a client that is connected is not shown as lost, and a lost one is told once.
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "tests/sim/cluster_fixture.hpp"
@@ -184,6 +185,38 @@ TEST_F(ClusterWillsSim, AnAnswerThatHasWaitedInASocketPublishesNoWill) {
   }
 }
 
+// The same for the answer that the new node still waits for the session.
+TEST_F(ClusterWillsSim, ANodeThatStandsStillWhileItChecksPublishesNoLateWill) {
+  for (uint64_t ms = 10; ms <= 100; ms += 10) {
+    nodes& n = start();
+    client& c = n.make_client("c");
+    come(c, 0, device());
+    c.forget_connection();
+    n.begin_connect(1, c, device());
+    n.advance(ms);
+    n.pause(0);
+    n.advance(1500);
+    c.publish("state", "here", 1, true);
+    n.advance(100);
+    n.go_on(0);
+    n.advance(12'000);
+    EXPECT_EQ(state(), "here") << ms;
+  }
+}
+
+TEST_F(ClusterWillsSim, ASessionThatExpiresSoonAfterARestartDoesNotTakeItsWillAlong) {
+  connect_options o = device(true, true);
+  o.expiry_s = 3;
+  nodes& n = start();
+  come(n.make_client("c"), 0, o);
+  n.advance(1000);
+  n.kill(0);
+  n.advance(200);
+  n.start(0);
+  n.advance(12'000);
+  EXPECT_EQ(state(), "gone");
+}
+
 // The node goes on, and cannot ask the others before it has its network again.
 TEST_F(ClusterWillsSim, AClientThatHasLeftANodeWithoutNetworkIsNotLost) {
   for (const bool clients_node_is_last : {false, true}) {
@@ -320,7 +353,7 @@ TEST_F(ClusterWillsSim, AConnectThatItsClientHasGivenUpEndsNoConnectionAfterACut
 
 // The node that keeps the will back is asked for the session, but the client has not come back.
 TEST_F(ClusterWillsSim, AConnectThatItsClientHasGivenUpDoesNotHideItsLoss) {
-  for (const bool persistent : {false, true}) {
+  for (const auto& [persistent, ms] : {std::pair(false, 1300), {true, 1300}, {true, 300}}) {
     nodes& n = start();
     client& c = n.make_client("c");
     come(c, 2, device(true, persistent));
@@ -331,7 +364,7 @@ TEST_F(ClusterWillsSim, AConnectThatItsClientHasGivenUpDoesNotHideItsLoss) {
     n.advance(50);
     attempt.lose();
     c.lose();
-    n.advance(1300);
+    n.advance(ms);
     n.heal(0, 2);
     n.heal(1, 2);
     n.advance(12'000);
