@@ -87,6 +87,15 @@ cluster() {
   unset MODE
 }
 
+admin() {  # On a busy machine mqadmin gives up after a second, and exits with 0 all the same.
+  local said
+  for _ in 1 2 3 4 5; do
+    said=$(tools/rocketmq/mqadmin.sh "$@" 2>&1)
+    case $said in *" success."* | *"is existed"*) return 0 ;; esac
+  done
+  rmq_fail "mqadmin $*: $said"
+}
+
 auth() {
   export AUTH=1
   fresh
@@ -94,10 +103,10 @@ auth() {
   check "wrong secret" 'Auth.*' RMQ_ACCESS_KEY=admin RMQ_SECRET_KEY=wrong
   check "unknown user" 'Auth.*' RMQ_ACCESS_KEY=nobody RMQ_SECRET_KEY=wrong
   check "right credential" '*SingleMessage*' RMQ_ACCESS_KEY=admin RMQ_SECRET_KEY=admin-secret
-  tools/rocketmq/mqadmin.sh createUser -c DefaultCluster -u u1 -p u1-secret -t Normal
+  admin createUser -c DefaultCluster -u u1 -p u1-secret -t Normal
   check "user without permissions" 'Auth.*' RMQ_ACCESS_KEY=u1 RMQ_SECRET_KEY=u1-secret
-  tools/rocketmq/mqadmin.sh createAcl -c DefaultCluster -s User:u1 -r Topic:dq_single -a Pub,Sub -d Allow
-  tools/rocketmq/mqadmin.sh createAcl -c DefaultCluster -s User:u1 -r Group:dq_single_group -a Sub -d Allow
+  admin createAcl -c DefaultCluster -s User:u1 -r Topic:dq_single -a Pub,Sub -d Allow
+  admin createAcl -c DefaultCluster -s User:u1 -r Group:dq_single_group -a Sub -d Allow
   check "user with permissions" '*SingleMessage*' RMQ_ACCESS_KEY=u1 RMQ_SECRET_KEY=u1-secret
   unset AUTH
 }
