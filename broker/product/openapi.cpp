@@ -26,8 +26,11 @@ std::optional<fault> find_misspelt(const parameters& given) {
   for (const auto& [name, value] : given) {
     const std::string stem = name.substr(0, name.find('.'));
     if (const auto meant = configuration::nearest(stem, known); !meant.empty() && meant != stem)
-      return wrong_parameter("there is no parameter " + stem + ". Hint: did you mean " + meant +
-                             "?");
+      return wrong_parameter(std::string("there is no parameter ")
+                                 .append(stem)
+                                 .append(". Hint: did you mean ")
+                                 .append(meant)
+                                 .append("?"));
   }
   return {};
 }
