@@ -59,8 +59,8 @@ void make(const token_call& c, const respond& done) {
   }
   const double end_s = in.until_ms() / 1000;
   if (!(end_s >= static_cast<double>(now_s() + access::token_seconds_min)))
-    return done(
-        error_response(400, "the end is in milliseconds since 1970, and at least 60 s from now"));
+    return done(error_response(
+        400, "untilMs, or ExpireTime, is in milliseconds since 1970, and at least 60 s from now"));
   const auto latest_s = static_cast<double>(now_s() + access::token_seconds_max);
   const access::token t{.publish = in.publish(),
                         .subscribe = in.subscribe(),

@@ -19,10 +19,14 @@ std::vector<std::string_view> split(std::string_view path) {
   }
 }
 
-response not_allowed(const std::set<std::string>& methods) {
+response not_allowed(const request& asked, const std::set<std::string>& methods) {
   std::string allow;
   for (const auto& m : methods) allow += (allow.empty() ? "" : ", ") + m;
-  auto r = error_response(405, "this path does not take that method", "it takes: " + allow);
+  const bool is_sdk = asked.method == "POST" && asked.path == "/";
+  auto r =
+      error_response(405, "this path does not take that method",
+                     is_sdk ? "an SDK of the product's OpenAPI needs the port of product.address"
+                            : "it takes: " + allow);
   r.headers.emplace_back("Allow", allow);
   return r;
 }
@@ -85,7 +89,7 @@ void router::dispatch(request r, respond done) const {
   std::set<std::string> methods;
   const route* best = find(r, methods);
   if (best == nullptr) {
-    if (!methods.empty()) return done(not_allowed(methods));
+    if (!methods.empty()) return done(not_allowed(r, methods));
     return done(
         error_response(404, "there is nothing at " + r.path, "GET /api/v1 lists what there is"));
   }

@@ -64,6 +64,7 @@ struct action {
   const char* name;
   std::vector<const char*> needs;  // "ClientIdList.1" for a list
   void (*run)(const exchange_ptr& x);
+  std::vector<std::string> may_have = {};  // parameters that may be left out; "Tag" for a list
   // It reads an item and writes it back. Such calls take turns, or one would undo another.
   bool takes_turns = false;
 };

@@ -66,7 +66,7 @@ void list(const exchange_ptr& x) {
 std::vector<action> ban_actions() {
   return {{"AddCustomAuthConnectBlack", {"InstanceId", "ClientId"}, add},
           {"DeleteCustomAuthConnectBlack", {"InstanceId", "ClientId"}, remove},
-          {"QueryCustomAuthConnectBlack", {"InstanceId", "Size"}, list}};
+          {"QueryCustomAuthConnectBlack", {"InstanceId", "Size"}, list, {"ClientId", "NextToken"}}};
 }
 
 }  // namespace dunlin::product

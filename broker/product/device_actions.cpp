@@ -107,7 +107,10 @@ std::vector<action> device_actions() {
           {"GetDeviceCredential", {"InstanceId", "ClientId"}, get},
           {"RefreshDeviceCredential", {"InstanceId", "ClientId"}, renew},
           {"UnRegisterDeviceCredential", {"InstanceId", "ClientId"}, remove},
-          {"ListDeviceCredentialClientId", {"InstanceId", "GroupId", "PageSize"}, list}};
+          {"ListDeviceCredentialClientId",
+           {"InstanceId", "GroupId", "PageSize"},
+           list,
+           {"PageNo", "NextToken"}}};
 }
 
 }  // namespace dunlin::product

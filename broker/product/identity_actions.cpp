@@ -231,17 +231,24 @@ std::vector<action> identity_actions() {
                                                 "IdentityType"};
   const std::vector<const char*> permission = {"InstanceId", "Identity",     "IdentityType",
                                                "Topic",      "PermitAction", "Effect"};
-  return {{"AddCustomAuthIdentity", with_secret, set_identity<false>, in_turn},
-          {"UpdateCustomAuthIdentity", with_secret, set_identity<true>, in_turn},
-          {"DeleteCustomAuthIdentity", identity, remove_identity, in_turn},
-          {"QueryCustomAuthIdentity", {"InstanceId", "Size"}, list_identities},
-          {"AddCustomAuthPermission", permission, set_permission, in_turn},
-          {"UpdateCustomAuthPermission", permission, set_permission, in_turn},
+  return {{"AddCustomAuthIdentity", with_secret, set_identity<false>, {"ClientId"}, in_turn},
+          {"UpdateCustomAuthIdentity", with_secret, set_identity<true>, {"ClientId"}, in_turn},
+          {"DeleteCustomAuthIdentity", identity, remove_identity, {"ClientId"}, in_turn},
+          {"QueryCustomAuthIdentity",
+           {"InstanceId", "Size"},
+           list_identities,
+           {"Username", "ClientId", "IdentityType", "NextToken"}},
+          {"AddCustomAuthPermission", permission, set_permission, {}, in_turn},
+          {"UpdateCustomAuthPermission", permission, set_permission, {}, in_turn},
           {"DeleteCustomAuthPermission",
            {"InstanceId", "Identity", "IdentityType", "Topic"},
            remove_permission,
+           {},
            in_turn},
-          {"QueryCustomAuthPermission", {"InstanceId", "Size"}, list_permissions}};
+          {"QueryCustomAuthPermission",
+           {"InstanceId", "Size"},
+           list_permissions,
+           {"Identity", "IdentityType", "Topic", "NextToken"}}};
 }
 
 }  // namespace dunlin::product

@@ -17,16 +17,14 @@ constexpr const char* known_version = "2020-04-20";
 
 // A parameter that is almost one that may be left out: the call would do something else than meant.
 // Others that the node does not know may be those of a newer SDK.
-std::optional<fault> find_misspelt(const parameters& given) {
-  static const std::vector<std::string> known = {
-      "All",       "ClientId",     "ClientIdList", "CurrentPage", "GroupId", "Identity",
-      "NextToken", "IdentityType", "PageNo",       "PageSize",    "Reverse", "ResourceId",
-      "Resources", "ResourceType", "SignMode",     "Size",        "Tag",     "TagKey",
-      "Tags",      "Token",        "Topic",        "Username"};
+std::optional<fault> find_misspelt(const action& a, const parameters& given) {
   for (const auto& [name, value] : given) {
     const std::string stem = name.substr(0, name.find('.'));
-    if (const auto meant = configuration::nearest(stem, known); !meant.empty() && meant != stem)
-      return wrong_parameter(std::string("there is no parameter ")
+    if (std::ranges::any_of(a.needs, [&](const char* needed) { return name == needed; })) continue;
+    const auto meant = configuration::nearest(stem, a.may_have);
+    if (!meant.empty() && meant != stem)
+      return wrong_parameter(std::string(a.name)
+                                 .append(" has no parameter ")
                                  .append(stem)
                                  .append(". Hint: did you mean ")
                                  .append(meant)
@@ -129,9 +127,9 @@ class front {
     for (const char* name : a->needs)
       if (!c.has(name))
         return fault{400, "ParameterCheckFailed",
-                     "the parameter " + std::string(name) + " is missing"};
+                     "the parameter " + std::string(name) + " is missing or empty"};
     for (const parameters* given : {&c.query, &c.form})
-      if (auto wrong = find_misspelt(*given)) return wrong;
+      if (auto wrong = find_misspelt(*a, *given)) return wrong;
     const std::string instance(c.has("InstanceId") ? c["InstanceId"] : c["MqttInstanceId"]);
     const std::string own = node_->configured().instance();
     if (!instance.empty() && !own.empty() && instance != own)

@@ -142,8 +142,8 @@ void trace_messages(const exchange_ptr& x) {
 std::vector<action> trace_actions() {
   const std::vector<const char*> needs = {"InstanceId", "ClientId",    "BeginTime",
                                           "EndTime",    "CurrentPage", "PageSize"};
-  return {{"QueryMqttTraceDevice", needs, trace_device},
-          {"QueryMqttTraceMessageOfClient", needs, trace_messages}};
+  return {{"QueryMqttTraceDevice", needs, trace_device, {"Reverse"}},
+          {"QueryMqttTraceMessageOfClient", needs, trace_messages, {"Reverse"}}};
 }
 
 }  // namespace dunlin::product

@@ -171,6 +171,8 @@ TEST_F(OpenApi, AMisspeltParameterIsNotLeftOut) {
   const auto r = call("QueryCustomAuthIdentity", "InstanceId=inst&Size=10&UserName=anna");
   EXPECT_EQ(r.status, 400);
   EXPECT_NE(r.body.find("did you mean Username?"), std::string::npos) << r.body;
+  const auto of_another_action = call("ListGroupId", "InstanceId=inst&Tag=x");
+  EXPECT_NE(of_another_action.body.find("did you mean Tags?"), std::string::npos);
   EXPECT_EQ(call("QueryToken", "InstanceId=inst&Token=x&OfANewerSdk=1").status, 200);
 }
 TEST_F(OpenApi, WhatIsWrongHasTheCodesOfTheProduct) {
