@@ -22,7 +22,6 @@ dunlin_library(
         ":codec",
         "//base:log",
         "//proto:config",
-        "//rules/queue:embedded_queue",
         "//rules/queue:message_queue",
         "//runtime:reactor",
     ],

@@ -176,6 +176,7 @@ void connection::on_injected(const std::vector<event::publish>& all,
 void connection::on(event::consume& c) {
   const bool is_status = c.queue == status_queue;
   const auto refuse = [&](uint16_t code, const std::string& why) {
+    log::warn("amqp_refused", {{"address", conn_->peer()}, {"why", why}});
     protocol_.close_channel(conn_->out(), c.channel, {code, why});
     channels_.erase(c.channel);
   };

@@ -7,7 +7,6 @@
 #include <utility>
 
 #include "base/log.hpp"
-#include "rules/queue/embedded_queue.hpp"
 
 namespace dunlin::amqp {
 namespace {
@@ -88,10 +87,7 @@ void consumer::receive(const source_ptr& from, size_t most) {
       --receive_calls;
     });
   };
-  if (const auto inside = std::dynamic_pointer_cast<rules::embedded_queue>(from->queue))
-    end_wait_ = [inside, cancel = inside->poll(what, std::move(done))] { cancel(); };
-  else
-    from->queue->receive(what, std::move(done));
+  end_wait_ = [from, cancel = from->queue->poll(what, std::move(done))] { cancel(); };
 }
 
 // A message that a call takes from now on has had one more of its deliveries.

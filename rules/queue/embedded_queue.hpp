@@ -37,10 +37,6 @@ struct embedded_queue_options {
 
 class embedded_queue : public message_queue {
  public:
-  // As receive(). The function that it returns ends the wait: `done` then gets no message. The
-  // function must not outlive the queue.
-  virtual std::function<void()> poll(const receive_request& what,
-                                     std::function<void(received)> done) = 0;
   // Answers with all topics, by name.
   virtual void describe(std::function<void(std::vector<topic_status>)> done) = 0;
   // Answers false when there is no such group. A consumer that goes on makes a new one.

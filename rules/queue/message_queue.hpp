@@ -103,6 +103,13 @@ class message_queue {
   virtual void send(const std::string& topic, std::vector<queue_message> batch,
                     std::function<void(queue_result)> done) = 0;
   virtual void receive(const receive_request& what, std::function<void(received)> done) = 0;
+  // As receive(). The function that it returns ends the wait, where the queue can: `done` then gets
+  // no message. The function must not outlive the queue.
+  virtual std::function<void()> poll(const receive_request& what,
+                                     std::function<void(received)> done) {
+    receive(what, std::move(done));
+    return [] {};
+  }
   // Acknowledges deliveries of one topic and group by their receipts.
   virtual void ack(const std::string& topic, const std::string& group,
                    std::vector<queue_message> messages, std::function<void(queue_result)> done) = 0;
