@@ -36,8 +36,13 @@ void retained::toggle(const mqtt::message& m) {
   copies_->sums[slot] ^= stable_hash(m.topic()) ^ m.stamp() * 0x9e3779b97f4a7c15ull;
 }
 
+const mqtt::message* retained::find(std::string_view topic) const {
+  const auto it = by_topic_.find(topic);
+  return it == by_topic_.end() ? nullptr : &**it;
+}
+
 uint64_t retained::stamp_of(std::string_view topic) const {
-  if (const auto it = by_topic_.find(topic); it != by_topic_.end()) return (*it)->stamp();
+  if (const mqtt::message* m = find(topic)) return m->stamp();
   const auto it = copies_->removed.find(std::string(topic));
   return it == copies_->removed.end() ? 0 : it->second;
 }

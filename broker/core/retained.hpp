@@ -65,6 +65,7 @@ class retained {
   // -- in a cluster, where every node has all retained messages --
   // From now on it remembers what was removed, and has sums that tell whether two nodes agree.
   void compare_with_others() { copies_ = std::make_unique<copies>(); }
+  const mqtt::message* find(std::string_view topic) const;  // null: none
   // The stamp of the topic's message or of its removal; 0: none.
   uint64_t stamp_of(std::string_view topic) const;
   // One for each slot (base/stable_hash.hpp).

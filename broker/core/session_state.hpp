@@ -31,6 +31,7 @@ struct will {
   mqtt::message_ptr msg;
   uint32_t delay_s = 0;
   std::optional<uint32_t> expiry_s = {};  // counts from the moment of publishing
+  uint32_t epoch = 0;  // of its CONNECT, in the copy that another node keeps; 0: not known
 
   // As it is published at this moment.
   mqtt::message_ptr message(uint64_t now_ms) const;

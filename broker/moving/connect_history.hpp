@@ -17,6 +17,7 @@ class connect_history {
     former_epoch_ = std::exchange(epoch_, epoch);
     former_clean_start_ = clean_start_;
     clean_start_ = clean_start;
+    says_it_is_here_ = false;
   }
   // The last CONNECT was answered, with or without Session Present.
   void answered(bool session_present) {
@@ -29,7 +30,11 @@ class connect_history {
   void note_subscribing() { has_subscribed_ = true; }
 
   // The client has published a retained message to the topic of its will.
-  void note_presence(uint64_t now_ms) { presence_s_ = static_cast<uint16_t>(now_ms / 1000) | 1; }
+  void note_presence(uint64_t now_ms, bool differs_from_will) {
+    presence_s_ = static_cast<uint16_t>(now_ms / 1000) | 1;
+    says_it_is_here_ = differs_from_will;
+  }
+  bool says_it_is_here() const { return says_it_is_here_; }  // since its last CONNECT
   bool was_present_within(uint16_t s, uint64_t now_ms) const {
     return presence_s_ != 0 && static_cast<uint16_t>(now_ms / 1000 + 1 - presence_s_) <= s;
   }
@@ -61,7 +66,7 @@ class connect_history {
   uint32_t epoch_ = 0, former_epoch_ = 0;
   uint16_t presence_s_ = 0;  // goes round; 0: never
   // Bits, because a session just fits into a block of the allocator.
-  bool clean_start_ : 1 = false, former_clean_start_ : 1 = false;
+  bool clean_start_ : 1 = false, former_clean_start_ : 1 = false, says_it_is_here_ : 1 = false;
   bool told_present_ : 1 = false, out_of_step_ : 1 = false, has_subscribed_ : 1 = false;
 };
 

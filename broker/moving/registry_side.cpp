@@ -170,8 +170,8 @@ void registry_side::answered(const std::string& client_id, uint64_t number, uint
   if (!m || m->fence != number || --m->fences_due > 0) return;
   const bool old = now_ms > std::exchange(m->heard_ms, now_ms) + patience_ms / 2;
   // The answer may have waited in the socket while this node stood still: it asks once more.
-  if (old && m->at == state::checking && std::exchange(m->asked, {m->other}).empty())
-    return ask_fences(client_id, *m, m->asked);
+  if (old && m->at == state::checking && !std::exchange(m->checked_twice, true))
+    return ask_fences(client_id, *m, {m->other});
   go_on(client_id, *m);
 }
 

@@ -105,6 +105,7 @@ class registry_side {
     // -- the session goes --
     // The TAKE that is checked, or the CLAIM of the later session, which gets what this one has.
     std::optional<step> cause = {};
+    bool checked_twice = false;
 
     bool comes() const { return at <= state::arriving; }
   };

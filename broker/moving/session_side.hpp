@@ -27,6 +27,7 @@ enum question : uint32_t {
   lost_with_will = ~0u - 4,  // the client is at no other node: its will is published now
   published_will = ~0u - 5,  // another node has published it, because this one seemed to be dead
   step_is_safe = ~0u - 6,    // a crash cannot lose one of the steps any more
+  recheck_will = ~0u - 7,    // a split is over: the other side may have published the will
 };
 
 core::copied_subscriptions subscriptions_of(const proto::Transfer& t);

@@ -40,6 +40,9 @@
 // CLAIM comes before the fence that A is checking for. If B has stood still, the will waits in A's
 // backlog for B, and so do the steps that let the client in.
 //
+// A session without expiry has ended with its connection, so its client goes on as after a clean
+// start. If the client gives up its CONNECT, B takes the TAKE back with GONE.
+//
 // The same steps follow when A shuts down (PUSH: B asks for the session, though its client is not
 // there), and when the client has two sessions after a network split. Then both nodes CLAIM the
 // client, and the session with the earlier CONNECT gives way: it begins with "leaving", and the

@@ -204,7 +204,6 @@ dunlin_library(
         "//base:wall_clock",
         "//broker/core:forwarded",
         "//broker/routing:router",
-        "//broker/routing:stamps",
     ],
 )
 

@@ -7,7 +7,6 @@
 #include "base/wall_clock.hpp"
 #include "broker/core/forwarded.hpp"
 #include "broker/routing/router.hpp"
-#include "broker/routing/stamps.hpp"
 
 namespace dunlin {
 
@@ -120,6 +119,7 @@ void session_exchange::on(const keep_will& w) {
   std::string message;
   if (w.what) {
     f.mutable_will()->set_delay_s(w.what->delay_s);
+    f.mutable_will()->set_epoch(w.what->epoch);
     if (w.what->expiry_s) f.mutable_will()->set_expiry_s(*w.what->expiry_s);
     core::append_forwarded(*w.what->msg, {}, now_ms(), message);
   }
@@ -138,6 +138,7 @@ bool session_exchange::take(const proto::Will& w, std::string_view message) {
   core::forwarded f;
   if (!core::take_forwarded(message, now_ms(), f)) return false;
   auto kept = std::make_shared<core::will>(core::will{std::move(f.msg), w.delay_s()});
+  kept->epoch = w.epoch();
   if (w.has_expiry_s()) kept->expiry_s = w.expiry_s();
   if (w.orphaned()) {
     wills_.adopt(w.client_id(), std::move(kept), now_ms());
@@ -150,10 +151,9 @@ bool session_exchange::take(const proto::Will& w, std::string_view message) {
 
 void session_exchange::publish_orphans() {
   for (auto& o : wills_.take_due(now_ms())) {
-    // It may be this node that is cut off, and the client may have said since that it is online.
-    if (!o.adopted && o.what->msg->retain()) o.what->msg->set_stamp(stamps::at(silent_since_ms_));
-    caf::anon_send(parts_.node.registry_for(o.client_id),
-                   publish_orphan{o.client_id, o.what, o.adopted ? ~0u : parts_.peer});
+    publish_orphan p{o.client_id, o.what};
+    if (!o.adopted) p.dead_peer = parts_.peer, p.silent_since_ms = silent_since_ms_;
+    caf::anon_send(parts_.node.registry_for(o.client_id), std::move(p));
   }
   orphans_changed();
 }

@@ -168,7 +168,7 @@ struct begin_trace {
   operate::trace_ptr to;
 };
 struct disconnect_client {
-  std::string client_id;
+  std::string client_id = {};
   mqtt::reason code = mqtt::reason::administrative_action;
   std::string why;
 };
@@ -243,6 +243,12 @@ struct more_retained {
   receiver_status* status = nullptr;
   uint64_t page = 0;
 };
+// The client is connected, and has said so. If its will is the retained message all the same, the
+// shard tells the session to disconnect it.
+struct look_for_will {
+  mqtt::message_ptr will;
+  session_actor who;
+};
 
 using shard_actor = caf::typed_actor<
     caf::reacts_to<publish_batch>, caf::reacts_to<subscribe_to>, caf::reacts_to<unsubscribe_from>,
@@ -250,7 +256,7 @@ using shard_actor = caf::typed_actor<
     caf::reacts_to<dispatch_again>, caf::reacts_to<member_changed>,
     caf::reacts_to<publish_to_member>, caf::reacts_to<forwarded>, caf::reacts_to<announced>,
     caf::reacts_to<learn>, caf::reacts_to<peer_joined>, caf::reacts_to<peer_silent>,
-    caf::reacts_to<peer_left>, caf::reacts_to<hand_over_delayed>>;
+    caf::reacts_to<peer_left>, caf::reacts_to<hand_over_delayed>, caf::reacts_to<look_for_will>>;
 
 using registry_actor = caf::typed_actor<
     caf::reacts_to<publish_batch>, caf::reacts_to<open_session>, caf::reacts_to<forget_session>,
@@ -285,6 +291,7 @@ CAF_ALLOW_UNSAFE_MESSAGE_TYPE(dunlin::operate::session_facts)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(dunlin::dispatch_again)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(dunlin::bind_rule)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(dunlin::more_retained)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(dunlin::look_for_will)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(dunlin::member_changed)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(dunlin::publish_to_member)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(dunlin::return_unsent)

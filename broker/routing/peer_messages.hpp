@@ -154,7 +154,8 @@ struct hand_over_wills;
 struct publish_orphan {
   std::string client_id;
   std::shared_ptr<const core::will> what;
-  uint32_t dead_peer = ~0u;  // that node, which may have started again; ~0: not known
+  uint32_t dead_peer = ~0u;     // that node, which may have started again; ~0: not known
+  int64_t silent_since_ms = 0;  // that node, as a time of day; 0: it was not silent
 };
 // To a session: it tells its will again, because the node that keeps it has gone, or will go.
 struct tell_will {};

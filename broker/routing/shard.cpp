@@ -82,7 +82,14 @@ shard::behavior_type shard::make_behavior() {
             on_peers(p);
             retained_.peer_has_left(p.peer);
           },
-          [this](const hand_over_delayed& h) { on(h); }};
+          [this](const hand_over_delayed& h) { on(h); },
+          [this](const look_for_will& l) {
+            const mqtt::message* kept = retained_.messages().find(l.will->topic());
+            if (kept && kept->payload() == l.will->payload())
+              send(l.who, disconnect_client{.code = reason::unspecified_error,
+                                            .why = "its will was published during a split, so it "
+                                                   "has to connect again"});
+          }};
 }
 
 caf::invoke_message_result shard::consume(caf::mailbox_element& m) {

@@ -258,6 +258,7 @@ dunlin_library(
         "//broker/routing:outbox",
         "//broker/routing:peer_interests",
         "//broker/routing:router",
+        "//broker/routing:stamps",
         "//broker/store:kept_records",
         "//runtime:carried",
         "//runtime:pinned",

@@ -251,8 +251,10 @@ inline bool client::on_publish(const mqtt::frame& f) {
   if (p.retain) [[unlikely]] {
     if (!promised().retain_available())
       return fail(reason::retain_not_supported, "retained messages are switched off");
-    if (session_.state().has_will() && session_.state().last_will().msg->topic() == p.topic)
-      session_.connects().note_presence(session_.home().now_ms());
+    const core::session_state& s = session_.state();
+    if (s.has_will() && s.last_will().msg->topic() == p.topic)
+      session_.connects().note_presence(session_.home().now_ms(),
+                                        p.payload != s.last_will().msg->payload());
   }
   if (!within_limits(p.topic, session_.node().limits()))
     return fail(reason::topic_name_invalid,

@@ -86,7 +86,13 @@ void lost_clients::on(const learn& l) {
   ask();
 }
 
+void lost_clients::on(const peer_joined&) {
+  recheck_soon();
+  ask();
+}
+
 void lost_clients::on(const peer_silent& p) {
+  if (!p.silent) recheck_soon();
   again_ = again_ || p.silent;
   bool any_silent = false;
   peers_.for_each([&](const peer_target& t) { any_silent = any_silent || t.is_silent(); });
@@ -101,6 +107,17 @@ void lost_clients::on(const peer_left& p) {
   again_ = true;
   connects_.node_left(p.peer);
   registry_.home().timers().set(joining_, registry_.home().now_ms() + join_max_ms);
+}
+
+void lost_clients::recheck_soon() {
+  registry_.home().timers().set(calm_, registry_.home().now_ms() + calm_ms);
+}
+
+void lost_clients::recheck_wills() {
+  const net::reactor::bulk_scope in_bulk(registry_.home());
+  registry_.sessions().for_each([&](const registry_entry& e) {
+    if (e.has_will()) registry_.send(e.who, subscribed{moving::recheck_will});
+  });
 }
 
 void lost_clients::came(const std::string& client_id) {

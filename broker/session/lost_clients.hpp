@@ -8,6 +8,9 @@
 //
 // The node of another client is lost, and this one keeps its will: see came_back().
 //
+// A node that could not hear this one may have published the will of a client that is connected
+// here. So after a split the sessions look at what is retained (look_for_will).
+//
 // A part of the registry.
 #pragma once
 
@@ -36,9 +39,9 @@ class lost_clients {
   void on(const fence_passed& f);
   // The registry knows this by now.
   void on(const learn& l);
+  void on(const peer_joined& p);
   void on(const peer_silent& p);
   void on(const peer_left& p);
-  void ask();
 
   // The client has connected here, or at another node.
   void came(const std::string& client_id);
@@ -59,8 +62,14 @@ class lost_clients {
   static constexpr uint64_t rest_max_ms = 5000;
   static constexpr uint64_t answer_max_ms = 500;  // after that, the nodes are asked once more
 
+  // After a split: then the wills that have waited for its end are at every node.
+  static constexpr uint64_t calm_ms = rest_max_ms + 2000;
+
+  void ask();
   void answer(question& q);
   void is_lost(const question& q);
+  void recheck_soon();
+  void recheck_wills();
 
   registry& registry_;
   peer_interests& peers_;
@@ -69,6 +78,7 @@ class lost_clients {
   uint32_t fences_due_ = 0;            // 0: nobody is asked
   bool again_ = false;  // a node has fallen silent or left since: its fence says nothing
   net::member_timer<&lost_clients::ask> joining_{*this}, rest_{*this};
+  net::member_timer<&lost_clients::recheck_wills> calm_{*this};
   recent_connects connects_;
 };
 

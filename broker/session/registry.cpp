@@ -6,6 +6,7 @@
 #include "base/log.hpp"
 #include "broker/moving/session_side.hpp"
 #include "broker/routing/router.hpp"
+#include "broker/routing/stamps.hpp"
 #include "broker/session/epoch.hpp"
 #include "broker/session/handshake.hpp"
 #include "broker/session/lost_clients.hpp"
@@ -83,7 +84,7 @@ registry::behavior_type registry::make_behavior() {
           [this](const peer_joined& p) {
             peers_->on(p);
             relocations_->node_has_joined();
-            lost_->ask();
+            lost_->on(p);
             find_keepers(registry_entry::nobody);
           },
           [this](const peer_silent& p) {
@@ -285,8 +286,8 @@ void registry::find_keepers(uint32_t peer) {
 void registry::publish(const publish_orphan& o) {
   const registry_entry* here = find(o.client_id);
   if (here && here->will_keeper != registry_entry::no_client) return;
-  // The will keeps the time of its node's silence only if it is this node that is cut off.
-  if (peers_ && !peers_->none()) o.what->msg->set_stamp(0);
+  // The client has come and gone at a node that has handed the session on since.
+  if (here && o.what->epoch != 0 && here->epoch > o.what->epoch) return;
   peer_actor restarted, other;
   if (peers_)
     peers_->find(client_key(o.client_id), [&](const peer_target& p) {
@@ -305,6 +306,9 @@ void registry::publish(const publish_orphan& o) {
   }
   if (!here && since) return;
   log::info("will_of_dead_node", {{"client_id", o.client_id}, {"topic", o.what->msg->topic()}});
+  // It may be this node that is cut off, and the client may have said since that it is online.
+  if (peers_ && peers_->none() && o.what->msg->retain())
+    o.what->msg->set_stamp(stamps::at(o.silent_since_ms));
   router& r = router::of_this_thread();
   r.add(node_, {o.what->message(home().now_ms()), core::incoming::no_slot, {}});
   r.send_unanswered(

@@ -153,7 +153,8 @@ void session::on(subscribed& s) {
     if (move_) move_->answered(s.token);
     return;
   }
-  if (s.token == moving::lost_with_will || s.token == moving::published_will) {
+  if (s.token == moving::lost_with_will || s.token == moving::published_will ||
+      s.token == moving::recheck_will) {
     if (!moves()) take_will_answer(*this, s.token);
     return;
   }

@@ -12,20 +12,37 @@
 #include "broker/session/topic_rules.hpp"
 
 namespace dunlin {
+namespace {
+
+// The will under the topic that subscribers see. Null: the rules for topics refuse it.
+mqtt::message_ptr as_published(session_base& s, mqtt::message_ptr msg, uint32_t& delay_s) {
+  std::string_view topic = msg->topic();
+  if (!has_topic_rules(topic, s.node().in_force())) return msg;
+  if (is_error(change_topic(s.node().in_force(), s.user(), topic, delay_s))) return {};
+  return topic == msg->topic() ? msg : msg->under(topic);
+}
+
+// Only the client can say again that it is here, and only its new CONNECT shows that it is.
+void look_whether_retained(client_host& s) {
+  if (!s.connection() || !s.connects().says_it_is_here()) return;
+  uint32_t delay_s = 0;
+  mqtt::message_ptr will = as_published(s, s.state().last_will().msg, delay_s);
+  if (!will || !will->retain()) return;
+  const shard_actor& shard = s.node().shards[s.node().shard_of(will->topic())];
+  s.send(shard, look_for_will{std::move(will), caf::actor_cast<session_actor>(&s)});
+}
+
+}  // namespace
 
 void publish_will(session_base& s) {
   node_context& node = s.node();
-  mqtt::message_ptr msg = s.state().take_will(s.home().now_ms());
-  share_will(s);
-  std::string_view topic = msg->topic();
   uint32_t delay_s = 0;
-  if (has_topic_rules(topic, node.in_force())) {
-    if (is_error(change_topic(node.in_force(), s.user(), topic, delay_s))) {
-      s.home().count().published.add();
-      s.home().count().refused.add();
-      return;
-    }
-    if (topic != msg->topic()) msg = msg->under(topic);
+  mqtt::message_ptr msg = as_published(s, s.state().take_will(s.home().now_ms()), delay_s);
+  share_will(s);
+  if (!msg) {
+    s.home().count().published.add();
+    s.home().count().refused.add();
+    return;
   }
   // The client may have said since that it is online, at a node that this one does not hear.
   if (node.clustered && msg->retain()) {
@@ -58,6 +75,7 @@ void take_will_answer(client_host& s, uint32_t question) {
     if (!s.connection()) publish_will(s);
     return;
   }
+  if (question == moving::recheck_will) return look_whether_retained(s);
   // A standstill was longer than this. So what was read since may have replaced the will, which
   // then has to come once more, unless the client is elsewhere.
   const bool replaced = s.connects().was_present_within(60, s.home().now_ms());
@@ -79,6 +97,7 @@ void share_will(session_base& s) {
   if (s.state().has_will()) {
     core::will copy = s.state().last_will();
     copy.delay_s = std::min(copy.delay_s, s.state().expiry_s());  // it is due when the session ends
+    copy.epoch = s.connects().epoch();
     w.what = std::make_shared<const core::will>(std::move(copy));
   }
   s.send(node.registry_for(s.client_id()), std::move(w));
