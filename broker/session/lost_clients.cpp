@@ -79,10 +79,11 @@ void lost_clients::on(const learn& l) {
     if (part_of(slot_of(key), registry_.node().registries.size()) == home.index())
       connects_.add(key, l.peer, home.now_ms());
   // A node that comes back also tells of sessions whose clients are elsewhere, and then ends them.
-  for (uint64_t key : l.what->removed())
-    if (connects_.find(key) == l.peer)
-      peers_.find(key,
-                  [&](const peer_target& p) { connects_.add(key, p.number(), home.now_ms()); });
+  for (uint64_t key : l.what->removed()) {
+    if (connects_.find(key) != l.peer) continue;
+    if (!peers_.is_leaving(l.peer)) connects_.visit_is_over(key, l.peer, home.now_ms());
+    peers_.find(key, [&](const peer_target& p) { connects_.add(key, p.number(), home.now_ms()); });
+  }
   ask();
 }
 

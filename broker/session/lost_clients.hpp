@@ -55,7 +55,7 @@ class lost_clients {
     bool stays = false;     // the session: only its client's will is due
     bool compared = false;  // the nodes that have the client know when it was here
   };
-  static constexpr uint32_t here = ~0u;
+  static constexpr uint32_t here = 1u << 30;  // the number of no peer
   // A node that has forgotten this one joins again at once.
   static constexpr uint64_t join_max_ms = 500;
   // After a cut, silent nodes are heard again one by one: a link dials every 3 s.

@@ -30,17 +30,23 @@ class recent_connects {
     old_.erase(client);
     new_[client] = node;
   }
+  // The node has ended the client's session itself. That stays true when the node leaves.
+  void visit_is_over(uint64_t client, uint32_t node, uint64_t now_ms) {
+    add(client, node | is_over, now_ms);
+  }
   void node_left(uint32_t node) {
     for (clients* all : {&old_, &new_})
       for (auto c = all->begin(); c != all->end();) c->second == node ? c = all->erase(c) : ++c;
   }
   std::optional<uint32_t> find(uint64_t client) const {
     for (const clients* all : {&new_, &old_})
-      if (const auto c = all->find(client); c != all->end()) return c->second;
+      if (const auto c = all->find(client); c != all->end()) return c->second & ~is_over;
     return {};
   }
 
  private:
+  static constexpr uint32_t is_over = 1u << 31;
+
   using clients = absl::btree_map<uint64_t, uint32_t>;
   clients new_, old_;
   uint64_t next_ms_ = 0;

@@ -304,7 +304,7 @@ void registry::publish(const publish_orphan& o) {
     due->delay_s = 0;
     return send(other ? other : restarted, keep_will{o.client_id, std::move(due), true});
   }
-  if (!here && since) return;
+  if (!here && since && since != o.dead_peer) return;
   log::info("will_of_dead_node", {{"client_id", o.client_id}, {"topic", o.what->msg->topic()}});
   // It may be this node that is cut off, and the client may have said since that it is online.
   if (peers_ && peers_->none() && o.what->msg->retain())

@@ -183,6 +183,20 @@ def test_a_right_is_taken_away(node, page, tmp_path):
     assert installer.publish_acked("home/hall", "open") < 0x80
 
 
+def test_a_denial_is_lifted(node, page):
+    rights = [{"filter": "home/#"}, {"filter": "home/safe", "deny": "all"}]
+    user = {"name": "guest", "secret": "pw", "anyClientId": True, "topics": rights}
+    assert node.api.call("POST", "/api/v1/users", user)[0] == 201
+    page.click("Access")
+    page.click("guest")
+    page.click("Lift the denial: not publish and subscribe to home/safe")
+    page.see("Then guest may do there what its other rights allow")
+    page.click("Lift the denial")
+    page.see("home/safe is not denied to guest")
+    guest = Wire.open(node.port, "phone", 5, user="guest", password="pw")
+    assert guest.publish_acked("home/safe", "open") < 0x80
+
+
 def test_text_of_strangers_stays_text(node, page):
     stranger = Wire.open(node.port, STRANGER, 5, **APP)
     stranger.publish_acked(STRANGER, STRANGER, retain=True)

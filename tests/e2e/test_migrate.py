@@ -1,8 +1,10 @@
 """The steps of docs/migrate.md. Only addresses and passwords are put in."""
 
 import base64
+import hashlib
 import hmac
 import re
+import socket
 import subprocess
 from pathlib import Path
 
@@ -13,9 +15,12 @@ from alibabacloud_onsmqtt20200420.client import Client
 from alibabacloud_tea_openapi.models import Config
 
 from kit.amqp import Amqp
+from kit.certificates import Authority
+from kit.frames import WebSocket
 from kit.node import Process, free_ports, wait_until
-from kit.operator import dunlin
+from kit.operator import dunlin, reload, rewrite
 from kit.wire import Wire
+from test_outside_logins import Service, log_in
 
 pytestmark = pytest.mark.dunlin
 PAGE = (Path(__file__).resolve().parents[2] / "docs/migrate.md").read_text()
@@ -32,6 +37,23 @@ def mosquitto(folder, name, configuration):
     return process
 
 
+def start_join(folder, name, old_port, node):
+    text = block("listener 1999").replace("listener 1999", f"listener {free_ports(1)[0]}")
+    text = text.replace("192.0.2.1:1883", f"127.0.0.1:{old_port}").replace("SECRET", "all")
+    join = mosquitto(folder, name, text.replace("192.0.2.7:1883", f"127.0.0.1:{node.port}"))
+    wait_until(lambda: join.log().count("Received SUBACK") == 2, 20, join.log_tail)
+    return join
+
+
+@pytest.fixture
+def old_port(tmp_path):
+    (port,) = free_ports(1)
+    old = mosquitto(tmp_path, "old", f"listener {port} 127.0.0.1\nallow_anonymous true\n")
+    wait_until(lambda: "running" in old.log(), 10, old.log_tail)
+    yield port
+    old.terminate()
+
+
 def test_clients_of_both_brokers_reach_each_other_while_they_move(make_node, tmp_path):
     passwords = tmp_path / "passwd"
     subprocess.run(["mosquitto_passwd", "-c", "-b", passwords, "lamp1", "one"], check=True)
@@ -45,7 +67,7 @@ def test_clients_of_both_brokers_reach_each_other_while_they_move(make_node, tmp
     assert [u["name"] for u in users] == ["lamp1", "SITE\\o'hara", "bridge"]
     node = make_node({"access": {"anonymous": False, "users": users}})
 
-    port, between = free_ports(2)
+    (port,) = free_ports(1)
     lines = [f"listener {port} 127.0.0.1", "user root", f"password_file {passwords}"]
     lines.append(re.search("`(max_queued_messages .*?)`", PAGE)[1])
     old = mosquitto(tmp_path, "old", "\n".join(lines) + "\n")
@@ -56,11 +78,7 @@ def test_clients_of_both_brokers_reach_each_other_while_they_move(make_node, tmp
         first.publish_acked(f"many/{n}", "x", retain=True)
     first.publish_acked("home/before", "1", retain=True)
 
-    text = block("listener 1999").replace("listener 1999", f"listener {between}")
-    text = text.replace("192.0.2.1:1883", f"127.0.0.1:{port}").replace("SECRET", "all")
-    join = mosquitto(tmp_path, "join", text.replace("192.0.2.7:1883", f"127.0.0.1:{node.port}"))
-    wait_until(lambda: join.log().count("Received SUBACK") == 2, 20, join.log_tail)
-
+    join = start_join(tmp_path, "join", port, node)
     wait_until(lambda: node.api.metrics()["dunlin_retained_messages", ()] == 1501, 30, "all came")
     clients = [Wire.open(node.port, "here", 5, **lamp), Wire.open(port, "there", 5, **lamp)]
     for client in clients:
@@ -72,6 +90,38 @@ def test_clients_of_both_brokers_reach_each_other_while_they_move(make_node, tmp
         client.expect_nothing()
     for process in (join, old):
         process.terminate()
+
+
+def test_a_join_that_starts_again_brings_the_old_retained_messages(make_node, old_port, tmp_path):
+    node = make_node({})
+    there, here = Wire.open(old_port, "there", 5), Wire.open(node.port, "here", 5)
+    here.subscribe("home/#", 1)
+    join = start_join(tmp_path, "join", old_port, node)
+    there.publish_acked("home/lamp", "old", retain=True)
+    assert here.take().payload == b"old"
+    join.terminate()
+    there.publish_acked("home/door", "does not cross")
+    Wire.open(node.port, "lamp", 5).publish_acked("home/lamp", "new", retain=True)
+    assert here.take().payload == b"new"
+    join = start_join(tmp_path, "again", old_port, node)
+    assert here.take().payload == b"old"
+    join.terminate()
+
+
+def test_the_join_carries_a_deep_topic_when_the_limit_is_raised(make_node, old_port, tmp_path):
+    node = make_node({})
+    deep = "/".join("a" * 150)
+    Wire.open(old_port, "there", 5).publish_acked(deep, "deep", retain=True)
+    join = start_join(tmp_path, "join", old_port, node)
+    node.await_log("topic_levels_max")
+    join.terminate()
+    rewrite(node, limits={"topic_levels_max": 200})
+    assert reload(node)[0] == 200
+    here = Wire.open(node.port, "here", 5)
+    here.subscribe("a/#", 1)
+    join = start_join(tmp_path, "again", old_port, node)
+    assert here.take().payload == b"deep"
+    join.terminate()
 
 
 def test_the_limits_and_listeners_of_the_tables_exist(make_node):
@@ -96,6 +146,68 @@ def test_the_rights_from_emqx_decide_as_its_lines_say(make_node):
     )
     backend.publish_acked("$delayed/1/devices/lamp1/config", "dim")
     assert lamp.take().payload == b"dim"
+
+
+def test_the_log_names_clients_that_subscribe_to_more_than_their_rights(make_node):
+    config = yaml.safe_load(block("access:"))
+    config["access"]["enforce"] = False
+    node = make_node(config)
+    assert Wire.open(node.port, "greedy", 5, user="lamp1", password="SECRET").subscribe("#", 1) == 1
+    node.await_log("would_be_forbidden")
+    assert re.search("would_be_forbidden.*greedy", node.log())
+
+
+class OldHashes(Service):
+    """Knows a client by its ID, with a salted SHA-256 of its password."""
+
+    hashes = {"lamp1": hashlib.sha256(b"secret" + b"salt").digest()}  # noqa: RUF012
+
+    @property
+    def answer(self):
+        asked = self.asked[-1]
+        given = hashlib.sha256(asked["password"].encode() + b"salt").digest()
+        return {"allow": self.hashes.get(asked["clientId"]) == given}
+
+    @answer.setter
+    def answer(self, _):
+        pass
+
+
+def test_a_service_checks_the_hashes_of_emqx(make_node):
+    service = OldHashes()
+    url = f"http://127.0.0.1:{service.server_port}/"
+    node = make_node({"access": {"anonymous": False, "http": {"url": url}}})
+    assert log_in(node, None, "secret", client_id="lamp1")[1] == 0
+    assert log_in(node, "any", "secret", 4, client_id="lamp1")[1] == 0
+    assert log_in(node, "any", "secret", client_id="lamp2")[1] == 0x86
+    service.shutdown()
+
+
+def test_the_first_rewriting_decides_and_rights_are_for_the_new_topic(make_node):
+    rules = [{"filter": "up/#", "regex": "^up/(.+)$", "to": f"{to}/%u/$1"} for to in ("devices", "x")]
+    topics = {"rewrite": rules, "auto_subscribe": [{"filter": "devices/%u/%c", "qos": 1}]}
+    node = make_node({**yaml.safe_load(block("access:")), "topics": topics})
+    lamp = Wire.open(node.port, "hall", 5, user="lamp1", password="SECRET")
+    assert lamp.publish_acked("up/config") == 0x87
+    lamp.publish("up/hall", "on")
+    assert lamp.take().topic == "devices/lamp1/hall"
+
+
+def test_websocket_tls_with_certificates_of_clients(make_node, tmp_path):
+    ca, (port,) = Authority(tmp_path), free_ports(1)
+    server = ca.server()
+    tls = {"certificate": str(server.certificate), "key": str(server.key), "ca": str(ca.certificate)}
+    tls |= {"client_certificate": "required", "user_name_from": "cn"}
+    node = make_node(yaml.safe_load(block("access:")), start=False)
+    node.config["listeners"].append(
+        {"name": "wss", "transport": "websocket_tls", "address": f"127.0.0.1:{port}", "tls": tls}
+    )
+    node.start()
+    secured = ca.client_context(ca.issue("lamp", "lamp7")).wrap_socket(
+        socket.create_connection(("127.0.0.1", port)), server_hostname="localhost"
+    )
+    lamp = Wire.open(None, "any", 5, sock=WebSocket(secured, path="/mqtt"))
+    assert (lamp.subscribe("devices/lamp7/#", 1), lamp.subscribe("devices/lamp1/#", 1)) == (1, 0x87)
 
 
 def product(make_node, secret):

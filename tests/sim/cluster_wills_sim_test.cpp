@@ -405,6 +405,39 @@ TEST_F(ClusterWillsSim, AClientThatMovesWhileTheKeeperOfItsWillIsCutOffIsNotLost
   }
 }
 
+// The keeper of the will cannot know. The client's node finds the will when the split is over.
+TEST_F(ClusterWillsSim, AClientThatMovesAsASplitBeginsIsNotShownAsLostForGood) {
+  for (const size_t alone : {1, 2}) {
+    nodes& n = start();
+    const size_t next = 3 - alone;
+    client& c = n.make_client("c");
+    come(c, 0, device());
+    for (const size_t other : {size_t{0}, next}) n.cut(alone, other);
+    come(c, next, device());
+    n.advance(80'000);
+    for (const size_t other : {size_t{0}, next}) n.heal(alone, other);
+    n.advance(15'000);
+    if (!c.open()) come(c, next, device());
+    EXPECT_EQ(state(), "here") << alone;
+  }
+}
+
+TEST_F(ClusterWillsSim, AfterASplitAClientStaysConnectedUnlessItsWillHasReplacedItsWord) {
+  for (const std::string_view last_word : {"here", "gone", ""}) {
+    nodes& n = start();
+    client& c = n.connect(0, "c", device());
+    client& other = n.connect(1, "other");
+    other.publish("state", "gone", 1, true);
+    n.run();
+    if (!last_word.empty()) c.publish("state", last_word, 1, true);
+    n.cut(0, 1), n.cut(0, 2);
+    n.advance(5000);
+    n.heal(0, 1), n.heal(0, 2);
+    n.advance(15'000);
+    EXPECT_TRUE(c.open()) << last_word;
+  }
+}
+
 TEST_F(ClusterWillsSim, AVisitToTheKeeperOfAWillInASplitDoesNotKeepItFromBeingPublished) {
   for (const size_t visited : {1, 2}) {
     nodes& n = start();

@@ -192,6 +192,30 @@ TEST_F(DrainSim, AWillWithADelayOutlivesARollingRestart) {
   EXPECT_EQ(watcher.take_packets().size(), 30u);
 }
 
+TEST_F(DrainSim, AVisitToANodeThatIsStoppedNextLeavesNoOldWill) {
+  for (connect_options o : {with_will({}), with_will(persistent())}) {
+    o.will->delay_interval_s = 20;
+    nodes& n = start({1, 1, 1, 1});
+    client& watcher = n.connect(3, "watcher");
+    n.subscribe(watcher, "will");
+    std::vector<client*> all(30);
+    for (size_t i = 0; i < all.size(); ++i) all[i] = &n.connect(0, "c" + std::to_string(i), o);
+    for (const size_t i : {0, 1}) {
+      disconnect_clients(i);
+      n.advance(100);
+      hand_over_rest(i);
+      leave(i);
+      if (i == 1) break;
+      for (client* c : all) n.begin_connect(1, *c, o);
+      n.advance(500);
+      for (client* c : all) c->disconnect();
+      n.advance(100);
+    }
+    n.advance(30'000);
+    EXPECT_EQ(watcher.take_packets().size(), 0u) << o.clean;
+  }
+}
+
 // Each of the two keeps wills of the other one's clients.
 TEST_F(DrainSim, TheWillsOfNodesThatStopTogetherArePublished) {
   for (const bool at_once : {true, false}) {

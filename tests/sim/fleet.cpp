@@ -1,7 +1,5 @@
 #include "tests/sim/fleet.hpp"
 
-#include <cstdlib>
-
 namespace dunlin::sim {
 namespace {
 
@@ -41,7 +39,6 @@ void fleet::connect(device& d) {
   d.story += " connects@" + std::to_string(at) + ":" + std::to_string(nodes_.now_ms());
   d.wants = wish::here;
   d.online = false;
-  d.unsure = false;
   d.greetings = 0;
   d.since_ms = nodes_.now_ms();
   ++d.connection;
@@ -70,7 +67,7 @@ void fleet::step() {
 }
 
 void fleet::nodes_have_forgotten() {
-  for (device& d : devices_) ++d.losses, d.unsure = d.wants == wish::here;
+  for (device& d : devices_) ++d.losses;
 }
 
 void fleet::wills_are_lost() {
@@ -119,8 +116,7 @@ void fleet::settle() {
     nodes_.advance(20);
     read();
     if (i != 200) continue;
-    // With several faults at once, some runs in a thousand fail this (docs/reliability.md, Wills).
-    if (std::getenv("SIM_STRICT")) before_ = wrongly_shown();
+    before_ = wrongly_shown();
     for (device& d : devices_)
       if (d.wants == wish::here) connect(d);
   }
@@ -154,7 +150,7 @@ std::string fleet::fault() {
 
 std::string fleet::wrongly_shown() {
   for (const device& d : devices_) {
-    if (d.wants == wish::away || (d.wants == wish::here && d.unsure)) continue;
+    if (d.wants == wish::away) continue;
     for (size_t at = 0; at < nodes_.size(); ++at) {
       const std::string shown = state_at(at, d);
       if (shown != (d.wants == wish::here ? "online" : "offline"))

@@ -46,7 +46,6 @@ class fleet {
     uint32_t will_delay_s = 0;
     wish wants = wish::away;
     bool online = false;      // CONNACK has come on the present connection
-    bool unsure = false;      // it has not connected since the nodes forgot each other
     uint64_t since_ms = 0;    // when it began to connect
     uint32_t connection = 0;  // counts them
     uint32_t losses = 0;      // how often it may have been told as lost

@@ -4,7 +4,6 @@
 //
 //   SIM_SEEDS=300 random_cluster_sim_test     300 runs, each with another seed
 //   DUNLIN_SEED=7 random_cluster_sim_test     one run again
-//   SIM_STRICT=1 random_cluster_sim_test      also judges devices before they connect once more
 #include <gtest/gtest.h>
 
 #include <algorithm>
