@@ -147,7 +147,10 @@ dunlin_library(
 
 dunlin_library(
     name = "http_stream",
-    hdrs = ["http_stream.hpp"],
+    hdrs = [
+        "http_parser.hpp",
+        "http_stream.hpp",
+    ],
     deps = [
         "//third_party:boost",
         "//third_party:openssl",

@@ -9,25 +9,31 @@ namespace dunlin::api {
 
 namespace {
 
+std::string cut(const std::string& text) {
+  constexpr size_t bytes_max = 500;
+  return clean(text.substr(0, bytes_max));
+}
+
 std::string subject_of(const request& r) {
-  constexpr size_t body_bytes_max = 16 << 10, subject_bytes_max = 200;
+  if (r.method == "DELETE") return r.query.contains("filter") ? r.query.at("filter") : "";
   google::protobuf::Struct body;
-  if (r.body.size() > body_bytes_max || from_answer(r.body, body)) return {};
-  for (const char* name : {"clientId", "client_id", "name", "userName", "address", "id"})
+  if (from_answer(r.body, body)) return {};
+  for (const char* name :
+       {"clientId", "client_id", "name", "userName", "user_name", "address", "id"})
     if (const auto f = body.fields().find(name);
         f != body.fields().end() && !f->second.string_value().empty())
-      return clean(f->second.string_value().substr(0, subject_bytes_max));
+      return f->second.string_value();
   return {};
 }
 
 }  // namespace
 
 void audit_log::add(const request& r, int status, int64_t now_ms) {
-  const std::string subject = subject_of(r);
+  const std::string subject = cut(subject_of(r)), path = cut(r.path);
   log::info("changed_by_api", {{"key", r.by.key},
                                {"address", r.by.address},
                                {"method", r.method},
-                               {"path", r.path},
+                               {"path", path},
                                {"status", status},
                                {"subject", subject}});
   AuditEntry e;
@@ -35,7 +41,7 @@ void audit_log::add(const request& r, int status, int64_t now_ms) {
   e.set_key(clean(r.by.key));
   e.set_address(r.by.address);
   e.set_method(clean(r.method));
-  e.set_path(clean(r.path));
+  e.set_path(path);
   e.set_subject(subject);
   e.set_status(static_cast<uint32_t>(status));
   const std::lock_guard lock(mutex_);

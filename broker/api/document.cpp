@@ -87,7 +87,7 @@ const std::vector<shape>& shapes() {
       {"POST /api/v1/traces", "Starts a trace.", "", d(TraceRequest()), d(Trace()), 201},
       {"GET /api/v1/traces", "The traces.", "", nullptr, d(Traces())},
       {"GET /api/v1/traces/{id}/events", "What a trace has seen.",
-       "after:number max:number wait:text", nullptr, d(TraceEvents())},
+       "after:position max:number wait:text", nullptr, d(TraceEvents())},
       {"DELETE /api/v1/traces/{id}", "Ends a trace.", "", nullptr, d(Done())},
       {"GET /api/v1/clients", "The clients of all nodes.",
        "prefix:text contains:text userName:text listener:text address:text connected:truth "
@@ -272,7 +272,9 @@ std::string parameters_of(const router::route_info& r, std::string_view query) {
     if (required) one.pop_back();
     const std::string type = one.substr(one.find(':') + 1);
     add(parameter(one.substr(0, one.find(':')), "query", required,
-                  type == "number"  ? R"({"type":"integer","minimum":1,"maximum":1000})"
+                  type == "number" ? R"({"type":"integer","minimum":1,"maximum":1000})"
+                  : type == "position"
+                      ? R"({"type":"integer","minimum":0,"maximum":9007199254740992})"
                   : type == "truth" ? R"({"type":"boolean"})"
                                     : R"({"type":"string"})"));
   }

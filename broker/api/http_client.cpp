@@ -6,12 +6,12 @@
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/beast/core/flat_buffer.hpp>
-#include <boost/beast/http/parser.hpp>
 #include <boost/beast/http/read.hpp>
 #include <boost/beast/http/string_body.hpp>
 #include <boost/beast/http/write.hpp>
 
 #include "base/host_port.hpp"
+#include "broker/api/http_parser.hpp"
 #include "broker/api/http_stream.hpp"
 #include "net/tls_context.hpp"
 
@@ -103,7 +103,7 @@ struct exchange {
   http_stream stream;
   beast::flat_buffer buffer;
   http::request<http::string_body> request;
-  http::response_parser<http::string_body> parser;
+  http_parser<false> parser;
   beast::error_code failed;
 };
 

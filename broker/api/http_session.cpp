@@ -196,9 +196,11 @@ void http_session::on_parse_error(error_code ec) {
         413, "the body is over " + std::to_string(host_->limits().body_bytes_max()) + " bytes",
         "http.body_bytes_max"));
   if (ec == http::error::header_limit || ec == http::error::buffer_overflow)
-    return write(error_response(
-        431, "the header is over " + std::to_string(host_->limits().header_bytes_max()) + " bytes",
-        "http.header_bytes_max"));
+    return write(error_response(431,
+                                "the header is over " +
+                                    std::to_string(host_->limits().header_bytes_max()) +
+                                    " bytes, or one field over 64 KiB",
+                                "http.header_bytes_max"));
   const bool malformed =
       ec.category() == http::make_error_code(http::error::bad_method).category() &&
       ec != http::error::end_of_stream && ec != http::error::partial_message;

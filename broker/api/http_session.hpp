@@ -9,7 +9,6 @@
 #include <boost/asio/steady_timer.hpp>
 #include <boost/beast/core/flat_buffer.hpp>
 #include <boost/beast/http/message_generator.hpp>
-#include <boost/beast/http/parser.hpp>
 #include <boost/beast/http/string_body.hpp>
 #include <chrono>
 #include <memory>
@@ -17,6 +16,7 @@
 #include <string>
 
 #include "broker/api/gate.hpp"
+#include "broker/api/http_parser.hpp"
 #include "broker/api/http_server.hpp"
 #include "broker/api/http_stream.hpp"
 #include "net/tls_context.hpp"
@@ -84,7 +84,7 @@ class http_session : public std::enable_shared_from_this<http_session> {
   http_stream stream_;
   boost::asio::steady_timer next_look_;  // for a client with TLS that hangs up
   boost::beast::flat_buffer buffer_;
-  std::optional<boost::beast::http::request_parser<boost::beast::http::string_body>> parser_;
+  std::optional<http_parser<true>> parser_;
   request request_;
   std::shared_ptr<std::function<void()>> on_hang_up_;  // of the request at work
   std::chrono::steady_clock::time_point waits_since_;

@@ -180,6 +180,9 @@ TEST_F(HttpServerTest, BoundsHaveTheirAnswers) {
             "HTTP/1.1 413");
   EXPECT_EQ(ask("GET /hello HTTP/1.1\r\nX: " + std::string(2000, 'x') + "\r\n\r\n"),
             "HTTP/1.1 431");
+  EXPECT_EQ(ask("POST /echo HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n0\r\nX: " +
+                std::string(65'600, 'x') + "\r\n\r\n"),
+            "HTTP/1.1 431");
   EXPECT_EQ(ask("\x16\x03\x01 not http\r\n\r\n"), "HTTP/1.1 400");
   EXPECT_EQ(ask("GET hello HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"), "HTTP/1.1 400");
   EXPECT_EQ(ask("GET /hello?%4 HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"), "HTTP/1.1 400");

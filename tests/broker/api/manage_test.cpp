@@ -72,6 +72,7 @@ TEST(AuditLog, TellsTheNewestFirstAndNoQuery) {
   request r{.method = "DELETE", .path = "/api/v1/clients/lamp", .raw_query = "token=secret"};
   r.by = {.key = "ops", .is = role::operator_, .address = "10.0.0.5"};
   log.add(r, 200, 5);
+  r.method = "POST";
   r.path = "/api/v1/reload";
   r.body = R"({"name": "ann", "secret": "secret"})";
   log.add(r, 422, 6);
@@ -85,6 +86,20 @@ TEST(AuditLog, TellsTheNewestFirstAndNoQuery) {
   EXPECT_EQ(shown.SerializeAsString().find("secret"), std::string::npos);
   for (size_t i = 0; i < audit_log::entries_max; ++i) log.add(r, 200, 7);
   EXPECT_EQ(log.show().changes_size(), static_cast<int>(audit_log::entries_max));
+}
+
+TEST(AuditLog, TheCallerCanNeitherHideNorInventTheSubject) {
+  audit_log log;
+  log.add({.method = "POST",
+           .path = std::string(9000, 'p'),
+           .body = R"({"user_name": "ann"})" + std::string(20'000, ' ')},
+          201, 5);
+  log.add({.method = "DELETE", .path = "/", .query = {{"filter", "#"}}, .body = R"({"name": "x"})"},
+          200, 6);
+  const Audit shown = log.show();
+  EXPECT_EQ(shown.changes(0).subject(), "#");
+  EXPECT_EQ(shown.changes(1).subject(), "ann");
+  EXPECT_LT(shown.changes(1).path().size(), 1000u);
 }
 
 TEST(CrossSite, OnlyPagesOfKnownOriginsCountAsOwn) {
