@@ -108,9 +108,12 @@ std::optional<catalog::Right> read_right(const exchange& x) {
 
 // Takes the former right for the topic away, and adds the new one if there is one.
 void change_permission(const exchange_ptr& x, const std::optional<catalog::Right>& wanted) {
-  with_identity(x, "Identity", "Identity", [x, wanted](User& u) {
+  const std::string filter = (*x)["Topic"];
+  if (filter.starts_with('$') || !access::rights(x->keys->role(), {}).may_subscribe(filter).allowed)
+    return x->refuse({400, "PermissionCheckFailed",
+                      '"' + filter + "\" is not a topic filter below one of product.topics"});
+  with_identity(x, "Identity", "Identity", [x, wanted, filter](User& u) {
     if (!is_of_client(u) && u.secret().empty()) return refuse_unknown(*x, u);
-    const std::string filter = (*x)["Topic"];
     auto& all = *u.mutable_topics();
     all.erase(std::remove_if(all.begin(), all.end(),
                              [&](const catalog::Right& r) { return r.filter() == filter; }),
@@ -125,10 +128,6 @@ void set_permission(const exchange_ptr& x) {
   if (!wanted)
     return x->refuse(
         wrong_parameter("PermitAction is PUB, SUB or PUB_SUB, and Effect is ALLOW or DENY"));
-  const std::string& filter = wanted->filter();
-  if (filter.starts_with('$') || !access::rights(x->keys->role(), {}).may_subscribe(filter).allowed)
-    return x->refuse({400, "PermissionCheckFailed",
-                      '"' + filter + "\" is not a topic filter below one of product.topics"});
   change_permission(x, wanted);
 }
 

@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <cstdlib>
 #include <ctime>
+#include <set>
 
 #include "base/crypto.hpp"
 #include "broker/access/product_keys.hpp"
@@ -152,6 +153,9 @@ std::optional<fault> check(const call& c, const api::request& r, std::string_vie
   if (is_3)
     if (const auto name = unsigned_header(c))
       return fault{400, "IncompleteSignature", "the header " + *name + " is not signed"};
+  // The text to sign has each header as often as it is named.
+  if (std::set(c.signed_headers.begin(), c.signed_headers.end()).size() < c.signed_headers.size())
+    return fault{400, "IncompleteSignature", "SignedHeaders names a header twice"};
   const auto date = parse_date(c.date);
   if (!date || std::abs(*date - now_ms) > clock_difference_ms_max)
     return fault{

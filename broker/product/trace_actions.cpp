@@ -78,7 +78,8 @@ void trace_device(const exchange_ptr& x) {
     api::from_answer(body, all);
     DeviceTrace out;
     for (const auto& e : all.events())
-      if (w.has(e.at_ms()) && e.what() != "messages_dropped") fill(e, *out.add_device_info_list());
+      if (w.has(e.at_ms()) && e.what() != "messages_dropped" && e.what() != "session_ended")
+        fill(e, *out.add_device_info_list());
     w.cut(out, *out.mutable_device_info_list());
     x->answer(out);
   });

@@ -132,6 +132,10 @@ TEST(Signature, WhatIsMissingOrTooOldIsTold) {
   r.headers["authorization"] =
       "ACS3-HMAC-SHA256 Credential=LTAI5tTestKeyId,SignedHeaders=host,Signature=00";
   EXPECT_EQ(checked(r), "IncompleteSignature");
+  r = good;
+  std::string& names = r.headers["authorization"];
+  names.insert(names.find("host;"), "host;");
+  EXPECT_EQ(checked(r), "IncompleteSignature");
 }
 
 TEST(Nonces, ARequestCountsOnce) {
