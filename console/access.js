@@ -76,7 +76,7 @@ export async function user(page, name) {
   const rights = el('section'), said = el('p', {role: 'status'});
   const change = async (topics, done) => {
     const now = await get(path`/api/v1/users/${name}`);
-    await call('POST', '/api/v1/users', {...now, topics: topics(now.topics ?? [])});
+    await call('POST', '/api/v1/users', {...now, topics: topics(now.topics ?? [], now)});
     fill(said, done);
     page.refresh();
   };
@@ -86,9 +86,9 @@ export async function user(page, name) {
     const question = t.deny ? `Lift the denial of ${t.filter}? Then ${name} may do there what its other rights allow.`
       : `Take "${what_of(t)}" to ${t.filter} away from ${name}?`;
     if (!await sure(question, verb(t))) return;
-    await change((all) => {
+    await change((all, {signMode}) => {
       const left = all.filter((other) => !same(other, t));
-      return left.length ? left : [nothing];
+      return left.length || signMode ? left : [nothing];  // a custom identity has no role
     }, t.deny ? `${t.filter} is not denied to ${name} any more.` : `${name} may not ${what_of(t)} to ${t.filter} any more.`)
       .catch((e) => fill(said, text(`${e.message}. ${e.hint ?? ''}`)));
   };

@@ -16,7 +16,7 @@ function put(into, parts) {
 
 function set(element, attributes) {
   for (const [name, value] of Object.entries(attributes)) {
-    if (name.startsWith('on')) element.addEventListener(name.slice(2), value);
+    if (name.startsWith('on')) element[name] = value;
     else if (value === true) element.setAttribute(name, '');
     else if (value !== false && value !== undefined) element.setAttribute(name, value);
   }
@@ -41,7 +41,10 @@ const label = (e) => e.getAttribute('aria-label') ?? e.getAttribute('href') ?? e
 // with the same label, so that people can use a page while its numbers change.
 export function fill(place, ...parts) {
   const next = put(place.cloneNode(false), parts);
-  if (place.isEqualNode(next)) return;
+  if (place.isEqualNode(next)) {  // but a button may do something else now
+    const buttons = next.querySelectorAll('button');
+    return place.querySelectorAll('button').forEach((b, i) => { b.onclick = buttons[i].onclick; });
+  }
   const focused = place.contains(document.activeElement) && label(document.activeElement);
   place.replaceChildren(...next.childNodes);
   if (!focused) return;

@@ -54,13 +54,21 @@ const body = (d) => (d.body === undefined ? el('span.hint', 'not text') : text(d
 export async function rule(page, id) {
   const here = path`/api/v1/rules/${id}`, letters_route = '/api/v1/rules/{id}/dead-letters';
   const [now, letters, said] = [el('section'), el('section'), el('p', {role: 'status'})];
-  const act = (method, where, done) => async () => {
-    await call(method, where).then((answer) => fill(said, `${count(answer.count, 'message')} ${done}.`),
+  const act = (send, done) => async () => {
+    await send().then((n) => fill(said, `${count(n, 'message')} ${done}.`),
       (e) => fill(said, text(`${e.message}. ${e.hint ?? ''}`)));
     page.refresh();
   };
-  const retry = act('POST', `${here}/dead-letters/retry`, 'tried again');
-  const remove = act('DELETE', `${here}/dead-letters`, 'deleted');
+  // Only as many as there are now: those that fail again come back to the list.
+  const retry = act(async () => {
+    const all = (await get(here)).deadLettersKept ?? 0;
+    let tried = 0;
+    for (let n = 1; n && tried < all; tried += n) {
+      n = (await call('POST', `${here}/dead-letters/retry?max=${Math.min(all - tried, 1000)}`)).count ?? 0;
+    }
+    return tried;
+  }, 'tried again');
+  const remove = act(async () => (await call('DELETE', `${here}/dead-letters`)).count, 'deleted');
   const ask_and_remove = async () => {
     if (await sure(`Delete all dead letters of ${id}?`, 'Delete')) await remove();
   };

@@ -9,7 +9,10 @@ function draw_retained(place, filter, kept, refresh) {
   const all = kept.messages ?? [];
   const remove = async () => {
     if (!await sure(`Delete the retained messages of ${filter}, at every node?`, 'Delete')) return;
-    await call('DELETE', `/api/v1/retained?${new URLSearchParams({filter})}`);
+    let from = '';
+    do {
+      from = (await call('DELETE', `/api/v1/retained?${new URLSearchParams({filter, from, max: 1000})}`)).next;
+    } while (from);
     refresh();
   };
   fill(place, el('h2', 'Retained messages'), all.length ? [
