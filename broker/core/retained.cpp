@@ -36,13 +36,14 @@ void retained::toggle(const mqtt::message& m) {
   copies_->sums[slot] ^= stable_hash(m.topic()) ^ m.stamp() * 0x9e3779b97f4a7c15ull;
 }
 
-const mqtt::message* retained::find(std::string_view topic) const {
-  const auto it = by_topic_.find(topic);
-  return it == by_topic_.end() ? nullptr : &**it;
+bool retained::is_last(const mqtt::message& m) const {
+  const auto it = by_topic_.find(m.topic());
+  if (it != by_topic_.end()) return (*it)->payload() == m.payload();
+  return m.payload().empty() && stamp_of(m.topic()) != 0;
 }
 
 uint64_t retained::stamp_of(std::string_view topic) const {
-  if (const mqtt::message* m = find(topic)) return m->stamp();
+  if (const auto it = by_topic_.find(topic); it != by_topic_.end()) return (*it)->stamp();
   const auto it = copies_->removed.find(std::string(topic));
   return it == copies_->removed.end() ? 0 : it->second;
 }

@@ -65,7 +65,8 @@ class retained {
   // -- in a cluster, where every node has all retained messages --
   // From now on it remembers what was removed, and has sums that tell whether two nodes agree.
   void compare_with_others() { copies_ = std::make_unique<copies>(); }
-  const mqtt::message* find(std::string_view topic) const;  // null: none
+  // Whether the topic's last retained message had this payload, which may be the empty one.
+  bool is_last(const mqtt::message& m) const;
   // The stamp of the topic's message or of its removal; 0: none.
   uint64_t stamp_of(std::string_view topic) const;
   // One for each slot (base/stable_hash.hpp).

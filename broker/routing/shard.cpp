@@ -84,8 +84,7 @@ shard::behavior_type shard::make_behavior() {
           },
           [this](const hand_over_delayed& h) { on(h); },
           [this](const look_for_will& l) {
-            const mqtt::message* kept = retained_.messages().find(l.will->topic());
-            if (kept && kept->payload() == l.will->payload())
+            if (retained_.messages().is_last(*l.will))
               send(l.who, disconnect_client{.code = reason::unspecified_error,
                                             .why = "its will was published during a split, so it "
                                                    "has to connect again"});

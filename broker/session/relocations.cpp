@@ -7,6 +7,7 @@
 #include "broker/moving/session_side.hpp"
 #include "broker/session/handshake.hpp"
 #include "broker/session/registry.hpp"
+#include "broker/session/wills.hpp"
 
 namespace dunlin {
 
@@ -185,9 +186,10 @@ void relocations::admit(const std::string& client_id, registry_side::outcome how
       send(n, moving::make_step(client_id, proto::Transfer::GONE));
   // The session has come without its former will, which may not have been due yet.
   const auto& will = o.request->last_will;
-  if (will && will->delay_s > 0 && registry_.find(client_id))
-    if (const auto keeper = peers_.who(peers_.one_for(client_key(client_id))))
-      registry_.send(keeper, keep_will{client_id, std::make_shared<const core::will>(*will), true});
+  if (!will || will->delay_s == 0 || !registry_.find(client_id)) return;
+  const auto keeper = peers_.who(peers_.one_for(client_key(client_id)));
+  auto kept = for_keeper(registry_.node().in_force(), {client_id, o.request->user_name}, *will);
+  if (keeper && kept) registry_.send(keeper, keep_will{client_id, std::move(kept), true});
 }
 
 void relocations::connect_again(const std::string& client_id) {

@@ -9,16 +9,16 @@
 #include "broker/routing/stamps.hpp"
 #include "broker/session/client_host.hpp"
 #include "broker/session/epoch.hpp"
-#include "broker/session/topic_rules.hpp"
 
 namespace dunlin {
 namespace {
 
 // The will under the topic that subscribers see. Null: the rules for topics refuse it.
-mqtt::message_ptr as_published(session_base& s, mqtt::message_ptr msg, uint32_t& delay_s) {
+mqtt::message_ptr as_published(const settings& s, const core::topic_user& who,
+                               mqtt::message_ptr msg, uint32_t& delay_s) {
   std::string_view topic = msg->topic();
-  if (!has_topic_rules(topic, s.node().in_force())) return msg;
-  if (is_error(change_topic(s.node().in_force(), s.user(), topic, delay_s))) return {};
+  if (!has_topic_rules(topic, s)) return msg;
+  if (is_error(change_topic(s, who, topic, delay_s))) return {};
   return topic == msg->topic() ? msg : msg->under(topic);
 }
 
@@ -26,7 +26,8 @@ mqtt::message_ptr as_published(session_base& s, mqtt::message_ptr msg, uint32_t&
 void look_whether_retained(client_host& s) {
   if (!s.connection() || !s.connects().says_it_is_here()) return;
   uint32_t delay_s = 0;
-  mqtt::message_ptr will = as_published(s, s.state().last_will().msg, delay_s);
+  mqtt::message_ptr will =
+      as_published(s.node().in_force(), s.user(), s.state().last_will().msg, delay_s);
   if (!will || !will->retain()) return;
   const shard_actor& shard = s.node().shards[s.node().shard_of(will->topic())];
   s.send(shard, look_for_will{std::move(will), caf::actor_cast<session_actor>(&s)});
@@ -37,7 +38,8 @@ void look_whether_retained(client_host& s) {
 void publish_will(session_base& s) {
   node_context& node = s.node();
   uint32_t delay_s = 0;
-  mqtt::message_ptr msg = as_published(s, s.state().take_will(s.home().now_ms()), delay_s);
+  mqtt::message_ptr msg =
+      as_published(s.node().in_force(), s.user(), s.state().take_will(s.home().now_ms()), delay_s);
   share_will(s);
   if (!msg) {
     s.home().count().published.add();
@@ -90,6 +92,14 @@ void drop_will(session_base& s) {
   share_will(s);
 }
 
+std::shared_ptr<const core::will> for_keeper(const settings& s, const core::topic_user& who,
+                                             core::will w) {
+  uint32_t delay_s = 0;
+  w.msg = as_published(s, who, std::move(w.msg), delay_s);
+  w.delay_s += std::min(delay_s, ~0u - w.delay_s);
+  return w.msg ? std::make_shared<const core::will>(std::move(w)) : nullptr;
+}
+
 void share_will(session_base& s) {
   node_context& node = s.node();
   if (!node.clustered && !node.disk) return;
@@ -98,7 +108,7 @@ void share_will(session_base& s) {
     core::will copy = s.state().last_will();
     copy.delay_s = std::min(copy.delay_s, s.state().expiry_s());  // it is due when the session ends
     copy.epoch = s.connects().epoch();
-    w.what = std::make_shared<const core::will>(std::move(copy));
+    w.what = for_keeper(node.in_force(), s.user(), std::move(copy));
   }
   s.send(node.registry_for(s.client_id()), std::move(w));
 }

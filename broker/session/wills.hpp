@@ -5,6 +5,10 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
+
+#include "broker/core/session_state.hpp"
+#include "broker/session/topic_rules.hpp"
 
 namespace dunlin {
 
@@ -20,6 +24,10 @@ void publish_due_will(session_base& s);
 void take_will_answer(client_host& s, uint32_t question);
 // The client does not want it to be published any more.
 void drop_will(session_base& s);
+// The will as it is published, with its topic rewritten: its keeper does not know the client. Null:
+// the topic is refused.
+std::shared_ptr<const core::will> for_keeper(const settings& s, const core::topic_user& who,
+                                             core::will w);
 // Gives the will to the disk and to another node, or tells them that there is none any more.
 void share_will(session_base& s);
 

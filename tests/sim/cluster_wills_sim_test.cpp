@@ -273,6 +273,18 @@ TEST_F(ClusterWillsSim, AClientWhoseNodeDiedAndThatHasComeBackForAMomentIsNotLos
   EXPECT_EQ(count(watcher, "gone"), 1u) << "of the other one";
 }
 
+TEST_F(ClusterWillsSim, TheRulesForTopicsHoldForTheWillOfADeadNode) {
+  connect_options o = device();
+  o.will->topic = "$delayed/10/state";
+  nodes& n = start();
+  come(n.make_client("c"), 0, o);
+  n.kill(0);
+  n.advance(8000);
+  EXPECT_EQ(state(), "here");
+  n.advance(5000);
+  EXPECT_EQ(state(), "gone");
+}
+
 // The new node asks for the session, and gives up. The old one reads the question when it goes on.
 TEST_F(ClusterWillsSim, AQuestionThatHasWaitedInASocketPublishesNoWill) {
   for (const bool persistent : {false, true})
@@ -407,19 +419,22 @@ TEST_F(ClusterWillsSim, AClientThatMovesWhileTheKeeperOfItsWillIsCutOffIsNotLost
 
 // The keeper of the will cannot know. The client's node finds the will when the split is over.
 TEST_F(ClusterWillsSim, AClientThatMovesAsASplitBeginsIsNotShownAsLostForGood) {
-  for (const size_t alone : {1, 2}) {
-    nodes& n = start();
-    const size_t next = 3 - alone;
-    client& c = n.make_client("c");
-    come(c, 0, device());
-    for (const size_t other : {size_t{0}, next}) n.cut(alone, other);
-    come(c, next, device());
-    n.advance(80'000);
-    for (const size_t other : {size_t{0}, next}) n.heal(alone, other);
-    n.advance(15'000);
-    if (!c.open()) come(c, next, device());
-    EXPECT_EQ(state(), "here") << alone;
-  }
+  for (const size_t alone : {1, 2})
+    for (const std::string_view payload : {"gone", ""}) {
+      connect_options o = device();
+      o.will->payload = payload;
+      nodes& n = start();
+      const size_t next = 3 - alone;
+      client& c = n.make_client("c");
+      come(c, 0, o);
+      for (const size_t other : {size_t{0}, next}) n.cut(alone, other);
+      come(c, next, o);
+      n.advance(80'000);
+      for (const size_t other : {size_t{0}, next}) n.heal(alone, other);
+      n.advance(15'000);
+      if (!c.open()) come(c, next, o);
+      EXPECT_EQ(state(), "here") << alone << payload;
+    }
 }
 
 TEST_F(ClusterWillsSim, AfterASplitAClientStaysConnectedUnlessItsWillHasReplacedItsWord) {
