@@ -183,6 +183,36 @@ def test_a_right_is_taken_away(node, page, tmp_path):
     assert installer.publish_acked("home/hall", "open") < 0x80
 
 
+def test_all_retained_messages_of_the_last_search_are_deleted(node, page):
+    app = Wire.open(node.port, "keeper", 5, **APP)
+    for n in range(1100):
+        app.publish(f"shelf/{n}", "x", retain=True)
+    app.publish_acked("shelf/last", "x", retain=True)
+    page.click("Topics")
+    for text in ("shelf/#", "shelf/+"):  # they find the same
+        page.write("Topic", text)
+        page.press("Enter")
+        page.see("shelf/0")
+
+    def asks_about_the_last():
+        page.click("Delete them")
+        asked = page.text()
+        page.click("Delete" if "of shelf/+" in asked else "Cancel")
+        return "of shelf/+" in asked
+
+    wait_until(asks_about_the_last, 10, "the button knows the last search")
+    page.see("None.")
+
+
+def test_a_custom_identity_gets_no_denial_with_its_last_right(node, page):
+    user = {"name": "meter", "secret": "pw", "signMode": "origin", "topics": [{"filter": "m/#"}]}
+    assert node.api.call("POST", "/api/v1/users", user)[0] == 201
+    for name in ("Access", "meter", "Take away: publish and subscribe to m/#", "Take away"):
+        page.click(name)
+    page.see("meter may not")
+    assert "filter" not in node.api.get("/api/v1/users/meter")[1]
+
+
 def test_a_denial_is_lifted(node, page):
     rights = [{"filter": "home/#"}, {"filter": "home/safe", "deny": "all"}]
     user = {"name": "guest", "secret": "pw", "anyClientId": True, "topics": rights}

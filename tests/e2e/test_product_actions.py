@@ -12,7 +12,8 @@ from alibabacloud_onsmqtt20200420.client import Client
 from alibabacloud_tea_openapi.models import Config
 from kit import wire
 from kit.amqp import Amqp
-from kit.node import free_ports
+from kit.api import Api
+from kit.node import free_ports, wait_until
 from kit.operator import reload, rewrite
 from kit.wire import Wire
 from Tea.exceptions import TeaException
@@ -175,6 +176,34 @@ def test_an_identity_has_its_sign_mode_and_no_right_but_its_own(node):
     permit(node, "plain", "home/#")
     client.expect_closed()
     assert comes_in(node, "c", "plain", "s").subscribe("home/a", 1) == 1
+
+
+def test_a_key_does_not_lift_a_denial_outside_its_topics(node):
+    entry = {"clientId": "meter", "topics": [{"filter": "factory/safe", "deny": "all"}]}
+    assert node.api.call("POST", "/api/v1/identities", entry)[0] == 201
+    denial = {"identity": "meter", "identity_type": "CLIENT", "topic": "factory/safe"}
+    assert act(node, "delete_custom_auth_permission", **denial) == "PermissionCheckFailed"
+    assert "factory/safe" in node.api.get("/api/v1/identities/meter")[1]
+
+
+def test_the_end_of_a_session_is_no_second_disconnect(node):
+    login = {"user": f"Signature|{KEY}|{INSTANCE}", "password": sign("lamp", SECRET)}
+    Wire.open(node.port, "lamp", 5, props={"session_expiry": 1}, **login).disconnect()
+    wait_until(lambda: "session_ended" in node.api.get("/api/v1/clients/lamp/events")[1], 10, "it ends")
+    window = {"begin_time": 0, "end_time": in_an_hour(), "page_size": 9, "current_page": 1}
+    assert act(node, "query_mqtt_trace_device", client_id="lamp", **window).total == 2
+
+
+def test_a_header_field_of_over_64_kib_is_refused(node):
+    port = int(node.config["product"]["address"].split(":")[1])
+    status, text = Api(port).call("GET", "/", headers={"X": "a" * 70_000})
+    assert (status, json.loads(text)["Code"]) == (413, "RequestEntityTooLarge")
+
+
+def test_an_sdk_at_the_port_of_the_api_hears_where_to_go(node):
+    sdk = Client(Config(KEY, SECRET, endpoint=f"127.0.0.1:{node.http_port}", protocol="http"))
+    with pytest.raises(TeaException, match=r"product\.address"):
+        sdk.list_instances(models.ListInstancesRequest())
 
 
 def test_a_client_id_has_a_secret_and_rights_of_its_own(node):
