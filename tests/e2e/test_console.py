@@ -105,6 +105,7 @@ def test_why_a_lamp_missed_messages(node, page, tmp_path):
 def test_a_trace_runs_while_one_looks(node, page):
     door = Wire.open(node.port, "door", 5, **APP)
     page.run("location.hash = '#/clients/door'")
+    page.see("Its session")  # it comes later, above the button, which moves
     page.click("Watch what it sends and gets")
     page.see("Stop")
     door.publish_acked("home/door", "open")

@@ -177,7 +177,7 @@ def test_a_service_checks_the_hashes_of_emqx(make_node):
     service = OldHashes()
     url = f"http://127.0.0.1:{service.server_port}/"
     node = make_node({"access": {"anonymous": False, "http": {"url": url}}})
-    assert log_in(node, None, "secret", client_id="lamp1")[1] == 0
+    assert log_in(node, None, "secret", client_id="lamp1")[1] == 0x86
     assert log_in(node, "any", "secret", 4, client_id="lamp1")[1] == 0
     assert log_in(node, "any", "secret", client_id="lamp2")[1] == 0x86
     service.shutdown()
