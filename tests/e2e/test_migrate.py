@@ -184,7 +184,9 @@ def test_a_service_checks_the_hashes_of_emqx(make_node):
 
 
 def test_the_first_rewriting_decides_and_rights_are_for_the_new_topic(make_node):
-    rules = [{"filter": "up/#", "regex": "^up/(.+)$", "to": f"{to}/%u/$1"} for to in ("devices", "x")]
+    rules = [
+        {"filter": "up/#", "regex": "^up/(.+)$", "to": f"{to}/%u/$1"} for to in ("devices", "x")
+    ]
     topics = {"rewrite": rules, "auto_subscribe": [{"filter": "devices/%u/%c", "qos": 1}]}
     node = make_node({**yaml.safe_load(block("access:")), "topics": topics})
     lamp = Wire.open(node.port, "hall", 5, user="lamp1", password="SECRET")
@@ -196,7 +198,11 @@ def test_the_first_rewriting_decides_and_rights_are_for_the_new_topic(make_node)
 def test_websocket_tls_with_certificates_of_clients(make_node, tmp_path):
     ca, (port,) = Authority(tmp_path), free_ports(1)
     server = ca.server()
-    tls = {"certificate": str(server.certificate), "key": str(server.key), "ca": str(ca.certificate)}
+    tls = {
+        "certificate": str(server.certificate),
+        "key": str(server.key),
+        "ca": str(ca.certificate),
+    }
     tls |= {"client_certificate": "required", "user_name_from": "cn"}
     node = make_node(yaml.safe_load(block("access:")), start=False)
     node.config["listeners"].append(

@@ -189,7 +189,9 @@ def test_a_key_does_not_lift_a_denial_outside_its_topics(node):
 def test_the_end_of_a_session_is_no_second_disconnect(node):
     login = {"user": f"Signature|{KEY}|{INSTANCE}", "password": sign("lamp", SECRET)}
     Wire.open(node.port, "lamp", 5, props={"session_expiry": 1}, **login).disconnect()
-    wait_until(lambda: "session_ended" in node.api.get("/api/v1/clients/lamp/events")[1], 10, "it ends")
+    wait_until(
+        lambda: "session_ended" in node.api.get("/api/v1/clients/lamp/events")[1], 10, "it ends"
+    )
     window = {"begin_time": 0, "end_time": in_an_hour(), "page_size": 9, "current_page": 1}
     assert act(node, "query_mqtt_trace_device", client_id="lamp", **window).total == 2
 
