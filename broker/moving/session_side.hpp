@@ -25,9 +25,10 @@ enum question : uint32_t {
   past_left = ~0u - 2,       // a shard has nothing more for a session that has ended or begun anew
   taken = ~0u - 3,           // the other node has what was sent
   lost_with_will = ~0u - 4,  // the client is at no other node: its will is published now
-  published_will = ~0u - 5,  // another node has published it, because this one seemed to be dead
+  published_will = ~0u - 5,  // another node has published it while this one stood still
   step_is_safe = ~0u - 6,    // a crash cannot lose one of the steps any more
   recheck_will = ~0u - 7,    // a split is over: the other side may have published the will
+  outdated_will = ~0u - 8,   // another node has published it while this one was cut off
 };
 
 core::copied_subscriptions subscriptions_of(const proto::Transfer& t);

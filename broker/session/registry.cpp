@@ -254,7 +254,9 @@ void registry::keep(const keep_will& w) {
   const registry_entry* e = find(w.client_id);
   if (!e) return;
   if (w.orphaned && w.what) return lost_->on(w);
-  if (w.orphaned) return send(e->who, subscribed{moving::published_will});
+  if (w.orphaned)
+    return send(e->who, subscribed{relocations_->has_just_stood_still() ? moving::published_will
+                                                                        : moving::outdated_will});
   if (!w.what) {
     if (const auto keeper = peers_->who(e->will_keeper)) send(keeper, w);
     e->will_keeper = registry_entry::no_will;

@@ -43,6 +43,7 @@ class relocations final : private moving::registry_side::effects {
   void compare(const learn& l);
   // Tells another node the client's last CONNECT here. The earlier one of two sessions gives way.
   void claim(const std::string& client_id, uint32_t peer) { side_.compare(client_id, peer); }
+  bool has_just_stood_still() const { return standstill_.has_just_ended(); }
   void node_has_joined() { standstill_.begin_to_watch(); }
   bool leaves(const std::string& client_id) const { return side_.leaves(client_id); }
 

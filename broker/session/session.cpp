@@ -154,7 +154,7 @@ void session::on(subscribed& s) {
     return;
   }
   if (s.token == moving::lost_with_will || s.token == moving::published_will ||
-      s.token == moving::recheck_will) {
+      s.token == moving::recheck_will || s.token == moving::outdated_will) {
     if (!moves()) take_will_answer(*this, s.token);
     return;
   }

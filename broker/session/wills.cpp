@@ -78,12 +78,14 @@ void take_will_answer(client_host& s, uint32_t question) {
     return;
   }
   if (question == moving::recheck_will) return look_whether_retained(s);
-  // A standstill was longer than this. So what was read since may have replaced the will, which
-  // then has to come once more, unless the client is elsewhere.
-  const bool replaced = s.connects().was_present_within(60, s.home().now_ms());
+  // What the client has said during a split, or what was read since a standstill, which was longer
+  // than 60 s, may have replaced the will. Then it comes once more, unless the client is elsewhere.
+  const bool replaced = question == moving::outdated_will
+                            ? s.connects().says_it_is_here()
+                            : s.connects().was_present_within(60, s.home().now_ms());
   if (!replaced) drop_will(s);
   s.disconnect(replaced ? departure::lost : departure::by_server, mqtt::reason::unspecified_error,
-               "its will was published while this node stood still, so it has to connect again");
+               "its will was published while this node was silent, so it has to connect again");
 }
 
 void drop_will(session_base& s) {

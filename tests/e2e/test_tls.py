@@ -236,11 +236,13 @@ def test_a_new_crl_is_used(make_node, ca, uid):
     wait_until(lambda: refused(port, context), 10, "the revoked certificate is refused")
 
 
-def test_session_is_resumed(node, ca, uid):
+def test_session_is_resumed(make_node, ca, uid):
+    # A node of its own: the other one may be reloading its certificates, which ends all tickets.
+    port = make_node(start=False).add_tls(ca.server(f"s{uid}")).start().tls_port
     context = ca.client_context(version=ssl.TLSVersion.TLSv1_2)
-    first = connect(TLS, context)
+    first = connect(port, context)
     Wire.open(None, f"{uid}a", 4, sock=first)
-    s = socket.create_connection(("127.0.0.1", TLS), timeout=10 * SLOW)
+    s = socket.create_connection(("127.0.0.1", port), timeout=10 * SLOW)
     again = context.wrap_socket(s, server_hostname="localhost", session=first.session)
     assert again.session_reused
     Wire.open(None, f"{uid}b", 4, sock=again)

@@ -7,6 +7,7 @@ import time
 import pytest
 
 from kit.clients import MosquittoSub, Paho, connect_properties, mosquitto_pub
+from kit.node import wait_until
 
 pytestmark = pytest.mark.dunlin
 
@@ -107,9 +108,9 @@ def test_the_bounds_of_delayed_messages_are_told(broker, uid):
         reasons = []
         p.client.on_publish = lambda c, u, mid, reason, properties: reasons.append(reason.value)
         p.publish("$delayed/soon/t", "x", 1)
-        for _ in range(6):
-            p.publish(f"$delayed/1/{uid}", "x", 1)
-        time.sleep(0.2)
+        for _ in range(6):  # at once, or a slow disk lets the first one become due
+            p.publish_soon(f"$delayed/1/{uid}", "x", 1)
+        wait_until(lambda: len(reasons) == 7, 10, "all are answered")
         assert reasons[0] == 0x90 and reasons[-1] == 0x97 and 0x97 not in reasons[:-1], reasons
         time.sleep(1.2)
         p.publish(f"$delayed/1/{uid}", "x", 1)

@@ -254,9 +254,27 @@ dunlin_library(
     ],
 ) for name in [
     "away_sim_test",
-    "cluster_wills_sim_test",
     "random_away_sim_test",
     "random_cluster_sim_test",
+]]
+
+dunlin_library(
+    name = "wills_fixture",
+    testonly = True,
+    hdrs = ["wills_fixture.hpp"],
+    deps = [
+        ":cluster_fixture",
+        ":time_of_day",
+    ],
+)
+
+[dunlin_test(
+    name = name,
+    size = "medium",
+    deps = [":wills_fixture"],
+) for name in [
+    "cluster_wills_sim_test",
+    "split_wills_sim_test",
 ]]
 
 dunlin_test(
@@ -294,5 +312,6 @@ dunlin_test(
     "drain_sim_test",
     "move_sim_test",
     "roaming_sim_test",
+    "split_wills_sim_test",
     "takeover_sim_test",
 ]]

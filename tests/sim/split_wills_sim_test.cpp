@@ -1,0 +1,177 @@
+// Devices with a will "gone" while the network between the nodes is cut.
+#include <string>
+#include <utility>
+
+#include "tests/sim/wills_fixture.hpp"
+
+namespace dunlin::sim {
+namespace {
+
+// The node goes on, and cannot ask the others before it has its network again.
+TEST_F(ClusterWillsSim, AClientThatHasLeftANodeWithoutNetworkIsNotLost) {
+  for (const bool clients_node_is_last : {false, true}) {
+    nodes& n = start();
+    client& watcher = n.connect(1, "watcher");
+    n.subscribe(watcher, "state");
+    client& c = n.make_client("c");
+    come(c, 0, device());
+    n.cut(0, 1), n.cut(0, 2);
+    n.advance(5000);
+    c.lose();
+    come(c, 1, device());
+    n.advance(5000);
+    n.heal(0, 2);
+    if (clients_node_is_last) n.advance(1500);
+    n.heal(0, 1);
+    n.advance(12'000);
+    EXPECT_TRUE(c.open());
+    EXPECT_EQ(count(watcher, "gone"), 0u);
+    EXPECT_EQ(state(), "here");
+  }
+}
+
+// The node forgets the others, and publishes the will.
+TEST_F(ClusterWillsSim, AClientThatHasLeftANodeWithoutNetworkForMinutesIsNotShownAsLost) {
+  for (const bool persistent : {false, true}) {
+    nodes& n = start();
+    client& c = n.make_client("c");
+    come(c, 0, device(true, persistent));
+    n.cut(0, 1), n.cut(0, 2);
+    n.advance(5000);
+    c.lose();
+    come(c, 1, device(true, persistent));
+    n.advance(90'000);
+    n.heal(0, 1), n.heal(0, 2);
+    n.advance(12'000);
+    EXPECT_EQ(state(), "here") << persistent;
+  }
+}
+
+TEST_F(ClusterWillsSim, AConnectThatItsClientHasGivenUpEndsNoConnectionAfterACut) {
+  for (const bool persistent : {false, true}) {
+    nodes& n = start();
+    client& c = n.make_client("c");
+    come(c, 2, device(true, persistent));
+    n.cut(0, 2);
+    client& attempt = n.make_client("c");
+    n.begin_connect(0, attempt, device(true, persistent));
+    n.advance(50);
+    attempt.lose();
+    n.advance(1400);
+    n.heal(0, 2);
+    n.advance(12'000);
+    EXPECT_TRUE(c.open()) << persistent;
+  }
+}
+
+// The node that keeps the will back is asked for the session, but the client has not come back.
+TEST_F(ClusterWillsSim, AConnectThatItsClientHasGivenUpDoesNotHideItsLoss) {
+  for (const auto& [persistent, ms] : {std::pair(false, 1300), {true, 1300}, {true, 300}}) {
+    nodes& n = start();
+    client& c = n.make_client("c");
+    come(c, 2, device(true, persistent));
+    n.cut(0, 2);
+    n.cut(1, 2);
+    client& attempt = n.make_client("c");
+    n.begin_connect(0, attempt, device(true, persistent));
+    n.advance(50);
+    attempt.lose();
+    c.lose();
+    n.advance(ms);
+    n.heal(0, 2);
+    n.heal(1, 2);
+    n.advance(12'000);
+    EXPECT_EQ(state(), "gone") << persistent;
+  }
+}
+
+// One of the two keeps the will, and publishes it when it has forgotten the others.
+TEST_F(ClusterWillsSim, AClientThatMovesWhileTheKeeperOfItsWillIsCutOffIsNotLost) {
+  for (const size_t alone : {1, 2}) {
+    nodes& n = start();
+    const size_t next = 3 - alone;
+    client& c = n.make_client("c");
+    come(c, 0, device());
+    for (const size_t other : {size_t{0}, next}) n.cut(alone, other);
+    n.advance(4000);
+    come(c, next, device());
+    n.advance(75'000);
+    for (const size_t other : {size_t{0}, next}) n.heal(alone, other);
+    n.advance(15'000);
+    EXPECT_EQ(state(), "here") << alone;
+  }
+}
+
+// The keeper of the will cannot know. The client's node finds the will when the split is over.
+TEST_F(ClusterWillsSim, AClientThatMovesAsASplitBeginsIsNotShownAsLostForGood) {
+  for (const size_t alone : {1, 2})
+    for (const std::string_view payload : {"gone", ""}) {
+      connect_options o = device();
+      o.will->payload = payload;
+      nodes& n = start();
+      const size_t next = 3 - alone;
+      client& c = n.make_client("c");
+      come(c, 0, o);
+      for (const size_t other : {size_t{0}, next}) n.cut(alone, other);
+      come(c, next, o);
+      n.advance(80'000);
+      for (const size_t other : {size_t{0}, next}) n.heal(alone, other);
+      n.advance(15'000);
+      if (!c.open()) come(c, next, o);
+      EXPECT_EQ(state(), "here") << alone << payload;
+    }
+}
+
+TEST_F(ClusterWillsSim, AClientThatIsLostUnnoticedInALongSplitIsNotShownAsOnline) {
+  nodes& n = start();
+  client& c = n.make_client("c");
+  come(c, 0, device());
+  n.cut(0, 1), n.cut(0, 2);
+  n.advance(80'000);
+  c.publish("state", "here", 1, true);
+  n.advance(70'000);
+  c.forget_connection();
+  n.heal(0, 1), n.heal(0, 2);
+  n.advance(15'000);
+  EXPECT_EQ(state(), "gone");
+}
+
+TEST_F(ClusterWillsSim, AfterASplitAClientStaysConnectedUnlessItsWillHasReplacedItsWord) {
+  for (const std::string_view last_word : {"here", "gone", ""}) {
+    nodes& n = start();
+    client& c = n.connect(0, "c", device());
+    client& other = n.connect(1, "other");
+    other.publish("state", "gone", 1, true);
+    n.run();
+    if (!last_word.empty()) c.publish("state", last_word, 1, true);
+    n.cut(0, 1), n.cut(0, 2);
+    n.advance(5000);
+    n.heal(0, 1), n.heal(0, 2);
+    n.advance(15'000);
+    EXPECT_TRUE(c.open()) << last_word;
+  }
+}
+
+TEST_F(ClusterWillsSim, AVisitToTheKeeperOfAWillInASplitDoesNotKeepItFromBeingPublished) {
+  for (const size_t visited : {1, 2}) {
+    nodes& n = start();
+    client& c = n.make_client("c");
+    come(c, 0, device());
+    for (const size_t other : {1, 2}) n.cut(0, other);
+    n.advance(4000);
+    c.forget_connection();
+    come(c, visited, device());
+    n.advance(1000);
+    c.forget_connection();
+    come(c, 0, device());
+    for (const size_t other : {1, 2}) n.heal(0, other);
+    n.advance(10'000);
+    ASSERT_TRUE(c.open());
+    n.kill(0);
+    n.advance(12'000);
+    EXPECT_EQ(state(), "gone") << visited;
+  }
+}
+
+}  // namespace
+}  // namespace dunlin::sim
