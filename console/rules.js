@@ -55,6 +55,7 @@ export async function rule(page, id) {
   const here = path`/api/v1/rules/${id}`, letters_route = '/api/v1/rules/{id}/dead-letters';
   const [now, letters, said] = [el('section'), el('section'), el('p', {role: 'status'})];
   const act = (send, done) => async () => {
+    fill(said, 'One moment.');
     await send().then((n) => fill(said, `${count(n, 'message')} ${done}.`),
       (e) => fill(said, text(`${e.message}. ${e.hint ?? ''}`)));
     page.refresh();

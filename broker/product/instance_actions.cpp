@@ -40,7 +40,8 @@ std::optional<tags> read_tags(const exchange& x) {
     out[x[name + ".Key"]] = x[name + ".Value"];
   }
   google::protobuf::ListValue list;
-  const bool is_json = x["Tags"].empty() || !api::from_json(x["Tags"], list);
+  const bool is_json =
+      x["Tags"].empty() ? !x.given.has("Tags.1.Key") : !api::from_json(x["Tags"], list);
   for (const auto& one : list.values()) {
     std::string key, value;
     for (const auto& [name, text] : one.struct_value().fields())

@@ -92,7 +92,7 @@ def test_clients_of_both_brokers_reach_each_other_while_they_move(make_node, tmp
         process.terminate()
 
 
-def test_a_join_that_starts_again_brings_the_old_retained_messages(make_node, old_port, tmp_path):
+def test_a_join_that_starts_again_swaps_retained_messages(make_node, old_port, tmp_path):
     node = make_node({})
     there, here = Wire.open(old_port, "there", 5), Wire.open(node.port, "here", 5)
     here.subscribe("home/#", 1)
@@ -103,8 +103,9 @@ def test_a_join_that_starts_again_brings_the_old_retained_messages(make_node, ol
     there.publish_acked("home/door", "does not cross")
     Wire.open(node.port, "lamp", 5).publish_acked("home/lamp", "new", retain=True)
     assert here.take().payload == b"new"
+    there.subscribe("home/lamp", 1, retain_handling=2)
     join = start_join(tmp_path, "again", old_port, node)
-    assert here.take().payload == b"old"
+    assert (here.take().payload, there.take().payload) == (b"old", b"new")
     join.terminate()
 
 

@@ -173,6 +173,7 @@ TEST_F(OpenApi, AMisspeltParameterIsNotLeftOut) {
   EXPECT_NE(r.body.find("did you mean Username?"), std::string::npos) << r.body;
   const auto of_another_action = call("ListGroupId", "InstanceId=inst&Tag=x");
   EXPECT_NE(of_another_action.body.find("did you mean Tags?"), std::string::npos);
+  EXPECT_EQ(call("ListGroupId", "InstanceId=inst&Tags.1.Key=x").status, 400);
   EXPECT_EQ(call("QueryToken", "InstanceId=inst&Token=x&OfANewerSdk=1").status, 200);
 }
 TEST_F(OpenApi, WhatIsWrongHasTheCodesOfTheProduct) {
