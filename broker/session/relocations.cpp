@@ -77,7 +77,8 @@ void relocations::push_all() {
     const registry_entry* e = registry_.find(client_id);
     if (!e || side_.leaves(client_id)) continue;
     if (takers.empty()) {
-      if (!pushes_patiently_) registry_.lose(*e);
+      // One that is still arriving takes its messages first.
+      if (!pushes_patiently_ && !side_.moves(client_id)) registry_.lose(*e);
       continue;
     }
     // The node that keeps the client's will gets the session too: it knows whether the client comes

@@ -355,6 +355,7 @@ def test_a_stop_says_what_it_loses(make_node, uid):
         assert publisher.publish_acked(f"{uid}/t", "x") == 0
     assert publisher.publish_acked(f"{uid}/kept", "x", retain=True) == 0
     publisher.disconnect()
+    wait_until(lambda: node.api.metrics()["dunlin_sessions", ()] == 1, 10, "its session has ended")
     node.stop()
     assert "memory_lost sessions=1 queued_messages=4 retained_messages=1 " in node.log(), node.log_tail()
 
