@@ -242,6 +242,18 @@ TEST_F(DrainSim, TheWillsOfNodesThatStopTogetherArePublished) {
   }
 }
 
+TEST_F(DrainSim, TheLastNodeStopsWhileSessionsArrive) {
+  for (uint64_t ms = 0; ms <= 200; ms += 10) {
+    nodes& n = start({1, 1});
+    for (int i = 0; i < 10; ++i) n.connect(0, "c" + std::to_string(i), persistent());
+    disconnect_clients(0);
+    for (const auto& r : n[0].dir().registries) caf::anon_send(r, hand_over_sessions{});
+    n.advance(ms);
+    n[1].dir().draining = true;
+    hand_over_rest(1);
+  }
+}
+
 TEST_F(DrainSim, NodesThatStopTogetherDoNotSendTheirClientsToEachOther) {
   start();
   const std::string first = announce_leaving(0);
