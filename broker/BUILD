@@ -6,7 +6,7 @@ dunlin_binary(
     visibility = ["//visibility:public"],
     deps = [
         "//broker/cli",
-        "//broker/node:serve",
+        "//broker/node",
         "//third_party:mimalloc",
     ],
 )

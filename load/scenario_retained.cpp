@@ -6,7 +6,7 @@
 namespace dunlin::load {
 namespace {
 
-void plan(const options& o, engine& e) {
+void plan_retained(const options& o, engine& e) {
   const std::string parent = o.topic + "/" + e.client_prefix() + "retained/";
   for (uint32_t i = 0; i < o.subscribers; ++i) {
     auto c = std::make_unique<client>();
@@ -29,7 +29,7 @@ void plan(const options& o, engine& e) {
 
 outcome run_retained(const options& o) {
   engine e(o, 1, 0);
-  plan(o, e);
+  plan_retained(o, e);
   outcome r;
   if (set_up(e, false, r)) {
     memory_use memory{"retained message"};

@@ -18,7 +18,6 @@
 namespace dunlin::load {
 namespace {
 
-constexpr size_t read_bytes = 256 << 10;
 constexpr uint64_t turn_max_ns = 5'000'000;  // a phase is noticed this soon
 constexpr uint64_t retry_ns = 100'000'000;   // --reconnect: after each lost connection
 

@@ -120,6 +120,7 @@ class worker {
   uint64_t next_top_up_ = 0;
   uint64_t arrived_ = 0;  // messages of the read at hand
   uint64_t next_ping_ = 0;
+  static constexpr size_t read_bytes = 256 << 10;
   std::string read_buffer_;
   uint64_t in_flight_ = 0;  // unacknowledged, of publishers still connected
   uint64_t acknowledged_ = 0;

@@ -14,8 +14,6 @@
 namespace dunlin::load {
 namespace {
 
-constexpr size_t read_bytes = 256 << 10;
-
 mqtt::frame frame_of(mqtt::packet_type type, std::string_view body) {
   return {type, 0, body, body.size() + 2};
 }

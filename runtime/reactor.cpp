@@ -23,6 +23,7 @@ reactor::reactor(caf::actor_system& system, uint32_t index, turn_clock::source n
 reactor::~reactor() {
   stop();
   drop_actors();
+  if (current_ == this) current_ = nullptr;  // after run_turn()
 }
 
 void reactor::start() {

@@ -7,13 +7,6 @@ package(default_visibility = [
 ])
 
 dunlin_library(
-    name = "ask_all",
-    srcs = ["ask_all.cpp"],
-    hdrs = ["ask_all.hpp"],
-    deps = [":provider"],
-)
-
-dunlin_library(
     name = "audit_log",
     srcs = ["audit_log.cpp"],
     hdrs = ["audit_log.hpp"],
@@ -22,69 +15,6 @@ dunlin_library(
         ":proto_json",
         "//base:log",
         "//proto:api",
-    ],
-)
-
-dunlin_library(
-    name = "client_messages",
-    srcs = ["client_messages.cpp"],
-    hdrs = ["client_messages.hpp"],
-    deps = [
-        ":proto_json",
-        "//broker/operate:client_query",
-        "//proto:api",
-    ],
-)
-
-dunlin_library(
-    name = "console",
-    srcs = ["console.cpp"],
-    hdrs = ["console.hpp"],
-    deps = [
-        ":route_table",
-        "//console:pages",
-    ],
-)
-
-dunlin_library(
-    name = "cross_site",
-    srcs = ["cross_site.cpp"],
-    hdrs = ["cross_site.hpp"],
-    deps = [
-        ":http",
-        "//proto:config",
-    ],
-)
-
-dunlin_library(
-    name = "document",
-    srcs = ["document.cpp"],
-    hdrs = ["document.hpp"],
-    deps = [
-        ":proto_json",
-        ":route_table",
-        "//base:version",
-        "//proto:api",
-        "//proto:catalog",
-        "//proto:commented",
-        "//proto:config",
-        "//third_party:protobuf",
-    ],
-)
-
-dunlin_library(
-    name = "gate",
-    srcs = ["gate.cpp"],
-    hdrs = ["gate.hpp"],
-    deps = [
-        ":http",
-        ":route_table",
-        "//base:crypto",
-        "//base:log",
-        "//broker/config:http_keys",
-        "//broker/config:value",
-        "//proto:config",
-        "//third_party:absl_status",
     ],
 )
 
@@ -130,8 +60,6 @@ dunlin_library(
     ],
     hdrs = ["http_server.hpp"],
     deps = [
-        ":cross_site",
-        ":gate",
         ":http_stream",
         ":proto_json",
         ":route_table",
@@ -154,27 +82,6 @@ dunlin_library(
     deps = [
         "//third_party:boost",
         "//third_party:openssl",
-    ],
-)
-
-dunlin_library(
-    name = "node_calls",
-    srcs = ["node_calls.cpp"],
-    hdrs = ["node_calls.hpp"],
-    deps = [
-        ":http",
-        ":proto_json",
-        "//proto:cluster",
-    ],
-)
-
-dunlin_library(
-    name = "parameters",
-    srcs = ["parameters.cpp"],
-    hdrs = ["parameters.hpp"],
-    deps = [
-        ":http",
-        "//broker/config:value",
     ],
 )
 
@@ -222,31 +129,44 @@ dunlin_library(
 )
 
 dunlin_library(
-    name = "role_watch",
-    srcs = ["role_watch.cpp"],
-    hdrs = ["role_watch.hpp"],
-    deps = [
-        ":proto_json",
-        ":provider",
-        ":route_table",
-        "//proto:api",
-        "//third_party:protobuf",
-    ],
-)
-
-dunlin_library(
     name = "route_table",
-    srcs = ["route_table.cpp"],
-    hdrs = ["route_table.hpp"],
+    srcs = [
+        "cross_site.cpp",
+        "document.cpp",
+        "gate.cpp",
+        "parameters.cpp",
+        "route_table.cpp",
+    ],
+    hdrs = [
+        "cross_site.hpp",
+        "document.hpp",
+        "gate.hpp",
+        "parameters.hpp",
+        "route_table.hpp",
+    ],
     deps = [
         ":http",
+        ":proto_json",
+        "//base:crypto",
         "//base:log",
+        "//base:version",
+        "//broker/config:http_keys",
+        "//broker/config:value",
+        "//proto:api",
+        "//proto:catalog",
+        "//proto:commented",
+        "//proto:config",
+        "//third_party:absl_status",
+        "//third_party:protobuf",
     ],
 )
 
 dunlin_library(
     name = "routes",
     srcs = [
+        "ask_all.cpp",
+        "client_messages.cpp",
+        "console.cpp",
         "handle_bans.cpp",
         "handle_catalog.cpp",
         "handle_client_events.cpp",
@@ -263,23 +183,29 @@ dunlin_library(
         "handle_rules.cpp",
         "handle_tokens.cpp",
         "handle_traces.cpp",
+        "node_calls.cpp",
+        "role_watch.cpp",
         "routes.cpp",
+        "trace_elsewhere.cpp",
+        "troubles.cpp",
     ],
     hdrs = [
+        "ask_all.hpp",
+        "client_messages.hpp",
+        "console.hpp",
         "describe.hpp",
         "handle_catalog.hpp",
+        "node_calls.hpp",
+        "role_watch.hpp",
         "routes.hpp",
+        "trace_elsewhere.hpp",
+        "troubles.hpp",
     ],
     deps = [
-        ":ask_all",
-        ":client_messages",
-        ":document",
-        ":parameters",
+        ":http",
         ":proto_json",
         ":provider",
         ":route_table",
-        ":trace_elsewhere",
-        ":troubles",
         "//base:crypto",
         "//base:utf8",
         "//base:version",
@@ -292,26 +218,12 @@ dunlin_library(
         "//broker/config:rule_json",
         "//broker/metrics:queue_metrics",
         "//broker/mqtt:topic",
+        "//broker/operate:client_query",
+        "//console:pages",
         "//proto:api",
+        "//proto:cluster",
         "//rules:mapping",
         "//rules:record",
+        "//third_party:protobuf",
     ],
-)
-
-dunlin_library(
-    name = "trace_elsewhere",
-    srcs = ["trace_elsewhere.cpp"],
-    hdrs = ["trace_elsewhere.hpp"],
-    deps = [
-        ":proto_json",
-        ":provider",
-        "//proto:api",
-    ],
-)
-
-dunlin_library(
-    name = "troubles",
-    srcs = ["troubles.cpp"],
-    hdrs = ["troubles.hpp"],
-    deps = ["//proto:api"],
 )

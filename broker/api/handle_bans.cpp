@@ -12,7 +12,7 @@ namespace {
 
 using guard::ban_kind;
 
-constexpr const char* form =
+constexpr const char* ban_form =
     R"(send {"clientId": "c1", "durationS": 3600, "reason": "..."}; or userName, or address)";
 constexpr double year_9999_ms = 253402300799000.0;
 
@@ -85,9 +85,10 @@ void list(const provider& p, const respond& done) {
 
 void add(const provider& p, const request& r, const respond& done) {
   Ban in;
-  if (const auto wrong = from_json(r.body, in)) return done(error_response(400, *wrong, form));
+  if (const auto wrong = from_json(r.body, in)) return done(error_response(400, *wrong, ban_form));
   guard::ban b;
-  if (const auto wrong = read(in, p.now_ms(), b)) return done(error_response(400, *wrong, form));
+  if (const auto wrong = read(in, p.now_ms(), b))
+    return done(error_response(400, *wrong, ban_form));
   if (b.by.empty()) b.by = r.by.key;
   const auto normal = guard::ban_list::normal_value(b.kind, b.value);
   if (normal) b.value = *normal;

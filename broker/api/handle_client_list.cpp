@@ -37,7 +37,7 @@ operate::client_query read(parameters& q) {
   return what;
 }
 
-void list(const std::shared_ptr<const provider>& p, const request& r, const respond& done) {
+void list_clients(const std::shared_ptr<const provider>& p, const request& r, const respond& done) {
   parameters q(r);
   const operate::client_query what = read(q);
   if (q.wrong()) return done(error_response(400, *q.wrong()));
@@ -59,7 +59,7 @@ void list(const std::shared_ptr<const provider>& p, const request& r, const resp
 
 void add_client_list(router& r, std::shared_ptr<const provider> p) {
   r.add("GET", "/api/v1/clients", right::read,
-        [p](const request& q, respond done) { list(p, q, done); });
+        [p](const request& q, respond done) { list_clients(p, q, done); });
 }
 
 }  // namespace dunlin::api

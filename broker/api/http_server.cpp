@@ -26,7 +26,7 @@ namespace {
 
 constexpr auto stop_grace = std::chrono::seconds(1);
 constexpr auto accept_pause = std::chrono::milliseconds(100);  // after an error
-constexpr auto look_every = std::chrono::milliseconds(500);    // for other certificates
+constexpr auto certificates_every = std::chrono::milliseconds(500);
 
 std::string own_name() {
   char name[256] = {};
@@ -84,7 +84,7 @@ struct http_server::core final : session_host, std::enable_shared_from_this<core
   // Certificates are renewed where nobody reloads the node.
   void watch_certificates() {
     if (!certificates) return;
-    certificate_timer.expires_after(look_every);
+    certificate_timer.expires_after(certificates_every);
     certificate_timer.async_wait([this](error_code aborted) {
       if (aborted || stop_begun) return;
       if (certificates->files_changed()) read_certificates();

@@ -6,18 +6,6 @@ package(default_visibility = [
 ])
 
 dunlin_library(
-    name = "ask",
-    srcs = ["ask.cpp"],
-    hdrs = ["ask.hpp"],
-    deps = [
-        ":text",
-        "//broker/api:http_client",
-        "//broker/api:proto_json",
-        "//proto:api",
-    ],
-)
-
-dunlin_library(
     name = "byte_pipe",
     srcs = ["byte_pipe.cpp"],
     hdrs = ["byte_pipe.hpp"],
@@ -32,61 +20,62 @@ dunlin_library(
     name = "cli",
     srcs = [
         "access_commands.cpp",
+        "ask.cpp",
         "ban_commands.cpp",
         "catalog_commands.cpp",
         "cli.cpp",
         "client_commands.cpp",
+        "command_line.cpp",
         "message_commands.cpp",
         "node_commands.cpp",
         "queue_commands.cpp",
+        "rebalance.cpp",
         "retained_commands.cpp",
+        "store_commands.cpp",
         "trace_commands.cpp",
     ],
     hdrs = [
+        "ask.hpp",
         "catalog_commands.hpp",
         "cli.hpp",
+        "command_line.hpp",
+        "rebalance.hpp",
+        "store_commands.hpp",
     ],
     deps = [
         ":client_text",
         ":cluster_text",
-        ":command_line",
         ":completion",
         ":mqtt_client",
-        ":rebalance",
         ":status_text",
-        ":store_commands",
         ":text",
         "//base:crypto",
+        "//base:json_string",
         "//base:log",
+        "//base:utf8",
         "//base:version",
         "//base:wall_clock",
         "//broker/access:scram",
         "//broker/access:tokens",
+        "//broker/api:http_client",
+        "//broker/api:proto_json",
         "//broker/catalog:accounts",
         "//broker/catalog:item_stamps",
         "//broker/config",
+        "//broker/config:http_keys",
         "//broker/config:last_run",
         "//broker/config:to_settings",
+        "//broker/config:tree",
+        "//broker/config:value",
         "//broker/guard:ban_writer",
         "//broker/mqtt:topic",
         "//broker/session:topic_rules",
-        "//third_party:absl_status",
-    ],
-)
-
-dunlin_library(
-    name = "store_commands",
-    srcs = ["store_commands.cpp"],
-    hdrs = ["store_commands.hpp"],
-    deps = [
-        ":command_line",
-        ":text",
-        "//base:crypto",
-        "//base:json_string",
-        "//base:utf8",
         "//broker/store:inspection",
+        "//proto:api",
         "//storage:copy_database",
         "//storage:data_format",
+        "//third_party:absl_status",
+        "//third_party:cli11",
     ],
 )
 
@@ -107,28 +96,6 @@ dunlin_library(
     deps = [
         ":text",
         "//proto:api",
-    ],
-)
-
-dunlin_library(
-    name = "rebalance",
-    srcs = ["rebalance.cpp"],
-    hdrs = ["rebalance.hpp"],
-    deps = [":ask"],
-)
-
-dunlin_library(
-    name = "command_line",
-    srcs = ["command_line.cpp"],
-    hdrs = ["command_line.hpp"],
-    deps = [
-        ":ask",
-        "//base:version",
-        "//broker/config",
-        "//broker/config:http_keys",
-        "//broker/config:tree",
-        "//broker/config:value",
-        "//third_party:cli11",
     ],
 )
 
@@ -157,7 +124,7 @@ dunlin_library(
     hdrs = ["status_text.hpp"],
     deps = [
         ":text",
-        "//broker/api:troubles",
+        "//broker/api:routes",
         "//proto:api",
     ],
 )

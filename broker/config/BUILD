@@ -6,7 +6,7 @@ package(default_visibility = [
 ])
 
 dunlin_library(
-    name = "check",
+    name = "config",
     srcs = [
         "check.cpp",
         "check_access.cpp",
@@ -17,18 +17,35 @@ dunlin_library(
         "check_roles.cpp",
         "check_rules.cpp",
         "check_topics.cpp",
+        "closed.cpp",
+        "config.cpp",
+        "fill.cpp",
+        "override.cpp",
+        "render.cpp",
+        "show.cpp",
     ],
     hdrs = [
         "check.hpp",
         "check_https.hpp",
         "check_logins.hpp",
+        "closed.hpp",
+        "config.hpp",
+        "fill.hpp",
+        "override.hpp",
+        "render.hpp",
+        "show.hpp",
     ],
     deps = [
-        ":fill",
         ":http_keys",
         ":listener_options",
+        ":path_from",
         ":tree",
         ":value",
+        ":why_not_yaml",
+        ":yaml",
+        "//base:json_string",
+        "//base:log",
+        "//base:utf8",
         "//broker/access:password_hash",
         "//broker/access:roles",
         "//broker/access:scram",
@@ -41,51 +58,8 @@ dunlin_library(
         "//net:tls_context",
         "//net:transport_options",
         "//proto:config",
-        "//third_party:openssl",
-    ],
-)
-
-dunlin_library(
-    name = "closed",
-    srcs = ["closed.cpp"],
-    hdrs = ["closed.hpp"],
-    deps = [":config"],
-)
-
-dunlin_library(
-    name = "config",
-    srcs = [
-        "config.cpp",
-        "show.cpp",
-    ],
-    hdrs = [
-        "config.hpp",
-        "show.hpp",
-    ],
-    deps = [
-        ":check",
-        ":fill",
-        ":override",
-        ":render",
-        ":why_not_yaml",
-        ":yaml",
-        "//base:log",
-        "//proto:config",
         "//third_party:absl_status",
-        "//third_party:protobuf",
-    ],
-)
-
-dunlin_library(
-    name = "fill",
-    srcs = ["fill.cpp"],
-    hdrs = ["fill.hpp"],
-    deps = [
-        ":path_from",
-        ":tree",
-        ":value",
-        "//base:utf8",
-        "//proto:config",
+        "//third_party:openssl",
         "//third_party:protobuf",
     ],
 )
@@ -105,7 +79,7 @@ dunlin_library(
     srcs = ["last_run.cpp"],
     hdrs = ["last_run.hpp"],
     deps = [
-        ":closed",
+        ":config",
         "//base:log",
         "//broker/guard:ban_writer",
         "//storage:data_format",
@@ -123,19 +97,6 @@ dunlin_library(
 )
 
 dunlin_library(
-    name = "override",
-    srcs = ["override.cpp"],
-    hdrs = ["override.hpp"],
-    deps = [
-        ":fill",
-        ":tree",
-        ":yaml",
-        "//third_party:absl_status",
-        "//third_party:protobuf",
-    ],
-)
-
-dunlin_library(
     name = "path_from",
     srcs = ["path_from.cpp"],
     hdrs = ["path_from.hpp"],
@@ -143,24 +104,11 @@ dunlin_library(
 )
 
 dunlin_library(
-    name = "render",
-    srcs = ["render.cpp"],
-    hdrs = ["render.hpp"],
-    deps = [
-        ":fill",
-        "//base:json_string",
-        "//proto:config",
-        "//third_party:protobuf",
-    ],
-)
-
-dunlin_library(
     name = "rule_json",
     srcs = ["rule_json.cpp"],
     hdrs = ["rule_json.hpp"],
     deps = [
-        ":check",
-        ":render",
+        ":config",
         "//proto:config",
         "//third_party:absl_status",
         "//third_party:protobuf",

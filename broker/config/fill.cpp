@@ -20,7 +20,7 @@ bool printable(std::string_view s) {
   return utf8_valid(s) && std::none_of(s.begin(), s.end(), control);
 }
 
-std::string quoted(std::string_view text) { return '"' + std::string(text) + '"'; }
+std::string in_quotes(std::string_view text) { return '"' + std::string(text) + '"'; }
 
 // Keys of these names hold paths of files, wherever they stand.
 bool is_path(const FieldDescriptor& f) {
@@ -84,7 +84,7 @@ class filler {
         return "a section of keys";
       case node::kind::scalar:
         if (wanted && has_secret(*wanted)) return "a single value";
-        return "the single value " + quoted(n.text.substr(0, 80));
+        return "the single value " + in_quotes(n.text.substr(0, 80));
       case node::kind::null:
         break;
     }
@@ -99,7 +99,7 @@ class filler {
     const std::string meant = nearest(key, keys_of(d));
     wrong_.add(value.key_where, path, "there is no such key",
                meant.empty() ? "the keys here are: " + join(keys_of(d), ", ")
-                             : "did you mean " + quoted(meant) + "?");
+                             : "did you mean " + in_quotes(meant) + "?");
   }
 
   void list(const node& n, Message& into, const FieldDescriptor& f, const std::string& path) {
@@ -174,7 +174,7 @@ class filler {
   bool truth(const node& n, Message& into, const FieldDescriptor& f, const std::string& path) {
     const std::string text = lower(n.text);
     if (text != "true" && text != "false") {
-      wrong_.add(n.where, path, "must be true or false, not " + quoted(n.text));
+      wrong_.add(n.where, path, "must be true or false, not " + in_quotes(n.text));
       return false;
     }
     into.GetReflection()->SetBool(&into, &f, text == "true");
@@ -189,7 +189,7 @@ class filler {
       into.GetReflection()->SetEnum(&into, &f, f.enum_type()->value(static_cast<int>(i)));
       return true;
     }
-    wrong_.add(n.where, path, quoted(n.text) + " is not one of its values",
+    wrong_.add(n.where, path, in_quotes(n.text) + " is not one of its values",
                "it is one of: " + join(words, ", "));
     return false;
   }
@@ -197,7 +197,7 @@ class filler {
   bool number(const node& n, Message& into, const FieldDescriptor& f, const std::string& path) {
     const auto value = parse_number(n.text, unit_of(f));
     if (!value) {
-      wrong_.add(n.where, path, quoted(n.text) + " is not a number that fits here",
+      wrong_.add(n.where, path, in_quotes(n.text) + " is not a number that fits here",
                  "write " + std::string(form_of(unit_of(f))));
       return false;
     }
@@ -208,7 +208,7 @@ class filler {
     if (f.options().HasExtension(proto::max)) most = f.options().GetExtension(proto::max);
     if (*value < least || *value > most) {
       wrong_.add(
-          n.where, path, quoted(n.text) + " is out of range",
+          n.where, path, in_quotes(n.text) + " is out of range",
           "it goes from " + std::to_string(least) + " to " + std::to_string(most) + measure(f));
       return false;
     }

@@ -26,9 +26,9 @@ std::string render_entry(const Message& m, const FieldDescriptor& f, int i) {
     case FieldDescriptor::CPPTYPE_UINT64:
       return std::to_string(r.GetRepeatedUInt64(m, &f, i));
     case FieldDescriptor::CPPTYPE_ENUM:
-      return quoted(lower(r.GetRepeatedEnum(m, &f, i)->name()));
+      return configuration::quoted(lower(r.GetRepeatedEnum(m, &f, i)->name()));
     default:
-      return quoted(r.GetRepeatedString(m, &f, i));
+      return configuration::quoted(r.GetRepeatedString(m, &f, i));
   }
 }
 
@@ -46,7 +46,7 @@ std::string render(const Message& m, const FieldDescriptor& f) {
   if (f.name() == "url") {  // services take their keys in the query
     const std::string url = r.GetString(m, &f);
     if (const size_t query = url.find('?'); query != url.npos)
-      return quoted(url.substr(0, query) + "?(hidden)");
+      return configuration::quoted(url.substr(0, query) + "?(hidden)");
   }
   switch (f.cpp_type()) {
     case FieldDescriptor::CPPTYPE_BOOL:
@@ -56,9 +56,9 @@ std::string render(const Message& m, const FieldDescriptor& f) {
     case FieldDescriptor::CPPTYPE_UINT64:
       return std::to_string(r.GetUInt64(m, &f));
     case FieldDescriptor::CPPTYPE_ENUM:
-      return quoted(lower(r.GetEnum(m, &f)->name()));
+      return configuration::quoted(lower(r.GetEnum(m, &f)->name()));
     default:
-      return quoted(r.GetString(m, &f));
+      return configuration::quoted(r.GetString(m, &f));
   }
 }
 

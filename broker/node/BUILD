@@ -6,86 +6,12 @@ package(default_visibility = [
 ])
 
 dunlin_library(
-    name = "added_rules",
-    srcs = ["added_rules.cpp"],
-    hdrs = ["added_rules.hpp"],
-    deps = [
-        ":backend",
-        ":catalog_port",
-        ":signals",
-        "//base:log",
-        "//base:wall_clock",
-        "//broker/config:rule_json",
-    ],
-)
-
-dunlin_library(
-    name = "backend",
-    srcs = ["backend.cpp"],
-    hdrs = ["backend.hpp"],
-    deps = [
-        ":letter_retry",
-        "//base:log",
-        "//broker/amqp:server",
-        "//broker/config",
-        "//rules:rule_set",
-        "//rules/queue:embedded_queue",
-        "//rules/queue:message_queue",
-        "//rules/rocketmq:queue",
-        "//rules/rocketmq:tls_files",
-        "//runtime:spawn_function",
-        "//third_party:absl_status",
-        "//third_party:caf",
-    ],
-)
-
-dunlin_library(
-    name = "letter_retry",
-    srcs = ["letter_retry.cpp"],
-    hdrs = ["letter_retry.hpp"],
-    deps = [
-        "//rules:record",
-        "//rules:rule_set",
-        "//rules/queue:message_queue",
-        "//runtime:spawn_function",
-        "//third_party:absl_status",
-        "//third_party:caf",
-    ],
-)
-
-dunlin_library(
     name = "cluster_metrics",
     srcs = ["cluster_metrics.cpp"],
     hdrs = ["cluster_metrics.hpp"],
     deps = [
         "//broker/metrics:prometheus_text",
         "//broker/operate:cluster_facts",
-    ],
-)
-
-dunlin_library(
-    name = "control",
-    srcs = ["control.cpp"],
-    hdrs = ["control.hpp"],
-    deps = [
-        ":node",
-        "//broker/api:node_calls",
-        "//broker/api:provider",
-        "//broker/routing:retained_list",
-        "//broker/session:client_list",
-        "//runtime:spawn_function",
-        "//third_party:caf",
-    ],
-)
-
-dunlin_library(
-    name = "drain",
-    srcs = ["drain.cpp"],
-    hdrs = ["drain.hpp"],
-    deps = [
-        ":node",
-        "//base:log",
-        "//broker/session:registry",
     ],
 )
 
@@ -108,38 +34,6 @@ dunlin_library(
 )
 
 dunlin_library(
-    name = "listeners",
-    srcs = ["listeners.cpp"],
-    hdrs = ["listeners.hpp"],
-    deps = [
-        "//base:log",
-        "//broker/metrics:listener_numbers",
-        "//broker/routing:node_context",
-        "//broker/session:handshake",
-        "//broker/settings:listener_profile",
-        "//net:certificate_watcher",
-        "//net:tcp",
-        "//net:transport",
-        "//third_party:absl_status",
-    ],
-)
-
-dunlin_library(
-    name = "manage",
-    srcs = ["manage.cpp"],
-    hdrs = ["manage.hpp"],
-    deps = [
-        ":backend",
-        ":control",
-        ":node",
-        "//broker/api:provider",
-        "//broker/metrics",
-        "//runtime:spawn_function",
-        "//third_party:caf",
-    ],
-)
-
-dunlin_library(
     name = "incarnation",
     srcs = ["incarnation.cpp"],
     hdrs = ["incarnation.hpp"],
@@ -151,52 +45,92 @@ dunlin_library(
 )
 
 dunlin_library(
-    name = "cluster_port",
-    srcs = ["cluster_port.cpp"],
-    hdrs = ["cluster_port.hpp"],
+    name = "node",
+    srcs = [
+        "added_rules.cpp",
+        "backend.cpp",
+        "catalog_port.cpp",
+        "cluster_port.cpp",
+        "control.cpp",
+        "drain.cpp",
+        "last_wills.cpp",
+        "letter_retry.cpp",
+        "listeners.cpp",
+        "manage.cpp",
+        "node.cpp",
+        "serve.cpp",
+    ],
+    hdrs = [
+        "added_rules.hpp",
+        "backend.hpp",
+        "catalog_port.hpp",
+        "cluster_port.hpp",
+        "control.hpp",
+        "drain.hpp",
+        "last_wills.hpp",
+        "letter_retry.hpp",
+        "listeners.hpp",
+        "manage.hpp",
+        "node.hpp",
+        "serve.hpp",
+    ],
     deps = [
+        ":cluster_metrics",
+        ":file_watch",
+        ":guard_hooks",
+        ":guard_metrics",
         ":incarnation",
+        ":login_service",
+        ":service_manager",
+        ":signals",
+        ":store_metrics",
+        "//base:log",
+        "//base:version",
+        "//base:wall_clock",
+        "//broker/amqp:server",
+        "//broker/api:http_server",
+        "//broker/api:proto_json",
+        "//broker/api:provider",
+        "//broker/api:routes",
+        "//broker/catalog",
+        "//broker/catalog:accounts",
+        "//broker/catalog:outdated",
+        "//broker/catalog:revocations",
+        "//broker/catalog:sharing",
+        "//broker/config",
+        "//broker/config:last_run",
+        "//broker/config:listener_options",
+        "//broker/config:rule_json",
+        "//broker/config:to_settings",
+        "//broker/guard:memory",
+        "//broker/metrics",
+        "//broker/metrics:listener_numbers",
+        "//broker/metrics:upkeep",
+        "//broker/operate:reloader",
         "//broker/peers:other_nodes",
+        "//broker/product:openapi",
         "//broker/routing:node_context",
+        "//broker/routing:shard",
+        "//broker/session:handshake",
+        "//broker/session:registry",
+        "//broker/settings",
+        "//broker/settings:listener_profile",
+        "//broker/store:disk_store",
         "//cluster:resolver",
+        "//net:certificate_watcher",
         "//net:dial",
         "//net:first_byte",
         "//net:tcp",
         "//net:transport",
-        "//third_party:absl_status",
-        "//third_party:caf",
-    ],
-)
-
-dunlin_library(
-    name = "last_wills",
-    srcs = ["last_wills.cpp"],
-    hdrs = ["last_wills.hpp"],
-    deps = [
-        ":node",
-        "//broker/session:stored_wills",
-    ],
-)
-
-dunlin_library(
-    name = "node",
-    srcs = ["node.cpp"],
-    hdrs = ["node.hpp"],
-    deps = [
-        ":cluster_port",
-        ":guard_hooks",
-        ":listeners",
-        "//base:log",
-        "//broker/guard:memory",
-        "//broker/routing:ingress",
-        "//broker/routing:node_context",
-        "//broker/routing:shard",
-        "//broker/routing:stored_messages",
-        "//broker/session:registry",
-        "//broker/session:stored_sessions",
-        "//broker/settings",
+        "//proto:config",
+        "//rules:record",
         "//rules:rule_set",
+        "//rules/queue:embedded_queue",
+        "//rules/queue:message_queue",
+        "//rules/rocketmq:queue",
+        "//rules/rocketmq:tls_files",
         "//runtime:cpu_limit",
+        "//runtime:spawn_function",
         "//third_party:absl_status",
         "//third_party:caf",
     ],
@@ -225,31 +159,6 @@ dunlin_library(
 )
 
 dunlin_library(
-    name = "catalog_port",
-    srcs = ["catalog_port.cpp"],
-    hdrs = ["catalog_port.hpp"],
-    deps = [
-        ":guard_hooks",
-        ":login_service",
-        ":node",
-        ":signals",
-        "//base:log",
-        "//broker/api:proto_json",
-        "//broker/api:provider",
-        "//broker/api:routes",
-        "//broker/catalog",
-        "//broker/catalog:accounts",
-        "//broker/catalog:outdated",
-        "//broker/catalog:revocations",
-        "//broker/catalog:sharing",
-        "//broker/session:client_list",
-        "//broker/settings",
-        "//proto:config",
-        "//third_party:absl_status",
-    ],
-)
-
-dunlin_library(
     name = "login_service",
     srcs = ["login_service.cpp"],
     hdrs = ["login_service.hpp"],
@@ -261,46 +170,6 @@ dunlin_library(
         "//broker/catalog:accounts",
         "//broker/catalog:remembered",
         "//proto:config",
-    ],
-)
-
-dunlin_library(
-    name = "serve",
-    srcs = ["serve.cpp"],
-    hdrs = ["serve.hpp"],
-    deps = [
-        ":added_rules",
-        ":backend",
-        ":catalog_port",
-        ":cluster_metrics",
-        ":control",
-        ":drain",
-        ":file_watch",
-        ":guard_hooks",
-        ":guard_metrics",
-        ":manage",
-        ":last_wills",
-        ":node",
-        ":service_manager",
-        ":signals",
-        ":store_metrics",
-        "//base:log",
-        "//base:version",
-        "//base:wall_clock",
-        "//broker/api:console",
-        "//broker/api:http_server",
-        "//broker/api:node_calls",
-        "//broker/api:role_watch",
-        "//broker/api:routes",
-        "//broker/config",
-        "//broker/config:last_run",
-        "//broker/config:listener_options",
-        "//broker/config:to_settings",
-        "//broker/metrics",
-        "//broker/metrics:upkeep",
-        "//broker/operate:reloader",
-        "//broker/product:openapi",
-        "//broker/store:disk_store",
     ],
 )
 

@@ -44,7 +44,7 @@ dunlin_library(
     hdrs = ["config_diff.hpp"],
     deps = [
         ":change",
-        "//broker/config:render",
+        "//broker/config",
         "//proto:config",
         "//third_party:protobuf",
     ],
@@ -75,7 +75,6 @@ dunlin_library(
         ":change",
         ":config_diff",
         "//broker/config",
-        "//broker/config:closed",
     ],
 )
 

@@ -6,23 +6,24 @@ package(default_visibility = [
 ])
 
 dunlin_library(
-    name = "absence",
-    srcs = ["absence.cpp"],
-    hdrs = ["absence.hpp"],
-    deps = [
-        ":disk_backlog",
-        ":link",
-        ":local_parts",
-        "//base:log",
-    ],
-)
-
-dunlin_library(
     name = "disk_backlog",
-    srcs = ["disk_backlog.cpp"],
-    hdrs = ["disk_backlog.hpp"],
+    srcs = [
+        "disk_backlog.cpp",
+        "kept_frame.cpp",
+        "stored_frames.cpp",
+    ],
+    hdrs = [
+        "disk_backlog.hpp",
+        "kept_frame.hpp",
+        "stored_frames.hpp",
+    ],
     deps = [
-        ":stored_frames",
+        ":peer_disk",
+        "//base:bytes",
+        "//broker/core:forwarded",
+        "//broker/core:incoming",
+        "//broker/core:session_copy",
+        "//proto:cluster",
     ],
 )
 
@@ -35,39 +36,6 @@ dunlin_library(
         "//rules:spool",
         "//runtime:reactor",
         "//storage:group_commit",
-    ],
-)
-
-dunlin_library(
-    name = "kept_frame",
-    srcs = ["kept_frame.cpp"],
-    hdrs = ["kept_frame.hpp"],
-    deps = [
-        "//base:bytes",
-        "//broker/core:forwarded",
-        "//broker/core:incoming",
-        "//broker/core:session_copy",
-        "//proto:cluster",
-    ],
-)
-
-dunlin_library(
-    name = "confirmations",
-    srcs = ["confirmations.cpp"],
-    hdrs = ["confirmations.hpp"],
-    deps = [
-        ":link",
-        ":local_parts",
-    ],
-)
-
-dunlin_library(
-    name = "stored_frames",
-    srcs = ["stored_frames.cpp"],
-    hdrs = ["stored_frames.hpp"],
-    deps = [
-        ":peer_disk",
-        ":kept_frame",
     ],
 )
 
@@ -97,40 +65,53 @@ dunlin_library(
 )
 
 dunlin_library(
-    name = "link",
-    srcs = ["link.cpp"],
-    hdrs = ["link.hpp"],
-    deps = [
-        ":peer_disk",
-        "//base:log",
-        "//broker/operate:cluster_facts",
-        "//broker/routing:peer_messages",
-        "//cluster:channel",
-        "//cluster:frame",
-        "//cluster:greeting",
-        "//proto:cluster",
-        "//runtime:reactor",
-    ],
-)
-
-dunlin_library(
     name = "other_nodes",
     srcs = [
+        "absence.cpp",
+        "confirmations.cpp",
         "farewell.cpp",
-        "other_nodes.cpp",
+        "link.cpp",
+        "message_exchange.cpp",
+        "operator_exchange.cpp",
         "operators.cpp",
+        "other_nodes.cpp",
+        "peer.cpp",
+        "session_exchange.cpp",
     ],
-    hdrs = ["other_nodes.hpp"],
+    hdrs = [
+        "absence.hpp",
+        "confirmations.hpp",
+        "link.hpp",
+        "message_exchange.hpp",
+        "operator_exchange.hpp",
+        "other_nodes.hpp",
+        "peer.hpp",
+        "session_exchange.hpp",
+    ],
     deps = [
-        ":peer",
+        ":disk_backlog",
+        ":fences",
+        ":jobs",
+        ":kept_wills",
+        ":local_parts",
+        ":peer_disk",
         ":shared_bans",
         "//base:log",
         "//base:wall_clock",
+        "//broker/core:forwarded",
+        "//broker/operate:cluster_facts",
         "//broker/routing:node_context",
+        "//broker/routing:peer_messages",
+        "//broker/routing:router",
+        "//broker/routing:shard",
+        "//cluster:channel",
         "//cluster:frame",
         "//cluster:greeting",
         "//cluster:membership",
+        "//proto:cluster",
         "//proto:config",
+        "//runtime:carried",
+        "//runtime:reactor",
         "//runtime:spawn_function",
         "//third_party:absl_hash",
     ],
@@ -143,67 +124,6 @@ dunlin_library(
         "//broker/routing:actors",
         "//broker/routing:node_context",
         "//runtime:pinned",
-    ],
-)
-
-dunlin_library(
-    name = "message_exchange",
-    srcs = ["message_exchange.cpp"],
-    hdrs = ["message_exchange.hpp"],
-    deps = [
-        ":absence",
-        ":jobs",
-        ":link",
-        ":local_parts",
-        ":confirmations",
-        "//broker/core:forwarded",
-        "//broker/routing:router",
-        "//broker/routing:shared_groups",
-        "//third_party:absl_hash",
-    ],
-)
-
-dunlin_library(
-    name = "operator_exchange",
-    srcs = ["operator_exchange.cpp"],
-    hdrs = ["operator_exchange.hpp"],
-    deps = [
-        ":link",
-        ":local_parts",
-        ":shared_bans",
-        "//base:wall_clock",
-        "//third_party:absl_hash",
-    ],
-)
-
-dunlin_library(
-    name = "peer",
-    srcs = ["peer.cpp"],
-    hdrs = ["peer.hpp"],
-    deps = [
-        ":link",
-        ":local_parts",
-        ":message_exchange",
-        ":operator_exchange",
-        ":session_exchange",
-        "//runtime:carried",
-    ],
-)
-
-dunlin_library(
-    name = "session_exchange",
-    srcs = ["session_exchange.cpp"],
-    hdrs = ["session_exchange.hpp"],
-    deps = [
-        ":absence",
-        ":fences",
-        ":kept_wills",
-        ":link",
-        ":local_parts",
-        ":confirmations",
-        "//base:wall_clock",
-        "//broker/core:forwarded",
-        "//broker/routing:router",
     ],
 )
 

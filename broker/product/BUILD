@@ -6,37 +6,6 @@ package(default_visibility = [
 ])
 
 dunlin_library(
-    name = "actions",
-    srcs = [
-        "actions.cpp",
-        "ban_actions.cpp",
-        "device_actions.cpp",
-        "identity_actions.cpp",
-        "instance_actions.cpp",
-        "message_actions.cpp",
-        "refused_actions.cpp",
-        "token_actions.cpp",
-        "trace_actions.cpp",
-    ],
-    hdrs = ["actions.hpp"],
-    deps = [
-        ":signed_call",
-        "//broker/access:product_keys",
-        "//broker/access:rights",
-        "//broker/api:http",
-        "//broker/api:proto_json",
-        "//broker/catalog",
-        "//broker/mqtt:topic",
-        "//proto:api",
-        "//proto:catalog",
-        "//proto:config",
-        "//proto:product",
-        "//third_party:absl_status",
-        "//third_party:protobuf",
-    ],
-)
-
-dunlin_library(
     name = "nonces",
     hdrs = ["nonces.hpp"],
     deps = ["//third_party:absl_hash"],
@@ -44,16 +13,40 @@ dunlin_library(
 
 dunlin_library(
     name = "openapi",
-    srcs = ["openapi.cpp"],
-    hdrs = ["openapi.hpp"],
+    srcs = [
+        "actions.cpp",
+        "ban_actions.cpp",
+        "device_actions.cpp",
+        "identity_actions.cpp",
+        "instance_actions.cpp",
+        "message_actions.cpp",
+        "openapi.cpp",
+        "refused_actions.cpp",
+        "token_actions.cpp",
+        "trace_actions.cpp",
+    ],
+    hdrs = [
+        "actions.hpp",
+        "openapi.hpp",
+    ],
     deps = [
-        ":actions",
         ":nonces",
+        ":signed_call",
         "//base:log",
+        "//broker/access:product_keys",
+        "//broker/access:rights",
+        "//broker/api:http",
         "//broker/api:proto_json",
         "//broker/api:route_table",
+        "//broker/catalog",
         "//broker/config:tree",
+        "//broker/mqtt:topic",
         "//proto:api",
+        "//proto:catalog",
+        "//proto:config",
+        "//proto:product",
+        "//third_party:absl_status",
+        "//third_party:protobuf",
     ],
 )
 

@@ -11,7 +11,7 @@
 namespace dunlin::product {
 namespace {
 
-void answer_done(const exchange_ptr& x) {
+void ban_done(const exchange_ptr& x) {
   CodedResult out;
   out.set_code(200);
   out.set_success(true);
@@ -23,17 +23,16 @@ void add(const exchange_ptr& x) {
   api::Ban b;
   b.set_client_id((*x)["ClientId"]);
   b.set_reason("AddCustomAuthConnectBlack");
-  x->ask("POST", "/api/v1/bans", api::to_request_json(b),
-         [x](const std::string&) { answer_done(x); });
+  x->ask("POST", "/api/v1/bans", api::to_request_json(b), [x](const std::string&) { ban_done(x); });
 }
 
-void remove(const exchange_ptr& x) {
+void remove_ban(const exchange_ptr& x) {
   x->look_for("DELETE", "/api/v1/bans/clientId/" + api::percent_encode((*x)["ClientId"]),
-              [x](const std::string&) { answer_done(x); });
+              [x](const std::string&) { ban_done(x); });
 }
 
 // Pages by the order of the list. NextToken is the client ID that the next page begins with.
-void list(const exchange_ptr& x) {
+void list_bans(const exchange_ptr& x) {
   size_t size = 0;
   if (!absl::SimpleAtoi((*x)["Size"], &size) || size < 1 || size > 100)
     return x->refuse({400, "ParameterCheckFailed", "Size is 1 to 100"});
@@ -65,8 +64,11 @@ void list(const exchange_ptr& x) {
 
 std::vector<action> ban_actions() {
   return {{"AddCustomAuthConnectBlack", {"InstanceId", "ClientId"}, add},
-          {"DeleteCustomAuthConnectBlack", {"InstanceId", "ClientId"}, remove},
-          {"QueryCustomAuthConnectBlack", {"InstanceId", "Size"}, list, {"ClientId", "NextToken"}}};
+          {"DeleteCustomAuthConnectBlack", {"InstanceId", "ClientId"}, remove_ban},
+          {"QueryCustomAuthConnectBlack",
+           {"InstanceId", "Size"},
+           list_bans,
+           {"ClientId", "NextToken"}}};
 }
 
 }  // namespace dunlin::product

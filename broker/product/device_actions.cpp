@@ -12,7 +12,7 @@
 namespace dunlin::product {
 namespace {
 
-const std::string path = "/api/v1/devices";
+const std::string devices_path = "/api/v1/devices";
 
 void answer_credential(const exchange_ptr& x, const std::string& body) {
   catalog::Device d;
@@ -31,7 +31,7 @@ void answer_credential(const exchange_ptr& x, const std::string& body) {
 }
 
 void get(const exchange_ptr& x) {
-  x->look_for("GET", path + '/' + api::percent_encode((*x)["ClientId"]),
+  x->look_for("GET", devices_path + '/' + api::percent_encode((*x)["ClientId"]),
               [x](const std::string& body) { answer_credential(x, body); });
 }
 
@@ -39,24 +39,24 @@ void get(const exchange_ptr& x) {
 void make(const exchange_ptr& x) {
   catalog::Device d;
   d.set_client_id((*x)["ClientId"]);
-  x->ask("POST", path, api::to_request_json(d),
+  x->ask("POST", devices_path, api::to_request_json(d),
          [x](const std::string& body) { answer_credential(x, body); });
 }
 
 void renew(const exchange_ptr& x) {
-  x->look_for("GET", path + '/' + api::percent_encode((*x)["ClientId"]),
+  x->look_for("GET", devices_path + '/' + api::percent_encode((*x)["ClientId"]),
               [x](const std::string& body) { body.empty() ? answer_credential(x, "") : make(x); });
 }
 
-void remove(const exchange_ptr& x) {
-  x->look_for("DELETE", path + '/' + api::percent_encode((*x)["ClientId"]),
+void remove_device(const exchange_ptr& x) {
+  x->look_for("DELETE", devices_path + '/' + api::percent_encode((*x)["ClientId"]),
               [x](const std::string&) {
                 Result out;
                 x->answer(out);
               });
 }
 
-struct listing {
+struct device_listing {
   exchange_ptr x;
   std::string group;
   uint32_t size = 0, skip = 0;
@@ -64,9 +64,9 @@ struct listing {
 };
 
 // Reads the catalog page by page until the answer is full. The next one begins where it stopped.
-void list_from(const std::shared_ptr<listing>& l, const std::string& from) {
+void list_from(const std::shared_ptr<device_listing>& l, const std::string& from) {
   const std::string query = from.empty() ? "" : "from=" + api::percent_encode(from);
-  l->x->ask_query("GET", path, query, [l](const std::string& body) {
+  l->x->ask_query("GET", devices_path, query, [l](const std::string& body) {
     catalog::Devices page;
     api::from_answer(body, page);
     auto& list = *l->out.mutable_device_credential_client_id_list();
@@ -87,8 +87,8 @@ void list_from(const std::shared_ptr<listing>& l, const std::string& from) {
   });
 }
 
-void list(const exchange_ptr& x) {
-  auto l = std::make_shared<listing>(listing{x, (*x)["GroupId"]});
+void list_devices(const exchange_ptr& x) {
+  auto l = std::make_shared<device_listing>(device_listing{x, (*x)["GroupId"]});
   uint32_t page = 1;
   if (!absl::SimpleAtoi((*x)["PageSize"], &l->size) || l->size < 1 || l->size > 100 ||
       (x->given.has("PageNo") && (!absl::SimpleAtoi((*x)["PageNo"], &page) || page < 1)))
@@ -106,10 +106,10 @@ std::vector<action> device_actions() {
   return {{"RegisterDeviceCredential", {"InstanceId", "ClientId"}, make},
           {"GetDeviceCredential", {"InstanceId", "ClientId"}, get},
           {"RefreshDeviceCredential", {"InstanceId", "ClientId"}, renew},
-          {"UnRegisterDeviceCredential", {"InstanceId", "ClientId"}, remove},
+          {"UnRegisterDeviceCredential", {"InstanceId", "ClientId"}, remove_device},
           {"ListDeviceCredentialClientId",
            {"InstanceId", "GroupId", "PageSize"},
-           list,
+           list_devices,
            {"PageNo", "NextToken"}}};
 }
 

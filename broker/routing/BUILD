@@ -28,35 +28,6 @@ dunlin_library(
 )
 
 dunlin_library(
-    name = "delayed_messages",
-    srcs = ["delayed_messages.cpp"],
-    hdrs = ["delayed_messages.hpp"],
-    deps = [
-        ":kept_target",
-        ":node_context",
-        "//broker/core:delayed",
-        "//broker/store:kept_records",
-        "//runtime:counters",
-        "//runtime:next_turn",
-    ],
-)
-
-dunlin_library(
-    name = "ingress",
-    srcs = ["ingress.cpp"],
-    hdrs = ["ingress.hpp"],
-    deps = [
-        ":actors",
-        ":node_context",
-        ":router",
-        "//broker/mqtt:properties",
-        "//rules:interfaces",
-        "//runtime:pinned",
-        "//third_party:absl_hash",
-    ],
-)
-
-dunlin_library(
     name = "joining_nodes",
     hdrs = ["joining_nodes.hpp"],
     deps = [
@@ -66,13 +37,38 @@ dunlin_library(
 )
 
 dunlin_library(
-    name = "kept_target",
-    srcs = ["kept_target.cpp"],
-    hdrs = ["kept_target.hpp"],
+    name = "targets",
+    srcs = [
+        "kept_target.cpp",
+        "outbox.cpp",
+        "peer_interests.cpp",
+        "peer_target.cpp",
+        "rule_target.cpp",
+        "store_target.cpp",
+    ],
+    hdrs = [
+        "kept_target.hpp",
+        "outbox.hpp",
+        "peer_interests.hpp",
+        "peer_target.hpp",
+        "rule_target.hpp",
+        "store_target.hpp",
+    ],
     deps = [
+        ":actors",
+        ":joining_nodes",
         ":node_context",
-        ":outbox",
+        ":own_interests",
+        ":stamps",
+        "//base:log",
+        "//base:stable_hash",
+        "//broker/core:forwarded",
+        "//broker/mqtt:topic",
         "//broker/store:node_store",
+        "//rules:interfaces",
+        "//rules:record",
+        "//runtime:counters",
+        "//runtime:next_turn",
         "//third_party:absl_hash",
     ],
 )
@@ -94,25 +90,6 @@ dunlin_library(
         "//broker/settings",
         "//broker/store:node_store",
         "//runtime:work_pool",
-        "//third_party:absl_hash",
-    ],
-)
-
-dunlin_library(
-    name = "outbox",
-    srcs = [
-        "outbox.cpp",
-        "store_target.cpp",
-    ],
-    hdrs = [
-        "outbox.hpp",
-        "store_target.hpp",
-    ],
-    deps = [
-        ":actors",
-        ":node_context",
-        "//runtime:counters",
-        "//runtime:next_turn",
         "//third_party:absl_hash",
     ],
 )
@@ -144,54 +121,9 @@ dunlin_library(
 )
 
 dunlin_library(
-    name = "peer_target",
-    srcs = ["peer_target.cpp"],
-    hdrs = ["peer_target.hpp"],
-    deps = [
-        ":outbox",
-        "//broker/core:forwarded",
-        "//runtime:counters",
-        "//third_party:absl_hash",
-    ],
-)
-
-dunlin_library(
-    name = "peer_interests",
-    srcs = ["peer_interests.cpp"],
-    hdrs = ["peer_interests.hpp"],
-    deps = [
-        ":joining_nodes",
-        ":own_interests",
-        ":peer_target",
-        ":stamps",
-        "//base:log",
-        "//base:stable_hash",
-        "//broker/mqtt:topic",
-        "//runtime:next_turn",
-        "//third_party:absl_hash",
-    ],
-)
-
-dunlin_library(
     name = "receiver_status",
     hdrs = ["receiver_status.hpp"],
     deps = ["//broker/core:shared_text"],
-)
-
-dunlin_library(
-    name = "retained_part",
-    srcs = ["retained_part.cpp"],
-    hdrs = ["retained_part.hpp"],
-    deps = [
-        ":actors",
-        ":kept_target",
-        ":node_context",
-        ":peer_interests",
-        "//broker/core:forwarded",
-        "//broker/core:retained",
-        "//broker/store:kept_records",
-        "//runtime:next_turn",
-    ],
 )
 
 dunlin_library(
@@ -205,17 +137,6 @@ dunlin_library(
 )
 
 dunlin_library(
-    name = "retained_list",
-    srcs = ["retained_list.cpp"],
-    hdrs = ["retained_list.hpp"],
-    deps = [
-        ":node_context",
-        ":shard",
-        "//broker/operate:retained_facts",
-    ],
-)
-
-dunlin_library(
     name = "router",
     hdrs = ["router.hpp"],
     deps = [
@@ -225,68 +146,52 @@ dunlin_library(
 )
 
 dunlin_library(
-    name = "rule_target",
-    srcs = ["rule_target.cpp"],
-    hdrs = ["rule_target.hpp"],
-    deps = [
-        ":outbox",
-        "//base:log",
-        "//rules:interfaces",
-        "//rules:record",
-        "//runtime:counters",
-    ],
-)
-
-dunlin_library(
     name = "shard",
     srcs = [
+        "delayed_messages.cpp",
+        "ingress.cpp",
+        "retained_list.cpp",
+        "retained_part.cpp",
         "shard.cpp",
         "shard_retained.cpp",
         "shard_rules.cpp",
         "shard_shared.cpp",
+        "shared_groups.cpp",
+        "stored_messages.cpp",
     ],
-    hdrs = ["shard.hpp"],
+    hdrs = [
+        "delayed_messages.hpp",
+        "ingress.hpp",
+        "retained_list.hpp",
+        "retained_part.hpp",
+        "shard.hpp",
+        "shared_groups.hpp",
+        "stored_messages.hpp",
+    ],
     deps = [
         ":actors",
-        ":delayed_messages",
         ":node_context",
-        ":outbox",
-        ":peer_interests",
-        ":retained_part",
         ":router",
-        ":rule_target",
-        ":shared_groups",
+        ":targets",
+        "//base:stable_hash",
         "//base:wall_clock",
+        "//broker/core:delayed",
+        "//broker/core:forwarded",
+        "//broker/core:retained",
         "//broker/core:retained_feeds",
+        "//broker/core:shared_group",
         "//broker/core:topic_index",
         "//broker/mqtt:properties",
+        "//broker/mqtt:topic",
+        "//broker/operate:retained_facts",
+        "//broker/store:kept_records",
+        "//rules:interfaces",
         "//rules:record",
         "//runtime:carried",
+        "//runtime:counters",
+        "//runtime:next_turn",
         "//runtime:pinned",
         "//runtime:spawn_function",
-    ],
-)
-
-dunlin_library(
-    name = "shared_groups",
-    srcs = ["shared_groups.cpp"],
-    hdrs = ["shared_groups.hpp"],
-    deps = [
-        ":outbox",
-        ":peer_target",
-        "//base:stable_hash",
-        "//broker/core:shared_group",
-        "//broker/mqtt:topic",
         "//third_party:absl_hash",
-    ],
-)
-
-dunlin_library(
-    name = "stored_messages",
-    srcs = ["stored_messages.cpp"],
-    hdrs = ["stored_messages.hpp"],
-    deps = [
-        ":node_context",
-        ":shard",
     ],
 )

@@ -10,7 +10,7 @@ namespace dunlin {
 
 namespace {
 
-constexpr size_t page_bytes = 64 << 10;
+constexpr size_t records_bytes = 64 << 10;
 constexpr size_t page_topics = 1024;  // looked at, whether or not the other node lacks them
 // How long removals are known: in memory alone, and on the disk.
 constexpr uint64_t removals_kept_ms = 3'600'000, removals_stored_ms = removals_kept_ms * 24 * 30;
@@ -163,7 +163,7 @@ void retained_part::send_copies() {
       core::append_forwarded(*m, {core::incoming::no_slot}, home_.now_ms(), page.records);
       ++messages;
     }
-    return page.records.size() < page_bytes;
+    return page.records.size() < records_bytes;
   };
   const auto at = messages_.for_each(c->next, page_topics, home_.now_ms(), add);
   if (at.done)

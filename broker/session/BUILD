@@ -6,167 +6,57 @@ package(default_visibility = [
 ])
 
 dunlin_library(
-    name = "admission",
-    srcs = ["admission.cpp"],
-    hdrs = ["admission.hpp"],
-    deps = [
-        ":topic_rules",
-        "//base:log",
-        "//broker/access:rights",
-        "//broker/catalog:revocations",
-        "//broker/routing:node_context",
+    name = "parts",
+    srcs = [
+        "deliveries.cpp",
+        "disk_copy.cpp",
+        "disk_queue.cpp",
+        "events.cpp",
+        "presence.cpp",
+        "replies.cpp",
+        "subscriptions.cpp",
+        "tracer.cpp",
+        "wills.cpp",
     ],
-)
-
-dunlin_library(
-    name = "base",
-    srcs = ["tracer.cpp"],
     hdrs = [
         "base.hpp",
+        "client_host.hpp",
+        "deliveries.hpp",
+        "disk_copy.hpp",
+        "disk_queue.hpp",
+        "events.hpp",
         "past_subscriptions.hpp",
+        "pending_answers.hpp",
+        "presence.hpp",
+        "replies.hpp",
+        "subscriptions.hpp",
         "tracer.hpp",
+        "wills.hpp",
     ],
     deps = [
+        ":epoch",
+        ":topic_rules",
+        "//base:log",
         "//base:wall_clock",
+        "//broker/access:scram",
+        "//broker/core:session_copy",
         "//broker/core:session_state",
         "//broker/core:topic_pattern",
         "//broker/moving:connect_history",
+        "//broker/moving:session_side",
+        "//broker/mqtt:encode",
+        "//broker/operate:client_events",
+        "//broker/operate:lag",
         "//broker/operate:session_trace",
         "//broker/routing:actors",
         "//broker/routing:node_context",
-        "//runtime:pinned",
-    ],
-)
-
-dunlin_library(
-    name = "changed_rights",
-    srcs = ["changed_rights.cpp"],
-    hdrs = ["changed_rights.hpp"],
-    deps = [
-        ":client",
-        ":deliveries",
-        ":subscriptions",
-        ":topic_rules",
-        ":wills",
-        "//broker/catalog:accounts",
-        "//broker/mqtt:topic",
-        "//broker/routing:actors",
-    ],
-)
-
-dunlin_library(
-    name = "client",
-    srcs = [
-        "client.cpp",
-        "keep_alive.cpp",
-        "login.cpp",
-        "output_watch.cpp",
-        "read_rate.cpp",
-        "reauthentication.cpp",
-    ],
-    hdrs = [
-        "client.hpp",
-        "login.hpp",
-        "output_watch.hpp",
-        "read_rate.hpp",
-        "reauthentication.hpp",
-    ],
-    deps = [
-        ":client_host",
-        ":disk_copy",
-        ":replies",
-        ":subscriptions",
-        ":topic_rules",
-        "//base:crypto",
-        "//base:log",
-        "//base:utf8",
-        "//base:wall_clock",
-        "//broker/access:rights",
-        "//broker/access:scram",
-        "//broker/access:tokens",
-        "//broker/access:users",
-        "//broker/catalog:revocations",
-        "//broker/core:client_aliases",
-        "//broker/guard:client_rate",
-        "//broker/guard:reactor_watch",
-        "//broker/mqtt:decode",
-        "//broker/mqtt:encode",
-        "//broker/mqtt:topic",
-        "//broker/routing:actors",
-        "//broker/routing:node_context",
         "//broker/routing:router",
-        "//net:connection",
-        "//runtime:timer_wheel",
-        "//third_party:protobuf",
-    ],
-)
-
-dunlin_library(
-    name = "client_host",
-    hdrs = ["client_host.hpp"],
-    deps = [
-        ":base",
-        ":deliveries",
-    ],
-)
-
-dunlin_library(
-    name = "client_list",
-    srcs = ["client_list.cpp"],
-    hdrs = ["client_list.hpp"],
-    deps = [
-        ":registry",
-        "//broker/operate:client_query",
-        "//broker/routing:node_context",
-    ],
-)
-
-dunlin_library(
-    name = "connect_rules",
-    srcs = ["connect_rules.cpp"],
-    hdrs = ["connect_rules.hpp"],
-    deps = [
-        ":topic_rules",
-        "//base:utf8",
-        "//broker/guard:kept_memory",
-        "//broker/mqtt:decode",
-        "//broker/mqtt:message",
-        "//broker/routing:actors",
-        "//broker/settings",
-    ],
-)
-
-dunlin_library(
-    name = "deliveries",
-    srcs = [
-        "deliveries.cpp",
-        "disk_queue.cpp",
-    ],
-    hdrs = [
-        "deliveries.hpp",
-        "disk_queue.hpp",
-    ],
-    deps = [
-        ":base",
-        ":disk_copy",
-        ":events",
-        "//base:log",
-        "//broker/operate:lag",
-        "//broker/routing:actors",
+        "//broker/routing:stamps",
         "//broker/store:node_store",
         "//broker/store:records",
-    ],
-)
-
-dunlin_library(
-    name = "disk_copy",
-    srcs = ["disk_copy.cpp"],
-    hdrs = ["disk_copy.hpp"],
-    deps = [
-        ":base",
-        "//broker/core:session_copy",
-        "//broker/routing:actors",
-        "//broker/store:records",
+        "//proto:config",
+        "//runtime:pinned",
+        "//third_party:absl_hash",
     ],
 )
 
@@ -177,50 +67,38 @@ dunlin_library(
 )
 
 dunlin_library(
-    name = "events",
-    srcs = ["events.cpp"],
-    hdrs = ["events.hpp"],
-    deps = [
-        ":base",
-        "//base:log",
-        "//base:wall_clock",
-        "//broker/operate:client_events",
-        "//broker/routing:actors",
-    ],
-)
-
-dunlin_library(
     name = "handshake",
     srcs = [
+        "admission.cpp",
+        "connect_rules.cpp",
         "handshake.cpp",
         "partial_connect.hpp",
     ],
-    hdrs = ["handshake.hpp"],
+    hdrs = [
+        "admission.hpp",
+        "connect_rules.hpp",
+        "handshake.hpp",
+    ],
     deps = [
-        ":admission",
-        ":connect_rules",
+        ":topic_rules",
         "//base:crypto",
         "//base:log",
+        "//base:utf8",
         "//base:wall_clock",
         "//broker/access:authenticate",
+        "//broker/access:rights",
         "//broker/catalog:accounts",
+        "//broker/catalog:revocations",
         "//broker/guard:failed_logins",
+        "//broker/guard:kept_memory",
         "//broker/mqtt:decode",
         "//broker/mqtt:encode",
+        "//broker/mqtt:message",
+        "//broker/routing:actors",
         "//broker/routing:node_context",
+        "//broker/settings",
         "//broker/settings:listener_profile",
         "//net:connection",
-    ],
-)
-
-dunlin_library(
-    name = "presence",
-    srcs = ["presence.cpp"],
-    hdrs = ["presence.hpp"],
-    deps = [
-        "//base:log",
-        "//base:wall_clock",
-        "//broker/routing:actors",
     ],
 )
 
@@ -233,34 +111,41 @@ dunlin_library(
 dunlin_library(
     name = "registry",
     srcs = [
+        "client_list.cpp",
         "lost_clients.cpp",
         "registry.cpp",
         "relocations.cpp",
+        "stored_sessions.cpp",
+        "stored_wills.cpp",
     ],
     hdrs = [
+        "client_list.hpp",
         "lost_clients.hpp",
         "registry.hpp",
         "relocations.hpp",
         "standstill.hpp",
+        "stored_sessions.hpp",
+        "stored_wills.hpp",
         "table.hpp",
     ],
     deps = [
         ":epoch",
         ":handshake",
+        ":parts",
         ":recent_connects",
         ":session",
-        ":wills",
         "//base:log",
         "//base:stable_hash",
         "//broker/moving:registry_side",
         "//broker/moving:session_side",
+        "//broker/operate:client_query",
         "//broker/routing:actors",
         "//broker/routing:node_context",
-        "//broker/routing:outbox",
-        "//broker/routing:peer_interests",
         "//broker/routing:router",
         "//broker/routing:stamps",
+        "//broker/routing:targets",
         "//broker/store:kept_records",
+        "//broker/store:node_store",
         "//runtime:carried",
         "//runtime:pinned",
         "//third_party:absl_hash",
@@ -268,86 +153,57 @@ dunlin_library(
 )
 
 dunlin_library(
-    name = "replies",
-    srcs = ["replies.cpp"],
-    hdrs = [
-        "pending_answers.hpp",
-        "replies.hpp",
-    ],
-    deps = [
-        ":base",
-        "//broker/access:scram",
-        "//broker/mqtt:encode",
-        "//broker/routing:actors",
-        "//proto:config",
-        "//third_party:absl_hash",
-    ],
-)
-
-dunlin_library(
     name = "session",
     srcs = [
+        "changed_rights.cpp",
+        "client.cpp",
+        "keep_alive.cpp",
+        "login.cpp",
         "move.cpp",
+        "output_watch.cpp",
+        "read_rate.cpp",
+        "reauthentication.cpp",
         "session.cpp",
     ],
     hdrs = [
+        "changed_rights.hpp",
+        "client.hpp",
+        "login.hpp",
         "move.hpp",
+        "output_watch.hpp",
+        "read_rate.hpp",
+        "reauthentication.hpp",
         "session.hpp",
     ],
     deps = [
-        ":changed_rights",
-        ":client",
-        ":deliveries",
-        ":disk_copy",
-        ":events",
         ":handshake",
-        ":presence",
-        ":replies",
-        ":subscriptions",
-        ":wills",
+        ":parts",
+        ":topic_rules",
+        "//base:crypto",
         "//base:log",
+        "//base:utf8",
         "//base:wall_clock",
+        "//broker/access:rights",
+        "//broker/access:scram",
+        "//broker/access:tokens",
+        "//broker/access:users",
+        "//broker/catalog:accounts",
+        "//broker/catalog:revocations",
+        "//broker/core:client_aliases",
         "//broker/core:session_copy",
+        "//broker/guard:client_rate",
+        "//broker/guard:reactor_watch",
         "//broker/moving:session_side",
+        "//broker/mqtt:decode",
+        "//broker/mqtt:encode",
+        "//broker/mqtt:topic",
         "//broker/routing:actors",
+        "//broker/routing:node_context",
+        "//broker/routing:router",
+        "//net:connection",
         "//runtime:carried",
         "//runtime:timer_wheel",
-    ],
-)
-
-dunlin_library(
-    name = "stored_sessions",
-    srcs = ["stored_sessions.cpp"],
-    hdrs = ["stored_sessions.hpp"],
-    deps = [
-        ":registry",
-        "//broker/routing:node_context",
-    ],
-)
-
-dunlin_library(
-    name = "stored_wills",
-    srcs = ["stored_wills.cpp"],
-    hdrs = ["stored_wills.hpp"],
-    deps = [
-        "//broker/routing:node_context",
-        "//broker/store:kept_records",
-        "//broker/store:node_store",
-    ],
-)
-
-dunlin_library(
-    name = "subscriptions",
-    srcs = ["subscriptions.cpp"],
-    hdrs = ["subscriptions.hpp"],
-    deps = [
-        ":base",
-        ":deliveries",
-        ":disk_copy",
-        ":topic_rules",
-        "//base:log",
-        "//broker/routing:actors",
-        "//proto:config",
+        "//third_party:protobuf",
     ],
 )
 
@@ -360,20 +216,5 @@ dunlin_library(
         "//broker/core:topic_rewrite",
         "//broker/mqtt:reason",
         "//broker/settings",
-    ],
-)
-
-dunlin_library(
-    name = "wills",
-    srcs = ["wills.cpp"],
-    hdrs = ["wills.hpp"],
-    deps = [
-        ":client_host",
-        ":epoch",
-        ":topic_rules",
-        "//broker/core:session_state",
-        "//broker/moving:session_side",
-        "//broker/routing:router",
-        "//broker/routing:stamps",
     ],
 )

@@ -17,34 +17,27 @@ dunlin_library(
 )
 
 dunlin_library(
-    name = "batch_builder",
-    srcs = ["batch_builder.cpp"],
-    hdrs = ["batch_builder.hpp"],
-    deps = [
-        ":envelope",
-        "//proto:config",
-        "//rules:mapping",
-        "//rules:record",
-        "//rules/queue:message_queue",
-    ],
-)
-
-dunlin_library(
     name = "core",
     srcs = [
+        "batch_builder.cpp",
         "core.cpp",
         "core_send.cpp",
     ],
-    hdrs = ["core.hpp"],
+    hdrs = [
+        "batch_builder.hpp",
+        "core.hpp",
+    ],
     deps = [
         ":backlog",
-        ":batch_builder",
         ":entry_writer",
+        ":envelope",
         ":lanes",
         "//proto:config",
         "//rules:errors",
         "//rules:interfaces",
+        "//rules:mapping",
         "//rules:rate_meter",
+        "//rules:record",
         "//rules:retry",
         "//rules:spool",
         "//rules/queue:message_queue",

@@ -3,40 +3,16 @@ load("//tools/bazel:cc.bzl", "dunlin_test")
 package(default_visibility = ["//tests:__subpackages__"])
 
 dunlin_test(
-    name = "control_groups_test",
-    size = "small",
-    deps = ["//base:control_groups"],
-)
-
-dunlin_test(
-    name = "host_port_test",
-    size = "small",
-    deps = ["//base:host_port"],
-)
-
-dunlin_test(
-    name = "json_string_test",
-    size = "small",
-    deps = ["//base:json_string"],
-)
-
-dunlin_test(
-    name = "log_test",
-    size = "small",
+    name = "base_test",
+    size = "medium",
+    srcs = glob(["*_test.cpp"]),
     deps = [
+        "//base:control_groups",
+        "//base:host_port",
+        "//base:json_string",
         "//base:log",
+        "//base:stable_hash",
+        "//base:utf8",
         "//tests/fakes:log_lines",
     ],
-)
-
-dunlin_test(
-    name = "stable_hash_test",
-    size = "small",
-    deps = ["//base:stable_hash"],
-)
-
-dunlin_test(
-    name = "utf8_test",
-    size = "small",
-    deps = ["//base:utf8"],
 )

@@ -11,35 +11,24 @@ dunlin_library(
 )
 
 dunlin_test(
-    name = "channel_test",
-    size = "small",
-    deps = ["//cluster:channel"],
+    name = "cluster_test",
+    size = "medium",
+    srcs = glob(
+        ["*_test.cpp"],
+        exclude = ["membership_sim_test.cpp"],
+    ),
+    deps = [
+        "//cluster:channel",
+        "//cluster:membership",
+        "//cluster:proof",
+        "//cluster:resolver",
+        "//tests/fakes:log_lines",
+        "//third_party:caf",
+    ],
 )
 
 dunlin_test(
     name = "membership_sim_test",
     size = "medium",
     deps = [":simulated_nodes"],
-)
-
-dunlin_test(
-    name = "membership_test",
-    size = "small",
-    deps = ["//cluster:membership"],
-)
-
-dunlin_test(
-    name = "proof_test",
-    size = "small",
-    deps = ["//cluster:proof"],
-)
-
-dunlin_test(
-    name = "resolver_test",
-    size = "small",
-    deps = [
-        "//cluster:resolver",
-        "//tests/fakes:log_lines",
-        "//third_party:caf",
-    ],
 )

@@ -88,7 +88,7 @@ dunlin_fuzz(
         ":require",
         "//broker/core:forwarded",
         "//broker/core:session_copy",
-        "//broker/routing:shared_groups",
+        "//broker/routing:shard",
         "//cluster:frame",
         "//cluster:membership",
         "//proto:cluster",

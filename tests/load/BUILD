@@ -10,73 +10,26 @@ alias(
 )
 
 dunlin_test(
-    name = "team_test",
-    deps = ["//load:team"],
-)
-
-dunlin_test(
-    name = "arrivals_test",
-    deps = ["//load:arrivals"],
-)
-
-dunlin_test(
-    name = "histogram_test",
-    deps = ["//load:histogram"],
-)
-
-dunlin_test(
-    name = "message_test",
+    name = "parts_test",
+    size = "medium",
+    srcs = glob(["*_test.cpp"]),
     deps = [
         "//broker/mqtt:decode",
-        "//load:message",
-    ],
-)
-
-dunlin_test(
-    name = "channel_test",
-    deps = [
+        "//load:arrivals",
         "//load:channel",
-        "//third_party:openssl",
-    ],
-)
-
-dunlin_test(
-    name = "websocket_client_test",
-    deps = ["//load:websocket_client"],
-)
-
-dunlin_test(
-    name = "nodes_test",
-    deps = ["//load:nodes"],
-)
-
-dunlin_test(
-    name = "options_test",
-    deps = ["//load:options"],
-)
-
-dunlin_test(
-    name = "report_test",
-    deps = ["//load:report"],
-)
-
-dunlin_test(
-    name = "stream_check_test",
-    deps = ["//load:stream_check"],
-)
-
-dunlin_test(
-    name = "inbox_test",
-    deps = ["//load:inbox"],
-)
-
-dunlin_test(
-    name = "queue_reader_test",
-    deps = [
+        "//load:histogram",
+        "//load:inbox",
         "//load:message",
+        "//load:nodes",
+        "//load:options",
         "//load:queue_reader",
+        "//load:report",
+        "//load:stream_check",
+        "//load:team",
+        "//load:websocket_client",
         "//proto:api",
         "//proto:envelope",
+        "//third_party:openssl",
         "//third_party:protobuf",
     ],
 )

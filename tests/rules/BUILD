@@ -16,46 +16,25 @@ dunlin_library(
 )
 
 dunlin_test(
-    name = "mapping_test",
-    size = "small",
-    deps = [
-        "//proto:envelope",
-        "//rules:json_text",
-        "//rules:mapping",
-        "//rules/outbound:batch_builder",
-        "//rules/outbound:envelope",
-    ],
-)
-
-dunlin_test(
-    name = "record_test",
-    size = "small",
-    deps = ["//rules:record"],
-)
-
-dunlin_test(
-    name = "spool_test",
-    size = "small",
+    name = "rules_test",
+    size = "medium",
+    srcs = glob(["*_test.cpp"]),
     deps = [
         ":faulty_env",
         ":temp_dir",
-        "//rules:spool",
-        "//tests/storage:damage",
-        "//third_party:rocksdb",
-    ],
-)
-
-dunlin_test(
-    name = "rule_set_test",
-    size = "small",
-    deps = [
-        ":temp_dir",
         "//proto:envelope",
+        "//rules:json_text",
+        "//rules:mapping",
         "//rules:record",
         "//rules:rule_set",
+        "//rules:spool",
+        "//rules/outbound:core",
+        "//rules/outbound:envelope",
         "//rules/queue:embedded_queue",
         "//runtime:spawn_function",
         "//runtime:told",
+        "//tests/storage:damage",
         "//third_party:caf",
+        "//third_party:rocksdb",
     ],
 )

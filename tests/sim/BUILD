@@ -21,13 +21,10 @@ dunlin_library(
         "//broker/mqtt:properties",
         "//broker/node:guard_hooks",
         "//broker/peers:other_nodes",
-        "//broker/routing:ingress",
         "//broker/routing:node_context",
         "//broker/routing:shard",
-        "//broker/routing:stored_messages",
         "//broker/session:handshake",
         "//broker/session:registry",
-        "//broker/session:stored_sessions",
         "//rules:errors",
         "//rules:record",
         "//runtime:counters",
@@ -50,7 +47,7 @@ dunlin_library(
     visibility = ["//tests:__subpackages__"],
     deps = [
         ":world",
-        "//broker/peers:peer",
+        "//broker/peers:other_nodes",
         "//tests/fakes:fake_connection",
         "//tests/fakes:fake_peer_disk",
         "//tests/fakes:fake_store",
@@ -70,50 +67,25 @@ dunlin_library(
     ],
 )
 
-[dunlin_test(
-    name = name,
-    size = "small",
-    deps = [
-        ":sim_test",
-        "//tests/fakes:log_lines",
-    ],
-) for name in [
-    "session_sim_test",
-    "publish_sim_test",
-    "fairness_sim_test",
-    "flow_sim_test",
-    "memory_sim_test",
-    "roam_sim_test",
-    "reload_sim_test",
-    "watch_sim_test",
-    "routing_sim_test",
-    "guard_sim_test",
-    "socket_sim_test",
-]]
-
 dunlin_test(
-    name = "client_events_sim_test",
-    size = "small",
-    deps = [
-        ":sim_test",
-        "//broker/operate:lag",
-        "//broker/session:client_list",
+    name = "node_sim_test",
+    size = "medium",
+    srcs = [
+        "access_sim_test.cpp",
+        "client_events_sim_test.cpp",
+        "fairness_sim_test.cpp",
+        "flow_sim_test.cpp",
+        "guard_sim_test.cpp",
+        "memory_sim_test.cpp",
+        "operator_sim_test.cpp",
+        "publish_sim_test.cpp",
+        "reload_sim_test.cpp",
+        "roam_sim_test.cpp",
+        "routing_sim_test.cpp",
+        "session_sim_test.cpp",
+        "socket_sim_test.cpp",
+        "watch_sim_test.cpp",
     ],
-)
-
-dunlin_test(
-    name = "operator_sim_test",
-    size = "small",
-    deps = [
-        ":sim_test",
-        "//broker/routing:retained_list",
-        "//broker/session:client_list",
-    ],
-)
-
-dunlin_test(
-    name = "access_sim_test",
-    size = "small",
     deps = [
         ":sim_test",
         "//base:log",
@@ -123,6 +95,9 @@ dunlin_test(
         "//broker/access:tokens",
         "//broker/access:users",
         "//broker/node:guard_hooks",
+        "//broker/operate:lag",
+        "//broker/routing:shard",
+        "//broker/session:registry",
         "//tests/fakes:log_lines",
     ],
 )
@@ -155,19 +130,20 @@ dunlin_library(
     deps = [":sim_test"],
 )
 
-[dunlin_test(
-    name = name,
-    size = "small",
+dunlin_test(
+    name = "topics_sim_test",
+    size = "medium",
+    srcs = [
+        "delayed_sim_test.cpp",
+        "retained_sim_test.cpp",
+        "rewrite_sim_test.cpp",
+        "shared_sim_test.cpp",
+    ],
     deps = [
         ":topics_fixture",
         "//tests/fakes:random",
     ],
-) for name in [
-    "delayed_sim_test",
-    "retained_sim_test",
-    "rewrite_sim_test",
-    "shared_sim_test",
-]]
+)
 
 dunlin_library(
     name = "stored_fixture",
@@ -175,25 +151,26 @@ dunlin_library(
     hdrs = ["stored_fixture.hpp"],
     deps = [
         ":sim_test",
-        "//broker/session:stored_wills",
+        "//broker/session:registry",
         "//tests/fakes:fake_store",
     ],
 )
 
-[dunlin_test(
-    name = name,
-    size = "small",
+dunlin_test(
+    name = "stored_sim_test",
+    size = "medium",
+    srcs = [
+        "long_queue_sim_test.cpp",
+        "random_crash_sim_test.cpp",
+        "stored_messages_sim_test.cpp",
+        "stored_sim_test.cpp",
+    ],
     deps = [
         ":stored_fixture",
-        "//broker/session:client_list",
+        "//broker/session:registry",
         "//tests/fakes:random",
     ],
-) for name in [
-    "long_queue_sim_test",
-    "random_crash_sim_test",
-    "stored_messages_sim_test",
-    "stored_sim_test",
-]]
+)
 
 dunlin_test(
     name = "random_sim_test",
@@ -216,18 +193,26 @@ dunlin_library(
     ],
 )
 
-[dunlin_test(
-    name = name,
+dunlin_test(
+    name = "cluster_sim_test",
     size = "medium",
-    deps = [":cluster_fixture"],
-) for name in [
-    "cluster_retained_sim_test",
-    "cluster_shared_sim_test",
-    "cluster_sim_test",
-    "drain_sim_test",
-    "roaming_sim_test",
-    "takeover_sim_test",
-]]
+    srcs = [
+        "cluster_access_sim_test.cpp",
+        "cluster_retained_sim_test.cpp",
+        "cluster_shared_sim_test.cpp",
+        "cluster_sim_test.cpp",
+        "drain_sim_test.cpp",
+        "move_sim_test.cpp",
+        "roaming_sim_test.cpp",
+        "takeover_sim_test.cpp",
+    ],
+    deps = [
+        ":cluster_fixture",
+        "//broker/access:roles",
+        "//broker/access:users",
+        "//broker/session:registry",
+    ],
+)
 
 dunlin_library(
     name = "fleet",
@@ -237,36 +222,24 @@ dunlin_library(
     deps = [":nodes"],
 )
 
-dunlin_library(
-    name = "time_of_day",
-    testonly = True,
-    srcs = ["time_of_day.cpp"],
-    hdrs = ["time_of_day.hpp"],
-)
-
 [dunlin_test(
     name = name,
     size = "medium",
     deps = [
         ":cluster_fixture",
         ":fleet",
-        ":time_of_day",
     ],
 ) for name in [
     "away_sim_test",
     "random_away_sim_test",
 ]]
 
-# Always the same runs: some others in a thousand leave a lost device "online" (docs/reliability.md, Wills).
-# `./test.sh --long cluster` takes new ones.
 dunlin_test(
     name = "random_cluster_sim_test",
     size = "medium",
-    env = {"DUNLIN_SEED": "11"},
     deps = [
         ":cluster_fixture",
         ":fleet",
-        ":time_of_day",
     ],
 )
 
@@ -276,36 +249,17 @@ dunlin_library(
     hdrs = ["wills_fixture.hpp"],
     deps = [
         ":cluster_fixture",
-        ":time_of_day",
     ],
 )
 
-[dunlin_test(
-    name = name,
+dunlin_test(
+    name = "wills_sim_test",
     size = "medium",
+    srcs = [
+        "cluster_wills_sim_test.cpp",
+        "split_wills_sim_test.cpp",
+    ],
     deps = [":wills_fixture"],
-) for name in [
-    "cluster_wills_sim_test",
-    "split_wills_sim_test",
-]]
-
-dunlin_test(
-    name = "cluster_access_sim_test",
-    size = "medium",
-    deps = [
-        ":cluster_fixture",
-        "//broker/access:roles",
-        "//broker/access:users",
-    ],
-)
-
-dunlin_test(
-    name = "move_sim_test",
-    size = "medium",
-    deps = [
-        ":cluster_fixture",
-        "//broker/session:client_list",
-    ],
 )
 
 # The same tests with nodes that store their sessions, but for two that count on a disk that takes no time.
@@ -316,14 +270,6 @@ dunlin_test(
     args = ["--gtest_filter=-*.ClientsGoOneAfterTheOther:*.ASessionWithManyLongSubscriptionsFollowsItsClient"],
     env = {"SIM_DISKS": "1"},
 ) for name in [
-    "cluster_access_sim_test",
-    "cluster_retained_sim_test",
-    "cluster_shared_sim_test",
     "cluster_sim_test",
-    "cluster_wills_sim_test",
-    "drain_sim_test",
-    "move_sim_test",
-    "roaming_sim_test",
-    "split_wills_sim_test",
-    "takeover_sim_test",
+    "wills_sim_test",
 ]]

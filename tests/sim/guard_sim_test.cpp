@@ -53,8 +53,6 @@ uint64_t rate_holds(world& w) {
   return w.total([](const metrics::counters& c) -> auto& { return c.rate_holds; });
 }
 
-}  // namespace
-
 // 3.x has return codes; the client shows 5 as 87 and 3 as 88.
 class GuardSim : public SimTest {};
 
@@ -410,4 +408,5 @@ TEST_F(GuardSim, AHeldPublisherThatGoesIsForgotten) {
   w.advance(1000);
 }
 
+}  // namespace
 }  // namespace dunlin::sim

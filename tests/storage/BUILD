@@ -19,31 +19,15 @@ dunlin_library(
 )
 
 dunlin_test(
-    name = "copy_database_test",
-    size = "small",
-    deps = [
-        "//storage:copy_database",
-        "//storage:database",
-        "//tests/rules:temp_dir",
-    ],
-)
-
-dunlin_test(
-    name = "database_test",
-    size = "small",
+    name = "storage_test",
+    size = "medium",
+    srcs = glob(["*_test.cpp"]),
     deps = [
         ":damage",
+        "//storage:copy_database",
+        "//storage:data_format",
         "//storage:database",
         "//tests/rules:temp_dir",
         "//third_party:rocksdb",
-    ],
-)
-
-dunlin_test(
-    name = "data_format_test",
-    size = "small",
-    deps = [
-        "//storage:data_format",
-        "//tests/rules:temp_dir",
     ],
 )

@@ -1,40 +1,18 @@
 load("//tools/bazel:cc.bzl", "dunlin_test")
 
 dunlin_test(
-    name = "accounts_test",
-    size = "small",
-    deps = ["//broker/catalog:accounts"],
-)
-
-dunlin_test(
     name = "catalog_test",
-    size = "small",
+    size = "medium",
+    srcs = glob(["*_test.cpp"]),
     deps = [
         "//broker/catalog",
+        "//broker/catalog:accounts",
         "//broker/catalog:item_stamps",
-        "//tests/rules:faulty_env",
-        "//tests/rules:temp_dir",
-    ],
-)
-
-dunlin_test(
-    name = "remembered_test",
-    size = "small",
-    deps = ["//broker/catalog:remembered"],
-)
-
-dunlin_test(
-    name = "revocations_test",
-    size = "small",
-    deps = ["//broker/catalog:revocations"],
-)
-
-dunlin_test(
-    name = "sharing_test",
-    size = "small",
-    deps = [
+        "//broker/catalog:remembered",
+        "//broker/catalog:revocations",
         "//broker/catalog:sharing",
         "//tests/fakes:random",
+        "//tests/rules:faulty_env",
         "//tests/rules:temp_dir",
     ],
 )

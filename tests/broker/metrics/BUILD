@@ -4,16 +4,12 @@ package(default_visibility = ["//tests:__subpackages__"])
 
 dunlin_test(
     name = "metrics_test",
-    size = "small",
+    size = "medium",
+    srcs = glob(["*_test.cpp"]),
     deps = [
         "//broker/metrics",
         "//broker/metrics:prometheus_text",
+        "//broker/metrics:upkeep",
         "//broker/mqtt:packet",
     ],
-)
-
-dunlin_test(
-    name = "upkeep_test",
-    size = "small",
-    deps = ["//broker/metrics:upkeep"],
 )

@@ -42,77 +42,25 @@ dunlin_test(
 )
 
 dunlin_test(
-    name = "golden_test",
-    size = "small",
-    deps = [
-        ":hex",
-        "//broker/mqtt:decode",
-        "//broker/mqtt:encode",
-        "//broker/mqtt:properties",
+    name = "mqtt_test",
+    size = "medium",
+    srcs = glob(
+        ["*_test.cpp"],
+        exclude = ["allocation_test.cpp"],
+    ),
+    data = [
+        "forbidden_cases.txt",
+        "malformed_cases.txt",
     ],
-)
-
-dunlin_test(
-    name = "malformed_test",
-    size = "small",
-    data = ["malformed_cases.txt", "forbidden_cases.txt"],
-    deps = [
-        ":hex",
-        "//broker/mqtt:decode",
-    ],
-)
-
-dunlin_test(
-    name = "mutation_test",
-    size = "small",
     deps = [
         ":hex",
         ":samples",
-        "//broker/mqtt:decode",
-    ],
-)
-
-dunlin_test(
-    name = "properties_test",
-    size = "small",
-    deps = [
-        ":hex",
-        "//broker/mqtt:decode",
-        "//broker/mqtt:encode",
-        "//broker/mqtt:properties",
-    ],
-)
-
-dunlin_test(
-    name = "reason_test",
-    size = "small",
-    deps = ["//broker/mqtt:reason"],
-)
-
-dunlin_test(
-    name = "round_trip_test",
-    size = "small",
-    deps = [
-        ":hex",
-        ":samples",
-        "//broker/mqtt:decode",
-    ],
-)
-
-dunlin_test(
-    name = "compare_filters_test",
-    size = "small",
-    deps = [
-        "//broker/mqtt:compare_filters",
-        "//broker/mqtt:topic",
-    ],
-)
-
-dunlin_test(
-    name = "topic_test",
-    size = "small",
-    deps = [
         "//broker/mqtt:ascii",
+        "//broker/mqtt:compare_filters",
+        "//broker/mqtt:decode",
+        "//broker/mqtt:encode",
+        "//broker/mqtt:properties",
+        "//broker/mqtt:reason",
         "//broker/mqtt:topic",
     ],
 )

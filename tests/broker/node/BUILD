@@ -3,47 +3,18 @@ load("//tools/bazel:cc.bzl", "dunlin_test")
 package(default_visibility = ["//tests:__subpackages__"])
 
 dunlin_test(
-    name = "cluster_metrics_test",
-    size = "small",
-    deps = ["//broker/node:cluster_metrics"],
-)
-
-dunlin_test(
-    name = "file_watch_test",
-    size = "small",
-    deps = ["//broker/node:file_watch"],
-)
-
-dunlin_test(
-    name = "guard_metrics_test",
-    size = "small",
-    deps = [
-        "//broker/node:guard_metrics",
-        "//third_party:caf",
-    ],
-)
-
-dunlin_test(
-    name = "incarnation_test",
-    size = "small",
+    name = "node_test",
+    size = "medium",
+    srcs = glob(["*_test.cpp"]),
     deps = [
         "//base:wall_clock",
+        "//broker/node:cluster_metrics",
+        "//broker/node:file_watch",
+        "//broker/node:guard_metrics",
         "//broker/node:incarnation",
+        "//broker/node",
+        "//broker/node:service_manager",
         "//tests/rules:temp_dir",
-    ],
-)
-
-dunlin_test(
-    name = "listeners_test",
-    size = "small",
-    deps = [
-        "//broker/node:listeners",
         "//third_party:caf",
     ],
-)
-
-dunlin_test(
-    name = "service_manager_test",
-    size = "small",
-    deps = ["//broker/node:service_manager"],
 )

@@ -1,21 +1,14 @@
 load("//tools/bazel:cc.bzl", "dunlin_test")
 
 dunlin_test(
-    name = "openapi_test",
-    size = "small",
+    name = "product_test",
+    size = "medium",
+    srcs = glob(["*_test.cpp"]),
     deps = [
         "//broker/access:product_keys",
-        "//broker/product:actions",
-        "//broker/product:openapi",
-        "//proto:config",
-    ],
-)
-
-dunlin_test(
-    name = "signed_call_test",
-    size = "small",
-    deps = [
         "//broker/product:nonces",
+        "//broker/product:openapi",
         "//broker/product:signed_call",
+        "//proto:config",
     ],
 )

@@ -3,22 +3,13 @@ load("//tools/bazel:cc.bzl", "dunlin_test")
 package(default_visibility = ["//tests:__subpackages__"])
 
 dunlin_test(
-    name = "own_interests_test",
-    size = "small",
-    deps = ["//broker/routing:own_interests"],
-)
-
-dunlin_test(
-    name = "router_test",
-    size = "small",
+    name = "routing_test",
+    size = "medium",
+    srcs = glob(["*_test.cpp"]),
     deps = [
         "//broker/routing:node_context",
+        "//broker/routing:own_interests",
         "//broker/routing:router",
+        "//broker/routing:shard",
     ],
-)
-
-dunlin_test(
-    name = "shared_groups_test",
-    size = "small",
-    deps = ["//broker/routing:shared_groups"],
 )

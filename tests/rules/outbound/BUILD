@@ -13,28 +13,12 @@ dunlin_library(
 )
 
 dunlin_test(
-    name = "backlog_test",
-    size = "small",
+    name = "outbound_test",
+    size = "medium",
+    srcs = glob(["*_test.cpp"]),
     deps = [
         ":outbound_world",
         "//rules/outbound:backlog",
-    ],
-)
-
-dunlin_test(
-    name = "core_test",
-    size = "small",
-    deps = [
-        ":outbound_world",
-        "//rules/outbound:core",
-    ],
-)
-
-dunlin_test(
-    name = "failures_test",
-    size = "small",
-    deps = [
-        ":outbound_world",
         "//rules/outbound:core",
     ],
 )
