@@ -64,6 +64,7 @@ rocketmq_rules() { end_to_end rocketmq_rules -m rocketmq -k test_rules_rocketmq;
 rocketmq_rest() { E2E_RMQ_OFFSET=20400 end_to_end rocketmq_rest -m rocketmq -k "not test_rules_rocketmq"; }
 # Its node is killed under load some ten times.
 crashes() { "$(tests/e2e/venv.sh)" -m pytest tests/crash -q --junitxml="$STAGE_LOGS/crashes.xml" -p no:cacheprovider; }
+linters() { tools/lint.py --brief && touch "$STAGE_LOGS/linters.passed"; }
 
 at_once() { # functions..., three at a time: one test waits where another computes
   local name job jobs=() rc=0
@@ -112,18 +113,12 @@ bazel_test parsers-asan --config=asan -- "${parsers[@]}"
 bazel_test unit //...
 stage "packages of other languages" 1200 fetch_patiently
 export DUNLIN_BIN=$(bazel_info bazel-bin)/broker/dunlin
-stage "linters" 600 tools/lint.py --brief || reports+=("linters")
-report "$STAGE_LOGS/devices.xml"
-report "$STAGE_LOGS/programs.xml"
-if ((quick)); then
-  STAGE_TAIL=200 stage "end to end" 2100 at_once devices programs
-else
-  report "$STAGE_LOGS/rocketmq_rules.xml"
-  report "$STAGE_LOGS/rocketmq_rest.xml"
-  STAGE_TAIL=200 stage "end to end, RocketMQ" 2100 at_once devices rocketmq_rules rocketmq_rest programs
-fi
-report "$STAGE_LOGS/crashes.xml"
-stage "end to end, kill -9" 900 crashes
+rounds=(devices rocketmq_rules rocketmq_rest programs crashes) # the longest first
+((quick)) && rounds=(devices programs crashes)
+for name in "${rounds[@]}"; do report "$STAGE_LOGS/$name.xml"; done
+rm -f "$STAGE_LOGS/linters.passed"
+STAGE_TAIL=200 stage "end to end, linters" 2700 at_once "${rounds[@]}" linters
+[ -e "$STAGE_LOGS/linters.passed" ] || reports+=("linters")
 report "$STAGE_LOGS/alone.xml"
 stage "end to end, what measures waiting" 600 end_to_end alone -m alone
 finish
