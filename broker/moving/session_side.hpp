@@ -30,6 +30,9 @@ enum question : uint32_t {
   recheck_will = ~0u - 7,    // a split is over: the other side may have published the will
   outdated_will = ~0u - 8,   // another node has published it while this one was cut off
 };
+inline bool is_about_will(uint32_t q) {
+  return q == lost_with_will || q == published_will || q == recheck_will || q == outdated_will;
+}
 
 core::copied_subscriptions subscriptions_of(const proto::Transfer& t);
 

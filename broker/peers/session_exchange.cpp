@@ -164,7 +164,11 @@ void session_exchange::on(const hand_over_wills& h) {
   for (auto& o : wills_.take_due(~0ull)) {
     auto what = std::make_shared<core::will>(*o.what);
     what->delay_s = static_cast<uint32_t>((o.due_ms - std::min(now, o.due_ms) + 999) / 1000);
-    parts_.self.send(h.to, keep_will{std::move(o.client_id), std::move(what), true});
+    // The registry knows whether the client has come back, and the heir may not.
+    parts_.self.home().count().orphaned_wills.add();
+    parts_.self.send(
+        parts_.node.registry_for(o.client_id),
+        publish_orphan{o.client_id, std::move(what), o.adopted ? ~0u : parts_.peer, 0, h.to});
   }
   orphans_changed();
 }

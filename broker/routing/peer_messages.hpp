@@ -150,13 +150,6 @@ struct keep_will {
 // This node shuts down: the peer gives the wills that it keeps to another node, if the clients' own
 // node is dead or shuts down as well.
 struct hand_over_wills;
-// The client's node has died: its will is published, unless the client is somewhere else.
-struct publish_orphan {
-  std::string client_id;
-  std::shared_ptr<const core::will> what;
-  uint32_t dead_peer = ~0u;     // that node, which may have started again; ~0: not known
-  int64_t silent_since_ms = 0;  // that node, as a time of day; 0: it was not silent
-};
 // To a session: it tells its will again, because the node that keeps it has gone, or will go.
 struct tell_will {};
 // This node shuts down: another one publishes the message when its time has come.
@@ -189,6 +182,14 @@ struct transfer {
 };
 struct hand_over_wills {
   peer_actor to;
+};
+// The client's node has died: its will is published, unless the client is somewhere else.
+struct publish_orphan {
+  std::string client_id;
+  std::shared_ptr<const core::will> what;
+  uint32_t dead_peer = ~0u;     // that node, which may have started again; ~0: not known
+  int64_t silent_since_ms = 0;  // that node, as a time of day; 0: it was not silent
+  peer_actor heir = {};         // this node shuts down before the will is due: that one gets it
 };
 // To a shard: the node shuts down, and this peer gets the delayed messages.
 struct hand_over_delayed {

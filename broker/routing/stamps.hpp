@@ -20,8 +20,7 @@ class stamps {
   explicit stamps(net::reactor& home)
       : home_(home), part_(std::random_device{}() & ((1 << part_bits) - 1)) {
     // Until its first turn the reactor's clock is behind, by the time it took to open the store.
-    home.post(
-        [this] { clock_ahead_ms_ = static_cast<uint64_t>(wall_clock_ms()) - home_.now_ms(); });
+    home.post([this] { read_clock(); });
   }
 
   // The stamp of a message that was published so many milliseconds ago.
@@ -39,6 +38,7 @@ class stamps {
   // has, `kept`, but nothing that was published elsewhere since that time.
   static uint64_t at(int64_t ms) { return static_cast<uint64_t>(ms) << (count_bits + part_bits); }
   void put_on_retained(const mqtt::message& m, uint64_t kept) {
+    read_clock();  // it may have been corrected, or the machine has slept
     if (m.stamp() == 0) return put_on(m, kept);
     const uint64_t last = std::max(std::min(m.stamp(), before(0)), kept) >> part_bits;
     m.set_stamp((last + 1) << part_bits | part_);
@@ -46,6 +46,8 @@ class stamps {
 
  private:
   static constexpr uint64_t part_bits = 10, count_bits = 12;
+
+  void read_clock() { clock_ahead_ms_ = static_cast<uint64_t>(wall_clock_ms()) - home_.now_ms(); }
 
   net::reactor& home_;
   const uint64_t part_;

@@ -286,8 +286,10 @@ void registry::find_keepers(uint32_t peer) {
 }
 
 void registry::publish(const publish_orphan& o) {
+  if (o.heir) home().count().orphaned_wills.sub();
   const registry_entry* here = find(o.client_id);
-  if (here && here->will_keeper != registry_entry::no_client) return;
+  const bool has_connected = here && here->will_keeper != registry_entry::no_client;
+  if (has_connected && here->epoch >= o.what->epoch) return;
   // The client has come and gone at a node that has handed the session on since.
   if (here && o.what->epoch != 0 && here->epoch > o.what->epoch) return;
   peer_actor restarted, other;
@@ -295,10 +297,12 @@ void registry::publish(const publish_orphan& o) {
     peers_->find(client_key(o.client_id), [&](const peer_target& p) {
       (p.number() == o.dead_peer ? restarted : other) = p.who();
     });
-  if (here && other) return;
-  const auto since = lost_ ? lost_->came_back(o.client_id) : std::nullopt;
+  const auto since = lost_ && !here ? lost_->came_back(o.client_id) : std::nullopt;
   // Its session there may have expired by now.
-  if (!here && since == o.dead_peer) restarted = peers_->who(o.dead_peer);
+  if (since == o.dead_peer) restarted = peers_->who(o.dead_peer);
+  if (since && since != o.dead_peer && !other && !restarted) return;
+  if (o.heir) return send(o.heir, keep_will{o.client_id, o.what, true});
+  if (here && other) return;
   if (other || restarted) {
     // The session may be from a disk, or from a node that was stopped. Only the node that has it
     // knows whether the client has come back.
@@ -306,7 +310,8 @@ void registry::publish(const publish_orphan& o) {
     due->delay_s = 0;
     return send(other ? other : restarted, keep_will{o.client_id, std::move(due), true});
   }
-  if (!here && since && since != o.dead_peer) return;
+  // The client has left its connection here for the dead node, unless the clocks differ.
+  if (has_connected) send(here->who, subscribed{moving::published_will});
   log::info("will_of_dead_node", {{"client_id", o.client_id}, {"topic", o.what->msg->topic()}});
   // It may be this node that is cut off, and the client may have said since that it is online.
   if (peers_ && peers_->none() && o.what->msg->retain())

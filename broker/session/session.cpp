@@ -153,8 +153,7 @@ void session::on(subscribed& s) {
     if (move_) move_->answered(s.token);
     return;
   }
-  if (s.token == moving::lost_with_will || s.token == moving::published_will ||
-      s.token == moving::recheck_will || s.token == moving::outdated_will) {
+  if (moving::is_about_will(s.token)) {
     if (!moves()) take_will_answer(*this, s.token);
     return;
   }

@@ -6,7 +6,6 @@
 
 #include "tests/fakes/fake_store.hpp"
 #include "tests/sim/cluster_fixture.hpp"
-#include "tests/sim/time_of_day.hpp"
 
 namespace dunlin::sim {
 namespace {
@@ -19,7 +18,6 @@ class AwaySim : public ClusterSim {
  protected:
   nodes& begin(const proto::Store& store = {}) {
     nodes_ = std::make_unique<nodes>(random_, std::vector<size_t>{2, 1, 1}, proto::Limits{}, store);
-    clock_.emplace(*nodes_);
     s = &nodes_->connect(0, "s", stored);
     p = &nodes_->connect(1, "p");
     nodes_->subscribe(*s, "t", 2);
@@ -68,7 +66,6 @@ class AwaySim : public ClusterSim {
   }
 
   client *s = nullptr, *p = nullptr;
-  std::optional<time_of_day> clock_;
 };
 
 TEST_F(AwaySim, WhatIsPublishedDuringARestartOfTenMinutesArrivesInOrder) {
@@ -330,7 +327,6 @@ TEST_F(AwaySim, TheFirstMemberThatIsBackGetsWhatAnotherOneHasBroughtFromItsNode)
 
 TEST_F(AwaySim, ADelayedMessageFollowsAClientThatMovedWhileItsNodeStoodStill) {
   for (const char* topic : {"$delayed/1/t", "$delayed/1/x/p2p/s"}) {
-    clock_.reset();
     nodes& n = begin();
     publish("late", topic);
     n.pause(1);

@@ -216,6 +216,33 @@ TEST_F(DrainSim, AVisitToANodeThatIsStoppedNextLeavesNoOldWill) {
   }
 }
 
+TEST_F(DrainSim, ANodeThatHasJustStartedGetsNoWillOfAClientThatHasComeBack) {
+  connect_options o = with_will({.expiry_s = 60});
+  o.will->delay_interval_s = 20;
+  nodes& n = start();
+  std::vector<client*> all(12);
+  for (size_t i = 0; i < all.size(); ++i) all[i] = &n.connect(0, "c" + std::to_string(i), o);
+  n.connect(0, "lost", o);
+  for (const size_t i : {0, 1, 2}) {
+    disconnect_clients(i);
+    n.advance(100);
+    hand_over_rest(i);
+    leave(i);
+    if (i == 0) {
+      for (size_t c = 0; c < all.size(); ++c) n.begin_connect(1 + c % 2, *all[c], with_will({}));
+      n.advance(500);
+      for (client* c : all) c->disconnect();
+      n.advance(100);
+    }
+    n.start(i);
+    n.advance(2000);
+  }
+  client& watcher = n.connect(0, "watcher");
+  n.subscribe(watcher, "will");
+  n.advance(30'000);
+  EXPECT_EQ(watcher.payloads(), "gone") << "of the lost one";
+}
+
 // Each of the two keeps wills of the other one's clients.
 TEST_F(DrainSim, TheWillsOfNodesThatStopTogetherArePublished) {
   for (const bool at_once : {true, false}) {

@@ -1,6 +1,7 @@
 #include "tests/sim/nodes.hpp"
 
 #include <algorithm>
+#include <chrono>
 #include <deque>
 #include <functional>
 #include <map>
@@ -11,6 +12,8 @@
 
 namespace dunlin::sim {
 namespace {
+
+const nodes* latest = nullptr;  // their clock is the time of day
 
 // A name server that takes its time.
 class slow_names {
@@ -60,6 +63,7 @@ struct nodes::disk {
 nodes::nodes(fakes::seeded_random& r, const std::vector<size_t>& reactors,
              const proto::Limits& limits, std::optional<proto::Store> store)
     : random_(r), limits_(limits), store_(std::move(store)), nodes_(reactors.size()) {
+  latest = this;
   for (size_t i = 0; i < reactors.size(); ++i) nodes_[i].reactors = reactors[i];
   for (size_t i = 0; i < reactors.size(); ++i) start(i);
   for (int i = 0; i < 1000 && !all_ready(); ++i) advance(step_ms_);
@@ -67,6 +71,7 @@ nodes::nodes(fakes::seeded_random& r, const std::vector<size_t>& reactors,
 }
 
 nodes::~nodes() {
+  if (latest == this) latest = nullptr;
   for (guest& g : clients_)
     if (g.c.open()) g.c.lose();
   net_.end_all();
@@ -211,3 +216,10 @@ void nodes::run() {
 }
 
 }  // namespace dunlin::sim
+
+// The time of day moves with the simulation: nodes order CONNECTs and retained messages by it.
+std::chrono::system_clock::time_point std::chrono::system_clock::now() noexcept {
+  using dunlin::sim::latest;
+  return time_point(years(57) +
+                    milliseconds(latest ? latest->now_ms() + latest->time_of_day_ahead_ms : 0));
+}

@@ -48,6 +48,7 @@ class nodes {
   uint64_t now_ms() const { return now_ms_; }
 
   // -- faults --
+  uint64_t time_of_day_ahead_ms = 0;  // for all nodes; their other clocks go on as before
   // The process stands still, while time goes on and the others' bytes wait for it.
   void pause(size_t i) { nodes_[i].paused = true; }
   void go_on(size_t i) { nodes_[i].paused = false; }

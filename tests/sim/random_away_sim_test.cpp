@@ -13,7 +13,6 @@
 #include <vector>
 
 #include "tests/sim/nodes.hpp"
-#include "tests/sim/time_of_day.hpp"
 
 namespace dunlin::sim {
 namespace {
@@ -189,7 +188,6 @@ class simulation {
 
   fakes::seeded_random random_;
   nodes nodes_;
-  const time_of_day clock_{nodes_};
   std::vector<publisher> publishers_;  // one at each node
   std::vector<subscriber> subscribers_;
   bool clients_move_ = true;

@@ -19,7 +19,6 @@
 #include "tests/fakes/log_lines.hpp"
 #include "tests/sim/fleet.hpp"
 #include "tests/sim/nodes.hpp"
-#include "tests/sim/time_of_day.hpp"
 
 namespace dunlin::sim {
 namespace {
@@ -310,7 +309,6 @@ class simulation {
 
   fakes::seeded_random random_;
   nodes nodes_;
-  const time_of_day clock_{nodes_};
   fleet fleet_;
   std::vector<publisher> publishers_;
   std::vector<subscriber> subscribers_;

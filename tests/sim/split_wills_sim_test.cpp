@@ -173,5 +173,36 @@ TEST_F(ClusterWillsSim, AVisitToTheKeeperOfAWillInASplitDoesNotKeepItFromBeingPu
   }
 }
 
+TEST_F(ClusterWillsSim, AConnectionThatItsClientHasLeftInASplitDoesNotHideTheWillOfALaterOne) {
+  for (const size_t former : {1, 2}) {
+    nodes& n = start();
+    client& c = n.make_client("c");
+    come(c, former, device());
+    n.cut(0, former);
+    n.advance(4000);
+    c.forget_connection();
+    come(c, 0, device());
+    n.advance(1000);
+    n.kill(0);
+    n.advance(80'000);
+    EXPECT_EQ(state(), "gone") << former;
+  }
+}
+
+TEST_F(ClusterWillsSim, AfterACorrectionOfTheClocksTheLaterWordOfASplitStays) {
+  nodes& n = start({1, 1});
+  n.time_of_day_ahead_ms = 3'600'000;
+  n.kill(1), n.start(1);  // only this node starts with the right time
+  n.advance(5000);
+  client &early = n.connect(1, "early"), &late = n.connect(0, "late");
+  n.cut(0, 1);
+  early.publish("state", "early", 1, true);
+  n.advance(4000);
+  late.publish("state", "late", 1, true);
+  n.heal(0, 1);
+  n.advance(15'000);
+  EXPECT_EQ(state(), "late");
+}
+
 }  // namespace
 }  // namespace dunlin::sim

@@ -1,22 +1,14 @@
 // Shared by the simulations of wills in a cluster: a device that says "here", with the will "gone".
 #pragma once
 
-#include <optional>
 #include <string>
-#include <vector>
 
 #include "tests/sim/cluster_fixture.hpp"
-#include "tests/sim/time_of_day.hpp"
 
 namespace dunlin::sim {
 
 class ClusterWillsSim : public ClusterSim {
  protected:
-  nodes& start(const std::vector<size_t>& reactors = {1, 1, 1}) {
-    clock_.reset();
-    clock_.emplace(ClusterSim::start(reactors));
-    return *nodes_;
-  }
   static connect_options device(bool retain = true, bool persistent = false) {
     connect_options o;
     if (persistent) o.clean = false, o.expiry_s = 3600;
@@ -54,8 +46,6 @@ class ClusterWillsSim : public ClusterSim {
     for (const received& r : watcher.take_packets()) n += r.payload == payload;
     return n;
   }
-
-  std::optional<time_of_day> clock_;
 };
 
 }  // namespace dunlin::sim
