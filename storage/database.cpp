@@ -187,6 +187,8 @@ absl::Status database::open() {
 
 rocksdb::Status database::open_files() {
   if (auto s = room_to_open(options_.path); !s.ok()) return s;
+  if (const std::string name = cut_manifest(options_.path); !name.empty())
+    return rocksdb::Status::Corruption(options_.path + "/" + name, "it ends within a record");
   const auto open = [this](recovery mode) {
     rocksdb::DB* opened = nullptr;
     auto s = rocksdb::DB::Open(db_options(options_.env, mode), options_.path,

@@ -1,10 +1,13 @@
 #include "storage/repair.hpp"
 
+#include <rocksdb/env.h>
 #include <rocksdb/sst_file_reader.h>
 #include <rocksdb/table_properties.h>
 #include <rocksdb/write_batch.h>
 
 #include <filesystem>
+#include <fstream>
+#include <iterator>
 #include <memory>
 #include <set>
 #include <system_error>
@@ -12,12 +15,14 @@
 namespace dunlin::storage {
 namespace {
 
+namespace fs = std::filesystem;
+
 constexpr size_t batch_bytes = 1 << 20;
 
 std::set<std::string> tables_in(const std::string& folder) {
   std::set<std::string> found;
   std::error_code none;
-  for (const auto& file : std::filesystem::directory_iterator(folder, none))
+  for (const auto& file : fs::directory_iterator(folder, none))
     if (file.path().extension() == ".sst") found.insert(file.path().string());
   return found;
 }
@@ -73,10 +78,67 @@ class copier {
   rocksdb::Status status_;
 };
 
+// RocksDB's repair drops what the logs have for a family without a table. An ordinary start knows
+// all families, so one in a folder of links makes tables of the logs first, if it can.
+void make_tables_of_logs(const fs::path& path, rocksdb::DBOptions options,
+                         std::vector<rocksdb::ColumnFamilyDescriptor> families) {
+  const fs::path links = path / "lost" / "links";
+  std::error_code fault;
+  fs::remove_all(links, fault);
+  fs::create_directories(links, fault);
+  std::vector<fs::path> logs;
+  for (const auto& file : fs::directory_iterator(path, fault)) {
+    if (file.is_directory(fault) || file.path().filename() == "LOCK") continue;
+    if (file.path().extension() == ".log") logs.push_back(file.path());
+    fs::create_hard_link(file.path(), links / file.path().filename(), fault);
+    if (fault) break;
+  }
+  options.wal_recovery_mode = rocksdb::WALRecoveryMode::kSkipAnyCorruptedRecords;
+  options.create_if_missing = options.create_missing_column_families = false;
+  options.paranoid_checks = false;  // a table may be damaged, too
+  for (auto& f : families) f.options.disable_auto_compactions = true;
+  std::vector<rocksdb::ColumnFamilyHandle*> handles;
+  rocksdb::DB* db = nullptr;
+  if (!fault && rocksdb::DB::Open(options, links, families, &handles, &db).ok()) {
+    for (auto* h : handles) db->DestroyColumnFamilyHandle(h);
+    delete db;
+    for (const fs::path table : tables_in(links))
+      if (!fault && !fs::exists(path / table.filename(), fault))
+        fs::rename(table, path / table.filename(), fault);
+    for (const fs::path& log : logs)
+      if (!fault) fs::rename(log, path / "lost" / log.filename(), fault);
+  }
+  fs::remove_all(links, fault);
+}
+
 }  // namespace
+
+// The file is a row of blocks of 32 KiB. A fragment in a block has a checksum of 4 bytes, a length
+// of 2, and a type; types 2 and 3 say that the record goes on.
+std::string cut_manifest(const std::string& path) {
+  constexpr size_t block = 32 << 10, header = 7;
+  std::string name;
+  std::ifstream(path + "/CURRENT") >> name;
+  if (!name.starts_with("MANIFEST")) return {};
+  std::ifstream file(path + "/" + name, std::ios::binary);
+  const std::vector<unsigned char> all(std::istreambuf_iterator<char>(file), {});
+  size_t at = 0;
+  bool goes_on = false;
+  while (at < all.size()) {
+    if (block - at % block < header) at += block - at % block;
+    if (at + header > all.size()) return name;
+    goes_on = all[at + 6] == 2 || all[at + 6] == 3;
+    at += header + all[at + 4] + size_t{all[at + 5]} * 256;
+  }
+  return at > all.size() || goes_on ? name : "";
+}
 
 rocksdb::Status repair(const std::string& path, const rocksdb::DBOptions& options,
                        const std::vector<rocksdb::ColumnFamilyDescriptor>& families) {
+  rocksdb::FileLock* lock = nullptr;
+  if (auto s = options.env->LockFile(path + "/LOCK", &lock); !s.ok()) return s;
+  make_tables_of_logs(path, options, families);
+  options.env->UnlockFile(lock).PermitUncheckedError();
   const auto lost_before = tables_in(path + "/lost");
   if (auto s = rocksdb::RepairDB(path, options, families); !s.ok()) return s;
   std::vector<rocksdb::ColumnFamilyHandle*> handles;

@@ -14,6 +14,10 @@
 
 namespace dunlin::storage {
 
+// RocksDB takes a cut list of files (MANIFEST) for an older one, and deletes the tables that it
+// lacks. So ask before the database is opened. Returns the name of that file, or nothing.
+std::string cut_manifest(const std::string& path);
+
 rocksdb::Status repair(const std::string& path, const rocksdb::DBOptions& options,
                        const std::vector<rocksdb::ColumnFamilyDescriptor>& families);
 

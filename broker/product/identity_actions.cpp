@@ -22,7 +22,7 @@ using catalog::User;
 constexpr std::pair<const char*, const char*> acts[] = {
     {"PUB_SUB", "all"}, {"PUB", "publish"}, {"SUB", "subscribe"}};
 
-std::string path_of(bool of_client) { return of_client ? "/api/v1/identities" : "/api/v1/users"; }
+std::string route_of(bool of_client) { return of_client ? "/api/v1/identities" : "/api/v1/users"; }
 bool is_of_client(const User& u) { return !u.client_id().empty(); }
 const std::string& id_of(const User& u) { return is_of_client(u) ? u.client_id() : u.name(); }
 bool is_operators(const User& u) { return !u.name().empty() && u.sign_mode().empty(); }
@@ -39,7 +39,7 @@ void answer_success(const exchange& x, auto out) {
 // Stores the identity, or removes it when nothing is left of it.
 void put(const exchange_ptr& x, const User& u) {
   const auto answer = [x](const std::string&) { answer_success(*x, CodedResult()); };
-  const std::string path = path_of(is_of_client(u));
+  const std::string path = route_of(is_of_client(u));
   if (u.secret().empty() && (!is_of_client(u) || u.topics().empty()))
     return x->look_for("DELETE", path + '/' + api::percent_encode(id_of(u)), answer);
   x->ask("POST", path, api::to_request_json(u), answer);
@@ -54,7 +54,7 @@ void with_identity(const exchange_ptr& x, const char* user_parameter, const char
   const std::string parameter = of_client ? client_parameter : user_parameter, id = (*x)[parameter];
   if (id.empty()) return x->refuse(wrong_parameter("the parameter " + parameter + " is missing"));
   x->look_for(
-      "GET", path_of(of_client) + '/' + api::percent_encode(id), [=](const std::string& body) {
+      "GET", route_of(of_client) + '/' + api::percent_encode(id), [=](const std::string& body) {
         User u;
         api::from_answer(body, u);
         if (is_operators(u))
@@ -187,8 +187,8 @@ struct listing : std::enable_shared_from_this<listing<Answer>> {
       self->take(of_client, page);
     };
     if (only.empty())
-      return x->ask_query("GET", path_of(of_client), "from=" + api::percent_encode(from), then);
-    x->look_for("GET", path_of(of_client) + '/' + api::percent_encode(only), then);
+      return x->ask_query("GET", route_of(of_client), "from=" + api::percent_encode(from), then);
+    x->look_for("GET", route_of(of_client) + '/' + api::percent_encode(only), then);
   }
 
   void take(bool of_client, const catalog::Users& page) {

@@ -20,34 +20,31 @@ class stamps {
   explicit stamps(net::reactor& home)
       : home_(home), part_(std::random_device{}() & ((1 << part_bits) - 1)) {
     // Until its first turn the reactor's clock is behind, by the time it took to open the store.
-    home.post([this] { read_clock(); });
+    home.post(
+        [this] { clock_ahead_ms_ = static_cast<uint64_t>(wall_clock_ms()) - home_.now_ms(); });
   }
 
   // The stamp of a message that was published so many milliseconds ago.
   uint64_t before(uint64_t ms) const {
     return (home_.now_ms() + clock_ahead_ms_ - ms) << (count_bits + part_bits);
   }
-  // Gives a new message its stamp, which is later than `after`. To be called before anybody else
-  // has the message.
-  void put_on(const mqtt::message& m, uint64_t after = 0) {
-    const uint64_t last = std::max(last_, after) >> part_bits;
-    last_ = std::max(last + 1, before(0) >> part_bits) << part_bits | part_;
+  // Gives a new message its stamp. To be called before anybody else has the message.
+  void put_on(const mqtt::message& m) {
+    last_ = std::max((last_ >> part_bits) + 1, before(0) >> part_bits) << part_bits | part_;
     m.set_stamp(last_);
   }
-  // A retained message may come with a time of day, as `at(ms)`. It then replaces what this node
-  // has, `kept`, but nothing that was published elsewhere since that time.
+  // A retained message replaces what this node has, `kept`. Other nodes compare its stamp, so that
+  // follows the time of day, also when it is corrected. The message may come with an earlier time,
+  // as `at(ms)`: then it replaces nothing that was published elsewhere since.
   static uint64_t at(int64_t ms) { return static_cast<uint64_t>(ms) << (count_bits + part_bits); }
-  void put_on_retained(const mqtt::message& m, uint64_t kept) {
-    read_clock();  // it may have been corrected, or the machine has slept
-    if (m.stamp() == 0) return put_on(m, kept);
-    const uint64_t last = std::max(std::min(m.stamp(), before(0)), kept) >> part_bits;
+  void put_on_retained(const mqtt::message& m, uint64_t kept) const {
+    const uint64_t now = at(wall_clock_ms());
+    const uint64_t last = std::max(m.stamp() ? std::min(m.stamp(), now) : now, kept) >> part_bits;
     m.set_stamp((last + 1) << part_bits | part_);
   }
 
  private:
   static constexpr uint64_t part_bits = 10, count_bits = 12;
-
-  void read_clock() { clock_ahead_ms_ = static_cast<uint64_t>(wall_clock_ms()) - home_.now_ms(); }
 
   net::reactor& home_;
   const uint64_t part_;

@@ -211,9 +211,12 @@ void disk_store::look_at_room() {
 
 clock::time_point disk_store::handle(std::vector<item>& items) {
   for (const item& i : items) db_.check(i.damage);
-  if (!db_.fault().ok() && !(db_.recover().ok() && write_batch())) {
-    refuse(items);
-    return clock::now() + retry_interval;
+  if (!db_.fault().ok()) {
+    if (!db_.recover().ok() || !write_batch()) {
+      refuse(items);
+      return clock::now() + retry_interval;
+    }
+    if (items.empty()) items.emplace_back();  // writes what the ledger has taken meanwhile
   }
   // By the wall clock, so that a jump of it is noted at once.
   if (std::abs(wall_ms_() - alive_ms_) >= alive_interval_ms) {

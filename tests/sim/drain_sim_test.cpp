@@ -227,6 +227,8 @@ TEST_F(DrainSim, ANodeThatHasJustStartedGetsNoWillOfAClientThatHasComeBack) {
     disconnect_clients(i);
     n.advance(100);
     hand_over_rest(i);
+    const auto wills = [](const metrics::counters& c) -> auto& { return c.orphaned_wills; };
+    EXPECT_EQ(n[i].total(wills), 0u) << "a stop waits for that";
     leave(i);
     if (i == 0) {
       for (size_t c = 0; c < all.size(); ++c) n.begin_connect(1 + c % 2, *all[c], with_will({}));

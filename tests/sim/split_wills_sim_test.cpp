@@ -190,18 +190,23 @@ TEST_F(ClusterWillsSim, AConnectionThatItsClientHasLeftInASplitDoesNotHideTheWil
 }
 
 TEST_F(ClusterWillsSim, AfterACorrectionOfTheClocksTheLaterWordOfASplitStays) {
-  nodes& n = start({1, 1});
-  n.time_of_day_ahead_ms = 3'600'000;
-  n.kill(1), n.start(1);  // only this node starts with the right time
-  n.advance(5000);
-  client &early = n.connect(1, "early"), &late = n.connect(0, "late");
-  n.cut(0, 1);
-  early.publish("state", "early", 1, true);
-  n.advance(4000);
-  late.publish("state", "late", 1, true);
-  n.heal(0, 1);
-  n.advance(15'000);
-  EXPECT_EQ(state(), "late");
+  for (const bool forward : {true, false}) {
+    nodes& n = start({1, 1});
+    n.time_of_day_ahead_ms = 3'600'000;
+    n.kill(1), n.start(1);  // the two nodes have started with different times
+    n.advance(5000);
+    client &early = n.connect(1, "early"), &late = n.connect(0, "late");
+    early.publish("other", "stamped", 1, true);
+    n.run();
+    if (!forward) n.time_of_day_ahead_ms = 0;
+    n.cut(0, 1);
+    early.publish("state", "early", 1, true);
+    n.advance(4000);
+    late.publish("state", "late", 1, true);
+    n.heal(0, 1);
+    n.advance(15'000);
+    EXPECT_EQ(state(), "late") << forward;
+  }
 }
 
 }  // namespace

@@ -67,9 +67,7 @@ found look_at(node_store& all) {
 
 TEST(StoreDamage, CostsOnlyWhatIsDamaged) {
   rules::temp_dir dir;
-  // After the third start there are two tables of each kind, and the rest is in a log. When the
-  // only table of its kind cannot be read at all, RocksDB's repair does not know that kind in the
-  // log.
+  // After the third start there are two tables of each kind, and the rest is in a log.
   for (const size_t first : {size_t{0}, sessions, 2 * sessions}) fill(*open(dir / "whole"), first);
   for (const std::string kind : {".log", ".sst", "MANIFEST", "CURRENT"})
     for (const bool cut : {false, true}) {
@@ -89,6 +87,34 @@ TEST(StoreDamage, CostsOnlyWhatIsDamaged) {
       EXPECT_GE(f.messages, sessions / 2 * messages / 2);
       fill(*s, 1000);
     }
+}
+
+TEST(StoreDamage, InTheLogOfAStoreWithoutTablesCostsOneBlock) {
+  rules::temp_dir dir;
+  fill(*open(dir / "s"), 0);
+  storage::damage(storage::biggest_file(dir / "s", ".log"), 0.1);
+  const found f = look_at(*open(dir / "s"));
+  EXPECT_GE(f.sessions, sessions / 4);
+  EXPECT_GE(f.retained, sessions / 4);
+  EXPECT_GE(f.messages, sessions / 4 * messages);
+  EXPECT_NE(storage::biggest_file(dir / "s/lost", ".log"), "");
+}
+
+TEST(StoreDamage, ACutListOfFilesCostsNothing) {
+  rules::temp_dir dir;
+  for (const size_t first : {size_t{0}, sessions}) fill(*open(dir / "whole"), first);
+  for (uint64_t tenths = 1; tenths < 10; ++tenths) {
+    SCOPED_TRACE(tenths);
+    std::filesystem::remove_all(dir / "s");
+    std::filesystem::copy(dir / "whole", dir / "s", std::filesystem::copy_options::recursive);
+    const std::string file = storage::biggest_file(dir / "s", "MANIFEST");
+    std::filesystem::resize_file(file, std::filesystem::file_size(file) * tenths / 10);
+    EXPECT_FALSE(inspection::of(dir / "s").value()->faults().empty());
+    const found f = look_at(*open(dir / "s"));
+    EXPECT_EQ(f.sessions, sessions);
+    EXPECT_EQ(f.retained, sessions);
+    EXPECT_EQ(f.messages, sessions * messages);
+  }
 }
 
 TEST(StoreDamage, IsNamedByTheCheck) {

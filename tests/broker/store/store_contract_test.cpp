@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "broker/store/disk_store.hpp"
+#include "broker/store/inspection.hpp"
 #include "broker/store/records.hpp"
 #include "tests/fakes/fake_store.hpp"
 #include "tests/fakes/random.hpp"
@@ -248,6 +249,23 @@ TEST(StoreContract, AStoreGoesOnWhenItsDiskIsFreeAgain) {
   ASSERT_EQ(all.size(), 1u);
   ASSERT_FALSE(all.begin()->second.messages.empty());
   EXPECT_EQ(all.begin()->second.messages.back().msg->payload(), "taken");
+}
+
+TEST(StoreContract, WhatWasKeptDuringAFaultIsWrittenWithoutAnotherRequest) {
+  rules::temp_dir dir;
+  rules::faulty_env env;
+  const auto s = open_on_disk({.path = dir / "sessions", .env = env.get()}).value();
+  env.fill_disk();
+  for (const char* id : {"failed", "kept"}) {
+    std::promise<bool> stored;
+    s->write({.changes = {put_head(s->new_queue(), {.client_id = id, .user_name = ""})}},
+             [&](bool ok) { stored.set_value(ok); });
+    EXPECT_FALSE(stored.get_future().get());
+  }
+  while (!s->count().refuses) std::this_thread::yield();
+  env.free_disk();
+  while (s->count().refuses) std::this_thread::sleep_for(std::chrono::milliseconds(5));
+  EXPECT_EQ(inspection::of(dir / "sessions").value()->sessions().size(), 2u);
 }
 
 TEST(StoreClock, NeitherACorrectedNorAWrongWallClockAgesAnything) {
