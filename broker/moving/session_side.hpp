@@ -28,7 +28,7 @@ enum question : uint32_t {
   published_will = ~0u - 5,  // another node has published it while this one stood still
   step_is_safe = ~0u - 6,    // a crash cannot lose one of the steps any more
   recheck_will = ~0u - 7,    // a split is over: the other side may have published the will
-  outdated_will = ~0u - 8,   // another node has published it while this one was cut off
+  outdated_will = ~0u - 8,   // another node has published it during a split, or an earlier one
 };
 inline bool is_about_will(uint32_t q) {
   return q == lost_with_will || q == published_will || q == recheck_will || q == outdated_will;

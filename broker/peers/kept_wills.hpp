@@ -7,7 +7,7 @@
 //   wills.owner_died(now_ms);
 //   for (auto& w : wills.take_due(now_ms)) publish(w);
 //   for (auto& w : wills.take_due(~0ull)) give_to_another_node(w);
-//   for (auto& client_id : wills.owner_met(true)) tell_owner(client_id);  // it only stood still
+//   for (auto& published : wills.owner_met(true)) tell_owner(published);  // it only stood still
 #pragma once
 
 #include <absl/container/flat_hash_map.h>
@@ -33,6 +33,7 @@ class kept_wills {
     bool adopted = false;
     bool is_final = false;  // the process that had the client cannot come back
   };
+  using published = std::vector<std::pair<std::string, uint32_t>>;  // clients, and their epochs
   // The clients have so much time to connect to another node before their wills are published. A
   // will with a longer delay is published after that delay.
   static constexpr uint64_t patience_ms = 5000;
@@ -56,11 +57,11 @@ class kept_wills {
   }
   // The node is here, and takes care of its clients. `again`: it is the process that seemed to be
   // dead. Returns the clients whose wills were due meanwhile: the node must not publish them again.
-  std::vector<std::string> owner_met(bool again) {
-    auto published = std::exchange(published_, {});
+  published owner_met(bool again) {
+    const published all = std::exchange(published_, {});
     if (again) std::erase_if(orphans_, [](const orphan& o) { return !o.is_final; });
     for (orphan& o : orphans_) o.is_final = true;
-    return again ? published : std::vector<std::string>();
+    return again ? all : published();
   }
   uint64_t next_due_ms() const {  // ~0: there is none
     uint64_t next = ~0ull;
@@ -74,7 +75,7 @@ class kept_wills {
                               std::make_move_iterator(orphans_.end()));
     orphans_.erase(due, orphans_.end());
     for (const orphan& o : taken)
-      if (!o.is_final) published_.push_back(o.client_id);
+      if (!o.is_final) published_.emplace_back(o.client_id, o.what->epoch);
     return taken;
   }
   size_t orphans() const { return orphans_.size(); }
@@ -82,7 +83,7 @@ class kept_wills {
  private:
   absl::flat_hash_map<std::string, will_ptr> kept_;
   std::vector<orphan> orphans_;
-  std::vector<std::string> published_;  // clients of a node that may have stood still
+  published published_;  // of a node that may have stood still
 };
 
 }  // namespace dunlin

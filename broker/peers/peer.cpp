@@ -31,6 +31,7 @@ peer::behavior_type peer::make_behavior() {
           [this](transfer& t) { sessions_.on(t); },
           [this](want_fence& w) { sessions_.on(w); },
           [this](const keep_will& w) { sessions_.on(w); },
+          [this](const client_came& c) { sessions_.on(c); },
           [this](const hand_over_wills& h) { sessions_.on(h); },
           [this](const keep_delayed& d) { sessions_.on(d); },
           [this](say_gossip& g) { link_.say(g.what); },

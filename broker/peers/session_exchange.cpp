@@ -84,8 +84,8 @@ void session_exchange::met(bool again) {
   tell_leaving();
   // A node that has said goodbye answers for a moment longer, but has no clients any more.
   if (again && leaving_) return;
-  for (std::string& client_id : wills_.owner_met(again))
-    on(keep_will{std::move(client_id), nullptr, true});
+  for (auto& [client_id, epoch] : wills_.owner_met(again))
+    on(keep_will{std::move(client_id), nullptr, true, epoch});
   orphans_changed();
 }
 
@@ -116,6 +116,7 @@ void session_exchange::on(const keep_will& w) {
   proto::Frame f;
   f.mutable_will()->set_client_id(w.client_id);
   if (w.orphaned) f.mutable_will()->set_orphaned(true);
+  if (w.published_epoch) f.mutable_will()->set_epoch(w.published_epoch);
   std::string message;
   if (w.what) {
     f.mutable_will()->set_delay_s(w.what->delay_s);
@@ -126,11 +127,20 @@ void session_exchange::on(const keep_will& w) {
   link_.ours.send(f, std::move(message));
 }
 
+void session_exchange::on(const client_came& c) {
+  proto::Frame f;
+  f.mutable_will()->set_client_id(c.client_id);
+  f.mutable_will()->set_epoch(c.epoch);
+  link_.ours.send(f);
+}
+
 bool session_exchange::take(const proto::Will& w, std::string_view message) {
   if (message.empty()) {
+    const registry_actor& registry = parts_.node.registry_for(w.client_id());
     if (w.orphaned())  // this node stood still, and the other one has published it
-      parts_.self.send(parts_.node.registry_for(w.client_id()),
-                       keep_will{w.client_id(), nullptr, true});
+      parts_.self.send(registry, keep_will{w.client_id(), nullptr, true, w.epoch()});
+    else if (w.has_epoch())
+      parts_.self.send(registry, client_came{w.client_id(), w.epoch()});
     else
       wills_.forget(w.client_id());
     return true;

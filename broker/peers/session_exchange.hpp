@@ -39,6 +39,7 @@ class session_exchange {
   void on(transfer& t);
   void on(want_fence& w);
   void on(const keep_will& w);
+  void on(const client_came& c);
   void on(const hand_over_wills& h);
   void on(const keep_delayed& d);
 

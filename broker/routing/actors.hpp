@@ -266,7 +266,8 @@ using registry_actor = caf::typed_actor<
     caf::reacts_to<announced>, caf::reacts_to<learn>, caf::reacts_to<peer_joined>,
     caf::reacts_to<peer_silent>, caf::reacts_to<peer_leaving>, caf::reacts_to<peer_left>,
     caf::reacts_to<transfer>, caf::reacts_to<session_arrived>, caf::reacts_to<fence_passed>,
-    caf::reacts_to<keep_will>, caf::reacts_to<publish_orphan>, caf::reacts_to<hand_over_sessions>>;
+    caf::reacts_to<keep_will>, caf::reacts_to<client_came>, caf::reacts_to<publish_orphan>,
+    caf::reacts_to<hand_over_sessions>>;
 
 }  // namespace dunlin
 

@@ -146,6 +146,12 @@ struct keep_will {
   std::string client_id;
   std::shared_ptr<const core::will> what;  // null: the will is over
   bool orphaned = false;                   // as in proto::Will
+  uint32_t published_epoch = 0;            // of a will that the other node has published
+};
+// A client has connected while nodes come and go: its earlier wills are over, whoever keeps them.
+struct client_came {
+  std::string client_id;
+  uint32_t epoch = 0;
 };
 // This node shuts down: the peer gives the wills that it keeps to another node, if the clients' own
 // node is dead or shuts down as well.
@@ -168,9 +174,9 @@ using peer_actor = caf::typed_actor<
     caf::reacts_to<forward>, caf::reacts_to<announce>, caf::reacts_to<accepted>,
     caf::reacts_to<learned>, caf::reacts_to<attach_peer>, caf::reacts_to<peer_standing>,
     caf::reacts_to<say_gossip>, caf::reacts_to<transfer>, caf::reacts_to<want_fence>,
-    caf::reacts_to<keep_will>, caf::reacts_to<hand_over_wills>, caf::reacts_to<keep_delayed>,
-    caf::reacts_to<call_api>, caf::reacts_to<answer_api>, caf::reacts_to<share_bans>,
-    caf::replies_to<describe_peer>::with<operate::peer_facts>,
+    caf::reacts_to<keep_will>, caf::reacts_to<client_came>, caf::reacts_to<hand_over_wills>,
+    caf::reacts_to<keep_delayed>, caf::reacts_to<call_api>, caf::reacts_to<answer_api>,
+    caf::reacts_to<share_bans>, caf::replies_to<describe_peer>::with<operate::peer_facts>,
     caf::replies_to<describe_client>::with<operate::session_facts>>;
 
 struct transfer {
@@ -227,6 +233,7 @@ CAF_ALLOW_UNSAFE_MESSAGE_TYPE(dunlin::call_api)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(dunlin::answer_api)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(dunlin::share_bans)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(dunlin::keep_will)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(dunlin::client_came)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(dunlin::hand_over_wills)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(dunlin::keep_delayed)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(dunlin::publish_orphan)

@@ -88,6 +88,7 @@ void lost_clients::on(const learn& l) {
 }
 
 void lost_clients::on(const peer_joined&) {
+  nodes_change();
   recheck_soon();
   ask();
 }
@@ -104,7 +105,10 @@ void lost_clients::on(const peer_silent& p) {
   ask();
 }
 
+void lost_clients::on(const peer_leaving&) { nodes_change(); }
+
 void lost_clients::on(const peer_left& p) {
+  nodes_change();
   again_ = true;
   connects_.node_left(p.peer);
   registry_.home().timers().set(joining_, registry_.home().now_ms() + join_max_ms);
@@ -121,8 +125,25 @@ void lost_clients::recheck_wills() {
   });
 }
 
-void lost_clients::came(const std::string& client_id) {
-  connects_.add(client_key(client_id), here, registry_.home().now_ms());
+void lost_clients::nodes_change() {
+  tells_until_ms_ = registry_.home().now_ms() + recent_connects::kept_ms;
+}
+
+void lost_clients::came(const client_came& c, bool with_will) {
+  const uint64_t now = registry_.home().now_ms();
+  connects_.add(client_key(c.client_id), here, now);
+  if (!with_will || now >= tells_until_ms_) return;
+  on(c);
+  peers_.for_each([&](const peer_target& p) { registry_.send(p.who(), c); });
+}
+
+void lost_clients::on(const client_came& c) {
+  if (!has_connected_since(c.client_id, c.epoch))
+    epochs_.add(client_key(c.client_id), c.epoch, registry_.home().now_ms());
+}
+
+bool lost_clients::has_connected_since(const std::string& client_id, uint32_t epoch) const {
+  return epoch != 0 && epochs_.number_of(client_key(client_id)) > epoch;
 }
 
 void lost_clients::went(std::string_view client_id, uint32_t peer) {

@@ -6,7 +6,9 @@
 // other node answers, it waits until one is heard again, or has been forgotten, and then a moment
 // for the rest. The will of a session that outlives its connection waits in the same way.
 //
-// The node of another client is lost, and this one keeps its will: see came_back().
+// The node of another client is lost, and this one keeps its will: see came_back(). That goes by
+// the sessions that other nodes have, and says nothing of a node that has gone too. So while nodes
+// come and go, each also tells the others of every CONNECT with a will: see has_connected_since().
 //
 // A node that could not hear this one may have published the will of a client that is connected
 // here. So after a split the sessions look at what is retained (look_for_will).
@@ -41,13 +43,16 @@ class lost_clients {
   void on(const learn& l);
   void on(const peer_joined& p);
   void on(const peer_silent& p);
+  void on(const peer_leaving& p);
   void on(const peer_left& p);
+  void on(const client_came& c);
 
   // The client has connected here, or at another node.
-  void came(const std::string& client_id);
+  void came(const client_came& c, bool with_will);
   void went(std::string_view client_id, uint32_t peer);
   // The client's node has died. The node that has had the client since, or `here`.
   std::optional<uint32_t> came_back(const std::string& client_id) const;
+  bool has_connected_since(const std::string& client_id, uint32_t epoch) const;
 
  private:
   struct question {
@@ -68,6 +73,7 @@ class lost_clients {
   void ask();
   void answer(question& q);
   void is_lost(const question& q);
+  void nodes_change();
   void recheck_soon();
   void recheck_wills();
 
@@ -79,7 +85,8 @@ class lost_clients {
   bool again_ = false;  // a node has fallen silent or left since: its fence says nothing
   net::member_timer<&lost_clients::ask> joining_{*this}, rest_{*this};
   net::member_timer<&lost_clients::recheck_wills> calm_{*this};
-  recent_connects connects_;
+  recent_connects connects_, epochs_;
+  uint64_t tells_until_ms_ = 0;  // of CONNECTs
 };
 
 }  // namespace dunlin

@@ -39,8 +39,13 @@ class recent_connects {
       for (auto c = all->begin(); c != all->end();) c->second == node ? c = all->erase(c) : ++c;
   }
   std::optional<uint32_t> find(uint64_t client) const {
+    const auto node = number_of(client);
+    return node ? std::optional(*node & ~is_over) : node;
+  }
+  // What add() was given, which may be any other number than a node's.
+  std::optional<uint32_t> number_of(uint64_t client) const {
     for (const clients* all : {&new_, &old_})
-      if (const auto c = all->find(client); c != all->end()) return c->second & ~is_over;
+      if (const auto c = all->find(client); c != all->end()) return c->second;
     return {};
   }
 

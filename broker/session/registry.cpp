@@ -95,6 +95,7 @@ registry::behavior_type registry::make_behavior() {
           },
           [this](const peer_leaving& p) {
             peers_->on(p);
+            lost_->on(p);
             find_keepers(p.peer);
           },
           [this](const peer_left& p) {
@@ -110,6 +111,7 @@ registry::behavior_type registry::make_behavior() {
             relocations_->on(f);
           },
           [this](const keep_will& w) { keep(w); },
+          [this](const client_came& c) { lost_->on(c); },
           [this](const publish_orphan& o) { publish(o); },
           [this](const hand_over_sessions& h) { relocations_->on(h); }};
 }
@@ -143,7 +145,7 @@ void registry::open_here(open_session& o) {
   e.epoch = std::max(e.epoch + 1, epoch_now());
   if (e.will_keeper == registry_entry::no_client) e.will_keeper = registry_entry::no_will;
   attach_connection a{std::move(o.connection), std::move(o.request), existed, e.epoch};
-  if (lost_) lost_->came(client_id);
+  if (lost_) lost_->came({client_id, e.epoch}, bool(a.request->last_will));
   if (!peers_) return send(e.who, std::move(a));
   if (a.request->clean_start) relocations_->begun_anew(client_id, e.epoch);
   // Another node that has the client does not answer. It hears of this CONNECT when it does.
@@ -254,9 +256,11 @@ void registry::keep(const keep_will& w) {
   const registry_entry* e = find(w.client_id);
   if (!e) return;
   if (w.orphaned && w.what) return lost_->on(w);
-  if (w.orphaned)
-    return send(e->who, subscribed{relocations_->has_just_stood_still() ? moving::published_will
-                                                                        : moving::outdated_will});
+  if (w.orphaned) {
+    const bool is_earlier = w.published_epoch != 0 && w.published_epoch < e->epoch;
+    const bool is_last_word = relocations_->has_just_stood_still() && !is_earlier;
+    return send(e->who, subscribed{is_last_word ? moving::published_will : moving::outdated_will});
+  }
   if (!w.what) {
     if (const auto keeper = peers_->who(e->will_keeper)) send(keeper, w);
     e->will_keeper = registry_entry::no_will;
@@ -287,6 +291,7 @@ void registry::find_keepers(uint32_t peer) {
 
 void registry::publish(const publish_orphan& o) {
   if (o.heir) home().count().orphaned_wills.sub();
+  if (lost_ && lost_->has_connected_since(o.client_id, o.what->epoch)) return;
   const registry_entry* here = find(o.client_id);
   const bool has_connected = here && here->will_keeper != registry_entry::no_client;
   if (has_connected && here->epoch >= o.what->epoch) return;

@@ -245,6 +245,32 @@ TEST_F(DrainSim, ANodeThatHasJustStartedGetsNoWillOfAClientThatHasComeBack) {
   EXPECT_EQ(watcher.payloads(), "gone") << "of the lost one";
 }
 
+TEST_F(DrainSim, InAFastRollingRestartOnlyTheLastConnectionOfAClientHasAWill) {
+  nodes& n = start({1, 1, 1, 1});
+  client& watcher = n.connect(3, "watcher");
+  n.subscribe(watcher, "will");
+  std::vector<client*> all(30);
+  for (size_t i = 0; i < all.size(); ++i)
+    all[i] = &n.connect(0, "c" + std::to_string(i), with_will({}));
+  for (const size_t i : {0, 1, 2}) {
+    announce_leaving(i);
+    disconnect_clients(i);
+    n.advance(100);
+    hand_over_rest(i);
+    leave(i);
+    n.start(i);
+    n.advance(500);
+    if (i == 1) all.resize(20);  // the others are lost
+    if (i == 2) break;
+    for (client* c : all) n.begin_connect(1 - i, *c, with_will({}));
+    n.advance(200);
+    if (i == 1)
+      for (client* c : all) c->disconnect();
+  }
+  n.advance(15'000);
+  EXPECT_EQ(watcher.take_packets().size(), 10u);
+}
+
 // Each of the two keeps wills of the other one's clients.
 TEST_F(DrainSim, TheWillsOfNodesThatStopTogetherArePublished) {
   for (const bool at_once : {true, false}) {

@@ -189,6 +189,22 @@ TEST_F(ClusterWillsSim, AConnectionThatItsClientHasLeftInASplitDoesNotHideTheWil
   }
 }
 
+TEST_F(ClusterWillsSim, TheWillOfAnEarlierConnectionDoesNotCountForALaterOne) {
+  nodes& n = start({1, 1});
+  client& c = n.make_client("c");
+  come(c, 0, device());
+  n.cut(0, 1);
+  n.advance(4000);
+  come(c, 0, device());
+  n.advance(500);
+  n.pause(0);
+  c.lose();
+  n.advance(80'000);
+  n.go_on(0), n.heal(0, 1);
+  n.advance(15'000);
+  EXPECT_EQ(state(), "gone");
+}
+
 TEST_F(ClusterWillsSim, AfterACorrectionOfTheClocksTheLaterWordOfASplitStays) {
   for (const bool forward : {true, false}) {
     nodes& n = start({1, 1});

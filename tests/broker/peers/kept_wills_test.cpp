@@ -35,7 +35,7 @@ TEST(KeptWills, ANodeThatOnlyStoodStillPublishesThoseThatWereNotDue) {
   w.owner_died(0);
   w.adopt("c", will(60), 0);
   w.take_due(10'000);
-  EXPECT_EQ(w.owner_met(true), std::vector<std::string>{"a"});
+  EXPECT_EQ(w.owner_met(true), (kept_wills::published{{"a", 0}}));
   EXPECT_EQ(names(w.take_due(~0ull)), "c") << "its node is another one, and dead";
 }
 
