@@ -5,6 +5,12 @@
 #include "base/log.hpp"
 
 namespace dunlin {
+namespace {
+
+// After it was out of touch, a node needs so long to hear who is away.
+constexpr uint64_t hearing_ms = 5000;
+
+}  // namespace
 
 absence::absence(const local_parts& p, const peer_options& o, node_link& l, answered a)
     : parts_(p), options_(o), link_(l), answered_(std::move(a)) {
@@ -14,20 +20,35 @@ absence::absence(const local_parts& p, const peer_options& o, node_link& l, answ
                                             o.self->node.incarnation(), o.away->bytes_max);
 }
 
-void absence::met() {
+void absence::met(bool again) {
   if (!backlog_) return;
   timer_.cancel();
   logged_ = 0;
   lost(0, "while it was away");
   if (!link_.they_store()) return give_up("it has started without its stored sessions");
   keeps_ = true;
+  if (!again) awaits_question_ = backlog_->has_stored() && sessions_may_have_left();
   silence_changed();
+}
+
+void absence::asked() {
+  if (std::exchange(awaits_question_, false)) silence_changed();
+}
+
+bool absence::sessions_may_have_left() const {
+  const uint64_t last_ms = parts_.node.out_of_touch_ms;
+  return away_since_ms_ == 0 || (last_ms != 0 && last_ms + hearing_ms >= away_since_ms_);
 }
 
 void absence::silence_changed() {
   if (!backlog_) return;
   const bool here = link_.is_known() && !link_.is_silent();
-  here&& keeps_ ? backlog_->is_here(link_.their_process()) : backlog_->is_away();
+  if (backlog_->is_in_step() && !backlog_->has_stored())
+    away_since_ms_ = parts_.self.home().now_ms();
+  if (here && keeps_ && !awaits_question_)
+    backlog_->is_here(link_.their_process(), sessions_may_have_left());
+  else
+    backlog_->is_away();
   const bool away = keeps_ && !here;
   if (std::exchange(counted_, away) != away)
     away ? ++parts_.node.nodes_away : --parts_.node.nodes_away;

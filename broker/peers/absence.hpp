@@ -2,6 +2,10 @@
 // until it is back, or until store.away_s is over. The shards and registries go on sending what its
 // clients wanted, and the backlog (disk_backlog.hpp) keeps it.
 //
+// If this node was out of touch meanwhile, those sessions may have left the other node without its
+// knowing. Then also a new process of that node passes their messages on. It gets the backlog when
+// it knows where they are, and asks for it with a fence.
+//
 // A part of the peer. It does nothing unless both nodes store sessions.
 #pragma once
 
@@ -25,10 +29,11 @@ class absence final : private disk_backlog::effects {
   disk_backlog* kept() const { return keeps_ ? backlog_.get() : nullptr; }
 
   // -- as in node_link::user --
-  void met();
+  void met(bool again);
   void silence_changed();
   void forgotten();
 
+  void asked();  // with a fence
   void has_sessions(bool any) { has_sessions_ = any; }
   void stand(const peer_standing& s);
 
@@ -39,6 +44,7 @@ class absence final : private disk_backlog::effects {
   void transmit(proto::Frame& header, std::string body) override;
   void answer(const proto::Answers& a) override { answered_(a); }
 
+  bool sessions_may_have_left() const;
   void lose_patience() { give_up("it was away for longer than store.away_s"); }
   void give_up(const char* why);
 
@@ -48,7 +54,9 @@ class absence final : private disk_backlog::effects {
   const answered answered_;
   std::unique_ptr<disk_backlog> backlog_;  // null: this node has no disk
   bool keeps_ = false, has_sessions_ = false;
-  bool counted_ = false;                // in node_context::nodes_away
+  bool counted_ = false;  // in node_context::nodes_away
+  bool awaits_question_ = false;
+  uint64_t away_since_ms_ = 0;          // when the backlog began; 0: before this process
   uint64_t unlogged_ = 0, logged_ = 0;  // lost messages; the log tells when they have doubled
   net::member_timer<&absence::lose_patience> timer_{*this};
 };

@@ -54,7 +54,7 @@ void disk_backlog::send(item i) {
 }
 
 uint64_t disk_backlog::send_stored(std::string_view record) {
-  auto f = from_record(record, effects_.wall_ms(), receiver_);
+  auto f = from_record(record, effects_.wall_ms(), receiver_, follows_);
   if (!f) {
     effects_.lost(1, "a record on the disk is damaged");
     return 0;
@@ -87,7 +87,8 @@ void disk_backlog::finish(const item& i, bool taken) {
   if (i.safe) i.safe();
 }
 
-void disk_backlog::is_here(uint64_t incarnation) {
+void disk_backlog::is_here(uint64_t incarnation, bool follows) {
+  follows_ = follows;
   receiver_ = incarnation;
   here_ = true;
   go_on();

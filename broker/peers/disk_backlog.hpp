@@ -45,7 +45,7 @@ class disk_backlog {
   void when_sent(std::function<void()> f);
 
   // -- the other node --
-  void is_here(uint64_t incarnation);
+  void is_here(uint64_t incarnation, bool follows = false);  // as in from_record()
   void is_away();
   void is_forgotten() { fences_.clear(); }
   void confirm(uint64_t serial);
@@ -82,7 +82,7 @@ class disk_backlog {
   uint64_t last_serial_, last_sent_ = 0;
   uint64_t receiver_ = 0;  // its incarnation
   int64_t credit_ = 0;     // bytes that may be stored while the node is back
-  bool here_ = false;
+  bool here_ = false, follows_ = false;
 };
 
 }  // namespace dunlin

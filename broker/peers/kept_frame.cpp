@@ -14,11 +14,11 @@ namespace {
 constexpr uint8_t version = 1;
 constexpr uint64_t then_ms = 1;  // any time: only the difference counts
 
-bool age_published(std::string_view body, uint64_t by_ms, bool same_process, std::string& out) {
+bool age_published(std::string_view body, uint64_t by_ms, bool follows, std::string& out) {
   for (core::forwarded m; !body.empty(); core::append_forwarded(*m.msg, m, then_ms + by_ms, out)) {
     if (!core::take_forwarded(body, then_ms, m)) return false;
     // If its session has ended with the process, it must not follow the client hours later.
-    m.sole_receiver = m.sole_receiver && same_process;
+    m.sole_receiver = m.sole_receiver && follows;
   }
   return true;
 }
@@ -46,7 +46,8 @@ std::string to_record(const kept_frame& f) {
   return record;
 }
 
-std::optional<kept_frame> from_record(std::string_view record, int64_t now_ms, uint64_t receiver) {
+std::optional<kept_frame> from_record(std::string_view record, int64_t now_ms, uint64_t receiver,
+                                      bool follows) {
   byte_reader in{record};
   if (in.number<uint8_t>() != version) return {};
   const auto age_ms = static_cast<uint64_t>(std::max<int64_t>(now_ms - in.number<int64_t>(), 0));
@@ -57,7 +58,7 @@ std::optional<kept_frame> from_record(std::string_view record, int64_t now_ms, u
     return {};
   if (f.header.has_messages()) f.header.mutable_messages()->set_part(no_part);
   const bool whole = f.header.has_messages()
-                         ? age_published(in.rest(), age_ms, same_process, f.body)
+                         ? age_published(in.rest(), age_ms, same_process || follows, f.body)
                          : age_queued(in.rest(), age_ms, f.body);
   if (!whole) return {};
   return f;

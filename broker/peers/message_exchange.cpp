@@ -120,6 +120,7 @@ void message_exchange::answered(const proto::Answers& a) {
 
 // Each part first sends what it has to this peer, and then tells the peer that it has done so.
 void message_exchange::asked(const proto::Fence& f) {
+  absence_.asked();
   job j{0, f.number(), parts_.count()};
   j.fence = true;
   parts_.tell_all(dunlin::learn{parts_.peer, jobs_.begin(std::move(j)), no_news()});

@@ -1,6 +1,7 @@
 #include "broker/peers/other_nodes.hpp"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include "base/log.hpp"
@@ -58,70 +59,95 @@ other_nodes::other_nodes(caf::actor_system& system, node_context& n, options o)
 
 // Peers call these on their own threads.
 peer_events other_nodes::make_events() {
-  return {
-      .heard =
-          [this](const std::string& name) {
-            first().post([this, name] {
-              membership_.heard_from(name, now_ms());
-              act();
-            });
-          },
-      .gossip =
-          [this](const std::string& from, const proto::Gossip& g) {
-            first().post([this, from, g] {
-              membership_.receive(from, g, now_ms());
-              act();
-            });
-          },
-      .process_gone =
-          [this](const proto::Member& m) {
-            first().post([this, m] {
-              membership_.process_gone(m, now_ms());
-              act();
-            });
-          },
-      .reached =
-          [this](const std::string& name) {
-            first().post([this, name] {
-              others_[name].reached = true;
-              update_ready();
-            });
-          },
-      .caught_up =
-          [this](const std::string& name) { first().post([this, name] { catch_up_with(name); }); },
-      .refused =
-          [this](const proto::Hello& theirs) {
-            // A later process may have this node's name.
-            first().post([this, theirs] {
-              if (theirs.later_has_ended()) return replaced_by(theirs.members(0), true);
-              for (const auto& m : theirs.members()) membership_.meet(m, now_ms());
-              act();
-            });
-          },
-      .serve_api = options_.serve_api};
+  return {.heard =
+              [this](const std::string& name) {
+                first().post([this, name] {
+                  membership_.heard_from(name, now_ms());
+                  act();
+                });
+              },
+          .gossip =
+              [this](const std::string& from, const proto::Gossip& g) {
+                first().post([this, from, g] {
+                  membership_.receive(from, g, now_ms());
+                  act();
+                });
+              },
+          .process_gone =
+              [this](const proto::Member& m) {
+                first().post([this, m] {
+                  membership_.process_gone(m, now_ms());
+                  act();
+                });
+              },
+          .reached =
+              [this](const std::string& name) {
+                first().post([this, name] {
+                  others_[name].reached = true;
+                  update_ready();
+                });
+              },
+          .caught_up =
+              [this](const std::string& name) {
+                first().post([this, name] {
+                  others_[name].told = true;
+                  others_[name].asked = false;
+                  ask_for_backlogs();
+                });
+              },
+          .refused =
+              [this](const proto::Hello& theirs) {
+                // A later process may have this node's name.
+                first().post([this, theirs] {
+                  if (theirs.later_has_ended()) return replaced_by(theirs.members(0), true);
+                  for (const auto& m : theirs.members()) membership_.meet(m, now_ms());
+                  act();
+                });
+              },
+          .serve_api = options_.serve_api};
 }
 
-// What has waited for this node on the other one's disk comes before a fence. It is for the stored
-// sessions, and no new client shall get it.
-void other_nodes::catch_up_with(const std::string& name) {
-  const auto done = [this, name] {
-    others_[name].caught_up = true;
-    update_ready();
+// What has waited for this node on another one's disk comes before a fence. It is for the stored
+// sessions, and no new client shall get it. Some may have left this node, so a node that starts
+// hears first where they are (absence.hpp).
+void other_nodes::ask_for_backlogs() {
+  const auto is_unheard = [](const auto& o) {
+    return o.second.alive && o.second.reachable && !o.second.told;
   };
-  if (!options_.away.disks) return done();
-  after_fences({others_[name].actor}, [this, done] { first().post(done); });
+  if (!is_ready() && (!has_asked_seeds() || std::ranges::any_of(others_, is_unheard))) return;
+  for (auto& [name, other] : others_) {
+    if (!other.told || std::exchange(other.asked, true)) continue;
+    const auto done = [this, name = name] {
+      others_[name].caught_up = true;
+      update_ready();
+    };
+    if (options_.away.disks)
+      after_fences({other.actor}, [this, done] { first().post(done); });
+    else
+      done();
+  }
+}
+
+// Nodes that start together find each other a moment later.
+bool other_nodes::has_asked_seeds() const {
+  if (now_ms() > started_ms_ + patience_ms) return true;
+  return next_find_ms_ > 0 && asking_ == 0 &&
+         (absent_.empty() || now_ms() > started_ms_ + absent_patience_ms);
 }
 
 void other_nodes::start() {
-  started_ms_ = now_ms();
+  started_ms_ = ticked_ms_ = now_ms();
   for (const std::string& name : options_.away.missed) membership_.miss(name, now_ms());
   tick();
 }
 
 void other_nodes::tick() {
+  const bool stood_still = now_ms() > std::exchange(ticked_ms_, now_ms()) + standstill_ms;
+  if (stood_still || node_.nodes_away >= 2) node_.out_of_touch_ms = now_ms();
   membership_.tick(now_ms());
   act();
   look_who_is_reachable();
+  ask_for_backlogs();
   update_ready();
   if (asking_ == 0 && now_ms() >= next_find_ms_) find();
   first().timers().set(timer_, now_ms() + tick_ms);
@@ -277,7 +303,7 @@ void other_nodes::act_on(const cluster::membership_effects::change& c) {
   entry& e = others_[c.process.name()];
   e.alive = alive;
   e.may_be_alive = alive || c.standing == cluster::standing::suspected;
-  if (c.gone) e.reached = e.caught_up = false;
+  if (c.gone) e.reached = e.told = e.caught_up = false;
   company_ = std::any_of(others_.begin(), others_.end(),
                          [](const auto& o) { return o.second.may_be_alive; });
   if (!e.actor) {
@@ -305,7 +331,12 @@ void other_nodes::look_who_is_reachable() {
   }
 }
 
-void other_nodes::tell_hindrance(const std::string& name, const entry& other) const {
+void other_nodes::tell_hindrance() const {
+  // Until all have told what they want, none has caught up.
+  const auto& [name, other] = *std::ranges::min_element(others_, {}, [](const auto& o) {
+    const entry& e = o.second;
+    return std::tuple(!(e.alive && e.reachable), e.reached && e.told, e.caught_up);
+  });
   const char* const why = other.reached ? "that node has not told everything yet"
                                         : "this node cannot connect to that one";
   const char* const hint = other.reached
@@ -321,18 +352,13 @@ void other_nodes::update_ready() {
   const bool refused = !company_ && std::any_of(refusals_.begin(), refusals_.end(),
                                                 [](auto& r) { return !r.second.why.empty(); });
   const bool late = now_ms() > started_ms_ + patience_ms;
-  const auto hindrance = std::find_if(others_.begin(), others_.end(), [](const auto& o) {
+  const bool waits = std::ranges::any_of(others_, [](const auto& o) {
     return o.second.alive && o.second.reachable && !(o.second.reached && o.second.caught_up);
   });
-  const bool hindered = late && hindrance != others_.end();
-  if (hindered && progress_ != progress::hindered)
-    tell_hindrance(hindrance->first, hindrance->second);
+  const bool hindered = late && waits;
+  if (hindered && progress_ != progress::hindered) tell_hindrance();
   progress_ = refused ? progress::refused : hindered ? progress::hindered : progress::joining;
-  if (refused || hindrance != others_.end()) return;
-  // Nodes that start together find each other a moment later.
-  const bool all_asked = next_find_ms_ > 0 && asking_ == 0 &&
-                         (absent_.empty() || now_ms() > started_ms_ + absent_patience_ms);
-  if (!all_asked && !late) return;
+  if (refused || waits || !has_asked_seeds()) return;
   progress_ = progress::joined;
   node_.joined = true;
   log::info("cluster_joined", {{"nodes", others_.size() + 1}});

@@ -84,6 +84,8 @@ class other_nodes {
  private:
   static constexpr uint64_t tick_ms = 100;
   static constexpr uint64_t find_every_ms = 1000;
+  // A session that moves waits longer than this for a node that stands still.
+  static constexpr uint64_t standstill_ms = 1000;
   // How long a new node waits for its seeds.
   static constexpr uint64_t patience_ms = 10'000;
   static constexpr uint64_t absent_patience_ms = 2'000;  // for seeds that refuse a connection
@@ -92,7 +94,9 @@ class other_nodes {
     peer_actor actor;
     bool alive = false, reachable = true;
     bool reached = false;       // this node has connected to it
-    bool caught_up = false;     // it has told this node everything
+    bool told = false;          // what its clients want
+    bool asked = false;         // for what has waited on its disk
+    bool caught_up = false;     // that has come
     bool may_be_alive = false;  // alive or suspected
   };
 
@@ -106,10 +110,11 @@ class other_nodes {
   void act();
   void act_on(const cluster::membership_effects::change& c);
   void look_who_is_reachable();
-  void tell_hindrance(const std::string& name, const entry& other) const;
+  void tell_hindrance() const;
   void update_ready();
   peer_events make_events();
-  void catch_up_with(const std::string& name);
+  bool has_asked_seeds() const;
+  void ask_for_backlogs();
   void after_fences(const std::vector<peer_actor>& of, const std::function<void()>& done);
 
   net::reactor& first() const { return *node_.reactors[0]; }
@@ -124,7 +129,7 @@ class other_nodes {
   absl::btree_map<std::string, entry> others_;  // by name
   absl::btree_set<std::string> absent_;         // addresses of seeds that did not answer
   size_t asking_ = 0;                           // questions to seeds without an answer
-  uint64_t started_ms_ = 0, next_find_ms_ = 0;
+  uint64_t started_ms_ = 0, next_find_ms_ = 0, ticked_ms_ = 0;
   struct refusal {
     uint64_t until_ms = 0;  // then it is asked again
     std::string why = {};   // empty: it is this node itself

@@ -89,7 +89,7 @@ bool peer::take(node_link::half& h, std::string_view header, std::string_view bo
 }
 
 void peer::met(bool again) {
-  absence_.met();
+  absence_.met(again);
   parts_.tell_all(peer_joined{options_.number, self(), absence_.kept() != nullptr});
   // A node that has said goodbye answers for a moment longer.
   parts_.tell_all(peer_silent{options_.number, link_.is_silent()});

@@ -58,6 +58,12 @@ class AwaySim : public ClusterSim {
     }
     wait(100);
   }
+  // The node of the publisher does not hear that s goes to node 2, nor that node 0 ends.
+  void leave_unheard() {
+    wait(5000);
+    come(2);
+    kill(0);
+  }
   fakes::fake_store& disk(size_t i) {
     return static_cast<fakes::fake_store&>(*(*nodes_)[i].dir().disk);
   }
@@ -337,6 +343,43 @@ TEST_F(AwaySim, ADelayedMessageFollowsAClientThatMovedWhileItsNodeStoodStill) {
     wait(5000);
     EXPECT_EQ(s->payloads(), "late") << topic;
   }
+}
+
+TEST_F(AwaySim, MessagesOfANodeThatStoodStillFollowASessionWhoseFormerNodeHasRestarted) {
+  for (const bool starts_first : {false, true}) {
+    nodes& n = begin();
+    wait(10'000);
+    n.pause(1);
+    p->publish("t", "1", 1);
+    p->publish("x/p2p/s", "2", 2);
+    leave_unheard();
+    if (starts_first) n.start(0);
+    wait(5000);
+    n.go_on(1);
+    wait(minute);
+    if (!starts_first) n.start(0);
+    wait(8000);
+    EXPECT_THAT(s->payloads(), testing::AnyOf("1 2", "2 1")) << starts_first;
+    EXPECT_TRUE(n.all_ready());
+  }
+}
+
+TEST_F(AwaySim, MessagesOfANodeThatWasCutOffWaitUntilTheFormerNodeKnowsWhereTheSessionIs) {
+  nodes& n = begin();
+  wait(10'000);
+  n.cut(1, 0), n.cut(1, 2);
+  p->publish("t", "1", 1);
+  leave_unheard();
+  EXPECT_EQ(publish("2"), 0);
+  n.heal(1, 0), n.heal(1, 2);
+  wait(minute);
+  n.pause(2);
+  n.start(0);
+  wait(1000);
+  n.go_on(2);
+  wait(8000);
+  EXPECT_EQ(s->payloads(), "1 2");
+  EXPECT_EQ(lost(), 0u);
 }
 
 TEST_F(AwaySim, AFullDiskRefusesNoDelayedMessageOfAnotherNode) {
