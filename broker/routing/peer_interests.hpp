@@ -85,6 +85,15 @@ class peer_interests {
       if (p) f(*p->to);
   }
 
+  // Those that this node does not hear, with those that are away.
+  template <class F>
+  void for_each_silent(F&& f) const {
+    for (const auto& p : all_)
+      if (p && p->silent) f(*p->to);
+    for (const auto& [number, p] : former_)
+      if (p.to->is_away()) f(*p.to);
+  }
+
   peer_actor who(uint32_t number) const {
     const known_peer* p = find_peer(number);
     return p ? p->to->who() : peer_actor();

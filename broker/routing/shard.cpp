@@ -248,6 +248,13 @@ void shard::route_to_peers(const publish_item& item, bool sole_receivers) {
   }
   const bool alone = sole_receivers && last_.peers.size() == 1;
   for (peer_target* p : last_.peers) p->add(item, alone);
+  // Sessions may move between nodes that this one does not hear. Only a sole receiver passes a
+  // message on, because it cannot know who else has got it.
+  if (alone || item.msg->qos() == 0 || std::ranges::none_of(last_.peers, &peer_target::is_silent))
+    return;
+  peers_->for_each_silent([&](peer_target& p) {
+    if (std::ranges::count(last_.peers, &p) == 0) p.add(item, false);
+  });
 }
 
 void shard::on(const hand_over_delayed& h) {

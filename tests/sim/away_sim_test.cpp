@@ -382,6 +382,23 @@ TEST_F(AwaySim, MessagesOfANodeThatWasCutOffWaitUntilTheFormerNodeKnowsWhereTheS
   EXPECT_EQ(lost(), 0u);
 }
 
+TEST_F(AwaySim, AMessageForSeveralClientsReachesOneThatHasMovedOnTheOtherSideOfASplit) {
+  nodes& n = begin();
+  client& near = n.connect(1, "near");
+  client& stays = n.connect(0, "stays");
+  n.subscribe(near, "t");
+  n.subscribe(stays, "t");
+  n.cut(1, 0), n.cut(1, 2);
+  wait(5000);
+  publish("1");
+  come(2);
+  wait(2 * minute);
+  publish("2");
+  n.heal(1, 0), n.heal(1, 2);
+  wait(15'000);
+  for (client* c : {s, &near, &stays}) EXPECT_EQ(c->payloads(), "1 2");
+}
+
 TEST_F(AwaySim, AFullDiskRefusesNoDelayedMessageOfAnotherNode) {
   nodes& n = begin();
   s->lose();
