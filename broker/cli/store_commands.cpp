@@ -32,13 +32,10 @@ store_ptr look_into(const loaded_config& c) {
 struct queue_size {
   uint64_t messages = 0, bytes = 0;
 };
-queue_size size_of(const store::inspection& i, const store::stored_session& s) {
-  queue_size size{s.messages.size()};
+queue_size size_of(const store::stored_session& s) {
+  queue_size size{s.messages.size() + s.waiting.size()};
   for (const core::delivery& d : s.messages) size.bytes += d.msg->footprint();
-  if (const auto w = i.kept().waiting.find(s.queue); w != i.kept().waiting.end()) {
-    size.messages += w->second.size();
-    for (const auto& m : w->second) size.bytes += m.bytes;
-  }
+  for (const auto& m : s.waiting) size.bytes += m.bytes;
   return size;
 }
 
@@ -79,7 +76,7 @@ int stats(const loaded_config& c) {
   std::vector<std::pair<queue_size, const store::stored_session*>> queues;
   queue_size total;
   for (const store::stored_session& s : i->sessions()) {
-    queues.emplace_back(size_of(*i, s), &s);
+    queues.emplace_back(size_of(s), &s);
     total.messages += queues.back().first.messages;
     total.bytes += queues.back().first.bytes;
   }

@@ -141,6 +141,11 @@ dunlin_library(
 )
 
 dunlin_library(
+    name = "large_pages",
+    hdrs = ["large_pages.hpp"],
+)
+
+dunlin_library(
     name = "memory",
     srcs = ["memory.cpp"],
     hdrs = ["memory.hpp"],

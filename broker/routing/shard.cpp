@@ -312,7 +312,7 @@ void shard::subscribe(const subscribe_to& s) {
 // Answers the session when the other nodes know the subscription, which may have ended by then. Its
 // retained messages follow.
 void shard::confirm(const subscribe_to& s) {
-  send(s.who, subscribed{s.token});
+  if (s.token) send(s.who, subscribed{s.token});
   if (!s.send_retained || !s.group.empty() || !retained_.messages().may_match(s.filter.view()))
     return;
   if (!index_.contains(s.filter.view(), outbox_.find(s.status))) return;

@@ -136,6 +136,7 @@ dunlin_library(
         ":session",
         "//base:log",
         "//base:stable_hash",
+        "//broker/guard:large_pages",
         "//broker/moving:registry_side",
         "//broker/moving:session_side",
         "//broker/operate:client_query",

@@ -77,7 +77,7 @@ void disk_queue::end_if_empty() {
   if (rest_ && rest_->waiting.empty()) end();
 }
 
-void disk_queue::restore(std::vector<core::long_queue::stored> all, size_t sent) {
+void disk_queue::restore(std::span<core::long_queue::stored> all, size_t sent) {
   if (all.empty()) return;
   begin();
   rest_->sent = std::min(sent, all.size());

@@ -11,6 +11,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <span>
 #include <string_view>
 #include <vector>
 
@@ -31,7 +32,7 @@ class disk_queue {
   core::long_queue::amount expired() const;  // of the first ones
 
   // When the node starts. The client may have got the first `sent` messages.
-  void restore(std::vector<core::long_queue::stored> all, size_t sent);
+  void restore(std::span<core::long_queue::stored> all, size_t sent);
 
   // Takes a new message if its place is here. Otherwise core::outgoing gets it.
   bool take(core::delivery& d, const core::outgoing::limits& l, uint64_t now_ms, core::tally& t);

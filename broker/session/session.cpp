@@ -390,7 +390,7 @@ uint32_t session::begin_with(core::session_copy& c) {
   const bool is_new_here = store_copy(*this, c);
   home().count().subscriptions.add(core::restore(state_, c, home().now_ms()));
   if (is_new_here) store_head(*this);
-  return subscribes ? subscribe_again(*this, moving::joined_shards) : 0;
+  return subscribes ? subscribe_again(*this, move_ ? uint32_t{moving::joined_shards} : 0) : 0;
 }
 
 void session::discard_state() {

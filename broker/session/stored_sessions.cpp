@@ -3,16 +3,18 @@
 #include <algorithm>
 #include <atomic>
 #include <memory>
+#include <optional>
 #include <utility>
 #include <vector>
 
+#include "broker/guard/large_pages.hpp"
 #include "broker/session/disk_queue.hpp"
 #include "broker/session/registry.hpp"
 
 namespace dunlin {
 namespace {
 
-using waiting = std::vector<core::long_queue::stored>;
+constexpr size_t session_bytes = 2000, message_bytes = 50;  // of memory, about
 
 template <class Actor, class Handle>
 Actor& actor_of(const Handle& h) {
@@ -21,12 +23,12 @@ Actor& actor_of(const Handle& h) {
 
 // The client does not know whether it has a QoS 2 message that was under way. So its next CONNACK
 // says that there is no session; the subscriptions and the queue stay.
-bool may_have_qos2(const store::stored_session& s, const waiting& w) {
+bool may_have_qos2(const store::stored_session& s) {
   return std::any_of(s.subscriptions.begin(), s.subscriptions.end(),
                      [](const auto& i) { return i.second.options.qos == 2; }) ||
          std::any_of(s.messages.begin(), s.messages.end(),
                      [](const core::delivery& d) { return d.qos == 2; }) ||
-         std::any_of(w.begin(), w.end(),
+         std::any_of(s.waiting.begin(), s.waiting.end(),
                      [](const core::long_queue::stored& m) { return m.qos == 2; });
 }
 
@@ -45,7 +47,7 @@ core::session_copy copy_of(store::stored_session&& s, const node_context& n, uin
   return c;
 }
 
-session& restore(registry& r, store::stored_session s, waiting messages) {
+session& restore(registry& r, store::stored_session s) {
   // It had left for another node, and was back before the former copy could be deleted.
   if (const registry_entry* former = r.find(s.head.client_id)) r.end(*former, end_reason::expired);
   const registry_entry& e = r.make(s.head.client_id, r.home());
@@ -55,7 +57,8 @@ session& restore(registry& r, store::stored_session s, waiting messages) {
   made.status().queue = s.queue;
   made.state().connected(s.head.expiry_s, s.head.user_name, nullptr);
   if (s.awaits_retained) made.deliveries().note_lost_retained();
-  const bool qos2 = may_have_qos2(s, messages);
+  const bool qos2 = may_have_qos2(s);
+  const auto messages = s.waiting;
   core::session_copy c = copy_of(std::move(s), r.node(), r.home().now_ms());
   c.out_of_step = qos2;
   made.begin_with(c);
@@ -63,7 +66,7 @@ session& restore(registry& r, store::stored_session s, waiting messages) {
   r.home().count().queued.add(messages.size());
   // The first ones may have been sent, and are sent again as such.
   disk_queue(made, made.deliveries())
-      .restore(std::move(messages), qos2 ? 0 : r.node().limits().inflight_max());
+      .restore(messages, qos2 ? 0 : r.node().limits().inflight_max());
   return made;
 }
 
@@ -74,9 +77,10 @@ class restorer : public std::enable_shared_from_this<restorer> {
   // What all restorers share. Each takes only its own sessions and their messages.
   struct common {
     std::vector<store::stored_session> sessions;
-    absl::flat_hash_map<uint64_t, waiting> messages;
+    std::vector<core::long_queue::stored> messages;
     std::vector<std::shared_ptr<restorer>> by_registry;  // until all sessions are made
     std::function<void()> done;
+    std::optional<guard::large_pages> memory;
     std::atomic<size_t> making, subscribing;  // restorers
   };
 
@@ -84,26 +88,29 @@ class restorer : public std::enable_shared_from_this<restorer> {
       : node_(n), index_(index), all_(std::move(all)) {}
 
   void add(store::stored_session& s) { own_.push_back(&s); }
-  void begin() { when_shard_is_idle(&restorer::make_some); }
+  void begin() { when_shard_has_less(2 * per_turn, &restorer::make_some); }
 
  private:
   static constexpr size_t per_turn = 128;
 
-  void when_shard_is_idle(void (restorer::*step)()) {
-    node_.reactors[index_]->post([self = shared_from_this(), this, step] {
-      if (actor_of<caf::scheduled_actor>(node_.shards[index_]).mailbox().blocked())
+  // Than so many messages, or is idle.
+  void when_shard_has_less(size_t messages, void (restorer::*step)()) {
+    node_.reactors[index_]->post([self = shared_from_this(), this, messages, step] {
+      auto& mailbox = actor_of<caf::scheduled_actor>(node_.shards[index_]).mailbox();
+      if (mailbox.blocked() || mailbox.size() < messages)
         (this->*step)();
       else
-        when_shard_is_idle(step);
+        when_shard_has_less(messages, step);
     });
   }
   void make_some() {
     auto& r = actor_of<registry>(node_.registries[index_]);
-    if (next_ == 0) r.expect(own_.size());
+    if (next_ == 0) {
+      r.expect(own_.size());
+      node_.disk->long_queues(index_).reserve(std::min(own_.size(), all_->messages.size()));
+    }
     for (const size_t end = std::min(next_ + per_turn, own_.size()); next_ < end; ++next_) {
-      const auto m = all_->messages.find(own_[next_]->queue);
-      session& made = restore(r, std::move(*own_[next_]),
-                              m == all_->messages.end() ? waiting() : std::move(m->second));
+      session& made = restore(r, std::move(*own_[next_]));
       if (made.state().expires_at_ms() <= made.home().now_ms()) {
         expired_.push_back(caf::actor_cast<session_actor>(&made));
         continue;
@@ -115,9 +122,9 @@ class restorer : public std::enable_shared_from_this<restorer> {
     if (--all_->making > 0) return;
     // Sessions subscribe in the shards of other reactors, too.
     all_->sessions = std::vector<store::stored_session>();
-    all_->messages = absl::flat_hash_map<uint64_t, waiting>();
+    all_->messages = std::vector<core::long_queue::stored>();
     for (const auto& r : std::exchange(all_->by_registry, {}))
-      r->when_shard_is_idle(&restorer::end);
+      r->when_shard_has_less(0, &restorer::end);
   }
   // Now that all members of shared subscriptions are there, they get what others give back: those
   // that have expired, and those that are offline.
@@ -147,6 +154,7 @@ void restore_sessions(node_context& n, const std::function<void()>& done) {
   const auto all = std::make_shared<restorer::common>();
   all->sessions = n.disk->load();
   all->messages = std::exchange(n.disk->kept().waiting, {});
+  all->memory.emplace(all->sessions.size() * session_bytes + all->messages.size() * message_bytes);
   all->done = done;
   all->making = all->subscribing = n.registries.size();
   std::vector<std::shared_ptr<restorer>> by_registry(n.registries.size());

@@ -117,6 +117,7 @@ dunlin_library(
     hdrs = ["session_store.hpp"],
     deps = [
         "//broker/core:delivery",
+        "//broker/core:long_queue",
         "//broker/core:session_state",
     ],
 )

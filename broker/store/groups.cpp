@@ -14,9 +14,6 @@ constexpr uint8_t group_version = 2;
 // What a group and a receiver cost apart from their messages.
 constexpr uint64_t group_bytes = 256, receiver_bytes = 24;
 
-// Of a receiver, above the QoS. The disk has all but the last one.
-enum : uint8_t { with_retain = 4, with_share = 8, with_ids = 16, waits = 128 };
-
 std::string group_key(uint64_t number) {
   std::string key;
   put_key_number(key, number);
@@ -102,27 +99,6 @@ void groups::finish(uint64_t queue, uint64_t number, uint32_t share) {
   const finished_entry e{number, queue, share};
   group* g = group_of(number);
   if (g && finish(*g, e) && g != &next_) named_.push_back(e);
-}
-
-void groups::for_each(
-    const std::function<void(uint64_t, uint32_t, core::long_queue::stored&&)>& f) const {
-  for (const group& g : on_disk_) {
-    auto ids = g.ids.begin();
-    for (size_t i = 0; i < g.messages.size(); ++i)
-      for (uint32_t at = g.messages[i].first; at < g.receivers_end(i); ++at) {
-        const receiver& r = g.receivers[at];
-        core::shared_text own_ids;
-        if (ids != g.ids.end() && ids->first == at) own_ids = ids++->second;
-        if (r.flags & waits)
-          f(r.queue, r.share,
-            {.number = g.number + g.messages[i].offset,
-             .subscription_ids = std::move(own_ids),
-             .expires_s = g.messages[i].expires_s,
-             .bytes = g.messages[i].bytes,
-             .qos = r.flags & 3u,
-             .retain = (r.flags & with_retain) != 0});
-      }
-  }
 }
 
 // -- on the disk --------------------------------------------------------------

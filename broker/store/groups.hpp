@@ -50,7 +50,8 @@ class groups {
     next_number_ = next + 1;
   }
   // Calls f(queue, share, message) for every message that waits, in order.
-  void for_each(const std::function<void(uint64_t, uint32_t, core::long_queue::stored&&)>& f) const;
+  template <class F>
+  void for_each(const F& f) const;
 
   // -- while it runs --
   // Takes the messages of one request.
@@ -68,6 +69,9 @@ class groups {
   uint64_t disk_bytes() const { return disk_bytes_; }
 
  private:
+  // Of a receiver, above the QoS. The disk has all but the last one.
+  enum : uint8_t { with_retain = 4, with_share = 8, with_ids = 16, waits = 128 };
+
   struct message {
     uint32_t offset = 0;     // its number is so much above the group's
     uint32_t first = 0;      // of its receivers
@@ -130,5 +134,26 @@ class groups {
   // The groups that are being written anew: from and up to but without these numbers.
   uint64_t rewrite_from_ = 0, rewrite_to_ = 0;
 };
+
+template <class F>
+void groups::for_each(const F& f) const {
+  for (const group& g : on_disk_) {
+    auto ids = g.ids.begin();
+    for (size_t i = 0; i < g.messages.size(); ++i)
+      for (uint32_t at = g.messages[i].first; at < g.receivers_end(i); ++at) {
+        const receiver& r = g.receivers[at];
+        core::shared_text own_ids;
+        if (ids != g.ids.end() && ids->first == at) own_ids = ids++->second;
+        if (r.flags & waits)
+          f(r.queue, r.share,
+            {.number = g.number + g.messages[i].offset,
+             .subscription_ids = std::move(own_ids),
+             .expires_s = g.messages[i].expires_s,
+             .bytes = g.messages[i].bytes,
+             .qos = r.flags & 3u,
+             .retain = (r.flags & with_retain) != 0});
+      }
+  }
+}
 
 }  // namespace dunlin::store

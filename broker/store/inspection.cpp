@@ -68,10 +68,8 @@ void copied_store::read(family f, const char* name) {
 std::vector<mqtt::message_ptr> copied_store::messages(const stored_session& s) {
   std::vector<mqtt::message_ptr> all;
   for (const core::delivery& d : s.messages) all.push_back(d.msg);
-  const auto waiting = kept().waiting.find(s.queue);
-  if (waiting == kept().waiting.end()) return all;
   std::vector<uint64_t> numbers;
-  for (const auto& w : waiting->second) numbers.push_back(w.number);
+  for (const auto& w : s.waiting) numbers.push_back(w.number);
   for (mqtt::message_ptr& m : find_messages(*db_, numbers, clock_ms).messages)
     all.push_back(std::move(m));
   return all;

@@ -1,6 +1,7 @@
 #include "broker/store/ledger.hpp"
 
 #include <algorithm>
+#include <numeric>
 #include <utility>
 
 #include "broker/store/kept_records.hpp"
@@ -85,13 +86,14 @@ std::vector<stored_session> ledger::start() {
   live_.reserve(loaded_.size());
   for (const stored_session& s : loaded_) live_.insert(s.queue);
   places place_of(loaded_);
-  std::vector<uint32_t> counts(loaded_.size() + 1), entry_places;
-  entry_places.reserve(groups_.waiting());
-  groups_.for_each([&](uint64_t queue, uint32_t, core::long_queue::stored&&) {
-    ++counts[entry_places.emplace_back(place_of(queue))];
+  // Of each session: first how many messages it has, then where the next one goes.
+  std::vector<size_t> next(loaded_.size() + 1);
+  groups_.for_each([&](uint64_t queue, uint32_t share, core::long_queue::stored&&) {
+    if (!share) ++next[place_of(queue)];
   });
-  std::vector<std::vector<core::long_queue::stored>> waiting(loaded_.size());
-  for (size_t i = 0; i < waiting.size(); ++i) waiting[i].reserve(counts[i]);
+  kept_.waiting.resize(std::accumulate(next.begin(), next.end() - 1, size_t{0}));
+  for (size_t i = 0, first = 0; i < loaded_.size(); first += loaded_[i++].waiting.size())
+    loaded_[i].waiting = std::span(kept_.waiting).subspan(first, std::exchange(next[i], first));
   // What another member of a shared subscription may get has to be in memory.
   struct of_group {
     uint64_t queue;
@@ -99,19 +101,15 @@ std::vector<stored_session> ledger::start() {
     core::long_queue::stored what;
   };
   std::vector<of_group> shared, of_nobody;
-  auto next_place = entry_places.begin();
   groups_.for_each([&](uint64_t queue, uint32_t share, core::long_queue::stored&& s) {
-    const uint32_t place = *next_place++;
+    const uint32_t place = place_of(queue);
     if (place == loaded_.size())
       of_nobody.push_back({queue, share, std::move(s)});
     else if (share)
       shared.push_back({queue, share, std::move(s)});
     else
-      waiting[place].push_back(std::move(s));
+      kept_.waiting[next[place]++] = std::move(s);
   });
-  kept_.waiting.reserve(std::min(waiting.size(), entry_places.size()));
-  for (size_t i = 0; i < waiting.size(); ++i)
-    if (!waiting[i].empty()) kept_.waiting.emplace(loaded_[i].queue, std::move(waiting[i]));
   for (const of_group& i : of_nobody) groups_.finish(i.queue, i.what.number, i.share);
   std::vector<uint64_t> numbers;
   numbers.reserve(shared.size());

@@ -39,9 +39,8 @@ struct kept_will {
 };
 // What was stored when the process began. Whoever goes on with a list takes it.
 struct kept_messages {
-  // By the queue of their session. Those of shared subscriptions are in stored_session::messages.
-  absl::flat_hash_map<uint64_t, std::vector<core::long_queue::stored>> waiting;
-  std::vector<mqtt::message_ptr> retained;  // without a payload: it was removed
+  std::vector<core::long_queue::stored> waiting;  // each stored_session points to its part
+  std::vector<mqtt::message_ptr> retained;        // without a payload: it was removed
   std::vector<delayed_message> delayed;
   std::vector<kept_will> wills;
   int64_t alive_ms = 0;  // wall clock: the node was alive then, and at most a minute longer

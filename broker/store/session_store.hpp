@@ -13,11 +13,13 @@
 #include <atomic>
 #include <cstdint>
 #include <functional>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "broker/core/delivery.hpp"
+#include "broker/core/long_queue.hpp"
 #include "broker/core/session_state.hpp"
 
 namespace dunlin::store {
@@ -64,8 +66,10 @@ struct stored_session {
   uint64_t queue = 0;
   store::head head;
   std::vector<std::pair<std::string, core::subscription>> subscriptions;
-  std::vector<core::delivery> messages;  // in the order in which they were published
-  bool awaits_retained = false;          // retained messages were on their way to its client
+  // In the order in which they were published. Only those of shared subscriptions are read.
+  std::vector<core::delivery> messages;
+  std::span<core::long_queue::stored> waiting;  // the others, in kept_messages::waiting
+  bool awaits_retained = false;                 // retained messages were on their way to its client
 };
 
 class session_store {

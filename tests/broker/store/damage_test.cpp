@@ -54,10 +54,11 @@ struct found {
   size_t sessions = 0, messages = 0, retained = 0;
 };
 found look_at(node_store& all) {
-  found f{.sessions = all.load().size(), .retained = all.kept().retained.size()};
-  for (const auto& [queue, waiting] : all.kept().waiting) {
+  found f{.retained = all.kept().retained.size()};
+  for (const stored_session& s : all.load()) {
+    ++f.sessions;
     std::vector<uint64_t> numbers;
-    for (const auto& w : waiting) numbers.push_back(w.number);
+    for (const auto& w : s.waiting) numbers.push_back(w.number);
     std::promise<std::vector<mqtt::message_ptr>> read;
     all.read(numbers, [&](auto answer) { read.set_value(std::move(answer)); });
     for (const auto& m : read.get_future().get()) f.messages += m ? 1 : 0;

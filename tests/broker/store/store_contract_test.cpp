@@ -97,7 +97,7 @@ model model_of(node_store& disk) {
   model m;
   for (stored_session& s : disk.load()) {
     std::vector<uint64_t> numbers;
-    for (const auto& w : disk.kept().waiting[s.queue]) numbers.push_back(w.number);
+    for (const auto& w : s.waiting) numbers.push_back(w.number);
     for (mqtt::message_ptr& msg : read(disk, numbers))
       m[s.queue].messages.push_back({std::move(msg)});
     EXPECT_EQ(s.head.client_id, "c" + std::to_string(s.queue));
