@@ -45,7 +45,10 @@ dunlin_library(
     srcs = ["repair.cpp"],
     hdrs = ["repair.hpp"],
     visibility = ["//visibility:private"],
-    deps = ["//third_party:rocksdb"],
+    deps = [
+        "//base:bytes",
+        "//third_party:rocksdb",
+    ],
 )
 
 dunlin_library(

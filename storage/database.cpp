@@ -199,6 +199,8 @@ rocksdb::Status database::open_files() {
   auto s = open(recovery::kAbsoluteConsistency);
   if (!s.IsCorruption() || is_of_newer_version(s)) return s;
   const std::string logs = logs_in(options_.path);
+  if (!names_a_file(s) && logs_end_whole(options_.path))
+    return rocksdb::Status::Corruption(logs, s.ToString());
   s = open(recovery::kTolerateCorruptedTailRecords);
   if (s.IsCorruption() && only_the_end_is_torn(options_)) s = open(recovery::kPointInTimeRecovery);
   if (s.IsCorruption() && !names_a_file(s)) return rocksdb::Status::Corruption(logs, s.ToString());

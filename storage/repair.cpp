@@ -1,16 +1,20 @@
 #include "storage/repair.hpp"
 
 #include <rocksdb/env.h>
+#include <rocksdb/file_checksum.h>
 #include <rocksdb/sst_file_reader.h>
 #include <rocksdb/table_properties.h>
 #include <rocksdb/write_batch.h>
 
+#include <bit>
 #include <filesystem>
 #include <fstream>
 #include <iterator>
 #include <memory>
 #include <set>
 #include <system_error>
+
+#include "base/bytes.hpp"
 
 namespace dunlin::storage {
 namespace {
@@ -111,12 +115,48 @@ void make_tables_of_logs(const fs::path& path, rocksdb::DBOptions options,
   fs::remove_all(links, fault);
 }
 
+// A log or a list of files is a row of blocks. A fragment in a block has a checksum of 4 bytes, a
+// length of 2, and a type; types 2 and 3 say that the record goes on.
+constexpr size_t block = 32 << 10, header = 7;
+
+// Of a fragment's type and content, as it stands in the file.
+uint32_t checksum_of(std::string_view bytes) {
+  constexpr uint32_t mask = 0xa282ead8;
+  const auto crc = rocksdb::GetFileChecksumGenCrc32cFactory()->CreateFileChecksumGenerator({});
+  crc->Update(bytes.data(), bytes.size());
+  crc->Finalize();
+  uint32_t sum = 0;
+  for (const char c : crc->GetChecksum()) sum = sum << 8 | static_cast<uint8_t>(c);
+  return std::rotr(sum, 15) + mask;
+}
+
+bool ends_whole(const fs::directory_entry& log) {
+  std::error_code fault;
+  const uintmax_t size = log.file_size(fault);
+  if (fault || size == 0) return true;
+  std::ifstream file(log.path(), std::ios::binary);
+  file.seekg(static_cast<std::streamoff>((size - 1) / block * block));
+  const std::string last(std::istreambuf_iterator<char>(file), {});
+  for (size_t at = 0; at + header <= last.size(); ++at) {
+    byte_reader in{std::string_view(last).substr(at)};
+    const auto checksum = in.number<uint32_t>();
+    if (at + header + in.number<uint16_t>() != last.size()) continue;
+    const char type = in.rest()[0];
+    if (type != 2 && type != 3 && checksum == checksum_of(in.rest())) return true;
+  }
+  return false;
+}
+
 }  // namespace
 
-// The file is a row of blocks of 32 KiB. A fragment in a block has a checksum of 4 bytes, a length
-// of 2, and a type; types 2 and 3 say that the record goes on.
+bool logs_end_whole(const std::string& path) {
+  std::error_code none;
+  for (const auto& file : fs::directory_iterator(path, none))
+    if (file.path().extension() == ".log" && !ends_whole(file)) return false;
+  return true;
+}
+
 std::string cut_manifest(const std::string& path) {
-  constexpr size_t block = 32 << 10, header = 7;
   std::string name;
   std::ifstream(path + "/CURRENT") >> name;
   if (!name.starts_with("MANIFEST")) return {};

@@ -18,6 +18,10 @@ namespace dunlin::storage {
 // lacks. So ask before the database is opened. Returns the name of that file, or nothing.
 std::string cut_manifest(const std::string& path);
 
+// Whether the last record of every log is whole. Then no damage in them comes from a torn write.
+// RocksDB cannot tell: it reads nothing behind a damaged record in the same block.
+bool logs_end_whole(const std::string& path);
+
 rocksdb::Status repair(const std::string& path, const rocksdb::DBOptions& options,
                        const std::vector<rocksdb::ColumnFamilyDescriptor>& families);
 

@@ -92,6 +92,18 @@ TEST_F(DatabaseTest, ATornEndIsNoDamage) {
   }
 }
 
+TEST_F(DatabaseTest, DamageShortlyBeforeTheEndIsNoTornEnd) {
+  const std::string log = biggest_file(dir_ / "db", ".log");
+  std::fstream f(log, std::ios::in | std::ios::out | std::ios::binary);
+  f.seekp(-500, std::ios::end);
+  f << "xxxx";
+  f.close();
+  database db(options());
+  ASSERT_TRUE(db.open().ok());
+  EXPECT_TRUE(db.was_repaired());
+  EXPECT_GE(readable(db), records - 6);
+}
+
 TEST_F(DatabaseTest, TablesOfANewerRocksDbAreLeftAlone) {
   const std::string table = biggest_file(dir_ / "db", ".sst");
   const auto size = std::filesystem::file_size(table);
