@@ -147,12 +147,15 @@ int remove_node(const node_command& c, const std::string& name) {
   const auto is_gone = [&name](const api::ClusterNode& n) {
     return n.name() == name && (n.standing() == "dead" || n.standing() == "left");
   };
-  if (std::none_of(cluster.others().begin(), cluster.others().end(), is_gone))
-    return empty_node(c, path);
+  const auto gone = std::ranges::find_if(cluster.others(), is_gone);
+  if (gone == cluster.others().end()) return empty_node(c, path);
   const auto reply = ask(c, "DELETE", path);
   if (!reply) return failed;
   if (reply->status != 200) return refused(*reply);
   std::cout << "removed\n";
+  if (const auto waited = static_cast<uint64_t>(gone->link().backlog_messages()))
+    std::cerr << "deleted: " << waited
+              << " messages that waited for it at this node, and those at the others\n";
   return ok;
 }
 int show_cluster(const node_command& c) { return show(c, "/api/v1/cluster", cluster_text); }

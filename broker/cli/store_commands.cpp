@@ -23,6 +23,8 @@ using store_ptr = std::unique_ptr<store::inspection>;
 
 // Null: it has said why.
 store_ptr look_into(const loaded_config& c) {
+  if (c.values.store().sessions() == proto::Store::MEMORY)
+    std::cerr << "store.sessions is memory: the node does not use what is in these files\n";
   auto i = store::inspection::of(c.values.node().data_dir() + "/" + store::folder_name);
   if (i.ok()) return std::move(*i);
   std::cerr << i.status().message() << '\n';
@@ -177,8 +179,12 @@ int export_all(const loaded_config& c, const std::string& client_id) {
 // Everything in node.data_dir. A folder with a database in it is copied as one.
 absl::Status copy_all(const fs::path& from, const fs::path& to) {
   std::error_code fault;
-  fs::create_directories(to, fault);
-  for (const auto& f : fs::directory_iterator(from, fault)) {
+  const fs::directory_iterator files(from, fault);
+  if (!fault) fs::create_directories(to, fault);
+  if (!fault) fs::permissions(to, fs::perms::owner_all, fault);
+  if (fault)
+    return absl::UnavailableError(from.string() + " to " + to.string() + ": " + fault.message());
+  for (const auto& f : files) {
     const std::string name = f.path().filename().string();
     if (name.find(".copy-") != name.npos || name.find(".read-") != name.npos) continue;  // a tool's
     const fs::path there = to / name;
@@ -190,6 +196,7 @@ absl::Status copy_all(const fs::path& from, const fs::path& to) {
     else if (f.is_regular_file(fault))
       fs::copy_file(f.path(), there, fault);
     if (!s.ok()) return s;
+    if (!fault && f.is_directory(fault)) fs::permissions(there, fs::perms::owner_all, fault);
     if (fault) break;
   }
   if (fault) return absl::UnavailableError(from.string() + ": " + fault.message());

@@ -91,7 +91,9 @@ void remove_old_copies(const std::string& begin) {
 absl::StatusOr<std::unique_ptr<inspection>> inspection::of(const std::string& path) {
   std::error_code none;
   if (!std::filesystem::exists(path + "/CURRENT", none))
-    return absl::NotFoundError(path + ": there is no store. Hint: store.sessions, node.data_dir");
+    return absl::NotFoundError(path +
+                               ": there is no store. Hint: name the folder of the node with "
+                               "--config FILE or --set node.data_dir=FOLDER");
   const std::string begin = path + ".read-";
   remove_old_copies(begin);
   const std::string copy = begin + std::to_string(::getpid());

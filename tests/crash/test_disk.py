@@ -182,6 +182,7 @@ def test_the_commands_read_and_copy_the_store_of_a_running_node(make_node, tmp_p
     backup = str(tmp_path / "backup")
     assert dunlin(node, "store", "backup", backup)[0] == 0
     assert {f.stat().st_nlink for f in (tmp_path / "backup").rglob("*.sst")} == {1}
+    assert {(tmp_path / f).stat().st_mode & 0o777 for f in ("backup", "backup/sessions")} == {0o700}
     assert dunlin(node, "store", "backup", backup)[0] == 1
     assert dunlin(node, "store", "backup", str(node.data_dir / "in"))[0] == 1
     assert take_queue(make_node({"node": {"data_dir": backup}}), "lamp") == queue
