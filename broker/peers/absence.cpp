@@ -9,6 +9,8 @@ namespace {
 
 // After it was out of touch, a node needs so long to hear who is away.
 constexpr uint64_t hearing_ms = 5000;
+// Longer than a new process waits for its seeds. It does not ask a node that is silent just then.
+constexpr uint64_t question_max_ms = 15'000;
 
 }  // namespace
 
@@ -27,12 +29,16 @@ void absence::met(bool again) {
   lost(0, "while it was away");
   if (!link_.they_store()) return give_up("it has started without its stored sessions");
   keeps_ = true;
-  if (!again) awaits_question_ = backlog_->has_stored() && sessions_may_have_left();
+  net::reactor& home = parts_.self.home();
+  if (!again && backlog_->has_stored() && sessions_may_have_left())
+    home.timers().set(question_timer_, home.now_ms() + question_max_ms);
   silence_changed();
 }
 
 void absence::asked() {
-  if (std::exchange(awaits_question_, false)) silence_changed();
+  if (!question_timer_.armed()) return;
+  question_timer_.cancel();
+  silence_changed();
 }
 
 bool absence::sessions_may_have_left() const {
@@ -45,7 +51,7 @@ void absence::silence_changed() {
   const bool here = link_.is_known() && !link_.is_silent();
   if (backlog_->is_in_step() && !backlog_->has_stored())
     away_since_ms_ = parts_.self.home().now_ms();
-  if (here && keeps_ && !awaits_question_)
+  if (here && keeps_ && !question_timer_.armed())
     backlog_->is_here(link_.their_process(), sessions_may_have_left());
   else
     backlog_->is_away();

@@ -54,11 +54,11 @@ class absence final : private disk_backlog::effects {
   const answered answered_;
   std::unique_ptr<disk_backlog> backlog_;  // null: this node has no disk
   bool keeps_ = false, has_sessions_ = false;
-  bool counted_ = false;  // in node_context::nodes_away
-  bool awaits_question_ = false;
+  bool counted_ = false;                // in node_context::nodes_away
   uint64_t away_since_ms_ = 0;          // when the backlog began; 0: before this process
   uint64_t unlogged_ = 0, logged_ = 0;  // lost messages; the log tells when they have doubled
   net::member_timer<&absence::lose_patience> timer_{*this};
+  net::member_timer<&absence::silence_changed> question_timer_{*this};  // while it has not asked
 };
 
 }  // namespace dunlin

@@ -17,7 +17,7 @@ constexpr uint64_t then_ms = 1;  // any time: only the difference counts
 bool age_published(std::string_view body, uint64_t by_ms, bool follows, std::string& out) {
   for (core::forwarded m; !body.empty(); core::append_forwarded(*m.msg, m, then_ms + by_ms, out)) {
     if (!core::take_forwarded(body, then_ms, m)) return false;
-    // If its session has ended with the process, it must not follow the client hours later.
+    // If its session has ended with the process, it should not follow the client hours later.
     m.sole_receiver = m.sole_receiver && follows;
   }
   return true;

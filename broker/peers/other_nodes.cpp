@@ -116,7 +116,8 @@ void other_nodes::ask_for_backlogs() {
   };
   if (!is_ready() && (!has_asked_seeds() || std::ranges::any_of(others_, is_unheard))) return;
   for (auto& [name, other] : others_) {
-    if (!other.told || std::exchange(other.asked, true)) continue;
+    const bool hears = other.alive && other.reachable && other.reached;
+    if (!other.told || !hears || std::exchange(other.asked, true)) continue;
     const auto done = [this, name = name] {
       others_[name].caught_up = true;
       update_ready();
@@ -130,33 +131,35 @@ void other_nodes::ask_for_backlogs() {
 
 // Nodes that start together find each other a moment later.
 bool other_nodes::has_asked_seeds() const {
-  if (now_ms() > started_ms_ + patience_ms) return true;
-  return next_find_ms_ > 0 && asking_ == 0 &&
-         (absent_.empty() || now_ms() > started_ms_ + absent_patience_ms);
+  if (now_ms() > times_.started_ms + patience_ms) return true;
+  return times_.next_find_ms > 0 && asking_ == 0 &&
+         (absent_.empty() || now_ms() > times_.started_ms + absent_patience_ms);
 }
 
 void other_nodes::start() {
-  started_ms_ = ticked_ms_ = now_ms();
+  times_.started_ms = times_.ticked_ms = now_ms();
   for (const std::string& name : options_.away.missed) membership_.miss(name, now_ms());
   tick();
 }
 
 void other_nodes::tick() {
-  const bool stood_still = now_ms() > std::exchange(ticked_ms_, now_ms()) + standstill_ms;
-  if (stood_still || node_.nodes_away >= 2) node_.out_of_touch_ms = now_ms();
   membership_.tick(now_ms());
   act();
   look_who_is_reachable();
+  const bool stood_still = now_ms() > std::exchange(times_.ticked_ms, now_ms()) + standstill_ms;
+  const bool is_cut = std::ranges::any_of(
+      others_, [](const auto& o) { return o.second.alive && !o.second.reachable; });
+  if (stood_still || is_cut || node_.nodes_away >= 2) node_.out_of_touch_ms = now_ms();
   ask_for_backlogs();
   update_ready();
-  if (asking_ == 0 && now_ms() >= next_find_ms_) find();
+  if (asking_ == 0 && now_ms() >= times_.next_find_ms) find();
   first().timers().set(timer_, now_ms() + tick_ms);
 }
 
 // -- finding other nodes ------------------------------------------------------
 
 void other_nodes::find() {
-  next_find_ms_ = now_ms() + (is_ready() ? find_every_ms : tick_ms);
+  times_.next_find_ms = now_ms() + (is_ready() ? find_every_ms : tick_ms);
   for (const std::string& seed : options_.config.seeds()) {
     ++asking_;
     options_.resolve(seed, [this, seed](const std::vector<std::string>& addresses) {
@@ -351,7 +354,7 @@ void other_nodes::update_ready() {
   if (is_ready()) return;
   const bool refused = !company_ && std::any_of(refusals_.begin(), refusals_.end(),
                                                 [](auto& r) { return !r.second.why.empty(); });
-  const bool late = now_ms() > started_ms_ + patience_ms;
+  const bool late = now_ms() > times_.started_ms + patience_ms;
   const bool waits = std::ranges::any_of(others_, [](const auto& o) {
     return o.second.alive && o.second.reachable && !(o.second.reached && o.second.caught_up);
   });

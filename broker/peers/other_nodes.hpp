@@ -129,7 +129,9 @@ class other_nodes {
   absl::btree_map<std::string, entry> others_;  // by name
   absl::btree_set<std::string> absent_;         // addresses of seeds that did not answer
   size_t asking_ = 0;                           // questions to seeds without an answer
-  uint64_t started_ms_ = 0, next_find_ms_ = 0, ticked_ms_ = 0;
+  struct {
+    uint64_t started_ms = 0, ticked_ms = 0, next_find_ms = 0;
+  } times_;
   struct refusal {
     uint64_t until_ms = 0;  // then it is asked again
     std::string why = {};   // empty: it is this node itself

@@ -51,6 +51,7 @@ class peer_target final : public relay {
   bool is_away() const { return away_; }
   // No answer will come any more.
   void give_up();
+  bool stores() const { return peer_.stores; }  // what it misses waits on this node's disk
   bool is_silent() const { return silent_; }
   size_t unanswered() const { return awaited_.size(); }  // batches
 

@@ -241,19 +241,19 @@ inline void shard::route(const entry& e, const publish_item& item, const core::p
 
 // A retained message goes to every node: a subscriber may come anywhere.
 void shard::route_to_peers(const publish_item& item, bool sole_receivers) {
-  if (item.msg->retain()) {
-    for (peer_target* p : last_.peers)
-      if (p->is_away()) p->add(item, false);
-    return peers_->for_each([&](peer_target& p) { p.add(item, false); });
-  }
-  const bool alone = sole_receivers && last_.peers.size() == 1;
-  for (peer_target* p : last_.peers) p->add(item, alone);
+  const bool retain = item.msg->retain();
+  const bool alone = !retain && sole_receivers && last_.peers.size() == 1;
+  if (retain) peers_->for_each([&](peer_target& p) { p.add(item, false); });
+  const auto add = [&](peer_target& p) {
+    if (!retain || p.is_away()) p.add(item, alone);
+  };
+  for (peer_target* p : last_.peers) add(*p);
   // Sessions may move between nodes that this one does not hear. Only a sole receiver passes a
-  // message on, because it cannot know who else has got it.
+  // message on: another one cannot know who else has got it.
   if (alone || item.msg->qos() == 0 || std::ranges::none_of(last_.peers, &peer_target::is_silent))
     return;
   peers_->for_each_silent([&](peer_target& p) {
-    if (std::ranges::count(last_.peers, &p) == 0) p.add(item, false);
+    if (p.stores() && std::ranges::count(last_.peers, &p) == 0) add(p);
   });
 }
 

@@ -394,9 +394,42 @@ TEST_F(AwaySim, AMessageForSeveralClientsReachesOneThatHasMovedOnTheOtherSideOfA
   come(2);
   wait(2 * minute);
   publish("2");
+  p->publish("t", "retained", 1, true);
+  wait(100);
   n.heal(1, 0), n.heal(1, 2);
   wait(15'000);
-  for (client* c : {s, &near, &stays}) EXPECT_EQ(c->payloads(), "1 2");
+  for (client* c : {s, &near, &stays}) EXPECT_EQ(c->payloads(), "1 2 retained");
+}
+
+TEST_F(AwaySim, MessagesFollowASessionThatLeftANodeWhichOnlyTheirPublisherDidNotHear) {
+  nodes& n = begin();
+  wait(10'000);
+  n.cut(1, 0);
+  wait(5000);
+  EXPECT_EQ(publish("1"), 0);
+  leave_unheard();
+  n.heal(1, 0);
+  start_again(0);
+  EXPECT_EQ(s->payloads(), "1");
+}
+
+TEST_F(AwaySim, ANodeThatCouldNotAskForItsBacklogGetsIt) {
+  nodes& n = begin();
+  kill(0);
+  EXPECT_EQ(publish("1"), 0);
+  n.pause(1);
+  wait(5000);
+  n.go_on(1);
+  wait(5000);
+  n.pause(2);
+  n.start(0);
+  wait(1000);
+  n.pause(1);
+  n.go_on(2);
+  wait(8000);
+  n.go_on(1);
+  wait(20'000);
+  EXPECT_EQ(disk(0).waiting_entries(), 1u);
 }
 
 TEST_F(AwaySim, AFullDiskRefusesNoDelayedMessageOfAnotherNode) {
