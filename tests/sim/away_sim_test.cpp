@@ -413,23 +413,20 @@ TEST_F(AwaySim, MessagesFollowASessionThatLeftANodeWhichOnlyTheirPublisherDidNot
   EXPECT_EQ(s->payloads(), "1");
 }
 
-TEST_F(AwaySim, ANodeThatCouldNotAskForItsBacklogGetsIt) {
-  nodes& n = begin();
-  kill(0);
-  EXPECT_EQ(publish("1"), 0);
-  n.pause(1);
-  wait(5000);
-  n.go_on(1);
-  wait(5000);
-  n.pause(2);
-  n.start(0);
-  wait(1000);
-  n.pause(1);
-  n.go_on(2);
-  wait(8000);
-  n.go_on(1);
-  wait(20'000);
-  EXPECT_EQ(disk(0).waiting_entries(), 1u);
+// The two connections come one after the other, and a node asks no node that counts as silent.
+TEST_F(AwaySim, ANodeThatStartedDuringACutGetsItsBacklogSoonAfterIt) {
+  for (uint64_t cut_ms = 5000; cut_ms < 6000; cut_ms += 100) {
+    nodes& n = begin();
+    n.cut(1, 0);
+    wait(5000);
+    EXPECT_EQ(publish("1"), 0);
+    kill(0);
+    n.start(0);
+    wait(cut_ms);
+    n.heal(1, 0);
+    wait(8000);
+    EXPECT_EQ(disk(0).waiting_entries(), 1u) << cut_ms;
+  }
 }
 
 TEST_F(AwaySim, AFullDiskRefusesNoDelayedMessageOfAnotherNode) {
