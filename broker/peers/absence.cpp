@@ -30,7 +30,7 @@ void absence::met(bool again) {
   if (!link_.they_store()) return give_up("it has started without its stored sessions");
   keeps_ = true;
   net::reactor& home = parts_.self.home();
-  if (!again && backlog_->has_stored() && sessions_may_have_left())
+  if (!again && backlog_->has_stored())
     home.timers().set(question_timer_, home.now_ms() + question_max_ms);
   silence_changed();
 }

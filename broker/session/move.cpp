@@ -28,6 +28,8 @@ session_move::session_move(session& s) : session_(s), side_(*this, s.client_id()
 
 void session_move::take_step(session& s, const transfer& t) {
   const Transfer::Step step = t.what->step();
+  // At once: a later step that takes the session away must not overtake these messages.
+  if (step == Transfer::STATE && (t.what->merge() || !s.moves())) return merge(s, t);
   // The step comes again when the whole queue is in memory. A clean start needs none of it.
   const auto again = [who = caf::actor_cast<session_actor>(&s), t] { caf::anon_send(who, t); };
   if (!t.what->clean_start() && disk_queue(s, s.deliveries()).when_all_is_in_memory(again)) {
@@ -36,7 +38,6 @@ void session_move::take_step(session& s, const transfer& t) {
     return;
   }
   if (step == Transfer::TAKE || step == Transfer::CLAIM) return give_up_client(s, t);
-  if (step == Transfer::STATE && (t.what->merge() || !s.moves())) return merge(s, t);
   if (step == Transfer::OFFER && !s.moves()) begin(s, t.other);
   if (s.move() && !t.what->merge()) s.move()->on(t);
 }

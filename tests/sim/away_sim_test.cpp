@@ -166,6 +166,22 @@ TEST_F(AwaySim, AClientWaitsWhileItsOldNodeReadsItsLongQueue) {
   EXPECT_THAT(s->take(), testing::StartsWith("connack 00 present"));
 }
 
+TEST_F(AwaySim, MessagesOfAFormerSessionDoNotWaitForTheLongQueueOfTheLaterOne) {
+  nodes& n = begin();
+  s->lose();
+  fill_queues("t");
+  kill(0);
+  come(2);
+  n.subscribe(*s, "u");
+  s->lose();
+  fill_queues("u");
+  disk(2).hold_reads();
+  start_again(0);
+  // Otherwise a move could overtake them.
+  EXPECT_EQ(disk(2).waiting_entries(), 2000u);
+  disk(2).release_reads();
+}
+
 TEST_F(AwaySim, ANodeThatStopsReadsFewLargeQueuesAtATimeAndShortOnesDoNotWait) {
   nodes& n = begin();
   s->lose();
