@@ -88,8 +88,10 @@ std::vector<stored_session> ledger::start() {
   places place_of(loaded_);
   // Of each session: first how many messages it has, then where the next one goes.
   std::vector<size_t> next(loaded_.size() + 1);
+  std::vector<uint32_t> entry_places;
+  entry_places.reserve(groups_.waiting());
   groups_.for_each([&](uint64_t queue, uint32_t share, core::long_queue::stored&&) {
-    if (!share) ++next[place_of(queue)];
+    next[entry_places.emplace_back(place_of(queue))] += share == 0;
   });
   kept_.waiting.resize(std::accumulate(next.begin(), next.end() - 1, size_t{0}));
   for (size_t i = 0, first = 0; i < loaded_.size(); first += loaded_[i++].waiting.size())
@@ -101,8 +103,9 @@ std::vector<stored_session> ledger::start() {
     core::long_queue::stored what;
   };
   std::vector<of_group> shared, of_nobody;
+  auto next_place = entry_places.begin();
   groups_.for_each([&](uint64_t queue, uint32_t share, core::long_queue::stored&& s) {
-    const uint32_t place = place_of(queue);
+    const uint32_t place = *next_place++;
     if (place == loaded_.size())
       of_nobody.push_back({queue, share, std::move(s)});
     else if (share)

@@ -40,6 +40,7 @@ int main(int argc, char** argv) {
   for (size_t from = 0; from < sessions; from += at_once) {
     store::request r;
     for (size_t i = from; i < std::min(sessions, from + at_once); ++i) {
+      if (i % 4 == 0) (*disk)->new_queue();  // of a session that has ended
       queues.push_back((*disk)->new_queue());
       store::head h;
       h.client_id = "device-" + std::to_string(i);
