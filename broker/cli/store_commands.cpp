@@ -189,14 +189,15 @@ absl::Status copy_all(const fs::path& from, const fs::path& to) {
     if (name.find(".copy-") != name.npos || name.find(".read-") != name.npos) continue;  // a tool's
     const fs::path there = to / name;
     absl::Status s;
-    if (fs::exists(f.path() / "CURRENT", fault))
+    if (fs::exists(f.path() / "CURRENT", fault)) {
       s = storage::copy_database(f.path(), there);
-    else if (f.is_directory(fault))
+      if (s.ok()) fs::permissions(there, fs::perms::owner_all, fault);
+    } else if (f.is_directory(fault)) {
       s = copy_all(f.path(), there);
-    else if (f.is_regular_file(fault))
+    } else if (f.is_regular_file(fault)) {
       fs::copy_file(f.path(), there, fault);
+    }
     if (!s.ok()) return s;
-    if (!fault && f.is_directory(fault)) fs::permissions(there, fs::perms::owner_all, fault);
     if (fault) break;
   }
   if (fault) return absl::UnavailableError(from.string() + ": " + fault.message());

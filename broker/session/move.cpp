@@ -172,7 +172,7 @@ void session_move::return_shared() {
 // -- the session comes --------------------------------------------------------
 
 uint32_t session_move::begin_with(core::session_copy& c) {
-  const uint32_t answers = session_.begin_with(c);
+  const uint32_t answers = session_.begin_with(c, moving::joined_shards);
   steps_.clear();
   if (!side_.comes() || !session_.status().is_stored()) return answers;
   when_stored(session_, subscribed{moving::joined_shards});

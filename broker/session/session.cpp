@@ -377,7 +377,7 @@ void session::moved_away() {
   if (!past_.are_awaited()) quit();
 }
 
-uint32_t session::begin_with(core::session_copy& c) {
+uint32_t session::begin_with(core::session_copy& c, uint32_t token) {
   const auto unfinished = static_cast<uint64_t>(std::count_if(
       c.messages.begin(), c.messages.end(),
       [](const core::copied& m) { return m.at == core::outgoing::stage::published; }));
@@ -390,7 +390,7 @@ uint32_t session::begin_with(core::session_copy& c) {
   const bool is_new_here = store_copy(*this, c);
   home().count().subscriptions.add(core::restore(state_, c, home().now_ms()));
   if (is_new_here) store_head(*this);
-  return subscribes ? subscribe_again(*this, move_ ? uint32_t{moving::joined_shards} : 0) : 0;
+  return subscribes ? subscribe_again(*this, token) : 0;
 }
 
 void session::discard_state() {

@@ -61,7 +61,7 @@ session& restore(registry& r, store::stored_session s) {
   const auto messages = s.waiting;
   core::session_copy c = copy_of(std::move(s), r.node(), r.home().now_ms());
   c.out_of_step = qos2;
-  made.begin_with(c);
+  made.begin_with(c, 0);
   r.home().count().published.add(messages.size());
   r.home().count().queued.add(messages.size());
   // The first ones may have been sent, and are sent again as such.
