@@ -34,6 +34,12 @@ dunlin_library(
 )
 
 dunlin_library(
+    name = "standstill",
+    hdrs = ["standstill.hpp"],
+    deps = [":reactor"],
+)
+
+dunlin_library(
     name = "pinned",
     hdrs = ["pinned.hpp"],
     deps = [

@@ -19,6 +19,7 @@ struct publisher {
   kind what = kind::node;
   bool traced = false;         // an operator watches this client
   bool is_answered = false;    // by a node that has shut down since, so no limit may refuse it
+  bool is_late = false;        // a peer that may not have known all who want the message
   shared_text client_id = {};  // empty unless a client published the message
 
   bool is_client(std::string_view id) const { return !client_id.empty() && client_id.view() == id; }

@@ -113,6 +113,7 @@ dunlin_library(
         "//runtime:carried",
         "//runtime:reactor",
         "//runtime:spawn_function",
+        "//runtime:standstill",
         "//third_party:absl_hash",
     ],
 )

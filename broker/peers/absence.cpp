@@ -1,5 +1,6 @@
 #include "broker/peers/absence.hpp"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/log.hpp"
@@ -7,15 +8,17 @@
 namespace dunlin {
 namespace {
 
-// After it was out of touch, a node needs so long to hear who is away.
-constexpr uint64_t hearing_ms = 5000;
 // Longer than a new process waits for its seeds. It does not ask a node that is silent just then.
 constexpr uint64_t question_max_ms = 15'000;
 
 }  // namespace
 
 absence::absence(const local_parts& p, const peer_options& o, node_link& l, answered a)
-    : parts_(p), options_(o), link_(l), answered_(std::move(a)) {
+    : parts_(p),
+      options_(o),
+      link_(l),
+      answered_(std::move(a)),
+      standstill_(p.self.home(), standstill::noticed_elsewhere_ms) {
   if (!o.away->disks) return;
   disk_backlog::effects& self = *this;
   backlog_ = std::make_unique<disk_backlog>(self, o.away->disks(l.name(), p.self.home()),
@@ -29,6 +32,7 @@ void absence::met(bool again) {
   lost(0, "while it was away");
   if (!link_.they_store()) return give_up("it has started without its stored sessions");
   keeps_ = true;
+  standstill_.begin_to_watch();
   net::reactor& home = parts_.self.home();
   if (!again && backlog_->has_stored())
     home.timers().set(question_timer_, home.now_ms() + question_max_ms);
@@ -41,32 +45,46 @@ void absence::asked() {
   silence_changed();
 }
 
-bool absence::sessions_may_have_left() const {
-  const uint64_t last_ms = parts_.node.out_of_touch_ms;
-  return away_since_ms_ == 0 || (last_ms != 0 && last_ms + hearing_ms >= away_since_ms_);
+bool absence::was_out_of_touch(uint64_t since_ms) const {
+  const uint64_t last_ms = std::max(parts_.node.out_of_touch_ms.load(), standstill_.ended_ms());
+  return last_ms != 0 && last_ms + hearing_ms >= since_ms;
+}
+
+bool absence::is_just_back() const {
+  return counted_ || (back_ms_ != 0 && parts_.self.home().now_ms() < back_ms_ + hearing_ms);
+}
+
+bool absence::catches_up() const {
+  return standstill_.has_just_ended() || (is_just_back() && was_out_of_touch(away_since_ms_));
 }
 
 void absence::silence_changed() {
   if (!backlog_) return;
   const bool here = link_.is_known() && !link_.is_silent();
-  if (backlog_->is_in_step() && !backlog_->has_stored())
+  if (!here && backlog_->is_in_step() && !backlog_->has_stored())
     away_since_ms_ = parts_.self.home().now_ms();
   if (here && keeps_ && !question_timer_.armed())
-    backlog_->is_here(link_.their_process(), sessions_may_have_left());
+    backlog_->is_here(link_.their_process(),
+                      away_since_ms_ == 0 || was_out_of_touch(away_since_ms_));
   else
     backlog_->is_away();
   const bool away = keeps_ && !here;
-  if (std::exchange(counted_, away) != away)
-    away ? ++parts_.node.nodes_away : --parts_.node.nodes_away;
+  if (std::exchange(counted_, away) == away) return;
+  away ? ++parts_.node.nodes_away : --parts_.node.nodes_away;
+  if (here) back_ms_ = parts_.self.home().now_ms();
 }
 
 void absence::forgotten() {
   if (!keeps_) return parts_.tell_all(peer_left{parts_.peer});
   backlog_->is_forgotten();
-  if (!has_sessions_ && !backlog_->has_stored()) return give_up("it has gone without sessions");
+  net::reactor& home = parts_.self.home();
+  // It may have got sessions on the other side of a split.
+  const bool is_cut =
+      counted_ && home.now_ms() > away_since_ms_ + hearing_ms && was_out_of_touch(away_since_ms_);
+  if (!has_sessions_ && !is_cut && !backlog_->has_stored())
+    return give_up("it has gone without sessions");
   parts_.tell_all(peer_left{parts_.peer, true});
   silence_changed();
-  net::reactor& home = parts_.self.home();
   home.timers().set(timer_, home.now_ms() + options_.away->ms);
 }
 

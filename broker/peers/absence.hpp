@@ -3,8 +3,8 @@
 // clients wanted, and the backlog (disk_backlog.hpp) keeps it.
 //
 // If this node was out of touch meanwhile, those sessions may have left the other node without its
-// knowing. Then also a new process of that node passes their messages on. It gets the backlog when
-// it knows where they are, and asks for it with a fence.
+// knowing. Then that node passes their messages on (routing/peer_routes.hpp). So a new process of it
+// gets the backlog only when it knows where all sessions are, and asks for it with a fence.
 //
 // A part of the peer. It does nothing unless both nodes store sessions.
 #pragma once
@@ -17,11 +17,15 @@
 #include "broker/peers/disk_backlog.hpp"
 #include "broker/peers/link.hpp"
 #include "broker/peers/local_parts.hpp"
+#include "runtime/standstill.hpp"
 
 namespace dunlin {
 
 class absence final : private disk_backlog::effects {
  public:
+  // After it was out of touch, a node needs so long to hear what has happened.
+  static constexpr uint64_t hearing_ms = 5000;
+
   using answered = std::function<void(const proto::Answers&)>;
   absence(const local_parts& p, const peer_options& o, node_link& l, answered a);
 
@@ -33,6 +37,10 @@ class absence final : private disk_backlog::effects {
   void silence_changed();
   void forgotten();
 
+  // The node was silent, so its messages may be meant for sessions that have moved since.
+  bool is_just_back() const;
+  // This node was out of touch, and may not have heard all nodes yet.
+  bool catches_up() const;
   void asked();  // with a fence
   void has_sessions(bool any) { has_sessions_ = any; }
   void stand(const peer_standing& s);
@@ -44,7 +52,7 @@ class absence final : private disk_backlog::effects {
   void transmit(proto::Frame& header, std::string body) override;
   void answer(const proto::Answers& a) override { answered_(a); }
 
-  bool sessions_may_have_left() const;
+  bool was_out_of_touch(uint64_t since_ms) const;  // this node
   void lose_patience() { give_up("it was away for longer than store.away_s"); }
   void give_up(const char* why);
 
@@ -54,8 +62,10 @@ class absence final : private disk_backlog::effects {
   const answered answered_;
   std::unique_ptr<disk_backlog> backlog_;  // null: this node has no disk
   bool keeps_ = false, has_sessions_ = false;
-  bool counted_ = false;                // in node_context::nodes_away
-  uint64_t away_since_ms_ = 0;          // when the backlog began; 0: before this process
+  bool counted_ = false;        // in node_context::nodes_away
+  uint64_t away_since_ms_ = 0;  // when the backlog began; 0: before this process
+  uint64_t back_ms_ = 0;        // when it was last heard again; 0: never
+  standstill standstill_;
   uint64_t unlogged_ = 0, logged_ = 0;  // lost messages; the log tells when they have doubled
   net::member_timer<&absence::lose_patience> timer_{*this};
   net::member_timer<&absence::silence_changed> question_timer_{*this};  // while it has not asked

@@ -57,6 +57,7 @@ std::optional<kept_frame> from_record(std::string_view record, int64_t now_ms, u
   if (!in.whole() || !f.header.ParseFromArray(header.data(), static_cast<int>(header.size())))
     return {};
   if (f.header.has_messages()) f.header.mutable_messages()->set_part(no_part);
+  if (f.header.has_messages() && follows) f.header.mutable_messages()->set_late(true);
   const bool whole = f.header.has_messages()
                          ? age_published(in.rest(), age_ms, same_process || follows, f.body)
                          : age_queued(in.rest(), age_ms, f.body);

@@ -29,7 +29,7 @@ inline constexpr uint32_t no_part = ~0u;
 std::string to_record(const kept_frame& f);
 // The frame for this process of the other node. Its messages have as much less time until they
 // expire as the frame has waited. Nothing: the record is damaged, or of a newer version.
-// `follows`: a later process of that node passes on what none of its sessions wants.
+// `follows`: sessions may have left that node, so it passes the messages on, also as a new process.
 std::optional<kept_frame> from_record(std::string_view record, int64_t now_ms, uint64_t receiver,
                                       bool follows = false);
 

@@ -66,7 +66,9 @@ bool message_exchange::publish_batch_of(const proto::Messages& m, int batch, std
     ++j.answers_due;
   }
   j.answers_due += r.batches();
-  r.send_all(parts_.self, node, read, {m.copies() ? kind::copy : kind::peer});
+  r.send_all(parts_.self, node, read,
+             {.what = m.copies() ? kind::copy : kind::peer,
+              .is_late = m.part() == no_part ? m.late() : absence_.is_just_back()});
   if (j.answers_due == 0)
     finish(j);
   else
@@ -90,8 +92,19 @@ void message_exchange::learn(const proto::Interests& i) {
   const auto what = std::make_shared<const proto::Interests>(i);
   const auto shards = static_cast<uint32_t>(parts_.node.shards.size());  // and as many registries
   const uint32_t question = jobs_.begin({i.part(), i.serial(), shards, {}, what});
-  for (uint32_t n = 0; n < shards; ++n)
-    parts_.tell(i.clients() ? shards + n : n, dunlin::learn{parts_.peer, question, what});
+  const dunlin::learn news{parts_.peer, question, what, false, lingers()};
+  for (uint32_t n = 0; n < shards; ++n) parts_.tell(i.clients() ? shards + n : n, news);
+}
+
+bool message_exchange::lingers() {
+  if (!absence_.catches_up()) return false;
+  net::reactor& home = parts_.self.home();
+  home.timers().set(linger_timer_, home.now_ms() + absence::hearing_ms);
+  return true;
+}
+
+void message_exchange::end_lingering() {
+  if (link_.is_known() && all_parts_have(&part_facts::told)) end_waiting(true);
 }
 
 void message_exchange::answered(const proto::Answers& a) {
@@ -225,7 +238,7 @@ void message_exchange::on(const learned& l) {
 // A part of the other node has told everything that its clients want.
 void message_exchange::heard_all_of(const job& j) {
   part_facts& t = their_parts_[j.part];
-  if (!std::exchange(t.told, true) && all_parts_have(&part_facts::told)) end_waiting(true);
+  if (!std::exchange(t.told, true) && all_parts_have(&part_facts::told)) end_waiting(!lingers());
   if (j.lacks_copies || std::exchange(t.complete, true)) return;
   if (all_parts_have(&part_facts::complete)) events_.caught_up(link_.name());
 }

@@ -58,6 +58,8 @@ class message_exchange {
   void finish(const job& j);
   void heard_all_of(const job& j);
   void end_waiting(bool all_told);
+  bool lingers();  // as in dunlin::learn; end_lingering() follows
+  void end_lingering();
   void pass_fence(uint64_t number);
   bool all_parts_have(bool part_facts::*what) const;
 
@@ -72,6 +74,7 @@ class message_exchange {
   absl::flat_hash_map<uint32_t, uint32_t> ends_due_;  // parts, by the number of the question
   absl::flat_hash_map<uint32_t, part_facts> their_parts_;
   uint64_t their_sessions_ = 0;
+  net::member_timer<&message_exchange::end_lingering> linger_timer_{*this};
 };
 
 }  // namespace dunlin

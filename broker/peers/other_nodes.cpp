@@ -111,12 +111,10 @@ peer_events other_nodes::make_events() {
 // sessions, and no new client shall get it. Some may have left this node, so a node that starts
 // hears first where they are (absence.hpp).
 void other_nodes::ask_for_backlogs() {
-  const auto is_unheard = [](const auto& o) {
-    return o.second.alive && o.second.reachable && !o.second.told;
-  };
+  const auto is_unheard = [](const auto& o) { return o.second.is_heard() && !o.second.told; };
   if (!is_ready() && (!has_asked_seeds() || std::ranges::any_of(others_, is_unheard))) return;
   for (auto& [name, other] : others_) {
-    const bool hears = other.alive && other.reachable && other.reached;
+    const bool hears = other.is_heard() && other.reached;
     if (!other.told || !hears || std::exchange(other.asked, true)) continue;
     const auto done = [this, name = name] {
       others_[name].caught_up = true;
@@ -131,13 +129,13 @@ void other_nodes::ask_for_backlogs() {
 
 // Nodes that start together find each other a moment later.
 bool other_nodes::has_asked_seeds() const {
-  if (now_ms() > times_.started_ms + patience_ms) return true;
-  return times_.next_find_ms > 0 && asking_ == 0 &&
-         (absent_.empty() || now_ms() > times_.started_ms + absent_patience_ms);
+  if (now_ms() > started_ms_ + patience_ms) return true;
+  return next_find_ms_ > 0 && asking_ == 0 &&
+         (absent_.empty() || now_ms() > started_ms_ + absent_patience_ms);
 }
 
 void other_nodes::start() {
-  times_.started_ms = times_.ticked_ms = now_ms();
+  started_ms_ = now_ms();
   for (const std::string& name : options_.away.missed) membership_.miss(name, now_ms());
   tick();
 }
@@ -146,20 +144,19 @@ void other_nodes::tick() {
   membership_.tick(now_ms());
   act();
   look_who_is_reachable();
-  const bool stood_still = now_ms() > std::exchange(times_.ticked_ms, now_ms()) + standstill_ms;
   const bool is_cut = std::ranges::any_of(
       others_, [](const auto& o) { return o.second.alive && !o.second.reachable; });
-  if (stood_still || is_cut || node_.nodes_away >= 2) node_.out_of_touch_ms = now_ms();
+  if (is_cut || node_.nodes_away >= 2) node_.out_of_touch_ms = now_ms();
   ask_for_backlogs();
   update_ready();
-  if (asking_ == 0 && now_ms() >= times_.next_find_ms) find();
+  if (asking_ == 0 && now_ms() >= next_find_ms_) find();
   first().timers().set(timer_, now_ms() + tick_ms);
 }
 
 // -- finding other nodes ------------------------------------------------------
 
 void other_nodes::find() {
-  times_.next_find_ms = now_ms() + (is_ready() ? find_every_ms : tick_ms);
+  next_find_ms_ = now_ms() + (is_ready() ? find_every_ms : tick_ms);
   for (const std::string& seed : options_.config.seeds()) {
     ++asking_;
     options_.resolve(seed, [this, seed](const std::vector<std::string>& addresses) {
@@ -338,7 +335,7 @@ void other_nodes::tell_hindrance() const {
   // Until all have told what they want, none has caught up.
   const auto& [name, other] = *std::ranges::min_element(others_, {}, [](const auto& o) {
     const entry& e = o.second;
-    return std::tuple(!(e.alive && e.reachable), e.reached && e.told, e.caught_up);
+    return std::tuple(!e.is_heard(), e.reached && e.told, e.caught_up);
   });
   const char* const why = other.reached ? "that node has not told everything yet"
                                         : "this node cannot connect to that one";
@@ -354,9 +351,9 @@ void other_nodes::update_ready() {
   if (is_ready()) return;
   const bool refused = !company_ && std::any_of(refusals_.begin(), refusals_.end(),
                                                 [](auto& r) { return !r.second.why.empty(); });
-  const bool late = now_ms() > times_.started_ms + patience_ms;
+  const bool late = now_ms() > started_ms_ + patience_ms;
   const bool waits = std::ranges::any_of(others_, [](const auto& o) {
-    return o.second.alive && o.second.reachable && !(o.second.reached && o.second.caught_up);
+    return o.second.is_heard() && !(o.second.reached && o.second.caught_up);
   });
   const bool hindered = late && waits;
   if (hindered && progress_ != progress::hindered) tell_hindrance();

@@ -84,8 +84,6 @@ class other_nodes {
  private:
   static constexpr uint64_t tick_ms = 100;
   static constexpr uint64_t find_every_ms = 1000;
-  // A session that moves waits longer than this for a node that stands still.
-  static constexpr uint64_t standstill_ms = 1000;
   // How long a new node waits for its seeds.
   static constexpr uint64_t patience_ms = 10'000;
   static constexpr uint64_t absent_patience_ms = 2'000;  // for seeds that refuse a connection
@@ -98,6 +96,8 @@ class other_nodes {
     bool asked = false;         // for what has waited on its disk
     bool caught_up = false;     // that has come
     bool may_be_alive = false;  // alive or suspected
+
+    bool is_heard() const { return alive && reachable; }
   };
 
   void tick();
@@ -129,9 +129,7 @@ class other_nodes {
   absl::btree_map<std::string, entry> others_;  // by name
   absl::btree_set<std::string> absent_;         // addresses of seeds that did not answer
   size_t asking_ = 0;                           // questions to seeds without an answer
-  struct {
-    uint64_t started_ms = 0, ticked_ms = 0, next_find_ms = 0;
-  } times_;
+  uint64_t started_ms_ = 0, next_find_ms_ = 0;
   struct refusal {
     uint64_t until_ms = 0;  // then it is asked again
     std::string why = {};   // empty: it is this node itself

@@ -42,6 +42,7 @@ dunlin_library(
         "kept_target.cpp",
         "outbox.cpp",
         "peer_interests.cpp",
+        "peer_routes.cpp",
         "peer_target.cpp",
         "rule_target.cpp",
         "store_target.cpp",
@@ -50,6 +51,7 @@ dunlin_library(
         "kept_target.hpp",
         "outbox.hpp",
         "peer_interests.hpp",
+        "peer_routes.hpp",
         "peer_target.hpp",
         "rule_target.hpp",
         "store_target.hpp",
@@ -69,6 +71,7 @@ dunlin_library(
         "//rules:record",
         "//runtime:counters",
         "//runtime:next_turn",
+        "//runtime:standstill",
         "//third_party:absl_hash",
     ],
 )

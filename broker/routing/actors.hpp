@@ -193,7 +193,7 @@ struct subscribe_to {
   bool send_retained = true;
   session_actor who;
   receiver_status* status = nullptr;
-  uint32_t token = 0;
+  uint32_t token = 0;       // 0: the session does not wait for an answer
   uint16_t generation = 0;  // of the session: it gets a new one when it begins anew
 };
 struct unsubscribe_from {

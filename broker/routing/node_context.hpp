@@ -40,8 +40,8 @@ struct node_context : present_settings {
   std::atomic<bool> draining{false};
   std::atomic<bool> joined{false};      // it has all that the other nodes had for it
   std::atomic<uint32_t> nodes_away{0};  // whose stored sessions will be back
-  // When sessions could last move between other nodes without this one hearing of it: it stood
-  // still, was cut off from one that lives, or two of them were away.
+  // When sessions could last move between other nodes without this one hearing of it: it was cut
+  // off from one that lives, or two of them were away.
   std::atomic<uint64_t> out_of_touch_ms{0};
   std::unique_ptr<store::node_store> disk;  // null: sessions end with the process
   guard::node_guard guard;

@@ -27,6 +27,14 @@ std::string when_offline(std::string text) {
   return text;
 }
 
+// Whether the member is there with any readiness.
+bool has_member(const absl::flat_hash_set<std::string>& texts, std::string text) {
+  if (text.find('\0') == std::string::npos) return false;
+  for (text.back() = '0'; text.back() <= '9'; ++text.back())
+    if (texts.contains(text)) return true;
+  return false;
+}
+
 bool within(const proto::Interests::Slots& s, uint32_t slot) {
   return slot >= s.first() && slot <= s.last();
 }
@@ -51,6 +59,18 @@ uint32_t peer_interests::one_for(uint64_t key) const {
     if (best == ~0u || score > best_score) best = number, best_score = score;
   }
   return best;
+}
+
+size_t peer_interests::count() const {
+  size_t n = 0;
+  for_each([&n](const peer_target&) { ++n; });
+  for (const auto& [number, p] : former_) n += p.to->is_away();
+  return n;
+}
+
+const peer_target* peer_interests::target(uint32_t number) const {
+  const known_peer* p = find_peer(number);
+  return p ? p->to.get() : nullptr;
 }
 
 // -- what our clients want ----------------------------------------------------
@@ -208,18 +228,25 @@ void peer_interests::on(const peer_left& l) {
   release_waiting();
 }
 
+peer_interests::former_interests& peer_interests::former_of(const known_peer& p) {
+  former_interests& former = former_[p.to->number()];
+  former.to = p.to;
+  return former;
+}
+
 void peer_interests::remember(known_peer& p) {
   p.to->set_silent(true);
   p.to->set_away(true);
-  former_interests& former = former_[p.to->number()];
-  former.to = p.to;
+  former_interests& former = former_of(p);
   former.keys.swap(p.keys);
   former.keys.merge(p.keys);
-  for (const std::string& text : p.texts) {
-    std::string now = when_offline(text);
-    if (now != text) owner_.on_text(now, *p.to, true);
-    former.texts.insert(std::move(now));
-  }
+  for (const std::string& text : p.texts) remember(p, text);
+}
+
+void peer_interests::remember(const known_peer& p, const std::string& text) {
+  std::string now = when_offline(text);
+  if (now != text) owner_.on_text(now, *p.to, true);
+  former_of(p).texts.insert(std::move(now));
 }
 
 void peer_interests::forget_former(uint32_t number) {
@@ -243,8 +270,6 @@ learned peer_interests::on(const learn& l) {
   if (i.has_void_()) forget(*p, i.void_());
   for (uint64_t key : i.added())
     if (is_mine(slot_of(key)) && p->keys.insert(key).second) p->known.add(key);
-  for (uint64_t key : i.removed())
-    if (p->keys.erase(key)) p->known.remove(key);
   for (const std::string& text : i.added_text()) {
     const bool mine = is_mine(slot_of_text(text));
     if (!mine && !mqtt::has_wildcard(first_levels(text))) continue;  // it stands in another part
@@ -252,11 +277,7 @@ learned peer_interests::on(const learn& l) {
     if (mine) p->known.add(stable_hash(text));
     owner_.on_text(text, *p->to, true);
   }
-  for (const std::string& text : i.removed_text()) {
-    if (!p->texts.erase(text)) continue;
-    if (is_mine(slot_of_text(text))) p->known.remove(stable_hash(text));
-    owner_.on_text(text, *p->to, false);
-  }
+  remove(*p, i, l.lingers);
   // The peer's actor says it when all parts of that node have told everything.
   p->has_told = p->has_told || (i.complete() && !i.has_part());
   p->has_told ? joining_.told(l.peer) : joining_.heard(l.peer);
@@ -267,6 +288,22 @@ learned peer_interests::on(const learn& l) {
   const bool same = slots.first() == own.first() && slots.last() == own.last();
   const interests_digest d = same ? p->known : known_of(*p, slots);
   return {l.question, d.count, d.sum};
+}
+
+void peer_interests::remove(known_peer& p, const proto::Interests& i, bool lingers) {
+  for (uint64_t key : i.removed()) {
+    if (!p.keys.erase(key)) continue;
+    p.known.remove(key);
+    if (lingers) former_of(p).keys.insert(key);
+  }
+  for (const std::string& text : i.removed_text()) {
+    if (!p.texts.erase(text)) continue;
+    if (is_mine(slot_of_text(text))) p.known.remove(stable_hash(text));
+    if (lingers && !has_member(p.texts, text))
+      remember(p, text);
+    else
+      owner_.on_text(text, *p.to, false);
+  }
 }
 
 interests_digest peer_interests::known_of(const known_peer& p,

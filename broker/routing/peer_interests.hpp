@@ -6,7 +6,8 @@
 // knows something else, it is told everything again.
 //
 // What a node wanted when it went away with stored sessions holds until it has told all anew.
-// Meanwhile it gets messages (find_receivers), but takes no part in anything else.
+// Meanwhile it gets messages (find_receivers), but takes no part in anything else. What it ceases to
+// want with learn::lingers holds in the same way.
 //
 //   peer_interests p(home(), outbox, {part, index, count}, {...});
 //   p.own().add(topic_key("a/b"));  p.when_told([] { ... });  p.tell();
@@ -137,6 +138,14 @@ class peer_interests {
   void on(const announced& a);
   void on(const forwarded& f);
 
+ protected:
+  net::reactor& home() const { return home_; }
+  size_t count() const;                              // of the other nodes, with those that are away
+  const peer_target* target(uint32_t number) const;  // null: it has gone, or is away
+  bool has_former_interests(uint32_t number) const { return former_.contains(number); }
+  uint64_t last_batch() const { return last_batch_; }
+  void end_batch() { outbox_.end_batch(nullptr, 0, {}); }
+
  private:
   static constexpr uint64_t wait_max_ms = 500;
   static constexpr uint64_t compare_every_ms = 10'000;
@@ -170,7 +179,10 @@ class peer_interests {
   void send_pages();
   void send_page(known_peer& p);
   void compare();
+  former_interests& former_of(const known_peer& p);
   void remember(known_peer& p);
+  void remember(const known_peer& p, const std::string& text);
+  void remove(known_peer& p, const proto::Interests& i, bool lingers);
   void forget_former(uint32_t number);
   void forget(known_peer& p, const proto::Interests::Slots& slots);
   interests_digest known_of(const known_peer& p, const proto::Interests::Slots& slots) const;

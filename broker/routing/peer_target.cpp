@@ -1,5 +1,6 @@
 #include "broker/routing/peer_target.hpp"
 
+#include <algorithm>
 #include <utility>
 
 #include "broker/core/forwarded.hpp"
@@ -57,6 +58,7 @@ void peer_target::answered(const forwarded& f) {
     if (it == awaited_.end()) return;
     const uint64_t obligation = it->second.obligation;
     awaited_.erase(it);
+    last_answered_ = std::max(last_answered_, number);
     if (obligation) outbox_.obligation_met(obligation, refused);
   };
   for (const auto& r : f.refusals) end(r.batch, r.messages);

@@ -53,7 +53,8 @@ class peer_target final : public relay {
   void give_up();
   bool stores() const { return peer_.stores; }  // what it misses waits on this node's disk
   bool is_silent() const { return silent_; }
-  size_t unanswered() const { return awaited_.size(); }  // batches
+  uint64_t last_answered() const { return last_answered_; }  // the earlier batches have arrived too
+  size_t unanswered() const { return awaited_.size(); }      // batches
 
  private:
   // The messages leave before the end of the turn when they have so many bytes: a longer frame
@@ -73,6 +74,7 @@ class peer_target final : public relay {
   outbox& outbox_;
   const lost& again_;
   uint64_t& last_batch_;
+  uint64_t last_answered_ = 0;
   forward next_;
   bool silent_ = false, away_ = false;
   uint32_t count_ = 0;                            // messages of the present batch

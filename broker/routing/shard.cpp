@@ -38,7 +38,7 @@ shard::shard(caf::actor_config& c, node_context& n)
   if (!n.clustered) return;
   const peer_interests::place here{home().index(), home().index(),
                                    static_cast<uint32_t>(n.reactors.size())};
-  peers_ = std::make_unique<peer_interests>(
+  peers_ = std::make_unique<peer_routes>(
       home(), outbox_, here,
       peer_interests::owner{[this](const std::string& text, peer_target& p, bool wanted) {
                               learn_text(text, p, wanted);
@@ -184,14 +184,14 @@ void shard::publish(publish_batch& b, const caf::strong_actor_ptr& from) {
   const bool for_all = item.msg->retain() && kept;
   if (leaves && (!last_.peers.empty() || (for_all && !peers_->none()))) [[unlikely]] {
     // What this node refuses to keep, no other one keeps.
-    route_to_peers(kept ? item : without_retain(item), !taken);
+    peers_->send(last_.peers, kept ? item : without_retain(item), !last_.entries.empty());
     if (!taken) return;
   }
+  if ((!taken || from.is_late) && item.may_be_passed_on() && !last_.peers.empty()) [[unlikely]] {
+    for (peer_target* p : last_.peers) p->add(item.passed_on(), false);
+    return;
+  }
   if (!taken) {
-    if (item.may_be_passed_on() && !last_.peers.empty()) {
-      for (peer_target* p : last_.peers) p->add(item.passed_on(), false);
-      return;
-    }
     nobody_subscribes(item, from);
     if (kept && item.slot != core::incoming::no_slot)
       refusals.push_back({item.slot, reason::no_matching_subscribers});
@@ -237,24 +237,6 @@ inline void shard::route(const entry& e, const publish_item& item, const core::p
     case destination::kind::peer:
       return;
   }
-}
-
-// A retained message goes to every node: a subscriber may come anywhere.
-void shard::route_to_peers(const publish_item& item, bool sole_receivers) {
-  const bool retain = item.msg->retain();
-  const bool alone = !retain && sole_receivers && last_.peers.size() == 1;
-  if (retain) peers_->for_each([&](peer_target& p) { p.add(item, false); });
-  const auto add = [&](peer_target& p) {
-    if (!retain || p.is_away()) p.add(item, alone);
-  };
-  for (peer_target* p : last_.peers) add(*p);
-  // Sessions may move between nodes that this one does not hear. Only a sole receiver passes a
-  // message on: another one cannot know who else has got it.
-  if (alone || item.msg->qos() == 0 || std::ranges::none_of(last_.peers, &peer_target::is_silent))
-    return;
-  peers_->for_each_silent([&](peer_target& p) {
-    if (p.stores() && std::ranges::count(last_.peers, &p) == 0) add(p);
-  });
 }
 
 void shard::on(const hand_over_delayed& h) {

@@ -24,7 +24,7 @@
 #include "broker/routing/delayed_messages.hpp"
 #include "broker/routing/node_context.hpp"
 #include "broker/routing/outbox.hpp"
-#include "broker/routing/peer_interests.hpp"
+#include "broker/routing/peer_routes.hpp"
 #include "broker/routing/retained_part.hpp"
 #include "broker/routing/rule_target.hpp"
 #include "broker/routing/shared_groups.hpp"
@@ -99,7 +99,6 @@ class shard : public pinned<shard_actor::base> {
   static bool takes(const entry& e, const core::publisher& from);
   void route(const entry& e, const publish_item& item, const core::publisher& from,
              size_t expected);
-  void route_to_peers(const publish_item& item, bool sole_receivers);
   void route_to_rule(rule_target& r, const publish_item& item, const core::publisher& from);
   void route_to_group(group& g, const publish_item& item, const core::publisher& from,
                       size_t expected, bool again);
@@ -138,7 +137,7 @@ class shard : public pinned<shard_actor::base> {
   outbox outbox_;
   core::topic_index<entry> index_;
   shared_groups groups_;
-  std::unique_ptr<peer_interests> peers_;  // null: no cluster is configured
+  std::unique_ptr<peer_routes> peers_;  // null: no cluster is configured
   std::vector<bound_rule> rules_;
   last_match last_;
   int64_t batch_ms_ = 0;  // wall clock of the present batch, for rules; 0: not asked for yet

@@ -123,7 +123,6 @@ dunlin_library(
         "lost_clients.hpp",
         "registry.hpp",
         "relocations.hpp",
-        "standstill.hpp",
         "stored_sessions.hpp",
         "stored_wills.hpp",
         "table.hpp",
@@ -149,6 +148,7 @@ dunlin_library(
         "//broker/store:node_store",
         "//runtime:carried",
         "//runtime:pinned",
+        "//runtime:standstill",
         "//third_party:absl_hash",
     ],
 )

@@ -15,7 +15,7 @@ using moving::node;
 using moving::registry_side;
 
 relocations::relocations(registry& r, peer_interests& p)
-    : registry_(r), peers_(p), side_(*this, r.node().name), standstill_(r.home()) {}
+    : registry_(r), peers_(p), side_(*this, r.node().name), standstill_(r.home(), standstill_ms) {}
 
 uint64_t relocations::now_ms() const { return registry_.home().now_ms(); }
 
@@ -39,7 +39,9 @@ bool relocations::seek(open_session& o) {
 void relocations::on(transfer& t) {
   std::optional<node> from;
   peers_.for_each([&](const peer_target& p) {
-    if (p.who() == t.other) from = p.number();
+    if (p.who() != t.other) return;
+    from = p.number();
+    if (p.is_silent()) found();  // its steps may come before it counts as heard
   });
   if (from) side_.on(*from, {std::move(t.what), std::move(t.messages)}, now_ms());
   watch();
@@ -123,7 +125,9 @@ bool relocations::shuts_down() const { return registry_.node().draining; }
 bool relocations::expects_nodes() const {
   const node_context& n = registry_.node();
   if (!n.disk || n.draining) return false;
-  return !n.joined || (n.nodes_away > 0 && now_ms() < found_ms_ + finding_ms);
+  bool any_silent = false;
+  peers_.for_each_silent([&](const peer_target&) { any_silent = true; });
+  return !n.joined || (any_silent && now_ms() < found_ms_ + finding_ms);
 }
 
 // -- what it does -------------------------------------------------------------

@@ -13,7 +13,7 @@
 #include "broker/moving/registry_side.hpp"
 #include "broker/routing/actors.hpp"
 #include "broker/routing/peer_interests.hpp"
-#include "broker/session/standstill.hpp"
+#include "runtime/standstill.hpp"
 
 namespace dunlin {
 
@@ -52,6 +52,7 @@ class relocations final : private moving::registry_side::effects {
   static constexpr size_t pushed_at_once = 1000, large_at_once = 4;
   // When a split ends, the other nodes are found within this time after the first one.
   static constexpr uint64_t finding_ms = 3000;
+  static constexpr uint64_t standstill_ms = 500;
 
   std::optional<uint32_t> epoch(const std::string& client_id) const override;
   bool has_will(const std::string& client_id) const override;

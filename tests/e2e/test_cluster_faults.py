@@ -185,6 +185,27 @@ def test_a_client_has_one_session_again_after_a_split(cluster, network):
     assert n2.client("roamer", clean=False).connack.session_present is True
 
 
+def test_clients_that_move_during_a_split_get_what_both_sides_have_acknowledged(cluster, network):
+    """One leaves a node where another subscriber stays, and one leaves the node that is cut off."""
+    n1, n2, n3 = cluster.nodes
+    for name, node in (("stays", n1), ("moves", n1), ("flees", n3)):
+        s = node.client(name, clean=False)
+        s.subscribe("chat", 1)
+        s.disconnect()
+    senders = [n1.client("near"), n3.client("far")]
+    network.split([0, 1], [2])
+    for sender, payload in zip(senders, ("near", "far")):
+        sender.publish("chat", payload, 1, pid=1)
+    for sender in senders:
+        assert sender.expect("puback", 2 * GIVEN_UP).reason == 0
+    moves, flees = n2.client("moves", clean=False), n2.client("flees", clean=False)
+    network.heal()
+    for s in (moves, flees, n1.client("stays", clean=False)):
+        assert sorted(s.take(timeout=3 * GIVEN_UP).payload for _ in senders) == [b"far", b"near"]
+        s.expect_nothing(0.3)
+    await_in_step(cluster)
+
+
 def test_short_faults_at_random_lose_nothing(cluster, network, fault_seconds):
     """tests/e2e/cluster_night.sh runs it for longer."""
     seed = int(time.time())

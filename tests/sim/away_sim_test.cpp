@@ -1,6 +1,7 @@
 // Nodes with disks die, stand still or are cut off, and come back with their sessions.
 #include <gmock/gmock.h>
 
+#include <algorithm>
 #include <optional>
 #include <string>
 
@@ -16,8 +17,8 @@ const connect_options stored = persistent(7200);
 // The client s at node 0 has a stored session that subscribes to t; p is at node 1.
 class AwaySim : public ClusterSim {
  protected:
-  nodes& begin(const proto::Store& store = {}) {
-    nodes_ = std::make_unique<nodes>(random_, std::vector<size_t>{2, 1, 1}, proto::Limits{}, store);
+  nodes& begin(const proto::Store& store = {}, const std::vector<size_t>& reactors = {2, 1, 1}) {
+    nodes_ = std::make_unique<nodes>(random_, reactors, proto::Limits{}, store);
     s = &nodes_->connect(0, "s", stored);
     p = &nodes_->connect(1, "p");
     nodes_->subscribe(*s, "t", 2);
@@ -170,6 +171,7 @@ TEST_F(AwaySim, MessagesOfAFormerSessionDoNotWaitForTheLongQueueOfTheLaterOne) {
   nodes& n = begin();
   s->lose();
   fill_queues("t");
+  wait(1000);  // what node 0 has not confirmed would come twice
   kill(0);
   come(2);
   n.subscribe(*s, "u");
@@ -415,6 +417,108 @@ TEST_F(AwaySim, AMessageForSeveralClientsReachesOneThatHasMovedOnTheOtherSideOfA
   n.heal(1, 0), n.heal(1, 2);
   wait(15'000);
   for (client* c : {s, &near, &stays}) EXPECT_EQ(c->payloads(), "1 2 retained");
+}
+
+// Others subscribe too, at these nodes. The first message is published as the fault begins.
+TEST_F(AwaySim, WhatASilentNodeHasTakenReachesAClientThatHasMovedAndAllOthersOnce) {
+  for (const bool cut : {false, true})
+    for (const std::vector<size_t>& at : {std::vector<size_t>{0}, {1}, {3}, {0, 1, 3}}) {
+      nodes& n = begin({}, {2, 1, 1, 1});
+      std::vector<client*> all = {s};
+      for (const size_t node : at) {
+        all.push_back(&n.connect(node, "at" + std::to_string(node)));
+        n.subscribe(*all.back(), "t");
+      }
+      wait(10'000);
+      for (const size_t other : {0, 2, 3}) cut ? n.cut(1, other) : n.pause(1);
+      p->publish("t", "1", 1);
+      wait(5000);
+      come(2);
+      p->publish("t", "2", 1);
+      wait(100);
+      for (const size_t other : {0, 2, 3}) cut ? n.heal(1, other) : n.go_on(1);
+      wait(15'000);
+      for (client* c : all)
+        EXPECT_THAT(c->payloads(), testing::AnyOf("1 2", "2 1"))
+            << c->id() << (cut ? " cut " : " pause ") << testing::PrintToString(at);
+    }
+}
+
+TEST_F(AwaySim, InASplitOfTwoAgainstTwoClientsThatMoveOnTheirSideGetEachMessageOnce) {
+  nodes& n = begin({}, {1, 1, 1, 1});  // 0 and 2 against 1 and 3
+  client& near = n.connect(1, "near", stored);
+  n.subscribe(near, "t", 2);
+  wait(10'000);
+  for (const size_t other : {0, 2}) n.cut(1, other), n.cut(3, other);
+  p->publish("t", "1", 2);
+  wait(5000);
+  p->publish("t", "2", 2);
+  wait(100);
+  EXPECT_EQ(near.payloads(), "1 2");
+  near.lose();
+  n.begin_connect(3, near, stored);
+  come(2);
+  for (const size_t other : {0, 2}) n.heal(1, other), n.heal(3, other);
+  wait(15'000);
+  EXPECT_EQ(s->payloads(), "1 2");
+  EXPECT_EQ(near.payloads(), "");
+}
+
+TEST_F(AwaySim, ALateMessageDoesNotComeBackToAPublisherWithNoLocal) {
+  nodes& n = begin();
+  p->subscribe({{"t", {.qos = 1, .no_local = true}}});
+  wait(10'000);
+  n.cut(1, 0), n.cut(1, 2);
+  wait(5000);
+  publish("1");
+  n.heal(1, 0), n.heal(1, 2);
+  wait(15'000);
+  EXPECT_EQ(s->payloads() + p->payloads(), "1");
+}
+
+TEST_F(AwaySim, AClientThatLeavesANodeWhichIsCutOffGetsWhatHasWaitedForThatNode) {
+  for (uint64_t ms = 0; ms < 1000; ms += 100) {
+    nodes& n = begin();
+    n.cut(0, 1), n.cut(0, 2);
+    wait(5000 + ms);
+    publish("1");
+    s->lose();
+    come(1);
+    n.heal(0, 1), n.heal(0, 2);
+    wait(10'000);
+    EXPECT_EQ(s->payloads(), "1") << ms;
+  }
+}
+
+TEST_F(AwaySim, ANodeThatHearsTheFormerNodeOfAClientBeforeItsNewOneLosesNothing) {
+  for (const uint64_t split_ms : {uint64_t{5000}, 2 * minute}) {
+    nodes& n = begin();
+    n.subscribe(*s, "$share/g/jobs");
+    n.cut(1, 0), n.cut(1, 2);
+    wait(split_ms);
+    come(2);
+    n.heal(1, 0);
+    for (int i = 0; i < 60; ++i) {
+      if (i == 30) n.heal(1, 2);
+      p->publish("t", "t", 1);
+      p->publish("x/p2p/s", "p", 1);
+      p->publish("jobs", "j", 1);
+      wait(100);
+    }
+    wait(15'000);
+    const std::string got = s->payloads();
+    for (const char c : {'t', 'p'}) EXPECT_EQ(std::ranges::count(got, c), 60) << c << split_ms;
+    EXPECT_GE(std::ranges::count(got, 'j'), 60) << split_ms;
+    // What node 0 wanted does not hold for ever.
+    s->unsubscribe("t");
+    wait(100);
+    const auto forwarded = [&] {
+      return n[1].total([](const metrics::counters& c) -> auto& { return c.forwarded; });
+    };
+    const uint64_t before = forwarded();
+    publish("nobody");
+    EXPECT_EQ(forwarded(), before);
+  }
 }
 
 TEST_F(AwaySim, MessagesFollowASessionThatLeftANodeWhichOnlyTheirPublisherDidNotHear) {

@@ -1,5 +1,6 @@
-// Three nodes with disks are killed, stand still or are cut off, one at a time or all together,
-// while clients with stored sessions go from node to node. All that is acknowledged has to arrive.
+// Three or four nodes with disks are killed, stand still or are cut off, one at a time or all
+// together, while clients with stored sessions go from node to node. All that is acknowledged has to
+// arrive.
 //
 //   SIM_SEEDS=300 random_away_sim_test     300 runs, each with another seed
 //   DUNLIN_SEED=7 random_away_sim_test     one run again
@@ -36,10 +37,14 @@ struct publisher {
   std::map<uint16_t, sent_message> flying = {};
 };
 
+std::vector<size_t> reactors(uint64_t seed) {
+  return seed % 2 ? std::vector<size_t>{1, 3, 2} : std::vector<size_t>{1, 2, 1, 1};
+}
+
 class simulation {
  public:
   explicit simulation(uint64_t seed)
-      : random_(seed), nodes_(random_, {1, 3, 2}, {}, proto::Store{}) {
+      : random_(seed), nodes_(random_, reactors(seed), {}, proto::Store{}) {
     for (size_t i = 0; i < nodes_.size(); ++i)
       publishers_.push_back({&nodes_.make_client("p" + std::to_string(i))});
     for (size_t i = 0; i < subscriber_count; ++i)
@@ -56,7 +61,7 @@ class simulation {
     if (random_.one_in(8))
       kill_all();
     else
-      random_.one_in(4) ? silence(node) : kill(node);
+      random_.one_in(3) ? silence(node) : kill(node);
     rest(15'000);
     for (subscriber& s : subscribers_) {
       if (!s.ready) return s.c->id() + " cannot connect" + story_;
@@ -92,22 +97,25 @@ class simulation {
     for (size_t i = 0; i < nodes_.size(); ++i) nodes_.start(i);
     work(100);
   }
-  // Clients stay at their nodes: one that is cut off does not hear where they have gone
-  // (docs/reliability.md).
   void silence(size_t node) {
     rest(5000);
-    clients_move_ = false;
     const bool cut = random_.one_in(2);
     note(cut ? "cut" : "pause", node);
-    for (const size_t k : {1, 2}) cut ? nodes_.cut(node, (node + k) % 3) : nodes_.pause(node);
-    work(50);
-    rest(random_.one_in(2) ? 70'000 : 3000);
+    const size_t with = random_.below(nodes_.size());  // is on its side of the cut
+    const auto each_link = [&](void (nodes::*f)(size_t, size_t)) {
+      for (size_t other = 0; other < nodes_.size(); ++other)
+        for (const size_t own : std::set{node, with})
+          if (other != node && other != with) (nodes_.*f)(own, other);
+    };
+    if (cut) note("cut", with);
+    cut ? each_link(&nodes::cut) : nodes_.pause(node);
+    work(300);
+    if (random_.one_in(2)) rest(70'000);
     work(50);
     note("back", node);
-    for (const size_t k : {1, 2}) cut ? nodes_.heal(node, (node + k) % 3) : nodes_.go_on(node);
+    cut ? each_link(&nodes::heal) : nodes_.go_on(node);
     work(150);
     rest(5000);
-    clients_move_ = true;
   }
 
   void work(size_t steps) {
@@ -144,6 +152,11 @@ class simulation {
   }
 
   bool serves(size_t node) { return nodes_.runs(node) && nodes_[node].others().is_ready(); }
+  bool all_run() const {
+    for (size_t node = 0; node < nodes_.size(); ++node)
+      if (!nodes_.runs(node)) return false;
+    return true;
+  }
   void read() {
     for (size_t node = 0; node < nodes_.size(); ++node) read(publishers_[node], node);
     for (subscriber& s : subscribers_) read(s);
@@ -170,7 +183,7 @@ class simulation {
       note(s.c->id() + " " + r.text, s.node);
       s.ready = r.type == mqtt::packet_type::suback || r.text.ends_with("present");
       // The former session may give way before the new one has subscribed (docs/reliability.md).
-      if (r.type == mqtt::packet_type::suback && nodes_.runs(0) && nodes_.runs(1) && nodes_.runs(2))
+      if (r.type == mqtt::packet_type::suback && all_run())
         for (size_t i = s.before_connect; i < published_.size(); ++i)
           if (!published_[i].starts_with("x/p2p/")) s.got.insert(published_[i]);
       const std::string own = "own/" + s.c->id();
@@ -179,7 +192,7 @@ class simulation {
     }
     if (s.c->open()) return;
     s.ready = false;
-    if (clients_move_) s.node = random_.below(nodes_.size());
+    s.node = random_.below(nodes_.size());
     if (nodes_.now_ms() < s.back_ms || !serves(s.node)) return;
     s.before_connect = published_.size();
     note(s.c->id() + " connects", s.node);
@@ -190,7 +203,6 @@ class simulation {
   nodes nodes_;
   std::vector<publisher> publishers_;  // one at each node
   std::vector<subscriber> subscribers_;
-  bool clients_move_ = true;
   std::vector<std::string> published_;
   std::string story_;  // of the round
 };

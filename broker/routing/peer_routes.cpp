@@ -1,0 +1,92 @@
+#include "broker/routing/peer_routes.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace dunlin {
+
+void peer_routes::send(const std::vector<peer_target*>& wanting, const publish_item& item,
+                       bool wanted_here) {
+  const auto is_doubted = [this](const peer_target* p) {
+    return p->is_silent() || has_former_interests(p->number());
+  };
+  if (item.msg->retain()) {  // a subscriber may come anywhere
+    for_each([&](peer_target& p) { p.add(item, false); });
+    const bool to_all = item.msg->qos() > 0 && std::ranges::any_of(wanting, is_doubted);
+    for_each_silent([&](peer_target& p) {
+      if (p.is_away() && (to_all || std::ranges::count(wanting, &p) > 0)) p.add(item, false);
+    });
+    return;
+  }
+  const bool alone = !wanted_here && wanting.size() == 1;
+  for (peer_target* p : wanting) p->add(item, alone);
+  if (alone || item.msg->qos() == 0 || wanting.size() == count()) return;
+  if (std::ranges::none_of(wanting, &peer_target::stores)) return;
+
+  sent m{item, home().now_ms(), last_batch()};
+  for (const peer_target* p : wanting) m.to.push_back(p->number());
+  if (standstill_.has_just_ended()) return add_all(m);
+  m.is_unheard = std::ranges::any_of(wanting, is_doubted);
+  if (m.is_unheard) add_unheard(m);
+  if (m.is_unheard && m.at_ms > silence_ms_ + noticed_ms) return;
+  m.item.slot = core::incoming::no_slot;  // no publisher waits for later copies
+  sent_.push_back(std::move(m));
+}
+
+void peer_routes::add(sent& m, peer_target& p) {
+  if (!p.stores() || std::ranges::count(m.to, p.number()) > 0) return;
+  m.to.push_back(p.number());
+  p.add(m.item, false);
+}
+
+void peer_routes::add_unheard(sent& m) {
+  for_each_silent([&](peer_target& p) { add(m, p); });
+}
+
+void peer_routes::add_all(sent& m) {
+  for_each([&](peer_target& p) { add(m, p); });
+  add_unheard(m);
+}
+
+// A peer answers in its node's place once that is silent.
+bool peer_routes::has_arrived(const sent& m, uint32_t peer) const {
+  const peer_target* p = target(peer);
+  return !p || p->last_answered() > m.after_batch;
+}
+
+void peer_routes::forget_arrived() {
+  if (!sent_.empty() && standstill_.has_just_ended()) {
+    for (sent& m : std::exchange(sent_, {})) add_all(m);
+    return end_batch();
+  }
+  for (; !sent_.empty(); sent_.pop_front()) {
+    const sent& m = sent_.front();
+    if (home().now_ms() > m.at_ms + noticed_ms) continue;
+    if (m.is_unheard || !std::ranges::all_of(m.to, [&](uint32_t p) { return has_arrived(m, p); }))
+      return;
+  }
+}
+
+void peer_routes::on(const peer_joined& p) {
+  peer_interests::on(p);
+  if (p.stores) standstill_.begin_to_watch();
+}
+
+void peer_routes::on(const peer_silent& s) {
+  peer_interests::on(s);
+  if (!s.silent) return;
+  silence_ms_ = home().now_ms();
+  forget_arrived();
+  for (sent& m : sent_) {
+    if (std::ranges::count(m.to, s.peer) > 0 && !has_arrived(m, s.peer)) m.is_unheard = true;
+    if (m.is_unheard) add_unheard(m);
+  }
+  end_batch();
+}
+
+void peer_routes::on(const forwarded& f) {
+  peer_interests::on(f);
+  forget_arrived();
+}
+
+}  // namespace dunlin

@@ -1,0 +1,61 @@
+// Which other nodes get a message of a shard.
+//
+// They are those that want it, unless sessions may have moved without this node hearing of it:
+//
+//   the message is wanted  this node                    who else gets it
+//   by one node alone      -                            that node passes it on if nobody there wants
+//                                                       it, or if it comes late (absence.hpp)
+//   in several places      does not hear one of them    all nodes that it does not hear
+//                          has just stood still         all nodes
+//
+// A node finds that out some seconds too late. So it remembers a message for several places until
+// each of them has it.
+#pragma once
+
+#include <absl/container/inlined_vector.h>
+
+#include <cstdint>
+#include <deque>
+#include <vector>
+
+#include "broker/routing/peer_interests.hpp"
+#include "runtime/standstill.hpp"
+
+namespace dunlin {
+
+class peer_routes : public peer_interests {
+ public:
+  using peer_interests::peer_interests;
+
+  // A message that was published at this node, and is retained or wanted by other nodes.
+  void send(const std::vector<peer_target*>& wanting, const publish_item& item, bool wanted_here);
+
+  using peer_interests::on;
+  void on(const peer_joined& p);
+  void on(const peer_silent& s);
+  void on(const forwarded& f);
+
+ private:
+  // Within this time each node of the other side of a split counts as silent.
+  static constexpr uint64_t noticed_ms = 5000;
+
+  struct sent {
+    publish_item item;
+    uint64_t at_ms = 0;
+    uint64_t after_batch = 0;
+    absl::InlinedVector<uint32_t, 4> to = {};  // numbers of peers
+    bool is_unheard = false;                   // one of them has fallen silent without it
+  };
+
+  void add(sent& m, peer_target& p);
+  void add_unheard(sent& m);
+  void add_all(sent& m);
+  bool has_arrived(const sent& m, uint32_t peer) const;
+  void forget_arrived();
+
+  std::deque<sent> sent_;
+  uint64_t silence_ms_ = 0;  // when a node has last fallen silent
+  standstill standstill_{home(), standstill::noticed_elsewhere_ms};
+};
+
+}  // namespace dunlin

@@ -1,0 +1,48 @@
+// Notices that a reactor has stood still, as in a frozen process. What it reads then has waited in
+// the sockets, and may be outdated.
+//
+//   standstill s(reactor, 500);  s.begin_to_watch();
+//   if (s.has_just_ended()) ...   // on the reactor's thread
+#pragma once
+
+#include <cstdint>
+
+#include "runtime/reactor.hpp"
+
+namespace dunlin {
+
+class standstill {
+ public:
+  // The other nodes of a cluster wait longer than this for one that stands still.
+  static constexpr uint64_t noticed_elsewhere_ms = 1000;
+
+  // It counts when a timer comes `late_ms` too late.
+  standstill(net::reactor& home, uint64_t late_ms) : home_(home), late_ms_(late_ms) {}
+
+  void begin_to_watch() {
+    if (timer_.armed()) return;
+    due_ms_ = home_.now_ms() + look_every_ms;
+    home_.timers().set(timer_, due_ms_);
+  }
+  // When the last one has ended; 0: there was none.
+  uint64_t ended_ms() const { return timer_.armed() && is_late() ? home_.now_ms() : ended_ms_; }
+  bool has_just_ended() const {
+    return ended_ms() != 0 && home_.now_ms() < ended_ms() + catch_up_ms;
+  }
+
+ private:
+  static constexpr uint64_t look_every_ms = 500, catch_up_ms = 5000;
+
+  bool is_late() const { return home_.now_ms() >= due_ms_ + late_ms_; }
+  void look() {
+    if (is_late()) ended_ms_ = home_.now_ms();
+    begin_to_watch();
+  }
+
+  net::reactor& home_;
+  const uint64_t late_ms_;
+  uint64_t due_ms_ = 0, ended_ms_ = 0;
+  net::member_timer<&standstill::look> timer_{*this};
+};
+
+}  // namespace dunlin
