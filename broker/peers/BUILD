@@ -104,6 +104,7 @@ dunlin_library(
         "//broker/routing:peer_messages",
         "//broker/routing:router",
         "//broker/routing:shard",
+        "//broker/routing:targets",
         "//cluster:channel",
         "//cluster:frame",
         "//cluster:greeting",

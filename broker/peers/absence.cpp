@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/log.hpp"
+#include "broker/routing/peer_target.hpp"
 
 namespace dunlin {
 namespace {
@@ -79,9 +80,9 @@ void absence::forgotten() {
   backlog_->is_forgotten();
   net::reactor& home = parts_.self.home();
   // It may have got sessions on the other side of a split.
-  const bool is_cut =
+  const bool may_have_sessions =
       counted_ && home.now_ms() > away_since_ms_ + hearing_ms && was_out_of_touch(away_since_ms_);
-  if (!has_sessions_ && !is_cut && !backlog_->has_stored())
+  if (!has_sessions_ && !may_have_sessions && !backlog_->has_stored())
     return give_up("it has gone without sessions");
   parts_.tell_all(peer_left{parts_.peer, true});
   silence_changed();

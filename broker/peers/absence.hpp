@@ -23,9 +23,6 @@ namespace dunlin {
 
 class absence final : private disk_backlog::effects {
  public:
-  // After it was out of touch, a node needs so long to hear what has happened.
-  static constexpr uint64_t hearing_ms = 5000;
-
   using answered = std::function<void(const proto::Answers&)>;
   absence(const local_parts& p, const peer_options& o, node_link& l, answered a);
 

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "broker/core/forwarded.hpp"
+#include "broker/routing/peer_target.hpp"
 #include "broker/routing/router.hpp"
 #include "broker/routing/shared_groups.hpp"
 
@@ -92,14 +93,14 @@ void message_exchange::learn(const proto::Interests& i) {
   const auto what = std::make_shared<const proto::Interests>(i);
   const auto shards = static_cast<uint32_t>(parts_.node.shards.size());  // and as many registries
   const uint32_t question = jobs_.begin({i.part(), i.serial(), shards, {}, what});
-  const dunlin::learn news{parts_.peer, question, what, false, lingers()};
+  const dunlin::learn news{parts_.peer, question, what, false, begin_lingering()};
   for (uint32_t n = 0; n < shards; ++n) parts_.tell(i.clients() ? shards + n : n, news);
 }
 
-bool message_exchange::lingers() {
+bool message_exchange::begin_lingering() {
   if (!absence_.catches_up()) return false;
   net::reactor& home = parts_.self.home();
-  home.timers().set(linger_timer_, home.now_ms() + absence::hearing_ms);
+  if (!linger_timer_.armed()) home.timers().set(linger_timer_, home.now_ms() + hearing_ms);
   return true;
 }
 
@@ -238,7 +239,8 @@ void message_exchange::on(const learned& l) {
 // A part of the other node has told everything that its clients want.
 void message_exchange::heard_all_of(const job& j) {
   part_facts& t = their_parts_[j.part];
-  if (!std::exchange(t.told, true) && all_parts_have(&part_facts::told)) end_waiting(!lingers());
+  if (!std::exchange(t.told, true) && all_parts_have(&part_facts::told))
+    end_waiting(!begin_lingering());
   if (j.lacks_copies || std::exchange(t.complete, true)) return;
   if (all_parts_have(&part_facts::complete)) events_.caught_up(link_.name());
 }

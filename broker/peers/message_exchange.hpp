@@ -58,7 +58,7 @@ class message_exchange {
   void finish(const job& j);
   void heard_all_of(const job& j);
   void end_waiting(bool all_told);
-  bool lingers();  // as in dunlin::learn; end_lingering() follows
+  bool begin_lingering();  // as in dunlin::learn. False: there is no need
   void end_lingering();
   void pass_fence(uint64_t number);
   bool all_parts_have(bool part_facts::*what) const;

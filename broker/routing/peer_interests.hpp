@@ -142,9 +142,11 @@ class peer_interests {
   net::reactor& home() const { return home_; }
   size_t count() const;                              // of the other nodes, with those that are away
   const peer_target* target(uint32_t number) const;  // null: it has gone, or is away
-  bool has_former_interests(uint32_t number) const { return former_.contains(number); }
   uint64_t last_batch() const { return last_batch_; }
-  void end_batch() { outbox_.end_batch(nullptr, 0, {}); }
+  void send_added() {
+    outbox_.end_batch(nullptr, 0, {});
+    outbox_.flush();
+  }
 
  private:
   static constexpr uint64_t wait_max_ms = 500;

@@ -7,12 +7,10 @@ namespace dunlin {
 
 void peer_routes::send(const std::vector<peer_target*>& wanting, const publish_item& item,
                        bool wanted_here) {
-  const auto is_doubted = [this](const peer_target* p) {
-    return p->is_silent() || has_former_interests(p->number());
-  };
   if (item.msg->retain()) {  // a subscriber may come anywhere
     for_each([&](peer_target& p) { p.add(item, false); });
-    const bool to_all = item.msg->qos() > 0 && std::ranges::any_of(wanting, is_doubted);
+    const bool to_all =
+        item.msg->qos() > 0 && std::ranges::any_of(wanting, &peer_target::is_unheard);
     for_each_silent([&](peer_target& p) {
       if (p.is_away() && (to_all || std::ranges::count(wanting, &p) > 0)) p.add(item, false);
     });
@@ -25,12 +23,17 @@ void peer_routes::send(const std::vector<peer_target*>& wanting, const publish_i
 
   sent m{item, home().now_ms(), last_batch()};
   for (const peer_target* p : wanting) m.to.push_back(p->number());
-  if (standstill_.has_just_ended()) return add_all(m);
-  m.is_unheard = std::ranges::any_of(wanting, is_doubted);
+  if (standstill_.has_just_ended()) {
+    repeat_for_all();
+    return add_all(m);
+  }
+  m.is_unheard = std::ranges::any_of(wanting, &peer_target::is_unheard);
   if (m.is_unheard) add_unheard(m);
-  if (m.is_unheard && m.at_ms > silence_ms_ + noticed_ms) return;
+  if (m.is_unheard && m.at_ms > silence_ms_ + hearing_ms) return;
   m.item.slot = core::incoming::no_slot;  // no publisher waits for later copies
+  sent_bytes_ += item.msg->footprint();
   sent_.push_back(std::move(m));
+  while (sent_bytes_ > sent_bytes_max) forget_oldest();
 }
 
 void peer_routes::add(sent& m, peer_target& p) {
@@ -40,7 +43,11 @@ void peer_routes::add(sent& m, peer_target& p) {
 }
 
 void peer_routes::add_unheard(sent& m) {
-  for_each_silent([&](peer_target& p) { add(m, p); });
+  const auto add_if_unheard = [&](peer_target& p) {
+    if (p.is_unheard()) add(m, p);
+  };
+  for_each(add_if_unheard);
+  for_each_silent(add_if_unheard);
 }
 
 void peer_routes::add_all(sent& m) {
@@ -54,17 +61,31 @@ bool peer_routes::has_arrived(const sent& m, uint32_t peer) const {
   return !p || p->last_answered() > m.after_batch;
 }
 
-void peer_routes::forget_arrived() {
-  if (!sent_.empty() && standstill_.has_just_ended()) {
-    for (sent& m : std::exchange(sent_, {})) add_all(m);
-    return end_batch();
+bool peer_routes::has_arrived(const sent& m) const {
+  return !m.is_unheard && std::ranges::all_of(m.to, [&](uint32_t p) { return has_arrived(m, p); });
+}
+
+void peer_routes::repeat_for_all() {
+  for (; !sent_.empty(); forget_oldest())
+    if (!has_arrived(sent_.front())) add_all(sent_.front());
+}
+
+void peer_routes::forget_oldest() {
+  sent_bytes_ -= sent_.front().item.msg->footprint();
+  sent_.pop_front();
+}
+
+void peer_routes::look() {
+  if (sent_.empty()) return;
+  if (standstill_.has_just_ended()) {
+    repeat_for_all();
+    return send_added();
   }
-  for (; !sent_.empty(); sent_.pop_front()) {
-    const sent& m = sent_.front();
-    if (home().now_ms() > m.at_ms + noticed_ms) continue;
-    if (m.is_unheard || !std::ranges::all_of(m.to, [&](uint32_t p) { return has_arrived(m, p); }))
-      return;
-  }
+  const uint64_t now_ms = home().now_ms();
+  while (!sent_.empty() &&
+         (has_arrived(sent_.front()) || now_ms > sent_.front().at_ms + hearing_ms))
+    forget_oldest();
+  if (!sent_.empty() && !timer_.armed()) home().timers().set(timer_, now_ms + hearing_ms);
 }
 
 void peer_routes::on(const peer_joined& p) {
@@ -76,17 +97,17 @@ void peer_routes::on(const peer_silent& s) {
   peer_interests::on(s);
   if (!s.silent) return;
   silence_ms_ = home().now_ms();
-  forget_arrived();
+  look();
   for (sent& m : sent_) {
     if (std::ranges::count(m.to, s.peer) > 0 && !has_arrived(m, s.peer)) m.is_unheard = true;
     if (m.is_unheard) add_unheard(m);
   }
-  end_batch();
+  send_added();
 }
 
 void peer_routes::on(const forwarded& f) {
   peer_interests::on(f);
-  forget_arrived();
+  look();
 }
 
 }  // namespace dunlin

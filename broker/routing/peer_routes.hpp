@@ -8,7 +8,8 @@
 //   in several places      does not hear one of them    all nodes that it does not hear
 //                          has just stood still         all nodes
 //
-// A node finds that out some seconds too late. So it remembers a message for several places until
+// "Does not hear" lasts until hearing_ms after a node is back. A node finds out that it is cut off, or
+// has stood still, when some messages have left. So it remembers a message for several places until
 // each of them has it.
 #pragma once
 
@@ -36,8 +37,8 @@ class peer_routes : public peer_interests {
   void on(const forwarded& f);
 
  private:
-  // Within this time each node of the other side of a split counts as silent.
-  static constexpr uint64_t noticed_ms = 5000;
+  // Beyond this it forgets the oldest messages, and a client that moves may miss them.
+  static constexpr size_t sent_bytes_max = 64 << 20;
 
   struct sent {
     publish_item item;
@@ -51,11 +52,16 @@ class peer_routes : public peer_interests {
   void add_unheard(sent& m);
   void add_all(sent& m);
   bool has_arrived(const sent& m, uint32_t peer) const;
-  void forget_arrived();
+  bool has_arrived(const sent& m) const;
+  void repeat_for_all();
+  void forget_oldest();
+  void look();
 
   std::deque<sent> sent_;
+  size_t sent_bytes_ = 0;
   uint64_t silence_ms_ = 0;  // when a node has last fallen silent
   standstill standstill_{home(), standstill::noticed_elsewhere_ms};
+  net::member_timer<&peer_routes::look> timer_{*this};
 };
 
 }  // namespace dunlin

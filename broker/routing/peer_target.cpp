@@ -54,11 +54,11 @@ void peer_target::send() {
 
 void peer_target::answered(const forwarded& f) {
   const auto end = [this](uint64_t number, const std::vector<core::refusal>& refused) {
+    if (number <= last_batch_) last_answered_ = std::max(last_answered_, number);  // else: copies
     const auto it = awaited_.find(number);
     if (it == awaited_.end()) return;
     const uint64_t obligation = it->second.obligation;
     awaited_.erase(it);
-    last_answered_ = std::max(last_answered_, number);
     if (obligation) outbox_.obligation_met(obligation, refused);
   };
   for (const auto& r : f.refusals) end(r.batch, r.messages);
@@ -66,7 +66,7 @@ void peer_target::answered(const forwarded& f) {
 }
 
 void peer_target::set_silent(bool silent) {
-  silent_ = silent;
+  if (std::exchange(silent_, silent)) heard_at_ms_ = home_.now_ms() + hearing_ms;
   if (!silent) return;
   for (auto& [number, b] : std::exchange(awaited_, {})) {
     for (dispatch_again& d : b.shared) again_(std::move(d));

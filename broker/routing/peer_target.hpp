@@ -15,6 +15,9 @@
 
 namespace dunlin {
 
+// After a split begins or ends, a node needs at most so long to find out how all others stand.
+inline constexpr uint64_t hearing_ms = 5000;
+
 class peer_target final : public relay {
  public:
   // `again` gets messages for members of shared subscriptions that the node has not confirmed when
@@ -53,6 +56,8 @@ class peer_target final : public relay {
   void give_up();
   bool stores() const { return peer_.stores; }  // what it misses waits on this node's disk
   bool is_silent() const { return silent_; }
+  // It is silent or was a moment ago, so its clients may want something else than it has told.
+  bool is_unheard() const { return silent_ || home_.now_ms() < heard_at_ms_; }
   uint64_t last_answered() const { return last_answered_; }  // the earlier batches have arrived too
   size_t unanswered() const { return awaited_.size(); }      // batches
 
@@ -74,7 +79,7 @@ class peer_target final : public relay {
   outbox& outbox_;
   const lost& again_;
   uint64_t& last_batch_;
-  uint64_t last_answered_ = 0;
+  uint64_t last_answered_ = 0, heard_at_ms_ = 0;
   forward next_;
   bool silent_ = false, away_ = false;
   uint32_t count_ = 0;                            // messages of the present batch

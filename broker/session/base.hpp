@@ -35,7 +35,9 @@ class session_base : public pinned<session_actor::base> {
   core::topic_user user() const { return {client_id(), state_.user_name()}; }
   // For the messages that the client publishes.
   core::publisher publisher() const {
-    return {core::publisher::kind::client, trace_ != nullptr, false, false, status_.client_id};
+    return {.what = core::publisher::kind::client,
+            .traced = trace_ != nullptr,
+            .client_id = status_.client_id};
   }
   past_subscriptions& past() { return past_; }
   connect_history& connects() { return connects_; }

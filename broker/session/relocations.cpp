@@ -41,14 +41,18 @@ void relocations::on(transfer& t) {
   peers_.for_each([&](const peer_target& p) {
     if (p.who() != t.other) return;
     from = p.number();
-    if (p.is_silent()) found();  // its steps may come before it counts as heard
+    // Its steps may come before it counts as heard.
+    if (p.is_silent() && heard_early_.insert(p.number()).second) found();
   });
   if (from) side_.on(*from, {std::move(t.what), std::move(t.messages)}, now_ms());
   watch();
 }
 void relocations::on(const fence_passed& f) { side_.answered(f.client_id, f.number, now_ms()); }
 void relocations::on(const session_arrived& a) { side_.arrived(a.client_id, now_ms()); }
-void relocations::lost(uint32_t peer) { side_.lost(peer, now_ms()); }
+void relocations::lost(uint32_t peer) {
+  heard_early_.erase(peer);
+  side_.lost(peer, now_ms());
+}
 void relocations::ended(const std::string& client_id) { side_.ended(client_id, now_ms()); }
 
 void relocations::compare(const learn& l) {
@@ -126,7 +130,7 @@ bool relocations::expects_nodes() const {
   const node_context& n = registry_.node();
   if (!n.disk || n.draining) return false;
   bool any_silent = false;
-  peers_.for_each_silent([&](const peer_target&) { any_silent = true; });
+  peers_.for_each_silent([&](const peer_target& p) { any_silent = any_silent || p.stores(); });
   return !n.joined || (any_silent && now_ms() < found_ms_ + finding_ms);
 }
 

@@ -6,6 +6,7 @@
 #pragma once
 
 #include <absl/container/flat_hash_map.h>
+#include <absl/container/flat_hash_set.h>
 
 #include <string>
 #include <vector>
@@ -83,6 +84,7 @@ class relocations final : private moving::registry_side::effects {
   standstill standstill_;
   absl::flat_hash_map<std::string, open_session> waiting_;  // by client ID
   uint64_t found_ms_ = 0;
+  absl::flat_hash_set<uint32_t> heard_early_;  // peers, since they fell silent
   bool pushes_patiently_ = false;
   net::member_timer<&relocations::tick> timer_{*this};
   net::member_timer<&relocations::push_all> push_timer_{*this};

@@ -464,6 +464,37 @@ TEST_F(AwaySim, InASplitOfTwoAgainstTwoClientsThatMoveOnTheirSideGetEachMessageO
   EXPECT_EQ(near.payloads(), "");
 }
 
+TEST_F(AwaySim, AMessageForSeveralGoesAlsoToANodeThatIsHeardALittleLater) {
+  nodes& n = begin();
+  for (const size_t node : {0, 1}) n.subscribe(n.connect(node, "at" + std::to_string(node)), "t");
+  n.cut(1, 0), n.cut(1, 2);
+  wait(10'000);
+  come(2);
+  n.heal(1, 0);
+  for (int i = 0; i < 60; ++i) {
+    if (i == 30) n.heal(1, 2);
+    publish("t");
+    wait(100);
+  }
+  wait(10'000);
+  EXPECT_EQ(s->payloads().size(), 2 * 60 - 1u);
+}
+
+TEST_F(AwaySim, AStandstillRepeatsNoMessageThatHasArrived) {
+  nodes& n = begin();
+  n.subscribe(n.connect(1, "near"), "t");
+  publish("old", "$delayed/1/t");
+  wait(2000);
+  EXPECT_EQ(s->payloads(), "old");
+  come(2);
+  n.pause(1);
+  wait(5000);
+  n.go_on(1);
+  publish("new");
+  wait(5000);
+  EXPECT_EQ(s->payloads(), "new");
+}
+
 TEST_F(AwaySim, ALateMessageDoesNotComeBackToAPublisherWithNoLocal) {
   nodes& n = begin();
   p->subscribe({{"t", {.qos = 1, .no_local = true}}});
