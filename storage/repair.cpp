@@ -6,7 +6,9 @@
 #include <rocksdb/table_properties.h>
 #include <rocksdb/write_batch.h>
 
+#include <algorithm>
 #include <bit>
+#include <cstdlib>
 #include <filesystem>
 #include <fstream>
 #include <iterator>
@@ -30,6 +32,9 @@ std::set<std::string> tables_in(const std::string& folder) {
     if (file.path().extension() == ".sst") found.insert(file.path().string());
   return found;
 }
+
+// 0: it is no table or log.
+uint64_t number_of(const fs::path& file) { return std::strtoull(file.stem().c_str(), nullptr, 10); }
 
 class copier {
  public:
@@ -82,18 +87,48 @@ class copier {
   rocksdb::Status status_;
 };
 
+// An ordinary start makes tables of the logs.
+bool open_and_close(const fs::path& path, const rocksdb::DBOptions& options,
+                    const std::vector<rocksdb::ColumnFamilyDescriptor>& families) {
+  std::vector<rocksdb::ColumnFamilyHandle*> handles;
+  rocksdb::DB* db = nullptr;
+  if (!rocksdb::DB::Open(options, path, families, &handles, &db).ok()) return false;
+  for (auto* h : handles) db->DestroyColumnFamilyHandle(h);
+  delete db;
+  return true;
+}
+
+// Without the list of files. A new database gives its families the same numbers, and takes the logs
+// for its own if their numbers are higher than those of its files.
+bool open_logs_alone(const fs::path& folder, const std::set<fs::path>& logs, uint64_t last_file,
+                     rocksdb::DBOptions options,
+                     const std::vector<rocksdb::ColumnFamilyDescriptor>& families) {
+  constexpr uint64_t own_files_max = 100'000;  // so the names have six digits, as RocksDB's
+  std::error_code fault;
+  fs::remove_all(folder, fault);
+  options.create_if_missing = options.create_missing_column_families = true;
+  if (!open_and_close(folder, options, families)) return false;
+  for (const fs::path& log : logs) {
+    const uint64_t number = last_file + own_files_max + number_of(log);
+    if (!fault) fs::create_hard_link(log, folder / (std::to_string(number) + ".log"), fault);
+  }
+  return !fault && open_and_close(folder, options, families);
+}
+
 // RocksDB's repair drops what the logs have for a family without a table. An ordinary start knows
-// all families, so one in a folder of links makes tables of the logs first, if it can.
+// all families, so one in a folder of links makes tables of the logs first.
 void make_tables_of_logs(const fs::path& path, rocksdb::DBOptions options,
                          std::vector<rocksdb::ColumnFamilyDescriptor> families) {
   const fs::path links = path / "lost" / "links";
   std::error_code fault;
   fs::remove_all(links, fault);
   fs::create_directories(links, fault);
-  std::vector<fs::path> logs;
+  std::set<fs::path> logs;
+  uint64_t last_file = 0;
   for (const auto& file : fs::directory_iterator(path, fault)) {
     if (file.is_directory(fault) || file.path().filename() == "LOCK") continue;
-    if (file.path().extension() == ".log") logs.push_back(file.path());
+    if (file.path().extension() == ".log") logs.insert(file.path());
+    last_file = std::max(last_file, number_of(file.path()));
     fs::create_hard_link(file.path(), links / file.path().filename(), fault);
     if (fault) break;
   }
@@ -101,11 +136,8 @@ void make_tables_of_logs(const fs::path& path, rocksdb::DBOptions options,
   options.create_if_missing = options.create_missing_column_families = false;
   options.paranoid_checks = false;  // a table may be damaged, too
   for (auto& f : families) f.options.disable_auto_compactions = true;
-  std::vector<rocksdb::ColumnFamilyHandle*> handles;
-  rocksdb::DB* db = nullptr;
-  if (!fault && rocksdb::DB::Open(options, links, families, &handles, &db).ok()) {
-    for (auto* h : handles) db->DestroyColumnFamilyHandle(h);
-    delete db;
+  if (!fault && (open_and_close(links, options, families) ||
+                 open_logs_alone(links, logs, last_file, options, families))) {
     for (const fs::path table : tables_in(links))
       if (!fault && !fs::exists(path / table.filename(), fault))
         fs::rename(table, path / table.filename(), fault);

@@ -28,6 +28,7 @@ void fill(const operate::member_facts& from, ClusterNode& to) {
   to.set_address(clean(from.address));
   to.set_started_ms(static_cast<double>(from.started_ms));
   to.set_standing(from.standing);
+  to.set_leaving(from.leaving);
   to.set_since_ms(static_cast<double>(from.since_ms));
   to.set_reachable(from.reachable);
   to.set_other_roles(from.other_roles);
@@ -60,9 +61,10 @@ response alone() {
 
 // Answers with all that would be lost if this node went for good now.
 void empty_this_node(const provider& p, const operate::cluster_facts& f, const respond& done) {
-  if (std::ranges::none_of(f.others, [](const auto& m) { return m.standing == "alive"; }))
+  const auto stays = [](const auto& m) { return m.standing == "alive" && !m.leaving; };
+  if (std::ranges::none_of(f.others, stays))
     return done(error_response(409, "no other node is alive that could take its sessions",
-                               "start another node"));
+                               "start another node; one that is leaving does not count"));
   Health left;
   if (const uint64_t sessions = p.node().sessions; !p.empty_node())
     left.add_reasons(sessions ? std::to_string(sessions) + " sessions" : "its last steps to take");

@@ -16,7 +16,8 @@ std::string directions(const api::PeerLink& l) {
 row row_of(const api::ClusterNode& n, double now_ms) {
   const bool lost = n.standing() == "alive" && !n.reachable();
   row r{printable(n.name()), printable(n.address()),
-        (lost ? "unreachable, alive for " : n.standing() + " for ") +
+        (lost ? "unreachable, alive for "
+              : (n.leaving() ? "leaving, " : "") + n.standing() + " for ") +
             duration(now_ms - n.since_ms())};
   if (!n.has_link()) {
     r.emplace_back("not known");

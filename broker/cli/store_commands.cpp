@@ -65,7 +65,8 @@ int check(const loaded_config& c) {
   std::cout << (faults.empty() ? "ok: " : "damaged: ") << i->sessions().size() << " sessions, "
             << messages << " messages, " << retained_in(*i) << " retained messages\n";
   if (!faults.empty())
-    std::cerr << "Hint: the node leaves out what it cannot read, and serves the rest\n";
+    std::cerr << "Hint: the node leaves out what it cannot read, and serves the rest. A backup may "
+                 "have more (docs/store.md)\n";
   return faults.empty() ? ok : failed;
 }
 
@@ -132,7 +133,8 @@ std::string message_line(const char* kind, std::string_view client_id, const mqt
   return line + "}\n";
 }
 
-void export_session(store::inspection& i, const store::stored_session& s) {
+// Returns how many of its messages cannot be read.
+size_t export_session(store::inspection& i, const store::stored_session& s) {
   std::string line = "{";
   add(line, "kind", "session");
   add(line, "client_id", s.head.client_id);
@@ -147,8 +149,10 @@ void export_session(store::inspection& i, const store::stored_session& s) {
     line += one + "}";
   }
   std::cout << line << "]}\n";
-  for (const mqtt::message_ptr& m : i.messages(s))
+  const auto all = i.messages(s);
+  for (const mqtt::message_ptr& m : all)
     if (m) std::cout << message_line("message", s.head.client_id, *m);
+  return static_cast<size_t>(std::ranges::count(all, mqtt::message_ptr()));
 }
 
 int export_all(const loaded_config& c, const std::string& client_id) {
@@ -156,14 +160,21 @@ int export_all(const loaded_config& c, const std::string& client_id) {
   const store_ptr i = look_into(c);
   if (!i) return failed;
   bool found = false;
+  size_t faults = i->faults().size();
+  const auto result = [&faults] {
+    if (faults > 0)
+      std::cerr
+          << "the store is damaged, and this is not all that it had. Hint: dunlin store check\n";
+    return faults > 0 ? failed : ok;
+  };
   for (const store::stored_session& s : i->sessions()) {
     if (!std::cout || (!client_id.empty() && s.head.client_id != client_id)) continue;
-    export_session(*i, s);
+    faults += export_session(*i, s);
     found = true;
   }
   if (!client_id.empty()) {
     if (!found) std::cerr << "there is no stored session of " << printable(client_id) << '\n';
-    return found ? ok : failed;
+    return found ? result() : failed;
   }
   for (const mqtt::message_ptr& m : i->kept().retained)
     if (!m->payload().empty()) std::cout << message_line("retained", "", *m);
@@ -171,7 +182,7 @@ int export_all(const loaded_config& c, const std::string& client_id) {
     std::cout << message_line("delayed", d.from.client_id.view(), *d.msg);
   for (const store::kept_will& w : i->kept().wills)
     std::cout << message_line("will", w.client_id, *w.what.msg);
-  return ok;
+  return result();
 }
 
 // -- backup -------------------------------------------------------------------

@@ -29,6 +29,7 @@ struct member_facts {
   int64_t started_ms = 0;               // since the epoch, as the next one
   int64_t since_ms = 0;                 // when its standing changed
   std::string standing = {};            // alive, suspected, dead, left
+  bool leaving = false;                 // it takes no clients any more
   bool reachable = true;                // false: others hear it and this node does not
   std::optional<peer_facts> link = {};  // nothing: it was not told in time
   bool other_roles = false;             // its access.roles differ from those of this node

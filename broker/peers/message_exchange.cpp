@@ -25,6 +25,7 @@ std::shared_ptr<const proto::Interests> no_news(bool complete = false) {
 
 bool message_exchange::publish(const proto::Messages& m, std::string_view body, uint64_t serial) {
   if (m.batch_size() != m.count_size()) return false;
+  if (absence_.is_just_back()) parts_.node.late_ms = parts_.self.home().now_ms();
   if (serial) batches_due_[serial] = m.batch_size();
   for (int i = 0; i < m.batch_size(); ++i)
     if (!publish_batch_of(m, i, body, serial)) return false;

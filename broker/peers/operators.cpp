@@ -70,6 +70,7 @@ void other_nodes::describe(std::function<void(operate::cluster_facts)> done) {
       auto& f = q->facts.others.emplace_back(facts_of(m.process));
       f.since_ms = wall_clock_ms() - static_cast<int64_t>(now_ms() - m.since_ms);
       f.standing = to_text(m.standing);
+      f.leaving = m.standing == cluster::standing::alive && m.process.leaving();
       f.reachable = m.reachable;
       q->peers.push_back(others_.at(f.name).actor);
     }

@@ -12,6 +12,8 @@ namespace dunlin {
 
 namespace {
 
+constexpr uint64_t release_max_ms = 1000;  // from the subscriptions of a session to its RELEASE
+
 // Such a step must not overtake the client's will, which may wait in the backlog.
 bool follows_messages(const proto::Transfer& t) {
   return t.step() == proto::Transfer::STATE || t.step() == proto::Transfer::END ||
@@ -39,6 +41,11 @@ void session_exchange::on(transfer& t) {
   if (link_.is_silent() && t.what->step() == proto::Transfer::TAKE) return;
   proto::Frame frame;
   *frame.mutable_transfer() = *t.what;
+  // Late messages may have come before the session. It gets them at the other node, if that waits.
+  if (const uint64_t late_ms = parts_.node.late_ms; t.what->step() == proto::Transfer::RELEASE &&
+                                                    late_ms != 0 &&
+                                                    now_ms() < late_ms + release_max_ms)
+    frame.mutable_transfer()->set_after_split(true);
   disk_backlog* const kept = absence_.kept();
   if (t.what->step() == proto::Transfer::CLAIM && t.what->clean_start()) {
     if (kept) kept->add(std::move(frame), {});

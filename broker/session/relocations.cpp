@@ -44,6 +44,7 @@ void relocations::on(transfer& t) {
     // Its steps may come before it counts as heard.
     if (p.is_silent() && heard_early_.insert(p.number()).second) found();
   });
+  if (t.what->after_split()) found();
   if (from) side_.on(*from, {std::move(t.what), std::move(t.messages)}, now_ms());
   watch();
 }

@@ -188,3 +188,15 @@ def test_the_commands_read_and_copy_the_store_of_a_running_node(make_node, tmp_p
     assert take_queue(make_node({"node": {"data_dir": backup}}), "lamp") == queue
     assert dunlin(node, "clients", "end", "lamp")[0] == 0
     wait_until(lambda: "0 sessions, 0 messages" in dunlin(node, "store", "check")[1], 10, "empty")
+
+
+def test_an_export_says_that_it_lacks_damaged_messages(make_node):
+    node = make_node({})
+    leave_queue(node, "lamp", 100)
+    node.kill9()
+    log = max((node.data_dir / "sessions").glob("*.log"), key=lambda f: f.stat().st_size)
+    content = bytearray(log.read_bytes())
+    content[len(content) // 2] ^= 0xFF
+    log.write_bytes(content)
+    code, _, err = dunlin(node, "store", "export")
+    assert (code, "is not all that it had" in err) == (1, True), err

@@ -55,6 +55,14 @@ def test_remove_empties_a_node_that_runs(make_cluster):
         assert n2.client(name, clean=False).take().payload == b"on"
 
 
+def test_remove_spares_the_last_node_that_takes_clients(make_cluster):
+    n1, n2 = make_cluster(2, {"node": {"drain_s": 1}}).nodes
+    assert dunlin(n1, "cluster", "remove", "n2")[0] == 0
+    wait_until(lambda: "leaving, alive" in dunlin(n1, "cluster", "status")[1], 5, "n2 is leaving")
+    code, _, err = dunlin(n1, "cluster", "remove", "n1")
+    assert (code, "leaving does not count" in err, n1.api.ready()) == (1, True, True), err
+
+
 def test_remove_gives_up_a_dead_node_and_spares_the_last_one(make_cluster):
     n1, n2 = make_cluster(2).nodes
     leave_session(n2, "lamp", "lamp")

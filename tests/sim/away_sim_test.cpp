@@ -473,11 +473,29 @@ TEST_F(AwaySim, AMessageForSeveralGoesAlsoToANodeThatIsHeardALittleLater) {
   n.heal(1, 0);
   for (int i = 0; i < 60; ++i) {
     if (i == 30) n.heal(1, 2);
-    publish("t");
+    p->publish("t", "t", 1);
     wait(100);
   }
   wait(10'000);
   EXPECT_EQ(s->payloads().size(), 2 * 60 - 1u);
+}
+
+TEST_F(AwaySim, ASessionWaitsForTheBacklogThatItsNewNodeHasJustGot) {
+  nodes& n = begin();
+  client& there = n.connect(2, "there");
+  n.subscribe(there, "t");
+  n.cut(1, 0), n.cut(1, 2);
+  wait(5000);
+  publish("1");
+  wait(5000);
+  n.heal(1, 2);
+  for (int i = 0; i < 100 && there.payloads().empty(); ++i) wait(50);
+  s->lose();
+  n.begin_connect(2, *s, stored);
+  wait(1000);
+  n.heal(1, 0);
+  wait(10'000);
+  EXPECT_EQ(s->payloads(), "1");
 }
 
 TEST_F(AwaySim, AStandstillRepeatsNoMessageThatHasArrived) {

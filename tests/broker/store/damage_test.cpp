@@ -101,6 +101,20 @@ TEST(StoreDamage, InTheLogOfAStoreWithoutTablesCostsOneBlock) {
   EXPECT_NE(storage::biggest_file(dir / "s/lost", ".log"), "");
 }
 
+TEST(StoreDamage, InTheListOfFilesOfAStoreWithoutTablesCostsNothing) {
+  for (const std::string kind : {"MANIFEST", "CURRENT"})
+    for (const double at : {0.1, 0.5, 0.9}) {
+      SCOPED_TRACE(kind + " " + std::to_string(at));
+      rules::temp_dir dir;
+      fill(*open(dir / "s"), 0);
+      storage::damage(storage::biggest_file(dir / "s", kind), at);
+      const found f = look_at(*open(dir / "s"));
+      EXPECT_EQ(f.sessions, sessions);
+      EXPECT_EQ(f.retained, sessions);
+      EXPECT_EQ(f.messages, sessions * messages);
+    }
+}
+
 TEST(StoreDamage, ACutListOfFilesCostsNothing) {
   rules::temp_dir dir;
   for (const size_t first : {size_t{0}, sessions}) fill(*open(dir / "whole"), first);
