@@ -55,6 +55,10 @@ bool absence::is_just_back() const {
   return counted_ || (back_ms_ != 0 && parts_.self.home().now_ms() < back_ms_ + hearing_ms);
 }
 
+bool absence::has_missed_moves() const {
+  return is_just_back() && away_since_ms_ != 0 && parts_.node.session_left_ms >= away_since_ms_;
+}
+
 bool absence::catches_up() const {
   return standstill_.has_just_ended() || (is_just_back() && was_out_of_touch(away_since_ms_));
 }

@@ -36,6 +36,7 @@ class absence final : private disk_backlog::effects {
 
   // The node was silent, so its messages may be meant for sessions that have moved since.
   bool is_just_back() const;
+  bool has_missed_moves() const;  // it is just back, and sessions have left this node meanwhile
   // This node was out of touch, and may not have heard all nodes yet.
   bool catches_up() const;
   void asked();  // with a fence

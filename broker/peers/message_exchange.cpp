@@ -70,7 +70,7 @@ bool message_exchange::publish_batch_of(const proto::Messages& m, int batch, std
   j.answers_due += r.batches();
   r.send_all(parts_.self, node, read,
              {.what = m.copies() ? kind::copy : kind::peer,
-              .is_late = m.part() == no_part ? m.late() : absence_.is_just_back()});
+              .is_late = m.late() || absence_.has_missed_moves()});
   if (j.answers_due == 0)
     finish(j);
   else
@@ -82,6 +82,14 @@ bool message_exchange::publish_batch_of(const proto::Messages& m, int batch, std
 void message_exchange::came_again(uint64_t serial) {
   const job j{.answers_due = parts_.count(), .serial = serial, .repeated = true};
   parts_.tell_all(dunlin::learn{parts_.peer, jobs_.begin(j), no_news()});
+}
+
+void message_exchange::missed() {
+  const uint64_t now_ms = parts_.self.home().now_ms();
+  if (now_ms < missed_until_ms_) return;
+  missed_until_ms_ = now_ms + hearing_ms;
+  parts_.tell_all(dunlin::learn{
+      .peer = parts_.peer, .question = jobs_.new_number(), .what = no_news(), .missed = true});
 }
 
 void message_exchange::learn(const proto::Interests& i) {
@@ -99,8 +107,8 @@ void message_exchange::learn(const proto::Interests& i) {
 }
 
 bool message_exchange::begin_lingering() {
-  if (!absence_.catches_up()) return false;
   net::reactor& home = parts_.self.home();
+  if (!absence_.catches_up() && home.now_ms() >= missed_until_ms_) return false;
   if (!linger_timer_.armed()) home.timers().set(linger_timer_, home.now_ms() + hearing_ms);
   return true;
 }
@@ -207,6 +215,7 @@ void message_exchange::on(const announce& a) {
   frame.mutable_interests()->set_part(a.part);
   frame.mutable_interests()->set_serial(a.serial);
   frame.mutable_interests()->set_clients(a.part >= parts_.node.shards.size());
+  if (absence_.has_missed_moves()) frame.set_missed(true);
   link_.ours.send(frame);
 }
 
@@ -284,6 +293,7 @@ void message_exchange::finish(const job& j) {
 
 void message_exchange::send_answers() {
   if (!answers_.has_answers()) return;
+  if (absence_.has_missed_moves()) answers_.set_missed(true);
   link_.theirs.send(answers_);
   answers_.Clear();
 }

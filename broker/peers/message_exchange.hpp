@@ -26,6 +26,7 @@ class message_exchange {
   // -- from the other node --
   bool publish(const proto::Messages& m, std::string_view body, uint64_t serial);
   void came_again(uint64_t serial);
+  void missed();  // as in proto::Frame
   void learn(const proto::Interests& i);
   void answered(const proto::Answers& a);
   // This node answers a Fence after it has sent everything that it has for the other node by now.
@@ -74,6 +75,7 @@ class message_exchange {
   absl::flat_hash_map<uint32_t, uint32_t> ends_due_;  // parts, by the number of the question
   absl::flat_hash_map<uint32_t, part_facts> their_parts_;
   uint64_t their_sessions_ = 0;
+  uint64_t missed_until_ms_ = 0;
   net::member_timer<&message_exchange::end_lingering> linger_timer_{*this};
 };
 

@@ -72,6 +72,7 @@ bool peer::take(node_link::half& h, std::string_view header, std::string_view bo
     return true;
   }
   if (f.has_messages()) return messages_.publish(f.messages(), body, f.serial());
+  if (f.missed()) messages_.missed();
   if (f.has_interests()) messages_.learn(f.interests());
   if (f.has_answers()) messages_.answered(f.answers());
   if (f.has_fence()) f.fence().passed() ? sessions_.passed(f.fence()) : messages_.asked(f.fence());

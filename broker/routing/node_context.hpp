@@ -43,6 +43,7 @@ struct node_context : present_settings {
   // When sessions could last move between other nodes without this one hearing of it: it was cut
   // off from one that lives, or two of them were away.
   std::atomic<uint64_t> out_of_touch_ms{0};
+  std::atomic<uint64_t> session_left_ms{0};  // when one last went to another node
   std::atomic<uint64_t> late_ms{0};         // when messages last came from a node that is just back
   std::unique_ptr<store::node_store> disk;  // null: sessions end with the process
   guard::node_guard guard;

@@ -65,6 +65,7 @@ struct learn {
   // What it does not want any more holds until all_told: the sessions may be at a node that this one
   // has not heard yet.
   bool lingers = false;
+  bool missed = false;  // as in proto::Frame
 };
 // The answer to learn: what the part knows of the slots of a digest, or else of all slots.
 struct learned {

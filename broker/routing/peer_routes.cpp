@@ -23,7 +23,7 @@ void peer_routes::send(const std::vector<peer_target*>& wanting, const publish_i
 
   sent m{item, home().now_ms(), last_batch()};
   for (const peer_target* p : wanting) m.to.push_back(p->number());
-  if (standstill_.has_just_ended()) {
+  if (was_missed()) {
     repeat_for_all();
     return add_all(m);
   }
@@ -65,6 +65,10 @@ bool peer_routes::has_arrived(const sent& m) const {
   return !m.is_unheard && std::ranges::all_of(m.to, [&](uint32_t p) { return has_arrived(m, p); });
 }
 
+bool peer_routes::was_missed() const {
+  return standstill_.has_just_ended() || home().now_ms() < missed_until_ms_;
+}
+
 void peer_routes::repeat_for_all() {
   for (; !sent_.empty(); forget_oldest())
     if (!has_arrived(sent_.front())) add_all(sent_.front());
@@ -77,7 +81,7 @@ void peer_routes::forget_oldest() {
 
 void peer_routes::look() {
   if (sent_.empty()) return;
-  if (standstill_.has_just_ended()) {
+  if (was_missed()) {
     repeat_for_all();
     return send_added();
   }
@@ -103,6 +107,12 @@ void peer_routes::on(const peer_silent& s) {
     if (m.is_unheard) add_unheard(m);
   }
   send_added();
+}
+
+learned peer_routes::on(const learn& l) {
+  if (l.missed) missed_until_ms_ = home().now_ms() + hearing_ms;
+  look();
+  return peer_interests::on(l);
 }
 
 void peer_routes::on(const forwarded& f) {

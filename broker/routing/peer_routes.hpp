@@ -6,7 +6,8 @@
 //   by one node alone      -                            that node passes it on if nobody there wants
 //                                                       it, or if it comes late (absence.hpp)
 //   in several places      does not hear one of them    all nodes that it does not hear
-//                          has just stood still         all nodes
+//                          has just stood still, or     all nodes
+//                          hears that it was missed
 //
 // "Does not hear" lasts until hearing_ms after a node is back. A node finds out that it is cut off, or
 // has stood still, when some messages have left. So it remembers a message for several places until
@@ -35,6 +36,7 @@ class peer_routes : public peer_interests {
   void on(const peer_joined& p);
   void on(const peer_silent& s);
   void on(const forwarded& f);
+  learned on(const learn& l);
 
  private:
   // Beyond this it forgets the oldest messages, and a client that moves may miss them.
@@ -53,6 +55,7 @@ class peer_routes : public peer_interests {
   void add_all(sent& m);
   bool has_arrived(const sent& m, uint32_t peer) const;
   bool has_arrived(const sent& m) const;
+  bool was_missed() const;
   void repeat_for_all();
   void forget_oldest();
   void look();
@@ -60,6 +63,7 @@ class peer_routes : public peer_interests {
   std::deque<sent> sent_;
   size_t sent_bytes_ = 0;
   uint64_t silence_ms_ = 0;  // when a node has last fallen silent
+  uint64_t missed_until_ms_ = 0;
   standstill standstill_{home(), standstill::noticed_elsewhere_ms};
   net::member_timer<&peer_routes::look> timer_{*this};
 };

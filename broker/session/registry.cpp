@@ -205,6 +205,7 @@ void registry::lose(const registry_entry& e) {
 
 void registry::give_away(const registry_entry& e, uint32_t peer) {
   lost_->went(e.client_id(), peer);
+  node_.session_left_ms = home().now_ms();
   if (e.has_will() && node_.disk && !node_.draining)
     node_.disk->write({.changes = {store::remove_will(e.client_id())}});
   remove(e);

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <set>
 #include <string>
 
 #include "tests/fakes/fake_store.hpp"
@@ -458,6 +459,7 @@ TEST_F(AwaySim, InASplitOfTwoAgainstTwoClientsThatMoveOnTheirSideGetEachMessageO
   near.lose();
   n.begin_connect(3, near, stored);
   come(2);
+  wait(5000);  // what is younger may come twice
   for (const size_t other : {0, 2}) n.heal(1, other), n.heal(3, other);
   wait(15'000);
   EXPECT_EQ(s->payloads(), "1 2");
@@ -511,6 +513,27 @@ TEST_F(AwaySim, AStandstillRepeatsNoMessageThatHasArrived) {
   publish("new");
   wait(5000);
   EXPECT_EQ(s->payloads(), "new");
+}
+
+// The other nodes may give up on one that has not given up on them.
+TEST_F(AwaySim, ASplitThatEndsAsItIsNoticedLosesNothingOfAClientThatMoves) {
+  for (uint64_t ms = 1500; ms < 3500; ms += 100) {
+    nodes& n = begin();
+    for (const size_t node : {0, 1}) n.subscribe(n.connect(node, "at" + std::to_string(node)), "t");
+    wait(6000);
+    n.cut(1, 0), n.cut(1, 2);
+    s->lose();
+    n.begin_connect(2, *s, stored);
+    std::set<std::string> due;
+    for (uint64_t at = 0; at < 5000; at += 100) {
+      if (at == ms) n.heal(1, 0), n.heal(1, 2);
+      p->publish("t", *due.insert(std::to_string(at)).first, 1);
+      wait(100);
+    }
+    wait(8000);
+    for (const received& r : s->take_packets()) due.erase(r.payload);
+    EXPECT_THAT(due, testing::IsEmpty()) << ms;
+  }
 }
 
 TEST_F(AwaySim, ALateMessageDoesNotComeBackToAPublisherWithNoLocal) {

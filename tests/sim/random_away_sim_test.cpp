@@ -109,8 +109,9 @@ class simulation {
     };
     if (cut) note("cut", with);
     cut ? each_link(&nodes::cut) : nodes_.pause(node);
-    work(300);
-    if (random_.one_in(2)) rest(70'000);
+    const bool is_short = random_.one_in(2);  // not every node may notice it
+    work(is_short ? 20 + random_.below(120) : 300);
+    if (!is_short && random_.one_in(2)) rest(70'000);
     work(50);
     note("back", node);
     cut ? each_link(&nodes::heal) : nodes_.go_on(node);

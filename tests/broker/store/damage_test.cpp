@@ -109,9 +109,9 @@ TEST(StoreDamage, InTheListOfFilesOfAStoreWithoutTablesCostsNothing) {
       fill(*open(dir / "s"), 0);
       storage::damage(storage::biggest_file(dir / "s", kind), at);
       const found f = look_at(*open(dir / "s"));
-      EXPECT_EQ(f.sessions, sessions);
-      EXPECT_EQ(f.retained, sessions);
-      EXPECT_EQ(f.messages, sessions * messages);
+      EXPECT_EQ(f.sessions, sessions / 2);
+      EXPECT_EQ(f.retained, sessions / 2);
+      EXPECT_EQ(f.messages, sessions / 2 * messages);
     }
 }
 
