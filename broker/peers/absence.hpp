@@ -3,8 +3,8 @@
 // clients wanted, and the backlog (disk_backlog.hpp) keeps it.
 //
 // If this node was out of touch meanwhile, those sessions may have left the other node without its
-// knowing. Then that node passes their messages on (routing/peer_routes.hpp). So a new process of it
-// gets the backlog only when it knows where all sessions are, and asks for it with a fence.
+// knowing. Then that node passes their messages on (routing/peer_routes.hpp). So a new process of
+// it gets the backlog only when it knows where all sessions are, and asks for it with a fence.
 //
 // A part of the peer. It does nothing unless both nodes store sessions.
 #pragma once

@@ -61,18 +61,6 @@ uint32_t peer_interests::one_for(uint64_t key) const {
   return best;
 }
 
-size_t peer_interests::count() const {
-  size_t n = 0;
-  for_each([&n](const peer_target&) { ++n; });
-  for (const auto& [number, p] : former_) n += p.to->is_away();
-  return n;
-}
-
-const peer_target* peer_interests::target(uint32_t number) const {
-  const known_peer* p = find_peer(number);
-  return p ? p->to.get() : nullptr;
-}
-
 // -- what our clients want ----------------------------------------------------
 
 void peer_interests::tell() {

@@ -6,8 +6,8 @@
 // knows something else, it is told everything again.
 //
 // What a node wanted when it went away with stored sessions holds until it has told all anew.
-// Meanwhile it gets messages (find_receivers), but takes no part in anything else. What it ceases to
-// want with learn::lingers holds in the same way.
+// Meanwhile it gets messages (find_receivers), but takes no part in anything else. What it ceases
+// to want with learn::lingers holds in the same way.
 //
 //   peer_interests p(home(), outbox, {part, index, count}, {...});
 //   p.own().add(topic_key("a/b"));  p.when_told([] { ... });  p.tell();
@@ -137,16 +137,6 @@ class peer_interests {
   learned on(const learn& l);
   void on(const announced& a);
   void on(const forwarded& f);
-
- protected:
-  net::reactor& home() const { return home_; }
-  size_t count() const;                              // of the other nodes, with those that are away
-  const peer_target* target(uint32_t number) const;  // null: it has gone, or is away
-  uint64_t last_batch() const { return last_batch_; }
-  void send_added() {
-    outbox_.end_batch(nullptr, 0, {});
-    outbox_.flush();
-  }
 
  private:
   static constexpr uint64_t wait_max_ms = 500;

@@ -62,8 +62,8 @@ struct learn {
   uint32_t question = 0;
   std::shared_ptr<const proto::Interests> what;
   bool all_told = false;  // by all its parts: what it wanted before it was away does not hold
-  // What it does not want any more holds until all_told: the sessions may be at a node that this one
-  // has not heard yet.
+  // What it does not want any more holds until all_told: the sessions may be at a node that this
+  // one has not heard yet.
   bool lingers = false;
   bool missed = false;  // as in proto::Frame
 };

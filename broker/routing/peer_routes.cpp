@@ -21,7 +21,7 @@ void peer_routes::send(const std::vector<peer_target*>& wanting, const publish_i
   if (alone || item.msg->qos() == 0 || wanting.size() == count()) return;
   if (std::ranges::none_of(wanting, &peer_target::stores)) return;
 
-  sent m{item, home().now_ms(), last_batch()};
+  sent m{item, reactor_.now_ms(), wanting.front()->last_batch()};
   for (const peer_target* p : wanting) m.to.push_back(p->number());
   if (was_missed()) {
     repeat_for_all();
@@ -34,6 +34,18 @@ void peer_routes::send(const std::vector<peer_target*>& wanting, const publish_i
   sent_bytes_ += item.msg->footprint();
   sent_.push_back(std::move(m));
   while (sent_bytes_ > sent_bytes_max) forget_oldest();
+}
+
+size_t peer_routes::count() const {
+  size_t n = 0;
+  for_each([&n](const peer_target&) { ++n; });
+  for_each_silent([&n](const peer_target& p) { n += p.is_away(); });
+  return n;
+}
+
+void peer_routes::send_added() {
+  out_.end_batch(nullptr, 0, {});
+  out_.flush();
 }
 
 void peer_routes::add(sent& m, peer_target& p) {
@@ -57,8 +69,11 @@ void peer_routes::add_all(sent& m) {
 
 // A peer answers in its node's place once that is silent.
 bool peer_routes::has_arrived(const sent& m, uint32_t peer) const {
-  const peer_target* p = target(peer);
-  return !p || p->last_answered() > m.after_batch;
+  bool is_due = false;
+  for_each([&](const peer_target& p) {
+    if (p.number() == peer) is_due = p.last_answered() <= m.after_batch;
+  });
+  return !is_due;
 }
 
 bool peer_routes::has_arrived(const sent& m) const {
@@ -66,7 +81,7 @@ bool peer_routes::has_arrived(const sent& m) const {
 }
 
 bool peer_routes::was_missed() const {
-  return standstill_.has_just_ended() || home().now_ms() < missed_until_ms_;
+  return standstill_.has_just_ended() || reactor_.now_ms() < missed_until_ms_;
 }
 
 void peer_routes::repeat_for_all() {
@@ -85,11 +100,11 @@ void peer_routes::look() {
     repeat_for_all();
     return send_added();
   }
-  const uint64_t now_ms = home().now_ms();
+  const uint64_t now_ms = reactor_.now_ms();
   while (!sent_.empty() &&
          (has_arrived(sent_.front()) || now_ms > sent_.front().at_ms + hearing_ms))
     forget_oldest();
-  if (!sent_.empty() && !timer_.armed()) home().timers().set(timer_, now_ms + hearing_ms);
+  if (!sent_.empty() && !timer_.armed()) reactor_.timers().set(timer_, now_ms + hearing_ms);
 }
 
 void peer_routes::on(const peer_joined& p) {
@@ -100,7 +115,7 @@ void peer_routes::on(const peer_joined& p) {
 void peer_routes::on(const peer_silent& s) {
   peer_interests::on(s);
   if (!s.silent) return;
-  silence_ms_ = home().now_ms();
+  silence_ms_ = reactor_.now_ms();
   look();
   for (sent& m : sent_) {
     if (std::ranges::count(m.to, s.peer) > 0 && !has_arrived(m, s.peer)) m.is_unheard = true;
@@ -110,7 +125,7 @@ void peer_routes::on(const peer_silent& s) {
 }
 
 learned peer_routes::on(const learn& l) {
-  if (l.missed) missed_until_ms_ = home().now_ms() + hearing_ms;
+  if (l.missed) missed_until_ms_ = reactor_.now_ms() + hearing_ms;
   look();
   return peer_interests::on(l);
 }

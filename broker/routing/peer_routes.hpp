@@ -9,15 +9,16 @@
 //                          has just stood still, or     all nodes
 //                          hears that it was missed
 //
-// "Does not hear" lasts until hearing_ms after a node is back. A node finds out that it is cut off, or
-// has stood still, when some messages have left. So it remembers a message for several places until
-// each of them has it.
+// "Does not hear" lasts until hearing_ms after a node is back. A node finds out that it is cut off,
+// or has stood still, when some messages have left. So it remembers a message for several places
+// until each of them has it.
 #pragma once
 
 #include <absl/container/inlined_vector.h>
 
 #include <cstdint>
 #include <deque>
+#include <utility>
 #include <vector>
 
 #include "broker/routing/peer_interests.hpp"
@@ -27,7 +28,8 @@ namespace dunlin {
 
 class peer_routes : public peer_interests {
  public:
-  using peer_interests::peer_interests;
+  peer_routes(net::reactor& home, outbox& o, const place& p, owner w)
+      : peer_interests(home, o, p, std::move(w)), reactor_(home), out_(o) {}
 
   // A message that was published at this node, and is retained or wanted by other nodes.
   void send(const std::vector<peer_target*>& wanting, const publish_item& item, bool wanted_here);
@@ -59,12 +61,16 @@ class peer_routes : public peer_interests {
   void repeat_for_all();
   void forget_oldest();
   void look();
+  void send_added();
+  size_t count() const;  // of the other nodes, with those that are away
 
+  net::reactor& reactor_;
+  outbox& out_;
   std::deque<sent> sent_;
   size_t sent_bytes_ = 0;
   uint64_t silence_ms_ = 0;  // when a node has last fallen silent
   uint64_t missed_until_ms_ = 0;
-  standstill standstill_{home(), standstill::noticed_elsewhere_ms};
+  standstill standstill_{reactor_, standstill::noticed_elsewhere_ms};
   net::member_timer<&peer_routes::look> timer_{*this};
 };
 

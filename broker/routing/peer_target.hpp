@@ -58,6 +58,7 @@ class peer_target final : public relay {
   bool is_silent() const { return silent_; }
   // It is silent or was a moment ago, so its clients may want something else than it has told.
   bool is_unheard() const { return silent_ || home_.now_ms() < heard_at_ms_; }
+  uint64_t last_batch() const { return last_batch_; }        // to any node
   uint64_t last_answered() const { return last_answered_; }  // the earlier batches have arrived too
   size_t unanswered() const { return awaited_.size(); }      // batches
 

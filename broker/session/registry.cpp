@@ -88,8 +88,9 @@ registry::behavior_type registry::make_behavior() {
             find_keepers(registry_entry::nobody);
           },
           [this](const peer_silent& p) {
-            p.silent ? relocations_->lost(p.peer) : relocations_->found();
+            if (p.silent) relocations_->lost(p.peer);
             peers_->on(p);
+            if (!p.silent) relocations_->found();
             lost_->on(p);
             if (!p.silent) find_keepers(registry_entry::nobody);
           },

@@ -42,9 +42,9 @@ void relocations::on(transfer& t) {
     if (p.who() != t.other) return;
     from = p.number();
     // Its steps may come before it counts as heard.
-    if (p.is_silent() && heard_early_.insert(p.number()).second) found();
+    if (p.is_silent() && heard_early_.insert(p.number()).second) found_ms_ = now_ms();
   });
-  if (t.what->after_split()) found();
+  if (t.what->after_split()) found_ms_ = now_ms();
   if (from) side_.on(*from, {std::move(t.what), std::move(t.messages)}, now_ms());
   watch();
 }
@@ -55,6 +55,12 @@ void relocations::lost(uint32_t peer) {
   side_.lost(peer, now_ms());
 }
 void relocations::ended(const std::string& client_id) { side_.ended(client_id, now_ms()); }
+
+// If several nodes were silent, those on this side find them too, and pass messages on.
+void relocations::found() {
+  found_ms_ = now_ms();
+  if (is_any_silent()) split_ended_ms_ = found_ms_;
+}
 
 void relocations::compare(const learn& l) {
   for (uint64_t key : l.what->added())
@@ -130,9 +136,14 @@ bool relocations::shuts_down() const { return registry_.node().draining; }
 bool relocations::expects_nodes() const {
   const node_context& n = registry_.node();
   if (!n.disk || n.draining) return false;
-  bool any_silent = false;
-  peers_.for_each_silent([&](const peer_target& p) { any_silent = any_silent || p.stores(); });
-  return !n.joined || (any_silent && now_ms() < found_ms_ + finding_ms);
+  if (!n.joined || now_ms() < split_ended_ms_ + finding_ms) return true;
+  return is_any_silent() && now_ms() < found_ms_ + finding_ms;
+}
+
+bool relocations::is_any_silent() const {
+  bool any = false;
+  peers_.for_each_silent([&](const peer_target& p) { any = any || p.stores(); });
+  return any;
 }
 
 // -- what it does -------------------------------------------------------------

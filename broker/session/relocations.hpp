@@ -34,7 +34,7 @@ class relocations final : private moving::registry_side::effects {
   // A node is silent or gone: nobody waits for it.
   void lost(uint32_t peer);
   // A node has joined, or is heard again.
-  void found() { found_ms_ = now_ms(); }
+  void found();
   void begun_anew(const std::string& client_id, uint32_t epoch) {
     side_.begun_anew(client_id, epoch);
   }
@@ -77,13 +77,14 @@ class relocations final : private moving::registry_side::effects {
   void watch();  // calls tick() soon, while a session moves
   void tick();
   void push_all();
+  bool is_any_silent() const;
 
   registry& registry_;
   peer_interests& peers_;
   moving::registry_side side_;
   standstill standstill_;
   absl::flat_hash_map<std::string, open_session> waiting_;  // by client ID
-  uint64_t found_ms_ = 0;
+  uint64_t found_ms_ = 0, split_ended_ms_ = 0;
   absl::flat_hash_set<uint32_t> heard_early_;  // peers, since they fell silent
   bool pushes_patiently_ = false;
   net::member_timer<&relocations::tick> timer_{*this};

@@ -222,17 +222,31 @@ dunlin_library(
     deps = [":nodes"],
 )
 
-[dunlin_test(
-    name = name,
+dunlin_test(
+    name = "away_sim_test",
+    size = "medium",
+    srcs = [
+        "away_moves_sim_test.cpp",
+        "away_sim_test.cpp",
+    ],
+    deps = [":away_fixture"],
+)
+
+dunlin_library(
+    name = "away_fixture",
+    testonly = True,
+    hdrs = ["away_fixture.hpp"],
+    deps = [":cluster_fixture"],
+)
+
+dunlin_test(
+    name = "random_away_sim_test",
     size = "medium",
     deps = [
         ":cluster_fixture",
         ":fleet",
     ],
-) for name in [
-    "away_sim_test",
-    "random_away_sim_test",
-]]
+)
 
 dunlin_test(
     name = "random_cluster_sim_test",

@@ -1,6 +1,5 @@
-// Three or four nodes with disks are killed, stand still or are cut off, one at a time or all
-// together, while clients with stored sessions go from node to node. All that is acknowledged has to
-// arrive.
+// Three or four nodes with disks are killed, stand still or are cut off, while clients with stored
+// sessions go from node to node. All that is acknowledged has to arrive.
 //
 //   SIM_SEEDS=300 random_away_sim_test     300 runs, each with another seed
 //   DUNLIN_SEED=7 random_away_sim_test     one run again
