@@ -28,7 +28,8 @@
 //              will                                  stays; after a CLAIM it gives way
 //   offering   the RELEASE                           after 10 s, or if B is silent or says GONE,
 //                                                    the session stays
-//   leaving    a fence from every node               nobody waits for a silent node
+//   leaving    a fence from every node               nobody waits for a silent node, but for 1 s
+//                                                    as a split begins and 3 s as it ends
 //
 // A fence is an answer that comes after all messages that its node had sent before. B asks for it
 // before its session subscribes, or the client could get a message again that it has from A. A asks

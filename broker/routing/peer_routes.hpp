@@ -3,8 +3,8 @@
 // They are those that want it, unless sessions may have moved without this node hearing of it:
 //
 //   the message is wanted  this node                    who else gets it
-//   by one node alone      -                            that node passes it on if nobody there wants
-//                                                       it, or if it comes late (absence.hpp)
+//   by one node alone      -                            that node passes it on if it comes late,
+//                                                       or if nobody there wants it
 //   in several places      does not hear one of them    all nodes that it does not hear
 //                          has just stood still, or     all nodes
 //                          hears that it was missed

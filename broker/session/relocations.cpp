@@ -51,6 +51,7 @@ void relocations::on(transfer& t) {
 void relocations::on(const fence_passed& f) { side_.answered(f.client_id, f.number, now_ms()); }
 void relocations::on(const session_arrived& a) { side_.arrived(a.client_id, now_ms()); }
 void relocations::lost(uint32_t peer) {
+  lost_ms_ = now_ms();
   heard_early_.erase(peer);
   side_.lost(peer, now_ms());
 }
@@ -137,6 +138,10 @@ bool relocations::expects_nodes() const {
   const node_context& n = registry_.node();
   if (!n.disk || n.draining) return false;
   if (!n.joined || now_ms() < split_ended_ms_ + finding_ms) return true;
+  bool is_in_doubt = false;
+  if (now_ms() < lost_ms_ + doubt_ms)
+    peers_.for_each([&](const peer_target& p) { is_in_doubt |= p.is_silent() && p.stores(); });
+  if (is_in_doubt) return true;
   return is_any_silent() && now_ms() < found_ms_ + finding_ms;
 }
 

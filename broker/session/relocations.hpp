@@ -53,6 +53,8 @@ class relocations final : private moving::registry_side::effects {
   static constexpr size_t pushed_at_once = 1000, large_at_once = 4;
   // When a split ends, the other nodes are found within this time after the first one.
   static constexpr uint64_t finding_ms = 3000;
+  // Others may still hear a node that has just fallen silent here, and then it is back this soon.
+  static constexpr uint64_t doubt_ms = 1000;
   static constexpr uint64_t standstill_ms = 500;
 
   std::optional<uint32_t> epoch(const std::string& client_id) const override;
@@ -84,7 +86,7 @@ class relocations final : private moving::registry_side::effects {
   moving::registry_side side_;
   standstill standstill_;
   absl::flat_hash_map<std::string, open_session> waiting_;  // by client ID
-  uint64_t found_ms_ = 0, split_ended_ms_ = 0;
+  uint64_t lost_ms_ = 0, found_ms_ = 0, split_ended_ms_ = 0;
   absl::flat_hash_set<uint32_t> heard_early_;  // peers, since they fell silent
   bool pushes_patiently_ = false;
   net::member_timer<&relocations::tick> timer_{*this};
