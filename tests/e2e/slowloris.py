@@ -111,10 +111,12 @@ class Attack:
         self.at += 1
 
 
-def attack(port, trickle, deaf, prefix, pipe):
+def attack(port, trickle, deaf, prefix, pipe, quiet_machine):
     """The process: opens all, says so, then a byte a second each until it is killed."""
     # Real ones have machines of their own: what they compute here does not keep the devices waiting.
-    os.sched_setscheduler(0, os.SCHED_IDLE, os.sched_param(0))
+    # On a busy machine an idle process gets no time at all, not even to end.
+    if quiet_machine:
+        os.sched_setscheduler(0, os.SCHED_IDLE, os.sched_param(0))
     a = Attack(port, trickle, deaf, prefix)
     os.write(pipe, b"open\n")
     while True:
@@ -214,7 +216,7 @@ def percentile(values, p):
     return values[min(len(values) - 1, int(len(values) * p))]
 
 
-def run(port, trickle, deaf, seconds, pid=None, pairs=20, rate=200, busy_rate=1.0):
+def run(port, trickle, deaf, seconds, pid=None, pairs=20, rate=200, busy_rate=1.0, quiet_machine=False):
     """-> dict of what was seen"""
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (min(hard, 20_000), hard))
@@ -223,7 +225,7 @@ def run(port, trickle, deaf, seconds, pid=None, pairs=20, rate=200, busy_rate=1.
     before = asyncio.run(measure(port, f"{prefix}a", pairs, rate, seconds))
     read_end, write_end = os.pipe()
     full_read, full_write = os.pipe()
-    children = [in_process(attack, port, trickle, deaf, prefix, write_end)]
+    children = [in_process(attack, port, trickle, deaf, prefix, write_end, quiet_machine)]
     os.close(write_end)
     try:
         seen = os.read(read_end, 4096)
@@ -266,7 +268,7 @@ def main():
     a.add_argument("--limit", type=float, default=2.0)
     a.add_argument("--floor-ms", type=float, default=2.0)
     o = a.parse_args()
-    seen = run(o.port, o.trickle, o.deaf, o.seconds, o.pid, busy_rate=o.busy_rate)
+    seen = run(o.port, o.trickle, o.deaf, o.seconds, o.pid, busy_rate=o.busy_rate, quiet_machine=True)
     print(f"latency before: p50 {seen['p50_before_ms']:.2f} ms, p99 {seen['p99_before_ms']:.2f} ms; "
           f"with {o.trickle} that trickle and {o.deaf} that never read: p50 {seen['p50_with_ms']:.2f} ms, "
           f"p99 {seen['p99_with_ms']:.2f} ms ({seen['p99_with_ms'] / seen['p99_before_ms']:.2f} x)")
