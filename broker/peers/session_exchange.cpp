@@ -90,7 +90,7 @@ void session_exchange::end_fences(const std::vector<want_fence>& who) {
 void session_exchange::met(bool again) {
   tell_leaving();
   // A node that has said goodbye answers for a moment longer, but has no clients any more.
-  if (again && leaving_) return;
+  if (again && is_leaving()) return;
   for (auto& [client_id, epoch] : wills_.owner_met(again))
     on(keep_will{std::move(client_id), nullptr, true, epoch});
   orphans_changed();
@@ -108,12 +108,12 @@ void session_exchange::forgotten() {
 }
 
 void session_exchange::stand(const peer_standing& s) {
-  leaving_ = s.process.leaving() || s.gone;
+  leaving_ = s.process.leaving() || s.gone ? s.process.incarnation() : 0;
   tell_leaving();
 }
 
 void session_exchange::tell_leaving() {
-  if (!leaving_) return;
+  if (!is_leaving()) return;
   for (const auto& r : parts_.node.registries) parts_.self.send(r, peer_leaving{parts_.peer});
 }
 
@@ -177,7 +177,7 @@ void session_exchange::publish_orphans() {
 
 void session_exchange::on(const hand_over_wills& h) {
   const uint64_t now = now_ms();
-  if (leaving_) wills_.owner_died(now);  // nobody else would know them when both nodes are gone
+  if (is_leaving()) wills_.owner_died(now);  // nobody else knows them when both nodes are gone
   for (auto& o : wills_.take_due(~0ull)) {
     auto what = std::make_shared<core::will>(*o.what);
     what->delay_s = static_cast<uint32_t>((o.due_ms - std::min(now, o.due_ms) + 999) / 1000);

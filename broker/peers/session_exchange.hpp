@@ -45,6 +45,8 @@ class session_exchange {
 
  private:
   uint64_t now_ms() const { return parts_.self.home().now_ms(); }
+  // A new process may greet this node before the gossip tells of it.
+  bool is_leaving() const { return leaving_ != 0 && leaving_ >= link_.their_process(); }
   void tell_leaving();
   void ask_fence();
   void end_fences(const std::vector<want_fence>& who);
@@ -57,7 +59,7 @@ class session_exchange {
   confirmations& confirmations_;
   fences fences_;
   kept_wills wills_;             // of the other node's clients
-  bool leaving_ = false;         // that node shuts down
+  uint64_t leaving_ = 0;         // its process that shuts down or has ended; 0: none
   int64_t silent_since_ms_ = 0;  // time of day; 0: it is not silent
   uint64_t counted_orphans_ = 0;
   net::member_timer<&session_exchange::publish_orphans> orphans_timer_{*this};

@@ -293,5 +293,22 @@ TEST_F(ClusterWillsSim, AtANodeThatStoodStillAClientComesAfterItsFormerWill) {
     }
 }
 
+// A new process may greet a node before that one hears that it is not the one that has gone.
+TEST_F(ClusterWillsSim, NodesThatHaveRestartedKeepWills) {
+  for (int run = 0; run < 8; ++run) {
+    nodes& n = start();
+    for (const size_t i : {1, 2}) {
+      n.kill(i);
+      n.advance(1000);
+      n.start(i);
+      n.advance(4000);
+    }
+    come(n.make_client("c"), 0, device());
+    n.kill(0);
+    n.advance(7000);
+    EXPECT_EQ(state(), "gone") << run;
+  }
+}
+
 }  // namespace
 }  // namespace dunlin::sim
