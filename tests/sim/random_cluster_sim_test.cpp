@@ -116,13 +116,18 @@ class simulation {
     return false;
   }
 
-  // Who subscribed later, during a fault, may get a message that waited somewhere.
+  // Who subscribed later, during a fault, may get a message that waited somewhere. So may one who
+  // has unsubscribed and subscribed again while the message was under way.
   static bool was_subscribed(const subscriber& s, const sent_message& m) {
-    return m.topic.starts_with(one_client) ||
-           std::any_of(s.all.begin(), s.all.end(), [&](const subscription& x) {
-             return x.since_ms <= m.sent_ms && m.sent_ms <= x.until_ms &&
-                    mqtt::matches(x.filter, m.topic);
-           });
+    if (m.topic.starts_with(one_client)) return true;
+    uint64_t until_ms = 0;
+    bool again = false;
+    for (const subscription& x : s.all) {
+      if (!mqtt::matches(x.filter, m.topic)) continue;
+      if (x.since_ms <= m.sent_ms) until_ms = std::max(until_ms, x.until_ms);
+      again = again || x.since_ms > m.sent_ms;
+    }
+    return until_ms >= (again ? m.safe_ms : m.sent_ms);
   }
 
   void add_clients(size_t at) {
