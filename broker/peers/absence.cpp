@@ -46,9 +46,9 @@ void absence::asked() {
   silence_changed();
 }
 
-bool absence::was_out_of_touch(uint64_t since_ms) const {
+bool absence::was_out_of_touch() const {
   const uint64_t last_ms = std::max(parts_.node.out_of_touch_ms.load(), standstill_.ended_ms());
-  return last_ms != 0 && last_ms + hearing_ms >= since_ms;
+  return last_ms != 0 && last_ms + hearing_ms >= away_since_ms_;
 }
 
 bool absence::is_just_back() const {
@@ -60,7 +60,7 @@ bool absence::has_missed_moves() const {
 }
 
 bool absence::catches_up() const {
-  return standstill_.has_just_ended() || (is_just_back() && was_out_of_touch(away_since_ms_));
+  return standstill_.has_just_ended() || (is_just_back() && was_out_of_touch());
 }
 
 void absence::silence_changed() {
@@ -69,8 +69,7 @@ void absence::silence_changed() {
   if (!here && backlog_->is_in_step() && !backlog_->has_stored())
     away_since_ms_ = parts_.self.home().now_ms();
   if (here && keeps_ && !question_timer_.armed())
-    backlog_->is_here(link_.their_process(),
-                      away_since_ms_ == 0 || was_out_of_touch(away_since_ms_));
+    backlog_->is_here(link_.their_process(), away_since_ms_ == 0 || was_out_of_touch());
   else
     backlog_->is_away();
   const bool away = keeps_ && !here;
@@ -85,7 +84,7 @@ void absence::forgotten() {
   net::reactor& home = parts_.self.home();
   // It may have got sessions on the other side of a split.
   const bool may_have_sessions =
-      counted_ && home.now_ms() > away_since_ms_ + hearing_ms && was_out_of_touch(away_since_ms_);
+      counted_ && home.now_ms() > away_since_ms_ + hearing_ms && was_out_of_touch();
   if (!has_sessions_ && !may_have_sessions && !backlog_->has_stored())
     return give_up("it has gone without sessions");
   parts_.tell_all(peer_left{parts_.peer, true});

@@ -50,7 +50,7 @@ class absence final : private disk_backlog::effects {
   void transmit(proto::Frame& header, std::string body) override;
   void answer(const proto::Answers& a) override { answered_(a); }
 
-  bool was_out_of_touch(uint64_t since_ms) const;  // this node
+  bool was_out_of_touch() const;  // this node, since the backlog began
   void lose_patience() { give_up("it was away for longer than store.away_s"); }
   void give_up(const char* why);
 
