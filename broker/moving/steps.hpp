@@ -24,6 +24,8 @@
 //                                                    goes on, and messages may come twice
 //   arriving   the END of the messages               after 10 s the client goes on with what has
 //                                                    come; the rest follows, as after a split
+//              RELEASE leaves when every node knows  nobody waits for a silent node, or for more
+//              the subscriptions                     than 4 s
 //   checking   a fence from B, if the client has a   after 10 s, or if B is silent, the session
 //              will                                  stays; after a CLAIM it gives way
 //   offering   the RELEASE                           after 10 s, or if B is silent or says GONE,

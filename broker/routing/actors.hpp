@@ -195,6 +195,7 @@ struct subscribe_to {
   receiver_status* status = nullptr;
   uint32_t token = 0;       // 0: the session does not wait for an answer
   uint16_t generation = 0;  // of the session: it gets a new one when it begins anew
+  bool has_moved = false;   // the former node gives the subscription up after the answer
 };
 struct unsubscribe_from {
   core::filter_ptr filter;

@@ -137,11 +137,12 @@ void peer_interests::on(const announced& a) {
 
 // -- answers that wait until the others know ----------------------------------
 
-void peer_interests::when_told(std::function<void()> f) {
+void peer_interests::when_told(std::function<void()> f, bool patiently) {
   const uint64_t serial = serial_ + (own_.changed() ? 1 : 0);
   if (none() || told_to_all() >= serial) return f();
-  waiting_.push_back({serial, home_.now_ms(), std::move(f)});
-  if (!wait_timer_.armed()) home_.timers().set(wait_timer_, home_.now_ms() + wait_max_ms);
+  const uint64_t until_ms = home_.now_ms() + (patiently ? patient_wait_max_ms : wait_max_ms);
+  waiting_[patiently].push_back({serial, until_ms, std::move(f)});
+  if (waiting_[patiently].size() == 1) release_waiting();  // sets the timer
 }
 
 uint64_t peer_interests::told_to_all() const {
@@ -153,14 +154,17 @@ uint64_t peer_interests::told_to_all() const {
 
 void peer_interests::release_waiting() {
   const uint64_t told = told_to_all(), now = home_.now_ms();
-  while (!waiting_.empty()) {
-    if (waiting_.front().serial > told && now < waiting_.front().since_ms + wait_max_ms) break;
-    const auto call = std::move(waiting_.front().call);
-    waiting_.pop_front();
-    call();
-  }
+  for (auto& line : waiting_)
+    while (!line.empty() && (line.front().serial <= told || line.front().until_ms <= now)) {
+      const auto call = std::move(line.front().call);
+      line.pop_front();
+      call();
+    }
+  uint64_t next_ms = ~0ull;
+  for (const auto& line : waiting_)
+    if (!line.empty()) next_ms = std::min(next_ms, line.front().until_ms);
   wait_timer_.cancel();
-  if (!waiting_.empty()) home_.timers().set(wait_timer_, waiting_.front().since_ms + wait_max_ms);
+  if (next_ms != ~0ull) home_.timers().set(wait_timer_, next_ms);
 }
 
 // -- other nodes come and go --------------------------------------------------

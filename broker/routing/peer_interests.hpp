@@ -16,6 +16,7 @@
 
 #include <absl/container/flat_hash_set.h>
 
+#include <array>
 #include <deque>
 #include <functional>
 #include <map>
@@ -119,8 +120,9 @@ class peer_interests {
 
   // -- what our clients want --
   own_interests& own() { return own_; }
-  // Calls f when every other node knows what was added before, or after wait_max_ms.
-  void when_told(std::function<void()> f);
+  // Calls f when every node that is not silent knows what was added before, or after wait_max_ms.
+  // `patiently`: after patient_wait_max_ms, by when a node that does not answer counts as silent.
+  void when_told(std::function<void()> f, bool patiently = false);
   // The end of the actor's turn: tells the others what has changed.
   void tell();
 
@@ -139,7 +141,7 @@ class peer_interests {
   void on(const forwarded& f);
 
  private:
-  static constexpr uint64_t wait_max_ms = 500;
+  static constexpr uint64_t wait_max_ms = 500, patient_wait_max_ms = 4000;
   static constexpr uint64_t compare_every_ms = 10'000;
 
   struct known_peer {
@@ -160,7 +162,7 @@ class peer_interests {
     absl::flat_hash_set<std::string> texts;
   };
   struct waiting {
-    uint64_t serial, since_ms;
+    uint64_t serial, until_ms;
     std::function<void()> call;
   };
 
@@ -192,8 +194,8 @@ class peer_interests {
 
   own_interests own_;
   dunlin::stamps stamps_;
-  uint64_t serial_ = 0;  // of the last announcement
-  std::deque<waiting> waiting_;
+  uint64_t serial_ = 0;                         // of the last announcement
+  std::array<std::deque<waiting>, 2> waiting_;  // the second ones wait patiently
   net::member_timer<&peer_interests::release_waiting> wait_timer_{*this};
   net::member_timer<&peer_interests::compare> compare_timer_{*this};
   next_turn next_page_;

@@ -288,7 +288,7 @@ void shard::subscribe(const subscribe_to& s) {
     release_kept_messages(g, t.status);
   }
   if (!peers_) return confirm(s);
-  peers_->when_told([this, s] { confirm(s); });
+  peers_->when_told([this, s] { confirm(s); }, s.has_moved);
 }
 
 // Answers the session when the other nodes know the subscription, which may have ended by then. Its

@@ -175,7 +175,7 @@ void relocations::make_session(const std::string& client_id, node from,
   e.epoch = offer.front().what->epoch();
   e.will_keeper = registry_entry::no_client;
   for (moving::step& s : offer) registry_.send(e.who, carry(from, std::move(s)));
-  peers_.when_told([who = e.who] { caf::anon_send(who, subscribed{moving::joined_shards}); });
+  peers_.when_told([who = e.who] { caf::anon_send(who, subscribed{moving::joined_shards}); }, true);
 }
 
 void relocations::give_session(const std::string& client_id, node other, moving::step s) {

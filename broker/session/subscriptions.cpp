@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/log.hpp"
+#include "broker/moving/session_side.hpp"
 #include "broker/session/base.hpp"
 #include "broker/session/deliveries.hpp"
 #include "broker/session/disk_copy.hpp"
@@ -29,11 +30,11 @@ uint32_t send_to_shards(session_base& s, const Message& m, std::string_view filt
 // `retained`: with the retained messages of the filter.
 uint32_t join_shards(session_base& s, const core::filter_parts& parts,
                      const core::subscription& wanted, bool retained, uint32_t token) {
-  return send_to_shards(
-      s,
-      subscribe_to{parts.filter, parts.group, wanted.options, wanted.id, retained,
-                   caf::actor_cast<session_actor>(&s), &s.status(), token, s.past().generation()},
-      parts.filter.view());
+  return send_to_shards(s,
+                        subscribe_to{parts.filter, parts.group, wanted.options, wanted.id, retained,
+                                     caf::actor_cast<session_actor>(&s), &s.status(), token,
+                                     s.past().generation(), token == moving::joined_shards},
+                        parts.filter.view());
 }
 
 // One line a second on each reactor: a packet may have thousands of filters over the limit.

@@ -282,5 +282,25 @@ TEST_F(AwaySim, ANodeThatStartedDuringACutGetsItsBacklogSoonAfterIt) {
   }
 }
 
+// The cut is too short for anybody to count as silent, and begins at each moment of the move.
+TEST_F(AwaySim, AMoveWaitsForANodeThatHearsLateOfItsSubscriptions) {
+  for (uint64_t after_ms = 0; after_ms <= 200; after_ms += 20) {
+    nodes& n = begin();
+    wait(6000);
+    n.begin_connect(2, *s, stored);
+    n.advance(after_ms);
+    n.cut(1, 2);
+    for (int i = 0; i < 12; ++i) {
+      p->publish("t", "t", 1);
+      p->publish("x/p2p/s", "p", 1);
+      wait(100);
+    }
+    n.heal(1, 2);
+    wait(8000);
+    const std::string got = s->payloads();
+    for (const char c : {'t', 'p'}) EXPECT_EQ(std::ranges::count(got, c), 12) << c << after_ms;
+  }
+}
+
 }  // namespace
 }  // namespace dunlin::sim
