@@ -186,6 +186,11 @@ class simulation {
       if (r.type == mqtt::packet_type::suback && all_run())
         for (size_t i = s.before_connect; i < published_.size(); ++i)
           if (!published_[i].starts_with("x/p2p/")) s.got.insert(published_[i]);
+      // So it may miss what a node has not even read by now, because it holds the publisher back.
+      if (r.type == mqtt::packet_type::connack && !s.ready && all_run())
+        for (const publisher& p : publishers_)
+          for (const auto& [id, m] : p.flying)
+            if (!m.payload.starts_with("x/p2p/")) s.got.insert(m.payload);
       const std::string own = "own/" + s.c->id();
       if (r.type == mqtt::packet_type::connack && !s.ready && s.c->open())
         s.c->subscribe({{own, {.qos = 1}}, {"all/#", {.qos = 1}}});
