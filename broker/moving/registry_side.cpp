@@ -189,6 +189,7 @@ void registry_side::go_on(const std::string& client_id, move& m) {
     case state::fencing:
       m.at = state::arriving;
       m.fence = 0;
+      m.heard_ms = now_ms_;
       return effects_.make_session(client_id, m.other, std::exchange(m.offer, {}));
     case state::checking:
       return effects_.epoch(client_id) ? give_up(client_id, m) : ended(client_id, now_ms_);

@@ -12,7 +12,8 @@ namespace dunlin {
 
 namespace {
 
-constexpr uint64_t release_max_ms = 1000;  // from the subscriptions of a session to its RELEASE
+// From the subscriptions of a session to its RELEASE (peer_interests::when_told).
+constexpr uint64_t release_max_ms = 5000;
 
 // Such a step must not overtake the client's will, which may wait in the backlog.
 bool follows_messages(const proto::Transfer& t) {
@@ -88,7 +89,7 @@ void session_exchange::end_fences(const std::vector<want_fence>& who) {
 // -- the other node comes and goes --------------------------------------------
 
 void session_exchange::met(bool again) {
-  tell_leaving();
+  if (is_leaving()) tell_leaving();
   // A node that has said goodbye answers for a moment longer, but has no clients any more.
   if (again && is_leaving()) return;
   for (auto& [client_id, epoch] : wills_.owner_met(again))
@@ -108,13 +109,18 @@ void session_exchange::forgotten() {
 }
 
 void session_exchange::stand(const peer_standing& s) {
+  const bool was_leaving = is_leaving();
   leaving_ = s.process.leaving() || s.gone ? s.process.incarnation() : 0;
+  if (is_leaving()) return tell_leaving();
+  // A refused call has made it count as ended, and it has greeted this node since.
+  if (!was_leaving || !link_.is_known() || s.process.incarnation() != link_.their_process()) return;
   tell_leaving();
+  met(true);
 }
 
 void session_exchange::tell_leaving() {
-  if (!is_leaving()) return;
-  for (const auto& r : parts_.node.registries) parts_.self.send(r, peer_leaving{parts_.peer});
+  for (const auto& r : parts_.node.registries)
+    parts_.self.send(r, peer_leaving{parts_.peer, is_leaving()});
 }
 
 // -- wills that outlive a node ------------------------------------------------

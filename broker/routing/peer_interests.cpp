@@ -202,7 +202,7 @@ void peer_interests::on(const peer_silent& s) {
 }
 
 void peer_interests::on(const peer_leaving& l) {
-  if (known_peer* p = find_peer(l.peer)) p->leaving = true;
+  if (known_peer* p = find_peer(l.peer)) p->leaving = l.leaving;
 }
 
 void peer_interests::on(const peer_left& l) {

@@ -80,9 +80,10 @@ struct peer_silent {
   uint32_t peer = 0;
   bool silent = true;
 };
-// The other node will shut down.
+// The other node will shut down, or was wrongly said to have ended.
 struct peer_leaving {
   uint32_t peer = 0;
+  bool leaving = true;
 };
 // What this node knew of the other one is void. The other one may join again at once.
 struct peer_left {

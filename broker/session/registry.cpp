@@ -97,7 +97,7 @@ registry::behavior_type registry::make_behavior() {
           [this](const peer_leaving& p) {
             peers_->on(p);
             lost_->on(p);
-            find_keepers(p.peer);
+            find_keepers(p.leaving ? p.peer : registry_entry::nobody);
           },
           [this](const peer_left& p) {
             relocations_->lost(p.peer);

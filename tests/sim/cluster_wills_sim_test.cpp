@@ -310,5 +310,22 @@ TEST_F(ClusterWillsSim, NodesThatHaveRestartedKeepWills) {
   }
 }
 
+TEST_F(ClusterWillsSim, ANodeThatWasWronglySaidToHaveEndedKeepsWills) {
+  for (int run = 0; run < 8; ++run) {
+    nodes& n = start({1, 1});
+    come(n.make_client("c"), 0, device());
+    n.net().refuse_calls(nodes::address(1));
+    for (int i = 0; i < 30; ++i) {
+      n.net().break_connections(nodes::address(0), nodes::address(1));
+      n.advance(10);
+    }
+    n.net().refuse_calls("");
+    n.advance(10'000);
+    n.kill(0);
+    n.advance(7000);
+    EXPECT_EQ(state(), "gone") << run;
+  }
+}
+
 }  // namespace
 }  // namespace dunlin::sim

@@ -56,7 +56,7 @@ bool network::answer(call& c) {
   }
   if (now_ms_ < c.due_ms) return false;
   const auto to = processes_.find(c.to);
-  if (to == processes_.end()) {
+  if (to == processes_.end() || c.to == refusing_) {
     c.reactor->post([done = c.done] { done(nullptr, ECONNREFUSED); });
     return true;
   }

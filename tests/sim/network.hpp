@@ -44,6 +44,8 @@ class network {
   void heal(const std::string& from, const std::string& to) { cuts_.erase({from, to}); }
   // Ends the connections between the two. What is on its way is lost.
   void break_connections(const std::string& a, const std::string& b);
+  // Calls to this address are refused although its process lives, as by a firewall.
+  void refuse_calls(std::string to) { refusing_ = std::move(to); }
   // How long bytes are on their way: a random time up to this one.
   void set_delay_max(uint64_t ms) { delay_max_ms_ = ms; }
 
@@ -96,6 +98,7 @@ class network {
   uint64_t now_ms_ = 0, delay_max_ms_ = 30, last_number_ = 0;
   std::map<std::string, process> processes_;  // by address
   std::set<std::pair<std::string, std::string>> cuts_;
+  std::string refusing_;
   std::list<call> calls_;
   std::list<line> lines_;
 };
