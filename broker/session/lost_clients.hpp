@@ -11,7 +11,7 @@
 // come and go, each also tells the others of every CONNECT with a will: see has_connected_since().
 //
 // A node that could not hear this one may have published the will of a client that is connected
-// here. So after a split the sessions look at what is retained (look_for_will).
+// here. So after a split or a standstill the sessions look at what is retained (look_for_will).
 //
 // A part of the registry.
 #pragma once
@@ -49,6 +49,8 @@ class lost_clients {
 
   // The client has connected here, or at another node.
   void came(const client_came& c, bool with_will);
+  // Other nodes may have counted this one as silent.
+  void recheck_soon();
   void went(std::string_view client_id, uint32_t peer);
   // The client's node has died. The node that has had the client since, or `here`.
   std::optional<uint32_t> came_back(const std::string& client_id) const;
@@ -74,7 +76,6 @@ class lost_clients {
   void answer(question& q);
   void is_lost(const question& q);
   void nodes_change();
-  void recheck_soon();
   void recheck_wills();
 
   registry& registry_;

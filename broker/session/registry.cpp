@@ -90,7 +90,7 @@ registry::behavior_type registry::make_behavior() {
           [this](const peer_silent& p) {
             if (p.silent) relocations_->lost(p.peer);
             peers_->on(p);
-            if (!p.silent) relocations_->found();
+            if (!p.silent) relocations_->found(p.peer);
             lost_->on(p);
             if (!p.silent) find_keepers(registry_entry::nobody);
           },
@@ -148,6 +148,7 @@ void registry::open_here(open_session& o) {
   attach_connection a{std::move(o.connection), std::move(o.request), existed, e.epoch};
   if (lost_) lost_->came({client_id, e.epoch}, bool(a.request->last_will));
   if (!peers_) return send(e.who, std::move(a));
+  if (relocations_->has_just_stood_still()) lost_->recheck_soon();
   if (a.request->clean_start) relocations_->begun_anew(client_id, e.epoch);
   // Another node that has the client does not answer. It hears of this CONNECT when it does.
   peers_->find_receivers(client_key(client_id), [&](const peer_target& p) {

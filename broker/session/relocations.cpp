@@ -57,10 +57,11 @@ void relocations::lost(uint32_t peer) {
 }
 void relocations::ended(const std::string& client_id) { side_.ended(client_id, now_ms()); }
 
-// If several nodes were silent, those on this side find them too, and pass messages on.
-void relocations::found() {
+// If several nodes were silent, those on this side find them too, and pass messages on. The
+// gossip may tell of a node that is still away, because it has not greeted this one yet.
+void relocations::found(uint32_t peer) {
   found_ms_ = now_ms();
-  if (is_any_silent()) split_ended_ms_ = found_ms_;
+  if (is_any_silent(peer)) split_ended_ms_ = found_ms_;
 }
 
 void relocations::compare(const learn& l) {
@@ -145,9 +146,9 @@ bool relocations::expects_nodes() const {
   return is_any_silent() && now_ms() < found_ms_ + finding_ms;
 }
 
-bool relocations::is_any_silent() const {
+bool relocations::is_any_silent(uint32_t except) const {
   bool any = false;
-  peers_.for_each_silent([&](const peer_target& p) { any = any || p.stores(); });
+  peers_.for_each_silent([&](const peer_target& p) { any |= p.stores() && p.number() != except; });
   return any;
 }
 

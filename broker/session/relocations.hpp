@@ -34,7 +34,7 @@ class relocations final : private moving::registry_side::effects {
   // A node is silent or gone: nobody waits for it.
   void lost(uint32_t peer);
   // A node has joined, or is heard again.
-  void found();
+  void found(uint32_t peer);
   void begun_anew(const std::string& client_id, uint32_t epoch) {
     side_.begun_anew(client_id, epoch);
   }
@@ -79,7 +79,7 @@ class relocations final : private moving::registry_side::effects {
   void watch();  // calls tick() soon, while a session moves
   void tick();
   void push_all();
-  bool is_any_silent() const;
+  bool is_any_silent(uint32_t except = ~0u) const;
 
   registry& registry_;
   peer_interests& peers_;

@@ -302,5 +302,22 @@ TEST_F(AwaySim, AMoveWaitsForANodeThatHearsLateOfItsSubscriptions) {
   }
 }
 
+TEST_F(AwaySim, TheRestartOfAThirdNodeDoesNotDelayAMove) {
+  nodes& n = begin();
+  n.connect(2, "resident", stored);
+  for (size_t run = 1; run <= 20; ++run) {
+    wait(4000);
+    kill(2);
+    n.start(2);
+    while (!n.all_ready()) n.advance(10);
+    n.advance(1000);
+    s->take();
+    n.begin_connect(run % 2, *s, stored);
+    n.advance(1000);
+    EXPECT_EQ(s->take(), "connack 00 present") << run;
+    wait(3000);
+  }
+}
+
 }  // namespace
 }  // namespace dunlin::sim

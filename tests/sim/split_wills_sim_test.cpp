@@ -225,5 +225,28 @@ TEST_F(ClusterWillsSim, AfterACorrectionOfTheClocksTheLaterWordOfASplitStays) {
   }
 }
 
+// The other nodes still count the first one as silent, and that one has found nobody silent.
+TEST_F(ClusterWillsSim, AClientThatReturnsToANodeAsItsStandstillEndsDoesNotStayOffline) {
+  for (int run = 0; run < 50; ++run) {
+    nodes& n = start();
+    client &former = n.make_client("c"), &c = n.make_client("c");
+    come(former, 0, device());
+    n.pause(0);
+    n.advance(3500);
+    former.lose();
+    come(former, 1, device());
+    n.begin_connect(0, c, device());
+    n.advance(2000 + random_.below(1000));
+    n.go_on(0);
+    for (uint64_t ms = 0; ms < 12'000; ms += 10) {
+      if (ms == 20 && former.open()) former.lose();  // its will races with the new "here"
+      n.advance(10);
+      if (c.take().find("connack 00") != std::string::npos) c.publish("state", "here", 1, true);
+    }
+    if (!c.open()) come(c, 0, device());
+    EXPECT_EQ(state(), "here") << run;
+  }
+}
+
 }  // namespace
 }  // namespace dunlin::sim
