@@ -141,7 +141,9 @@ bool relocations::expects_nodes() const {
   if (!n.joined || now_ms() < split_ended_ms_ + finding_ms) return true;
   bool is_in_doubt = false;
   if (now_ms() < lost_ms_ + doubt_ms)
-    peers_.for_each([&](const peer_target& p) { is_in_doubt |= p.is_silent() && p.stores(); });
+    peers_.for_each([&](const peer_target& p) {
+      is_in_doubt |= p.is_silent() && p.stores() && !peers_.is_leaving(p.number());
+    });
   if (is_in_doubt) return true;
   return is_any_silent() && now_ms() < found_ms_ + finding_ms;
 }
