@@ -47,6 +47,8 @@ void session_exchange::on(transfer& t) {
                                                     late_ms != 0 &&
                                                     now_ms() < late_ms + release_max_ms)
     frame.mutable_transfer()->set_after_split(true);
+  if (t.what->step() == proto::Transfer::RELEASE && parts_.node.nodes_away > 0)
+    frame.mutable_transfer()->set_more(true);
   disk_backlog* const kept = absence_.kept();
   if (t.what->step() == proto::Transfer::CLAIM && t.what->clean_start()) {
     if (kept) kept->add(std::move(frame), {});

@@ -45,6 +45,9 @@ void relocations::on(transfer& t) {
     if (p.is_silent() && heard_early_.insert(p.number()).second) found_ms_ = now_ms();
   });
   if (t.what->after_split()) found_ms_ = now_ms();
+  // A node that is silent only for the other one does not know yet where the session is.
+  if (t.what->step() == proto::Transfer::RELEASE && t.what->more() && !is_any_silent())
+    split_ended_ms_ = now_ms();
   if (from) side_.on(*from, {std::move(t.what), std::move(t.messages)}, now_ms());
   watch();
 }
