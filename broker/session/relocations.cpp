@@ -47,7 +47,7 @@ void relocations::on(transfer& t) {
   if (t.what->after_split()) found_ms_ = now_ms();
   // A node that is silent only for the other one does not know yet where the session is.
   if (t.what->step() == proto::Transfer::RELEASE && t.what->more() && !is_any_silent())
-    split_ended_ms_ = now_ms();
+    expects_until_ms_ = std::max(expects_until_ms_, now_ms() + doubt_ms);
   if (from) side_.on(*from, {std::move(t.what), std::move(t.messages)}, now_ms());
   watch();
 }
@@ -64,7 +64,7 @@ void relocations::ended(const std::string& client_id) { side_.ended(client_id, n
 // gossip may tell of a node that is still away, because it has not greeted this one yet.
 void relocations::found(uint32_t peer) {
   found_ms_ = now_ms();
-  if (is_any_silent(peer)) split_ended_ms_ = found_ms_;
+  if (is_any_silent(peer)) expects_until_ms_ = found_ms_ + finding_ms;
 }
 
 void relocations::compare(const learn& l) {
@@ -141,7 +141,7 @@ bool relocations::shuts_down() const { return registry_.node().draining; }
 bool relocations::expects_nodes() const {
   const node_context& n = registry_.node();
   if (!n.disk || n.draining) return false;
-  if (!n.joined || now_ms() < split_ended_ms_ + finding_ms) return true;
+  if (!n.joined || now_ms() < expects_until_ms_) return true;
   bool is_in_doubt = false;
   if (now_ms() < lost_ms_ + doubt_ms)
     peers_.for_each([&](const peer_target& p) {

@@ -86,7 +86,7 @@ class relocations final : private moving::registry_side::effects {
   moving::registry_side side_;
   standstill standstill_;
   absl::flat_hash_map<std::string, open_session> waiting_;  // by client ID
-  uint64_t lost_ms_ = 0, found_ms_ = 0, split_ended_ms_ = 0;
+  uint64_t lost_ms_ = 0, found_ms_ = 0, expects_until_ms_ = 0;
   absl::flat_hash_set<uint32_t> heard_early_;  // peers, since they fell silent
   bool pushes_patiently_ = false;
   net::member_timer<&relocations::tick> timer_{*this};
