@@ -216,7 +216,8 @@ def percentile(values, p):
     return values[min(len(values) - 1, int(len(values) * p))]
 
 
-def run(port, trickle, deaf, seconds, pid=None, pairs=20, rate=200, busy_rate=1.0, quiet_machine=False):
+def run(port, trickle, deaf, seconds, pid=None, pairs=20, rate=200, busy_rate=1.0,
+        quiet_machine=False):
     """-> dict of what was seen"""
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (min(hard, 20_000), hard))
@@ -268,7 +269,8 @@ def main():
     a.add_argument("--limit", type=float, default=2.0)
     a.add_argument("--floor-ms", type=float, default=2.0)
     o = a.parse_args()
-    seen = run(o.port, o.trickle, o.deaf, o.seconds, o.pid, busy_rate=o.busy_rate, quiet_machine=True)
+    seen = run(o.port, o.trickle, o.deaf, o.seconds, o.pid, busy_rate=o.busy_rate,
+               quiet_machine=True)
     print(f"latency before: p50 {seen['p50_before_ms']:.2f} ms, p99 {seen['p99_before_ms']:.2f} ms; "
           f"with {o.trickle} that trickle and {o.deaf} that never read: p50 {seen['p50_with_ms']:.2f} ms, "
           f"p99 {seen['p99_with_ms']:.2f} ms ({seen['p99_with_ms'] / seen['p99_before_ms']:.2f} x)")
