@@ -42,6 +42,11 @@ bool retained::is_last(const mqtt::message& m) const {
   return m.payload().empty() && stamp_of(m.topic()) != 0;
 }
 
+mqtt::message_ptr retained::find(std::string_view topic) const {
+  const auto it = by_topic_.find(topic);
+  return it == by_topic_.end() ? mqtt::message_ptr() : *it;
+}
+
 uint64_t retained::stamp_of(std::string_view topic) const {
   if (const auto it = by_topic_.find(topic); it != by_topic_.end()) return (*it)->stamp();
   const auto it = copies_->removed.find(std::string(topic));

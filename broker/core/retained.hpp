@@ -67,6 +67,8 @@ class retained {
   void compare_with_others() { copies_ = std::make_unique<copies>(); }
   // Whether the topic's last retained message had this payload, which may be the empty one.
   bool is_last(const mqtt::message& m) const;
+  // Null: the topic has no message.
+  mqtt::message_ptr find(std::string_view topic) const;
   // The stamp of the topic's message or of its removal; 0: none.
   uint64_t stamp_of(std::string_view topic) const;
   // One for each slot (base/stable_hash.hpp).

@@ -165,6 +165,7 @@ dunlin_library(
     hdrs = [
         "delayed_messages.hpp",
         "ingress.hpp",
+        "outdated_topics.hpp",
         "retained_list.hpp",
         "retained_part.hpp",
         "shard.hpp",

@@ -15,13 +15,19 @@ constexpr size_t page_topics = 1024;  // looked at, whether or not the other nod
 // How long removals are known: in memory alone, and on the disk.
 constexpr uint64_t removals_kept_ms = 3'600'000, removals_stored_ms = removals_kept_ms * 24 * 30;
 constexpr size_t removals_max = 100'000;  // of a node; over: the oldest are forgotten
+// A message that is younger has only crossed another one on its way: nothing is repeated for it.
+constexpr uint64_t late_ms = 500;
 
 }  // namespace
 
-retained_part::retained_part(net::reactor& home, node_context& n, outbox& o)
-    : home_(home), node_(n), disk_(home, n, o), messages_(limits()), next_copies_(home, [this] {
-        send_copies();
-      }) {}
+retained_part::retained_part(net::reactor& home, node_context& n, outbox& o,
+                             outdated_topics::repeat r)
+    : home_(home),
+      node_(n),
+      disk_(home, n, o),
+      messages_(limits()),
+      next_copies_(home, [this] { send_copies(); }),
+      outdated_(home, std::move(r)) {}
 
 core::retained::limits retained_part::limits() const {
   const uint64_t parts = std::max<size_t>(1, node_.reactors.size());
@@ -31,8 +37,16 @@ core::retained::limits retained_part::limits() const {
 
 bool retained_part::keep(const publish_item& item, const core::publisher& from,
                          std::vector<core::refusal>& refusals) {
-  if (peers_ && item.msg->stamp() && messages_.stamp_of(item.msg->topic()) >= item.msg->stamp())
-    return true;  // this one or a later one has come from another node
+  const mqtt::message& m = *item.msg;
+  // This one or a later one has come from another node.
+  const bool is_over = peers_ && m.stamp() && messages_.stamp_of(m.topic()) >= m.stamp();
+  if (from.what != core::publisher::kind::copy) {
+    if (!is_over || messages_.is_last(m))
+      outdated_.remove(m.topic());
+    else if (m.stamp() < peers_->stamps().before(late_ms))
+      outdated_.add(m.topic());
+  }
+  if (is_over) return true;
   // What another node has taken must not be missing here: the first node decides for all.
   const bool here =
       from.what != core::publisher::kind::peer && from.what != core::publisher::kind::copy;
@@ -46,7 +60,7 @@ bool retained_part::keep(const publish_item& item, const core::publisher& from,
     if (item.slot != core::incoming::no_slot)
       refusals.push_back({item.slot, mqtt::reason::quota_exceeded});
   }
-  const bool changed = !item.msg->payload().empty() || peers_ || messages_.messages() != before;
+  const bool changed = !m.payload().empty() || peers_ || messages_.messages() != before;
   if (kept && changed && disk_.is_there()) write_down(item, here);
   count();
   return kept;

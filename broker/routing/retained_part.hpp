@@ -16,6 +16,7 @@
 #include "broker/routing/actors.hpp"
 #include "broker/routing/kept_target.hpp"
 #include "broker/routing/node_context.hpp"
+#include "broker/routing/outdated_topics.hpp"
 #include "broker/routing/peer_interests.hpp"
 #include "runtime/next_turn.hpp"
 
@@ -23,7 +24,7 @@ namespace dunlin {
 
 class retained_part {
  public:
-  retained_part(net::reactor& home, node_context& n, outbox& o);
+  retained_part(net::reactor& home, node_context& n, outbox& o, outdated_topics::repeat r);
 
   // For other messages of the shard that outlive the process.
   kept_target& disk() { return disk_; }
@@ -70,6 +71,7 @@ class retained_part {
   std::deque<copying> copying_;
   uint64_t last_page_ = 1ull << 63;  // other batches have smaller numbers
   next_turn next_copies_;
+  outdated_topics outdated_;
 };
 
 }  // namespace dunlin

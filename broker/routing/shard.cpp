@@ -32,7 +32,7 @@ shard::shard(caf::actor_config& c, node_context& n)
       node_(n),
       outbox_(home(), n),
       groups_((home().index() + 1) * 0x9e3779b97f4a7c15ull + home().now_ms()),
-      retained_(home(), n, outbox_),
+      retained_(home(), n, outbox_, [this](const std::string& topic) { repeat_retained(topic); }),
       delayed_(home(), n, retained_.disk(), [this] { publish_delayed(); }),
       next_page_(home(), [this] { feed(); }) {
   if (!n.clustered) return;
@@ -76,10 +76,14 @@ shard::behavior_type shard::make_behavior() {
             answer.lacks_copies = !retained_.send_differences(l);
             answer_peer(current_sender(), answer);
           },
-          [this](const peer_joined& p) { on_peers(p); },
+          [this](const peer_joined& p) {
+            last_.valid = false;
+            peers_->on(p);
+          },
           [this](const peer_silent& p) { peers_->on(p); },
           [this](const peer_left& p) {
-            on_peers(p);
+            last_.valid = false;
+            peers_->on(p);
             retained_.peer_has_left(p.peer);
           },
           [this](const hand_over_delayed& h) { on(h); },

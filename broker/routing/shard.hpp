@@ -122,15 +122,11 @@ class shard : public pinned<shard_actor::base> {
   void announce(const core::filter_ptr& filter, bool wanted);
   void announce_member(group& g, group::member& m);
   void learn_text(const std::string& text, peer_target& p, bool wanted);
-  template <class Message>
-  void on_peers(const Message& m) {
-    last_.valid = false;
-    peers_->on(m);
-  }
 
   // -- retained messages (shard_retained.cpp) --
   void tell_feeds(const publish_item& item, const core::publisher& from);
   void feed();
+  void repeat_retained(const std::string& topic);  // outdated_topics.hpp
 
   node_context& node_;
   settings_ptr settings_;  // that the last batch was published with

@@ -271,6 +271,7 @@ dunlin_test(
     size = "medium",
     srcs = [
         "cluster_wills_sim_test.cpp",
+        "late_retained_sim_test.cpp",
         "split_wills_sim_test.cpp",
     ],
     deps = [":wills_fixture"],

@@ -40,6 +40,7 @@ void fleet::connect(device& d) {
   d.wants = wish::here;
   d.online = false;
   d.greetings = 0;
+  d.unheard = false;
   d.since_ms = nodes_.now_ms();
   ++d.connection;
   connect_options o = d.options;
@@ -67,7 +68,7 @@ void fleet::step() {
 }
 
 void fleet::nodes_have_forgotten() {
-  for (device& d : devices_) ++d.losses;
+  for (device& d : devices_) ++d.losses, d.unheard = true;
 }
 
 void fleet::wills_are_lost() {
@@ -100,8 +101,10 @@ void fleet::note(const service& s, const std::string& id) {
 
 void fleet::read(service& s) {
   for (const received& r : s.c->take_packets()) {
-    if (r.type != mqtt::packet_type::publish || r.retain || r.dup || !s.c->open()) continue;
+    if (r.type != mqtt::packet_type::publish || !s.c->open()) continue;
     const std::string id = r.topic.substr(state.size());
+    s.last[id] = r.payload;
+    if (r.retain || r.dup) continue;
     if (r.payload == "online")
       s.c->publish("any/p2p/" + id, "welcome", 1);
     else
@@ -151,11 +154,16 @@ std::string fleet::fault() {
 std::string fleet::wrongly_shown() {
   for (const device& d : devices_) {
     if (d.wants == wish::away) continue;
+    const std::string truth = d.wants == wish::here ? "online" : "offline";
     for (size_t at = 0; at < nodes_.size(); ++at) {
       const std::string shown = state_at(at, d);
-      if (shown != (d.wants == wish::here ? "online" : "offline"))
+      if (shown != truth)
         return d.c->id() + " is shown as '" + shown + "' at node " + std::to_string(at) + d.story;
     }
+    for (const service& s : services_)
+      if (const auto last = s.last.find(d.c->id());
+          !d.unheard && last != s.last.end() && last->second != truth)
+        return s.c->id() + " has heard last that " + d.c->id() + " is " + last->second + d.story;
   }
   return {};
 }

@@ -33,8 +33,8 @@ class fleet {
   void wills_are_lost();
   // Lets devices that are cut off come back. Then each connects once more.
   void settle();
-  // Empty when every node shows each device as it is, no loss was told twice, and each device has
-  // heard all services.
+  // Empty when every node and service shows each device as it is, no loss was told twice, and each
+  // device has heard all services.
   std::string fault();
 
  private:
@@ -51,11 +51,13 @@ class fleet {
     uint32_t losses = 0;      // how often it may have been told as lost
     std::string story = {};   // for the one who looks for a fault
     size_t greetings = 0;     // on the present connection
+    bool unheard = false;     // services may have missed what was published of it since
   };
   struct service {
     client* c;
     size_t at;
-    std::map<std::string, uint32_t> told = {};  // how often each device was lost
+    std::map<std::string, uint32_t> told = {};     // how often each device was lost
+    std::map<std::string, std::string> last = {};  // what it has heard of each device
   };
 
   void add_service(size_t at);

@@ -1,0 +1,102 @@
+// A node gets the retained messages of one topic from two others, and the earlier one comes last.
+#include <string>
+#include <string_view>
+
+#include "tests/sim/wills_fixture.hpp"
+
+namespace dunlin::sim {
+namespace {
+
+class LateRetainedSim : public ClusterWillsSim {
+ protected:
+  // It is at node 2, which does not hear node 0.
+  client& cut_off_watcher() {
+    nodes& n = start();
+    client& watcher = n.connect(2, "watcher");
+    n.subscribe(watcher, "state");
+    n.cut(0, 2);
+    n.advance(5000);
+    return watcher;
+  }
+  void retain(size_t at, std::string_view payload) {
+    nodes_->connect(at, "p" + std::to_string(at)).publish("state", payload, 1, true);
+    nodes_->advance(100);
+  }
+  void heal() {
+    nodes_->advance(1000);
+    nodes_->heal(0, 2);
+    nodes_->advance(25'000);
+  }
+};
+
+TEST_F(LateRetainedSim, ASubscriberAtANodeThatStoodStillHearsLastThatAMovedDeviceIsHere) {
+  for (const size_t from : {0u, 1u}) {
+    for (const bool persistent : {false, true}) {
+      nodes& n = start();
+      client& watcher = n.connect(2, "watcher");
+      n.subscribe(watcher, "state");
+      client& c = n.make_client("c");
+      come(c, from, device(true, persistent));
+      EXPECT_EQ(watcher.payloads(), "here");
+      n.pause(2);
+      n.advance(4000);
+      come(c, 1 - from, device(true, persistent));
+      n.advance(2000);
+      n.go_on(2);
+      n.advance(3000);
+      const std::string heard = watcher.payloads();
+      EXPECT_TRUE(heard == "gone here" || heard == "here gone here") << heard;
+    }
+  }
+}
+
+TEST_F(LateRetainedSim, TheRetainedMessageFollowsAllThatCameLateOnce) {
+  client& watcher = cut_off_watcher();
+  retain(0, "1"), retain(0, "2"), retain(1, "3");
+  heal();
+  const auto all = watcher.take_packets();
+  ASSERT_EQ(all.size(), 4u);
+  EXPECT_EQ(all[0].payload + all[1].payload + all[2].payload + all[3].payload, "3123");
+  EXPECT_FALSE(all[3].retain);  // [MQTT-3.3.1-12]
+}
+
+TEST_F(LateRetainedSim, ARemovalIsRepeatedToo) {
+  client& watcher = cut_off_watcher();
+  retain(0, "1"), retain(1, "");
+  heal();
+  const auto all = watcher.take_packets();
+  ASSERT_EQ(all.size(), 3u);
+  EXPECT_EQ(all[2].payload, "");
+  EXPECT_EQ(state(), "");
+}
+
+TEST_F(LateRetainedSim, NothingIsRepeatedIfTheLastOneSaysTheSame) {
+  client& watcher = cut_off_watcher();
+  retain(0, "1"), retain(0, "2"), retain(1, "2");
+  heal();
+  EXPECT_EQ(watcher.payloads(), "2 1 2");
+}
+
+// Node 2 has the last one from node 1 before they come.
+TEST_F(LateRetainedSim, NothingIsRepeatedIfAllComeInOrder) {
+  client& watcher = cut_off_watcher();
+  retain(0, "1"), retain(0, "2");
+  nodes_->advance(15'000);
+  heal();
+  EXPECT_EQ(watcher.payloads(), "1 2");
+}
+
+TEST_F(LateRetainedSim, NothingIsRepeatedForTwoPublishersAtTheSameMoment) {
+  nodes& n = start();
+  client& watcher = n.connect(0, "watcher");
+  n.subscribe(watcher, "state");
+  client &p = n.connect(0, "p"), &q = n.connect(1, "q");
+  for (int round = 0; round < 10; ++round) {
+    p.publish("state", "p", 1, true), q.publish("state", "q", 1, true);
+    n.advance(2000);
+    EXPECT_EQ(watcher.take_packets().size(), 2u);
+  }
+}
+
+}  // namespace
+}  // namespace dunlin::sim
