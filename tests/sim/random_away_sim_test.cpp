@@ -5,6 +5,7 @@
 //   DUNLIN_SEED=7 random_away_sim_test     one run again
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <cstdlib>
 #include <iostream>
 #include <map>
@@ -174,6 +175,16 @@ class simulation {
     p.flying.clear();
     if (serves(node)) nodes_.begin_connect(node, *p.c);
   }
+  // What a node has not read by now, because it holds the publisher back, is published later.
+  void excuse_unread(subscriber& s) {
+    for (const publisher& p : publishers_) {
+      size_t unread = p.c->open() ? p.c->connection().unread() : 0;
+      for (auto m = p.flying.rbegin(); m != p.flying.rend() && unread > 0; ++m) {
+        if (!m->second.payload.starts_with("x/p2p/")) s.got.insert(m->second.payload);
+        unread -= std::min(unread, m->second.payload.size());
+      }
+    }
+  }
   void read(subscriber& s) {
     for (const received& r : s.c->take_packets()) {
       if (r.type == mqtt::packet_type::publish) {
@@ -186,11 +197,7 @@ class simulation {
       if (r.type == mqtt::packet_type::suback && all_run())
         for (size_t i = s.before_connect; i < published_.size(); ++i)
           if (!published_[i].starts_with("x/p2p/")) s.got.insert(published_[i]);
-      // So it may miss what a node has not even read by now, because it holds the publisher back.
-      if (r.type == mqtt::packet_type::connack && !s.ready && all_run())
-        for (const publisher& p : publishers_)
-          for (const auto& [id, m] : p.flying)
-            if (!m.payload.starts_with("x/p2p/")) s.got.insert(m.payload);
+      if (r.type == mqtt::packet_type::connack && !s.ready && all_run()) excuse_unread(s);
       const std::string own = "own/" + s.c->id();
       if (r.type == mqtt::packet_type::connack && !s.ready && s.c->open())
         s.c->subscribe({{own, {.qos = 1}}, {"all/#", {.qos = 1}}});
