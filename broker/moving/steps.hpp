@@ -30,13 +30,21 @@
 //              will                                  stays; after a CLAIM it gives way
 //   offering   the RELEASE                           after 10 s, or if B is silent or says GONE,
 //                                                    the session stays
-//   leaving    a fence from every node               nobody waits for a silent node, but for 1 s
-//                                                    as a split begins and 3 s as it ends
+//   leaving    a fence from every node               nobody waits for a silent node, but as a
+//                                                    split begins or ends (below)
 //
 // A fence is an answer that comes after all messages that its node had sent before. B asks for it
 // before its session subscribes, or the client could get a message again that it has from A. A asks
 // for it because other nodes may have sent something before they knew of B. B drops the messages
 // that come from both. So none is lost, and none with QoS 1 or 2 comes twice.
+//
+// The nodes notice the beginning and the end of a split one by one. Meanwhile one of them may send
+// to A what is for B. So if the nodes store sessions, "leaving" asks for its fences only
+//
+//   1 s after   A has found a node silent, if that is still so and the node has not said goodbye
+//               B has said that it misses a node, if A misses none
+//   3 s after   A or B has heard a node again, while A misses one
+//               A has heard the first of several nodes again
 //
 // A TAKE publishes the will of the former connection. If A has stood still, B may have given up and
 // let the client in long ago, and the will would say that a connected client is gone. Then B's

@@ -6,14 +6,15 @@
 
 #include "base/wall_clock.hpp"
 #include "broker/core/forwarded.hpp"
+#include "broker/routing/peer_interests.hpp"
 #include "broker/routing/router.hpp"
 
 namespace dunlin {
 
 namespace {
 
-// From the subscriptions of a session to its RELEASE (peer_interests::when_told).
-constexpr uint64_t release_max_ms = 5000;
+// From the subscriptions of a session to its RELEASE: the other nodes, then the disk.
+constexpr uint64_t release_max_ms = peer_interests::patient_wait_max_ms + 1000;
 
 // Such a step must not overtake the client's will, which may wait in the backlog.
 bool follows_messages(const proto::Transfer& t) {
@@ -48,7 +49,7 @@ void session_exchange::on(transfer& t) {
                                                     now_ms() < late_ms + release_max_ms)
     frame.mutable_transfer()->set_after_split(true);
   if (t.what->step() == proto::Transfer::RELEASE && parts_.node.nodes_away > 0)
-    frame.mutable_transfer()->set_more(true);
+    frame.mutable_transfer()->set_misses_node(true);
   disk_backlog* const kept = absence_.kept();
   if (t.what->step() == proto::Transfer::CLAIM && t.what->clean_start()) {
     if (kept) kept->add(std::move(frame), {});
@@ -93,7 +94,11 @@ void session_exchange::end_fences(const std::vector<want_fence>& who) {
 void session_exchange::met(bool again) {
   if (is_leaving()) tell_leaving();
   // A node that has said goodbye answers for a moment longer, but has no clients any more.
-  if (again && is_leaving()) return;
+  if (!again || !is_leaving()) return_wills(again);
+}
+
+// The other node takes care of its clients from now on.
+void session_exchange::return_wills(bool again) {
   for (auto& [client_id, epoch] : wills_.owner_met(again))
     on(keep_will{std::move(client_id), nullptr, true, epoch});
   orphans_changed();
@@ -117,7 +122,7 @@ void session_exchange::stand(const peer_standing& s) {
   // A refused call has made it count as ended, and it has greeted this node since.
   if (!was_leaving || !link_.is_known() || s.process.incarnation() != link_.their_process()) return;
   tell_leaving();
-  met(true);
+  return_wills(true);
 }
 
 void session_exchange::tell_leaving() {

@@ -48,6 +48,7 @@ class session_exchange {
   // A new process may greet this node before the gossip tells of it.
   bool is_leaving() const { return leaving_ != 0 && leaving_ >= link_.their_process(); }
   void tell_leaving();
+  void return_wills(bool again);
   void ask_fence();
   void end_fences(const std::vector<want_fence>& who);
   void publish_orphans();

@@ -123,6 +123,7 @@ class peer_interests {
   // Calls f when every node that is not silent knows what was added before, or after wait_max_ms.
   // `patiently`: after patient_wait_max_ms, by when a node that does not answer counts as silent.
   void when_told(std::function<void()> f, bool patiently = false);
+  static constexpr uint64_t wait_max_ms = 500, patient_wait_max_ms = 4000;
   // The end of the actor's turn: tells the others what has changed.
   void tell();
 
@@ -141,7 +142,6 @@ class peer_interests {
   void on(const forwarded& f);
 
  private:
-  static constexpr uint64_t wait_max_ms = 500, patient_wait_max_ms = 4000;
   static constexpr uint64_t compare_every_ms = 10'000;
 
   struct known_peer {

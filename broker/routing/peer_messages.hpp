@@ -80,7 +80,7 @@ struct peer_silent {
   uint32_t peer = 0;
   bool silent = true;
 };
-// The other node will shut down, or was wrongly said to have ended.
+// The other node will shut down. Without `leaving`: it was wrongly said to have ended.
 struct peer_leaving {
   uint32_t peer = 0;
   bool leaving = true;

@@ -14,6 +14,10 @@ namespace dunlin {
 using moving::node;
 using moving::registry_side;
 
+// The fences and the wait for the other nodes end before the former node takes its offer back.
+static_assert(registry_side::later_patience_ms / 2 + peer_interests::patient_wait_max_ms <
+              registry_side::later_patience_ms);
+
 relocations::relocations(registry& r, peer_interests& p)
     : registry_(r), peers_(p), side_(*this, r.node().name), standstill_(r.home(), standstill_ms) {}
 
@@ -45,8 +49,7 @@ void relocations::on(transfer& t) {
     if (p.is_silent() && heard_early_.insert(p.number()).second) found_ms_ = now_ms();
   });
   if (t.what->after_split()) found_ms_ = now_ms();
-  // A node that is silent only for the other one does not know yet where the session is.
-  if (t.what->step() == proto::Transfer::RELEASE && t.what->more() && !is_any_silent())
+  if (t.what->misses_node() && !is_any_silent())
     expects_until_ms_ = std::max(expects_until_ms_, now_ms() + doubt_ms);
   if (from) side_.on(*from, {std::move(t.what), std::move(t.messages)}, now_ms());
   watch();
@@ -138,6 +141,7 @@ std::vector<node> relocations::reachable() const {
 
 bool relocations::shuts_down() const { return registry_.node().draining; }
 
+// steps.hpp has the table.
 bool relocations::expects_nodes() const {
   const node_context& n = registry_.node();
   if (!n.disk || n.draining) return false;
