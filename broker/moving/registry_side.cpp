@@ -248,10 +248,12 @@ void registry_side::tick(uint64_t now_ms) {
 
 void registry_side::take(node from, step s, move* m) {
   const std::string client_id = s.what->client_id();
-  if (m && m->at == state::offering && m->other == from && s.what->clean_start()) {
-    m->cause = std::move(s);  // the session says so if it ends with its connection
+  const bool offers = m && m->at == state::offering && m->other == from;
+  if (offers && (s.is_returned || s.what->clean_start())) {
+    m->cause = std::move(s);
     return give_up(client_id, *m);
   }
+  if (s.is_returned) return;
   if (m) {
     m->later.emplace_back(from, std::move(s));
     return tell(from, client_id, Transfer::WAIT);

@@ -195,7 +195,6 @@ void session_side::go_on_alone() {
 }
 
 uint32_t session_side::drop_known(std::vector<core::delivery>& all) {
-  if (!remembers_ && known_.empty()) return 0;
   // A message of a shared subscription takes one way only. If it comes again, it was given back.
   const auto twice = std::erase_if(all, [this](const core::delivery& d) {
     return !d.share && !d.exempt && known_.contains(*d.msg);

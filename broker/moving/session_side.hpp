@@ -1,11 +1,11 @@
 // How a session leaves this node, or comes to it: the half of a move that belongs to the session.
-// steps.hpp has the table of its states.
+// steps.hpp shows when it is in which state.
 //
 // Pure. The session tells it what happens, and carries out its effects:
 //
 //   session_side m(effects, "lamp-1");
-//   m.offer(s.take_state());  m.on(release);  m.answered(left_shards);  m.go_on(0, now_ms);
-//   m.on(offer);  m.answered(joined_shards);  m.on(state, now_ms);  m.on(end, now_ms);
+//   m.offer(s.take_state());  m.on(release, now_ms);  m.answered(left_shards);  m.go_on(0, now_ms);
+//   m.on(offer, now_ms);  m.answered(joined_shards);  m.on(state, now_ms);  m.on(end, now_ms);
 #pragma once
 
 #include <optional>
@@ -90,6 +90,7 @@ class session_side {
   void expect_another() { remembers_ = true; }
   // Of a long absence it remembers only the first messages.
   void save_memory() { remembers_ = remembers_ && known_.size() < 1000; }
+  bool looks_for_known() const { return remembers_ || !known_.empty(); }
   // Removes messages that have come before.
   uint32_t drop_known(std::vector<core::delivery>& all);
 

@@ -39,9 +39,10 @@
 // that come from both. So none is lost, and none with QoS 1 or 2 comes twice.
 //
 // The nodes notice the beginning and the end of a split one by one. Meanwhile one of them may send
-// to A what is for B. So if the nodes store sessions, "leaving" asks for its fences only
+// to A what is for B. So if the nodes store sessions, and A does not shut down, "leaving" asks for
+// its fences only when A has joined the cluster, and
 //
-//   1 s after   A has found a node silent, if that is still so and the node has not said goodbye
+//   1 s after   A has lost a node, while one is silent that has not said goodbye
 //               B has said that it misses a node, if A misses none
 //   3 s after   A or B has heard a node again, while A misses one
 //               A has heard the first of several nodes again
@@ -51,8 +52,9 @@
 // CLAIM comes before the fence that A is checking for. If B has stood still, the will waits in A's
 // backlog for B, and so do the steps that let the client in.
 //
-// A session without expiry has ended with its connection, so its client goes on as after a clean
-// start. If the client gives up its CONNECT, B takes the TAKE back with GONE.
+// A session returns the TAKE to its registry when it has read a long queue from the disk. One
+// without expiry ends with its connection, so it returns it as one with a clean start. If no answer
+// comes and the client has given up its CONNECT, B takes the TAKE back with GONE.
 //
 // The same steps follow when A shuts down (PUSH: B asks for the session, though its client is not
 // there), and when the client has two sessions after a network split. Then both nodes CLAIM the
@@ -79,6 +81,8 @@ using node = uint32_t;  // the number of another node, as in peer_options
 struct step {
   std::shared_ptr<const proto::Transfer> what;
   std::string messages = {};  // with STATE (broker/core/session_copy.hpp)
+  // A TAKE that the session here could not carry out as it was. The move may be over by now.
+  bool is_returned = false;
 };
 
 inline step make_step(std::string_view client_id, proto::Transfer::Step s, proto::Transfer t = {},

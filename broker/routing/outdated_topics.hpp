@@ -2,7 +2,7 @@
 // had replaced it. They would show a connected device as offline for good, so they get the topic's
 // retained message once more. That waits until no more late ones come for the topic.
 //
-//   outdated_topics o(home, [](const std::string& topic) { ... repeat ... });
+//   outdated_topics o(home, [](const std::vector<std::string>& topics) { ... repeat ... });
 //   o.add("state/lamp-1");  o.remove("state/lamp-2");
 #pragma once
 
@@ -13,6 +13,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "runtime/reactor.hpp"
 
@@ -20,7 +21,7 @@ namespace dunlin {
 
 class outdated_topics {
  public:
-  using repeat = std::function<void(const std::string& topic)>;
+  using repeat = std::function<void(const std::vector<std::string>& topics)>;
   outdated_topics(net::reactor& home, repeat r) : home_(home), repeat_(std::move(r)) {}
 
   void add(std::string_view topic) {
@@ -34,16 +35,20 @@ class outdated_topics {
 
  private:
   static constexpr uint64_t quiet_ms = 500;
+  static constexpr size_t topics_at_once = 1000;
 
   void look() {
     const uint64_t now_ms = home_.now_ms();
-    for (auto t = due_ms_.begin(); t != due_ms_.end();) {
+    std::vector<std::string> due;
+    for (auto t = due_ms_.begin(); t != due_ms_.end() && due.size() < topics_at_once;) {
       if (t->second > now_ms)
         ++t;
       else
-        repeat_(due_ms_.extract(t++).key());
+        due.push_back(std::move(due_ms_.extract(t++).key()));
     }
-    if (!due_ms_.empty()) home_.timers().set(timer_, now_ms + quiet_ms / 2);
+    if (!due_ms_.empty())
+      home_.timers().set(timer_, now_ms + (due.size() < topics_at_once ? quiet_ms / 2 : 1));
+    if (!due.empty()) repeat_(due);
   }
 
   net::reactor& home_;

@@ -190,6 +190,7 @@ struct transfer {
   std::string messages = {};
   // To a peer, with STATE and END: it calls this when a crash cannot lose the step any more.
   std::function<void()> safe = {};
+  bool is_returned = false;  // as in moving::step
 };
 struct hand_over_wills {
   peer_actor to;

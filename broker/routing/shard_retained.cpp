@@ -52,18 +52,21 @@ void shard::feed() {
   if (feeds_.runnable()) next_page_.ask();
 }
 
-void shard::repeat_retained(const std::string& topic) {
-  const mqtt::message_ptr kept = retained_.messages().find(topic);
-  const mqtt::message_ptr again =
-      kept ? kept->under(topic)
-           : mqtt::message::make({.topic = topic, .payload = {}, .qos = 1, .retain = true});
-  again->set_stamp(0);  // or a session that has just moved would know it, and drop it
-  index_.match(topic, [&](const entry& e) {
-    // With No Local it may be the subscriber's own message.
-    if (e.to->what != destination::kind::session || e.options.no_local) return;
-    outbox_.add(static_cast<session_target&>(*e.to), again, std::min(e.options.qos, again->qos()),
-                e.options.retain_as_published, e.id, 1);
-  });
+void shard::repeat_retained(const std::vector<std::string>& topics) {
+  for (const std::string& topic : topics) {
+    if (retained_.messages().stamp_of(topic) == 0) continue;  // it has expired
+    const mqtt::message_ptr kept = retained_.messages().find(topic);
+    const mqtt::message_ptr again =
+        kept ? kept->under(topic)
+             : mqtt::message::make({.topic = topic, .payload = {}, .qos = 1, .retain = true});
+    again->set_stamp(0);  // or a session that has just moved would know it, and drop it
+    index_.match(topic, [&](const entry& e) {
+      // With No Local it may be the subscriber's own message.
+      if (e.to->what != destination::kind::session || e.options.no_local) return;
+      outbox_.add(static_cast<session_target&>(*e.to), again, std::min(e.options.qos, again->qos()),
+                  e.options.retain_as_published, e.id, 1);
+    });
+  }
   outbox_.end_batch(nullptr, 0, {});
   outbox_.flush();
 }

@@ -256,9 +256,10 @@ void disk_queue::came(std::vector<mqtt::message_ptr> found) {
 
 bool disk_queue::when_all_is_in_memory(std::function<void()> f) {
   if (!rest_) return false;
-  rest_->when_empty.push_back(std::move(f));
+  rest_->when_empty.push_back([] {});  // makes refill() take everything
   refill();
-  return true;
+  if (rest_) rest_->when_empty.back() = std::move(f);
+  return rest_ != nullptr;
 }
 
 void disk_queue::clear(core::tally& t, bool stays_on_disk) {

@@ -44,7 +44,7 @@ class disk_queue {
   void refill();
   // Of all that waits now, the client gets only the topics for which f returns true.
   void keep_only(std::function<bool(std::string_view topic)> f);
-  // Calls f when everything is in memory; false: it is already.
+  // Calls f when everything is in memory; false: it is by now, and f is not called.
   bool when_all_is_in_memory(std::function<void()> f);
   // The session ends. `stays_on_disk`: only this process ends.
   void clear(core::tally& t, bool stays_on_disk = false);

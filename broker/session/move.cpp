@@ -22,6 +22,12 @@ namespace {
 constexpr uint64_t answers_max_ms = 500;
 constexpr uint64_t late_max_ms = 60'000;  // a message may come again for so long
 
+// Only the registry knows whether the other node still waits.
+void return_take(session& s, transfer t) {
+  t.is_returned = true;
+  caf::anon_send(s.node().registry_for(s.client_id()), std::move(t));
+}
+
 }  // namespace
 
 session_move::session_move(session& s) : session_(s), side_(*this, s.client_id()) {}
@@ -30,9 +36,13 @@ void session_move::take_step(session& s, const transfer& t) {
   const Transfer::Step step = t.what->step();
   // At once: a later step that takes the session away must not overtake these messages.
   if (step == Transfer::STATE && (t.what->merge() || !s.moves())) return merge(s, t);
-  // The step comes again when the whole queue is in memory. A clean start needs none of it.
-  const auto again = [who = caf::actor_cast<session_actor>(&s), t] { caf::anon_send(who, t); };
-  if (!t.what->clean_start() && disk_queue(s, s.deliveries()).when_all_is_in_memory(again)) {
+  // The step comes again when the whole queue is in memory.
+  const auto again = [&s, t] {
+    if (t.what->step() == Transfer::TAKE) return return_take(s, t);
+    caf::anon_send(caf::actor_cast<session_actor>(&s), t);
+  };
+  const bool needs_queue = !t.what->clean_start() && step != Transfer::GONE;
+  if (needs_queue && disk_queue(s, s.deliveries()).when_all_is_in_memory(again)) {
     if (step == Transfer::TAKE)
       s.send(t.other, transfer{{}, moving::make_step(s.client_id(), Transfer::WAIT).what});
     return;
@@ -92,8 +102,7 @@ void session_move::give_up_client(session& s, const transfer& t) {
   if (ends && taken) {
     Transfer anew;
     anew.set_clean_start(true);
-    return s.send(s.node().registry_for(s.client_id()),
-                  transfer{t.other, moving::make_step(s.client_id(), Transfer::TAKE, anew).what});
+    return return_take(s, {t.other, moving::make_step(s.client_id(), Transfer::TAKE, anew).what});
   }
   s.disconnect(departure::taken_over, reason::session_taken_over,
                "the client has connected to another node");
@@ -184,7 +193,8 @@ bool session_move::hold(deliver& d) {
     held_.push_back(std::move(d));
     return true;
   }
-  if (d.page) return false;  // retained messages, which a new subscription gets again
+  // A page has retained messages, which a new subscription gets again.
+  if (d.page || !side_.looks_for_known()) return false;
   const auto all = session_.status().is_stored() ? d.items : std::vector<core::delivery>();
   const uint32_t twice = side_.drop_known(d.items);
   if (twice > 0) store_dropped(session_, all, d.items);

@@ -1,8 +1,9 @@
 // Carries out what a session does to leave this node, or to come to it
 // (broker/moving/session_side.hpp).
 //
-// A part of its session, from the first step of a move until a minute after the last one. It is the
-// only part that gets the whole session, because it begins and ends it.
+// A part of its session, from the first step of a move until a minute after the last one, or while
+// the client has another session at a node that is away. It is the only part that gets the whole
+// session, because it begins and ends it.
 #pragma once
 
 #include <memory>

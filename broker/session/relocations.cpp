@@ -46,12 +46,13 @@ void relocations::on(transfer& t) {
     if (p.who() != t.other) return;
     from = p.number();
     // Its steps may come before it counts as heard.
-    if (p.is_silent() && heard_early_.insert(p.number()).second) found_ms_ = now_ms();
+    if (p.is_silent() && !t.is_returned && heard_early_.insert(p.number()).second)
+      found_ms_ = now_ms();
   });
   if (t.what->after_split()) found_ms_ = now_ms();
   if (t.what->misses_node() && !is_any_silent())
     expects_until_ms_ = std::max(expects_until_ms_, now_ms() + doubt_ms);
-  if (from) side_.on(*from, {std::move(t.what), std::move(t.messages)}, now_ms());
+  if (from) side_.on(*from, {std::move(t.what), std::move(t.messages), t.is_returned}, now_ms());
   watch();
 }
 void relocations::on(const fence_passed& f) { side_.answered(f.client_id, f.number, now_ms()); }

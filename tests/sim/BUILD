@@ -228,6 +228,7 @@ dunlin_test(
     srcs = [
         "away_moves_sim_test.cpp",
         "away_sim_test.cpp",
+        "given_up_moves_sim_test.cpp",
     ],
     deps = [":away_fixture"],
 )

@@ -1,4 +1,5 @@
 // A node gets the retained messages of one topic from two others, and the earlier one comes last.
+#include <map>
 #include <string>
 #include <string_view>
 
@@ -10,10 +11,10 @@ namespace {
 class LateRetainedSim : public ClusterWillsSim {
  protected:
   // It is at node 2, which does not hear node 0.
-  client& cut_off_watcher() {
+  client& cut_off_watcher(std::string_view filter = "state") {
     nodes& n = start();
     client& watcher = n.connect(2, "watcher");
-    n.subscribe(watcher, "state");
+    n.subscribe(watcher, filter);
     n.cut(0, 2);
     n.advance(5000);
     return watcher;
@@ -58,6 +59,32 @@ TEST_F(LateRetainedSim, TheRetainedMessageFollowsAllThatCameLateOnce) {
   ASSERT_EQ(all.size(), 4u);
   EXPECT_EQ(all[0].payload + all[1].payload + all[2].payload + all[3].payload, "3123");
   EXPECT_FALSE(all[3].retain);  // [MQTT-3.3.1-12]
+}
+
+TEST_F(LateRetainedSim, WhatIsLateIsDecidedByTheTimeOfDayAfterItsCorrection) {
+  client& watcher = cut_off_watcher();
+  nodes_->time_of_day_ahead_ms = 3'600'000;
+  retain(0, "1"), retain(1, "2");
+  heal();
+  EXPECT_EQ(watcher.payloads(), "2 1 2");
+}
+
+TEST_F(LateRetainedSim, EachOfManyTopicsIsRepeatedOnce) {
+  constexpr size_t topics = 3000;
+  client& watcher = cut_off_watcher("many/a/+");
+  for (const size_t at : {0u, 1u}) {
+    client& p = nodes_->connect(at, "p" + std::to_string(at));
+    for (size_t i = 0; i < topics; ++i) {
+      p.publish("many/a/" + std::to_string(i), std::to_string(at), 1, true);
+      if (i % 20 == 0) nodes_->advance(10);
+    }
+  }
+  heal();
+  const auto all = watcher.take_packets();
+  ASSERT_EQ(all.size(), 3 * topics);
+  std::map<std::string, std::string> heard;
+  for (const received& r : all) heard[r.topic] += r.payload;
+  for (const auto& [topic, payloads] : heard) ASSERT_EQ(payloads, "101") << topic;
 }
 
 TEST_F(LateRetainedSim, ARemovalIsRepeatedToo) {
