@@ -31,6 +31,7 @@ constexpr node nodes = 3;
 struct trouble {
   size_t lost = 0, repeated = 0, swapped = 0;
   uint64_t delay_max_ms = 20;
+  std::optional<Transfer::Step> always_lost = {};
 };
 
 class cluster;
@@ -143,7 +144,7 @@ class cluster {
   void carry(node from, node to, const step& s) {
     ASSERT_LT(++steps, 100'000u) << "they cause each other";
     const auto take = [this, from, to, s] { places[to]->side.on(from, s, now_ms); };
-    if (happens(trouble_.lost)) return;
+    if (happens(trouble_.lost) || s.what->step() == trouble_.always_lost) return;
     if (happens(trouble_.swapped)) {
       due_.emplace(now_ms + random.below(100), take);
       return;
@@ -403,17 +404,20 @@ TEST(Move, EachMessageComesOnceWhereverTheClientGoes) {
   });
 }
 
-// The client's CONNECT waits for the session's node. If the answer is lost, it does not wait long.
+// The client's CONNECT waits for the session's node. If the question or the answer is lost, it does
+// not wait long.
 TEST(Move, AClientWhoseOldNodeDoesNotAnswerGetsANewSession) {
-  fakes::seeded_random r;
-  cluster c(r, {.lost = 1});
-  c.connect(0);
-  c.run(100);
-  c.connect(1);
-  c.run(registry_side::patience_ms);
-  EXPECT_EQ(c.present, std::nullopt);
-  c.run(registry_side::patience_ms / 2);
-  EXPECT_EQ(c.present, false);
+  for (const Transfer::Step lost : {Transfer::TAKE, Transfer::OFFER}) {
+    fakes::seeded_random r;
+    cluster c(r, {.always_lost = lost});
+    c.connect(0);
+    c.run(100);
+    c.connect(1);
+    c.run(registry_side::patience_ms);
+    EXPECT_EQ(c.present, std::nullopt) << lost;
+    c.run(registry_side::patience_ms / 2);
+    EXPECT_EQ(c.present, false) << lost;
+  }
 }
 
 TEST(Move, AClientWithoutASessionWaitsForNobody) {
