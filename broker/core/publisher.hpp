@@ -20,6 +20,7 @@ struct publisher {
   bool traced = false;         // an operator watches this client
   bool is_answered = false;    // by a node that has shut down since, so no limit may refuse it
   bool is_late = false;        // a peer that may not have known all who want the message
+  bool has_left = false;       // with retained messages: a client that was silent, and has hung up
   shared_text client_id = {};  // empty unless a client published the message
 
   bool is_client(std::string_view id) const { return !client_id.empty() && client_id.view() == id; }

@@ -36,6 +36,19 @@ void peer_routes::send(const std::vector<peer_target*>& wanting, const publish_i
   while (sent_bytes_ > sent_bytes_max) forget_oldest();
 }
 
+void peer_routes::stamp_retained(const mqtt::message& m, uint64_t kept,
+                                 const core::publisher& from) {
+  constexpr int64_t own_ms = 250;  // the client's earlier messages get about the same time
+  const uint64_t now_ms = reactor_.now_ms(), ended_ms = standstill_.ended_ms();
+  if (from.has_left && !m.stamp() && ended_ms != 0 &&
+      now_ms < ended_ms + standstill::noticed_elsewhere_ms) {
+    const int64_t sent_ms = wall_clock_ms() - static_cast<int64_t>(now_ms - standstill_.began_ms());
+    m.set_stamp(dunlin::stamps::at(sent_ms));
+    if (kept > dunlin::stamps::at(sent_ms + own_ms)) return;
+  }
+  stamps().put_on_retained(m, kept);
+}
+
 size_t peer_routes::count() const {
   size_t n = 0;
   for_each([&n](const peer_target&) { ++n; });
@@ -109,7 +122,7 @@ void peer_routes::look() {
 
 void peer_routes::on(const peer_joined& p) {
   peer_interests::on(p);
-  if (p.stores) standstill_.begin_to_watch();
+  standstill_.begin_to_watch();
 }
 
 void peer_routes::on(const peer_silent& s) {

@@ -34,6 +34,10 @@ class peer_routes : public peer_interests {
   // A message that was published at this node, and is retained or wanted by other nodes.
   void send(const std::vector<peer_target*>& wanting, const publish_item& item, bool wanted_here);
 
+  // Stamps a retained message that was published at this node (stamps::put_on_retained). If its
+  // client has left while this node stood still, it replaces nothing that was published since.
+  void stamp_retained(const mqtt::message& m, uint64_t kept, const core::publisher& from);
+
   using peer_interests::on;
   void on(const peer_joined& p);
   void on(const peer_silent& s);

@@ -90,8 +90,8 @@ shard::behavior_type shard::make_behavior() {
           [this](const look_for_will& l) {
             if (retained_.messages().is_last(*l.will))
               send(l.who, disconnect_client{.code = reason::unspecified_error,
-                                            .why = "its will was published during a split, so it "
-                                                   "has to connect again"});
+                                            .why = "the payload of its will is retained, so it has "
+                                                   "to connect again"});
           }};
 }
 
@@ -166,7 +166,7 @@ void shard::publish(publish_batch& b, const caf::strong_actor_ptr& from) {
   const bool leaves = peers_ && (from.what == core::publisher::kind::client ||
                                  from.what == core::publisher::kind::rule);
   if (leaves && item.msg->retain()) [[unlikely]]
-    peers_->stamps().put_on_retained(*item.msg, retained_.messages().stamp_of(item.msg->topic()));
+    peers_->stamp_retained(*item.msg, retained_.messages().stamp_of(item.msg->topic()), from);
   else if (leaves && item.msg->qos() > 0) [[unlikely]]
     peers_->stamps().put_on(*item.msg);
   const bool kept = !item.msg->retain() || retained_.keep(item, from, refusals);

@@ -203,6 +203,7 @@ dunlin_library(
         "//broker/routing:router",
         "//net:connection",
         "//runtime:carried",
+        "//runtime:standstill",
         "//runtime:timer_wheel",
         "//third_party:protobuf",
     ],

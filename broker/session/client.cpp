@@ -11,6 +11,7 @@
 #include "broker/session/replies.hpp"
 #include "broker/session/subscriptions.hpp"
 #include "broker/session/topic_rules.hpp"
+#include "runtime/standstill.hpp"
 
 namespace dunlin {
 
@@ -251,6 +252,9 @@ inline bool client::on_publish(const mqtt::frame& f) {
   if (p.retain) [[unlikely]] {
     if (!promised().retain_available())
       return fail(reason::retain_not_supported, "retained messages are switched off");
+    if (session_.connection()->has_hung_up() &&
+        session_.home().now_ms() >= last_packet_ms_ + standstill::noticed_elsewhere_ms)
+      router::of_this_thread().note_that_sender_has_left();
     const core::session_state& s = session_.state();
     if (s.has_will() && s.last_will().msg->topic() == p.topic)
       session_.connects().note_presence(session_.home().now_ms(),

@@ -85,7 +85,7 @@ class fake_connection final : public net::connection {
     reactor().post([c = caf::intrusive_ptr<fake_connection>(this), events] {
       if (c->closed()) return;
       if (c->moving() || &c->reactor() != net::reactor::current()) return c->signal(events);
-      c->on_events(events);
+      c->on_events(c->wire_->hung_up ? events | EPOLLRDHUP : events);  // as epoll does
     });
   }
 

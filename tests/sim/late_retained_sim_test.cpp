@@ -51,6 +51,49 @@ TEST_F(LateRetainedSim, ASubscriberAtANodeThatStoodStillHearsLastThatAMovedDevic
   }
 }
 
+TEST_F(LateRetainedSim, WhatADeviceHasLeftAtANodeThatStoodStillDoesNotReplaceItsLaterWill) {
+  for (const uint64_t ms : {1000u, 4000u, 70'000u}) {
+    for (const bool persistent : {false, true}) {
+      nodes& n = start();
+      client &watcher = n.connect(2, "watcher"), &c = n.make_client("c");
+      n.subscribe(watcher, "state");
+      come(c, 0, device(true, persistent));
+      n.advance(1000);
+      n.pause(0);
+      c.publish("state", "here", 1, true);
+      c.lose();
+      come(c, 1, device(true, persistent));
+      n.advance(500);
+      c.lose();
+      n.advance(ms);
+      n.go_on(0);
+      n.advance(15'000);
+      EXPECT_EQ(state(), "gone") << ms << " " << persistent;
+      EXPECT_TRUE(watcher.payloads().ends_with("gone")) << ms << " " << persistent;
+    }
+  }
+}
+
+TEST_F(LateRetainedSim, WhatWaitedInAStandstillIsRetainedUnlessItsSenderHasLeftAndAnotherOneIs) {
+  for (const bool leaves : {false, true}) {
+    for (const bool another : {false, true}) {
+      nodes& n = start();
+      client& c = n.connect(0, "c");
+      n.advance(1000);
+      c.publish("state", "1", 1, true);
+      n.run();
+      n.pause(0);
+      c.publish("state", "2", 1, true), c.publish("state", "3", 1, true);
+      if (leaves) c.disconnect(), c.lose();
+      n.advance(4000);
+      if (another) retain(1, "4");
+      n.go_on(0);
+      n.advance(3000);
+      EXPECT_EQ(state(), leaves && another ? "4" : "3") << leaves << another;
+    }
+  }
+}
+
 TEST_F(LateRetainedSim, TheRetainedMessageFollowsAllThatCameLateOnce) {
   client& watcher = cut_off_watcher();
   retain(0, "1"), retain(0, "2"), retain(1, "3");
