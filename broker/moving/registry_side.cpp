@@ -207,6 +207,7 @@ void registry_side::go_on(const std::string& client_id, move& m) {
 // Other nodes may still have something for the session here, since they do not know yet where the
 // client is. Without a fence, the next tick comes here again.
 void registry_side::await_rest(const std::string& client_id, move& m) {
+  if (m.cause && now_ms_ < m.heard_ms + patience_ms / 2) return;  // the later session subscribes
   if (!effects_.expects_nodes()) ask_fences(client_id, m, effects_.reachable());
 }
 
@@ -348,6 +349,10 @@ void registry_side::claimed(node from, step s, move* m) {
   move& gives_way = moves_[client_id];
   gives_way.at = state::offering;
   gives_way.other = from;
+  gives_way.heard_ms = now_ms_;
+  Transfer first;
+  first.set_more(true);
+  effects_.give_session(client_id, from, make_step(client_id, Transfer::CLAIM, std::move(first)));
   gives_way.cause = std::move(s);
   go_on(client_id, gives_way);
 }

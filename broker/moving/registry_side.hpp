@@ -43,6 +43,7 @@ class registry_side {
     virtual void ask_fence(node of, const std::string& client_id, uint64_t number) = 0;
     // Makes the session, which arrives with this offer.
     virtual void make_session(const std::string& client_id, node from, std::vector<step> offer) = 0;
+    // A CLAIM with `more` only asks it to send its subscriptions to the later session.
     virtual void give_session(const std::string& client_id, node other, step s) = 0;
     // The session is not this node's any more. It gets this step, and goes. After a TAKE with
     // clean_start it answers GONE when everybody has its client's will.

@@ -44,6 +44,14 @@ core::copied_subscriptions subscriptions_of(const Transfer& t) {
   return all;
 }
 
+step subscriptions_for_later_session(std::string_view client_id, core::session_reader s) {
+  Transfer t = with_subscriptions(s, merged_bytes_max);
+  t.set_merge(true);
+  t.set_epoch(s.epoch());
+  t.set_user_name(std::string(s.user_name()));
+  return make_step(client_id, Transfer::STATE, std::move(t));
+}
+
 void session_side::send(Transfer::Step s, Transfer t, std::string bytes, uint64_t n) {
   if (s == Transfer::STATE) t.set_user_name(std::string(out_->user_name()));
   if (gives_way_) {

@@ -35,6 +35,8 @@ inline bool is_about_will(uint32_t q) {
 }
 
 core::copied_subscriptions subscriptions_of(const proto::Transfer& t);
+// They come once more with join_later_session().
+step subscriptions_for_later_session(std::string_view client_id, core::session_reader s);
 
 class session_side {
  public:
@@ -91,6 +93,7 @@ class session_side {
   // Of a long absence it remembers only the first messages.
   void save_memory() { remembers_ = remembers_ && known_.size() < 1000; }
   bool looks_for_known() const { return remembers_ || !known_.empty(); }
+  bool knows(const mqtt::message& m) const { return known_.contains(m); }
   // Removes messages that have come before.
   uint32_t drop_known(std::vector<core::delivery>& all);
 

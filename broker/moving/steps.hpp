@@ -58,8 +58,8 @@
 //
 // The same steps follow when A shuts down (PUSH: B asks for the session, though its client is not
 // there), and when the client has two sessions after a network split. Then both nodes CLAIM the
-// client, and the session with the earlier CONNECT gives way: it begins with "leaving", and the
-// other session merges its messages.
+// client, and the session with the earlier CONNECT gives way. It sends its subscriptions, and waits
+// 0.5 s in "leaving" so that all nodes know of them there. Then the other one merges its messages.
 //
 // A crash of either node loses nothing of a stored session. B sends RELEASE when its disk has the
 // subscriptions. A deletes the session when B's disk has the messages, or its own backlog for B

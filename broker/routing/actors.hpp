@@ -250,6 +250,11 @@ struct look_for_will {
   mqtt::message_ptr will;
   session_actor who;
 };
+// A session has got this retained message late. If another one has replaced it, that one follows.
+struct got_late {
+  mqtt::message_ptr msg;
+  receiver_status* status = nullptr;
+};
 
 using shard_actor = caf::typed_actor<
     caf::reacts_to<publish_batch>, caf::reacts_to<subscribe_to>, caf::reacts_to<unsubscribe_from>,
@@ -257,7 +262,8 @@ using shard_actor = caf::typed_actor<
     caf::reacts_to<dispatch_again>, caf::reacts_to<member_changed>,
     caf::reacts_to<publish_to_member>, caf::reacts_to<forwarded>, caf::reacts_to<announced>,
     caf::reacts_to<learn>, caf::reacts_to<peer_joined>, caf::reacts_to<peer_silent>,
-    caf::reacts_to<peer_left>, caf::reacts_to<hand_over_delayed>, caf::reacts_to<look_for_will>>;
+    caf::reacts_to<peer_left>, caf::reacts_to<hand_over_delayed>, caf::reacts_to<look_for_will>,
+    caf::reacts_to<got_late>>;
 
 using registry_actor = caf::typed_actor<
     caf::reacts_to<publish_batch>, caf::reacts_to<open_session>, caf::reacts_to<forget_session>,
@@ -294,6 +300,7 @@ CAF_ALLOW_UNSAFE_MESSAGE_TYPE(dunlin::dispatch_again)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(dunlin::bind_rule)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(dunlin::more_retained)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(dunlin::look_for_will)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(dunlin::got_late)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(dunlin::member_changed)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(dunlin::publish_to_member)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(dunlin::return_unsent)

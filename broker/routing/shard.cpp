@@ -87,6 +87,7 @@ shard::behavior_type shard::make_behavior() {
             retained_.peer_has_left(p.peer);
           },
           [this](const hand_over_delayed& h) { on(h); },
+          [this](const got_late& g) { on(g); },
           [this](const look_for_will& l) {
             if (retained_.messages().is_last(*l.will))
               send(l.who, disconnect_client{.code = reason::unspecified_error,

@@ -126,7 +126,10 @@ class shard : public pinned<shard_actor::base> {
   // -- retained messages (shard_retained.cpp) --
   void tell_feeds(const publish_item& item, const core::publisher& from);
   void feed();
-  void repeat_retained(const std::vector<std::string>& topics);  // outdated_topics.hpp
+  void on(const got_late& g);
+  // `only`: null: for all sessions.
+  void repeat_retained(const std::vector<std::string>& topics,
+                       const destination* only = nullptr);  // outdated_topics.hpp
 
   node_context& node_;
   settings_ptr settings_;  // that the last batch was published with

@@ -52,7 +52,13 @@ void shard::feed() {
   if (feeds_.runnable()) next_page_.ask();
 }
 
-void shard::repeat_retained(const std::vector<std::string>& topics) {
+void shard::on(const got_late& g) {
+  const session_target* to = outbox_.find(g.status);
+  if (to && !retained_.messages().is_last(*g.msg))
+    repeat_retained({std::string(g.msg->topic())}, to);
+}
+
+void shard::repeat_retained(const std::vector<std::string>& topics, const destination* only) {
   for (const std::string& topic : topics) {
     if (retained_.messages().stamp_of(topic) == 0) continue;  // it has expired
     const mqtt::message_ptr kept = retained_.messages().find(topic);
@@ -61,6 +67,7 @@ void shard::repeat_retained(const std::vector<std::string>& topics) {
              : mqtt::message::make({.topic = topic, .payload = {}, .qos = 1, .retain = true});
     again->set_stamp(0);  // or a session that has just moved would know it, and drop it
     index_.match(topic, [&](const entry& e) {
+      if (only && e.to != only) return;
       // With No Local it may be the subscriber's own message.
       if (e.to->what != destination::kind::session || e.options.no_local) return;
       outbox_.add(static_cast<session_target&>(*e.to), again, std::min(e.options.qos, again->qos()),

@@ -1,5 +1,7 @@
 #include "broker/session/move.hpp"
 
+#include <absl/container/flat_hash_map.h>
+
 #include <utility>
 
 #include "base/log.hpp"
@@ -28,6 +30,12 @@ void return_take(session& s, transfer t) {
   caf::anon_send(s.node().registry_for(s.client_id()), std::move(t));
 }
 
+void send_subscriptions_ahead(session& s, const peer_actor& to) {
+  if (s.state().expiry_s() == 0 || s.state().subscriptions().empty()) return;
+  s.send(to,
+         transfer{{}, moving::subscriptions_for_later_session(s.client_id(), s.take_state()).what});
+}
+
 }  // namespace
 
 session_move::session_move(session& s) : session_(s), side_(*this, s.client_id()) {}
@@ -36,6 +44,7 @@ void session_move::take_step(session& s, const transfer& t) {
   const Transfer::Step step = t.what->step();
   // At once: a later step that takes the session away must not overtake these messages.
   if (step == Transfer::STATE && (t.what->merge() || !s.moves())) return merge(s, t);
+  if (step == Transfer::CLAIM && t.what->more()) return send_subscriptions_ahead(s, t.other);
   // The step comes again when the whole queue is in memory.
   const auto again = [&s, t] {
     if (t.what->step() == Transfer::TAKE) return return_take(s, t);
@@ -232,6 +241,16 @@ void session_move::end() {
 
 // -- two sessions of one client -----------------------------------------------
 
+// The client may have got a later one of these topics already, and must not end with the older one.
+void session_move::ask_for_later_retained(session& s, const std::vector<core::delivery>& merged) {
+  absl::flat_hash_map<std::string_view, mqtt::message_ptr> last;
+  for (const core::delivery& d : merged)
+    if (d.msg->retain() && !d.share && !(s.move() && s.move()->side_.knows(*d.msg)))
+      last[d.msg->topic()] = d.msg;
+  for (const auto& [topic, msg] : last)
+    s.send(s.node().shards[s.node().shard_of(topic)], got_late{msg, &s.status()});
+}
+
 // Adds what waited for the client in another session, whatever it wants now.
 void session_move::merge(session& s, const transfer& t) {
   const uint32_t epoch = t.what->epoch();  // of the CONNECT that the other one saw last
@@ -246,6 +265,7 @@ void session_move::merge(session& s, const transfer& t) {
         store_subscription(s, filter.view(), &subscription);
       }
     subscribe_again(s, 0);
+    if (!s.moves()) s.begin_move().expect_another();  // for a moment both get the same messages
   }
   std::string_view rest = t.messages;
   deliver d;
@@ -256,6 +276,7 @@ void session_move::merge(session& s, const transfer& t) {
     }
     if (c.d.msg && may_have(c.d.msg->topic())) d.items.push_back(std::move(c.d));
   }
+  ask_for_later_retained(s, d.items);
   s.home().count().published.add(d.items.size());
   s.status().arriving.fetch_add(static_cast<uint32_t>(d.items.size()));
   s.take(d);

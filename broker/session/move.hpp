@@ -50,6 +50,7 @@ class session_move final : private moving::session_side::effects {
   static session_move& begin(session& s, const peer_actor& other);
   static void give_up_client(session& s, const transfer& t);
   static void merge(session& s, const transfer& t);
+  static void ask_for_later_retained(session& s, const std::vector<core::delivery>& merged);
   void on(const transfer& t);
   void wait_for_answers();
   void release_held();

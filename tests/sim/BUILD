@@ -229,6 +229,7 @@ dunlin_test(
         "away_moves_sim_test.cpp",
         "away_sim_test.cpp",
         "given_up_moves_sim_test.cpp",
+        "two_sessions_sim_test.cpp",
     ],
     deps = [":away_fixture"],
 )

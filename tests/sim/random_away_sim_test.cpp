@@ -5,7 +5,6 @@
 //   DUNLIN_SEED=7 random_away_sim_test     one run again
 #include <gtest/gtest.h>
 
-#include <algorithm>
 #include <cstdlib>
 #include <iostream>
 #include <map>
@@ -26,7 +25,6 @@ struct subscriber {
   bool ready = false;  // it has CONNACK, and SUBACK if it has asked
   uint64_t back_ms = 0;
   std::set<std::string> due = {}, got = {};
-  size_t before_connect = 0;  // messages that were published by then
 };
 struct sent_message {
   std::string payload;
@@ -147,17 +145,11 @@ class simulation {
                                : (random_.one_in(2) ? "x/p2p/" : "own/") + subscribers_[to].c->id();
     const std::string payload = topic + " of " + p.c->id() + " at " +
                                 std::to_string(nodes_.now_ms()) + " #" +
-                                std::to_string(published_.size());
-    published_.push_back(payload);
+                                std::to_string(published_++);
     p.flying[p.c->publish(topic, payload, 1)] = {payload, to};
   }
 
   bool serves(size_t node) { return nodes_.runs(node) && nodes_[node].others().is_ready(); }
-  bool all_run() const {
-    for (size_t node = 0; node < nodes_.size(); ++node)
-      if (!nodes_.runs(node)) return false;
-    return true;
-  }
   void read() {
     for (size_t node = 0; node < nodes_.size(); ++node) read(publishers_[node], node);
     for (subscriber& s : subscribers_) read(s);
@@ -175,16 +167,6 @@ class simulation {
     p.flying.clear();
     if (serves(node)) nodes_.begin_connect(node, *p.c);
   }
-  // What a node has not read by now, because it holds the publisher back, is published later.
-  void excuse_unread(subscriber& s) {
-    for (const publisher& p : publishers_) {
-      size_t unread = p.c->open() ? p.c->connection().unread() : 0;
-      for (auto m = p.flying.rbegin(); m != p.flying.rend() && unread > 0; ++m) {
-        if (!m->second.payload.starts_with("x/p2p/")) s.got.insert(m->second.payload);
-        unread -= std::min(unread, m->second.payload.size());
-      }
-    }
-  }
   void read(subscriber& s) {
     for (const received& r : s.c->take_packets()) {
       if (r.type == mqtt::packet_type::publish) {
@@ -193,11 +175,6 @@ class simulation {
       }
       note(s.c->id() + " " + r.text, s.node);
       s.ready = r.type == mqtt::packet_type::suback || r.text.ends_with("present");
-      // The former session may give way before the new one has subscribed (docs/reliability.md).
-      if (r.type == mqtt::packet_type::suback && all_run())
-        for (size_t i = s.before_connect; i < published_.size(); ++i)
-          if (!published_[i].starts_with("x/p2p/")) s.got.insert(published_[i]);
-      if (r.type == mqtt::packet_type::connack && !s.ready && all_run()) excuse_unread(s);
       const std::string own = "own/" + s.c->id();
       if (r.type == mqtt::packet_type::connack && !s.ready && s.c->open())
         s.c->subscribe({{own, {.qos = 1}}, {"all/#", {.qos = 1}}});
@@ -206,7 +183,6 @@ class simulation {
     s.ready = false;
     s.node = random_.below(nodes_.size());
     if (nodes_.now_ms() < s.back_ms || !serves(s.node)) return;
-    s.before_connect = published_.size();
     note(s.c->id() + " connects", s.node);
     nodes_.begin_connect(s.node, *s.c, {.clean = false, .expiry_s = 3600});
   }
@@ -215,7 +191,7 @@ class simulation {
   nodes nodes_;
   std::vector<publisher> publishers_;  // one at each node
   std::vector<subscriber> subscribers_;
-  std::vector<std::string> published_;
+  size_t published_ = 0;
   std::string story_;  // of the round
 };
 

@@ -177,6 +177,8 @@ class cluster {
 
 void session::take_step(node from, const step& s) {
   const auto what = s.what->step();
+  if (what == Transfer::CLAIM && s.what->more())
+    return all.carry(at, from, subscriptions_for_later_session(client, {state, epoch, false}));
   if (what == Transfer::TAKE || what == Transfer::CLAIM) {
     connected = false;
     other = from;
