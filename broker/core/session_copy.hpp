@@ -42,7 +42,7 @@ struct session_copy {
 // subscriptions are new.
 size_t restore(session_state& s, session_copy& c, uint64_t now_ms);
 
-// Reads a session whose client is not connected, a page at a time.
+// Reads a session a page at a time; its messages only while its client is not connected.
 class session_reader {
  public:
   session_reader(const session_state& s, uint32_t epoch, bool out_of_step);

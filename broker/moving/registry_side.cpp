@@ -286,7 +286,7 @@ void registry_side::forget(const std::string& client_id) {
   const move left = std::move(it->second);
   moves_.erase(it);
   for (const auto& [from, s] : left.later) {
-    const bool has_it = left.at == state::leaving && from == left.other;
+    const bool has_it = left.at == state::leaving && from == left.other && !left.cause;
     if (s.what->step() != Transfer::TAKE)
       handle(from, s);
     else if (!has_it)

@@ -47,6 +47,7 @@ core::copied_subscriptions subscriptions_of(const Transfer& t) {
 step subscriptions_for_later_session(std::string_view client_id, core::session_reader s) {
   Transfer t = with_subscriptions(s, merged_bytes_max);
   t.set_merge(true);
+  t.set_more(true);
   t.set_epoch(s.epoch());
   t.set_user_name(std::string(s.user_name()));
   return make_step(client_id, Transfer::STATE, std::move(t));

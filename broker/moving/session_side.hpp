@@ -35,7 +35,7 @@ inline bool is_about_will(uint32_t q) {
 }
 
 core::copied_subscriptions subscriptions_of(const proto::Transfer& t);
-// They come once more with join_later_session().
+// A STATE with `more`: it waits behind no backlog, and join_later_session() sends them once more.
 step subscriptions_for_later_session(std::string_view client_id, core::session_reader s);
 
 class session_side {

@@ -18,7 +18,7 @@ constexpr uint64_t release_max_ms = peer_interests::patient_wait_max_ms + 1000;
 
 // Such a step must not overtake the client's will, which may wait in the backlog.
 bool follows_messages(const proto::Transfer& t) {
-  return t.step() == proto::Transfer::STATE || t.step() == proto::Transfer::END ||
+  return (t.step() == proto::Transfer::STATE && !t.more()) || t.step() == proto::Transfer::END ||
          (t.step() == proto::Transfer::GONE && t.clean_start());
 }
 

@@ -54,7 +54,8 @@ void shard::feed() {
 
 void shard::on(const got_late& g) {
   const session_target* to = outbox_.find(g.status);
-  if (to && !retained_.messages().is_last(*g.msg))
+  const core::retained& kept = retained_.messages();
+  if (to && kept.stamp_of(g.msg->topic()) > g.msg->stamp() && !kept.is_last(*g.msg))
     repeat_retained({std::string(g.msg->topic())}, to);
 }
 

@@ -267,6 +267,7 @@ void session_move::merge(session& s, const transfer& t) {
     subscribe_again(s, 0);
     if (!s.moves()) s.begin_move().expect_another();  // for a moment both get the same messages
   }
+  if (t.what->more()) return;  // they have come ahead
   std::string_view rest = t.messages;
   deliver d;
   for (core::copied c; !rest.empty();) {

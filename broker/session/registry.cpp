@@ -347,12 +347,17 @@ bool registry::publish_elsewhere(const publish_item& item, const core::publisher
   const uint64_t key = client_key(node_context::p2p_target(item.routed_to()));
   const auto add = [&there](peer_target& p) { there.push_back(&p); };
   peers_->find(key, add);
-  if (there.empty()) peers_->find_receivers(key, add);
-  for (peer_target* p : there) {
+  const bool has_left = there.empty();  // or its node is away
+  if (has_left) peers_->find_receivers(key, add);
+  // One of the nodes that have had the client passes the message on.
+  const auto sole = there.size() == 1 || has_left
+                        ? std::ranges::min_element(there, {}, &peer_target::is_away)
+                        : there.end();
+  for (auto p = there.begin(); p != there.end(); ++p) {
     if (from_peer)
-      p->add(item.passed_on(), false);
+      (*p)->add(item.passed_on(), false);
     else
-      p->add(item, there.size() == 1);
+      (*p)->add(item, p == sole);
   }
   return !there.empty();
 }

@@ -254,6 +254,22 @@ TEST_F(AwaySim, ANodeThatHearsTheFormerNodeOfAClientBeforeItsNewOneLosesNothing)
   }
 }
 
+TEST_F(AwaySim, ANodeThatHearsTwoFormerNodesOfAClientBeforeItsNewOneLosesNothing) {
+  nodes& n = begin({}, {2, 1, 1, 1});
+  wait(6000);
+  n.cut(1, 0), n.cut(1, 2), n.cut(1, 3);
+  wait(5000);
+  come(2), come(3);
+  n.heal(1, 0), n.heal(1, 2);
+  for (int i = 0; i < 60; ++i) {
+    if (i == 40) n.heal(1, 3);
+    p->publish("x/p2p/s", "p", 1);
+    wait(100);
+  }
+  wait(15'000);
+  EXPECT_EQ(std::ranges::count(s->payloads(), 'p'), 60);
+}
+
 TEST_F(AwaySim, MessagesFollowASessionThatLeftANodeWhichOnlyTheirPublisherDidNotHear) {
   nodes& n = begin();
   wait(10'000);

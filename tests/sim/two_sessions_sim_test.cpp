@@ -1,6 +1,7 @@
 // A client has begun a new session while its node was away, and the two become one.
 #include <gmock/gmock.h>
 
+#include <algorithm>
 #include <set>
 #include <string>
 
@@ -30,6 +31,26 @@ TEST_F(AwaySim, AClientThatHasNotSubscribedAgainGetsEachMessageOnceAsItsSessions
     EXPECT_EQ(std::set(got.begin(), got.end()).size(), sent) << ms;
     EXPECT_EQ(got.size(), sent) << ms;
   }
+}
+
+TEST_F(AwaySim, TheSubscriptionsOfAFormerSessionDoNotWaitBehindABacklog) {
+  nodes& n = begin();
+  n.subscribe(n.connect(2, "other", stored), "u");
+  wait(6000);
+  n.cut(0, 1), n.cut(0, 2);
+  wait(5000);
+  n.connect(0, "q").publish("u", "for the backlog", 1);
+  s->lose();
+  come(2);
+  n.hang_disk(0);
+  n.heal(0, 1), n.heal(0, 2);
+  for (int i = 0; i < 100; ++i) {
+    p->publish("t", "t", 1);
+    wait(100);
+  }
+  n.hang_disk(0, false);
+  wait(10'000);
+  EXPECT_EQ(std::ranges::count(s->payloads(), 't'), 100);
 }
 
 TEST_F(AwaySim, TheRetainedMessageFollowsOlderOnesOfAFormerSession) {

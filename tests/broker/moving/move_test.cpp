@@ -417,7 +417,9 @@ TEST(Move, AClientWhoseOldNodeDoesNotAnswerGetsANewSession) {
     c.connect(1);
     c.run(registry_side::patience_ms);
     EXPECT_EQ(c.present, std::nullopt) << lost;
-    c.run(registry_side::patience_ms / 2);
+    // Before its OFFER the node may have said WAIT.
+    c.run(lost == Transfer::TAKE ? registry_side::patience_ms / 2
+                                 : registry_side::later_patience_ms);
     EXPECT_EQ(c.present, false) << lost;
   }
 }
