@@ -17,10 +17,11 @@ struct publisher {
   // copy: another node brings a message that it retains: nobody gets it but the store.
   enum class kind : uint8_t { node, rule, client, peer, copy };
   kind what = kind::node;
-  bool traced = false;         // an operator watches this client
-  bool is_answered = false;    // by a node that has shut down since, so no limit may refuse it
-  bool is_late = false;        // a peer that may not have known all who want the message
-  bool has_left = false;       // with retained messages: a client that was silent, and has hung up
+  bool traced = false;       // an operator watches this client
+  bool is_answered = false;  // by a node that has shut down since, so no limit may refuse it
+  bool is_late = false;      // a peer that may not have known all who want the message
+  // With retained messages of a client that was silent: it has hung up, or says how it is.
+  bool may_have_left = false;
   shared_text client_id = {};  // empty unless a client published the message
 
   bool is_client(std::string_view id) const { return !client_id.empty() && client_id.view() == id; }

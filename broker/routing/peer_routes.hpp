@@ -35,7 +35,7 @@ class peer_routes : public peer_interests {
   void send(const std::vector<peer_target*>& wanting, const publish_item& item, bool wanted_here);
 
   // Stamps a retained message that was published at this node (stamps::put_on_retained). If its
-  // client has left while this node stood still, it replaces nothing that was published since.
+  // client may have left while this node stood still, it replaces nothing that came since.
   void stamp_retained(const mqtt::message& m, uint64_t kept, const core::publisher& from);
 
   using peer_interests::on;

@@ -33,7 +33,7 @@ class router {
     item.msg = std::move(msg);
     item.slot = slot;
   }
-  void note_that_sender_has_left() { has_left_ = true; }  // as in core::publisher
+  void note_that_sender_may_have_left() { may_have_left_ = true; }  // as in core::publisher
   uint32_t batches() const { return static_cast<uint32_t>(touched_.size()); }
 
   // Sends every batch. `sender` is the actor that gets the answers. `read_ns`: as in publish_batch.
@@ -42,7 +42,7 @@ class router {
                 uint64_t read_ns = 0) {
     for (size_t to : touched_) {
       publish_batch b{read, {}, from, read_ns};
-      b.from.has_left = has_left_;
+      b.from.may_have_left = may_have_left_;
       // The vector leaves with the message; the next one begins with the size that this publisher
       // needs.
       const size_t size = batches_[to].size();
@@ -55,7 +55,7 @@ class router {
     }
     touched_.clear();
     last_topic_ = {};
-    has_left_ = false;
+    may_have_left_ = false;
   }
   // The same when nobody waits for the answers.
   void send_unanswered(const node_context& n, const core::publisher& from) {
@@ -92,7 +92,7 @@ class router {
   std::vector<size_t> touched_;                     // those with messages
   std::string_view last_topic_;                     // of the last message; empty: none
   std::vector<publish_item>* last_ = nullptr;       // its batch
-  bool has_left_ = false;
+  bool may_have_left_ = false;
 };
 
 }  // namespace dunlin

@@ -252,13 +252,14 @@ inline bool client::on_publish(const mqtt::frame& f) {
   if (p.retain) [[unlikely]] {
     if (!promised().retain_available())
       return fail(reason::retain_not_supported, "retained messages are switched off");
-    if (session_.connection()->has_hung_up() &&
-        session_.home().now_ms() >= last_packet_ms_ + standstill::noticed_elsewhere_ms)
-      router::of_this_thread().note_that_sender_has_left();
     const core::session_state& s = session_.state();
-    if (s.has_will() && s.last_will().msg->topic() == p.topic)
-      session_.connects().note_presence(session_.home().now_ms(),
-                                        p.payload != s.last_will().msg->payload());
+    const uint64_t now_ms = session_.home().now_ms();
+    const bool is_presence = s.has_will() && s.last_will().msg->topic() == p.topic;
+    if (is_presence)
+      session_.connects().note_presence(now_ms, p.payload != s.last_will().msg->payload());
+    if ((is_presence || session_.connection()->has_hung_up()) &&
+        now_ms >= last_packet_ms_ + standstill::noticed_elsewhere_ms)
+      router::of_this_thread().note_that_sender_may_have_left();
   }
   if (!within_limits(p.topic, session_.node().limits()))
     return fail(reason::topic_name_invalid,

@@ -74,6 +74,24 @@ TEST_F(LateRetainedSim, WhatADeviceHasLeftAtANodeThatStoodStillDoesNotReplaceIts
   }
 }
 
+TEST_F(LateRetainedSim, NorDoesItIfTheDeviceCouldNotCloseThatConnection) {
+  for (int run = 0; run < 10; ++run) {
+    nodes& n = start();
+    client &c = n.make_client("c"), &again = n.make_client("c");
+    come(c, 0, device(true, true));
+    n.advance(1000);
+    n.pause(0);
+    c.publish("state", "here", 1, true);
+    come(again, 1, device(true, true));
+    n.advance(500);
+    again.lose();
+    n.advance(4000);
+    n.go_on(0);
+    n.advance(15'000);
+    EXPECT_EQ(state(), "gone") << run;
+  }
+}
+
 TEST_F(LateRetainedSim, WhatWaitedInAStandstillIsRetainedUnlessItsSenderHasLeftAndAnotherOneIs) {
   for (const bool leaves : {false, true}) {
     for (const bool another : {false, true}) {
