@@ -265,9 +265,11 @@ void session_move::merge(session& s, const transfer& t) {
         store_subscription(s, filter.view(), &subscription);
       }
     subscribe_again(s, 0);
-    if (!s.moves()) s.begin_move().expect_another();  // for a moment both get the same messages
   }
-  if (t.what->more()) return;  // they have come ahead
+  if (t.what->more()) {  // they have come ahead, and for a moment both get the same messages
+    if (!s.moves()) s.begin_move().expect_another();
+    return;
+  }
   std::string_view rest = t.messages;
   deliver d;
   for (core::copied c; !rest.empty();) {

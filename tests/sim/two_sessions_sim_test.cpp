@@ -33,6 +33,24 @@ TEST_F(AwaySim, AClientThatHasNotSubscribedAgainGetsEachMessageOnceAsItsSessions
   }
 }
 
+TEST_F(AwaySim, ALaterSessionThatHasMovedGetsNothingTwiceWhileTheFormerOneWaitsForIt) {
+  nodes& n = begin();
+  wait(6000);
+  n.pause(0);
+  s->lose();
+  come(2);
+  n.subscribe(*s, "t");
+  come(1);
+  n.go_on(0);
+  wait(900);  // until the subscriptions have come, it does not know of the former session
+  for (int i = 0; i < 100; ++i) {
+    p->publish("t", "t", 1);
+    wait(50);
+  }
+  wait(8000);
+  EXPECT_EQ(std::ranges::count(s->payloads(), 't'), 100);
+}
+
 TEST_F(AwaySim, TheSubscriptionsOfAFormerSessionDoNotWaitBehindABacklog) {
   nodes& n = begin();
   n.subscribe(n.connect(2, "other", stored), "u");
