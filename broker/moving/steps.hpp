@@ -43,7 +43,7 @@
 // its fences only when A has joined the cluster, and
 //
 //   1 s after   A has lost a node, while one is silent that has not said goodbye
-//               B has said that it misses a node, if A misses none
+//               B has said that it misses such a node, if A misses none
 //   3 s after   A or B has heard a node again, while A misses one
 //               A has heard the first of several nodes again
 //

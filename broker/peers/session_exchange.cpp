@@ -48,7 +48,7 @@ void session_exchange::on(transfer& t) {
                                                     late_ms != 0 &&
                                                     now_ms() < late_ms + release_max_ms)
     frame.mutable_transfer()->set_after_split(true);
-  if (t.what->step() == proto::Transfer::RELEASE && parts_.node.nodes_away > 0)
+  if (t.what->step() == proto::Transfer::RELEASE && parts_.node.nodes_missed > 0)
     frame.mutable_transfer()->set_misses_node(true);
   disk_backlog* const kept = absence_.kept();
   if (t.what->step() == proto::Transfer::CLAIM && t.what->clean_start()) {
@@ -107,9 +107,16 @@ void session_exchange::return_wills(bool again) {
 void session_exchange::silence_changed() {
   silent_since_ms_ = link_.is_silent() ? wall_clock_ms() : 0;
   if (link_.is_silent()) end_fences(fences_.take_all());
+  count_as_missed(link_.is_silent() && link_.is_known() && absence_.kept() && !is_leaving());
+}
+
+void session_exchange::count_as_missed(bool missed) {
+  if (std::exchange(is_missed_, missed) == missed) return;
+  missed ? ++parts_.node.nodes_missed : --parts_.node.nodes_missed;
 }
 
 void session_exchange::forgotten() {
+  count_as_missed(false);
   end_fences(fences_.take_all());
   wills_.owner_died(now_ms());
   publish_orphans();
@@ -118,7 +125,10 @@ void session_exchange::forgotten() {
 void session_exchange::stand(const peer_standing& s) {
   const bool was_leaving = is_leaving();
   leaving_ = s.process.leaving() || s.gone ? s.process.incarnation() : 0;
-  if (is_leaving()) return tell_leaving();
+  if (is_leaving()) {
+    count_as_missed(false);
+    return tell_leaving();
+  }
   // A refused call has made it count as ended, and it has greeted this node since.
   if (!was_leaving || !link_.is_known() || s.process.incarnation() != link_.their_process()) return;
   tell_leaving();

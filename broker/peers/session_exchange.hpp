@@ -48,6 +48,7 @@ class session_exchange {
   // A new process may greet this node before the gossip tells of it.
   bool is_leaving() const { return leaving_ != 0 && leaving_ >= link_.their_process(); }
   void tell_leaving();
+  void count_as_missed(bool missed);  // in node_context::nodes_missed
   void return_wills(bool again);
   void ask_fence();
   void end_fences(const std::vector<want_fence>& who);
@@ -63,6 +64,7 @@ class session_exchange {
   uint64_t leaving_ = 0;         // its process that shuts down or has ended; 0: none
   int64_t silent_since_ms_ = 0;  // time of day; 0: it is not silent
   uint64_t counted_orphans_ = 0;
+  bool is_missed_ = false;
   net::member_timer<&session_exchange::publish_orphans> orphans_timer_{*this};
 };
 

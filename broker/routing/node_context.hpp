@@ -38,8 +38,9 @@ struct node_context : present_settings {
   std::atomic<uint32_t> sessions_lost{0};  // with their node, which shuts down
   std::atomic<bool> starting{false};       // it does not know yet all who want a message
   std::atomic<bool> draining{false};
-  std::atomic<bool> joined{false};      // it has all that the other nodes had for it
-  std::atomic<uint32_t> nodes_away{0};  // whose stored sessions will be back
+  std::atomic<bool> joined{false};        // it has all that the other nodes had for it
+  std::atomic<uint32_t> nodes_away{0};    // whose stored sessions will be back
+  std::atomic<uint32_t> nodes_missed{0};  // those of them that are silent, and may be running
   // When sessions could last move between other nodes without this one hearing of it: it was cut
   // off from one that lives, or two of them were away.
   std::atomic<uint64_t> out_of_touch_ms{0};
