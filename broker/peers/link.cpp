@@ -241,6 +241,7 @@ void node_link::give_up() {
   if (!is_known()) return;
   forget();
   drop_backlog();
+  dial_after(0);  // the other node may have done the same, and not see the connections end
 }
 
 // The backlog keeps only the messages for the other node's clients.

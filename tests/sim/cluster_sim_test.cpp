@@ -456,6 +456,27 @@ TEST_F(ClusterSim, NodesThatForgetEachOtherAgreeAgain) {
   EXPECT_EQ(logged.end(), "");
 }
 
+// They have connected again, but their minute ends before they have heard that the other one lives.
+TEST_F(ClusterSim, NodesThatForgetEachOtherAtTheSameMomentConnectAgain) {
+  nodes& n = start({1, 1});
+  client& a = n.connect(0, "a");
+  client& b = n.connect(1, "b");
+  n.subscribe(b, "b");
+  for (uint64_t ms = 60; ms <= 160; ms += 10) {
+    n.cut(0, 1);
+    n.advance(4000);
+    n.heal(0, 1);
+    n.advance(ms);
+    n.pause(0), n.pause(1);
+    n.advance(60'000);
+    n.go_on(0), n.go_on(1);
+    n.advance(5000);
+    a.publish("b", "from a", 1);
+    n.run();
+    ASSERT_EQ(b.payloads(), "from a") << ms;
+  }
+}
+
 TEST_F(ClusterSim, MessagesWithoutAcknowledgementDoNotWaitForASilentNode) {
   nodes& n = start({1, 1});
   client& p = n.connect(0, "p");
