@@ -100,7 +100,7 @@ class session_store {
   // From any thread. Never the same again, also after a restart.
   virtual uint64_t new_queue() = 0;
   // From any thread. Requests are written in the order of the calls, each as a whole. One that only
-  // has finished messages may wait for the next one.
+  // has finished messages may wait for the next one, and is not synced even if it is answered.
   virtual void write(request r, answer done = {}) = 0;
 
   const numbers& count() const { return count_; }

@@ -32,6 +32,8 @@ struct medium {
   virtual std::unique_ptr<node_store> start() = 0;
   // From here on nothing reaches the disk.
   virtual void cut(node_store& s) = 0;
+  // It may forget that messages are finished, because that alone is not worth a sync.
+  virtual bool may_repeat() const { return false; }
 };
 
 struct real_disk : medium {
@@ -56,6 +58,7 @@ struct cut_disk : medium {
     return std::move(*s);
   }
   void cut(node_store&) override { env.cut(); }
+  bool may_repeat() const override { return true; }
   rules::temp_dir dir;
   proto::Store how;
   storage::power_cut_env env;
@@ -153,6 +156,14 @@ request random_request(fakes::seeded_random& random, node_store& s, model& m, in
   return r;
 }
 
+// Whether a request has done more than to finish messages, or to add one that is finished by now.
+bool matters(const request& r, const model& now) {
+  for (const auto& [queue, s] : now)
+    for (const auto& i : s.messages)
+      if (!r.add.empty() && r.add.front().what.msg == i.msg) return true;
+  return !r.changes.empty();
+}
+
 // Returns in how many rounds something was lost that had been answered. Without `may_lose` there is
 // no such round.
 int check_promise(medium& on, int rounds, bool may_lose = false) {
@@ -165,16 +176,15 @@ int check_promise(medium& on, int rounds, bool may_lose = false) {
     auto s = on.start();
     s->load();
     std::vector<std::string> states{text_of(m)};
+    std::vector<request> requests;
     std::atomic<size_t> answered{0};
     const size_t cut_at = 1 + random.below(40);
     size_t asked = 0;
     for (size_t i = 1; i <= cut_at + 5; ++i) {
-      if (i == cut_at) {
-        // In some rounds the store has answered everything.
-        while (answered < asked && round % 2) std::this_thread::yield();
-        on.cut(*s);
-      }
-      request r = random_request(random, *s, m, ++step);
+      // In some rounds the store has answered everything, so that its writes are small.
+      while (answered < asked && i <= cut_at && round % 2) std::this_thread::yield();
+      if (i == cut_at) on.cut(*s);
+      request r = requests.emplace_back(random_request(random, *s, m, ++step));
       states.push_back(text_of(m));
       const auto done = [&answered, i](bool stored) {
         if (stored) answered = i;
@@ -184,6 +194,7 @@ int check_promise(medium& on, int rounds, bool may_lose = false) {
       s->write(std::move(r), asks ? node_store::answer(done) : nullptr);
     }
     s.reset();
+    while (on.may_repeat() && answered > 0 && !matters(requests[answered - 1], m)) --answered;
     auto again = on.start();
     m = model_of(*again);
     const std::string found = text_of(m);
