@@ -37,9 +37,7 @@ void registry_side::handle(node from, step s) {
         return tell(from, client_id, Transfer::GONE);
       return go_on(client_id, *m);
     case Transfer::CLAIM:
-      if (m && m->at == state::checking && m->other == from) forget(client_id);  // it has given up
-      if (s.what->clean_start()) return discard(from, std::move(s));
-      return claimed(from, std::move(s), find(client_id));
+      return take_claim(from, std::move(s), m);
     case Transfer::PUSH:
       if (effects_.shuts_down()) return tell(from, client_id, Transfer::REFUSE);
       if (!m && !effects_.epoch(client_id)) ask(client_id, moves_[client_id], from);
@@ -337,6 +335,17 @@ void registry_side::compare(const std::string& client_id, node other) {
   t.set_epoch(*epoch);
   t.set_node(name_);
   effects_.send(other, make_step(client_id, Transfer::CLAIM, std::move(t)));
+}
+
+void registry_side::take_claim(node from, step s, move* m) {
+  const std::string client_id = s.what->client_id();
+  const bool has_given_up = m && m->at == state::checking && m->other == from;
+  if (has_given_up) forget(client_id);
+  if (s.what->clean_start())
+    discard(from, std::move(s));
+  else
+    claimed(from, std::move(s), find(client_id));
+  if (has_given_up) compare_with_all(client_id);  // their claims were dropped meanwhile
 }
 
 void registry_side::claimed(node from, step s, move* m) {

@@ -128,6 +128,7 @@ class registry_side {
   void give_up(const std::string& client_id, move& m);
   void gone(node from, const std::string& client_id, move* m, size_t times_max);
   void offered(node from, step s, move* m);
+  void take_claim(node from, step s, move* m);
   void claimed(node from, step s, move* m);
   void discard(node from, step s);
   void await_rest(const std::string& client_id, move& m);

@@ -444,6 +444,23 @@ TEST(Move, TheWillOfAFormerConnectionLeavesBeforeTheConnackOfACleanStart) {
   });
 }
 
+// Node 0 has stood still, and finds these steps. The client has been at all nodes, and is back.
+TEST(Move, ThreeSessionsBecomeOneThoughANodeChecksAnOldTake) {
+  for_each_seed([](fakes::seeded_random& r) {
+    cluster c(r, {});
+    for (const node n : {2, 1, 0}) c.places[n]->open();
+    c.run(100);
+    c.places[0]->side.on(2, make_step(client, Transfer::TAKE), c.now_ms);
+    for (const node n : {1, 2}) {
+      Transfer claim;
+      claim.set_epoch(c.places[n]->here->epoch);
+      c.places[0]->side.on(n, make_step(client, Transfer::CLAIM, claim), c.now_ms);
+    }
+    c.run(3000);
+    for (node n = 0; n < nodes; ++n) EXPECT_EQ(c.places[n]->here != nullptr, n == 0) << n;
+  });
+}
+
 // The links between nodes repeat a step until it has come. But whatever happens, no client waits
 // for ever, and no move stays half done.
 TEST(Move, NoClientWaitsForEverForStepsThatAreLostRepeatedOrSwapped) {
