@@ -4,6 +4,9 @@ namespace dunlin::sim {
 namespace {
 
 constexpr uint64_t patience_ms = 3000;  // for CONNACK
+// Nodes that are apart cannot tell which of two CONNECTs within this time was the later one.
+constexpr uint64_t same_moment_ms = 200;
+constexpr uint64_t will_leaves_ms = 300;  // from when it is due until its keeper knows that
 constexpr std::string_view state = "state/";
 
 }  // namespace
@@ -35,12 +38,14 @@ void fleet::connect(device& d) {
   for (size_t i = 0; i < nodes_.size() && !nodes_.runs(at); ++i) at = (at + 1) % nodes_.size();
   if (!nodes_.runs(at)) return;
   if (d.connection > 0 && d.wants == wish::here) ++d.losses;  // the node ends the former connection
-  if (d.wants == wish::here && !d.online && d.c->open()) d.c->lose();  // it has waited in vain
+  const bool closes = !d.online || nodes_.now_ms() < d.since_ms + same_moment_ms;
+  if (d.wants == wish::here && closes && d.c->open()) d.c->lose();
   d.story += " connects@" + std::to_string(at) + ":" + std::to_string(nodes_.now_ms());
   d.wants = wish::here;
   d.online = false;
   d.greetings = 0;
   d.unheard = false;
+  d.at = at;
   d.since_ms = nodes_.now_ms();
   ++d.connection;
   connect_options o = d.options;
@@ -58,6 +63,7 @@ void fleet::step() {
     ++d.losses;
     d.story += " lost:" + std::to_string(nodes_.now_ms());
     d.wants = wish::lost;
+    d.since_ms = nodes_.now_ms();
   } else {
     d.c->disconnect();
     d.wants = wish::away;
@@ -69,6 +75,13 @@ void fleet::step() {
 
 void fleet::nodes_have_forgotten() {
   for (device& d : devices_) ++d.losses, d.unheard = true;
+}
+
+void fleet::node_dies(size_t at) {
+  for (device& d : devices_) {
+    const uint64_t told_ms = d.since_ms + d.will_delay_s * 1000 + will_leaves_ms;
+    if (d.wants == wish::lost && d.at == at && nodes_.now_ms() < told_ms) ++d.losses;
+  }
 }
 
 void fleet::wills_are_lost() {

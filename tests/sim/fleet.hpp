@@ -24,6 +24,8 @@ class fleet {
   void step();
   // What the nodes have sent, and what devices and services answer at once.
   void read();
+  // A will that this node is just publishing may come once more from its keeper.
+  void node_dies(size_t at);
   // A node runs again, without the sessions of its service.
   void node_started(size_t at) { add_service(at); }
   // Nodes were apart for so long that they have forgotten each other. Both sides may have told that
@@ -46,7 +48,8 @@ class fleet {
     uint32_t will_delay_s = 0;
     wish wants = wish::away;
     bool online = false;      // CONNACK has come on the present connection
-    uint64_t since_ms = 0;    // when it began to connect
+    size_t at = 0;            // the node of its last connection
+    uint64_t since_ms = 0;    // when it began to connect, or was lost
     uint32_t connection = 0;  // counts them
     uint32_t losses = 0;      // how often it may have been told as lost
     std::string story = {};   // for the one who looks for a fault

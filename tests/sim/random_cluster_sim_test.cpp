@@ -235,6 +235,7 @@ class simulation {
 
   void restart(size_t node) {
     read();
+    fleet_.node_dies(node);
     // The node that dies now may keep wills of the last one, which are not due yet.
     if (nodes_.now_ms() < std::exchange(killed_ms_, nodes_.now_ms()) + 7000)
       fleet_.wills_are_lost();

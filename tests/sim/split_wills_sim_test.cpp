@@ -47,6 +47,26 @@ TEST_F(ClusterWillsSim, AClientThatHasLeftANodeWithoutNetworkForMinutesIsNotShow
   }
 }
 
+// The nodes cannot tell which CONNECT was the later one, and the connection that is left wins.
+TEST_F(ClusterWillsSim, AClientOnBothSidesOfASplitAtOnceIsToldAsLostAfterItsKeepAlive) {
+  nodes& n = start();
+  n.cut(0, 1), n.cut(0, 2);
+  n.advance(5000);
+  connect_options o = device();
+  o.keep_alive_s = 20;
+  client &left = n.make_client("c"), &last = n.make_client("c");
+  n.begin_connect(2, left, o), n.begin_connect(0, last, o);
+  for (client* c : {&left, &last}) {
+    n.advance(200);
+    c->publish("state", "here", 1, true);
+  }
+  n.advance(200);
+  last.lose();
+  n.heal(0, 1), n.heal(0, 2);
+  n.advance(32'000);
+  EXPECT_EQ(state(), "gone");
+}
+
 TEST_F(ClusterWillsSim, AConnectThatItsClientHasGivenUpEndsNoConnectionAfterACut) {
   for (const bool persistent : {false, true}) {
     nodes& n = start();
