@@ -118,8 +118,10 @@ void registry_side::begin_anew(const std::string& client_id, outcome why) {
 void registry_side::finish(const std::string& client_id, outcome how) {
   auto later = std::move(find(client_id)->later);
   moves_.erase(client_id);
+  const bool has_come = effects_.epoch(client_id).has_value();  // at least in part
   effects_.admit(client_id, how);
   for (auto& [from, s] : later) handle(from, std::move(s));
+  if (has_come) compare_with_all(client_id);
 }
 
 void registry_side::gone(node from, const std::string& client_id, move* m, size_t times_max) {
@@ -212,9 +214,7 @@ void registry_side::await_rest(const std::string& client_id, move& m) {
 void registry_side::arrived(const std::string& client_id, uint64_t now_ms) {
   now_ms_ = now_ms;
   const move* const m = find(client_id);
-  if (!m || !m->comes()) return;
-  finish(client_id, outcome::ready);
-  compare_with_all(client_id);
+  if (m && m->comes()) finish(client_id, outcome::ready);
 }
 
 void registry_side::tick(uint64_t now_ms) {

@@ -461,6 +461,19 @@ TEST(Move, ThreeSessionsBecomeOneThoughANodeChecksAnOldTake) {
   });
 }
 
+TEST(Move, ASessionThatHasComeInPartBecomesOneWithAnother) {
+  fakes::seeded_random r;
+  cluster c(r, {.always_lost = Transfer::END});
+  c.connect(0);
+  c.run(100);
+  c.connect(1);
+  c.run(1000);
+  c.places[2]->open();
+  c.run(2 * registry_side::later_patience_ms);
+  EXPECT_NE(c.places[1]->here, nullptr);
+  EXPECT_EQ(c.places[2]->here, nullptr);
+}
+
 // The links between nodes repeat a step until it has come. But whatever happens, no client waits
 // for ever, and no move stays half done.
 TEST(Move, NoClientWaitsForEverForStepsThatAreLostRepeatedOrSwapped) {
