@@ -202,6 +202,7 @@ dunlin_test(
         "cluster_shared_sim_test.cpp",
         "cluster_sim_test.cpp",
         "drain_sim_test.cpp",
+        "forgotten_sim_test.cpp",
         "move_sim_test.cpp",
         "roaming_sim_test.cpp",
         "takeover_sim_test.cpp",
