@@ -28,7 +28,10 @@ void fleet::add_service(size_t at) {
   const std::string id = "service" + std::to_string(at) + "." + std::to_string(nodes_.now_ms());
   client& c = nodes_.connect(at, id);
   nodes_.subscribe(c, "state/+");
-  services_.push_back({&c, at});
+  client& counter = nodes_.connect(at, id + ".counter");
+  counter.subscribe({{"state/+", {.qos = 1, .no_local = true}}});
+  nodes_.run();
+  services_.push_back({&c, &counter, at});
 }
 
 // -- devices ------------------------------------------------------------------
@@ -117,11 +120,12 @@ void fleet::read(service& s) {
     if (r.type != mqtt::packet_type::publish || !s.c->open()) continue;
     const std::string id = r.topic.substr(state.size());
     s.last[id] = r.payload;
-    if (r.retain || r.dup) continue;
-    if (r.payload == "online")
-      s.c->publish("any/p2p/" + id, "welcome", 1);
-    else
-      ++s.told[id], note(s, id);
+    if (!r.retain && !r.dup && r.payload == "online") s.c->publish("any/p2p/" + id, "welcome", 1);
+  }
+  for (const received& r : s.counter->take_packets()) {
+    if (r.retain || r.dup || r.payload != "offline") continue;
+    const std::string id = r.topic.substr(state.size());
+    ++s.told[id], note(s, id);
   }
 }
 

@@ -58,6 +58,7 @@ class fleet {
   };
   struct service {
     client* c;
+    client* counter;  // with No Local: it gets the wills, but no correction that repeats one
     size_t at;
     std::map<std::string, uint32_t> told = {};     // how often each device was lost
     std::map<std::string, std::string> last = {};  // what it has heard of each device
