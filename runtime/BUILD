@@ -36,7 +36,10 @@ dunlin_library(
 dunlin_library(
     name = "standstill",
     hdrs = ["standstill.hpp"],
-    deps = [":reactor"],
+    deps = [
+        ":reactor",
+        "//base:wall_clock",
+    ],
 )
 
 dunlin_library(

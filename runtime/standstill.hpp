@@ -7,6 +7,7 @@
 
 #include <cstdint>
 
+#include "base/wall_clock.hpp"
 #include "runtime/reactor.hpp"
 
 namespace dunlin {
@@ -23,11 +24,18 @@ class standstill {
     if (timer_.armed()) return;
     due_ms_ = home_.now_ms() + look_every_ms;
     home_.timers().set(timer_, due_ms_);
+    note_work();
+  }
+  // Makes began_wall_ms() exact for what the caller has just done.
+  void note_work() {
+    if (!is_late()) worked_wall_ms_ = wall_clock_ms();
   }
   // When the last one has ended; 0: there was none.
   uint64_t ended_ms() const { return timer_.armed() && is_late() ? home_.now_ms() : ended_ms_; }
-  // The latest time at which it can have begun.
-  uint64_t began_ms() const { return timer_.armed() && is_late() ? due_ms_ : began_ms_; }
+  // The earliest time of day at which it can have begun.
+  int64_t began_wall_ms() const {
+    return timer_.armed() && is_late() ? worked_wall_ms_ : began_wall_ms_;
+  }
   bool has_just_ended() const {
     return ended_ms() != 0 && home_.now_ms() < ended_ms() + catch_up_ms;
   }
@@ -37,13 +45,14 @@ class standstill {
 
   bool is_late() const { return home_.now_ms() >= due_ms_ + late_ms_; }
   void look() {
-    if (is_late()) began_ms_ = due_ms_, ended_ms_ = home_.now_ms();
+    if (is_late()) began_wall_ms_ = worked_wall_ms_, ended_ms_ = home_.now_ms();
     begin_to_watch();
   }
 
   net::reactor& home_;
   const uint64_t late_ms_;
-  uint64_t due_ms_ = 0, began_ms_ = 0, ended_ms_ = 0;
+  uint64_t due_ms_ = 0, ended_ms_ = 0;
+  int64_t worked_wall_ms_ = 0, began_wall_ms_ = 0;
   net::member_timer<&standstill::look> timer_{*this};
 };
 

@@ -38,15 +38,16 @@ void peer_routes::send(const std::vector<peer_target*>& wanting, const publish_i
 
 void peer_routes::stamp_retained(const mqtt::message& m, uint64_t kept,
                                  const core::publisher& from) {
-  constexpr int64_t own_ms = 250;  // the client's earlier messages get about the same time
+  constexpr int64_t own_ms = 10;  // the client's earlier messages get about the same time
   const uint64_t now_ms = reactor_.now_ms(), ended_ms = standstill_.ended_ms();
   if (from.may_have_left && !m.stamp() && ended_ms != 0 &&
       now_ms < ended_ms + standstill::noticed_elsewhere_ms) {
-    const int64_t sent_ms = wall_clock_ms() - static_cast<int64_t>(now_ms - standstill_.began_ms());
+    const int64_t sent_ms = standstill_.began_wall_ms();
     m.set_stamp(dunlin::stamps::at(sent_ms));
     if (kept > dunlin::stamps::at(sent_ms + own_ms)) return;
   }
   stamps().put_on_retained(m, kept);
+  standstill_.note_work();
 }
 
 size_t peer_routes::count() const {

@@ -15,8 +15,8 @@ constexpr size_t page_topics = 1024;  // looked at, whether or not the other nod
 // How long removals are known: in memory alone, and on the disk.
 constexpr uint64_t removals_kept_ms = 3'600'000, removals_stored_ms = removals_kept_ms * 24 * 30;
 constexpr size_t removals_max = 100'000;  // of a node; over: the oldest are forgotten
-// A message that is younger has only crossed another one on its way: nothing is repeated for it.
-// A will is as old as the connection of its client.
+// A message that is younger has only crossed another one on its way: nothing is repeated for it,
+// unless it is backdated, as a will is.
 constexpr int64_t late_ms = 500;
 
 }  // namespace
@@ -44,7 +44,7 @@ bool retained_part::keep(const publish_item& item, const core::publisher& from,
   if (from.what != core::publisher::kind::copy) {
     if (!is_over || messages_.is_last(m))
       outdated_.remove(m.topic());
-    else if (m.stamp() < stamps::at(wall_clock_ms() - late_ms))
+    else if (stamps::is_backdated(m) || m.stamp() < stamps::at(wall_clock_ms() - late_ms))
       outdated_.add(m.topic());
   }
   if (is_over) return true;

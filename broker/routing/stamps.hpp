@@ -2,7 +2,8 @@
 //
 // By its stamp a node recognizes a message that comes twice, and the later one of two retained
 // messages. A stamp has the milliseconds since 1970, a counter for the messages of one millisecond,
-// and a random number for the part of the node that gave it.
+// a random number for the part of the node that gave it, and a bit that says whether it is
+// backdated. Version 0.2 sets that bit at random.
 #pragma once
 
 #include <algorithm>
@@ -18,7 +19,7 @@ namespace dunlin {
 class stamps {
  public:
   explicit stamps(net::reactor& home)
-      : home_(home), part_(std::random_device{}() & ((1 << part_bits) - 1)) {
+      : home_(home), part_(std::random_device{}() & ((1 << part_bits) - 1) & ~backdated) {
     // Until its first turn the reactor's clock is behind, by the time it took to open the store.
     home.post(
         [this] { clock_ahead_ms_ = static_cast<uint64_t>(wall_clock_ms()) - home_.now_ms(); });
@@ -40,11 +41,12 @@ class stamps {
   void put_on_retained(const mqtt::message& m, uint64_t kept) const {
     const uint64_t now = at(wall_clock_ms());
     const uint64_t last = std::max(m.stamp() ? std::min(m.stamp(), now) : now, kept) >> part_bits;
-    m.set_stamp((last + 1) << part_bits | part_);
+    m.set_stamp((last + 1) << part_bits | part_ | (m.stamp() ? backdated : 0));
   }
+  static bool is_backdated(const mqtt::message& m) { return m.stamp() & backdated; }
 
  private:
-  static constexpr uint64_t part_bits = 10, count_bits = 12;
+  static constexpr uint64_t part_bits = 10, count_bits = 12, backdated = 1;
 
   net::reactor& home_;
   const uint64_t part_;

@@ -92,6 +92,37 @@ TEST_F(LateRetainedSim, NorDoesItIfTheDeviceCouldNotCloseThatConnection) {
   }
 }
 
+TEST_F(LateRetainedSim, NorIfTheDeviceWasAtTheOtherNodeAMomentLater) {
+  for (uint64_t ms = 0; ms < 500; ms += 100) {
+    nodes& n = start();
+    n.cut(0, 1), n.cut(0, 2);
+    n.advance(5000 + ms);
+    client &c = n.connect(0, "c", device()), &again = n.make_client("c");
+    n.pause(0);
+    c.publish("state", "here", 1, true);
+    n.advance(50);
+    come(again, 1, device());
+    again.lose();
+    n.advance(3000);
+    n.heal(0, 1), n.heal(0, 2), n.go_on(0);
+    n.advance(15'000);
+    EXPECT_EQ(state(), "gone") << ms;
+  }
+}
+
+TEST_F(LateRetainedSim, TheWillOfAShortConnectionIsCorrectedToo) {
+  nodes& n = start();
+  client &watcher = n.connect(1, "watcher"), &again = n.make_client("c");
+  n.subscribe(watcher, "state");
+  n.cut(0, 2);
+  n.advance(5000);
+  client& c = n.connect(0, "c", device());
+  come(again, 2, device());
+  c.lose();
+  n.advance(2000);
+  EXPECT_EQ(watcher.payloads(), "here gone here");
+}
+
 TEST_F(LateRetainedSim, WhatWaitedInAStandstillIsRetainedUnlessItsSenderHasLeftAndAnotherOneIs) {
   for (const bool leaves : {false, true}) {
     for (const bool another : {false, true}) {
