@@ -28,13 +28,13 @@ class standstill {
   }
   // Makes began_wall_ms() exact for what the caller has just done.
   void note_work() {
-    if (!is_late()) worked_wall_ms_ = wall_clock_ms();
+    if (!is_late()) worked_ms_ = home_.now_ms();
   }
   // When the last one has ended; 0: there was none.
   uint64_t ended_ms() const { return timer_.armed() && is_late() ? home_.now_ms() : ended_ms_; }
   // The earliest time of day at which it can have begun.
   int64_t began_wall_ms() const {
-    return timer_.armed() && is_late() ? worked_wall_ms_ : began_wall_ms_;
+    return timer_.armed() && is_late() ? worked_wall_ms() : began_wall_ms_;
   }
   bool has_just_ended() const {
     return ended_ms() != 0 && home_.now_ms() < ended_ms() + catch_up_ms;
@@ -44,15 +44,19 @@ class standstill {
   static constexpr uint64_t look_every_ms = 500, catch_up_ms = 5000;
 
   bool is_late() const { return home_.now_ms() >= due_ms_ + late_ms_; }
+  // By the clock of that turn, which does not move if the process freezes in the middle of it.
+  int64_t worked_wall_ms() const {
+    return wall_clock_ms() - static_cast<int64_t>(home_.now_ms() - worked_ms_);
+  }
   void look() {
-    if (is_late()) began_wall_ms_ = worked_wall_ms_, ended_ms_ = home_.now_ms();
+    if (is_late()) began_wall_ms_ = worked_wall_ms(), ended_ms_ = home_.now_ms();
     begin_to_watch();
   }
 
   net::reactor& home_;
   const uint64_t late_ms_;
-  uint64_t due_ms_ = 0, ended_ms_ = 0;
-  int64_t worked_wall_ms_ = 0, began_wall_ms_ = 0;
+  uint64_t due_ms_ = 0, worked_ms_ = 0, ended_ms_ = 0;
+  int64_t began_wall_ms_ = 0;
   net::member_timer<&standstill::look> timer_{*this};
 };
 

@@ -38,7 +38,7 @@ void peer_routes::send(const std::vector<peer_target*>& wanting, const publish_i
 
 void peer_routes::stamp_retained(const mqtt::message& m, uint64_t kept,
                                  const core::publisher& from) {
-  constexpr int64_t own_ms = 10;  // the client's earlier messages get about the same time
+  constexpr int64_t own_ms = 50;  // for the length of a turn, and for clocks that differ
   const uint64_t now_ms = reactor_.now_ms(), ended_ms = standstill_.ended_ms();
   if (from.may_have_left && !m.stamp() && ended_ms != 0 &&
       now_ms < ended_ms + standstill::noticed_elsewhere_ms) {
@@ -47,7 +47,6 @@ void peer_routes::stamp_retained(const mqtt::message& m, uint64_t kept,
     if (kept > dunlin::stamps::at(sent_ms + own_ms)) return;
   }
   stamps().put_on_retained(m, kept);
-  standstill_.note_work();
 }
 
 size_t peer_routes::count() const {

@@ -37,6 +37,8 @@ class peer_routes : public peer_interests {
   // Stamps a retained message that was published at this node (stamps::put_on_retained). If its
   // client may have left while this node stood still, it replaces nothing that came since.
   void stamp_retained(const mqtt::message& m, uint64_t kept, const core::publisher& from);
+  // The shard has got a retained message from anywhere: a standstill begins after that.
+  void note_retained() { standstill_.note_work(); }
 
   using peer_interests::on;
   void on(const peer_joined& p);

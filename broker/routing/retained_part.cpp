@@ -19,6 +19,15 @@ constexpr size_t removals_max = 100'000;  // of a node; over: the oldest are for
 // unless it is backdated, as a will is.
 constexpr int64_t late_ms = 500;
 
+// Whether this message or a later one has come. Two shards may give the same stamp: then the
+// payload decides, so that all nodes keep the same message.
+bool has_come(const core::retained& all, const mqtt::message& m) {
+  const uint64_t kept = all.stamp_of(m.topic());
+  if (kept != m.stamp()) return kept > m.stamp();
+  const mqtt::message_ptr other = all.find(m.topic());
+  return m.payload() <= (other ? other->payload() : std::string_view());
+}
+
 }  // namespace
 
 retained_part::retained_part(net::reactor& home, node_context& n, outbox& o,
@@ -39,8 +48,7 @@ core::retained::limits retained_part::limits() const {
 bool retained_part::keep(const publish_item& item, const core::publisher& from,
                          std::vector<core::refusal>& refusals) {
   const mqtt::message& m = *item.msg;
-  // This one or a later one has come from another node.
-  const bool is_over = peers_ && m.stamp() && messages_.stamp_of(m.topic()) >= m.stamp();
+  const bool is_over = peers_ && m.stamp() && has_come(messages_, m);
   if (from.what != core::publisher::kind::copy) {
     if (!is_over || messages_.is_last(m))
       outdated_.remove(m.topic());

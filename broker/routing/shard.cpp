@@ -170,7 +170,7 @@ void shard::publish(publish_batch& b, const caf::strong_actor_ptr& from) {
     peers_->stamp_retained(*item.msg, retained_.messages().stamp_of(item.msg->topic()), from);
   else if (leaves && item.msg->qos() > 0) [[unlikely]]
     peers_->stamps().put_on(*item.msg);
-  const bool kept = !item.msg->retain() || retained_.keep(item, from, refusals);
+  const bool kept = !item.msg->retain() || keep_retained(item, from, refusals);
   if (from.what == core::publisher::kind::copy) [[unlikely]]
     return;
   const std::string_view topic = item.routed_to();

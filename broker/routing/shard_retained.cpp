@@ -52,6 +52,12 @@ void shard::feed() {
   if (feeds_.runnable()) next_page_.ask();
 }
 
+bool shard::keep_retained(const publish_item& item, const core::publisher& from,
+                          std::vector<core::refusal>& refusals) {
+  if (peers_) peers_->note_retained();
+  return retained_.keep(item, from, refusals);
+}
+
 void shard::on(const got_late& g) {
   const session_target* to = outbox_.find(g.status);
   const core::retained& kept = retained_.messages();

@@ -322,8 +322,8 @@ void registry::publish(const publish_orphan& o) {
   if (has_connected) send(here->who, subscribed{moving::published_will});
   log::info("will_of_dead_node", {{"client_id", o.client_id}, {"topic", o.what->msg->topic()}});
   // It may be this node that is cut off, and the client may have said since that it is online.
-  if (peers_ && peers_->none() && o.what->msg->retain())
-    o.what->msg->set_stamp(stamps::at(o.silent_since_ms));
+  if (peers_ && o.what->msg->retain())
+    o.what->msg->set_stamp(stamps::at(peers_->none() ? o.silent_since_ms : wall_clock_ms()));
   router& r = router::of_this_thread();
   r.add(node_, {o.what->message(home().now_ms()), core::incoming::no_slot, {}});
   r.send_unanswered(

@@ -277,7 +277,10 @@ dunlin_test(
         "late_retained_sim_test.cpp",
         "split_wills_sim_test.cpp",
     ],
-    deps = [":wills_fixture"],
+    deps = [
+        ":wills_fixture",
+        "//broker/routing:stamps",
+    ],
 )
 
 # The same tests with nodes that store their sessions, but for two that count on a disk that takes no time.

@@ -41,7 +41,7 @@ void fleet::connect(device& d) {
   for (size_t i = 0; i < nodes_.size() && !nodes_.runs(at); ++i) at = (at + 1) % nodes_.size();
   if (!nodes_.runs(at)) return;
   if (d.connection > 0 && d.wants == wish::here) ++d.losses;  // the node ends the former connection
-  const bool closes = !d.online || nodes_.now_ms() < d.since_ms + same_moment_ms;
+  const bool closes = !d.online || (at != d.at && nodes_.now_ms() < d.since_ms + same_moment_ms);
   if (d.wants == wish::here && closes && d.c->open()) d.c->lose();
   d.story += " connects@" + std::to_string(at) + ":" + std::to_string(nodes_.now_ms());
   d.wants = wish::here;
@@ -82,8 +82,9 @@ void fleet::nodes_have_forgotten() {
 
 void fleet::node_dies(size_t at) {
   for (device& d : devices_) {
-    const uint64_t told_ms = d.since_ms + d.will_delay_s * 1000 + will_leaves_ms;
-    if (d.wants == wish::lost && d.at == at && nodes_.now_ms() < told_ms) ++d.losses;
+    const uint64_t due_ms = d.since_ms + d.will_delay_s * 1000, now_ms = nodes_.now_ms();
+    const bool leaves = now_ms >= due_ms && now_ms < due_ms + will_leaves_ms;
+    if (d.wants == wish::lost && d.at == at && leaves) ++d.losses;
   }
 }
 

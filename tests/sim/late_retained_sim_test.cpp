@@ -2,7 +2,10 @@
 #include <map>
 #include <string>
 #include <string_view>
+#include <utility>
+#include <vector>
 
+#include "broker/routing/stamps.hpp"
 #include "tests/sim/wills_fixture.hpp"
 
 namespace dunlin::sim {
@@ -100,7 +103,7 @@ TEST_F(LateRetainedSim, NorIfTheDeviceWasAtTheOtherNodeAMomentLater) {
     client &c = n.connect(0, "c", device()), &again = n.make_client("c");
     n.pause(0);
     c.publish("state", "here", 1, true);
-    n.advance(50);
+    n.advance(100);
     come(again, 1, device());
     again.lose();
     n.advance(3000);
@@ -108,6 +111,39 @@ TEST_F(LateRetainedSim, NorIfTheDeviceWasAtTheOtherNodeAMomentLater) {
     n.advance(15'000);
     EXPECT_EQ(state(), "gone") << ms;
   }
+}
+
+TEST_F(LateRetainedSim, ADeviceThatComesJustBeforeAStandstillIsShownAsHere) {
+  for (uint64_t ms = 0; ms < 500; ms += 50) {
+    nodes& n = start();
+    client& c = n.make_client("c");
+    n.advance(ms);
+    come(c, 1, device());
+    n.begin_connect(0, c, device());
+    while (c.take().find("connack 00") == std::string::npos) n.advance(10);
+    n.pause(0);
+    c.publish("state", "here", 1, true);
+    n.advance(1600);
+    n.go_on(0);
+    n.advance(1000);
+    EXPECT_EQ(state(), "here") << ms;
+  }
+}
+
+// Two shards may give the same stamp, and the nodes get the two messages in any order.
+TEST_F(LateRetainedSim, OfTwoMessagesWithOneStampAllNodesKeepTheSame) {
+  nodes& n = start({1, 1});
+  const uint64_t stamp = stamps::at(wall_clock_ms());
+  for (const size_t at : {0u, 1u})
+    for (const char* payload : {at ? "a" : "b", at ? "b" : "a"}) {
+      publish_batch b{.items = std::vector<publish_item>(1),
+                      .from = {.what = core::publisher::kind::copy}};
+      b.items[0].msg = mqtt::message::make({.topic = "state", .payload = payload, .retain = true});
+      b.items[0].msg->set_stamp(stamp);
+      caf::anon_send(n[at].dir().shards[0], std::move(b));
+    }
+  n.run();
+  EXPECT_EQ(state(), "b");
 }
 
 TEST_F(LateRetainedSim, TheWillOfAShortConnectionIsCorrectedToo) {

@@ -63,7 +63,9 @@ TEST_F(ClusterWillsSim, AClientOnBothSidesOfASplitAtOnceIsToldAsLostAfterItsKeep
   n.advance(200);
   last.lose();
   n.heal(0, 1), n.heal(0, 2);
-  n.advance(32'000);
+  n.advance(10'000);
+  EXPECT_TRUE(left.open());
+  n.advance(22'000);
   EXPECT_EQ(state(), "gone");
 }
 
