@@ -34,13 +34,22 @@ class stamps {
     last_ = std::max((last_ >> part_bits) + 1, before(0) >> part_bits) << part_bits | part_;
     m.set_stamp(last_);
   }
+  static uint64_t at(int64_t ms) { return static_cast<uint64_t>(ms) << (count_bits + part_bits); }
+  // For put_on_retained(): when a will was due, and in the lower bits how many tenths of a second
+  // before that its connection began.
+  static uint64_t of_will(int64_t connected_ms, int64_t due_ms) {
+    return at(due_ms) | std::clamp<int64_t>((due_ms - connected_ms + 99) / 100, 0, at(1) - 1);
+  }
   // A retained message replaces what this node has, `kept`. Other nodes compare its stamp, so that
   // follows the time of day, also when it is corrected. The message may come with an earlier time,
-  // as `at(ms)`: then it replaces nothing that was published elsewhere since.
-  static uint64_t at(int64_t ms) { return static_cast<uint64_t>(ms) << (count_bits + part_bits); }
+  // as `at(ms)` or of_will(). Then it replaces nothing that was published elsewhere since it was
+  // due, nor what this node has not heard and is later than the beginning of its connection.
   void put_on_retained(const mqtt::message& m, uint64_t kept) const {
-    const uint64_t now = at(wall_clock_ms());
-    const uint64_t last = std::max(m.stamp() ? std::min(m.stamp(), now) : now, kept) >> part_bits;
+    const uint64_t now = at(wall_clock_ms()), tenths = m.stamp() % at(1);
+    const uint64_t due = m.stamp() ? std::min(m.stamp() - tenths, now) : now;
+    const bool is_own = (kept % (1 << part_bits) & ~backdated) == part_;
+    if (!is_own && kept >= due + at(1) && kept < now + at(1)) kept = 0;
+    const uint64_t last = std::max(due - tenths * at(100), kept) >> part_bits;
     m.set_stamp((last + 1) << part_bits | part_ | (m.stamp() ? backdated : 0));
   }
   static bool is_backdated(const mqtt::message& m) { return m.stamp() & backdated; }

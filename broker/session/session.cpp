@@ -274,6 +274,7 @@ void session::disconnect(departure how, reason code, std::string_view why) {
   report_presence(*this, rules::client_event_kind::tcpclean);
   client_.disconnect(how);
   connection_ = nullptr;
+  state_.disconnected(home().now_ms());
   status_.online.store(false);
   timer_.cancel();
   deliveries_.disconnect();

@@ -38,8 +38,11 @@ void look_whether_retained(client_host& s) {
 void publish_will(session_base& s) {
   node_context& node = s.node();
   uint32_t delay_s = 0;
+  const uint64_t now_ms = s.home().now_ms();
+  const uint64_t waited_ms =
+      s.connection() ? 0 : now_ms - std::min(now_ms, s.state().will_due_ms());
   mqtt::message_ptr msg =
-      as_published(s.node().in_force(), s.user(), s.state().take_will(s.home().now_ms()), delay_s);
+      as_published(s.node().in_force(), s.user(), s.state().take_will(now_ms), delay_s);
   share_will(s);
   if (!msg) {
     s.home().count().published.add();
@@ -49,7 +52,8 @@ void publish_will(session_base& s) {
   // The client may have said since that it is online, at a node that this one does not hear.
   if (node.clustered && msg->retain()) {
     msg = msg->under(msg->topic());
-    msg->set_stamp(stamps::at(time_of_epoch_ms(s.connects().epoch())));
+    const int64_t due_ms = wall_clock_ms() - static_cast<int64_t>(waited_ms) + delay_s * 1000ll;
+    msg->set_stamp(stamps::of_will(time_of_epoch_ms(s.connects().epoch()), due_ms));
   }
   router& r = router::of_this_thread();
   // While a read of the client is handled, the will leaves with what the client published before
