@@ -41,8 +41,8 @@ void fleet::connect(device& d) {
   for (size_t i = 0; i < nodes_.size() && !nodes_.runs(at); ++i) at = (at + 1) % nodes_.size();
   if (!nodes_.runs(at)) return;
   if (d.connection > 0 && d.wants == wish::here) ++d.losses;  // the node ends the former connection
-  const bool closes = !d.online || (at != d.at && nodes_.now_ms() < d.since_ms + same_moment_ms);
-  if (d.wants == wish::here && closes && d.c->open()) d.c->lose();
+  if (d.wants == wish::here && !d.online && d.c->open()) d.c->lose();  // it has waited in vain
+  d.is_tied = at != d.at && nodes_.now_ms() < d.accepted_ms + same_moment_ms;
   d.story += " connects@" + std::to_string(at) + ":" + std::to_string(nodes_.now_ms());
   d.wants = wish::here;
   d.online = false;
@@ -103,6 +103,7 @@ void fleet::read(device& d) {
     if (r.type == mqtt::packet_type::publish) ++d.greetings;
     if (r.type != mqtt::packet_type::connack || d.wants != wish::here) continue;
     d.online = true;
+    d.accepted_ms = nodes_.now_ms();
     d.c->publish(d.topic, "online", 1, true);
   }
   if (d.wants != wish::here) return;
@@ -171,7 +172,7 @@ std::string fleet::fault() {
 
 std::string fleet::wrongly_shown() {
   for (const device& d : devices_) {
-    if (d.wants == wish::away) continue;
+    if (d.wants == wish::away || (d.wants == wish::lost && d.is_tied)) continue;
     const std::string truth = d.wants == wish::here ? "online" : "offline";
     for (size_t at = 0; at < nodes_.size(); ++at) {
       const std::string shown = state_at(at, d);

@@ -47,14 +47,16 @@ class fleet {
     connect_options options;  // without the will
     uint32_t will_delay_s = 0;
     wish wants = wish::away;
-    bool online = false;      // CONNACK has come on the present connection
-    size_t at = 0;            // the node of its last connection
-    uint64_t since_ms = 0;    // when it began to connect, or was lost
-    uint32_t connection = 0;  // counts them
-    uint32_t losses = 0;      // how often it may have been told as lost
-    std::string story = {};   // for the one who looks for a fault
-    size_t greetings = 0;     // on the present connection
-    bool unheard = false;     // services may have missed what was published of it since
+    bool online = false;       // CONNACK has come on the present connection
+    size_t at = 0;             // the node of its last connection
+    uint64_t since_ms = 0;     // when it began to connect, or was lost
+    uint64_t accepted_ms = 0;  // its last CONNACK
+    bool is_tied = false;      // its former connection may count as the later one
+    uint32_t connection = 0;   // counts them
+    uint32_t losses = 0;       // how often it may have been told as lost
+    std::string story = {};    // for the one who looks for a fault
+    size_t greetings = 0;      // on the present connection
+    bool unheard = false;      // services may have missed what was published of it since
   };
   struct service {
     client* c;
