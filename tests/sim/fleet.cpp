@@ -4,7 +4,7 @@ namespace dunlin::sim {
 namespace {
 
 constexpr uint64_t patience_ms = 3000;  // for CONNACK
-// Nodes that are apart cannot tell which of two CONNECTs within this time was the later one.
+// Nodes cannot tell which of two CONNECTs within this time was the later one.
 constexpr uint64_t same_moment_ms = 200;
 constexpr uint64_t will_leaves_ms = 300;  // from when it is due until its keeper knows that
 constexpr std::string_view state = "state/";
@@ -43,6 +43,7 @@ void fleet::connect(device& d) {
   if (d.connection > 0 && d.wants == wish::here) ++d.losses;  // the node ends the former connection
   if (d.wants == wish::here && !d.online && d.c->open()) d.c->lose();  // it has waited in vain
   d.is_tied = at != d.at && nodes_.now_ms() < d.accepted_ms + same_moment_ms;
+  d.accepted_ms = nodes_.now_ms();
   d.story += " connects@" + std::to_string(at) + ":" + std::to_string(nodes_.now_ms());
   d.wants = wish::here;
   d.online = false;

@@ -50,7 +50,7 @@ class fleet {
     bool online = false;       // CONNACK has come on the present connection
     size_t at = 0;             // the node of its last connection
     uint64_t since_ms = 0;     // when it began to connect, or was lost
-    uint64_t accepted_ms = 0;  // its last CONNACK
+    uint64_t accepted_ms = 0;  // its last CONNACK, or CONNECT if it has none
     bool is_tied = false;      // its former connection may count as the later one
     uint32_t connection = 0;   // counts them
     uint32_t losses = 0;       // how often it may have been told as lost
