@@ -83,7 +83,7 @@ void fleet::nodes_have_forgotten() {
 
 void fleet::node_dies(size_t at) {
   for (device& d : devices_) {
-    const uint64_t due_ms = d.since_ms + d.will_delay_s * 1000, now_ms = nodes_.now_ms();
+    const uint64_t due_ms = d.since_ms + uint64_t{d.will_delay_s} * 1000, now_ms = nodes_.now_ms();
     const bool leaves = now_ms >= due_ms && now_ms < due_ms + will_leaves_ms;
     if (d.wants == wish::lost && d.at == at && leaves) ++d.losses;
   }
