@@ -51,10 +51,7 @@ size_t node_link::half::consume(std::string_view bytes) {
   return used;
 }
 
-void node_link::half::on_closed() {
-  link.ended(*this);
-  if (this == &link.ours) link.dial();
-}
+void node_link::half::on_closed() { link.ended(*this); }
 
 void node_link::half::say(proto::Frame& f) {
   if (!connection) return;
@@ -82,6 +79,7 @@ void node_link::ended(half& h) {
   round_trip_.forget_ping();
   if (&h == &theirs) return;
   if (alive_) home_.timers().set(patience_timer_, home_.now_ms() + connect_max_ms);
+  dial_after(0);
   user_.our_connection_ended();
 }
 
@@ -159,10 +157,9 @@ void node_link::accept(attach_peer& a) {
 
 void node_link::attach(half& h, net::connection_ptr c, const proto::Hello& said,
                        proto::Hello* answer) {
-  if (c->closed()) return;
   const std::pair now(said.node().incarnation(), said.since());
   const std::pair known(greeting_.process, greeting_.since);
-  if (now < known) {  // it has begun anew since it said that
+  if (c->closed() || now < known) {  // or it has begun anew since it said that
     c->close();
     if (!ours.connection) dial_after(redial_ms);
     return;
@@ -241,7 +238,6 @@ void node_link::give_up() {
   if (!is_known()) return;
   forget();
   drop_backlog();
-  dial_after(0);  // the other node may have done the same, and not see the connections end
 }
 
 // The backlog keeps only the messages for the other node's clients.
