@@ -222,7 +222,10 @@ void session::begin(attach_connection& a) {
   state_.connected(r.session_expiry_s, r.user_name,
                    r.last_will ? std::make_unique<core::will>(*r.last_will) : nullptr);
   if (had_will || state_.has_will()) share_will(*this);
-  if (a.connection->closed()) return keep_or_end(false);
+  if (a.connection->closed()) {
+    state_.disconnected(home().now_ms());
+    return keep_or_end(false);
+  }
   connection_ = std::move(a.connection);
   client_.connect(r);
   status_.online.store(true);
@@ -294,7 +297,6 @@ void session::disconnect(departure how, reason code, std::string_view why) {
 }
 
 void session::keep_or_end(bool beyond_limit) {
-  state_.disconnected(home().now_ms());
   const bool room = node_.offline_sessions.load() < node_.limits().offline_sessions_max();
   const bool stays = state_.expiry_s() > 0 && (room || beyond_limit);
   if (stays) {
