@@ -118,6 +118,23 @@ def test_a_lamp_over_tls(dunlin_bin, tmp_path):
     node.stop()
 
 
+@pytest.mark.parametrize("end", ["goodbye", "killed"])
+def test_a_device_shows_whether_it_is_online(dunlin_bin, tmp_path, end):
+    node = Dunlin(dunlin_bin, tmp_path / "node").start()
+    with Paho(node.port, "service") as service:
+        service.subscribe("presence/+", 1)
+        device = Running(tmp_path, "devices.md", "online.py", {"1883": str(node.port)})
+        with subprocess.Popen([sys.executable, str(device.source)], stdin=subprocess.PIPE) as running:
+            assert service.get().payload == b"online"
+            if end == "killed":
+                running.kill()
+            else:
+                running.communicate(b"\n", timeout=20)
+                assert running.returncode == 0
+            assert service.get().payload == b"offline"
+    node.stop()
+
+
 def test_reports(node, tmp_path):
     with python(Running(tmp_path, "backends.md", "reports.py", {"8080": str(node.http_port)})) as service, \
             Paho(node.port, "sensor1") as sensor:
