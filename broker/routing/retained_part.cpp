@@ -48,6 +48,7 @@ core::retained::limits retained_part::limits() const {
 bool retained_part::keep(const publish_item& item, const core::publisher& from,
                          std::vector<core::refusal>& refusals) {
   const mqtt::message& m = *item.msg;
+  if (peers_) peers_->note_retained();
   const bool is_over = peers_ && m.stamp() && has_come(messages_, m);
   if (from.what != core::publisher::kind::copy) {
     if (!is_over || messages_.is_last(m))
@@ -125,7 +126,7 @@ void retained_part::restore(std::vector<mqtt::message_ptr> all) {
 
 // -- the same messages on every node ------------------------------------------
 
-void retained_part::share(peer_interests& p) {
+void retained_part::share(peer_routes& p) {
   peers_ = &p;
   messages_.compare_with_others();
 }

@@ -17,7 +17,7 @@
 #include "broker/routing/kept_target.hpp"
 #include "broker/routing/node_context.hpp"
 #include "broker/routing/outdated_topics.hpp"
-#include "broker/routing/peer_interests.hpp"
+#include "broker/routing/peer_routes.hpp"
 #include "runtime/next_turn.hpp"
 
 namespace dunlin {
@@ -41,7 +41,7 @@ class retained_part {
   void count();
 
   // -- in a cluster --
-  void share(peer_interests& p);
+  void share(peer_routes& p);
   void add_sums(proto::Interests& i);
   // Returns whether this node has all that the other one has told of.
   bool send_differences(const learn& l);
@@ -67,7 +67,7 @@ class retained_part {
   kept_target disk_;
   core::retained messages_;
   uint64_t counted_messages_ = 0, counted_bytes_ = 0;
-  peer_interests* peers_ = nullptr;  // null: this node is alone
+  peer_routes* peers_ = nullptr;  // null: this node is alone
   std::deque<copying> copying_;
   uint64_t last_page_ = 1ull << 63;  // other batches have smaller numbers
   next_turn next_copies_;

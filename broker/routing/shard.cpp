@@ -163,6 +163,8 @@ void shard::publish(publish_batch& b, const caf::strong_actor_ptr& from) {
 [[gnu::always_inline]] inline void shard::publish_one(const publish_item& item,
                                                       const core::publisher& from, size_t expected,
                                                       std::vector<core::refusal>& refusals) {
+  if (from.what == core::publisher::kind::copy) [[unlikely]]
+    return take_copy(item, from);
   // What comes from another node stays here, and so does what this node says of itself.
   const bool leaves = peers_ && (from.what == core::publisher::kind::client ||
                                  from.what == core::publisher::kind::rule);
@@ -170,9 +172,7 @@ void shard::publish(publish_batch& b, const caf::strong_actor_ptr& from) {
     peers_->stamp_retained(*item.msg, retained_.messages().stamp_of(item.msg->topic()), from);
   else if (leaves && item.msg->qos() > 0) [[unlikely]]
     peers_->stamps().put_on(*item.msg);
-  const bool kept = !item.msg->retain() || keep_retained(item, from, refusals);
-  if (from.what == core::publisher::kind::copy) [[unlikely]]
-    return;
+  const bool kept = !item.msg->retain() || retained_.keep(item, from, refusals);
   const std::string_view topic = item.routed_to();
   if (!last_.valid || topic != last_.topic) match(topic);
   size_t taken = 0;

@@ -42,7 +42,8 @@ void fleet::connect(device& d) {
   if (!nodes_.runs(at)) return;
   if (d.connection > 0 && d.wants == wish::here) ++d.losses;  // the node ends the former connection
   if (d.wants == wish::here && !d.online && d.c->open()) d.c->lose();  // it has waited in vain
-  d.is_tied = at != d.at && nodes_.now_ms() < d.accepted_ms + same_moment_ms;
+  const bool is_known = calm_ && d.online;  // at the new node, so that the session moves
+  d.is_tied = at != d.at && !is_known && nodes_.now_ms() < d.accepted_ms + same_moment_ms;
   d.accepted_ms = nodes_.now_ms();
   d.story += " connects@" + std::to_string(at) + ":" + std::to_string(nodes_.now_ms());
   d.wants = wish::here;
@@ -77,8 +78,8 @@ void fleet::step() {
   }
 }
 
-void fleet::nodes_have_forgotten() {
-  for (device& d : devices_) ++d.losses, d.unheard = true;
+void fleet::nodes_have_forgotten(bool with_backlogs) {
+  for (device& d : devices_) ++d.losses, d.unheard = d.unheard || with_backlogs;
 }
 
 void fleet::node_dies(size_t at) {
@@ -105,7 +106,7 @@ void fleet::read(device& d) {
     if (r.type != mqtt::packet_type::connack || d.wants != wish::here) continue;
     d.online = true;
     d.accepted_ms = nodes_.now_ms();
-    d.c->publish(d.topic, "online", 1, true);
+    d.c->publish(d.topic, d.word(), 1, true);
   }
   if (d.wants != wish::here) return;
   const bool late = !d.online && nodes_.now_ms() > d.since_ms + patience_ms;
@@ -123,7 +124,7 @@ void fleet::read(service& s) {
     if (r.type != mqtt::packet_type::publish || !s.c->open()) continue;
     const std::string id = r.topic.substr(state.size());
     s.last[id] = r.payload;
-    if (!r.retain && !r.dup && r.payload == "online") s.c->publish("any/p2p/" + id, "welcome", 1);
+    if (!r.retain && !r.dup && r.payload != "offline") s.c->publish("any/p2p/" + id, "welcome", 1);
   }
   for (const received& r : s.counter->take_packets()) {
     if (r.retain || r.dup || r.payload != "offline") continue;
@@ -174,15 +175,16 @@ std::string fleet::fault() {
 std::string fleet::wrongly_shown() {
   for (const device& d : devices_) {
     if (d.wants == wish::away || (d.wants == wish::lost && d.is_tied)) continue;
-    const std::string truth = d.wants == wish::here ? "online" : "offline";
+    const std::string truth = d.wants == wish::here ? d.word() : "offline";
     for (size_t at = 0; at < nodes_.size(); ++at) {
       const std::string shown = state_at(at, d);
       if (shown != truth)
         return d.c->id() + " is shown as '" + shown + "' at node " + std::to_string(at) + d.story;
     }
+    // Of two connections within half a second, a service may hear the earlier "online" last.
     for (const service& s : services_)
       if (const auto last = s.last.find(d.c->id());
-          !d.unheard && last != s.last.end() && last->second != truth)
+          !d.unheard && last != s.last.end() && (last->second == "offline") != (truth == "offline"))
         return s.c->id() + " has heard last that " + d.c->id() + " is " + last->second + d.story;
   }
   return {};

@@ -1,5 +1,5 @@
 // Devices that do what most fleets do: a retained will says "offline", and each connection begins
-// with a retained "online". A service at each node greets whoever says that.
+// with a retained "online" and its number. A service at each node greets whoever says that.
 //
 //   fleet f(nodes, random);
 //   f.step();  f.read();      // while the nodes have trouble
@@ -20,6 +20,8 @@ class fleet {
  public:
   fleet(nodes& n, fakes::seeded_random& r);
 
+  // Whether all nodes run and hear each other from now on.
+  void set_calm(bool calm) { calm_ = calm; }
   // A device comes, changes its node, is lost or says goodbye.
   void step();
   // What the nodes have sent, and what devices and services answer at once.
@@ -30,7 +32,9 @@ class fleet {
   void node_started(size_t at) { add_service(at); }
   // Nodes were apart for so long that they have forgotten each other. Both sides may have told that
   // a device was lost, and in a split of three sides also of one that is connected.
-  void nodes_have_forgotten();
+  // `with_backlogs`: these were in memory. Then a service may miss a word, if its node has got
+  // that as a copy from a third one.
+  void nodes_have_forgotten(bool with_backlogs);
   // Devices that are lost by now may be shown as anything.
   void wills_are_lost();
   // Lets devices that are cut off come back. Then each connects once more.
@@ -57,6 +61,8 @@ class fleet {
     std::string story = {};    // for the one who looks for a fault
     size_t greetings = 0;      // on the present connection
     bool unheard = false;      // services may have missed what was published of it since
+
+    std::string word() const { return "online " + std::to_string(connection); }
   };
   struct service {
     client* c;
@@ -78,6 +84,7 @@ class fleet {
   fakes::seeded_random& random_;
   std::vector<device> devices_;
   std::vector<service> services_;
+  bool calm_ = true;
   std::string before_;  // what was shown wrongly before all devices connected once more
 };
 

@@ -1,5 +1,6 @@
 // A node gets the retained messages of one topic from two others, and the earlier one comes last.
 #include <map>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -120,7 +121,10 @@ TEST_F(LateRetainedSim, ADeviceThatComesJustBeforeAStandstillIsShownAsHere) {
     n.advance(ms);
     come(c, 1, device());
     n.begin_connect(0, c, device());
-    while (c.take().find("connack 00") == std::string::npos) n.advance(10);
+    for (int i = 0; c.take().find("connack 00") == std::string::npos; ++i) {
+      ASSERT_LT(i, 300) << "no CONNACK";
+      n.advance(10);
+    }
     n.pause(0);
     c.publish("state", "here", 1, true);
     n.advance(1600);
@@ -177,6 +181,48 @@ TEST_F(LateRetainedSim, WhatWaitedInAStandstillIsRetainedUnlessItsSenderHasLeftA
       EXPECT_EQ(state(), leaves && another ? "4" : "3") << leaves << another;
     }
   }
+}
+
+// The nodes forget each other, and keep no messages for each other.
+TEST_F(LateRetainedSim, AfterALongSplitASubscriberHearsThatADeviceIsOnTheOtherSide) {
+  for (const bool persistent : {false, true}) {
+    nodes& n = start();
+    client &watcher = n.connect(0, "watcher"), &c = n.make_client("c");
+    n.subscribe(watcher, "state");
+    come(c, 0, device(true, persistent));
+    c.disconnect();
+    retain(0, "gone");
+    n.cut(0, 1), n.cut(0, 2);
+    n.advance(70'000);
+    come(c, 1, device(true, persistent));
+    n.advance(1000);
+    n.heal(0, 1), n.heal(0, 2);
+    n.advance(15'000);
+    EXPECT_EQ(watcher.payloads(), "here gone here") << persistent;
+  }
+}
+
+TEST_F(LateRetainedSim, AfterALongSplitSubscribersGetTheValuesThatHaveChangedAndNoOthers) {
+  nodes_ = std::make_unique<nodes>(random_);  // without disks, so that no backlog is kept
+  nodes& n = *nodes_;
+  client &watcher = n.connect(0, "watcher"), &p = n.connect(1, "p");
+  for (const char* topic : {"t/same", "t/untouched", "t/changed", "t/removed", "t/ours"})
+    p.publish(topic, "1", 0, true);
+  n.run();
+  n.subscribe(watcher, "t/+");
+  n.cut(0, 1), n.cut(0, 2);
+  n.advance(70'000);
+  p.publish("t/same", "1", 0, true), p.publish("t/removed", "", 0, true);
+  for (const char* topic : {"t/changed", "t/new", "t/ours"}) p.publish(topic, "2", 0, true);
+  n.advance(1000);
+  watcher.publish("t/ours", "3", 0, true);
+  n.advance(1000);
+  watcher.take_packets();
+  n.heal(0, 1), n.heal(0, 2);
+  n.advance(15'000);
+  std::map<std::string, std::string> heard;
+  for (const received& r : watcher.take_packets()) heard[r.topic] += "[" + r.payload + "]";
+  EXPECT_EQ(heard, (decltype(heard){{"t/changed", "[2]"}, {"t/new", "[2]"}, {"t/removed", "[]"}}));
 }
 
 TEST_F(LateRetainedSim, TheRetainedMessageFollowsAllThatCameLateOnce) {

@@ -1,6 +1,6 @@
 // Random operations of clients at three nodes, with a network that breaks and nodes that stand
 // still or are killed, and an account of every copy of a message. Among the clients are devices
-// that say whether they are online (fleet.hpp).
+// that say whether they are online (fleet.hpp). With an odd seed the nodes store their sessions.
 //
 //   SIM_SEEDS=300 random_cluster_sim_test     300 runs, each with another seed
 //   DUNLIN_SEED=7 random_cluster_sim_test     one run again
@@ -9,6 +9,7 @@
 #include <algorithm>
 #include <cstdlib>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <utility>
@@ -69,7 +70,10 @@ enum class trouble { none, network, killed, forgotten };
 class simulation {
  public:
   explicit simulation(uint64_t seed)
-      : random_(seed), nodes_(random_, {1, 3, 2}), fleet_(nodes_, random_) {
+      : has_disks_(seed % 2),
+        random_(seed),
+        nodes_(random_, {1, 3, 2}, {}, has_disks_ ? std::optional(proto::Store()) : std::nullopt),
+        fleet_(nodes_, random_) {
     log::configure(log::level::error, log::format::text);
     for (size_t at = 0; at < nodes_.size(); ++at) add_clients(at);
   }
@@ -78,10 +82,11 @@ class simulation {
     for (int round = 0; round < 6; ++round) {
       trouble_ = static_cast<trouble>(random_.below(4));
       round_ms_ = nodes_.now_ms();
+      fleet_.set_calm(trouble_ == trouble::none);
       for (int i = 0; i < 200 && nodes_.now_ms() < round_ms_ + 45'000; ++i) step();
       if (trouble_ == trouble::forgotten) {
         nodes_.advance(70'000);
-        fleet_.nodes_have_forgotten();
+        fleet_.nodes_have_forgotten(!has_disks_);
       }
       settle();
     }
@@ -313,6 +318,7 @@ class simulation {
         subscribers_[0].fault = p.c->id() + " still waits for an answer";
   }
 
+  const bool has_disks_;
   fakes::seeded_random random_;
   nodes nodes_;
   fleet fleet_;
