@@ -127,8 +127,10 @@ void nodes::kill(size_t i) {
   node& n = nodes_[i];
   n.alive = n.paused = false;
   net_.end(address(i));
-  if (n.stored)
+  if (n.stored) {
     for (auto& [name, p] : n.stored->peers) p.jobs.clear();
+    n.stored->store->hold_reads();  // its world runs again at the end, when the disk has changed
+  }
   for (guest& g : clients_)
     if (g.at == i && g.c.open()) g.c.lose(), g.c.forget_connection();
   ended_.push_back(std::move(n.w));
