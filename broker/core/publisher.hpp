@@ -19,7 +19,7 @@ struct publisher {
   kind what = kind::node;
   bool traced = false;       // an operator watches this client
   bool is_answered = false;  // by a node that has shut down since, so no limit may refuse it
-  bool is_late = false;      // a peer or copy: some who want the message may not have got it
+  bool is_late = false;      // a peer that may not have known all who want the message
   // With retained messages of a client that was silent: it has hung up, or says how it is.
   bool may_have_left = false;
   shared_text client_id = {};  // empty unless a client published the message

@@ -13,8 +13,6 @@
 namespace dunlin {
 namespace {
 
-constexpr uint64_t copying_max_ms = 60'000;  // for the retained messages that a node has missed
-
 std::shared_ptr<const proto::Interests> no_news(bool complete = false) {
   proto::Interests i;
   if (complete) i.set_complete(true);
@@ -72,7 +70,7 @@ bool message_exchange::publish_batch_of(const proto::Messages& m, int batch, std
   j.answers_due += r.batches();
   r.send_all(parts_.self, node, read,
              {.what = m.copies() ? kind::copy : kind::peer,
-              .is_late = m.late() || (!m.copies() && absence_.has_missed_moves())});
+              .is_late = m.late() || absence_.has_missed_moves()});
   if (j.answers_due == 0)
     finish(j);
   else
@@ -162,8 +160,7 @@ void message_exchange::pass_fence(uint64_t number) {
 }
 
 // A process that has just begun wants nothing that the former one did not, so nobody waits for it.
-void message_exchange::met(bool again, bool was_given_up) {
-  late_copies_until_ms_ = again && was_given_up ? parts_.self.home().now_ms() + copying_max_ms : 0;
+void message_exchange::met(bool again) {
   if (!again) end_waiting(false);
 }
 
@@ -202,7 +199,6 @@ void message_exchange::on(forward& f) {
   m.mutable_batch()->Add(f.batches.begin(), f.batches.end());
   m.mutable_count()->Add(f.counts.begin(), f.counts.end());
   if (f.copies) m.set_copies(true);
-  if (f.copies && parts_.self.home().now_ms() < late_copies_until_ms_) m.set_late(true);
   if (f.retained) m.set_retained(f.retained);
   if (kept && (f.promised || !kept->is_in_step()))
     kept->add(std::move(frame), std::move(f.records));

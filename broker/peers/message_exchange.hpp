@@ -31,8 +31,7 @@ class message_exchange {
   void answered(const proto::Answers& a);
   // This node answers a Fence after it has sent everything that it has for the other node by now.
   void asked(const proto::Fence& f);
-  // `again`: as in node_link::user. `was_given_up`: nothing was kept for the node meanwhile.
-  void met(bool again, bool was_given_up);
+  void met(bool again);  // as in node_link::user
   void forgotten();
 
   // -- from shards and registries --
@@ -76,7 +75,7 @@ class message_exchange {
   absl::flat_hash_map<uint32_t, uint32_t> ends_due_;  // parts, by the number of the question
   absl::flat_hash_map<uint32_t, part_facts> their_parts_;
   uint64_t their_sessions_ = 0;
-  uint64_t missed_until_ms_ = 0, late_copies_until_ms_ = 0;
+  uint64_t missed_until_ms_ = 0;
   net::member_timer<&message_exchange::end_lingering> linger_timer_{*this};
 };
 

@@ -90,12 +90,11 @@ bool peer::take(node_link::half& h, std::string_view header, std::string_view bo
 }
 
 void peer::met(bool again) {
-  const bool was_given_up = !absence_.kept();
   absence_.met(again);
   parts_.tell_all(peer_joined{options_.number, self(), absence_.kept() != nullptr});
   // A node that has said goodbye answers for a moment longer.
   parts_.tell_all(peer_silent{options_.number, link_.is_silent()});
-  messages_.met(again, was_given_up);
+  messages_.met(again);
   sessions_.met(again);
   operators_.met();
 }

@@ -1,6 +1,6 @@
 // Topics whose subscribers here have last got a retained message that came late, after the one that
-// had replaced it. They would show a connected device as offline for good, so they get the topic's
-// retained message once more. That waits until no more late ones come for the topic.
+// had replaced it, or have missed the last one. They would show a connected device as offline for
+// good, so they get the topic's retained message. That waits until no more come for the topic.
 //
 //   outdated_topics o(home, [](const std::vector<std::string>& topics) { ... repeat ... });
 //   o.add("state/lamp-1");  o.remove("state/lamp-2");

@@ -18,6 +18,7 @@ constexpr size_t removals_max = 100'000;  // of a node; over: the oldest are for
 // A message that is younger has only crossed another one on its way: nothing is repeated for it,
 // unless it is backdated, as a will is.
 constexpr int64_t late_ms = 500;
+constexpr uint64_t copying_max_ms = 60'000;
 
 // Whether this message or a later one has come. Two shards may give the same stamp: then the
 // payload decides, so that all nodes keep the same message.
@@ -55,6 +56,8 @@ bool retained_part::keep(const publish_item& item, const core::publisher& from,
       outdated_.remove(m.topic());
     else if (stamps::is_backdated(m) || m.stamp() < stamps::at(wall_clock_ms() - late_ms))
       outdated_.add(m.topic());
+  } else if (!given_up_.empty() || home_.now_ms() < copied_by_ms_) {
+    if (!is_over && !messages_.is_last(m)) outdated_.add(m.topic());
   }
   if (is_over) return true;
   // What another node has taken must not be missing here: the first node decides for all.
@@ -131,8 +134,13 @@ void retained_part::share(peer_routes& p) {
   messages_.compare_with_others();
 }
 
-void retained_part::peer_has_left(uint32_t peer) {
-  std::erase_if(copying_, [peer](const copying& c) { return c.peer == peer; });
+void retained_part::on(const peer_joined& p) {
+  if (given_up_.erase(p.peer)) copied_by_ms_ = home_.now_ms() + copying_max_ms;
+}
+
+void retained_part::on(const peer_left& p) {
+  std::erase_if(copying_, [&p](const copying& c) { return c.peer == p.peer; });
+  if (!p.away && !peers_->is_leaving(p.peer)) given_up_.insert(p.peer);
 }
 
 void retained_part::add_sums(proto::Interests& i) {

@@ -6,7 +6,13 @@
 // after the other, and the later one of two stays. So that a node which was away does not bring
 // back what was removed meanwhile, the others remember removals: for an hour, and with a store on
 // the disk for 30 days.
+//
+// Subscribers do not get these copies, because the messages themselves come too. But a node that
+// was given up keeps no messages for this one. Then subscribers get each value that a copy has
+// changed, unless its message comes after all (outdated_topics.hpp).
 #pragma once
+
+#include <absl/container/flat_hash_set.h>
 
 #include <deque>
 #include <string>
@@ -46,7 +52,8 @@ class retained_part {
   // Returns whether this node has all that the other one has told of.
   bool send_differences(const learn& l);
   void taken(const forwarded& f);
-  void peer_has_left(uint32_t peer);
+  void on(const peer_joined& p);
+  void on(const peer_left& p);  // before peer_routes forgets it
 
  private:
   // A node that lacks messages of some slots.
@@ -72,6 +79,8 @@ class retained_part {
   uint64_t last_page_ = 1ull << 63;  // other batches have smaller numbers
   next_turn next_copies_;
   outdated_topics outdated_;
+  absl::flat_hash_set<uint32_t> given_up_;  // nodes that may live on
+  uint64_t copied_by_ms_ = 0;               // what the last of them had when it came back
 };
 
 }  // namespace dunlin

@@ -78,13 +78,14 @@ shard::behavior_type shard::make_behavior() {
           },
           [this](const peer_joined& p) {
             last_.valid = false;
+            retained_.on(p);
             peers_->on(p);
           },
           [this](const peer_silent& p) { peers_->on(p); },
           [this](const peer_left& p) {
             last_.valid = false;
+            retained_.on(p);
             peers_->on(p);
-            retained_.peer_has_left(p.peer);
           },
           [this](const hand_over_delayed& h) { on(h); },
           [this](const got_late& g) { on(g); },
@@ -163,8 +164,6 @@ void shard::publish(publish_batch& b, const caf::strong_actor_ptr& from) {
 [[gnu::always_inline]] inline void shard::publish_one(const publish_item& item,
                                                       const core::publisher& from, size_t expected,
                                                       std::vector<core::refusal>& refusals) {
-  if (from.what == core::publisher::kind::copy) [[unlikely]]
-    return take_copy(item, from);
   // What comes from another node stays here, and so does what this node says of itself.
   const bool leaves = peers_ && (from.what == core::publisher::kind::client ||
                                  from.what == core::publisher::kind::rule);
@@ -173,6 +172,8 @@ void shard::publish(publish_batch& b, const caf::strong_actor_ptr& from) {
   else if (leaves && item.msg->qos() > 0) [[unlikely]]
     peers_->stamps().put_on(*item.msg);
   const bool kept = !item.msg->retain() || retained_.keep(item, from, refusals);
+  if (from.what == core::publisher::kind::copy) [[unlikely]]
+    return;
   const std::string_view topic = item.routed_to();
   if (!last_.valid || topic != last_.topic) match(topic);
   size_t taken = 0;

@@ -126,8 +126,6 @@ class shard : public pinned<shard_actor::base> {
   // -- retained messages (shard_retained.cpp) --
   void tell_feeds(const publish_item& item, const core::publisher& from);
   void feed();
-  void take_copy(const publish_item& item, const core::publisher& from);
-  void correct_subscribers(const mqtt::message_ptr& m, const destination* only);
   void on(const got_late& g);
   // `only`: null: for all sessions.
   void repeat_retained(const std::vector<std::string>& topics,

@@ -52,15 +52,6 @@ void shard::feed() {
   if (feeds_.runnable()) next_page_.ask();
 }
 
-// Subscribers that have missed the message itself would show an outdated value for good.
-void shard::take_copy(const publish_item& item, const core::publisher& from) {
-  if (!item.msg->retain()) return;
-  const bool differs = from.is_late && !retained_.messages().is_last(*item.msg);
-  std::vector<core::refusal> nobody_waits;
-  retained_.keep(item, from, nobody_waits);
-  if (differs && retained_.messages().is_last(*item.msg)) correct_subscribers(item.msg, nullptr);
-}
-
 void shard::on(const got_late& g) {
   const session_target* to = outbox_.find(g.status);
   const core::retained& kept = retained_.messages();
@@ -76,20 +67,16 @@ void shard::repeat_retained(const std::vector<std::string>& topics, const destin
         kept ? kept->under(topic)
              : mqtt::message::make({.topic = topic, .payload = {}, .qos = 1, .retain = true});
     again->set_stamp(0);  // or a session that has just moved would know it, and drop it
-    correct_subscribers(again, only);
+    index_.match(topic, [&](const entry& e) {
+      if (only && e.to != only) return;
+      // With No Local it may be the subscriber's own message.
+      if (e.to->what != destination::kind::session || e.options.no_local) return;
+      outbox_.add(static_cast<session_target&>(*e.to), again, std::min(e.options.qos, again->qos()),
+                  e.options.retain_as_published, e.id, 1);
+    });
   }
   outbox_.end_batch(nullptr, 0, {});
   outbox_.flush();
-}
-
-void shard::correct_subscribers(const mqtt::message_ptr& m, const destination* only) {
-  index_.match(m->topic(), [&](const entry& e) {
-    if (only && e.to != only) return;
-    // With No Local it may be the subscriber's own message.
-    if (e.to->what != destination::kind::session || e.options.no_local) return;
-    outbox_.add(static_cast<session_target&>(*e.to), m, std::min(e.options.qos, m->qos()),
-                e.options.retain_as_published, e.id, 1);
-  });
 }
 
 core::retained::progress shard::collect_retained(

@@ -78,8 +78,8 @@ void fleet::step() {
   }
 }
 
-void fleet::nodes_have_forgotten(bool with_backlogs) {
-  for (device& d : devices_) ++d.losses, d.unheard = d.unheard || with_backlogs;
+void fleet::nodes_have_forgotten(bool backlogs_are_lost) {
+  for (device& d : devices_) ++d.losses, d.unheard = d.unheard || backlogs_are_lost;
 }
 
 void fleet::node_dies(size_t at) {

@@ -32,9 +32,9 @@ class fleet {
   void node_started(size_t at) { add_service(at); }
   // Nodes were apart for so long that they have forgotten each other. Both sides may have told that
   // a device was lost, and in a split of three sides also of one that is connected.
-  // `with_backlogs`: these were in memory. Then a service may miss a word, if its node has got
-  // that as a copy from a third one.
-  void nodes_have_forgotten(bool with_backlogs);
+  // `backlogs_are_lost`: then a service may miss a word that its node had got before, as a copy
+  // from a third one.
+  void nodes_have_forgotten(bool backlogs_are_lost);
   // Devices that are lost by now may be shown as anything.
   void wills_are_lost();
   // Lets devices that are cut off come back. Then each connects once more.

@@ -23,6 +23,19 @@ class LateRetainedSim : public ClusterWillsSim {
     n.advance(5000);
     return watcher;
   }
+  // They keep no messages for a node that they have forgotten.
+  nodes& start_without_disks() { return *(nodes_ = std::make_unique<nodes>(random_)); }
+  // It is at node 0, which has forgotten the others.
+  client& forgotten_watcher(const connect_options& o = {}) {
+    nodes& n = start_without_disks();
+    retain(1, "1");
+    client& watcher = n.connect(0, "watcher", o);
+    n.subscribe(watcher, "state");
+    n.cut(0, 1), n.cut(0, 2);
+    n.advance(70'000);
+    watcher.take_packets();
+    return watcher;
+  }
   void retain(size_t at, std::string_view payload) {
     nodes_->connect(at, "p" + std::to_string(at)).publish("state", payload, 1, true);
     nodes_->advance(100);
@@ -203,8 +216,7 @@ TEST_F(LateRetainedSim, AfterALongSplitASubscriberHearsThatADeviceIsOnTheOtherSi
 }
 
 TEST_F(LateRetainedSim, AfterALongSplitSubscribersGetTheValuesThatHaveChangedAndNoOthers) {
-  nodes_ = std::make_unique<nodes>(random_);  // without disks, so that no backlog is kept
-  nodes& n = *nodes_;
+  nodes& n = start_without_disks();
   client &watcher = n.connect(0, "watcher"), &p = n.connect(1, "p");
   for (const char* topic : {"t/same", "t/untouched", "t/changed", "t/removed", "t/ours"})
     p.publish(topic, "1", 0, true);
@@ -223,6 +235,51 @@ TEST_F(LateRetainedSim, AfterALongSplitSubscribersGetTheValuesThatHaveChangedAnd
   std::map<std::string, std::string> heard;
   for (const received& r : watcher.take_packets()) heard[r.topic] += "[" + r.payload + "]";
   EXPECT_EQ(heard, (decltype(heard){{"t/changed", "[2]"}, {"t/new", "[2]"}, {"t/removed", "[]"}}));
+}
+
+TEST_F(LateRetainedSim, AfterALongSplitAValueComesFromNodesThatHaveRestartedMeanwhile) {
+  client& watcher = forgotten_watcher();
+  for (const size_t at : {1u, 2u}) nodes_->kill(at), nodes_->start(at), nodes_->advance(15'000);
+  retain(1, "2");
+  nodes_->heal(0, 1), heal();
+  EXPECT_EQ(watcher.payloads(), "2");
+}
+
+TEST_F(LateRetainedSim, AfterALongSplitAValueComesByWayOfAThirdNode) {
+  forgotten_watcher().disconnect();
+  client& watcher = nodes_->connect(2, "other watcher");
+  nodes_->subscribe(watcher, "state");
+  retain(0, "2");
+  nodes_->heal(0, 1);
+  nodes_->advance(25'000);
+  heal();
+  EXPECT_EQ(watcher.payloads(), "2");
+}
+
+TEST_F(LateRetainedSim, AfterALongSplitARemovalWaitsForASubscriberThatIsOffline) {
+  const connect_options persistent{.clean = false, .expiry_s = 3600};
+  client& watcher = forgotten_watcher(persistent);
+  watcher.disconnect();
+  retain(1, "");
+  nodes_->heal(0, 1), heal();
+  nodes_->begin_connect(0, watcher, persistent);
+  nodes_->advance(1000);
+  EXPECT_EQ(count(watcher, ""), 2u);  // with the CONNACK
+}
+
+TEST_F(LateRetainedSim, WhatIsRetainedAfterALongSplitComesOnceAndInOrder) {
+  client& watcher = forgotten_watcher();
+  nodes_->heal(0, 1), nodes_->heal(0, 2);
+  nodes_->advance(10'000);
+  client& p = nodes_->connect(1, "p");
+  std::string sent;
+  for (int i = 2; i < 1500; ++i) {
+    p.publish("state", std::to_string(i), 1, true);
+    sent += (sent.empty() ? "" : " ") + std::to_string(i);
+    nodes_->advance(20);
+  }
+  nodes_->advance(2000);
+  EXPECT_EQ(watcher.payloads(), sent);
 }
 
 TEST_F(LateRetainedSim, TheRetainedMessageFollowsAllThatCameLateOnce) {
