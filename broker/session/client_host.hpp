@@ -15,6 +15,7 @@ enum class departure : uint8_t {
   by_client,  // DISCONNECT came
   lost,       // closed without one
   by_server,
+  doubted,     // by the server, but the client may be gone: its will is that of a lost one
   taken_over,  // the client connected again
 };
 

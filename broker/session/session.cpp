@@ -257,6 +257,9 @@ void session::begin(attach_connection& a) {
 
 void session::disconnect(departure how, reason code, std::string_view why) {
   if (!connection()) return;
+  const bool lost =
+      how == departure::lost || how == departure::doubted || code == reason::keep_alive_timeout;
+  if (how == departure::doubted) how = departure::by_server;
   auto& counters = home().count();
   if (how == departure::by_server || how == departure::taken_over) {
     send_disconnect(*this, code, why, client_.wants_reasons());
@@ -284,7 +287,6 @@ void session::disconnect(departure how, reason code, std::string_view why) {
   state_.from_client.disconnect();
   // With any other code the client wants its will published [MQTT-3.1.2-10, 3.14.4-3].
   if (how == departure::by_client && code == reason::success) drop_will(*this);
-  const bool lost = how == departure::lost || code == reason::keep_alive_timeout;
   const bool due = state_.has_will() && (state_.expiry_s() == 0 || state_.last_will().delay_s == 0);
   if (!lost && due) publish_will(*this);
   // A client that has only changed its connection, or has to, does not count as offline.

@@ -88,7 +88,8 @@ void take_will_answer(client_host& s, uint32_t question) {
                             ? s.connects().says_it_is_here()
                             : s.connects().was_present_within(60, s.home().now_ms());
   if (!replaced) drop_will(s);
-  s.disconnect(replaced ? departure::lost : departure::by_server, mqtt::reason::unspecified_error,
+  s.disconnect(replaced ? departure::doubted : departure::by_server,
+               mqtt::reason::unspecified_error,
                "its will was published while this node was silent, so it has to connect again");
 }
 

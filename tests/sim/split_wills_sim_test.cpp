@@ -196,6 +196,20 @@ TEST_F(ClusterWillsSim, AfterASplitAClientStaysConnectedUnlessItsWillHasReplaced
   }
 }
 
+TEST_F(ClusterWillsSim, AClientWhoseWillWasPublishedInALongSplitIsToldToConnectAgain) {
+  nodes& n = start();
+  client& c = n.make_client("c");
+  come(c, 0, device());
+  n.cut(0, 1), n.cut(0, 2);
+  n.advance(75'000);
+  c.take();
+  n.heal(0, 1), n.heal(0, 2);
+  n.advance(6000);
+  const std::string got = c.take();
+  EXPECT_TRUE(got.starts_with("disconnect 80")) << got;
+  EXPECT_FALSE(c.open());
+}
+
 TEST_F(ClusterWillsSim, AVisitToTheKeeperOfAWillInASplitDoesNotKeepItFromBeingPublished) {
   for (const size_t visited : {1, 2}) {
     nodes& n = start();
