@@ -17,7 +17,7 @@ verdict authenticate(const mqtt::connect& c, const product_login& l, const polic
     tokens t;
     const auto fault = t.log_in(password, p.product->secret_of(l.key), p.now_ms);
     if (fault == tokens::expired) return {reason::bad_user_name_or_password, "a token has expired"};
-    good.role = t.role();
+    good.role = p.product->confine(*t.role());
     good.with = std::make_shared<const tokens>(std::move(t));
     if (fault == tokens::fine) return good;
   }

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/crypto.hpp"
+#include "base/stable_hash.hpp"
 
 namespace dunlin::access {
 
@@ -29,10 +30,23 @@ std::optional<product_login> parse_product_login(std::string_view user_name) {
                        user_name.substr(second + 1)};
 }
 
-product_keys::product_keys(const std::vector<std::string>& topics) {
+product_keys::product_keys(const std::vector<std::string>& topics, std::string instance)
+    : instance_(std::move(instance)) {
   role_lines lines{.name = "product", .any_client_id = true, .ends_connection = true};
-  for (const auto& topic : topics) lines.rights.push_back({topic + "/#"});
-  role_ = std::make_shared<const access::role>(std::move(lines));
+  for (const auto& topic : topics) lines.rights.push_back({scope_.emplace_back(topic + "/#")});
+  role_ = confine(access::role(lines));
+  lines.name = "custom identity";
+  lines.ends_connection = false;
+  identity_role_ = confine(access::role(std::move(lines)));
+}
+
+role_ptr product_keys::confine(const access::role& r) const {
+  return std::make_shared<const access::role>(r.confined_to(scope_));
+}
+
+uint64_t product_keys::fingerprint_of(std::string_view id) const {
+  if (!has(id)) return 0;
+  return stable_hash(crypto::hmac_sha256(secret_of(id), "fingerprint")) | 1;
 }
 
 std::string_view product_keys::secret_of(std::string_view id) const {

@@ -32,7 +32,7 @@ std::optional<product_login> parse_product_login(std::string_view user_name);
 class product_keys {
  public:
   // Clients may use these topics and all below them.
-  explicit product_keys(const std::vector<std::string>& topics);
+  explicit product_keys(const std::vector<std::string>& topics, std::string instance = {});
   void add(std::string id, std::string secret) { secrets_[std::move(id)] = std::move(secret); }
 
   bool has(std::string_view id) const { return !secret_of(id).empty(); }
@@ -40,11 +40,21 @@ class product_keys {
   bool is_signature(std::string_view id, std::string_view client_id,
                     std::string_view password) const;
   bool has_secrets_of(const product_keys& o) const { return secrets_ == o.secrets_; }
+  // Changes with the secret of the key. 0: there is no such key.
+  uint64_t fingerprint_of(std::string_view id) const;
+  bool is_instance(std::string_view id) const { return instance_.empty() || id == instance_; }
   const role_ptr& role() const { return role_; }
+  // The role without whatever lies outside the topics. Whoever has a key can sign tokens and make
+  // custom identities, so their own permissions are not trusted.
+  role_ptr confine(const access::role& r) const;
+  // The role of a custom identity where roles are not enforced: all the topics, and nothing else.
+  const role_ptr& role_of_unchecked_identity() const { return identity_role_; }
 
  private:
   absl::flat_hash_map<std::string, std::string> secrets_;  // by the key's ID
-  role_ptr role_;
+  std::vector<std::string> scope_;
+  std::string instance_;  // empty: any
+  role_ptr role_, identity_role_;
 };
 
 }  // namespace dunlin::access

@@ -12,12 +12,6 @@ namespace {
 
 constexpr std::string_view between = "@@@";  // a group ID and the rest of the client ID
 
-// The user that a client ID belongs to.
-std::string_view owner_of(std::string_view client_id) {
-  const size_t at = client_id.rfind(between);
-  return at == std::string_view::npos ? client_id : client_id.substr(at + between.size());
-}
-
 bool is_p2p(std::string_view filter) {
   const size_t slash = filter.find('/');
   return slash != std::string_view::npos && filter.substr(slash + 1, 3) == "p2p" &&
@@ -26,7 +20,13 @@ bool is_p2p(std::string_view filter) {
 
 }  // namespace
 
+std::string_view owner_of(std::string_view client_id) {
+  const size_t at = client_id.rfind(between);
+  return at == std::string_view::npos ? client_id : client_id.substr(at + between.size());
+}
+
 std::string explain(const decision& d) {
+  if (d.out_of_scope) return "it is outside product.topics";
   if (!d.by) return "no right allows it";
   return "the right \"" + d.by->filter + (d.allowed ? "\" allows it" : "\" denies it");
 }
@@ -54,6 +54,22 @@ role::role(role_lines lines, std::vector<std::string> closed_groups)
   size_t places = 0;
   for (line& l : permissions_)
     if (l.has_placeholder) l.place = places++;
+}
+
+role role::confined_to(std::vector<std::string> scope) const {
+  role copy = *this;
+  copy.scope_ = std::move(scope);
+  return copy;
+}
+
+bool role::scope_has_topic(std::string_view topic) const {
+  return !scope_ || std::ranges::any_of(
+                        *scope_, [&](const std::string& s) { return mqtt::matches(s, topic); });
+}
+
+bool role::scope_covers(std::string_view filter) const {
+  return !scope_ || std::ranges::any_of(
+                        *scope_, [&](const std::string& s) { return mqtt::covers(s, filter); });
 }
 
 bool role::names_group(std::string_view group) const {
@@ -87,10 +103,11 @@ rights::rights(role_ptr r, const core::topic_user& who) : role_(std::move(r)) {
 }
 
 std::string_view rights::filter_of(const role::line& l) const {
-  return l.has_placeholder ? filled_[l.place] : l.filter;
+  return l.has_placeholder && l.written.allows ? filled_[l.place] : l.filter;
 }
 
 decision rights::may_publish(std::string_view topic, uint8_t qos, bool retain) const {
+  if (!role_->scope_has_topic(topic)) return {.out_of_scope = true};
   for (const role::line& d : role_->denials_)
     if (d.written.publish && mqtt::matches(d.filter, topic)) return {false, &d.written};
   for (const role::line& p : role_->permissions_)
@@ -103,6 +120,7 @@ decision rights::may_publish(std::string_view topic, uint8_t qos, bool retain) c
 decision rights::may_subscribe(std::string_view filter) const {
   const auto shared = mqtt::parse_shared(filter);
   if (shared) filter = shared->filter;
+  if (!role_->scope_covers(filter)) return {.out_of_scope = true};
   for (const role::line& d : role_->denials_)
     if (d.written.subscribe && mqtt::overlaps(d.filter, filter)) return {false, &d.written};
   const auto& closed = role_->closed_groups_;
@@ -112,6 +130,15 @@ decision rights::may_subscribe(std::string_view filter) const {
         mqtt::covers(filter_of(p), filter))
       return {true, &p.written};
   return {};
+}
+
+bool rights::may_receive(std::string_view topic, bool is_p2p) const {
+  if (!role_->scope_has_topic(topic)) return false;
+  const auto applies = [&](const role::line& l) {
+    return l.written.subscribe && mqtt::matches(filter_of(l), topic);
+  };
+  return is_p2p || (std::ranges::none_of(role_->denials_, applies) &&
+                    std::ranges::any_of(role_->permissions_, applies));
 }
 
 }  // namespace dunlin::access

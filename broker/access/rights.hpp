@@ -12,6 +12,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -48,8 +49,12 @@ struct role_lines {
 struct decision {
   bool allowed = false;
   const right* by = nullptr;  // null: no right allows it
+  bool out_of_scope = false;
 };
 std::string explain(const decision& d);
+
+// The name of the user that a client ID belongs to: USER or GROUP@@@USER.
+std::string_view owner_of(std::string_view client_id);
 
 class role {
  public:
@@ -59,6 +64,10 @@ class role {
   const std::string& name() const { return name_; }
   bool enforced() const { return enforced_; }
   bool ends_connection() const { return ends_connection_; }
+  // A copy that allows nothing outside these filters, whatever its permissions say. It confines the
+  // clients of the product to product.topics.
+  role confined_to(std::vector<std::string> scope) const;
+  bool is_confined() const { return scope_.has_value(); }
   // Whether a permission is for "$share/GROUP/...".
   bool names_group(std::string_view group) const;
   // A user owns the client IDs USER and GROUP@@@USER.
@@ -77,11 +86,15 @@ class role {
     bool is_p2p = false;  // it names {parent}/p2p/...
   };
 
+  bool scope_has_topic(std::string_view topic) const;
+  bool scope_covers(std::string_view filter) const;
+
   std::string name_;
   bool any_client_id_, enforced_, ends_connection_;
   bool looks_at_packets_ = false;
   std::vector<line> denials_, permissions_;
   std::vector<std::string> closed_groups_;
+  std::optional<std::vector<std::string>> scope_;  // none: all topics
 };
 using role_ptr = std::shared_ptr<const role>;
 
@@ -94,6 +107,9 @@ class rights {
   decision may_publish(std::string_view topic, uint8_t qos, bool retain) const;
   // One permission must cover all of the filter, and no denial may overlap it.
   decision may_subscribe(std::string_view filter) const;
+  // Whether some permitted subscription could match the topic. A message to {parent}/p2p/... needs
+  // no subscription, so only the scope applies to it.
+  bool may_receive(std::string_view topic, bool is_p2p) const;
   // Whether two messages to one topic may have different answers, because of QoS or retain flag.
   bool look_at_packets() const { return role_->looks_at_packets_; }
   const access::role& role() const { return *role_; }

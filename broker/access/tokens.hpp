@@ -49,7 +49,7 @@ class tokens {
 
   std::vector<one>& all() { return all_; }
   const std::vector<one>& all() const { return all_; }
-  role_ptr role() const;
+  role_ptr role() const;  // to be confined by product_keys::confine()
 
  private:
   std::vector<one> all_;

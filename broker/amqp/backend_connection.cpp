@@ -14,14 +14,13 @@
 namespace dunlin::amqp {
 namespace {
 
-// Of one channel. The SDK closes a channel that gives it 30,000 for all of its four.
-constexpr size_t unsettled_max = 1000;
 constexpr size_t unanswered_max = 1000;  // over: the client is read again later
 constexpr uint64_t look_every_ms = 500;
 constexpr std::chrono::seconds inject_timeout{30};
 
 constexpr fault wrong_login{code::access_refused,
-                            "the key is unknown or the signature is wrong (product.keys)"};
+                            "the key is unknown or the signature is wrong (product.keys), or the "
+                            "instance ID is not product.instance"};
 
 }  // namespace
 
@@ -118,7 +117,8 @@ void connection::answer_login() {
     return conn_->pause_reading();
   }
   log::info("amqp_login", {{"user", name}, {"address", conn_->peer()}});
-  due_ms_ = r.now_ms() + uint64_t{500} * protocol::heartbeat_s;
+  due_ms_ = r.now_ms() + uint64_t{500} * protocol::heartbeat_s;  // for the rest of the login
+  beat_ms_ = r.now_ms();
   protocol_.logged_in(conn_->out());
   conn_->changed();
 }
@@ -133,9 +133,9 @@ static void tell_refusal(std::string_view topic, const char* why) {
 void connection::on(event::publish& p) {
   if (!who_->may_publish(p.topic)) {
     tell_refusal(p.topic, "it may not publish there (product.topics, or the rights of the user)");
-    return protocol_.confirm(conn_->out(), p.channel, p.number, false);
+    return protocol_.confirm(conn_->out(), p, false);
   }
-  published_.push_back({p.channel, p.number, p.topic, {}, {}});
+  published_.push_back({p.channel, p.number, p.topic, {}, {}, p.opening});
   to_devices_.messages.push_back(to_inbound(std::move(p)));
 }
 
@@ -163,7 +163,7 @@ void connection::on_injected(const std::vector<event::publish>& all,
     const bool taken = i < answer.results.size() && answer.results[i] != rules::injection::refused;
     if (!taken)
       tell_refusal(all[i].topic, "the topic is not valid, or a limit or the disk refuses it");
-    protocol_.confirm(conn_->out(), all[i].channel, all[i].number, taken);
+    protocol_.confirm(conn_->out(), all[i], taken);
   }
   const bool paused = unanswered_ > unanswered_max;
   unanswered_ -= all.size();
@@ -174,6 +174,7 @@ void connection::on_injected(const std::vector<event::publish>& all,
 // -- messages to the backend --
 
 void connection::on(event::consume& c) {
+  if (!protocol_.is_open(c.channel, c.opening)) return;  // closed later in the same read
   const bool is_status = c.queue == status_queue;
   const auto refuse = [&](uint16_t code, const std::string& why) {
     log::warn("amqp_refused", {{"address", conn_->peer()}, {"why", why}});
@@ -200,6 +201,10 @@ void connection::on(event::cancel& c) {
   if (const auto at = channels_.find(c.channel); at != channels_.end()) at->second.cancel(c.tag);
 }
 
+void connection::on(event::qos& q) {
+  channels_.try_emplace(q.channel, *this, q.channel).first->second.set_prefetch(q);
+}
+
 void connection::on(event::settle& s) {
   if (const auto at = channels_.find(s.channel); at != channels_.end()) at->second.settle(s);
 }
@@ -210,7 +215,8 @@ void connection::fetch() {
 
 connection::channel::~channel() {
   for (auto& [tag, c] : consumers_) c.reads->end();
-  for (auto& [number, d] : unsettled_) give_back(std::move(d));
+  for (auto& [number, u] : unsettled_) u.held->end(give_back);
+  for (unsent& m : unsent_) m.held->end(give_back);
 }
 
 size_t connection::channel::room() const {
@@ -219,7 +225,33 @@ size_t connection::channel::room() const {
     connection_.conn_->notify_when_drained(limits.output_low_bytes());
     return 0;
   }
-  return unsettled_max - std::min(unsettled_max, unsettled_.size());
+  return unsent_.empty() ? prefetch_count_ - std::min(prefetch_count_, unsettled_.size()) : 0;
+}
+
+void connection::channel::set_prefetch(const event::qos& q) {
+  prefetch_count_ =
+      q.prefetch_count == 0 ? unsettled_max : std::min<size_t>(q.prefetch_count, unsettled_max);
+  prefetch_bytes_ = q.prefetch_bytes;
+}
+
+// A message that is larger than the limit is sent alone.
+bool connection::channel::may_send(size_t bytes) const {
+  return unsettled_.empty() ||
+         (unsettled_.size() < prefetch_count_ &&
+          (prefetch_bytes_ == 0 || unsettled_bytes_ + bytes <= prefetch_bytes_));
+}
+
+void connection::channel::send(unsent& m) {
+  connection_.protocol_.deliver(connection_.conn_->out(), number_, m.tag, ++last_, m.props, m.body);
+  connection_.conn_->changed();
+  if (!m.held) return;
+  unsettled_.emplace_hint(unsettled_.end(), last_, unsettled{std::move(m.held), m.body.size()});
+  unsettled_bytes_ += m.body.size();
+}
+
+void connection::channel::renew_leases(uint64_t now_ms, const lease::poster& post) {
+  for (auto& [number, u] : unsettled_) u.held->renew_if_due(now_ms, post);
+  for (unsent& m : unsent_) m.held->renew_if_due(now_ms, post);
 }
 
 void connection::channel::consume(const event::consume& c) {
@@ -235,9 +267,14 @@ void connection::channel::cancel(const std::string& tag) {
   if (at == consumers_.end()) return;
   at->second.reads->end();
   consumers_.erase(at);
+  for (unsent& m : unsent_)
+    if (m.tag == tag) m.held->end(give_back);
+  std::erase_if(unsent_, [&](const unsent& m) { return m.tag == tag; });
 }
 
 void connection::channel::fetch() {
+  for (; !unsent_.empty() && may_send(unsent_.front().body.size()); unsent_.pop_front())
+    send(unsent_.front());
   for (auto& [tag, c] : consumers_) c.reads->fetch();
 }
 
@@ -246,35 +283,42 @@ void connection::channel::deliver(amqp::consumer& c, const source_ptr& from,
   if (rules::expired(m, wall_clock_ms())) return accept({{from, std::move(m)}});
   const auto at =
       std::ranges::find_if(consumers_, [&](const auto& x) { return x.second.reads.get() == &c; });
-  connection_.protocol_.deliver(connection_.conn_->out(), number_, at->first, ++last_,
-                                to_properties(m), m.body);
-  connection_.conn_->changed();
-  m.body = {};
+  unsent out{at->first, to_properties(m), {}, nullptr};
+  out.body.swap(m.body);
   m.properties = {};
-  if (at->second.no_ack) return accept({{from, std::move(m)}});
-  unsettled_.emplace_hint(unsettled_.end(), last_, delivered{from, std::move(m)});
+  if (at->second.no_ack) {
+    send(out);
+    return accept({{from, std::move(m)}});
+  }
+  out.held =
+      std::make_shared<lease>(delivered{from, std::move(m)}, connection_.conn_->reactor().now_ms());
+  if (unsent_.empty() && may_send(out.body.size()))
+    send(out);
+  else
+    unsent_.push_back(std::move(out));
 }
 
 void connection::channel::fail(amqp::consumer&, fault why) {
   connection_.protocol_.close_channel(connection_.conn_->out(), number_, why);
   connection_.conn_->changed();
   for (auto& [tag, c] : consumers_) c.reads->end();
+  for (unsent& m : std::exchange(unsent_, {})) m.held->end(give_back);
 }
 
 void connection::channel::settle(const event::settle& s) {
   auto from = s.multiple ? unsettled_.begin() : unsettled_.find(s.number);
   const auto to = unsettled_.upper_bound(s.multiple && s.number == 0 ? last_ : s.number);
   while (from != unsettled_.end() && from != to) {
-    settle_one(std::move(from->second), s.accepted);
+    lease& held = *from->second.held;
+    if (!s.accepted)
+      held.end(reject);
+    else if (held.is_renewing())
+      held.end([](delivered d) { accept({std::move(d)}); });
+    else
+      connection_.accepted_.push_back(held.take());
+    unsettled_bytes_ -= from->second.bytes;
     from = unsettled_.erase(from);
   }
-}
-
-void connection::channel::settle_one(delivered d, bool accepted) {
-  if (accepted)
-    connection_.accepted_.push_back(std::move(d));
-  else
-    reject(std::move(d));
 }
 
 // -- the end --
@@ -287,19 +331,27 @@ void connection::look_at_time() {
   const uint64_t now_ms = r.now_ms();
   if (server_.node_.draining) return end(shutting_down);
   r.timers().set(timer_, now_ms + look_every_ms);
+  if (protocol_.open()) {
+    const lease::poster post = [&r](std::function<void()> f) { r.post(std::move(f)); };
+    for (auto& [number, c] : channels_) c.renew_leases(now_ms, post);
+    return exchange_heartbeats(now_ms);
+  }
   if (now_ms < due_ms_) return;
   if (login_.is_refused) return end(wrong_login);
-  if (!protocol_.open()) {
-    r.count().connect_timeouts.add();
-    return close();
-  }
+  r.count().connect_timeouts.add();
+  close();
+}
+
+void connection::exchange_heartbeats(uint64_t now_ms) {
   const uint64_t interval_ms = uint64_t{1000} * protocol_.heartbeat();
   if (interval_ms == 0) return;
+  if (unanswered_ > unanswered_max) heard_ms_ = now_ms;  // the node is not reading the client
   if (now_ms - heard_ms_ > 2 * interval_ms) {
     log::info("amqp_silent", {{"address", conn_->peer()}});
     return close();
   }
-  due_ms_ = now_ms + interval_ms / 2;
+  if (now_ms - beat_ms_ < interval_ms / 2) return;
+  beat_ms_ = now_ms;
   protocol::heartbeat(conn_->out());
   conn_->changed();
 }

@@ -4,6 +4,7 @@
 // Made by server.cpp.
 #pragma once
 
+#include <deque>
 #include <map>
 #include <memory>
 #include <optional>
@@ -12,6 +13,7 @@
 #include <vector>
 
 #include "broker/amqp/backend_login.hpp"
+#include "broker/amqp/leases.hpp"
 #include "broker/amqp/protocol.hpp"
 #include "broker/amqp/queue_reader.hpp"
 #include "broker/amqp/server.hpp"
@@ -19,6 +21,9 @@
 namespace dunlin::amqp {
 
 inline constexpr fault shutting_down{code::connection_forced, "the node shuts down"};
+
+// Of one channel. The SDK closes a channel that gives it 30,000 for all of its four.
+inline constexpr size_t unsettled_max = 1000;
 
 class connection final : public net::consumer, public std::enable_shared_from_this<connection> {
  public:
@@ -44,19 +49,37 @@ class connection final : public net::consumer, public std::enable_shared_from_th
     void consume(const event::consume& c);
     void cancel(const std::string& tag);
     void settle(const event::settle& s);
+    void set_prefetch(const event::qos& q);
     void fetch();
+    void renew_leases(uint64_t now_ms, const lease::poster& post);
 
    private:
     struct subscription {
       std::shared_ptr<amqp::consumer> reads;
       bool no_ack;
     };
-    void settle_one(delivered d, bool accepted);
+    struct unsettled {
+      lease_ptr held;
+      size_t bytes;
+    };
+    // Several calls to the queue may together bring more than the prefetch limits allow.
+    struct unsent {
+      std::string tag;
+      properties props;
+      std::string body;
+      lease_ptr held;
+    };
+    bool may_send(size_t bytes) const;
+    void send(unsent& m);
 
     connection& connection_;
     const uint16_t number_;
     std::map<std::string, subscription> consumers_;  // by tag
-    std::map<uint64_t, delivered> unsettled_;
+    std::map<uint64_t, unsettled> unsettled_;
+    std::deque<unsent> unsent_;
+    size_t unsettled_bytes_ = 0;
+    size_t prefetch_count_ = unsettled_max;
+    size_t prefetch_bytes_ = 0;  // 0: no limit
     uint64_t last_ = 0;
   };
 
@@ -64,6 +87,7 @@ class connection final : public net::consumer, public std::enable_shared_from_th
   void on(event::publish& p);
   void on(event::consume& c);
   void on(event::cancel& c);
+  void on(event::qos& q);
   void on(event::settle& s);
   void on(event::end_channel& e) { channels_.erase(e.channel); }
   void on(event::end&) { close(); }
@@ -75,6 +99,7 @@ class connection final : public net::consumer, public std::enable_shared_from_th
   void on_injected(const std::vector<event::publish>& all, const rules::injected& answer);
   void fetch();
   void look_at_time();
+  void exchange_heartbeats(uint64_t now_ms);
   void close();
   void finish();
 
@@ -95,7 +120,8 @@ class connection final : public net::consumer, public std::enable_shared_from_th
   rules::inject to_devices_;
   size_t unanswered_ = 0;  // published messages
   uint64_t heard_ms_;      // when the client sent something
-  uint64_t due_ms_ = 0;    // of the login, or of its refusal; then of the next heartbeat
+  uint64_t due_ms_ = 0;    // of the login, or of its refusal
+  uint64_t beat_ms_ = 0;   // when the node sent its last heartbeat
   bool over_ = false;
   net::member_timer<&connection::look_at_time> timer_{*this};
 };

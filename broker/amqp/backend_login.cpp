@@ -6,13 +6,17 @@
 namespace dunlin::amqp {
 namespace {
 
-// The part of "0:INSTANCE:KEY[:TOKEN]" that names the key.
-std::string key_of(std::string_view user) {
+struct login_name {
+  std::string instance, key;
+};
+// The parts of "0:INSTANCE:KEY[:TOKEN]".
+login_name read_login_name(std::string_view user) {
   const std::string text = crypto::from_base64(user).value_or("");
   const size_t first = text.find(':'), second = text.find(':', first + 1);
   if (first == std::string::npos || second == std::string::npos) return {};
   const size_t begin = second + 1;
-  return text.substr(begin, text.find(':', begin) - begin);
+  return {text.substr(first + 1, second - first - 1),
+          text.substr(begin, text.find(':', begin) - begin)};
 }
 
 // The SDKs sign milliseconds since 1970. A device signs its client ID in the same way, and that
@@ -30,6 +34,7 @@ std::optional<backend> from_catalog(const std::string& name, const event::log_in
     return {};
   catalog::login here;
   here.roles = s.roles;
+  here.product = s.product;
   const catalog::verdict v = let_in(user, here);
   if (v.code != mqtt::reason::success) return {};
   return backend{name, true, v.role};
@@ -39,8 +44,10 @@ std::optional<backend> from_catalog(const std::string& name, const event::log_in
 
 std::optional<backend> log_in(const event::log_in& l, const settings& s,
                               const catalog::store* items) {
-  backend b{key_of(l.user)};
+  const login_name given = read_login_name(l.user);
+  backend b{given.key};
   if (b.name.empty() || !is_time(l.sign_key)) return {};
+  if (s.product && !s.product->is_instance(given.instance)) return {};
   if (!l.custom) {
     if (!s.product || !s.product->is_signature(b.name, l.sign_key, l.password)) return {};
     b.role = s.product->role();

@@ -121,7 +121,7 @@ void protocol::on_method(uint16_t number, uint32_t m, reader& in, std::string& o
   if (m == method::channel_open) {
     if (number == 0 || number > channels_max || at != channels_.end())
       return fail(out, to, {code::channel_error, "this channel cannot be opened"});
-    channels_[number];
+    channels_[number].opening = ++openings_;
     writer(out, number, method::channel_open_ok).long_string("");
     return;
   }
@@ -144,7 +144,8 @@ void protocol::on_channel_method(uint16_t number, channel& c, uint32_t m, reader
     case method::basic_publish:
       in.number<uint16_t>();
       in.short_string();  // the exchange, which is the topic as well
-      c.message = {number, c.confirms ? ++c.published : 0, std::string(in.short_string()), {}, {}};
+      c.message = {number,   c.confirms ? ++c.published : 0, std::string(in.short_string()), {}, {},
+                   c.opening};
       c.expects = channel::part::header;
       return;
     case method::basic_ack:
@@ -163,9 +164,12 @@ void protocol::on_channel_method(uint16_t number, channel& c, uint32_t m, reader
       to.emplace_back(event::cancel{number, tag});
       return;
     }
-    case method::basic_qos:
+    case method::basic_qos: {
+      const auto bytes = in.number<uint32_t>();
+      to.emplace_back(event::qos{number, bytes, in.number<uint16_t>()});
       writer(out, number, method::basic_qos_ok);
       return;
+    }
     case method::confirm_select:
       c.confirms = true;
       writer(out, number, method::confirm_select_ok);
@@ -181,6 +185,7 @@ void protocol::on_consume(uint16_t number, reader& in, events& to) {
   c.tag = in.short_string();
   c.no_ack = in.number<uint8_t>() & consume_no_ack;
   c.group = text_of(in.fields(), "GROUP_ID");
+  c.opening = channels_[number].opening;
   if (c.tag.empty()) c.tag = "ctag-" + std::to_string(++tags_);
   if (in.whole()) to.emplace_back(std::move(c));
 }
@@ -216,12 +221,16 @@ void protocol::on_content(const frame& f, std::string& out, events& to) {
   to.emplace_back(std::exchange(c.message, {}));
 }
 
-void protocol::confirm(std::string& out, uint16_t channel, uint64_t number, bool taken) const {
+bool protocol::is_open(uint16_t channel, uint64_t opening) const {
   const auto at = channels_.find(channel);
-  if (number == 0 || at == channels_.end() || at->second.closing) return;
+  return at != channels_.end() && at->second.opening == opening && !at->second.closing;
+}
+
+void protocol::confirm(std::string& out, const event::publish& p, bool taken) const {
+  if (p.number == 0 || !is_open(p.channel, p.opening)) return;
   // One for each message: the SDK looks up exactly this number.
-  writer(out, channel, taken ? method::basic_ack : method::basic_nack)
-      .number(number)
+  writer(out, p.channel, taken ? method::basic_ack : method::basic_nack)
+      .number(p.number)
       .number<uint8_t>(0);
 }
 

@@ -31,11 +31,18 @@ struct publish {  // answered by confirm()
   std::string topic;
   properties props;
   std::string body;
+  uint64_t opening = 0;  // of its channel: see protocol::is_open()
 };
 struct consume {  // answered by consuming() or close_channel()
   uint16_t channel;
   std::string tag, queue, group;
   bool no_ack = false;  // the client acknowledges nothing
+  uint64_t opening = 0;
+};
+struct qos {  // limits the unacknowledged deliveries of a channel; 0: no limit
+  uint16_t channel;
+  uint32_t prefetch_bytes;
+  uint16_t prefetch_count;
 };
 struct cancel {
   uint16_t channel;
@@ -53,7 +60,7 @@ struct end_channel {
 struct end {};  // the connection is over when the output is sent
 }  // namespace event
 using any_event = std::variant<event::log_in, event::publish, event::consume, event::cancel,
-                               event::settle, event::end_channel, event::end>;
+                               event::qos, event::settle, event::end_channel, event::end>;
 
 class protocol {
  public:
@@ -67,7 +74,10 @@ class protocol {
   size_t consume(std::string_view bytes, std::string& out, std::vector<any_event>& events);
 
   void logged_in(std::string& out);
-  void confirm(std::string& out, uint16_t channel, uint64_t number, bool taken) const;
+  // A client may close a channel and open another with the same number at once. `opening` tells
+  // them apart, so that the new one gets no response that was meant for the old one.
+  bool is_open(uint16_t channel, uint64_t opening) const;
+  void confirm(std::string& out, const event::publish& p, bool taken) const;
   void consuming(std::string& out, uint16_t channel, std::string_view tag) const;
   void deliver(std::string& out, uint16_t channel, std::string_view tag, uint64_t number,
                const properties& p, std::string_view body) const;
@@ -81,6 +91,7 @@ class protocol {
  private:
   enum class state : uint8_t { greeting, login, checking, tuning, opening, open, closing };
   struct channel {
+    uint64_t opening = 0;
     uint64_t published = 0;  // since confirm.select
     bool confirms = false;
     bool closing = false;  // until channel.close-ok
@@ -106,6 +117,7 @@ class protocol {
   uint16_t agreed_heartbeat_s_ = heartbeat_s;
   uint32_t agreed_frame_bytes_ = frame_bytes_max;
   uint64_t tags_ = 0;  // that the server has named
+  uint64_t openings_ = 0;
   std::map<uint16_t, channel> channels_;
 };
 

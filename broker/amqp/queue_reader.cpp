@@ -17,8 +17,6 @@ using rules::queue_result;
 
 constexpr size_t batch_max = 500;     // messages of one receive()
 constexpr uint64_t retry_ms = 2'000;  // while the queue fails
-// A message that the client has not dealt with by then comes again.
-constexpr std::chrono::milliseconds invisible = 10min;
 // The waits of RocketMQ, 4.8 hours in all.
 constexpr std::chrono::seconds waits[] = {10s,  30s,  60s,  120s, 180s,  240s,  300s, 360s,
                                           420s, 480s, 540s, 600s, 20min, 30min, 1h,   2h};
@@ -40,6 +38,8 @@ void nack(delivered d, std::chrono::milliseconds wait) {
 
 }  // namespace
 
+void begin_settling() { ++unsettled_calls; }
+void end_settling(const char* what, const queue_result& r) { settled(what, r); }
 size_t unsettled() { return unsettled_calls; }
 size_t receiving() { return receive_calls; }
 
@@ -77,7 +77,7 @@ void consumer::receive(const source_ptr& from, size_t most) {
                                     .group = std::string(consumer_group),
                                     .messages_max = most,
                                     .wait = poll_time,
-                                    .invisible = invisible,
+                                    .invisible = invisible_time,
                                     .calls = calls_,
                                     .attempts_max = attempts_max};
   auto done = [self = shared_from_this(), from](rules::received r) {

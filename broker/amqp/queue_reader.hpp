@@ -23,6 +23,8 @@ namespace dunlin::amqp {
 
 // How long one call for messages may stay with the queue. A node that stops waits for it.
 constexpr std::chrono::seconds poll_time{5};
+// The queue delivers a message again after this time, unless its lease is renewed (leases.hpp).
+constexpr std::chrono::milliseconds invisible_time = std::chrono::minutes(10);
 
 // The client has it, and has not dealt with it yet.
 struct delivered {
@@ -69,6 +71,9 @@ void accept(std::vector<delivered> all);
 void reject(delivered d);
 // The client has gone: the message comes again at once.
 void give_back(delivered d);
+// Count another call among the unsettled ones. end_settling() logs a failure.
+void begin_settling();
+void end_settling(const char* what, const rules::queue_result& r);
 // How many of these calls the queues have not answered.
 size_t unsettled();
 // How many calls for messages the queues have not answered.

@@ -26,6 +26,7 @@ dunlin_library(
         "//rules:common",
         "//third_party:absl_status",
         "//third_party:boost",
+        "//third_party:cjose",
         "//third_party:openssl",
         "//third_party:protobuf",
     ],

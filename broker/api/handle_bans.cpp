@@ -75,6 +75,19 @@ std::optional<std::string> read(const Ban& in, int64_t now_ms, guard::ban& out) 
   return {};
 }
 
+// A product key calls these routes as a backend. It may change only the bans that such keys have
+// made, and replace those for flapping, which end by themselves.
+std::optional<response> protect_ban(const provider& p, const request& r,
+                                    std::string_view client_id) {
+  if (r.by.is != role::backend) return {};
+  const auto b = p.bans->find({.client_id = client_id});
+  if (!b || (b->source == guard::ban_source::api && b->reason == "AddCustomAuthConnectBlack") ||
+      (b->source == guard::ban_source::flapping && r.method == "POST"))
+    return {};
+  return error_response(403, "this ban was not made through the OpenAPI",
+                        "an operator can lift it with `dunlin bans remove`");
+}
+
 void list(const provider& p, const respond& done) {
   Bans out;
   const int64_t now = p.now_ms();
@@ -89,6 +102,7 @@ void add(const provider& p, const request& r, const respond& done) {
   guard::ban b;
   if (const auto wrong = read(in, p.now_ms(), b))
     return done(error_response(400, *wrong, ban_form));
+  if (const auto refusal = protect_ban(p, r, in.client_id())) return done(*refusal);
   if (b.by.empty()) b.by = r.by.key;
   const auto normal = guard::ban_list::normal_value(b.kind, b.value);
   if (normal) b.value = *normal;
@@ -106,6 +120,7 @@ void remove(const provider& p, const request& r, const respond& done) {
                                                         {"user_name", ban_kind::user_name},
                                                         {"address", ban_kind::address}};
   const std::string& name = r.parameters.at("kind");
+  if (const auto refusal = protect_ban(p, r, r.parameters.at("value"))) return done(*refusal);
   for (const auto& [known, kind] : kinds)
     if (name == known)
       return p.bans->remove(kind, r.parameters.at("value"), [done](absl::Status s) {

@@ -153,6 +153,31 @@ void show(const catalog_ptr& c, const request& r, const respond& done) {
   });
 }
 
+// Sessions and %u belong to a user name, so a custom identity must not share one with another kind
+// of login. Nothing: the name is free.
+std::optional<response> check_identity_name(const catalog_calls& c, const catalog::store& items,
+                                            const User& u) {
+  if (u.sign_mode().empty()) return {};
+  const auto keys = c.product();
+  bool taken =
+      (keys && keys->has(u.name())) || (c.is_configured_user && c.is_configured_user(u.name()));
+  if (!taken && !u.client_id().empty()) {  // without a client ID it replaces the user
+    const catalog::verdict v = check_id_is_free(u.name(), items);
+    if (v.code == mqtt::reason::server_unavailable) return error_response(503, v.why);
+    taken = v.code != mqtt::reason::success;
+  }
+  if (!taken) return {};
+  return error_response(403, '"' + clean(u.name()) + "\" is the name of a user or a key",
+                        "give the custom identity another name");
+}
+
+std::optional<response> check_role_exists(const catalog_calls& c, const User& u) {
+  const auto roles = c.roles();
+  if (!roles || u.role().empty() || roles->find(u.role())) return {};
+  return error_response(400, "there is no role \"" + clean(u.role()) + '"',
+                        "add it to access.roles first, and reload");
+}
+
 // Makes it, or puts it in the place of the one that there is.
 template <class T>
 void add(const catalog_ptr& c, const request& r, const respond& done) {
@@ -162,9 +187,7 @@ void add(const catalog_ptr& c, const request& r, const respond& done) {
   if (const auto wrong = from_json(r.body, what))
     return done(error_response(400, *wrong, kind<T>::form));
   if constexpr (std::is_same_v<T, User>)
-    if (const auto roles = c->roles(); roles && !what.role().empty() && !roles->find(what.role()))
-      return done(error_response(400, "there is no role \"" + clean(what.role()) + '"',
-                                 "add it to access.roles first, and reload"));
+    if (const auto refusal = check_role_exists(*c, what)) return done(*refusal);
   catalog::store* const items = c->items();
   if (!items) return done(no_catalog());
   c->on_worker([c, what, items, done]() mutable {
@@ -174,6 +197,8 @@ void add(const catalog_ptr& c, const request& r, const respond& done) {
     kind<T>::complete(what, old);
     if (const auto fault = kind<T>::fault(what); !fault.empty())
       return done(error_response(400, fault, kind<T>::form));
+    if constexpr (std::is_same_v<message, User>)
+      if (const auto refusal = check_identity_name(*c, *items, what)) return done(*refusal);
     what.set_changed_ms(static_cast<double>(wall_clock_ms()));
     what.set_created_ms(*before ? old.created_ms() : what.changed_ms());
     Item item;
@@ -234,12 +259,40 @@ void show_page(const catalog_ptr& c, const request& r, const respond& done) {
   });
 }
 
+// The checks of add(), for one item of a file. Nothing: it passes.
+template <class T>
+std::optional<response> check_item(const catalog_calls& c, const Item& item) {
+  if (!item.key().starts_with(kind<T>::prefix) || item.what_case() == Item::WHAT_NOT_SET) return {};
+  if (!kind<T>::is_usable(c)) return no_catalog();
+  const auto& what = kind<T>::of(item);
+  std::string fault = kind<T>::fault(what);
+  if (fault.empty() && item.key() != kind<T>::prefix + kind<T>::id(what))
+    fault = "the key does not match the item";
+  if (!fault.empty()) return error_response(400, clean(item.key()) + ": " + fault);
+  if constexpr (std::is_same_v<T, User>) return check_role_exists(c, what);
+  return {};
+}
+
+std::optional<response> check_page(const catalog_calls& c, const catalog::Page& page) {
+  for (const std::string& bytes : page.items()) {
+    Item item;
+    if (!item.ParseFromString(bytes)) return {};  // learn() refuses the whole page
+    for (const auto check :
+         {check_item<User>, check_item<Device>, check_item<of_client_id>, check_item<Resource>})
+      if (auto refusal = check(c, item)) return refusal;
+  }
+  return {};
+}
+
 void take_page(const catalog_ptr& c, const request& r, const respond& done) {
   catalog::Page page;
   if (const auto wrong = from_json(r.body, page))
     return done(error_response(400, *wrong, "send a page of GET /api/v1/catalog/items"));
   catalog::store* const items = c->items();
   if (!items) return done(no_catalog());
+  // Another node may have another configuration for a while, and its items must not be lost.
+  if (!r.from_node)
+    if (const auto refusal = check_page(*c, page)) return done(*refusal);
   items->learn(page, [n = page.items_size(), done](const absl::Status& s) {
     if (absl::IsInvalidArgument(s)) return done(error_response(400, std::string(s.message())));
     if (!s.ok()) return done(disk_fault(s));

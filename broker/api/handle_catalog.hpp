@@ -19,6 +19,7 @@ struct catalog_calls {
   std::function<catalog::store*()> items = {};
   std::function<std::shared_ptr<const access::role_table>()> roles = {};      // null: none
   std::function<std::shared_ptr<const access::product_keys>()> product = {};  // null: none
+  std::function<bool(std::string_view name)> is_configured_user = {};         // in access.users
   // Runs it on a thread that may wait for the disk.
   std::function<void(std::function<void()>)> on_worker = {};
   // Calls it when the other nodes have what was changed until now, and soon if one does not answer.

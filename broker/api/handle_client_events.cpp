@@ -21,6 +21,7 @@ ClientEvents read(const provider& p, const std::string& client_id, size_t most) 
     to.set_reason(std::string(e.reason));
     to.set_detail(clean(e.detail.view()));
     if (e.count) to.set_count(static_cast<double>(e.count->load()));
+    if (e.connection) to.set_channel_id(operate::channel_id(*e.connection));
     to.set_node(node);
   }
   return out;

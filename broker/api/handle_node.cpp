@@ -2,6 +2,7 @@
 #include <atomic>
 
 #include "base/version.hpp"
+#include "broker/api/cluster_totals.hpp"
 #include "broker/api/describe.hpp"
 #include "broker/api/proto_json.hpp"
 #include "broker/api/routes.hpp"
@@ -128,8 +129,12 @@ void add_health(router& r, std::shared_ptr<const provider> p) {
 }
 
 void add_node(router& r, std::shared_ptr<const provider> p) {
-  r.add("GET", "/api/v1/node", right::read,
-        [p](const request&, respond done) { done(json_response(describe_node(*p))); });
+  r.add("GET", "/api/v1/node", right::read, [p](const request& q, respond done) {
+    const auto cluster = q.query.find("cluster");
+    if (cluster == q.query.end() || cluster->second != "true")
+      return done(json_response(describe_node(*p)));
+    respond_with_totals(p, describe_node(*p), done);
+  });
   r.add("GET", "/api/v1/topics", right::read,
         [p](const request&, respond done) { done(show_topics(*p)); });
   r.add("POST", "/api/v1/reload", right::operate, [p](const request&, respond done) {

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/utf8.hpp"
+#include "broker/api/json_errors.hpp"
 
 namespace dunlin::api {
 
@@ -26,17 +27,19 @@ std::string field_name(std::string_view place) {
 }
 
 // Puts what the parser says into words for people who do not know it.
-std::string explain(std::string_view said) {
-  const auto before = [&](std::string_view text) { return said.substr(0, said.find(text)); };
+std::string explain(std::string_view said, std::string_view text,
+                    const google::protobuf::Message& type) {
+  const auto before = [&](std::string_view end) { return said.substr(0, said.find(end)); };
   if (said.ends_with(": Cannot find field.")) {
     const auto place = before(": Cannot find field.");
     return "there is no field \"" + std::string(place.substr(place.rfind(' ') + 1)) + '"';
   }
   if (said.ends_with("Root element must be a message.")) return "the body is not a JSON object";
   if (said.find('\n') != said.npos)  // below the first line stands the place
-    return "the body is not JSON: " + std::string(before("\n"));
-  const auto name = field_name(before(": invalid value "));
-  if (name.empty() || name.find(' ') != name.npos) return "a field has a value of the wrong type";
+    return "the body is not JSON: " + std::string(before("\n")) + place_of_syntax_error(text);
+  auto name = field_name(before(": invalid value "));
+  if (name.empty() || name.find(' ') != name.npos) name = field_of_wrong_type(text, type);
+  if (name.empty()) return "a field has a value of the wrong type";
   return '"' + name + "\" has a value of the wrong type";
 }
 
@@ -58,7 +61,7 @@ std::optional<std::string> parse(std::string_view text, google::protobuf::Messag
   const auto status =
       google::protobuf::util::JsonStringToMessage({text.data(), text.size()}, &into, options);
   if (status.ok()) return {};
-  return explain({status.message().data(), status.message().size()});
+  return explain({status.message().data(), status.message().size()}, text, into);
 }
 
 constexpr int first_new_field = 100;  // proto/api.proto says why

@@ -85,8 +85,11 @@ verdict check_device(const login& l, const access::product_login& form, const st
   const bool right = crypto::equal(access::sign(device.secret(), l.client_id), l.password);
   if (!right || device.secret().empty() || device.key() != form.key || !l.product)
     return {reason::bad_user_name_or_password, std::string(access::wrong_password)};
-  return {
-      .user = device.key(), .is_checked = true, .is_elsewhere = true, .role = l.product->role()};
+  return {.user = device.key(),
+          .is_checked = true,
+          .is_elsewhere = true,
+          .role = l.product->role(),
+          .in_catalog = true};
 }
 
 // The user of the login, with what the catalog has for its client ID. It has no name if nobody
@@ -113,6 +116,11 @@ absl::StatusOr<User> find_user(const login& l, const store& items) {
 
 verdict let_in(const User& u, const login& l) {
   verdict v{.user = u.name(), .is_checked = true, .is_elsewhere = true};
+  if (l.product && !u.sign_mode().empty()) {  // a custom identity
+    v.role = l.roles && l.roles->enforced() ? l.product->confine(*role_of(u, true))
+                                            : l.product->role_of_unchecked_identity();
+    return v;
+  }
   if (!l.roles) return v;  // everybody may do everything
   const std::string name = u.role().empty() ? std::string(access::default_role) : u.role();
   const bool has_own = u.topics_size() > 0 || !u.sign_mode().empty();
@@ -120,6 +128,28 @@ verdict let_in(const User& u, const login& l) {
   if (!v.role && l.roles->enforced())
     return {reason::not_authorized, "there is no role \"" + name + "\" in access.roles"};
   return v;
+}
+
+verdict find_present_role(const login& l, const store& items, bool is_device) {
+  if (is_device) {
+    const auto found = items.find("device/" + l.client_id);
+    if (!found.ok()) return refuse_for_fault(found.status());
+    if (!l.product || found->value_or(Item()).device().key() != l.user_name)
+      return {reason::not_authorized, "its device credential was removed"};
+    return {.role = l.product->role()};
+  }
+  const auto user = find_user(l, items);
+  if (!user.ok()) return refuse_for_fault(user.status());
+  if (user->name().empty()) return {reason::not_authorized, "its user was removed"};
+  return let_in(*user, l);
+}
+
+verdict check_id_is_free(std::string_view owner_of_id, const store& items) {
+  const auto found = items.find("user/" + std::string(owner_of_id));
+  if (!found.ok()) return refuse_for_fault(found.status());
+  const User user = found->value_or(Item()).user();
+  if (user.name().empty() || !user.sign_mode().empty()) return {};
+  return {reason::not_authorized, std::string(id_of_a_user)};
 }
 
 bool has_sources() { return any_sources.load(std::memory_order_relaxed); }
@@ -157,11 +187,17 @@ verdict check(const login& l, const sources& s) {
     auto found = find_user(l, *s.items);
     if (!found.ok()) return refuse_for_fault(found.status());
     user = std::move(*found);
-    if (is_right(user, l) && !is_configured) return let_in(user, l);
+    if (is_right(user, l) && !is_configured) {
+      verdict v = let_in(user, l);
+      v.in_catalog = true;
+      return v;
+    }
   }
   const bool is_unknown = user.name().empty() && !is_configured;
   const bool is_nameless = l.user_name.empty();
-  if (s.service && is_unknown && !is_nameless) return {.ask_service = true};
+  // A custom identity, which any product key can create, must not hide a user of the service.
+  const bool is_identity = !user.sign_mode().empty() && !is_configured;
+  if (s.service && (is_unknown || is_identity) && !is_nameless) return {.ask_service = true};
   const bool may_be_anybody = is_nameless || !l.users || l.users->empty();
   if (is_unknown && may_be_anybody && l.anonymous) return {.user = l.user_name};
   return refuse(l, is_configured);

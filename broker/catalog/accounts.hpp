@@ -39,6 +39,7 @@ struct verdict {
   bool is_elsewhere = false;   // the user is not in the configuration
   access::role_ptr role = {};  // that the login gives; null: that of the user
   bool ask_service = false;    // nobody here knows the user
+  bool in_catalog = false;     // the user, custom identity or device is an item of the catalog
 };
 
 // The operator's own service (access.http).
@@ -61,6 +62,11 @@ struct sources {
 verdict check(const login& l, const sources& s);
 // What a user of this form may do here.
 verdict let_in(const User& u, const login& l);
+// What a user or device that has logged in earlier may do now. Needs no password. Reads the disk.
+verdict find_present_role(const login& l, const store& items, bool is_device);
+// Refuses a client of the product if the name is that of a user in the catalog. Reads the disk.
+verdict check_id_is_free(std::string_view owner_of_id, const store& items);
+inline constexpr std::string_view id_of_a_user = "the client ID belongs to a user";
 
 // A user who has topics instead of a role gets a role of this name.
 std::string own_role(std::string_view user_name);

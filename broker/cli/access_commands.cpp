@@ -8,6 +8,7 @@
 #include "broker/access/tokens.hpp"
 #include "broker/cli/catalog_commands.hpp"
 #include "broker/cli/command_line.hpp"
+#include "broker/cli/json_object.hpp"
 #include "broker/cli/text.hpp"
 #include "broker/config/to_settings.hpp"
 #include "broker/mqtt/topic.hpp"
@@ -65,10 +66,13 @@ answer decide(const settings& s, const question& q) {
   return about_topic(s, access::rights(role, who), q);
 }
 
-int test_access(const loaded_config& c, const question& q) {
+int test_access(const loaded_config& c, const question& q, bool json) {
   const settings s = to_settings(c.values);
   const answer a = decide(s, q);
-  std::cout << (a.allowed ? "allowed: " : "refused: ") << printable(a.why) << '\n';
+  if (json)
+    std::cout << json_object().flag("allowed", a.allowed).text("reason", a.why).line();
+  else
+    std::cout << (a.allowed ? "allowed: " : "refused: ") << printable(a.why) << '\n';
   if (const auto form = access::parse_product_login(q.user); form && s.product) {
     if (form->mode == "Token") std::cerr << "such a client may do only what its tokens allow\n";
   } else if (s.roles && q.role.empty() && !q.user.empty() && !(s.users && s.users->has(q.user))) {
@@ -87,7 +91,7 @@ struct token_request {
   uint64_t seconds = 3600;
 };
 
-int print_token(const loaded_config& c, const token_request& t) {
+int print_token(const loaded_config& c, const token_request& t, bool json) {
   const auto product = to_settings(c.values).product;
   if (!product || !product->has(t.key)) {
     std::cerr << "there is no key " << printable(t.key) << ". Hint: keys are in product.keys\n";
@@ -98,21 +102,28 @@ int print_token(const loaded_config& c, const token_request& t) {
       std::cerr << '"' << printable(filter) << "\" is not a topic filter\n";
       return wrong_configuration;
     }
-  std::cout << access::make_token({.publish = t.actions != "R",
-                                   .subscribe = t.actions != "W",
-                                   .end_s = wall_clock_ms() / 1000 + t.seconds,
-                                   .filters = t.filters},
-                                  product->secret_of(t.key))
-            << '\n';
+  for (const auto& filter : t.filters)
+    if (!access::rights(product->role(), {}).may_subscribe(filter).allowed)
+      std::cerr << "warning: \"" << printable(filter)
+                << "\" reaches beyond product.topics; the token allows nothing there\n";
+  const access::token made{.publish = t.actions != "R",
+                           .subscribe = t.actions != "W",
+                           .end_s = wall_clock_ms() / 1000 + t.seconds,
+                           .filters = t.filters};
+  const std::string text = access::make_token(made, product->secret_of(t.key));
+  std::cout << (json ? json_object().text("token", text).count("untilMs", made.end_s * 1000).line()
+                     : text + '\n');
   return ok;
 }
 
 void add_token_command(command_line& c, CLI::App& access) {
   const auto t = std::make_shared<token_request>();
-  CLI::App& command = c.configured(access, "token",
-                                   "print a token that allows clients of the product to use some "
-                                   "topics (docs/security/access-control.md)",
-                                   [t](const loaded_config& l) { return print_token(l, *t); });
+  CLI::App& command =
+      c.configured(access, "token",
+                   "print a token that allows clients of the product to use some "
+                   "topics (docs/security/access-control.md)",
+                   [t, &c](const loaded_config& l) { return print_token(l, *t, c.json()); });
+  c.with_json(command);
   command.add_option("key", t->key, "the ID of a key of product.keys, which signs it")->required();
   command.add_option("filters", t->filters, "topic filters")->required();
   command.add_option("--actions", t->actions, "R (subscribe), W (publish) or RW (default)")
@@ -130,7 +141,8 @@ void add_access_commands(command_line& c) {
       access, "test",
       "say whether the configuration allows a client something, and which right decides; the exit "
       "code is 1 when it does not",
-      [q](const loaded_config& l) { return test_access(l, *q); });
+      [q, &c](const loaded_config& l) { return test_access(l, *q, c.json()); });
+  c.with_json(test);
   test.add_option("user", q->user, "the user name; '' for a client without one")->required();
   test.add_option("client", q->client, "the client ID; '' for one that the node makes")->required();
   test.add_option("act", q->act, "connect, publish or subscribe")

@@ -2,6 +2,8 @@
 
 #include <iostream>
 
+#include "broker/cli/json_object.hpp"
+
 namespace dunlin::commands {
 
 constexpr std::chrono::milliseconds timeout{35'000};  // longer than the longest long poll
@@ -15,6 +17,16 @@ std::optional<api::http_reply> ask(const node_command& c, const std::string& met
     return {};
   }
   auto reply = api::call(c.url, method, path, body, timeout, c.key, c.trust);
+  const auto is_denied = [](const auto& r) {
+    return r.ok() && (r->status == 401 || r->status == 403);
+  };
+  for (const std::string& key : c.other_keys) {
+    if (!is_denied(reply)) break;
+    if (key == c.key) continue;
+    auto again = api::call(c.url, method, path, body, timeout, key, c.trust);
+    if (!is_denied(again)) c.key = key;
+    if (!is_denied(again) || reply->status == 401) reply = std::move(again);
+  }
   if (reply.ok()) return std::move(*reply);
   std::cerr << std::string(reply.status().message()) << '\n';
   return {};
@@ -26,6 +38,11 @@ bool understood(const std::optional<api::http_reply>& r, google::protobuf::Messa
   if (r->status == status && !api::from_answer(r->body, to)) return true;
   refused(*r);
   return false;
+}
+
+int report_done(const node_command& c, const std::string& text, uint64_t count) {
+  std::cout << (c.json ? json_object().count("count", count).line() : text + '\n');
+  return ok;
 }
 
 int refused(const api::http_reply& r) {

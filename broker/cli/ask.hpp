@@ -8,6 +8,7 @@
 #include <iostream>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "broker/api/http_client.hpp"
 #include "broker/api/proto_json.hpp"
@@ -21,12 +22,15 @@ namespace dunlin::commands {
 inline constexpr int ok = 0, failed = 1, wrong_configuration = 2;
 
 struct node_command {
-  std::string url;    // of the node's HTTP API
-  bool json = false;  // print the answer as it came
-  std::string key;    // the secret of one of the node's http.keys; empty: none
+  std::string url;          // of the node's HTTP API
+  bool json = false;        // print the answer as it came
+  mutable std::string key;  // the secret of one of the node's http.keys; empty: none
   // The file is damaged and may have named another node: nothing may be changed at this one.
   bool guessed = false;
   api::trust trust = {};  // of a node with HTTPS
+  // The file may have keys that the node has not loaded yet. ask() tries these if `key` is refused,
+  // and keeps the one that works.
+  std::vector<std::string> other_keys = {};
 };
 
 // Returns the answer. When there is none, prints why and returns nothing.
@@ -38,6 +42,9 @@ bool understood(const std::optional<api::http_reply>& r, google::protobuf::Messa
                 int status = 200);
 // Prints the error and hint that the node answered, and returns `failed`.
 int refused(const api::http_reply& r);
+
+// For a command that changes `count` things: prints the text, or with --json {"count": N}.
+int report_done(const node_command& c, const std::string& text, uint64_t count = 1);
 
 // Prints what the node answers to GET: as `text` makes it, or with --json as it came.
 template <class Message>

@@ -76,8 +76,7 @@ int remove_ban(const node_command& c, const ban_command& b) {
       ask(c, "DELETE", std::string("/api/v1/bans/") + kind + "/" + api::percent_encode(value));
   if (!reply) return failed;
   if (reply->status != 200) return refused(*reply);
-  std::cout << "removed\n";
-  return ok;
+  return report_done(c, "removed");
 }
 
 }  // namespace

@@ -2,12 +2,14 @@
 
 #include <fstream>
 #include <iostream>
+#include <map>
 #include <memory>
 #include <string>
 
 #include "base/wall_clock.hpp"
 #include "broker/catalog/accounts.hpp"
 #include "broker/catalog/item_stamps.hpp"
+#include "broker/cli/password_file.hpp"
 #include "broker/guard/ban_writer.hpp"
 #include "proto/catalog.pb.h"
 
@@ -35,8 +37,9 @@ const auto& items_of(const catalog::Users& page) { return page.users(); }
 const auto& items_of(const catalog::Devices& page) { return page.devices(); }
 
 template <class List>
-int list(const node_command& c, const std::string& path) {
+int list(const node_command& c, const std::string& path, const char* if_empty) {
   std::string next;
+  bool any = false;
   do {
     const auto reply = ask(c, "GET", path + "?from=" + api::percent_encode(next));
     List page;
@@ -44,8 +47,10 @@ int list(const node_command& c, const std::string& path) {
     if (c.json) std::cout << reply->body;
     if (!c.json)
       for (const auto& one : items_of(page)) print(one);
+    any |= !items_of(page).empty();
     next = page.next();
   } while (!next.empty());
+  if (!any && !c.json) std::cerr << if_empty << '\n';  // scripts count the lines of the output
   return ok;
 }
 
@@ -65,8 +70,7 @@ int remove(const node_command& c, const std::string& path, const std::string& id
   const auto reply = ask(c, "DELETE", path + "/" + api::percent_encode(id));
   if (!reply) return failed;
   if (reply->status != 200) return refused(*reply);
-  std::cout << "removed\n";
-  return ok;
+  return report_done(c, "removed");
 }
 
 // -- files ----------------------------------------------------------------------
@@ -90,22 +94,25 @@ int save(const node_command& c, const std::string& file) {
     next = page.next();
   } while (!next.empty());
   if (!guard::replace_file(file, all).ok()) return cannot("write", file);
-  std::cout << count << " items saved\n";
-  return ok;
+  return report_done(c, std::to_string(count) + " items saved", count);
 }
 
 int load(const node_command& c, const std::string& file) {
   std::ifstream in(file);
   if (!in) return cannot("read", file);
-  uint64_t count = 0;
+  uint64_t count = 0, number = 0;
   for (std::string line; std::getline(in, line);) {
+    ++number;
+    if (line.find_first_not_of(" \t\r") == line.npos) continue;
     const auto reply = ask(c, "POST", items_path, line);
+    if (reply && reply->status != 200) std::cerr << printable(file) << ':' << number << ": ";
     api::Done done;
     if (!understood(reply, done)) return failed;
     count += done.count();
   }
-  std::cout << count << " items loaded; where the node has a later change, it stays\n";
-  return ok;
+  return report_done(
+      c, std::to_string(count) + " items loaded; where the node has a later change, it stays",
+      count);
 }
 
 int send(const node_command& c, catalog::Page& page) {
@@ -115,31 +122,62 @@ int send(const node_command& c, catalog::Page& page) {
   return understood(reply, done) ? ok : failed;
 }
 
-// Lines such as "ann:$7$101$SALT$HASH". Nothing is sent before all of them are good.
+// Gives the users that exist already their former creation time and, unless they have a role, their
+// former permissions. False: the node did not list them.
+bool keep_permissions(const node_command& c, std::vector<catalog::User>& users) {
+  std::multimap<std::string, catalog::User*> by_name;
+  for (catalog::User& u : users) by_name.emplace(u.name(), &u);
+  catalog::Users page;
+  do {
+    const auto reply = ask(c, "GET", "/api/v1/users?from=" + api::percent_encode(page.next()));
+    page.Clear();
+    if (!understood(reply, page)) return false;
+    for (const catalog::User& before : page.users())
+      for (auto [at, end] = by_name.equal_range(before.name()); at != end; ++at) {
+        catalog::User& u = *at->second;
+        u.set_created_ms(before.created_ms());
+        if (!u.role().empty() || !before.sign_mode().empty()) continue;
+        u.set_role(before.role());
+        *u.mutable_topics() = before.topics();
+        u.set_any_client_id(before.any_client_id());
+      }
+  } while (!page.next().empty());
+  return true;
+}
+
+// Nothing is sent before all lines are good.
 int import_file(const node_command& c, const std::string& file, const std::string& role) {
   std::ifstream in(file);
   if (!in) return cannot("read", file);
+  const password_file read = read_password_file(in);
+  if (in.bad()) return cannot("read", file);
+  for (const size_t line : read.skipped_lines)
+    std::cerr << "warning: " << printable(file) << ':' << line << ": skipped: it has no colon\n";
   std::vector<catalog::User> users;
-  for (std::string line; std::getline(in, line);) {
-    if (line.ends_with('\r')) line.pop_back();
-    if (line.empty() || line[0] == '#') continue;
-    const size_t colon = line.find(':');
+  for (const auto& entry : read.entries) {
     catalog::User& u = users.emplace_back();
-    u.set_name(line.substr(0, colon));
-    u.set_hash(colon == std::string::npos ? "" : line.substr(colon + 1));
+    u.set_name(entry.name);
+    u.set_hash(entry.hash);
     u.set_role(role);
-    if (const auto fault = fault_of(u); !fault.empty()) {
-      std::cerr << printable(file) << ": " << printable(u.name()) << ": " << fault << '\n';
+    const auto fault = utf8_valid(entry.name) ? fault_of(u) : "the name is not UTF-8";
+    if (!fault.empty()) {
+      std::cerr << printable(file) << ':' << entry.line << ": " << printable(u.name()) << ": "
+                << fault << '\n';
       return wrong_configuration;
     }
   }
+  if (users.empty() && !read.skipped_lines.empty()) {
+    std::cerr << printable(file) << ": not a password file: no line is NAME:HASH\n";
+    return wrong_configuration;
+  }
+  if (!keep_permissions(c, users)) return failed;
   constexpr int users_in_page = 500;
   catalog::stamps stamps;
   catalog::Page page;
   for (catalog::User& u : users) {
     const int64_t now_ms = wall_clock_ms();
-    u.set_created_ms(static_cast<double>(now_ms));
-    u.set_changed_ms(u.created_ms());
+    u.set_changed_ms(static_cast<double>(now_ms));
+    if (u.created_ms() == 0) u.set_created_ms(u.changed_ms());
     catalog::Item item;
     item.set_key("user/" + u.name());
     item.set_stamp(stamps.next(now_ms));
@@ -148,8 +186,10 @@ int import_file(const node_command& c, const std::string& file, const std::strin
     if (page.items_size() == users_in_page && send(c, page) != ok) return failed;
   }
   if (page.items_size() > 0 && send(c, page) != ok) return failed;
-  std::cout << users.size() << " users imported; they replace users of the same names\n";
-  return ok;
+  return report_done(c,
+                     std::to_string(users.size()) +
+                         " users imported; existing users got the passwords of the file",
+                     users.size());
 }
 
 // A user who is there already keeps its rights, unless `role` names others.
@@ -173,7 +213,10 @@ void add_user_commands(command_line& c) {
   const auto text = std::make_shared<std::pair<std::string, std::string>>();  // name, role
   CLI::App& users = c.group("users", "list, add or remove users while the node runs");
   c.ask(users, "list", "list the users that are not in the configuration",
-        [](const node_command& n) { return list<catalog::Users>(n, path); });
+        [](const node_command& n) {
+          return list<catalog::Users>(
+              n, path, "there are no users in the catalog; those of access.users are not listed");
+        });
   CLI::App& add_one =
       c.ask(users, "add", "add a user, or give one another secret; prints the secret",
             [text](const node_command& n) { return add_user(n, path, text->first, text->second); });
@@ -192,7 +235,9 @@ void add_device_commands(command_line& c) {
   CLI::App& devices =
       c.group("devices", "list, add or remove credentials of devices while the node runs");
   c.ask(devices, "list", "list the client IDs that have a credential, with their keys",
-        [](const node_command& n) { return list<catalog::Devices>(n, path); });
+        [](const node_command& n) {
+          return list<catalog::Devices>(n, path, "there are no device credentials");
+        });
   c.ask(devices, "add", "make a credential, or another secret for one; prints both",
         [id](const node_command& n) {
           catalog::Device d;
@@ -231,7 +276,8 @@ void add_catalog_commands(command_line& c) {
       ->required()
       ->check(CLI::IsMember({"mosquitto"}));
   import_users.add_option("file", *file, "the password file")->required();
-  import_users.add_option("--role", *role, "of access.roles (default: \"default\")");
+  import_users.add_option("--role", *role,
+                          "of access.roles (default: the role that a user has, or \"default\")");
 }
 
 }  // namespace dunlin::commands

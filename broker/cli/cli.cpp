@@ -3,6 +3,7 @@
 #include <iostream>
 #include <memory>
 #include <set>
+#include <sstream>
 
 #include "base/crypto.hpp"
 #include "base/log.hpp"
@@ -10,6 +11,7 @@
 #include "broker/access/scram.hpp"
 #include "broker/cli/command_line.hpp"
 #include "broker/cli/completion.hpp"
+#include "broker/cli/json_object.hpp"
 #include "broker/cli/store_commands.hpp"
 #include "broker/config/last_run.hpp"
 
@@ -73,7 +75,7 @@ std::string quoted(const std::string& s) {  // in YAML
   return out + "'";
 }
 
-int scram_user(const std::string& name) {
+int scram_user(const std::string& name, bool json) {
   std::string password;
   std::getline(std::cin, password);
   if (password.empty()) {
@@ -84,7 +86,10 @@ int scram_user(const std::string& name) {
   constexpr size_t salt_bytes = 16;
   const auto v = access::make_verifier(password, crypto::random_bytes(salt_bytes),
                                        access::scram_iterations_min);
-  std::cout << "- {name: " << quoted(name) << ", scram: \"" << access::to_string(v) << "\"}\n";
+  if (json)
+    std::cout << json_object().text("name", name).text("scram", access::to_string(v)).line();
+  else
+    std::cout << "- {name: " << quoted(name) << ", scram: \"" << access::to_string(v) << "\"}\n";
   return 0;
 }
 
@@ -106,19 +111,46 @@ void print_warnings(const loaded_config& c) {
   for (const auto& w : c.warnings) std::cerr << "warning: " << w << '\n';
 }
 
+int check_as_json(const absl::StatusOr<loaded_config>& loaded) {
+  std::vector<std::string> errors;
+  if (loaded.ok()) errors = configuration::objections(*loaded);
+  std::istringstream lines{std::string(loaded.status().message())};
+  for (std::string line; std::getline(lines, line);) errors.push_back(line);
+  json_object out;
+  out.flag("ok", errors.empty()).texts("errors", errors);
+  out.texts("warnings", loaded.ok() ? loaded->warnings : std::vector<std::string>());
+  if (loaded.ok()) {
+    const auto& v = loaded->values;
+    std::vector<json_object> listeners;
+    for (const auto& l : v.listeners())
+      listeners.emplace_back().text("name", l.name()).text("address", l.address());
+    std::vector<std::string> rules;
+    for (const auto& r : v.rules()) rules.push_back(r.id());
+    out.text("file", loaded->file).text("node", v.node().name());
+    out.text("dataDir", v.node().data_dir()).objects("listeners", listeners).texts("rules", rules);
+  }
+  std::cout << out.line();
+  return errors.empty() ? ok : wrong_configuration;
+}
+
+int check_configuration(command_line& c) {
+  const auto loaded = c.load();
+  if (c.json()) return check_as_json(loaded);
+  if (!loaded.ok()) std::cerr << std::string(loaded.status().message()) << '\n';
+  if (!loaded.ok() || !may_start(*loaded)) return wrong_configuration;
+  print_warnings(*loaded);
+  print_summary(*loaded);
+  return ok;
+}
+
 // The commands that run a node or look at its configuration.
 void add_configuration_commands(command_line& c,
                                 const std::function<int(const loaded_config&)>& serve) {
   c.add_watch(c.configured(c.top(), "serve",
                            "run a node in the foreground; SIGTERM drains and ends it",
                            [serve](const loaded_config& l) { return serve_with(l, serve); }));
-  c.configured(c.top(), "check", "check the configuration and print a summary",
-               [](const loaded_config& l) {
-                 if (!may_start(l)) return wrong_configuration;
-                 print_warnings(l);
-                 print_summary(l);
-                 return ok;
-               });
+  c.add_source(c.with_json(c.add(c.top(), "check", "check the configuration and print a summary",
+                                 [&c] { return check_configuration(c); })));
   const auto json = std::make_shared<bool>(false);
   c.configured(c.top(), "show-config", "print every key with its value and where it was set",
                [json](const loaded_config& l) {
@@ -128,9 +160,9 @@ void add_configuration_commands(command_line& c,
                })
       .add_flag("--json", *json, "as JSON");
   const auto user = std::make_shared<std::string>();
-  c.add(c.top(), "scram-user",
-        "read a password from standard input and print an entry for access.users",
-        [user] { return scram_user(*user); })
+  c.with_json(c.add(c.top(), "scram-user",
+                    "read a password from standard input and print an entry for access.users",
+                    [user, &c] { return scram_user(*user, c.json()); }))
       .add_option("name", *user, "the user's name")
       ->required();
 }
@@ -151,10 +183,11 @@ int help(const CLI::App& top, const std::vector<std::string>& words) {
 }
 
 void add_help_commands(command_line& c) {
-  c.add(c.top(), "version", "print the version", [] {
-    std::cout << "dunlin " << version << '\n';
+  c.with_json(c.add(c.top(), "version", "print the version", [&c] {
+    std::cout << (c.json() ? json_object().text("version", version).line()
+                           : "dunlin " + std::string(version) + '\n');
     return ok;
-  });
+  }));
   const auto words = std::make_shared<std::vector<std::string>>();
   c.add(c.top(), "help", "explain a command", [&c, words] {
      return help(c.top(), *words);

@@ -93,15 +93,13 @@ int show_events(const node_command& c, const std::string& id) {
 int disconnect(const node_command& c, const std::string& id) {
   api::Done done;
   if (!understood(ask(c, "DELETE", path_of(id)), done)) return failed;
-  std::cout << (done.count() ? "disconnected\n" : "it is not connected\n");
-  return ok;
+  return report_done(c, done.count() ? "disconnected" : "it is not connected", done.count());
 }
 
 int end_session(const node_command& c, const std::string& id) {
   api::Done done;
   if (!understood(ask(c, "DELETE", path_of(id) + "/session"), done)) return failed;
-  std::cout << "its session has ended\n";
-  return ok;
+  return report_done(c, "its session has ended");
 }
 
 void add_list(command_line& c, CLI::App& clients) {

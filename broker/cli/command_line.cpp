@@ -2,6 +2,7 @@
 
 #include <unistd.h>
 
+#include <algorithm>
 #include <filesystem>
 #include <iostream>
 #include <utility>
@@ -25,6 +26,17 @@ std::vector<std::pair<std::string, std::string>> environment() {
       out.emplace_back(both.substr(0, equals), both.substr(equals + 1));
   }
   return out;
+}
+
+// `dunlin help catalog import mosquitto` explains `catalog import`: the last word is its argument.
+void drop_arguments_after_help(const CLI::App& top, std::vector<char*>& words) {
+  if (words.size() < 3 || std::string_view(words[1]) != "help") return;
+  const CLI::App* at = &top;
+  auto word = words.begin() + 2;
+  for (; word != words.end() && command_below(*at, *word); ++word) at = command_below(*at, *word);
+  if (at->get_require_subcommand_min() > 0) return;  // a group: the next word must be a command
+  words.erase(std::remove_if(word, words.end(), [](const char* w) { return w[0] != '-'; }),
+              words.end());
 }
 
 }  // namespace
@@ -77,8 +89,8 @@ CLI::App& command_line::configured(CLI::App& below, const std::string& name,
 
 CLI::App& command_line::ask(CLI::App& below, const std::string& name, const std::string& help,
                             std::function<int(const node_command&)> run) {
-  CLI::App& command = add(below, name, help, [this, run = std::move(run)] {
-    const auto node = find_node();
+  CLI::App& command = add(below, name, help, [this, name, run = std::move(run)] {
+    const auto node = find_node(name != "reload");  // which prints the errors of the file itself
     if (node.ok()) return run(*node);
     std::cerr << std::string(node.status().message()) << '\n';
     return wrong_configuration;
@@ -97,6 +109,11 @@ CLI::App& command_line::ask(CLI::App& below, const std::string& name, const std:
   return command;
 }
 
+CLI::App& command_line::with_json(CLI::App& command) {
+  command.add_flag("--json", json_, "print the result as JSON");
+  return command;
+}
+
 absl::StatusOr<loaded_config> command_line::load() {
   std::error_code ec;
   for (const char* file : standard_files)
@@ -105,13 +122,13 @@ absl::StatusOr<loaded_config> command_line::load() {
   return load_config(from_);
 }
 
-absl::StatusOr<salvaged_config> command_line::load_what_is_good() {
+absl::StatusOr<salvaged_config> command_line::load_what_is_good(bool warn) {
   const auto loaded = load();
   if (loaded.ok()) return salvaged_config{loaded->values, true};
   const std::string faults(loaded.status().message());
   if (from_.file.empty() || faults.starts_with("--set")) return loaded.status();
   auto salvaged = salvage_config(from_);
-  if (salvaged.ok())
+  if (salvaged.ok() && warn)
     std::cerr << "warning: the configuration is damaged (`dunlin check` says more): "
               << faults.substr(0, faults.find('\n')) << '\n';
   return salvaged;
@@ -120,11 +137,11 @@ absl::StatusOr<salvaged_config> command_line::load_what_is_good() {
 // Finds the node that --url names, or else the configuration, and the key to ask it with. A key of
 // the configuration goes to another address only if the command line names the file, since that
 // address may belong to somebody else.
-absl::StatusOr<node_command> command_line::find_node() {
+absl::StatusOr<node_command> command_line::find_node(bool warn) {
   node_command to{url_, json_, ""};
   absl::StatusOr<std::string> key = std::string();
   if (url_.empty() || !from_.file.empty()) {
-    const auto read = load_what_is_good();
+    const auto read = load_what_is_good(warn);
     if (!read.ok()) return read.status();
     const auto& http = read->values.http();
     to.guessed = url_.empty() && !read->knows_address;
@@ -136,6 +153,8 @@ absl::StatusOr<node_command> command_line::find_node() {
     // On its own machine a node may be asked by an address that its certificate does not have.
     if (url_.empty() && http.has_tls()) to.trust = {http.tls().certificate(), true};
     key = configuration::secret_for_commands(http);
+    if (key_file_.empty()) to.other_keys = configuration::readable_secrets(http);
+    if (!to.other_keys.empty()) key = to.other_keys.front();
   }
   if (!key_file_.empty()) key = configuration::read_secret(key_file_);
   if (!key.ok()) return key.status();
@@ -161,7 +180,9 @@ int command_line::run(int argc, char** argv) {
     return wrong_configuration;
   }
   try {
-    app_.parse(argc, argv);
+    std::vector<char*> words(argv, argv + argc);
+    drop_arguments_after_help(app_, words);
+    app_.parse(static_cast<int>(words.size()), words.data());
   } catch (const CLI::ExtrasError& e) {
     std::cerr << e.what()
               << "\nHint: options come after the command, and a file is given as --config FILE\n";

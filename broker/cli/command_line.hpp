@@ -34,18 +34,22 @@ class command_line {
   CLI::App& ask(CLI::App& below, const std::string& name, const std::string& help,
                 std::function<int(const node_command&)> run);
 
+  // Adds --json to a command that asks no node. json() says whether it was given.
+  CLI::App& with_json(CLI::App& command);
+  bool json() const { return json_; }
+
   // For commands that may do without the configuration: adds --config and --set, and reads it.
   void add_source(CLI::App& command);
   void add_watch(CLI::App& serve);
   absl::StatusOr<loaded_config> load();
   // For those that ask a running node: it runs whatever is wrong with its file by now.
-  absl::StatusOr<salvaged_config> load_what_is_good();
+  absl::StatusOr<salvaged_config> load_what_is_good(bool warn = true);
 
   // Runs the command that the arguments name, and returns its exit code.
   int run(int argc, char** argv);
 
  private:
-  absl::StatusOr<node_command> find_node();
+  absl::StatusOr<node_command> find_node(bool warn);
 
   CLI::App app_;
   std::function<int()> chosen_;

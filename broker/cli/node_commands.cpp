@@ -54,9 +54,9 @@ bool has_company(const node_command& c) {
 
 // Returns when the node has ended, and tells now and then how far it is.
 int drain_node(const node_command& c) {
-  const bool alone = !has_company(c);
   api::Node before;
   if (!understood(ask(c, "GET", "/api/v1/node"), before)) return failed;
+  const bool alone = !has_company(c);
   const auto accepted = ask(c, "POST", "/api/v1/drain");
   if (!accepted) return failed;
   if (accepted->status != 202) return refused(*accepted);
@@ -101,7 +101,7 @@ int show_health(const node_command& c) {
 }
 
 int show_status(const node_command& c) {
-  const auto reply = ask(c, "GET", "/api/v1/node");
+  const auto reply = ask(c, "GET", "/api/v1/node?cluster=true");
   node_status s;
   if (!understood(reply, s.node)) return failed;
   if (c.json) {
@@ -136,8 +136,7 @@ int empty_node(const node_command& c, const std::string& path) {
     for (const auto& reason : h.reasons()) left += (left.empty() ? "" : ", ") + printable(reason);
     if (std::exchange(told, left) != left) std::cerr << "it still has " << left << '\n';
   }
-  std::cout << "it is empty and takes no clients: stop it now\n";
-  return ok;
+  return report_done(c, "it is empty and takes no clients: stop it now");
 }
 
 int remove_node(const node_command& c, const std::string& name) {
@@ -152,7 +151,7 @@ int remove_node(const node_command& c, const std::string& name) {
   const auto reply = ask(c, "DELETE", path);
   if (!reply) return failed;
   if (reply->status != 200) return refused(*reply);
-  std::cout << "removed\n";
+  report_done(c, "removed");
   if (const auto waited = static_cast<uint64_t>(gone->link().backlog_messages()))
     std::cerr << "deleted: " << waited
               << " messages that waited for it at this node, and those at the others\n";
@@ -163,7 +162,9 @@ int show_cluster(const node_command& c) { return show(c, "/api/v1/cluster", clus
 }  // namespace
 
 void add_node_commands(command_line& c) {
-  c.ask(c.top(), "status", "show the node at a glance: clients, messages a second, memory, rules",
+  c.ask(c.top(), "status",
+        "show the node at a glance (clients, message rates, memory, rules), and the totals of its "
+        "cluster",
         show_status);
   c.ask(c.top(), "health",
         "say whether a running node takes clients; the exit code is 1 when it does not",

@@ -1,10 +1,12 @@
 // dunlin queue: the message queue inside the node.
+#include <algorithm>
 #include <iostream>
 #include <iterator>
 #include <memory>
 #include <optional>
 
 #include "broker/cli/command_line.hpp"
+#include "broker/config/tree.hpp"
 
 namespace dunlin::commands {
 namespace {
@@ -13,7 +15,8 @@ struct queue_command {
   std::string topic, group;
   // get
   uint32_t most = 1, wait_s = 0, invisible_s = 30;
-  bool acknowledge = false;
+  bool acknowledge = false, create = false;
+  bool silent = false;                // ack: prints only errors
   std::vector<std::string> receipts;  // ack
   // put
   std::optional<std::string> body;  // none: standard input
@@ -52,8 +55,7 @@ int remove_group(const node_command& c, const queue_command& q) {
   api::Done done;
   if (!understood(ask(c, "DELETE", path_of(q, "groups/") + api::percent_encode(q.group)), done))
     return failed;
-  std::cout << "removed\n";
-  return ok;
+  return report_done(c, "removed");
 }
 
 int acknowledge(const node_command& c, const queue_command& q) {
@@ -64,17 +66,39 @@ int acknowledge(const node_command& c, const queue_command& q) {
   const bool all_refused = reply && reply->status == 422;
   api::Settled told;
   if (!understood(reply, told, all_refused ? 422 : 200)) return failed;
-  if (c.json)
-    std::cout << reply->body;
-  else
-    std::cout << told.count() << " messages acknowledged\n";
+  if (!q.silent)
+    std::cout << (c.json ? reply->body : std::to_string(told.count()) + " messages acknowledged\n");
   for (const auto& receipt : told.refused())
     std::cerr << "refused: " << printable(receipt)
               << " is of another queue or group, or its message was delivered again since\n";
   return told.refused().empty() ? ok : failed;
 }
 
+// Reading a queue creates it, so a mistyped name is refused here. False: it has printed why.
+bool check_queue_exists(const node_command& c, const std::string& name) {
+  const auto listed = ask(c, "GET", "/api/v1/queues");
+  if (!listed) return false;
+  api::Queues queues;
+  // The key of a backend may not list queues, and the node limits it to its own.
+  if (listed->status != 200 || api::from_answer(listed->body, queues)) return true;
+  std::vector<std::string> names;
+  for (const auto& q : queues.queues()) names.push_back(q.topic());
+  if (std::ranges::count(names, name) > 0) return true;
+  const auto of_rules = ask(c, "GET", "/api/v1/rules");
+  api::Rules rules;
+  if (!of_rules || of_rules->status != 200 || api::from_answer(of_rules->body, rules))
+    return of_rules.has_value();
+  for (const auto& r : rules.rules()) names.push_back(r.queue());
+  if (std::ranges::count(names, name) > 0) return true;
+  const std::string meant = configuration::nearest(name, names);
+  std::cerr << "there is no queue \"" << printable(name)
+            << "\". Hint: " << (meant.empty() ? "" : "did you mean \"" + printable(meant) + "\"? ")
+            << "`dunlin queue list` lists the queues, and --create creates this one\n";
+  return false;
+}
+
 int get(const node_command& c, const queue_command& q) {
+  if (!q.create && !check_queue_exists(c, q.topic)) return failed;
   const auto reply =
       ask(c, "GET",
           path_of(q, "messages") + "?group=" + api::percent_encode(q.group) +
@@ -96,9 +120,8 @@ int get(const node_command& c, const queue_command& q) {
   if (!q.acknowledge || got.messages().empty()) return ok;
   queue_command done = q;
   for (const auto& m : got.messages()) done.receipts.push_back(m.receipt());
-  node_command quiet = c;
-  quiet.json = false;
-  return acknowledge(quiet, done);
+  done.silent = c.json;  // the output stays one JSON document
+  return acknowledge(c, done);
 }
 
 int put(const node_command& c, const queue_command& q) {
@@ -149,6 +172,7 @@ void add_queue_commands(command_line& c) {
   add_seconds(take, "--invisible", q->invisible_s,
               "seconds until the messages come again, unless they are acknowledged (default 30)");
   take.add_flag("--ack", q->acknowledge, "acknowledge the messages at once");
+  take.add_flag("--create", q->create, "create the queue if it does not exist");
   CLI::App& ack = add("ack", "acknowledge messages", acknowledge);
   ack.add_option("RECEIPT", q->receipts, "the receipts of the messages")->required();
   for (CLI::App* command : {&remove, &take, &ack})

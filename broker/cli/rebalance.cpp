@@ -4,6 +4,8 @@
 #include <iostream>
 #include <thread>
 
+#include "broker/cli/json_object.hpp"
+
 namespace dunlin::commands {
 namespace {
 
@@ -36,6 +38,13 @@ bool read_clients(const node_command& c, clients_of_nodes& all) {
   return true;
 }
 
+void print_as_json(const clients_of_nodes& clients) {
+  std::vector<json_object> nodes;
+  for (const auto& [node, ids] : clients)
+    nodes.emplace_back().text("name", node).count("clients", ids.size());
+  std::cout << json_object().objects("nodes", nodes).line() << std::flush;
+}
+
 void print(const clients_of_nodes& clients) {
   const char* between = "";
   for (const auto& [node, ids] : clients) {
@@ -64,7 +73,7 @@ int rebalance(const node_command& c) {
   for (int round = 0;; ++round) {
     clients_of_nodes clients;
     if (!read_clients(c, clients)) return failed;
-    print(clients);
+    c.json ? print_as_json(clients) : print(clients);
     const auto moving = surplus(clients);
     if (moving.empty()) return ok;
     if (round == rounds_max) break;

@@ -31,6 +31,18 @@ std::string counts(const List& all, StateOf state_of) {
   return out;
 }
 
+void add_cluster_totals(const api::ClusterTotals& t, std::vector<row>& to) {
+  std::string nodes = std::to_string(t.nodes()) + (t.nodes() == 1 ? " node" : " nodes");
+  for (const auto& name : t.not_heard()) nodes += "; no response from " + printable(name);
+  to.push_back({"cluster totals", nodes});
+  to.push_back({"  clients", number(t.connections()) + " connected, " + number(t.sessions()) +
+                                 " sessions, " + number(t.subscriptions()) + " subscriptions"});
+  to.push_back({"  messages a second", number(t.messages_in()) + " from clients, " +
+                                           number(t.messages_out()) +
+                                           " to clients (10 s average)"});
+  to.push_back({"  memory", bytes(t.memory_bytes())});
+}
+
 std::string hints(const node_status& s) {
   std::string out;
   const auto all = api::find_troubles(s.node, s.rules, s.cluster ? &*s.cluster : nullptr);
@@ -77,6 +89,7 @@ std::string status_text(const node_status& s) {
                                        : counts(s.cluster->others(), [](const api::ClusterNode& o) {
                                            return o.standing();
                                          })});
+  if (n.has_cluster()) add_cluster_totals(n.cluster(), rows);
   return table(rows) + hints(s);
 }
 

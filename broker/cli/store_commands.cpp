@@ -10,6 +10,7 @@
 #include "base/crypto.hpp"
 #include "base/json_string.hpp"
 #include "base/utf8.hpp"
+#include "broker/cli/json_object.hpp"
 #include "broker/cli/text.hpp"
 #include "broker/store/inspection.hpp"
 #include "storage/copy_database.hpp"
@@ -51,7 +52,7 @@ std::ptrdiff_t retained_in(const store::inspection& i) {
 
 // -- check --------------------------------------------------------------------
 
-int check(const loaded_config& c) {
+int check(const loaded_config& c, bool json) {
   const store_ptr i = look_into(c);
   if (!i) return failed;
   std::vector<std::string> faults = i->faults();
@@ -62,6 +63,16 @@ int check(const loaded_config& c) {
     if (const auto lost = std::ranges::count(all, mqtt::message_ptr()))
       faults.push_back("queue of " + printable(s.head.client_id) + ": " + std::to_string(lost) +
                        " of " + std::to_string(all.size()) + " messages cannot be read");
+  }
+  if (json) {
+    std::cout << json_object()
+                     .flag("ok", faults.empty())
+                     .texts("errors", faults)
+                     .count("sessions", i->sessions().size())
+                     .count("messages", messages)
+                     .count("retainedMessages", retained_in(*i))
+                     .line();
+    return faults.empty() ? ok : failed;
   }
   for (const auto& f : faults) std::cout << f << '\n';
   std::cout << (faults.empty() ? "ok: " : "damaged: ") << i->sessions().size() << " sessions, "
@@ -74,7 +85,7 @@ int check(const loaded_config& c) {
 
 // -- stats --------------------------------------------------------------------
 
-int stats(const loaded_config& c) {
+int stats(const loaded_config& c, bool json) {
   constexpr size_t longest_max = 10;
   const store_ptr i = look_into(c);
   if (!i) return failed;
@@ -85,16 +96,35 @@ int stats(const loaded_config& c) {
     total.messages += queues.back().first.messages;
     total.bytes += queues.back().first.bytes;
   }
-  std::cout << table({{"sessions", std::to_string(queues.size())},
-                      {"messages for them", std::to_string(total.messages), bytes(total.bytes)},
-                      {"retained messages", std::to_string(retained_in(*i))},
-                      {"delayed messages", std::to_string(i->kept().delayed.size())},
-                      {"wills", std::to_string(i->kept().wills.size())}});
   const auto end =
       queues.begin() + static_cast<std::ptrdiff_t>(std::min(longest_max, queues.size()));
   std::partial_sort(queues.begin(), end, queues.end(), [](const auto& a, const auto& b) {
     return a.first.messages > b.first.messages;
   });
+  if (json) {
+    std::vector<json_object> longest;
+    for (auto q = queues.begin(); q != end && q->first.messages > 0; ++q)
+      longest.emplace_back()
+          .text("clientId", q->second->head.client_id)
+          .count("messages", q->first.messages)
+          .count("bytes", q->first.bytes)
+          .count("offlineSinceMs", q->second->head.offline_since_ms);
+    std::cout << json_object()
+                     .count("sessions", queues.size())
+                     .count("messages", total.messages)
+                     .count("bytes", total.bytes)
+                     .count("retainedMessages", retained_in(*i))
+                     .count("delayedMessages", i->kept().delayed.size())
+                     .count("wills", i->kept().wills.size())
+                     .objects("longestQueues", longest)
+                     .line();
+    return ok;
+  }
+  std::cout << table({{"sessions", std::to_string(queues.size())},
+                      {"messages for them", std::to_string(total.messages), bytes(total.bytes)},
+                      {"retained messages", std::to_string(retained_in(*i))},
+                      {"delayed messages", std::to_string(i->kept().delayed.size())},
+                      {"wills", std::to_string(i->kept().wills.size())}});
   std::vector<row> rows{{"longest queues", "messages", "bytes", "offline since"}};
   for (auto q = queues.begin(); q != end && q->first.messages > 0; ++q)
     rows.push_back({printable(q->second->head.client_id), std::to_string(q->first.messages),
@@ -253,11 +283,14 @@ CLI::App& add_command(command_line& c, CLI::App& store, const char* name, const 
 
 void add_store_commands(command_line& c) {
   CLI::App& store = c.group("store", "look into what a node has on its disk, and copy it");
-  add_command(c, store, "check", "read everything, and name what is damaged", check);
-  add_command(c, store, "stats", "count what is stored, and show the longest queues", stats);
+  c.with_json(add_command(c, store, "check", "read everything, and name what is damaged",
+                          [&c](const loaded_config& l) { return check(l, c.json()); }));
+  c.with_json(add_command(c, store, "stats", "count what is stored, and show the longest queues",
+                          [&c](const loaded_config& l) { return stats(l, c.json()); }));
   const auto client_id = std::make_shared<std::string>();
-  add_command(c, store, "export", "print sessions and messages, one JSON object in a line",
-              [client_id](const loaded_config& l) { return export_all(l, *client_id); })
+  c.with_json(
+       add_command(c, store, "export", "print sessions and messages, one JSON object in a line",
+                   [client_id](const loaded_config& l) { return export_all(l, *client_id); }))
       .add_option("CLIENT", *client_id, "only the session of this client, with its messages");
   const auto to = std::make_shared<std::string>();
   add_command(c, store, "backup", "copy everything in node.data_dir while the node runs",

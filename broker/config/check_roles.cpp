@@ -3,6 +3,7 @@
 #include "broker/access/roles.hpp"
 #include "broker/config/check.hpp"
 #include "broker/core/topic_pattern.hpp"
+#include "broker/mqtt/compare_filters.hpp"
 #include "broker/mqtt/topic.hpp"
 
 namespace dunlin::configuration {
@@ -46,6 +47,44 @@ void check_right(const checker& k, const TopicRight& r, const std::string& path)
             "belongs to a right that allows to publish", "remove it");
 }
 
+std::string_view without_group(std::string_view filter) {
+  const auto shared = mqtt::parse_shared(filter);
+  return shared ? shared->filter : filter;
+}
+
+bool is_denied(const proto::Role& role, std::string_view filter, TopicRight::Act act) {
+  return std::ranges::any_of(role.topics(), [&](const TopicRight& d) {
+    return (d.deny() == act || d.deny() == TopicRight::ALL) && mqtt::covers(d.filter(), filter);
+  });
+}
+
+void warn_of_cancelled_permission(const checker& k, const proto::Role& role, const TopicRight& r,
+                                  const std::string& path) {
+  for (const auto act : {TopicRight::PUBLISH, TopicRight::SUBSCRIBE})
+    if ((r.allow() == act || r.allow() == TopicRight::ALL) &&
+        !is_denied(role, without_group(r.filter()), act))
+      return;
+  k.warn(path + ".filter", '"' + r.filter() +
+                               "\" allows nothing, because a deny rule of this role covers it and "
+                               "always takes precedence. Remove the deny rule: what no rule allows "
+                               "is denied anyway");
+}
+
+// A permission like "%u/#" is meant to isolate its clients, but includes {parent}/p2p/{clientId}.
+void warn_of_p2p(const checker& k, const proto::Role& role, const TopicRight& r,
+                 const std::string& path) {
+  const std::string parent = r.filter().substr(0, r.filter().find('/'));
+  const bool names_p2p = r.filter().starts_with(parent + "/p2p/");
+  if (r.allow() == TopicRight::SUBSCRIBE || names_p2p ||
+      !core::topic_pattern(r.filter(), 0).has_placeholder() ||
+      !mqtt::overlaps(r.filter(), "+/p2p/another-client") ||
+      is_denied(role, parent + "/p2p/+", TopicRight::PUBLISH))
+    return;
+  k.warn(path + ".filter", '"' + r.filter() + "\" lets a client send messages to every other " +
+                               "client through " + parent + "/p2p/CLIENT-ID. To prevent that, " +
+                               "add to the role: {filter: \"+/p2p/#\", deny: publish}");
+}
+
 void check_role(const checker& k, int i) {
   const auto& all = k.config.access().roles();
   const proto::Role& r = all[i];
@@ -56,8 +95,13 @@ void check_role(const checker& k, int i) {
       k.fault(path + ".name",
               "the name \"" + r.name() + "\" is taken by access.roles." + std::to_string(j),
               "give each role its own name");
-  for (int t = 0; t < r.topics_size(); ++t)
-    check_right(k, r.topics(t), path + ".topics." + std::to_string(t));
+  for (int t = 0; t < r.topics_size(); ++t) {
+    const std::string at = path + ".topics." + std::to_string(t);
+    check_right(k, r.topics(t), at);
+    if (r.topics(t).deny() != TopicRight::NONE || r.topics(t).allow() == TopicRight::NONE) continue;
+    warn_of_cancelled_permission(k, r, r.topics(t), at);
+    warn_of_p2p(k, r, r.topics(t), at);
+  }
 }
 
 void check_role_of_user(const checker& k, int i) {

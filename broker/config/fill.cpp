@@ -154,7 +154,7 @@ class filler {
         good = word(n, into, f, path);
         break;
       case FieldDescriptor::CPPTYPE_STRING:
-        good = text(n, path);
+        good = text(n, path) && is_no_placeholder(n, f, path);
         if (good)
           r.SetString(&into, &f, is_path(f) ? path_from(n.where, path, n.text, warnings_) : n.text);
         break;
@@ -168,6 +168,14 @@ class filler {
   bool text(const node& n, const std::string& path) {
     if (printable(n.text)) return true;
     wrong_.add(n.where, path, "has control characters or bytes that are not UTF-8");
+    return false;
+  }
+
+  // The manual and the sample write "..." where a secret belongs.
+  bool is_no_placeholder(const node& n, const FieldDescriptor& f, const std::string& path) {
+    if (n.text != "..." || !f.options().GetExtension(proto::secret)) return true;
+    wrong_.add(n.where, path, "\"...\" is the placeholder of an example",
+               "replace it with a secret of your own, for example from: openssl rand -hex 24");
     return false;
   }
 

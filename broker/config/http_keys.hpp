@@ -8,6 +8,7 @@
 #include <absl/status/statusor.h>
 
 #include <string>
+#include <vector>
 
 #include "proto/config.pb.h"
 
@@ -22,5 +23,7 @@ absl::StatusOr<std::string> read_secret(const std::string& path);
 // The secret for a command on this machine: of the first admin, or else operator, or else viewer.
 // Empty when there are no keys.
 absl::StatusOr<std::string> secret_for_commands(const proto::Http& http);
+// The secrets of all keys that can be read, those of the most powerful roles first.
+std::vector<std::string> readable_secrets(const proto::Http& http);
 
 }  // namespace dunlin::configuration

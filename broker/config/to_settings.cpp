@@ -137,7 +137,7 @@ std::shared_ptr<const access::product_keys> to_product_keys(const config& c) {
   const auto& p = c.product();
   if (p.keys_size() == 0 && p.topics_size() == 0) return nullptr;
   auto keys = std::make_shared<access::product_keys>(
-      std::vector<std::string>(p.topics().begin(), p.topics().end()));
+      std::vector<std::string>(p.topics().begin(), p.topics().end()), p.instance());
   for (const auto& k : p.keys())
     if (auto secret = configuration::secret_of(k); secret.ok()) keys->add(k.id(), *secret);
   return keys;

@@ -20,6 +20,21 @@ bool search_now(const outgoing* q, uint64_t now_ms) {
   return searched.insert(q).second;
 }
 
+// The client has the message, or will never get it.
+void release_delivery(delivery& d, tally& t) {
+  if (d.stored) [[unlikely]]
+    t.finished.push_back({std::move(d.msg), d.share});
+}
+
+bool is_denied(const outgoing_extras* e, const delivery& d) {
+  return e && e->gate && !e->gate->may_receive(*d.msg);
+}
+
+// The counter of a message that outgoing::write() has rejected.
+uint64_t tally::*why_unsent(const outgoing_extras* e, const delivery& d) {
+  return is_denied(e, d) ? &tally::refused : &tally::too_large;
+}
+
 }  // namespace
 
 // The functions that run for each message are inline.
@@ -41,7 +56,7 @@ bool search_now(const outgoing* q, uint64_t now_ms) {
                                                     tally& t) {
   t.*how += 1;
   flight_bytes_ -= static_cast<uint32_t>(f.d.msg->footprint());
-  release(f.d, t);
+  release_delivery(f.d, t);
   retire(f);
   if (&f != &flight_.front()) f.d = {};
   pop_done();
@@ -55,7 +70,7 @@ bool search_now(const outgoing* q, uint64_t now_ms) {
   }
 }
 
-// False when the packet exceeds the client's maximum size
+// False when the gate denies the message, or the packet exceeds the client's maximum size
 // [MQTT-3.1.2-24].
 inline bool outgoing::write(const delivery& d, bool again, uint16_t id, uint64_t now_ms,
                             std::string& out) {
@@ -74,6 +89,8 @@ inline bool outgoing::write(const delivery& d, bool again, uint16_t id, uint64_t
 }
 
 bool outgoing::write_v5(const delivery& d, mqtt::send_form form, std::string& out) {
+  if (is_denied(extras_.get(), d)) [[unlikely]]
+    return false;
   if (client_.alias_max != 0) [[unlikely]]
     return write_with_alias(d, form, out);
   if (client_.packet_bytes_max != ~0u &&
@@ -101,13 +118,15 @@ bool outgoing::write_v5(const delivery& d, mqtt::send_form form, std::string& ou
 }
 
 bool outgoing::write_with_alias(const delivery& d, mqtt::send_form& form, std::string& out) {
-  if (!aliases_) aliases_ = std::make_unique<alias_table>(client_.alias_max);
-  const auto use = aliases_->use(d.msg->topic());
+  if (!extras_) extras_ = std::make_unique<outgoing_extras>();
+  alias_table& aliases =
+      extras_->aliases ? *extras_->aliases : extras_->aliases.emplace(client_.alias_max);
+  const auto use = aliases.use(d.msg->topic());
   form.topic_alias = use.alias;
   form.omit_topic = use.known;
   size_t size = encoded_size(*d.msg, client_.ver, form);
   if (size > client_.packet_bytes_max && use.alias != 0 && !use.known) {  // may fit without
-    aliases_->take_back(use.alias);
+    aliases.take_back(use.alias);
     form.topic_alias = 0;
     size = encoded_size(*d.msg, client_.ver, form);
   }
@@ -118,15 +137,22 @@ bool outgoing::write_with_alias(const delivery& d, mqtt::send_form& form, std::s
 
 void outgoing::connect(const client_limits& l) {
   client_ = l;
-  plain_ = l.ver != mqtt::version::v5 && l.packet_bytes_max == ~0u;
-  aliases_.reset();
+  if (extras_) extras_->aliases.reset();
+  plain_ = l.ver != mqtt::version::v5 && l.packet_bytes_max == ~0u && !(extras_ && extras_->gate);
   connected_ = true;
   transmitted_ = done_ = 0;
 }
 
+void outgoing::set_gate(const delivery_gate* gate) {
+  if (!extras_ && !gate) return;
+  if (!extras_) extras_ = std::make_unique<outgoing_extras>();
+  extras_->gate = gate;
+  plain_ = false;
+}
+
 inline void outgoing::send_qos0(const delivery& d, uint64_t now_ms, std::string& out, tally& t) {
   if (!write(d, false, 0, now_ms, out)) {
-    ++t.too_large;
+    t.*why_unsent(extras_.get(), d) += 1;
     return;
   }
   ++t.sent[0];
@@ -146,7 +172,7 @@ inline void outgoing::send_qos0(const delivery& d, uint64_t now_ms, std::string&
     if (!first.msg->expired(now_ms)) return queue_.push_back(std::move(first));
     queue_bytes_ -= first.msg->footprint();
     ++t.expired;
-    release(first, t);
+    release_delivery(first, t);
   };
   if (!full()) return;
   while (!queue_.empty() && queue_.front().msg->expired(now_ms)) look_at_first();
@@ -160,7 +186,7 @@ void outgoing::offer(delivery&& d, const limits& l, uint64_t now_ms, std::string
   if (!queue_.empty()) make_room(d, l, now_ms, t);
   if (d.msg->expired(now_ms)) {
     ++t.expired;
-    return release(d, t);
+    return release_delivery(d, t);
   }
   if (d.qos == 0) {
     if (!out) {
@@ -180,18 +206,19 @@ void outgoing::offer(delivery&& d, const limits& l, uint64_t now_ms, std::string
     return enqueue(std::move(d), l, t);
   put_in_flight(std::move(d));
   const size_t index = transmitted_++;
-  if (!transmit(index, false, now_ms, *out, t)) finish(flight_[index], &tally::too_large, t);
+  if (!transmit(index, false, now_ms, *out, t))
+    finish(flight_[index], why_unsent(extras_.get(), flight_[index].d), t);
 }
 
 void outgoing::enqueue(delivery&& d, const limits& l, tally& t) {
   const size_t bytes = d.msg->footprint();
   if (!d.exempt && (queue_.size() >= l.messages_max || queue_bytes_ + bytes > l.bytes_max)) {
     ++t.queue_full;
-    return release(d, t);
+    return release_delivery(d, t);
   }
   if (!d.exempt && queue_bytes_ + bytes > l.memory_max) {
     ++t.memory_full;
-    return release(d, t);
+    return release_delivery(d, t);
   }
   queue_bytes_ += bytes;
   queue_.push_back(std::move(d));
@@ -202,7 +229,7 @@ bool outgoing::drop_oldest(uint64_t now_ms, tally& t) {
   delivery& d = queue_.front();
   queue_bytes_ -= d.msg->footprint();
   ++(d.msg->expired(now_ms) ? t.expired : t.queue_full);
-  release(d, t);
+  release_delivery(d, t);
   queue_.pop_front();
   return true;
 }
@@ -212,7 +239,8 @@ void outgoing::pump(uint64_t now_ms, std::string& out, size_t out_bytes_max, tal
   while (window_open() && out.size() <= out_bytes_max) {
     if (transmitted_ < flight_.size()) {  // sent on an earlier connection
       const size_t index = transmitted_++;
-      if (!transmit(index, true, now_ms, out, t)) finish(flight_[index], &tally::too_large, t);
+      if (!transmit(index, true, now_ms, out, t))
+        finish(flight_[index], why_unsent(extras_.get(), flight_[index].d), t);
       continue;
     }
     if (queue_.empty() || !may_send_new()) return;
@@ -221,7 +249,7 @@ void outgoing::pump(uint64_t now_ms, std::string& out, size_t out_bytes_max, tal
     queue_bytes_ -= d.msg->footprint();
     if (d.msg->expired(now_ms)) {
       ++t.expired;
-      release(d, t);
+      release_delivery(d, t);
       continue;
     }
     if (d.qos == 0) {
@@ -230,7 +258,8 @@ void outgoing::pump(uint64_t now_ms, std::string& out, size_t out_bytes_max, tal
     }
     put_in_flight(std::move(d));
     const size_t index = transmitted_++;
-    if (!transmit(index, false, now_ms, out, t)) finish(flight_[index], &tally::too_large, t);
+    if (!transmit(index, false, now_ms, out, t))
+      finish(flight_[index], why_unsent(extras_.get(), flight_[index].d), t);
   }
 }
 
@@ -279,7 +308,7 @@ bool outgoing::pubrec(uint16_t id, reason code, std::string& out, tally& t) {
     ++t.delivered;  // the client has the message; PUBREL and PUBCOMP only free the identifier
     f->at = stage::released;
     flight_bytes_ -= static_cast<uint32_t>(f->d.msg->footprint());
-    release(f->d, t);
+    release_delivery(f->d, t);
     f->d.msg = {};
   }
   mqtt::encode_ack(packet_type::pubrel, id, reason::success, client_.ver, out);
@@ -347,9 +376,9 @@ void outgoing::clear(tally& t) {
   for (size_t i = 0; i < flight_.size(); ++i) {
     if (flight_[i].at != stage::published) continue;
     ++t.session_ended;
-    release(flight_[i].d, t);
+    release_delivery(flight_[i].d, t);
   }
-  for (size_t i = 0; i < queue_.size(); ++i) release(queue_[i], t);
+  for (size_t i = 0; i < queue_.size(); ++i) release_delivery(queue_[i], t);
   t.session_ended += queue_.size();
   flight_.clear();
   queue_.clear();

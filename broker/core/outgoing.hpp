@@ -14,6 +14,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -49,6 +50,21 @@ struct client_limits {  // what the client can take
   uint16_t alias_max = 0;           // how many topic aliases it accepts
 };
 
+// Says whether the client is permitted to get a message.
+class delivery_gate {
+ public:
+  virtual bool may_receive(const mqtt::message& m) const = 0;
+
+ protected:
+  ~delivery_gate() = default;
+};
+
+// What few connections have.
+struct outgoing_extras {
+  std::optional<alias_table> aliases;
+  const delivery_gate* gate = nullptr;
+};
+
 class outgoing {
  public:
   // Of the queue.
@@ -66,8 +82,10 @@ class outgoing {
   void connect(const client_limits& l);
   void disconnect() {
     connected_ = false;
-    aliases_.reset();
+    extras_.reset();
   }
+  // Until the connection ends, messages that the gate denies are counted as refused and not sent.
+  void set_gate(const delivery_gate* gate);  // null: none
   const client_limits& client() const { return client_; }
 
   // Takes a message for this client. `out` is null while the client is offline. `room` is false
@@ -149,11 +167,6 @@ class outgoing {
     f.at = stage::done;
     ++done_;
   }
-  // The client has the message, or will never get it.
-  static void release(delivery& d, tally& t) {
-    if (d.stored) [[unlikely]]
-      t.finished.push_back({std::move(d.msg), d.share});
-  }
   void put_in_flight(delivery&& d);
   void finish(flight_entry& f, uint64_t tally::*how, tally& t);
   void pop_done();
@@ -171,12 +184,12 @@ class outgoing {
   uint32_t transmitted_ = 0;  // how many of flight_ were sent on this connection
   [[no_unique_address]] ring<delivery> queue_;
   uint32_t done_ = 0;  // of the transmitted ones, acknowledged ones behind one that is not
-  std::unique_ptr<alias_table> aliases_;  // of this connection; made on first use
-  uint64_t first_sequence_ = 0;           // of flight_.front()
+  std::unique_ptr<outgoing_extras> extras_;  // of this connection; made on first use
+  uint64_t first_sequence_ = 0;              // of flight_.front()
   uint64_t queue_bytes_ = 0;
   uint32_t flight_bytes_ = 0;  // of the messages in flight
   bool connected_ = false;
-  bool plain_ = false;  // the client speaks 3.x and takes packets of every size
+  bool plain_ = false;  // the client speaks 3.x and takes packets of every size, and has no gate
 };
 
 }  // namespace dunlin::core

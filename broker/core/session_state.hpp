@@ -94,6 +94,7 @@ class session_state {
 
   bool has_will() const { return will_ != nullptr; }
   const will& last_will() const { return *will_; }
+  void set_will_author(shared_text author) { will_->author = std::move(author); }
   void forget_will() { will_.reset(); }
   mqtt::message_ptr take_will(uint64_t now_ms) {
     return std::exchange(will_, nullptr)->message(now_ms);

@@ -100,6 +100,10 @@ std::shared_ptr<api::catalog_calls> catalog_port::calls() {
   c->items = [this] { return opened_.load(); };
   c->roles = [this] { return node_.shared_settings()->roles; };
   c->product = [this] { return node_.shared_settings()->product; };
+  c->is_configured_user = [this](std::string_view name) {
+    const auto users = node_.shared_settings()->users;
+    return users && users->has(name);
+  };
   c->on_worker = [this](std::function<void()> f) {
     // First, so that a node that has just joined gets a change at once, too.
     find_others(

@@ -49,6 +49,7 @@
 #include "broker/node/service_manager.hpp"
 #include "broker/node/signals.hpp"
 #include "broker/node/store_metrics.hpp"
+#include "broker/node/tls_digests.hpp"
 #include "broker/operate/reloader.hpp"
 #include "broker/product/openapi.hpp"
 #include "broker/store/disk_store.hpp"
@@ -172,6 +173,7 @@ class service {
   std::unique_ptr<database_port> database_;  // null unless store.sessions is postgresql
   catalog_port catalog_;
   operate::reloader reloader_;
+  std::map<std::string, uint64_t> tls_digests_ = tls_digests(reloader_.now().values);
   struct {
     std::mutex mutex;
     std::vector<reload_answer> answers;
@@ -409,7 +411,7 @@ void service::reload() {
 // The files may have changed where no key has. What is wrong with them is told; the old ones stay.
 void service::reload_certificates(operate::reload_outcome& told) {
   const auto report = node_.listeners().reload_certificates();
-  for (const auto& key : report.reloaded)
+  for (const auto& key : changed_tls(report.reloaded, reloader_.now().values, tls_digests_))
     told.changed.push_back({key, "certificates", "read again", operate::in_force::new_connections});
   for (const auto& wrong : report.wrong) told.warnings.push_back(wrong);
   const config& now = reloader_.now().values;

@@ -1,11 +1,25 @@
 #include "broker/operate/client_events.hpp"
 
 #include <algorithm>
+#include <cstdio>
+#include <random>
 #include <utility>
 
 #include "base/stable_hash.hpp"
 
 namespace dunlin::operate {
+
+// Unique over restarts and nodes: a random number of this process, then the connection's.
+std::string channel_id(uint64_t connection) {
+  static const uint64_t process = [] {
+    std::random_device d;
+    return (uint64_t{d()} << 32) | d();
+  }();
+  char text[33];
+  std::snprintf(text, sizeof text, "%016llx%016llx", static_cast<unsigned long long>(process),
+                static_cast<unsigned long long>(connection));
+  return text;
+}
 
 std::string_view to_string(client_event::kind k) {
   switch (k) {

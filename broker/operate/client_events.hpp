@@ -13,6 +13,8 @@
 #include <deque>
 #include <memory>
 #include <mutex>
+#include <optional>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -29,7 +31,10 @@ struct client_event {
   core::shared_text detail = {};
   // Of messages_dropped: how many so far. The client's session goes on counting.
   std::shared_ptr<const std::atomic<uint64_t>> count = nullptr;
+  std::optional<uint64_t> connection = {};  // its ID in this process
 };
+// Identifies a connection across restarts and nodes.
+std::string channel_id(uint64_t connection);
 std::string_view to_string(client_event::kind k);
 
 class client_events {

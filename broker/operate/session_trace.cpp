@@ -59,7 +59,13 @@ struct describe {
         aliases[alias - 1] = p.topic;
       }
     }
-    e.payload = p.payload.substr(0, payload_bytes);
+    // The topic of an alias is unknown if the client set the alias before the trace began.
+    const bool has_token = e.topic.ends_with("$SYS/uploadToken") ||
+                           (e.topic.empty() && p.payload.find("\"token\"") != p.payload.npos);
+    if (has_token)
+      e.detail += ", not shown because it contains a token";
+    else
+      e.payload = p.payload.substr(0, payload_bytes);
   }
   void operator()(const mqtt::ack& a) {
     e.packet_id = a.packet_id;

@@ -151,6 +151,7 @@ void session_exchange::on(const keep_will& w) {
   if (w.what) {
     f.mutable_will()->set_delay_s(w.what->delay_s);
     f.mutable_will()->set_epoch(w.what->epoch);
+    f.mutable_will()->set_author(std::string(w.what->author.view()));
     if (w.what->expiry_s) f.mutable_will()->set_expiry_s(*w.what->expiry_s);
     core::append_forwarded(*w.what->msg, {}, now_ms(), message);
   }
@@ -179,6 +180,7 @@ bool session_exchange::take(const proto::Will& w, std::string_view message) {
   if (!core::take_forwarded(message, now_ms(), f)) return false;
   auto kept = std::make_shared<core::will>(core::will{std::move(f.msg), w.delay_s()});
   kept->epoch = w.epoch();
+  kept->author = core::shared_text(w.author());
   if (w.has_expiry_s()) kept->expiry_s = w.expiry_s();
   if (w.orphaned()) {
     wills_.adopt(w.client_id(), std::move(kept), now_ms());

@@ -48,6 +48,7 @@ void list_bans(const exchange_ptr& x) {
     BlackList out;
     out.set_code(200);
     out.set_success(true);
+    out.mutable_data();  // the SDKs expect Data also when the list is empty
     if (ids.size() > size) out.mutable_data()->set_next_token(ids[size]);
     ids.resize(std::min(ids.size(), size));
     for (const auto& id : ids) {

@@ -60,6 +60,7 @@ struct device_listing {
   exchange_ptr x;
   std::string group;
   uint32_t size = 0, skip = 0;
+  uint32_t passed = 0;  // credentials of the group so far, also those before the page
   DeviceCredentials out = {};
 };
 
@@ -72,6 +73,7 @@ void list_from(const std::shared_ptr<device_listing>& l, const std::string& from
     auto& list = *l->out.mutable_device_credential_client_id_list();
     for (const auto& d : page.devices()) {
       if (!d.client_id().starts_with(l->group + "@@@")) continue;
+      ++l->passed;
       if (l->skip > 0) {
         --l->skip;
         continue;
@@ -82,8 +84,10 @@ void list_from(const std::shared_ptr<device_listing>& l, const std::string& from
       }
       list.add_client_id_list(d.client_id());
     }
-    if (page.next().empty()) return l->x->answer(l->out);
-    list_from(l, page.next());
+    if (!page.next().empty()) return list_from(l, page.next());
+    // Counting the rest for each page would read the whole catalog each time.
+    if ((*l->x)["NextToken"].empty()) list.set_total(l->passed);
+    l->x->answer(l->out);
   });
 }
 

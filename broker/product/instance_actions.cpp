@@ -213,10 +213,10 @@ void list_tags(const exchange_ptr& x) {
 
 std::vector<action> instance_actions() {
   constexpr bool in_turn = true;
-  return {{"CreateGroupId", {"InstanceId", "GroupId"}, create_group, {"Tags"}, in_turn},
+  return {{"CreateGroupId", {"InstanceId", "GroupId"}, create_group, {"Tags", "Tag"}, in_turn},
           {"DeleteGroupId", {"InstanceId", "GroupId"}, delete_group},
-          {"ListGroupId", {"InstanceId"}, list_groups, {"Tags"}},
-          {"ListInstances", {}, list_instances, {"Tags"}},
+          {"ListGroupId", {"InstanceId"}, list_groups, {"Tags", "Tag"}},
+          {"ListInstances", {}, list_instances, {"Tags", "Tag"}},
           {"TagResources", {"ResourceType", "ResourceId.1", "Tag.1.Key"}, tag, {}, in_turn},
           {"UntagResources", {"ResourceType", "ResourceId.1"}, untag, {"TagKey", "All"}, in_turn},
           {"ListTagResources", {"ResourceType"}, list_tags, {"ResourceId", "Tag"}}};

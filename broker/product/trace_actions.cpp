@@ -30,6 +30,7 @@ void fill(const api::ClientEvent& from, DeviceTrace::One& to) {
   const std::string action = comes ? "connect" : "disconnect";
   to.set_time(to_time(from.at_ms()));
   to.set_action(action);
+  to.set_channel_id(from.channel_id());
   to.set_action_code("mqtt.trace.action." + action);
   to.set_action_info(from.what() == "connected" ? "accepted"
                      : from.detail().empty()    ? from.reason()

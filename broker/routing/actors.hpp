@@ -119,6 +119,7 @@ struct connect_request {
   access::role_ptr role;                       // null: it may do everything
   std::shared_ptr<const access::tokens> with;  // that gave it the role; null: none
   uint64_t changes_seen = 0;                   // login_changes::count() before it was checked
+  uint64_t key_fingerprint = 0;                // of the product key that it logged in with; 0: none
   listener_ptr listener;
   bool clean_start = true;
   bool assigned_id = false;         // the node made the client ID

@@ -44,7 +44,10 @@ caf::typed_response_promise<rules::injected> ingress::inject(rules::inject& in) 
       continue;
     }
     core::shared_text route;
-    if (!m.shown_topic.empty()) route = core::shared_text(m.topic);
+    if (!m.shown_topic.empty()) {
+      route = core::shared_text(m.topic);
+      msg->set_relabeled();
+    }
     r.add(node_, {std::move(msg), slot++, std::move(route)});
   }
   j.answers_due = r.send_all(*this, node_, id, {core::publisher::kind::rule});

@@ -68,6 +68,7 @@ void client::disconnect(departure how) {
   promised_ = nullptr;
   waits_for_answers_ = false;
   aliases_.reset();
+  session_.state().to_client.set_gate(nullptr);
   login_.reset();
   answers_.clear();
 }

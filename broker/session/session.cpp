@@ -241,6 +241,9 @@ void session::begin(attach_connection& a) {
                       "CONNACK is over the client's maximum packet size");
   }
   if (deliveries_.take_lost_retained()) ask_retained_again(*this);
+  // Neither a resumed queue nor {parent}/p2p/... has been checked against these permissions.
+  if (login* l = client_.login(); l && (!discards || (r.role && r.role->is_confined())))
+    l->check_deliveries();
   deliveries_.connect(r);
   announce_member(*this);
   auto_subscribe(*this);
@@ -269,7 +272,7 @@ void session::disconnect(departure how, reason code, std::string_view why) {
                                                           : "server";
   const bool expected = how != departure::by_server || node_.draining.load();
   log_disconnected(client_id(), *connection(), by, code, why, expected);
-  note_disconnected(node_.events, client_id(), by, code, why);
+  note_disconnected(node_.events, client_id(), *connection(), by, code, why);
   if (trace_)
     trace_->disconnected(how == departure::taken_over ? "taken_over" : "disconnected", code, by,
                          why);

@@ -37,6 +37,7 @@ std::string will_value(std::string_view client_id, const core::will& w, int64_t 
   put_number(value, static_cast<uint8_t>(w.expiry_s.has_value()));
   put_number(value, w.expiry_s.value_or(0));
   append_message(*w.msg, clock_ms, value);
+  put_string(value, w.author.view());  // the records of version 0.3 end before it
   return value;
 }
 
@@ -96,6 +97,7 @@ bool read_kept(std::string_view key, std::string_view value, int64_t clock_ms,
     const auto expiry_s = in.number<uint32_t>();
     if (expires) w.what.expiry_s = expiry_s;
     w.what.msg = msg = take_message(in, clock_ms);
+    if (!in.rest().empty()) w.what.author = core::shared_text(in.string());
     into.wills.push_back(std::move(w));
   }
   return msg && in.whole();

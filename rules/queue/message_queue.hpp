@@ -57,6 +57,8 @@ struct queue_result {
   // send(), with outcome::retry: the queue has the messages, but not yet as safely as it should
   // have them, for example at its replicas. Another try stores them once more.
   bool stored = false;
+  // nack(): the receipt that names the delivery from now on; empty: the former one still does.
+  std::string receipt = {};
 };
 
 struct received {
@@ -113,7 +115,8 @@ class message_queue {
   // Acknowledges deliveries of one topic and group by their receipts.
   virtual void ack(const std::string& topic, const std::string& group,
                    std::vector<queue_message> messages, std::function<void(queue_result)> done) = 0;
-  // Gives one message back. The queue delivers it again after `delay`.
+  // Gives one message back. The queue delivers it again after `delay`, unless it is acknowledged
+  // before then. So this also extends the time for which a consumer may hold it.
   virtual void nack(const std::string& topic, const std::string& group, queue_message message,
                     std::chrono::milliseconds delay, std::function<void(queue_result)> done) = 0;
   // Must be called once, at the end. Calls without an answer get outcome::retry.

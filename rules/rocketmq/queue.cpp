@@ -270,8 +270,11 @@ void rocketmq_queue::start_nack(const std::string& topic, const std::string& gro
       [&server, topic, group, done = std::move(done)](
           const grpc::Status& status, const wire::ChangeInvisibleDurationResponse& response) {
         if (!status.ok()) return done(server.failed(status));
-        done(classify(response.status().code(), response.status().message(),
-                      {"nack", topic, group}));
+        queue_result r =
+            classify(response.status().code(), response.status().message(), {"nack", topic, group});
+        if (r.what == outcome::ok && !response.receipt_handle().empty())
+          r.receipt = own_receipt(server, response.receipt_handle());
+        done(std::move(r));
       });
 }
 

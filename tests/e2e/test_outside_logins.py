@@ -224,3 +224,15 @@ def test_a_right_that_goes_during_a_login_is_gone_after_it(make_node):
     assert reload(node)[0] == 200
     assert c.expect_closed()[-1].reason == 0x87
     service.shutdown()
+
+
+def test_a_custom_identity_does_not_hide_a_user_of_the_service(make_node):
+    service, node = with_service(make_node)
+    node.api.key = "the-key-of-an-administrator"
+    admin = {"name": "admin", "role": "admin", "secret": node.api.key}
+    rewrite(node, http={**node.config["http"], "keys": [admin]})
+    assert reload(node)[0] == 200
+    identity = {"name": "ann", "secret": "another", "signMode": "origin"}
+    assert node.api.call("POST", "/api/v1/users", identity)[0] == 201
+    assert log_in(node, "ann", "pw")[1] == 0
+    service.shutdown()

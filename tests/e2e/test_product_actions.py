@@ -9,7 +9,8 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from alibabacloud_onsmqtt20200420 import models
 from alibabacloud_onsmqtt20200420.client import Client
-from alibabacloud_tea_openapi.models import Config
+from alibabacloud_tea_openapi.models import Config, OpenApiRequest, Params
+from alibabacloud_tea_util.models import RuntimeOptions
 from kit import wire
 from kit.amqp import Amqp
 from kit.api import Api
@@ -258,8 +259,8 @@ def test_an_identity_reads_over_amqp_while_it_has_the_right(node):
     add_identity(node, "reader")
     permit(node, "reader", "home/#")
     with pytest.raises(AssertionError, match="signature is wrong"):
-        Amqp(node.amqp_port, "reader", "wrong", custom=True)
-    backend = Amqp(node.amqp_port, "reader", "s", custom=True)
+        Amqp(node.amqp_port, "reader", "wrong", custom=True, instance=INSTANCE)
+    backend = Amqp(node.amqp_port, "reader", "s", custom=True, instance=INSTANCE)
     backend.consume("home")
     comes_in(node, "lamp", "reader", "s").publish_acked("home/a", "x")
     assert backend.take()[1] == b"x"
@@ -269,10 +270,75 @@ def test_an_identity_reads_over_amqp_while_it_has_the_right(node):
 
 @pytest.mark.parametrize("how", ["secret", "ban"])
 def test_an_amqp_connection_ends_with_its_key(node, how):
-    backend = Amqp(node.amqp_port, KEY, SECRET)
+    backend = Amqp(node.amqp_port, KEY, SECRET, instance=INSTANCE)
     if how == "ban":
         node.api.call("POST", "/api/v1/bans", {"userName": KEY})
     else:
         rewrite(node, product={**node.config["product"], "keys": [{"id": KEY, "secret": "x" * 20}]})
         assert reload(node)[0] == 200
     backend.expect(CLOSE)
+
+
+def raw_action(node, action, **query):
+    """For parameters that this version of the SDK lacks, and for the JSON as it is."""
+    params = Params(action, "2020-04-20", "HTTP", "/", "POST", "AK", "json", "formData", "RPC")
+    request = OpenApiRequest(query={"InstanceId": INSTANCE, **query})
+    return node.sdk.call_api(params, request, RuntimeOptions())["body"]
+
+
+def test_groups_take_tags_as_a_list(node):
+    north = {"Tag.1.Key": "site", "Tag.1.Value": "north"}
+    raw_action(node, "CreateGroupId", GroupId="GID_north", **north)
+    raw_action(node, "CreateGroupId", GroupId="GID_other")
+    assert [g["GroupId"] for g in raw_action(node, "ListGroupId", **north)["Data"]] == ["GID_north"]
+    assert raw_action(node, "ListInstances", **north)["Instances"] == []
+
+
+def test_lists_have_their_frame_and_no_wrong_total(node):
+    for action in ("ConnectBlack", "Identity", "Permission"):
+        assert raw_action(node, "QueryCustomAuth" + action, Size="10")["Data"]["Results"] == []
+    for n in range(3):
+        act(node, "register_device_credential", client_id=f"GID_a@@@{n}")
+
+    def page(**query):
+        listed = raw_action(node, "ListDeviceCredentialClientId", GroupId="GID_a", **query)
+        return listed["DeviceCredentialClientIdList"]
+
+    first = page(PageSize="2")
+    assert "Total" not in first and "Total" not in page(PageSize="2", NextToken=first["NextToken"])
+    assert page(PageSize="2", PageNo="2")["Total"] == page(PageSize="3")["Total"] == 3
+
+
+def test_a_device_trace_has_the_channel_of_the_status_events(node):
+    status = {"id": "status", "type": "status", "group": "GID_a", "queue": "status"}
+    rewrite(node, rules=[status])
+    assert reload(node)[0] == 200
+    name = "GID_a@@@1"
+    comes_in(node, name, f"Signature|{KEY}|{INSTANCE}", sign(name, SECRET)).disconnect()
+    channel = json.loads(node.api.queue_get("status", "g")[0].body)["channelId"]
+    window = {"begin_time": 0, "end_time": in_an_hour(), "current_page": 1, "page_size": 10}
+
+    def channels():
+        trace = act(node, "query_mqtt_trace_device", client_id=name, **window)
+        return [event.channel_id for event in trace.device_info_list]
+
+    wait_until(lambda: channels() == [channel] * 2, 10, channels)
+
+
+def test_a_key_does_not_lift_the_ban_of_an_operator(node):
+    assert node.api.call("POST", "/api/v1/bans", {"clientId": "bad"})[0] == 201
+    for action in ("add", "delete"):
+        black = action + "_custom_auth_connect_black"
+        assert act(node, black, client_id="bad") == "PermissionCheckFailed"
+        assert act(node, black, client_id="own").success
+    assert [b["clientId"] for b in json.loads(node.api.get("/api/v1/bans")[1])["bans"]] == ["bad"]
+
+
+def test_an_identity_does_not_take_the_name_of_another_login(node):
+    rewrite(node, access={**BASE["access"], "users": [{"name": "ann", "password": "pw"}]})
+    assert reload(node)[0] == 200
+    assert node.api.call("POST", "/api/v1/users", {"name": "bob"})[0] == 201
+    for name in ("ann", "bob", KEY):
+        for kind in ({"identity_type": "USER"}, {"identity_type": "CLIENT", "client_id": "c"}):
+            login = {"username": name, "secret": "s", "sign_mode": "ORIGIN", **kind}
+            assert act(node, "add_custom_auth_identity", **login) == "PermissionCheckFailed", login

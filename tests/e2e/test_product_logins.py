@@ -83,13 +83,13 @@ def test_a_signature_is_good_for_its_client_id_alone(broker):
 def test_a_token_opens_its_topics_and_can_be_replaced(broker):
     user = "Token|LTAI5tTest|mqtt-cn-1"
     c, code = log_in(
-        broker, "any", user, f"R|{token(broker, 'a/#', 'R')}|W|{token(broker, 'b', 'W')}"
+        broker, "any", user, f"R|{token(broker, 'home/a/#', 'R')}|W|{token(broker, 'home/b', 'W')}"
     )
-    assert (code, c.subscribe("a/x", 1)) == (0, 1)
+    assert (code, c.subscribe("home/a/x", 1)) == (0, 1)
     c.publish_acked(
-        "$SYS/uploadToken", json.dumps({"type": "R", "token": token(broker, "a/+", "R")})
+        "$SYS/uploadToken", json.dumps({"type": "R", "token": token(broker, "home/a/+", "R")})
     )
-    assert c.subscribe("a/y", 1) == 1
+    assert c.subscribe("home/a/y", 1) == 1
     c.publish("$SYS/uploadToken", json.dumps({"type": "R", "token": "wrong"}), 1)
     told = [(p.topic, json.loads(p.payload)) for p in c.expect_closed() if p.kind == "publish"]
     assert told == [("$SYS/tokenInvalidNotice", {"code": 1})]

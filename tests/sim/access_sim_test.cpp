@@ -328,7 +328,8 @@ class ProductSim : public AccessSim {
 
   void SetUp() override {
     start();
-    auto keys = std::make_shared<access::product_keys>(std::vector<std::string>{"home"});
+    auto keys =
+        std::make_shared<access::product_keys>(std::vector<std::string>{"home", "a", "b", "c"});
     keys->add("LTAI5t", secret);
     world_->change_settings([&](settings& s) { s.product = keys; });
   }

@@ -1,7 +1,9 @@
 #include "broker/session/connect/admission.hpp"
 
 #include "base/log.hpp"
+#include "broker/catalog/accounts.hpp"
 #include "broker/catalog/revocations.hpp"
+#include "broker/session/connect/will_author.hpp"
 #include "broker/session/topic_rules.hpp"
 
 namespace dunlin {
@@ -13,6 +15,8 @@ std::string refused_by(const access::role_ptr& role, const settings& s, const co
                        const core::topic_user& who) {
   if (!r.assigned_id && !role->may_use_id(who))
     return "the client ID does not belong to the user (client_id: own)";
+  if (role->is_confined() && s.users && s.users->has(access::owner_of(who.client_id)))
+    return std::string(catalog::id_of_a_user);
   if (!r.last_will) return {};
   // A will with a topic that cannot be rewritten is refused when it is due.
   const mqtt::message& will = *r.last_will->msg;
@@ -35,6 +39,9 @@ std::string admit(const node_context& n, const identity& who, connect_request& r
     for (const auto& t : who.with->all())
       if (catalog::revocations::of_this_node().has(t.what)) return "a token is revoked";
   const settings& s = n.in_force();
+  if (s.product && r.role && r.role->ends_connection() && !who.in_catalog)
+    r.key_fingerprint = s.product->fingerprint_of(who.user_name);
+  if (r.last_will) r.last_will->author = describe_author(n, who, r);
   if (!s.roles && !r.role) return {};
   const std::string_view user = who.is_checked ? std::string_view(who.user_name) : "";
   const std::string name(r.role ? r.role->name() : s.roles->role_of(user));

@@ -17,6 +17,7 @@ struct identity {
   const std::string* proof = nullptr;  // the server's last word, if the client used a method
   access::role_ptr role = {};          // that the login gives; null: that of the user
   std::shared_ptr<const access::tokens> with = {};  // null: it used none
+  bool in_catalog = false;
 };
 
 // Sets the role, the user name and, where the node makes it, the client ID. Returns why the client

@@ -11,6 +11,7 @@
 #include "broker/catalog/accounts.hpp"
 #include "broker/mqtt/topic.hpp"
 #include "broker/session/client.hpp"
+#include "broker/session/connect/will_author.hpp"
 #include "broker/session/ownership/wills.hpp"
 #include "broker/session/subscriptions.hpp"
 #include "broker/session/topic_rules.hpp"
@@ -30,8 +31,9 @@ bool is_automatic(const session_base& s, std::string_view filter) {
   });
 }
 
-// Ends the subscriptions that the client has no right to. Returns the first; empty: there was none.
-std::string end_forbidden(client_host& s, const access::rights& r) {
+// Finds the subscriptions that the client has no right to, and ends them, or only the shared ones.
+// Returns the first; empty: there was none.
+std::string end_forbidden(client_host& s, const access::rights& r, bool only_shared = false) {
   const auto& roles = s.node().in_force().roles;
   const auto is_allowed = [&](std::string_view filter) {
     return r.may_subscribe(filter).allowed && !(roles && roles->keeps_out(r.role(), filter));
@@ -42,7 +44,8 @@ std::string end_forbidden(client_host& s, const access::rights& r) {
       forbidden.emplace_back(filter.view());
   if (forbidden.empty()) return {};
   uint32_t due = 0;
-  for (const auto& filter : forbidden) unsubscribe(s, s.deliveries(), filter, 0, due);
+  for (const auto& filter : forbidden)
+    if (!only_shared || mqtt::parse_shared(filter)) unsubscribe(s, s.deliveries(), filter, 0, due);
   s.connects().set_out_of_step();
   return forbidden.front();
 }
@@ -95,6 +98,16 @@ void check_will(session_base& s, const access::rights& r) {
   if (!r.may_publish(topic, will.qos(), will.retain()).allowed) drop_will(s);
 }
 
+// After an upload, the will depends on the new token and not on the one that it replaces.
+void update_will_tokens(session_base& s, const login& l) {
+  if (!s.state().has_will() || !l.tokens() || l.tokens()->all().empty()) return;
+  const core::will& will = s.state().last_will();
+  core::shared_text author = author_with_tokens(s.node().in_force(), s.user(), will, *l.tokens());
+  if (author.view() == will.author.view()) return;
+  s.state().set_will_author(std::move(author));
+  s.ownership().will_changed(s);
+}
+
 // Of a client that has logged in with a key, with tokens, or as somebody whom the configuration
 // does not know. The catalog ends the connections of those whom it does not know any more.
 std::optional<access::role_ptr> role_of(const login& l, const settings& now,
@@ -103,8 +116,14 @@ std::optional<access::role_ptr> role_of(const login& l, const settings& now,
   if (l.ends_connection()) {
     if (!now.product) return {};
     const bool is_device = l.with_tokens() && had->name() == now.product->role()->name();
-    if (!is_device && !now.product->has(user)) return {};
-    return l.with_tokens() && !is_device ? had : now.product->role();
+    if (!is_device && now.product->fingerprint_of(user) != l.key_fingerprint()) return {};
+    return l.with_tokens() && !is_device ? now.product->confine(*had) : now.product->role();
+  }
+  if (had && had->is_confined()) {  // a custom identity
+    if (!now.product) return {};
+    if (!now.roles || !now.roles->enforced()) return now.product->role_of_unchecked_identity();
+    if (had->name() != catalog::own_role(user)) return {};  // only a new login gives its rights
+    return now.product->confine(*had);
   }
   if (!now.roles) return nullptr;
   if (had && had->name() == catalog::own_role(user)) {
@@ -145,14 +164,21 @@ void apply_changed_rights(client_host& s, client& c) {
     if (!connected && !c.has_configured_user()) return;
     drop_will(s);
     return s.disconnect(departure::by_server, reason::not_authorized,
-                        "its user or its role is gone");
+                        "its user or its role is gone, or its key has changed");
   }
   if (connected) c.set_role(*role);
   if (!*role || !(*role)->enforced()) return;
   const access::rights rights(*role, who);
   check_will(s, rights);
   if (!connected) return;  // apply_rights() looks at the rest when the client is back
-  const std::string lost = end_forbidden(s, rights);
+  login& l = *c.login();
+  // Messages may wait for subscriptions that the client has ended itself.
+  if (s.status().is_stored() || s.state().to_client.queued_messages() > 0) l.check_deliveries();
+  update_will_tokens(s, l);
+  // The other subscriptions end when the client returns. Until then they are the stored evidence
+  // that it must be told "no session present", also after a crash. Those of shared groups would
+  // take messages from the other members.
+  const std::string lost = end_forbidden(s, rights, true);
   if (lost.empty()) return;
   s.disconnect(departure::by_server, reason::not_authorized,
                "it may not subscribe to " + lost + " any more");

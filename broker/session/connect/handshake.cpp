@@ -39,8 +39,9 @@ void tell_refusal(net::connection& c, node_context& node, const refused_client& 
                                 {"reason", mqtt::to_string(code)},
                                 {"why", why}});
   const std::string detail = "from " + c.peer() + ": " + std::string(why);
-  node.events.add(who.client_id, {wall_clock_ms(), operate::client_event::kind::refused,
-                                  mqtt::to_string(code), core::shared_text(detail)});
+  node.events.add(who.client_id,
+                  {wall_clock_ms(), operate::client_event::kind::refused, mqtt::to_string(code),
+                   core::shared_text(detail), nullptr, c.id()});
   if (!answer) return;
   mqtt::connack a;
   a.code = code;
@@ -265,8 +266,8 @@ class handshake final : public net::consumer {
     if (v.code == reason::bad_user_name_or_password) return refuse_login(version, v.code, v.why);
     if (v.code != reason::success) return refuse(version, v.code, v.why, true);
     static const auto no_tokens = std::make_shared<const access::tokens>();
-    accept_kept(x->connect,
-                {v.user, v.is_checked, nullptr, v.role, v.is_elsewhere ? no_tokens : nullptr});
+    accept_kept(x->connect, {v.user, v.is_checked, nullptr, v.role,
+                             v.is_elsewhere ? no_tokens : nullptr, v.in_catalog});
   }
 
   void ask_service() {
@@ -363,7 +364,29 @@ class handshake final : public net::consumer {
     }
     if (const auto why = admit(node_, who, *r, conn_->reactor().count()); !why.empty())
       return refuse(c.ver, reason::not_authorized, why, true);
+    if (r->role && r->role->is_confined())
+      if (const catalog::store* items = catalog::sources_of_this_node().items)
+        return check_client_id(std::move(r), *items);
     hand_over(std::move(r));
+  }
+
+  // A client of the product must not take the ID, and so the session, of a user in the catalog.
+  void check_client_id(std::shared_ptr<connect_request> r, const catalog::store& items) {
+    check_ = std::make_shared<late_check>();
+    check_->owner = this;
+    conn_->pause_reading();
+    node_.workers.run(
+        conn_->reactor(),
+        [x = check_, r, &items] {
+          x->verdict = catalog::check_id_is_free(access::owner_of(r->client_id), items);
+        },
+        [x = check_, r] {
+          handshake* h = x->owner;
+          if (!h) return;
+          if (x->verdict.code == reason::success) return h->hand_over(r);
+          h->conn_->reactor().count().forbidden[access::act::connect].add();
+          h->refuse(r->ver, x->verdict.code, x->verdict.why, true);
+        });
   }
 
   void hand_over(std::shared_ptr<connect_request> r) {

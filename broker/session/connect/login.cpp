@@ -10,6 +10,7 @@
 #include "base/log.hpp"
 #include "base/wall_clock.hpp"
 #include "broker/catalog/revocations.hpp"
+#include "broker/mqtt/topic.hpp"
 #include "broker/session/client.hpp"
 
 namespace dunlin {
@@ -40,6 +41,7 @@ std::unique_ptr<login> login::of(session_base& s, client& c, const connect_reque
   if (!r.role && !r.enhanced) return nullptr;
   auto l = std::make_unique<login>(s, c);
   l->set_role(r.role);
+  l->key_fingerprint_ = r.key_fingerprint;
   if (r.with) l->tokens_ = std::make_unique<access::tokens>(*r.with);
   if (r.enhanced) l->authentication_.emplace(c, r.user_name);
   return l;
@@ -56,6 +58,23 @@ bool login::may_subscribe(std::string_view filter) {
   const bool is_closed = roles && roles->keeps_out(rights_->role(), filter);
   const auto answer = is_closed ? access::decision() : rights_->may_subscribe(filter);
   return answer.allowed || passes(access::act::subscribe, filter, answer);
+}
+
+void login::check_deliveries() {
+  if (rights_ && rights_->role().enforced()) session_.state().to_client.set_gate(this);
+}
+
+bool login::may_receive(const mqtt::message& m) const {
+  if (!rights_ || !rights_->role().enforced() || m.is_relabeled()) return true;
+  if (rights_->may_receive(m.topic(), !node_context::p2p_target(m.topic()).empty())) return true;
+  // The operator has made these subscriptions, so they need no permission.
+  return std::ranges::any_of(session_.node().in_force().topics.auto_subscribe,
+                             [&](const auto_subscription& a) {
+                               std::string filter;
+                               if (!a.filter.expand(session_.user(), {}, filter)) return false;
+                               const auto shared = mqtt::parse_shared(filter);
+                               return mqtt::matches(shared ? shared->filter : filter, m.topic());
+                             });
 }
 
 // Beyond the limits, the acknowledgement has the general reason string of its code.
@@ -110,7 +129,7 @@ bool login::take(const mqtt::publish& p) {
   if (wrong_token_)
     client_.tell("$SYS/tokenInvalidNotice", "{\"code\":" + std::to_string(fault) + "}");
   else
-    set_role(tokens_->role());
+    set_role(product->confine(*tokens_->role()));
   return true;
 }
 

@@ -13,6 +13,7 @@
 #include "broker/access/rights.hpp"
 #include "broker/access/tokens.hpp"
 #include "broker/core/incoming.hpp"
+#include "broker/core/outgoing.hpp"
 #include "broker/mqtt/packet.hpp"
 #include "broker/routing/actors.hpp"
 #include "broker/session/connect/reauthentication.hpp"
@@ -21,7 +22,7 @@ namespace dunlin {
 
 class session_base;
 
-class login {
+class login final : public core::delivery_gate {
  public:
   static constexpr uint64_t never = ~0ull;
 
@@ -43,12 +44,18 @@ class login {
     return answer.allowed || passes(access::act::publish, p.topic, answer);
   }
   bool may_subscribe(std::string_view filter);
+  // From now on each message to the client is checked against its permissions when it is sent.
+  // That is needed where a message has not come through a subscription that was checked with them.
+  void check_deliveries();
+  bool may_receive(const mqtt::message& m) const override;
   // Keeps the topic of a forbidden message for the reason string of its acknowledgement.
   void name_topic_of(const mqtt::publish& p);
   core::refusal_texts* refusals() { return refusals_.get(); }
   // Whether the client is disconnected when it asks for what is forbidden.
   bool ends_connection() const { return rights_ && rights_->role().ends_connection(); }
   bool with_tokens() const { return tokens_ != nullptr; }
+  const access::tokens* tokens() const { return tokens_.get(); }
+  uint64_t key_fingerprint() const { return key_fingerprint_; }  // as in connect_request
 
   // -- clients of the product --
   // Takes a message that is for the node: a new token, or $SYS/enableOrderMsg. False: it is for
@@ -72,6 +79,7 @@ class login {
   std::unique_ptr<access::tokens> tokens_;         // null: it used none
   std::unique_ptr<core::refusal_texts> refusals_;  // null: nothing was forbidden yet
   std::optional<reauthentication> authentication_;
+  uint64_t key_fingerprint_ = 0;
   uint64_t told_ms_ = 0;         // when the log had the last line about this client
   uint32_t untold_ = 0;          // what was forbidden since
   bool last_forbidden_ = false;  // the last PUBLISH, which passed because roles are only tried

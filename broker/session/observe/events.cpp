@@ -50,16 +50,17 @@ void note_connected(operate::client_events& all, const net::connection& c, const
   if (r.listener) detail += ", listener " + r.listener->name;
   all.add(r.client_id,
           {wall_clock_ms(), kind::connected, session_present ? "session present" : "new session",
-           core::shared_text(detail)});
+           core::shared_text(detail), nullptr, c.id()});
 }
 
-void note_disconnected(operate::client_events& all, std::string_view client_id, std::string_view by,
-                       mqtt::reason code, std::string_view why) {
+void note_disconnected(operate::client_events& all, std::string_view client_id,
+                       const net::connection& c, std::string_view by, mqtt::reason code,
+                       std::string_view why) {
   std::string detail = "by the " + std::string(by);
   if (!why.empty()) detail += ": " + std::string(why);
   all.add(client_id, {wall_clock_ms(), kind::disconnected,
                       by == "network" ? std::string_view() : mqtt::to_string(code),
-                      core::shared_text(detail)});
+                      core::shared_text(detail), nullptr, c.id()});
 }
 
 void note_dropped(session_base& s, const core::tally& t,

@@ -18,8 +18,9 @@ class session_base;
 void note_connected(operate::client_events& all, const net::connection& c, const connect_request& r,
                     bool session_present);
 // `by`: who ended the connection.
-void note_disconnected(operate::client_events& all, std::string_view client_id, std::string_view by,
-                       mqtt::reason code, std::string_view why);
+void note_disconnected(operate::client_events& all, std::string_view client_id,
+                       const net::connection& c, std::string_view by, mqtt::reason code,
+                       std::string_view why);
 // The first messages that the client misses, also for the log. `count` goes on.
 void note_dropped(session_base& s, const core::tally& t,
                   std::shared_ptr<const std::atomic<uint64_t>> count);

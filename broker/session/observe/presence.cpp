@@ -1,31 +1,14 @@
 #include "broker/session/observe/presence.hpp"
 
-#include <cstdio>
-#include <random>
-
 #include "base/log.hpp"
 #include "base/wall_clock.hpp"
+#include "broker/operate/client_events.hpp"
 
 namespace dunlin {
-namespace {
-
-// Unique over restarts and nodes: a random number of this process, then the connection's.
-std::string channel_id(uint64_t connection) {
-  static const uint64_t process = [] {
-    std::random_device d;
-    return (uint64_t{d()} << 32) | d();
-  }();
-  char text[33];
-  std::snprintf(text, sizeof text, "%016llx%016llx", static_cast<unsigned long long>(process),
-                static_cast<unsigned long long>(connection));
-  return text;
-}
-
-}  // namespace
 
 rules::client_event presence_event(rules::client_event_kind kind, std::string_view client_id,
                                    const net::connection& c) {
-  return {kind, std::string(client_id), channel_id(c.id()), c.peer(), wall_clock_ms()};
+  return {kind, std::string(client_id), operate::channel_id(c.id()), c.peer(), wall_clock_ms()};
 }
 
 bool has_status_rule(const node_context& n, std::string_view client_id) {

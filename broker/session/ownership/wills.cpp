@@ -7,6 +7,7 @@
 #include "base/log.hpp"
 #include "broker/routing/router.hpp"
 #include "broker/session/base.hpp"
+#include "broker/session/connect/will_author.hpp"
 #include "broker/session/ownership/registry.hpp"
 
 namespace dunlin {
@@ -23,7 +24,15 @@ mqtt::message_ptr as_published(const settings& s, const core::topic_user& who,
 
 // Every will is published here. `sender` waits for the receivers; null: nobody does.
 void route_will(const node_context& node, mqtt::message_ptr msg, uint32_t delay_s,
-                std::string_view client_id, session_base* sender) {
+                std::string_view client_id, const core::shared_text& author,
+                metrics::counters& count, session_base* sender) {
+  if (const std::string why = why_will_is_denied(node, client_id, author, *msg); !why.empty()) {
+    log::warn("will_denied", {{"client_id", client_id}, {"topic", msg->topic()}, {"why", why}});
+    count.published.add();
+    count.refused.add();
+    count.forbidden[access::act::publish].add();
+    return;
+  }
   router& r = router::of_this_thread();
   const bool in_read = r.batches() > 0;
   r.add(node, {.msg = std::move(msg), .delay_s = delay_s, .is_will = true});
@@ -44,6 +53,7 @@ void publish_will(session_base& s) {
   const uint64_t now_ms = s.home().now_ms();
   const auto waited_ms =
       static_cast<int64_t>(s.connection() ? 0 : now_ms - std::min(now_ms, s.state().will_due_ms()));
+  const core::shared_text author = s.state().last_will().author;
   mqtt::message_ptr msg =
       as_published(s.node().in_force(), s.user(), s.state().take_will(now_ms), delay_s);
   s.ownership().will_changed(s);
@@ -58,12 +68,13 @@ void publish_will(session_base& s) {
     msg = msg->under(msg->topic());
     msg->set_stamp(version);
   }
-  route_will(s.node(), std::move(msg), delay_s, s.client_id(), &s);
+  route_will(s.node(), std::move(msg), delay_s, s.client_id(), author, s.home().count(), &s);
 }
 
 void publish_recovered_will(registry& r, const publish_orphan& o) {
   log::info("will_of_dead_node", {{"client_id", o.client_id}, {"topic", o.what->msg->topic()}});
-  route_will(r.node(), o.what->message(r.home().now_ms()), 0, o.client_id, nullptr);
+  route_will(r.node(), o.what->message(r.home().now_ms()), 0, o.client_id, o.what->author,
+             r.home().count(), nullptr);
 }
 
 void drop_will(session_base& s) {

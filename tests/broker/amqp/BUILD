@@ -8,5 +8,6 @@ dunlin_test(
     srcs = glob(["*_test.cpp"]),
     deps = [
         "//broker/amqp",
+        "//tests/fakes:fake_queue",
     ],
 )

@@ -55,9 +55,12 @@ TEST(ProtoJson, ErrorsNameTheFieldInTheWordsOfTheRequest) {
       {R"({"messages": [{"boddy": 1}]})", "there is no field \"boddy\""},
       {R"({"messages": [{"messageGroup": 1}]})",
        "\"messages[0].messageGroup\" has a value of the wrong type"},
-      {R"({"body": {}})", "a field has a value of the wrong type"},
+      {R"({"body": {}})", "\"body\" has a value of the wrong type"},
+      {R"({"messages": [{"body": "a"}, {"tag": "t", "body": {"on": true}}]})",
+       "\"messages[1].body\" has a value of the wrong type"},
       {"[]", "the body is not a JSON object"},
-      {R"({"body" 1})", "the body is not JSON: Expected : between key:value pair."},
+      {R"({"body" 1})",
+       "the body is not JSON: Expected : between key:value pair. (line 1, column 9)"},
       {"", "the body is empty"}};
   for (const auto& [text, wrong] : expected) {
     Put into;

@@ -66,7 +66,9 @@ TEST_F(ConfigFolder, PathsOfFilesCountFromTheConfiguration) {
   write("secret", "0123456789abcdef");
   const std::string key = "http: {keys: [{name: a, secret_file: ";
   EXPECT_EQ(told(key + "secret}]}"), "ok");
-  EXPECT_NE(told(key + "missing}]}").find(folder_ / "missing: cannot be read"), std::string::npos);
+  EXPECT_NE(told(key + "missing}]}").find("cannot be read"), std::string::npos);
+  // The value may be a secret that was written there by mistake.
+  EXPECT_EQ(told(key + "hunter2}]}").find("hunter2"), std::string::npos);
   // Version 0.2 looked in the working directory.
   std::ofstream("beside_the_program") << "0123456789abcdef";
   const auto old = load_config({.file = write("f.yaml", key + "beside_the_program}]}")});

@@ -63,6 +63,7 @@ inline std::string sample_with_every_example(const fakes::authority& ca) {
            {" rocketmq.key", " " + node.key},
            {" shop.secret", " " + secret_file()},
            {" revoked.pem", " " + ca.revocations()},
+           {"\"...\"", "a-secret-of-the-test"},
            {"REPLACE-this-by-a-random-secret", "0123456789abcdef"},
            {"REPLACE-this-by-another-random-secret", "fedcba9876543210"},
            {"$4096:...",

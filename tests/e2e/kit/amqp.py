@@ -29,11 +29,18 @@ def method(channel: int, number: tuple[int, int], arguments: bytes = b"") -> byt
 
 class Amqp:
     def __init__(
-        self, port: int, key: str, secret: str, custom: bool = False, signed=b"1700000000000"
+        self,
+        port: int,
+        key: str,
+        secret: str,
+        custom: bool = False,
+        signed=b"1700000000000",
+        instance: str = "any",
+        heartbeat: int = 30,
     ):
         self.socket = socket.create_connection(("127.0.0.1", port), timeout=10)
         self.input = b""
-        user = base64.b64encode(f"0:any:{key}".encode())
+        user = base64.b64encode(f"0:{instance}:{key}".encode())
         password = base64.b64encode(hmac.new(secret.encode(), signed, hashlib.sha1).digest())
         self.socket.sendall(b"AMQP\0\0\x09\x01")
         self.expect((10, 10))
@@ -42,7 +49,7 @@ class Amqp:
         start_ok = table(client) + short(b"PLAIN") + long(answer) + short(b"en_US")
         self.socket.sendall(method(0, (10, 11), start_ok))
         self.expect((10, 30))
-        self.socket.sendall(method(0, (10, 31), struct.pack(">HIH", 16, 131072, 30)))
+        self.socket.sendall(method(0, (10, 31), struct.pack(">HIH", 16, 131072, heartbeat)))
         self.socket.sendall(method(0, (10, 40), short(b"MQTT") + b"\0\0"))
         self.expect((10, 41))
         self.socket.sendall(method(1, (20, 10), b"\0"))

@@ -1,0 +1,76 @@
+"""What AMQP 0-9-1 promises to any client: heartbeats, prefetch limits, confirms."""
+
+import struct
+
+import pytest
+
+from kit.amqp import Amqp, frame, long, method, short
+from kit.node import free_ports
+from kit.wire import Wire
+
+pytestmark = pytest.mark.dunlin
+KEY, SECRET = "LTAI5tTest", "TestSecret0123456789"
+REOPEN = method(1, (20, 40), b"\0\xc8\0\0\0\0\0") + method(1, (20, 10), b"\0")
+SELECT = method(1, (85, 10), b"\0")
+
+
+@pytest.fixture
+def node(make_node):
+    product = {"keys": [{"id": KEY, "secret": SECRET}], "topics": ["home"], "instance": "any"}
+    rules = [{"id": "home", "type": "outbound", "topic": "home", "queue": "up"}]
+    node = make_node({"product": product, "rules": rules}, start=False)
+    (node.amqp_port,) = free_ports(1)
+    node.config["listeners"].append(
+        {"name": "sdk", "transport": "amqp", "address": f"127.0.0.1:{node.amqp_port}"}
+    )
+    return node.start()
+
+
+def publish(topic=b"home/a"):
+    header = frame(2, 1, struct.pack(">HHQH", 60, 0, 1, 0))
+    return method(1, (60, 40), b"\0\0" + short(topic) * 2 + b"\0") + header + frame(3, 1, b"x")
+
+
+def set_prefetch(backend, count, size=0):
+    """The response also shows that no delivery has come before it."""
+    backend.socket.sendall(method(1, (60, 10), struct.pack(">IHB", size, count, 0)))
+    backend.expect((60, 11))
+
+
+def test_heartbeats_come_within_the_agreed_interval(node):
+    backend = Amqp(node.amqp_port, KEY, SECRET, heartbeat=2)
+    for _ in range(2):
+        assert backend.read()[0] == 8  # the kit waits for 10 s
+        backend.socket.sendall(frame(8, 0, b""))
+
+
+def test_a_login_for_another_instance_is_refused(node):
+    with pytest.raises(AssertionError, match="product.instance"):
+        Amqp(node.amqp_port, KEY, SECRET, instance="another")
+
+
+def test_a_reopened_channel_gets_no_response_of_the_former_one(node):
+    backend = Amqp(node.amqp_port, KEY, SECRET)
+    consume = method(1, (60, 20), b"\0\0" + short(b"home") + b"\0\0" + long(b""))
+    backend.socket.sendall(SELECT + publish() * 2 + consume + REOPEN + SELECT + publish())
+    for response in ((85, 11), (20, 41), (20, 11), (85, 11)):
+        backend.expect(response)
+    assert backend.expect((60, 80)) == struct.pack(">QB", 1, 0)
+    set_prefetch(backend, 0)
+
+
+@pytest.mark.parametrize("count, size", [(2, 0), (0, 250)])
+def test_a_channel_gets_no_more_than_its_prefetch_limit(node, count, size):
+    device = Wire.open(node.port, "device")
+    bodies = [str(n).encode() * 100 for n in range(6)]
+    for body in bodies:
+        device.publish_acked("home/a", body)
+    backend = Amqp(node.amqp_port, KEY, SECRET)
+    set_prefetch(backend, count, size)
+    backend.consume("home")
+    got = []
+    for _ in range(3):
+        got += [backend.take(), backend.take()]
+        set_prefetch(backend, count, size)
+        backend.ack(got[-1][0], multiple=True)
+    assert [body for _, body in got] == bodies
