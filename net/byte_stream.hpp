@@ -8,6 +8,8 @@
 #include <string>
 #include <string_view>
 
+#include "net/client_authorities.hpp"
+
 namespace dunlin::net {
 
 class byte_stream {
@@ -31,6 +33,8 @@ class byte_stream {
 
   // The user name in the client's certificate, where the listener asks for that; else empty.
   virtual std::string certificate_user() const { return {}; }
+  // Nothing unless the listener uses the certificate registry and the client has a certificate.
+  virtual std::optional<peer_certificate> registered_certificate() const { return {}; }
   virtual std::string_view tls_version() const { return {}; }  // "TLSv1.3"; empty: no TLS
 };
 

@@ -66,6 +66,9 @@ class connection : public connection_base, public pollable {
   bool has_hung_up() const { return input_.hang_up.load(std::memory_order_relaxed); }
 
   // As byte_stream says; empty without TLS.
+  std::optional<peer_certificate> registered_certificate() const {
+    return layers_ ? layers_->registered_certificate() : std::nullopt;
+  }
   std::string certificate_user() const { return layers_ ? layers_->certificate_user() : ""; }
   std::string_view tls_version() const { return layers_ ? layers_->tls_version() : ""; }
 

@@ -13,6 +13,8 @@
 #include <ctime>
 #include <filesystem>
 
+#include "net/client_authorities.hpp"
+
 namespace dunlin::net {
 namespace {
 
@@ -198,6 +200,8 @@ class loader {
                            ? SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT
                            : SSL_VERIFY_PEER,
                        nullptr);
+    if (o_.registry)
+      return SSL_CTX_set_cert_verify_callback(&c, client_authorities::verify, nullptr);
     if (o_.ca.empty()) {
       if (tell) fault("ca", "is needed to check the other side's certificate", "name a PEM file");
       return;

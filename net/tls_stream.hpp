@@ -61,6 +61,9 @@ class tls_stream final : public byte_stream {
 
   // The user name in the client's certificate, after the handshake; empty when it has none.
   std::string user_name(tls_options::user_name_from from) const;
+  std::optional<peer_certificate> registered_certificate() const {
+    return session_ ? registered_peer(ssl()) : std::nullopt;
+  }
   const char* version() const { return SSL_get_version(ssl()); }
 
  private:

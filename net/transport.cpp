@@ -56,6 +56,10 @@ class layered_stream final : public byte_stream {
     const auto& o = transport_.options();
     return tls_ ? tls_->user_name(o.tls->user_name) : std::string();
   }
+  std::optional<peer_certificate> registered_certificate() const override {
+    return tls_ && transport_.options().tls->registry ? tls_->registered_certificate()
+                                                      : std::nullopt;
+  }
   std::string_view tls_version() const override {
     return tls_ ? std::string_view(tls_->version()) : std::string_view();
   }

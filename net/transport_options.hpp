@@ -25,6 +25,7 @@ struct tls_options {
   std::string ca, crl;                       // PEM files, for clients' certificates; empty: none
   client_certificate client = client_certificate::none;
   user_name_from user_name = user_name_from::none;
+  bool registry = false;  // instead of `ca`: client_authorities.hpp
   bool tls1_3_only = false;
   // OpenSSL's lists for 1.2 and 1.3. Empty: ECDHE with AES-GCM or ChaCha20, and OpenSSL's default.
   std::string ciphers, cipher_suites;

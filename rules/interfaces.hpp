@@ -33,10 +33,11 @@ enum class client_event_kind : uint8_t { connect, disconnect, tcpclean };
 struct client_event {
   client_event_kind kind;
   std::string client_id;
-  std::string channel_id;  // unique for each network connection
-  std::string client_ip;   // address:port
-  int64_t time_ms;         // since the epoch
-  int64_t sequence = 0;    // rises with each event of the client; 0: none
+  std::string channel_id;              // unique for each network connection
+  std::string client_ip;               // address:port
+  int64_t time_ms;                     // since the epoch
+  std::string certificate_chain = {};  // serial numbers, "DEVICE,CA"; empty: not of the registry
+  int64_t sequence = 0;                // rises with each event of the client; 0: none
 };
 
 // A message from a backend for devices. With a topic {parent}/p2p/{clientId} that client gets it

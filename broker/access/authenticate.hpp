@@ -32,6 +32,9 @@ struct verdict {
 };
 
 inline constexpr std::string_view wrong_password = "user name or password is wrong";
+// What the log adds. The client hears the same for both.
+inline constexpr std::string_view cause_unknown_user = "unknown user",
+                                  cause_wrong_password = "wrong password";
 
 // `certificate_user` is the name in the verified client certificate; empty without one.
 verdict authenticate(const mqtt::connect& c, const policy& p,

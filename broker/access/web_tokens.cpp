@@ -1,8 +1,11 @@
 #include "broker/access/web_tokens.hpp"
 
+#include <absl/strings/escaping.h>
 #include <cjose/cjose.h>
 #include <jansson.h>
+#include <openssl/evp.h>
 
+#include <algorithm>
 #include <fstream>
 #include <iterator>
 #include <utility>
@@ -18,8 +21,28 @@ struct releaser {
 using json = std::unique_ptr<json_t, releaser<json_t, json_decref>>;
 using signature = std::unique_ptr<cjose_jws_t, releaser<cjose_jws_t, cjose_jws_release>>;
 
+using edwards_key = std::unique_ptr<EVP_PKEY, releaser<EVP_PKEY, EVP_PKEY_free>>;
+
+// Integers are read as doubles, since a claim may have any size.
 json parse(std::string_view text) {
-  return json(json_loadb(text.data(), text.size(), JSON_REJECT_DUPLICATES, nullptr));
+  constexpr size_t flags = JSON_REJECT_DUPLICATES | JSON_DECODE_INT_AS_REAL;
+  return json(json_loadb(text.data(), text.size(), flags, nullptr));
+}
+
+// Empty: it is not base64url.
+std::string from_base64url(std::string_view text) {
+  std::string out;
+  return absl::WebSafeBase64Unescape({text.data(), text.size()}, &out) ? out : std::string();
+}
+
+// A name may contain dots itself, as "https://example.com/roles" does. So the whole path is tried
+// as a name first.
+const json_t* claim_at(const json_t* object, const std::string& path) {
+  if (const json_t* found = json_object_get(object, path.c_str())) return found;
+  for (size_t dot = path.find('.'); dot != std::string::npos; dot = path.find('.', dot + 1))
+    if (const json_t* inner = json_object_get(object, path.substr(0, dot).c_str()))
+      if (const json_t* found = claim_at(inner, path.substr(dot + 1))) return found;
+  return nullptr;
 }
 
 // Empty: the object has no such text.
@@ -57,11 +80,47 @@ bool fits(const cjose_jwk_t* key, const std::string& algorithm) {
   return false;
 }
 
+bool is_for_signatures(const json_t* key) {
+  const std::string use = text_of(key, "use"), algorithm = text_of(key, "alg");
+  const json_t* const operations = json_object_get(key, "key_ops");
+  return (use.empty() || use == "sig") && (!operations || names(operations, "verify")) &&
+         !algorithm.starts_with("RSA") && !algorithm.starts_with("ECDH");
+}
+
+// RFC 8037, which cjose does not implement.
+edwards_key to_edwards_key(const json_t* key) {
+  const std::string curve = text_of(key, "crv"), x = from_base64url(text_of(key, "x"));
+  if (text_of(key, "kty") != "OKP" || (curve != "Ed25519" && curve != "Ed448")) return nullptr;
+  return edwards_key(
+      EVP_PKEY_new_raw_public_key(curve == "Ed448" ? EVP_PKEY_ED448 : EVP_PKEY_ED25519, nullptr,
+                                  reinterpret_cast<const unsigned char*>(x.data()), x.size()));
+}
+
+bool edwards_signed(EVP_PKEY* key, std::string_view text, const std::string& proof) {
+  const std::unique_ptr<EVP_MD_CTX, releaser<EVP_MD_CTX, EVP_MD_CTX_free>> c(EVP_MD_CTX_new());
+  return EVP_DigestVerifyInit(c.get(), nullptr, nullptr, nullptr, key) == 1 &&
+         EVP_DigestVerify(c.get(), reinterpret_cast<const unsigned char*>(proof.data()),
+                          proof.size(), reinterpret_cast<const unsigned char*>(text.data()),
+                          text.size()) == 1;
+}
+
+// Why a key for signatures cannot be used; null: it can.
+const char* flaw_of(const cjose_jwk_t* key, bool public_only) {
+  constexpr size_t rsa_bits_min = 2048;  // RFC 7518, 3.3
+  if (!key) return "its type is not supported, or it is damaged";
+  const auto type = cjose_jwk_get_kty(key, nullptr);
+  if (type == CJOSE_JWK_KTY_OCT && public_only) return "a published key must not be a secret";
+  if (type == CJOSE_JWK_KTY_RSA && cjose_jwk_get_keysize(key, nullptr) < rsa_bits_min)
+    return "RSA needs at least 2048 bits";
+  return nullptr;
+}
+
 }  // namespace
 
 struct web_tokens::key {
   std::string id, algorithm;  // empty: it names none
   std::unique_ptr<cjose_jwk_t, releaser<cjose_jwk_t, cjose_jwk_release>> what;
+  edwards_key edwards;  // instead of `what`
 };
 
 web_tokens::web_tokens(options o) : options_(std::move(o)) {}
@@ -75,41 +134,61 @@ absl::StatusOr<std::shared_ptr<const web_tokens>> web_tokens::make(const std::st
   const std::shared_ptr<web_tokens> made(new web_tokens(std::move(o)));
   for (size_t i = 0; i < json_array_size(keys); ++i) {
     json_t* const one = json_array_get(keys, i);
-    if (const auto use = text_of(one, "use"); !use.empty() && use != "sig") continue;
-    key k{text_of(one, "kid"), text_of(one, "alg"), nullptr};
-    k.what.reset(cjose_jwk_import_json(one, nullptr));
-    if (!k.what) continue;  // of a kind that is not known here
-    if (cjose_jwk_get_kty(k.what.get(), nullptr) == CJOSE_JWK_KTY_OCT &&
+    if (!is_for_signatures(one)) continue;
+    key k{text_of(one, "kid"), text_of(one, "alg"), nullptr, to_edwards_key(one)};
+    if (!k.edwards) k.what.reset(cjose_jwk_import_json(one, nullptr));
+    if (const char* flaw =
+            k.edwards ? nullptr : flaw_of(k.what.get(), made->options_.public_keys_only)) {
+      made->ignored_.push_back("key " + std::to_string(i + 1) + " is ignored: " + flaw);
+      continue;
+    }
+    if (k.what && cjose_jwk_get_kty(k.what.get(), nullptr) == CJOSE_JWK_KTY_OCT &&
         !fits(k.what.get(), "HS256"))
       return absl::InvalidArgumentError("has a secret key of less than 32 bytes");
     made->keys_.push_back(std::move(k));
   }
-  if (made->keys_.empty()) return absl::InvalidArgumentError("has no key for signatures");
+  if (made->keys_.empty())
+    return absl::InvalidArgumentError("has no key for signatures" +
+                                      (made->ignored_.empty() ? "" : ": " + made->ignored_[0]));
   return made;
 }
 
-web_tokens::holder web_tokens::read(std::string_view token, int64_t now_s) const {
-  constexpr int64_t clocks_differ_s = 10;
-  const signature s(cjose_jws_import(token.data(), token.size(), nullptr));
-  if (!s) return {"it is damaged"};
-  const json_t* const header = cjose_jws_get_protected(s.get());
-  const std::string algorithm = text_of(header, "alg"), id = text_of(header, "kid");
-  if (json_object_get(header, "crit")) return {"it has extensions that are not known here"};
-  bool is_signed = false;
-  for (const key& k : keys_) {
-    if (!id.empty() && !k.id.empty() && id != k.id) continue;
-    if (!k.algorithm.empty() && k.algorithm != algorithm) continue;
-    if (fits(k.what.get(), algorithm) && cjose_jws_verify(s.get(), k.what.get(), nullptr)) {
-      is_signed = true;
-      break;
-    }
-  }
-  if (!is_signed) return {"no known key has signed it"};
+bool web_tokens::is_one(std::string_view password) {
+  if (password.starts_with("eyJ")) return true;  // {"
+  if (std::ranges::count(password, '.') != 2) return false;
+  return json_is_object(parse(from_base64url(password.substr(0, password.find('.')))).get());
+}
 
-  uint8_t* text = nullptr;
-  size_t size = 0;
-  if (!cjose_jws_get_plaintext(s.get(), &text, &size, nullptr)) return {"it is damaged"};
-  const json claims = parse({reinterpret_cast<const char*>(text), size});
+web_tokens::holder web_tokens::read(std::string_view token, int64_t now_s) const {
+  if (std::ranges::count(token, '.') != 2) return {"it is damaged"};
+  const size_t first = token.find('.'), last = token.rfind('.');
+  const json header = parse(from_base64url(token.substr(0, first)));
+  const std::string proof = from_base64url(token.substr(last + 1));
+  if (!header || proof.empty()) return {"it is damaged"};
+  const std::string algorithm = text_of(header.get(), "alg"), id = text_of(header.get(), "kid");
+  if (json_object_get(header.get(), "crit")) return {"it has extensions that are not known here"};
+  const auto has_signed = [&](const key& k) {
+    if (!id.empty() && !k.id.empty() && id != k.id) return false;
+    if (!k.algorithm.empty() && k.algorithm != algorithm) return false;
+    if (k.edwards)
+      return algorithm.starts_with("Ed") &&
+             edwards_signed(k.edwards.get(), token.substr(0, last), proof);
+    if (!fits(k.what.get(), algorithm)) return false;
+    // RFC 7518, 3.4: an ECDSA signature is two numbers of the curve's size.
+    const size_t number_bytes = (cjose_jwk_get_keysize(k.what.get(), nullptr) + 7) / 8;
+    if (algorithm.starts_with("ES") && proof.size() != 2 * number_bytes) return false;
+    const signature s(cjose_jws_import(token.data(), token.size(), nullptr));
+    return s && cjose_jws_verify(s.get(), k.what.get(), nullptr);
+  };
+  if (std::ranges::any_of(keys_, has_signed))
+    return read_claims(from_base64url(token.substr(first + 1, last - first - 1)), now_s);
+  return {.fault = "no known key has signed it",
+          .key_is_unknown = id.empty() || std::ranges::find(keys_, id, &key::id) == keys_.end()};
+}
+
+web_tokens::holder web_tokens::read_claims(std::string_view text, int64_t now_s) const {
+  constexpr int64_t clocks_differ_s = 10;
+  const json claims = parse(text);
   const json_t* const end = json_object_get(claims.get(), "exp");
   const json_t* const begin = json_object_get(claims.get(), "nbf");
   if (!json_is_number(end)) return {"it has no end (exp)"};
@@ -118,13 +197,31 @@ web_tokens::holder web_tokens::read(std::string_view token, int64_t now_s) const
     return {"it is not good yet (nbf)"};
   if (!options_.issuer.empty() && text_of(claims.get(), "iss") != options_.issuer)
     return {"it is of another issuer (iss)"};
-  if (!options_.audience.empty() && !names(json_object_get(claims.get(), "aud"), options_.audience))
-    return {"it is for another audience (aud)"};
-  const json_t* const role = json_object_get(claims.get(), options_.role_claim.c_str());
-  if (role && !json_is_string(role)) return {"its role is not one name"};
-  holder who{.user = text_of(claims.get(), "sub"),
-             .role = text_of(claims.get(), options_.role_claim.c_str())};
-  if (who.user.empty()) return {"it names no user (sub)"};
+  std::string audience_claim = options_.audience_claim;
+  if (audience_claim.empty())
+    audience_claim =
+        json_object_get(claims.get(), "aud") || !json_object_get(claims.get(), "client_id")
+            ? "aud"
+            : "client_id";
+  if (!options_.audience.empty() &&
+      !names(claim_at(claims.get(), audience_claim), options_.audience))
+    return {"it is for another audience (" + audience_claim + ")"};
+
+  holder who;
+  if (const json_t* user = claim_at(claims.get(), options_.user_claim); json_is_string(user))
+    who.user = json_string_value(user);
+  if (who.user.empty()) return {"it names no user (" + options_.user_claim + ")"};
+  const json_t* const role = claim_at(claims.get(), options_.role_claim);
+  who.roles_are_list = json_is_array(role);
+  if (json_is_string(role))
+    who.roles.emplace_back(json_string_value(role));
+  else if (role && !who.roles_are_list && !json_is_null(role))
+    return {"its role is neither a name nor a list"};
+  for (size_t i = 0; i < json_array_size(role); ++i)
+    if (const char* name = json_string_value(json_array_get(role, i))) who.roles.emplace_back(name);
+  constexpr double year_3000_s = 32'503'680'000;
+  if (options_.ends_connection)
+    who.disconnect_ms = static_cast<uint64_t>(std::min(json_number_value(end), year_3000_s) * 1000);
   return who;
 }
 

@@ -3,7 +3,7 @@
 //
 //   auto t = web_tokens::make(key_set, {.issuer = "https://id.example"});
 //   const auto who = (*t)->read(password, now_s);
-//   if (who.fault.empty()) ...   // who.user, who.role
+//   if (who.fault.empty()) ...   // who.user, who.roles
 //
 // The key decides how a token may be signed, never the token alone.
 #pragma once
@@ -23,11 +23,18 @@ class web_tokens {
   struct options {
     std::string issuer = {}, audience = {};  // empty: any
     std::string role_claim = "role";
+    std::string user_claim = "sub";
+    std::string audience_claim = {};  // empty: "aud", or "client_id" in a token without it
+    bool ends_connection = false;     // when the token expires
+    bool public_keys_only = false;    // the key set is published, so a secret in it is none
   };
   struct holder {
     std::string fault = {};  // empty: the token is good
-    std::string user = {};   // its "sub"
-    std::string role = {};   // empty: it names none
+    std::string user = {};
+    std::vector<std::string> roles = {};
+    bool roles_are_list = false;  // then it may name roles of other applications
+    bool key_is_unknown = false;  // a newer key set may have the key
+    uint64_t disconnect_ms = 0;   // since 1970; 0: the connection outlives the token
   };
 
   // `key_set` is a JSON Web Key Set.
@@ -35,17 +42,21 @@ class web_tokens {
                                                                 options o);
   ~web_tokens();
 
-  // Every token begins so, since it begins with {" in base64.
-  static bool is_one(std::string_view password) { return password.starts_with("eyJ"); }
+  // Whether it begins with a JSON object in base64url, as every token does.
+  static bool is_one(std::string_view password);
+  // One line for each key of the set that is for signatures but cannot be used.
+  const std::vector<std::string>& ignored_keys() const { return ignored_; }
   // Takes up to a millisecond. Any thread.
   holder read(std::string_view token, int64_t now_s) const;
 
  private:
   struct key;
   explicit web_tokens(options o);
+  holder read_claims(std::string_view text, int64_t now_s) const;
 
   const options options_;
   std::vector<key> keys_;
+  std::vector<std::string> ignored_;
 };
 
 // Reads the key set from a file.

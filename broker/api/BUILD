@@ -17,6 +17,7 @@ dunlin_library(
         "//broker/operate",
         "//console:pages",
         "//net",
+        "//net/http_client",
         "//proto:api",
         "//proto:catalog",
         "//proto:cluster",

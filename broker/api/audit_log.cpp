@@ -2,12 +2,31 @@
 
 #include <google/protobuf/struct.pb.h>
 
+#include <algorithm>
+#include <filesystem>
+#include <fstream>
+#include <optional>
+
 #include "base/log.hpp"
 #include "broker/api/proto_json.hpp"
 
 namespace dunlin::api {
 
 namespace {
+
+enum audit_kind : uint8_t { audit_change, audit_secret_read, audit_token };
+constexpr const char* audit_kinds[] = {"change", "secret_read", "token"};
+
+// Nothing: the request is not recorded.
+std::optional<audit_kind> audit_kind_of(const request& r) {
+  if (r.path == "/api/v1/tokens") return audit_token;
+  if (r.path == "/api/v1/tokens/check") return {};
+  if (r.method != "GET") return audit_change;
+  for (const char* with_secrets : {"/api/v1/users/", "/api/v1/devices/", "/api/v1/identities/",
+                                   "/api/v1/catalog/items", "/api/v1/export/"})
+    if (r.path.starts_with(with_secrets)) return audit_secret_read;
+  return {};
+}
 
 std::string cut(const std::string& text) {
   constexpr size_t bytes_max = 500;
@@ -16,8 +35,15 @@ std::string cut(const std::string& text) {
 
 std::string subject_of(const request& r) {
   if (r.method == "DELETE") return r.query.contains("filter") ? r.query.at("filter") : "";
+  if (r.path == "/api/v1/import/users") return {};  // large, and names nobody in particular
   google::protobuf::Struct body;
   if (from_answer(r.body, body)) return {};
+  if (r.path == "/api/v1/tokens") {
+    std::string filters;
+    for (const auto& f : (*body.mutable_fields())["filters"].list_value().values())
+      filters += (filters.empty() ? "" : ", ") + f.string_value();
+    return filters;
+  }
   for (const char* name :
        {"clientId", "client_id", "name", "userName", "user_name", "address", "id"})
     if (const auto f = body.fields().find(name);
@@ -29,13 +55,16 @@ std::string subject_of(const request& r) {
 }  // namespace
 
 void audit_log::add(const request& r, int status, int64_t now_ms) {
+  const auto kind = audit_kind_of(r);
+  if (!kind) return;
   const std::string subject = cut(subject_of(r)), path = cut(r.path);
-  log::info("changed_by_api", {{"key", r.by.key},
-                               {"address", r.by.address},
-                               {"method", r.method},
-                               {"path", path},
-                               {"status", status},
-                               {"subject", subject}});
+  if (*kind == audit_change)
+    log::info("changed_by_api", {{"key", r.by.key},
+                                 {"address", r.by.address},
+                                 {"method", r.method},
+                                 {"path", path},
+                                 {"status", status},
+                                 {"subject", subject}});
   AuditEntry e;
   e.set_at_ms(static_cast<double>(now_ms));
   e.set_key(clean(r.by.key));
@@ -44,15 +73,58 @@ void audit_log::add(const request& r, int status, int64_t now_ms) {
   e.set_path(path);
   e.set_subject(subject);
   e.set_status(static_cast<uint32_t>(status));
+  e.set_kind(audit_kinds[*kind]);
   const std::lock_guard lock(mutex_);
-  entries_.push_front(std::move(e));
-  if (entries_.size() > entries_max) entries_.pop_back();
+  if (!directory_.empty()) append(e.kind(), e);
+  auto& last = entries_[*kind];
+  last.push_front(std::move(e));
+  if (last.size() > entries_max) last.pop_back();
+}
+
+// Before the response, so an answered request survives a crash of the process. There is no fsync.
+void audit_log::append(const std::string& kind, const AuditEntry& e) const {
+  const std::string file = directory_ + '/' + kind + ".jsonl";
+  std::error_code missing;
+  if (const auto size = std::filesystem::file_size(file, missing);
+      !missing && size >= file_bytes_max)
+    std::filesystem::rename(file, file + ".1", missing);
+  std::fstream out(file, std::ios::in | std::ios::app);
+  // A full disk may have left half a line.
+  const bool is_torn = out.seekg(-1, std::ios::end) && out.get() != '\n';
+  out.clear();
+  if (!(out.seekp(0, std::ios::end) << (is_torn ? "\n" : "") << to_json(e) << std::flush))
+    log::error("audit_not_stored",
+               {{"file", file}, {"key", e.key()}, {"method", e.method()}, {"path", e.path()}});
+}
+
+void audit_log::open(const std::string& directory) {
+  const std::lock_guard lock(mutex_);
+  directory_ = directory;
+  std::error_code reported_by_append;
+  std::filesystem::create_directories(directory, reported_by_append);
+  for (size_t kind = 0; kind < entries_.size(); ++kind) {
+    std::deque<std::string> lines;
+    for (const char* ending : {".jsonl.1", ".jsonl"}) {
+      std::ifstream in(directory + '/' + audit_kinds[kind] + ending);
+      for (std::string line; std::getline(in, line);) {
+        lines.push_front(std::move(line));
+        if (lines.size() > entries_max) lines.pop_back();
+      }
+    }
+    for (const std::string& line : lines)
+      if (AuditEntry e; !from_answer(line, e)) entries_[kind].push_back(std::move(e));
+  }
 }
 
 Audit audit_log::show() const {
   Audit out;
   const std::lock_guard lock(mutex_);
-  for (const auto& e : entries_) *out.add_changes() = e;
+  for (const auto& kind : entries_)
+    for (const auto& e : kind) *out.add_changes() = e;
+  auto& all = *out.mutable_changes();
+  std::stable_sort(
+      all.pointer_begin(), all.pointer_end(),
+      [](const AuditEntry* a, const AuditEntry* b) { return a->at_ms() > b->at_ms(); });
   return out;
 }
 

@@ -54,7 +54,8 @@ const std::vector<shape>& shapes() {
       {"GET /api/v1/config", "The configuration in force.", "", nullptr, d(Configuration())},
       {"GET /api/v1/roles", "The roles of clients.", "", nullptr, d(AccessRoles())},
       {"GET /api/v1/keys", "The keys of this API.", "", nullptr, d(Keys())},
-      {"GET /api/v1/audit", "Who changed something.", "", nullptr, d(Audit())},
+      {"GET /api/v1/audit", "Who changed something, read a secret or made a token.", "", nullptr,
+       d(Audit())},
       {"GET /api/v1/rules", "All rules.", "", nullptr, d(Rules())},
       {"GET /api/v1/rules/{id}", "One rule.", "", nullptr, d(Rule())},
       {"GET /api/v1/rules/{id}/definition", "A rule as it was written.", "", nullptr,
@@ -147,9 +148,47 @@ const std::vector<shape>& shapes() {
   return all;
 }
 
+const std::vector<shape>& identity_shapes() {
+  const auto d = [](const auto& m) { return m.GetDescriptor(); };
+  static const std::vector<shape> all = {
+      {"GET /api/v1/authorities/registration-code",
+       "The common name that proves the possession of a CA.", "", nullptr,
+       d(catalog::RegistrationCode())},
+      {"GET /api/v1/authorities", "The registered CAs.", "", nullptr, d(catalog::Authorities())},
+      {"POST /api/v1/authorities", "Registers a CA, or its renewed certificate.", "",
+       d(catalog::Authority()), d(catalog::Authority()), 201},
+      {"GET /api/v1/authorities/{ca}", "One CA, by its ID or serial number.", "", nullptr,
+       d(catalog::Authority())},
+      {"DELETE /api/v1/authorities/{ca}", "Deletes a CA, and disconnects its devices.", "", nullptr,
+       d(Done())},
+      {"POST /api/v1/authorities/{ca}/suspend", "Suspends a CA, and disconnects its devices.", "",
+       nullptr, d(catalog::Authority())},
+      {"POST /api/v1/authorities/{ca}/resume", "Lifts the suspension of a CA.", "", nullptr,
+       d(catalog::Authority())},
+      {"GET /api/v1/certificates", "Device certificates.",
+       "ca:text locked:truth expiring:truth expiresWithin:text from:text skip:number max:number",
+       nullptr, d(catalog::Certificates())},
+      {"GET /api/v1/certificates/{ca}/{serial}", "One device certificate.", "", nullptr,
+       d(catalog::Certificate())},
+      {"DELETE /api/v1/certificates/{ca}/{serial}", "Deletes a registration. A lock-out stays.", "",
+       nullptr, d(Done())},
+      {"POST /api/v1/certificates/{ca}/{serial}/lock",
+       "Locks a certificate out, and disconnects it.", "unregistered:truth", nullptr,
+       d(catalog::Certificate())},
+      {"POST /api/v1/certificates/{ca}/{serial}/unlock", "Lifts a lock-out.", "", nullptr,
+       d(catalog::Certificate())},
+      {"POST /api/v1/import/users", "Adds or replaces many users: all of them or none.", "",
+       d(catalog::UserBatch()), d(catalog::ImportResult())},
+      {"GET /api/v1/export/users", "Users with their passwords or hashes.", "from:text", nullptr,
+       d(catalog::Users())},
+  };
+  return all;
+}
+
 const shape* find(const router::route_info& r) {
-  for (const auto& s : shapes())
-    if (r.method + ' ' + r.pattern == s.route) return &s;
+  for (const auto* part : {&shapes(), &identity_shapes()})
+    for (const auto& s : *part)
+      if (r.method + ' ' + r.pattern == s.route) return &s;
   return nullptr;
 }
 

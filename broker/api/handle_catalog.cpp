@@ -7,6 +7,7 @@
 
 #include "base/crypto.hpp"
 #include "base/wall_clock.hpp"
+#include "broker/access/password_hash.hpp"
 #include "broker/api/parameters.hpp"
 #include "broker/api/proto_json.hpp"
 #include "broker/catalog/accounts.hpp"
@@ -179,6 +180,11 @@ void add(const catalog_ptr& c, const request& r, const respond& done) {
     Item item;
     item.set_key(kind<T>::prefix + kind<T>::id(what));
     kind<T>::put(what, item);
+    if (std::is_same_v<T, User> && c->hashes_passwords && c->hashes_passwords())
+      if (User& u = *item.mutable_user(); !u.secret().empty() && u.sign_mode().empty()) {
+        u.set_hash(access::hash_password(u.secret()));
+        u.clear_secret();  // the response shows it for the last time
+      }
     store_items(c, {std::move(item)}, json_response(what, 201), done);
   });
 }

@@ -19,6 +19,7 @@ struct catalog_calls {
   std::function<catalog::store*()> items = {};
   std::function<std::shared_ptr<const access::role_table>()> roles = {};      // null: none
   std::function<std::shared_ptr<const access::product_keys>()> product = {};  // null: none
+  std::function<bool()> hashes_passwords = {};  // access.hash_passwords
   // Runs it on a thread that may wait for the disk.
   std::function<void(std::function<void()>)> on_worker = {};
   // Calls it when the other nodes have what was changed until now, and soon if one does not answer.
@@ -36,6 +37,8 @@ using catalog_ptr = std::shared_ptr<const catalog_calls>;
 
 // Each in its handle_*.cpp.
 void add_catalog(router& r, const catalog_ptr& c);
+void add_certificates(router& r, const catalog_ptr& c);
+void add_user_batches(router& r, const catalog_ptr& c);
 void add_tokens(router& r, const catalog_ptr& c);
 void add_rule_changes(router& r, const std::shared_ptr<const provider>& p, const catalog_ptr& c);
 void add_rule_trial(router& r, const catalog_ptr& c);

@@ -1,4 +1,4 @@
-// One HTTP/1.1 request on a connection of its own. It blocks until the answer or the timeout.
+// One request to the API of a node, with libcurl. It blocks until the answer or the timeout.
 //
 // Used by the commands that ask a running node (dunlin reload, trace, slow, clients, bans) and by
 // the load tool, which reads the embedded queue.
@@ -27,6 +27,9 @@ struct trust {
       {};  // a PEM file: its authorities, or the certificate itself; empty: the machine's
   bool any_name = false;  // the certificate may be for another host than that of the URL
 };
+
+// `file`, or if that is empty the one that SSL_CERT_FILE names. Empty: the system's CAs.
+std::string ca_file_or_default(const std::string& file);
 
 // `url` names the node: "http://127.0.0.1:8080", "127.0.0.1:8080", "[::1]:8080" or, with TLS,
 // "https://dunlin.example:8080". `body` is JSON or empty. `key` is the secret of one of the node's

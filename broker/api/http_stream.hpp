@@ -1,6 +1,6 @@
 // The socket of an HTTP connection, plain or with TLS. Beast reads and writes through it.
 //
-// Used by http_session.cpp and http_client.cpp, since it includes Asio.
+// Used by http_session.cpp, since it includes Asio.
 //   http_stream s(std::move(socket), ssl_ctx);    // null: plain
 //   s.handshake(http_stream::side::server, [](error_code ec) { ... });
 #pragma once

@@ -101,7 +101,7 @@ void router::dispatch(request r, respond done) const {
       return done(error_response(400, "a % in the path is not followed by two hex digits"));
     r.parameters[best->parts[i].text] = std::move(*value);
   }
-  if (changed_ && best->needs >= right::operate && best->method != "GET" && !r.from_node)
+  if (changed_ && best->needs >= right::operate && !r.from_node)
     done = [f = changed_, r, done = std::move(done)](response answer) {
       f(r, answer.status);
       done(std::move(answer));

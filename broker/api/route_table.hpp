@@ -35,8 +35,8 @@ class router {
   std::vector<route_info> routes() const;
   // What the route of this request needs. Anybody may learn that there is none.
   demand needs(const request& r) const;
-  // Gets each request that may have changed something, with the status of its answer; but not those
-  // of other nodes, which have told it themselves.
+  // Gets each request that needs the right to operate or more, with the status of its answer; but
+  // not those of other nodes, which have told it themselves.
   void on_change(std::function<void(const request&, int status)> f) { changed_ = std::move(f); }
   // Fills in the parameters and calls the handler. When the handler throws, the answer is 500.
   void dispatch(request r, respond done) const;

@@ -40,16 +40,14 @@ router make_routes(std::shared_ptr<const provider> p) {
   add_client_events(r, p);
   add_retained(r, p);
   add_catalog(r, calls_of_this_node());
+  add_certificates(r, calls_of_this_node());
+  add_user_batches(r, calls_of_this_node());
   add_tokens(r, calls_of_this_node());
   add_rule_changes(r, p, calls_of_this_node());
   add_rule_trial(r, calls_of_this_node());
   add_messages(r, p);
   add_manage(r, p);
-  r.on_change([p](const request& q, int status) {
-    // Backends ask for tokens all the time. That changes nothing, and would hide what does.
-    if (q.path != "/api/v1/tokens" && q.path != "/api/v1/tokens/check")
-      p->changes->add(q, status, p->now_ms());
-  });
+  r.on_change([p](const request& q, int status) { p->changes->add(q, status, p->now_ms()); });
   const auto index = std::make_shared<Index>();
   r.add("GET", "/api/v1", right::read, [index](const request& q, respond done) {
     Index answer = *index;

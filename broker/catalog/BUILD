@@ -9,6 +9,7 @@ dunlin_library(
         "//base",
         "//broker/access",
         "//broker/mqtt",
+        "//net",
         "//proto:catalog",
         "//proto:config",
         "//storage",

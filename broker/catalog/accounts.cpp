@@ -55,22 +55,13 @@ access::role_ptr role_of(const User& u, bool enforced) {
   return std::make_shared<const access::role>(std::move(lines));
 }
 
-verdict check_token(const login& l, const access::web_tokens& tokens) {
-  const auto holder = tokens.read(l.password, wall_clock_ms() / 1000);
-  if (!holder.fault.empty())
-    return {reason::bad_user_name_or_password, "the token is refused: " + holder.fault};
-  if (!l.user_name.empty() && l.user_name != holder.user)
-    return {reason::bad_user_name_or_password, "the token is of another user"};
-  User u;
-  u.set_name(holder.user);
-  u.set_role(holder.role);
-  return let_in(u, l);
-}
-
 // Whoever the client says it is, this takes as long as for a user whose password is wrong.
-verdict refuse(const login& l, bool is_configured) {
+verdict refuse(const login& l, bool is_configured, bool is_known = false) {
   if (l.users && !is_configured) l.users->check_password(l.user_name, l.password);
-  return {reason::bad_user_name_or_password, std::string(access::wrong_password)};
+  return {.code = reason::bad_user_name_or_password,
+          .why = std::string(access::wrong_password),
+          .cause = is_configured || is_known ? access::cause_wrong_password
+                                             : access::cause_unknown_user};
 }
 
 verdict refuse_for_fault(const absl::Status& s) {
@@ -109,6 +100,20 @@ absl::StatusOr<User> find_user(const login& l, const store& items) {
   return user;
 }
 
+// The certificate has authenticated the user, so only its role is looked up. A custom identity does
+// not count, since any product key can create one.
+verdict check_certified(const login& l, const store* items) {
+  if (items) {
+    const auto found = items->find("user/" + l.user_name);
+    if (!found.ok()) return refuse_for_fault(found.status());
+    if (const User u = found->value_or(Item()).user(); !u.name().empty() && u.sign_mode().empty()) {
+      verdict v = let_in(u, l);
+      return v;
+    }
+  }
+  return {.user = l.user_name, .is_checked = true};
+}
+
 }  // namespace
 
 verdict let_in(const User& u, const login& l) {
@@ -136,20 +141,40 @@ void set_items_of_this_node(const store* items) {
   this_node.items = items;
   any_sources = this_node.any();
 }
-void set_others_of_this_node(std::shared_ptr<const access::web_tokens> tokens,
-                             std::shared_ptr<service> service) {
+void set_others_of_this_node(std::shared_ptr<key_source> tokens, std::shared_ptr<service> service) {
   const std::lock_guard lock(mutex);
   this_node.tokens.swap(tokens);
   this_node.service.swap(service);
   any_sources = this_node.any();
 }
 
+verdict check_token(const login& l, const access::web_tokens* keys) {
+  const auto holder =
+      keys ? keys->read(l.password, wall_clock_ms() / 1000)
+           : access::web_tokens::holder{.fault = "no key is known", .key_is_unknown = true};
+  if (!holder.fault.empty())
+    return {.code = reason::bad_user_name_or_password,
+            .why = "the token is refused: " + holder.fault,
+            .ask_keys = holder.key_is_unknown};
+  if (!l.user_name.empty() && l.user_name != holder.user)
+    return {reason::bad_user_name_or_password, "the token is of another user"};
+  User u;
+  u.set_name(holder.user);
+  for (const std::string& name : holder.roles)
+    if (u.role().empty() && (!holder.roles_are_list || (l.roles && l.roles->find(name))))
+      u.set_role(name);
+  verdict v = let_in(u, l);
+  v.disconnect_ms = holder.disconnect_ms;
+  return v;
+}
+
 verdict check(const login& l, const sources& s) {
   const bool is_configured = l.users && l.users->has(l.user_name);
+  if (l.by_certificate) return check_certified(l, is_configured ? nullptr : s.items);
   if (is_configured && l.users->check_password(l.user_name, l.password))
     return {.user = l.user_name, .is_checked = true};
   if (s.tokens && !is_configured && access::web_tokens::is_one(l.password))
-    return check_token(l, *s.tokens);
+    return check_token(l, s.tokens->current().get());
   if (const auto form = access::parse_product_login(l.user_name); form && l.product)
     return s.items ? check_device(l, *form, *s.items) : refuse(l, is_configured);
   User user;
@@ -164,7 +189,7 @@ verdict check(const login& l, const sources& s) {
   if (s.service && is_unknown && !is_nameless) return {.ask_service = true};
   const bool may_be_anybody = is_nameless || !l.users || l.users->empty();
   if (is_unknown && may_be_anybody && l.anonymous) return {.user = l.user_name};
-  return refuse(l, is_configured);
+  return refuse(l, is_configured, !is_unknown);
 }
 
 // -- what may stand in the catalog ------------------------------------------------
@@ -194,9 +219,10 @@ std::string fault_of(const User& u) {
   if (u.name().empty() || u.name().size() > 65'535) return "a user has a name";
   if (access::parse_product_login(u.name())) return "the name has the form of another login";
   if (u.secret().empty() == u.hash().empty()) return "a user has a secret or a hash";
-  if (!u.hash().empty() && (!access::is_password_hash(u.hash()) || access::is_slow_hash(u.hash())))
-    return "the hash is none that mosquitto_passwd makes. Hint: its option -U hashes plain "
-           "passwords, and access.users takes bcrypt and yescrypt";
+  if (!u.hash().empty() && !access::is_catalog_hash(u.hash()))
+    return "the hash is none that mosquitto_passwd makes, and not bcrypt with a cost of at most "
+           "14. "
+           "Hint: its option -U hashes plain passwords, and access.users also takes yescrypt";
   return fault_of_rights(u);
 }
 

@@ -29,16 +29,20 @@ struct login {
   std::shared_ptr<const access::user_table> users = {};
   std::shared_ptr<const access::role_table> roles = {};
   std::shared_ptr<const access::product_keys> product = {};
+  bool by_certificate = false;  // user_name is that of a verified certificate
 };
 
 struct verdict {
   mqtt::reason code = mqtt::reason::success;
   std::string why = {};
   std::string user = {};
-  bool is_checked = false;     // the client has shown that it is this user
-  bool is_elsewhere = false;   // the user is not in the configuration
-  access::role_ptr role = {};  // that the login gives; null: that of the user
-  bool ask_service = false;    // nobody here knows the user
+  bool is_checked = false;      // the client has shown that it is this user
+  bool is_elsewhere = false;    // the user is not in the configuration
+  access::role_ptr role = {};   // that the login gives; null: that of the user
+  bool ask_service = false;     // nobody here knows the user
+  bool ask_keys = false;        // the token's key is unknown, and key_source::ask() may find it
+  uint64_t disconnect_ms = 0;   // when the connection has to end, since 1970; 0: never
+  std::string_view cause = {};  // of a refusal; static text for the operator, not for the client
 };
 
 // The operator's own service (access.http).
@@ -50,15 +54,22 @@ class service {
   virtual bool fails() = 0;  // the last question got no answer that the node could use
 };
 
+// The keys of access.jwt. ask() looks for newer keys, and checks the login's token with them.
+class key_source : public service {
+ public:
+  virtual std::shared_ptr<const access::web_tokens> current() = 0;  // null: none has arrived yet
+};
+
 // Who knows users besides the configuration.
 struct sources {
-  const store* items = nullptr;                           // null: the catalog is empty
-  std::shared_ptr<const access::web_tokens> tokens = {};  // null: no access.jwt
-  std::shared_ptr<catalog::service> service = {};         // null: no access.http
+  const store* items = nullptr;                    // null: the catalog is empty
+  std::shared_ptr<key_source> tokens = {};         // null: no access.jwt
+  std::shared_ptr<catalog::service> service = {};  // null: no access.http
   bool any() const { return items || tokens || service; }
 };
 
 verdict check(const login& l, const sources& s);
+verdict check_token(const login& l, const access::web_tokens* keys);
 // What a user of this form may do here.
 verdict let_in(const User& u, const login& l);
 
@@ -74,7 +85,6 @@ bool has_sources();
 sources sources_of_this_node();
 bool service_fails();
 void set_items_of_this_node(const store* items);
-void set_others_of_this_node(std::shared_ptr<const access::web_tokens> tokens,
-                             std::shared_ptr<service> service);
+void set_others_of_this_node(std::shared_ptr<key_source> tokens, std::shared_ptr<service> service);
 
 }  // namespace dunlin::catalog

@@ -174,6 +174,7 @@ void add_user_commands(command_line& c) {
   CLI::App& users = c.group("users", "list, add or remove users while the node runs");
   c.ask(users, "list", "list the users that are not in the configuration",
         [](const node_command& n) { return list<catalog::Users>(n, path); });
+  add_user_file_commands(c, users);
   CLI::App& add_one =
       c.ask(users, "add", "add a user, or give one another secret; prints the secret",
             [text](const node_command& n) { return add_user(n, path, text->first, text->second); });
@@ -212,6 +213,7 @@ void add_device_commands(command_line& c) {
 void add_catalog_commands(command_line& c) {
   add_user_commands(c);
   add_device_commands(c);
+  add_certificate_commands(c);
   const auto file = std::make_shared<std::string>(), role = std::make_shared<std::string>(),
              format = std::make_shared<std::string>();  // as long as the commands
   CLI::App& all =

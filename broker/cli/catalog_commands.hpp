@@ -7,5 +7,7 @@
 namespace dunlin::commands {
 
 void add_catalog_commands(command_line& c);
+void add_certificate_commands(command_line& c);
+void add_user_file_commands(command_line& c, CLI::App& users);
 
 }  // namespace dunlin::commands

@@ -16,6 +16,7 @@ dunlin_library(
         "//broker/postgresql",
         "//broker/settings",
         "//net",
+        "//net/http_client",
         "//proto:config",
         "//storage",
         "//third_party:absl_status",

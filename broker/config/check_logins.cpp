@@ -1,28 +1,120 @@
-// Web tokens (access.jwt) and the operator's login service (access.http).
 #include "broker/config/check_logins.hpp"
+
+#include <absl/strings/ascii.h>
+
+#include <fstream>
+
 #include "broker/access/web_tokens.hpp"
 #include "broker/config/check.hpp"
+#include "broker/config/listener_options.hpp"
 #include "broker/config/value.hpp"
 
 namespace dunlin::configuration {
+namespace {
+
+// `exposed` is the warning about plain HTTP to another machine.
+void check_login_url(const checker& k, const std::string& key, const std::string& url,
+                     const std::string& exposed) {
+  const auto host = http_client::host_of(url);
+  const auto at = host ? parse_address(*host) : std::nullopt;
+  if (!host)
+    k.fault(key, "is not the address of a service", "write https://HOST:PORT/PATH");
+  else if (!url.starts_with("https://") && !(at && only_this_machine(at->host)))
+    k.warn(key, exposed);
+}
+
+void check_login_file(const checker& k, const std::string& key, const std::string& file) {
+  if (!file.empty() && !std::ifstream(file))
+    k.fault(key, file + " cannot be read", "name a PEM file that this process may read");
+}
+
+void check_jwt(const checker& k, const proto::Jwt& j) {
+  const bool is_bound = !j.issuer().empty() && !j.audience().empty();
+  if (j.has_keys_url()) {
+    check_login_url(k, "access.jwt.keys_url", j.keys_url(),
+                    "anybody on the network path can replace the keys: use https");
+    check_login_file(k, "access.jwt.ca", j.ca());
+    if (j.has_keys_file())
+      k.fault("access.jwt.keys_url", "cannot be combined with keys_file", "remove one of them");
+    if (!is_bound)
+      k.fault("access.jwt.keys_url", "requires issuer and audience",
+              "providers sign the tokens of other applications with the same keys");
+    return;
+  }
+  const auto keys = access::load_web_tokens(j.keys_file(), {});
+  if (!keys.ok())
+    return k.fault("access.jwt.keys_file", std::string(keys.status().message()),
+                   "a JSON Web Key Set, which your identity provider has: {\"keys\": [...]}");
+  for (const auto& why : (*keys)->ignored_keys()) k.warn("access.jwt.keys_file", why);
+  if (!is_bound)
+    k.warn("access.jwt",
+           "without issuer and audience, a token for any other application that is signed with "
+           "these keys is accepted: set both");
+}
+
+void check_login_service(const checker& k, const proto::LoginService& s) {
+  check_login_url(k, "access.http.url", s.url(),
+                  "passwords cross the network as plain text: use https");
+  check_login_file(k, "access.http.certificate", s.certificate());
+  check_login_file(k, "access.http.key", s.key());
+  if (s.certificate().empty() != s.key().empty())
+    k.fault("access.http.certificate", "certificate and key belong together", "set both");
+  if (const auto headers = login_headers(s); !headers.ok())
+    k.fault(s.has_headers_file() ? "access.http.headers_file" : "access.http.headers",
+            std::string(headers.status().message()), "write \"Authorization: Bearer SECRET\"");
+}
+
+void check_registry_use(const checker& k) {
+  const auto& c = k.config;
+  for (const auto& [key, tls] : {std::pair("http", &c.http().tls()),
+                                 {"product", &c.product().tls()},
+                                 {"cluster", &c.cluster().tls()}})
+    if (tls->registry())
+      k.fault(std::string(key) + ".tls.registry", "is only for MQTT listeners", "use ca");
+  const bool any = std::ranges::any_of(c.listeners(), [](auto& l) { return l.tls().registry(); });
+  for (int i = 0; any && i < c.listeners_size(); ++i) {
+    const proto::Tls& t = c.listeners(i).tls();
+    const std::string key = "listeners." + std::to_string(i) + ".tls";
+    const bool asks = t.client_certificate() != proto::ClientCertificate::NONE;
+    if (!t.registry()) {
+      if (asks) k.warn(key, "lock-outs of the certificate registry do not apply to this listener");
+    } else if (has_amqp(c.listeners(i).transport())) {
+      k.fault(key + ".registry", "is only for MQTT listeners", "use ca");
+    } else if (t.has_ca() || t.has_crl()) {
+      k.fault(key + ".registry", "cannot be combined with ca or crl",
+              "register the CA with `dunlin ca register`, and remove ca and crl");
+    } else if (!asks) {
+      k.fault(key + ".registry", "needs clients' certificates", "set client_certificate: required");
+    }
+  }
+}
+
+}  // namespace
+
+absl::StatusOr<std::vector<http_client::header>> login_headers(const proto::LoginService& s) {
+  std::vector<std::string> lines(s.headers().begin(), s.headers().end());
+  if (s.has_headers_file()) {
+    std::ifstream in(s.headers_file());
+    for (std::string line; std::getline(in, line);)
+      if (!absl::StripAsciiWhitespace(line).empty()) lines.push_back(line);
+    if (!in.eof()) return absl::InvalidArgumentError("the file cannot be read");
+  }
+  std::vector<http_client::header> all;
+  for (const std::string& line : lines) {
+    const size_t colon = line.find(':');
+    auto& h = all.emplace_back(line.substr(0, colon), line.substr(colon + 1));
+    absl::StripAsciiWhitespace(&h.second);
+    if (colon == std::string::npos || !http_client::valid_header(h))
+      return absl::InvalidArgumentError("header " + std::to_string(all.size()) + " is not valid");
+  }
+  return all;
+}
 
 void check_logins(const checker& k) {
   const auto& a = k.config.access();
-  if (a.has_jwt())
-    if (const auto keys = access::load_web_tokens(a.jwt().keys_file(), {}); !keys.ok())
-      k.fault("access.jwt.keys_file", std::string(keys.status().message()),
-              "a JSON Web Key Set, which your identity provider has: {\"keys\": [...]}");
-  if (!a.has_http()) return;
-  const std::string& url = a.http().url();
-  const bool tls = url.starts_with("https://");
-  const size_t host = tls ? 8 : 7;
-  const auto at = tls || url.starts_with("http://")
-                      ? parse_address(url.substr(host, url.find('/', host) - host))
-                      : std::nullopt;
-  if (!at)
-    k.fault("access.http.url", "is not the address of a service", "write https://HOST:PORT/PATH");
-  else if (!tls && !only_this_machine(at->host))
-    k.warn("access.http.url", "passwords cross the network as plain text: use https");
+  if (a.has_jwt()) check_jwt(k, a.jwt());
+  if (a.has_http()) check_login_service(k, a.http());
+  check_registry_use(k);
 }
 
 }  // namespace dunlin::configuration

@@ -23,6 +23,7 @@ net::tls_options to_tls_options(const proto::Tls& t) {
   o.passphrase = t.passphrase();
   o.ca = t.ca();
   o.crl = t.crl();
+  o.registry = t.registry();
   o.client = static_cast<net::tls_options::client_certificate>(t.client_certificate());
   o.user_name = static_cast<net::tls_options::user_name_from>(t.user_name_from());
   o.tls1_3_only = t.version_min() == proto::Tls::TLS1_3;

@@ -27,6 +27,7 @@ dunlin_library(
         "//broker/store",
         "//cluster",
         "//net",
+        "//net/http_client",
         "//proto:config",
         "//rules",
         "//rules/queue",

@@ -8,11 +8,14 @@
 
 #include "base/log.hpp"
 #include "broker/api/proto_json.hpp"
+#include "broker/catalog/certificates.hpp"
 #include "broker/catalog/outdated.hpp"
 #include "broker/catalog/revocations.hpp"
+#include "broker/config/check_logins.hpp"
 #include "broker/node/guard_hooks.hpp"
 #include "broker/node/login_service.hpp"
 #include "broker/node/signals.hpp"
+#include "broker/node/token_keys.hpp"
 #include "broker/session/observe/client_list.hpp"
 
 namespace dunlin {
@@ -29,8 +32,9 @@ constexpr std::chrono::seconds catch_up_max{60};
 // Rules may come from an administrator of this node, or of another one.
 bool needs_catalog(const proto::Config& c) {
   const auto is_admin = [](const proto::HttpKey& k) { return k.role() == proto::HttpKey::ADMIN; };
-  return c.access().roles_size() > 0 || c.product().topics_size() > 0 ||
-         std::ranges::any_of(c.http().keys(), is_admin) ||
+  const auto has_registry = [](const proto::Listener& l) { return l.tls().registry(); };
+  return std::ranges::any_of(c.listeners(), has_registry) || c.access().roles_size() > 0 ||
+         c.product().topics_size() > 0 || std::ranges::any_of(c.http().keys(), is_admin) ||
          (c.has_cluster() && !c.rocketmq().endpoint().empty());
 }
 
@@ -43,6 +47,11 @@ std::string name_of(const std::string& key) { return key.substr(key.find('/') + 
 }  // namespace
 
 absl::Status catalog_port::open(const proto::Config& c) {
+  catalog::certificates::of_this_node().configure(c.access().certificates());
+  hash_passwords_ = c.access().hash_passwords();
+  users_by_certificate_ = std::ranges::any_of(c.listeners(), [](const proto::Listener& l) {
+    return l.tls().user_name_from() != proto::UserName::NONE;
+  });
   if (auto s = set_others(c.access()); !s.ok()) return s;
   if (auto s = open_items(c); !s.ok() || !items_) return s;
   const catalog::Sums sums = items_->sums();
@@ -51,22 +60,31 @@ absl::Status catalog_port::open(const proto::Config& c) {
 }
 
 absl::Status catalog_port::set_others(const proto::Access& a) {
-  std::shared_ptr<const access::web_tokens> tokens;
-  if (a.has_jwt()) {
-    auto made = access::load_web_tokens(a.jwt().keys_file(), {.issuer = a.jwt().issuer(),
-                                                              .audience = a.jwt().audience(),
-                                                              .role_claim = a.jwt().role_claim()});
+  // A reload reads keys_file at once. Keys of a URL stay while its options do.
+  const std::string jwt = a.jwt().SerializeAsString();
+  if (!a.has_jwt()) {
+    keys_ = nullptr;
+  } else if (jwt != keys_options_ || !a.jwt().has_keys_url()) {
+    auto made = token_keys::start(a.jwt(), data_dir_ + "/jwt_keys");
     if (!made.ok())
       return absl::InvalidArgumentError("access.jwt.keys_file: " +
                                         std::string(made.status().message()));
-    tokens = std::move(*made);
+    keys_ = std::move(*made);
   }
+  keys_options_ = jwt;
+  auto headers = configuration::login_headers(a.http());
+  if (!headers.ok())
+    return absl::InvalidArgumentError("access.http.headers_file: " +
+                                      std::string(headers.status().message()));
   // What it remembers stays while its options do.
-  if (const std::string options = a.http().SerializeAsString(); options != service_options_) {
-    service_ = a.http().has_url() ? std::make_shared<login_service>(a.http()) : nullptr;
+  std::string options = a.http().SerializeAsString();
+  for (const auto& [name, value] : *headers) options.append(name).append(value);
+  if (options != service_options_) {
+    service_ = a.http().has_url() ? std::make_shared<login_service>(a.http(), std::move(*headers))
+                                  : nullptr;
     service_options_ = options;
   }
-  catalog::set_others_of_this_node(std::move(tokens), service_);
+  catalog::set_others_of_this_node(keys_, service_);
   return absl::OkStatus();
 }
 
@@ -83,6 +101,11 @@ absl::Status catalog_port::open_items(const proto::Config& c) {
     revocations::of_this_node().set(i.key(), true);
   };
   if (auto s = catalog::for_each(**opened, revocations::kind, remember); !s.ok()) return s;
+  const auto end_connection = [this](const std::string& client_id) {
+    caf::anon_send(node_.context().registry_for(client_id), check_bans{client_id});
+  };
+  if (auto s = catalog::certificates::of_this_node().load(**opened, end_connection); !s.ok())
+    return s;
   items_ = std::move(*opened);
   items_->on_change([this](const std::vector<catalog::changed>& all) { on_change(all); });
   opened_ = items_.get();
@@ -100,6 +123,7 @@ std::shared_ptr<api::catalog_calls> catalog_port::calls() {
   c->items = [this] { return opened_.load(); };
   c->roles = [this] { return node_.shared_settings()->roles; };
   c->product = [this] { return node_.shared_settings()->product; };
+  c->hashes_passwords = [this] { return hash_passwords_.load(); };
   c->on_worker = [this](std::function<void()> f) {
     // First, so that a node that has just joined gets a change at once, too.
     find_others(
@@ -129,7 +153,12 @@ void catalog_port::on_change(const std::vector<catalog::changed>& all) {
   for (const catalog::changed& c : all) {
     if (c.from_here) from_here.push_back(c.bytes);
     const std::string name = name_of(c.key);
-    const bool of_user = c.key.starts_with("user/") && c.replaces;
+    if (catalog::Item i; catalog::certificates::is_own(c.key)) {
+      if (!i.ParseFromString(c.bytes) || i.key().empty()) i.set_key(c.key);
+      catalog::certificates::of_this_node().apply(i);
+    }
+    // A client with a certificate may have connected before its user was added.
+    const bool of_user = c.key.starts_with("user/") && (c.replaces || users_by_certificate_);
     const bool of_client =
         (c.key.starts_with("device/") && c.replaces) || c.key.starts_with("client/");
     if (of_user || of_client) node_.context().login_changes.note(name);

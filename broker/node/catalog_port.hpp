@@ -61,6 +61,9 @@ class catalog_port {
   const std::string data_dir_;
   std::shared_ptr<catalog::service> service_;  // null: no access.http
   std::string service_options_;                // that it was made of
+  std::shared_ptr<catalog::key_source> keys_;  // null: no access.jwt
+  std::string keys_options_;
+  std::atomic<bool> hash_passwords_{false}, users_by_certificate_{false};
   std::unique_ptr<catalog::store> items_;
   std::atomic<catalog::store*> opened_{nullptr};   // items_, for other threads
   std::shared_ptr<const api::provider> provider_;  // null: not shared yet

@@ -55,7 +55,8 @@ service_reply read_admission(google::protobuf::Struct given) {
   auto& fields = *given.mutable_fields();
   for (auto it = fields.begin(); it != fields.end();) {
     const bool known = type.FindFieldByName(it->first) || type.FindFieldByCamelcaseName(it->first);
-    it = known ? std::next(it) : fields.erase(it);
+    const bool is_null = it->second.has_null_value();  // means absent
+    it = known && !is_null ? std::next(it) : fields.erase(it);
   }
   service_reply r;
   if (api::from_json(api::to_json(given), r.answer))
@@ -92,47 +93,43 @@ std::string to_json(const catalog::login& l) {
   q.set_client_id(l.client_id);
   q.set_user_name(l.user_name);
   q.set_password(api::clean(l.password));
+  q.set_password_base64(l.password);
   q.set_address(l.address);
   q.set_listener(l.listener);
   return api::to_json(q);
 }
 
-// "https://host:8443/login" is the place of the service, and a path there.
-std::pair<std::string, std::string> split(const std::string& url) {
-  const size_t begin = url.find("://");
-  const size_t path = url.find('/', begin == std::string::npos ? 0 : begin + 3);
-  return {url.substr(0, path), path == std::string::npos ? "/" : url.substr(path)};
-}
-
 }  // namespace
 
-login_service::login_service(proto::LoginService options)
-    : options_(std::move(options)), secret_(crypto::random_bytes(32)) {}
-
-login_service::~login_service() {
-  for (auto& t : threads_) t.request_stop();
-  threads_.clear();
-  for (const question& q : waiting_) q.done(without_service(q));
+login_service::login_service(proto::LoginService options, std::vector<http_client::header> headers)
+    : options_(std::move(options)),
+      secret_(crypto::random_bytes(32)),
+      headers_(std::move(headers)),
+      client_({.ca_file = api::ca_file_or_default(options_.ca()),
+               .certificate_file = options_.certificate(),
+               .key_file = options_.key(),
+               .connections_max = options_.connections_max(),
+               .waiting_max = waiting_max}) {
+  headers_.emplace_back("Content-Type", "application/json");
 }
 
 void login_service::ask(const catalog::login& l, std::function<void(catalog::verdict)> done) {
   const std::string who = l.client_id + '\0' + l.user_name + '\0' + l.password;
-  question q{crypto::hmac_sha256(secret_, who), l, std::move(done), now_ms()};
+  question q{crypto::hmac_sha256(secret_, who), l, std::move(done)};
   std::unique_lock lock(mutex_);
   std::optional<catalog::verdict> now;
   if (const auto* known = remembered_.fresh(q.key, now_ms()))
     now = to_verdict(*known, l);
-  else if (waiting_.size() >= waiting_max || !remembered_.may_ask(now_ms()))
+  else if (!remembered_.may_ask(now_ms()))
     now = without_service(q);
-  if (now) {
-    lock.unlock();
-    return q.done(std::move(*now));
-  }
-  waiting_.push_back(std::move(q));
-  if (idle_ < waiting_.size() && threads_.size() < connections_max)
-    threads_.emplace_back([this](std::stop_token s) { work(std::move(s)); });
   lock.unlock();
-  wake_.notify_one();
+  if (now) return q.done(std::move(*now));
+  client_.send({.method = "POST",
+                .url = options_.url(),
+                .headers = headers_,
+                .body = to_json(l),
+                .timeout = std::chrono::milliseconds(options_.timeout_ms())},
+               [this, q = std::move(q)](const http_client::response& r) { q.done(answer(q, r)); });
 }
 
 bool login_service::fails() {
@@ -146,35 +143,23 @@ catalog::verdict login_service::without_service(const question& q) {
   return {reason::server_unavailable, "the login service (access.http) does not answer"};
 }
 
-void login_service::work(std::stop_token stopping) {
-  std::unique_lock lock(mutex_);
-  for (;;) {
-    ++idle_;
-    const bool any = wake_.wait(lock, stopping, [this] { return !waiting_.empty(); });
-    --idle_;
-    if (!any || stopping.stop_requested()) return;
-    const question q = std::move(waiting_.front());
-    waiting_.pop_front();
-    // Its client may have given up, and a service that hangs would get all that have waited.
-    std::optional<catalog::verdict> late;
-    if (now_ms() - q.asked_ms >= options_.timeout_ms()) late = without_service(q);
-    lock.unlock();
-    q.done(late ? std::move(*late) : answer(q));
-    lock.lock();
+catalog::verdict login_service::answer(const question& q, const http_client::response& reply) {
+  using http_client::failure;
+  if (reply.failed == failure::busy ||
+      reply.failed == failure::closed) {  // not the service's fault
+    const std::lock_guard lock(mutex_);
+    return without_service(q);
   }
-}
-
-catalog::verdict login_service::answer(const question& q) {
-  const auto [place, path] = split(options_.url());
-  const auto reply =
-      api::call(place, "POST", path, to_json(q.who),
-                std::chrono::milliseconds(options_.timeout_ms()), {}, {.ca = options_.ca()});
-  const service_reply r =
-      reply.ok() ? read_reply(reply->status, reply->body)
-                 : service_reply{service_reply::outage, {}, std::string(reply.status().message())};
-  if (r.kind != service_reply::decision)  // the hint is for commands
+  const bool has_status =
+      reply.failed == failure::none || reply.status == 401 || reply.status == 403;
+  const service_reply r = has_status ? read_reply(reply.status, reply.body)
+                                     : service_reply{service_reply::outage, {}, reply.error};
+  if (r.kind != service_reply::decision) {
+    const std::string scheme = options_.url().substr(0, options_.url().find(':'));
     log::warn("login_service_failed",
-              {{"url", place}, {"why", r.error.substr(0, r.error.find(". Hint:"))}});
+              {{"url", scheme + "://" + http_client::host_of(options_.url()).value_or("")},
+               {"why", r.error}});
+  }
   const std::lock_guard lock(mutex_);
   if (r.kind == service_reply::decision) {
     remembered_.answered(q.key, r.answer, now_ms());

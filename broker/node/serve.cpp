@@ -43,6 +43,7 @@
 #include "broker/node/file_watch.hpp"
 #include "broker/node/guard_hooks.hpp"
 #include "broker/node/guard_metrics.hpp"
+#include "broker/node/identity_metrics.hpp"
 #include "broker/node/last_wills.hpp"
 #include "broker/node/manage.hpp"
 #include "broker/node/node.hpp"
@@ -239,6 +240,7 @@ absl::Status service::open_store() {
 absl::Status service::start_http() {
   in_force_ = std::make_shared<const loaded_config>(reloader_.now());
   const auto known = provide();
+  known->changes->open(config_.node().data_dir() + "/audit");
   const auto calls = catalog_.calls();
   rules_->provide(*known, *calls);
   api::calls_of_this_node() = calls;
@@ -333,7 +335,7 @@ std::shared_ptr<api::provider> service::provide() {
   p->metrics = [this, counters](const std::vector<rules::rule_status>& statuses,
                                 const std::optional<operate::cluster_facts>& cluster) {
     std::string text = metrics::render(counters, statuses, metrics::read_process()) +
-                       render_guard(node_.guard()) +
+                       render_guard(node_.guard()) + render_identities() +
                        metrics::render_listeners(node_.listeners().numbers()) +
                        metrics::render_upkeep({.configuration_refused = refused_,
                                                .login_service_fails = catalog::service_fails(),

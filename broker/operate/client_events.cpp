@@ -19,6 +19,8 @@ std::string_view to_string(client_event::kind k) {
       return "messages_dropped";
     case client_event::kind::session_ended:
       return "session_ended";
+    case client_event::kind::denied:
+      return "denied";
   }
   return "";
 }

@@ -21,7 +21,14 @@
 namespace dunlin::operate {
 
 struct client_event {
-  enum class kind : uint8_t { connected, disconnected, refused, messages_dropped, session_ended };
+  enum class kind : uint8_t {
+    connected,
+    disconnected,
+    refused,
+    messages_dropped,
+    session_ended,
+    denied
+  };
 
   int64_t at_ms = 0;  // since the epoch
   kind what = kind::connected;

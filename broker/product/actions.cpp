@@ -72,7 +72,7 @@ const std::vector<action>& actions() {
     std::vector<action> out;
     for (const auto& part :
          {message_actions(), token_actions(), ban_actions(), device_actions(), identity_actions(),
-          instance_actions(), trace_actions(), refused_actions()})
+          instance_actions(), trace_actions(), certificate_actions(), refused_actions()})
       out.insert(out.end(), part.begin(), part.end());
     return out;
   }();

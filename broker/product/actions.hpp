@@ -85,6 +85,7 @@ std::vector<action> device_actions();
 std::vector<action> identity_actions();
 std::vector<action> instance_actions();
 std::vector<action> trace_actions();
+std::vector<action> certificate_actions();
 std::vector<action> refused_actions();
 
 }  // namespace dunlin::product

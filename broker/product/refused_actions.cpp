@@ -5,9 +5,6 @@
 namespace dunlin::product {
 namespace {
 
-constexpr const char* certificates =
-    "Instead, sign the devices' certificates with your own authority and name it as `tls.ca` of a "
-    "listener, with `client_certificate: required`; `tls.crl` has those that are revoked.";
 constexpr const char* traces =
     "Instead, trace the client that sends or receives the message: `dunlin trace client ID`.";
 constexpr const char* sni =
@@ -15,25 +12,11 @@ constexpr const char* sni =
 constexpr const char* recovery =
     "Instead, run several nodes as a cluster: each takes the clients of one that fails.";
 
-constexpr std::pair<const char*, const char*> all[] = {
-    {"GetRegisterCode", certificates},
-    {"RegisterCaCertificate", certificates},
-    {"GetCaCertificate", certificates},
-    {"ListCaCertificate", certificates},
-    {"ActiveCaCertificate", certificates},
-    {"InactivateCaCertificate", certificates},
-    {"DeleteCaCertificate", certificates},
-    {"GetDeviceCertificate", certificates},
-    {"ListDeviceCertificate", certificates},
-    {"ListDeviceCertificateByCaSn", certificates},
-    {"ActiveDeviceCertificate", certificates},
-    {"InactivateDeviceCertificate", certificates},
-    {"DeleteDeviceCertificate", certificates},
-    {"QueryMqttTraceMessagePublish", traces},
-    {"QueryMqttTraceMessageSubscribe", traces},
-    {"SetSniConfig", sni},
-    {"DisasterRecovery", recovery},
-    {"DisasterDowngrade", recovery}};
+constexpr std::pair<const char*, const char*> all[] = {{"QueryMqttTraceMessagePublish", traces},
+                                                       {"QueryMqttTraceMessageSubscribe", traces},
+                                                       {"SetSniConfig", sni},
+                                                       {"DisasterRecovery", recovery},
+                                                       {"DisasterDowngrade", recovery}};
 
 void refuse(const exchange_ptr& x) {
   for (const auto& [name, instead] : all)

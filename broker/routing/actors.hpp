@@ -37,6 +37,10 @@
 #include "net/connection.hpp"
 #include "rules/interfaces.hpp"
 
+namespace dunlin::catalog {
+struct certificate_use;
+}
+
 namespace dunlin {
 
 namespace access {
@@ -119,6 +123,8 @@ struct connect_request {
   access::role_ptr role;                       // null: it may do everything
   std::shared_ptr<const access::tokens> with;  // that gave it the role; null: none
   uint64_t changes_seen = 0;                   // login_changes::count() before it was checked
+  std::shared_ptr<const catalog::certificate_use> certificate;  // null: none of the registry
+  uint64_t disconnect_ms = 0;  // when its web token expires, since 1970; 0: it may stay
   listener_ptr listener;
   bool clean_start = true;
   bool assigned_id = false;         // the node made the client ID

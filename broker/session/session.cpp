@@ -1,4 +1,5 @@
 #include "broker/session/session.hpp"
+#include "broker/catalog/certificates.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -23,8 +24,12 @@ namespace {
 
 constexpr uint32_t client_token_max = 65'535;  // see `subscribed`
 
-void leave_if_banned(client_host& s) {
+void leave_if_banned(client_host& s, const login* l) {
   if (!s.connection()) return;
+  if (const char* why = l && l->certificate() ? l->certificate()->revoked.load() : nullptr) {
+    drop_will(s);
+    return s.disconnect(departure::by_server, reason::not_authorized, why);
+  }
   const auto ban =
       s.node().guard.banned({s.client_id(), s.state().user_name(), s.connection()->peer()});
   // DISCONNECT has no code of its own for a ban [MQTT-3.14.2-1].
@@ -94,7 +99,7 @@ session::behavior_type session::handlers() {
             // Of a session that moves, the other node looks at them when the client connects.
             if (c.rights && !running_->is_transferring())
               apply_changed_rights(*running_, running_->client_);
-            leave_if_banned(*running_);
+            leave_if_banned(*running_, running_->client_.login());
           },
           [](begin_trace& b) { running_->on(b); },
           [](disconnect_client& d) {

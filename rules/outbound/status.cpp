@@ -26,6 +26,10 @@ std::string status_json(const client_event& e) {
   json += ",\"eventType\":";
   append_json_string(json, event_type(e.kind));
   if (e.sequence != 0) json += ",\"sequence\":" + std::to_string(e.sequence);
+  if (!e.certificate_chain.empty()) {
+    json += ",\"certificateChainSn\":";
+    append_json_string(json, e.certificate_chain);
+  }
   json += ",\"time\":" + std::to_string(e.time_ms) + '}';
   return json;
 }

@@ -170,7 +170,7 @@ void apply_rights(client_host& s, const connect_request& r) {
 void catch_up_with_changes(session_base& s, const connect_request& r) {
   const access::login_changes& changes = s.node().login_changes;
   const bool all = changes.has_all_since(r.changes_seen);
-  if (all || s.node().guard.ban_list.any()) s.send(&s, check_ban{all});
+  if (all || r.certificate || s.node().guard.ban_list.any()) s.send(&s, check_ban{all});
   if (r.with && (changes.has_since(r.user_name, r.changes_seen) ||
                  changes.has_since(r.client_id, r.changes_seen)))
     s.send(&s, disconnect_client{{}, reason::not_authorized, "its user was changed or removed"});

@@ -8,6 +8,7 @@
 #include "base/wall_clock.hpp"
 #include "broker/access/authenticate.hpp"
 #include "broker/catalog/accounts.hpp"
+#include "broker/catalog/certificates.hpp"
 #include "broker/guard/failed_logins.hpp"
 #include "broker/mqtt/decode.hpp"
 #include "broker/mqtt/encode.hpp"
@@ -24,6 +25,7 @@ struct refused_client {
   mqtt::version ver;
   std::string_view client_id, user_name, listener;
   uint32_t packet_bytes_max;
+  std::string_view cause = {};  // for the log only
 };
 
 // Counts and logs it, and answers with a CONNACK if `answer` is set. The caller closes the
@@ -37,7 +39,8 @@ void tell_refusal(net::connection& c, node_context& node, const refused_client& 
                                 {"listener", who.listener},
                                 {"address", c.peer()},
                                 {"reason", mqtt::to_string(code)},
-                                {"why", why}});
+                                {"why", why},
+                                {"cause", who.cause}});
   const std::string detail = "from " + c.peer() + ": " + std::string(why);
   node.events.add(who.client_id, {wall_clock_ms(), operate::client_event::kind::refused,
                                   mqtt::to_string(code), core::shared_text(detail)});
@@ -181,13 +184,25 @@ class handshake final : public net::consumer {
     if (const auto no = node_.guard.admit(listener_->guard, {c.client_id, user, conn_->peer()},
                                           conn_->reactor().now_ms()))
       return refuse(c.ver, no->code, no->why, true);
-    if (!certified.empty()) return accept(c, {std::move(certified), true});
+    certificate_ = conn_->registered_certificate();
+    if (certificate_)
+      if (const char* why =
+              catalog::certificates::of_this_node().refusal(*certificate_, wall_clock_ms()))
+        return refuse(c.ver, reason::not_authorized, why, true);
     const settings& s = node_.in_force();
+    if (!certified.empty()) {
+      if (s.roles && catalog::has_sources()) return begin_check(c, f, certified);  // for its role
+      return accept(c, {std::move(certified), true});
+    }
     const auto who = access::authenticate(
         c, {s.lets_anonymous_in(listener_->name), s.users.get(), s.product.get(),
             static_cast<uint64_t>(wall_clock_ms()), catalog::has_sources()});
-    if (who.code == reason::bad_user_name_or_password)
+    if (who.code == reason::bad_user_name_or_password) {
+      if (s.users && !access::parse_product_login(user_name_))
+        cause_ =
+            s.users->has(user_name_) ? access::cause_wrong_password : access::cause_unknown_user;
       return refuse_login(c.ver, who.code, who.why);
+    }
     if (who.code != reason::success) return refuse(c.ver, who.code, who.why, true);
     if (who.exchange) return begin_exchange(c, f);
     if (who.late) return begin_check(c, f);
@@ -231,20 +246,22 @@ class handshake final : public net::consumer {
 
   // -- a login that takes long to check --
 
-  void begin_check(const mqtt::connect& c, const mqtt::frame& f) {
+  void begin_check(const mqtt::connect& c, const mqtt::frame& f,
+                   const std::string& certified = {}) {
     const settings_ptr s = node_.shared_settings();
     check_ = std::make_shared<late_check>();
     check_->owner = this;
     check_->connect = bytes_of(f);
     check_->login = {std::string(c.client_id),
-                     std::string(c.user_name.value_or("")),
+                     certified.empty() ? user_name_ : certified,
                      std::string(c.password.value_or("")),
                      conn_->peer(),
                      listener_->name,
                      s->lets_anonymous_in(listener_->name),
                      s->users,
                      s->roles,
-                     s->product};
+                     s->product,
+                     !certified.empty()};
     conn_->pause_reading();
     node_.workers.run(
         conn_->reactor(),
@@ -257,9 +274,11 @@ class handshake final : public net::consumer {
         });
   }
   void end_check() {
-    if (check_->verdict.ask_service) return ask_service();
+    if (check_->verdict.ask_service || check_->verdict.ask_keys) return ask_service();
     const auto x = std::exchange(check_, nullptr);
     const catalog::verdict& v = x->verdict;
+    cause_ = v.cause;
+    disconnect_ms_ = v.disconnect_ms;
     const auto whole = mqtt::next_frame(x->connect, ~0u);
     const auto version = mqtt::connect_version(*std::get_if<mqtt::frame>(&whole));
     if (v.code == reason::bad_user_name_or_password) return refuse_login(version, v.code, v.why);
@@ -270,7 +289,8 @@ class handshake final : public net::consumer {
   }
 
   void ask_service() {
-    const auto service = catalog::sources_of_this_node().service;
+    const catalog::sources all = catalog::sources_of_this_node();
+    const auto service = check_->verdict.ask_keys ? all.tokens : all.service;
     if (!service) return close();  // a reload has removed it
     service->ask(check_->login, [x = check_, home = &conn_->reactor()](catalog::verdict v) {
       home->post([x, v = std::move(v)]() mutable {
@@ -370,6 +390,13 @@ class handshake final : public net::consumer {
     if (const auto no = node_.guard.connected({r->client_id, r->user_name, conn_->peer()},
                                               conn_->reactor().now_ms()))
       return refuse(r->ver, no->code, no->why, true);
+    r->disconnect_ms = disconnect_ms_;
+    if (certificate_) {
+      r->certificate =
+          catalog::certificates::of_this_node().admit(*certificate_, r->client_id, wall_clock_ms());
+      if (const char* why = r->certificate->revoked)
+        return refuse(r->ver, reason::not_authorized, why, true);
+    }
     const auto& to = node_.registry_for(r->client_id);
     // What the client sent behind its CONNECT waits in the connection until the session begins.
     conn_->pause_reading();
@@ -380,8 +407,9 @@ class handshake final : public net::consumer {
 
   void refuse(mqtt::version v, reason code, std::string_view why, bool answer) {
     if (node_.traces.any()) trace_refused(code, why);
-    tell_refusal(*conn_, node_, {v, client_id_, user_name_, listener_->name, packet_bytes_max_},
-                 code, why, answer);
+    tell_refusal(*conn_, node_,
+                 {v, client_id_, user_name_, listener_->name, packet_bytes_max_, cause_}, code, why,
+                 answer);
     conn_->close(net::connection::ending::lingering);
     delete this;
   }
@@ -403,6 +431,9 @@ class handshake final : public net::consumer {
   node_context& node_;
   listener_ptr listener_;
   std::string client_id_, user_name_;  // of the CONNECT, for the log
+  std::string_view cause_;             // as in catalog::verdict
+  uint64_t disconnect_ms_ = 0;         // the same
+  std::optional<net::peer_certificate> certificate_;
   uint64_t due_ms_ = 0;
   uint64_t changes_seen_ = 0;  // as in connect_request
   net::member_timer<&handshake::look_at_time> timer_{*this};

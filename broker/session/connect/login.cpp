@@ -37,8 +37,10 @@ login::login(session_base& s, client& c)
 uint64_t login::wall_now_ms() const { return session_.home().now_ms() + wall_ahead_ms_; }
 
 std::unique_ptr<login> login::of(session_base& s, client& c, const connect_request& r) {
-  if (!r.role && !r.enhanced) return nullptr;
+  if (!r.role && !r.enhanced && !r.certificate && r.disconnect_ms == 0) return nullptr;
   auto l = std::make_unique<login>(s, c);
+  l->certificate_ = r.certificate;
+  l->disconnect_ms_ = r.disconnect_ms;
   l->set_role(r.role);
   if (r.with) l->tokens_ = std::make_unique<access::tokens>(*r.with);
   if (r.enhanced) l->authentication_.emplace(c, r.user_name);
@@ -66,6 +68,22 @@ void login::name_topic_of(const mqtt::publish& p) {
     (*refusals_)[p.packet_id] = "the client may not publish to " + std::string(p.topic);
 }
 
+// A few a minute, so that one client cannot displace the events of the others.
+void login::note_denied(std::string_view what, std::string_view topic, const std::string& why) {
+  constexpr uint32_t events_max = 5;
+  constexpr uint64_t period_ms = 60'000;
+  if (const uint64_t now = session_.home().now_ms();
+      denials_ == 0 || now >= denials_since_ms_ + period_ms) {
+    denials_since_ms_ = now;
+    denials_ = 0;
+  }
+  if (denials_ == events_max) return;
+  ++denials_;
+  session_.node().events.add(session_.client_id(),
+                             {wall_clock_ms(), operate::client_event::kind::denied, what,
+                              core::shared_text(std::string(topic) + ": " + why)});
+}
+
 // The log has one line a minute for each client. An MQTT 3 client learns nothing of a refused
 // message, so this line is what its owner has to go by.
 bool login::passes(access::act what, std::string_view topic, const access::decision& answer) {
@@ -75,6 +93,7 @@ bool login::passes(access::act what, std::string_view topic, const access::decis
   session_.home().count().forbidden[what].add();
   if (session_.trace())
     session_.trace()->note(event, to_string(what), std::string(topic) + ": " + why);
+  if (enforced) note_denied(to_string(what), topic, why);
   constexpr uint64_t quiet_ms = 60'000;
   const uint64_t now = session_.home().now_ms();
   if (told_ms_ != 0 && now < told_ms_ + quiet_ms) {
@@ -115,6 +134,7 @@ bool login::take(const mqtt::publish& p) {
 }
 
 bool login::tokens_hold() {
+  if (disconnect_ms_ != 0 && wall_now_ms() >= disconnect_ms_) return false;
   if (!tokens_) return true;
   if (wrong_token_) return false;
   const uint64_t now = wall_now_ms();
@@ -137,7 +157,7 @@ bool login::tokens_hold() {
 
 uint64_t login::due_ms() const {
   if (!tokens_) return never;
-  uint64_t due = never;
+  uint64_t due = disconnect_ms_ == 0 ? never : disconnect_ms_;
   for (const auto& t : tokens_->all())
     due = std::min(due, t.told ? t.end_ms() : t.end_ms() - notice_ms);
   return due == never ? never : due - wall_ahead_ms_;

@@ -59,15 +59,22 @@ class login {
   bool tokens_hold();
   uint64_t due_ms() const;  // when to ask again
 
+  const catalog::certificate_use* certificate() const { return certificate_.get(); }
+
   reauthentication* authentication() { return authentication_ ? &*authentication_ : nullptr; }
 
  private:
   uint64_t wall_now_ms() const;
+  void note_denied(std::string_view what, std::string_view topic, const std::string& why);
   bool passes(access::act what, std::string_view topic, const access::decision& answer);
 
   session_base& session_;
   client& client_;
   const uint64_t wall_ahead_ms_;  // of the reactor's clock, when the connection began
+  std::shared_ptr<const catalog::certificate_use> certificate_;
+  uint64_t disconnect_ms_ = 0;  // as in connect_request
+  uint64_t denials_since_ms_ = 0;
+  uint32_t denials_ = 0;  // client events since then
   std::optional<access::rights> rights_;
   std::unique_ptr<access::tokens> tokens_;         // null: it used none
   std::unique_ptr<core::refusal_texts> refusals_;  // null: nothing was forbidden yet

@@ -5,6 +5,7 @@
 
 #include "base/log.hpp"
 #include "base/wall_clock.hpp"
+#include "broker/catalog/certificates.hpp"
 
 namespace dunlin {
 namespace {
@@ -25,7 +26,13 @@ std::string channel_id(uint64_t connection) {
 
 rules::client_event presence_event(rules::client_event_kind kind, std::string_view client_id,
                                    const net::connection& c) {
-  return {kind, std::string(client_id), channel_id(c.id()), c.peer(), wall_clock_ms()};
+  const auto peer = c.registered_certificate();
+  return {kind,
+          std::string(client_id),
+          channel_id(c.id()),
+          c.peer(),
+          wall_clock_ms(),
+          peer ? catalog::certificates::of_this_node().chain_serials(*peer) : ""};
 }
 
 bool has_status_rule(const node_context& n, std::string_view client_id) {

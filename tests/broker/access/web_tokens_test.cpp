@@ -70,7 +70,7 @@ TEST_F(WebTokens, EachKindOfKeyMaySign) {
     const auto who = all->read(token, now_s);
     EXPECT_EQ(who.fault, "");
     EXPECT_EQ(who.user, "ann");
-    EXPECT_EQ(who.role, "backend");
+    EXPECT_EQ(who.roles, std::vector<std::string>{"backend"});
   }
 }
 

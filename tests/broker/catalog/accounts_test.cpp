@@ -133,7 +133,9 @@ TEST_F(Accounts, FaultsAreTold) {
   User hashed;
   hashed.set_name("ann");
   EXPECT_NE(fault_of(hashed), "");
-  hashed.set_hash("$2b$12$abcdefghijklmnopqrstuuabcdefghijklmnopqrstuvwxyzabcde1");
+  hashed.set_hash("$2b$12$abcdefghijklmnopqrstuuabcdefghijklmnopqrstuvwxyzabcde");
+  EXPECT_EQ(fault_of(hashed), "");
+  hashed.mutable_hash()->replace(4, 2, "31");  // a check would take days
   EXPECT_NE(fault_of(hashed), "");
 }
 

@@ -1,0 +1,243 @@
+// The certificate registry: CAs, device certificates and lock-outs.
+#include <absl/strings/escaping.h>
+
+#include <algorithm>
+
+#include "base/crypto.hpp"
+#include "base/wall_clock.hpp"
+#include "broker/api/handle_catalog.hpp"
+#include "broker/api/parameters.hpp"
+#include "broker/api/proto_json.hpp"
+#include "broker/catalog/certificates.hpp"
+#include "proto/api.pb.h"
+
+namespace dunlin::api {
+namespace {
+
+using catalog::Authority;
+
+constexpr const char* registration_code_key = "registration/code";
+
+catalog::certificates& certificate_registry() { return catalog::certificates::of_this_node(); }
+
+// A request, on a thread that may wait for the catalog.
+struct registry_call {
+  catalog_ptr calls;
+  request asked;
+  respond done;
+  catalog::store& items;
+
+  void store(catalog::Item item, const response& good) const {
+    store_items(calls, {std::move(item)}, good, done);
+  }
+  // By its ID or its serial number. Nothing: the request has been answered.
+  std::optional<Authority> find_ca(const std::string& name) const {
+    std::vector<Authority> found = certificate_registry().authorities();
+    const auto serial = catalog::normalize_serial(name);
+    std::erase_if(found,
+                  [&](const Authority& a) { return a.id() != name && a.serial() != serial; });
+    if (found.size() == 1) return found[0];
+    done(found.empty()
+             ? error_response(404, "there is no CA \"" + clean(name) + '"',
+                              "`dunlin ca list` shows all")
+             : error_response(409, "several CAs have this serial number", "name the CA by its ID"));
+    return {};
+  }
+  // False: the request has been answered.
+  bool add_content(catalog::Certificate& c) const {
+    const auto item =
+        items.find(catalog::key_of_certificate(catalog::certificate_kind, c.ca_id(), c.serial()));
+    if (!item.ok())
+      done(disk_fault(item.status()));
+    else if (*item)
+      catalog::describe(**item, c);
+    return item.ok();
+  }
+  // That of the path. Nothing: the request has been answered.
+  std::optional<catalog::Certificate> find_certificate(bool may_be_unknown = false) const {
+    const auto ca = find_ca(asked.parameters.at("ca"));
+    if (!ca) return {};
+    const auto serial = catalog::normalize_serial(asked.parameters.at("serial"));
+    if (!serial) {
+      done(error_response(400, "a serial number has up to 23 bytes in hexadecimal"));
+      return {};
+    }
+    catalog::Certificate c;
+    c.set_ca_id(ca->id());
+    c.set_ca_serial(ca->serial());
+    c.set_serial(*serial);
+    c.set_locked(certificate_registry().is_locked(ca->id(), *serial));
+    if (!add_content(c)) return {};
+    if (may_be_unknown || c.locked() || !c.certificate().empty()) return c;
+    done(error_response(404, "this CA has no registered certificate " + *serial,
+                        "a certificate is registered at its first connection; to lock it out "
+                        "before that, add ?unregistered=true (--unregistered)"));
+    return {};
+  }
+};
+
+response one_done() {
+  Done one;
+  one.set_count(1);
+  return json_response(one);
+}
+
+void show_registration_code(const registry_call& c) {
+  constexpr size_t code_bytes = 24;  // a common name has at most 64 characters
+  const auto found = c.items.find(registration_code_key);
+  if (!found.ok()) return c.done(disk_fault(found.status()));
+  // Concurrent first requests store the same code.
+  static const std::string fresh = absl::BytesToHexString(crypto::random_bytes(code_bytes));
+  catalog::RegistrationCode answer;
+  answer.set_code(*found ? (*found)->registration_code() : fresh);
+  if (*found) return c.done(json_response(answer));
+  catalog::Item item;
+  item.set_key(registration_code_key);
+  item.set_revoked(false);
+  item.set_registration_code(fresh);
+  c.store(std::move(item), json_response(answer));
+}
+
+void list_authorities(const registry_call& c) {
+  catalog::Authorities all;
+  for (Authority& a : certificate_registry().authorities()) *all.add_authorities() = std::move(a);
+  c.done(json_response(all));
+}
+
+void register_authority(const registry_call& c) {
+  constexpr const char* how =
+      "issue a certificate with this CA whose common name is the registration code (`dunlin ca "
+      "code`), and send name, certificate and verification";
+  Authority asked;
+  if (const auto wrong = from_json(c.asked.body, asked))
+    return c.done(error_response(400, *wrong, how));
+  const auto code = c.items.find(registration_code_key);
+  if (!code.ok()) return c.done(disk_fault(code.status()));
+  auto ca = catalog::verify_authority(asked, code->value_or(catalog::Item()).registration_code(),
+                                      wall_clock_ms());
+  if (!ca.ok()) return c.done(error_response(400, std::string(ca.status().message()), how));
+  const auto all = certificate_registry().authorities();
+  const auto before = std::ranges::find(all, ca->id(), &Authority::id);
+  if (before != all.end())
+    ca->set_suspended(before->suspended());  // a renewal does not lift a suspension
+  else if (all.size() >= certificate_registry().limits().authorities_max())
+    return c.done(error_response(507, "access.certificates.authorities_max is reached",
+                                 "delete a CA, or raise the limit"));
+  c.store(catalog::to_item(*ca), json_response(*ca, 201));
+}
+
+void show_authority(const registry_call& c) {
+  if (const auto ca = c.find_ca(c.asked.parameters.at("ca"))) c.done(json_response(*ca));
+}
+
+template <bool suspended>
+void set_suspended(const registry_call& c) {
+  auto ca = c.find_ca(c.asked.parameters.at("ca"));
+  if (!ca) return;
+  ca->set_suspended(suspended);
+  c.store(catalog::to_item(*ca), json_response(*ca));
+}
+
+// Its registrations go in batches, and the CA last, so a request that fails can be repeated. Its
+// lock-outs stay, in case it is registered again.
+void delete_authority_from(const registry_call& c, const std::string& id, const std::string& from) {
+  constexpr size_t batch = 20'000;
+  const auto page = certificate_registry().list({.ca_id = id, .from = from, .most = batch}, 0);
+  std::vector<catalog::Item> removals;
+  for (const auto& one : page.certificates())
+    removals.emplace_back().set_key(
+        catalog::key_of_certificate(catalog::certificate_kind, id, one.serial()));
+  if (page.next().empty()) {
+    removals.emplace_back().set_key(std::string(catalog::authority_kind) + id);
+    return store_items(c.calls, std::move(removals), one_done(), c.done);
+  }
+  c.items.put(std::move(removals), [c, id, next = page.next()](const absl::Status& s) {
+    if (!s.ok()) return c.done(disk_fault(s));
+    c.calls->on_worker([c, id, next] { delete_authority_from(c, id, next); });
+  });
+}
+
+void delete_authority(const registry_call& c) {
+  if (const auto ca = c.find_ca(c.asked.parameters.at("ca")))
+    delete_authority_from(c, ca->id(), "");
+}
+
+void list_certificates(const registry_call& c) {
+  constexpr uint64_t century_ms = 100ull * 365 * 86'400'000;
+  parameters p(c.asked);
+  const std::string ca_name = p.text("ca");
+  catalog::certificates::query q{.from = p.text("from"),
+                                 .locked = p.truth("locked"),
+                                 .expiring = p.truth("expiring").value_or(false),
+                                 .skip = p.number("skip", 0, 0, UINT32_MAX),
+                                 .most = p.number("max", 100, 1, 1000)};
+  if (const uint64_t within_ms = p.duration_ms("expiresWithin", 0, 1, century_ms))
+    q.expires_before_ms = wall_clock_ms() + static_cast<int64_t>(within_ms);
+  p.nothing_else();
+  if (p.wrong()) return c.done(error_response(400, *p.wrong()));
+  if (!ca_name.empty()) {
+    const auto ca = c.find_ca(ca_name);
+    if (!ca) return;
+    q.ca_id = ca->id();
+  }
+  catalog::Certificates page = certificate_registry().list(q, wall_clock_ms());
+  for (auto& one : *page.mutable_certificates())
+    if (!c.add_content(one)) return;
+  c.done(json_response(page));
+}
+
+void show_certificate(const registry_call& c) {
+  if (const auto found = c.find_certificate()) c.done(json_response(*found));
+}
+
+void delete_certificate(const registry_call& c) {
+  const auto found = c.find_certificate();
+  if (!found) return;
+  catalog::Item removal;
+  removal.set_key(
+      catalog::key_of_certificate(catalog::certificate_kind, found->ca_id(), found->serial()));
+  c.store(std::move(removal), one_done());
+}
+
+template <bool locked>
+void set_locked(const registry_call& c) {
+  parameters p(c.asked);
+  const bool may_be_unknown = locked && p.truth("unregistered").value_or(false);
+  p.nothing_else();
+  if (p.wrong()) return c.done(error_response(400, *p.wrong()));
+  auto found = c.find_certificate(may_be_unknown);
+  if (!found) return;
+  catalog::Item item;
+  item.set_key(catalog::key_of_certificate(catalog::lockout_kind, found->ca_id(), found->serial()));
+  if (locked) item.set_revoked(true);
+  found->set_locked(locked);
+  c.store(std::move(item), json_response(*found));
+}
+
+}  // namespace
+
+void add_certificates(router& r, const catalog_ptr& c) {
+  const auto route = [&](const char* method, const std::string& path,
+                         void (*run)(const registry_call&)) {
+    r.add(method, "/api/v1/" + path, right::administer, [c, run](const request& q, respond done) {
+      if (!c->items())
+        return done(error_response(409, "this node has no certificate registry",
+                                   "set tls.registry of a listener, and reload"));
+      with_catalog(c, done, [c, run, q, done](catalog::store& items) { run({c, q, done, items}); });
+    });
+  };
+  route("GET", "authorities/registration-code", show_registration_code);
+  route("GET", "authorities", list_authorities);
+  route("POST", "authorities", register_authority);
+  route("GET", "authorities/{ca}", show_authority);
+  route("DELETE", "authorities/{ca}", delete_authority);
+  route("POST", "authorities/{ca}/suspend", set_suspended<true>);
+  route("POST", "authorities/{ca}/resume", set_suspended<false>);
+  route("GET", "certificates", list_certificates);
+  route("GET", "certificates/{ca}/{serial}", show_certificate);
+  route("DELETE", "certificates/{ca}/{serial}", delete_certificate);
+  route("POST", "certificates/{ca}/{serial}/lock", set_locked<true>);
+  route("POST", "certificates/{ca}/{serial}/unlock", set_locked<false>);
+}
+
+}  // namespace dunlin::api

@@ -1,0 +1,106 @@
+// Many users in one request, for `dunlin users import` and `export`.
+#include <set>
+
+#include "base/wall_clock.hpp"
+#include "broker/access/password_hash.hpp"
+#include "broker/api/handle_catalog.hpp"
+#include "broker/api/parameters.hpp"
+#include "broker/api/proto_json.hpp"
+#include "broker/catalog/accounts.hpp"
+
+namespace dunlin::api {
+namespace {
+
+// Empty: the node can take all of them.
+std::string fault_of_batch(const catalog::UserBatch& batch, const access::role_table& roles) {
+  std::set<std::string_view> names;
+  for (const catalog::User& u : batch.users()) {
+    std::string fault =
+        u.client_id().empty() ? fault_of(u) : "clientId belongs to /api/v1/identities";
+    if (!u.sign_mode().empty()) fault = "custom identities cannot be imported";
+    if (!u.role().empty() && !roles.find(u.role())) fault = "there is no role \"" + u.role() + '"';
+    if (!names.insert(u.name()).second) fault = "the name occurs twice";
+    if (!fault.empty()) return "user \"" + clean(u.name()) + "\": " + fault;
+  }
+  return {};
+}
+
+// An unchanged user is not written, so repeating an import disconnects nobody.
+void import_batch(const catalog_ptr& c, catalog::UserBatch& batch, const catalog::store& items,
+                  const respond& done) {
+  const bool hashes = c->hashes_passwords && c->hashes_passwords();
+  const auto now_ms = static_cast<double>(wall_clock_ms());
+  catalog::ImportResult result;
+  std::vector<catalog::Item> changed;
+  for (catalog::User& u : *batch.mutable_users()) {
+    const auto before = items.find("user/" + u.name());
+    if (!before.ok()) return done(disk_fault(before.status()));
+    const catalog::User old = before->value_or(catalog::Item()).user();
+    if (hashes && !u.secret().empty()) {
+      const bool same =
+          old.hash().starts_with("$7$") && access::verify_hash(old.hash(), u.secret());
+      u.set_hash(same ? old.hash() : access::hash_password(u.secret()));
+      u.clear_secret();
+    }
+    u.set_created_ms(*before ? old.created_ms() : now_ms);
+    u.set_changed_ms(old.changed_ms());
+    if (*before && u.SerializeAsString() == old.SerializeAsString()) {
+      result.set_unchanged(result.unchanged() + 1);
+      continue;
+    }
+    *before ? result.set_changed(result.changed() + 1) : result.set_added(result.added() + 1);
+    u.set_changed_ms(now_ms);
+    catalog::Item& item = changed.emplace_back();
+    item.set_key("user/" + u.name());
+    item.mutable_user()->Swap(&u);
+  }
+  if (batch.dry_run() || changed.empty()) return done(json_response(result));
+  store_items(c, std::move(changed), json_response(result), done);
+}
+
+void import_users(const catalog_ptr& c, const request& r, const respond& done) {
+  const auto roles = c->roles();
+  if (!roles) return done(error_response(409, "users need access.roles", "add a role, and reload"));
+  with_catalog(c, done, [c, roles, body = r.body, done](const catalog::store& items) {
+    constexpr const char* form = R"(send {"users": [{"name": "ann", "secret": "PASSWORD"}]})";
+    catalog::UserBatch batch;
+    catalog::Users packed;
+    if (const auto wrong = from_json(body, batch)) return done(error_response(400, *wrong, form));
+    if (!packed.ParseFromString(batch.packed()))
+      return done(error_response(400, "packed is not a binary message Users", form));
+    batch.mutable_users()->MergeFrom(packed.users());
+    if (const auto fault = fault_of_batch(batch, *roles); !fault.empty())
+      return done(error_response(400, fault));
+    import_batch(c, batch, items, done);
+  });
+}
+
+void export_users(const catalog_ptr& c, const request& r, const respond& done) {
+  constexpr size_t export_page_bytes = 512 << 10;
+  parameters q(r);
+  const std::string from = q.text("from");
+  q.nothing_else();
+  if (q.wrong()) return done(error_response(400, *q.wrong()));
+  with_catalog(c, done, [from, done](const catalog::store& items) {
+    const auto page = items.read("user/", from, export_page_bytes, false);
+    if (!page.ok()) return done(disk_fault(page.status()));
+    catalog::Users out;
+    catalog::Item item;
+    for (const std::string& bytes : page->items())
+      if (item.ParseFromString(bytes) && item.user().sign_mode().empty())
+        *out.add_users() = item.user();
+    out.set_next(page->next());
+    done(json_response(out));
+  });
+}
+
+}  // namespace
+
+void add_user_batches(router& r, const catalog_ptr& c) {
+  r.add("POST", "/api/v1/import/users", right::administer,
+        [c](const request& q, respond done) { import_users(c, q, done); });
+  r.add("GET", "/api/v1/export/users", right::administer,
+        [c](const request& q, respond done) { export_users(c, q, done); });
+}
+
+}  // namespace dunlin::api

@@ -1,0 +1,104 @@
+#include "broker/cli/csv.hpp"
+
+#include <iconv.h>
+
+#include <algorithm>
+
+namespace dunlin::commands {
+namespace {
+
+// Calls `at_formula(rest)` wherever a cell could begin with apostrophes and a formula sign.
+template <class F>
+std::string rewrite_formulas(std::string_view text, F at_formula) {
+  std::string out;
+  bool at_start = true;
+  while (!text.empty()) {
+    const size_t sign = text.find_first_not_of('\'');
+    if (at_start && sign != text.npos && std::string_view("=+-@").find(text[sign]) != text.npos)
+      at_formula(text, out);
+    const char c = text[0];
+    at_start =
+        std::string_view(",;\t\r\n").find(c) != text.npos || (at_start && (c == ' ' || c == '"'));
+    out += c;
+    text.remove_prefix(1);
+  }
+  return out;
+}
+
+}  // namespace
+
+void csv_reader::read_quoted(csv_cell& cell, csv_record& record) {
+  cell.quoted = true;
+  for (bool goes_on = true; goes_on;) {
+    const size_t end = rest_.find('"', 1);
+    if (end == rest_.npos) {
+      record.error = "a quotation mark is not closed";
+      rest_ = {};
+      return;
+    }
+    cell.text += rest_.substr(1, end - 1);
+    rest_.remove_prefix(end + 1);
+    goes_on = rest_.starts_with('"');
+    if (goes_on) cell.text += '"';
+  }
+  line_ += static_cast<size_t>(std::ranges::count(cell.text, '\n'));
+}
+
+std::optional<csv_record> csv_reader::next() {
+  if (rest_.empty()) return {};
+  csv_record record{line_};
+  for (;;) {
+    csv_cell& cell = record.cells.emplace_back();
+    if (const size_t first = rest_.find_first_not_of(' ');
+        first != rest_.npos && rest_[first] == '"') {
+      rest_.remove_prefix(first);
+      read_quoted(cell, record);
+    }
+    const auto ends_cell = [this](char c) { return c == delimiter_ || c == '\n' || c == '\r'; };
+    const auto end = static_cast<size_t>(std::ranges::find_if(rest_, ends_cell) - rest_.begin());
+    if (!cell.quoted)
+      cell.text = rest_.substr(0, end);
+    else if (rest_.substr(0, end).find_first_not_of(' ') != rest_.npos)
+      record.error = "text follows a closing quotation mark";
+    rest_.remove_prefix(end);
+    if (!rest_.starts_with(delimiter_)) break;
+    rest_.remove_prefix(1);
+  }
+  rest_.remove_prefix(rest_.starts_with("\r\n") ? 2 : std::min<size_t>(rest_.size(), 1));
+  ++line_;
+  return record;
+}
+
+std::string to_utf8(std::string bytes) {
+  if (bytes.starts_with("\xEF\xBB\xBF")) bytes.erase(0, 3);
+  if (!bytes.starts_with("\xFF\xFE") && !bytes.starts_with("\xFE\xFF")) return bytes;
+  std::string out(bytes.size() * 2, '\0');
+  char *from = bytes.data(), *to = out.data();
+  size_t from_left = bytes.size(), to_left = out.size();
+  iconv_t converter = iconv_open("UTF-8", "UTF-16");
+  // If it fails, the caller finds that the text is not UTF-8.
+  if (reinterpret_cast<intptr_t>(converter) == -1) return bytes;
+  iconv(converter, &from, &from_left, &to, &to_left);
+  iconv_close(converter);
+  out.resize(out.size() - to_left);
+  return from_left == 0 ? out : bytes;
+}
+
+std::string csv_quoted(std::string_view text) {
+  if (text.find_first_of("\",;\t\r\n ") == text.npos) return std::string(text);
+  std::string out = "\"";
+  for (const char c : text) out.append(c == '"' ? 2 : 1, c);
+  return out + '"';
+}
+
+std::string escape_formulas(std::string_view text) {
+  return rewrite_formulas(text, [](std::string_view&, std::string& out) { out += '\''; });
+}
+
+std::string unescape_formulas(std::string_view text) {
+  return rewrite_formulas(text, [](std::string_view& rest, std::string&) {
+    if (rest.starts_with('\'')) rest.remove_prefix(1);
+  });
+}
+
+}  // namespace dunlin::commands

@@ -1,0 +1,46 @@
+// CSV as spreadsheets write it (RFC 4180, with any delimiter and any line ending). Pure.
+//
+//   csv_reader r("name;role\r\nann;reader\r\n", ';');
+//   while (const auto record = r.next()) use(record->cells);
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace dunlin::commands {
+
+struct csv_cell {
+  std::string text = {};
+  bool quoted = false;
+};
+struct csv_record {
+  size_t line = 0;  // on which it begins
+  std::vector<csv_cell> cells = {};
+  std::string error = {};
+};
+
+class csv_reader {
+ public:
+  csv_reader(std::string_view text, char delimiter) : rest_(text), delimiter_(delimiter) {}
+  std::optional<csv_record> next();
+
+ private:
+  void read_quoted(csv_cell& cell, csv_record& record);
+
+  std::string_view rest_;
+  char delimiter_;
+  size_t line_ = 1;
+};
+
+// Without a byte order mark, and converted from UTF-16 if the mark says so.
+std::string to_utf8(std::string bytes);
+
+std::string csv_quoted(std::string_view text);
+// Puts an apostrophe before whatever a spreadsheet could take for a formula, also if it splits the
+// line at another delimiter. unescape_formulas() is its exact inverse.
+std::string escape_formulas(std::string_view text);
+std::string unescape_formulas(std::string_view text);
+
+}  // namespace dunlin::commands

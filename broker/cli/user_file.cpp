@@ -1,0 +1,296 @@
+#include "broker/cli/user_file.hpp"
+
+#include <absl/strings/ascii.h>
+#include <absl/strings/str_replace.h>
+#include <google/protobuf/struct.pb.h>
+
+#include <algorithm>
+#include <array>
+#include <unordered_map>
+
+#include "base/utf8.hpp"
+#include "broker/access/password_hash.hpp"
+#include "broker/api/proto_json.hpp"
+#include "broker/catalog/accounts.hpp"
+#include "broker/cli/csv.hpp"
+#include "broker/cli/text.hpp"
+
+namespace dunlin::commands {
+namespace {
+
+struct user_column {
+  enum id : uint8_t {
+    name,
+    password,
+    hash,
+    salt,
+    role,
+    topics,
+    any_id,
+    superuser,
+    escaped,
+    ignored,
+    unnamed,
+    unknown
+  };
+};
+using user_cells = std::array<std::string, user_column::ignored>;
+
+// Also removes the no-break spaces that come with pasted text.
+std::string without_blanks(std::string text) {
+  for (size_t before = 0; before != text.size();) {
+    before = text.size();
+    absl::StripAsciiWhitespace(&text);
+    if (text.starts_with("\xC2\xA0")) text.erase(0, 2);
+    if (text.ends_with("\xC2\xA0")) text.resize(text.size() - 2);
+  }
+  return text;
+}
+
+std::string column_key(const std::string& title) {
+  return absl::StrReplaceAll(absl::AsciiStrToLower(title),
+                             {{" ", ""}, {"_", ""}, {"-", ""}, {"\xC2\xA0", ""}});
+}
+
+// "1.23E+11": a spreadsheet has taken the text for a number, and its digits are lost.
+bool is_rounded_number(const std::string& text) {
+  const size_t e = text.find("E+");
+  return e != text.npos && e > 0 && e + 2 < text.size() &&
+         text.find_first_not_of("0123456789.,") == e &&
+         text.find_first_not_of("0123456789", e + 2) == text.npos;
+}
+
+std::optional<bool> truth_in_cell(const std::string& text) {
+  const std::string word = absl::AsciiStrToLower(text);
+  if (word == "true" || word == "yes" || word == "1") return true;
+  if (word.empty() || word == "false" || word == "no" || word == "0") return false;
+  return {};
+}
+
+class user_file_reader {
+ public:
+  explicit user_file_reader(const user_file_options& o) : o_(o) {}
+
+  void read_csv(std::string_view text) {
+    constexpr int title_lines_max = 20;
+    for (const char delimiter : {',', ';', '\t', '|'}) {
+      csv_reader reader(text, delimiter);
+      for (int i = 0; i <= title_lines_max; ++i) {
+        const auto header = reader.next();
+        if (!header) break;
+        std::vector<user_column::id> columns;
+        for (const csv_cell& c : header->cells) columns.push_back(column_of(c.text));
+        if (std::ranges::count(columns, user_column::name) == 0) continue;
+        if (!check_header(*header, columns)) return;
+        while (const auto record = reader.next())
+          report(record->line, take_record(*record, columns));
+        return;
+      }
+    }
+    report(1, "no header with a column \"name\". Hint: begin with the line name,password,role");
+  }
+
+  void read_json_lines(std::string_view text) {
+    for (size_t number = 1; !text.empty(); ++number) {
+      const size_t end = std::min(text.find('\n'), text.size());
+      const std::string line = without_blanks(std::string(text.substr(0, end)));
+      text.remove_prefix(std::min(end + 1, text.size()));
+      if (!line.empty()) report(number, take_object(line, number));
+    }
+  }
+
+  void report(size_t line, const std::string& error) {
+    if (!error.empty() && ++file.error_count <= user_file::errors_max)
+      file.errors.push_back(std::to_string(line) + ": " + error);
+  }
+
+  user_file file;
+
+ private:
+  user_column::id column_of(const std::string& title) const {
+    using c = user_column;
+    static const std::unordered_map<std::string, c::id> known = {{"name", c::name},
+                                                                 {"user", c::name},
+                                                                 {"username", c::name},
+                                                                 {"userid", c::name},
+                                                                 {"password", c::password},
+                                                                 {"secret", c::password},
+                                                                 {"hash", c::hash},
+                                                                 {"passwordhash", c::hash},
+                                                                 {"salt", c::salt},
+                                                                 {"role", c::role},
+                                                                 {"topics", c::topics},
+                                                                 {"anyclientid", c::any_id},
+                                                                 {"issuperuser", c::superuser},
+                                                                 {"escaped", c::escaped},
+                                                                 {"", c::unnamed}};
+    const std::string key = column_key(title);
+    for (const std::string& skipped : o_.ignored_columns)
+      if (column_key(skipped) == key) return c::ignored;
+    const auto it = known.find(key);
+    return it == known.end() ? c::unknown : it->second;
+  }
+
+  static std::string unknown_column(const std::string& title) {
+    return "unknown column \"" + printable(title) +
+           "\". Hint: the columns are name, password, hash, role, topics and any_client_id; "
+           "--ignore-column skips another one";
+  }
+
+  bool check_header(const csv_record& header, const std::vector<user_column::id>& columns) {
+    for (size_t i = 0; i < columns.size(); ++i)
+      if (columns[i] == user_column::unknown)
+        report(header.line, unknown_column(header.cells[i].text));
+      else if (columns[i] < user_column::ignored && std::ranges::count(columns, columns[i]) > 1)
+        report(header.line,
+               "another column means the same as \"" + printable(header.cells[i].text) + '"');
+    return file.error_count == 0;
+  }
+
+  std::string take_record(const csv_record& record, const std::vector<user_column::id>& columns) {
+    if (!record.error.empty()) return record.error;
+    user_cells cells;
+    bool is_empty = true, has_blanks = false;
+    for (size_t i = 0; i < record.cells.size(); ++i) {
+      const csv_cell& cell = record.cells[i];
+      const auto column = i < columns.size() ? columns[i] : user_column::unnamed;
+      const bool is_exact = column == user_column::name || column == user_column::password;
+      std::string text = cell.quoted && is_exact ? cell.text : without_blanks(cell.text);
+      if (text.empty() || column == user_column::ignored) continue;
+      if (column == user_column::unnamed)
+        return "cell " + std::to_string(i + 1) +
+               " has no column title. Hint: put a value that contains the delimiter in quotation "
+               "marks";
+      if (is_exact && is_rounded_number(text))
+        return "cell " + std::to_string(i + 1) +
+               " is a number that a spreadsheet has rounded. Hint: format the column as text";
+      if (is_exact && text.starts_with("=\"") && text.ends_with('"'))
+        return "cell " + std::to_string(i + 1) + " is a formula. Hint: save the values instead";
+      has_blanks |= column == user_column::password && text != cell.text;
+      cells[column] = std::move(text);
+      is_empty = false;
+    }
+    if (is_empty) return {};
+    if (has_blanks)
+      return "the password begins or ends with a space. Hint: remove it, or put the password in "
+             "quotation marks";
+    if (column_of(cells[user_column::name]) == user_column::name &&
+        (column_of(cells[user_column::password]) == user_column::password ||
+         column_of(cells[user_column::hash]) == user_column::hash))
+      return {};  // the header again, as in concatenated files
+    if (truth_in_cell(cells[user_column::escaped]) == true)
+      for (std::string& text : cells) text = unescape_formulas(text);
+    return take(cells, record.line);
+  }
+
+  std::string take_object(const std::string& line, size_t number) {
+    google::protobuf::Struct object;
+    if (api::from_json(line, object)) return "not a JSON object. Hint: each line has one user";
+    user_cells cells;
+    for (const auto& [key, value] : object.fields()) {
+      const auto column = column_of(key);
+      if (column > user_column::ignored) return unknown_column(key);
+      if (column == user_column::ignored || value.has_null_value()) continue;
+      if (value.has_number_value()) return '"' + printable(key) + "\" must not be a number";
+      cells[column] =
+          value.has_string_value() ? value.string_value() : without_blanks(api::to_json(value));
+    }
+    return take(cells, number);
+  }
+
+  std::string set_credential(const user_cells& cells, catalog::User& u) const {
+    const std::string& hash = cells[user_column::hash];
+    u.set_secret(cells[user_column::password]);
+    if (hash.empty()) {
+      if (!u.secret().empty()) return {};
+      u.set_hash(access::hash_of_no_password());
+      return o_.without_password ? ""
+                                 : "no password and no hash. Hint: --without-password allows that, "
+                                   "for users with certificates";
+    }
+    if (!u.secret().empty()) return "both a password and a hash";
+    if (o_.hash_scheme == "plain") {
+      u.set_secret(hash);
+      return cells[user_column::salt].empty() ? "" : "a plain password cannot have a salt";
+    }
+    if (hash.starts_with('$')) {
+      u.set_hash(hash);
+      return {};
+    }
+    if (o_.hash_scheme.empty())
+      return "the hash does not name its algorithm. Hint: for EMQX, give that of its "
+             "authenticator, such as --hash-scheme sha256-suffix";
+    u.set_hash(access::salted_hash(o_.hash_scheme, cells[user_column::salt], hash));
+    return access::is_password_hash(u.hash()) ? "" : "the hash does not fit --hash-scheme";
+  }
+
+  std::string take(const user_cells& cells, size_t line) {
+    if (!std::ranges::all_of(cells, [](const std::string& text) { return utf8_valid(text); }))
+      return "the text is not UTF-8. Hint: save the file as \"CSV UTF-8\"";
+    catalog::User u;
+    if (const std::string& topics = cells[user_column::topics]; !topics.empty())
+      if (api::from_json("{\"topics\":" + topics + '}', u) || u.topics().empty())
+        return R"(topics is not a list such as [{"filter": "a/#", "allow": "subscribe"}])";
+    u.set_name(cells[user_column::name]);
+    if (u.name().empty()) return "the name is empty";
+    if (std::string error = set_credential(cells, u); !error.empty()) return error;
+    const auto any_id = truth_in_cell(cells[user_column::any_id]),
+               is_super = truth_in_cell(cells[user_column::superuser]);
+    if (!any_id || !is_super) return "any_client_id and is_superuser are true or false";
+    if (*is_super && o_.superuser_role.empty())
+      return "a superuser. Hint: give such users a role with --superuser-role";
+    u.set_any_client_id(*any_id);
+    u.set_role(*is_super ? o_.superuser_role : cells[user_column::role]);
+    if (u.role().empty() && u.topics().empty()) u.set_role(o_.role);
+    if (const std::string role = u.role().empty() ? "default" : u.role();
+        u.topics().empty() && !o_.roles.contains(role))
+      return "there is no role \"" + printable(role) + "\" in access.roles";
+    if (std::string error = fault_of(u); !error.empty()) return printable(error);
+    const auto [first, is_new] = lines_.emplace(u.name(), line);
+    if (!is_new)
+      return "user \"" + printable(u.name()) + "\" is also on line " +
+             std::to_string(first->second);
+    file.users.push_back(std::move(u));
+    return {};
+  }
+
+  const user_file_options& o_;
+  std::unordered_map<std::string, size_t> lines_;  // by user name
+};
+
+}  // namespace
+
+user_file read_user_file(std::string bytes, const user_file_options& o) {
+  const std::string text = to_utf8(std::move(bytes));
+  user_file_reader reader(o);
+  const size_t first = text.find_first_not_of(" \t\r\n");
+  if (text.find('\0') != text.npos)
+    reader.report(1, "this is not a text file in UTF-8. Hint: save it as \"CSV UTF-8\"");
+  else if (first != text.npos && text[first] == '{')
+    reader.read_json_lines(text);
+  else
+    reader.read_csv(text);
+  return std::move(reader.file);
+}
+
+std::string to_csv_line(const catalog::User& u) {
+  std::string topics, line;
+  for (const catalog::Right& r : u.topics())
+    topics += (topics.empty() ? "[" : ",") + without_blanks(api::to_request_json(r));
+  if (!topics.empty()) topics += ']';
+  bool escaped = false;
+  for (const std::string& text : {u.name(), u.secret(), u.hash(), u.role(), topics}) {
+    const std::string safe = escape_formulas(text);
+    escaped |= safe != text;
+    line += csv_quoted(safe) + ',';
+  }
+  return line + (u.any_client_id() ? "true," : ",") + (escaped ? "true\r\n" : "\r\n");
+}
+
+std::string to_json_line(catalog::User u) {
+  u.clear_created_ms();
+  u.clear_changed_ms();
+  return api::to_request_json(u);
+}
+
+}  // namespace dunlin::commands

@@ -1,0 +1,40 @@
+// Users as CSV or JSON Lines, for `dunlin users import` and `export`. Pure.
+//
+//   const user_file f = read_user_file(text, {.roles = {"default"}});
+//   if (f.errors.empty()) send(f.users);
+#pragma once
+
+#include <deque>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "proto/catalog.pb.h"
+
+namespace dunlin::commands {
+
+struct user_file_options {
+  std::set<std::string> roles = {};  // that exist
+  std::string role = {};             // for users without a role and topics
+  std::string superuser_role = {};   // for those whose is_superuser is true
+  std::string hash_scheme = {};      // of bare hashes, as for access::salted_hash(); or "plain"
+  std::vector<std::string> ignored_columns = {};
+  bool without_password = false;  // a user may have neither a password nor a hash
+};
+
+struct user_file {
+  static constexpr size_t errors_max = 20;  // over: only counted
+  std::deque<catalog::User> users = {};
+  std::vector<std::string> errors = {};  // "LINE: WHAT"; never with a password or hash
+  size_t error_count = 0;
+};
+
+// A text that begins with a brace is JSON Lines, any other is CSV.
+user_file read_user_file(std::string bytes, const user_file_options& o);
+
+inline constexpr std::string_view user_csv_header =
+    "name,password,hash,role,topics,any_client_id,escaped\r\n";
+std::string to_csv_line(const catalog::User& u);
+std::string to_json_line(catalog::User u);
+
+}  // namespace dunlin::commands

@@ -1,0 +1,137 @@
+// dunlin users import, export.
+#include <chrono>
+#include <fstream>
+#include <iostream>
+#include <memory>
+#include <sstream>
+
+#include "broker/cli/catalog_commands.hpp"
+#include "broker/cli/user_file.hpp"
+#include "broker/guard/ban_writer.hpp"
+
+namespace dunlin::commands {
+namespace {
+
+struct user_file_arguments {
+  std::string file, format;
+  user_file_options options;
+  bool dry_run = false, without_secrets = false;
+};
+
+// Sends the users in batches, each of which the node takes whole or not at all.
+int send_user_batches(const node_command& c, std::deque<catalog::User>& users, bool dry_run) {
+  constexpr size_t batch_bytes = 512 << 10, batch_users = 4'000;
+  using clock = std::chrono::steady_clock;
+  catalog::ImportResult total;
+  auto told = clock::now();
+  for (size_t sent = 0; sent < users.size();) {
+    catalog::Users some;
+    size_t end = sent;
+    for (size_t size = 0; end < users.size() && size < batch_bytes && end - sent < batch_users;
+         ++end) {
+      size += users[end].ByteSizeLong();
+      some.add_users()->Swap(&users[end]);
+    }
+    catalog::UserBatch batch;
+    batch.set_packed(some.SerializeAsString());
+    batch.set_dry_run(dry_run);
+    catalog::ImportResult result;
+    if (!understood(ask(c, "POST", "/api/v1/import/users", api::to_request_json(batch)), result)) {
+      if (!dry_run)
+        std::cerr << "stopped after " << sent << " of " << users.size()
+                  << " users. Hint: run the command again; it leaves imported users as they are\n";
+      return failed;
+    }
+    total.set_added(total.added() + result.added());
+    total.set_changed(total.changed() + result.changed());
+    total.set_unchanged(total.unchanged() + result.unchanged());
+    sent = end;
+    if (clock::now() - told < std::chrono::seconds(1)) continue;
+    told = clock::now();
+    std::cerr << sent << " of " << users.size() << " users\n";
+  }
+  if (c.json)
+    std::cout << api::to_json(total);
+  else
+    std::cout << (dry_run ? "dry run: " : "") << number(total.added()) << " added, "
+              << number(total.changed()) << " changed, " << number(total.unchanged())
+              << " unchanged\n";
+  return ok;
+}
+
+int import_user_file(const node_command& c, user_file_arguments& a) {
+  std::ifstream in(a.file, std::ios::binary);
+  std::ostringstream text;
+  if (!in || !(text << in.rdbuf())) {
+    std::cerr << printable(a.file) << ": cannot be read, or is empty\n";
+    return wrong_configuration;
+  }
+  api::AccessRoles roles;
+  if (!understood(ask(c, "GET", "/api/v1/roles"), roles)) return failed;
+  for (const auto& r : roles.roles()) a.options.roles.insert(r.name());
+  user_file f = read_user_file(std::move(text).str(), a.options);
+  for (const std::string& error : f.errors) std::cerr << printable(a.file) << ':' << error << '\n';
+  if (f.error_count == 0) return send_user_batches(c, f.users, a.dry_run);
+  std::cerr << f.error_count << (f.error_count == 1 ? " error" : " errors")
+            << "; nothing was imported\n";
+  return wrong_configuration;
+}
+
+int export_user_file(const node_command& c, const user_file_arguments& a) {
+  const bool as_csv = a.format.empty() ? !a.file.ends_with(".jsonl") : a.format == "csv";
+  // With the byte order mark, spreadsheets read the file as UTF-8.
+  std::string text = as_csv ? "\xEF\xBB\xBF" + std::string(user_csv_header) : "", next;
+  api::Done done;
+  do {
+    catalog::Users page;
+    if (!understood(ask(c, "GET", "/api/v1/export/users?from=" + api::percent_encode(next)), page))
+      return failed;
+    for (catalog::User& u : *page.mutable_users()) {
+      if (a.without_secrets) {
+        u.clear_secret();
+        u.clear_hash();
+      }
+      text += as_csv ? to_csv_line(u) : to_json_line(u);
+    }
+    done.set_count(done.count() + page.users_size());
+    next = page.next();
+  } while (!next.empty());
+  if (const auto s = guard::replace_file(a.file, text); !s.ok()) {
+    std::cerr << printable(a.file) << ": " << s.message() << '\n';
+    return failed;
+  }
+  std::cout << (c.json ? api::to_json(done) : number(done.count()) + " users exported\n");
+  return ok;
+}
+
+}  // namespace
+
+void add_user_file_commands(command_line& c, CLI::App& users) {
+  const auto a = std::make_shared<user_file_arguments>();
+  CLI::App& in = c.ask(
+      users, "import",
+      "add or replace the users of a CSV or JSON Lines file; a file with an error changes nothing",
+      [a](const node_command& n) { return import_user_file(n, *a); });
+  in.add_option("file", a->file, "with name, and password or hash; optionally role or topics")
+      ->required();
+  in.add_flag("--dry-run", a->dry_run, "check the file and count the changes, but make none");
+  in.add_option("--role", a->options.role,
+                "for users whose line names none (default: \"default\")");
+  in.add_option("--superuser-role", a->options.superuser_role,
+                "for users whose is_superuser is true");
+  in.add_option("--hash-scheme", a->options.hash_scheme,
+                "of hashes from EMQX: plain, DIGEST-prefix, DIGEST-suffix (the position of the "
+                "salt) or DIGEST-pbkdf2-ITERATIONS; DIGEST is md5, sha1, sha256 or sha512");
+  in.add_option("--ignore-column", a->options.ignored_columns, "a column to skip; may be repeated")
+      ->allow_extra_args(false);
+  in.add_flag("--without-password", a->options.without_password,
+              "allow users without a password, who log in by certificate");
+  CLI::App& out = c.ask(users, "export", "write the users into a file that only its owner can read",
+                        [a](const node_command& n) { return export_user_file(n, *a); });
+  out.add_option("file", a->file, "the file")->required();
+  out.add_option("--format", a->format, "csv or jsonl (default: jsonl for *.jsonl, else csv)")
+      ->check(CLI::IsMember({"csv", "jsonl"}));
+  out.add_flag("--without-secrets", a->without_secrets, "leave out passwords and hashes");
+}
+
+}  // namespace dunlin::commands
