@@ -18,8 +18,8 @@ bool is_catalog_hash(std::string_view text);
 std::string hash_password(std::string_view password);
 // A hash that no password matches, for users who log in by certificate.
 const std::string& hash_of_no_password();
-// The hashes of EMQX's built-in database. `scheme` is DIGEST-prefix or DIGEST-suffix, by the position
-// of the salt, or DIGEST-pbkdf2-ITERATIONS. DIGEST is md5, sha1, sha256 or sha512.
+// The hashes of EMQX's built-in database. `scheme` is DIGEST-prefix or DIGEST-suffix, by the
+// position of the salt, or DIGEST-pbkdf2-ITERATIONS. DIGEST is md5, sha1, sha256 or sha512.
 std::string salted_hash(std::string_view scheme, std::string_view salt, std::string_view hex);
 // `hash` must be one. Any thread.
 bool verify_hash(const std::string& hash, std::string_view password);

@@ -137,3 +137,22 @@ spec:
       annotations:
         summary: "The certificate of the listener {{ $labels.listener }} at {{ or $labels.pod $labels.instance }} expires in {{ $value | humanizeDuration }}."
         runbook: "Renew the certificate; the node reads the new file by itself. With cert-manager, look at `kubectl describe certificate`."
+    - alert: DunlinDeviceCertificatesExpire
+      expr: max by (ca, name) (dunlin_device_certificates{state="expiring"}) > 0
+      labels: {severity: warning}
+      annotations:
+        summary: "{{ $value | humanize }} device certificates of the CA {{ $labels.name }} expire soon."
+        runbook: "`dunlin certificates list --expiring` shows them. Renew them, or delete the registrations of retired devices."
+    - alert: DunlinCaExpires
+      expr: min by (ca, name) (dunlin_ca_expiry_timestamp_seconds) - time() < 90 * 86400
+      labels: {severity: warning}
+      annotations:
+        summary: "The certificate of the CA {{ $labels.name }} expires in {{ $value | humanizeDuration }}."
+        runbook: "Its devices cannot connect after that. Renew it with the same key, and run `dunlin ca register` again."
+    - alert: DunlinJwtKeysNotRefreshed
+      expr: dunlin_jwt_keys_refresh_fails == 1
+      for: 15m
+      labels: {severity: warning}
+      annotations:
+        summary: "{{ or $labels.pod $labels.instance }} cannot refresh the keys of access.jwt."
+        runbook: "See jwt_keys_not_refreshed in the log. Tokens that are signed with a new key are refused meanwhile."

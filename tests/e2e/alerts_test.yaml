@@ -95,3 +95,16 @@ tests:
       exp_annotations:
         summary: "10.0.0.1:8080 does not answer."
         runbook: "Look at the end of its log: `journalctl -u dunlin`, or `kubectl logs --previous`. Its clients have gone to other nodes."
+- name: identities
+  interval: 30s
+  input_series:
+  - {series: 'dunlin_device_certificates{ca="a", name="plant", state="expiring"}', values: 3x60}
+  - {series: 'dunlin_ca_expiry_timestamp_seconds{ca="a", name="plant"}', values: 5000000x60}
+  - {series: 'dunlin_jwt_keys_refresh_fails{pod="dunlin-0"}', values: 1x60}
+  promql_expr_test:
+  - expr: count by (alertname) (ALERTS{alertstate="firing", alertname=~".*(Expire|Jwt).*"})
+    eval_time: 20m
+    exp_samples:
+    - {labels: '{alertname="DunlinDeviceCertificatesExpire"}', value: 1}
+    - {labels: '{alertname="DunlinCaExpires"}', value: 1}
+    - {labels: '{alertname="DunlinJwtKeysNotRefreshed"}', value: 1}

@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 from kit.api import Api
+from kit.certificates import Authority
 from kit.node import free_ports, wait_until
 from kit.operator import rewrite
 from kit.slow import SLOW
@@ -158,6 +159,11 @@ def test_every_route_has_an_example_that_works(make_node):
     shown, receipt, token = set(), "", ""
     for method, path, body in sorted(examples(), key=lambda e: e[1] == "/api/v1/drain"):  # that one ends the node
         filled = body and json.loads(body.replace("RECEIPT", receipt).replace("TOKEN", token))
+        if filled and "verification" in filled:
+            ca = Authority(node.folder, serial=1)
+            code = json.loads(node.api.get("/api/v1/authorities/registration-code")[1])["code"]
+            filled["certificate"] = ca.certificate.read_text()
+            filled["verification"] = ca.issue("proof", code).certificate.read_text()
         status, text = node.api.call(method, path, filled)
         refused = {"/api/v1/cluster": 404, "/api/v1/cluster/nodes/n3": 404,
                    "/api/v1/cluster/nodes/n3/empty": 404}

@@ -63,7 +63,7 @@ def test_web_tokens(make_node, tmp_path):
     good = token()
     for wrong in (
         token(seconds=-1),
-        token(role=["guest"]),
+        token(role={"name": "guest"}),
         token(algorithm="none"),
         token(algorithm="none").rsplit(".", 1)[0] + ".",
         token(secret=b"x" * 40),

@@ -30,12 +30,13 @@ class Pair:
 
 
 class Authority:
-    def __init__(self, folder, name="ca"):
+    def __init__(self, folder, name="ca", serial=None):
         self.folder = Path(folder) / name
         self.folder.mkdir(parents=True)
         self.certificate, self.key, self.crl = (self.folder / f for f in ("ca.pem", "ca.key", "crl.pem"))
         openssl("req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-days", 30,
-                "-subj", f"/CN=Test {name}", "-keyout", self.key, "-out", self.certificate)
+                "-subj", f"/CN=Test {name}", "-keyout", self.key, "-out", self.certificate,
+                *(["-set_serial", serial] if serial else []))
         (self.folder / "index.txt").write_text("")
         (self.folder / "crlnumber").write_text("01\n")
         self.config = self.folder / "ca.cnf"

@@ -1,0 +1,265 @@
+"""The certificate registry, keys of identity providers, files of users, and the audit log."""
+
+import csv
+import hashlib
+import json
+import socket
+import threading
+import time
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+
+import pytest
+from alibabacloud_onsmqtt20200420 import models
+from alibabacloud_onsmqtt20200420.client import Client
+from alibabacloud_tea_openapi.models import Config
+from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
+from kit import wire
+from kit.certificates import Authority, openssl
+from kit.node import free_ports, wait_until
+from kit.operator import dunlin
+from kit.wire import Wire
+from test_outside_logins import base64url, log_in, with_service
+
+pytestmark = pytest.mark.dunlin
+ADMIN = "the-key-of-an-administrator"
+ROLES = [
+    {"name": "default", "client_id": "any", "topics": [{"filter": "plant/#"}]},
+    {"name": "reader", "client_id": "any", "topics": [{"filter": "news", "allow": "subscribe"}]},
+]
+BASE = {
+    "http": {"keys": [{"name": "admin", "role": "admin", "secret": ADMIN}]},
+    "access": {"anonymous": False, "roles": ROLES},
+}
+
+
+def run(node, *arguments):
+    code, out, errors = dunlin(node, *map(str, arguments))
+    assert code == 0, errors
+    return out
+
+
+def connect(node, context, session=None):
+    plain = socket.create_connection(("127.0.0.1", node.tls_port), 20)
+    c = Wire(
+        version=5, sock=context.wrap_socket(plain, server_hostname="localhost", session=session)
+    )
+    c.send(wire.connect("lamp", 5))
+    return c, c.expect("connack").reason
+
+
+def add_registry(node, ca):
+    node.api.key = ADMIN
+    return node.add_tls(
+        ca.server(), client_certificate="required", user_name_from="cn", registry=True
+    )
+
+
+def test_a_lock_out_reaches_other_nodes_resumed_sessions_and_restarts(make_cluster, tmp_path):
+    ca, stranger = Authority(tmp_path, serial=1), Authority(tmp_path, "stranger")
+    first, second = make_cluster(2, BASE).nodes
+    add_registry(second, ca).stop()
+    second.start()
+    pair = ca.issue("lamp", "lamp")
+    context = ca.client_context(pair)
+    serial = openssl("x509", "-noout", "-serial", "-in", pair.certificate).strip().split("=")[1]
+    with pytest.raises((OSError, AssertionError)):
+        connect(second, context)
+    code = run(first, "ca", "code").strip()
+    for wrong in (stranger.issue("proof", code), ca.issue("other", "another code")):
+        assert dunlin(first, "ca", "register", "plant", ca.certificate, wrong.certificate)[0] == 1
+    run(first, "ca", "register", "plant", ca.certificate, ca.issue("proof", code).certificate)
+    run(first, "users", "add", "lamp", "--role", "reader")
+    wait_until(
+        lambda: "lamp" in run(second, "users", "list") and "plant" in run(second, "ca", "list"),
+        10,
+        "shared",
+    )
+
+    c, reason = connect(second, context)
+    assert (reason, c.subscribe("news", 1), c.subscribe("plant/a", 1)) == (0, 1, 0x87)
+    assert '"denied"' in second.api.get("/api/v1/clients/lamp/events")[1]
+    session = c.socket.session
+    c, reason = connect(second, context, session)
+    assert (reason, c.socket.session_reused) == (0, True)
+    wait_until(lambda: "lamp" in run(first, "certificates", "list", "--expiring"), 10, "registered")
+    assert "lamp" not in run(first, "certificates", "list", "--expires-within", "1d")
+    assert 'state="expiring"} 1' in second.api.get("/metrics")[1]
+
+    run(first, "certificates", "lock", "01", serial)
+    assert c.expect_closed()[-1].reason == 0x87
+    assert connect(second, context, session)[1] == 0x87
+    run(first, "certificates", "delete", "01", serial)
+    second.stop()
+    second.start()
+    assert connect(second, context)[1] == 0x87
+    run(second, "certificates", "unlock", "01", serial)
+    c, reason = connect(second, context)
+    assert reason == 0
+    run(second, "ca", "delete", "01")
+    assert c.expect_closed()[-1].reason == 0x87
+
+
+def test_the_certificate_actions_of_the_sdk(make_node, tmp_path):
+    ca, address = Authority(tmp_path), f"127.0.0.1:{free_ports(1)[0]}"
+    product = {"keys": [{"id": "key", "secret": ADMIN}], "topics": ["home"], "address": address}
+    rules = [{"id": "status", "type": "status", "queue": "status"}]
+    node = add_registry(
+        make_node({**BASE, "product": product, "rules": rules}, start=False), ca
+    ).start()
+    sdk = Client(Config("key", ADMIN, endpoint=address, protocol="http"))
+
+    def act(action, **parameters):
+        request = getattr(models, action.title().replace("_", "") + "Request")
+        return getattr(sdk, action)(request(mqtt_instance_id="i", **parameters)).body
+
+    proof = ca.issue("proof", act("get_register_code").register_code).certificate.read_text()
+    pem = ca.certificate.read_text()
+    sn = act(
+        "register_ca_certificate", ca_name="plant", ca_content=pem, verification_content=proof
+    ).sn
+    page = {"page_no": "1", "page_size": "10"}
+    assert [a.sn for a in act("list_ca_certificate", **page).data.ca_certificate_vos] == [sn]
+    context = ca.client_context(ca.issue("lamp", "lamp"))
+    c, _ = connect(node, context)
+    wait_until(lambda: act("list_device_certificate", **page).data.total == 1, 10, "registered")
+    (found,) = act("list_device_certificate_by_ca_sn", ca_sn=sn, **page).data.device_certificate_vos
+    device = {"ca_sn": sn, "device_sn": found.device_sn}
+    event = json.loads(node.api.queue_get("status", "g")[0].body)
+    assert (found.device_name, event["certificateChainSn"]) == ("lamp", f"{found.device_sn},{sn}")
+    for kind, which in (("device_certificate", device), ("ca_certificate", {"sn": sn})):
+        act(f"inactivate_{kind}", **which)
+        assert c.expect_closed()[-1].reason == 0x87
+        assert (act(f"get_{kind}", **which).data.status, connect(node, context)[1]) == ("0", 0x87)
+        act(f"active_{kind}", **which)
+        c, reason = connect(node, context)
+        assert (act(f"get_{kind}", **which).data.status, reason) == ("1", 0)
+    act("delete_device_certificate", **device)
+    assert act("list_device_certificate", **page).data.total == 0
+    act("delete_ca_certificate", sn=sn)
+    assert act("list_ca_certificate", **page).data.total == 0
+
+
+class Signer:
+    def __init__(self, name):
+        self.name, self.key = name, Ed25519PrivateKey.generate()
+        x = base64url(self.key.public_key().public_bytes_raw())
+        self.keys = json.dumps({"keys": [{"kty": "OKP", "crv": "Ed25519", "kid": name, "x": x}]})
+
+    def token(self, seconds=600):
+        claims = {"iss": "id", "client_id": "mqtt", "exp": time.time() + seconds, "big": 2**70}
+        claims |= {"name": "ann", "realm": {"roles": ["offline", "reader", "default"]}}
+        parts = (json.dumps(p, indent=1) for p in ({"alg": "EdDSA", "kid": self.name}, claims))
+        text = ".".join(base64url(p.encode()) for p in parts)
+        return f"{text}.{base64url(self.key.sign(text.encode()))}"
+
+
+class Provider(BaseHTTPRequestHandler):
+    def do_GET(self):  # noqa: N802
+        self.server.fetches += 1
+        self.send_response(200 if self.server.keys else 503)
+        self.end_headers()
+        self.wfile.write(self.server.keys.encode())
+
+
+def with_jwt(make_node, **jwt):
+    jwt |= {"issuer": "id", "audience": "mqtt", "user_claim": "name", "role_claim": "realm.roles"}
+    return make_node({"access": {**BASE["access"], "jwt": jwt}})
+
+
+def test_keys_url_follows_a_rotation_and_outlasts_an_outage(make_node):
+    old, new, server = Signer("old"), Signer("new"), ThreadingHTTPServer(("127.0.0.1", 0), Provider)
+    server.keys, server.fetches = old.keys, 0
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    url = f"http://127.0.0.1:{server.server_port}/keys"
+    node = with_jwt(make_node, keys_url=url, keys_retry_s=600, disconnect_on_expiry=True)
+    c, reason = log_in(node, "ann", old.token())
+    assert (reason, c.subscribe("news", 1), c.subscribe("plant/a", 1)) == (0, 1, 0x87)
+    server.keys = new.keys
+    assert [log_in(node, "ann", s.token())[1] for s in (new, old, old)] == [0, 0x86, 0x86]
+    assert server.fetches == 2
+    server.keys = ""
+    node.stop()
+    node.start()
+    assert log_in(node, "ann", old.token())[1] == 0x88
+    c, reason = log_in(node, "ann", new.token(seconds=3))
+    assert (reason, c.expect_closed()[-1].reason) == (0, 0x87)
+    server.shutdown()
+
+
+def test_a_changed_keys_file_is_read_again(make_node, tmp_path):
+    old, new, file = Signer("old"), Signer("new"), tmp_path / "keys.json"
+    file.write_text(old.keys)
+    node = with_jwt(make_node, keys_file=str(file))
+    assert log_in(node, "ann", old.token())[1] == 0
+    file.write_text(new.keys)
+    wait_until(lambda: log_in(node, "ann", new.token())[1] == 0, 20, "the new key", every=0.5)
+    assert log_in(node, "ann", old.token())[1] == 0x86
+
+
+def test_the_login_service_gets_the_exact_password_and_may_answer_null(make_node):
+    service, node = with_service(make_node)
+    service.answer = {"allow": True, "topics": None}
+    c, reason = log_in(node, "ann", b"k\x80")
+    assert (reason, c.subscribe("home/ann/a", 1)) == (0, 1)
+    assert service.asked[0]["passwordBase64"] == "a4A="
+    service.shutdown()
+
+
+def test_users_from_files(make_node, tmp_path):
+    node, file = make_node(BASE), tmp_path / "users.csv"
+    file.write_text("name,password,role\nann,a,\nbob,b,none\nann,c,\n")
+    code, _, errors = dunlin(node, "users", "import", file)
+    assert code == 2 and "users.csv:3: " in errors and "users.csv:4: " in errors
+    file.write_bytes(
+        b'\xef\xbb\xbfFleet;;\r\n\r\nRole;Password;Name\r\nreader;"a;=1";=ann\r\n;;\r\n;\'=b;bob\r\n'
+    )
+    assert "2 added" in run(node, "users", "import", file, "--dry-run")
+    assert run(node, "users", "list") == ""
+    run(node, "users", "import", file)
+    assert [log_in(node, *who)[1] for who in (("=ann", "a;=1"), ("bob", "'=b"))] == [0, 0]
+
+    digest = hashlib.sha256(b"pwsalt").hexdigest()
+    file.write_text(f"user_id,password_hash,salt,is_superuser\ncarl,{digest},salt,false\n")
+    assert "--hash-scheme" in dunlin(node, "users", "import", file)[2]
+    run(node, "users", "import", file, "--hash-scheme", "sha256-suffix")
+    assert [log_in(node, *who)[1] for who in (("carl", "pw"), ("carl", "x"), ("dan", "x"))] == [
+        0,
+        0x86,
+        0x86,
+    ]
+    node.await_log("wrong password")
+    node.await_log("unknown user")
+
+    for exported in (tmp_path / "users.jsonl", file):
+        run(node, "users", "export", exported)
+        assert "0 added, 0 changed, 3 unchanged" in run(node, "users", "import", exported)
+    for delimiter in ",;":
+        rows = csv.reader(file.read_text().splitlines(), delimiter=delimiter)
+        assert not [cell for row in rows for cell in row if cell.startswith("=")]
+
+
+def test_only_hashes_are_stored_and_the_audit_log_survives_a_crash(make_node, tmp_path):
+    product = {"keys": [{"id": "key", "secret": ADMIN}], "topics": ["home"]}
+    node = make_node(
+        {**BASE, "access": {**BASE["access"], "hash_passwords": True}, "product": product}
+    )
+    node.api.key = ADMIN
+    node.api.call("POST", "/api/v1/users", {"name": "ann", "secret": "hunter2"})
+    node.api.call("POST", "/api/v1/import/users", {"users": [{"name": "bob", "secret": "hunter2"}]})
+    assert [log_in(node, name, "hunter2")[1] for name in ("ann", "bob")] == [0, 0]
+    assert "hunter2" not in node.api.get("/api/v1/export/users")[1]
+    token = {
+        "key": "key",
+        "filters": ["home/#"],
+        "publish": True,
+        "untilMs": time.time() * 1000 + 1e6,
+    }
+    assert node.api.call("POST", "/api/v1/tokens", token)[0] == 201
+    node.kill9()
+    entries = json.loads(node.start().api.get("/api/v1/audit")[1])["changes"]
+    assert sorted((e["kind"], e["subject"]) for e in entries) == [
+        ("change", ""),
+        ("change", "ann"),
+        ("secret_read", ""),
+        ("token", "home/#"),
+    ]
