@@ -43,7 +43,7 @@ def connect(node, context, session=None):
     c = Wire(
         version=5, sock=context.wrap_socket(plain, server_hostname="localhost", session=session)
     )
-    c.send(wire.connect("lamp", 5))
+    c.send(wire.connect("GID_a@@@lamp", 5))
     return c, c.expect("connack").reason
 
 
@@ -56,13 +56,14 @@ def add_registry(node, ca):
 
 def test_a_lock_out_reaches_other_nodes_resumed_sessions_and_restarts(make_cluster, tmp_path):
     ca, stranger = Authority(tmp_path, serial=1), Authority(tmp_path, "stranger")
-    first, second = make_cluster(2, BASE).nodes
+    probes = {"name": "anonymous", "client_id": "any", "topics": [{"filter": "#"}]}
+    first, second = make_cluster(2, {**BASE, "access": {"roles": [*ROLES, probes]}}).nodes
     add_registry(second, ca).stop()
     second.start()
     pair = ca.issue("lamp", "lamp")
     context = ca.client_context(pair)
     serial = openssl("x509", "-noout", "-serial", "-in", pair.certificate).strip().split("=")[1]
-    with pytest.raises((OSError, AssertionError)):
+    with pytest.raises(wire.Closed, match="UNKNOWN_CA"):
         connect(second, context)
     code = run(first, "ca", "code").strip()
     for wrong in (stranger.issue("proof", code), ca.issue("other", "another code")):
@@ -77,7 +78,7 @@ def test_a_lock_out_reaches_other_nodes_resumed_sessions_and_restarts(make_clust
 
     c, reason = connect(second, context)
     assert (reason, c.subscribe("news", 1), c.subscribe("plant/a", 1)) == (0, 1, 0x87)
-    assert '"denied"' in second.api.get("/api/v1/clients/lamp/events")[1]
+    assert '"denied"' in second.api.get("/api/v1/clients/GID_a@@@lamp/events")[1]
     session = c.socket.session
     c, reason = connect(second, context, session)
     assert (reason, c.socket.session_reused) == (0, True)
@@ -102,7 +103,7 @@ def test_a_lock_out_reaches_other_nodes_resumed_sessions_and_restarts(make_clust
 def test_the_certificate_actions_of_the_sdk(make_node, tmp_path):
     ca, address = Authority(tmp_path), f"127.0.0.1:{free_ports(1)[0]}"
     product = {"keys": [{"id": "key", "secret": ADMIN}], "topics": ["home"], "address": address}
-    rules = [{"id": "status", "type": "status", "queue": "status"}]
+    rules = [{"id": "status", "type": "status", "group": "GID_a", "queue": "status"}]
     node = add_registry(
         make_node({**BASE, "product": product, "rules": rules}, start=False), ca
     ).start()
