@@ -217,6 +217,7 @@ void add_user_commands(command_line& c) {
           return list<catalog::Users>(
               n, path, "there are no users in the catalog; those of access.users are not listed");
         });
+  add_user_file_commands(c, users);
   CLI::App& add_one =
       c.ask(users, "add", "add a user, or give one another secret; prints the secret",
             [text](const node_command& n) { return add_user(n, path, text->first, text->second); });
@@ -257,6 +258,7 @@ void add_device_commands(command_line& c) {
 void add_catalog_commands(command_line& c) {
   add_user_commands(c);
   add_device_commands(c);
+  add_certificate_commands(c);
   const auto file = std::make_shared<std::string>(), role = std::make_shared<std::string>(),
              format = std::make_shared<std::string>();  // as long as the commands
   CLI::App& all =

@@ -2,13 +2,20 @@
 
 #include "base/log.hpp"
 #include "base/wall_clock.hpp"
+#include "broker/catalog/certificates.hpp"
 #include "broker/operate/client_events.hpp"
 
 namespace dunlin {
 
 rules::client_event presence_event(rules::client_event_kind kind, std::string_view client_id,
                                    const net::connection& c) {
-  return {kind, std::string(client_id), operate::channel_id(c.id()), c.peer(), wall_clock_ms()};
+  const auto peer = c.registered_certificate();
+  return {kind,
+          std::string(client_id),
+          operate::channel_id(c.id()),
+          c.peer(),
+          wall_clock_ms(),
+          peer ? catalog::certificates::of_this_node().chain_serials(*peer) : ""};
 }
 
 bool has_status_rule(const node_context& n, std::string_view client_id) {
