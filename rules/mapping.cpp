@@ -5,15 +5,12 @@
 #include <utility>
 
 #include "base/control_characters.hpp"
+#include "base/crypto.hpp"
+#include "base/utf8.hpp"
 #include "rules/json_text.hpp"
 
 namespace dunlin::rules {
 namespace {
-
-std::string_view second_topic(std::string_view topic) {
-  auto slash = topic.find('/');
-  return slash == std::string_view::npos ? std::string_view{} : topic.substr(slash);
-}
 
 std::optional<unmappable> control_in(std::string_view property) {
   return unmappable{"control character in " + std::string(property) +
@@ -33,13 +30,81 @@ const std::string* find(const queue_message& m, std::string_view name) {
   return at == m.properties.end() ? nullptr : &at->second;
 }
 
+constexpr size_t mqtt_field_bytes_max = 65535;
+
+// What an MQTT packet can carry as a string [MQTT-1.5.4-1, -2].
+bool is_mqtt_string(std::string_view text) {
+  return text.size() <= mqtt_field_bytes_max && text.find('\0') == std::string_view::npos &&
+         utf8_valid(text);
+}
+
 // A topic name: not empty, no wildcard, no NUL.
 bool is_topic_name(std::string_view topic) {
-  return !topic.empty() && topic.size() <= 65535 &&
-         topic.find_first_of(std::string_view("+#\0", 3)) == std::string_view::npos;
+  return !topic.empty() && is_mqtt_string(topic) &&
+         topic.find_first_of("+#") == std::string_view::npos;
+}
+
+size_t properties_bytes(const queue_message& m) {
+  size_t bytes = m.tag.size();
+  for (const auto& key : m.keys) bytes += key.size();
+  for (const auto& [name, value] : m.properties) bytes += name.size() + value.size();
+  return bytes;
+}
+
+std::optional<unmappable> read_optional(const queue_message& m, inbound_message& out) {
+  if (const auto* retain = find(m, "mqttRetain"); retain && !retain->empty()) {
+    if (*retain != "true" && *retain != "false")
+      return unmappable{"mqttRetain is not true or false: \"" + *retain + "\""};
+    out.retain = *retain == "true";
+    if (out.retain && !out.shown_topic.empty())
+      return unmappable{"mqttRetain cannot be combined with mqttRealTopic"};
+  }
+  if (const auto* topic = find(m, "mqtt5ResponseTopic"); topic && !topic->empty()) {
+    if (!is_topic_name(*topic))
+      return unmappable{"mqtt5ResponseTopic is not a topic name: \"" + *topic + "\""};
+    out.response_topic = *topic;
+  }
+  if (const auto* data = find(m, "mqtt5CorrelationData")) {
+    out.correlation_data = data->empty() ? std::string() : crypto::from_base64(*data);
+    if (!out.correlation_data || out.correlation_data->size() > mqtt_field_bytes_max)
+      return unmappable{"mqtt5CorrelationData is not base64 of at most 65535 bytes"};
+  }
+  return std::nullopt;
+}
+
+std::optional<unmappable> check_strings(const inbound_message& m) {
+  if (!is_mqtt_string(m.content_type))
+    return unmappable{"mqtt5ContentType is not a valid MQTT string"};
+  for (const auto& [key, value] : m.user_properties)
+    if (!is_mqtt_string(key) || !is_mqtt_string(value))
+      return unmappable{"mqtt5UserProperty has a key or value that is not a valid MQTT string"};
+  return std::nullopt;
+}
+
+std::variant<inbound_message, unmappable> from_record(std::string_view record, int64_t now_ms) {
+  device_message m;
+  if (next_record(record, m) != record_walk::record) return unmappable{"the message is damaged"};
+  if (!is_topic_name(m.topic) || m.topic.starts_with('$'))
+    return unmappable{"the local topic is empty or begins with $"};
+  inbound_message out;
+  out.topic = m.topic;
+  out.payload = m.payload;
+  out.qos = m.qos;
+  out.expiry_s = expiry_left(m.expiry_s, m.born_ms, now_ms);
+  out.content_type = m.content_type;
+  for (const auto& [key, value] : m.user_properties) out.user_properties.emplace_back(key, value);
+  out.retain = m.retain;
+  out.response_topic = m.response_topic;
+  if (m.correlation_data) out.correlation_data.emplace(*m.correlation_data);
+  return out;
 }
 
 }  // namespace
+
+std::string_view second_topic(std::string_view topic) {
+  auto slash = topic.find('/');
+  return slash == std::string_view::npos ? std::string_view{} : topic.substr(slash);
+}
 
 std::optional<uint32_t> expiry_left(std::optional<uint32_t> expiry_s, int64_t born_ms,
                                     int64_t now_ms) {
@@ -84,23 +149,41 @@ std::optional<unmappable> to_queue(const device_message& m, int64_t now_ms, queu
                         " bytes as JSON, over 8192 (format: envelope carries them)"};
     }
   }
-  size_t bytes = out.tag.size();
-  for (const auto& key : out.keys) bytes += key.size();
-  for (const auto& [name, value] : to) bytes += name.size() + value.size();
-  if (bytes > properties_bytes_max) {
+  if (const size_t bytes = properties_bytes(out); bytes > properties_bytes_max) {
     return unmappable{"properties of " + std::to_string(bytes) +
                       " bytes, over 16384 (format: envelope carries them)"};
   }
   return std::nullopt;
 }
 
+uint32_t add_optional(const device_message& m, queue_message& out) {
+  uint32_t omitted = 0;
+  const auto add = [&](std::string_view name, std::string_view value) {
+    if (value.find_first_not_of(' ') == std::string_view::npos || has_control_character(value) ||
+        properties_bytes(out) + name.size() + value.size() > properties_bytes_max)
+      ++omitted;
+    else
+      out.properties.emplace_back(name, value);
+  };
+  if (m.retain) add("mqttRetain", "true");
+  if (!m.response_topic.empty()) add("mqtt5ResponseTopic", m.response_topic);
+  if (m.correlation_data) add("mqtt5CorrelationData", crypto::to_base64(*m.correlation_data));
+  return omitted;
+}
+
 bool expired(const queue_message& m, int64_t now_ms) {
+  if (m.is_record) {
+    std::string_view record = m.body;
+    device_message d;
+    return next_record(record, d) == record_walk::record && expired(d.expiry_s, d.born_ms, now_ms);
+  }
   const auto* text = find(m, "mqtt5MsgExpireInterval");
   return text && expired(parse_number<uint32_t>(*text), m.born_ms, now_ms);
 }
 
 std::variant<inbound_message, unmappable> from_queue(queue_message m, std::string_view parent,
                                                      int64_t now_ms) {
+  if (m.is_record) return from_record(m.body, now_ms);
   inbound_message out;
   out.topic = parent;
   if (const auto* second = find(m, "mqttSecondTopic"); second && !second->empty()) {
@@ -134,6 +217,8 @@ std::variant<inbound_message, unmappable> from_queue(queue_message m, std::strin
     }
     out.user_properties = std::move(*properties);
   }
+  if (auto fault = check_strings(out)) return std::move(*fault);
+  if (auto fault = read_optional(m, out)) return std::move(*fault);
   out.payload = std::move(m.body);
   return out;
 }

@@ -16,11 +16,12 @@
 // * mqtt5UserProperty: [{"key":"k","value":"v"},...], at most 8 KB
 // * mqtt5MsgExpireInterval: seconds left, at most 65535
 // * mqtt5ContentType
+// * mqttRetain ("true"), mqtt5ResponseTopic, mqtt5CorrelationData (base64): see add_optional()
 // * message group, with order: device: the client ID
 //
 // From the queue: mqttSecondTopic (with or without the leading slash; without the property: the
-// parent topic itself), mqttRealTopic, qoslevel (default 1) and the mqtt5 properties. The tag and
-// other properties are ignored.
+// parent topic itself), mqttRealTopic, qoslevel (default 1), mqttRetain and the mqtt5 properties.
+// The tag and other properties are ignored.
 //
 // The queue would never take a message with a control character in a property or with more than
 // 16,384 bytes of properties. Such a message is refused here, with the reason, and the rule keeps
@@ -60,6 +61,14 @@ bool expired(std::optional<uint32_t> expiry_s, int64_t born_ms, int64_t now_ms);
 
 // Fills body, tag, keys, properties and born_ms.
 std::optional<unmappable> to_queue(const device_message& m, int64_t now_ms, queue_message& out);
+
+// After to_queue(): adds the retain flag, Response Topic and Correlation Data, each if it is set.
+// A property that would break RocketMQ's limits is omitted and does not make a dead letter.
+// Returns how many were omitted.
+uint32_t add_optional(const device_message& m, queue_message& out);
+
+// "/b/c" of "a/b/c"; empty for a topic with one level.
+std::string_view second_topic(std::string_view topic);
 
 // The client ID; messages without one share a group.
 inline std::string message_group_of(std::string_view client_id) {

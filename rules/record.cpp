@@ -22,6 +22,7 @@ static_assert(sizeof(header) == 24 && std::endian::native == std::endian::little
 
 constexpr uint8_t version_1 = 1;
 constexpr uint8_t qos_mask = 3, has_expiry = 4, has_content_type = 8, has_properties = 16;
+constexpr uint8_t is_retained = 32, has_response_topic = 64, has_correlation_data = 128;
 
 uint16_t check_of(header h) {
   h.check = 0;
@@ -37,6 +38,8 @@ size_t variable_size(const device_message& m) {
   size_t n = m.topic.size() + m.client_id.size() + m.payload.size();
   if (m.expiry_s) n += 4;
   if (!m.content_type.empty()) n += 2 + m.content_type.size();
+  if (!m.response_topic.empty()) n += 2 + m.response_topic.size();
+  if (m.correlation_data) n += 2 + m.correlation_data->size();
   if (!m.user_properties.empty()) {
     n += 4;
     for (const auto& [key, value] : m.user_properties) n += 4 + key.size() + value.size();
@@ -52,6 +55,9 @@ char* put(char* at, T value) {
 char* put_bytes(char* at, std::string_view bytes) {
   if (!bytes.empty()) std::memcpy(at, bytes.data(), bytes.size());
   return at + bytes.size();
+}
+char* put_sized(char* at, std::string_view bytes) {
+  return put_bytes(put(at, static_cast<uint16_t>(bytes.size())), bytes);
 }
 
 // Takes from the front; once short, stays short.
@@ -109,6 +115,9 @@ void append_record(const device_message& m, std::string& out) {
   if (m.expiry_s) h.flags |= has_expiry;
   if (!m.content_type.empty()) h.flags |= has_content_type;
   if (!m.user_properties.empty()) h.flags |= has_properties;
+  if (m.retain) h.flags |= is_retained;
+  if (!m.response_topic.empty()) h.flags |= has_response_topic;
+  if (m.correlation_data) h.flags |= has_correlation_data;
   h.check = check_of(h);
 
   auto start = out.size();
@@ -118,10 +127,9 @@ void append_record(const device_message& m, std::string& out) {
   at = put_bytes(at, m.client_id);
   at = put_bytes(at, m.payload);
   if (m.expiry_s) at = put(at, *m.expiry_s);
-  if (!m.content_type.empty()) {
-    at = put(at, static_cast<uint16_t>(m.content_type.size()));
-    at = put_bytes(at, m.content_type);
-  }
+  if (!m.content_type.empty()) at = put_sized(at, m.content_type);
+  if (!m.response_topic.empty()) at = put_sized(at, m.response_topic);
+  if (m.correlation_data) at = put_sized(at, *m.correlation_data);
   if (m.user_properties.empty()) return;
   at = put(at, static_cast<uint32_t>(m.user_properties.size()));
   for (const auto& [key, value] : m.user_properties) {
@@ -145,6 +153,10 @@ record_walk next_record(std::string_view& records, device_message& m) {
   m.expiry_s.reset();
   if (h.flags & has_expiry) m.expiry_s = from.number<uint32_t>();
   m.content_type = h.flags & has_content_type ? from.take(from.number<uint16_t>()) : "";
+  m.retain = (h.flags & is_retained) != 0;
+  m.response_topic = h.flags & has_response_topic ? from.take(from.number<uint16_t>()) : "";
+  m.correlation_data.reset();
+  if (h.flags & has_correlation_data) m.correlation_data = from.take(from.number<uint16_t>());
   m.user_properties.clear();
   if ((h.flags & has_properties) && !read_properties(from, m)) return record_walk::damaged;
   if (!from.whole || !from.left.empty()) return record_walk::damaged;

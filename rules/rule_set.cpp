@@ -38,6 +38,7 @@ inbound_config inbound_of(const running_rule& r, const std::shared_ptr<message_q
   in.store = r.store;
   in.ingress = ingress;
   in.serving = serving;
+  in.standby = r.standby;
   in.wall_ms = wall_clock_ms;
   return in;
 }
@@ -45,6 +46,14 @@ inbound_config inbound_of(const running_rule& r, const std::shared_ptr<message_q
 proto::Rule with_group(proto::Rule r) {
   if (r.type() == proto::Rule::INBOUND && r.group().empty()) r.set_group("DUNLIN_" + r.id());
   return r;
+}
+
+// Returns whether that changes the rule.
+bool use_backend(running_rule& r, const rule_backend& b) {
+  if (!b.queue || (b.queue == r.queue && b.standby == r.standby)) return false;
+  r.queue = b.queue;
+  r.standby = b.standby;
+  return true;
 }
 
 }  // namespace
@@ -89,7 +98,10 @@ absl::Status rule_set::prepare(const rule_list& wanted) {
 }
 
 void rule_set::put_in_force(const rule_list& wanted, const std::shared_ptr<message_queue>& queue) {
-  const bool other_queue = std::exchange(queue_, queue) != queue;
+  put_in_force(wanted, [&](const proto::Rule&) { return rule_backend{queue}; });
+}
+
+void rule_set::put_in_force(const rule_list& wanted, const backends& backend_of) {
   const std::lock_guard lock(mutex_);
   std::vector<std::string> ids;
   for (const auto& w : wanted) {
@@ -97,11 +109,13 @@ void rule_set::put_in_force(const rule_list& wanted, const std::shared_ptr<messa
     ids.push_back(w.id());
     if (auto* known = find(w.id())) {
       const bool back = std::exchange(known->removed, false);
-      if (!back && !other_queue && MessageDifferencer::Equivalent(known->config, next)) continue;
+      const bool moved = use_backend(*known, backend_of(next));
+      if (!back && !moved && MessageDifferencer::Equivalent(known->config, next)) continue;
       known->config = std::move(next);
       change(*known);
     } else {
       rules_.push_back({std::move(next), false, store_, {}, {}, {}});
+      use_backend(rules_.back(), backend_of(rules_.back().config));
       start(rules_.back(), unused_.extract(w.id()).mapped());
     }
   }
@@ -109,7 +123,8 @@ void rule_set::put_in_force(const rule_list& wanted, const std::shared_ptr<messa
   std::ranges::stable_sort(rules_, {}, place);
   for (auto& r : rules_) {
     if (place(r) != ids.end()) continue;
-    if (!std::exchange(r.removed, true) || other_queue) change(r);
+    const bool moved = use_backend(r, backend_of(r.config));
+    if (!std::exchange(r.removed, true) || moved) change(r);
   }
   for (const auto& [id, state] : unused_)
     if (state.messages > 0)
@@ -127,13 +142,13 @@ running_rule* rule_set::find(const std::string& id) {
 void rule_set::start(running_rule& r, const spool_state& state) {
   switch (r.config.type()) {
     case proto::Rule::OUTBOUND:
-      r.outbound = spawn_outbound(system_, driver_of(r, state, queue_));
+      r.outbound = spawn_outbound(system_, driver_of(r, state, r.queue));
       break;
     case proto::Rule::STATUS:
-      r.status = spawn_status(system_, driver_of(r, state, queue_));
+      r.status = spawn_status(system_, driver_of(r, state, r.queue));
       break;
     case proto::Rule::INBOUND:
-      r.inbound = spawn_inbound(system_, inbound_of(r, queue_, ingress_, serving_));
+      r.inbound = spawn_inbound(system_, inbound_of(r, r.queue, ingress_, serving_));
       break;
   }
   log::info("rule_started",
@@ -141,7 +156,7 @@ void rule_set::start(running_rule& r, const spool_state& state) {
 }
 
 void rule_set::change(running_rule& r) {
-  const change_rule what{r.config, queue_, r.removed, serving_};
+  const change_rule what{r.config, r.queue, r.removed, serving_, r.standby};
   const auto tell = [&](const auto& rule) {
     if (rule) caf::anon_send(caf::actor_cast<caf::actor>(rule), what);
   };

@@ -13,6 +13,7 @@
 
 #include <absl/status/statusor.h>
 
+#include <functional>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -37,6 +38,14 @@ struct running_rule {
   outbound_actor outbound;
   status_actor status;
   inbound_actor inbound;
+  std::shared_ptr<message_queue> queue = {};
+  bool standby = false;  // another node of the cluster runs it
+};
+
+// The backend of one rule.
+struct rule_backend {
+  std::shared_ptr<message_queue> queue;  // null: the rule is removed and keeps the one it has
+  bool standby = false;
 };
 
 class rule_set {
@@ -54,6 +63,9 @@ class rule_set {
   absl::Status prepare(const rule_list& wanted);
   // Must follow prepare() with the same rules. Every rule sends to `queue` or receives from it.
   void put_in_force(const rule_list& wanted, const std::shared_ptr<message_queue>& queue);
+  // The same with a backend for each rule. `backend_of` is also asked about removed rules.
+  using backends = std::function<rule_backend(const proto::Rule&)>;
+  void put_in_force(const rule_list& wanted, const backends& backend_of);
 
   // Inbound rules take messages only while the node serves clients, so not before the first
   // serve(true): until then nobody could get them.
@@ -78,7 +90,6 @@ class rule_set {
   const options options_;
   const ingress_actor ingress_;
   std::shared_ptr<spool> store_;  // null: there was no rule yet
-  std::shared_ptr<message_queue> queue_;
   bool serving_ = false;
 
   mutable std::mutex mutex_;  // of the two below

@@ -15,7 +15,8 @@ namespace dunlin::rules {
 struct rule_status {
   std::string id, type, topic, queue, group;
   // running, retrying, misconfigured, paused, stopped, unresponsive. A rule that the configuration
-  // does not have any more is draining while it sends its spool, then removed.
+  // does not have any more is draining while it sends its spool, then removed. An inbound rule
+  // is waiting until its node serves clients, and standby while another node runs it.
   std::string state;
   // Messages since the start.
   uint64_t taken = 0, sent = 0, refused = 0, dead_letters = 0, expired = 0;
@@ -29,10 +30,11 @@ struct rule_status {
   // From storing a message until the queue has it, of the oldest one in each batch that was sent.
   // Null: the rule is inbound.
   std::shared_ptr<const histogram> send_times;
-  std::string last_error;     // empty: none so far
-  int64_t last_error_ms = 0;  // since the epoch
+  std::string last_error;      // empty: none so far
+  int64_t last_error_ms = 0;   // since the epoch
   std::string connector = {};  // empty: the default one
-  std::vector<std::string> topics = {};
+  std::vector<std::string> topics = {}, clients = {};
+  uint64_t omitted_properties = 0;  // that RocketMQ's limits had no room for
 };
 
 }  // namespace dunlin::rules

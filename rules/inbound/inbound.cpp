@@ -8,6 +8,7 @@
 
 #include "base/log.hpp"
 #include "rules/change_rule.hpp"
+#include "rules/definition.hpp"
 #include "rules/inbound/verdict.hpp"
 #include "rules/rate_meter.hpp"
 #include "rules/retry.hpp"
@@ -67,6 +68,8 @@ using inbound_impl =
     inbound_actor::extend<caf::reacts_to<inbound_progress>, caf::reacts_to<change_rule>>;
 
 constexpr uint32_t ack_attempts_max = 5;
+// Of one receive() from Kafka or a bridge, which have the messages in memory already.
+constexpr size_t connector_messages_max = 256;
 constexpr std::chrono::seconds log_interval{10};
 
 struct inbound_state {
@@ -186,7 +189,8 @@ void inject_batch(self_ptr self, const source_ptr& from, sorted_batch b) {
   ++self->state.working;
   auto injected_ones = std::make_shared<std::vector<queue_message>>(std::move(b.injected));
   const auto& c = self->state.config;
-  self->request(c.ingress, c.inject_timeout, inject{std::move(b.inject)})
+  const bool bridged = injected_ones->front().is_record;
+  self->request(c.ingress, c.inject_timeout, inject{std::move(b.inject), bridged})
       .then(
           [self, from, injected_ones](const injected& answer) {
             auto& s = self->state;
@@ -261,7 +265,8 @@ void receive_next(self_ptr self, const source_ptr& from) {
   }
   if (!from || from != s.from) return;
   const auto& c = s.config;
-  from->queue->receive({from->topic, from->group, c.messages_max, c.poll, c.invisible, s.calls},
+  const size_t most = from->queue->limits().records ? connector_messages_max : c.messages_max;
+  from->queue->receive({from->topic, from->group, most, c.poll, c.invisible, s.calls},
                        [to = caf::actor_cast<caf::actor>(self), from](received r) {
                          post(to, messages_received{from, std::move(r)});
                        });
@@ -271,18 +276,20 @@ void receive_next(self_ptr self, const source_ptr& from) {
 void begin(self_ptr self, bool removed) {
   auto& s = self->state;
   const auto& r = s.config.rule;
-  s.counters.id = r.id();
+  show_definition(r, s.counters);
   s.counters.type = "inbound";
-  s.counters.topic = r.topic();
-  s.counters.queue = r.queue();
-  s.counters.group = r.group();
   s.failures = 0;
-  s.from = nullptr;
+  const source_ptr before = std::exchange(s.from, nullptr);
   s.counters.state = removed            ? "removed"
                      : r.paused()       ? "paused"
-                     : s.config.serving ? "running"
-                                        : "waiting";
-  if (s.counters.state != "running") return;
+                     : !s.config.serving ? "waiting"
+                     : s.config.standby ? "standby"
+                                        : "running";
+  const bool runs = s.counters.state == "running";
+  if (before && !(runs && before->queue == s.config.queue && before->topic == r.queue() &&
+                  before->group == r.group()))
+    before->queue->release(before->topic, before->group);
+  if (!runs) return;
   s.from = std::make_shared<source>(source{s.config.queue, r.queue(), r.group()});
   s.calls = std::max(1u, r.in_flight_max() / 4);
   for (size_t n = s.calls; n > 0; --n) receive_next(self, s.from);
@@ -294,6 +301,7 @@ void on_change(self_ptr self, const change_rule& c) {
   s.config.rule = c.rule;
   s.config.queue = c.queue;
   s.config.serving = c.serving;
+  s.config.standby = c.standby;
   begin(self, c.removed);
 }
 

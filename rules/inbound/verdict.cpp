@@ -13,6 +13,7 @@ namespace {
 // The record has the queue's topic, the body, and all properties, tag and keys as user properties.
 dead_letter letter_of(const queue_message& m, const proto::Rule& r, std::string reason,
                       int64_t now_ms) {
+  if (m.is_record) return {now_ms, 0, std::move(reason), m.body};
   device_message d;
   d.topic = r.queue();
   d.payload = m.body;
@@ -57,6 +58,9 @@ sorted_batch sort_out(std::vector<queue_message> messages, const proto::Rule& r,
       b.dead.push_back(as_dead_letter(std::move(m), r, std::move(fault->reason), now_ms));
     } else {
       b.inject.push_back(std::move(std::get<inbound_message>(mapped)));
+      // A message for one client is never retained.
+      const inbound_message& made = b.inject.back();
+      m.retained = made.retain && !second_topic(made.topic).starts_with("/p2p/");
       b.injected.push_back(std::move(m));
     }
   }
@@ -70,6 +74,7 @@ verdict judge(std::vector<queue_message> injected, const std::vector<injection>&
     auto& m = injected[i];
     // A message without a result is delivered again.
     auto result = i < results.size() ? results[i] : injection::refused;
+    if (result == injection::no_receiver && m.retained) result = injection::met;  // it is stored
     switch (result) {
       case injection::met:
         ++v.met;

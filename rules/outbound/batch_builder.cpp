@@ -54,13 +54,19 @@ batch_builder::result batch_builder::add(const device_message& m, uint64_t numbe
 
 batch_builder::result batch_builder::add_message(const device_message& m, uint64_t number) {
   const auto& limits = options_.limits;
-  bool alone = options_.rule.order() == proto::Rule::DEVICE || limits.messages_max <= 1;
+  bool alone = options_.in_message_groups() || limits.messages_max <= 1;
   if (!batch_.empty() && (alone || batch_.size() >= limits.messages_max)) return full;
   queue_message out;
-  if (options_.kind == record_kind::event) {
+  uint32_t omitted = 0;
+  if (limits.records) {
+    out.is_record = true;
+    append_record(m, out.body);
+  } else if (options_.kind == record_kind::event) {
     event_to_queue(m, out);
   } else if (auto fault = to_queue(m, now_ms_, out)) {
     return refuse(std::move(fault->reason));
+  } else {
+    omitted = add_optional(m, out);
   }
   if (out.body.empty() && !limits.empty_bodies)
     return refuse("empty payload: RocketMQ takes no empty body (format: envelope carries it)");
@@ -77,9 +83,9 @@ batch_builder::result batch_builder::add_message(const device_message& m, uint64
       return full;
     }
   }
-  if (options_.rule.order() == proto::Rule::DEVICE)
-    out.message_group = message_group_of(m.client_id);
+  if (options_.in_message_groups()) out.message_group = message_group_of(m.client_id);
   out.message_id = id_of(options_.source, number);
+  omitted_ += omitted;
   bytes_ += bytes;
   batch_.push_back(std::move(out));
   return added;

@@ -28,6 +28,11 @@ struct batch_options {
   message_queue::send_limits limits;
   std::string source;  // spool_state::source; begins the ID of each message
 
+  // Whether each message is sent alone, in the message group of its client.
+  bool in_message_groups() const {
+    return rule.order() == proto::Rule::DEVICE &&
+           limits.order == message_queue::ordering::message_groups;
+  }
   bool in_envelopes() const {
     return rule.format() == proto::Rule::ENVELOPE && kind == record_kind::message;
   }
@@ -50,6 +55,7 @@ class batch_builder {
   const std::string& reason() const { return reason_; }
 
   uint32_t count() const { return count_; }
+  uint32_t omitted_properties() const { return omitted_; }  // see add_optional()
   std::vector<queue_message> finish();
 
  private:
@@ -63,7 +69,7 @@ class batch_builder {
   int64_t now_ms_;
   std::vector<queue_message> batch_;
   size_t bytes_ = 0;  // of the batch without the open envelope
-  uint32_t count_ = 0;
+  uint32_t count_ = 0, omitted_ = 0;
   std::string reason_;
   uint32_t in_envelope_ = 0;  // messages in the last of batch_, which is open
   uint64_t envelope_first_ = 0, envelope_last_ = 0;

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "rules/definition.hpp"
 #include "rules/retry.hpp"
 
 namespace dunlin::rules {
@@ -15,11 +16,12 @@ outbound_options with_source(outbound_options o, const std::string& source) {
 
 // A lane that has this much does not wait for more.
 lanes_options lanes_options_of(const outbound_options& o) {
-  bool device = o.rule.order() == proto::Rule::DEVICE;
+  const bool ordered =
+      o.rule.order() == proto::Rule::DEVICE || o.limits.order == message_queue::ordering::total;
   size_t messages = o.in_envelopes() ? o.rule.envelope_messages_max()
-                    : device         ? 1
+                    : o.in_message_groups() ? 1
                                      : o.limits.messages_max;
-  return {device, static_cast<uint32_t>(std::clamp<size_t>(messages, 1, UINT32_MAX)),
+  return {ordered, static_cast<uint32_t>(std::clamp<size_t>(messages, 1, UINT32_MAX)),
           std::max<size_t>(1, o.limits.bytes_max / 2),
           std::chrono::milliseconds(o.rule.linger_ms())};
 }
@@ -35,11 +37,8 @@ outbound_core::outbound_core(outbound_options options, const spool_state& state)
 }
 
 void outbound_core::show_options() {
-  counters_.id = options_.rule.id();
+  show_definition(options_.rule, counters_);
   counters_.type = options_.kind == record_kind::event ? "status" : "outbound";
-  counters_.topic = options_.rule.topic();
-  counters_.queue = options_.rule.queue();
-  counters_.group = options_.rule.group();
 }
 
 ec outbound_core::check_store(std::string_view records, uint32_t count) const {
@@ -161,6 +160,8 @@ void outbound_core::use_next_options(instant now) {
   options_ = std::move(*next_options_);
   next_options_.reset();
   queue_.now = health::running;
+  queue_.refusals = 0;
+  queue_.held_until = {};
   show_options();
   lanes_ = lanes(lanes_options_of(options_));
   device_message m;

@@ -22,15 +22,24 @@ constexpr std::chrono::minutes place_given_every{1};
 // each stores another copy.
 constexpr uint32_t stored_copies_max = 3;
 
+std::string everything_refused(const std::string& last_reason) {
+  return "the backend refuses every message, so the rule keeps them in its spool instead of "
+         "making more dead letters: " + last_reason;
+}
+
 }  // namespace
 
 // Messages with the same key may share a batch. Two different messages may get the same key: the
 // batch builder compares them again.
 uint64_t outbound_core::lane_key(const device_message& m) const {
-  if (options_.rule.order() == proto::Rule::DEVICE) return mix(1, m.client_id);
+  if (options_.limits.order == message_queue::ordering::total) return 0;
+  if (options_.in_message_groups()) return mix(1, m.client_id);
+  if (options_.rule.order() == proto::Rule::DEVICE)
+    return mix(1, m.client_id) % options_.rule.in_flight_max();
   if (options_.in_envelopes() || options_.limits.mixed_properties) return 0;
   auto key = mix(mix(mix(m.qos, m.client_id), m.topic), m.content_type);
   if (m.expiry_s) key = key * 31 + *m.expiry_s + static_cast<uint64_t>(m.born_ms / 1000);
+  key = mix(mix(key + m.retain, m.response_topic), m.correlation_data.value_or(""));
   for (const auto& [name, value] : m.user_properties) key = mix(mix(key, name), value);
   return key;
 }
@@ -63,7 +72,7 @@ std::chrono::steady_clock::time_point outbound_core::due() const {
   for (const auto& [id, r] : requests_) {
     if (r.waiting && (!r.aside || has_place())) when = std::min(when, r.due);
   }
-  if (has_place()) when = std::min(when, lanes_.due());
+  if (has_place()) when = std::min(when, std::max(lanes_.due(), queue_.held_until));
   return when;
 }
 
@@ -72,7 +81,7 @@ bool outbound_core::sending() const {
 }
 
 void outbound_core::send_ready(instant now) {
-  while (has_place()) {
+  while (has_place() && now.at >= queue_.held_until) {
     auto* l = lanes_.next(now.at);
     if (!l) break;
     send_from(*l, now);
@@ -109,6 +118,7 @@ void outbound_core::send_from(lane& l, instant now) {
   }
   if (!r.messages.empty()) {
     ++l.in_flight;
+    counters_.omitted_properties += builder.omitted_properties();
     effects_.emplace_back(effect::send_batch{next_id_, builder.finish()});
     requests_.emplace(next_id_++, std::move(r));
   }
@@ -135,11 +145,17 @@ void outbound_core::batch_sent(uint64_t id, const queue_result& result, instant 
   const bool enough = result.stored && (options_.rule.acknowledge() == proto::Rule::STORED ||
                                         at->second.failures + 1 >= stored_copies_max);
   if (!enough && (result.what == outcome::retry || result.what == outcome::misconfigured)) {
-    on_retry(at->second, result.what == outcome::misconfigured, now);
+    on_retry(at->second, result, now);
+  } else if (result.what == outcome::refused && at->second.messages.size() == 1 &&
+             refuses_everything()) {
+    note_error(everything_refused(result.error), now);
+    on_retry(at->second, {outcome::misconfigured, result.code, {}}, now);
   } else {
     auto r = std::move(at->second);
     requests_.erase(at);
-    if (enough || result.what == outcome::ok) {
+    if (!result.rejected.empty()) {
+      on_rejected(std::move(r), result.rejected, now);
+    } else if (enough || result.what == outcome::ok) {
       on_sent(std::move(r), now);
     } else {
       on_refused(std::move(r), result, now);
@@ -150,6 +166,7 @@ void outbound_core::batch_sent(uint64_t id, const queue_result& result, instant 
 
 void outbound_core::on_sent(request r, instant now) {
   counters_.sent += r.messages.size();
+  queue_.refusals = 0;
   sent_.messages.add(r.messages.size(), now.at);
   const int64_t took_ms = std::max<int64_t>(0, now.ms - backlog_.stored_ms(r.messages.front()));
   sent_.times->add(static_cast<uint64_t>(took_ms) * 1'000'000);
@@ -167,7 +184,8 @@ void outbound_core::on_sent(request r, instant now) {
   queue_.now = health::running;
 }
 
-void outbound_core::on_retry(request& r, bool misconfigured, instant now) {
+void outbound_core::on_retry(request& r, const queue_result& result, instant now) {
+  const bool misconfigured = result.what == outcome::misconfigured;
   if (queue_.now == health::running) queue_.down_since = now.at;
   queue_.now = misconfigured ? health::misconfigured : health::retrying;
   r.waiting = true;
@@ -179,7 +197,34 @@ void outbound_core::on_retry(request& r, bool misconfigured, instant now) {
     queue_.give_place_at = now.at + place_given_every;
     wait = std::max<std::chrono::milliseconds>(wait, std::chrono::seconds(++queue_.aside));
   }
-  r.due = now.at + wait;
+  r.due = now.at + std::max(wait, result.retry_after);
+}
+
+bool outbound_core::refuses_everything() const {
+  return options_.limits.refusals_max > 0 && queue_.refusals >= options_.limits.refusals_max;
+}
+
+void outbound_core::on_rejected(request r, const std::vector<rejection>& rejected, instant now) {
+  const bool all = rejected.size() == r.messages.size();
+  if (all && refuses_everything()) {
+    // The next batch is built anew, so a later message that the backend accepts ends this state.
+    note_error(everything_refused(rejected.front().reason), now);
+    queue_.now = health::misconfigured;
+    queue_.held_until = now.at + retry_max(options_.rule);
+    r.from->messages.insert(r.from->messages.begin(), r.messages.begin(), r.messages.end());
+    r.from->bytes += r.bytes;
+    return lanes_.answered(*r.from, now.at);
+  }
+  constexpr uint32_t given_up = UINT32_MAX;
+  for (const rejection& one : rejected) {
+    give_up({r.messages.at(one.index)}, one.code, one.reason, now);
+    r.messages[one.index].index = given_up;
+  }
+  std::erase_if(r.messages, [](const message_ref& m) { return m.index == given_up; });
+  if (!all) return on_sent(std::move(r), now);
+  queue_.refusals += rejected.size();
+  queue_.now = health::running;
+  lanes_.answered(*r.from, now.at);
 }
 
 void outbound_core::on_refused(request r, const queue_result& result, instant now) {
@@ -187,6 +232,7 @@ void outbound_core::on_refused(request r, const queue_result& result, instant no
   if (r.messages.size() > 1) {
     lanes_.give_back(*r.from, r.messages, r.bytes);
   } else {
+    ++queue_.refusals;
     give_up(std::move(r.messages), result.code, result.error, now);
   }
   lanes_.answered(*r.from, now.at);

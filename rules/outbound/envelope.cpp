@@ -48,7 +48,8 @@ void append_to_envelope(const device_message& m, uint64_t sequence,
   auto born = static_cast<uint64_t>(m.born_ms);
   size_t size = number_size(sequence) + bytes_size(m.topic) + bytes_size(m.client_id) +
                 bytes_size(m.payload) + number_size(m.qos) + number_size(born) +
-                bytes_size(m.content_type);
+                bytes_size(m.content_type) + number_size(m.retain) + bytes_size(m.response_topic);
+  if (const auto& data = m.correlation_data) size += 1 + varint_size(data->size()) + data->size();
   if (expiry_s) size += 1 + varint_size(*expiry_s);  // an optional field: written even when 0
   for (const auto& [key, value] : m.user_properties) {
     auto inner = bytes_size(key) + bytes_size(value);
@@ -72,6 +73,13 @@ void append_to_envelope(const device_message& m, uint64_t sequence,
     put_varint(body, bytes_size(key) + bytes_size(value));
     put_bytes(body, 1, key);
     put_bytes(body, 2, value);
+  }
+  put_number(body, 10, m.retain);
+  put_bytes(body, 11, m.response_topic);
+  if (m.correlation_data) {
+    put_tag(body, 12, bytes);
+    put_varint(body, m.correlation_data->size());
+    body.append(*m.correlation_data);
   }
 }
 

@@ -1,7 +1,8 @@
 // The interface of a message queue, which backends send to and receive from.
 //
-// Implemented by rules/rocketmq (RocketMQ 5) and rules/queue/embedded_queue.hpp (inside the node),
-// and by a fake in tests. Used by the rules and the HTTP API.
+// Implemented by rules/rocketmq (RocketMQ 5), rules/queue/embedded_queue.hpp (inside the node),
+// the connectors (rules/connector/connector.hpp), and a fake in tests. Used by the rules and the
+// HTTP API.
 //
 //   queue->send("reports", {{.body = "x"}}, [](queue_result r) { std::cout << r.error; });
 //
@@ -28,11 +29,14 @@ struct queue_message {
   std::string message_group;  // FIFO topics: messages of one group keep their order; empty: none
   std::string message_id;     // set by the sender; the receiver sees the same
   int64_t born_ms = 0;        // since the epoch
+  // `body` is a whole MQTT message in the format of rules/record.hpp, and there are no properties.
+  bool is_record = false;
 
   // Set on received messages only.
   std::string receipt;     // names this delivery to ack and nack
   uint32_t attempt = 0;    // 1 the first time
   std::string unreadable;  // why the body is not the one that was sent; empty: it is
+  bool retained = false;   // the inbound rule publishes it with the retain flag
 };
 
 // The result of a call, by what the caller should do.
@@ -47,6 +51,13 @@ enum class outcome {
   refused,
 };
 
+// One message of a batch that the backend will never take.
+struct rejection {
+  size_t index = 0;  // in the batch
+  int code = 0;
+  std::string reason;
+};
+
 struct queue_result {
   outcome what = outcome::ok;
   int code = 0;       // the server's status code; 0: none
@@ -57,6 +68,11 @@ struct queue_result {
   // send(), with outcome::retry: the queue has the messages, but not yet as safely as it should
   // have them, for example at its replicas. Another try stores them once more.
   bool stored = false;
+  // send(), with outcome::ok: the messages that become dead letters, each once. The backend has
+  // the others.
+  std::vector<rejection> rejected = {};
+  // With outcome::retry: the server asks for no request before this time has passed.
+  std::chrono::milliseconds retry_after{0};
 };
 
 struct received {
@@ -86,6 +102,12 @@ class message_queue {
  public:
   virtual ~message_queue() = default;
 
+  // What the backend needs so that messages keep their order.
+  enum class ordering : uint8_t {
+    message_groups,  // with order: device, each message goes alone and has a message group
+    lanes,           // with order: device, a client's messages are in one open batch at most
+    total,           // one open batch, whatever the rule says
+  };
   // Of one send().
   struct send_limits {
     size_t messages_max = 1;
@@ -95,6 +117,11 @@ class message_queue {
     // gives all of them those of the first one.
     bool mixed_properties = false;
     bool empty_bodies = false;  // RocketMQ takes none
+    bool records = false;       // send() takes queue_message::is_record, and maps them itself
+    ordering order = ordering::message_groups;
+    // After so many refused messages without an accepted one, the rule is misconfigured and keeps
+    // further ones in its spool. 0: no limit.
+    uint32_t refusals_max = 0;
   };
   virtual send_limits limits() const = 0;
 
@@ -116,6 +143,9 @@ class message_queue {
   // Gives one message back. The queue delivers it again after `delay`.
   virtual void nack(const std::string& topic, const std::string& group, queue_message message,
                     std::chrono::milliseconds delay, std::function<void(queue_result)> done) = 0;
+  // The caller stops using this topic and group for now. A queue that holds partitions or a
+  // connection for it gives them up, once the open deliveries are acknowledged or given back.
+  virtual void release(const std::string& topic, const std::string& group) {}
   // Must be called once, at the end. Calls without an answer get outcome::retry.
   virtual void close() = 0;
 };
