@@ -21,7 +21,6 @@ struct change_rule {
   bool removed = false;
   // An inbound rule takes messages only while its node serves clients. Others do not mind.
   bool serving = true;
-  bool standby = false;  // another node of the cluster runs this inbound rule
 };
 
 }  // namespace dunlin::rules

@@ -1,23 +1,10 @@
 #include "rules/definition.hpp"
 
 namespace dunlin::rules {
-namespace {
 
-std::vector<std::string> filters_behind(const std::string& prefix, const proto::Rule& r) {
-  std::vector<std::string> all;
-  if (!r.topic().empty()) all.push_back(prefix + r.topic() + "/#");
-  for (const auto& filter : r.topics()) all.push_back(prefix + filter);
-  return all;
-}
-
-}  // namespace
-
-std::vector<std::string> local_filters(const proto::Rule& r) {
-  return filters_behind(r.local_prefix(), r);
-}
-
-std::vector<std::string> remote_filters(const proto::Rule& r) {
-  return filters_behind(r.remote_prefix(), r);
+std::vector<std::string> filters_of(const proto::Rule& r) {
+  if (!r.topic().empty()) return {r.topic() + "/#"};  // matches the topic itself, too
+  return {r.topics().begin(), r.topics().end()};
 }
 
 bool matches_client(std::string_view pattern, std::string_view client_id) {

@@ -2,7 +2,7 @@
 //
 // Used by the rules, the node, the configuration check and the API.
 //
-//   local_filters(rule)  // {"sensors/#"} for `topic: sensors`
+//   filters_of(rule)  // {"sensors/#"} for `topic: sensors`
 #pragma once
 
 #include <string>
@@ -14,10 +14,8 @@
 
 namespace dunlin::rules {
 
-// The topic filters of the rule on this broker: `topic`/#, or `topics` with local_prefix.
-std::vector<std::string> local_filters(const proto::Rule& r);
-// Those of a bridge on the other broker.
-std::vector<std::string> remote_filters(const proto::Rule& r);
+// The topic filters of the rule: `topic`/#, or `topics`.
+std::vector<std::string> filters_of(const proto::Rule& r);
 
 // Whether a client ID matches an entry of a status rule's `clients`, where * matches any text.
 bool matches_client(std::string_view pattern, std::string_view client_id);

@@ -55,7 +55,6 @@ struct inbound_message {
 };
 struct inject {
   std::vector<inbound_message> messages;
-  bool bridged = false;  // they come from another MQTT broker
 };
 enum class injection : uint8_t {
   met,          // every receiver has it, or its session keeps it

@@ -81,24 +81,6 @@ std::optional<unmappable> check_strings(const inbound_message& m) {
   return std::nullopt;
 }
 
-std::variant<inbound_message, unmappable> from_record(std::string_view record, int64_t now_ms) {
-  device_message m;
-  if (next_record(record, m) != record_walk::record) return unmappable{"the message is damaged"};
-  if (!is_topic_name(m.topic) || m.topic.starts_with('$'))
-    return unmappable{"the local topic is empty or begins with $"};
-  inbound_message out;
-  out.topic = m.topic;
-  out.payload = m.payload;
-  out.qos = m.qos;
-  out.expiry_s = expiry_left(m.expiry_s, m.born_ms, now_ms);
-  out.content_type = m.content_type;
-  for (const auto& [key, value] : m.user_properties) out.user_properties.emplace_back(key, value);
-  out.retain = m.retain;
-  out.response_topic = m.response_topic;
-  if (m.correlation_data) out.correlation_data.emplace(*m.correlation_data);
-  return out;
-}
-
 }  // namespace
 
 std::string_view second_topic(std::string_view topic) {
@@ -159,7 +141,7 @@ std::optional<unmappable> to_queue(const device_message& m, int64_t now_ms, queu
 uint32_t add_optional(const device_message& m, queue_message& out) {
   uint32_t omitted = 0;
   const auto add = [&](std::string_view name, std::string_view value) {
-    if (value.find_first_not_of(' ') == std::string_view::npos || has_control_character(value) ||
+    if (value.empty() || has_control_character(value) ||
         properties_bytes(out) + name.size() + value.size() > properties_bytes_max)
       ++omitted;
     else
@@ -172,18 +154,12 @@ uint32_t add_optional(const device_message& m, queue_message& out) {
 }
 
 bool expired(const queue_message& m, int64_t now_ms) {
-  if (m.is_record) {
-    std::string_view record = m.body;
-    device_message d;
-    return next_record(record, d) == record_walk::record && expired(d.expiry_s, d.born_ms, now_ms);
-  }
   const auto* text = find(m, "mqtt5MsgExpireInterval");
   return text && expired(parse_number<uint32_t>(*text), m.born_ms, now_ms);
 }
 
 std::variant<inbound_message, unmappable> from_queue(queue_message m, std::string_view parent,
                                                      int64_t now_ms) {
-  if (m.is_record) return from_record(m.body, now_ms);
   inbound_message out;
   out.topic = parent;
   if (const auto* second = find(m, "mqttSecondTopic"); second && !second->empty()) {

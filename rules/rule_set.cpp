@@ -38,7 +38,6 @@ inbound_config inbound_of(const running_rule& r, const std::shared_ptr<message_q
   in.store = r.store;
   in.ingress = ingress;
   in.serving = serving;
-  in.standby = r.standby;
   in.wall_ms = wall_clock_ms;
   return in;
 }
@@ -49,11 +48,8 @@ proto::Rule with_group(proto::Rule r) {
 }
 
 // Returns whether that changes the rule.
-bool use_backend(running_rule& r, const rule_backend& b) {
-  if (!b.queue || (b.queue == r.queue && b.standby == r.standby)) return false;
-  r.queue = b.queue;
-  r.standby = b.standby;
-  return true;
+bool use_backend(running_rule& r, const std::shared_ptr<message_queue>& queue) {
+  return queue && std::exchange(r.queue, queue) != queue;
 }
 
 }  // namespace
@@ -98,7 +94,7 @@ absl::Status rule_set::prepare(const rule_list& wanted) {
 }
 
 void rule_set::put_in_force(const rule_list& wanted, const std::shared_ptr<message_queue>& queue) {
-  put_in_force(wanted, [&](const proto::Rule&) { return rule_backend{queue}; });
+  put_in_force(wanted, [&](const proto::Rule&) { return queue; });
 }
 
 void rule_set::put_in_force(const rule_list& wanted, const backends& backend_of) {
@@ -156,7 +152,7 @@ void rule_set::start(running_rule& r, const spool_state& state) {
 }
 
 void rule_set::change(running_rule& r) {
-  const change_rule what{r.config, r.queue, r.removed, serving_, r.standby};
+  const change_rule what{r.config, r.queue, r.removed, serving_};
   const auto tell = [&](const auto& rule) {
     if (rule) caf::anon_send(caf::actor_cast<caf::actor>(rule), what);
   };

@@ -39,13 +39,6 @@ struct running_rule {
   status_actor status;
   inbound_actor inbound;
   std::shared_ptr<message_queue> queue = {};
-  bool standby = false;  // another node of the cluster runs it
-};
-
-// The backend of one rule.
-struct rule_backend {
-  std::shared_ptr<message_queue> queue;  // null: the rule is removed and keeps the one it has
-  bool standby = false;
 };
 
 class rule_set {
@@ -63,8 +56,8 @@ class rule_set {
   absl::Status prepare(const rule_list& wanted);
   // Must follow prepare() with the same rules. Every rule sends to `queue` or receives from it.
   void put_in_force(const rule_list& wanted, const std::shared_ptr<message_queue>& queue);
-  // The same with a backend for each rule. `backend_of` is also asked about removed rules.
-  using backends = std::function<rule_backend(const proto::Rule&)>;
+  // The same with a queue for each rule. A removed rule for which it gives null keeps its queue.
+  using backends = std::function<std::shared_ptr<message_queue>(const proto::Rule&)>;
   void put_in_force(const rule_list& wanted, const backends& backend_of);
 
   // Inbound rules take messages only while the node serves clients, so not before the first

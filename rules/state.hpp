@@ -15,8 +15,7 @@ namespace dunlin::rules {
 struct rule_status {
   std::string id, type, topic, queue, group;
   // running, retrying, misconfigured, paused, stopped, unresponsive. A rule that the configuration
-  // does not have any more is draining while it sends its spool, then removed. An inbound rule
-  // is waiting until its node serves clients, and standby while another node runs it.
+  // does not have any more is draining while it sends its spool, then removed.
   std::string state;
   // Messages since the start.
   uint64_t taken = 0, sent = 0, refused = 0, dead_letters = 0, expired = 0;

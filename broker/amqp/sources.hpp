@@ -40,6 +40,7 @@ class sources {
   // `group` is for status_queue. Null: no rule fills such a queue, or rules for other topics or
   // groups fill it too, whose messages the backend would read and remove.
   source_ptr find(std::string_view name, std::string_view group) const {
+    if (name.empty() || (name == status_queue && group.empty())) return {};
     const auto is_wanted = [&](const proto::Rule& r) {
       return name == status_queue ? r.type() == proto::Rule::STATUS && r.group() == group
                                   : r.type() == proto::Rule::OUTBOUND && r.topic() == name &&

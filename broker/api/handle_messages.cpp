@@ -21,6 +21,15 @@ std::optional<std::string> read(const Publish& in, operate::publication& out) {
   if (in.topic().starts_with('$')) return "topics that begin with $ belong to the node";
   if (in.has_qos() && in.qos() > 2) return "qos is 0, 1 or 2";
   if (!(in.expiry_s() >= 0 && in.expiry_s() <= 0xFFFF'FFFF)) return "expiryS is 0 to 4294967295";
+  constexpr size_t field_bytes_max = 65535;
+  const std::string& reply_to = in.response_topic();
+  if (!reply_to.empty() && (reply_to.size() > field_bytes_max || !mqtt::valid_topic_name(reply_to)))
+    return "responseTopic is not a topic name";
+  if (in.correlation_data_base64().size() > field_bytes_max)
+    return "correlationDataBase64 has more than 65535 bytes";
+  out.retain = in.retain();
+  out.response_topic = reply_to;
+  if (in.has_correlation_data_base64()) out.correlation_data = in.correlation_data_base64();
   out.topic = in.topic();
   out.payload = in.has_payload() ? in.payload() : in.payload_base64();
   out.qos = in.has_qos() ? static_cast<uint8_t>(in.qos()) : 1;

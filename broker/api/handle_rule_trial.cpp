@@ -1,10 +1,13 @@
 // Tells what rules would make of a message, with the mapping that they use. Nothing is sent.
+#include <algorithm>
+
 #include "base/wall_clock.hpp"
 #include "broker/api/handle_catalog.hpp"
 #include "broker/api/proto_json.hpp"
 #include "broker/config/rule_json.hpp"
 #include "broker/mqtt/topic.hpp"
 #include "proto/api.pb.h"
+#include "rules/definition.hpp"
 #include "rules/mapping.hpp"
 
 namespace dunlin::api {
@@ -13,12 +16,16 @@ namespace {
 bool takes(const proto::Rule& r, const RuleTrial& in) {
   if (r.type() == proto::Rule::INBOUND) return r.queue() == in.queue();
   if (mqtt::matches("+/p2p/+/#", in.topic())) return false;  // it is for one client alone
-  return r.type() == proto::Rule::OUTBOUND && mqtt::matches(r.topic() + "/#", in.topic());
+  return r.type() == proto::Rule::OUTBOUND &&
+         std::ranges::any_of(rules::filters_of(r), [&](const std::string& filter) {
+           return mqtt::matches(filter, in.topic());
+         });
 }
 
 void try_outbound(const proto::Rule& r, const RuleTrial& in, RuleEffect& out) {
   out.set_queue(r.queue());
   out.set_qos(in.qos());
+  if (r.queue().empty()) return;  // a webhook takes every message as it is
   if (r.format() == proto::Rule::ENVELOPE) return out.set_tag(std::string(rules::envelope_tag));
   rules::device_message m;
   m.topic = in.topic();

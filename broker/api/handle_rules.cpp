@@ -30,6 +30,10 @@ void fill(const rules::rule_status& from, Rule& to) {
   to.set_last_error(clean(from.last_error));
   to.set_last_error_ms(static_cast<double>(from.last_error_ms));
   to.set_damaged(static_cast<double>(from.damaged));
+  to.set_connector(clean(from.connector));
+  for (const auto& filter : from.topics) to.add_topics(clean(filter));
+  for (const auto& pattern : from.clients) to.add_clients(clean(pattern));
+  to.set_omitted_properties(static_cast<double>(from.omitted_properties));
 }
 
 }  // namespace

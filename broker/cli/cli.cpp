@@ -10,6 +10,7 @@
 #include "broker/access/scram.hpp"
 #include "broker/cli/command_line.hpp"
 #include "broker/cli/completion.hpp"
+#include "broker/cli/rule_text.hpp"
 #include "broker/cli/store_commands.hpp"
 #include "broker/config/last_run.hpp"
 
@@ -24,6 +25,7 @@ void print_needs_of_rocketmq(const config& c) {
   constexpr const char* where = " -n NAMESERVER:9876 -c DefaultCluster ";
   std::set<std::string> topics, groups;
   for (const auto& r : c.rules()) {
+    if (!r.connector().empty()) continue;
     topics.insert(r.queue() + (r.order() == proto::Rule::DEVICE ? " -a +message.type=FIFO" : ""));
     if (r.type() == proto::Rule::INBOUND)
       groups.insert(r.group().empty() ? "DUNLIN_" + r.id() : r.group());
@@ -57,11 +59,10 @@ void print_summary(const loaded_config& c) {
                                                 : "RocketMQ at " + v.rocketmq().endpoint())
             << '\n';
   for (const auto& r : v.rules()) {
-    const std::string topic =
-        r.type() == proto::Rule::STATUS ? "group " + r.group() : "topic " + r.topic();
+    const std::string topic = rule_selection(r, r.type() == proto::Rule::STATUS);
     std::cout << "  rule: " << r.id() << ", "
-              << (r.type() == proto::Rule::INBOUND ? "queue " + r.queue() + " to " + topic
-                                                   : topic + " to queue " + r.queue())
+              << (r.type() == proto::Rule::INBOUND ? rule_backend(r) + " to " + topic
+                                                   : topic + " to " + rule_backend(r))
               << '\n';
   }
   if (!v.rocketmq().endpoint().empty()) print_needs_of_rocketmq(v);

@@ -1,5 +1,7 @@
 #include "broker/cli/status_text.hpp"
 
+#include "broker/cli/rule_text.hpp"
+
 #include <algorithm>
 #include <cstdlib>
 #include <map>
@@ -86,8 +88,8 @@ std::string rules_text(const api::Rules& rules) {
                          "dead letters", "last fault"}};
   for (const auto& r : rules.rules()) {
     const bool inbound = r.type() == "inbound";
-    const std::string clients = r.type() == "status" ? "group " + r.group() : "topic " + r.topic();
-    const std::string queue = "queue " + r.queue();
+    const std::string clients = rule_selection(r, r.type() == "status");
+    const std::string queue = rule_backend(r);
     char per_second[32];
     std::snprintf(per_second, sizeof per_second, "%.1f", r.rate());
     rows.push_back(

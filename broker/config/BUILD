@@ -17,6 +17,8 @@ dunlin_library(
         "//broker/settings",
         "//net",
         "//proto:config",
+        "//rules:common",
+        "//rules/webhook",
         "//storage",
         "//third_party:absl_status",
         "//third_party:openssl",

@@ -16,36 +16,6 @@ namespace dunlin::configuration {
 
 namespace {
 
-void check_rocketmq_tls(const checker& k) {
-  const auto& t = k.config.rocketmq().tls();
-  const net::ssl_ctx_ptr scratch(SSL_CTX_new(TLS_method()));
-  if (!t.ca().empty() && SSL_CTX_load_verify_file(scratch.get(), t.ca().c_str()) != 1)
-    k.fault("rocketmq.tls.ca", t.ca() + " cannot be read, or holds no certificate",
-            "PEM: the certificates that sign the server's");
-  ERR_clear_error();
-  if (t.certificate().empty() && t.key().empty()) return;
-  net::tls_options client;
-  client.certificate = t.certificate();
-  client.key = t.key();
-  check_certificates(k, "rocketmq.tls", client);
-}
-
-void check_rocketmq(const checker& k) {
-  check_rocketmq_tls(k);
-  const auto& r = k.config.rocketmq();
-  const auto at = parse_address(r.endpoint());
-  if (!r.endpoint().empty() && (!at || at->port == 0))
-    k.fault("rocketmq.endpoint", '"' + r.endpoint() + "\" is not host:port",
-            "the address of RocketMQ's gRPC proxy, for example \"127.0.0.1:8081\"");
-  if (r.access_key().empty() != r.secret_key().empty())
-    k.fault(r.access_key().empty() ? "rocketmq.access_key" : "rocketmq.secret_key",
-            "access_key and secret_key go together", "set both or neither");
-  // gRPC aborts the process on a header value that is not printable ASCII.
-  if (std::ranges::any_of(r.namespace_(), [](unsigned char c) { return c <= ' ' || c > '~'; }))
-    k.fault("rocketmq.namespace", "must be ASCII without spaces",
-            "use the instance ID, for example \"rmq-cn-abc123\"");
-}
-
 void check_limits(const checker& k) {
   const auto& l = k.config.limits();
   if (l.output_low_bytes() >= l.output_high_bytes())
@@ -113,6 +83,35 @@ void check_data_dir(const checker& k) {
 
 }  // namespace
 
+void check_client_tls(const checker& k, const std::string& path, const std::string& ca,
+                      const std::string& certificate, const std::string& key) {
+  const net::ssl_ctx_ptr scratch(SSL_CTX_new(TLS_method()));
+  if (!ca.empty() && SSL_CTX_load_verify_file(scratch.get(), ca.c_str()) != 1)
+    k.fault(path + ".ca", ca + " cannot be read, or holds no certificate",
+            "PEM: the certificates that sign the server's");
+  ERR_clear_error();
+  if (certificate.empty() && key.empty()) return;
+  net::tls_options client;
+  client.certificate = certificate;
+  client.key = key;
+  check_certificates(k, path, client);
+}
+
+void check_rocketmq(const checker& k, const std::string& path, const proto::Rocketmq& r) {
+  check_client_tls(k, path + ".tls", r.tls().ca(), r.tls().certificate(), r.tls().key());
+  const auto at = parse_address(r.endpoint());
+  if (!r.endpoint().empty() && (!at || at->port == 0))
+    k.fault(path + ".endpoint", '"' + r.endpoint() + "\" is not host:port",
+            "the address of RocketMQ's gRPC proxy, for example \"127.0.0.1:8081\"");
+  if (r.access_key().empty() != r.secret_key().empty())
+    k.fault(r.access_key().empty() ? path + ".access_key" : path + ".secret_key",
+            "access_key and secret_key go together", "set both or neither");
+  // gRPC aborts the process on a header value that is not printable ASCII.
+  if (std::ranges::any_of(r.namespace_(), [](unsigned char c) { return c <= ' ' || c > '~'; }))
+    k.fault(path + ".namespace", "must be ASCII without spaces",
+            "use the instance ID, for example \"rmq-cn-abc123\"");
+}
+
 bool good_name(std::string_view s) {
   const auto alphanumeric = [](char c) {
     return (c >= '0' && c <= '9') || (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z');
@@ -130,7 +129,8 @@ void check(const checker& k) {
   check_listeners(k);
   check_cluster(k);
   check_http(k);
-  check_rocketmq(k);
+  check_rocketmq(k, "rocketmq", k.config.rocketmq());
+  check_connectors(k);
   check_rules(k);
   check_limits(k);
   check_store(k);

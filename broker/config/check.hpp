@@ -70,6 +70,7 @@ void check(const checker& k);
 // The parts of check(), each in a file of its own.
 void check_access(const checker& k);  // access and guard: who may connect
 void check_cluster(const checker& k);
+void check_connectors(const checker& k);
 void check_http(const checker& k);
 void check_listeners(const checker& k);  // also the addresses of http and cluster
 void check_roles(const checker& k);      // access.roles
@@ -79,6 +80,12 @@ void check_topics(const checker& k);
 
 // Warns of what other brokers would take for a placeholder.
 void check_placeholders(const checker& k, const std::string& path, const std::string& text);
+
+// A `rocketmq` section at `path`.
+void check_rocketmq(const checker& k, const std::string& path, const proto::Rocketmq& r);
+// Loads the files of a client's `tls` section at `path`.
+void check_client_tls(const checker& k, const std::string& path, const std::string& ca,
+                      const std::string& certificate, const std::string& key);
 
 // Loads the certificates of the `tls` section at `path`.
 void check_certificates(const checker& k, const std::string& path, const net::tls_options& o);

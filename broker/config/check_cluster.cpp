@@ -63,7 +63,8 @@ void check_cluster(const checker& k) {
     check_host_and_port(k, "cluster.client_address", c.client_address(),
                         "write \"mqtt-1.example.org:1883\"");
   check_trust(k);
-  if (k.config.rules_size() > 0 && k.config.rocketmq().endpoint().empty())
+  const auto uses_default = [](const proto::Rule& r) { return r.connector().empty(); };
+  if (std::ranges::any_of(k.config.rules(), uses_default) && k.config.rocketmq().endpoint().empty())
     k.fault("rules",
             "need RocketMQ in a cluster: each node has an embedded queue of its own, so a backend "
             "would see only a part of the messages",

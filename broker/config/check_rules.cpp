@@ -1,7 +1,12 @@
 #include <algorithm>
 #include <map>
 
+#include "base/control_characters.hpp"
 #include "broker/config/check.hpp"
+#include "broker/config/connectors.hpp"
+#include "broker/mqtt/compare_filters.hpp"
+#include "broker/mqtt/topic.hpp"
+#include "rules/definition.hpp"
 
 namespace dunlin::configuration {
 
@@ -44,7 +49,7 @@ class rule_check {
       fault("type", "a rule needs a type", "add type: outbound, inbound or status");
       return;
     }
-    needs("queue", r_.queue());
+    backend();
     if (!r_.queue().empty() && !good_queue_name(r_.queue()))
       fault("queue", '"' + r_.queue() + "\" cannot be the name of a queue",
             "up to 127 of A-Z a-z 0-9 _ - %");
@@ -58,16 +63,51 @@ class rule_check {
     if (r_.type() != Rule::OUTBOUND)
       only_for("an outbound rule", {"format", "order", "acknowledge", "envelope_messages_max"});
     if (r_.type() != Rule::INBOUND) only_for("an inbound rule", {"unroutable"});
+    if (r_.type() != Rule::OUTBOUND && !r_.topics().empty())
+      fault("topics", "belongs to an outbound rule", "remove it");
+    if (r_.type() != Rule::STATUS && !r_.clients().empty())
+      fault("clients", "belongs to a status rule", "remove it");
     ranges();
   }
 
  private:
+  void backend() {
+    const proto::Connector* c = find_connector(k_.config, r_.connector());
+    if (c == nullptr && r_.has_connector())
+      return fault("connector", "there is no connector \"" + r_.connector() + '"',
+                   "define it under `connectors` in the configuration file");
+    if (c == nullptr || !c->has_webhook()) return needs("queue", r_.queue());
+    if (r_.type() == Rule::INBOUND)
+      fault("connector", "a webhook cannot be the source of an inbound rule",
+            "backends publish with POST /api/v1/messages");
+    if (r_.has_queue()) fault("queue", "has no meaning for a webhook", "remove it");
+    if (r_.format() == Rule::ENVELOPE)
+      fault("format", "a webhook takes no envelopes", "remove it: requests are batched anyway");
+  }
+  void filters() {
+    if (r_.has_topic()) fault("topic", "cannot be combined with topics", "keep one of the two");
+    for (int i = 0; i < r_.topics_size(); ++i) {
+      const std::string& f = r_.topics(i);
+      const std::string key = "topics." + std::to_string(i);
+      if (f.size() > 65'535 || !mqtt::valid_utf8(f) || has_control_character(f) ||
+          !mqtt::valid_topic_filter(f) || f.starts_with('$'))
+        fault(key, "is not a valid topic filter, or begins with $", "write \"sensors/+/alarm\"");
+      else if (std::count(r_.topics().begin(), r_.topics().begin() + i, f) > 0)
+        fault(key, "is listed twice", "remove it");
+    }
+  }
   void status() {
-    needs("group", r_.group());
+    if (r_.clients().empty())
+      needs("group", r_.group());
+    else if (r_.has_group())
+      fault("group", "cannot be combined with clients", "write \"GROUP@@@*\" in clients");
     only_for("an outbound or inbound rule", {"topic"});
   }
   void device_topic() {
-    needs("topic", r_.topic());
+    if (r_.type() == Rule::OUTBOUND && !r_.topics().empty())
+      filters();
+    else
+      needs("topic", r_.topic());
     if (!r_.topic().empty() && !good_parent_topic(r_.topic()))
       fault("topic", '"' + r_.topic() + "\" is not a parent topic",
             "write the first level alone: the rule takes it and all topics below it");
@@ -103,6 +143,12 @@ class rule_check {
   std::string path_;
 };
 
+bool takes_below(const Rule& outbound, const std::string& parent) {
+  return std::ranges::any_of(rules::filters_of(outbound), [&](const std::string& filter) {
+    return mqtt::overlaps(filter, parent + "/#");
+  });
+}
+
 // A message that an outbound rule sends and an inbound rule brings back to the same topic would go
 // round for ever.
 void check_loops(const checker& k) {
@@ -111,7 +157,8 @@ void check_loops(const checker& k) {
     for (int o = 0; o < rules.size(); ++o)
       if (rules[i].type() == Rule::INBOUND && rules[o].type() == Rule::OUTBOUND &&
           k.given("rules." + std::to_string(o) + ".type") && !rules[i].topic().empty() &&
-          rules[i].topic() == rules[o].topic() && rules[i].queue() == rules[o].queue())
+          rules[i].queue() == rules[o].queue() && rules[i].connector() == rules[o].connector() &&
+          takes_below(rules[o], rules[i].topic()))
         k.fault("rules." + std::to_string(i) + ".queue",
                 "makes a loop with the outbound rule \"" + rules[o].id() +
                     "\": both join topic \"" + rules[i].topic() + "\" and queue \"" +

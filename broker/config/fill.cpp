@@ -26,7 +26,8 @@ std::string in_quotes(std::string_view text) { return '"' + std::string(text) + 
 bool is_path(const FieldDescriptor& f) {
   constexpr std::string_view names[] = {"certificate", "key",       "ca",           "crl",
                                         "secret_file", "keys_file", "password_file"};
-  return std::find(std::begin(names), std::end(names), f.name()) != std::end(names);
+  return f.name() == "url_file" || f.name() == "headers_file" ||
+         std::find(std::begin(names), std::end(names), f.name()) != std::end(names);
 }
 
 // Faults go to the log, so they do not repeat a text that stands in the place of such a section.

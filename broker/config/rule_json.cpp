@@ -22,7 +22,7 @@ node make_node(node::kind what, std::string text = {}) {
   return {what, std::move(text), {source}, {source}, {}};
 }
 
-// No key of a rule takes a list or a section, so their content does not matter.
+// No key of a rule takes a section, so the content of one does not matter.
 node to_node(const Value& v) {
   if (v.has_string_value()) return make_node(node::kind::scalar, v.string_value());
   if (v.has_bool_value()) return make_node(node::kind::scalar, v.bool_value() ? "true" : "false");
@@ -31,7 +31,12 @@ node to_node(const Value& v) {
     std::snprintf(text, sizeof text, "%.20g", v.number_value());
     return make_node(node::kind::scalar, text);
   }
-  if (v.has_list_value()) return make_node(node::kind::list);
+  if (v.has_list_value()) {
+    node list = make_node(node::kind::list);
+    for (const Value& entry : v.list_value().values())
+      list.members.emplace_back("", to_node(entry));
+    return list;
+  }
   return make_node(v.has_struct_value() ? node::kind::map : node::kind::null);
 }
 
@@ -64,15 +69,17 @@ absl::StatusOr<proto::Rule> read_rule(const std::string& json) {
 std::string to_json(const proto::Rule& r) {
   std::vector<std::string> parts;
   for (const auto* f : given_fields(r))
-    parts.push_back('"' + f->json_name() + "\":" + render(r, *f));
+    parts.push_back('"' + f->json_name() +
+                    "\":" + (f->is_repeated() ? render_list(r, *f) : render(r, *f)));
   return '{' + join(parts, ",") + '}';
 }
 
 absl::Status check_beside(const proto::Rule& r, const proto::Config& others) {
-  if (others.has_cluster() && others.rocketmq().endpoint().empty())
+  if (others.has_cluster() && r.connector().empty() && others.rocketmq().endpoint().empty())
     return absl::InvalidArgumentError(
         "rules need RocketMQ in a cluster. Hint: set rocketmq.endpoint");
   proto::Config all;
+  *all.mutable_connectors() = others.connectors();
   *all.add_rules() = r;
   for (const auto& other : others.rules())
     if (other.id() != r.id()) *all.add_rules() = other;

@@ -32,6 +32,7 @@ dunlin_library(
         "//rules/queue",
         "//rules/queue:message_queue",
         "//rules/rocketmq",
+        "//rules/webhook",
         "//rules:common",
         "//runtime",
         "//third_party:absl_status",

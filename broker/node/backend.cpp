@@ -14,6 +14,7 @@
 #include <utility>
 
 #include "base/log.hpp"
+#include "rules/definition.hpp"
 #include "rules/rocketmq/queue.hpp"
 #include "runtime/spawn_function.hpp"
 
@@ -33,13 +34,10 @@ struct collector {
 
 rules::rule_status unresponsive(const proto::Rule& r) {
   rules::rule_status s;
-  s.id = r.id();
+  rules::show_definition(r, s);
   s.type = r.type() == proto::Rule::OUTBOUND  ? "outbound"
            : r.type() == proto::Rule::INBOUND ? "inbound"
                                               : "status";
-  s.topic = r.topic();
-  s.queue = r.queue();
-  s.group = r.group();
   s.state = "unresponsive";
   return s;
 }
@@ -70,14 +68,6 @@ bool wait_for_end(caf::actor_system& system, std::vector<caf::actor> all,
         return {[](const rules::stop&) {}};
       });
   return over.wait_for(at_most) == std::future_status::ready;
-}
-
-// The last one who uses a former connection may be a rule's actor, which must not wait for its end.
-std::shared_ptr<rules::message_queue> closed_aside(std::shared_ptr<rules::message_queue> queue) {
-  auto* raw = queue.get();
-  return {raw, [queue = std::move(queue)](rules::message_queue*) mutable {
-            std::thread([last = std::move(queue)]() mutable { last.reset(); }).detach();
-          }};
 }
 
 }  // namespace
@@ -125,6 +115,9 @@ absl::Status backend::prepare_embedded_queue() {
 
 absl::Status backend::prepare(const config& wanted) {
   if (auto s = rules_.prepare(wanted.rules()); !s.ok()) return s;
+  auto connectors = connectors_.changed_to(wanted);
+  if (!connectors.ok()) return connectors.status();
+  next_connectors_ = std::move(*connectors);
   amqp_.listen(wanted.listeners());  // before the listeners change
   if (wanted.rocketmq().endpoint().empty()) return prepare_embedded_queue();
   next_connection_ = connection_of(wanted);
@@ -135,16 +128,20 @@ absl::Status backend::prepare(const config& wanted) {
 }
 
 void backend::put_in_force(const config& wanted) {
-  {
-    const std::lock_guard lock(mutex_);
-    queue_ = std::exchange(next_queue_, nullptr);
-  }
+  queue_ = std::exchange(next_queue_, nullptr);
+  connectors_ = std::exchange(next_connectors_, {});
   connection_ = std::move(next_connection_);
-  rules_.put_in_force(wanted.rules(), queue_);
-  amqp_.use(wanted.rules(), queue_);
+  rules_.put_in_force(wanted.rules(), [this](const proto::Rule& r) {
+    return r.connector().empty() ? queue_ : connectors_.queue_for(r);
+  });
+  rules::rule_list of_default_queue;
+  for (const auto& r : wanted.rules())
+    if (r.connector().empty()) *of_default_queue.Add() = r;
+  amqp_.use(std::move(of_default_queue), queue_);
 }
 
 bool backend::certificates_changed(const config& now) const {
+  if (connectors_.files_changed(now)) return true;
   return !now.rocketmq().endpoint().empty() && !(connection_of(now) == connection_);
 }
 
@@ -191,10 +188,7 @@ void backend::list_dead_letters(
 void backend::retry_dead_letters(const std::string& id, size_t max, letters_done done) const {
   const auto rule = find_rule(id);
   if (!rule.ok()) return done(rule.status());
-  std::unique_lock lock(mutex_);
-  const auto queue = queue_;
-  lock.unlock();
-  retry_letters(system_, *rule, queue, max, std::move(done));
+  retry_letters(system_, *rule, rule->queue, max, std::move(done));
 }
 
 void backend::delete_dead_letters(const std::string& id, const letters_done& done) const {
@@ -241,6 +235,7 @@ void backend::stop(std::chrono::milliseconds at_most) {
   if (!waiting.empty() && !wait_for_end(system_, std::move(waiting), at_most))
     log::warn("rules_still_busy", {{"hint", "what they hold is in their spools"}});
   rules_.close();
+  connectors_.close();
   if (queue_) queue_->close();
   if (embedded_ && embedded_ != queue_) embedded_->close();
 }

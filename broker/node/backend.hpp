@@ -14,12 +14,12 @@
 #include <chrono>
 #include <functional>
 #include <memory>
-#include <mutex>
 #include <string>
 #include <vector>
 
 #include "broker/amqp/server.hpp"
 #include "broker/config/config.hpp"
+#include "broker/node/connector_set.hpp"
 #include "broker/node/letter_retry.hpp"
 #include "rules/queue/embedded_queue.hpp"
 #include "rules/rocketmq/tls_files.hpp"
@@ -40,7 +40,7 @@ class backend {
   absl::Status prepare(const config& wanted);
   // Must follow prepare() with the same configuration.
   void put_in_force(const config& wanted);
-  // Whether the files of rocketmq.tls have other texts than when the rules connected.
+  // Whether the files of rocketmq.tls or of a connector have other texts than when the rules connected.
   bool certificates_changed(const config& now) const;
   // From here on inbound rules take messages for the clients of this node.
   void serve_clients() { rules_.serve(true); }
@@ -92,7 +92,7 @@ class backend {
   caf::actor_system& system_;
   amqp::server amqp_;
   rules::rule_set rules_;
-  mutable std::mutex mutex_;  // guards queue_, which the main thread changes
+  connector_set connectors_, next_connectors_;
   std::shared_ptr<rules::message_queue> queue_, next_queue_;
   connection connection_, next_connection_;  // of the two queues; empty: the embedded queue
   std::shared_ptr<rules::embedded_queue> embedded_;

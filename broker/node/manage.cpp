@@ -39,6 +39,9 @@ rules::inbound_message to_message(operate::publication m) {
   out.expiry_s = m.expiry_s;
   out.content_type = std::move(m.content_type);
   out.user_properties = std::move(m.user_properties);
+  out.retain = m.retain;
+  out.response_topic = std::move(m.response_topic);
+  out.correlation_data = std::move(m.correlation_data);
   return out;
 }
 

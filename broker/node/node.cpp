@@ -14,6 +14,7 @@
 #include "broker/routing/stored_messages.hpp"
 #include "broker/session/ownership/registry.hpp"
 #include "broker/session/storage/disk/stored_sessions.hpp"
+#include "rules/definition.hpp"
 #include "runtime/cpu_limit.hpp"
 
 namespace dunlin {
@@ -98,10 +99,12 @@ void node::restore_sessions() {
 void node::bind(const std::vector<rules::running_rule>& rules) {
   decltype(node_.status_rules) status_rules;
   for (const auto& r : rules) {
-    const std::string topic = r.removed ? "" : r.config.topic();
+    const auto filters = r.removed ? std::vector<std::string>() : rules::filters_of(r.config);
     if (r.outbound)
-      for (const auto& s : node_.shards) caf::anon_send(s, bind_rule{topic, r.outbound});
-    if (r.status && !r.removed) status_rules[r.config.group()] = r.status;
+      for (const auto& s : node_.shards) caf::anon_send(s, bind_rule{filters, r.outbound});
+    if (r.status && !r.removed)
+      status_rules.add(r.config.group(), {r.config.clients().begin(), r.config.clients().end()},
+                       r.status);
   }
   if (status_rules == node_.status_rules) return;
   while_reactors_wait([&] { node_.status_rules = std::move(status_rules); });

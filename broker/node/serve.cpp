@@ -415,8 +415,8 @@ void service::reload_certificates(operate::reload_outcome& told) {
   const config& now = reloader_.now().values;
   if (!backend_->certificates_changed(now) || !rules_->prepare(now).ok()) return;
   rules_->put_in_force();
-  told.changed.push_back(
-      {"rocketmq.tls", "certificates", "read again", operate::in_force::at_once});
+  told.changed.push_back({now.connectors().empty() ? "rocketmq.tls" : "rocketmq.tls, connectors",
+                          "certificates", "read again", operate::in_force::at_once});
 }
 
 std::vector<std::string> service::put_in_force(const config& wanted,

@@ -253,10 +253,9 @@ struct return_unsent {
 
 // -- shards and registries ----------------------------------------------------
 
-// From here on the rule gets the messages of `topic` and `topic/#`, and no others. An empty topic:
-// none.
+// From here on the rule gets the messages that match one of the filters, each once, and no others.
 struct bind_rule {
-  std::string topic;
+  std::vector<std::string> filters;
   rules::outbound_actor rule;
 };
 // A session has room for the next page of retained messages.

@@ -22,13 +22,16 @@ mqtt::message_ptr ingress::make(const rules::inbound_message& m) {
   if (bad) return {};
   std::string forwarded;
   if (!m.content_type.empty()) mqtt::append_content_type(m.content_type, forwarded);
+  if (!m.response_topic.empty()) mqtt::append_response_topic(m.response_topic, forwarded);
+  if (m.correlation_data) mqtt::append_correlation_data(*m.correlation_data, forwarded);
   for (const auto& [key, value] : m.user_properties)
     mqtt::append_user_property({key, value}, forwarded);
   mqtt::publish_properties props;
   props.forwarded = forwarded;
   props.message_expiry_interval = m.expiry_s;
-  return mqtt::message::make(
-      {shown, m.payload, std::min<uint8_t>(m.qos, 2), false, props, home().now_ms()});
+  return mqtt::message::make({shown, m.payload, std::min<uint8_t>(m.qos, 2),
+                              m.retain && node_.limits().retain_available(), props,
+                              home().now_ms()});
 }
 
 caf::typed_response_promise<rules::injected> ingress::inject(rules::inject& in) {

@@ -13,14 +13,6 @@ void node_context::put(settings s) {
   for (auto* r : reactors) r->post([before] {});
 }
 
-const rules::status_actor* node_context::status_rule(std::string_view client_id) const {
-  if (status_rules.empty()) return nullptr;
-  const size_t at = client_id.find("@@@");
-  if (at == std::string_view::npos) return nullptr;
-  const auto it = status_rules.find(absl::string_view(client_id.data(), at));
-  return it == status_rules.end() ? nullptr : &it->second;
-}
-
 void trace_no_subscriber(node_context& n, const core::publisher& from, const publish_item& item,
                          uint64_t now_ms) {
   const auto t = n.traces.find(from.client_id.view(), now_ms);

@@ -23,6 +23,7 @@
 #include "broker/routing/actors.hpp"
 #include "broker/settings/present_settings.hpp"
 #include "broker/store/node_store.hpp"
+#include "rules/status_routes.hpp"
 #include "runtime/work_pool.hpp"
 
 namespace dunlin {
@@ -35,9 +36,9 @@ struct node_context : present_settings {
   std::string name;        // node.name
   bool clustered = false;  // there may be other nodes
   std::vector<net::reactor*> reactors;
-  std::vector<shard_actor> shards;                                     // one for each reactor
-  std::vector<registry_actor> registries;                              // one for each reactor
-  absl::flat_hash_map<std::string, rules::status_actor> status_rules;  // by group ID
+  std::vector<shard_actor> shards;         // one for each reactor
+  std::vector<registry_actor> registries;  // one for each reactor
+  rules::status_routes status_rules;
   std::atomic<uint32_t> offline_sessions{0};
   std::atomic<uint32_t> sessions_lost{0};  // with their node, which shuts down
   std::atomic<bool> starting{false};       // it does not know yet all who want a message
@@ -90,9 +91,6 @@ struct node_context : present_settings {
       return {};
     return topic.substr(slash + 5);
   }
-
-  // The rule that reports clients of this client's group ("GroupID@@@DeviceID"), or null.
-  const rules::status_actor* status_rule(std::string_view client_id) const;
 };
 
 // Tells the trace of the publisher, if there is one, that nobody subscribes to the topic of this

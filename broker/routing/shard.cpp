@@ -127,7 +127,8 @@ void shard::match(std::string_view topic) {
   index_.match(topic, [&](const entry& e) {
     if (e.to->what == destination::kind::peer) [[unlikely]]
       add_peer(static_cast<peer_target*>(e.to));
-    else
+    else if (e.to->what != destination::kind::rule ||  // several filters of a rule may match
+             std::ranges::find(last_.entries, e.to, &entry::to) == last_.entries.end())
       last_.entries.push_back(e);
   });
   if (peers_ && peers_->has_receivers())

@@ -71,7 +71,7 @@ class shard : public pinned<shard_actor::base> {
   // It stays when the rule is gone: answers may still come.
   struct bound_rule {
     rules::outbound_actor who;
-    std::string topic;
+    std::vector<std::string> filters;
     std::unique_ptr<rule_target> to;
   };
   struct feed_options {

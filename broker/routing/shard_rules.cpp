@@ -19,6 +19,7 @@ void shard::route_to_rule(rule_target& r, const publish_item& item, const core::
   d.payload = m.payload();
   d.client_id = from.client_id.view();
   d.qos = m.qos();
+  d.retain = m.retain();
   d.born_ms = batch_ms_;
   if (m.expires_ms() != mqtt::message::never) {
     const uint64_t now = home().now_ms();
@@ -27,6 +28,8 @@ void shard::route_to_rule(rule_target& r, const publish_item& item, const core::
   if (!m.properties().empty()) {
     const auto props = mqtt::parse_forwarded(m.properties());
     if (props.content_type) d.content_type = *props.content_type;
+    if (props.response_topic) d.response_topic = *props.response_topic;
+    d.correlation_data = props.correlation_data;
     if (props.has_user_properties)
       mqtt::for_each_user_property(m.properties(), [&](const mqtt::user_property& p) {
         d.user_properties.emplace_back(p.key, p.value);
@@ -36,7 +39,6 @@ void shard::route_to_rule(rule_target& r, const publish_item& item, const core::
 }
 
 void shard::bind(const bind_rule& b) {
-  const auto filter = [](const std::string& topic) { return topic + "/#"; };  // matches topic, too
   auto at = std::ranges::find(rules_, b.rule, &bound_rule::who);
   if (at == rules_.end()) {
     const auto ask = [this](const rules::outbound_actor& rule, rules::store s,
@@ -46,14 +48,14 @@ void shard::bind(const bind_rule& b) {
                 [done](const caf::error& e) { done(caf::to_string(e)); });
     };
     rules_.push_back(
-        {b.rule, "", std::make_unique<rule_target>(b.rule, home(), node_, outbox_, ask)});
+        {b.rule, {}, std::make_unique<rule_target>(b.rule, home(), node_, outbox_, ask)});
     at = std::prev(rules_.end());
   }
-  if (at->topic == b.topic) return;
+  if (at->filters == b.filters) return;
   last_.valid = false;
-  if (!at->topic.empty()) index_.remove(filter(at->topic), at->to.get());
-  if (!b.topic.empty()) index_.add(core::filter_ptr(filter(b.topic)), {at->to.get()});
-  at->topic = b.topic;
+  for (const auto& filter : at->filters) index_.remove(filter, at->to.get());
+  for (const auto& filter : b.filters) index_.add(core::filter_ptr(filter), {at->to.get()});
+  at->filters = b.filters;
 }
 
 }  // namespace dunlin

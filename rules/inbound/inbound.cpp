@@ -68,8 +68,6 @@ using inbound_impl =
     inbound_actor::extend<caf::reacts_to<inbound_progress>, caf::reacts_to<change_rule>>;
 
 constexpr uint32_t ack_attempts_max = 5;
-// Of one receive() from Kafka or a bridge, which have the messages in memory already.
-constexpr size_t connector_messages_max = 256;
 constexpr std::chrono::seconds log_interval{10};
 
 struct inbound_state {
@@ -189,8 +187,7 @@ void inject_batch(self_ptr self, const source_ptr& from, sorted_batch b) {
   ++self->state.working;
   auto injected_ones = std::make_shared<std::vector<queue_message>>(std::move(b.injected));
   const auto& c = self->state.config;
-  const bool bridged = injected_ones->front().is_record;
-  self->request(c.ingress, c.inject_timeout, inject{std::move(b.inject), bridged})
+  self->request(c.ingress, c.inject_timeout, inject{std::move(b.inject)})
       .then(
           [self, from, injected_ones](const injected& answer) {
             auto& s = self->state;
@@ -265,8 +262,7 @@ void receive_next(self_ptr self, const source_ptr& from) {
   }
   if (!from || from != s.from) return;
   const auto& c = s.config;
-  const size_t most = from->queue->limits().records ? connector_messages_max : c.messages_max;
-  from->queue->receive({from->topic, from->group, most, c.poll, c.invisible, s.calls},
+  from->queue->receive({from->topic, from->group, c.messages_max, c.poll, c.invisible, s.calls},
                        [to = caf::actor_cast<caf::actor>(self), from](received r) {
                          post(to, messages_received{from, std::move(r)});
                        });
@@ -279,17 +275,12 @@ void begin(self_ptr self, bool removed) {
   show_definition(r, s.counters);
   s.counters.type = "inbound";
   s.failures = 0;
-  const source_ptr before = std::exchange(s.from, nullptr);
+  s.from = nullptr;
   s.counters.state = removed            ? "removed"
                      : r.paused()       ? "paused"
-                     : !s.config.serving ? "waiting"
-                     : s.config.standby ? "standby"
-                                        : "running";
-  const bool runs = s.counters.state == "running";
-  if (before && !(runs && before->queue == s.config.queue && before->topic == r.queue() &&
-                  before->group == r.group()))
-    before->queue->release(before->topic, before->group);
-  if (!runs) return;
+                     : s.config.serving ? "running"
+                                        : "waiting";
+  if (s.counters.state != "running") return;
   s.from = std::make_shared<source>(source{s.config.queue, r.queue(), r.group()});
   s.calls = std::max(1u, r.in_flight_max() / 4);
   for (size_t n = s.calls; n > 0; --n) receive_next(self, s.from);
@@ -301,7 +292,6 @@ void on_change(self_ptr self, const change_rule& c) {
   s.config.rule = c.rule;
   s.config.queue = c.queue;
   s.config.serving = c.serving;
-  s.config.standby = c.standby;
   begin(self, c.removed);
 }
 

@@ -33,7 +33,6 @@ struct inbound_config {
   std::shared_ptr<spool> store;  // dead letters
   ingress_actor ingress;
   bool serving = true;               // as in change_rule
-  bool standby = false;              // likewise
   std::function<int64_t()> wall_ms;  // milliseconds since the epoch
   size_t messages_max = 32;          // of one receive
   std::chrono::milliseconds poll{20000};

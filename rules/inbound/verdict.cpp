@@ -13,7 +13,6 @@ namespace {
 // The record has the queue's topic, the body, and all properties, tag and keys as user properties.
 dead_letter letter_of(const queue_message& m, const proto::Rule& r, std::string reason,
                       int64_t now_ms) {
-  if (m.is_record) return {now_ms, 0, std::move(reason), m.body};
   device_message d;
   d.topic = r.queue();
   d.payload = m.body;

@@ -59,7 +59,6 @@ batch_builder::result batch_builder::add_message(const device_message& m, uint64
   queue_message out;
   uint32_t omitted = 0;
   if (limits.records) {
-    out.is_record = true;
     append_record(m, out.body);
   } else if (options_.kind == record_kind::event) {
     event_to_queue(m, out);

@@ -16,11 +16,10 @@ outbound_options with_source(outbound_options o, const std::string& source) {
 
 // A lane that has this much does not wait for more.
 lanes_options lanes_options_of(const outbound_options& o) {
-  const bool ordered =
-      o.rule.order() == proto::Rule::DEVICE || o.limits.order == message_queue::ordering::total;
-  size_t messages = o.in_envelopes() ? o.rule.envelope_messages_max()
+  const bool ordered = o.rule.order() == proto::Rule::DEVICE;
+  size_t messages = o.in_envelopes()        ? o.rule.envelope_messages_max()
                     : o.in_message_groups() ? 1
-                                     : o.limits.messages_max;
+                                            : o.limits.messages_max;
   return {ordered, static_cast<uint32_t>(std::clamp<size_t>(messages, 1, UINT32_MAX)),
           std::max<size_t>(1, o.limits.bytes_max / 2),
           std::chrono::milliseconds(o.rule.linger_ms())};
@@ -161,7 +160,6 @@ void outbound_core::use_next_options(instant now) {
   next_options_.reset();
   queue_.now = health::running;
   queue_.refusals = 0;
-  queue_.held_until = {};
   show_options();
   lanes_ = lanes(lanes_options_of(options_));
   device_message m;

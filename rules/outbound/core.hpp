@@ -133,8 +133,7 @@ class outbound_core {
     time_point down_since;
     size_t aside = 0;  // requests without a place
     time_point give_place_at;
-    size_t refusals = 0;    // dead letters by the queue since it last accepted a message
-    time_point held_until;  // no new request leaves before this time
+    size_t refusals = 0;  // dead letters by the queue since it last accepted a message
   };
   struct sent_meter {
     std::shared_ptr<histogram> times = std::make_shared<histogram>();
@@ -161,7 +160,6 @@ class outbound_core {
   void send_again(uint64_t id, request& r, instant now);
   void on_sent(request r, instant now);
   void on_retry(request& r, const queue_result& result, instant now);
-  void on_rejected(request r, const std::vector<rejection>& rejected, instant now);
   bool refuses_everything() const;
   void on_refused(request r, const queue_result& result, instant now);
   void give_up(std::vector<message_ref> messages, int code, const std::string& reason, instant now);

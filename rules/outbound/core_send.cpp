@@ -24,7 +24,8 @@ constexpr uint32_t stored_copies_max = 3;
 
 std::string everything_refused(const std::string& last_reason) {
   return "the backend refuses every message, so the rule keeps them in its spool instead of "
-         "making more dead letters: " + last_reason;
+         "making more dead letters: " +
+         last_reason;
 }
 
 }  // namespace
@@ -32,7 +33,6 @@ std::string everything_refused(const std::string& last_reason) {
 // Messages with the same key may share a batch. Two different messages may get the same key: the
 // batch builder compares them again.
 uint64_t outbound_core::lane_key(const device_message& m) const {
-  if (options_.limits.order == message_queue::ordering::total) return 0;
   if (options_.in_message_groups()) return mix(1, m.client_id);
   if (options_.rule.order() == proto::Rule::DEVICE)
     return mix(1, m.client_id) % options_.rule.in_flight_max();
@@ -72,7 +72,7 @@ std::chrono::steady_clock::time_point outbound_core::due() const {
   for (const auto& [id, r] : requests_) {
     if (r.waiting && (!r.aside || has_place())) when = std::min(when, r.due);
   }
-  if (has_place()) when = std::min(when, std::max(lanes_.due(), queue_.held_until));
+  if (has_place()) when = std::min(when, lanes_.due());
   return when;
 }
 
@@ -81,7 +81,7 @@ bool outbound_core::sending() const {
 }
 
 void outbound_core::send_ready(instant now) {
-  while (has_place() && now.at >= queue_.held_until) {
+  while (has_place()) {
     auto* l = lanes_.next(now.at);
     if (!l) break;
     send_from(*l, now);
@@ -153,9 +153,7 @@ void outbound_core::batch_sent(uint64_t id, const queue_result& result, instant 
   } else {
     auto r = std::move(at->second);
     requests_.erase(at);
-    if (!result.rejected.empty()) {
-      on_rejected(std::move(r), result.rejected, now);
-    } else if (enough || result.what == outcome::ok) {
+    if (enough || result.what == outcome::ok) {
       on_sent(std::move(r), now);
     } else {
       on_refused(std::move(r), result, now);
@@ -202,29 +200,6 @@ void outbound_core::on_retry(request& r, const queue_result& result, instant now
 
 bool outbound_core::refuses_everything() const {
   return options_.limits.refusals_max > 0 && queue_.refusals >= options_.limits.refusals_max;
-}
-
-void outbound_core::on_rejected(request r, const std::vector<rejection>& rejected, instant now) {
-  const bool all = rejected.size() == r.messages.size();
-  if (all && refuses_everything()) {
-    // The next batch is built anew, so a later message that the backend accepts ends this state.
-    note_error(everything_refused(rejected.front().reason), now);
-    queue_.now = health::misconfigured;
-    queue_.held_until = now.at + retry_max(options_.rule);
-    r.from->messages.insert(r.from->messages.begin(), r.messages.begin(), r.messages.end());
-    r.from->bytes += r.bytes;
-    return lanes_.answered(*r.from, now.at);
-  }
-  constexpr uint32_t given_up = UINT32_MAX;
-  for (const rejection& one : rejected) {
-    give_up({r.messages.at(one.index)}, one.code, one.reason, now);
-    r.messages[one.index].index = given_up;
-  }
-  std::erase_if(r.messages, [](const message_ref& m) { return m.index == given_up; });
-  if (!all) return on_sent(std::move(r), now);
-  queue_.refusals += rejected.size();
-  queue_.now = health::running;
-  lanes_.answered(*r.from, now.at);
 }
 
 void outbound_core::on_refused(request r, const queue_result& result, instant now) {

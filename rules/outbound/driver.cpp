@@ -76,8 +76,6 @@ void driver::run() {
   for (auto effects = core_.take_effects(); !effects.empty(); effects = core_.take_effects()) {
     for (auto& e : effects) std::visit([this](auto& x) { carry_out(x); }, e);
   }
-  if (const bool removed = core_.state() == "removed"; !std::exchange(released_, removed) && removed)
-    config_.queue->release(core_.options().rule.queue(), {});
   log_state();
   schedule_wake();
   if (stopping_ && core_.idle()) done_ = true;

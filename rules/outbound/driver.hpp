@@ -104,7 +104,7 @@ class driver {
   std::unordered_map<uint64_t, std::function<void(ec)>> tickets_;
   uint64_t next_ticket_ = 1;
   std::chrono::steady_clock::time_point wake_at_ = std::chrono::steady_clock::time_point::max();
-  bool stopping_ = false, done_ = false, released_ = false;
+  bool stopping_ = false, done_ = false;
 
   std::string logged_state_ = "running";
   std::chrono::steady_clock::time_point log_state_after_, log_letters_after_;

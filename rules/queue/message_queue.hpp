@@ -1,7 +1,7 @@
 // The interface of a message queue, which backends send to and receive from.
 //
 // Implemented by rules/rocketmq (RocketMQ 5), rules/queue/embedded_queue.hpp (inside the node),
-// the connectors (rules/connector/connector.hpp), and a fake in tests. Used by the rules and the
+// rules/webhook, and a fake in tests. Used by the rules and the
 // HTTP API.
 //
 //   queue->send("reports", {{.body = "x"}}, [](queue_result r) { std::cout << r.error; });
@@ -29,8 +29,6 @@ struct queue_message {
   std::string message_group;  // FIFO topics: messages of one group keep their order; empty: none
   std::string message_id;     // set by the sender; the receiver sees the same
   int64_t born_ms = 0;        // since the epoch
-  // `body` is a whole MQTT message in the format of rules/record.hpp, and there are no properties.
-  bool is_record = false;
 
   // Set on received messages only.
   std::string receipt;     // names this delivery to ack and nack
@@ -51,13 +49,6 @@ enum class outcome {
   refused,
 };
 
-// One message of a batch that the backend will never take.
-struct rejection {
-  size_t index = 0;  // in the batch
-  int code = 0;
-  std::string reason;
-};
-
 struct queue_result {
   outcome what = outcome::ok;
   int code = 0;       // the server's status code; 0: none
@@ -68,9 +59,6 @@ struct queue_result {
   // send(), with outcome::retry: the queue has the messages, but not yet as safely as it should
   // have them, for example at its replicas. Another try stores them once more.
   bool stored = false;
-  // send(), with outcome::ok: the messages that become dead letters, each once. The backend has
-  // the others.
-  std::vector<rejection> rejected = {};
   // With outcome::retry: the server asks for no request before this time has passed.
   std::chrono::milliseconds retry_after{0};
 };
@@ -106,7 +94,6 @@ class message_queue {
   enum class ordering : uint8_t {
     message_groups,  // with order: device, each message goes alone and has a message group
     lanes,           // with order: device, a client's messages are in one open batch at most
-    total,           // one open batch, whatever the rule says
   };
   // Of one send().
   struct send_limits {
@@ -117,7 +104,7 @@ class message_queue {
     // gives all of them those of the first one.
     bool mixed_properties = false;
     bool empty_bodies = false;  // RocketMQ takes none
-    bool records = false;       // send() takes queue_message::is_record, and maps them itself
+    bool records = false;       // each body is a whole message in the format of rules/record.hpp
     ordering order = ordering::message_groups;
     // After so many refused messages without an accepted one, the rule is misconfigured and keeps
     // further ones in its spool. 0: no limit.
@@ -143,9 +130,6 @@ class message_queue {
   // Gives one message back. The queue delivers it again after `delay`.
   virtual void nack(const std::string& topic, const std::string& group, queue_message message,
                     std::chrono::milliseconds delay, std::function<void(queue_result)> done) = 0;
-  // The caller stops using this topic and group for now. A queue that holds partitions or a
-  // connection for it gives them up, once the open deliveries are acknowledged or given back.
-  virtual void release(const std::string& topic, const std::string& group) {}
   // Must be called once, at the end. Calls without an answer get outcome::retry.
   virtual void close() = 0;
 };

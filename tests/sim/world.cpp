@@ -119,7 +119,7 @@ world::~world() {
   stop_guard(node_);
   node_.shards.clear();
   node_.registries.clear();
-  node_.status_rules.clear();
+  node_.status_rules = {};
   ingress_ = nullptr;
   helpers_.clear();
   clients_.clear();
@@ -195,7 +195,7 @@ fake_rule& world::bind_rule_to(const std::string& topic) {
   auto& r = *rules_.emplace_back(std::make_shared<fake_rule>());
   const rules::outbound_actor a = system_.spawn(rule, rules_.back());
   helpers_.push_back(caf::actor_cast<caf::actor>(a));
-  for (const auto& s : node_.shards) caf::anon_send(s, bind_rule{topic, a});
+  for (const auto& s : node_.shards) caf::anon_send(s, bind_rule{{topic + "/#"}, a});
   run();
   return r;
 }
@@ -204,7 +204,7 @@ std::vector<rules::client_event>& world::watch_group(const std::string& group) {
   events_.push_back(std::make_shared<std::vector<rules::client_event>>());
   const rules::status_actor a = system_.spawn(status, events_.back());
   helpers_.push_back(caf::actor_cast<caf::actor>(a));
-  node_.status_rules[group] = a;
+  node_.status_rules.add(group, {}, a);
   return *events_.back();
 }
 

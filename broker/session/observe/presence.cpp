@@ -29,13 +29,18 @@ rules::client_event presence_event(rules::client_event_kind kind, std::string_vi
 }
 
 bool has_status_rule(const node_context& n, std::string_view client_id) {
-  return n.status_rule(client_id) != nullptr;
+  if (n.status_rules.empty()) return false;
+  bool any = false;
+  n.status_rules.for_each(client_id, [&](const rules::status_actor&) { any = true; });
+  return any;
 }
 
 void send_status_event(const node_context& n, rules::client_event e, int64_t claim) {
   constexpr int64_t kinds = 4;  // a connection has at most one event of each kind, in their order
   if (claim != 0) e.sequence = claim * kinds + static_cast<int64_t>(e.kind);
-  if (const auto* rule = n.status_rule(e.client_id)) caf::anon_send(*rule, std::move(e));
+  const rules::client_event event = std::move(e);
+  n.status_rules.for_each(event.client_id,
+                          [&](const rules::status_actor& rule) { caf::anon_send(rule, event); });
 }
 
 void log_connected(const connect_request& r, bool session_present, const net::connection& c) {
