@@ -40,7 +40,7 @@ class backend {
   absl::Status prepare(const config& wanted);
   // Must follow prepare() with the same configuration.
   void put_in_force(const config& wanted);
-  // Whether the files of rocketmq.tls or of a connector have other texts than when the rules connected.
+  // Whether the files of rocketmq.tls or of a connector have changed since the rules connected.
   bool certificates_changed(const config& now) const;
   // From here on inbound rules take messages for the clients of this node.
   void serve_clients() { rules_.serve(true); }

@@ -258,7 +258,8 @@ TEST_F(RoutesTest, RulesAreShownWithPlainNumbers) {
       "\"taken\":12345678901,\"sent\":0,\"refused\":0,\"deadLetters\":0,\"expired\":0,\"rate\":0.5,"
       "\"lag\":0,"
       "\"oldestMs\":0,\"spoolBytes\":0,\"lastError\":\"topic \\\"q\\\" is missing\xEF\xBF\xBD\","
-      "\"lastErrorMs\":1700000000123,\"damaged\":0,\"source\":\"\",\"deadLettersKept\":0}\n");
+      "\"lastErrorMs\":1700000000123,\"damaged\":0,\"source\":\"\",\"deadLettersKept\":0,"
+      "\"connector\":\"\",\"topics\":[],\"clients\":[],\"omittedProperties\":0}\n");
   std::string one = answer_.body;
   one.pop_back();
   EXPECT_EQ(ask("GET", "/api/v1/rules").body, "{\"rules\":[" + one + "]}\n");
