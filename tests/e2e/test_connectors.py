@@ -109,7 +109,9 @@ def test_a_wrong_secret_is_reported_without_secrets_and_fixed_by_a_reload(make_n
     (tmp_path / "secret").write_text(wrong + "\n")
     del hook.connector["webhook"]["secret"]
     hook.connector["webhook"]["secret_file"] = str(tmp_path / "secret")
-    node = make_node({"connectors": [hook.connector]})
+    admin = {"name": "admin", "secret": "0123456789abcdef0123", "role": "admin"}
+    node = make_node({"connectors": [hook.connector], "http": {"keys": [admin]}})
+    node.api.key = admin["secret"]
     assert node.api.call("PUT", "/api/v1/rules/up", rule())[0] == 200
     with Paho(node.port, "d", 5) as c:
         c.publish("a/x", "kept", 1)
