@@ -13,6 +13,7 @@
 
 #include <absl/status/statusor.h>
 
+#include <functional>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -37,6 +38,7 @@ struct running_rule {
   outbound_actor outbound;
   status_actor status;
   inbound_actor inbound;
+  std::shared_ptr<message_queue> queue = {};
 };
 
 class rule_set {
@@ -54,6 +56,9 @@ class rule_set {
   absl::Status prepare(const rule_list& wanted);
   // Must follow prepare() with the same rules. Every rule sends to `queue` or receives from it.
   void put_in_force(const rule_list& wanted, const std::shared_ptr<message_queue>& queue);
+  // The same with a queue for each rule. A removed rule for which it gives null keeps its queue.
+  using backends = std::function<std::shared_ptr<message_queue>(const proto::Rule&)>;
+  void put_in_force(const rule_list& wanted, const backends& backend_of);
 
   // Inbound rules take messages only while the node serves clients, so not before the first
   // serve(true): until then nobody could get them.
@@ -78,7 +83,6 @@ class rule_set {
   const options options_;
   const ingress_actor ingress_;
   std::shared_ptr<spool> store_;  // null: there was no rule yet
-  std::shared_ptr<message_queue> queue_;
   bool serving_ = false;
 
   mutable std::mutex mutex_;  // of the two below

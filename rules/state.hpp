@@ -32,7 +32,8 @@ struct rule_status {
   std::string last_error;      // empty: none so far
   int64_t last_error_ms = 0;   // since the epoch
   std::string connector = {};  // empty: the default one
-  std::vector<std::string> topics = {};
+  std::vector<std::string> topics = {}, clients = {};
+  uint64_t omitted_properties = 0;  // that RocketMQ's limits had no room for
 };
 
 }  // namespace dunlin::rules

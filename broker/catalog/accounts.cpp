@@ -111,6 +111,7 @@ verdict check_certified(const login& l, const store* items) {
     if (!found.ok()) return refuse_for_fault(found.status());
     if (const User u = found->value_or(Item()).user(); !u.name().empty() && u.sign_mode().empty()) {
       verdict v = let_in(u, l);
+      v.in_catalog = true;
       return v;
     }
   }

@@ -19,6 +19,8 @@ dunlin_library(
         "//net/http_client",
         "//proto:commented",
         "//proto:config",
+        "//rules:common",
+        "//rules/webhook",
         "//storage",
         "//third_party:absl_status",
         "//third_party:openssl",

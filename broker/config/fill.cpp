@@ -26,7 +26,7 @@ std::string in_quotes(std::string_view text) { return '"' + std::string(text) + 
 bool is_path(const FieldDescriptor& f) {
   constexpr std::string_view names[] = {"certificate",   "key",         "ca",
                                         "crl",           "secret_file", "keys_file",
-                                        "password_file", "headers_file"};
+                                        "password_file", "headers_file", "url_file"};
   return std::find(std::begin(names), std::end(names), f.name()) != std::end(names);
 }
 

@@ -33,6 +33,7 @@ dunlin_library(
         "//rules/queue",
         "//rules/queue:message_queue",
         "//rules/rocketmq",
+        "//rules/webhook",
         "//rules:common",
         "//runtime",
         "//third_party:absl_status",

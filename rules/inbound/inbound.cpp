@@ -8,6 +8,7 @@
 
 #include "base/log.hpp"
 #include "rules/change_rule.hpp"
+#include "rules/definition.hpp"
 #include "rules/inbound/verdict.hpp"
 #include "rules/rate_meter.hpp"
 #include "rules/retry.hpp"
@@ -271,11 +272,8 @@ void receive_next(self_ptr self, const source_ptr& from) {
 void begin(self_ptr self, bool removed) {
   auto& s = self->state;
   const auto& r = s.config.rule;
-  s.counters.id = r.id();
+  show_definition(r, s.counters);
   s.counters.type = "inbound";
-  s.counters.topic = r.topic();
-  s.counters.queue = r.queue();
-  s.counters.group = r.group();
   s.failures = 0;
   s.from = nullptr;
   s.counters.state = removed            ? "removed"

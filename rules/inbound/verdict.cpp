@@ -57,6 +57,9 @@ sorted_batch sort_out(std::vector<queue_message> messages, const proto::Rule& r,
       b.dead.push_back(as_dead_letter(std::move(m), r, std::move(fault->reason), now_ms));
     } else {
       b.inject.push_back(std::move(std::get<inbound_message>(mapped)));
+      // A message for one client is never retained.
+      const inbound_message& made = b.inject.back();
+      m.retained = made.retain && !second_topic(made.topic).starts_with("/p2p/");
       b.injected.push_back(std::move(m));
     }
   }
@@ -70,6 +73,7 @@ verdict judge(std::vector<queue_message> injected, const std::vector<injection>&
     auto& m = injected[i];
     // A message without a result is delivered again.
     auto result = i < results.size() ? results[i] : injection::refused;
+    if (result == injection::no_receiver && m.retained) result = injection::met;  // it is stored
     switch (result) {
       case injection::met:
         ++v.met;

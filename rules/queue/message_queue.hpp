@@ -1,7 +1,8 @@
 // The interface of a message queue, which backends send to and receive from.
 //
-// Implemented by rules/rocketmq (RocketMQ 5) and rules/queue/embedded_queue.hpp (inside the node),
-// and by a fake in tests. Used by the rules and the HTTP API.
+// Implemented by rules/rocketmq (RocketMQ 5), rules/queue/embedded_queue.hpp (inside the node),
+// rules/webhook, and a fake in tests. Used by the rules and the
+// HTTP API.
 //
 //   queue->send("reports", {{.body = "x"}}, [](queue_result r) { std::cout << r.error; });
 //
@@ -33,6 +34,7 @@ struct queue_message {
   std::string receipt;     // names this delivery to ack and nack
   uint32_t attempt = 0;    // 1 the first time
   std::string unreadable;  // why the body is not the one that was sent; empty: it is
+  bool retained = false;   // the inbound rule publishes it with the retain flag
 };
 
 // The result of a call, by what the caller should do.
@@ -59,6 +61,8 @@ struct queue_result {
   bool stored = false;
   // nack(): the receipt that names the delivery from now on; empty: the former one still does.
   std::string receipt = {};
+  // With outcome::retry: the server asks for no request before this time has passed.
+  std::chrono::milliseconds retry_after{0};
 };
 
 struct received {
@@ -88,6 +92,11 @@ class message_queue {
  public:
   virtual ~message_queue() = default;
 
+  // What the backend needs so that messages keep their order.
+  enum class ordering : uint8_t {
+    message_groups,  // with order: device, each message goes alone and has a message group
+    lanes,           // with order: device, a client's messages are in one open batch at most
+  };
   // Of one send().
   struct send_limits {
     size_t messages_max = 1;
@@ -97,6 +106,11 @@ class message_queue {
     // gives all of them those of the first one.
     bool mixed_properties = false;
     bool empty_bodies = false;  // RocketMQ takes none
+    bool records = false;       // each body is a whole message in the format of rules/record.hpp
+    ordering order = ordering::message_groups;
+    // After so many refused messages without an accepted one, the rule is misconfigured and keeps
+    // further ones in its spool. 0: no limit.
+    uint32_t refusals_max = 0;
   };
   virtual send_limits limits() const = 0;
 
