@@ -119,12 +119,7 @@ def key_row(key: Json) -> list[str]:
     return [code(key["key"]), kind, code(key["default"]), reload, description]
 
 
-# In the schema, but rejected (broker/config/check_reserved.cpp).
-RESERVED = r"connectors|rules\[\]\.(connector|topics|remote_prefix|local_prefix|clients|record_key)"
-
-
 def configuration_page(keys: list[Json]) -> str:
-    keys = [key for key in keys if not re.match(RESERVED, key["key"])]
     blocks = [CONFIGURATION]
     for section in (key for key in keys if "." not in key["key"]):
         inside = [key for key in keys if key["key"].startswith(section["key"] + ".")]

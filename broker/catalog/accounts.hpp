@@ -43,7 +43,7 @@ struct verdict {
   bool ask_keys = false;        // the token's key is unknown, and key_source::ask() may find it
   uint64_t disconnect_ms = 0;   // when the connection has to end, since 1970; 0: never
   std::string_view cause = {};  // of a refusal; static text for the operator, not for the client
-  bool in_catalog = false;     // the user, custom identity or device is an item of the catalog
+  bool in_catalog = false;      // the user, custom identity or device is an item of the catalog
 };
 
 // The operator's own service (access.http).

@@ -134,7 +134,6 @@ void check(const checker& k) {
   check_rules(k);
   check_limits(k);
   check_store(k);
-  check_reserved(k);
   check_access(k);
   check_mqtt(k);
   check_topics(k);

@@ -76,7 +76,6 @@ void check_listeners(const checker& k);  // also the addresses of http and clust
 void check_roles(const checker& k);      // access.roles
 void check_rules(const checker& k);
 void check_store(const checker& k);
-void check_reserved(const checker& k);
 void check_topics(const checker& k);
 
 // Warns of what other brokers would take for a placeholder.
