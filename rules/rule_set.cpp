@@ -182,7 +182,7 @@ std::vector<running_rule> rule_set::all() const {
 std::vector<rule_status> rule_set::left_on_disk() const {
   std::vector<rule_status> all;
   const std::lock_guard lock(mutex_);
-  for (const auto& [id, state] : unused_) {
+  for (const auto& [id, state] : options_.shared ? options_.shared->abandoned() : unused_) {
     if (state.messages == 0) continue;
     auto& s = all.emplace_back();
     s.id = id;

@@ -46,10 +46,14 @@ class rule_set {
   struct options {
     std::string data_dir;
     proto::Store sync = {};
+    std::shared_ptr<spool> shared = {};  // used instead of a spool in data_dir
   };
   // Inbound rules give their messages to `ingress`.
   rule_set(caf::actor_system& system, options o, ingress_actor ingress)
-      : system_(system), options_(std::move(o)), ingress_(std::move(ingress)) {}
+      : system_(system),
+        options_(std::move(o)),
+        ingress_(std::move(ingress)),
+        store_(options_.shared) {}
 
   // Reads from the disk what new rules have there. An error says what to do, and then nothing has
   // changed. Blocks.

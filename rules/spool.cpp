@@ -82,9 +82,34 @@ std::string new_source() {
   return absl::StrCat(absl::Hex(random(), absl::kZeroPad8), absl::Hex(random(), absl::kZeroPad8));
 }
 
+class disk_spool final : public spool {
+ public:
+  struct impl;
+  explicit disk_spool(std::shared_ptr<impl> i);
+
+  absl::StatusOr<std::vector<std::string>> rules() const override;
+  absl::StatusOr<spool_state> attach(const std::string& rule) override;
+  void append(const std::string& rule, spool_entry entry, bool durable, done answer) override;
+  void remove(const std::string& rule, uint64_t before, uint64_t next_message) override;
+  void read(const std::string& rule, uint64_t from, uint64_t to, size_t bytes_max,
+            std::function<void(entries)> answer) override;
+  void add_dead_letters(const std::string& rule, std::vector<dead_letter> letters,
+                        done answer) override;
+  void remove_dead_letters(const std::string& rule, uint64_t n, const dead_letter_count& counted,
+                           done answer) override;
+  dead_letter_count count_dead_letters(const std::string& rule) const override;
+  absl::StatusOr<std::vector<dead_letter>> list_dead_letters(const std::string& rule,
+                                                             size_t max) const override;
+
+ private:
+  struct threads;
+  std::shared_ptr<impl> impl_;
+  std::unique_ptr<threads> threads_;
+};
+
 }  // namespace
 
-struct spool::impl {
+struct disk_spool::impl {
   explicit impl(spool_options o)
       : options(std::move(o)),
         db({.path = options.path,
@@ -124,12 +149,12 @@ struct spool::impl {
 
 // The threads hold what they work on, since the last reference to a spool may go in one of their
 // callbacks.
-struct spool::threads {
+struct disk_spool::threads {
   std::shared_ptr<writer_thread> writer;  // the reader's jobs use it
   reader_thread reader;
 };
 
-spool::spool(std::shared_ptr<impl> i) : impl_(std::move(i)) {
+disk_spool::disk_spool(std::shared_ptr<impl> i) : impl_(std::move(i)) {
   threads_.reset(new threads{std::make_shared<writer_thread>(
                                  [i = impl_](std::vector<write_op>& ops) { return i->write(ops); }),
                              reader_thread{[](std::vector<std::function<void()>>& jobs) {
@@ -138,21 +163,19 @@ spool::spool(std::shared_ptr<impl> i) : impl_(std::move(i)) {
                              }}});
 }
 
-spool::~spool() = default;
-
 absl::StatusOr<std::shared_ptr<spool>> spool::open(spool_options options) {
-  auto i = std::make_shared<impl>(std::move(options));
+  auto i = std::make_shared<disk_spool::impl>(std::move(options));
   if (auto s = i->db.open(); !s.ok()) return s;
-  return std::shared_ptr<spool>(new spool(std::move(i)));
+  return std::make_shared<disk_spool>(std::move(i));
 }
 
-absl::StatusOr<std::vector<std::string>> spool::rules() const {
+absl::StatusOr<std::vector<std::string>> disk_spool::rules() const {
   std::promise<absl::StatusOr<std::vector<std::string>>> answer;
   threads_->writer->push(rules_op{&answer});
   return answer.get_future().get();
 }
 
-absl::StatusOr<std::vector<std::string>> spool::impl::rules() const {
+absl::StatusOr<std::vector<std::string>> disk_spool::impl::rules() const {
   std::vector<std::string> found;
   std::unique_ptr<rocksdb::Iterator> at{db->NewIterator({}, db.family(meta_family))};
   for (at->Seek(source_prefix); at->Valid() && at->key().starts_with(source_prefix); at->Next())
@@ -161,13 +184,13 @@ absl::StatusOr<std::vector<std::string>> spool::impl::rules() const {
   return found;
 }
 
-absl::StatusOr<spool_state> spool::attach(const std::string& rule) {
+absl::StatusOr<spool_state> disk_spool::attach(const std::string& rule) {
   std::promise<absl::StatusOr<spool_state>> answer;
   threads_->writer->push(attach_op{rule, &answer});
   return answer.get_future().get();
 }
 
-absl::StatusOr<spool_state> spool::impl::attach(const std::string& rule) {
+absl::StatusOr<spool_state> disk_spool::impl::attach(const std::string& rule) {
   rule_log log;
   log.rule = rule;
   log.dead = std::make_unique<dead_letters>(db, rule, options.dead_letters_max,
@@ -181,7 +204,7 @@ absl::StatusOr<spool_state> spool::impl::attach(const std::string& rule) {
   return state;
 }
 
-absl::Status spool::impl::load_source(rule_log& log, spool_state& state) {
+absl::Status disk_spool::impl::load_source(rule_log& log, spool_state& state) {
   std::string value;
   auto s = db->Get({}, db.family(meta_family), "low/" + log.rule, &value);
   if (s.ok() && value.size() == 16) {
@@ -202,7 +225,7 @@ absl::Status spool::impl::load_source(rule_log& log, spool_state& state) {
   return s.ok() ? absl::OkStatus() : db.error("cannot be read", s);
 }
 
-absl::Status spool::impl::load_backlog(rule_log& log, spool_state& state) {
+absl::Status disk_spool::impl::load_backlog(rule_log& log, spool_state& state) {
   state.first_sequence = state.next_sequence = log.low;
   auto first_key = spool_key(log.rule, log.low), last_key = spool_key(log.rule, UINT64_MAX);
   rocksdb::Slice lower{first_key};
@@ -232,28 +255,28 @@ absl::Status spool::impl::load_backlog(rule_log& log, spool_state& state) {
 
 // --- writing ---
 
-void spool::append(const std::string& rule, spool_entry entry, bool durable, done answer) {
+void disk_spool::append(const std::string& rule, spool_entry entry, bool durable, done answer) {
   threads_->writer->push(
       append_op{impl_->log_of(rule), std::move(entry), durable, std::move(answer)});
 }
 
-void spool::remove(const std::string& rule, uint64_t before, uint64_t next_message) {
+void disk_spool::remove(const std::string& rule, uint64_t before, uint64_t next_message) {
   threads_->writer->push_lazy(remove_op{impl_->log_of(rule), before, next_message});
 }
 
-void spool::add_dead_letters(const std::string& rule, std::vector<dead_letter> letters,
-                             done answer) {
+void disk_spool::add_dead_letters(const std::string& rule, std::vector<dead_letter> letters,
+                                  done answer) {
   threads_->writer->push(dead_op{impl_->log_of(rule), std::move(letters), std::move(answer)});
 }
 
-void spool::remove_dead_letters(const std::string& rule, uint64_t n,
-                                const dead_letter_count& counted, done answer) {
+void disk_spool::remove_dead_letters(const std::string& rule, uint64_t n,
+                                     const dead_letter_count& counted, done answer) {
   threads_->writer->push(dead_op{impl_->log_of(rule), {}, std::move(answer), n, counted.dropped});
 }
 
 // Reads, and repairs the files if they are damaged.
 template <class Read>
-std::invoke_result_t<Read> spool::impl::read_and_repair(Read read) {
+std::invoke_result_t<Read> disk_spool::impl::read_and_repair(Read read) {
   if (!usable()) return db.fault();
   auto found = read();
   db.check(found.status());
@@ -262,7 +285,7 @@ std::invoke_result_t<Read> spool::impl::read_and_repair(Read read) {
   return read();
 }
 
-bool spool::impl::answer_read(write_op& op) {
+bool disk_spool::impl::answer_read(write_op& op) {
   if (auto* l = std::get_if<rules_op>(&op)) {
     l->answer->set_value(read_and_repair([&] { return rules(); }));
   } else if (auto* a = std::get_if<attach_op>(&op)) {
@@ -275,7 +298,7 @@ bool spool::impl::answer_read(write_op& op) {
   return true;
 }
 
-clock::time_point spool::impl::write(std::vector<write_op>& ops) {
+clock::time_point disk_spool::impl::write(std::vector<write_op>& ops) {
   // Reads come first, so that no repair happens between two writes of one group.
   std::erase_if(ops, [this](write_op& op) { return answer_read(op); });
   if (!usable()) {
@@ -312,8 +335,8 @@ clock::time_point spool::impl::write(std::vector<write_op>& ops) {
   return db.sync_when_due();
 }
 
-void spool::impl::write_group(std::vector<write_op>& ops, size_t from, size_t to,
-                              rocksdb::WriteBatch& batch, bool durable) {
+void disk_spool::impl::write_group(std::vector<write_op>& ops, size_t from, size_t to,
+                                   rocksdb::WriteBatch& batch, bool durable) {
   auto result = db.write(batch, durable);
   for (size_t i = from; i < to; ++i) {
     if (auto* a = std::get_if<append_op>(&ops[i])) a->answer(result);
@@ -325,7 +348,7 @@ void spool::impl::write_group(std::vector<write_op>& ops, size_t from, size_t to
   }
 }
 
-bool spool::impl::usable() {
+bool disk_spool::impl::usable() {
   auto reload = [this] {
     std::lock_guard lock(mutex);
     for (auto& [rule, log] : logs) {
@@ -336,7 +359,7 @@ bool spool::impl::usable() {
   return db.recover(reload).ok();
 }
 
-void spool::impl::refuse(std::vector<write_op>& ops) {
+void disk_spool::impl::refuse(std::vector<write_op>& ops) {
   for (auto& op : ops) {
     // A removal has no answer, and the next one includes it.
     if (auto* a = std::get_if<append_op>(&op)) a->answer(db.fault());
@@ -344,7 +367,7 @@ void spool::impl::refuse(std::vector<write_op>& ops) {
   }
 }
 
-void spool::impl::put(append_op& op, rocksdb::WriteBatch& batch) {
+void disk_spool::impl::put(append_op& op, rocksdb::WriteBatch& batch) {
   auto key = spool_key(op.log->rule, op.entry.sequence);
   auto head = encode_entry_head(op.entry, op.log->bytes_total);
   rocksdb::Slice key_part{key};
@@ -354,7 +377,7 @@ void spool::impl::put(append_op& op, rocksdb::WriteBatch& batch) {
   op.log->bytes_total += op.entry.records->size();
 }
 
-void spool::impl::erase(remove_op& op, rocksdb::WriteBatch& batch) {
+void disk_spool::impl::erase(remove_op& op, rocksdb::WriteBatch& batch) {
   auto& log = *op.log;
   op.from = log.low;
   if (op.before <= log.low) return;
@@ -368,7 +391,7 @@ void spool::impl::erase(remove_op& op, rocksdb::WriteBatch& batch) {
 }
 
 // Whole files of removed entries go at once, without a compaction.
-void spool::impl::reclaim(rule_log& log) {
+void disk_spool::impl::reclaim(rule_log& log) {
   if (log.low - log.reclaimed < reclaim_entries) return;
   auto first = spool_key(log.rule, log.reclaimed), last = spool_key(log.rule, log.low);
   rocksdb::Slice begin{first}, end{last};
@@ -379,8 +402,8 @@ void spool::impl::reclaim(rule_log& log) {
 
 // --- reading ---
 
-void spool::read(const std::string& rule, uint64_t from, uint64_t to, size_t bytes_max,
-                 std::function<void(entries)> answer) {
+void disk_spool::read(const std::string& rule, uint64_t from, uint64_t to, size_t bytes_max,
+                      std::function<void(entries)> answer) {
   threads_->reader.push([i = impl_, writer = threads_->writer, rule, from, to, bytes_max,
                          answer = std::move(answer)] {
     auto found = i->read(rule, from, to, bytes_max);
@@ -392,8 +415,8 @@ void spool::read(const std::string& rule, uint64_t from, uint64_t to, size_t byt
   });
 }
 
-spool::entries spool::impl::read(const std::string& rule, uint64_t from, uint64_t to,
-                                 size_t bytes_max) const {
+spool::entries disk_spool::impl::read(const std::string& rule, uint64_t from, uint64_t to,
+                                      size_t bytes_max) const {
   auto open = db.lock_for_reading();
   if (!open.ok()) return open.status();
   std::vector<spool_entry> found;
@@ -419,14 +442,14 @@ spool::entries spool::impl::read(const std::string& rule, uint64_t from, uint64_
   return found;
 }
 
-dead_letter_count spool::count_dead_letters(const std::string& rule) const {
+dead_letter_count disk_spool::count_dead_letters(const std::string& rule) const {
   std::lock_guard lock(impl_->mutex);
   auto at = impl_->logs.find(rule);
   return at == impl_->logs.end() ? dead_letter_count{} : at->second.dead->count();
 }
 
-absl::StatusOr<std::vector<dead_letter>> spool::list_dead_letters(const std::string& rule,
-                                                                  size_t max) const {
+absl::StatusOr<std::vector<dead_letter>> disk_spool::list_dead_letters(const std::string& rule,
+                                                                       size_t max) const {
   auto open = impl_->db.lock_for_reading();
   if (!open.ok()) return open.status();
   std::lock_guard lock(impl_->mutex);

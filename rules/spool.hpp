@@ -1,5 +1,5 @@
-// The spool: the messages that a node's rules have taken and not yet sent, and their dead letters,
-// on the disk.
+// The spool: the messages that a node's rules have taken and not yet sent, and their dead letters.
+// spool.cpp keeps them on the local disk, broker/spool in the database that all nodes share.
 //
 // Used by outbound and status rules, and by inbound rules for dead letters. All rules of a node
 // share one database. attach() and list_dead_letters() may block. The other functions return at
@@ -21,6 +21,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
 #include <vector>
@@ -65,6 +66,7 @@ struct spool_state {
 struct dead_letter_count {
   uint64_t messages = 0, bytes = 0;
   uint64_t dropped = 0;  // since the start, because of the limits
+  uint64_t first = 0;    // in a shared spool: the number of the oldest
 };
 
 class spool {
@@ -72,42 +74,47 @@ class spool {
   using done = std::function<void(absl::Status)>;
   using entries = absl::StatusOr<std::vector<spool_entry>>;
 
+  // The spool on the local disk.
   static absl::StatusOr<std::shared_ptr<spool>> open(spool_options options);
-  ~spool();
+  virtual ~spool() = default;
 
   // Every rule that was ever attached; may block.
-  absl::StatusOr<std::vector<std::string>> rules() const;
+  virtual absl::StatusOr<std::vector<std::string>> rules() const = 0;
   // Once for each rule, before anything else that concerns the rule; may block.
-  absl::StatusOr<spool_state> attach(const std::string& rule);
+  virtual absl::StatusOr<spool_state> attach(const std::string& rule) = 0;
+  // By rule: the totals of what other processes have left in a shared spool for rules that this
+  // node does not have.
+  virtual std::map<std::string, spool_state> abandoned() const { return {}; }
 
-  // Answers when the entry is written. durable: it then survives a power cut too, as the options
-  // say.
-  void append(const std::string& rule, spool_entry entry, bool durable, done answer);
+  // Answers when the entry is written, in the order of the calls. durable: it then survives a power
+  // cut too, as the options say.
+  virtual void append(const std::string& rule, spool_entry entry, bool durable, done answer) = 0;
+
+  // In the next two, the source of an adopted spool (spool_messages.hpp) can stand for `rule`.
 
   // Removes the entries before the sequence `before`, with the next append or a little later.
   // `next_message`: the number after their last message.
-  void remove(const std::string& rule, uint64_t before, uint64_t next_message);
+  virtual void remove(const std::string& rule, uint64_t before, uint64_t next_message) = 0;
 
   // Answers the entries with from <= sequence < to in order, up to bytes_max but at least one.
   // A sequence is missing when its entry was damaged.
-  void read(const std::string& rule, uint64_t from, uint64_t to, size_t bytes_max,
-            std::function<void(entries)> answer);
+  virtual void read(const std::string& rule, uint64_t from, uint64_t to, size_t bytes_max,
+                    std::function<void(entries)> answer) = 0;
 
-  void add_dead_letters(const std::string& rule, std::vector<dead_letter> letters, done answer);
+  virtual void add_dead_letters(const std::string& rule, std::vector<dead_letter> letters,
+                                done answer) = 0;
   // Removes the `n` oldest that there were when they were counted.
-  void remove_dead_letters(const std::string& rule, uint64_t n, const dead_letter_count& counted,
-                           done answer);
-  dead_letter_count count_dead_letters(const std::string& rule) const;
+  virtual void remove_dead_letters(const std::string& rule, uint64_t n,
+                                   const dead_letter_count& counted, done answer) = 0;
+  // In a shared spool it may lack the latest changes by other nodes.
+  virtual dead_letter_count count_dead_letters(const std::string& rule) const = 0;
+  // The same with those changes; may block.
+  virtual absl::StatusOr<dead_letter_count> recount_dead_letters(const std::string& rule) {
+    return count_dead_letters(rule);
+  }
   // The oldest first; may block.
-  absl::StatusOr<std::vector<dead_letter>> list_dead_letters(const std::string& rule,
-                                                             size_t max) const;
-
- private:
-  struct impl;
-  struct threads;
-  explicit spool(std::shared_ptr<impl> i);
-  std::shared_ptr<impl> impl_;
-  std::unique_ptr<threads> threads_;
+  virtual absl::StatusOr<std::vector<dead_letter>> list_dead_letters(const std::string& rule,
+                                                                     size_t max) const = 0;
 };
 
 }  // namespace dunlin::rules

@@ -37,6 +37,7 @@ LAYERS = [
     ["broker/api", "broker/routing"],
     ["broker/amqp", "broker/product", "broker/peers", "broker/session"],
     ["broker/takeover", "broker/inbox"],
+    ["broker/spool"],
     ["broker/node"],
     ["broker/cli"],
     ["broker"],  # main.cpp

@@ -7,6 +7,7 @@ dunlin_library(
     visibility = [
         "//broker/cli:__pkg__",
         "//broker/node:__pkg__",
+        "//broker/spool:__pkg__",
         "//tests:__subpackages__",
     ],
     deps = [

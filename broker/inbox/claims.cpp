@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "base/invariant.hpp"
-#include "base/wall_clock.hpp"
 #include "broker/inbox/groups.hpp"
 #include "broker/inbox/pack.hpp"
 #include "broker/inbox/reader.hpp"
@@ -13,6 +12,7 @@
 #include "broker/session/connect/handshake.hpp"
 #include "broker/session/observe/presence.hpp"
 #include "broker/session/ownership/registry.hpp"
+#include "rules/spool_messages.hpp"
 
 namespace dunlin::inbox {
 namespace {
@@ -34,13 +34,13 @@ claim_request to_request(const key& id, const pending_connect& c) {
           .will_delay_s = r.last_will ? r.last_will->delay_s : 0};
 }
 
-void report_lost_connection(const node_context& node, const session_row& row) {
-  const auto lost = unpack_lost_presence(row.lost_presence);
-  if (!lost) return;
-  send_status_event(node,
-                    {rules::client_event_kind::tcpclean, row.client_id, lost->channel_id,
-                     lost->address, wall_clock_ms()},
-                    lost->claim);
+// Calls `done`, on any thread, when the status rules have spooled the client's events so far.
+void when_events_are_spooled(const node_context& node, std::string_view client_id,
+                             std::function<void()> done) {
+  const rules::hold_until_spooled request{{nullptr, [done = std::move(done)](void*) { done(); }}};
+  node.status_rules.for_each(client_id, [&](const rules::status_actor& rule) {
+    caf::anon_send(caf::actor_cast<caf::actor>(rule), request);
+  });
 }
 
 template <class T>
@@ -172,7 +172,6 @@ void claims::send_loads() {
 
 void claims::loaded(session_row row) {
   entries_.at(row.id).client_id = row.client_id;
-  report_lost_connection(co_.node(), row);
   co_.when_leased(
       [this, row = std::make_shared<const session_row>(std::move(row))] { open(row->id, row); });
 }
@@ -233,7 +232,13 @@ void claims::release(release_request r) {
                    registry_task{[client_id = e.client_id](registry& reg) {
                      reg.end(*reg.find(client_id), end_reason::stays_on_disk);
                    }});
-  to_release_.push_back(std::move(r));
+  if (!has_status_rule(co_.node(), e.client_id)) return to_release_.push_back(std::move(r));
+  // The release forgets the connection. Until its tcpclean is in the spool, the session's row is
+  // what reports it if this node dies.
+  when_events_are_spooled(co_.node(), e.client_id,
+                          [&shared = co_.shared(), this, r = std::move(r)] {
+                            shared.post([this, r](coordinator&) { to_release_.push_back(r); });
+                          });
 }
 
 void claims::send_releases() {

@@ -24,6 +24,7 @@ dunlin_library(
         "//broker/inbox",
         "//broker/postgresql",
         "//broker/settings",
+        "//broker/spool",
         "//broker/store",
         "//cluster",
         "//net",

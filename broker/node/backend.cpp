@@ -87,11 +87,12 @@ absl::Status prepare_data_dir(const std::string& path) {
 }
 
 backend::backend(const config& started, node_context& n, caf::actor_system& system,
-                 rules::ingress_actor ingress)
+                 rules::ingress_actor ingress, std::shared_ptr<rules::spool> shared_spool)
     : started_(started),
       system_(system),
       amqp_(n, system, ingress),
-      rules_(system, {started.node().data_dir(), started.store()}, std::move(ingress)) {}
+      rules_(system, {started.node().data_dir(), started.store(), std::move(shared_spool)},
+             std::move(ingress)) {}
 
 backend::connection backend::connection_of(const config& c) {
   return {c.rocketmq().SerializeAsString(), rules::read_tls_files(c.rocketmq().tls())};

@@ -33,8 +33,9 @@ absl::Status prepare_data_dir(const std::string& path);
 class backend {
  public:
   // `started`: what the node was started with. Sections that need a restart stay as they are there.
+  // Without a `shared_spool`, the rules keep theirs in the data directory.
   backend(const config& started, node_context& n, caf::actor_system& system,
-          rules::ingress_actor ingress);
+          rules::ingress_actor ingress, std::shared_ptr<rules::spool> shared_spool);
 
   // Opens what the rules of `wanted` need, and connects. An error changes nothing.
   absl::Status prepare(const config& wanted);

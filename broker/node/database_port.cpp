@@ -1,6 +1,7 @@
 #include "broker/node/database_port.hpp"
 
 #include <algorithm>
+#include <filesystem>
 #include <map>
 #include <set>
 #include <utility>
@@ -49,21 +50,39 @@ database_port::database_port(node& n, catalog_port& catalog, const proto::Config
                  .node_name = c.node().name(),
                  .bytes_max = c.store().postgresql().bytes_max()}),
       catalog_items_(database_, shared_items::family::catalog, into_catalog(catalog)),
-      bans_(database_, shared_items::family::bans, into_bans(n.guard().ban_list)) {
+      bans_(database_, shared_items::family::bans, into_bans(n.guard().ban_list)),
+      spool_(std::make_shared<spool::database_spool>(database_)) {
   sessions_ = inbox::start(n.system(), n.context(), inbox::make_postgresql_store(database_),
                            [&n](const std::string& name) {
                              if (other_nodes* others = n.others()) others->poke(name, {});
                            });
   n.context().inboxes->on_expulsion = [this](int32_t id) { database_.learn_of_expulsion(id); };
   write_through();
-  if (c.rules_size() > 0)
-    log::warn("spool_is_local",
-              {{"why", "the spools of rules are in node.data_dir, not in the database"},
-               {"hint", "keep that folder on a volume, or use `acknowledge: delivered`"}});
+  const std::string local_spool = c.node().data_dir() + "/spool";
+  if (std::error_code e; std::filesystem::exists(local_spool, e))
+    log::warn("local_spool_ignored",
+              {{"path", local_spool},
+               {"hint",
+                "spools are in the database now; run the node with its former store.sessions to "
+                "send what is left in this folder, then delete the folder"}});
   database_.start();
 }
 
 database_port::~database_port() = default;
+
+void database_port::take_over_spools(spool::takeover::rule_source running) {
+  takeover_ = std::make_unique<spool::takeover>(database_, *spool_, std::move(running));
+  database_.observe({.on_beat = [this](const postgresql::cluster_view&) {
+    spool_->send_removals();
+    // A node that leaves adopts nothing, and does not wait for what others have left.
+    node_.context().draining ? spool_->set_abandoned({}) : takeover_->poll();
+  }});
+}
+
+void database_port::stop() {
+  spool_->flush();
+  database_.stop();
+}
 
 void database_port::write_through() {
   catalog_.write_through(

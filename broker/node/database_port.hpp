@@ -13,6 +13,7 @@
 #include "broker/node/node.hpp"
 #include "broker/node/shared_items.hpp"
 #include "broker/postgresql/database.hpp"
+#include "broker/spool/takeover.hpp"
 
 namespace dunlin {
 
@@ -29,13 +30,16 @@ class database_port {
   // From here on it loads the catalog and the bans, and watches the other nodes. The node's core,
   // rules and API are running.
   void follow();
+  std::shared_ptr<rules::spool> shared_spool() const { return spool_; }
+  // From here on the node's rules send what expelled nodes have left. It has loaded all its rules.
+  void take_over_spools(spool::takeover::rule_source running);
   // The node has had a lease, and has loaded all that it needs to serve clients.
   bool has_joined() const;
   // For /readyz; empty: ready.
   std::vector<std::string> not_ready() const;
   std::string metrics() const;  // Prometheus text
   // Expels this node, so that the others take over at once.
-  void stop() { database_.stop(); }
+  void stop();
 
  private:
   void write_through();
@@ -46,6 +50,8 @@ class database_port {
   postgresql::database database_;
   shared_items catalog_items_, bans_;
   std::unique_ptr<inbox::service> sessions_;
+  std::shared_ptr<spool::database_spool> spool_;
+  std::unique_ptr<spool::takeover> takeover_;
   std::atomic<bool> asks_gossip_{false};
 };
 

@@ -101,7 +101,9 @@ void retry_letters(caf::actor_system& system, const rules::running_rule& rule,
     return done(absl::FailedPreconditionError("a client's status is out of date by now"));
   const auto r = std::make_shared<retry>(retry{rule, std::move(queue), std::move(done)});
   spawn_function<caf::detached>(system, [r, most](function_actor* self) {
-    r->counted = r->rule.store->count_dead_letters(r->rule.config.id());
+    const auto counted = r->rule.store->recount_dead_letters(r->rule.config.id());
+    if (!counted.ok()) return r->done(counted.status());
+    r->counted = *counted;
     auto letters = rules::list_dead_letters(r->rule, most);
     if (!letters.ok()) return r->done(letters.status());
     r->letters = std::move(*letters);

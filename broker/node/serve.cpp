@@ -182,7 +182,8 @@ absl::Status service::start() {
   node_.context().starting = true;
   node_.start_core();
   node_.restore_sessions();
-  backend_.emplace(config_, node_.context(), node_.system(), node_.ingress());
+  backend_.emplace(config_, node_.context(), node_.system(), node_.ingress(),
+                   database_ ? database_->shared_spool() : nullptr);
   node_.listeners().serve_backends(
       [this](const auto& c, const auto& l) { return backend_->serve(c, l); });
   rules_.emplace(node_, *backend_, catalog_);
@@ -200,6 +201,7 @@ absl::Status service::start() {
   if (catalog_.catch_up() || database_)
     if (auto s = rules_->refresh(); !s.ok()) return s;
   node_.context().starting = false;
+  if (database_) database_->take_over_spools([this] { return backend_->rules(); });
   begin_last_wills(node_);
   if (auto s = node_.start_listeners(); !s.ok()) return s;
   log_openness(config_);

@@ -15,7 +15,8 @@ driver::driver(caf::local_actor* self, driver_config config)
     : self_(self),
       config_(std::move(config)),
       core_(config_.options, config_.state),
-      rule_(config_.options.rule.id()) {
+      rule_(config_.options.rule.id()),
+      log_(config_.adoption == 0 ? rule_ : config_.state.source) {
   core_.wake(now());
   run();
 }
@@ -23,8 +24,8 @@ driver::driver(caf::local_actor* self, driver_config config)
 instant driver::now() const { return {self_->clock().now(), config_.wall_ms()}; }
 
 std::function<void(driver_input)> driver::poster() const {
-  return [to = caf::actor_cast<caf::actor>(self_)](driver_input e) {
-    caf::anon_send(to, progress{std::make_shared<driver_input>(std::move(e))});
+  return [to = caf::actor_cast<caf::actor>(self_), n = config_.adoption](driver_input e) {
+    caf::anon_send(to, progress{std::make_shared<driver_input>(std::move(e)), n});
   };
 }
 
@@ -33,6 +34,10 @@ void driver::store(std::string records, uint32_t count, std::function<void(ec)> 
   tickets_.emplace(ticket, std::move(answer));
   core_.store(ticket, std::move(records), count, now());
   run();
+}
+
+void driver::hold_until_written(std::shared_ptr<void> hold) {
+  if (writes_in_round_ > 0) held_for_next_round_.push_back(std::move(hold));
 }
 
 void driver::handle(const progress& p) {
@@ -50,7 +55,10 @@ void driver::change(const change_rule& c) {
   run();
 }
 
-void driver::on(const input::entry_written& i) { core_.entry_written(i.result, now()); }
+void driver::on(const input::entry_written& i) {
+  core_.entry_written(i.result, now());
+  if (--writes_in_round_ == 0) held_for_round_ = std::exchange(held_for_next_round_, {});
+}
 
 void driver::on(input::entries_read& i) {
   if (i.entries.ok()) {
@@ -76,26 +84,28 @@ void driver::run() {
   for (auto effects = core_.take_effects(); !effects.empty(); effects = core_.take_effects()) {
     for (auto& e : effects) std::visit([this](auto& x) { carry_out(x); }, e);
   }
+  if (writes_in_round_ == 0) held_for_round_.clear();
   log_state();
   schedule_wake();
   if (stopping_ && core_.idle()) done_ = true;
 }
 
 void driver::carry_out(effect::write_entry& e) {
+  ++writes_in_round_;
   config_.store->append(rule_, std::move(e.entry), e.durable, [post = poster()](absl::Status s) {
     post(input::entry_written{std::move(s)});
   });
 }
 
 void driver::carry_out(effect::read_entries& e) {
-  config_.store->read(rule_, e.from, e.to, e.bytes,
+  config_.store->read(log_, e.from, e.to, e.bytes,
                       [post = poster(), to = e.to](spool::entries found) {
                         post(input::entries_read{to, std::move(found)});
                       });
 }
 
 void driver::carry_out(effect::remove_entries& e) {
-  config_.store->remove(rule_, e.before, e.next_message);
+  config_.store->remove(log_, e.before, e.next_message);
 }
 
 void driver::carry_out(effect::send_batch& e) {
@@ -131,8 +141,9 @@ void driver::schedule(std::chrono::steady_clock::time_point when, driver_input w
   auto to = caf::actor_cast<caf::strong_actor_ptr>(self_);
   self_->clock().schedule_message(
       when, std::move(to),
-      caf::make_mailbox_element(nullptr, caf::make_message_id(), {},
-                                progress{std::make_shared<driver_input>(std::move(what))}));
+      caf::make_mailbox_element(
+          nullptr, caf::make_message_id(), {},
+          progress{std::make_shared<driver_input>(std::move(what)), config_.adoption}));
 }
 
 void driver::schedule_wake() {

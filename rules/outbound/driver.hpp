@@ -16,6 +16,7 @@
 #include <string>
 #include <unordered_map>
 #include <variant>
+#include <vector>
 
 #include "rules/change_rule.hpp"
 #include "rules/outbound/core.hpp"
@@ -48,6 +49,7 @@ using driver_input = std::variant<input::entry_written, input::entries_read, inp
                                   input::dead_letters_written, input::wake, input::stop_now>;
 struct progress {
   std::shared_ptr<driver_input> what;
+  uint64_t adoption = 0;  // as in driver_config
 };
 
 struct driver_config {
@@ -57,6 +59,7 @@ struct driver_config {
   std::shared_ptr<message_queue> queue;
   std::function<int64_t()> wall_ms;  // milliseconds since the epoch
   std::chrono::milliseconds stop_timeout{5000};
+  uint64_t adoption = 0;  // numbers the drivers of adopted spools; 0: the rule's own
 };
 
 class driver {
@@ -66,6 +69,8 @@ class driver {
   // Calls `answer` with ec::none when the records are taken. It does not call it when the actor
   // ends before that, unless the actor calls answer_all().
   void store(std::string records, uint32_t count, std::function<void(ec)> answer);
+  // As in hold_until_spooled.
+  void hold_until_written(std::shared_ptr<void> hold);
   void handle(const progress& p);
   void change(const change_rule& c);
   // Sends nothing new and waits for what is in flight, at most for stop_timeout.
@@ -101,6 +106,10 @@ class driver {
   std::shared_ptr<message_queue> next_queue_;  // for when the core has changed its options
   outbound_core core_;
   const std::string rule_;
+  const std::string log_;  // names its entries in the spool
+  // The core writes in rounds, and what it takes during one round goes into the next.
+  size_t writes_in_round_ = 0;
+  std::vector<std::shared_ptr<void>> held_for_round_, held_for_next_round_;
   std::unordered_map<uint64_t, std::function<void(ec)>> tickets_;
   uint64_t next_ticket_ = 1;
   std::chrono::steady_clock::time_point wake_at_ = std::chrono::steady_clock::time_point::max();

@@ -5,8 +5,9 @@
 #include <memory>
 #include <utility>
 
+#include "rules/outbound/adopted_spools.hpp"
 #include "rules/outbound/status.hpp"
-#include "rules/record.hpp"
+#include "rules/spool_messages.hpp"
 #include "runtime/told.hpp"
 
 namespace dunlin::rules {
@@ -15,10 +16,13 @@ namespace {
 struct rule_state {
   static inline const char* name = "rule";
   std::unique_ptr<driver> run;
+  std::unique_ptr<adopted_spools> adopted;
 };
 template <class Interface>
 using impl =
-    typename Interface::template extend<caf::reacts_to<progress>, caf::reacts_to<change_rule>>;
+    typename Interface::template extend<caf::reacts_to<progress>, caf::reacts_to<change_rule>,
+                                        caf::reacts_to<adopt_spool>,
+                                        caf::reacts_to<hold_until_spooled>>;
 template <class Interface>
 using self_ptr = told<typename impl<Interface>::template stateful_base<rule_state>>*;
 
@@ -36,20 +40,14 @@ caf::typed_response_promise<stored> take(self_ptr<outbound_actor> self, store& s
 }
 
 void take(self_ptr<status_actor> self, const client_event& e) {
-  auto body = status_json(e);
-  device_message m;
-  m.topic = event_type(e.kind);
-  m.payload = body;
-  m.client_id = e.client_id;
-  m.born_ms = e.time_ms;
   std::string record;
-  append_record(m, record);
+  append_status_record(e, record);
   self->state.run->store(std::move(record), 1, [](ec) {});
 }
 
 template <class Self>
 void quit_when_done(Self self) {
-  if (!self->state.run->done()) return;
+  if (!self->state.run->done() || !self->state.adopted->done()) return;
   self->state.run->answer_all(ec::stopping);
   self->quit();
 }
@@ -58,17 +56,24 @@ void quit_when_done(Self self) {
 template <class Interface, class Message>
 typename impl<Interface>::behavior_type rule(self_ptr<Interface> self,
                                              std::shared_ptr<driver_config> config) {
+  self->state.adopted = std::make_unique<adopted_spools>(self, *config);
   self->state.run = std::make_unique<driver>(self, std::move(*config));
   return {
       [self](Message m) { return take(self, m); },
-      [self](const describe&) { return self->state.run->status(); },
-      [self](const change_rule& c) { self->state.run->change(c); },
+      [self](const describe&) { return self->state.adopted->added_to(self->state.run->status()); },
+      [self](const change_rule& c) {
+        self->state.run->change(c);
+        self->state.adopted->change(c);
+      },
+      [self](const adopt_spool& a) { self->state.adopted->adopt(a.state); },
+      [self](const hold_until_spooled& h) { self->state.run->hold_until_written(h.hold); },
       [self](const stop&) {
         self->state.run->stop();
+        self->state.adopted->stop();
         quit_when_done(self);
       },
       [self](const progress& p) {
-        self->state.run->handle(p);
+        p.adoption == 0 ? self->state.run->handle(p) : self->state.adopted->handle(p);
         quit_when_done(self);
       },
   };

@@ -1,6 +1,7 @@
 #include "rules/outbound/status.hpp"
 
 #include "rules/json_text.hpp"
+#include "rules/record.hpp"
 
 namespace dunlin::rules {
 
@@ -32,6 +33,16 @@ std::string status_json(const client_event& e) {
   }
   json += ",\"time\":" + std::to_string(e.time_ms) + '}';
   return json;
+}
+
+void append_status_record(const client_event& e, std::string& records) {
+  const std::string body = status_json(e);
+  device_message m;
+  m.topic = event_type(e.kind);
+  m.payload = body;
+  m.client_id = e.client_id;
+  m.born_ms = e.time_ms;
+  append_record(m, records);
 }
 
 }  // namespace dunlin::rules

@@ -24,6 +24,9 @@ std::string_view event_type(client_event_kind kind);
 // {"clientId":"GID_a@@@1","channelId":"c6","clientIp":"1.2.3.4:5678","eventType":"connect","time":1609434061000}
 std::string status_json(const client_event& e);
 
+// The event as the spool keeps it (rules/record.hpp).
+void append_status_record(const client_event& e, std::string& records);
+
 status_actor spawn_status(caf::actor_system& system, driver_config config);
 
 }  // namespace dunlin::rules

@@ -29,8 +29,7 @@ CREATE TABLE session(
   client_id bytea,                      -- NULL: a shared subscription
   user_name bytea,
   will bytea,
-  presence bytea,                       -- of the connection, if a status rule reports it
-  lost_presence bytea                   -- of a connection whose node was expelled
+  presence bytea                        -- of the connection, if a status rule reports it
 ) WITH (fillfactor = 70, autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 100000);
 CREATE INDEX ON session(node) WHERE node IS NOT NULL;
 CREATE INDEX ON session(due) WHERE due IS NOT NULL;
@@ -160,7 +159,7 @@ BEGIN
   IF s.expires IS NOT NULL THEN RETURN s; END IF;  -- that owner had no client for it
   s.sent := s.next;
   s.flags := s.flags | 4;
-  s.lost_presence := coalesce(int8send(s.claim) || s.presence, s.lost_presence);
+  IF s.presence IS NOT NULL THEN PERFORM note_lost_connection(s); END IF;
   RETURN disconnected(s);
 END $$;
 
@@ -177,7 +176,7 @@ BEGIN
   ELSIF s.next > s.sent THEN
     s := give_back(s, false);
   END IF;
-  UPDATE session SET node = NULL, waiting = NULL, presence = NULL, lost_presence = NULL,
+  UPDATE session SET node = NULL, waiting = NULL, presence = NULL,
       acked = s.acked, released = s.released, sent = s.sent, messages = s.messages, bytes = s.bytes,
       flags = s.flags, stored = s.stored, expiry_s = s.expiry_s, expires = s.expires,
       will = s.will, will_due = s.will_due,
@@ -210,6 +209,11 @@ BEGIN
       outcome := 0; s.queue := number;
       EXIT WHEN FOUND;
     END LOOP;
+    -- No lock covered the number of a new row, so a whole connection with a higher one may have come
+    -- and gone since. Status events need it to rise.
+    IF outcome = 0 AND c.presence IS NOT NULL AND pg_sequence_last_value('claim_number') <> number THEN
+      UPDATE session SET claim = nextval('claim_number') WHERE id = c.id RETURNING claim INTO number;
+    END IF;
     IF outcome IS NULL AND s.node IS NOT NULL AND s.node <> ALL(gone) THEN
       outcome := 4;
       IF s.node <> n THEN
@@ -227,7 +231,7 @@ BEGIN
         outcome := 3;
         UPDATE session SET node = n, claim = number, due = NULL WHERE id = s.id;
       ELSE
-        outcome := CASE WHEN keeps THEN 2 WHEN s.lost_presence IS NULL THEN 0 ELSE 1 END;
+        outcome := CASE WHEN keeps THEN 2 ELSE 0 END;
         IF NOT keeps THEN
           PERFORM drop_queue(s);
           s.queue := number; s.stored := c.expiry_s > 0; s.flags := 0; s.messages := 0; s.bytes := 0;
@@ -239,8 +243,7 @@ BEGIN
             flags = s.flags & ~8, next = s.next, acked = s.acked, released = s.released,
             sent = s.sent, messages = s.messages, bytes = s.bytes, expires = NULL, will_due = NULL,
             due = NULL, waiting = NULL, expiry_s = c.expiry_s, user_name = c.user_name,
-            will = c.will, will_delay_s = c.will_delay_s, presence = c.presence,
-            lost_presence = s.lost_presence
+            will = c.will, will_delay_s = c.will_delay_s, presence = c.presence
           WHERE id = s.id;
       END IF;
     END IF;
@@ -259,7 +262,7 @@ LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET enable
 SET enable_mergejoin = off SET plan_cache_mode = force_generic_plan AS $$
 BEGIN
   RETURN QUERY SELECT s.id, s.client_id, s.user_name, s.expiry_s, s.flags, s.next, s.acked,
-      s.released, s.sent, s.will, s.lost_presence, f.filters, f.options, f.identifiers, r.packets,
+      s.released, s.sent, s.will, NULL::bytea, f.filters, f.options, f.identifiers, r.packets,
       r.throughs, r.routed
     FROM unnest(ids) u(id) JOIN session s ON s.id = u.id,
       LATERAL (SELECT array_agg(b.filter) filters, array_agg(b.options) options,
@@ -313,7 +316,7 @@ BEGIN
 END $$;
 
 -- Ends expired sessions, and takes those of nodes that were expelled `grace_s` ago offline. Claims
--- the ones with a due will or a lost connection to report. Returns how many it has looked at, then
+-- the ones with a due will. Returns how many it has looked at, then
 -- for each claim: id, queue, claim, and whether the will is due.
 CREATE FUNCTION sweep(n int, grace_s int, most int) RETURNS bytea
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off
@@ -330,10 +333,10 @@ BEGIN
     looked := looked + 1;
     IF s.node IS NOT NULL THEN s := orphaned(s); END IF;
     will_is_due := s.will IS NOT NULL AND s.will_due <= now();
-    IF NOT will_is_due AND s.lost_presence IS NULL THEN PERFORM park(s); CONTINUE; END IF;
+    IF NOT will_is_due THEN PERFORM park(s); CONTINUE; END IF;
     number := nextval('claim_number');
     UPDATE session SET node = n, claim = number, due = NULL, sent = s.sent, flags = s.flags,
-        expires = s.expires, will_due = s.will_due, presence = NULL, lost_presence = s.lost_presence
+        expires = s.expires, will_due = s.will_due, presence = NULL
       WHERE id = s.id;
     result := result || uuid_send(s.id) || int8send(s.queue) || int8send(number)
       || int4send(will_is_due::int);

@@ -25,9 +25,13 @@ bool has_status_rule(const node_context& n, std::string_view client_id) {
   return any;
 }
 
-void send_status_event(const node_context& n, rules::client_event e, int64_t claim) {
+int64_t event_sequence(int64_t claim, rules::client_event_kind kind) {
   constexpr int64_t kinds = 4;  // a connection has at most one event of each kind, in their order
-  if (claim != 0) e.sequence = claim * kinds + static_cast<int64_t>(e.kind);
+  return claim * kinds + static_cast<int64_t>(kind);
+}
+
+void send_status_event(const node_context& n, rules::client_event e, int64_t claim) {
+  if (claim != 0) e.sequence = event_sequence(claim, e.kind);
   const rules::client_event event = std::move(e);
   n.status_rules.for_each(event.client_id,
                           [&](const rules::status_actor& rule) { caf::anon_send(rule, event); });

@@ -12,6 +12,7 @@ rules::client_event presence_event(rules::client_event_kind kind, std::string_vi
 
 bool has_status_rule(const node_context& n, std::string_view client_id);
 // `claim` numbers the connection, as in session_hook::claim_number().
+int64_t event_sequence(int64_t claim, rules::client_event_kind kind);
 void send_status_event(const node_context& n, rules::client_event e, int64_t claim);
 
 void log_connected(const connect_request& r, bool session_present, const net::connection& c);

@@ -1,0 +1,29 @@
+// What the actors of outbound and status rules are told when the spool is shared by all nodes. They
+// take these messages beside those of their interfaces (rules/interfaces.hpp).
+//
+//   caf::anon_send(caf::actor_cast<caf::actor>(rule), adopt_spool{state});
+#pragma once
+
+#include <caf/allowed_unsafe_message_type.hpp>
+#include <memory>
+
+#include "rules/spool.hpp"
+
+namespace dunlin::rules {
+
+// This node now owns what another process has left for the rule. The rule sends it beside its own
+// messages, with the IDs of that source.
+struct adopt_spool {
+  spool_state state;
+};
+
+// The rule keeps `hold` until the spool has written or refused all that the rule got before. So the
+// deleter of `hold` runs when all rules that got it have done so, or have ended.
+struct hold_until_spooled {
+  std::shared_ptr<void> hold;
+};
+
+}  // namespace dunlin::rules
+
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(dunlin::rules::adopt_spool)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(dunlin::rules::hold_until_spooled)
