@@ -1,4 +1,4 @@
-"""Spools, dead letters and status events with store.sessions: postgresql, against a real HTTP server."""
+"""Spools, dead letters and status events in PostgreSQL, against a real HTTP server."""
 
 import json
 import shutil
@@ -15,7 +15,8 @@ pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(150)]
 RETRY = {"connector": "hook", "retry_min_ms": 10, "retry_max_ms": 200}
 OUTBOUND = {"id": "up", "type": "outbound", "topics": ["a/#"], "order": "device", **RETRY}
 STATUS = {"id": "online", "type": "status", "clients": ["dev*"], **RETRY}
-ROWS = "SELECT (SELECT count(*) FROM dunlin.spool) + (SELECT count(*) FROM dunlin.spool_source) + (SELECT count(*) FROM dunlin.lost_connection)"
+ROWS = """SELECT (SELECT count(*) FROM dunlin.spool) + (SELECT count(*) FROM dunlin.spool_source)
+    + (SELECT count(*) FROM dunlin.lost_connection)"""
 BYTES = "SELECT (SELECT bytes FROM dunlin.cluster) + (SELECT sum(bytes) FROM dunlin.lane)"
 
 
@@ -43,7 +44,11 @@ class Backend(BaseHTTPRequestHandler):
 def backend():
     server = ThreadingHTTPServer(("127.0.0.1", 0), Backend)
     server.accepted, server.refused, server.status_for = [], [], lambda items: 200
-    server.config = {"connectors": [{"name": "hook", "webhook": {"url": f"http://127.0.0.1:{server.server_port}/"}}]}
+    server.config = {
+        "connectors": [
+            {"name": "hook", "webhook": {"url": f"http://127.0.0.1:{server.server_port}/"}}
+        ]
+    }
     threading.Thread(target=server.serve_forever, args=(0.05,), daemon=True).start()
     yield server
     server.shutdown()
@@ -78,11 +83,15 @@ def payloads(items):
     return [m["payload"] for m in items]
 
 
-def test_a_survivor_sends_the_spool_of_a_lost_node_across_a_failover(make_postgresql, make_cluster, backend):
+def test_a_survivor_sends_the_spool_of_a_lost_node_across_a_failover(
+    make_postgresql, make_cluster, backend
+):
     server = make_postgresql(standbys=2)
     database = server.database()
     backend.status_for = lambda items: 503
-    lost, *survivors = make_cluster(3, database.config() | backend.config | {"rules": [OUTBOUND]}).nodes
+    lost, *survivors = make_cluster(
+        3, database.config() | backend.config | {"rules": [OUTBOUND]}
+    ).nodes
     device, acknowledged, enough = lost.client("d", 5), [], threading.Event()
 
     def keep_publishing():
@@ -105,7 +114,9 @@ def test_a_survivor_sends_the_spool_of_a_lost_node_across_a_failover(make_postgr
     def lags():
         return sorted(node.api.rule("up")["lag"] for node in survivors)
 
-    wait_until(lambda: lags() == [0, len(acknowledged)], 40, lambda: f"one heir; lags: {lags()}", every=0.2)
+    wait_until(
+        lambda: lags() == [0, len(acknowledged)], 40, lambda: f"one heir; lags: {lags()}", every=0.2
+    )
     heir, last = sorted(survivors, key=lambda node: -node.api.rule("up")["lag"])
     await_rule(heir, state="retrying")
     heir.stop()
@@ -113,7 +124,9 @@ def test_a_survivor_sends_the_spool_of_a_lost_node_across_a_failover(make_postgr
     backend.status_for = lambda items: 200
     await_rule(last, state="running", lag=0, spoolBytes=0, sent=len(acknowledged))
     assert payloads(backend.accepted) == acknowledged
-    assert backend.accepted[0] == first_attempt and len({m["id"] for m in backend.accepted}) == len(acknowledged)
+    assert backend.accepted[0] == first_attempt and len({m["id"] for m in backend.accepted}) == len(
+        acknowledged
+    )
     await_empty_tables(database)
 
 
@@ -128,7 +141,9 @@ def test_spools_wait_for_their_rule_and_what_was_sent_is_not_repeated(database, 
     paused = OUTBOUND | {"paused": True}
     node = make_node(database.config() | backend.config | {"rules": [paused]})
     # More spools than drain at once, and a first one that takes two reads.
-    spools = [[f"0-{n}-" + "x" * 250_000 for n in range(20)]] + [[f"{s}-{n}" for n in range(3)] for s in range(1, 6)]
+    spools = [[f"0-{n}-" + "x" * 250_000 for n in range(20)]] + [
+        [f"{s}-{n}" for n in range(3)] for s in range(1, 6)
+    ]
     for sent in spools:
         device = Wire.open(node.port, "d", 5)
         assert publish(device, sent) == [0] * len(sent)
@@ -170,39 +185,60 @@ def test_a_full_database_refuses_messages_until_the_spool_has_drained(database, 
 
 def test_dead_letters_are_one_list_for_all_nodes(database, make_cluster, backend):
     backend.status_for = lambda items: 422
-    first, second = make_cluster(2, database.config() | backend.config | {"rules": [OUTBOUND]}).nodes
+    first, second = make_cluster(
+        2, database.config() | backend.config | {"rules": [OUTBOUND]}
+    ).nodes
     for node, sent, total in ((first, ["1", "2", "3"], 3), (second, ["4", "5"], 5)):
         assert publish(node.client(f"d{total}", 5), sent) == [0] * len(sent)
         await_rule(node, deadLettersKept=total, lag=0)
     first.stop()
     letters = second.api.dead_letters("up")
-    assert [(d["body"], "HTTP 422" in d["reason"]) for d in letters] == [(str(n), True) for n in range(1, 6)]
+    assert [(d["body"], "HTTP 422" in d["reason"]) for d in letters] == [
+        (str(n), True) for n in range(1, 6)
+    ]
     backend.status_for = lambda items: 200
-    assert json.loads(second.api.call("POST", "/api/v1/rules/up/dead-letters/retry?max=2")[1]) == {"count": 2}
+    assert json.loads(second.api.call("POST", "/api/v1/rules/up/dead-letters/retry?max=2")[1]) == {
+        "count": 2
+    }
     await_rule(second, deadLettersKept=3, sent=2)
     assert payloads(backend.accepted) == ["1", "2"]
 
     functions = database.sql("SELECT nspname FROM pg_namespace WHERE nspname LIKE 'dunlin_v%'")
-    database.sql(f"SELECT {functions}.remove_dead_letters(0, 'up', 2)")  # as by a node that has retried the same two
+    database.sql(
+        f"SELECT {functions}.remove_dead_letters(0, 'up', 2)"
+    )  # as by a node that has retried the same two
     assert [d["body"] for d in second.api.dead_letters("up")] == ["3", "4", "5"]
+    letter = "'{up}', '{1}', '{0}', '{\"\"}', '{x}'"  # of one byte
     for letters_max, bytes_max, expected in ((3, 10_000, "4 5 -"), (100, 2, "- -"), (100, 0, "-")):
-        database.sql(f"SELECT {functions}.add_dead_letters(0, '{{up}}', '{{1}}', '{{0}}', '{{\"\"}}', '{{x}}', {letters_max}, {bytes_max})")
+        database.sql(
+            f"SELECT {functions}.add_dead_letters(0, {letter}, {letters_max}, {bytes_max})"
+        )
         assert " ".join(d.get("body") or "-" for d in second.api.dead_letters("up")) == expected
     await_rule(second, deadLettersKept=1)
     assert json.loads(second.api.call("DELETE", "/api/v1/rules/up/dead-letters")[1]) == {"count": 1}
-    assert database.sql("SELECT bytes + next - first + (SELECT count(*) FROM dunlin.dead_letter) FROM dunlin.dead_letter_list") == "0"
+    assert (
+        database.sql(
+            "SELECT bytes + next - first + (SELECT count(*) FROM dunlin.dead_letter)"
+            " FROM dunlin.dead_letter_list"
+        )
+        == "0"
+    )
 
 
 def histories(events):
-    """For each client its events, in the order of their numbers. An event that was sent twice has the same ID."""
+    """Each client's events by their numbers. An event that was sent twice has the same ID."""
     by_client = {}
     for e in sorted({e["id"]: e for e in events}.values(), key=lambda e: e["sequence"]):
         by_client.setdefault(e["clientId"], []).append(e)
     return by_client
 
 
-def test_presence_closes_although_the_node_that_takes_over_dies_too(database, make_cluster, backend):
-    first, second, third = make_cluster(3, database.config() | backend.config | {"rules": [STATUS]}).nodes
+def test_presence_closes_although_the_node_that_takes_over_dies_too(
+    database, make_cluster, backend
+):
+    first, second, third = make_cluster(
+        3, database.config() | backend.config | {"rules": [STATUS]}
+    ).nodes
     for node in (third, first):
         roamer = node.client("dev-roams")
     roamer.disconnect()
@@ -213,8 +249,10 @@ def test_presence_closes_although_the_node_that_takes_over_dies_too(database, ma
     await_empty_tables(database)
 
     # From here on no event reaches a spool, but sessions still change hands.
-    database.sql("""CREATE FUNCTION public.refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE disk_full; END $$;
-                    CREATE TRIGGER refuse BEFORE INSERT ON dunlin.spool FOR EACH ROW EXECUTE FUNCTION public.refuse()""")
+    database.sql("""CREATE FUNCTION public.refuse() RETURNS trigger LANGUAGE plpgsql
+                      AS $$ BEGIN RAISE disk_full; END $$;
+                    CREATE TRIGGER refuse BEFORE INSERT ON dunlin.spool
+                      FOR EACH ROW EXECUTE FUNCTION public.refuse()""")
     lose(first)
     leaves.close()
     assert second.client("dev-returns", clean=False, timeout=40).connack.session_present
@@ -222,14 +260,27 @@ def test_presence_closes_although_the_node_that_takes_over_dies_too(database, ma
     database.sql("DROP TRIGGER refuse ON dunlin.spool")
     third.client("dev-returns", clean=False, timeout=40)
 
-    expected = {"dev-roams": "connect tcpclean connect disconnect tcpclean", "dev-clean": "connect tcpclean", "dev-leaves": "connect tcpclean",
-                "dev-stays-away": "connect tcpclean", "dev-returns": "connect tcpclean tcpclean connect"}
+    expected = {
+        "dev-roams": "connect tcpclean connect disconnect tcpclean",
+        "dev-clean": "connect tcpclean",
+        "dev-leaves": "connect tcpclean",
+        "dev-stays-away": "connect tcpclean",
+        "dev-returns": "connect tcpclean tcpclean connect",
+    }
 
     def seen():
-        return {client: " ".join(e["eventType"] for e in events) for client, events in histories(backend.accepted).items()}
+        return {
+            client: " ".join(e["eventType"] for e in events)
+            for client, events in histories(backend.accepted).items()
+        }
 
     wait_until(lambda: seen() == expected, 60, lambda: f"{expected}, not {seen()}")
     await_empty_tables(database)
-    assert seen() == expected and set(Counter((e["clientId"], e["sequence"]) for e in backend.accepted).values()) == {1}
+    assert seen() == expected and set(
+        Counter((e["clientId"], e["sequence"]) for e in backend.accepted).values()
+    ) == {1}
     for opened, closed, *_ in histories(backend.accepted).values():
-        assert (closed["channelId"], closed["clientIp"]) == (opened["channelId"], opened["clientIp"])
+        assert (closed["channelId"], closed["clientIp"]) == (
+            opened["channelId"],
+            opened["clientIp"],
+        )
