@@ -1,6 +1,6 @@
 // Who may do what: users and their rights, devices, roles, keys, bans, and what people have changed.
 
-import {call, caller, get, may, path} from './api.js';
+import {call, caller, get, has, may, path} from './api.js';
 import {button, el, facts, fill, sure, table, text} from './dom.js';
 import {duration, time} from './format.js';
 
@@ -25,10 +25,10 @@ async function paged(place, title, route, rows_of, columns) {
 function draw_roles(place, all) {
   const rights = (r) => (r.topics ?? []).map((t) => el('div',
     what_of({allow: t.allow, deny: t.deny === 'none' ? '' : t.deny}), ': ', text(t.filter)));
-  const meaning = {none: 'The configuration has no roles, so everybody may do everything.',
-    tried: 'The roles are tried: the node only logs what they would refuse.'};
+  const meaning = {none: 'No roles are configured, so clients have all permissions.',
+    tried: 'Roles are not enforced: the node only logs what they would deny.'};
   fill(place, el('h2', 'Roles'), meaning[all.state] && el('p.hint', meaning[all.state]),
-    all.roles?.length > 0 && table('', ['Role', 'May'], all.roles.map((r) => [text(r.name), rights(r)])));
+    all.roles?.length > 0 && table('', ['Role', 'Permissions'], all.roles.map((r) => [text(r.name), rights(r)])));
 }
 
 function draw_bans(place, all, refresh) {
@@ -37,33 +37,33 @@ function draw_bans(place, all, refresh) {
     await call('DELETE', path`/api/v1/bans/${of(b)}/${b[of(b)]}`);
     refresh();
   };
-  fill(place, el('h2', 'Bans'), all.length ? table('', ['Banned', 'Why', 'Left', ''], all.map((b) => [
-    text(b[of(b)]), text(b.reason), b.untilMs ? duration(b.durationS) : 'for ever',
+  fill(place, el('h2', 'Bans'), all.length ? table('', ['Banned', 'Reason', 'Remaining', ''], all.map((b) => [
+    text(b[of(b)]), text(b.reason), b.untilMs ? duration(b.durationS) : 'permanent',
     may('DELETE /api/v1/bans/{kind}/{value}') && b.source !== 'config'
       && button('Lift', lift(b), '', `Lift the ban of ${b[of(b)]}`)]))
-    : el('p.hint', 'Nobody is banned.'));
+    : el('p.hint', 'No bans.'));
 }
 
-const draw_changes = (place, all) => fill(place, el('h2', 'What people changed at this node'), all.length
-  ? table('', ['Time', 'Key', 'From', 'Request', 'Answer'], all.map((c) => [time(c.atMs),
+const draw_changes = (place, all) => fill(place, el('h2', 'Audit log of this node'), all.length
+  ? table('', ['Time', 'Key', 'Address', 'Request', 'Status'], all.map((c) => [time(c.atMs),
     c.key ? text(c.key) : 'none', text(c.address), [c.method, ' ', text(c.path), ' ', text(c.subject)], c.status]))
-  : el('p.hint', 'Nothing since it began.'));
+  : el('p.hint', 'No entries.'));
 
 export async function access(page) {
   const parts = {};
   const part = (name, route) => (may(route) ? parts[name] = el('section') : null);
-  fill(page.place, el('h1', 'Access'), part('users', 'GET /api/v1/users'),
+  fill(page.place, el('h1', 'Access'), has('catalog') && part('users', 'GET /api/v1/users'),
     part('roles', 'GET /api/v1/roles'), part('bans', 'GET /api/v1/bans'),
-    part('devices', 'GET /api/v1/devices'), part('keys', 'GET /api/v1/keys'),
+    has('catalog') && part('devices', 'GET /api/v1/devices'), part('keys', 'GET /api/v1/keys'),
     part('changes', 'GET /api/v1/audit'),
-    !parts.users && el('p.hint', `Users and devices need a key with the role admin; yours is ${caller.role}.`));
+    !may('GET /api/v1/users') && el('p.hint', `Users and devices need a key with the role admin; yours is ${caller.role}.`));
   const catalog = (place, ...rest) => paged(place, ...rest).catch((e) => fill(place,
     el('h2', rest[0]), el('p.hint', text(`${e.message}. ${e.hint}`))));
   if (parts.users) await catalog(parts.users, 'Users', '/api/v1/users', (a) => (a.users ?? []).map((u) => [
-    user_link(u.name), u.topics?.length || u.signMode ? 'rights of its own' : text(u.role || 'default')]), ['User', 'Role']);
+    user_link(u.name), u.topics?.length || u.signMode ? 'own permissions' : text(u.role || 'default')]), ['User', 'Role']);
   if (parts.devices) await catalog(parts.devices, 'Devices', '/api/v1/devices', (a) => (a.devices ?? [])
     .map((d) => [text(d.clientId), time(d.changedMs)]), ['Device', 'Secret since']);
-  if (parts.keys) fill(parts.keys, el('h2', 'Keys of the API'), table('', ['Key', 'Role', 'Queues'],
+  if (parts.keys) fill(parts.keys, el('h2', 'API keys'), table('', ['Key', 'Role', 'Queues'],
     ((await get('/api/v1/keys')).keys ?? []).map((k) => [text(k.name), k.role, text((k.queues ?? []).join(', '))])));
   await page.keep_fresh(async () => {
     if (parts.roles) draw_roles(parts.roles, await get('/api/v1/roles'));
@@ -81,10 +81,10 @@ export async function user(page, name) {
     page.refresh();
   };
   const same = (a, b) => a.filter === b.filter && a.allow === b.allow && a.deny === b.deny;
-  const verb = (t) => t.deny ? 'Lift the denial' : 'Take away';
+  const verb = (t) => t.deny ? 'Remove denial' : 'Revoke';
   const take_away = (t) => async () => {
-    const question = t.deny ? `Lift the denial of ${t.filter}? Then ${name} may do there what its other rights allow.`
-      : `Take "${what_of(t)}" to ${t.filter} away from ${name}?`;
+    const question = t.deny ? `Remove the denial of ${t.filter}? The other permissions of ${name} then apply there.`
+      : `Revoke "${what_of(t)}" to ${t.filter} from ${name}?`;
     if (!await sure(question, verb(t))) return;
     await change((all, {signMode}) => {
       const left = all.filter((other) => !same(other, t));
@@ -101,9 +101,9 @@ export async function user(page, name) {
     el('section.buttons', button('Remove this user', remove)));
   await page.keep_fresh(async () => {
     const u = await get(path`/api/v1/users/${name}`), own = u.topics ?? [];
-    fill(rights, facts([['Role', own.length || u.signMode ? '' : text(u.role || 'default')], ['Since', time(u.createdMs)],
-      ['Changed', time(u.changedMs)]]), own.length > 0 && [el('h2', 'Its rights'),
-      table('', ['May', 'Topics', ''], own.map((t) => [what_of(t), text(t.filter),
+    fill(rights, facts([['Role', own.length || u.signMode ? '' : text(u.role || 'default')], ['Created', time(u.createdMs)],
+      ['Changed', time(u.changedMs)]]), own.length > 0 && [el('h2', 'Permissions'),
+      table('', ['Action', 'Topic filter', ''], own.map((t) => [what_of(t), text(t.filter),
         !same(t, {...nothing, allow: t.allow}) && button(verb(t), take_away(t), '', `${verb(t)}: ${what_of(t)} to ${t.filter}`)]))]);
   });
 }

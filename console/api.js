@@ -2,13 +2,13 @@
 
 const name = 'dunlin.key';  // in the storage of this tab
 let routes = new Map();  // "GET /api/v1/clients/{id}" -> the right that it needs
-let rights = new Set();
+let rights = new Set(), features = new Set();
 
 export const caller = {key: '', role: ''};
 
 export class Refusal extends Error {
   constructor(status, {error, hint}) {
-    super(error || `the node answered ${status}`);
+    super(error || `the node responded with status ${status}`);
     this.status = status;
     this.hint = hint || '';
   }
@@ -19,7 +19,7 @@ export async function call(method, path, body) {
   if (hasKey()) headers.Authorization = `Bearer ${sessionStorage.getItem(name)}`;
   if (body) headers['Content-Type'] = 'application/json';
   const answer = await fetch(path, {method, headers, body: body && JSON.stringify(body)})
-    .catch(() => { throw new Refusal(0, {error: 'The node does not answer'}); });
+    .catch(() => { throw new Refusal(0, {error: 'The node is not responding'}); });
   const said = await answer.json().catch(() => ({}));
   if (!answer.ok) throw new Refusal(answer.status, said);
   return said;
@@ -29,8 +29,8 @@ export async function call(method, path, body) {
 // part "." or ".." for another path.
 export function path(texts, ...names) {
   if (names.some((name) => name === '.' || name === '..'))
-    throw new Refusal(0, {error: 'A browser cannot ask for this name',
-      hint: 'use the commands of dunlin'});
+    throw new Refusal(0, {error: 'A browser cannot request this name',
+      hint: 'use the dunlin command'});
   return String.raw({raw: texts}, ...names.map(encodeURIComponent));
 }
 
@@ -48,9 +48,12 @@ export async function enter() {
   const all = await get('/api/v1');
   routes = new Map(all.routes.map((r) => [`${r.method} ${r.path}`, r.right]));
   rights = new Set(['none', ...(all.caller.rights ?? [])]);
+  features = new Set(all.features);
   Object.assign(caller, all.caller);
 }
 
+// Whether the node has an optional part: 'catalog', 'cluster' or 'embedded_queue'.
+export const has = (feature) => features.has(feature);
 export const may = (route) => rights.has(routes.get(route));
 export const hasKey = () => sessionStorage.getItem(name) !== null;
 export const useKey = (key) => sessionStorage.setItem(name, key);

@@ -1,23 +1,24 @@
-// The clients, page by page, and one client: why did it miss messages?
+// The list of clients, and one client: why did it miss messages?
 
 import {call, find, get, may, path} from './api.js';
-import {button, el, facts, fill, sure, table, text} from './dom.js';
+import {button, el, facts, field, fill, sure, table, text} from './dom.js';
 import {bytes, count, duration, number, time} from './format.js';
 import {watch} from './trace.js';
 
-const rows_max = 50, asks_max = 5;
+// The API lists clients in the order of a hash, so the page sorts what it has loaded.
+const rows_max = 50, batch_max = 1000, requests_max = 5;
 
 export const client_link = (id) => el('a', {href: `#/clients/${encodeURIComponent(id)}`}, text(id));
 
 export const state = (c) => el(c.connected ? 'span.state.good' : 'span.state',
-  c.connected ? 'connected' : 'away');
+  c.connected ? 'connected' : 'offline');
 
-// A node searches for a second at most, so a page of its answer may be empty and not the last.
-export async function find_clients(query) {
+// A node searches for a second at most, so a page of its response may be empty and not the last.
+export async function find_clients(query, most) {
   const found = {clients: [], notHeard: new Set(), next: ''};
-  for (let asked = 0; asked < asks_max && found.clients.length < rows_max; ++asked) {
+  for (let asked = 0; asked < requests_max && found.clients.length < most; ++asked) {
     const answer = await get('/api/v1/clients',
-      {...query, from: found.next || query.from, max: rows_max - found.clients.length});
+      {...query, from: found.next || query.from, max: most - found.clients.length});
     found.clients.push(...answer.clients ?? []);
     (answer.notHeard ?? []).forEach((node) => found.notHeard.add(node));
     found.next = answer.next;
@@ -26,40 +27,74 @@ export async function find_clients(query) {
   return found;
 }
 
-export function client_rows(found) {
-  return [
-    found.notHeard.size > 0 && el('p.bad', 'Clients may be missing: no answer came from ',
-      text([...found.notHeard].join(', ')), '.'),
-    found.clients.length ? table('', ['Client', 'State', 'Waiting', 'User', 'Address', 'Node'],
-      found.clients.map((c) => [client_link(c.clientId), state(c),
-        number(c.queuedMessages), text(c.userName), text(c.address), text(c.node)]))
-      : el('p.hint', found.next ? 'None yet.' : 'No client is like that.'),
-  ];
+export const missing_nodes = (found) => found.notHeard.size > 0
+  && el('p.bad', 'Clients may be missing: no response from ', text([...found.notHeard].join(', ')), '.');
+
+const collator = new Intl.Collator('en', {numeric: true});
+const by_text = (name) => (a, b) => collator.compare(a[name] ?? '', b[name] ?? '');
+const by_number = (name) => (a, b) => (a[name] ?? 0) - (b[name] ?? 0);
+const columns = [
+  ['Client ID', by_text('clientId'), (c) => client_link(c.clientId)],
+  ['State', by_number('connected'), state],
+  ['Connected since', by_number('connectedAtMs'), (c) => (c.connectedAtMs ? time(c.connectedAtMs) : '')],
+  ['Subscriptions', by_number('subscriptions'), (c) => number(c.subscriptions)],
+  ['Queued', by_number('queuedMessages'), (c) => number(c.queuedMessages)],
+  ['User', by_text('userName'), (c) => text(c.userName)],
+  ['Address', by_text('address'), (c) => text(c.address)],
+  ['Node', by_text('node'), (c) => text(c.node)],
+];
+
+// `view` has the sorted column, its direction and the first row.
+function draw_list(place, found, view, load_more) {
+  const show = (change) => () => draw_list(place, found, Object.assign(view, change), load_more);
+  const all = found.clients.toSorted((a, b) => view.sign * columns[view.column][1](a, b));
+  const rows = all.slice(view.first, view.first + rows_max);
+  const list = table('', columns.map(([name]) => name), rows.map((c) => columns.map(([, , cell]) => cell(c))));
+  list.querySelectorAll('th').forEach((th, column) => {
+    const sorted = column === view.column, [name] = columns[column];
+    fill(th, button(name, show({column, sign: sorted ? -view.sign : 1, first: 0}), 'sort', `Sort by ${name}`));
+    if (sorted) th.setAttribute('aria-sort', view.sign > 0 ? 'ascending' : 'descending');
+  });
+  fill(place, missing_nodes(found), el('p.hint', all.length
+    ? `${number(view.first + 1)}–${number(view.first + rows.length)} of ${count(all.length, 'match', 'matches')}`
+    : 'No client matches', found.next ? ' so far. There may be more; sorting covers only these.' : '.'),
+  all.length > 0 && list, el('div.buttons',
+    view.first > 0 && button('Previous page', show({first: view.first - rows_max})),
+    view.first + rows_max < all.length && button('Next page', show({first: view.first + rows_max})),
+    found.next && button('Load more', load_more)));
 }
 
 export async function clients(page) {
-  const begins = el('input', {id: 'prefix', type: 'search', autocomplete: 'off', spellcheck: 'false'});
+  const fields = {contains: field('Client ID contains', {type: 'search'}), userName: field('User', {type: 'search'}),
+    address: field('IP address or network', {type: 'search', placeholder: '10.0.0.0/8'})};
   const connected = el('select', {id: 'connected'}, el('option', {value: ''}, 'all'),
-    el('option', {value: 'true'}, 'connected'), el('option', {value: 'false'}, 'away'));
-  const results = el('section', {'aria-live': 'polite'});
+    el('option', {value: 'true'}, 'connected'), el('option', {value: 'false'}, 'offline'));
+  const [total, results] = [el('span.hint'), el('section', {'aria-live': 'polite'})];
+  const view = {column: 0, sign: 1, first: 0};
   let latest = 0;
-  const search = async (from) => {
+  const load = async (query, before = []) => {
     const mine = ++latest;
-    const found = await find_clients({prefix: begins.value, connected: connected.value, from});
+    const found = await find_clients(query, batch_max).catch((e) => { if (e.status !== 400) throw e; return e; });
     if (mine !== latest) return;
-    fill(results, client_rows(found),
-      found.next && button(found.clients.length ? 'Next page' : 'Search on', () => search(found.next)));
+    if (found instanceof Error) return fill(results, el('p.bad', {role: 'alert'}, 'Invalid search: ', text(found.message)));
+    found.clients = before.concat(found.clients);
+    draw_list(results, found, Object.assign(view, {first: 0}), () => load({...query, from: found.next}, found.clients));
   };
+  const search = () => load({connected: connected.value,
+    ...Object.fromEntries(Object.entries(fields).map(([name, f]) => [name, f.input.value]))});
   const submit = (event) => { event.preventDefault(); search(); };
-  fill(page.place, el('h1', 'Clients'), el('form.search', {onsubmit: submit, role: 'search'},
-    el('label', {for: 'prefix'}, 'Client ID begins with'), begins,
-    el('span', el('label', {for: 'connected'}, 'State '), connected), el('button.first', 'Search')), results);
-  connected.addEventListener('change', () => search());
-  await search();
+  fill(page.place, el('div.title', el('h1', 'Clients'), total), el('form.fields', {onsubmit: submit, role: 'search'},
+    Object.values(fields).map((f) => f.parts), el('div', el('label', {for: 'connected'}, 'State'), connected),
+    el('button.first', 'Search')), results);
+  connected.addEventListener('change', search);
+  await Promise.all([search(), page.keep_fresh(async () => {
+    const node = await get('/api/v1/node', {cluster: true}), all = node.cluster ?? node;
+    fill(total, `Total: ${count(all.sessions ?? 0, 'session')}, ${count(all.connections ?? 0, 'connection')}`);
+  })]);
 }
 
 const happened = {
-  connected: 'Connected', disconnected: 'Connection ended', refused: 'Refused',
+  connected: 'Connected', disconnected: 'Disconnected', refused: 'Refused', denied: 'Denied',
   messages_dropped: 'Messages dropped', session_ended: 'Session ended',
 };
 
@@ -68,38 +103,39 @@ const why = (reason) => (reason === 'success' ? '' : (reason ?? '').replaceAll('
 function draw_events(place, said) {
   if (!said) return;
   const events = (said.events ?? []).toReversed();
-  fill(place, el('h2', 'What happened'), events.length
-    ? table('', ['Time', 'What', 'Details', 'Node'], events.map((e) => [time(e.atMs),
+  fill(place, el('h2', 'Events'), events.length
+    ? table('', ['Time', 'Event', 'Details', 'Node'], events.map((e) => [time(e.atMs),
       el(/drop|refused/.test(e.what) ? 'span.bad' : 'span', e.what === 'messages_dropped'
         ? `${count(e.count, 'message')} dropped` : happened[e.what] ?? e.what),
       text([why(e.reason), e.detail].filter(Boolean).join(': ')), text(e.node)]))
-    : el('p.hint', 'Nothing since the nodes began.'));
+    : el('p.hint', 'No events since the nodes started.'));
 }
 
 function verdict(c) {
-  if (c.dropped > 0) return el('p.verdict.bad', `${count(c.dropped, 'message')} dropped. The list below says why.`);
+  if (c.dropped > 0) return el('p.verdict.bad', `${count(c.dropped, 'message')} dropped. The events below give the reason.`);
   if (!c.connected && c.queuedMessages > 0)
-    return el('p.verdict', `Away. ${count(c.queuedMessages, 'message waits', 'messages wait')} for it.`);
-  if (!c.connected) return el('p.verdict', 'Away. Nothing waits for it.');
-  if (c.slow) return el('p.verdict.bad', 'It takes its messages too slowly.');
-  return el('p.verdict.good', 'Connected, and it has all of its messages.');
+    return el('p.verdict', `Offline, with ${count(c.queuedMessages, 'queued message')}.`);
+  if (!c.connected) return el('p.verdict', 'Offline, with no queued messages.');
+  if (c.slow) return el('p.verdict.bad', 'Connected, but consuming its messages too slowly.');
+  return el('p.verdict.good', 'Connected. No messages were dropped.');
 }
 
 function draw_client(place, c) {
-  fill(place, el('h2', 'Its session'), facts([
+  fill(place, el('h2', 'Session'), facts([
     ['User', c.userName && text(c.userName)],
     ['Address', c.address && text(c.address)],
     ['Listener', c.listener && text(c.listener)],
     ['Node', c.node && text(c.node)],
-    ['MQTT', c.version],
+    ['Connected since', c.connectedAtMs ? time(c.connectedAtMs) : ''],
+    ['MQTT version', c.version],
     ['Keep-alive', c.connected ? duration(c.keepAliveS) : ''],
-    ['Session ends', c.sessionExpiryS ? `${duration(c.sessionExpiryS)} after the connection` : 'with the connection'],
-    ['Waiting', `${count(c.queuedMessages ?? 0, 'message')}, ${bytes(c.queuedBytes)}`],
-    ['Not acknowledged', number(c.inFlight)],
-    ['Not sent yet', bytes(c.unsentBytes)],
+    ['Session expiry', c.sessionExpiryS ? `${duration(c.sessionExpiryS)} after disconnecting` : 'on disconnect'],
+    ['Queued', `${count(c.queuedMessages ?? 0, 'message')}, ${bytes(c.queuedBytes)}`],
+    ['In flight', number(c.inFlight)],
+    ['Send buffer', bytes(c.unsentBytes)],
   ]), el('h2', 'Subscriptions'), c.filters?.length
     ? table('', ['Topic filter', 'QoS'], c.filters.map((f) => [text(f.filter), f.qos]))
-    : el('p.hint', 'None. It gets only what is sent to it alone.'));
+    : el('p.hint', 'None. The client receives only point-to-point messages.'));
 }
 
 export async function client(page, id) {
@@ -113,11 +149,11 @@ export async function client(page, id) {
   const said = el('p', {role: 'status'});
   fill(page.place, el('p.back', el('a', {href: '#/clients'}, 'Clients')), el('h1', text(id)), said_of, events, now,
     may('POST /api/v1/traces') && trace, el('section.buttons',
-      may('DELETE /api/v1/clients/{id}') && act('Disconnect', `Disconnect ${id}? It may come back.`,
+      may('DELETE /api/v1/clients/{id}') && act('Disconnect', `Disconnect ${id}? It can reconnect.`,
         () => call('DELETE', here), 'Disconnected.'),
-      may('DELETE /api/v1/clients/{id}/session') && act('End its session',
-        `End the session of ${id}? Its subscriptions and the messages that wait for it are gone.`,
-        () => call('DELETE', `${here}/session`), 'Its session has ended.'),
+      may('DELETE /api/v1/clients/{id}/session') && act('Delete session',
+        `Delete the session of ${id}, with its subscriptions and queued messages?`,
+        () => call('DELETE', `${here}/session`), 'Session deleted.'),
       may('POST /api/v1/bans') && act('Ban for an hour', `Ban ${id} for an hour?`,
         () => call('POST', '/api/v1/bans', {clientId: id, durationS: 3600, reason: 'console'}),
         'Banned for an hour.')), said);
@@ -125,9 +161,10 @@ export async function client(page, id) {
   await page.keep_fresh(async () => {
     const [found, past] = await Promise.all([find(here),
       may('GET /api/v1/clients/{id}/events') && get(`${here}/events`, {max: 100})]);
-    fill(said_of, found ? verdict(found) : el('p.verdict', 'No node has a session of this client, so nothing ',
-      'is kept for it. A clean session, or one without an expiry, ends with its connection.'));
+    fill(said_of, found ? verdict(found) : el('p.verdict', 'This client has no session, so no messages ',
+      'are queued for it. A clean session, or one without an expiry, ends with its connection.'));
     if (found) draw_client(now, found);
+    else fill(now);
     draw_events(events, past);
   });
 }

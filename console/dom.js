@@ -69,6 +69,12 @@ export function facts(pairs) {
     .map(([name, value]) => el('div', el('dt', name), el('dd', value))));
 }
 
+export function field(label, more = {}) {
+  const id = label.replaceAll(' ', '-');
+  const input = el('input', {id, autocomplete: 'off', spellcheck: 'false', ...more});
+  return {input, parts: el('div', el('label', {for: id}, label), input)};
+}
+
 // `label`: for people who do not see what stands beside the button.
 export const button = (name, action, kind = '', label = undefined) =>
   el(`button${kind && '.' + kind}`, {type: 'button', onclick: action, 'aria-label': label}, name);
@@ -78,7 +84,7 @@ export function sure(question, act) {
   return new Promise((done) => {
     const end = (yes) => () => { box.close(); box.remove(); done(yes); };
     const box = el('dialog', {oncancel: end(false), 'aria-label': question}, el('p', question),
-      el('div.buttons', button('Cancel', end(false)), button(act, end(true), 'danger')));
+      el('div.buttons.end', button('Cancel', end(false)), button(act, end(true), 'danger')));
     document.body.append(box);
     box.showModal();
   });

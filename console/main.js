@@ -1,24 +1,32 @@
 // Shows the page that the address names after its #, and keeps its numbers fresh.
 
-import {caller, enter, forgetKey, hasKey, Refusal, useKey} from './api.js';
+import {caller, enter, forgetKey, hasKey, may, Refusal, useKey} from './api.js';
 import {button, el, fill, text} from './dom.js';
 import {time} from './format.js';
 import {access, user} from './access.js';
+import {certificates} from './certificates.js';
 import {client, clients} from './clients.js';
-import {now} from './now.js';
+import {overview} from './overview.js';
+import {rule_editor} from './rule_editor.js';
 import {rule, rules} from './rules.js';
+import {configuration, listeners} from './settings.js';
 import {topics} from './topics.js';
 import {try_out} from './try_out.js';
 
 const fresh_ms = 5000;
+// Path, title, the page, the page of one item, and a route that the caller must be allowed to use.
 const pages = [
-  ['', 'Now', now],
+  ['', 'Overview', overview],
   ['clients', 'Clients', clients, client],
-  ['rules', 'Rules', rules, rule],
   ['topics', 'Topics', topics],
+  ['rules', 'Rules', rules, rule],
   ['access', 'Access', access, user],
-  ['mqtt', 'MQTT', try_out],
+  ['listeners', 'Listeners', listeners],
+  ['certificates', 'Certificates', certificates],
+  ['configuration', 'Configuration', configuration, null, 'GET /api/v1/config'],
+  ['mqtt', 'MQTT client', try_out],
 ];
+const editor = ['rules', 'Rules', rule_editor, rule_editor];
 const main = document.getElementById('main');
 const stale = document.getElementById('stale');
 
@@ -45,7 +53,7 @@ function begin_page(place) {
           if (over) return;
           if (!good_ms || !(e instanceof Refusal) || e.status === 401) throw e;
           stale.hidden = false;
-          fill(stale, `${e.message}. What you see is from ${time(good_ms)}.`);
+          fill(stale, `${e.message}. Last updated at ${time(good_ms)}.`);
         }
         clearTimeout(timer);  // of another refresh that ended meanwhile
         if (!over) timer = setTimeout(refresh, fresh_ms);
@@ -66,15 +74,16 @@ function begin_page(place) {
 function fail(e) {
   if (e.status === 401) return ask_for_key(hasKey() ? e.message : '');
   if (!(e instanceof Refusal)) console.error(e);
-  fill(main, el('h1', 'This did not work'), el('p', text(e.message)), el('p.hint', text(e.hint ?? '')),
+  fill(main, el('h1', 'Request failed'), el('p', text(e.message)), el('p.hint', text(e.hint ?? '')),
     button('Try again', start));
 }
 
 async function show() {
   shown.end();
   const [name, ...rest] = location.hash.replace(/^#\/?/, '').split('/');
-  const at = pages.find((p) => p[0] === name) ?? pages[0];
-  fill(document.getElementById('nav'), pages.map(([path, title]) => el('a',
+  const allowed = pages.filter(([, , , , route]) => !route || may(route));
+  const at = name === 'edit-rule' ? editor : allowed.find((p) => p[0] === name) ?? pages[0];
+  fill(document.getElementById('nav'), allowed.map(([path, title]) => el('a',
     {href: `#/${path}`, 'aria-current': path === at[0] ? 'page' : undefined}, title)));
   document.title = `${at[1]} – Dunlin`;
   const page = shown = begin_page(el('div'));

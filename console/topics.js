@@ -1,50 +1,83 @@
-// One topic: who gets its messages, and what is retained there.
+// The subscribers of a topic, retained messages, and the topic metrics.
 
 import {call, get, may} from './api.js';
-import {client_rows, find_clients} from './clients.js';
+import {client_link, find_clients, missing_nodes, state} from './clients.js';
 import {button, el, fill, sure, table, text} from './dom.js';
 import {bytes, count, duration, number} from './format.js';
+import {payload_view} from './payload.js';
 
-function draw_retained(place, filter, kept, refresh) {
-  const all = kept.messages ?? [];
-  const remove = async () => {
-    if (!await sure(`Delete the retained messages of ${filter}, at every node?`, 'Delete')) return;
-    let from = '';
-    do {
-      from = (await call('DELETE', `/api/v1/retained?${new URLSearchParams({filter, from, max: 1000})}`)).next;
-    } while (from);
-    refresh();
-  };
-  fill(place, el('h2', 'Retained messages'), all.length ? [
-    table('', ['Topic', 'QoS', 'Size', 'Expires in'], all.map((m) => [text(m.topic), m.qos,
-      bytes(m.bytes), m.expiresS === undefined ? 'never' : duration(m.expiresS)])),
-    kept.next && el('p.hint', `The first ${count(all.length, 'message')}.`),
-    may('DELETE /api/v1/retained') && filter && button('Delete them', remove)]
-    : el('p.hint', 'None.'));
+const rows_max = 50;
+
+function draw_subscriptions(place, topic, found) {
+  fill(place, found && [el('h2', 'Subscriptions that match ', text(topic)), missing_nodes(found),
+    found.clients.length ? table('', ['Client', 'Topic filter', 'QoS', 'State', 'Node'],
+      found.clients.flatMap((c) => (c.filters ?? []).map((f) => [client_link(c.clientId), text(f.filter), f.qos,
+        state(c), text(c.node)]))) : !found.next && el('p.hint', 'No subscription matches.'),
+    found.next && el('p.hint', `The search stopped after ${count(found.clients.length, 'client')}; there may be more.`)]);
 }
 
-function draw_counters(place, all) {
+async function delete_retained(filter) {
+  let from = '';
+  do {
+    from = (await call('DELETE', `/api/v1/retained?${new URLSearchParams({filter, from, max: 1000})}`)).next;
+  } while (from);
+}
+
+async function show_payload(topic) {
+  const content = await get('/api/v1/retained/message', {topic}).then(payload_view,
+    (e) => el('p.bad', text(e.message)));
+  const box = el('dialog.wide', {onclose: () => box.remove(), 'aria-label': 'Retained message'},
+    el('h2', text(topic)), content, el('div.buttons.end', button('Close', () => box.close())));
+  document.body.append(box);
+  box.showModal();
+}
+
+function draw_retained(place, filter, kept, search) {
+  const all = kept.messages ?? [], may_delete = may('DELETE /api/v1/retained');
+  const remove = (what, question) => async () => {
+    if (!await sure(question, 'Delete')) return;
+    await delete_retained(what);
+    await search();
+  };
+  const actions = (m) => el('span.links',
+    may('GET /api/v1/retained/message') && button('View', () => show_payload(m.topic), 'small', `View ${m.topic}`),
+    may_delete && button('Delete', remove(m.topic, `Delete the retained message of ${m.topic} on all nodes?`),
+      'small', `Delete the message of ${m.topic}`));
+  fill(place, el('h2', 'Retained messages'), all.length
+    ? table('', ['Topic', 'QoS', 'Size', 'Expires in', ''], all.map((m) => [text(m.topic), m.qos, bytes(m.bytes),
+      m.expiresS === undefined ? 'never' : duration(m.expiresS), actions(m)]))
+    : el('p.hint', kept.next ? 'No matches so far.' : 'No retained message matches.'),
+  el('div.buttons', kept.next && button('Next page', () => search(kept.next)),
+    all.length > 0 && may_delete && filter && button('Delete all matches',
+      remove(filter, `Delete all retained messages that match ${filter} on all nodes?`))));
+}
+
+function draw_metrics(place, all) {
   if (!all.length) return;
-  fill(place, el('h2', 'Counted topics'), table('', ['Filter', 'Messages in', 'Messages out', 'Dropped'],
+  fill(place, el('h2', 'Topic metrics of this node'), table('', ['Topic filter', 'Messages in', 'Messages out', 'Dropped'],
     all.map((t) => [text(t.filter), number(t.messagesIn), number(t.messagesOut), number(t.dropped)])));
 }
 
 export async function topics(page) {
   const topic = el('input', {id: 'topic', type: 'search', autocomplete: 'off', spellcheck: 'false',
-    placeholder: 'home/kitchen/lamp'});
-  const [readers, retained, counters] = [el('section', {'aria-live': 'polite'}), el('section'), el('section')];
-  const search = async () => {
-    const filter = topic.value;
+    placeholder: 'home/kitchen/lamp or home/#'});
+  const [readers, retained, metrics] = [el('section', {'aria-live': 'polite'}), el('section'), el('section')];
+  let latest = 0;
+  const search = async (filter, from) => {
+    const mine = ++latest;
     const one = filter && !/[+#]/.test(filter);  // nodes know the receivers of a topic, not of a filter
-    const [found, kept] = await Promise.all([one && find_clients({topic: filter}),
-      get('/api/v1/retained', {filter, max: 50})]);
-    if (page.over || filter !== topic.value) return;
-    fill(readers, found && [el('h2', 'Who gets ', text(filter)), client_rows(found)]);
-    draw_retained(retained, filter, kept, search);
+    const [found, kept] = await Promise.all([one && find_clients({topic: filter}, rows_max),
+      get('/api/v1/retained', {filter, from, max: rows_max})]).catch((e) => {
+      if (e.status !== 400) throw e;
+      return [false, null];
+    });
+    if (page.over || mine !== latest) return;
+    draw_subscriptions(readers, filter, found);
+    if (!kept) return fill(retained, el('p.bad', {role: 'alert'}, 'This is not a valid topic or topic filter.'));
+    draw_retained(retained, filter, kept, (next) => search(filter, next));
   };
-  const submit = (event) => { event.preventDefault(); search(); };
+  const submit = (event) => { event.preventDefault(); search(topic.value); };
   fill(page.place, el('h1', 'Topics'), el('form.search', {onsubmit: submit, role: 'search'},
-    el('label', {for: 'topic'}, 'Topic'), topic, el('button.first', 'Search')), readers, retained, counters);
-  draw_counters(counters, (await get('/api/v1/topics')).topics ?? []);
-  await search();
+    el('label', {for: 'topic'}, 'Topic or filter'), topic, el('button.first', 'Search')), readers, retained, metrics);
+  await Promise.all([search(''), get('/api/v1/topics').then((all) => draw_metrics(metrics, all.topics ?? []))]);
 }

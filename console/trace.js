@@ -7,7 +7,7 @@ import {bytes, time} from './format.js';
 const rows_max = 200;
 
 function row(e) {
-  const way = {in: 'sent', out: 'got'}[e.what] ?? e.what;
+  const way = {in: 'sent', out: 'received'}[e.what] ?? e.what;
   return el('tr', [time(e.atMs), way, e.packet, text(e.topic),
     [text(e.payload ?? ''), e.reason && text(e.reason), ' ', e.detail && text(e.detail),
       !e.payload && e.bytes ? bytes(e.bytes) : '']].map((cell) => el('td', cell)));
@@ -17,7 +17,7 @@ export function watch(page, place, id) {
   const rows = el('tbody'), said = el('p.hint', {role: 'status'});
   let trace;
   const toggle = button('', () => (trace ? end() : begin().catch(fail)));
-  const draw = () => fill(toggle, trace ? 'Stop' : 'Watch what it sends and gets');
+  const draw = () => fill(toggle, trace ? 'Stop trace' : 'Start trace');
   const end = () => {
     if (trace) call('DELETE', `/api/v1/traces/${trace}`).catch(() => {});
     trace = undefined;
@@ -33,12 +33,12 @@ export function watch(page, place, id) {
       after = more.next;
       rows.prepend(...(more.events ?? []).map(row).reverse());
       while (rows.children.length > rows_max) rows.lastChild.remove();
-      fill(said, rows.firstChild ? 'The newest first.' : 'It has sent and got nothing since.');
+      fill(said, rows.firstChild ? 'Newest first.' : 'No packets so far.');
       if (more.over) return end();
     }
   };
   const fail = (e) => { end(); fill(said, text(`${e.message}. ${e.hint ?? ''}`)); };
   page.on_leave(end);
   draw();
-  fill(place, el('h2', 'Its messages'), toggle, said, el('div.scroll', el('table', rows)));
+  fill(place, el('h2', 'Packet trace'), toggle, said, el('div.scroll', el('table', rows)));
 }

@@ -1,19 +1,13 @@
 // Connects as a device would, with its password and its rights: subscribe, publish, see what comes.
 
 import {get} from './api.js';
-import {el, fill, table, text} from './dom.js';
+import {el, field, fill, table, text} from './dom.js';
 import {time} from './format.js';
 import {connect} from './mqtt.js';
 
 const lines_max = 100, payload_bytes_max = 200;
-const meanings = {0: 'done', 0x10: 'done, but nobody subscribes', 0x86: 'wrong user name or password',
-  0x87: 'not allowed', 0x8a: 'banned', 0x8e: 'another client has taken its ID', 0x97: 'over a limit'};
-
-function field(label, more = {}) {
-  const id = label.replace(' ', '-');
-  const input = el('input', {id, autocomplete: 'off', spellcheck: 'false', ...more});
-  return {input, parts: el('div', el('label', {for: id}, label), input)};
-}
+const meanings = {0: 'done', 0x10: 'done, no subscribers', 0x86: 'wrong user name or password',
+  0x87: 'not authorized', 0x8a: 'banned', 0x8e: 'session taken over', 0x97: 'quota exceeded'};
 
 function form(name, fields, action) {
   const submit = (event) => { event.preventDefault(); action(...fields.map((f) => f.input.value)); };
@@ -31,12 +25,12 @@ async function first_address() {
 export async function try_out(page) {
   const address = await first_address();
   if (!address) return fill(page.place, el('h1', 'MQTT client'), el('p.hint',
-    'It needs a listener with the transport websocket, or websocket_tls if this page uses HTTPS.'));
+    'This page needs a listener with the transport websocket, or websocket_tls if this page uses HTTPS.'));
   const said = el('p', {role: 'status'}), seen = el('section'), lines = [];
   let client, drawing;
   const draw = () => {
     drawing = null;
-    fill(seen, table('The last messages', ['Time', 'Topic', 'Message'],
+    fill(seen, table('Latest messages', ['Time', 'Topic', 'Message'],
       lines.map(([at, topic, payload]) => [time(at), text(topic), text(payload)])));
   };
   const on = {
@@ -69,7 +63,7 @@ export async function try_out(page) {
     form('Publish', [field('Topic', {required: true}), field('Message')], (...m) => client.publish(...m)));
   page.on_leave(() => client?.close());
   fill(page.place, el('h1', 'MQTT client'),
-    el('p.hint', 'The ID of a device ends the session of that device. Without an ID, the node makes one.'),
+    el('p.hint', 'Using the client ID of a device ends its session. Leave it empty to have one assigned.'),
     form('Connect', [field('Address', {value: address}), field('Client ID'), field('User name'),
       field('Password', {type: 'password'})], open), acts, said, seen);
 }

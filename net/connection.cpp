@@ -8,6 +8,7 @@
 #include <cstring>
 #include <utility>
 
+#include "base/wall_clock.hpp"
 #include "net/lingering_socket.hpp"
 #include "net/socket_stream.hpp"
 
@@ -20,7 +21,8 @@ std::atomic<uint64_t> next_id{1};
 
 connection::connection(net::reactor& r, int fd, std::string peer,
                        std::unique_ptr<byte_stream> layers, open_gauge open, peer_kind kind)
-    : reactor_(&r),
+    : opened_ms(wall_clock_ms()),
+      reactor_(&r),
       id_(next_id.fetch_add(1, std::memory_order_relaxed)),
       peer_(std::move(peer)),
       open_(std::move(open)),

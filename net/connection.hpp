@@ -55,6 +55,8 @@ class connection : public connection_base, public pollable {
   connection(net::reactor& r, int fd, std::string peer, std::unique_ptr<byte_stream> layers = {},
              open_gauge open = {}, peer_kind kind = peer_kind::client);
 
+  const int64_t opened_ms;  // since the epoch
+
   uint64_t id() const { return id_; }  // unique in this process
   // May be called on any thread until the consumer is a session, which may take the connection to
   // its own reactor.

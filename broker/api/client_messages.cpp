@@ -19,6 +19,7 @@ void fill(const operate::client_facts& from, const std::string& node, Client& to
   to.set_node(clean(node));
   to.set_client_id(clean(from.client_id));
   to.set_connected(from.connected);
+  if (from.connected_at_ms != 0) to.set_connected_at_ms(static_cast<double>(from.connected_at_ms));
   to.set_address(clean(from.address));
   to.set_listener(clean(from.listener));
   to.set_user_name(clean(from.user));

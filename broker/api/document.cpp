@@ -108,6 +108,8 @@ const std::vector<shape>& shapes() {
        nullptr, d(SlowSubscribers())},
       {"GET /api/v1/retained", "Retained messages.", "filter:text max:number from:text", nullptr,
        d(RetainedMessages())},
+      {"GET /api/v1/retained/message", "One retained message, with its payload.", "topic:text*",
+       nullptr, d(RetainedMessage())},
       {"DELETE /api/v1/retained", "Deletes retained messages.", "filter:text* max:number from:text",
        nullptr, d(RetainedMessages())},
       {"POST /api/v1/messages", "Publishes a message.", "", d(Publish()), d(Published())},

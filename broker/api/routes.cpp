@@ -49,11 +49,15 @@ router make_routes(std::shared_ptr<const provider> p) {
   add_manage(r, p);
   r.on_change([p](const request& q, int status) { p->changes->add(q, status, p->now_ms()); });
   const auto index = std::make_shared<Index>();
-  r.add("GET", "/api/v1", right::read, [index](const request& q, respond done) {
-    Index answer = *index;
-    fill(q.by, *answer.mutable_caller());
-    done(json_response(answer));
-  });
+  r.add("GET", "/api/v1", right::read,
+        [p, index, calls = calls_of_this_node()](const request& q, respond done) {
+          Index answer = *index;
+          if (calls->items()) answer.add_features("catalog");
+          if (p->cluster) answer.add_features("cluster");
+          if (p->queue) answer.add_features("embedded_queue");
+          fill(q.by, *answer.mutable_caller());
+          done(json_response(answer));
+        });
   const auto all = std::make_shared<std::vector<router::route_info>>();
   r.add("GET", "/api/v1/openapi.json", right::read, [all](const request&, const respond& done) {
     done({200, "application/json", openapi_document(*all)});

@@ -13,6 +13,7 @@ struct retained_query {
   std::string filter = "#";
   std::string from = {};  // the first topic of the page; empty: of all
   size_t most = 100;
+  size_t payload_bytes_max = 0;  // of each message
 };
 
 struct retained_facts {
@@ -20,6 +21,7 @@ struct retained_facts {
   uint8_t qos = 0;
   uint64_t bytes = 0;                       // of its payload
   std::optional<uint64_t> expires_ms = {};  // from now; none: never
+  std::string payload = {};                 // up to payload_bytes_max
 };
 
 using retained_page = page<retained_facts, std::string>;  // by topic

@@ -25,6 +25,7 @@ struct session_facts {
   bool held = false;              // not read until its messages are taken
   bool holds_publishers = false;  // since its output or its queue is full
   bool slow = false;              // for longer than limits.slow_grace_ms
+  int64_t connected_at_ms = 0;    // since the epoch; 0: offline
 };
 
 }  // namespace dunlin::operate

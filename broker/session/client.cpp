@@ -468,6 +468,7 @@ bool client::on_disconnect(const mqtt::frame& f) {
 void client::describe(operate::session_facts& f) const {
   if (!session_.connection()) return;
   f.connected = true;
+  f.connected_at_ms = session_.connection()->opened_ms;
   f.keep_alive_s = keep_alive_s_;
   f.address = session_.connection()->peer();
   if (listener_) f.listener = listener_->name();

@@ -1,14 +1,17 @@
 """The console in a real browser. With PICTURES=1 it makes those of docs/operate/console.md."""
 
+import json
 import os
 import shutil
+import socket
 import time
 from pathlib import Path
 
 import pytest
 from conftest import missing
-from kit.browser import PHONE, Browser
-from kit.node import wait_until
+from kit.browser import PHONE, WIDE, Browser
+from kit.certificates import Authority
+from kit.node import free_ports, wait_until
 from kit.wire import Wire
 
 pytestmark = pytest.mark.dunlin
@@ -53,9 +56,11 @@ def page(node, tmp_path):
         browser.open(f"http://127.0.0.1:{node.http_port}/")
         browser.write("Key", SECRET)
         browser.press("Enter")
-        browser.see("The last hour")
+        browser.see("Last hour")
+        browser.failed_requests.clear()  # the 401 that asks for the key
         yield browser
         assert browser.faults == []
+        assert browser.failed_requests == []
 
 
 def show(page, tmp_path, name, size=None):
@@ -93,7 +98,7 @@ def test_why_a_lamp_missed_messages(node, page, tmp_path):
     show(page, tmp_path, "now")
     show(page, tmp_path, "now-phone", PHONE)
     page.click("Clients")
-    page.write("Client ID begins with", "lamp")
+    page.write("Client ID contains", "lamp")
     page.press("Enter")
     page.click("lamp-kitchen")
     page.see("7 messages dropped")
@@ -105,14 +110,14 @@ def test_why_a_lamp_missed_messages(node, page, tmp_path):
 def test_a_trace_runs_while_one_looks(node, page):
     door = Wire.open(node.port, "door", 5, **APP)
     page.run("location.hash = '#/clients/door'")
-    page.see("Its session")  # it comes later, above the button, which moves
-    page.click("Watch what it sends and gets")
+    page.see("Session expiry")  # it comes later, above the button, which moves
+    page.click("Start trace")
     page.see("Stop")
     door.publish_acked("home/door", "open")
     page.see("PUBLISH")
     page.see("home/door")
-    page.click("Now")
-    page.see("The last hour")
+    page.click("Overview")
+    page.see("Last hour")
     wait_until(lambda: '"traces":[]' in node.api.get("/api/v1/traces")[1], 5, "no trace is left")
 
 
@@ -129,9 +134,9 @@ def test_a_dead_letter_is_tried_again(node, page, tmp_path):
     page.see("turn on")
     show(page, tmp_path, "rule")
     heater = Wire.open(node.port, "heater", 5, **APP)
-    page.click("Try all again")
+    page.click("Retry all")
     assert heater.take().payload == b"turn on"
-    page.see("1 message tried again")
+    page.see("1 message retried")
     wait_until(lambda: "dead letters" not in troubles(), 10, "the trouble is over")
 
 
@@ -153,7 +158,7 @@ def test_the_mqtt_client_of_the_page(make_node, page, tmp_path):
     for field, words, answer in [
         ("Password", "no", "wrong user name or password"),
         ("Password", "pw", "connect: done"),
-        ("Filter", "$SYS/#", "not allowed"),
+        ("Filter", "$SYS/#", "not authorized"),
         ("Filter", "home/#", "subscribe to home/#: done"),
         ("Topic", "home/é", "publish to home/é: done"),
         ("Message", STRANGER + "x" * 300, STRANGER),
@@ -173,9 +178,9 @@ def test_a_right_is_taken_away(node, page, tmp_path):
     page.click("Access")
     page.click("installer")
     show(page, tmp_path, "user")
-    page.click("Take away: publish to doors/#")
-    page.see("away from installer?")
-    page.click("Take away")
+    page.click("Revoke: publish to doors/#")
+    page.see("from installer?")
+    page.click("Revoke")
     page.see("installer may not publish to doors/# any more")
     not_authorized = 0x87
     assert installer.expect("disconnect").reason == not_authorized, "its user has changed"
@@ -191,24 +196,24 @@ def test_all_retained_messages_of_the_last_search_are_deleted(node, page):
     app.publish_acked("shelf/last", "x", retain=True)
     page.click("Topics")
     for text in ("shelf/#", "shelf/+"):  # they find the same
-        page.write("Topic", text)
+        page.write("Topic or filter", text)
         page.press("Enter")
         page.see("shelf/0")
 
     def asks_about_the_last():
-        page.click("Delete them")
+        page.click("Delete all matches")
         asked = page.text()
-        page.click("Delete" if "of shelf/+" in asked else "Cancel")
-        return "of shelf/+" in asked
+        page.click("Delete" if "match shelf/+" in asked else "Cancel")
+        return "match shelf/+" in asked
 
     wait_until(asks_about_the_last, 10, "the button knows the last search")
-    page.see("None.")
+    page.see("No retained message matches.")
 
 
 def test_a_custom_identity_gets_no_denial_with_its_last_right(node, page):
     user = {"name": "meter", "secret": "pw", "signMode": "origin", "topics": [{"filter": "m/#"}]}
     assert node.api.call("POST", "/api/v1/users", user)[0] == 201
-    for name in ("Access", "meter", "Take away: publish and subscribe to m/#", "Take away"):
+    for name in ("Access", "meter", "Revoke: publish and subscribe to m/#", "Revoke"):
         page.click(name)
     page.see("meter may not")
     assert "filter" not in node.api.get("/api/v1/users/meter")[1]
@@ -220,9 +225,9 @@ def test_a_denial_is_lifted(node, page):
     assert node.api.call("POST", "/api/v1/users", user)[0] == 201
     page.click("Access")
     page.click("guest")
-    page.click("Lift the denial: not publish and subscribe to home/safe")
-    page.see("Then guest may do there what its other rights allow")
-    page.click("Lift the denial")
+    page.click("Remove denial: not publish and subscribe to home/safe")
+    page.see("The other permissions of guest then apply there")
+    page.click("Remove denial")
     page.see("home/safe is not denied to guest")
     guest = Wire.open(node.port, "phone", 5, user="guest", password="pw")
     assert guest.publish_acked("home/safe", "open") < 0x80
@@ -234,19 +239,19 @@ def test_text_of_strangers_stays_text(node, page):
     stranger.subscribe(STRANGER, 1)
     page.click("Clients")
     page.click(STRANGER)
-    page.see("Connected, and it has all of its messages")
+    page.see("Connected. No messages were dropped")
     page.click("Topics")
-    page.write("Topic", STRANGER)
+    page.write("Topic or filter", STRANGER)
     page.press("Enter")
-    page.see(f"Who gets {STRANGER}")
+    page.see(f"Subscriptions that match {STRANGER}")
     assert page.run("document.images.length") == 1, "the console's own one"
 
 
 def test_it_works_by_keyboard(page):
     page.run("document.querySelector('.skip').focus()")
-    page.press("Tab", 3)  # the name, Now, Clients
+    page.press("Tab", 3)  # the name, Overview, Clients
     page.press("Enter")
-    page.see("Client ID begins with")
+    page.see("Client ID contains")
     assert page.run("document.activeElement.id") == "main"
 
 
@@ -262,6 +267,230 @@ def test_a_wrong_key_and_a_node_that_is_gone(make_node, tmp_path):
         show(page, tmp_path, "log-in")
         page.write("Key", SECRET)
         page.press("Enter")
-        page.see("Nothing is wrong")
+        page.see("No alerts")
         node.stop()
-        page.see("The node does not answer. What you see is from")
+        page.see("The node is not responding. Last updated at")
+
+
+def column(page, name):
+    return page.run(
+        f"[...document.querySelectorAll('td[data-label=\"{name}\"]')].map((c) => c.innerText)"
+    )
+
+
+def await_column(page, name, expected):
+    wait_until(
+        lambda: column(page, name) == expected, 20, lambda: f"{expected}, not {column(page, name)}"
+    )
+
+
+def test_the_overview_of_a_cluster(make_cluster, page, tmp_path):
+    (closed,) = free_ports(1)
+    down = {"name": "down", "webhook": {"url": f"http://127.0.0.1:{closed}/"}}
+    rules = [
+        {"id": name, "type": "outbound", "connector": "down", "topics": ["a"]}
+        for name in ("audit", "billing")
+    ]
+    nodes = make_cluster(3, {"connectors": [down], "rules": rules}).nodes
+    for n, member in enumerate(nodes):
+        member.client(f"device-{n}").publish_acked("a", "x")
+    page.open(f"http://127.0.0.1:{nodes[0].http_port}/console/")
+    page.see("2 rules are retrying")
+    page.see("1 alert")
+    page.see("Cluster totals (3 nodes)")
+    page.see("Connections\n3\n")
+    show(page, tmp_path, "cluster")
+    assert column(page, "Node") == ["n1 (this node)", "n2", "n3"]
+    assert page.run("document.getElementById('nodes').getBoundingClientRect().bottom") < WIDE[1]
+    for name, words in (
+        ("Clients", "Total: 3 sessions, 3 connections"),
+        ("Rules", "down"),
+        ("Access", "No bans."),
+        ("Certificates", "No listener uses TLS."),
+    ):
+        page.click(name)
+        page.see(words)
+
+
+def test_a_chart_shows_the_value_under_the_pointer(page):
+    page.wait("document.querySelector('.tile .line') !== null", "two samples", 40)
+    first_time = page.run("document.querySelector('.x-axis span').innerText")
+    x, y = page.run(
+        "(({x, y}) => [x + 1, y + 10])(document.querySelector('.tile svg').getBoundingClientRect())"
+    )
+    page.call("Input.dispatchMouseEvent", type="mouseMoved", x=x, y=y)
+    page.see(f"at {first_time}")
+
+
+def test_clients_are_searched_sorted_and_paged(node, page, tmp_path):
+    began_ms = time.time() * 1000
+    fleet = [Wire.open(node.port, f"site-pump-{n}", 5, **APP) for n in range(60, 0, -1)]
+    names = [f"site-pump-{n}" for n in range(1, 61)]
+    fleet[3].subscribe("home/pumps")
+    assert (
+        began_ms - 1
+        <= json.loads(node.api.get("/api/v1/clients/site-pump-1")[1])["connectedAtMs"]
+        <= time.time() * 1000
+    )
+    page.click("Clients")
+    page.write("Client ID contains", "pump")
+    page.write("User", "app")
+    page.write("IP address", "127.0.0.0/8")
+    page.press("Enter")
+    page.see("1–50 of 60 matches")
+    assert column(page, "Client ID") == names[:50] and all(column(page, "Connected since"))
+    show(page, tmp_path, "clients")
+    page.click("Next page")
+    await_column(page, "Client ID", names[50:])
+    page.click("Sort by Subscriptions")
+    page.click("Sort by Subscriptions")
+    assert column(page, "Client ID")[0] == "site-pump-57"
+    page.write("User", "somebody")
+    page.press("Enter")
+    page.see("No client matches.")
+    page.write("IP address", "nonsense")
+    page.press("Enter")
+    page.see("Invalid search: address")
+    assert len(page.failed_requests) == 1 and "400" in page.failed_requests.pop()
+    for c in fleet:
+        c.disconnect()
+
+
+def test_retained_payloads_are_shown_and_deleted(node, page, tmp_path):
+    app = Wire.open(node.port, "thermostat", 5, **APP)
+    app.subscribe("rooms/+/target", 1)
+    payloads = {
+        "json": '{"id":12345678901234567890,"tags":["a, b",{}]}',
+        "binary": b"\xff\x00AB",
+        "long": "x" * 70_000,
+        "text": STRANGER,
+    }
+    for name, payload in payloads.items():
+        app.publish_acked(f"rooms/{name}", payload, retain=True)
+    page.click("Topics")
+    page.write("Topic or filter", "rooms/hall/target")
+    page.press("Enter")
+    await_column(page, "Topic filter", ["rooms/+/target"])
+    page.write("Topic or filter", "rooms/#")
+    page.press("Enter")
+    for name, words in (
+        ("binary", "000000  ff 00 41 42"),
+        ("long", "The first 64 KiB of 68 KiB."),
+        ("text", STRANGER),
+    ):
+        page.click(f"View rooms/{name}")
+        page.see(words)
+        assert page.run("document.images.length") == 1, "the console's own one"
+        page.click("Close")
+    page.click("View rooms/json")
+    page.see('{\n  "id": 12345678901234567890,\n  "tags": [\n    "a, b",\n    {}\n  ]\n}')
+    show(page, tmp_path, "payload")
+    page.click("Hex")
+    page.see("7b 22 69 64")
+    page.click("Close")
+    page.click("Delete the message of rooms/json")
+    page.click("Delete")
+    await_column(page, "Topic", ["rooms/binary", "rooms/long", "rooms/text"])
+    assert [
+        node.api.get(f"/api/v1/retained/message?topic=rooms/{t}")[0]
+        for t in ("json", "%23", "text")
+    ] == [404, 400, 200]
+
+
+def test_a_rule_is_created_tested_edited_and_removed(node, page, tmp_path):
+    page.click("Rules")
+    page.click("New rule")
+    page.write("Rule ID", "commands")
+    page.click("Save")
+    page.see("A rule with the ID commands already exists.")
+    page.write("Rule ID", "archive")
+    for topic, words in (("other", "does not match"), ("sensors/1", "The rule matches.")):
+        page.write("Test topic", topic)
+        page.write("Test payload", "21.5")
+        page.click("Test rule")
+        page.see(words)
+    show(page, tmp_path, "editor")
+    page.click("Save")
+    page.click("Edit")
+    page.write("Definition", "{")
+    page.click("Save")
+    page.see("Invalid JSON")
+    page.write("Definition", '{"type": "outbound", "topics": ["archive/#"], "queue": "unread"}')
+    page.click("Save")
+    page.see("Accepted")
+    Wire.open(node.port, "archivist", 5, **APP).publish_acked("archive/1", "x")
+    page.click("Remove rule")
+    page.click("Remove")
+    page.see("No consumer: messages accumulate")
+    wait_until(lambda: "archive" not in node.api.rules(), 10, "the removal")
+
+
+def test_listeners_certificates_and_configuration(make_node, page, tmp_path):
+    ca = Authority(tmp_path, serial=1)
+    viewer = {"name": "guest", "role": "viewer", "secret": SECRET[::-1]}
+    other = make_node(
+        {"http": {"keys": [*CONFIG["http"]["keys"], viewer]}, "access": CONFIG["access"]},
+        start=False,
+    )
+    other.add_tls(
+        ca.server(days=10), client_certificate="required", user_name_from="cn", registry=True
+    ).start()
+    other.api.key = SECRET
+    code = json.loads(other.api.get("/api/v1/authorities/registration-code")[1])["code"]
+    registration = {
+        "name": "plant",
+        "certificate": ca.certificate.read_text(),
+        "verification": ca.issue("proof", code).certificate.read_text(),
+    }
+    assert other.api.call("POST", "/api/v1/authorities", registration)[0] == 201
+    plain = socket.create_connection(("127.0.0.1", other.tls_port), 20)
+    lamp = Wire.open(
+        None,
+        "lamp",
+        5,
+        sock=ca.client_context(ca.issue("lamp", "lamp")).wrap_socket(
+            plain, server_hostname="localhost"
+        ),
+    )
+
+    def log_in(secret):
+        page.write("Key", secret)
+        page.press("Enter")
+        page.see("Last hour")
+        assert all("/api/v1: " in failed and "401" in failed for failed in page.failed_requests)
+        page.failed_requests.clear()
+
+    page.open(f"http://127.0.0.1:{other.http_port}/console/")
+    log_in(SECRET)
+    page.click("Listeners")
+    await_column(page, "Connections", ["0", "1"])
+    page.see("(in 9 d 23 h)")
+    show(page, tmp_path, "listeners")
+    page.click("Certificates")
+    page.click("Lock lamp")
+    page.click("Lock")
+    lamp.expect_closed()
+    await_column(page, "State", ["active", "locked"])
+    show(page, tmp_path, "certificates")
+    page.run(
+        "const shown = document.getElementById('shown'); shown.selectedIndex = 2; shown.onchange()"
+    )
+    page.see("Total: 1")
+    for name in ("Unlock lamp", "Suspend plant", "Suspend"):
+        page.click(name)
+    await_column(page, "State", ["suspended", "active"])
+    page.click("Resume plant")
+    await_column(page, "State", ["active", "active"])
+    page.click("Configuration")
+    page.see("listeners.1.tls.registry")
+    show(page, tmp_path, "configuration")
+    assert SECRET not in page.text() and "default" not in column(page, "Source")
+    page.write("Search all keys", "drain_s")
+    await_column(page, "Key", ["node.drain_s"])
+
+    page.click("Overview")
+    page.click("Log out")
+    log_in(viewer["secret"])
+    assert "Configuration" not in page.text()
+    page.click("Certificates")
+    page.see("need a key with the role admin")

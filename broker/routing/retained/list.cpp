@@ -45,6 +45,7 @@ struct search : std::enable_shared_from_this<search> {
     const auto at = s->collect_retained(to->what.filter, from, b, [&](const mqtt::message& m) {
       operate::retained_facts f{std::string(m.topic()), m.qos(), m.payload().size()};
       if (m.expires_ms() != mqtt::message::never) f.expires_ms = m.expires_ms() - now;
+      f.payload = m.payload().substr(0, to->what.payload_bytes_max);
       found.items.push_back(std::move(f));
     });
     from = at.next;

@@ -53,6 +53,7 @@ const std::map<std::string, std::string> expected = {
     {"DELETE /api/v1/clients/{id}", "oa"},
     {"DELETE /api/v1/clients/{id}/session", "oa"},
     {"GET /api/v1/retained", "voa"},
+    {"GET /api/v1/retained/message", "oa"},
     {"DELETE /api/v1/retained", "oa"},
     {"POST /api/v1/messages", "boa"},
     {"GET /api/v1/clients/{id}/online", "boa"},

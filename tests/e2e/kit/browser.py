@@ -1,7 +1,7 @@
 """A page in headless Chromium, driven over the DevTools protocol, which goes through two pipes.
 
 with Browser(chromium, folder) as page:
-    page.open(url); page.write("Key", secret); page.press("Enter"); page.see("Nothing is wrong")
+    page.open(url); page.write("Key", secret); page.press("Enter"); page.see("No alerts")
 """
 
 import base64
@@ -14,12 +14,12 @@ import time
 
 from kit.slow import SLOW
 
-WIDE, PHONE = (1280, 900), (390, 844)
+WIDE, PHONE = (1366, 850), (390, 844)
 KEYS = {"Enter": (13, "\r"), "Tab": (9, ""), "Escape": (27, ""), "ArrowLeft": (37, "")}
 # The smallest element with this name that people can see and use.
 FIND = """(name) => {
   const called = (e) => e.getAttribute('aria-label') ?? (e.labels?.[0] ?? e).innerText.trim();
-  const all = [...document.querySelectorAll('a, button, input, select')]
+  const all = [...document.querySelectorAll('a, button, input, select, textarea')]
     .filter((e) => e.checkVisibility());
   return all.find((e) => called(e) === name) ?? all.find((e) => called(e).startsWith(name));
 }"""
@@ -48,6 +48,7 @@ class Browser:
         os.close(mine[1])
         self.to, self.back = os.fdopen(there[1], "wb"), os.fdopen(mine[0], "rb")
         self.read, self.numbers, self.session, self.faults = b"", itertools.count(1), None, []
+        self.failed_requests = []
         target = self.call("Target.createTarget", url="about:blank")["targetId"]
         self.session = self.call("Target.attachToTarget", targetId=target, flatten=True)[
             "sessionId"
@@ -95,6 +96,8 @@ class Browser:
             entry = event["params"]["entry"]
             if entry["source"] in ("security", "javascript"):
                 self.faults.append(entry["text"])
+            if entry["source"] == "network":
+                self.failed_requests.append(f"{entry.get('url')}: {entry['text']}")
 
     def run(self, expression):
         answer = self.call(

@@ -1,0 +1,97 @@
+// The first page: alerts, the cluster's totals, its nodes, and the last hour of this node.
+
+import {get, has} from './api.js';
+import {charts} from './chart.js';
+import {client_link} from './clients.js';
+import {el, fill, table, text} from './dom.js';
+import {bytes, count, duration, number, rate} from './format.js';
+import {rule_link} from './rules.js';
+
+// Rules that fail in the same way, such as those of one backend, share an alert.
+function to_alerts(troubles) {
+  const alerts = new Map();
+  for (const t of troubles) {
+    const rule = /^rule (.+)$/.exec(t.subject ?? '')?.[1];
+    const cause = rule && t.what.startsWith(`${t.subject} is `) && t.what.slice(`${t.subject} is `.length);
+    const key = cause ? cause.replace(/ after \d+ (ms|milliseconds)/, '') : t.what;  // of one attempt
+    if (!alerts.has(key)) alerts.set(key, {...t, cause, rules: []});
+    if (rule) alerts.get(key).rules.push(rule);
+  }
+  return [...alerts.values()];
+}
+
+const alert_item = (a) => el('li',
+  el('p', text(a.rules.length > 1 ? `${a.rules.length} rules are ${a.cause}` : a.what)),
+  el('p.hint', a.hint && [text(a.hint), ' '],
+    a.rules.length > 0 && el('span.links', 'Open:', a.rules.map(rule_link))));
+
+function draw_alerts(place, troubles) {
+  const all = to_alerts(troubles);
+  fill(place, el('div.title', el('h1', 'Overview'),
+    el(all.length ? 'span.state.bad' : 'span.state.good', all.length ? count(all.length, 'alert') : 'No alerts')),
+  all.length > 0 && el('ul.alerts', {tabindex: 0, 'aria-label': 'Alerts'}, all.map(alert_item)));
+}
+
+function draw_totals(place, self, latest) {
+  const all = self.cluster ?? {...latest, ...self, memoryBytes: self.overload?.memoryBytes};
+  fill(place, el('h2', self.cluster ? `Cluster totals (${count(all.nodes, 'node')})` : 'Totals'),
+    all.notHeard?.length > 0 && el('p.bad', 'The totals are too low: no response from ',
+      text(all.notHeard.join(', ')), '.'),
+    el('dl.totals', [['Connections', number(all.connections)], ['Sessions', number(all.sessions)],
+      ['Subscriptions', number(all.subscriptions)], ['Messages in', rate(all.messagesIn)],
+      ['Messages out', rate(all.messagesOut)], ['Memory', bytes(all.memoryBytes)],
+    ].map(([name, value]) => el('div', el('dt', name), el('dd', value)))));
+}
+
+const state = (bad, name) => el(bad ? 'span.state.bad' : 'span.state.good', name);
+
+function other_node(n) {
+  const bad = n.standing !== 'left' && (n.standing !== 'alive' || !n.reachable);
+  return [text(n.name), state(bad, n.standing === 'alive' && bad ? 'unreachable' : n.standing),
+    number(n.link?.clients), n.reachable && n.link?.roundTripMs ? duration(n.link.roundTripMs / 1000) : '–',
+    n.link ? count(n.link.backlogMessages ?? 0, 'message') : '–', text(n.address)];
+}
+
+function draw_nodes(place, self, cluster) {
+  const common = [state(self.state !== 'ready', self.state), number(self.sessions)];
+  fill(place, el('h2', 'Nodes'), cluster
+    ? table('', ['Node', 'State', 'Sessions', 'Round-trip time', 'Backlog', 'Address'], [
+      [[text(self.name), ' (this node)'], ...common, '–', '–', text(cluster.self?.address ?? '')],
+      ...(cluster.others ?? []).map(other_node)])
+    : table('', ['Node', 'State', 'Sessions', 'Version', 'Uptime'],
+      [[text(self.name), ...common, self.version, duration(self.uptimeS)]]));
+}
+
+function draw_slow(place, all) {
+  fill(place, all.length > 0 && [el('h2', 'Slow subscribers and dropped messages'),
+    table('', ['Client', 'Dropped', 'Queued', 'Lagging for'], all.map((s) => [
+      client_link(s.clientId), number(s.dropped), count(s.queuedMessages ?? 0, 'message'),
+      s.behindMs ? duration(s.behindMs / 1000) : '–']))]);
+}
+
+export async function overview(page) {
+  const alerts = el('section', {'aria-live': 'polite'}), title = el('h2');
+  const [totals, nodes, slow] = [el('section'), el('section', {id: 'nodes'}), el('section')];
+  const hour = charts([
+    ['Connections', 'connections', number],
+    ['Messages in', 'messagesIn', rate],
+    ['Messages out', 'messagesOut', rate],
+    ['Messages dropped', 'dropped', rate, true],
+    ['Sessions', 'sessions', number],
+    ['Queued for clients', 'queued', number],
+    ['Rule backlog', 'rulesLag', number],
+    ['Memory', 'memoryBytes', bytes],
+  ]);
+  await page.keep_fresh(async () => {
+    const [wrong, self, cluster, history, late] = await Promise.all([get('/api/v1/troubles'),
+      get('/api/v1/node', {cluster: true}), has('cluster') && get('/api/v1/cluster'),
+      get('/api/v1/history'), get('/api/v1/slow-subscribers', {by: 'dropped', max: 10})]);
+    draw_alerts(alerts, wrong.troubles ?? []);
+    draw_totals(totals, self, history.samples?.at(-1));
+    draw_nodes(nodes, self, cluster);
+    fill(title, 'Last hour', cluster && [' on node ', text(self.name)]);
+    hour.draw(history);
+    draw_slow(slow, (late.subscribers ?? []).filter((s) => s.slow || s.dropped));
+    if (!page.place.firstChild) fill(page.place, alerts, totals, nodes, el('section', title, hour.place), slow);
+  });
+}
