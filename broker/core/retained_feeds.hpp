@@ -84,6 +84,11 @@ class retained_feeds {
   }
 
   bool empty() const { return feeds_.empty(); }
+  // Whether further pages may follow for this receiver.
+  bool has_jobs(Receiver to) const {
+    const auto it = feeds_.find(to);
+    return it != feeds_.end() && !it->second.jobs.empty();
+  }
   bool runnable() const { return !turn_.empty(); }
 
   // Makes the page of the receiver whose turn it is: calls give(receiver, options, message) for

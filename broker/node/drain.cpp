@@ -11,6 +11,7 @@
 #include "base/log.hpp"
 #include "broker/routing/inbox_gate.hpp"
 #include "broker/session/ownership/registry.hpp"
+#include "broker/session/storage/disk/orderly_stop.hpp"
 
 namespace dunlin {
 namespace {
@@ -38,6 +39,7 @@ class drainage {
     for (const auto& r : context.registries) caf::anon_send(r, shut_down{});
     wait(others ? std::min(at_most_, registry::goodbyes_max + closing_max) : closing_max,
          [this] { return clients() == 0; });
+    if (context.disk) await_publishes(others ? answer_max : closing_max);
     if (context.inboxes)
       wait(at_most_, [&] { return context.inboxes->unfinished == 0; });
     else if (others)
@@ -83,6 +85,13 @@ class drainage {
     if (!next_server || !s.mqtt.server_reference().empty()) return;
     s.mqtt.set_server_reference(*next_server);
     node_.put(std::move(s));
+  }
+
+  // So that the checkpoint knows which QoS 2 messages the node has accepted.
+  void await_publishes(milliseconds longest) {
+    pending_publishers pending(node_.context());
+    const auto passed = std::chrono::duration_cast<milliseconds>(clock::now() - begin_);
+    wait(std::min(at_most_, passed + longest), [&] { return pending.none(); });
   }
 
   // Without other nodes, what is in memory alone ends with the process.

@@ -54,6 +54,7 @@
 #include "broker/node/tls_digests.hpp"
 #include "broker/operate/reloader.hpp"
 #include "broker/product/openapi.hpp"
+#include "broker/session/storage/disk/orderly_stop.hpp"
 #include "broker/store/disk_store.hpp"
 
 namespace dunlin {
@@ -448,6 +449,7 @@ void service::stop() {
   node_.guard().ban_list.close();
   if (database_) database_->stop();
   node_.stop();
+  write_checkpoint(node_.context());
   node_.context().disk.reset();  // writes what is left
 }
 

@@ -458,6 +458,8 @@ bool client::on_disconnect(const mqtt::frame& f) {
     if (state.expiry_s() == 0 && *expiry != 0)  // [MQTT-3.14.2.2.2]
       return fail(reason::protocol_error, "session expiry raised from 0 in DISCONNECT");
     state.set_expiry(std::min(*expiry, session_.node().limits().session_expiry_max_s()));
+    // The copies of a will have the former expiry in their delay.
+    if (state.has_will() && d.code != reason::success) session_.ownership().will_changed(session_);
   }
   session_.disconnect(departure::by_client, d.code, "");
   return false;

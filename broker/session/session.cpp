@@ -141,15 +141,16 @@ void session::take(deliver& d) {
 void session::take(accepted& a) {
   if (hook_ && hook_->intercept(a)) return;
   state_.from_client.answered(a.read, a.refusals);
-  if (hook_) hook_->accepted_by_receivers();
-  if (connection()) {
-    client_.send_acks();
-    if (a.read_ns) home().count().accept_times.add(net::monotonic_ns() - a.read_ns);
-  } else {
+  // This settles the identifiers of QoS 2 messages, before the hook gives the session away.
+  if (!connection()) {
     std::string unsent;  // of a connection that has gone
     uint64_t none = 0;
     state_.from_client.drain(mqtt::version::v5, unsent, &none, &none);
   }
+  if (hook_) hook_->accepted_by_receivers();
+  if (!connection()) return;
+  client_.send_acks();
+  if (a.read_ns) home().count().accept_times.add(net::monotonic_ns() - a.read_ns);
 }
 
 void session::on(subscribed& s) {

@@ -67,10 +67,17 @@ change put_will(std::string_view client_id, const core::will& w, int64_t clock_m
   return put(key_of(will, client_id), will_value(client_id, w, clock_ms));
 }
 change remove_will(std::string_view client_id) { return remove(key_of(will, client_id)); }
+bool is_orphan(const kept_will& w) { return w.key[0] == orphan; }
 void make_orphan(uint64_t number, kept_will& w, int64_t clock_ms, std::vector<change>& out) {
-  if (w.key[0] == orphan) return;
+  if (is_orphan(w)) return;
   out.push_back(remove(std::exchange(w.key, key_of(orphan, number))));
-  out.push_back(put(w.key, will_value(w.client_id, w.what, clock_ms)));
+  out.push_back(put_orphan(w, clock_ms));
+}
+change put_orphan(const kept_will& w, int64_t clock_ms) {
+  std::string value = will_value(w.client_id, w.what, clock_ms);
+  put_number(value, w.due_ms);
+  put_number(value, static_cast<uint8_t>(w.was_lost));
+  return put(w.key, std::move(value));
 }
 change remove_orphan(const kept_will& w) { return remove(w.key); }
 
@@ -98,6 +105,10 @@ bool read_kept(std::string_view key, std::string_view value, int64_t clock_ms,
     if (expires) w.what.expiry_s = expiry_s;
     w.what.msg = msg = take_message(in, clock_ms);
     if (!in.rest().empty()) w.what.author = core::shared_text(in.string());
+    if (!in.rest().empty()) {
+      w.due_ms = in.number<int64_t>();
+      w.was_lost = in.number<uint8_t>() != 0;
+    }
     into.wills.push_back(std::move(w));
   }
   return msg && in.whole();

@@ -1,9 +1,13 @@
 #include "broker/store/ledger.hpp"
 
+#include <absl/container/flat_hash_map.h>
+
 #include <algorithm>
+#include <memory>
 #include <numeric>
 #include <utility>
 
+#include "broker/store/checkpoint.hpp"
 #include "broker/store/kept_records.hpp"
 #include "broker/store/records.hpp"
 
@@ -71,6 +75,7 @@ bool ledger::load(const change& c) {
     return c.key.size() > 8 && read_session_part(c.key, c.value, session_of(queue_of(c.key)));
   if (c.in == family::groups) return c.key.size() == 8 && groups_.load(key_number(c.key), c.value);
   if (c.in == kept_family) return read_kept(c.key, c.value, clock_ms_, kept_);
+  if (is_checkpoint(c)) checkpoint_.push_back(c);
   byte_reader in{c.value};
   if (c.key == format_key) return in.number<uint32_t>() == format;
   if (c.key == numbers_key) bound_ = in.number<uint64_t>();
@@ -130,7 +135,49 @@ std::vector<stored_session> ledger::start() {
     else
       groups_.finish(queue, s.number, share);
   }
+  apply_checkpoint();
+  set_will_deadlines();
   return std::exchange(loaded_, {});
+}
+
+void ledger::apply_checkpoint() {
+  if (checkpoint_.empty()) return;
+  const places place_of(loaded_);
+  std::vector<checkpoint::item*> stored;
+  for (const change& record : std::exchange(checkpoint_, {})) {
+    changes_.insert_or_assign({record.in, record.key}, change{record.in, record.key, {}, true});
+    read_checkpoint(record.value, bound_, clock_ms_, [&](uint64_t queue, checkpoint&& c) {
+      const uint32_t place = place_of(queue);
+      if (place == loaded_.size() || std::exchange(loaded_[place].stopped_in_order, true)) return;
+      if (c.is_idle()) return;
+      loaded_[place].exchanges = std::make_shared<checkpoint>(std::move(c));
+      for (checkpoint::item& i : loaded_[place].exchanges->items)
+        if (i.number != 0) stored.push_back(&i);
+    });
+  }
+  // Sessions share a message in memory, as they did before the stop.
+  std::vector<uint64_t> numbers;
+  numbers.reserve(stored.size());
+  for (const checkpoint::item* i : stored) numbers.push_back(i->number);
+  std::ranges::sort(numbers);
+  numbers.erase(std::unique(numbers.begin(), numbers.end()), numbers.end());
+  const auto found = read_(numbers);
+  for (checkpoint::item* i : stored)
+    i->message.d.msg =
+        found[static_cast<size_t>(std::ranges::lower_bound(numbers, i->number) - numbers.begin())];
+}
+
+// The record of a will is written at CONNECT. The head knows when that connection was lost.
+void ledger::set_will_deadlines() {
+  absl::flat_hash_map<std::string_view, int64_t> lost_ms;
+  for (const stored_session& s : loaded_)
+    if (s.head.will_waits) lost_ms[s.head.client_id] = s.head.offline_since_ms;
+  for (kept_will& w : kept_.wills) {
+    const auto lost = lost_ms.find(w.client_id);
+    if (lost == lost_ms.end() || is_orphan(w)) continue;
+    w.due_ms = lost->second + w.what.delay_s * int64_t{1000};
+    w.was_lost = true;
+  }
 }
 
 // They are sorted by their queues, as their keys are.
@@ -176,6 +223,8 @@ ledger::batch ledger::next() {
     b.changes.push_back(put_meta(format_key, format));
     b.changes.push_back(put_meta(numbers_key, bound_));
   }
+  for (change& c : b.changes)
+    if (is_checkpoint(c) && !c.removes) put_number(c.value, bound_);
   return b;
 }
 

@@ -62,6 +62,8 @@ class ledger {
 
  private:
   stored_session& session_of(uint64_t queue);  // of loaded_
+  void apply_checkpoint();
+  void set_will_deadlines();
 
   const int64_t clock_ms_;
   const groups::reader read_;
@@ -74,6 +76,7 @@ class ledger {
   std::atomic<uint64_t> next_queue_{1};
   std::string alive_;                   // to be written
   std::vector<stored_session> loaded_;  // until start()
+  std::vector<change> checkpoint_;      // until start()
   kept_messages kept_;
 };
 

@@ -35,7 +35,9 @@ struct delayed_message {
 struct kept_will {
   std::string client_id;
   core::will what;
-  std::string key;  // of its record
+  std::string key;        // of its record
+  int64_t due_ms = 0;     // wall clock; 0: its delay has not begun
+  bool was_lost = false;  // its connection had ended before the node did
 };
 // What was stored when the process began. Whoever goes on with a list takes it.
 struct kept_messages {

@@ -13,6 +13,7 @@
 #include <atomic>
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <span>
 #include <string>
 #include <utility>
@@ -61,7 +62,9 @@ struct head {
   uint32_t epoch = 0;              // of the last CONNECT
   int64_t offline_since_ms = 0;    // wall clock; 0: the client was connected
   uint64_t sequence_reserved = 0;  // messages below may have been sent, each with its identifier
+  bool will_waits = false;         // the connection was lost, and its will is not published yet
 };
+struct checkpoint;
 struct stored_session {
   uint64_t queue = 0;
   store::head head;
@@ -70,6 +73,8 @@ struct stored_session {
   std::vector<core::delivery> messages;
   std::span<core::long_queue::stored> waiting;  // the others, in kept_messages::waiting
   bool awaits_retained = false;                 // retained messages were on their way to its client
+  bool stopped_in_order = false;                // so `exchanges` says what was in flight
+  std::shared_ptr<checkpoint> exchanges;        // null: nothing
 };
 
 class session_store {

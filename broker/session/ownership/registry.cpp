@@ -106,6 +106,7 @@ const registry_entry& registry::make(std::string_view client_id, net::reactor& w
 
 registry::prepared_attach registry::prepare(open_session& o) {
   const std::string& client_id = o.request->client_id;
+  node_.storage->client_connects(*this, client_id, o.request->clean_start);
   const bool existed = find(client_id) != nullptr;
   const registry_entry& e = make(client_id, o.connection->reactor());
   e.epoch = std::max(e.epoch + 1, epoch_now());
@@ -137,6 +138,7 @@ bool registry::end_if_unused(const forget_session& f) {
 }
 
 void registry::end_for_operator(const std::string& client_id) {
+  node_.storage->session_evicted(*this, client_id);
   ownership_->evict(client_id);
   handled();
 }

@@ -17,6 +17,7 @@
 namespace dunlin {
 
 class client_host;
+class registry;
 class session_base;
 
 class session_storage {
@@ -58,6 +59,10 @@ class session_storage {
   virtual void erase(client_host&, core::tally&) {}
   // The session leaves this process, and stays in the storage.
   virtual void unload(client_host&, core::tally&) {}
+
+  // -- on the reactor of the client's registry: for wills that a former process has stored --
+  virtual void client_connects(registry&, std::string_view client_id, bool clean_start) {}
+  virtual void session_evicted(registry&, std::string_view client_id) {}
 
   // -- the backlog of a stored session: what waits behind the messages in core::outgoing --
   virtual amount backlog(session_base&) { return {}; }

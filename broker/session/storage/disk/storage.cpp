@@ -5,7 +5,9 @@
 
 #include "broker/session/client_host.hpp"
 #include "broker/session/storage/disk/copy.hpp"
+#include "broker/session/storage/disk/orderly_stop.hpp"
 #include "broker/session/storage/disk/queue.hpp"
+#include "broker/session/storage/disk/stored_wills.hpp"
 #include "broker/store/kept_records.hpp"
 
 namespace dunlin {
@@ -49,7 +51,26 @@ void disk_storage::erase(client_host& s, core::tally& t) {
   end_storing(s);
 }
 
-void disk_storage::unload(client_host& s, core::tally& t) { backlog_of(s).clear(t, true); }
+void disk_storage::unload(client_host& s, core::tally& t) {
+  if (!s.hook() || !s.hook()->is_transferring()) {
+    const std::lock_guard lock(unloaded_mutex_);
+    unloaded_.emplace_back(s.status().queue.load(), take_checkpoint(s, false));
+  }
+  backlog_of(s).clear(t, true);
+}
+
+disk_storage::checkpoints disk_storage::take_unloaded() {
+  const std::lock_guard lock(unloaded_mutex_);
+  return std::exchange(unloaded_, {});
+}
+
+void disk_storage::client_connects(registry& r, std::string_view client_id, bool clean_start) {
+  if (stored_wills* w = wills_.load()) w->client_connects(r, client_id, clean_start);
+}
+
+void disk_storage::session_evicted(registry& r, std::string_view client_id) {
+  if (stored_wills* w = wills_.load()) w->session_evicted(r, client_id);
+}
 
 session_storage::amount disk_storage::backlog(session_base& s) {
   const auto& all = node_.disk->long_queues(s.home().index());

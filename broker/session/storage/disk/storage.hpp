@@ -1,14 +1,29 @@
 // Session storage on the node's own disk (node_context::disk).
 #pragma once
 
+#include <atomic>
+#include <mutex>
+#include <utility>
+#include <vector>
+
 #include "broker/routing/node_context.hpp"
 #include "broker/session/storage/session_storage.hpp"
+#include "broker/store/checkpoint.hpp"
 
 namespace dunlin {
+
+class stored_wills;
 
 class disk_storage final : public session_storage {
  public:
   explicit disk_storage(node_context& n) : node_(n) {}
+  // The node must have a disk.
+  static disk_storage& of(node_context& n) { return static_cast<disk_storage&>(*n.storage); }
+
+  void set_wills(stored_wills* w) { wills_ = w; }  // null: none
+  // The sessions that have left the process before it stops, by queue.
+  using checkpoints = std::vector<std::pair<uint64_t, store::checkpoint>>;
+  checkpoints take_unloaded();
 
   bool is_durable() const override { return true; }
   void head_changed(session_base& s) override;
@@ -22,6 +37,8 @@ class disk_storage final : public session_storage {
   void when_stored(session_base& s, attach_connection&& response) override;
   void erase(client_host& s, core::tally& t) override;
   void unload(client_host& s, core::tally& t) override;
+  void client_connects(registry& r, std::string_view client_id, bool clean_start) override;
+  void session_evicted(registry& r, std::string_view client_id) override;
 
   amount backlog(session_base& s) override;
   amount expired_backlog(client_host& s) override;
@@ -39,6 +56,9 @@ class disk_storage final : public session_storage {
 
  private:
   node_context& node_;
+  std::atomic<stored_wills*> wills_{nullptr};
+  std::mutex unloaded_mutex_;
+  checkpoints unloaded_;
 };
 
 }  // namespace dunlin

@@ -9,7 +9,9 @@
 
 #include "broker/guard/large_pages.hpp"
 #include "broker/session/ownership/registry.hpp"
+#include "broker/session/storage/disk/orderly_stop.hpp"
 #include "broker/session/storage/disk/queue.hpp"
+#include "broker/store/records.hpp"
 
 namespace dunlin {
 namespace {
@@ -21,8 +23,8 @@ Actor& actor_of(const Handle& h) {
   return *static_cast<Actor*>(caf::actor_cast<caf::abstract_actor*>(h));
 }
 
-// The client does not know whether it has a QoS 2 message that was under way. So its next CONNACK
-// says that there is no session; the subscriptions and the queue stay.
+// After a crash, the client does not know whether it has a QoS 2 message that was under way. So its
+// next CONNACK says that there is no session; the subscriptions and the queue stay.
 bool may_have_qos2(const store::stored_session& s) {
   return std::any_of(s.subscriptions.begin(), s.subscriptions.end(),
                      [](const auto& i) { return i.second.options.qos == 2; }) ||
@@ -57,16 +59,30 @@ session& restore(registry& r, store::stored_session s) {
   made.status().queue = s.queue;
   made.state().connected(s.head.expiry_s, s.head.user_name, nullptr);
   if (s.awaits_retained) made.deliveries().note_lost_retained();
-  const bool qos2 = may_have_qos2(s);
+  if (s.head.offline_since_ms == 0) {
+    // Its expiry counts from now, also after further restarts.
+    s.head.offline_since_ms = static_cast<int64_t>(r.home().now_ms()) + r.node().disk->clock_ms();
+    r.node().disk->write({.changes = {store::put_head(s.queue, s.head)}});
+  }
+  store::checkpoint known;
+  if (s.exchanges) {
+    claim_checkpointed(s);
+    known = std::move(*s.exchanges);
+  } else if (!s.stopped_in_order) {
+    known.out_of_step = may_have_qos2(s);
+    // The first messages may have been sent, and are sent again as such.
+    known.maybe_sent = known.out_of_step ? 0 : r.node().limits().inflight_max();
+  }
   const auto messages = s.waiting;
   core::session_copy c = copy_of(std::move(s), r.node(), r.home().now_ms());
-  c.out_of_step = qos2;
+  c.out_of_step = known.out_of_step;
+  c.qos2 = std::move(known.qos2);
+  if (!known.items.empty()) c.first_sequence = known.first_sequence;
   made.begin_with(c, 0);
+  resume_messages(made, known);
   r.home().count().published.add(messages.size());
   r.home().count().queued.add(messages.size());
-  // The first ones may have been sent, and are sent again as such.
-  disk_queue(made, made.deliveries())
-      .restore(messages, qos2 ? 0 : r.node().limits().inflight_max());
+  disk_queue(made, made.deliveries()).restore(messages, known.maybe_sent);
   return made;
 }
 
@@ -156,6 +172,9 @@ void restore_sessions(node_context& n, const std::function<void()>& done) {
   all->messages = std::exchange(n.disk->kept().waiting, {});
   all->memory.emplace(all->sessions.size() * session_bytes + all->messages.size() * message_bytes);
   all->done = done;
+  // No client may change what the checkpoint says until the disk has deleted it.
+  if (std::ranges::any_of(all->sessions, &store::stored_session::stopped_in_order))
+    all->done = [&n, done] { n.disk->write({}, [&n, done](bool) { n.reactors[0]->post(done); }); };
   all->making = all->subscribing = n.registries.size();
   std::vector<std::shared_ptr<restorer>> by_registry(n.registries.size());
   for (size_t i = 0; i < by_registry.size(); ++i)
