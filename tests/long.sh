@@ -9,7 +9,7 @@
 #   rocketmq     RocketMQ and the node killed under load, away for 30 s
 #   queue        the queue of RocketMQ, whose processes are killed one by one
 #   kubernetes   installs, changes and loads Dunlin on a real Kubernetes; its first build takes 13 minutes of processor time
-#   released     version 0.2, built from its commit, opens what this one stores and forms a cluster with it
+#   released     version 0.3, built from its commit, opens what this one stores and forms a cluster with it
 #   lint         clang-tidy over all new C++, for which ./test.sh may lack the time
 #   fuzz         every fuzzer for 10 minutes
 # Without a name, all of them: about three hours on two cores. The last line is "N passed, N failed"; logs are in .run/logs.
@@ -30,7 +30,7 @@ seeds() { # count, command...: each time with other random numbers; the test pri
   done
 }
 released() {
-  local commit=9843637 kept
+  local commit=0beeaa7 kept
   kept=$DUNLIN_CACHE/released/$commit
   if [ ! -x "$kept/dunlin" ]; then
     mkdir -p "$kept/source" && git archive $commit | tar -x -C "$kept/source" &&

@@ -11,6 +11,7 @@
 #include "broker/api/provider.hpp"
 #include "broker/api/route_table.hpp"
 #include "broker/catalog/catalog.hpp"
+#include "proto/api.pb.h"
 
 namespace dunlin::api {
 
@@ -21,6 +22,8 @@ struct catalog_calls {
   std::function<std::shared_ptr<const access::product_keys>()> product = {};  // null: none
   std::function<bool(std::string_view name)> is_configured_user = {};         // in access.users
   std::function<bool()> hashes_passwords = {};  // access.hash_passwords
+  // Reads the catalog: call it on a worker.
+  std::function<absl::StatusOr<AccessDecision>(const AccessQuestion&)> decide_access = {};
   // Runs it on a thread that may wait for the disk.
   std::function<void(std::function<void()>)> on_worker = {};
   // Calls it when the other nodes have what was changed until now, and soon if one does not answer.
@@ -40,6 +43,7 @@ using catalog_ptr = std::shared_ptr<const catalog_calls>;
 void add_catalog(router& r, const catalog_ptr& c);
 void add_certificates(router& r, const catalog_ptr& c);
 void add_user_batches(router& r, const catalog_ptr& c);
+void add_access(router& r, const catalog_ptr& c);
 void add_tokens(router& r, const catalog_ptr& c);
 void add_rule_changes(router& r, const std::shared_ptr<const provider>& p, const catalog_ptr& c);
 void add_rule_trial(router& r, const catalog_ptr& c);

@@ -42,6 +42,7 @@ router make_routes(std::shared_ptr<const provider> p) {
   add_catalog(r, calls_of_this_node());
   add_certificates(r, calls_of_this_node());
   add_user_batches(r, calls_of_this_node());
+  add_access(r, calls_of_this_node());
   add_tokens(r, calls_of_this_node());
   add_rule_changes(r, p, calls_of_this_node());
   add_rule_trial(r, calls_of_this_node());

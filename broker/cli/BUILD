@@ -15,6 +15,7 @@ dunlin_library(
         "//broker/guard",
         "//broker/mqtt",
         "//broker/session",
+        "//broker/session/dry_run",
         "//broker/store",
         "//proto:api",
         "//storage",

@@ -12,7 +12,7 @@
 #include "broker/cli/text.hpp"
 #include "broker/config/to_settings.hpp"
 #include "broker/mqtt/topic.hpp"
-#include "broker/session/topic_rules.hpp"
+#include "broker/session/dry_run/access_decision.hpp"
 
 namespace dunlin::commands {
 namespace {
@@ -20,69 +20,89 @@ namespace {
 struct question {
   std::string user, client, act, topic, role;
   bool retain = false;
+  bool offline = false;
   uint32_t qos = 0;
 };
 
-struct answer {
-  bool allowed;
-  std::string why;
-};
-
-// As the node decides: about the topic behind topics.rewrite and $delayed/SECONDS/.
-answer about_topic(const settings& s, const access::rights& r, const question& q) {
-  const core::topic_user who{q.client, q.user};
-  std::string_view topic = q.topic;
-  std::string buffer;
-  uint32_t delay_s = 0;
-  const bool publish = q.act == "publish";
-  if (topic.empty() || (publish ? !mqtt::valid_topic_name(topic) || topic.starts_with("$SYS/")
-                                : !mqtt::valid_topic_filter(topic)))
-    return {false, "no client can " + q.act + " to that"};
-  if (publish ? is_error(change_topic(s, who, topic, delay_s))
-              : !change_filter(s, who, topic, buffer))
-    return {false, "a limit, or what topics.rewrite makes of the topic"};
-  const auto d = publish ? r.may_publish(topic, static_cast<uint8_t>(q.qos), q.retain)
-                         : r.may_subscribe(topic);
-  return {d.allowed, "role " + r.role().name() + ": " + explain(d)};
+api::AccessDecision by_configuration(const loaded_config& c, const question& q) {
+  api::AccessQuestion asked;
+  asked.set_user_name(q.user);
+  asked.set_client_id(q.client);
+  asked.set_action(q.act);
+  asked.set_topic(q.topic);
+  asked.set_role(q.role);
+  asked.set_qos(q.qos);
+  asked.set_retain(q.retain);
+  return decide_access(asked, to_settings(c.values), nullptr).value_or(api::AccessDecision());
 }
 
-std::string role_name(const settings& s, const question& q) {
-  return q.role.empty() ? std::string(s.roles->role_of(q.user)) : q.role;
+absl::StatusOr<api::AccessDecision> by_node(command_line& c, const question& q) {
+  const auto node = c.find_node(false);
+  if (!node.ok()) return node.status();
+  const auto reply = try_to_ask(
+      *node, "GET",
+      "/api/v1/access?userName=" + api::percent_encode(q.user) +
+          "&clientId=" + api::percent_encode(q.client) + "&action=" + q.act +
+          "&topic=" + api::percent_encode(q.topic) + "&role=" + api::percent_encode(q.role) +
+          "&qos=" + std::to_string(q.qos) + "&retain=" + (q.retain ? "true" : "false"));
+  if (!reply.ok()) return reply.status();
+  if (api::AccessDecision d; reply->status == 200 && !api::from_answer(reply->body, d)) return d;
+  if (reply->status == 404) return absl::NotFoundError("the node is older than version 0.4");
+  api::Error e;
+  return absl::UnavailableError(api::from_answer(reply->body, e)
+                                    ? "the node answered " + std::to_string(reply->status)
+                                    : e.error());
 }
 
-access::role_ptr role_of(const settings& s, const question& q) {
-  if (s.product && access::parse_product_login(q.user)) return s.product->role();
-  return s.roles ? s.roles->find(role_name(s, q)) : nullptr;
-}
-
-answer decide(const settings& s, const question& q) {
-  const access::role_ptr role = role_of(s, q);
-  if (!role && !s.roles) return {true, "there are no access.roles, so everybody may do everything"};
-  if (!role) return {false, "there is no role " + role_name(s, q)};
-  const core::topic_user who{q.client, q.user};
-  if (!q.client.empty() && !role->may_use_id(who))
-    return {false, "role " + role->name() + ": the client ID does not belong to the user"};
-  if (q.act == "connect") return {true, "role " + role->name()};
-  return about_topic(s, access::rights(role, who), q);
-}
-
-int test_access(const loaded_config& c, const question& q, bool json) {
-  const settings s = to_settings(c.values);
-  const answer a = decide(s, q);
+int report_access(const api::AccessDecision& d, const question& q, bool from_node, bool json) {
   if (json)
-    std::cout << json_object().flag("allowed", a.allowed).text("reason", a.why).line();
+    std::cout << json_object()
+                     .flag("allowed", d.allowed())
+                     .text("reason", d.reason())
+                     .text("source", d.source())
+                     .flag("fromNode", from_node)
+                     .line();
   else
-    std::cout << (a.allowed ? "allowed: " : "refused: ") << printable(a.why) << '\n';
-  if (const auto form = access::parse_product_login(q.user); form && s.product) {
-    if (form->mode == "Token") std::cerr << "such a client may do only what its tokens allow\n";
-  } else if (s.roles && q.role.empty() && !q.user.empty() && !(s.users && s.users->has(q.user))) {
-    std::cerr
-        << "access.users does not have this user, so its role is assumed. Hint: `dunlin users "
-           "list` shows the roles of other users, and --role takes one\n";
-  }
-  if (!a.allowed && s.roles && !s.roles->enforced())
+    std::cout << (d.allowed() ? "allowed: " : "refused: ") << printable(d.reason()) << '\n';
+  const auto form = access::parse_product_login(q.user);
+  if (d.source() == "product" && form && form->mode == "Token")
+    std::cerr << "such a client may do only what its tokens allow\n";
+  if (d.source() == "assumed")
+    std::cerr << (from_node ? "neither access.users nor the catalog has this user, so its role is "
+                              "assumed. Hint: --role takes the role of its token or login service\n"
+                            : "access.users does not have this user, so its role is assumed. Hint: "
+                              "`dunlin users list` shows the roles of other users, and --role "
+                              "takes one\n");
+  if (!d.allowed() && !d.enforced())
     std::cerr << "access.enforce is off: the node allows it, and only counts and logs it\n";
-  return a.allowed ? ok : failed;
+  return d.allowed() ? ok : failed;
+}
+
+// The configuration answers where no node does, unless --url has named one.
+int test_access(command_line& c, const question& q) {
+  if (c.names_node()) {
+    const auto d = by_node(c, q);
+    if (d.ok()) return report_access(*d, q, true, c.json());
+    std::cerr << printable(std::string(d.status().message())) << '\n';
+    return wrong_configuration;  // `failed` would say that the operation is refused
+  }
+  const auto loaded = c.load();
+  if (!loaded.ok()) {
+    std::cerr << std::string(loaded.status().message()) << '\n';
+    return wrong_configuration;
+  }
+  const api::AccessDecision own = by_configuration(*loaded, q);
+  if (q.offline) return report_access(own, q, false, c.json());
+  const auto d = by_node(c, q);
+  if (!d.ok()) {
+    std::cerr << "note: this is the result of the configuration alone, without the catalog: "
+              << printable(std::string(d.status().message())) << '\n';
+    return report_access(own, q, false, c.json());
+  }
+  if (d->source() != "catalog" && d->allowed() != own.allowed())
+    std::cerr << "note: the configuration gives the opposite result, so the node runs with another "
+                 "one. Hint: `dunlin reload` applies it, and --offline tests it\n";
+  return report_access(*d, q, true, c.json());
 }
 
 struct token_request {
@@ -137,11 +157,15 @@ void add_token_command(command_line& c, CLI::App& access) {
 void add_access_commands(command_line& c) {
   const auto q = std::make_shared<question>();
   CLI::App& access = c.group("access", "find out who may do what");
-  CLI::App& test = c.configured(
+  CLI::App& test = c.add(
       access, "test",
-      "say whether the configuration allows a client something, and which right decides; the exit "
-      "code is 1 when it does not",
-      [q, &c](const loaded_config& l) { return test_access(l, *q, c.json()); });
+      "ask the running node, or else the configuration, whether a client is allowed an operation, "
+      "and which ACL rule decides; the exit code is 1 when it is not",
+      [q, &c] { return test_access(c, *q); });
+  c.add_source(test);
+  c.add_node(test);
+  test.add_flag("--offline", q->offline, "evaluate the configuration, and ask no node")
+      ->excludes("--url");
   c.with_json(test);
   test.add_option("user", q->user, "the user name; '' for a client without one")->required();
   test.add_option("client", q->client, "the client ID; '' for one that the node makes")->required();
@@ -149,7 +173,7 @@ void add_access_commands(command_line& c) {
       ->required()
       ->check(CLI::IsMember({"connect", "publish", "subscribe"}));
   test.add_option("topic", q->topic, "the topic, or the filter of a subscription");
-  test.add_option("--role", q->role, "of a user who is not in access.users");
+  test.add_option("--role", q->role, "in place of the user's role, as a token gives one");
   test.add_flag("--retain", q->retain, "publish a retained message");
   test.add_option("--qos", q->qos, "of the message")->check(CLI::Range(0, 2));
   add_token_command(c, access);

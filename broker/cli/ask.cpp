@@ -8,14 +8,8 @@ namespace dunlin::commands {
 
 constexpr std::chrono::milliseconds timeout{35'000};  // longer than the longest long poll
 
-std::optional<api::http_reply> ask(const node_command& c, const std::string& method,
-                                   const std::string& path, const std::string& body) {
-  if (c.guessed && method != "GET") {
-    std::cerr << "the configuration does not say which node this is about. Hint: name it with "
-                 "--url, for example --url http://"
-              << c.url << '\n';
-    return {};
-  }
+absl::StatusOr<api::http_reply> try_to_ask(const node_command& c, const std::string& method,
+                                           const std::string& path, const std::string& body) {
   auto reply = api::call(c.url, method, path, body, timeout, c.key, c.trust);
   const auto is_denied = [](const auto& r) {
     return r.ok() && (r->status == 401 || r->status == 403);
@@ -27,6 +21,18 @@ std::optional<api::http_reply> ask(const node_command& c, const std::string& met
     if (!is_denied(again)) c.key = key;
     if (!is_denied(again) || reply->status == 401) reply = std::move(again);
   }
+  return reply;
+}
+
+std::optional<api::http_reply> ask(const node_command& c, const std::string& method,
+                                   const std::string& path, const std::string& body) {
+  if (c.guessed && method != "GET") {
+    std::cerr << "the configuration does not say which node this is about. Hint: name it with "
+                 "--url, for example --url http://"
+              << c.url << '\n';
+    return {};
+  }
+  auto reply = try_to_ask(c, method, path, body);
   if (reply.ok()) return std::move(*reply);
   std::cerr << std::string(reply.status().message()) << '\n';
   return {};

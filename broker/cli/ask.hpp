@@ -33,6 +33,9 @@ struct node_command {
   std::vector<std::string> other_keys = {};
 };
 
+// The same as ask(), but prints nothing.
+absl::StatusOr<api::http_reply> try_to_ask(const node_command& c, const std::string& method,
+                                           const std::string& path, const std::string& body = {});
 // Returns the answer. When there is none, prints why and returns nothing.
 std::optional<api::http_reply> ask(const node_command& c, const std::string& method,
                                    const std::string& path, const std::string& body = {});

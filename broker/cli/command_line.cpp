@@ -96,6 +96,12 @@ CLI::App& command_line::ask(CLI::App& below, const std::string& name, const std:
     return wrong_configuration;
   });
   add_source(command);
+  add_node(command);
+  command.add_flag("--json", json_, "the node's answer as JSON");
+  return command;
+}
+
+void command_line::add_node(CLI::App& command) {
   command.add_option("-u,--url", url_,
                      "the node's HTTP interface, for example http://127.0.0.1:8080 (default: "
                      "http.address of the configuration)");
@@ -105,8 +111,6 @@ CLI::App& command_line::ask(CLI::App& below, const std::string& name, const std:
   command.add_option("--ca", ca_,
                      "a file with the authorities that may have signed the node's certificate "
                      "(default: the machine's)");
-  command.add_flag("--json", json_, "the node's answer as JSON");
-  return command;
 }
 
 CLI::App& command_line::with_json(CLI::App& command) {

@@ -45,12 +45,15 @@ class command_line {
   // For those that ask a running node: it runs whatever is wrong with its file by now.
   absl::StatusOr<salvaged_config> load_what_is_good(bool warn = true);
 
+  // For commands that can do without a running node: adds --url, --key-file and --ca.
+  void add_node(CLI::App& command);
+  bool names_node() const { return !url_.empty(); }
+  absl::StatusOr<node_command> find_node(bool warn);
+
   // Runs the command that the arguments name, and returns its exit code.
   int run(int argc, char** argv);
 
  private:
-  absl::StatusOr<node_command> find_node(bool warn);
-
   CLI::App app_;
   std::function<int()> chosen_;
   config_source from_;

@@ -19,6 +19,7 @@ dunlin_library(
         "//broker/product",
         "//broker/routing",
         "//broker/session",
+        "//broker/session/dry_run",
         "//broker/session/storage/disk",
         "//broker/takeover",
         "//broker/inbox",

@@ -16,6 +16,7 @@
 #include "broker/node/login_service.hpp"
 #include "broker/node/signals.hpp"
 #include "broker/node/token_keys.hpp"
+#include "broker/session/dry_run/access_decision.hpp"
 #include "broker/session/observe/client_list.hpp"
 
 namespace dunlin {
@@ -128,6 +129,9 @@ std::shared_ptr<api::catalog_calls> catalog_port::calls() {
     return users && users->has(name);
   };
   c->hashes_passwords = [this] { return hash_passwords_.load(); };
+  c->decide_access = [this](const api::AccessQuestion& q) {
+    return decide_access(q, *node_.shared_settings(), opened_.load());
+  };
   c->on_worker = [this](std::function<void()> f) {
     // First, so that a node that has just joined gets a change at once, too.
     find_others(

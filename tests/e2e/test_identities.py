@@ -16,7 +16,7 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from kit import wire
 from kit.certificates import Authority, openssl
 from kit.node import free_ports, wait_until
-from kit.operator import dunlin
+from kit.operator import dunlin, rewrite
 from kit.wire import Wire
 from test_outside_logins import base64url, log_in, with_service
 
@@ -264,3 +264,31 @@ def test_only_hashes_are_stored_and_the_audit_log_survives_a_crash(make_node, tm
         ("secret_read", ""),
         ("token", "home/#"),
     ]
+
+
+def test_access_test_asks_the_running_node(make_node):
+    node = make_node(BASE)
+    run(node, "users", "add", "a&n n", "--role", "reader")
+
+    def ask(*more):
+        code, out, errors = dunlin(node, "access", "test", *more, "--json")
+        result = json.loads(out)
+        assert code == (not result["allowed"])
+        return result["allowed"], result["source"], errors
+
+    assert ask("a&n n", "c", "subscribe", "news") == (True, "catalog", "")
+    assert ask("a&n n", "c", "subscribe", "plant/+/#") == (False, "catalog", "")
+    assert ask("a&n n", "c", "publish", "plant/a", "--role", "default") == (True, "given", "")
+    assert ask("a&n n", "c", "publish", "plant/a", "--offline")[:2] == (True, "assumed")
+
+    rewrite(node, access={"anonymous": False, "roles": [{**ROLES[1], "name": "default"}]})
+    allowed, source, note = ask("bob", "c", "publish", "plant/a")
+    assert (allowed, source) == (True, "assumed") and "dunlin reload" in note
+    node.api.key = ADMIN
+    assert node.api.get("/api/v1/access?action=read")[0] == 400
+
+    node.stop()
+    allowed, _, note = ask("bob", "c", "publish", "plant/a")
+    assert not allowed and "configuration alone" in note
+    assert dunlin(node, "access", "test", "bob", "c", "connect", "--url", node.api.base)[0] == 2
+    node.start()

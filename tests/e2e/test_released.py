@@ -1,6 +1,6 @@
 """What was written for a released version, and what it has stored, works with this one.
 
-RELEASED_PROGRAM names a program of version 0.2, to which somebody may have to go back: it has to
+RELEASED_PROGRAM names a program of version 0.3, to which somebody may have to go back: it has to
 open what this one stores, too, and its nodes and commands have to work with those of this version.
 """
 
@@ -51,8 +51,20 @@ def test_data_of_a_released_version_are_opened(dunlin_bin, tmp_path, version, en
     run("open.py", dunlin_bin, tmp_path / ended)
 
 
+@pytest.mark.parametrize("folder", ["stop", "kill", "sessions-stop", "sessions-kill"])
+def test_data_of_the_final_build_of_0_3_are_opened(dunlin_bin, tmp_path, folder):
+    with tarfile.open(HERE / "data-0.3-release.tar.gz") as archive:
+        archive.extractall(tmp_path)
+    script = "open_sessions.py" if folder.startswith("sessions") else "open.py"
+    run(script, dunlin_bin, tmp_path / folder)
+
+
+def test_every_interface_of_0_3_is_still_there(dunlin_bin):
+    run("compare.py", dunlin_bin)
+
+
 needs_former = pytest.mark.skipif(
-    not FORMER, reason="RELEASED_PROGRAM names no program of version 0.2"
+    not FORMER, reason="RELEASED_PROGRAM names no program of version 0.3"
 )
 
 
@@ -60,6 +72,21 @@ needs_former = pytest.mark.skipif(
 def test_the_last_release_opens_what_this_one_stores(dunlin_bin, tmp_path):
     run("fill.py", dunlin_bin, tmp_path / "data", "stop", "--cluster")
     run("open.py", FORMER, tmp_path / "data")
+    run("fill_sessions.py", dunlin_bin, tmp_path / "sessions", "stop")
+    run("open_sessions.py", FORMER, tmp_path / "sessions")
+
+
+@needs_former
+def test_a_checkpoint_is_void_after_the_last_release_has_run(make_node):
+    """That release neither reads nor deletes it."""
+    node = make_node({})
+    this = node.binary
+    Wire.open(node.port, "s", clean=False).subscribe("a", 2)
+    for program in (FORMER, this):
+        node.stop()
+        node.binary = program
+        node.start()
+        assert not Wire.open(node.port, "s", clean=False).connack.session_present
 
 
 @needs_former

@@ -57,6 +57,7 @@ TEST(AccessTest, SaysWhatTheGuideSays) {
     const auto row = cells(line);
     ASSERT_EQ(row.size(), 5u) << line;
     std::vector<std::string> words{"dunlin", "access", "test", "--config", file, row[0], row[1]};
+    words.emplace_back("--offline");
     std::istringstream act(row[2]);
     for (std::string word; act >> word;) words.push_back(word);
     if (!row[3].empty()) words.push_back(row[3]);

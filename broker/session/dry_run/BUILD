@@ -1,0 +1,17 @@
+load("//tools/bazel:cc.bzl", "COLD", "dunlin_library")
+
+dunlin_library(
+    name = "dry_run",
+    srcs = glob(["*.cpp"]),
+    hdrs = glob(["*.hpp"]),
+    copts = COLD,
+    visibility = ["//visibility:public"],
+    deps = [
+        "//broker/access",
+        "//broker/catalog",
+        "//broker/mqtt",
+        "//broker/session",
+        "//broker/settings",
+        "//proto:api",
+    ],
+)

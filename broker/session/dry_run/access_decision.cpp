@@ -1,0 +1,86 @@
+#include "broker/session/dry_run/access_decision.hpp"
+
+#include <string>
+
+#include "broker/catalog/accounts.hpp"
+#include "broker/mqtt/topic.hpp"
+#include "broker/session/topic_rules.hpp"
+
+namespace dunlin {
+namespace {
+
+struct outcome {
+  bool allowed = false;
+  std::string why;
+};
+
+// As the node decides: about the topic behind topics.rewrite and $delayed/SECONDS/.
+outcome about_topic(const settings& s, const access::rights& r, const api::AccessQuestion& q) {
+  const core::topic_user who{q.client_id(), q.user_name()};
+  std::string_view topic = q.topic();
+  std::string buffer;
+  uint32_t delay_s = 0;
+  const bool publish = q.action() == "publish";
+  if (topic.empty() || (publish ? !mqtt::valid_topic_name(topic) || topic.starts_with("$SYS/")
+                                : !mqtt::valid_topic_filter(topic)))
+    return {false, "no client can " + q.action() + " to that"};
+  if (publish ? is_error(change_topic(s, who, topic, delay_s))
+              : !change_filter(s, who, topic, buffer))
+    return {false, "a limit, or what topics.rewrite makes of the topic"};
+  const auto d = publish ? r.may_publish(topic, static_cast<uint8_t>(q.qos()), q.retain())
+                         : r.may_subscribe(topic);
+  return {d.allowed, "role " + r.role().name() + ": " + explain(d)};
+}
+
+outcome with_role(const settings& s, const access::role_ptr& role, const api::AccessQuestion& q) {
+  const core::topic_user who{q.client_id(), q.user_name()};
+  if (!q.client_id().empty() && !role->may_use_id(who))
+    return {false, "role " + role->name() + ": the client ID does not belong to the user"};
+  if (q.action() == "connect") return {true, "role " + role->name()};
+  return about_topic(s, access::rights(role, who), q);
+}
+
+outcome with_named_role(const settings& s, const api::AccessQuestion& q) {
+  if (!s.roles) return {true, "there are no access.roles, so everybody may do everything"};
+  const std::string name =
+      q.role().empty() ? std::string(s.roles->role_of(q.user_name())) : q.role();
+  const access::role_ptr role = s.roles->find(name);
+  return role ? with_role(s, role, q) : outcome{false, "there is no role " + name};
+}
+
+api::AccessDecision to_decision(const settings& s, const outcome& o, const char* source) {
+  api::AccessDecision d;
+  d.set_allowed(o.allowed);
+  d.set_reason(o.why);
+  d.set_source(source);
+  d.set_enforced(!s.roles || s.roles->enforced());
+  return d;
+}
+
+}  // namespace
+
+absl::StatusOr<api::AccessDecision> decide_access(const api::AccessQuestion& q, const settings& s,
+                                                  const catalog::store* items) {
+  if (s.product && access::parse_product_login(q.user_name()))
+    return to_decision(s, with_role(s, s.product->role(), q), "product");
+  if (!q.role().empty()) return to_decision(s, with_named_role(s, q), "given");
+  if (!s.roles || q.user_name().empty() || (s.users && s.users->has(q.user_name())))
+    return to_decision(s, with_named_role(s, q), "configuration");
+  if (items) {
+    const catalog::login l{.client_id = q.client_id(),
+                           .user_name = q.user_name(),
+                           .password = {},
+                           .roles = s.roles,
+                           .product = s.product};
+    const catalog::verdict v = catalog::find_present_role(l, *items, false);
+    if (v.code == mqtt::reason::server_unavailable) return absl::UnavailableError(v.why);
+    if (v.role) return to_decision(s, with_role(s, v.role, q), "catalog");
+    const auto user = items->find("user/" + q.user_name());
+    if (!user.ok()) return user.status();
+    if (const std::string role = user->value_or(catalog::Item()).user().role(); !role.empty())
+      return to_decision(s, {false, "there is no role " + role}, "catalog");
+  }
+  return to_decision(s, with_named_role(s, q), "assumed");
+}
+
+}  // namespace dunlin

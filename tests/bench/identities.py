@@ -1,0 +1,204 @@
+#!/usr/bin/env python3
+"""Measures the cost of identities: tests/bench/identities.py PROGRAM [--size N] [PART...]
+
+    login       the node's CPU time for a login through an HTTPS login service
+    handshake   its CPU time for a mutual TLS connection, without and with a registry of N devices
+    import      `dunlin users import` of N / 10 and N users with hashes, while a client is served
+
+Each part has its own nodes on 127.0.0.1. The exit code is 1 if a goal is missed. The goals are for
+the default size of 1,000,000; --size 100000 takes less than a minute.
+"""
+
+import argparse
+import base64
+import contextlib
+import json
+import os
+import socket
+import ssl
+import statistics
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+from collections.abc import Callable, Iterator
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
+from typing import Any
+
+from logins import field, varint
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "e2e"))
+from kit.certificates import Authority  # noqa: E402
+from kit.node import Dunlin, merge  # noqa: E402
+from kit.wire import Wire  # noqa: E402
+
+KEY = os.urandom(16).hex()
+CONFIG = {
+    "http": {"keys": [{"name": "admin", "role": "admin", "secret": KEY}]},
+    "access": {
+        "anonymous": False,
+        "users": [{"name": "probe", "password": KEY}],
+        "roles": [{"name": "default", "topics": [{"filter": "+/%u/#"}]}],
+    },
+    "log": {"level": "warn"},
+}
+PAGE_ITEMS = 500
+
+
+@contextlib.contextmanager
+def running(node: Dunlin) -> Iterator[Dunlin]:
+    node.api.key = KEY
+    try:
+        yield node.start()
+    finally:
+        if node.running():
+            node.stop()
+
+
+def command(node: Dunlin, *words: Any) -> str:
+    return subprocess.check_output([node.binary, *words, "-c", node.config_path], text=True)
+
+
+def cpu_ms_each(node: Dunlin, count: int, work: Callable[[int], None]) -> float:
+    def used_ns() -> int:
+        threads = Path(f"/proc/{node.process.pid}/task").glob("*/schedstat")
+        return sum(int(thread.read_text().split()[0]) for thread in threads)
+
+    before = used_ns()
+    for n in range(count):
+        work(n)
+    return (used_ns() - before) / count / 1e6
+
+
+def report(figure: str, goal: str, met: bool) -> bool:
+    print(f"{figure} (goal: {goal}; {'met' if met else 'MISSED'})", flush=True)
+    return met
+
+
+class LoginService(BaseHTTPRequestHandler):
+    protocol_version = "HTTP/1.1"
+    disable_nagle_algorithm = True
+
+    def do_POST(self) -> None:  # noqa: N802
+        self.rfile.read(int(self.headers["Content-Length"]))
+        self.wfile.write(b'HTTP/1.1 200 OK\r\nContent-Length: 15\r\n\r\n{"allow": true}')
+
+
+def login(program: str, folder: Path, size: int) -> bool:
+    """Every user is new, so that the node's cache answers no login."""
+    ca = Authority(folder)
+    pair, context = ca.server(), ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(pair.certificate, pair.key)
+    server = ThreadingHTTPServer(("127.0.0.1", 0), LoginService)
+    server.socket = context.wrap_socket(server.socket, server_side=True)
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    service = {"url": f"https://127.0.0.1:{server.server_port}/", "ca": str(ca.certificate)}
+    with running(Dunlin(program, folder, merge(CONFIG, {"access": {"http": service}}))) as node:
+
+        def log_in(n: int) -> None:
+            Wire.open(node.port, f"u{n}", user=f"u{n}", password="secret").disconnect()
+
+        log_in(-1)
+        ms = cpu_ms_each(node, min(size, 3000), log_in)
+    server.shutdown()
+    return report(f"login through HTTPS: {ms:.3f} ms of CPU time", "at most 0.3 ms", ms <= 0.3)
+
+
+def fill_registry(node: Dunlin, certificate: Path, size: int) -> None:
+    """Copies of one certificate under other serial numbers: a handshake reads only the index."""
+    ca_id = json.loads(node.api.get("/api/v1/authorities")[1])["authorities"][0]["id"]
+    content = field(51, ssl.PEM_cert_to_DER_cert(certificate.read_text()))
+    stamp = int(time.time() * 1000) << 20
+
+    def item(n: int) -> str:
+        """An Item of proto/catalog.proto."""
+        key = field(1, f"certificate/{ca_id}/{0x10000000 + n:X}".encode())
+        numbers = varint(2 << 3) + varint(stamp + n) + varint(6 << 3) + varint(0)
+        return base64.b64encode(key + numbers + content).decode()
+
+    for first in range(0, size, PAGE_ITEMS):
+        page = {"items": [item(n) for n in range(first, min(first + PAGE_ITEMS, size))]}
+        status, text = node.api.call("POST", "/api/v1/catalog/items", page)
+        assert status == 200, text
+    listed = node.api.metrics().items()
+    counts = [v for (name, _), v in listed if name == "dunlin_device_certificates"]
+    assert max(counts) >= size, f"the registry has {counts} certificates"
+
+
+def handshake(program: str, folder: Path, size: int) -> bool:
+    ca = Authority(folder)
+    server, device = ca.server(), ca.issue("lamp", "lamp")
+    context = ca.client_context(device)
+    tls = {"client_certificate": "required", "user_name_from": "cn"}
+    plain = Dunlin(program, folder / "a", CONFIG).add_tls(server, ca=str(ca.certificate), **tls)
+    registry = Dunlin(program, folder / "b", CONFIG).add_tls(server, registry=True, **tls)
+
+    def cost_ms(node: Dunlin) -> float:
+        def connect(_: int) -> None:
+            raw = Wire.dial(node.tls_port, 20)
+            secure: socket.socket = context.wrap_socket(raw, server_hostname="localhost")
+            Wire.open(None, "lamp", sock=secure).disconnect()
+
+        return cpu_ms_each(node, min(size, 200), connect)
+
+    with running(plain), running(registry):
+        proof = ca.issue("proof", command(registry, "ca", "code").strip())
+        command(registry, "ca", "register", "bench", ca.certificate, proof.certificate)
+        fill_registry(registry, device.certificate, size)
+        rounds = [(cost_ms(plain), cost_ms(registry)) for _ in range(7)]
+    without, among = (statistics.median(costs) for costs in zip(*rounds))
+    figure = f"mutual TLS: {without:.3f} ms of CPU time, {among:.3f} ms among {size} certificates"
+    return report(figure, "at most 10 % more", among <= 1.1 * without)
+
+
+def import_once(program: str, folder: Path, users: int) -> float:
+    def random_text(size: int) -> str:
+        return base64.b64encode(os.urandom(size)).decode()
+
+    with running(Dunlin(program, folder, CONFIG)) as node:
+        file = folder / "users.csv"
+        with file.open("w") as out:
+            out.write("name,hash\n")
+            for n in range(users):
+                out.write(f"u{n},$7$101${random_text(12)}${random_text(64)}\n")
+        probe, slowest = Wire.open(node.port, "probe", user="probe", password=KEY), 0.0
+        began = time.monotonic()
+        words = [program, "users", "import", str(file), "-c", str(node.config_path)]
+        with subprocess.Popen(words, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE) as importer:
+            while importer.poll() is None:
+                sent = time.monotonic()
+                probe.publish_acked("a/probe", "x")
+                slowest = max(slowest, time.monotonic() - sent)
+                time.sleep(0.01)
+            seconds = time.monotonic() - began
+            assert importer.returncode == 0, importer.communicate()[1]
+    print(f"import of {users} users: {seconds:.1f} s; slowest PUBACK {slowest * 1000:.0f} ms")
+    return seconds
+
+
+def imports(program: str, folder: Path, size: int) -> bool:
+    small, large = (import_once(program, folder / str(n), n) for n in (size // 10, size))
+    figure = f"import: {large:.1f} s, {large / small:.1f} times that of a tenth"
+    return report(figure, "at most 60 s, and about 10 times", large <= min(60, 12 * small))
+
+
+def main() -> int:
+    parts = {"login": login, "handshake": handshake, "import": imports}
+    options = argparse.ArgumentParser(usage=__doc__.replace("%", "%%"))
+    options.add_argument("program", type=os.path.abspath)
+    options.add_argument("--size", type=int, default=1_000_000)
+    options.add_argument("parts", nargs="*")
+    o = options.parse_intermixed_args()
+    if unknown := set(o.parts) - set(parts):
+        options.error(f"no such part: {', '.join(unknown)}")
+    met = True
+    for name in o.parts or parts:
+        with tempfile.TemporaryDirectory() as folder:
+            met &= parts[name](o.program, Path(folder), o.size)
+    return int(not met)
+
+
+if __name__ == "__main__":
+    sys.exit(main())
