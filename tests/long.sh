@@ -10,16 +10,17 @@
 #   queue        the queue of RocketMQ, whose processes are killed one by one
 #   kubernetes   installs, changes and loads Dunlin on a real Kubernetes; its first build takes 13 minutes of processor time
 #   released     version 0.3, built from its commit, opens what this one stores and forms a cluster with it
+#   keycloak     logins with the tokens of a real Keycloak
 #   lint         clang-tidy over all new C++, for which ./test.sh may lack the time
 #   fuzz         every fuzzer for 10 minutes
 # Without a name, all of them: about three hours on two cores. The last line is "N passed, N failed"; logs are in .run/logs.
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit 1
 . tools/lib.sh
-all=(model node cluster membership faults crash rocketmq queue kubernetes released lint fuzz)
+all=(model node cluster membership faults crash rocketmq queue kubernetes released keycloak lint fuzz)
 [ $# -gt 0 ] || set -- "${all[@]}"
 for name in "$@"; do
-  [[ " ${all[*]} " = *" $name "* ]] || { sed -n '2,15s/^# //p' "$0"; exit 2; }
+  [[ " ${all[*]} " = *" $name "* ]] || { sed -n '2,16s/^# //p' "$0"; exit 2; }
 done
 
 seeds() { # count, command...: each time with other random numbers; the test prints those of a failure
@@ -50,6 +51,7 @@ long_round() { # name
     queue) tests/e2e/rocketmq_queue.sh ;;
     kubernetes) tests/k8s/run.sh ;;
     released) released ;;
+    keycloak) tests/keycloak/run.sh "$bin/../broker/dunlin" ;;
     lint) tools/lint.py ;;
     fuzz) tests/fuzz/long.sh 600 ;;
   esac
