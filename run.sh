@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
-# Installs what is missing, builds Dunlin and runs a node here: ./run.sh [--nodes N] [--postgresql] [--rocketmq] [--no-build] [-- dunlin's options]
+# Installs what is missing, builds Dunlin and runs a node here: ./run.sh [--nodes N] [--postgresql] [--rocketmq] [--kafka] [--no-build] [-- dunlin's options]
 #   --nodes N   runs a cluster of N nodes, each with its own ports, and with its data and its log below .run
 #   --postgresql  also starts a local PostgreSQL, and keeps the sessions there (store.sessions: postgresql)
 #   --rocketmq  also starts a real local RocketMQ, creates the topics of the configured rules, and connects the rules to it
+#   --kafka     also starts a real local Kafka, and adds the connector kafka with a rule in each direction
 #   --no-build  runs the program of the last build
 #   for example: ./run.sh -- --set listeners.0.address=127.0.0.1:1884
 # The configuration is ./dunlin.yaml; the script writes one with comments if there is none. Ctrl-C stops everything that it started.
@@ -10,17 +11,19 @@ set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")" || exit 1
 . tools/lib.sh
 . tools/postgresql/run.sh
+. tools/kafka/run.sh
 
-nodes=1 postgresql=0 rocketmq=0 build=1 options=()
+nodes=1 postgresql=0 rocketmq=0 kafka=0 build=1 options=()
 while [ $# -gt 0 ]; do
   case $1 in
     --nodes) nodes=${2:-}; shift ;;
     --postgresql) postgresql=1 ;;
     --rocketmq) rocketmq=1 ;;
+    --kafka) kafka=1 ;;
     --no-build) build=0 ;;
-    -h | --help) sed -n '2,8s/^# //p' "$0"; exit 0 ;;
+    -h | --help) sed -n '2,9s/^# //p' "$0"; exit 0 ;;
     --) shift; options=("$@"); break ;;
-    *) fail "unknown argument '$1' (--nodes N, --postgresql, --rocketmq, --no-build, -- dunlin's options)" ;;
+    *) fail "unknown argument '$1' (--nodes N, --postgresql, --rocketmq, --kafka, --no-build, -- dunlin's options)" ;;
   esac
   shift
 done
@@ -56,6 +59,7 @@ stop_all() { # in order: the node drains into RocketMQ, then RocketMQ goes
   fi
   pids=()
   ((postgresql)) && stop_postgresql
+  stop_kafka
   if ((rocketmq_started)); then
     say "Stopping RocketMQ ..."
     tools/rocketmq/stop.sh
@@ -77,9 +81,9 @@ one_at_a_time() {
 
 install_and_build() {
   local groups=(build run)
-  ((rocketmq)) && groups+=(rocketmq)
+  ((rocketmq || kafka)) && groups+=(rocketmq)
   ((postgresql)) && groups+=(postgresql)
-  ((build || rocketmq || postgresql)) && { tools/setup.sh "${groups[@]}" </dev/null 9>&- || exit 1; }
+  ((build || rocketmq || kafka || postgresql)) && { tools/setup.sh "${groups[@]}" </dev/null 9>&- || exit 1; }
   if ((build)); then
     trim_cache
     stage "build (the first one takes about 7 minutes on two cores)" 3600 run_bazel build //broker:dunlin 9>&- || exit 1
@@ -145,7 +149,7 @@ options_of() { # number of the node -> the array own: what it does not share wit
     own+=(--set "listeners.$n.address=$(address_at "$1" "$address")")
   done
   # The rules of a cluster need RocketMQ, since each node has an embedded queue of its own.
-  [ -n "$(setting 'rocketmq\.endpoint' '')" ] || own+=(--set 'rules=[]')
+  ((kafka)) || [ -n "$(setting 'rocketmq\.endpoint' '')" ] || own+=(--set 'rules=[]')
 }
 
 launch() { # number of the node
@@ -262,6 +266,7 @@ hints() {
   [ "$scheme" = http ] || curl+=' --insecure'  # the certificate need not name this address
   at=$(client_at 1)
   if ((nodes > 1)); then cluster_hints; else node_hints; fi
+  ((kafka)) && kafka_hints "$at"
   if ((rocketmq)); then
     cat <<H
   device to backend: the rule "report" takes sensors/# to RocketMQ's topic sensors_up
@@ -272,7 +277,7 @@ hints() {
     ${java}tests/e2e/java/run.sh GrpcSend --topic sensors_down --property mqttSecondTopic=/room1/set on
 H
   elif ((nodes > 1)); then
-    echo "  device to backend and back: needs RocketMQ, ./run.sh --nodes $nodes --rocketmq"
+    ((kafka)) || echo "  device to backend and back: ./run.sh --nodes $nodes --rocketmq, or --kafka"
   else
     cat <<H
   device to backend: the rule "report" takes sensors/# to the embedded queue sensors_up
@@ -283,7 +288,7 @@ H
     $curl -X POST '$scheme://$http/api/v1/queues/sensors_down/messages' -d '{"messages": [{"body": "on", "properties": {"mqttSecondTopic": "/room1/set"}}]}'
 H
   fi
-  ((nodes > 1 && !rocketmq)) || printf '  what the rules do\n    %s %s/api/v1/rules\n' "$curl" "$scheme://$http"
+  ((nodes > 1 && !rocketmq && !kafka)) || printf '  what the rules do\n    %s %s/api/v1/rules\n' "$curl" "$scheme://$http"
   printf '\nCtrl-C stops everything.\n\n'
 }
 
@@ -296,6 +301,7 @@ http=$(setting 'http\.address' 127.0.0.1:8080)
 scheme=http$([ -z "$(setting 'http\.tls\.certificate' '')" ] || echo s)
 ((postgresql)) && start_postgresql
 ((rocketmq)) && start_rocketmq
+((kafka)) && { start_kafka "$nodes" || { stop_all; exit 1; }; }
 start_nodes
 hints
 ((nodes > 1)) && keep_cluster 2>/dev/null  # where bash reports each process that was killed

@@ -46,6 +46,7 @@ fetch() {
   tests/e2e/venv.sh || return
   [ -n "$sanitizer" ] && return
   tests/e2e/clients/fetch.sh || return
+  (. tools/kafka/env.sh && kafka_fetch) || return
   ((quick)) && return
   (. tools/rocketmq/env.sh && rmq_fetch tools/rocketmq/pom.xml "$RMQ_LIB" -Drocketmq.version="$RMQ_VERSION") &&
     tests/e2e/java/run.sh --fetch

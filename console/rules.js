@@ -6,7 +6,7 @@ import {bytes, count, duration, number, rate, time} from './format.js';
 
 const rule_link = (id) => el('a', {href: `#/rules/${encodeURIComponent(id)}`}, text(id));
 const state = (r) => el(r.state === 'running' ? 'span.state.good'
-  : r.state === 'paused' ? 'span.state' : 'span.state.bad', r.state);
+  : ['paused', 'standby'].includes(r.state) ? 'span.state' : 'span.state.bad', r.state);
 const dead = (n) => (n ? el('span.bad', number(n)) : '0');
 
 function draw_rules(place, all) {

@@ -4,7 +4,23 @@ namespace dunlin::rules {
 
 std::vector<std::string> filters_of(const proto::Rule& r) {
   if (!r.topic().empty()) return {r.topic() + "/#"};  // matches the topic itself, too
-  return {r.topics().begin(), r.topics().end()};
+  std::vector<std::string> all;
+  for (const auto& filter : r.topics()) all.push_back(r.local_prefix() + filter);
+  return all;
+}
+
+std::vector<std::string> remote_filters_of(const proto::Rule& r) {
+  std::vector<std::string> all;
+  for (const auto& filter : r.topics()) all.push_back(r.remote_prefix() + filter);
+  return all;
+}
+
+std::optional<std::string> replace_prefix(std::string_view topic, std::string_view from,
+                                          std::string_view to) {
+  if (!topic.starts_with(from)) return std::nullopt;
+  std::string other = std::string(to).append(topic.substr(from.size()));
+  if (other.empty() || other.size() > UINT16_MAX || other.front() == '$') return std::nullopt;
+  return other;
 }
 
 bool matches_client(std::string_view pattern, std::string_view client_id) {
@@ -28,6 +44,8 @@ void show_definition(const proto::Rule& r, rule_status& to) {
   to.queue = r.queue();
   to.group = r.group();
   to.connector = r.connector();
+  to.local_prefix = r.local_prefix();
+  to.remote_prefix = r.remote_prefix();
   to.topics.assign(r.topics().begin(), r.topics().end());
   to.clients.assign(r.clients().begin(), r.clients().end());
 }

@@ -5,6 +5,7 @@
 //   filters_of(rule)  // {"sensors/#"} for `topic: sensors`
 #pragma once
 
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -14,8 +15,20 @@
 
 namespace dunlin::rules {
 
-// The topic filters of the rule: `topic`/#, or `topics`.
+// The topic filters of the rule: `topic`/#, or `topics` below `local_prefix`.
 std::vector<std::string> filters_of(const proto::Rule& r);
+// The same on the remote broker of a bridge.
+std::vector<std::string> remote_filters_of(const proto::Rule& r);
+
+// The topic on the other side of a bridge. Nothing if it is not below `from`, or if the result
+// would be empty, too long or a topic of the broker itself ($...).
+std::optional<std::string> replace_prefix(std::string_view topic, std::string_view from,
+                                          std::string_view to);
+
+// The consumer group of an inbound rule.
+inline std::string group_of(const proto::Rule& r) {
+  return r.group().empty() ? "DUNLIN_" + r.id() : r.group();
+}
 
 // Whether a client ID matches an entry of a status rule's `clients`, where * matches any text.
 bool matches_client(std::string_view pattern, std::string_view client_id);

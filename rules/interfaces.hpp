@@ -56,6 +56,7 @@ struct inbound_message {
 };
 struct inject {
   std::vector<inbound_message> messages;
+  std::string bridge = {};  // the client ID of the bridge that brings them; empty: no bridge
 };
 enum class injection : uint8_t {
   met,          // every receiver has it, or its session keeps it

@@ -162,7 +162,9 @@ std::variant<inbound_message, unmappable> from_queue(queue_message m, std::strin
                                                      int64_t now_ms) {
   inbound_message out;
   out.topic = parent;
-  if (const auto* second = find(m, "mqttSecondTopic"); second && !second->empty()) {
+  if (parent.empty()) {
+    if (const auto* whole = find(m, "topic")) out.topic = *whole;
+  } else if (const auto* second = find(m, "mqttSecondTopic"); second && !second->empty()) {
     if (second->front() != '/') out.topic += '/';
     out.topic += *second;
   }

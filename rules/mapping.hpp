@@ -75,7 +75,8 @@ inline std::string message_group_of(std::string_view client_id) {
   return std::string(client_id.empty() ? "anonymous" : client_id);
 }
 
-// What the receivers get, or why there is none. `parent` is the rule's MQTT topic.
+// What the receivers get, or why there is none. `parent` is the rule's MQTT topic. A bridge has
+// none, and gives the whole topic in the property `topic`.
 std::variant<inbound_message, unmappable> from_queue(queue_message m, std::string_view parent,
                                                      int64_t now_ms);
 

@@ -9,6 +9,7 @@
 #include "base/log.hpp"
 #include "base/wall_clock.hpp"
 #include "rules/change_rule.hpp"
+#include "rules/definition.hpp"
 #include "rules/inbound/inbound.hpp"
 #include "rules/outbound/outbound.hpp"
 #include "rules/outbound/status.hpp"
@@ -43,7 +44,7 @@ inbound_config inbound_of(const running_rule& r, const std::shared_ptr<message_q
 }
 
 proto::Rule with_group(proto::Rule r) {
-  if (r.type() == proto::Rule::INBOUND && r.group().empty()) r.set_group("DUNLIN_" + r.id());
+  if (r.type() == proto::Rule::INBOUND) r.set_group(group_of(r));
   return r;
 }
 

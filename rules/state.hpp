@@ -34,6 +34,7 @@ struct rule_status {
   std::string connector = {};  // empty: the default one
   std::vector<std::string> topics = {}, clients = {};
   uint64_t omitted_properties = 0;  // that RocketMQ's limits had no room for
+  std::string local_prefix = {}, remote_prefix = {};
 };
 
 }  // namespace dunlin::rules

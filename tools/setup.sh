@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs what is missing on Debian 12: tools/setup.sh [build] [run] [rocketmq] [postgresql] [test] [fuzz] [package] [kubernetes]   (default: build)
 #   build     the compiler, Bazel and the libraries      run   MQTT clients and curl, for trying things out
-#   rocketmq  a JDK and Maven, for a local RocketMQ      test  everything that ./test.sh needs
+#   rocketmq  a JDK and Maven, for RocketMQ or Kafka     test  everything that ./test.sh needs
 #   postgresql  a local PostgreSQL server (tools/postgresql)
 #   fuzz      clang with its fuzzing runtime
 #   package   what makes and tests the image and the packages

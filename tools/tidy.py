@@ -29,7 +29,7 @@ LAYERS = [
     ["net"],
     ["broker/catalog"],
     ["rules", "cluster"],
-    ["broker/metrics"],
+    ["broker/metrics", "broker/bridge"],
     ["broker/settings"],
     ["broker/postgresql"],
     ["broker/config"],

@@ -23,6 +23,7 @@ dunlin_library(
         "//proto:cluster",
         "//proto:commented",
         "//proto:config",
+        "//rules/kafka",
         "//rules/queue",
         "//rules:common",
         "//third_party:absl_status",

@@ -42,7 +42,7 @@ void add_certificates(router& r, const catalog_ptr& c);
 void add_user_batches(router& r, const catalog_ptr& c);
 void add_tokens(router& r, const catalog_ptr& c);
 void add_rule_changes(router& r, const std::shared_ptr<const provider>& p, const catalog_ptr& c);
-void add_rule_trial(router& r, const catalog_ptr& c);
+void add_rule_trial(router& r, const std::shared_ptr<const provider>& p, const catalog_ptr& c);
 
 // Calls `f` with the catalog on a thread that may read the disk; answers 409 where there is none.
 void with_catalog(const catalog_ptr& c, const respond& done,

@@ -256,6 +256,20 @@ void remove_group(const provider& p, const std::string& topic, const request& r,
   });
 }
 
+template <bool remove>
+void purge_messages(const provider& p, const std::string& topic, const request&,
+                    const respond& done) {
+  p.queue->purge(topic, remove, [done](const absl::StatusOr<uint64_t>& messages) {
+    if (absl::IsNotFound(messages.status()))
+      return done(error_response(404, std::string(messages.status().message()),
+                                 "GET /api/v1/queues lists them"));
+    if (!messages.ok()) return done(error_response(503, std::string(messages.status().message())));
+    Done out;
+    out.set_count(static_cast<uint32_t>(std::min<uint64_t>(*messages, UINT32_MAX)));
+    done(json_response(out));
+  });
+}
+
 using queue_handler = void (*)(const provider&, const std::string& topic, const request&,
                                const respond&);
 
@@ -281,6 +295,9 @@ void add_queues(router& r, std::shared_ptr<const provider> p) {
   r.add("GET", "/api/v1/queues/{topic}/groups", right::read, on_queue(p, list_groups));
   r.add("DELETE", "/api/v1/queues/{topic}/groups/{group}", right::operate,
         on_queue(p, remove_group));
+  r.add("DELETE", "/api/v1/queues/{topic}/messages", right::operate,
+        on_queue(p, purge_messages<false>));
+  r.add("DELETE", "/api/v1/queues/{topic}", right::operate, on_queue(p, purge_messages<true>));
   // To receive is to change: other consumers of the group do not get the message.
   r.add("GET", "/api/v1/queues/{topic}/messages", right::exchange, on_queue(p, receive));
   r.add("POST", "/api/v1/queues/{topic}/messages", right::exchange, on_queue(p, put));

@@ -4,25 +4,38 @@
 #include "base/wall_clock.hpp"
 #include "broker/api/handle_catalog.hpp"
 #include "broker/api/proto_json.hpp"
+#include "broker/config/connectors.hpp"
 #include "broker/config/rule_json.hpp"
 #include "broker/mqtt/topic.hpp"
 #include "proto/api.pb.h"
 #include "rules/definition.hpp"
+#include "rules/kafka/headers.hpp"
 #include "rules/mapping.hpp"
 
 namespace dunlin::api {
 namespace {
 
 bool takes(const proto::Rule& r, const RuleTrial& in) {
+  const auto matches = [&](const std::string& filter) { return mqtt::matches(filter, in.topic()); };
+  if (r.type() == proto::Rule::INBOUND && !r.topics().empty())  // of a bridge
+    return !in.topic().empty() && std::ranges::any_of(rules::remote_filters_of(r), matches);
   if (r.type() == proto::Rule::INBOUND) return r.queue() == in.queue();
   if (mqtt::matches("+/p2p/+/#", in.topic())) return false;  // it is for one client alone
-  return r.type() == proto::Rule::OUTBOUND &&
-         std::ranges::any_of(rules::filters_of(r), [&](const std::string& filter) {
-           return mqtt::matches(filter, in.topic());
-         });
+  return r.type() == proto::Rule::OUTBOUND && !in.topic().empty() &&
+         std::ranges::any_of(rules::filters_of(r), matches);
 }
 
-void try_outbound(const proto::Rule& r, const RuleTrial& in, RuleEffect& out) {
+void try_bridge(const proto::Rule& r, const RuleTrial& in, RuleEffect& out) {
+  const auto topic = r.type() == proto::Rule::INBOUND
+                         ? rules::replace_prefix(in.topic(), r.remote_prefix(), r.local_prefix())
+                         : rules::replace_prefix(in.topic(), r.local_prefix(), r.remote_prefix());
+  if (!topic) return out.set_dead_letter("the prefixes make no valid topic of this one");
+  out.set_topic(clean(*topic));
+  out.set_qos(std::min(in.qos(), 1u));
+  *out.mutable_properties() = in.properties();
+}
+
+void try_outbound(const proto::Rule& r, bool kafka, const RuleTrial& in, RuleEffect& out) {
   out.set_queue(r.queue());
   out.set_qos(in.qos());
   if (r.queue().empty()) return;  // a webhook takes every message as it is
@@ -34,6 +47,11 @@ void try_outbound(const proto::Rule& r, const RuleTrial& in, RuleEffect& out) {
   m.qos = static_cast<uint8_t>(in.qos());
   m.born_ms = wall_clock_ms();
   for (const auto& [name, value] : in.properties()) m.user_properties.emplace_back(name, value);
+  if (kafka)
+    return rules::for_each_kafka_header(
+        m, m.born_ms, [&](std::string_view name, std::string_view value) {
+          (*out.mutable_properties())[std::string(name)] = clean(std::string(value));
+        });
   rules::queue_message mapped;
   if (const auto wrong = rules::to_queue(m, m.born_ms, mapped))
     return out.set_dead_letter(clean(wrong->reason));
@@ -65,7 +83,7 @@ absl::StatusOr<std::vector<proto::Rule>> rules_to_try(const catalog_calls& c, co
   return std::vector{*rule};
 }
 
-response run_trial(const catalog_calls& c, const request& r) {
+response run_trial(const proto::Config& config, const catalog_calls& c, const request& r) {
   constexpr const char* form = R"(send {"topic": "sensors/1", "payload": "21"})";
   RuleTrial in;
   if (const auto wrong = from_json(r.body, in)) return error_response(400, *wrong, form);
@@ -81,16 +99,25 @@ response run_trial(const catalog_calls& c, const request& r) {
     RuleEffect& effect = *out.add_effects();
     effect.set_rule(rule.id());
     effect.set_paused(rule.paused());
-    (rule.type() == proto::Rule::INBOUND ? try_inbound : try_outbound)(rule, in, effect);
+    effect.set_connector(rule.connector());
+    const proto::Connector* connector = configuration::find_connector(config, rule.connector());
+    if (connector != nullptr && connector->has_mqtt())
+      try_bridge(rule, in, effect);
+    else if (rule.type() == proto::Rule::INBOUND)
+      try_inbound(rule, in, effect);
+    else
+      try_outbound(rule, connector != nullptr && connector->has_kafka(), in, effect);
   }
   return json_response(out);
 }
 
 }  // namespace
 
-void add_rule_trial(router& r, const catalog_ptr& c) {
+void add_rule_trial(router& r, const std::shared_ptr<const provider>& p, const catalog_ptr& c) {
   r.add("POST", "/api/v1/rules/test", right::operate,
-        [c](const request& q, const respond& done) { done(run_trial(*c, q)); });
+        [p, c](const request& q, const respond& done) {
+          done(run_trial(p->configuration()->values, *c, q));
+        });
 }
 
 }  // namespace dunlin::api

@@ -1,4 +1,6 @@
 // Rules: what they do, and the messages that they could not hand on.
+#include "broker/api/ask_all.hpp"
+#include "broker/api/cluster_rules.hpp"
 #include "broker/api/describe.hpp"
 #include "broker/api/parameters.hpp"
 #include "broker/api/proto_json.hpp"
@@ -31,6 +33,8 @@ void fill(const rules::rule_status& from, Rule& to) {
   to.set_last_error_ms(static_cast<double>(from.last_error_ms));
   to.set_damaged(static_cast<double>(from.damaged));
   to.set_connector(clean(from.connector));
+  to.set_local_prefix(clean(from.local_prefix));
+  to.set_remote_prefix(clean(from.remote_prefix));
   for (const auto& filter : from.topics) to.add_topics(clean(filter));
   for (const auto& pattern : from.clients) to.add_clients(clean(pattern));
   to.set_omitted_properties(static_cast<double>(from.omitted_properties));
@@ -55,22 +59,41 @@ void set_source(const provider& p, Rule& r) {
     if (configured.id() == r.id()) r.set_source("config");
 }
 
-response show_all(const provider& p, const std::vector<rules::rule_status>& all) {
-  Rules out = describe_rules(all);
-  for (Rule& r : *out.mutable_rules()) set_source(p, r);
-  return json_response(out);
+// The rules of this node or, with cluster=true, of all nodes.
+void with_rules(const std::shared_ptr<const provider>& p, const request& q, const respond& done,
+                const std::function<response(const Rules&)>& show) {
+  parameters in(q);
+  const bool of_cluster = in.truth("cluster").value_or(false);
+  if (in.wrong()) return done(error_response(400, *in.wrong()));
+  p->rule_statuses([=](const std::vector<rules::rule_status>& all) {
+    Rules own = describe_rules(all);
+    for (Rule& r : *own.mutable_rules()) set_source(*p, r);
+    if (!of_cluster) return done(show(own));
+    ask_others(p, {.method = "GET", .path = "/api/v1/rules"}, done,
+               [own, show, done](const others_answers& others) mutable {
+                 for (const response& r : others.answers)
+                   if (Rules there; !from_answer(r.body, there)) add_rules_of_node(there, own);
+                 for (const std::string& node : others.not_heard) own.add_not_heard(clean(node));
+                 done(show(own));
+               });
+  });
 }
 
-response show_one(const provider& p, const std::vector<rules::rule_status>& all,
-                  const std::string& id) {
-  for (const auto& r : all) {
-    if (r.id != id) continue;
-    Rule out;
-    fill(r, out);
-    set_source(p, out);
-    return json_response(out);
-  }
+response show_one(const Rules& all, const std::string& id) {
+  for (const Rule& r : all.rules())
+    if (r.id() == id) return json_response(r);
   return error_response(404, "there is no rule \"" + id + "\"", "GET /api/v1/rules lists them");
+}
+
+response show_connector_test(const absl::StatusOr<std::string>& error) {
+  if (absl::IsNotFound(error.status()))
+    return error_response(404, std::string(error.status().message()),
+                          "connectors are defined under `connectors` in the configuration file");
+  if (!error.ok()) return error_response(503, std::string(error.status().message()), "try again");
+  ConnectorTest out;
+  out.set_ok(error->empty());
+  out.set_error(clean(*error));
+  return json_response(out);
 }
 
 void fill(const rules::dead_letter& from, DeadLetter& to) {
@@ -115,14 +138,18 @@ response counted(const absl::StatusOr<size_t>& letters) {
 }  // namespace
 
 void add_rules(router& r, std::shared_ptr<const provider> p) {
-  r.add("GET", "/api/v1/rules", right::read, [p](const request&, respond done) {
-    p->rule_statuses(
-        [p, done](const std::vector<rules::rule_status>& all) { done(show_all(*p, all)); });
+  r.add("GET", "/api/v1/rules", right::read, [p](const request& q, respond done) {
+    with_rules(p, q, done, [](const Rules& all) { return json_response(all); });
   });
   r.add("GET", "/api/v1/rules/{id}", right::read, [p](const request& q, respond done) {
-    p->rule_statuses(
-        [p, done, id = q.parameters.at("id")](const auto& all) { done(show_one(*p, all, id)); });
+    with_rules(p, q, done,
+               [id = q.parameters.at("id")](const Rules& all) { return show_one(all, id); });
   });
+  r.add("POST", "/api/v1/connectors/{name}/test", right::operate,
+        [p](const request& q, respond done) {
+          p->test_connector(q.parameters.at("name"),
+                            [done](const auto& error) { done(show_connector_test(error)); });
+        });
   r.add("POST", "/api/v1/rules/{id}/dead-letters/retry", right::operate,
         [p](const request& q, respond done) {
           parameters in(q);

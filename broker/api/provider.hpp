@@ -68,6 +68,10 @@ struct provider {
   using letters_done = std::function<void(absl::StatusOr<size_t>)>;
   std::function<void(const std::string& rule, size_t max, letters_done)> retry_dead_letters;
   std::function<void(const std::string& rule, letters_done)> delete_dead_letters;
+  // Connects to the connector's server and logs in. Gives why that failed, or an empty text.
+  // NOT_FOUND: there is no such connector. UNAVAILABLE: too many tests are running.
+  std::function<void(const std::string& name, std::function<void(absl::StatusOr<std::string>)>)>
+      test_connector;
   // Gives nothing when the node does not answer in time. Null where the node is alone.
   std::function<void(std::function<void(std::optional<operate::cluster_facts>)>)> cluster;
   // Lets the cluster forget a dead node; gives false if no dead node has the name. Null where the

@@ -44,7 +44,7 @@ router make_routes(std::shared_ptr<const provider> p) {
   add_user_batches(r, calls_of_this_node());
   add_tokens(r, calls_of_this_node());
   add_rule_changes(r, p, calls_of_this_node());
-  add_rule_trial(r, calls_of_this_node());
+  add_rule_trial(r, p, calls_of_this_node());
   add_messages(r, p);
   add_manage(r, p);
   r.on_change([p](const request& q, int status) { p->changes->add(q, status, p->now_ms()); });

@@ -35,7 +35,7 @@ void look_at(const Rule& r, Troubles& to) {
   if (const auto n = static_cast<uint64_t>(r.dead_letters_kept()))
     add(to, "rule " + r.id(), "rule " + r.id() + " has dead letters: " + std::to_string(n),
         "its page in the console shows why, and tries them again or deletes them");
-  if (r.state() == "running" || r.state() == "paused") return;
+  if (r.state() == "running" || r.state() == "paused" || r.state() == "standby") return;
   const std::string why = r.last_error().empty() ? "" : ": " + r.last_error();
   add(to, "rule " + r.id(), "rule " + r.id() + " is " + r.state() + why, "");
 }

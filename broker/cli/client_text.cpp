@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "broker/cli/text.hpp"
+#include "broker/mqtt/topic.hpp"
 
 namespace dunlin::commands {
 namespace {
@@ -106,9 +107,14 @@ std::string subscribers_text(std::vector<api::Client> all, const api::Rules& rul
     for (const auto& s : c.filters())
       rows.push_back({printable(c.client_id()), printable(s.filter()), std::to_string(s.qos()),
                       c.connected() ? "yes" : "no", or_none(c.node())});
-  for (const auto& r : rules.rules())
-    if (r.type() == "outbound" && (topic + '/').starts_with(r.topic() + '/'))
+  for (const auto& r : rules.rules()) {
+    if (r.type() != "outbound") continue;
+    if (r.topics().empty() && (topic + '/').starts_with(r.topic() + '/'))
       rows.push_back({"rule " + r.id(), r.topic() + "/#"});
+    for (const auto& filter : r.topics())
+      if (mqtt::matches(r.local_prefix() + filter, topic))
+        rows.push_back({"rule " + r.id(), printable(r.local_prefix() + filter)});
+  }
   if (rows.empty()) return {};
   rows.insert(rows.begin(), {"client", "filter", "QoS", "connected", "node"});
   return table(rows);

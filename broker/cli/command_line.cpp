@@ -54,7 +54,9 @@ CLI::App& command_line::group(const std::string& name, const std::string& help) 
 CLI::App& command_line::add(CLI::App& below, const std::string& name, const std::string& help,
                             std::function<int()> run) {
   CLI::App& command = *below.add_subcommand(name, help);
-  command.callback([this, run = std::move(run)] { chosen_ = run; });
+  command.callback([this, &command, run = std::move(run)] {
+    if (command.get_subcommands().empty()) chosen_ = run;  // otherwise one below it was named
+  });
   return command;
 }
 
@@ -227,7 +229,7 @@ std::string missing_command(const CLI::App& top, const std::vector<std::string>&
                           : "did you mean `" + path + " " + meant + "`?");
   }
   const auto names = names_below(*at);
-  if (names.empty()) return {};
+  if (at->get_require_subcommand_min() == 0) return {};
   return "`" + path + "` needs a command. Hint: " + configuration::join(names, ", ");
 }
 

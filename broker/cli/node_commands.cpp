@@ -1,4 +1,4 @@
-// dunlin status, health, rules, reload, drain, cluster.
+// dunlin status, health, reload, drain, cluster.
 #include <algorithm>
 #include <chrono>
 #include <iostream>
@@ -125,8 +125,6 @@ int show_status(const node_command& c) {
   return ok;
 }
 
-int list_rules(const node_command& c) { return show(c, "/api/v1/rules", rules_text); }
-
 int empty_node(const node_command& c, const std::string& path) {
   for (std::string told;; std::this_thread::sleep_for(std::chrono::milliseconds(500))) {
     api::Health h;
@@ -169,7 +167,7 @@ void add_node_commands(command_line& c) {
   c.ask(c.top(), "health",
         "say whether a running node takes clients; the exit code is 1 when it does not",
         show_health);
-  c.ask(c.top(), "rules", "list the rules with their state, lag and last fault", list_rules);
+  add_rule_commands(c);
   c.ask(c.top(), "reload",
         "make a running node read its own configuration file again, and print what changed",
         reload_node);

@@ -58,6 +58,18 @@ int remove_group(const node_command& c, const queue_command& q) {
   return report_done(c, "removed");
 }
 
+template <bool remove>
+int purge_queue(const node_command& c, const queue_command& q) {
+  const std::string path =
+      remove ? "/api/v1/queues/" + api::percent_encode(q.topic) : path_of(q, "messages");
+  api::Done done;
+  if (!understood(ask(c, "DELETE", path), done)) return failed;
+  return report_done(
+      c,
+      (remove ? "deleted the queue and " : "deleted ") + std::to_string(done.count()) + " messages",
+      done.count());
+}
+
 int acknowledge(const node_command& c, const queue_command& q) {
   api::Ack what;
   what.set_group(q.group);
@@ -163,6 +175,8 @@ void add_queue_commands(command_line& c) {
     return command;
   };
   add("groups", "list the consumer groups of a queue, and how far they are behind", list_groups);
+  add("purge", "delete all messages of a queue; its consumer groups stay", purge_queue<false>);
+  add("delete", "delete a queue with its messages and consumer groups", purge_queue<true>);
   CLI::App& remove = add("remove-group",
                          "forget a consumer group, which then holds back no message", remove_group);
   CLI::App& take = add("get", "take messages; acknowledge them, or they come again", get);

@@ -9,6 +9,7 @@ dunlin_library(
     deps = [
         "//base",
         "//broker/access",
+        "//broker/bridge",
         "//broker/core",
         "//broker/guard",
         "//broker/metrics",
@@ -20,6 +21,7 @@ dunlin_library(
         "//proto:commented",
         "//proto:config",
         "//rules:common",
+        "//rules/kafka",
         "//rules/webhook",
         "//storage",
         "//third_party:absl_status",

@@ -37,7 +37,10 @@ bool good_parent_topic(std::string_view s) {
 class rule_check {
  public:
   rule_check(const checker& k, int i)
-      : k_(k), r_(k.config.rules(i)), path_("rules." + std::to_string(i)) {}
+      : k_(k),
+        r_(k.config.rules(i)),
+        path_("rules." + std::to_string(i)),
+        connector_(find_connector(k.config, r_.connector())) {}
 
   void run() {
     if (r_.id().empty())
@@ -50,12 +53,7 @@ class rule_check {
       return;
     }
     backend();
-    if (!r_.queue().empty() && !good_queue_name(r_.queue()))
-      fault("queue", '"' + r_.queue() + "\" cannot be the name of a queue",
-            "up to 127 of A-Z a-z 0-9 _ - %");
-    if (!r_.group().empty() && !good_queue_name(r_.group()))
-      fault("group", '"' + r_.group() + "\" cannot be the name of a group",
-            "up to 127 of A-Z a-z 0-9 _ - %");
+    names();
     if (r_.type() == Rule::STATUS)
       status();
     else
@@ -63,20 +61,69 @@ class rule_check {
     if (r_.type() != Rule::OUTBOUND)
       only_for("an outbound rule", {"format", "order", "acknowledge", "envelope_messages_max"});
     if (r_.type() != Rule::INBOUND) only_for("an inbound rule", {"unroutable"});
-    if (r_.type() != Rule::OUTBOUND && !r_.topics().empty())
-      fault("topics", "belongs to an outbound rule", "remove it");
+    if (r_.type() != Rule::OUTBOUND && !is_bridge() && !r_.topics().empty())
+      fault("topics", "belongs to an outbound rule or a bridge", "remove it");
     if (r_.type() != Rule::STATUS && !r_.clients().empty())
       fault("clients", "belongs to a status rule", "remove it");
     ranges();
   }
 
  private:
+  bool is_kafka() const { return connector_ != nullptr && connector_->has_kafka(); }
+  bool is_bridge() const { return connector_ != nullptr && connector_->has_mqtt(); }
   void backend() {
-    const proto::Connector* c = find_connector(k_.config, r_.connector());
-    if (c == nullptr && r_.has_connector())
+    if (connector_ == nullptr && r_.has_connector())
       return fault("connector", "there is no connector \"" + r_.connector() + '"',
                    "define it under `connectors` in the configuration file");
-    if (c == nullptr || !c->has_webhook()) return needs("queue", r_.queue());
+    if (is_bridge()) return bridge();
+    if (r_.has_local_prefix()) fault("local_prefix", "belongs to a rule of a bridge", "remove it");
+    if (r_.has_remote_prefix())
+      fault("remote_prefix", "belongs to a rule of a bridge", "remove it");
+    if (connector_ != nullptr && connector_->has_webhook()) return webhook();
+    needs("queue", r_.queue());
+    if (is_kafka() && r_.format() == Rule::ENVELOPE)
+      fault("format", "Kafka takes no envelopes", "remove it: records are batched anyway");
+  }
+  void names() {
+    const auto name = [this](const std::string& key, const std::string& value, bool of_kafka) {
+      if (!value.empty() && !(of_kafka ? rules::valid_kafka_topic(value) : good_queue_name(value)))
+        fault(key, '"' + value + "\" cannot be the name of a " + key,
+              of_kafka ? "up to 249 of A-Z a-z 0-9 . _ -" : "up to 127 of A-Z a-z 0-9 _ - %");
+    };
+    name("queue", r_.queue(), is_kafka());
+    name("group", r_.group(), is_kafka() && r_.type() == Rule::INBOUND);
+  }
+  void bridge() {
+    if (r_.type() == Rule::STATUS)
+      return fault("connector", "a bridge takes no status events",
+                   "use Kafka, RocketMQ or a webhook");
+    if (r_.has_queue()) fault("queue", "has no meaning for a bridge", "remove it");
+    if (r_.type() == Rule::INBOUND && r_.has_group())
+      fault("group", "has no meaning for a bridge", "remove it");
+    if (r_.format() == Rule::ENVELOPE) fault("format", "a bridge takes no envelopes", "remove it");
+    if (r_.topics().empty())
+      fault("topics", "a rule of a bridge needs topic filters", "write topics: [\"sensors/#\"]");
+    prefix("local_prefix", r_.local_prefix());
+    prefix("remote_prefix", r_.remote_prefix());
+    if (r_.type() != Rule::INBOUND) return;
+    for (int i = 0; i < r_.topics_size(); ++i)
+      for (int before = 0; before < i; ++before)
+        if (r_.topics(i) != r_.topics(before) && mqtt::valid_topic_filter(r_.topics(i)) &&
+            mqtt::valid_topic_filter(r_.topics(before)) &&
+            mqtt::overlaps(r_.topics(i), r_.topics(before)))
+          fault("topics." + std::to_string(i), "overlaps with topics." + std::to_string(before),
+                "the remote broker may send a copy for each filter; keep the wider one");
+  }
+  void prefix(const std::string& key, const std::string& text) {
+    if (text.empty()) return;
+    const bool too_long = std::ranges::any_of(
+        r_.topics(), [&](const std::string& f) { return text.size() + f.size() > 65'535; });
+    if (too_long || !text.ends_with('/') || text.starts_with('$') || !mqtt::valid_utf8(text) ||
+        has_control_character(text) || !mqtt::valid_topic_name(text))
+      fault(key, "must be topic levels without wildcards or a leading $, and end with /",
+            "write \"site7/\"");
+  }
+  void webhook() {
     if (r_.type() == Rule::INBOUND)
       fault("connector", "a webhook cannot be the source of an inbound rule",
             "backends publish with POST /api/v1/messages");
@@ -104,7 +151,7 @@ class rule_check {
     only_for("an outbound or inbound rule", {"topic"});
   }
   void device_topic() {
-    if (r_.type() == Rule::OUTBOUND && !r_.topics().empty())
+    if (is_bridge() || (r_.type() == Rule::OUTBOUND && !r_.topics().empty()))
       filters();
     else
       needs("topic", r_.topic());
@@ -141,6 +188,7 @@ class rule_check {
   const checker& k_;
   const Rule& r_;
   std::string path_;
+  const proto::Connector* connector_;  // null: the default one
 };
 
 bool takes_below(const Rule& outbound, const std::string& parent) {
@@ -166,6 +214,33 @@ void check_loops(const checker& k) {
                 "give each direction its own queue");
 }
 
+bool overlap_remotely(const Rule& a, const Rule& b) {
+  for (const auto& one : rules::remote_filters_of(a))
+    for (const auto& other : rules::remote_filters_of(b))
+      if (mqtt::valid_topic_filter(one) && mqtt::valid_topic_filter(other) &&
+          mqtt::overlaps(one, other))
+        return true;
+  return false;
+}
+
+// The two directions have separate connections, so No Local cannot stop the echo.
+void check_mirrors(const checker& k) {
+  const auto& rules = k.config.rules();
+  for (int i = 0; i < rules.size(); ++i) {
+    const proto::Connector* c = find_connector(k.config, rules[i].connector());
+    if (c == nullptr || !c->has_mqtt() || rules[i].type() != Rule::INBOUND) continue;
+    for (const Rule& out : rules) {
+      const proto::Connector* other = find_connector(k.config, out.connector());
+      if (out.type() == Rule::OUTBOUND && other != nullptr &&
+          other->mqtt().server() == c->mqtt().server() && overlap_remotely(rules[i], out))
+        k.fault("rules." + std::to_string(i) + ".topics",
+                "would bring back what the outbound rule \"" + out.id() + "\" sends to that broker",
+                "bridge each topic in one direction only, or give the two rules different "
+                "remote_prefix values");
+    }
+  }
+}
+
 }  // namespace
 
 void check_rules(const checker& k) {
@@ -181,6 +256,7 @@ void check_rules(const checker& k) {
               "give each rule its own id");
   }
   check_loops(k);
+  check_mirrors(k);
 }
 
 }  // namespace dunlin::configuration

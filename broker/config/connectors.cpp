@@ -1,16 +1,22 @@
 #include "broker/config/connectors.hpp"
 
+#include <algorithm>
 #include <fstream>
 #include <set>
+#include <sstream>
 
+#include "base/control_characters.hpp"
 #include "base/crypto.hpp"
 #include "broker/config/check.hpp"
 #include "broker/config/http_keys.hpp"
+#include "broker/config/value.hpp"
+#include "broker/mqtt/topic.hpp"
 
 namespace dunlin::configuration {
 namespace {
 
 constexpr size_t signing_key_bytes_min = 24;
+constexpr size_t bridge_client_id_bytes_max = 256;
 
 absl::Status key_error(const std::string& key, const std::string& what) {
   return absl::InvalidArgumentError(key + ": " + what);
@@ -56,14 +62,45 @@ absl::Status read_headers(const proto::WebhookConnector& w, std::vector<http_cli
   return key_error("headers_file", w.headers_file() + " cannot be read");
 }
 
-void check_webhook(const checker& k, const std::string& path, const proto::Connector& c) {
-  const auto& tls = c.webhook().tls();
+void check_section(const checker& k, const std::string& path, const proto::ConnectorTls& tls,
+                   const absl::Status& settings) {
   check_client_tls(k, path + ".tls", tls.ca(), tls.certificate(), tls.key());
-  const auto settings = webhook_settings_of(c);
   if (settings.ok()) return;
-  const std::string text(settings.status().message());
+  const std::string text(settings.message());
   const size_t colon = text.find(": ");
   k.fault(path + '.' + text.substr(0, colon), text.substr(colon + 2));
+}
+
+void check_kafka(const checker& k, const std::string& path, const proto::Connector& c) {
+  check_section(k, path, c.kafka().tls(), kafka_settings_of(c).status());
+  if (c.kafka().sasl().mechanism() == proto::KafkaSasl::PLAIN) return;
+  if (const std::string warning = rules::kafka_scram_warning(); !warning.empty())
+    k.warn(path + ".sasl.mechanism", warning);
+}
+
+bool is_server(const std::string& text) {
+  const auto at = parse_address(text);
+  return at && at->port != 0 && !has_control_character(text) &&
+         text.find_first_of(" /@?#") == std::string::npos;
+}
+
+bool is_mqtt_text(const std::string& text, size_t bytes_max) {
+  return text.size() <= bytes_max && mqtt::valid_utf8(text) && !has_control_character(text);
+}
+
+absl::Status add_sasl(const proto::KafkaSasl& sasl, std::vector<rules::property>& to) {
+  std::string password;
+  if (auto s = read_value("sasl.password", sasl.password(), sasl.password_file(), password);
+      !s.ok())
+    return s;
+  if (sasl.username().empty()) return key_error("sasl.username", "is missing");
+  if (password.empty()) return key_error("sasl.password", "is missing; set it or password_file");
+  std::string mechanism = proto::KafkaSasl::Mechanism_Name(sasl.mechanism());
+  std::ranges::replace(mechanism, '_', '-');
+  to.insert(to.end(), {{"sasl.mechanism", mechanism},
+                       {"sasl.username", sasl.username()},
+                       {"sasl.password", password}});
+  return absl::OkStatus();
 }
 
 }  // namespace
@@ -72,6 +109,59 @@ const proto::Connector* find_connector(const proto::Config& c, const std::string
   for (const auto& one : c.connectors())
     if (!name.empty() && one.name() == name) return &one;
   return nullptr;
+}
+
+absl::StatusOr<rules::kafka_settings> kafka_settings_of(const proto::Connector& c) {
+  const auto& k = c.kafka();
+  std::istringstream servers(k.bootstrap_servers() + ',');
+  for (std::string one; std::getline(servers >> std::ws, one, ',');)
+    if (!is_server(one))
+      return key_error("bootstrap_servers", "must be host:port, several with commas between them");
+  rules::kafka_settings out{c.name()};
+  auto& to = out.properties;
+  to.emplace_back("bootstrap.servers", k.bootstrap_servers());
+  to.emplace_back("security.protocol",
+                  std::string(k.has_sasl() ? "sasl_" : "") + (k.has_tls() ? "ssl" : "plaintext"));
+  const auto& tls = k.tls();
+  if (!tls.ca().empty()) to.emplace_back("ssl.ca.location", tls.ca());
+  if (!tls.certificate().empty())
+    to.insert(to.end(),
+              {{"ssl.certificate.location", tls.certificate()}, {"ssl.key.location", tls.key()}});
+  if (k.has_sasl())
+    if (auto s = add_sasl(k.sasl(), to); !s.ok()) return s;
+  for (const std::string& entry : k.properties()) {
+    const size_t equals = entry.find('=');
+    if (equals == std::string::npos || entry.find('\0') != std::string::npos)
+      return key_error("properties", "an entry is not \"name=value\"");
+    const auto& [name, value] = to.emplace_back(entry.substr(0, equals), entry.substr(equals + 1));
+    if (const std::string error = rules::kafka_property_error(name, value); !error.empty())
+      return key_error("properties", error);
+  }
+  return out;
+}
+
+absl::StatusOr<bridge::settings> bridge_settings_of(const proto::Connector& c) {
+  const auto& m = c.mqtt();
+  if (!is_server(m.server())) return key_error("server", "must be host:port");
+  if (m.client_id().empty() || !is_mqtt_text(m.client_id(), bridge_client_id_bytes_max))
+    return key_error("client_id", "must be 1 to 256 bytes of text, unique on the remote broker");
+  if (!is_mqtt_text(m.username(), UINT16_MAX)) return key_error("username", "is not valid text");
+  bridge::settings out{.name = c.name(),
+                       .server = m.server(),
+                       .client_id = m.client_id(),
+                       .username = m.username(),
+                       .tls = m.has_tls(),
+                       .ca_file = m.tls().ca(),
+                       .certificate_file = m.tls().certificate(),
+                       .key_file = m.tls().key(),
+                       .session_expiry_s = m.session_expiry_s(),
+                       .timeout = std::chrono::milliseconds(m.request_timeout_ms())};
+  if (auto s = read_value("password", m.password(), m.password_file(), out.password); !s.ok())
+    return s;
+  if (out.password.size() > UINT16_MAX) return key_error("password", "is over 65535 bytes");
+  if (!out.password.empty() && out.username.empty())
+    return key_error("username", "is missing, and a password needs one");
+  return out;
 }
 
 absl::StatusOr<rules::webhook_settings> webhook_settings_of(const proto::Connector& c) {
@@ -113,10 +203,14 @@ void check_connectors(const checker& k) {
               "up to 64 of A-Z a-z 0-9 _ -, with a letter or digit");
     else if (!names.insert(c.name()).second)
       k.fault(path + ".name", "another connector has this name", "give each its own name");
-    if (c.has_webhook() == c.has_rocketmq())
-      k.fault(path, "needs exactly one of the sections webhook and rocketmq");
+    if (c.has_kafka() + c.has_webhook() + c.has_mqtt() + c.has_rocketmq() != 1)
+      k.fault(path, "needs exactly one of the sections kafka, webhook, mqtt and rocketmq");
+    else if (c.has_kafka())
+      check_kafka(k, path + ".kafka", c);
     else if (c.has_webhook())
-      check_webhook(k, path + ".webhook", c);
+      check_section(k, path + ".webhook", c.webhook().tls(), webhook_settings_of(c).status());
+    else if (c.has_mqtt())
+      check_section(k, path + ".mqtt", c.mqtt().tls(), bridge_settings_of(c).status());
     else if (c.rocketmq().endpoint().empty())
       k.fault(path + ".rocketmq.endpoint", "is missing", "host:port of RocketMQ's gRPC proxy");
     else

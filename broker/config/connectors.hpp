@@ -9,7 +9,9 @@
 
 #include <string>
 
+#include "broker/bridge/bridge.hpp"
 #include "proto/config.pb.h"
+#include "rules/kafka/connector.hpp"
 #include "rules/webhook/endpoint.hpp"
 
 namespace dunlin::configuration {
@@ -17,7 +19,10 @@ namespace dunlin::configuration {
 // Null if there is none with that name.
 const proto::Connector* find_connector(const proto::Config& c, const std::string& name);
 
-// An error begins with the key below `webhook` and a colon, and never repeats a secret.
+// An error begins with the key below the connector's section and a colon, and never repeats a
+// secret.
+absl::StatusOr<rules::kafka_settings> kafka_settings_of(const proto::Connector& c);
+absl::StatusOr<bridge::settings> bridge_settings_of(const proto::Connector& c);
 absl::StatusOr<rules::webhook_settings> webhook_settings_of(const proto::Connector& c);
 
 }  // namespace dunlin::configuration

@@ -22,7 +22,7 @@ struct publisher {
   bool is_late = false;      // a peer that may not have known all who want the message
   // With retained messages of a client that was silent: it has hung up, or says how it is.
   bool may_have_left = false;
-  shared_text client_id = {};  // empty unless a client published the message
+  shared_text client_id = {};  // empty unless a client or a bridge published the message
 
   bool is_client(std::string_view id) const { return !client_id.empty() && client_id.view() == id; }
 };

@@ -14,6 +14,7 @@
 #include <utility>
 
 #include "base/log.hpp"
+#include "broker/node/bridge_owner.hpp"
 #include "rules/definition.hpp"
 #include "rules/rocketmq/queue.hpp"
 #include "runtime/spawn_function.hpp"
@@ -131,8 +132,11 @@ void backend::put_in_force(const config& wanted) {
   queue_ = std::exchange(next_queue_, nullptr);
   connectors_ = std::exchange(next_connectors_, {});
   connection_ = std::move(next_connection_);
-  rules_.put_in_force(wanted.rules(), [this](const proto::Rule& r) {
-    return r.connector().empty() ? queue_ : connectors_.queue_for(r);
+  const connector_set::host host{
+      started_.node().name(), started_.node().data_dir(),
+      [this](const auto& rule, auto done) { ask_bridge_owner(others_, rule, std::move(done)); }};
+  rules_.put_in_force(wanted.rules(), [&](const proto::Rule& r) {
+    return r.connector().empty() ? queue_ : connectors_.queue_for(r, host);
   });
   rules::rule_list of_default_queue;
   for (const auto& r : wanted.rules())

@@ -11,6 +11,7 @@
 
 #include <absl/status/statusor.h>
 
+#include <atomic>
 #include <chrono>
 #include <functional>
 #include <memory>
@@ -27,6 +28,8 @@
 
 namespace dunlin {
 
+class other_nodes;
+
 // Makes the data directory when there is none, and proves that it can be written.
 absl::Status prepare_data_dir(const std::string& path);
 
@@ -42,8 +45,12 @@ class backend {
   void put_in_force(const config& wanted);
   // Whether the files of rocketmq.tls or of a connector have changed since the rules connected.
   bool certificates_changed(const config& now) const;
-  // From here on inbound rules take messages for the clients of this node.
-  void serve_clients() { rules_.serve(true); }
+  // From here on inbound rules take messages for the clients of this node. `others`: null outside a
+  // cluster.
+  void serve_clients(other_nodes* others) {
+    others_ = others;
+    rules_.serve(true);
+  }
   // Takes a connection of an AMQP listener; false: it came to another one. On its reactor.
   bool serve(const net::connection_ptr& c, const listener_ptr& l) { return amqp_.serve(c, l); }
   // Inbound rules take nothing more. Waits until the clients' sessions have what they took.
@@ -90,6 +97,7 @@ class backend {
 
   const config& started_;
   caf::actor_system& system_;
+  std::atomic<other_nodes*> others_{nullptr};
   amqp::server amqp_;
   rules::rule_set rules_;
   connector_set connectors_, next_connectors_;

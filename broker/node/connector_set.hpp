@@ -4,17 +4,20 @@
 //
 //   auto next = connectors.changed_to(config);  // an error changes nothing
 //   if (next.ok()) connectors = std::move(*next);
-//   std::shared_ptr<rules::message_queue> queue = connectors.queue_for(rule);
+//   std::shared_ptr<rules::message_queue> queue = connectors.queue_for(rule, host);
 #pragma once
 
 #include <absl/status/statusor.h>
 
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <thread>
 
+#include "broker/bridge/bridge.hpp"
 #include "proto/config.pb.h"
+#include "rules/kafka/connector.hpp"
 #include "rules/queue/message_queue.hpp"
 #include "rules/webhook/endpoint.hpp"
 
@@ -31,20 +34,37 @@ std::shared_ptr<T> closed_aside(std::shared_ptr<T> connection) {
 
 class connector_set {
  public:
+  // What the rules of a bridge need of their node.
+  struct host {
+    std::string node = {}, data_dir = {};
+    bridge::ask_owner is_owner = {};
+  };
+
   absl::StatusOr<connector_set> changed_to(const proto::Config& wanted) const;
   // Whether a file that a connector names has other content than when it connected.
   bool files_changed(const proto::Config& now) const;
-  // The same queue for a rule as long as its connector is unchanged. Null: no such connector.
-  std::shared_ptr<rules::message_queue> queue_for(const proto::Rule& r);
+  // The same queue for a rule as long as the rule and its connector are unchanged. Null: no such
+  // connector.
+  std::shared_ptr<rules::message_queue> queue_for(const proto::Rule& r, const host& h);
   void close();
 
  private:
+  struct rule_queue {
+    std::string made_for;  // the keys of the rule that the queue depends on
+    std::shared_ptr<rules::message_queue> queue;
+  };
   struct connector {
     std::string fingerprint;  // a hash of its keys and files
     std::shared_ptr<rules::message_queue> rocketmq;
     std::shared_ptr<rules::webhook_endpoint> webhook;
-    std::map<std::string, std::shared_ptr<rules::message_queue>> webhook_queues;  // by rule ID
+    std::optional<rules::kafka_connector> kafka;
+    std::optional<bridge::settings> mqtt;
+    std::map<std::string, rule_queue> queues;  // by rule ID
   };
+  static absl::Status connect(const proto::Connector& c, connector& made);
+  static std::shared_ptr<rules::message_queue> make_queue(const connector& c, const proto::Rule& r,
+                                                          const host& h);
+
   std::map<std::string, connector> by_name_;
 };
 

@@ -1,6 +1,7 @@
 #include "broker/node/manage.hpp"
 
 #include <caf/all.hpp>
+#include "broker/node/connector_probe.hpp"
 
 #include "broker/metrics/metrics.hpp"
 #include "broker/node/control.hpp"
@@ -62,6 +63,9 @@ void provide_rules(api::provider& p, backend& b) {
   };
   p.retry_dead_letters = [&b](const std::string& rule, size_t max, auto done) {
     b.retry_dead_letters(rule, max, std::move(done));
+  };
+  p.test_connector = [&p, &b](const std::string& name, auto done) {
+    test_connector(p.configuration()->values, b.rules(), name, std::move(done));
   };
   p.delete_dead_letters = [&b](const std::string& rule, const auto& done) {
     b.delete_dead_letters(rule, done);

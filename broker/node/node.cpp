@@ -100,8 +100,10 @@ void node::bind(const std::vector<rules::running_rule>& rules) {
   decltype(node_.status_rules) status_rules;
   for (const auto& r : rules) {
     const auto filters = r.removed ? std::vector<std::string>() : rules::filters_of(r.config);
+    const bool to_bridge = r.queue && !r.queue->bridge().empty();
     if (r.outbound)
-      for (const auto& s : node_.shards) caf::anon_send(s, bind_rule{filters, r.outbound});
+      for (const auto& s : node_.shards)
+        caf::anon_send(s, bind_rule{filters, r.outbound, to_bridge});
     if (r.status && !r.removed)
       status_rules.add(r.config.group(), {r.config.clients().begin(), r.config.clients().end()},
                        r.status);

@@ -205,7 +205,7 @@ absl::Status service::start() {
   log_openness(config_);
   for (const auto& a : node_.listeners().addresses()) log::info("listening", {{"address", a}});
   if (phase_ == phase::starting) phase_ = phase::ready;
-  backend_->serve_clients();
+  backend_->serve_clients(node_.others());
   log::info("ready", {{"version", version}, {"reactors", node_.reactors().size()}});
   return absl::OkStatus();
 }

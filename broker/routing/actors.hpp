@@ -264,6 +264,7 @@ struct return_unsent {
 struct bind_rule {
   std::vector<std::string> filters;
   rules::outbound_actor rule;
+  bool to_bridge = false;
 };
 // A session has room for the next page of retained messages.
 struct more_retained {

@@ -53,7 +53,9 @@ caf::typed_response_promise<rules::injected> ingress::inject(rules::inject& in) 
     }
     r.add(node_, {std::move(msg), slot++, std::move(route)});
   }
-  j.answers_due = r.send_all(*this, node_, id, {core::publisher::kind::rule});
+  core::publisher from{core::publisher::kind::rule};
+  if (!in.bridge.empty()) from.client_id = core::shared_text(in.bridge);
+  j.answers_due = r.send_all(*this, node_, id, from);
   if (j.answers_due == 0) {
     promise.deliver(rules::injected{std::move(j.results)});
     return promise;

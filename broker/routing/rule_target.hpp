@@ -33,6 +33,8 @@ class rule_target final : public relay {
   void end_batch(batch_end& b) override;
   void send() override;
 
+  bool to_bridge = false;  // the rule sends to another MQTT broker
+
  private:
   // A publisher that waits for records of a request.
   struct source {

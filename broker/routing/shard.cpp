@@ -227,9 +227,12 @@ void shard::nobody_subscribes(const publish_item& item, const core::publisher& f
            !from.is_client(static_cast<session_target&>(*e.to).status->client_id.view());
   // The publisher's node chooses who of a shared subscription gets it.
   if (e.to->what == destination::kind::shared_group) return from.what != from_kind::peer;
-  // Rules get only what this node's clients publish. What a rule published does not go to rules
-  // again, and the rules of another node have had what comes from there.
-  return from.what == from_kind::client;
+  // Rules get what this node's clients publish; the rules of another node have had what comes from
+  // there. What a rule published enters a rule only if exactly one of the two is a bridge, so no
+  // message goes round. Of the inbound rules, only bridges have a client ID.
+  return from.what == from_kind::client ||
+         (from.what == from_kind::rule &&
+          static_cast<rule_target&>(*e.to).to_bridge == from.client_id.empty());
 }
 
 inline void shard::route(const entry& e, const publish_item& item, const core::publisher& from,

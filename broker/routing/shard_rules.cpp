@@ -51,6 +51,7 @@ void shard::bind(const bind_rule& b) {
         {b.rule, {}, std::make_unique<rule_target>(b.rule, home(), node_, outbox_, ask)});
     at = std::prev(rules_.end());
   }
+  at->to->to_bridge = b.to_bridge;
   if (at->filters == b.filters) return;
   last_.valid = false;
   for (const auto& filter : at->filters) index_.remove(filter, at->to.get());

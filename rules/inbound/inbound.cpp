@@ -105,7 +105,8 @@ void set_state(self_ptr self, std::string state, const std::string& error) {
   if (s.counters.state == s.logged || now < s.log_after) return;
   s.logged = s.counters.state;
   s.log_after = now + log_interval;
-  log::write(s.logged == "running" ? log::level::info : log::level::warn, "rule_state",
+  const bool healthy = s.logged == "running" || s.logged == "standby";
+  log::write(healthy ? log::level::info : log::level::warn, "rule_state",
              {{"rule", s.counters.id}, {"state", s.logged}, {"error", error}});
 }
 
@@ -187,7 +188,7 @@ void inject_batch(self_ptr self, const source_ptr& from, sorted_batch b) {
   ++self->state.working;
   auto injected_ones = std::make_shared<std::vector<queue_message>>(std::move(b.injected));
   const auto& c = self->state.config;
-  self->request(c.ingress, c.inject_timeout, inject{std::move(b.inject)})
+  self->request(c.ingress, c.inject_timeout, inject{std::move(b.inject), from->queue->bridge()})
       .then(
           [self, from, injected_ones](const injected& answer) {
             auto& s = self->state;
@@ -239,7 +240,7 @@ void on(self_ptr self, messages_received& g) {
   s.counters.lag += g.what.messages.size();
   if (!s.from) return leave_in_queue(self, g);
   s.failures = 0;
-  set_state(self, "running", "");
+  if (g.from == s.from) set_state(self, g.what.standby ? "standby" : "running", "");
   s.counters.taken += g.what.messages.size();
   auto b = sort_out(std::move(g.what.messages), s.config.rule, s.config.wall_ms());
   s.counters.expired += b.expired.size();
@@ -275,12 +276,14 @@ void begin(self_ptr self, bool removed) {
   show_definition(r, s.counters);
   s.counters.type = "inbound";
   s.failures = 0;
-  s.from = nullptr;
+  const source_ptr before = std::exchange(s.from, nullptr);
   s.counters.state = removed            ? "removed"
                      : r.paused()       ? "paused"
                      : s.config.serving ? "running"
                                         : "waiting";
-  if (s.counters.state != "running") return;
+  const bool runs = s.counters.state == "running";
+  if (before && (!runs || before->queue != s.config.queue)) before->queue->release();
+  if (!runs) return;
   s.from = std::make_shared<source>(source{s.config.queue, r.queue(), r.group()});
   s.calls = std::max(1u, r.in_flight_max() / 4);
   for (size_t n = s.calls; n > 0; --n) receive_next(self, s.from);

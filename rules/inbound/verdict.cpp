@@ -19,7 +19,10 @@ dead_letter letter_of(const queue_message& m, const proto::Rule& r, std::string 
   d.client_id = m.message_id;
   d.qos = 1;
   d.born_ms = m.born_ms;
-  for (const auto& [name, value] : m.properties) d.user_properties.emplace_back(name, value);
+  // Kafka's headers may be longer than a record's properties.
+  const auto cut = [](std::string_view text) { return text.substr(0, UINT16_MAX); };
+  for (const auto& [name, value] : m.properties)
+    d.user_properties.emplace_back(cut(name), cut(value));
   if (!m.tag.empty()) d.user_properties.emplace_back("TAGS", m.tag);
   for (const auto& key : m.keys) d.user_properties.emplace_back("KEYS", key);
   dead_letter letter{now_ms, 0, std::move(reason), {}};

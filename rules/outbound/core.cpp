@@ -16,7 +16,8 @@ outbound_options with_source(outbound_options o, const std::string& source) {
 
 // A lane that has this much does not wait for more.
 lanes_options lanes_options_of(const outbound_options& o) {
-  const bool ordered = o.rule.order() == proto::Rule::DEVICE;
+  const bool ordered =
+      o.rule.order() == proto::Rule::DEVICE || o.limits.order == message_queue::ordering::total;
   size_t messages = o.in_envelopes()        ? o.rule.envelope_messages_max()
                     : o.in_message_groups() ? 1
                                             : o.limits.messages_max;

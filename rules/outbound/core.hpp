@@ -158,6 +158,7 @@ class outbound_core {
   void send_ready(instant now);
   void send_from(lane& l, instant now);
   void send_again(uint64_t id, request& r, instant now);
+  void take_out_rejected(request& r, const std::vector<rejection>& all, instant now);
   void on_sent(request r, instant now);
   void on_retry(request& r, const queue_result& result, instant now);
   bool refuses_everything() const;

@@ -33,6 +33,7 @@ std::string everything_refused(const std::string& last_reason) {
 // Messages with the same key may share a batch. Two different messages may get the same key: the
 // batch builder compares them again.
 uint64_t outbound_core::lane_key(const device_message& m) const {
+  if (options_.limits.order == message_queue::ordering::total) return 0;
   if (options_.in_message_groups()) return mix(1, m.client_id);
   if (options_.rule.order() == proto::Rule::DEVICE)
     return mix(1, m.client_id) % options_.rule.in_flight_max();
@@ -154,6 +155,7 @@ void outbound_core::batch_sent(uint64_t id, const queue_result& result, instant 
     auto r = std::move(at->second);
     requests_.erase(at);
     if (enough || result.what == outcome::ok) {
+      take_out_rejected(r, result.rejected, now);
       on_sent(std::move(r), now);
     } else {
       on_refused(std::move(r), result, now);
@@ -162,12 +164,27 @@ void outbound_core::batch_sent(uint64_t id, const queue_result& result, instant 
   wake(now);
 }
 
+void outbound_core::take_out_rejected(request& r, const std::vector<rejection>& all, instant now) {
+  if (all.empty()) return;
+  std::vector<bool> rejected(r.messages.size());
+  for (const auto& one : all) {
+    rejected.at(one.index) = true;
+    give_up({r.messages[one.index]}, one.code, one.reason, now);
+  }
+  std::vector<message_ref> sent;
+  for (size_t i = 0; i < rejected.size(); ++i)
+    if (!rejected[i]) sent.push_back(r.messages[i]);
+  r.messages = std::move(sent);
+}
+
 void outbound_core::on_sent(request r, instant now) {
   counters_.sent += r.messages.size();
-  queue_.refusals = 0;
-  sent_.messages.add(r.messages.size(), now.at);
-  const int64_t took_ms = std::max<int64_t>(0, now.ms - backlog_.stored_ms(r.messages.front()));
-  sent_.times->add(static_cast<uint64_t>(took_ms) * 1'000'000);
+  if (!r.messages.empty()) {
+    queue_.refusals = 0;
+    sent_.messages.add(r.messages.size(), now.at);
+    const int64_t took_ms = std::max<int64_t>(0, now.ms - backlog_.stored_ms(r.messages.front()));
+    sent_.times->add(static_cast<uint64_t>(took_ms) * 1'000'000);
+  }
   for (const auto& m : r.messages) finish(m);
   lanes_.answered(*r.from, now.at);
   remove_finished();

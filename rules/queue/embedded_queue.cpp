@@ -56,9 +56,15 @@ struct remove_group_op {
   std::function<void(bool)> done;
   bool found = false;
 };
+struct purge_op {
+  std::string topic;
+  bool remove = false;
+  std::function<void(absl::StatusOr<uint64_t>)> done;
+  std::optional<uint64_t> messages = {};
+};
 struct close_op {};
 using op = std::variant<send_op, receive_op, cancel_op, ack_op, nack_op, describe_op,
-                        remove_group_op, close_op>;
+                        remove_group_op, purge_op, close_op>;
 
 bool is_name(std::string_view text) {
   return !text.empty() && text.size() <= name_bytes_max &&
@@ -107,6 +113,7 @@ class worker {
   bool change(nack_op&) { return false; }
   bool change(describe_op&) { return false; }
   bool change(remove_group_op& r) { return r.found = store_->remove_group(r.topic, r.group); }
+  bool change(purge_op& p) { return (p.messages = store_->purge(p.topic, p.remove)).has_value(); }
   bool change(close_op&) {
     closed_ = true;
     return false;
@@ -119,6 +126,7 @@ class worker {
   void answer(nack_op& n, const absl::Status&);
   void answer(describe_op& d, const absl::Status&) { d.done(store_->describe(clock::now())); }
   void answer(remove_group_op& r, const absl::Status&) { r.done(r.found); }
+  void answer(purge_op& p, const absl::Status& fault);
   void answer(close_op&, const absl::Status&) {}
 
   void serve();
@@ -189,6 +197,11 @@ void worker::answer(ack_op& a, const absl::Status& fault) {
 void worker::answer(nack_op& n, const absl::Status&) {
   const bool done = store_->nack(n.topic, n.group, n.message.receipt, clock::now() + n.delay);
   n.done(done ? queue_result{} : refused({n.message.receipt}));
+}
+
+void worker::answer(purge_op& p, const absl::Status& fault) {
+  if (!p.messages) return p.done(absl::NotFoundError("there is no queue \"" + p.topic + '"'));
+  p.done(fault.ok() ? absl::StatusOr<uint64_t>(*p.messages) : fault);
 }
 
 void worker::serve() {
@@ -262,6 +275,10 @@ class queue_on_disk : public embedded_queue {
   void remove_group(const std::string& topic, const std::string& group,
                     std::function<void(bool)> done) override {
     thread_.push(remove_group_op{topic, group, std::move(done)});
+  }
+  void purge(const std::string& topic, bool remove,
+             std::function<void(absl::StatusOr<uint64_t>)> done) override {
+    thread_.push(purge_op{topic, remove, std::move(done)});
   }
   void close() override { thread_.push(close_op{}); }
 

@@ -42,6 +42,10 @@ class embedded_queue : public message_queue {
   // Answers false when there is no such group. A consumer that goes on makes a new one.
   virtual void remove_group(const std::string& topic, const std::string& group,
                             std::function<void(bool)> done) = 0;
+  // Removes all messages of a topic; with `remove`, also the topic and its consumer groups. Answers
+  // how many messages it had, or NOT_FOUND.
+  virtual void purge(const std::string& topic, bool remove,
+                     std::function<void(absl::StatusOr<uint64_t>)> done) = 0;
 };
 
 // Damaged files cost only the messages that cannot be read. An error names the path and what to do.

@@ -89,6 +89,7 @@ absl::Status embedded_store::load_groups() {
     t.next = std::max(t.next, value);
     if (cut + 1 == key.size()) {
       t.first = value;
+      t.deleted = !record.rest().empty();
     } else {
       auto& g = t.groups[std::string(key.substr(cut + 1))];
       g.low = g.cursor = value;
@@ -186,6 +187,7 @@ void embedded_store::drop_before(const std::string& topic, topic_state& t, uint6
                      message_key(topic, before));
   batch_.Put(db_.family(groups_family), group_key(topic, ""), number(before));
   t.first = before;
+  t.deleted = false;
   if (before == t.next) {
     t.bytes = 0;
   } else {
@@ -284,6 +286,20 @@ bool embedded_store::remove_group(const std::string& topic, const std::string& g
   for (auto n : g->second.acked) batch_.Delete(db_.family(acks_family), ack_key(topic, group, n));
   t->second.groups.erase(g);
   return true;
+}
+
+std::optional<uint64_t> embedded_store::purge(const std::string& topic, bool remove) {
+  const auto at = topics_.find(topic);
+  if (at == topics_.end() || !at->second.exists()) return std::nullopt;
+  topic_state& t = at->second;
+  const uint64_t messages = t.next - t.first;
+  if (messages > 0) drop_before(topic, t, t.next);
+  if (!remove) return messages;
+  while (!t.groups.empty()) remove_group(topic, std::string(t.groups.begin()->first));
+  t.deleted = true;
+  t.expired = 0;
+  batch_.Put(db_.family(groups_family), group_key(topic, ""), number(t.first) + "d");
+  return messages;
 }
 
 // --- receiving ---

@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -48,6 +49,8 @@ class embedded_store {
   // forgotten when the messages are gone that they have acknowledged.
   void clean_up(time_point now);
   bool remove_group(const std::string& topic, const std::string& group);
+  // As embedded_queue::purge(). Nothing: there is no such topic.
+  std::optional<uint64_t> purge(const std::string& topic, bool remove);
   std::vector<topic_status> describe(time_point now) const;
 
   // Writes the changes since the last commit. When that fails they stay for the next commit; append
@@ -82,6 +85,10 @@ class embedded_store {
     uint64_t bytes = 0, bytes_total = 0;  // kept; ever appended
     uint64_t expired = 0;                 // as in topic_status
     std::map<std::string, group_state, std::less<>> groups;
+    // A deleted topic keeps its numbering, or an old receipt could acknowledge a new message.
+    bool deleted = false;
+
+    bool exists() const { return !deleted || first < next || !groups.empty(); }
   };
   struct taken {
     std::vector<queue_message> messages;

@@ -46,6 +46,7 @@ uint64_t embedded_store::unread(const topic_state& t, uint64_t before) {
 std::vector<topic_status> embedded_store::describe(time_point now) const {
   std::vector<topic_status> all;
   for (const auto& [topic, t] : topics_) {
+    if (!t.exists()) continue;
     auto& to = all.emplace_back();
     to.name = topic;
     to.messages = t.next - t.first;

@@ -1,8 +1,8 @@
 // The interface of a message queue, which backends send to and receive from.
 //
 // Implemented by rules/rocketmq (RocketMQ 5), rules/queue/embedded_queue.hpp (inside the node),
-// rules/webhook, and a fake in tests. Used by the rules and the
-// HTTP API.
+// rules/webhook, rules/kafka, broker/bridge, and a fake in tests. Used by the rules and the HTTP
+// API.
 //
 //   queue->send("reports", {{.body = "x"}}, [](queue_result r) { std::cout << r.error; });
 //
@@ -49,6 +49,13 @@ enum class outcome {
   refused,
 };
 
+// One message of a batch that the backend will never take.
+struct rejection {
+  size_t index = 0;  // in the batch
+  int code = 0;
+  std::string reason = {};
+};
+
 struct queue_result {
   outcome what = outcome::ok;
   int code = 0;       // the server's status code; 0: none
@@ -63,6 +70,9 @@ struct queue_result {
   std::string receipt = {};
   // With outcome::retry: the server asks for no request before this time has passed.
   std::chrono::milliseconds retry_after{0};
+  // send(), with outcome::ok: the messages that become dead letters, each once. The backend has
+  // the others.
+  std::vector<rejection> rejected = {};
 };
 
 struct received {
@@ -71,6 +81,7 @@ struct received {
   // Not 0: the topic is in so many places that must be asked at the same time. The caller should
   // run as many calls from now on.
   size_t calls = 0;
+  bool standby = false;  // other nodes have all partitions, or run the bridge
 };
 
 struct receive_request {
@@ -96,6 +107,7 @@ class message_queue {
   enum class ordering : uint8_t {
     message_groups,  // with order: device, each message goes alone and has a message group
     lanes,           // with order: device, a client's messages are in one open batch at most
+    total,           // one open batch, whatever the rule says
   };
   // Of one send().
   struct send_limits {
@@ -113,6 +125,8 @@ class message_queue {
     uint32_t refusals_max = 0;
   };
   virtual send_limits limits() const = 0;
+  // Of a bridge to another MQTT broker: its client ID there. Otherwise empty.
+  virtual std::string bridge() const { return {}; }
 
   // With outcome::ok all messages are stored; otherwise send all of them again. The batch must keep
   // the limits, and a message with a message_group must be alone.
@@ -133,6 +147,9 @@ class message_queue {
   // before then. So this also extends the time for which a consumer may hold it.
   virtual void nack(const std::string& topic, const std::string& group, queue_message message,
                     std::chrono::milliseconds delay, std::function<void(queue_result)> done) = 0;
+  // The caller stops receiving, until its next receive(). A queue that holds partitions or a
+  // connection for it gives them up once the open deliveries are acknowledged or given back.
+  virtual void release() {}
   // Must be called once, at the end. Calls without an answer get outcome::retry.
   virtual void close() = 0;
 };

@@ -22,4 +22,7 @@ namespace dunlin::rules {
 
 std::shared_ptr<message_queue> make_rocketmq_queue(const proto::Rocketmq& options);
 
+// Asks for the routes of the topics. Returns what failed, or an empty text. Blocks.
+std::string test_rocketmq(const proto::Rocketmq& options, const std::vector<std::string>& topics);
+
 }  // namespace dunlin::rules

@@ -15,8 +15,10 @@ import pytest
 
 from kit.certificates import Authority
 from kit.cluster import Cluster
+from kit.kafka import Kafka
 from kit.node import Dunlin, Mosquitto
 from kit.postgresql import PostgreSQL, drop_databases_below, shared_server
+from kit.remote_broker import RemoteBroker
 from kit.rocketmq import RocketMQ
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -159,6 +161,31 @@ def rocketmq(java_tools, rocketmq_authority):
         yield server.start()
     finally:
         server.stop()
+
+
+@pytest.fixture(scope="session")
+def kafka(java_tools, tmp_path_factory):
+    """A real Kafka of this run's own."""
+    server = Kafka(tmp_path_factory.mktemp("kafka"))
+    try:
+        yield server.start()
+    finally:
+        server.remove()
+
+
+@pytest.fixture
+def make_mosquitto(tmp_path):
+    """make_mosquitto(lines of mosquitto.conf) -> the started remote broker of a bridge."""
+    brokers = []
+
+    def make(*lines):
+        brokers.append(RemoteBroker(tmp_path / f"mosquitto{len(brokers)}", *lines))
+        return brokers[-1].start()
+
+    yield make
+    for one in brokers:
+        if one.running():
+            one.kill9()
 
 
 @pytest.fixture

@@ -1,4 +1,5 @@
-"""Named connectors, topic filters, webhooks against a real HTTP server, and request/response through rules."""
+"""Topic filters, webhooks against a real HTTP server, and request and response through rules."""
+
 import base64
 import hashlib
 import hmac
@@ -23,11 +24,16 @@ class Receiver(BaseHTTPRequestHandler):
 
     def do_POST(self):
         body = self.rfile.read(int(self.headers["Content-Length"]))
-        signed = f"{self.headers['webhook-id']}.{self.headers['webhook-timestamp']}.".encode() + body
+        signed = (
+            f"{self.headers['webhook-id']}.{self.headers['webhook-timestamp']}.".encode() + body
+        )
         signature = "v1," + base64.b64encode(hmac.digest(KEY, signed, hashlib.sha256)).decode()
         batch = json.loads(body)
         items = batch.get("messages") or batch["events"]
-        known = self.headers["webhook-signature"] == signature and self.headers["Authorization"] == "Bearer token-1"
+        known = (
+            self.headers["webhook-signature"] == signature
+            and self.headers["Authorization"] == "Bearer token-1"
+        )
         status = self.server.status_for(items) if known else 401
         if status == 200:
             self.server.accepted.setdefault(batch["rule"], []).extend(items)
@@ -43,8 +49,14 @@ class Receiver(BaseHTTPRequestHandler):
 def hook():
     server = ThreadingHTTPServer(("127.0.0.1", 0), Receiver)
     server.accepted, server.status_for = {}, lambda items: 200
-    server.connector = {"name": "hook", "webhook": {"url": f"http://127.0.0.1:{server.server_port}/hidden-path", "secret": SECRET,
-                                                    "headers": ["Authorization: Bearer token-1"]}}
+    server.connector = {
+        "name": "hook",
+        "webhook": {
+            "url": f"http://127.0.0.1:{server.server_port}/hidden-path",
+            "secret": SECRET,
+            "headers": ["Authorization: Bearer token-1"],
+        },
+    }
     threading.Thread(target=server.serve_forever, args=(0.05,), daemon=True).start()
     yield server
     server.shutdown()
@@ -52,12 +64,22 @@ def hook():
 
 
 def accepted(hook, rule, count):
-    wait_until(lambda: len(hook.accepted.get(rule, [])) >= count, 30, f"{count} items of rule {rule}")
+    wait_until(
+        lambda: len(hook.accepted.get(rule, [])) >= count, 30, f"{count} items of rule {rule}"
+    )
     return hook.accepted[rule]
 
 
 def rule(**more):
-    return {"id": "up", "type": "outbound", "connector": "hook", "topics": ["a/#"], "order": "device", **FAST, **more}
+    return {
+        "id": "up",
+        "type": "outbound",
+        "connector": "hook",
+        "topics": ["a/#"],
+        "order": "device",
+        **FAST,
+        **more,
+    }
 
 
 def await_state(node, state):
@@ -65,16 +87,41 @@ def await_state(node, state):
 
 
 def test_filters_select_each_message_once_and_status_rules_any_client(make_node, hook):
-    node = make_node({"connectors": [hook.connector], "rules": [
-        rule(topics=["+/+/alarm", "a/1/#"]), {"id": "online", "type": "status", "connector": "hook", "clients": ["dev*"]}]})
+    node = make_node(
+        {
+            "connectors": [hook.connector],
+            "rules": [
+                rule(topics=["+/+/alarm", "a/1/#"]),
+                {"id": "online", "type": "status", "connector": "hook", "clients": ["dev*"]},
+            ],
+        }
+    )
     with Paho(node.port, "other", 5), Paho(node.port, 'dev"1', 5) as c:
         c.publish("a/1/alarm", 'say "hi"\n', 1)
         c.publish("a/2/quiet", "not selected", 1)
-        c.publish("a/1/last", b"\xff\x00", 1, True, publish_properties(ResponseTopic="re/1", CorrelationData=b"\x00\x01"))
+        c.publish(
+            "a/1/last",
+            b"\xff\x00",
+            1,
+            True,
+            publish_properties(ResponseTopic="re/1", CorrelationData=b"\x00\x01"),
+        )
         first, last = accepted(hook, "up", 2)
-        assert [(e["clientId"], e["eventType"]) for e in accepted(hook, "online", 1)] == [('dev"1', "connect")]
-    assert (first["topic"], first["clientId"], first["payload"], first["retain"]) == ("a/1/alarm", 'dev"1', 'say "hi"\n', False)
-    assert (last["payloadBase64"], last["retain"], last["responseTopic"], last["correlationDataBase64"]) == ("/wA=", True, "re/1", "AAE=")
+        assert [(e["clientId"], e["eventType"]) for e in accepted(hook, "online", 1)] == [
+            ('dev"1', "connect")
+        ]
+    assert (first["topic"], first["clientId"], first["payload"], first["retain"]) == (
+        "a/1/alarm",
+        'dev"1',
+        'say "hi"\n',
+        False,
+    )
+    assert (
+        last["payloadBase64"],
+        last["retain"],
+        last["responseTopic"],
+        last["correlationDataBase64"],
+    ) == ("/wA=", True, "re/1", "AAE=")
     assert node.api.rule("up")["taken"] == 2
 
 
@@ -104,7 +151,9 @@ def test_a_refused_message_is_a_dead_letter_but_refusing_all_is_a_misconfigurati
     assert "HTTP 422" in node.api.dead_letters("up")[0]["reason"]
 
 
-def test_a_wrong_secret_is_reported_without_secrets_and_fixed_by_a_reload(make_node, hook, tmp_path):
+def test_a_wrong_secret_is_reported_without_secrets_and_fixed_by_a_reload(
+    make_node, hook, tmp_path
+):
     wrong = "whsec_" + base64.b64encode(KEY[::-1]).decode()
     (tmp_path / "secret").write_text(wrong + "\n")
     del hook.connector["webhook"]["secret"]
@@ -125,30 +174,69 @@ def test_a_wrong_secret_is_reported_without_secrets_and_fixed_by_a_reload(make_n
 
 
 def test_request_and_response_through_the_embedded_queue_and_the_api(make_node):
-    node = make_node({"rules": [{"id": "up", "type": "outbound", "topics": ["ask/+"], "queue": "up"},
-                                {"id": "down", "type": "inbound", "topic": "re", "queue": "down"}]})
+    node = make_node(
+        {
+            "rules": [
+                {"id": "up", "type": "outbound", "topics": ["ask/+"], "queue": "up"},
+                {"id": "down", "type": "inbound", "topic": "re", "queue": "down"},
+            ]
+        }
+    )
     fields = {"mqttRetain": "true", "mqtt5ResponseTopic": "re/1", "mqtt5CorrelationData": "AAE="}
     with Paho(node.port, "d", 5) as c:
-        c.publish("ask/1", "?", 1, True, publish_properties(ResponseTopic="re/1", CorrelationData=b"\x00\x01"))
+        c.publish(
+            "ask/1",
+            "?",
+            1,
+            True,
+            publish_properties(ResponseTopic="re/1", CorrelationData=b"\x00\x01"),
+        )
         assert fields.items() <= node.api.queue_get("up", "g", wait=20)[0].properties.items()
         node.api.queue_put("down", b"!", {**fields, "mqttSecondTopic": "/queue"})
         wait_until(lambda: node.api.rule("down")["sent"] == 1, 30, "the inbound rule")
-        assert node.api.call("POST", "/api/v1/messages", {"topic": "re/api", "payload": "!", "retain": True, "responseTopic": "re/1",
-                                                          "correlationDataBase64": "AAE="})[0] == 200
+        assert (
+            node.api.call(
+                "POST",
+                "/api/v1/messages",
+                {
+                    "topic": "re/api",
+                    "payload": "!",
+                    "retain": True,
+                    "responseTopic": "re/1",
+                    "correlationDataBase64": "AAE=",
+                },
+            )[0]
+            == 200
+        )
         c.subscribe("re/#", 1)
-        got = {(m.topic, bool(m.retain), m.properties.ResponseTopic, m.properties.CorrelationData) for m in c.get_many(2)}
+        got = {
+            (m.topic, bool(m.retain), m.properties.ResponseTopic, m.properties.CorrelationData)
+            for m in c.get_many(2)
+        }
     assert got == {(topic, True, "re/1", b"\x00\x01") for topic in ("re/queue", "re/api")}
 
 
-@pytest.mark.parametrize("webhook, change, key", [
-    ({"url": "ftp://127.0.0.1/x"}, {}, "connectors.0.webhook.url"),
-    ({"secret": "short"}, {}, "connectors.0.webhook.secret"),
-    ({"headers": ["A: b\r\nC: d"]}, {}, "connectors.0.webhook.headers"),
-    ({}, {"connector": "none"}, "rules.0.connector"),
-    ({}, {"topics": ["$SYS/#"]}, "rules.0.topics.0"),
-])
+@pytest.mark.parametrize(
+    "webhook, change, key",
+    [
+        ({"url": "ftp://127.0.0.1/x"}, {}, "connectors.0.webhook.url"),
+        ({"secret": "short"}, {}, "connectors.0.webhook.secret"),
+        ({"headers": ["A: b\r\nC: d"]}, {}, "connectors.0.webhook.headers"),
+        ({}, {"connector": "none"}, "rules.0.connector"),
+        ({}, {"topics": ["$SYS/#"]}, "rules.0.topics.0"),
+    ],
+)
 def test_check_names_the_wrong_key(dunlin_bin, tmp_path, webhook, change, key):
-    config = {"connectors": [{"name": "hook", "webhook": {"url": "http://127.0.0.1/x", **webhook}}], "rules": [rule(**change)]}
+    config = {
+        "connectors": [{"name": "hook", "webhook": {"url": "http://127.0.0.1/x", **webhook}}],
+        "rules": [rule(**change)],
+    }
     (tmp_path / "c.yaml").write_text(json.dumps(config))
-    done = subprocess.run([dunlin_bin, "check", "--config", "c.yaml"], cwd=tmp_path, capture_output=True, text=True, timeout=60)
+    done = subprocess.run(
+        [dunlin_bin, "check", "--config", "c.yaml"],
+        cwd=tmp_path,
+        capture_output=True,
+        text=True,
+        timeout=60,
+    )
     assert done.returncode == 2 and key + ":" in done.stderr, done.stderr

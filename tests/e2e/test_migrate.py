@@ -92,6 +92,23 @@ def test_clients_of_both_brokers_reach_each_other_while_they_move(make_node, tmp
         process.terminate()
 
 
+def test_devices_move_first_over_the_built_in_bridge(make_node, old_port):
+    backend, stayed = Wire.open(old_port, "backend", 5), Wire.open(old_port, "stayed", 5)
+    backend.subscribe("sensors/#", 1)
+    backend.publish_acked("commands/mode", "eco", retain=True)
+    config = block("connectors:").replace("192.0.2.1:1883", f"127.0.0.1:{old_port}")
+    node = make_node(yaml.safe_load(config))
+    wait_until(lambda: node.api.rule("commands")["sent"] == 1, 30, "the retained command")
+    devices = [stayed, Wire.open(node.port, "moved", 5)]
+    for n, device in enumerate(devices):
+        device.subscribe("commands/#", 1)
+        assert device.take().payload == b"eco"
+        device.publish_acked(f"sensors/{n}", "21")
+        assert backend.take().topic == f"sensors/{n}"
+    backend.publish_acked("commands/mode", "off")
+    assert [device.take().payload for device in devices] == [b"off", b"off"]
+
+
 def test_a_join_that_starts_again_swaps_retained_messages(make_node, old_port, tmp_path):
     node = make_node({})
     there, here = Wire.open(old_port, "there", 5), Wire.open(node.port, "here", 5)

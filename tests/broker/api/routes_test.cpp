@@ -36,6 +36,10 @@ class fake_queue : public rules::embedded_queue {
                     std::function<void(bool)> done) override {
     done(topic == "up" && group == "g");
   }
+  void purge(const std::string&, bool,
+             std::function<void(absl::StatusOr<uint64_t>)> done) override {
+    done(absl::NotFoundError("there is no such queue"));
+  }
   void ack(const std::string& topic, const std::string& group,
            std::vector<rules::queue_message> messages,
            std::function<void(rules::queue_result)> done) override {

@@ -1,0 +1,217 @@
+// The outbound half of a bridge. It connects with a clean start, since the spool is its state, and
+// has one open batch, so the remote broker gets all messages in order.
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "base/wall_clock.hpp"
+#include "broker/bridge/link.hpp"
+#include "broker/mqtt/properties.hpp"
+#include "rules/connector/source.hpp"
+#include "rules/definition.hpp"
+#include "rules/mapping.hpp"
+
+namespace dunlin::bridge {
+namespace {
+
+using mqtt::reason;
+using rules::outcome;
+
+constexpr size_t bridge_batch_max = 1000;
+constexpr size_t unsent_bytes_max = size_t{256} << 10;
+constexpr uint32_t consecutive_denials_max = 100;
+
+class publisher final : public rules::io_thread {
+ public:
+  using result_function = std::function<void(rules::queue_result)>;
+
+  publisher(settings s, std::string client_id, proto::Rule rule)
+      : rule_(std::move(rule)), link_(std::move(s), std::move(client_id), false) {}
+
+  void take(std::vector<rules::queue_message> batch, result_function done) {
+    if (done_) return done({outcome::retry, 0, link_.describe("the previous batch is still open")});
+    // The rule repeats a whole batch, but the remote broker need not get all of it again.
+    const auto id = &rules::queue_message::message_id;
+    if (!std::ranges::equal(batch, batch_, {}, id, id)) {
+      states_.assign(batch.size(), state::unsent);
+      rejected_.clear();
+    }
+    std::ranges::replace(states_, state::in_flight, state::unsent);
+    batch_ = std::move(batch);
+    done_ = std::move(done);
+    next_ = in_flight_ = 0;
+    later_.reset();
+    used_ = clock::now();
+  }
+
+ private:
+  enum class state : uint8_t { unsent, in_flight, settled };
+
+  sleep turn() override {
+    const auto on_frame = [this](const mqtt::frame& f) { on_puback(f); };
+    // A connection that has ended while it was idle is no error.
+    if (link_.connected() && !link_.receive(on_frame) && next_ > 0) answer(link_.error());
+    if (!link_.connected() && done_ && !link_.connect(stopping())) answer(link_.error());
+    if (!done_ && clock::now() - used_ > rules::sender_idle_max) link_.disconnect();
+    if (!link_.connected()) return {std::chrono::hours(1)};
+    for (; may_send(); ++next_)
+      if (states_[next_] == state::unsent) publish(next_);
+    if (!link_.flush(in_flight_ > 0)) {
+      answer(link_.error());
+      return {std::chrono::hours(1)};
+    }
+    if (done_ && in_flight_ == 0 && link_.unsent() == 0 && (later_ || next_ == batch_.size()))
+      later_ ? answer(*later_) : complete();
+    const bool busy = may_send() || link_.has_more_input();
+    return {std::chrono::milliseconds(busy ? 0 : 250), link_.watched(true)};
+  }
+
+  void finish() override {
+    answer(rules::connector_closed());
+    link_.disconnect();
+  }
+
+  bool may_send() const {
+    return done_ && !later_ && next_ < batch_.size() &&
+           in_flight_ < link_.limits().receive_maximum && link_.unsent() < unsent_bytes_max;
+  }
+
+  void answer(rules::queue_result result) {
+    next_ = in_flight_ = 0;
+    if (done_) std::exchange(done_, nullptr)(std::move(result));
+  }
+
+  // A broker that denies everything must not turn the spool into dead letters: the rule counts
+  // outcome::refused, and stops after consecutive_denials_max.
+  void complete() {
+    const auto denied = [](const rules::rejection& r) {
+      return r.code == static_cast<int>(reason::not_authorized);
+    };
+    rules::queue_result result;
+    if (std::cmp_equal(std::ranges::count_if(rejected_, denied), batch_.size()))
+      result = {outcome::refused, rejected_.front().code, rejected_.front().reason};
+    else
+      result.rejected = std::move(rejected_);
+    batch_.clear();
+    answer(std::move(result));
+  }
+
+  void reject(size_t index, reason code, const std::string& text) {
+    states_[index] = state::settled;
+    rejected_.push_back({index, static_cast<int>(code), link_.describe(text)});
+  }
+
+  void publish(size_t index) {
+    std::string_view record = batch_[index].body;
+    rules::device_message& m = message_;
+    if (rules::next_record(record, m) != rules::record_walk::record)
+      return reject(index, reason::success, "the spool holds a record that this rule cannot send");
+    const auto topic = rules::replace_prefix(m.topic, rule_.local_prefix(), rule_.remote_prefix());
+    if (!topic)
+      return reject(index, reason::topic_name_invalid,
+                    "local_prefix and remote_prefix make no valid topic of this one");
+    properties_.clear();
+    if (!m.content_type.empty()) mqtt::append_content_type(m.content_type, properties_);
+    if (!m.response_topic.empty()) mqtt::append_response_topic(m.response_topic, properties_);
+    if (m.correlation_data) mqtt::append_correlation_data(*m.correlation_data, properties_);
+    for (const auto& [key, value] : m.user_properties)
+      mqtt::append_user_property({key, value}, properties_);
+    mqtt::publish p{.topic = *topic, .payload = m.payload};
+    p.qos = std::min<uint8_t>({m.qos, 1, link_.limits().qos});
+    p.packet_id = p.qos == 0 ? 0 : static_cast<uint16_t>(index + 1);
+    p.retain = m.retain && link_.limits().retain;
+    p.props.forwarded = properties_;
+    if (m.expiry_s)
+      p.props.message_expiry_interval = rules::expiry_left(m.expiry_s, m.born_ms, wall_clock_ms());
+    const size_t before = link_.output().size();
+    // The codec asserts MQTT's own limit, which a longer prefix could break.
+    const bool fits = record_fits(batch_[index].body.size() + topic->size());
+    if (fits) link_.send(p);
+    if (!fits || link_.output().size() - before > link_.limits().packet_bytes) {
+      link_.output().resize(before);
+      return reject(index, reason::packet_too_large,
+                    "the message exceeds the remote Maximum Packet Size of " +
+                        std::to_string(link_.limits().packet_bytes) + " bytes");
+    }
+    states_[index] = p.qos == 0 ? state::settled : state::in_flight;
+    in_flight_ += p.qos;
+  }
+
+  bool record_fits(size_t bytes) const {
+    return bytes + message_.user_properties.size() < link::packet_bytes_max;
+  }
+
+  void on_puback(const mqtt::frame& f) {
+    if (f.type != mqtt::packet_type::puback) return;
+    const auto decoded = mqtt::decode_ack(f, link_.version());
+    const auto* a = std::get_if<mqtt::ack>(&decoded);
+    const size_t index = a ? a->packet_id - size_t{1} : SIZE_MAX;
+    if (!done_ || index >= next_ || states_[index] != state::in_flight) {
+      link_.fail(outcome::retry, "a PUBACK is malformed, or names no open message");
+      return;
+    }
+    --in_flight_;
+    states_[index] = state::settled;
+    if (!mqtt::is_error(a->code)) return;
+    const std::string text = "the message was refused with " + reason_text(a->code);
+    if (a->code == reason::not_authorized || a->code == reason::topic_name_invalid ||
+        a->code == reason::payload_format_invalid)
+      return reject(index, a->code, text);
+    states_[index] = state::unsent;
+    later_ = {outcome::retry, static_cast<int>(a->code), link_.describe(text)};
+  }
+
+  const proto::Rule rule_;
+  link link_;
+  std::vector<rules::queue_message> batch_;  // the open one, or the last one if it has failed
+  std::vector<state> states_;                // a packet identifier is an index + 1
+  std::vector<rules::rejection> rejected_;
+  result_function done_;  // null: no batch is open
+  std::optional<rules::queue_result>
+      later_;  // the remote broker is busy: send no more of the batch
+  size_t next_ = 0, in_flight_ = 0;
+  clock::time_point used_;
+  rules::device_message message_;
+  std::string properties_;
+};
+
+class publisher_queue final : public rules::sink_queue {
+ public:
+  publisher_queue(settings s, const proto::Rule& r, const std::string& node)
+      : client_id_(s.client_id + '-' + r.id() + '-' + node),
+        publisher_(std::make_shared<publisher>(std::move(s), client_id_, r)) {}
+  ~publisher_queue() override { publisher_->stop(); }
+
+  send_limits limits() const override {
+    return {.messages_max = bridge_batch_max,
+            .bytes_max = size_t{4} << 20,
+            .body_bytes_max = SIZE_MAX,  // the remote broker decides
+            .mixed_properties = true,
+            .empty_bodies = true,
+            .records = true,
+            .order = ordering::total,
+            .refusals_max = consecutive_denials_max};
+  }
+  std::string bridge() const override { return client_id_; }
+  void send(const std::string&, std::vector<rules::queue_message> batch,
+            publisher::result_function done) override {
+    publisher_->post([p = publisher_.get(), batch = std::move(batch),
+                      done = std::move(done)](bool open) mutable {
+      open ? p->take(std::move(batch), std::move(done)) : done(rules::connector_closed());
+    });
+  }
+  void close() override { publisher_->stop_and_wait(); }
+
+ private:
+  const std::string client_id_;
+  const std::shared_ptr<publisher> publisher_;
+};
+
+}  // namespace
+
+std::shared_ptr<rules::message_queue> outbound(settings s, const proto::Rule& r,
+                                               const std::string& node) {
+  return std::make_shared<publisher_queue>(std::move(s), r, node);
+}
+
+}  // namespace dunlin::bridge

@@ -1,0 +1,139 @@
+#include "rules/connector/source.hpp"
+
+#include <utility>
+
+namespace dunlin::rules {
+namespace {
+
+queue_result letter_not_taken() {
+  return {outcome::retry, 0, "the rule is not running, or the devices refuse the message"};
+}
+
+}  // namespace
+
+io_thread::sleep windowed_source::turn() {
+  if (wanted_) {
+    connected_ = true;
+    const sleep s = exchange();
+    answer_calls();
+    return s;
+  }
+  if (connected_ && window_.taken() == 0) {
+    fail_letters();
+    disconnect();
+    connected_ = false;
+    health_ = {};
+  }
+  return {std::chrono::hours(1)};
+}
+
+void windowed_source::answer_calls() {
+  const auto now = clock::now();
+  for (; !calls_.empty(); calls_.pop_front()) {
+    received r;
+    r.messages = window_.take(calls_.front().most, now);
+    r.standby = standby_;
+    if (r.messages.empty() && health_.what != outcome::ok) {
+      r.result = health_;
+      told_standby_.reset();
+    } else if (r.messages.empty() && told_standby_ == standby_ && now < calls_.front().until) {
+      return;
+    } else {
+      told_standby_ = standby_;
+    }
+    calls_.front().done(std::move(r));
+  }
+}
+
+void windowed_source::release() {
+  wanted_ = false;
+  told_standby_.reset();
+  for (const auto& call : std::exchange(calls_, {})) call.done({});
+}
+
+void windowed_source::finish() {
+  for (const auto& call : std::exchange(calls_, {})) call.done({connector_closed(), {}});
+  fail_letters();
+  if (connected_) disconnect();
+}
+
+void windowed_source::settle(const std::string& receipt,
+                             std::optional<std::chrono::milliseconds> again) {
+  const auto letter = letters_.extract(receipt);
+  if (again && !letter)
+    window_.nack(receipt, clock::now() + *again);
+  else
+    window_.ack(receipt);
+  if (letter) letter.mapped()(again ? letter_not_taken() : queue_result{});
+}
+
+void windowed_source::retry_letter(queue_message m, result_function done) {
+  if (!wanted_) return done(letter_not_taken());
+  letters_.emplace(window_.add(ack_window::no_stream, 0, std::move(m)), std::move(done));
+}
+
+void windowed_source::fail_letters() {
+  window_.forget(ack_window::no_stream);
+  for (const auto& [receipt, done] : std::exchange(letters_, {})) done(letter_not_taken());
+}
+
+// Its tasks need no reference to the source: the thread that runs them has one.
+class windowed_queue final : public message_queue {
+ public:
+  using result_function = windowed_source::result_function;
+
+  windowed_queue(std::shared_ptr<windowed_source> source, std::string bridge)
+      : source_(std::move(source)), bridge_(std::move(bridge)) {}
+  ~windowed_queue() override { source_->stop(); }
+
+  send_limits limits() const override { return {}; }
+  std::string bridge() const override { return bridge_; }
+
+  void send(const std::string&, std::vector<queue_message> batch, result_function done) override {
+    source_->post([s = source_.get(), m = std::move(batch.at(0)), done = std::move(done)](
+                      bool open) { open ? s->retry_letter(m, done) : done(connector_closed()); });
+  }
+  void receive(const receive_request& what, std::function<void(received)> done) override {
+    source_->post([s = source_.get(), most = what.messages_max,
+                   until = io_thread::clock::now() + what.wait, done = std::move(done)](bool open) {
+      if (!open) return done({connector_closed(), {}});
+      s->wanted_ = true;
+      s->calls_.push_back({most, until, done});
+    });
+  }
+  void ack(const std::string&, const std::string&, std::vector<queue_message> messages,
+           result_function done) override {
+    settle(std::move(messages), std::nullopt, std::move(done));
+  }
+  void nack(const std::string&, const std::string&, queue_message message,
+            std::chrono::milliseconds delay, result_function done) override {
+    settle({std::move(message)}, delay, std::move(done));
+  }
+  void release() override {
+    source_->post([s = source_.get()](bool open) {
+      if (open) s->release();
+    });
+  }
+  void close() override { source_->stop_and_wait(); }
+
+ private:
+  void settle(std::vector<queue_message> messages, std::optional<std::chrono::milliseconds> again,
+              result_function done) {
+    source_->post([s = source_.get(), messages = std::move(messages), again,
+                   done = std::move(done)](bool open) {
+      if (!open) return done(connector_closed());
+      for (const auto& m : messages) s->settle(m.receipt, again);
+      done({});
+    });
+  }
+
+  const std::shared_ptr<windowed_source> source_;
+  const std::string bridge_;
+};
+
+std::shared_ptr<message_queue> source_queue(std::shared_ptr<windowed_source> source,
+                                            std::string bridge) {
+  return std::make_shared<windowed_queue>(std::move(source), std::move(bridge));
+}
+
+}  // namespace dunlin::rules

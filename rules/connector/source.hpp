@@ -1,0 +1,87 @@
+// What the Kafka consumer and the inbound bridge share: the calls of an inbound rule, answered from
+// an ack_window. A derived class fills the window and confirms what the rule has acknowledged.
+//
+//   std::shared_ptr<message_queue> queue = source_queue(std::make_shared<my_source>());
+#pragma once
+
+#include <deque>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "rules/connector/ack_window.hpp"
+#include "rules/connector/io_thread.hpp"
+#include "rules/queue/message_queue.hpp"
+
+namespace dunlin::rules {
+
+class windowed_source : public io_thread {
+ protected:
+  // Connects if necessary, confirms window().take_confirmed(), and reads until the window is full.
+  virtual sleep exchange() = 0;
+  // Confirms what is left to confirm, disconnects, and forgets its streams.
+  virtual void disconnect() = 0;
+
+  ack_window& window() { return window_; }
+  // The rule shows these as its state. An error lasts until the next report.
+  void report(queue_result health) { health_ = std::move(health); }
+  void report_standby(bool standby) { standby_ = standby; }
+  const queue_result& health() const { return health_; }
+
+ private:
+  friend class windowed_queue;
+  using result_function = std::function<void(queue_result)>;
+  struct waiting_call {
+    size_t most = 0;
+    clock::time_point until;
+    std::function<void(received)> done;
+  };
+
+  sleep turn() final;
+  void finish() final;
+  void answer_calls();
+  void release();
+  void settle(const std::string& receipt, std::optional<std::chrono::milliseconds> again);
+  void retry_letter(queue_message m, result_function done);
+  void fail_letters();
+
+  ack_window window_;
+  std::deque<waiting_call> calls_;
+  std::map<std::string, result_function> letters_;  // dead letters on their way, by receipt
+  queue_result health_;
+  bool standby_ = false;
+  std::optional<bool> told_standby_;  // nothing: the rule's state is not known, or an error
+  bool wanted_ = false, connected_ = false;
+};
+
+// Its send() takes one dead letter and hands it to the rule, not to the backend, whose topic has
+// other readers. `bridge`: as message_queue::bridge().
+std::shared_ptr<message_queue> source_queue(std::shared_ptr<windowed_source> source,
+                                            std::string bridge = {});
+
+// A sender disconnects after so long without a message. Its rule may have been removed.
+inline constexpr std::chrono::minutes sender_idle_max{10};
+
+// The base of a queue that outbound and status rules use.
+class sink_queue : public message_queue {
+ public:
+  void receive(const receive_request&, std::function<void(received)> done) final {
+    done({only_sends(), {}});
+  }
+  void ack(const std::string&, const std::string&, std::vector<queue_message>,
+           std::function<void(queue_result)> done) final {
+    done(only_sends());
+  }
+  void nack(const std::string&, const std::string&, queue_message, std::chrono::milliseconds,
+            std::function<void(queue_result)> done) final {
+    done(only_sends());
+  }
+
+ private:
+  static queue_result only_sends() { return {outcome::misconfigured, 0, "this queue only sends"}; }
+};
+
+inline queue_result connector_closed() { return {outcome::retry, 0, "the connector is closed"}; }
+
+}  // namespace dunlin::rules

@@ -1,0 +1,239 @@
+"""The Kafka connector against a real Kafka. What all connectors promise is in
+test_connectors_contract.py.
+"""
+
+import json
+
+import pytest
+from kafka.partitioner.default import murmur2
+
+from kit.clients import Paho, publish_properties
+from kit.kafka import PARTITIONS, PASSWORD, USER
+from kit.node import wait_until
+from kit.rules import FAST, await_rule, check, command, visible_text
+
+pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(300)]
+
+
+def up(queue, **more):
+    return {
+        "id": "up",
+        "type": "outbound",
+        "connector": "remote",
+        "topics": ["a/#"],
+        "queue": queue,
+        **FAST,
+        **more,
+    }
+
+
+def down(queue, **more):
+    return {
+        "id": "down",
+        "type": "inbound",
+        "connector": "remote",
+        "topic": "cmd",
+        "queue": queue,
+        "group": f"g.{queue}",
+        **FAST,
+        **more,
+    }
+
+
+def test_records_in_both_directions_and_status_events(make_node, kafka):
+    out, back, events = kafka.topic(), kafka.topic(), kafka.topic()
+    kafka.put(back, [b"before the group existed"])
+    node = make_node(
+        {
+            "connectors": [kafka.connector()],
+            "rules": [
+                up(out),
+                down(back),
+                {
+                    "id": "online",
+                    "type": "status",
+                    "connector": "remote",
+                    "clients": ["*"],
+                    "queue": events,
+                },
+            ],
+        }
+    )
+    await_rule(node, "down", state="running")
+    wait_until(lambda: kafka.has_positions(f"g.{back}"), 60, "committed start positions")
+    with Paho(node.port, 'dé "1"', 5) as c:
+        c.subscribe("cmd/#", 1)
+        c.publish(
+            "a/b c",
+            b"\xff\x00",
+            1,
+            True,
+            publish_properties(
+                ResponseTopic="cmd/re",
+                CorrelationData=b"\x00\x01",
+                ContentType="x/y",
+                UserProperty=[("k", 'v"\\')],
+            ),
+        )
+        c.publish("a", b"", 0)
+        await_rule(node, "up", sent=2)
+        full, empty = sorted(kafka.records(out), key=lambda r: not r.value)
+        headers = dict(full.headers)
+        assert headers.pop("messageId") != dict(empty.headers)["messageId"]
+        assert json.loads(headers.pop("mqtt5UserProperty")) == [{"key": "k", "value": 'v"\\'}]
+        assert headers == {
+            "topic": b"a/b c",
+            "mqttSecondTopic": b"/b c",
+            "clientId": 'dé "1"'.encode(),
+            "qoslevel": b"1",
+            "mqttRetain": b"true",
+            "mqtt5ContentType": b"x/y",
+            "mqtt5ResponseTopic": b"cmd/re",
+            "mqtt5CorrelationData": b"\x00\x01",
+        }
+        assert (full.key, full.value, empty.value) == ('dé "1"'.encode(), b"\xff\x00", b"")
+        assert full.partition == (murmur2(full.key) & 0x7FFFFFFF) % PARTITIONS
+
+        kafka.put(back, [b"bad"], 0, mqttSecondTopic=b"/#", long=b"x" * 70_000)
+        kafka.put(
+            back,
+            [b"reply"],
+            0,
+            mqttSecondTopic=b"/re",
+            mqtt5CorrelationData=b"\x00\x01",
+            mqtt5ResponseTopic=b"a/more",
+        )
+        m = c.get()
+        assert (m.topic, m.payload, m.properties.CorrelationData, m.properties.ResponseTopic) == (
+            "cmd/re",
+            b"reply",
+            b"\x00\x01",
+            "a/more",
+        )
+    await_rule(node, "down", deadLetters=1)
+    assert [
+        (d["body"], "mqttSecondTopic" in d["reason"]) for d in node.api.dead_letters("down")
+    ] == [("bad", True)]
+    assert node.api.call("POST", "/api/v1/rules/down/dead-letters/retry")[0] == 200
+    await_rule(node, "down", deadLetters=2, deadLettersKept=1)
+    assert len(kafka.records(back)) == 3  # the retry has not written to Kafka
+    await_rule(node, "online", sent=3)
+    assert [
+        (json.loads(r.value)["eventType"], dict(r.headers)["eventType"])
+        for r in kafka.records(events)
+    ] == [(kind, kind.encode()) for kind in ("connect", "disconnect", "tcpclean")]
+
+
+def test_only_the_refused_records_become_dead_letters(make_node, kafka):
+    topic = kafka.topic(max_message_bytes="5000")
+    node = make_node({"connectors": [kafka.connector()], "rules": [up(topic, linger_ms=200)]})
+    payloads = [b"x" * 6000 if n in (7, 30) else b"%d" % n for n in range(60)]
+    with Paho(node.port, "d", 5) as c:
+        for payload in payloads:
+            c.publish_soon("a/x", payload, 1)
+        await_rule(node, "up", sent=58, deadLetters=2, lag=0)
+    assert sorted(r.value for r in kafka.records(topic)) == sorted(
+        p for p in payloads if len(p) < 6000
+    )
+    assert "too large" in node.api.dead_letters("up")[0]["reason"]
+
+
+def test_a_wrong_password_and_a_missing_topic_are_reported_and_lose_nothing(
+    make_node, kafka, tmp_path
+):
+    (tmp_path / "password").write_text("not-the-password\n")
+    connector = kafka.connector(
+        bootstrap_servers=kafka.tls_address,
+        tls={"ca": str(kafka.authority.certificate)},
+        sasl={"username": USER, "password_file": str(tmp_path / "password")},
+    )
+    untrusted = {
+        **kafka.connector(bootstrap_servers=kafka.tls_address, tls={}),
+        "name": "untrusted",
+    }
+    node = make_node(
+        {
+            "connectors": [connector, untrusted],
+            "rules": [up("late"), down(kafka.topic())],
+            "log": {"level": "debug"},
+        }
+    )
+    with Paho(node.port, "d", 5) as c:
+        c.publish("a/x", "kept", 1)
+    for rule in ("up", "down"):
+        assert "kafka.sasl.password" in await_rule(node, rule, state="misconfigured")["lastError"]
+    assert "kafka.tls" in command(node, "rules", "test-connector", "untrusted", code=1)
+    assert "not-the-password" not in visible_text(node)
+    (tmp_path / "password").write_text(PASSWORD + "\n")
+    command(node, "reload")
+    wait_until(
+        lambda: "create the topic" in node.api.rule("up")["lastError"], 60, "the missing topic"
+    )
+    assert 'topic "late"' in command(node, "rules", "test-connector", "remote", code=1)
+    kafka.topic("late")
+    await_rule(node, "up", sent=1, state="running")
+    await_rule(node, "down", state="running")
+    assert command(node, "rules", "test-connector", "remote") == "ok\n"
+    assert [r.value for r in kafka.records("late")] == [b"kept"]
+
+
+def test_a_paused_rule_gives_up_its_partitions_and_a_backlog_keeps_its_order(make_node, kafka):
+    topic = kafka.topic()
+    config = {
+        "connectors": [kafka.connector()],
+        "rules": [down(topic)],
+        "limits": {"queue_messages_max": 10_000},
+    }
+    first = make_node(config)
+    wait_until(lambda: kafka.has_positions(f"g.{topic}"), 60, "committed start positions")
+    first.config["rules"] = [down(topic, paused=True)]
+    first.config_path.write_text(json.dumps(first.config))
+    command(first, "reload")
+    backlog = [b"%d" % n for n in range(5000)]  # more than the window holds
+    kafka.put(topic, backlog, 1)
+    second = make_node({**config, "rules": [down(topic, paused=True)]})
+    with Paho(second.port, "d", 5) as c:
+        c.subscribe("cmd", 1)
+        second.config["rules"] = [down(topic)]
+        second.config_path.write_text(json.dumps(second.config))
+        command(second, "reload")
+        assert [m.payload for m in c.get_many(len(backlog), 60)] == backlog
+
+
+@pytest.mark.parametrize(
+    "section, rule, key",
+    [
+        ({"bootstrap_servers": "kafka"}, {}, "connectors.0.kafka.bootstrap_servers"),
+        ({"properties": ["topic.acks=1"]}, {}, "connectors.0.kafka.properties"),
+        ({"properties": ["plugin.library.paths=hidden"]}, {}, "connectors.0.kafka.properties"),
+        ({"properties": ["linger.ms=hidden"]}, {}, "connectors.0.kafka.properties"),
+        ({"sasl": {"username": "u"}}, {}, "connectors.0.kafka.sasl.password"),
+        ({}, {"queue": "^.*"}, "rules.0.queue"),
+        ({}, {"format": "envelope"}, "rules.0.format"),
+    ],
+)
+def test_check_names_the_wrong_key(dunlin_bin, tmp_path, section, rule, key):
+    connector = {
+        "name": "remote",
+        "kafka": {"bootstrap_servers": "127.0.0.1:1, 127.0.0.1:2", **section},
+    }
+    done = check(
+        dunlin_bin, tmp_path, {"connectors": [connector], "rules": [{**up("a.b"), **rule}]}
+    )
+    assert done.returncode == 2 and key + ":" in done.stderr and "hidden" not in done.stderr, (
+        done.stderr
+    )
+
+
+def test_check_warns_of_scram_with_debians_librdkafka(dunlin_bin, tmp_path):
+    sasl = {"mechanism": "scram_sha_256", "username": "u", "password": "p"}
+    done = check(
+        dunlin_bin,
+        tmp_path,
+        {
+            "connectors": [
+                {"name": "k", "kafka": {"bootstrap_servers": "127.0.0.1:1", "sasl": sasl}}
+            ]
+        },
+    )
+    assert done.returncode == 0 and "2.6.1" in done.stdout + done.stderr, done
