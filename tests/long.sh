@@ -8,6 +8,7 @@
 #   crash        a node with its sessions on the disk, killed 200 times under load
 #   rocketmq     RocketMQ and the node killed under load, away for 30 s
 #   queue        the queue of RocketMQ, whose processes are killed one by one
+#   connectors   the backend of each connector, and the node, killed under load and away for 30 s
 #   kubernetes   installs, changes and loads Dunlin on a real Kubernetes; its first build takes 13 minutes of processor time
 #   released     version 0.2, built from its commit, opens what this one stores and forms a cluster with it
 #   lint         clang-tidy over all new C++, for which ./test.sh may lack the time
@@ -16,10 +17,10 @@
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit 1
 . tools/lib.sh
-all=(model node cluster membership faults crash rocketmq queue kubernetes released lint fuzz)
+all=(model node cluster membership faults crash rocketmq queue connectors kubernetes released lint fuzz)
 [ $# -gt 0 ] || set -- "${all[@]}"
 for name in "$@"; do
-  [[ " ${all[*]} " = *" $name "* ]] || { sed -n '2,15s/^# //p' "$0"; exit 2; }
+  [[ " ${all[*]} " = *" $name "* ]] || { sed -n '2,16s/^# //p' "$0"; exit 2; }
 done
 
 seeds() { # count, command...: each time with other random numbers; the test prints those of a failure
@@ -48,6 +49,7 @@ long_round() { # name
     crash) DUNLIN_BIN=$bin/../broker/dunlin CRASH_ROUNDS=200 "$(tests/e2e/venv.sh)" -m pytest tests/crash -q -k acknowledged ;;
     rocketmq) tests/e2e/faults_30s.sh ;;
     queue) tests/e2e/rocketmq_queue.sh ;;
+    connectors) DUNLIN_BIN=$bin/../broker/dunlin E2E_STRICT=1 E2E_OUTAGE_SECONDS=30 "$(tests/e2e/venv.sh)" -m pytest tests/e2e/test_connectors_contract.py -q ;;
     kubernetes) tests/k8s/run.sh ;;
     released) released ;;
     lint) tools/lint.py ;;

@@ -1,0 +1,192 @@
+"""What every connector promises, against real backends: nothing acknowledged is lost in either
+direction when the backend or the node is killed under load, a device's order holds, text stays
+text, and a dead backend stalls nobody else.
+
+E2E_OUTAGE_SECONDS (tests/long.sh connectors sets 30) is the length of an outage. Only with it
+are RocketMQ, and the outage of Kafka, part of the tests, since their starts take too long for
+the default round.
+"""
+
+import os
+import threading
+import time
+
+import pytest
+
+from kit.backends import BACKENDS, persistent_reader
+from kit.node import wait_until
+from kit.rules import await_rule
+from kit.wire import Wire
+
+pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(900)]
+LONG = "E2E_OUTAGE_SECONDS" in os.environ
+OUTAGE_S = float(os.environ.get("E2E_OUTAGE_SECONDS", "0"))
+DEVICES = ['d"0\\', "d,1=é", "<d2>%s"]
+
+
+class Writer(threading.Thread):
+    """Calls write(payloads) with numbered payloads, and repeats a call that fails."""
+
+    def __init__(self, name, write, at_once=1):
+        super().__init__(daemon=True)
+        self.prefix, self.write, self.at_once = name, write, at_once
+        self.acked, self.ending, self.error = [], threading.Event(), None
+        self.start()
+
+    def run(self):
+        while not self.ending.wait(0.01 * self.at_once):
+            payloads = [
+                f"{self.prefix}:{len(self.acked) + n}".encode() for n in range(self.at_once)
+            ]
+            try:
+                self.write(payloads)
+                self.acked += payloads
+            except Exception as e:  # each client has errors of its own for a server that is away
+                self.error = e
+
+
+def device_writer(node, client_id):
+    connection = []
+
+    def write(payloads):
+        c = connection.pop() if connection else Wire.open(node.port, client_id, 5)
+        try:
+            assert c.publish_acked(f"up/{client_id}", payloads[0]) == 0
+        except BaseException:
+            c.close()
+            raise
+        connection.append(c)
+
+    return Writer(client_id, write)
+
+
+class Traffic:
+    def __init__(self, backend, node):
+        self.backend, self.node, self.delivered = backend, node, set()
+        self.reader = persistent_reader(node.port, "down")
+        if backend.has_inbound:
+            backend.await_reader()
+        self.devices = [device_writer(node, name) for name in DEVICES]
+        self.commands = [Writer("command", backend.put, 10)] if backend.has_inbound else []
+        self.await_progress(self.devices + self.commands)
+
+    def await_progress(self, writers):
+        for writer, before in [(w, len(w.acked)) for w in writers]:
+            wait_until(
+                lambda w=writer, n=before: len(w.acked) >= n + 30,
+                120,
+                lambda w=writer: f"acknowledgements for {w.prefix}: {w.error!r}",
+            )
+
+    def end(self):
+        for writer in self.devices + self.commands:
+            writer.ending.set()
+        for writer in self.devices + self.commands:
+            writer.join()
+
+    def missing_commands(self):
+        self.delivered |= {m.payload for m in self.reader.get_many(self.reader.messages.qsize())}
+        return {p for w in self.commands for p in w.acked} - self.delivered
+
+    def check(self):
+        self.await_progress(self.devices + self.commands)
+        self.end()
+        acked, got = {p for w in self.devices for p in w.acked}, []
+
+        def missing():
+            got[:] = self.backend.received()
+            return acked - {payload for _, _, payload in got}
+
+        wait_until(
+            lambda: not missing(),
+            180,
+            lambda: f"lost: {sorted(missing())[:10]}; {self.node.api.rules()}",
+            every=0.3,
+        )
+        wait_until(
+            lambda: not self.missing_commands(),
+            180,
+            lambda: f"lost: {sorted(self.missing_commands())[:10]}; {self.node.api.rules()}",
+        )
+        for writer in self.devices:
+            own = [m for m in got if m[2].decode().startswith(writer.prefix)]
+            assert {(topic, client or writer.prefix) for topic, client, _ in own} == {
+                (f"up/{writer.prefix}", writer.prefix)
+            }
+            first_copies = list(dict.fromkeys(payload for _, _, payload in own))
+            assert first_copies[: len(writer.acked)] == writer.acked
+        assert [r["deadLetters"] for r in self.node.api.rules().values() if r["deadLetters"]] == []
+
+
+@pytest.fixture
+def backend(request):
+    made = BACKENDS[request.param](request)
+    yield made
+    made.close()
+
+
+@pytest.fixture
+def start_traffic(backend):
+    started = []
+
+    def start(node):
+        backend.node = node
+        started.append(Traffic(backend, node))
+        return started[-1]
+
+    yield start
+    for traffic in started:
+        traffic.end()
+        traffic.reader.disconnect()
+
+
+@pytest.mark.parametrize(
+    "backend", ["embedded", "kafka", "webhook", "mosquitto"] + ["rocketmq"] * LONG, indirect=True
+)
+def test_the_node_is_killed_under_load(backend, make_node, start_traffic):
+    node = make_node(backend.node_config)
+    traffic = start_traffic(node)
+    node.kill9()
+    time.sleep(OUTAGE_S)
+    node.start()
+    traffic.check()
+
+
+@pytest.mark.parametrize(
+    "backend", ["webhook", "mosquitto"] + ["kafka", "rocketmq"] * LONG, indirect=True
+)
+def test_the_backend_is_killed_under_load(backend, make_node, start_traffic):
+    other = {"id": "other", "type": "outbound", "topic": "other", "queue": "other"}
+    node = make_node({**backend.node_config, "rules": [*backend.node_config["rules"], other]})
+    traffic = start_traffic(node)
+    backend.kill()
+    end = time.monotonic() + OUTAGE_S
+    traffic.await_progress(traffic.devices)
+    bystander = Wire.open(node.port, "bystander", 5)
+    assert [bystander.publish_acked("other", "x") for _ in range(20)] == [0] * 20
+    await_rule(node, "other", sent=20)
+    assert await_rule(node, "up", state="retrying")["lastError"]
+    time.sleep(max(0, end - time.monotonic()))
+    backend.start()
+    traffic.check()
+    for rule in backend.node_config["rules"]:
+        await_rule(node, rule["id"], state="running")
+
+
+@pytest.mark.parametrize("backend", ["kafka"], indirect=True)
+def test_a_node_is_killed_during_a_rebalance(backend, make_cluster, start_traffic):
+    stays, dies, leaves = make_cluster(3, backend.node_config).nodes
+    traffic = start_traffic(stays)
+    wait_until(lambda: dies.api.rule("down")["taken"] > 0, 60, "the node has a partition")
+    leaves.process.terminate()  # its consumer leaves the group at once
+    wait_until(
+        lambda: backend.server.group_state(f"g.{backend.down}") != "Stable" or not leaves.running(),
+        60,
+        "a rebalance",
+        every=0,
+    )
+    dies.kill9()
+    leaves.process.wait(60)
+    time.sleep(OUTAGE_S)
+    dies.start()
+    traffic.check()
