@@ -29,7 +29,7 @@ LAYERS = [
     ["net"],
     ["broker/catalog"],
     ["rules", "cluster"],
-    ["broker/metrics"],
+    ["broker/metrics", "broker/bridge"],
     ["broker/settings"],
     ["broker/postgresql"],
     ["broker/config"],
@@ -37,6 +37,7 @@ LAYERS = [
     ["broker/api", "broker/routing"],
     ["broker/amqp", "broker/product", "broker/peers", "broker/session"],
     ["broker/takeover", "broker/inbox"],
+    ["broker/spool"],
     ["broker/node"],
     ["broker/cli"],
     ["broker"],  # main.cpp
