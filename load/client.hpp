@@ -7,6 +7,8 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -27,6 +29,7 @@ struct publisher {
   publish_template message;
   uint64_t sent = 0;
   uint64_t acknowledged = 0;
+  uint64_t released = 0;          // QoS 2: messages below this have had their PUBREC
   uint64_t acks_out_of_turn = 0;  // against [MQTT-4.6.0-2], -3
   std::vector<uint64_t> refused;  // sequences acknowledged with an error code
   uint32_t window = 0;            // after the server's receive maximum
@@ -36,13 +39,17 @@ struct publisher {
   uint32_t in_flight() const { return uint32_t(sent - acknowledged); }
   // Packet ids follow the sequence, so an ack tells its message.
   static uint16_t packet_id_of(uint64_t sequence) { return uint16_t(sequence % 65'535 + 1); }
+  uint64_t sequence_of(uint16_t packet_id) const {  // of an unacknowledged message
+    return acknowledged + (packet_id + 65'535 - packet_id_of(acknowledged)) % 65'535;
+  }
 };
 
 struct subscriber {
   std::function<std::string(uint64_t k)> filter_of;
   uint64_t filters = 1;
-  uint32_t batch = 1;   // filters in one SUBSCRIBE
-  uint32_t window = 1;  // SUBSCRIBEs unanswered
+  uint32_t batch = 1;          // filters in one SUBSCRIBE
+  uint32_t window = 1;         // SUBSCRIBEs unanswered
+  std::optional<uint8_t> qos;  // default: --subscribe-qos
 
   uint64_t asked = 0;
   uint32_t unanswered = 0;
@@ -61,6 +68,12 @@ struct client {
   std::unique_ptr<publisher> pub;
   std::unique_ptr<subscriber> sub;
   std::unique_ptr<inbox> in;
+  uint64_t will = 0;  // its sequence number (failover.hpp); 0: none
+
+  uint64_t connects = 0;
+  uint64_t heard_at = 0;          // the last read, or the attempt to connect
+  uint64_t offline_since = 0;     // 0: not reconnecting
+  std::set<uint16_t> unreleased;  // with --reconnect: QoS 2 messages that await their PUBREL
 
   int fd = -1;
   link state = link::closed;

@@ -147,6 +147,10 @@ void engine::idle(double seconds) {
   wait(now_ns() + to_ns(seconds), 20'000'000, [] { return false; });
 }
 
+void engine::wait_for(double seconds_max, const std::function<bool()>& done) {
+  wait(now_ns() + to_ns(seconds_max), 20'000'000, done);
+}
+
 void engine::close() {
   state_.now.store(phase::close, std::memory_order_release);
   for (std::thread& t : threads_) t.join();

@@ -59,6 +59,7 @@ class engine {
     return settled_at_;
   }  // when the last of a wait's messages came, ns
   void idle(double seconds);
+  void wait_for(double seconds_max, const std::function<bool()>& done);
   void close();  // ends the workers; results are read after it
 
   sample take_sample() const;

@@ -21,6 +21,11 @@ void for_each_figure(outcome& r, Sum sum, Most most) {
   for (uint64_t* n : {&to.sent, &to.received, &to.acknowledged}) sum(*n);
   sum(to.own_cpu_s);
   most(to.at);
+  failover_figures& f = r.failover;
+  for (uint64_t* n : {&f.resumed, &f.sessions_lost, &f.not_resumed, &f.abandoned, &f.wills_missing,
+                      &f.wills_of_returned, &f.wills_duplicated, &f.wills_of_connected})
+    sum(*n);
+  most(f.longest_outage_s);
 }
 
 // The same measurement from zero on, since workers have different clocks.

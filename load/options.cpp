@@ -18,6 +18,7 @@ constexpr const char* examples = R"(Scenarios:
   shared     --publishers N --subscribers M  each message to one member of $share/GROUP
   retained   --messages N --subscribers M    N retained messages, then M that get all
   rules      --topic T [--verify-embedded U] into a rule, read back from its queue
+  failover   --pairs N [--abandon M]         stored sessions through faults that you inject
 
 Examples:
   dunlin-load fan-in --qos 1 --window 32 --pid $(pidof dunlin)
@@ -28,19 +29,25 @@ Examples:
   dunlin-load connect --clients 19000 --per-address 5000 --connect-rate 5000 --json -
   dunlin-load fan-in --target wss://localhost:8084/mqtt --ca ca.pem
   dunlin-load rules --topic sensors --verify-embedded http://127.0.0.1:8080 --queue sensors_up
+  dunlin-load failover --abandon 30 --target 127.0.0.1:1883,127.0.0.1:1893,127.0.0.1:1903
 
 Exit code: 0 all that was sent is accounted for, 1 wrong usage or a client that could not
 connect or was cut off, 2 loss (or a run that ended before everything had come), 3 duplicates
 at QoS 2 or messages at the wrong receiver, 4 reordering, 5 the latency goal was missed.
 
 With several targets the result names those that misbehave. One that goes away during the run
-is told and is no failure: the exit code is about messages between clients of the others.)";
+is told and is no failure: the exit code is about messages between clients of the others.
+
+failover makes no such exception. A lost session or a missing will counts as loss, and a will too
+many as a duplicate. Its defaults: --mqtt 5 --qos 1 --persistent --reconnect --keep-alive 10
+--seconds 60 --drain-max 60, and a --rate of one message a second for each client.)";
 
 const std::map<std::string, scenario> scenarios = {
     {"connect", scenario::connect},   {"subscribe", scenario::subscribe},
     {"fan-in", scenario::fan_in},     {"fan-out", scenario::fan_out},
     {"pairs", scenario::pairs},       {"shared", scenario::shared},
-    {"retained", scenario::retained}, {"rules", scenario::rules}};
+    {"retained", scenario::retained}, {"rules", scenario::rules},
+    {"failover", scenario::failover}};
 
 struct raw {  // as on the command line, before defaults that depend on each other
   std::vector<std::string> targets{"127.0.0.1:1883"}, subscriber_targets;
@@ -100,6 +107,9 @@ void add_load_options(CLI::App& app, options& o, raw& r) {
   app.add_option("--publishers", o.publishers)->check(count)->capture_default_str();
   app.add_option("--subscribers", o.subscribers)->check(count)->capture_default_str();
   app.add_option("--pairs", o.pairs)->check(count)->capture_default_str();
+  app.add_option("--abandon", o.abandon,
+                 "failover: further clients that do not reconnect, so that their wills are due")
+      ->check(CLI::Range(0, 10'000'000));
   app.add_option("--clients", o.clients)->check(count)->capture_default_str();
   app.add_option("--per-client", o.per_client, "subscriptions of each")
       ->check(count)
@@ -192,10 +202,28 @@ std::string add_all_targets(const raw& r, options& o) {
   if (!wrong.empty()) return wrong;
   o.subscribe_at = o.publish_at;
   if (r.subscriber_targets.empty()) return {};
-  if (o.what == scenario::connect || o.what == scenario::pairs || o.what == scenario::rules)
+  if (o.what == scenario::connect || o.what == scenario::pairs || o.what == scenario::rules ||
+      o.what == scenario::failover)
     return std::string(name_of(o.what)) + ": no client only subscribes (--subscriber-target)";
   o.subscribe_at.clear();
   return add_targets("--subscriber-target", r.subscriber_targets, o, o.subscribe_at);
+}
+
+std::string complete_failover(const CLI::App& app, raw& r, options& o) {
+  if (o.what != scenario::failover)
+    return o.abandon > 0 ? "--abandon belongs to the scenario failover" : "";
+  if (r.qos == 0 || r.subscribe_qos == 0 || r.clean)
+    return "failover: only persistent sessions at QoS 1 or 2 can be verified";
+  if (o.count > 0 || !o.p2p.empty() || o.seconds == 0)
+    return "failover: it runs for a time (--seconds above 0), without --count and --p2p";
+  o.persistent = o.reconnect = true;
+  if (r.qos < 0) r.qos = 1;
+  if (app.count("--mqtt") == 0) r.version = "5";
+  if (app.count("--keep-alive") == 0) o.keep_alive_s = 10;
+  if (app.count("--seconds") == 0) o.seconds = 60;
+  if (app.count("--drain-max") == 0) o.drain_max = 60;
+  if (app.count("--rate") == 0) o.rate = 2.0 * o.pairs;
+  return {};
 }
 
 std::string complete(const raw& r, options& o) {
@@ -257,7 +285,9 @@ parsed parse(int argc, const char* const* argv) {
     return {std::nullopt, 1,
             std::string("dunlin-load: ") + e.what() + " (--help lists scenarios and options)\n"};
   }
-  if (std::string wrong = complete(r, o); !wrong.empty()) {
+  std::string wrong = complete_failover(app, r, o);
+  if (wrong.empty()) wrong = complete(r, o);
+  if (!wrong.empty()) {
     return {std::nullopt, 1, "dunlin-load: " + wrong + "\n"};
   }
   return {std::move(o), 0, {}};

@@ -16,7 +16,17 @@
 
 namespace dunlin::load {
 
-enum class scenario { connect, subscribe, fan_in, fan_out, pairs, shared, retained, rules };
+enum class scenario {
+  connect,
+  subscribe,
+  fan_in,
+  fan_out,
+  pairs,
+  shared,
+  retained,
+  rules,
+  failover
+};
 
 struct options {
   scenario what = scenario::connect;
@@ -39,6 +49,7 @@ struct options {
   uint32_t publishers = 50;
   uint32_t subscribers = 1;
   uint32_t pairs = 500;
+  uint32_t abandon = 0;  // failover: further clients, which do not reconnect
   uint32_t clients = 1000;
   uint32_t per_client = 1000;      // subscriptions of one client
   uint32_t wildcard_percent = 20;  // of the subscriptions
@@ -85,6 +96,8 @@ inline uint32_t target_at(const options& o, bool only_subscribes, uint32_t turn)
   const std::vector<uint32_t>& at = only_subscribes ? o.subscribe_at : o.publish_at;
   return at[turn % at.size()];
 }
+
+inline std::string will_topic(const options& o) { return o.topic + "/wills"; }
 
 struct parsed {
   std::optional<options> value;

@@ -97,6 +97,24 @@ void print_nodes(const verdict& v, std::string& out) {
   }
 }
 
+void print_failover(const failover_figures& f, std::string& out) {
+  if (f.resumed + f.not_resumed + f.abandoned == 0) {
+    out += "failover       no connection was lost\n";
+  } else {
+    print(
+        out,
+        "failover       %s resumed within %.2f s, %s not resumed; session present %s, absent %s\n",
+        grouped(f.resumed).c_str(), f.longest_outage_s, grouped(f.not_resumed).c_str(),
+        grouped(f.resumed - f.sessions_lost).c_str(), grouped(f.sessions_lost).c_str());
+  }
+  print(out,
+        "wills          %s of %s abandoned connections, %s of clients that returned, %s of open "
+        "connections, %s duplicated\n",
+        grouped(f.abandoned - f.wills_missing).c_str(), grouped(f.abandoned).c_str(),
+        grouped(f.wills_of_returned).c_str(), grouped(f.wills_of_connected).c_str(),
+        grouped(f.wills_duplicated).c_str());
+}
+
 void print_checks(const options& o, const outcome& r, std::string& out) {
   const verdict& v = r.checked;
   if (r.retained_seconds > 0) {
@@ -127,7 +145,8 @@ void print_checks(const options& o, const outcome& r, std::string& out) {
           grouped(r.queue->duplicates).c_str());
     if (!r.queue->error.empty()) print(out, "queue          %s\n", r.queue->error.c_str());
   }
-  print_nodes(v, out);
+  if (o.what != scenario::failover) print_nodes(v, out);
+  if (o.what == scenario::failover && r.drained) print_failover(r.failover, out);
   const std::pair<const char*, uint64_t> odd[] = {
       {"clients that failed or were cut off", v.failed_clients},
       {"acknowledgements out of turn", v.acks_out_of_turn},
@@ -153,13 +172,15 @@ exit_code judge(const options& o, const outcome& r) {
   const verdict& v = r.checked;
   if (!r.error.empty() || v.failed_clients > 0 || v.malformed > 0) return failed;
   if (r.queue && !r.queue->error.empty()) return failed;
-  if (nothing_is_left(v)) return failed;
+  if (nothing_is_left(v) || r.failover.not_resumed > 0) return failed;
+  if (r.failover.sessions_lost > 0 || r.failover.wills_missing > 0) return loss;
   if (v.missing > 0 || v.wrong_size > 0 || (r.queue && (r.queue->missing > 0 || r.queue->cut_off)))
     return loss;
   if (r.drained == drain_end::cut_off) return loss;
   if (o.qos > 0 && v.sent > v.acknowledged) return loss;  // refused, or never answered
   if (v.misrouted > 0 || (std::min(o.qos, o.subscribe_qos) == 2 && v.duplicates > 0))
     return duplicate;
+  if (r.failover.wills_duplicated > 0 || r.failover.wills_of_connected > 0) return duplicate;
   if (v.reordered > 0) return reordered;
   const histogram& goal =
       r.latency.delivery.count() > 0 ? r.latency.delivery : r.latency.acknowledge;

@@ -32,6 +32,7 @@ struct outcome {
   std::optional<queue_check> queue;
   uint64_t resident_max = 0;
   verdict checked;
+  failover_figures failover;
   latencies latency;
 };
 

@@ -84,6 +84,20 @@ void add_nodes(const verdict& v, object& out) {
   out.raw("targets", "[" + list + "]").add("missing_with_gone", v.missing_with_gone);
 }
 
+std::string failover_json(const failover_figures& f) {
+  return object()
+      .add("resumed", f.resumed)
+      .add("not_resumed", f.not_resumed)
+      .add("longest_outage_seconds", f.longest_outage_s)
+      .add("sessions_lost", f.sessions_lost)
+      .add("abandoned", f.abandoned)
+      .add("wills_missing", f.wills_missing)
+      .add("wills_of_returned", f.wills_of_returned)
+      .add("wills_of_connected", f.wills_of_connected)
+      .add("wills_duplicated", f.wills_duplicated)
+      .text();
+}
+
 void add_checks(const outcome& r, object& out) {
   static constexpr const char* ends[] = {"complete", "silent", "cut_off"};
   const verdict& v = r.checked;
@@ -155,7 +169,11 @@ std::string to_json(const options& o, const outcome& r) {
         .add("retained_per_s", double(r.checked.expected) / r.retained_seconds);
   }
   add_checks(r, out);
-  add_nodes(r.checked, out);
+  if (o.what == scenario::failover) {
+    out.raw("failover", failover_json(r.failover));
+  } else {
+    add_nodes(r.checked, out);
+  }
   out.add("interrupted", r.interrupted);
   if (!r.error.empty()) out.add("error", r.error);
   if (!r.checked.first_error.empty()) out.add("first_error", r.checked.first_error);

@@ -48,6 +48,8 @@ struct alignas(64) worker_counters {
   std::atomic<uint64_t> denied{0};
   std::atomic<uint64_t> in_flight{0};  // unacknowledged, of publishers still connected
   std::atomic<uint64_t> acknowledged{0};
+  std::atomic<uint64_t> abandoned{0};  // failover: lost connections of --abandon
+  std::atomic<uint64_t> wills_of_abandoned{0};
   std::atomic<uint64_t> last_ready_ns{0};
   std::atomic<uint64_t> last_granted_ns{0};
 };

@@ -22,6 +22,8 @@ uint64_t clients_of(const options& o) {
       return uint64_t(o.subscribers) + 1;
     case scenario::rules:
       return o.publishers;
+    case scenario::failover:
+      return 2 * uint64_t(o.pairs) + o.abandon + 1;
   }
   return 0;
 }
@@ -52,6 +54,8 @@ outcome run(const options& o) {
       return run_retained(o);
     case scenario::rules:
       return run_rules(o);
+    case scenario::failover:
+      return run_failover(o);
     default:
       return run_traffic(o);
   }
@@ -98,7 +102,7 @@ void finish(const options& o, engine& e, outcome& r) {
   r.interrupted = stop_requested();
   e.close();
   r.resident_max = e.resident_max();
-  r.checked = verify(e.workers(), o.qos);
+  r.checked = verify(e.workers(), o.qos, o.what != scenario::failover);
   r.latency = merge_latencies(e.workers());
   for (size_t i = 0; i < o.targets.size(); ++i) r.checked.nodes[i].name = o.targets[i].text;
 }

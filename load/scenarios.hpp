@@ -19,6 +19,7 @@ outcome run_traffic(const options& o);  // fan-in, fan-out, pairs, shared
 outcome run_idle(const options& o);     // connect, subscribe
 outcome run_retained(const options& o);
 outcome run_rules(const options& o);
+outcome run_failover(const options& o);
 
 // Shared steps.
 std::unique_ptr<publisher> make_publisher(uint32_t id, std::string topic);

@@ -60,7 +60,6 @@ void add_nodes(const std::vector<std::unique_ptr<worker>>& workers, verdict& v) 
       if (v.nodes[i].error.empty()) v.nodes[i].error = n.error;
     }
   }
-  mark_gone(v.nodes);
   for (size_t i = 0; i < v.paths.size(); ++i) {
     histogram all;
     for (const auto& w : workers) all.merge(w->results.delivery[i]);
@@ -97,7 +96,8 @@ void add_results(const worker& w, verdict& v) {
   v.malformed += r.malformed;
   v.dup_flags += r.dup_flags;
   for (const auto& c : w.clients())
-    v.failed_clients += c->state == link::lost && !v.nodes[c->home].gone;
+    v.failed_clients +=
+        c->state == link::lost && !v.nodes[c->home].gone && c->will != will_of_abandoning;
   if (v.first_error.empty()) v.first_error = r.first_error;
 }
 
@@ -125,9 +125,10 @@ void add_group(const group& g, const std::vector<owed>& from, verdict& v) {
 
 }  // namespace
 
-verdict verify(const std::vector<std::unique_ptr<worker>>& workers, uint8_t qos) {
+verdict verify(const std::vector<std::unique_ptr<worker>>& workers, uint8_t qos, bool excuse_gone) {
   verdict v;
   add_nodes(workers, v);
+  if (excuse_gone) mark_gone(v.nodes);
   const std::vector<owed> from = add_publishers(workers, qos, v);
   std::map<uint32_t, group> groups;
   std::set<const group_seen*> merged;
@@ -159,6 +160,7 @@ queue_check verify(const std::vector<std::unique_ptr<worker>>& workers,
                    const std::vector<seen_set>& publishers) {
   verdict of_queue;
   add_nodes(workers, of_queue);
+  mark_gone(of_queue.nodes);
   const std::vector<owed> from = add_publishers(workers, 1, of_queue);
   queue_check q;
   for (size_t i = 0; i < from.size(); ++i) {

@@ -51,7 +51,8 @@ struct latencies {
   histogram delivery, acknowledge, lateness;
 };
 
-verdict verify(const std::vector<std::unique_ptr<worker>>& workers, uint8_t qos);
+// Without `excuse_gone`, no node counts as gone: the messages of all clients are judged.
+verdict verify(const std::vector<std::unique_ptr<worker>>& workers, uint8_t qos, bool excuse_gone);
 // Every acknowledged message against what was read back from the queue.
 queue_check verify(const std::vector<std::unique_ptr<worker>>& workers,
                    const std::vector<seen_set>& publishers);

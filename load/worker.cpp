@@ -19,7 +19,6 @@ namespace dunlin::load {
 namespace {
 
 constexpr uint64_t turn_max_ns = 5'000'000;  // a phase is noticed this soon
-constexpr uint64_t retry_ns = 100'000'000;   // --reconnect: after each lost connection
 
 }  // namespace
 
@@ -53,6 +52,8 @@ void worker::run() {
     if (phase_ == phase::publish) wait = std::min(wait, publish_due());
     poll(wait);
     if (now_ >= next_ping_) keep_alive();
+    const bool faults = options_.what == scenario::failover && phase_ == phase::publish;
+    if (faults && now_ >= next_silence_check_) drop_silent();
     publish_counters();
   }
 }
@@ -94,6 +95,7 @@ void worker::open(client& c) {
   const int waits = family == AF_UNIX ? 0 : SOCK_NONBLOCK;
   c.fd = socket(family, SOCK_STREAM | SOCK_CLOEXEC | waits, 0);
   c.state = link::opening;
+  c.heard_at = now_;
   if (c.fd < 0) return lose(c, strerror(errno));
   const int one = 1;
   const bool idle = !c.pub && !c.sub;
@@ -148,6 +150,12 @@ void worker::say_connect(client& c) {
   if (!options_.user.empty()) p.user_name = options_.user;
   if (p.user_name && !options_.password.empty()) p.password = options_.password;
   if (options_.persistent) p.props.session_expiry_interval = 3600;
+  const stamp will{state_.run_id, c.index, c.will, ++c.connects};
+  const std::string topic = c.will != 0 ? will_topic(options_) : std::string();
+  if (c.will != 0) {
+    p.will = {
+        .topic = topic, .payload = {reinterpret_cast<const char*>(&will), sizeof will}, .qos = 2};
+  }
   mqtt::encode(p, c.out);
   c.state = link::handshake;
   flush(c);
@@ -243,7 +251,7 @@ void worker::lose(client& c, std::string_view why) {
   c.fd = -1;
   std::string().swap(c.out);
   c.out_head = 0;
-  if (options_.reconnect && phase_ == phase::publish) movers_.push_back({now_ + retry_ns, &c});
+  if (options_.reconnect && phase_ == phase::publish) plan_return(c);
 }
 
 void worker::move_clients() {
@@ -272,10 +280,15 @@ void worker::keep_alive() {
 }
 
 void worker::close_all() {
+  const bool failover = options_.what == scenario::failover;
+  mqtt::disconnect goodbye;
+  if (failover) goodbye.props.session_expiry_interval = 0;  // leaves no session behind in MQTT 5
+  movers_.clear();
   for (const auto& c : clients_) {
+    if (failover) log_end(*c);
     if (c->fd < 0) continue;
     if (c->state == link::ready && !c->backlog()) {
-      mqtt::encode(mqtt::disconnect{}, options_.version, c->out);
+      mqtt::encode(goodbye, options_.version, c->out);
       flush(*c);
     }
     if (c->fd >= 0) ::close(c->fd);

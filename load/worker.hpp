@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "load/client.hpp"
+#include "load/failover.hpp"
 #include "load/histogram.hpp"
 #include "load/nodes.hpp"
 #include "load/options.hpp"
@@ -36,6 +37,7 @@ struct worker_results {
   uint64_t malformed = 0;
   uint64_t dup_flags = 0;
   std::string first_error;
+  failover_log failover;
 };
 
 class worker {
@@ -85,6 +87,13 @@ class worker {
   void subscribed(client& c, std::string_view body);
   void subscribe_more(client& c);
 
+  // worker_failover.cpp
+  void drop_silent();
+  void plan_return(client& c);
+  void log_return(client& c, bool session_present);
+  void log_will(const stamp& will);
+  void log_end(const client& c);
+
   // worker_publish.cpp
   void prepare_publishers();
   uint64_t publish_due();  // sends what is due; ns until the next
@@ -120,6 +129,7 @@ class worker {
   uint64_t next_top_up_ = 0;
   uint64_t arrived_ = 0;  // messages of the read at hand
   uint64_t next_ping_ = 0;
+  uint64_t next_silence_check_ = 0;
   static constexpr size_t read_bytes = 256 << 10;
   std::string read_buffer_;
   uint64_t in_flight_ = 0;  // unacknowledged, of publishers still connected

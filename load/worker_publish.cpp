@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <bit>
 
+#include "broker/mqtt/encode.hpp"
 #include "load/clock.hpp"
 #include "load/worker.hpp"
 
@@ -154,8 +155,16 @@ void worker::send_again(client& c) {
   p.held = options_.rate > 0;  // what was due in the meantime waited for a node
   if (options_.qos == 0) return;
   p.window = std::min(p.window, uint32_t(p.sent_at.size() - 1));
-  for (uint64_t k = p.acknowledged; k < p.sent; ++k)
+  for (uint64_t k = p.acknowledged; k < p.sent; ++k) {
+    if (k < p.released) {  // the PUBLISH must not be repeated after its PUBREC [MQTT-4.3.3-6]
+      mqtt::encode_ack(mqtt::packet_type::pubrel, publisher::packet_id_of(k), mqtt::reason::success,
+                       options_.version, c.out);
+      continue;
+    }
+    const size_t header = c.out.size();
     append(p, k, p.sent_at[k % p.sent_at.size()], c.out);
+    c.out[header] |= 0x08;  // DUP [MQTT-3.3.1-1]
+  }
   in_flight_ += p.in_flight();
 }
 

@@ -59,7 +59,7 @@ void worker::read_once(client& c) {
     if (c.over && c.over->unsent()) flush(c);  // the answer to a ping
     return;
   }
-  now_ = now_ns();
+  c.heard_at = now_ = now_ns();
   const char* b = read_buffer_.data();
   const size_t size = kept + size_t(n);
   size_t done = 0;
@@ -106,8 +106,10 @@ void worker::packet(client& c, uint8_t first, std::string_view body) {
   } else if (type == pubrec && body.size() > 2 && uint8_t(body[2]) >= 0x80 && c.pub) {
     acknowledged(c, body);  // refused: the exchange ends here [MQTT-4.3.3-4]
   } else if (type == pubrec) {
+    if (c.pub) c.pub->released = c.pub->sequence_of(id_of(body)) + 1;
     answer(c, pubrel, body);
   } else if (type == pubrel) {
+    c.unreleased.erase(id_of(body));
     answer(c, pubcomp, body);
   } else {
     ++results.malformed;
@@ -123,11 +125,14 @@ void worker::message(client& c, uint8_t flags, std::string_view body) {
   if (m->qos == 1) put_ack(mqtt::packet_type::puback, m->packet_id, c.out);
   if (m->qos == 2) put_ack(mqtt::packet_type::pubrec, m->packet_id, c.out);
   results.dup_flags += (flags & 8) != 0;
+  // A resumed session repeats a message whose PUBREC was lost; it is no new one [MQTT-4.3.3-10].
+  if (m->qos == 2 && options_.reconnect && !c.unreleased.insert(m->packet_id).second) return;
   const auto s = read_stamp(m->payload);
   if (!s || s->run != state_.run_id) {
     ++results.foreign;
     return;
   }
+  if (s->sequence >= will_of_abandoning) return log_will(*s);
   const arrival a = c.in ? c.in->got(s->publisher, s->sequence) : arrival::not_for_this_receiver;
   if (a == arrival::not_for_this_receiver) {
     ++results.misrouted;
@@ -148,7 +153,9 @@ void worker::acknowledged(client& c, std::string_view body) {
     return;
   }
   p.acks_out_of_turn += id_of(body) != publisher::packet_id_of(p.acknowledged);
-  if (body.size() > 2 && uint8_t(body[2]) >= 0x80) p.refused.push_back(p.acknowledged);
+  // 0x92 answers a repeated PUBREL whose first PUBCOMP was lost.
+  const uint8_t code = body.size() > 2 ? uint8_t(body[2]) : 0;
+  if (code >= 0x80 && !(code == 0x92 && c.connects > 1)) p.refused.push_back(p.acknowledged);
   const uint64_t sent_at = p.sent_at[p.acknowledged % p.sent_at.size()];
   if (state_.times.counts(sent_at)) {
     results.acknowledge.add(now_ > sent_at ? now_ - sent_at : 0);
@@ -187,6 +194,11 @@ void worker::handshake_done(client& c, std::string_view body) {
 
 // A client that has moved subscribes again, and sends again what was not acknowledged.
 void worker::go_on(client& c, bool session_present) {
+  log_return(c, session_present);
+  if (!session_present) {
+    c.unreleased.clear();
+    if (c.pub) c.pub->released = 0;
+  }
   if (c.sub && !session_present) {
     c.sub->asked = c.sub->unanswered = 0;
     subscribe_more(c);
@@ -203,7 +215,8 @@ void worker::subscribe_more(client& c) {
     mqtt::subscribe p;
     if (++s.packet_id == 0) s.packet_id = 1;
     p.packet_id = s.packet_id;
-    for (const std::string& f : filters) p.entries.push_back({f, {options_.subscribe_qos}});
+    for (const std::string& f : filters)
+      p.entries.push_back({f, {s.qos.value_or(options_.subscribe_qos)}});
     mqtt::encode(p, options_.version, c.out);
     ++s.unanswered;
   }
