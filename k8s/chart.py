@@ -22,9 +22,11 @@ HERE = Path(__file__).resolve().parent
 NEEDS = {
     "autoscaler": ["cluster"],
     "client-address": ["cluster"],
+    "postgresql": ["cluster"],
     "proxy-protocol": ["tls"],
     "tls-only": ["tls"],
 }
+PATCHES = {"postgresql": ["autoscaler"]}  # optional components whose objects a component changes
 MISSING = object()
 ITEM_KEYS = ("name", "topologyKey", "port")  # by one of them, items of a list are told apart
 
@@ -34,12 +36,15 @@ Changes = list[tuple[str, Any, Any]]  # (component, value before, value after)
 # Values of the chart, by their places in the manifests. WRITTEN is what stands there.
 CONTAINER = ("StatefulSet dunlin", "spec", "template", "spec", "containers", "dunlin")
 VOLUME = ("StatefulSet dunlin", "spec", "volumeClaimTemplates", 0, "spec")
+URL_SECRET = (*CONTAINER, "env", "DUNLIN_STORE_POSTGRESQL_URL", "valueFrom", "secretKeyRef")
 CONFIGURATION = "mustMergeOverwrite (fromYaml WRITTEN) .Values.configuration"
 VALUES = {
     ("StatefulSet dunlin", "spec", "replicas"): '{{ include "dunlin.replicas" . }}',
     (*CONTAINER, "image"): "{{ .Values.image | default WRITTEN }}",
     (*CONTAINER, "resources"): "{{ .Values.resources | default (fromYaml WRITTEN) | toJson }}",
     (*VOLUME, "resources", "requests", "storage"): "{{ .Values.storage | default WRITTEN }}",
+    (*URL_SECRET, "name"): "{{ (.Values.postgresql).secretName | default WRITTEN | quote }}",
+    (*URL_SECRET, "key"): "{{ (.Values.postgresql).secretKey | default WRITTEN | quote }}",
     ("ConfigMap dunlin", "data", "dunlin.yaml"): f"{{{{ {CONFIGURATION} | toYaml | toJson }}}}",
 }
 # What users of the chart may add, after the key at this place.
@@ -61,7 +66,10 @@ def build(components: list[str]) -> dict[str, Any]:
         text = subprocess.run(
             ["kubectl", "kustomize", folder], check=True, stdout=subprocess.PIPE, text=True
         ).stdout
-    return {f"{o['kind']} {o['metadata']['name']}": o for o in yaml.safe_load_all(text)}
+    found = {f"{o['kind']} {o['metadata']['name']}": o for o in yaml.safe_load_all(text)}
+    if "Deployment dunlin" in found:  # the same object with another kind
+        found["StatefulSet dunlin"] = found.pop("Deployment dunlin")
+    return found
 
 
 def keyed(value: Any) -> dict[Any, Any]:
@@ -88,13 +96,14 @@ class Template:
     def write(self, place: Place, base: Any, changes: Changes, indent: str, lead: str) -> None:
         """lead: what stands before the value in its line, such as "spec:" or "-"."""
         changes = [c for c in changes if c[1] != c[2]]
-        if place in VALUES:
+        if place in VALUES and base is not MISSING:
             written = json.dumps(base if isinstance(base, str) else yaml.safe_dump(base))
             return self.lines.append(f"{indent}{lead} {VALUES[place].replace('WRITTEN', written)}")
         if base is MISSING:
-            ((component, _, added),) = changes
+            ((component, _, added),) = (c for c in changes if c[1] is MISSING)
+            rest = [c for c in changes if c[0] != component]
             return self.when(
-                f'has "{component}" .Values.components', place, added, [], indent, lead
+                f'has "{component}" .Values.components', place, added, rest, indent, lead
             )
         for component, _, after in changes:
             if after is MISSING:
@@ -103,8 +112,11 @@ class Template:
                     f'not (has "{component}" .Values.components)', place, base, rest, indent, lead
                 )
         if not keyed(base):
-            assert not changes, f"{place} has another value with {changes[0][0]}: add it to VALUES"
-            return self.lines.append(f"{indent}{lead} {yaml_text(base)}")
+            text = yaml_text(base)
+            for component, _, after in changes:
+                condition = f'{{{{ if has "{component}" .Values.components }}}}'
+                text = f"{condition}{yaml_text(after)}{{{{ else }}}}{text}{{{{ end }}}}"
+            return self.lines.append(f"{indent}{lead} {text}")
         self.members(place, base, changes, indent, lead)
 
     def when(
@@ -149,7 +161,7 @@ def main() -> None:
     base = build([])
     changes = []
     for folder in sorted((HERE / "components").iterdir()):
-        needs = NEEDS.get(folder.name, [])
+        needs = NEEDS.get(folder.name, []) + PATCHES.get(folder.name, [])
         changes.append((folder.name, build(needs), build([*needs, folder.name])))
     template = Template()
     for name in dict.fromkeys([*base, *(name for _, _, after in changes for name in after)]):

@@ -9,6 +9,12 @@ resources: {}           # a node has a reactor for each core that it requests
 storage: ""             # size of each volume, at the first installation
 storageClassName: ""    # of the volumes, at the first installation; empty: the cluster's default
 
+# With the component postgresql, the nodes are a Deployment without volumes, and read the database's URL from this Secret.
+# For k8s/overlays/cloudnative-pg/database.yaml: {secretName: dunlin-db-app, secretKey: uri}
+postgresql:
+  secretName: ""        # empty: dunlin-postgresql
+  secretKey: ""         # empty: url
+
 # Keys of dunlin.yaml, which tools/dunlin.sample.yaml explains. A list replaces the whole list. The nodes reload them.
 configuration: {}
 # More variables of the container. They set keys, too, also from a Secret:

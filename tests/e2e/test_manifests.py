@@ -20,6 +20,7 @@ SECRETS = {  # variables whose values come from elsewhere
     "DUNLIN_CLUSTER_SECRET": "new",
     "DUNLIN_NODE_NAME": "dunlin-0",
     "DUNLIN_NODE_REACTORS": "1",
+    "DUNLIN_STORE_POSTGRESQL_URL": "postgresql://dunlin:secret@127.0.0.1/dunlin",
 }
 
 

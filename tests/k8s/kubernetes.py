@@ -101,9 +101,10 @@ class Forward:
         self.process.wait(10)
 
 
-def machine(what, node):
-    """Switches a node of the local cluster: cut, heal, kill, up."""
-    subprocess.run([str(ROOT / "tests/k8s/local/node.sh"), what, node], check=True, timeout=60)
+def machine(what, node, *command):
+    """Switches a node of the local cluster: cut, heal, kill, up. Or runs a command there: exec."""
+    script = str(ROOT / "tests/k8s/local/node.sh")
+    subprocess.run([script, what, node, *command], check=True, timeout=60)
 
 
 def seconds_between(earlier, later):

@@ -45,6 +45,7 @@ def render(**values):
         ({"components": ["cluster", "tls-only"]}, "tls-only requires tls"),
         ({"components": ["proxy-protocol"]}, "proxy-protocol requires tls"),
         ({"components": ["autoscaler"]}, "autoscaler requires cluster"),
+        ({"components": ["postgresql"]}, "postgresql requires cluster"),
         ({"replicaCount": 5}, "replicaCount"),
         ({"volumeMounts": [{"name": "keys"}]}, "mountPath"),
     ],
@@ -75,6 +76,28 @@ def test_pod_settings_are_merged_with_those_of_the_chart():
     assert "fsGroup" not in security
     assert (pod["terminationGracePeriodSeconds"], pod["nodeSelector"]) == (90, {"disk": "ssd"})
     assert spec["volumeClaimTemplates"][0]["spec"]["storageClassName"] == "fast"
+
+
+def test_the_component_postgresql_makes_a_deployment_without_claims():
+    made = render(
+        components=["postgresql", "cluster", "autoscaler", "access"],
+        postgresql={"secretName": "dunlin-db-app", "secretKey": "uri"},
+        pod={"nodeSelector": {"pool": "mqtt"}},
+        storageClassName="fast",
+    )
+    assert "StatefulSet dunlin" not in made
+    spec = made["Deployment dunlin"]["spec"]
+    assert set(spec) == {"replicas", "selector", "strategy", "template"}
+    pod = spec["template"]["spec"]
+    assert {"name": "data", "emptyDir": {}} in pod["volumes"]
+    assert pod["nodeSelector"] == {"pool": "mqtt"}
+    variables = {v["name"]: v for v in pod["containers"][0]["env"]}
+    assert "DUNLIN_ACCESS" in variables
+    url = variables["DUNLIN_STORE_POSTGRESQL_URL"]["valueFrom"]["secretKeyRef"]
+    assert url == {"name": "dunlin-db-app", "key": "uri"}
+    autoscaler = made["HorizontalPodAutoscaler dunlin"]["spec"]
+    assert autoscaler["scaleTargetRef"]["kind"] == "Deployment"
+    assert "selectPolicy" not in autoscaler["behavior"]["scaleDown"]
 
 
 def test_amqp_and_the_openapi_get_ports():

@@ -12,6 +12,7 @@ import yaml
 from kubernetes import ROOT, kubectl
 
 OVERLAYS = [folder.name for folder in sorted((ROOT / "k8s/overlays").iterdir())]
+OVERLAYS.remove("cloudnative-pg")  # the chart installs no database
 needs_helm = pytest.mark.skipif(shutil.which("helm") is None, reason="Helm is not installed")
 SMALL = {"requests": {"cpu": "100m", "memory": "64Mi"}, "limits": {"memory": "512Mi"}}
 
@@ -126,8 +127,9 @@ def test_the_chart_has_what_the_manifests_have(components, tmp_path):
     if (
         "autoscaler" in names
     ):  # a new cluster has three at first; kubectl leaves it to the autoscaler
-        assert made["StatefulSet dunlin"]["spec"].pop("replicas") == 3
-        wanted["StatefulSet dunlin"]["spec"].pop("replicas", None)
+        workload = "Deployment dunlin" if "postgresql" in names else "StatefulSet dunlin"
+        assert made[workload]["spec"].pop("replicas") == 3
+        wanted[workload]["spec"].pop("replicas", None)
     assert made == wanted
 
 

@@ -1,6 +1,7 @@
 {{- /* How many pods: with the autoscaler, as many as there are. */}}
 {{- define "dunlin.replicas" }}
-{{- $now := lookup "apps/v1" "StatefulSet" .Release.Namespace "dunlin" }}
+{{- $kind := ternary "Deployment" "StatefulSet" (has "postgresql" .Values.components) }}
+{{- $now := lookup "apps/v1" $kind .Release.Namespace "dunlin" }}
 {{- if and $now (has "autoscaler" .Values.components) }}{{ $now.spec.replicas }}
 {{- else if has "cluster" .Values.components }}{{ .Values.replicas }}
 {{- else }}1{{ end }}
@@ -50,8 +51,8 @@
 {{- end }}
 {{- end }}
 
-{{- /* Takes (list STATEFULSET VALUES PORTS), and changes the StatefulSet in place. */}}
-{{- define "dunlin.customizeStatefulSet" }}
+{{- /* Takes (list WORKLOAD VALUES PORTS), and changes the StatefulSet or Deployment in place. */}}
+{{- define "dunlin.customizeWorkload" }}
 {{- $spec := (first .).spec }}
 {{- $values := index . 1 }}
 {{- $pod := $spec.template.spec }}
@@ -65,7 +66,9 @@
 {{- range $key := list "volumes" "containers" }}
 {{- $_ := set $pod $key (concat (get $pod $key) (get $given $key | default list)) }}
 {{- end }}
-{{- with $values.storageClassName }}{{ $_ := set (first $spec.volumeClaimTemplates).spec "storageClassName" . }}{{ end }}
+{{- range $claim := $spec.volumeClaimTemplates }}
+{{- with $values.storageClassName }}{{ $_ := set $claim.spec "storageClassName" . }}{{ end }}
+{{- end }}
 {{- end }}
 
 {{- /* The objects of "dunlin.manifests" with the user's values merged in. */}}
@@ -75,7 +78,7 @@
 {{- $object := fromYaml . }}
 {{- with $object.Error }}{{ fail . }}{{ end }}
 {{- $id := printf "%s %s" $object.kind $object.metadata.name }}
-{{- if eq $id "StatefulSet dunlin" }}{{ include "dunlin.customizeStatefulSet" (list $object $.Values $ports) }}{{ end }}
+{{- if eq $id "StatefulSet dunlin" "Deployment dunlin" }}{{ include "dunlin.customizeWorkload" (list $object $.Values $ports) }}{{ end }}
 {{- range $ports }}
 {{- if eq $id "Service dunlin" }}
 {{- $_ := set $object.spec "ports" (append $object.spec.ports (dict "name" .name "port" .port "targetPort" .name)) }}

@@ -1,6 +1,7 @@
-# Made by k8s/chart.py from the manifests in k8s, whose sum is aed8a9c1ffb9d81b.
+# Made by k8s/chart.py from the manifests in k8s, whose sum is c6a860f5753f629e.
 {{- include "dunlin.require" (list .Values "autoscaler" "cluster") }}
 {{- include "dunlin.require" (list .Values "client-address" "cluster") }}
+{{- include "dunlin.require" (list .Values "postgresql" "cluster") }}
 {{- include "dunlin.require" (list .Values "proxy-protocol" "tls") }}
 {{- include "dunlin.require" (list .Values "tls-only" "tls") }}
 {{- include "dunlin.objects" . }}
@@ -58,16 +59,20 @@ spec:
     app.kubernetes.io/name: dunlin
 ---
 apiVersion: apps/v1
-kind: StatefulSet
+kind: {{ if has "postgresql" .Values.components }}Deployment{{ else }}StatefulSet{{ end }}
 metadata:
   name: dunlin
 spec:
+  {{- if not (has "postgresql" .Values.components) }}
   podManagementPolicy: Parallel
+  {{- end }}
   replicas: {{ include "dunlin.replicas" . }}
   selector:
     matchLabels:
       app.kubernetes.io/name: dunlin
+  {{- if not (has "postgresql" .Values.components) }}
   serviceName: dunlin-nodes
+  {{- end }}
   template:
     metadata:
       labels:
@@ -120,6 +125,15 @@ spec:
               fieldPath: status.podIP
         - name: DUNLIN_CLUSTER_CLIENT_ADDRESS
           value: $(POD_IP):1883
+        {{- end }}
+        {{- if has "postgresql" .Values.components }}
+        - name: DUNLIN_STORE_SESSIONS
+          value: postgresql
+        - name: DUNLIN_STORE_POSTGRESQL_URL
+          valueFrom:
+            secretKeyRef:
+              key: {{ (.Values.postgresql).secretKey | default "url" | quote }}
+              name: {{ (.Values.postgresql).secretName | default "dunlin-postgresql" | quote }}
         {{- end }}
         {{- if has "proxy-protocol" .Values.components }}
         - name: DUNLIN_LISTENERS_BALANCER_TRANSPORT
@@ -244,6 +258,10 @@ spec:
       - configMap:
           name: dunlin
         name: config
+      {{- if has "postgresql" .Values.components }}
+      - emptyDir: {}
+        name: data
+      {{- end }}
       {{- if has "tls" .Values.components }}
       - name: tls
         secret:
@@ -264,6 +282,7 @@ spec:
         topologyKey: topology.kubernetes.io/zone
         whenUnsatisfiable: ScheduleAnyway
       {{- end }}
+  {{- if not (has "postgresql" .Values.components) }}
   volumeClaimTemplates:
   - metadata:
       name: data
@@ -273,6 +292,14 @@ spec:
       resources:
         requests:
           storage: {{ .Values.storage | default "20Gi" }}
+  {{- end }}
+  {{- if has "postgresql" .Values.components }}
+  strategy:
+    rollingUpdate:
+      maxSurge: 1
+      maxUnavailable: 0
+    type: RollingUpdate
+  {{- end }}
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
@@ -327,7 +354,16 @@ metadata:
 spec:
   behavior:
     scaleDown:
+      {{- if not (has "postgresql" .Values.components) }}
       selectPolicy: Disabled
+      {{- end }}
+      {{- if has "postgresql" .Values.components }}
+      policies:
+      - periodSeconds: 120
+        type: Pods
+        value: 1
+      stabilizationWindowSeconds: 600
+      {{- end }}
   maxReplicas: 10
   metrics:
   - resource:
@@ -346,7 +382,7 @@ spec:
   minReplicas: 3
   scaleTargetRef:
     apiVersion: apps/v1
-    kind: StatefulSet
+    kind: {{ if has "postgresql" .Values.components }}Deployment{{ else }}StatefulSet{{ end }}
     name: dunlin
 {{- end }}
 {{- if has "cert-manager" .Values.components }}

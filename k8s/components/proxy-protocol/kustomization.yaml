@@ -5,5 +5,6 @@ kind: Component
 resources: [service.yaml]
 patches:
 - path: statefulset.yaml
+  target: {kind: StatefulSet|Deployment, name: dunlin}
 - path: network-policy.yaml
   target: {kind: NetworkPolicy, name: dunlin}

@@ -10,7 +10,7 @@ images:
 - name: apache/rocketmq
   newTag: 5.4.0
 patches:
-- target: {kind: StatefulSet, name: dunlin}
+- target: {kind: StatefulSet|Deployment, name: dunlin}
   patch: |-
     - op: add
       path: /spec/template/spec/containers/0/env/-

@@ -2,7 +2,7 @@
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 patches:
-- target: {kind: StatefulSet, name: dunlin}
+- target: {kind: StatefulSet|Deployment, name: dunlin}
   patch: |-
     - op: add
       path: /spec/template/spec/containers/0/env/-

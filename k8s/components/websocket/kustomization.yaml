@@ -3,6 +3,7 @@ apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 patches:
 - path: statefulset.yaml
+  target: {kind: StatefulSet|Deployment, name: dunlin}
 - path: service.yaml
 - path: network-policy.yaml
   target: {kind: NetworkPolicy, name: dunlin}

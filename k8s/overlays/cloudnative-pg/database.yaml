@@ -1,0 +1,26 @@
+# A primary and two standbys on different machines. Add backups before you use it in production.
+apiVersion: postgresql.cnpg.io/v1
+kind: Cluster
+metadata:
+  name: dunlin-db
+spec:
+  instances: 3
+  primaryUpdateMethod: switchover
+  affinity: {podAntiAffinityType: required}
+  bootstrap:
+    initdb: {database: dunlin, owner: dunlin}
+  postgresql:
+    synchronous:
+      method: any
+      number: 1
+      dataDurability: required  # without a standby, commits wait instead of becoming asynchronous
+      failoverQuorum: true      # promotes only a standby that is known to have every commit
+    parameters:
+      max_connections: "200"    # ten nodes, one more in a rollout, and the backends of lost nodes
+      shared_buffers: 1GB
+      max_wal_size: 4GB
+      hot_standby_feedback: "off"   # a long query on a standby would block vacuum on the primary
+  resources:
+    requests: {cpu: "2", memory: 4Gi}
+    limits: {memory: 4Gi}
+  storage: {size: 50Gi}         # store.postgresql.bytes_max (16 GiB), dead rows, indexes and WAL

@@ -1,0 +1,14 @@
+# k8s/overlays/postgresql, on less of a machine.
+apiVersion: kustomize.config.k8s.io/v1beta1
+kind: Kustomization
+namespace: dunlin-postgresql
+resources: [../../../k8s/overlays/postgresql]
+patches:
+- target: {kind: Deployment, name: dunlin}
+  patch: |-
+    - op: replace
+      path: /spec/template/spec/containers/0/resources
+      value: {requests: {cpu: 100m, memory: 64Mi}, limits: {memory: 512Mi}}
+- target: {kind: HorizontalPodAutoscaler, name: dunlin}
+  patch: |-
+    - {op: replace, path: /spec/maxReplicas, value: 3}
