@@ -25,6 +25,7 @@ while [ $# -gt 0 ]; do
   shift
 done
 [[ $nodes =~ ^[1-9]$ ]] || fail "--nodes takes a number from 1 to 9"
+((!build)) || debian_release >/dev/null
 
 STATE=.run
 CONFIG=dunlin.yaml

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs what is missing, builds, and runs every test: ./test.sh [--quick] [--sanitize | --sanitize-threads | --long [NAME...]]
 #   --quick             without the real RocketMQ
-#   --long              instead: some tests for three hours (tests/long.sh has their names). Do it before a release, and the one
+#   --long              instead: some tests for hours (tests/long.sh has their names). Do it before a release, and the one
 #                       with the name of what you have changed.
 #   --sanitize          instead: `bazel test` and the device side of the end-to-end tests with the address and
 #                       undefined-behaviour sanitizers. This takes an hour on two cores, so do it before a release.
@@ -22,6 +22,7 @@ for argument in "$@"; do
     *) fail "unknown argument '$argument' (--quick, --sanitize, --sanitize-threads, --long)" ;;
   esac
 done
+release=$(debian_release) || exit 1
 
 finish() { # [why it ends early]
   trap '' INT TERM
@@ -65,7 +66,7 @@ rocketmq_rules() { end_to_end rocketmq_rules -m rocketmq -k test_rules_rocketmq;
 rocketmq_rest() { E2E_RMQ_OFFSET=20400 end_to_end rocketmq_rest -m rocketmq -k "not test_rules_rocketmq"; }
 # Its node is killed under load some ten times.
 crashes() { "$(tests/e2e/venv.sh)" -m pytest tests/crash -q --junitxml="$STAGE_LOGS/crashes.xml" -p no:cacheprovider; }
-linters() { tools/lint.py && touch "$STAGE_LOGS/linters.passed"; }
+linters() { { [ "$release" != 12 ] || tools/lint.py; } && touch "$STAGE_LOGS/linters.passed"; }
 
 at_once() { # functions..., three at a time: one test waits where another computes
   local name job jobs=() rc=0
@@ -95,6 +96,7 @@ sanitized() { # asan or tsan, targets...
 }
 
 say "Testing Dunlin on $(nproc) cores; logs in $STAGE_LOGS"
+[ "$release" = 12 ] || say "Skipped: the linters and the format check, whose findings are those of Debian 12's versions."
 mkdir -p "$STAGE_LOGS"
 tools/setup.sh build test package </dev/null || finish set-up
 trim_cache

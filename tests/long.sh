@@ -9,17 +9,21 @@
 #   rocketmq     RocketMQ and the node killed under load, away for 30 s
 #   queue        the queue of RocketMQ, whose processes are killed one by one
 #   kubernetes   installs, changes and loads Dunlin on a real Kubernetes; its first build takes 13 minutes of processor time
+#   patroni      Patroni fails the database over while three nodes are under load
+#   soak         three hours of load on sessions in PostgreSQL: tables and latency stop growing (SOAK_SECONDS)
+#   debian12     ./run.sh and ./test.sh without root, in a fresh root file system of Debian 12
+#   debian13     the same for Debian 13
 #   released     version 0.2, built from its commit, opens what this one stores and forms a cluster with it
 #   lint         clang-tidy over all new C++, for which ./test.sh may lack the time
 #   fuzz         every fuzzer for 10 minutes
-# Without a name, all of them: about three hours on two cores. The last line is "N passed, N failed"; logs are in .run/logs.
+# Without a name, all of them: about nine hours on two cores. The last line is "N passed, N failed"; logs are in .run/logs.
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit 1
 . tools/lib.sh
-all=(model node cluster membership faults crash rocketmq queue kubernetes released lint fuzz)
+all=(model node cluster membership faults crash rocketmq queue kubernetes patroni soak debian12 debian13 released lint fuzz)
 [ $# -gt 0 ] || set -- "${all[@]}"
 for name in "$@"; do
-  [[ " ${all[*]} " = *" $name "* ]] || { sed -n '2,15s/^# //p' "$0"; exit 2; }
+  [[ " ${all[*]} " = *" $name "* ]] || { sed -n '2,/^set /s/^# //p' "$0"; exit 2; }
 done
 
 seeds() { # count, command...: each time with other random numbers; the test prints those of a failure
@@ -38,6 +42,16 @@ released() {
   fi
   RELEASED_PROGRAM=$kept/dunlin DUNLIN_BIN=$bin/../broker/dunlin "$(tests/e2e/venv.sh)" -m pytest tests/e2e/test_released.py -q
 }
+availability() { # file
+  DUNLIN_BIN=$bin/../broker/dunlin "$(tests/e2e/venv.sh)" -m pytest "tests/availability/$1" -q -s
+}
+limit_of() { # name -> seconds
+  case $1 in
+    soak) echo $((${SOAK_SECONDS:-10800} + 1800)) ;;
+    debian*) echo 10800 ;;
+    *) echo 5400 ;;
+  esac
+}
 long_round() { # name
   case $1 in
     model) seeds 200 "$bin/model/model_test" --gtest_filter='*AnotherSeed' ;;
@@ -49,6 +63,9 @@ long_round() { # name
     rocketmq) tests/e2e/faults_30s.sh ;;
     queue) tests/e2e/rocketmq_queue.sh ;;
     kubernetes) tests/k8s/run.sh ;;
+    patroni) tools/setup.sh patroni && availability test_patroni.py ;;
+    soak) availability test_soak.py ;;
+    debian12 | debian13) tests/fresh_system.sh "${1#debian}" ;;
     released) released ;;
     lint) tools/lint.py ;;
     fuzz) tests/fuzz/long.sh 600 ;;
@@ -57,12 +74,12 @@ long_round() { # name
 
 trap 'end_stage; exit 130' INT TERM
 tools/setup.sh build test fuzz </dev/null || fail "set-up"
-stage build 3600 run_bazel build //broker:dunlin //tests/{model:model_test,sim:random_sim_test,sim:random_{cluster,away}_sim_test,cluster:membership_sim_test} ||
+stage build 3600 run_bazel build //broker:dunlin //load:dunlin-load //tests/{model:model_test,sim:random_sim_test,sim:random_{cluster,away}_sim_test,cluster:membership_sim_test} ||
   fail "the build"
 bin=$(bazel_info bazel-bin)/tests
 passed=0 failed=0
 for name in "$@"; do
-  if stage "long-$name" 5400 long_round "$name"; then ((++passed)); else ((++failed)); fi
+  if stage "long-$name" "$(limit_of "$name")" long_round "$name"; then ((++passed)); else ((++failed)); fi
 done
 say "$passed passed, $failed failed"
 ((failed == 0))

@@ -27,6 +27,13 @@ py_test(
 )
 
 sh_test(
+    name = "debian_release_test",
+    size = "small",
+    srcs = ["debian_release_selftest.sh"],
+    data = ["lib.sh"],
+)
+
+sh_test(
     name = "trim_cache_test",
     size = "small",
     srcs = ["trim_cache_selftest.sh"],

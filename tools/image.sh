@@ -1,20 +1,22 @@
 #!/usr/bin/env bash
-# Makes the container image, without a container engine and without a base image: tools/image.sh [NAME] [--push | --to FILE]
+# Makes the container image, without a container engine and without a base image: tools/image.sh [NAME] [--push | --to FILE | --root FOLDER]
 #   NAME       default dunlin:VERSION; with a registry to push it there: registry.example/dunlin:0.3.0
 #   --push     pushes it. Log in before, with `skopeo login`.
 #   --to FILE  writes an archive for `docker load`, `podman load`, `kind load image-archive` or `k3s ctr images import`;
 #              default dunlin-image.tar
+#   --root FOLDER  only gathers the image's files in this new folder, for the Containerfile
 # The image has the programs, their libraries, glibc and the certificates of public authorities. It has no shell.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 . tools/lib.sh
 version=$(sed -n 's/.* version = "\(.*\)".*/\1/p' base/version.hpp)
-name=dunlin:$version to=dunlin-image.tar push=0
+name=dunlin:$version to=dunlin-image.tar push=0 root=
 while [ $# -gt 0 ]; do
   case $1 in
     --push) push=1 ;;
     --to) to=$2; shift ;;
-    -*) sed -n '2,8s/^# //p' "$0"; exit 1 ;;
+    --root) root=$2; shift ;;
+    -*) sed -n '2,9s/^# //p' "$0"; exit 1 ;;
     *) name=$1 ;;
   esac
   shift
@@ -23,7 +25,8 @@ tools/setup.sh package </dev/null
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 ((push)) && to=$work/image.tar
-root=$work/root
+[ ! -e "$root" ] || fail "--root $root exists already"
+root=${root:-$work/root}
 mkdir -p "$root"/{etc/dunlin,etc/ssl/certs,var/lib/dunlin}
 tools/bundle.sh "$root/usr"
 ln -s usr/lib "$root/lib"
@@ -44,6 +47,7 @@ cp k8s/base/dunlin.yaml "$root/etc/dunlin/"
 echo 'dunlin:x:10001:10001::/var/lib/dunlin:/none' >"$root/etc/passwd"
 echo 'dunlin:x:10001:' >"$root/etc/group"
 echo 'hosts: files dns' >"$root/etc/nsswitch.conf"
+[ "$root" = "$work/root" ] || exit 0
 
 tools/pack_image.py "$root" "$name" "$to" <<C
 {"User": "10001:10001", "WorkingDir": "/var/lib/dunlin", "Volumes": {"/var/lib/dunlin": {}}, "Env": ["PATH=/usr/bin"],

@@ -12,6 +12,19 @@ SECONDS_BETWEEN_PROGRESS=${SECONDS_BETWEEN_PROGRESS:-10}
 say() { printf '%s\n' "$*"; }
 fail() { printf 'error: %s\n' "$*" >&2; exit 1; }
 
+# Prints 12 or 13, and fails on any other system. SETUP_DEBIAN=12 or 13 declares a derivative to be that release.
+debian_release() {
+  local file=${SETUP_OS_RELEASE:-/etc/os-release} system
+  # shellcheck disable=SC1090
+  system=$([ -r "$file" ] && . "$file" && echo "${ID-} ${VERSION_ID-}") || system=$(uname -s)
+  [ -z "${SETUP_DEBIAN-}" ] || system="debian $SETUP_DEBIAN"
+  case $system in
+    "debian 12" | "debian 13") echo "${system#debian }" ;;
+    *) fail "these scripts need Debian 12 or 13, and this is $system. Build a container image instead:
+  docker build --file Containerfile --tag dunlin .    (see docs/start/installation.md)" ;;
+  esac
+}
+
 elapsed() { # seconds -> 1m05s
   if (($1 < 60)); then printf '%ds' "$1"; else printf '%dm%02ds' $(($1 / 60)) $(($1 % 60)); fi
 }

@@ -10,6 +10,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 tools/setup.sh package </dev/null
 version=$(sed -n 's/.* version = "\(.*\)".*/\1/p' base/version.hpp)
 architecture=$(dpkg --print-architecture)
+maintainer='Dunlin <dev@dunlin.example>'
 export SOURCE_DATE_EPOCH=0 # the same programs give the same packages
 mkdir -p "$to"
 work=$(mktemp -d "$to/.new.XXXXXX") # beside the packages, so that each appears as a whole
@@ -26,6 +27,27 @@ documents() { # folder
   cp -r ./*.md docs k8s "$1/"
   cp proto/*.proto "$1/proto/"
 }
+man_page() { # program, its argument for help
+  mkdir -p "$root/usr/share/man/man1"
+  "$root/usr/bin/$1" "$2" | sed 's/\\/\\e/g; s/^\./\\\&./; s/-/\\-/g' >"$work/help"
+  sed -e "s/@VERSION@/$version/" -e "/@HELP@/{r $work/help" -e 'd}' "tools/package/$1.1" |
+    gzip -9n >"$root/usr/share/man/man1/$1.1.gz"
+}
+completions() { # folder of bash, folder of zsh
+  local words
+  mkdir -p "$1" "$2"
+  "$root/usr/bin/dunlin" completion bash >"$1/dunlin"
+  # zsh runs the file at the first Tab, so it must complete, too.
+  printf '#compdef dunlin\n%s\n_bash_complete -o default -F _dunlin\n' "$("$root/usr/bin/dunlin" completion zsh)" >"$2/_dunlin"
+  words=$("$root/usr/bin/dunlin-load" --help |
+    sed -nE -e '/^Scenarios:/,/^$/s/^  ([a-z-]+) .*/\1/p' -e 's/^ +(-h, ?)?(--[a-z0-9-]+).*/\2/p' | paste -sd' ')
+  echo "complete -o default -W '$words' dunlin-load" >"$1/dunlin-load"
+  printf '#compdef dunlin-load\ncompadd -- %s || _files\n' "$words" >"$2/_dunlin-load"
+}
+changelog() { # in Debian's format
+  printf 'dunlin (%s) stable; urgency=medium\n\n  * Release %s. NEWS.gz lists the changes of each release.\n\n -- %s  %s\n' \
+    "$version" "$version" "$maintainer" "$(git log -1 --format=%cD -- CHANGELOG.md 2>/dev/null | grep . || date -Rur CHANGELOG.md)"
+}
 
 name=dunlin-$version-linux-$architecture
 tools/bundle.sh "$work/$name"
@@ -34,15 +56,17 @@ cp LICENSE "$work/$name/"
 documents "$work/$name"
 tar -C "$work" --sort=name --owner=0 --group=0 --numeric-owner --mtime=@0 -c "$name" | gzip -n >"$work/$name.tar.gz"
 
-root=$work/deb manual=$work/deb/usr/share/man/man1/dunlin.1
-mkdir -p "$root"/{DEBIAN,etc/dunlin,usr/lib/systemd/system} "$(dirname "$manual")"
+root=$work/deb
+mkdir -p "$root"/{DEBIAN,etc/dunlin,usr/lib/systemd/system}
 mv "$work/$name/bin" "$root/usr/bin"
 mv "$work/$name/lib/dunlin" "$root/usr/lib/dunlin"
 documents "$root/usr/share/doc/dunlin"
 cp LICENSE "$root/usr/share/doc/dunlin/copyright"
-"$root/usr/bin/dunlin" help | sed 's/\\/\\e/g; s/^\./\\\&./; s/-/\\-/g' >"$work/commands"
-sed -e "s/@VERSION@/$version/" -e "/@COMMANDS@/{r $work/commands" -e 'd}' tools/package/dunlin.1 >"$manual"
-gzip -9n "$manual"
+man_page dunlin help
+man_page dunlin-load --help
+completions "$root/usr/share/bash-completion/completions" "$root/usr/share/zsh/vendor-completions"
+changelog | gzip -9n >"$root/usr/share/doc/dunlin/changelog.gz"
+gzip -9n <CHANGELOG.md >"$root/usr/share/doc/dunlin/NEWS.gz"
 rm "$root"/usr/lib/dunlin/lib{ssl,crypto}.so.3 # Debian's own, which gets its security updates
 configuration /var/lib/dunlin >"$root/etc/dunlin/dunlin.yaml"
 cp tools/package/dunlin.service "$root/usr/lib/systemd/system/"
@@ -53,7 +77,7 @@ cat >"$root/DEBIAN/control" <<C
 Package: dunlin
 Version: $version
 Architecture: $architecture
-Maintainer: Dunlin <dev@dunlin.example>
+Maintainer: $maintainer
 Depends: libc6 (>= 2.36), libssl3 | libssl3t64, adduser
 Recommends: ca-certificates
 Section: net

@@ -1,8 +1,10 @@
 #!/usr/bin/env bash
-# Installs what is missing on Debian 12: tools/setup.sh [build] [run] [rocketmq] [postgresql] [test] [fuzz] [package] [kubernetes]   (default: build)
+# Installs what is missing on Debian 12 or 13: tools/setup.sh [GROUP...]   (default: build)
 #   build     the compiler, Bazel and the libraries      run   MQTT clients and curl, for trying things out
 #   rocketmq  a JDK and Maven, for a local RocketMQ      test  everything that ./test.sh needs
 #   postgresql  a local PostgreSQL server (tools/postgresql)
+#   dev       Clang and its linker, for bazel --config=dev
+#   patroni   etcd and PostgreSQL, for the test of automatic failover
 #   fuzz      clang with its fuzzing runtime
 #   package   what makes and tests the image and the packages
 #   kubernetes  what a Kubernetes needs that runs on this machine (tests/k8s)
@@ -10,21 +12,32 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 . tools/lib.sh
+release=$(debian_release)
 
 BUILD=(git ca-certificates g++ pkg-config bazel-bootstrap bazel-rules-java bazel-rules-proto bazel-platforms
-  bazel-skylib libcaf-dev libboost1.81-dev protobuf-compiler protobuf-compiler-grpc libprotobuf-dev libgrpc++-dev
+  bazel-skylib libcaf-dev protobuf-compiler protobuf-compiler-grpc libprotobuf-dev libgrpc++-dev
   libabsl-dev librocksdb-dev libssl-dev libcjose-dev libjansson-dev libyaml-cpp-dev libcli11-dev
   libmimalloc-dev libre2-dev libxxhash-dev libgtest-dev libgmock-dev libbenchmark-dev
   libpq-dev libcurl4-openssl-dev librdkafka-dev)
 RUN=(mosquitto-clients curl iproute2)
 ROCKETMQ=(default-jdk-headless maven gcc libc6-dev curl iproute2 procps)
-TEST=(postgresql clang-format clang-tidy-14 shellcheck yamllint mosquitto libmosquitto-dev openssl prometheus python3 python3-venv)
+TEST=(postgresql clang-format shellcheck yamllint mosquitto libmosquitto-dev openssl prometheus python3 python3-venv)
 # The tools that build and run the real clients of the end-to-end tests: the command, the oldest version that works, and Debian's
-# package, which is installed when the PATH has no such command. (The packages rustc and cargo are too old for the crates.)
-TEST_TOOLS=("node 18 nodejs" "npm 8 npm" "go 1.19 golang-go" "cargo 1.85 cargo-web" "rustc 1.85 rustc-web" "chromium 100 chromium")
-FUZZ=(clang-14 libclang-rt-14-dev llvm-14)
-PACKAGE=(binutils ca-certificates mmdebstrap patchelf skopeo)
+# package, which is installed when the PATH has no such command.
+TEST_TOOLS=("node 18 nodejs" "npm 8 npm" "go 1.19 golang-go" "chromium 100 chromium")
+DEV=(clang-19 lld-19)
+PACKAGE=(binutils ca-certificates dpkg-dev mmdebstrap patchelf skopeo)
 KUBERNETES=(runc containerd containernetworking-plugins iptables nftables openssl curl gcc libc6-dev)
+if [ "$release" = 12 ]; then
+  BUILD+=(libboost1.81-dev)
+  TEST+=(clang-tidy-14)
+  TEST_TOOLS+=("cargo 1.85 cargo-web" "rustc 1.85 rustc-web") # cargo and rustc are too old for the crates
+  FUZZ=(clang-14 libclang-rt-14-dev llvm-14)
+else
+  BUILD+=(libboost-dev binutils-gold)
+  TEST_TOOLS+=("cargo 1.85 cargo" "rustc 1.85 rustc")
+  FUZZ=(clang-19 libclang-rt-19-dev llvm-19)
+fi
 
 POLICY=/usr/sbin/policy-rc.d
 POLICY_MARK='# made by tools/setup.sh of dunlin for the time of one installation'
@@ -53,6 +66,8 @@ packages_of() {
       run) printf '%s\n' "${RUN[@]}" ;;
       rocketmq) printf '%s\n' "${ROCKETMQ[@]}" ;;
       postgresql) echo postgresql ;;
+      dev) printf '%s\n' "${DEV[@]}" ;;
+      patroni) printf '%s\n' postgresql etcd-server python3-venv ;;
       test)
         printf '%s\n' "${RUN[@]}" "${ROCKETMQ[@]}" "${TEST[@]}"
         tools_wanted
@@ -60,7 +75,7 @@ packages_of() {
       fuzz) printf '%s\n' "${FUZZ[@]}" ;;
       package) printf '%s\n' "${PACKAGE[@]}" ;;
       kubernetes) printf '%s\n' "${KUBERNETES[@]}" ;;
-      *) fail "unknown group '$group' (build, run, rocketmq, postgresql, test, fuzz, package, kubernetes)" ;;
+      *) fail "unknown group '$group' (build, run, dev, rocketmq, postgresql, patroni, test, fuzz, package, kubernetes)" ;;
     esac
   done
 }
@@ -101,14 +116,18 @@ apt_install() { # packages...
 
 [ $# -gt 0 ] || set -- build
 wanted=$(packages_of "$@")
-command -v dpkg-query >/dev/null || fail "this script knows Debian 12 only; install by hand: $(echo $wanted)"
 # shellcheck disable=SC2086
 missing=$(missing_of $wanted)
 [ -n "$missing" ] || exit 0
 
 ROOT=
-if [ "$(id -u)" != 0 ]; then
-  command -v sudo >/dev/null || fail "root (or sudo) is needed to install: $(echo $missing)"
+if [ "$(id -u)" = 0 ]; then
+  # Root may run this for the owner of the tree, who must still be able to write the logs there.
+  [ -O . ] || STAGE_LOGS=$(mktemp -d)
+else
+  sudo true 2>/dev/null || fail "packages are missing: $(echo $missing)
+Run this command as root, and then try again. Nothing else needs root.
+  $(printf %q "$PWD/tools/setup.sh") $*"
   ROOT=sudo
 fi
 say "Installing $(wc -w <<<"$missing") packages: $(echo $missing | cut -c1-200)"
@@ -120,9 +139,11 @@ stage "package lists" 300 apt_update || fail "the package lists cannot be fetche
 forbid_services
 # shellcheck disable=SC2086
 STAGE_TAIL=30 stage "packages" "$limit" apt_install $missing || fail "the packages cannot be installed (see above)"
-if grep -qx mosquitto <<<"$missing" && [ -d /run/systemd/system ]; then
-  $ROOT systemctl disable mosquitto >/dev/null 2>&1 || true # nor at the next start of the machine
-fi
+for package in mosquitto etcd-server; do
+  if grep -qx "$package" <<<"$missing" && [ -d /run/systemd/system ]; then
+    $ROOT systemctl disable "${package%-server}" >/dev/null 2>&1 || true # nor at the next start of the machine
+  fi
+done
 # shellcheck disable=SC2086
 missing=$(missing_of $wanted)
 [ -z "$missing" ] || fail "still missing after the installation: $(echo $missing)"

@@ -123,6 +123,9 @@ def check_names(names):
 
 
 def check_format():
+    if "version 14." not in subprocess.check_output(["clang-format", "--version"], text=True):
+        print("format not checked: other versions than clang-format 14 format differently")
+        return
     names = [name for name in files if name.endswith(CODE + (".proto",))]
     result = subprocess.run(["clang-format", "--dry-run", "-Werror"] + names, cwd=root, capture_output=True, text=True)
     wrong = sorted(set(re.findall(r"^(\S+?):\d+:\d+: error", result.stderr, re.M)))

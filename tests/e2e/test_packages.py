@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from conftest import ROOT, missing
+from conftest import ROOT
 from kit.certificates import Authority
 from kit.node import wait_until
 
@@ -30,7 +30,7 @@ def packages(dunlin_bin, tmp_path_factory):
     if "E2E_SLOW" in os.environ:
         pytest.skip("a program with sanitizers is in no package")
     if os.geteuid() != 0:
-        missing("root is needed to change the root file system")
+        pytest.skip("root is needed to change the root file system")
     folder = tmp_path_factory.mktemp("packages")
     run(ROOT / "tools/package.sh", folder, env={**os.environ, "DUNLIN_BIN": dunlin_bin})
     return folder
@@ -103,6 +103,11 @@ def test_the_image_runs_without_rights(dunlin_bin, packages, tmp_path):
     run("tar", "--extract", "--file", tmp_path / "image.tar", "--directory", tmp_path)
     image = json.loads((tmp_path / "manifest.json").read_text())[0]
     config = json.loads((tmp_path / image["Config"]).read_text())["config"]
+    final_stage = (ROOT / "Containerfile").read_text().split("FROM scratch")[1]
+    for key in ("Entrypoint", "Cmd"):
+        assert f"\n{key.upper()} {json.dumps(config[key])}\n" in final_stage
+    assert f"\nUSER {config['User']}\n" in final_stage
+    assert json.dumps(config["Healthcheck"]["Test"][1:]) in final_stage
     root = tmp_path / "root"
     root.mkdir()
     run("tar", "--extract", "--file", tmp_path / image["Layers"][0], "--directory", root)
@@ -225,6 +230,27 @@ def test_the_debian_package_brings_a_service_and_its_manual(machine):
         assert (documents / file).is_file(), file
     page = gzip.decompress((machine.root / "usr/share/man/man1/dunlin.1.gz").read_bytes()).decode()
     assert "clients" in page and "/etc/dunlin/dunlin.yaml" in page and "@" not in page, page
+
+
+def test_the_debian_package_documents_and_completes_each_program(packages, tmp_path):
+    package = next(packages.glob("*.deb"))
+    run("dpkg-deb", "--extract", package, tmp_path)
+    share = tmp_path / "usr/share"
+    wanted = {"dunlin": {"serve", "--help"}, "dunlin-load": {"fan-in", "failover", "--target"}}
+    assert {program.name for program in (tmp_path / "usr/bin").iterdir()} == wanted.keys()
+    tab = """. "$0" && COMP_WORDS=("$1" "") COMP_CWORD=1 && eval "set -- $(complete -p "$1")"
+             if [ "$4" = -F ]; then "$5" && echo "${COMPREPLY[@]}"; else echo "$5"; fi"""
+    for program, words in wanted.items():
+        offered = run("bash", "-c", tab, share / f"bash-completion/completions/{program}", program)
+        assert words <= set(offered.split()), offered
+        for_zsh = (share / f"zsh/vendor-completions/_{program}").read_text()
+        assert for_zsh.startswith(f"#compdef {program}\n") and all(w in for_zsh for w in words)
+        page = gzip.decompress((share / f"man/man1/{program}.1.gz").read_bytes()).decode()
+        assert "@" not in page and "retained" in page, page
+    changelog = gzip.decompress((share / "doc/dunlin/changelog.gz").read_bytes()).decode()
+    version = run("dpkg-parsechangelog", "--file", "-", "--show-field", "Version", input=changelog)
+    assert version == run("dpkg-deb", "--field", package, "Version")
+    assert b"## 0.3.0" in gzip.decompress((share / "doc/dunlin/NEWS.gz").read_bytes())
 
 
 def test_package_sh_explains_itself(tmp_path):

@@ -10,6 +10,9 @@
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.." || exit 1
 . tools/lib.sh
+llvm=14
+[ "$(debian_release)" = 12 ] || llvm=19
+fuzz=(--config=fuzz "--repo_env=CC=clang-$llvm")
 
 # The files that a target is about, as arguments of llvm-cov.
 files_of() { # target
@@ -33,9 +36,9 @@ build() { # configuration options...
 covered() { # target -> lines of its files that the whole corpus reaches, in percent
   local profile="$logs/$1.profraw" bin="$coverage_bin/tests/fuzz/$1"
   LLVM_PROFILE_FILE="$profile" timeout 600 "$bin" -runs=0 -entropic=0 "$found/$1" "tests/fuzz/corpus/${1%_fuzz}" >"$logs/$1.coverage.log" 2>&1
-  llvm-profdata-14 merge -sparse "$profile" -o "$logs/$1.profdata" || return 1
+  "llvm-profdata-$llvm" merge -sparse "$profile" -o "$logs/$1.profdata" || return 1
   # shellcheck disable=SC2046
-  llvm-cov-14 report "$bin" -instr-profile="$logs/$1.profdata" $(files_of "$1" | sed 's|^|/proc/self/cwd/|') >"$logs/$1.lines" 2>/dev/null
+  "llvm-cov-$llvm" report "$bin" -instr-profile="$logs/$1.profdata" $(files_of "$1" | sed 's|^|/proc/self/cwd/|') >"$logs/$1.lines" 2>/dev/null
   awk '$1 == "TOTAL" { print $10 }' "$logs/$1.lines"
 }
 # Runs one in the place of this shell's child, at the lowest priority; its log ends with "cpu USER SYSTEM", in seconds.
@@ -67,11 +70,11 @@ main() {
   fi
   targets=("${@#//tests/fuzz:}")
 
-  stage "fuzzers: build" 3600 build --config=fuzz || exit 1
+  stage "fuzzers: build" 3600 build "${fuzz[@]}" || exit 1
   local bin target
-  bin=$(bazel_info --config=fuzz bazel-bin)
+  bin=$(bazel_info "${fuzz[@]}" bazel-bin)
   for target in "${targets[@]}"; do cp -f "$bin/tests/fuzz/$target" "$found/bin/" || exit 1; done
-  say "-- $(git log -1 --format='commit %h'), $(clang-14 --version | head -n 1), $(date '+%F %T'): ${#targets[@]} targets," \
+  say "-- $(git log -1 --format='commit %h'), $("clang-$llvm" --version | head -n 1), $(date '+%F %T'): ${#targets[@]} targets," \
     "${JOBS:-2} at a time, $(elapsed "$SECONDS_EACH") each"
   for target in "${targets[@]}"; do
     while (($(jobs -rp | wc -l) >= ${JOBS:-2})); do wait -n; done
@@ -83,8 +86,8 @@ main() {
   wait
   rm -f "$found/pids"
   coverage_bin=
-  if [ "${COVERAGE:-1}" = 1 ] && stage "fuzzers: build for coverage" 3600 build --config=fuzz --config=coverage-of-fuzz; then
-    coverage_bin=$(bazel_info --config=fuzz --config=coverage-of-fuzz bazel-bin)
+  if [ "${COVERAGE:-1}" = 1 ] && stage "fuzzers: build for coverage" 3600 build "${fuzz[@]}" --config=coverage-of-fuzz; then
+    coverage_bin=$(bazel_info "${fuzz[@]}" --config=coverage-of-fuzz bazel-bin)
   fi
   say "| target | seed | time | CPU time | executions | edges | lines of its files | result |"
   say "|---|---|---|---|---|---|---|---|"

@@ -57,3 +57,9 @@ precompiled_header(
     }),
     headers = COMMON_HEADERS + ["gmock/gmock.h"],
 )
+
+config_setting(
+    name = "all_separate",
+    define_values = {"separate": "all"},
+    visibility = ["//visibility:public"],
+)

@@ -3,6 +3,7 @@
 Most of the time for one source file goes to the headers of CAF, Protobuf and GoogleTest and to their templates. So each folder is
 one library, the sources of a target are compiled as one file, and third-party headers are precompiled.
 `--define=separate=FOLDER` compiles the files of that folder one by one, so that an edit recompiles only the edited file.
+`--define=separate=all` does so for every folder.
 """
 
 COPTS = [
@@ -42,6 +43,7 @@ def _as_one(name, srcs, is_test = False):
     native.config_setting(name = name + "_separate", define_values = {"separate": native.package_name()})
     return select({
         name + "_separate": srcs,
+        "//tools/bazel:all_separate": srcs,
         "//conditions:default": [name + ".all.cpp"] + [s for s in srcs if s not in sources],
     })
 

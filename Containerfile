@@ -1,0 +1,22 @@
+# Builds the image on any system with Docker or Podman:  docker build --file Containerfile --tag dunlin .
+# On Debian, tools/image.sh makes the same image without a container engine.
+FROM docker.io/library/debian:12-slim AS build
+WORKDIR /source
+# The packages have a layer of their own, which a change of the sources keeps.
+COPY tools/lib.sh tools/setup.sh tools/
+RUN tools/setup.sh build package
+COPY . .
+RUN --mount=type=cache,target=/root/.cache/dunlin \
+    DUNLIN_BAZEL_STARTUP=--batch tools/image.sh --root /image && mv /image/var/lib/dunlin /data
+
+FROM scratch
+COPY --from=build /image /
+COPY --from=build --chown=10001:10001 /data /var/lib/dunlin
+USER 10001:10001
+ENV PATH=/usr/bin
+WORKDIR /var/lib/dunlin
+VOLUME /var/lib/dunlin
+EXPOSE 1883
+HEALTHCHECK --interval=10s CMD ["/usr/bin/dunlin", "health", "--config", "/etc/dunlin/dunlin.yaml"]
+ENTRYPOINT ["/usr/bin/dunlin"]
+CMD ["serve", "--watch", "--config", "/etc/dunlin/dunlin.yaml"]

@@ -1,0 +1,58 @@
+#!/usr/bin/env bash
+# Tries this source tree in a fresh root file system of Debian: tests/fresh_system.sh 12|13 [COMMAND]
+# A user without root or sudo is told what to install, root installs it, and the user runs ./run.sh and ./test.sh.
+# COMMAND, a line for the shell, replaces these two; it gets only the packages of ./run.sh.
+# The script itself needs root, and about 15 GB in /var/tmp.
+set -euo pipefail
+cd "$(dirname "${BASH_SOURCE[0]}")/.."
+. tools/lib.sh
+case ${1-} in
+  12) suite=bookworm ;;
+  13) suite=trixie ;;
+  *) sed -n '2,5s/^# //p' "$0" >&2; exit 2 ;;
+esac
+[ "$(id -u)" = 0 ] || fail "root is needed to change the root file system"
+tools/setup.sh package </dev/null
+root=$(mktemp -d /var/tmp/dunlin-debian.XXXXXX)
+trap 'rm -rf --one-file-system "$root"' EXIT
+chmod 755 "$root"
+source=/home/builder/dunlin
+
+# The mounts and the processes end with the command. The network is this machine's, for the downloads.
+inside() { # user, line for the shell, options of unshare...
+  # shellcheck disable=SC2016
+  unshare --mount --pid --fork --kill-child "${@:3}" sh -ec '
+    mount --bind "$0" "$0"; mount -t proc proc "$0/proc"; mount --rbind /dev "$0/dev"; mount --rbind /sys "$0/sys"
+    case $3 in *--net*) ip link set lo up ;; esac
+    exec chroot "$0" runuser --login "$1" --command "$2"' "$root" "$1" "cd $source && $2" "${*:3}" </dev/null
+}
+
+say "Bootstrapping Debian $1 in $root"
+mmdebstrap --quiet --variant=minbase --dpkgopt=force-unsafe-io "$suite" "$root"
+# How this machine finds and trusts its package mirrors.
+cp /etc/hosts "$root/etc/"
+mkdir -p "$root/usr/local/share/ca-certificates"
+cp -r /usr/local/share/ca-certificates "$root/usr/local/share/"
+chroot "$root" useradd --create-home --shell /bin/bash builder
+mkdir "$root$source"
+git ls-files -z --cached --others --exclude-standard | tar --null --ignore-failed-read -T - -c | tar -x -C "$root$source"
+git clone --quiet --bare --no-hardlinks . "$root$source/.git" # the linters compare with the last release
+git -C "$root$source" config core.bare false
+git -C "$root$source" reset --quiet
+chroot "$root" chown -R builder: "$source"
+
+if said=$(inside builder ./run.sh 2>&1); then fail "./run.sh worked without packages: $said"; fi
+command=$(tail -n 1 <<<"$said")
+[[ $command == *"$source/tools/setup.sh build run" ]] || fail "./run.sh does not say what to run: $said"
+inside root "$command"
+if [ $# -gt 1 ]; then
+  inside builder "$2"
+  exit
+fi
+
+# shellcheck disable=SC2016
+inside builder './run.sh >~/run.log 2>&1 &
+  until grep -q "Dunlin runs" ~/run.log; do kill -0 $! || { cat ~/run.log; exit 1; }; sleep 5; done
+  mosquitto_pub -t hello -q 1 -r -m world && [ "$(mosquitto_sub -t hello -C 1 -W 10)" = world ] && kill $! && wait $!' --net
+inside root "tools/setup.sh build test package"
+inside builder ./test.sh
