@@ -8,6 +8,7 @@
 #   crash        a node with its sessions on the disk, killed 200 times under load
 #   rocketmq     RocketMQ and the node killed under load, away for 30 s
 #   queue        the queue of RocketMQ, whose processes are killed one by one
+#   connectors   the backend of each connector, and the node, killed under load and away for 30 s
 #   kubernetes   installs, changes and loads Dunlin on a real Kubernetes; its first build takes 13 minutes of processor time
 #   patroni      Patroni fails the database over while three nodes are under load
 #   soak         three hours of load on sessions in PostgreSQL: tables and latency stop growing (SOAK_SECONDS)
@@ -20,7 +21,7 @@
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit 1
 . tools/lib.sh
-all=(model node cluster membership faults crash rocketmq queue kubernetes patroni soak debian12 debian13 released lint fuzz)
+all=(model node cluster membership faults crash rocketmq queue connectors kubernetes patroni soak debian12 debian13 released lint fuzz)
 [ $# -gt 0 ] || set -- "${all[@]}"
 for name in "$@"; do
   [[ " ${all[*]} " = *" $name "* ]] || { sed -n '2,/^set /s/^# //p' "$0"; exit 2; }
@@ -62,6 +63,7 @@ long_round() { # name
     crash) DUNLIN_BIN=$bin/../broker/dunlin CRASH_ROUNDS=200 "$(tests/e2e/venv.sh)" -m pytest tests/crash -q -k acknowledged ;;
     rocketmq) tests/e2e/faults_30s.sh ;;
     queue) tests/e2e/rocketmq_queue.sh ;;
+    connectors) DUNLIN_BIN=$bin/../broker/dunlin E2E_STRICT=1 E2E_OUTAGE_SECONDS=30 "$(tests/e2e/venv.sh)" -m pytest tests/e2e/test_connectors_contract.py -q ;;
     kubernetes) tests/k8s/run.sh ;;
     patroni) tools/setup.sh patroni && availability test_patroni.py ;;
     soak) availability test_soak.py ;;

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs what is missing on Debian 12 or 13: tools/setup.sh [GROUP...]   (default: build)
 #   build     the compiler, Bazel and the libraries      run   MQTT clients and curl, for trying things out
-#   rocketmq  a JDK and Maven, for a local RocketMQ      test  everything that ./test.sh needs
+#   rocketmq  a JDK and Maven, for RocketMQ or Kafka     test  everything that ./test.sh needs
 #   postgresql  a local PostgreSQL server (tools/postgresql)
 #   dev       Clang and its linker, for bazel --config=dev
 #   patroni   etcd and PostgreSQL, for the test of automatic failover
