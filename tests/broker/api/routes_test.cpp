@@ -244,7 +244,7 @@ TEST_F(RoutesTest, DeadLettersAreShownWithTheirReasonAndMessage) {
   EXPECT_EQ(ask("GET", "/api/v1/rules/r/dead-letters?of=x").status, 400);
 }
 TEST_F(RoutesTest, RulesAreShownWithPlainNumbers) {
-  EXPECT_EQ(ask("GET", "/api/v1/rules").body, "{\"rules\":[]}\n");
+  EXPECT_EQ(ask("GET", "/api/v1/rules").body, "{\"rules\":[],\"notHeard\":[]}\n");
   rules::rule_status r;
   r.id = "report";
   r.type = "outbound";
@@ -263,10 +263,11 @@ TEST_F(RoutesTest, RulesAreShownWithPlainNumbers) {
       "\"lag\":0,"
       "\"oldestMs\":0,\"spoolBytes\":0,\"lastError\":\"topic \\\"q\\\" is missing\xEF\xBF\xBD\","
       "\"lastErrorMs\":1700000000123,\"damaged\":0,\"source\":\"\",\"deadLettersKept\":0,"
-      "\"connector\":\"\",\"topics\":[],\"clients\":[],\"omittedProperties\":0}\n");
+      "\"connector\":\"\",\"topics\":[],\"clients\":[],\"omittedProperties\":0,"
+      "\"localPrefix\":\"\",\"remotePrefix\":\"\"}\n");
   std::string one = answer_.body;
   one.pop_back();
-  EXPECT_EQ(ask("GET", "/api/v1/rules").body, "{\"rules\":[" + one + "]}\n");
+  EXPECT_EQ(ask("GET", "/api/v1/rules").body, "{\"rules\":[" + one + "],\"notHeard\":[]}\n");
   EXPECT_EQ(ask("GET", "/api/v1/rules/none").status, 404);
 }
 
