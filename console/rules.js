@@ -7,7 +7,7 @@ import {may_edit} from './rule_editor.js';
 
 export const rule_link = (id) => el('a', {href: `#/rules/${encodeURIComponent(id)}`}, text(id));
 const state = (r) => el(r.state === 'running' ? 'span.state.good'
-  : r.state === 'paused' ? 'span.state' : 'span.state.bad', r.state);
+  : ['paused', 'standby'].includes(r.state) ? 'span.state' : 'span.state.bad', r.state);
 const selection = (r) => r.topic || r.topics?.join(', ') || `clients ${r.clients?.join(', ') || r.group}`;
 const target = (r) => [r.connector, r.queue].filter(Boolean).join(': ');
 const dead = (n) => (n ? el('span.bad', number(n)) : '0');

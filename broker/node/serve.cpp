@@ -54,6 +54,7 @@
 #include "broker/node/tls_digests.hpp"
 #include "broker/operate/reloader.hpp"
 #include "broker/product/openapi.hpp"
+#include "broker/session/storage/disk/orderly_stop.hpp"
 #include "broker/store/disk_store.hpp"
 
 namespace dunlin {
@@ -207,7 +208,7 @@ absl::Status service::start() {
   log_openness(config_);
   for (const auto& a : node_.listeners().addresses()) log::info("listening", {{"address", a}});
   if (phase_ == phase::starting) phase_ = phase::ready;
-  backend_->serve_clients();
+  backend_->serve_clients(node_.others());
   log::info("ready", {{"version", version}, {"reactors", node_.reactors().size()}});
   return absl::OkStatus();
 }
@@ -450,6 +451,7 @@ void service::stop() {
   node_.guard().ban_list.close();
   if (database_) database_->stop();
   node_.stop();
+  write_checkpoint(node_.context());
   node_.context().disk.reset();  // writes what is left
 }
 
