@@ -29,7 +29,7 @@ LAYERS = [
     ["net"],
     ["broker/catalog"],
     ["rules", "cluster"],
-    ["broker/metrics"],
+    ["broker/metrics", "broker/bridge"],
     ["broker/settings"],
     ["broker/postgresql"],
     ["broker/config"],
@@ -37,6 +37,7 @@ LAYERS = [
     ["broker/api", "broker/routing"],
     ["broker/amqp", "broker/product", "broker/peers", "broker/session"],
     ["broker/takeover", "broker/inbox"],
+    ["broker/spool"],
     ["broker/node"],
     ["broker/cli"],
     ["broker"],  # main.cpp
@@ -123,6 +124,9 @@ def check_names(names):
 
 
 def check_format():
+    if "version 14." not in subprocess.check_output(["clang-format", "--version"], text=True):
+        print("format not checked: other versions than clang-format 14 format differently")
+        return
     names = [name for name in files if name.endswith(CODE + (".proto",))]
     result = subprocess.run(["clang-format", "--dry-run", "-Werror"] + names, cwd=root, capture_output=True, text=True)
     wrong = sorted(set(re.findall(r"^(\S+?):\d+:\d+: error", result.stderr, re.M)))

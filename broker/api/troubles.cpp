@@ -14,7 +14,9 @@ void add(Troubles& to, const std::string& subject, const std::string& what,
 }
 
 void look_at(const Node& n, Troubles& to) {
-  for (const std::string& r : n.reasons()) add(to, "node", "the node is not ready: " + r, "");
+  for (const std::string& r : n.reasons())
+    if (!r.starts_with("overloaded"))  // reported below
+      add(to, "node", "the node is not ready: " + r, "");
   if (n.store_refuses())
     add(to, "node", "the disk is full or fails: the node refuses messages that it has to store",
         "free some space on the volume of node.data_dir, and see the log");
@@ -35,7 +37,7 @@ void look_at(const Rule& r, Troubles& to) {
   if (const auto n = static_cast<uint64_t>(r.dead_letters_kept()))
     add(to, "rule " + r.id(), "rule " + r.id() + " has dead letters: " + std::to_string(n),
         "its page in the console shows why, and tries them again or deletes them");
-  if (r.state() == "running" || r.state() == "paused") return;
+  if (r.state() == "running" || r.state() == "paused" || r.state() == "standby") return;
   const std::string why = r.last_error().empty() ? "" : ": " + r.last_error();
   add(to, "rule " + r.id(), "rule " + r.id() + " is " + r.state() + why, "");
 }

@@ -54,6 +54,7 @@
 #include "broker/node/tls_digests.hpp"
 #include "broker/operate/reloader.hpp"
 #include "broker/product/openapi.hpp"
+#include "broker/session/storage/disk/orderly_stop.hpp"
 #include "broker/store/disk_store.hpp"
 
 namespace dunlin {
@@ -182,7 +183,8 @@ absl::Status service::start() {
   node_.context().starting = true;
   node_.start_core();
   node_.restore_sessions();
-  backend_.emplace(config_, node_.context(), node_.system(), node_.ingress());
+  backend_.emplace(config_, node_.context(), node_.system(), node_.ingress(),
+                   database_ ? database_->shared_spool() : nullptr);
   node_.listeners().serve_backends(
       [this](const auto& c, const auto& l) { return backend_->serve(c, l); });
   rules_.emplace(node_, *backend_, catalog_);
@@ -200,12 +202,13 @@ absl::Status service::start() {
   if (catalog_.catch_up() || database_)
     if (auto s = rules_->refresh(); !s.ok()) return s;
   node_.context().starting = false;
+  if (database_) database_->take_over_spools([this] { return backend_->rules(); });
   begin_last_wills(node_);
   if (auto s = node_.start_listeners(); !s.ok()) return s;
   log_openness(config_);
   for (const auto& a : node_.listeners().addresses()) log::info("listening", {{"address", a}});
   if (phase_ == phase::starting) phase_ = phase::ready;
-  backend_->serve_clients();
+  backend_->serve_clients(node_.others());
   log::info("ready", {{"version", version}, {"reactors", node_.reactors().size()}});
   return absl::OkStatus();
 }
@@ -448,6 +451,7 @@ void service::stop() {
   node_.guard().ban_list.close();
   if (database_) database_->stop();
   node_.stop();
+  write_checkpoint(node_.context());
   node_.context().disk.reset();  // writes what is left
 }
 
