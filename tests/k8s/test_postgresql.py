@@ -12,6 +12,7 @@ import pytest
 from kit.history import Fleet
 from kit.node import wait_until
 from kit.postgresql import PostgreSQL
+from kit.wire import Wire
 from kubernetes import ROOT, is_ready, kubectl, machine
 
 pytestmark = [pytest.mark.local, pytest.mark.timeout(600)]
@@ -61,11 +62,16 @@ def server():
 @pytest.fixture
 def fleet(server):
     service = json.loads(here("get", "service", "dunlin", "--output", "json"))
-    fleet = Fleet(lambda: [(service["spec"]["clusterIP"], 1883)], pairs=4)
+    address = service["spec"]["clusterIP"], 1883
+    fleet = Fleet(lambda: [address], pairs=4)
     try:
         yield fleet.start()
     finally:
         fleet.ended.set()
+        # The next fleet has the same client IDs, and must not inherit these sessions.
+        for device in fleet.subscribers + fleet.publishers:
+            device.join()
+            Wire.open(address, device.client_id, clean=True, timeout=60).disconnect()
 
 
 def test_all_pods_are_force_deleted(fleet):
