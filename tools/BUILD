@@ -12,6 +12,7 @@ py_test(
         "class_sizes.py",
         "tidy.py",
     ],
+    imports = ["."],  # Bazel 7 leaves the script's folder out of the module path
     main = "tidy.py",
     tags = ["external"],
 )
@@ -23,6 +24,7 @@ py_test(
         "class_sizes.py",
         "class_sizes_selftest.py",
     ],
+    imports = ["."],
     main = "class_sizes_selftest.py",
 )
 
