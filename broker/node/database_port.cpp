@@ -56,7 +56,7 @@ database_port::database_port(node& n, catalog_port& catalog, const proto::Config
                            [&n](const std::string& name) {
                              if (other_nodes* others = n.others()) others->poke(name, {});
                            });
-  sessions_->batch_interval_ms = 10;
+  sessions_->batch_interval_ms = c.store().postgresql().batch_interval_ms();
   n.context().inboxes->on_expulsion = [this](int32_t id) { database_.learn_of_expulsion(id); };
   write_through();
   const std::string local_spool = c.node().data_dir() + "/spool";
