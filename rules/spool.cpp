@@ -91,7 +91,8 @@ struct spool::impl {
             .name = "spool",
             .families = {{"default", 64 << 20}, {"dead", 8 << 20}, {"meta", 1 << 20}},
             .sync = options.sync,
-            .env = options.env}) {}
+            .env = options.env,
+            .accepted = storage::accepted_loss::log_records}) {}
 
   spool_options options;
   storage::database db;
@@ -282,6 +283,14 @@ clock::time_point spool::impl::write(std::vector<write_op>& ops) {
     refuse(ops);
     return writer_thread::no_wake;
   }
+  if (!db.has_room())
+    std::erase_if(ops, [](write_op& op) {
+      auto* a = std::get_if<append_op>(&op);
+      if (a)
+        a->answer(absl::ResourceExhaustedError(
+            "spool: less than store.reserve_bytes is free on the disk"));
+      return a != nullptr;
+    });
   rocksdb::WriteBatch batch;
   bool durable = false;
   size_t from = 0;

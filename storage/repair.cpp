@@ -1,230 +1,289 @@
 #include "storage/repair.hpp"
 
-#include <rocksdb/env.h>
-#include <rocksdb/file_checksum.h>
+#include <absl/strings/str_cat.h>
 #include <rocksdb/sst_file_reader.h>
 #include <rocksdb/table_properties.h>
 #include <rocksdb/write_batch.h>
 
 #include <algorithm>
-#include <bit>
-#include <cstdlib>
 #include <filesystem>
-#include <fstream>
-#include <iterator>
 #include <memory>
-#include <set>
 #include <system_error>
 
-#include "base/bytes.hpp"
+#include "storage/commit_mark.hpp"
 
 namespace dunlin::storage {
 namespace {
 
 namespace fs = std::filesystem;
+using rocksdb::Status;
 
-constexpr size_t batch_bytes = 1 << 20;
+constexpr const char* repair_note = "REPAIRED";
 
-std::set<std::string> tables_in(const std::string& folder) {
-  std::set<std::string> found;
-  std::error_code none;
-  for (const auto& file : fs::directory_iterator(folder, none))
-    if (file.path().extension() == ".sst") found.insert(file.path().string());
-  return found;
-}
-
-// 0: it is no table or log.
-uint64_t number_of(const fs::path& file) { return std::strtoull(file.stem().c_str(), nullptr, 10); }
-
-class copier {
- public:
-  copier(rocksdb::DB& db, const std::vector<rocksdb::ColumnFamilyHandle*>& families)
-      : db_(db), families_(families) {}
-
-  // One damaged block hides the blocks behind it, so the table is read from both of its ends.
-  void copy(const std::string& table, const rocksdb::Options& options) {
-    rocksdb::SstFileReader reader(options);
-    if (!reader.Open(table).ok()) return;
-    auto* family = family_of(*reader.GetTableProperties());
-    if (family == nullptr) return;
-    std::unique_ptr<rocksdb::Iterator> at{reader.NewIterator({})};
-    std::string last;
-    for (at->SeekToFirst(); at->Valid(); at->Next()) {
-      last = at->key().ToString();
-      add(family, at->key(), at->value());
-    }
-    if (at->status().ok()) return;
-    for (at->SeekToLast(); at->Valid() && at->key().compare(last) > 0; at->Prev())
-      add(family, at->key(), at->value());
+// Beside the database's real directory, so that they are on its file system.
+struct repair_paths {
+  explicit repair_paths(const std::string& path) {
+    std::error_code none;
+    live = fs::is_symlink(path, none) ? fs::path(path).parent_path() / fs::read_symlink(path, none)
+                                      : fs::path(path);
+    if (!live.has_filename()) live = live.parent_path();
+    fresh = live.string() + ".repair";
+    links = live.string() + ".repair-links";
+    old = live.string() + ".repair-old";
   }
-  rocksdb::Status finish() {
-    write();
-    return status_;
-  }
-
- private:
-  rocksdb::ColumnFamilyHandle* family_of(const rocksdb::TableProperties& table) const {
-    for (auto* f : families_)
-      if (f->GetName() == table.column_family_name) return f;
-    return nullptr;
-  }
-  // What the database has is newer.
-  void add(rocksdb::ColumnFamilyHandle* family, const rocksdb::Slice& key,
-           const rocksdb::Slice& value) {
-    rocksdb::PinnableSlice newer;
-    if (!db_.Get({}, family, key, &newer).IsNotFound()) return;
-    batch_.Put(family, key, value);
-    if (batch_.GetDataSize() > batch_bytes) write();
-  }
-  void write() {
-    if (status_.ok()) status_ = db_.Write({}, &batch_);
-    batch_.Clear();
-  }
-
-  rocksdb::DB& db_;
-  const std::vector<rocksdb::ColumnFamilyHandle*>& families_;
-  rocksdb::WriteBatch batch_;
-  rocksdb::Status status_;
+  fs::path live, fresh, links, old;
 };
 
-// An ordinary start makes tables of the logs.
-bool open_and_close(const fs::path& path, const rocksdb::DBOptions& options,
-                    const std::vector<rocksdb::ColumnFamilyDescriptor>& families) {
-  std::vector<rocksdb::ColumnFamilyHandle*> handles;
-  rocksdb::DB* db = nullptr;
-  if (!rocksdb::DB::Open(options, path, families, &handles, &db).ok()) return false;
-  for (auto* h : handles) db->DestroyColumnFamilyHandle(h);
-  delete db;
-  return true;
+Status status_of(const std::error_code& fault, const fs::path& path) {
+  return fault ? Status::IOError(path.string(), fault.message()) : Status::OK();
 }
 
-// Without the list of files. A new database gives its families the same numbers, and takes the logs
-// for its own if their numbers are higher than those of its files.
-bool open_logs_alone(const fs::path& folder, const std::set<fs::path>& logs, uint64_t last_file,
-                     rocksdb::DBOptions options,
-                     const std::vector<rocksdb::ColumnFamilyDescriptor>& families) {
-  constexpr uint64_t own_files_max = 100'000;  // so the names have six digits, as RocksDB's
+Status sync_directory(const fs::path& path) {
+  std::unique_ptr<rocksdb::Directory> d;
+  const Status s = rocksdb::Env::Default()->NewDirectory(path.empty() ? "." : path, &d);
+  return s.ok() ? d->Fsync() : s;
+}
+
+Status room_to_repair(const std::string& path) {
   std::error_code fault;
-  fs::remove_all(folder, fault);
-  options.create_if_missing = options.create_missing_column_families = true;
-  if (!open_and_close(folder, options, families)) return false;
-  for (const fs::path& log : logs) {
-    const uint64_t number = last_file + own_files_max + number_of(log);
-    if (!fault) fs::create_hard_link(log, folder / (std::to_string(number) + ".log"), fault);
-  }
-  return !fault && open_and_close(folder, options, families);
+  uint64_t needed = 4 << 20;
+  for (const char* extension : {".sst", ".log"})
+    for (const auto& [number, file] : numbered_files(path, extension))
+      needed += fs::file_size(file, fault);
+  if (fs::space(path, fault).available >= needed) return Status::OK();
+  return Status::NoSpace(absl::StrCat("a repair needs ", (needed >> 20) + 1, " MiB"));
 }
 
-// RocksDB's repair drops what the logs have for a family without a table. An ordinary start knows
-// all families, so one in a folder of links makes tables of the logs first.
-void make_tables_of_logs(const fs::path& path, rocksdb::DBOptions options,
-                         std::vector<rocksdb::ColumnFamilyDescriptor> families) {
-  const fs::path links = path / "lost" / "links";
+// The files of the database's owner. Those of RocksDB begin with a digit or a capital letter.
+Status copy_notes(const repair_paths& paths) {
   std::error_code fault;
-  fs::remove_all(links, fault);
-  fs::create_directories(links, fault);
-  std::set<fs::path> logs;
-  uint64_t last_file = 0;
-  for (const auto& file : fs::directory_iterator(path, fault)) {
-    if (file.is_directory(fault) || file.path().filename() == "LOCK") continue;
-    if (file.path().extension() == ".log") logs.insert(file.path());
-    last_file = std::max(last_file, number_of(file.path()));
-    fs::create_hard_link(file.path(), links / file.path().filename(), fault);
-    if (fault) break;
-  }
-  options.wal_recovery_mode = rocksdb::WALRecoveryMode::kSkipAnyCorruptedRecords;
-  options.create_if_missing = options.create_missing_column_families = false;
-  options.paranoid_checks = false;  // a table may be damaged, too
-  for (auto& f : families) f.options.disable_auto_compactions = true;
-  if (!fault && (open_and_close(links, options, families) ||
-                 open_logs_alone(links, logs, last_file, options, families))) {
-    for (const fs::path table : tables_in(links))
-      if (!fault && !fs::exists(path / table.filename(), fault))
-        fs::rename(table, path / table.filename(), fault);
-    for (const fs::path& log : logs)
-      if (!fault) fs::rename(log, path / "lost" / log.filename(), fault);
-  }
-  fs::remove_all(links, fault);
+  for (const auto& file : fs::directory_iterator(paths.live, fault))
+    if (const std::string name = file.path().filename();
+        !fault && name[0] >= 'a' && file.is_regular_file(fault))
+      fs::copy_file(file, paths.fresh / name, fault);
+  return status_of(fault, paths.live);
 }
 
-// A log or a list of files is a row of blocks. A fragment in a block has a checksum of 4 bytes, a
-// length of 2, and a type; types 2 and 3 say that the record goes on.
-constexpr size_t block = 32 << 10, header = 7;
-
-// Of a fragment's type and content, as it stands in the file.
-uint32_t checksum_of(std::string_view bytes) {
-  constexpr uint32_t mask = 0xa282ead8;
-  const auto crc = rocksdb::GetFileChecksumGenCrc32cFactory()->CreateFileChecksumGenerator({});
-  crc->Update(bytes.data(), bytes.size());
-  crc->Finalize();
-  uint32_t sum = 0;
-  for (const char c : crc->GetChecksum()) sum = sum << 8 | static_cast<uint8_t>(c);
-  return std::rotr(sum, 15) + mask;
-}
-
-bool ends_whole(const fs::directory_entry& log) {
-  std::error_code fault;
-  const uintmax_t size = log.file_size(fault);
-  if (fault || size == 0) return true;
-  std::ifstream file(log.path(), std::ios::binary);
-  file.seekg(static_cast<std::streamoff>((size - 1) / block * block));
-  const std::string last(std::istreambuf_iterator<char>(file), {});
-  for (size_t at = 0; at + header <= last.size(); ++at) {
-    byte_reader in{std::string_view(last).substr(at)};
-    const auto checksum = in.number<uint32_t>();
-    if (at + header + in.number<uint16_t>() != last.size()) continue;
-    const char type = in.rest()[0];
-    if (type != 2 && type != 3 && checksum == checksum_of(in.rest())) return true;
-  }
+// Positions the iterator on the first readable record behind the damaged block that follows
+// `last`, by seeking to ever more distant keys. False: there is none.
+bool skip_damaged_block(rocksdb::Iterator& at, const std::string& last) {
+  for (std::string probe = last + '\0'; !probe.empty(); probe.pop_back())
+    while (probe.back() != '\xff') {
+      ++probe.back();
+      at.Seek(probe);
+      if (!at.status().ok()) continue;
+      if (!at.Valid()) at.SeekToLast();
+      std::string first;
+      for (; at.Valid() && at.key().compare(last) > 0; at.Prev()) first = at.key().ToString();
+      if (!first.empty()) at.Seek(first);
+      return !first.empty() && at.Valid();
+    }
   return false;
+}
+
+class rebuild {
+ public:
+  rebuild(const database_files& f, accepted_loss accepted, std::vector<std::string>& lost)
+      : files_(f), paths_(f.path), accepted_(accepted), lost_(lost) {}
+
+  Status run();
+  // Tables without damage, which need not be kept when the repair has succeeded.
+  std::vector<fs::path> intact_tables() const;
+
+ private:
+  Status accept(accepted_loss needed, const std::string& what);
+  Status open_without_manifest();
+  Status copy_family(rocksdb::ColumnFamilyHandle* from, rocksdb::ColumnFamilyHandle* to);
+  Status copy_table(const std::string& file, rocksdb::ColumnFamilyHandle* from,
+                    rocksdb::ColumnFamilyHandle* to, uint64_t& dropped, bool& exact);
+  Status replay_logs(rocksdb::DB* tables, bool beyond_gaps);
+  Status put(rocksdb::ColumnFamilyHandle* to, const rocksdb::Slice& key,
+             const rocksdb::Slice& value) const {
+    return to_.db->Put(unlogged(), to, key, value);
+  }
+  static rocksdb::WriteOptions unlogged() {
+    rocksdb::WriteOptions how;
+    how.disableWAL = true;
+    return how;
+  }
+
+  const database_files& files_;
+  const repair_paths paths_;
+  const accepted_loss accepted_;
+  std::vector<std::string>& lost_;
+  std::vector<fs::path> damaged_tables_;
+  std::unique_ptr<open_database> from_ = std::make_unique<open_database>();
+  open_database to_;
+};
+
+Status rebuild::accept(accepted_loss needed, const std::string& what) {
+  if (accepted_ < needed) return Status::Corruption(what);
+  lost_.push_back(what);
+  return Status::OK();
+}
+
+// RocksDB's own repair lists all tables on one level, where a lookup of a key may find an old
+// version first. An iterator merges them by sequence number, so only that may read the result.
+Status rebuild::open_without_manifest() {
+  from_ = std::make_unique<open_database>();
+  const auto tables = numbered_files(files_.path, ".sst");
+  if (tables.empty()) return Status::OK();
+  std::error_code fault;
+  fs::create_directory(paths_.links, fault);
+  for (const auto& [number, file] : tables)
+    if (!fault) fs::create_hard_link(file, paths_.links / file.filename(), fault);
+  if (fault) return status_of(fault, paths_.links);
+  database_files linked = files_;
+  linked.path = paths_.links;
+  for (auto& f : linked.families) f.options.force_consistency_checks = false;
+  Status s = rocksdb::RepairDB(linked.path, linked.options, linked.families);
+  for (const auto& [number, file] : numbered_files(paths_.links / "lost", ".sst"))
+    if (s.ok())
+      s = accept(accepted_loss::any,
+                 absl::StrCat("the MANIFEST and the table ", file.filename().string(),
+                              " are lost: records that it deleted or replaced may be back"));
+  return s.ok() ? open_tables(linked, true, *from_) : s;
+}
+
+// A table only supplies keys. The database answers for each: the newest value, that the key is
+// deleted, or that it cannot tell.
+Status rebuild::copy_table(const std::string& file, rocksdb::ColumnFamilyHandle* from,
+                           rocksdb::ColumnFamilyHandle* to, uint64_t& dropped, bool& exact) {
+  rocksdb::SstFileReader reader(from_->db->GetOptions(from));
+  if (Status s = reader.Open(file); !s.ok()) {
+    if (!is_damage(s)) return s;
+    damaged_tables_.emplace_back(fs::path(file).filename());
+    return accept(accepted_loss::any,
+                  absl::StrCat("the whole table ", file, " (", from->GetName(), ") is unreadable"));
+  }
+  const std::unique_ptr<rocksdb::Iterator> at{reader.NewIterator({})};
+  std::string last, value;
+  size_t holes = 0;
+  at->SeekToFirst();
+  do {
+    for (; at->Valid(); at->Next()) {
+      last = at->key().ToString();
+      Status s = from_->db->Get({}, from, last, &value);
+      if (is_damage(s)) ++dropped;
+      if (s.ok()) s = put(to, last, value);
+      if (!s.ok() && !s.IsNotFound() && !is_damage(s)) return s;
+    }
+    if (at->status().ok()) break;
+    if (!is_damage(at->status())) return at->status();
+    ++holes;
+  } while (skip_damaged_block(*at, last));
+  if (holes == 0) return Status::OK();
+  damaged_tables_.emplace_back(fs::path(file).filename());
+  exact &= reader.GetTableProperties()->filter_size > 0;
+  return accept(accepted_loss::blocks, absl::StrCat("the table ", file, " (", from->GetName(),
+                                                    ") has unreadable blocks in ", holes,
+                                                    holes == 1 ? " place" : " places"));
+}
+
+Status rebuild::copy_family(rocksdb::ColumnFamilyHandle* from, rocksdb::ColumnFamilyHandle* to) {
+  const std::unique_ptr<rocksdb::Iterator> at{from_->db->NewIterator({}, from)};
+  for (at->SeekToFirst(); at->Valid(); at->Next())
+    if (Status s = put(to, at->key(), at->value()); !s.ok()) return s;
+  if (!is_damage(at->status()) || from_->db->GetName() != files_.path) return at->status();
+  rocksdb::ColumnFamilyMetaData all;
+  from_->db->GetColumnFamilyMetaData(from, &all);
+  uint64_t dropped = 0;
+  bool exact = true;  // Bloom filters have told which keys the unreadable blocks held
+  for (const auto& level : all.levels)
+    for (const auto& table : level.files)
+      if (Status s = copy_table(files_.path + table.name, from, to, dropped, exact); !s.ok())
+        return s;
+  if (dropped == 0) return Status::OK();
+  return accept(exact ? accepted_loss::blocks : accepted_loss::any,
+                absl::StrCat(dropped, " older records of ", from->GetName(),
+                             " cannot be kept, because the unreadable part may have deleted or "
+                             "replaced them"));
+}
+
+// The logs are the end of the history, so it does no harm if the tables have some of it already.
+// The new database has given its families the same numbers.
+Status rebuild::replay_logs(rocksdb::DB* tables, bool beyond_gaps) {
+  Status s;
+  const log_report logs = read_logs(files_, tables, [&](std::string_view bytes, bool after_gap) {
+    rocksdb::WriteBatch batch{std::string(bytes)};
+    if (s.ok() && (beyond_gaps || !after_gap)) s = to_.db->Write(unlogged(), &batch);
+  });
+  return s.ok() && !logs.status.IsCorruption() ? logs.status : s;
+}
+
+Status rebuild::run() {
+  Status s = open_tables(files_, false, *from_);
+  const bool has_manifest = s.ok();
+  if (is_damage(s)) s = open_without_manifest();
+  if (!s.ok()) return s;
+  rocksdb::DB* const tables = has_manifest ? from_->db : nullptr;
+  const log_report logs = read_logs(files_, tables);
+  if (logs.status.IsCorruption())
+    s = accept(logs.damaged.empty() ? accepted_loss::any : accepted_loss::log_records,
+               absl::StrCat(logs.status.getState(),
+                            ": its writes are lost, so records that they deleted or replaced "
+                            "are in effect again"));
+  if (s.ok())
+    s = rocksdb::DB::Open(files_.options, paths_.fresh, files_.families, &to_.families, &to_.db);
+  for (auto* from : from_->families)
+    for (auto* to : to_.families)
+      if (s.ok() && from->GetName() == to->GetName()) s = copy_family(from, to);
+  if (s.ok()) s = replay_logs(tables, logs.status.IsCorruption());
+  if (s.ok()) s = to_.db->Flush({}, to_.families);
+  if (s.ok()) s = copy_notes(paths_);
+  if (s.ok())
+    s = rocksdb::WriteStringToFile(files_.options.env, "", paths_.fresh / repair_note, true);
+  return s.ok() ? sync_directory(paths_.fresh) : s;
+}
+
+std::vector<fs::path> rebuild::intact_tables() const {
+  std::vector<fs::path> names;
+  for (const auto& [number, file] : numbered_files(files_.path, ".sst"))
+    if (std::ranges::count(damaged_tables_, file.filename()) == 0) names.push_back(file.filename());
+  return names;
 }
 
 }  // namespace
 
-bool logs_end_whole(const std::string& path) {
-  std::error_code none;
-  for (const auto& file : fs::directory_iterator(path, none))
-    if (file.path().extension() == ".log" && !ends_whole(file)) return false;
-  return true;
-}
-
-std::string cut_manifest(const std::string& path) {
-  std::string name;
-  std::ifstream(path + "/CURRENT") >> name;
-  if (!name.starts_with("MANIFEST")) return {};
-  std::ifstream file(path + "/" + name, std::ios::binary);
-  const std::vector<unsigned char> all(std::istreambuf_iterator<char>(file), {});
-  size_t at = 0;
-  bool goes_on = false;
-  while (at < all.size()) {
-    if (block - at % block < header) at += block - at % block;
-    if (at + header > all.size()) return name;
-    goes_on = all[at + 6] == 2 || all[at + 6] == 3;
-    at += header + all[at + 4] + size_t{all[at + 5]} * 256;
+Status repair(const database_files& f, accepted_loss accepted, std::vector<std::string>& lost) {
+  const directory_lock lock(f);
+  if (!lock.status().ok()) return lock.status();
+  const repair_paths paths(f.path);
+  std::error_code fault, ignored;
+  for (const fs::path& left : {paths.fresh, paths.links}) fs::remove_all(left, ignored);
+  Status s = room_to_repair(f.path);
+  std::vector<fs::path> intact;
+  if (s.ok()) {
+    rebuild r(f, accepted, lost);
+    s = r.run();
+    intact = r.intact_tables();
   }
-  return at > all.size() || goes_on ? name : "";
+  fs::remove_all(paths.links, ignored);
+  if (s.ok()) fs::rename(paths.live, paths.old, fault);
+  if (!s.ok() || fault) {
+    fs::remove_all(paths.fresh, ignored);
+    return s.ok() ? status_of(fault, paths.live) : s;
+  }
+  finish_repair(f.path);
+  s = sync_directory(paths.live.parent_path());
+  // After an operator's repair everything is kept, since it may have dropped much.
+  if (s.ok() && accepted != accepted_loss::any)
+    for (const fs::path& name : intact) fs::remove(paths.live / "lost" / name, ignored);
+  return s;
 }
 
-rocksdb::Status repair(const std::string& path, const rocksdb::DBOptions& options,
-                       const std::vector<rocksdb::ColumnFamilyDescriptor>& families) {
-  rocksdb::FileLock* lock = nullptr;
-  if (auto s = options.env->LockFile(path + "/LOCK", &lock); !s.ok()) return s;
-  make_tables_of_logs(path, options, families);
-  options.env->UnlockFile(lock).PermitUncheckedError();
-  const auto lost_before = tables_in(path + "/lost");
-  if (auto s = rocksdb::RepairDB(path, options, families); !s.ok()) return s;
-  std::vector<rocksdb::ColumnFamilyHandle*> handles;
-  rocksdb::DB* opened = nullptr;
-  if (auto s = rocksdb::DB::Open(options, path, families, &handles, &opened); !s.ok()) return s;
-  const std::unique_ptr<rocksdb::DB> db{opened};
-  copier back(*db, handles);
-  for (const auto& table : tables_in(path + "/lost"))
-    if (!lost_before.contains(table)) back.copy(table, {options, families.front().options});
-  auto result = back.finish();
-  for (auto* h : handles) db->DestroyColumnFamilyHandle(h);
-  if (result.ok()) result = db->SyncWAL();
-  db->Close().PermitUncheckedError();
-  return result;
+void finish_repair(const std::string& path) {
+  const repair_paths paths(path);
+  std::error_code fault;
+  if (!fs::exists(paths.old, fault)) return;
+  if (!fs::exists(paths.live, fault)) fs::rename(paths.fresh, paths.live, fault);
+  if (!fault && fs::exists(paths.live / repair_note, fault))
+    fs::rename(paths.old, paths.live / "lost", fault);
+}
+
+bool take_repair_note(const std::string& path) {
+  std::error_code ignored;
+  return fs::remove(fs::path(path) / repair_note, ignored);
 }
 
 }  // namespace dunlin::storage

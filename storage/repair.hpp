@@ -1,28 +1,29 @@
-// Repairs the damaged files of a RocksDB database and keeps every record that can be read. Private
-// to storage::database.
+// Rebuilds a damaged RocksDB database. Private to storage::database.
 //
-// RocksDB's own repair moves each damaged file into the folder "lost" of the database. It keeps what
-// can be read of a log, but nothing of a table, which holds many megabytes. So repair() then copies
-// the readable records of the lost tables back. A record that was deleted a short time ago may come
-// back, too.
+// It copies every record that RocksDB can still vouch for into a new directory, and switches to
+// that directory only when it is complete. So a repair that fails or is interrupted changes
+// nothing. A key whose newest version may have been in an unreadable block is dropped: an older
+// version never takes its place. That cannot be promised for a lost part of a log, whose keys are
+// unknown.
 #pragma once
-
-#include <rocksdb/db.h>
 
 #include <string>
 #include <vector>
 
+#include "storage/database.hpp"
+#include "storage/examine.hpp"
+
 namespace dunlin::storage {
 
-// RocksDB takes a cut list of files (MANIFEST) for an older one, and deletes the tables that it
-// lacks. So ask before the database is opened. Returns the name of that file, or nothing.
-std::string cut_manifest(const std::string& path);
+// Adds a sentence to `lost` for each loss. Corruption: the repair would lose more than `accepted`.
+rocksdb::Status repair(const database_files& f, accepted_loss accepted,
+                       std::vector<std::string>& lost);
 
-// Whether the last record of every log is whole. Then no damage in them comes from a torn write.
-// RocksDB cannot tell: it reads nothing behind a damaged record in the same block.
-bool logs_end_whole(const std::string& path);
+// Completes a repair that was interrupted while it switched directories. Call it before the
+// directory is created or opened.
+void finish_repair(const std::string& path);
 
-rocksdb::Status repair(const std::string& path, const rocksdb::DBOptions& options,
-                       const std::vector<rocksdb::ColumnFamilyDescriptor>& families);
+// Whether the database was repaired since the last call, also by another process.
+bool take_repair_note(const std::string& path);
 
 }  // namespace dunlin::storage

@@ -6,6 +6,7 @@
 #   membership   200 simulated nodes on a network that loses messages
 #   faults       three real nodes that are cut off, frozen and killed, for half an hour
 #   crash        a node with its sessions on the disk, killed 200 times under load
+#   damage       every file of a stopped and of a killed node flipped, truncated and deleted in turn, then three starts
 #   rocketmq     RocketMQ and the node killed under load, away for 30 s
 #   queue        the queue of RocketMQ, whose processes are killed one by one
 #   kubernetes   installs, changes and loads Dunlin on a real Kubernetes; its first build takes 13 minutes of processor time
@@ -16,10 +17,10 @@
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit 1
 . tools/lib.sh
-all=(model node cluster membership faults crash rocketmq queue kubernetes released lint fuzz)
+all=(model node cluster membership faults crash damage rocketmq queue kubernetes released lint fuzz)
 [ $# -gt 0 ] || set -- "${all[@]}"
 for name in "$@"; do
-  [[ " ${all[*]} " = *" $name "* ]] || { sed -n '2,15s/^# //p' "$0"; exit 2; }
+  [[ " ${all[*]} " = *" $name "* ]] || { sed -n '2,16s/^# //p' "$0"; exit 2; }
 done
 
 seeds() { # count, command...: each time with other random numbers; the test prints those of a failure
@@ -46,6 +47,7 @@ long_round() { # name
     membership) MEMBERSHIP_RUNS=1000 "$bin/cluster/membership_sim_test" --gtest_filter='*200*' ;;
     faults) tests/e2e/cluster_night.sh 30 ;;
     crash) DUNLIN_BIN=$bin/../broker/dunlin CRASH_ROUNDS=200 "$(tests/e2e/venv.sh)" -m pytest tests/crash -q -k acknowledged ;;
+    damage) DUNLIN_BIN=$bin/../broker/dunlin DAMAGE_EVERY_FILE=1 "$(tests/e2e/venv.sh)" -m pytest tests/crash/test_damage.py -q ;;
     rocketmq) tests/e2e/faults_30s.sh ;;
     queue) tests/e2e/rocketmq_queue.sh ;;
     kubernetes) tests/k8s/run.sh ;;

@@ -7,8 +7,10 @@
 
 #include <algorithm>
 #include <fstream>
-#include <iterator>
 #include <utility>
+
+#include "base/json_limits.hpp"
+#include "base/read_at_most.hpp"
 
 namespace dunlin::access {
 
@@ -23,8 +25,11 @@ using signature = std::unique_ptr<cjose_jws_t, releaser<cjose_jws_t, cjose_jws_r
 
 using edwards_key = std::unique_ptr<EVP_PKEY, releaser<EVP_PKEY, EVP_PKEY_free>>;
 
+constexpr json_limits key_set_limits{.bytes_max = 1 << 20, .values_max = 100'000};
+
 // Integers are read as doubles, since a claim may have any size.
-json parse(std::string_view text) {
+json parse(std::string_view text, const json_limits& limits = json_token_limits) {
+  if (exceeded_json_limit(text, limits)) return nullptr;
   constexpr size_t flags = JSON_REJECT_DUPLICATES | JSON_DECODE_INT_AS_REAL;
   return json(json_loadb(text.data(), text.size(), flags, nullptr));
 }
@@ -128,7 +133,9 @@ web_tokens::~web_tokens() = default;
 
 absl::StatusOr<std::shared_ptr<const web_tokens>> web_tokens::make(const std::string& key_set,
                                                                    options o) {
-  const json all = parse(key_set);
+  if (const auto over = exceeded_json_limit(key_set, key_set_limits))
+    return absl::InvalidArgumentError(*over);
+  const json all = parse(key_set, key_set_limits);
   const json_t* keys = json_object_get(all.get(), "keys");
   if (!json_is_array(keys)) return absl::InvalidArgumentError("is no JSON Web Key Set");
   const std::shared_ptr<web_tokens> made(new web_tokens(std::move(o)));
@@ -167,6 +174,9 @@ web_tokens::holder web_tokens::read(std::string_view token, int64_t now_s) const
   if (!header || proof.empty()) return {"it is damaged"};
   const std::string algorithm = text_of(header.get(), "alg"), id = text_of(header.get(), "kid");
   if (json_object_get(header.get(), "crit")) return {"it has extensions that are not known here"};
+  // cjose 0.6.2 compares an HMAC before it compares the lengths, and reads beyond a short one.
+  if (algorithm.starts_with("HS") && algorithm != "HS" + std::to_string(proof.size() * 8))
+    return {"its signature has the wrong length"};
   const auto has_signed = [&](const key& k) {
     if (!id.empty() && !k.id.empty() && id != k.id) return false;
     if (!k.algorithm.empty() && k.algorithm != algorithm) return false;
@@ -228,9 +238,10 @@ web_tokens::holder web_tokens::read_claims(std::string_view text, int64_t now_s)
 absl::StatusOr<std::shared_ptr<const web_tokens>> load_web_tokens(const std::string& file,
                                                                   web_tokens::options o) {
   std::ifstream in(file);
-  const std::string text{std::istreambuf_iterator<char>(in), {}};
-  if (!in) return absl::NotFoundError(file + " cannot be read");
-  auto made = web_tokens::make(text, std::move(o));
+  const auto text = read_at_most(in, key_set_limits.bytes_max);
+  if (!in.is_open() || in.bad()) return absl::NotFoundError(file + " cannot be read");
+  if (!text) return absl::InvalidArgumentError(file + " is larger than 1 MiB");
+  auto made = web_tokens::make(*text, std::move(o));
   if (!made.ok())
     return absl::InvalidArgumentError(file + " " + std::string(made.status().message()));
   return made;

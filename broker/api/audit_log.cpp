@@ -7,6 +7,7 @@
 #include <fstream>
 #include <optional>
 
+#include "base/json_limits.hpp"
 #include "base/log.hpp"
 #include "broker/api/proto_json.hpp"
 
@@ -36,8 +37,11 @@ std::string cut(const std::string& text) {
 std::string subject_of(const request& r) {
   if (r.method == "DELETE") return r.query.contains("filter") ? r.query.at("filter") : "";
   if (r.path == "/api/v1/import/users") return {};  // large, and names nobody in particular
+  // Refused requests are recorded too, so this body may come from anybody.
+  constexpr json_limits limits{.bytes_max = json_document_limits.bytes_max,
+                               .values_max = json_token_limits.values_max};
   google::protobuf::Struct body;
-  if (from_answer(r.body, body)) return {};
+  if (exceeded_json_limit(r.body, limits) || from_answer(r.body, body)) return {};
   if (r.path == "/api/v1/tokens") {
     std::string filters;
     for (const auto& f : (*body.mutable_fields())["filters"].list_value().values())

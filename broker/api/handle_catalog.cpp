@@ -282,7 +282,9 @@ std::optional<response> check_item(const catalog_calls& c, const Item& item) {
 std::optional<response> check_page(const catalog_calls& c, const catalog::Page& page) {
   for (const std::string& bytes : page.items()) {
     Item item;
-    if (!item.ParseFromString(bytes)) return {};  // learn() refuses the whole page
+    if (!from_binary(bytes, item))
+      return error_response(400, "an item of the catalog is damaged, or has more than " +
+                                     std::to_string(binary_fields_max) + " fields");
     for (const auto check :
          {check_item<User>, check_item<Device>, check_item<of_client_id>, check_item<Resource>})
       if (auto refusal = check(c, item)) return refusal;

@@ -66,8 +66,11 @@ void import_users(const catalog_ptr& c, const request& r, const respond& done) {
     catalog::UserBatch batch;
     catalog::Users packed;
     if (const auto wrong = from_json(body, batch)) return done(error_response(400, *wrong, form));
-    if (!packed.ParseFromString(batch.packed()))
-      return done(error_response(400, "packed is not a binary message Users", form));
+    if (!from_binary(batch.packed(), packed))
+      return done(error_response(400,
+                                 "packed is not a binary message Users of at most " +
+                                     std::to_string(binary_fields_max) + " fields",
+                                 form));
     batch.mutable_users()->MergeFrom(packed.users());
     if (const auto fault = fault_of_batch(batch, *roles); !fault.empty())
       return done(error_response(400, fault));

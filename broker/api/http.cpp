@@ -2,6 +2,8 @@
 
 #include <absl/strings/ascii.h>
 
+#include <algorithm>
+
 #include "broker/api/proto_json.hpp"
 #include "proto/api.pb.h"
 
@@ -68,10 +70,20 @@ response json_response(const google::protobuf::Message& m, int status) {
   return {status, "application/json", to_json(m), {}, {}, m.GetDescriptor()};
 }
 
+std::string shortened(std::string_view text) {
+  constexpr size_t bytes_max = 16 << 10;
+  if (text.size() <= bytes_max) return std::string(text);
+  return std::string(text.substr(0, bytes_max)) + "... (" + std::to_string(text.size()) + " bytes)";
+}
+
+bool has_too_many_fields(std::string_view form) {
+  return static_cast<size_t>(std::ranges::count(form, '&')) >= form_fields_max;
+}
+
 response error_response(int status, std::string_view error, std::string_view hint) {
   Error e;
-  e.set_error(clean(error));
-  e.set_hint(clean(hint));
+  e.set_error(clean(shortened(error)));
+  e.set_hint(clean(shortened(hint)));
   return json_response(e, status);
 }
 

@@ -72,4 +72,11 @@ response json_response(const google::protobuf::Message& m, int status = 200);
 // {"error": ..., "hint": ...}: what is wrong, and what to do.
 response error_response(int status, std::string_view error, std::string_view hint = {});
 
+// For error texts, which may quote a request: cuts the text after 16 KiB, and adds its size.
+std::string shortened(std::string_view text);
+
+// Of a query or a form. Check it before parsing: each field costs about 100 bytes of memory.
+inline constexpr size_t form_fields_max = 1000;
+bool has_too_many_fields(std::string_view form);
+
 }  // namespace dunlin::api

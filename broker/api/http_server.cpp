@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <atomic>
 #include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/post.hpp>
 #include <boost/asio/steady_timer.hpp>
@@ -56,6 +57,12 @@ struct http_server::core final : session_host, std::enable_shared_from_this<core
     return true;
   }
   void end_work() override { --at_work; }
+  std::shared_ptr<void> reserve_body(uint64_t bytes) override {
+    if (const uint64_t held = *body_bytes; held > 0 && held + bytes > options.bodies_bytes_max())
+      return nullptr;
+    *body_bytes += bytes;
+    return {body_bytes.get(), [all = body_bytes, bytes](void*) { *all -= bytes; }};
+  }
   bool stopping() const override { return stop_begun; }
   void ended(http_session* s) override {
     const std::lock_guard lock(
@@ -206,6 +213,8 @@ struct http_server::core final : session_host, std::enable_shared_from_this<core
   const router table;
   const error_form form;
   gate doors;
+  const std::shared_ptr<std::atomic<uint64_t>> body_bytes =
+      std::make_shared<std::atomic<uint64_t>>(0);
   uint64_t at_work = 0;  // requests
   int spare = -1;        // a file descriptor
   std::mutex mutex;      // guards stopped and sessions: nothing is posted to a loop that has ended

@@ -168,6 +168,9 @@ void http_session::on_header(error_code ec) {
   answer_.keep_alive = head.keep_alive();
   request_ = {};
   if (auto refusal = prepare(request_)) return refuse(std::move(*refusal));
+  if (!reserve_body())
+    return refuse(error_response(503, "too many large requests are in progress",
+                                 "try again, or raise http.bodies_bytes_max"));
   if (view(head[http::field::expect]).find("100-continue") == std::string_view::npos)
     return read_body();
   static constexpr std::string_view go_on = "HTTP/1.1 100 Continue\r\n\r\n";
@@ -175,6 +178,16 @@ void http_session::on_header(error_code ec) {
                     [self = shared_from_this()](error_code wrong, size_t) {
                       if (!wrong) self->read_body();
                     });
+}
+
+// Small bodies need no reservation, so that large ones cannot lock ordinary requests out.
+bool http_session::reserve_body() {
+  constexpr uint64_t unreserved_bytes_max = 64 << 10;
+  if (parser_->is_done()) return true;
+  const uint64_t bytes = parser_->content_length().value_or(host_->limits().body_bytes_max());
+  if (bytes <= unreserved_bytes_max) return true;
+  body_reservation_ = host_->reserve_body(bytes);
+  return body_reservation_ != nullptr;
 }
 
 void http_session::read_body() {
@@ -229,6 +242,9 @@ std::optional<response> http_session::prepare(request& into) {
   }
   into.takes_new_fields = !is_command_of_0_2(from);
   if (!into.path.starts_with('/')) return error_response(400, "the target must be a path");
+  if (has_too_many_fields(into.raw_query))
+    return error_response(
+        400, "the query has more than " + std::to_string(form_fields_max) + " parameters");
   auto query = parse_query(into.raw_query);
   if (!query) return error_response(400, "a % in the query is not followed by two hex digits");
   into.query = std::move(*query);
@@ -351,6 +367,8 @@ http::message_generator http_session::encode(response r) const {
 void http_session::write(response r) {
   if (on_hang_up_) *on_hang_up_ = nullptr;
   next_look_.cancel();
+  parser_.reset();  // with the part of a body that was refused
+  body_reservation_.reset();
   r = host_->shape(std::move(r));
   if (!answer_.origin.empty() && r.status != 204) allow_origin(answer_.origin, r);
   auto undelivered = std::move(r.undelivered);

@@ -33,6 +33,9 @@ class session_host {
   // Takes a place for a request whose answer may take long. False when all are taken.
   virtual bool begin_work() = 0;
   virtual void end_work() = 0;
+  // Reserves memory for a request body (http.bodies_bytes_max) until the result is destroyed, on
+  // any thread. Null when there is no room.
+  virtual std::shared_ptr<void> reserve_body(uint64_t bytes) = 0;
   virtual bool stopping() const = 0;
   virtual void ended(class http_session* s) = 0;
   // Runs f on the server's thread; from any thread. False once the server has stopped.
@@ -66,6 +69,7 @@ class http_session : public std::enable_shared_from_this<http_session> {
   void on_body(error_code ec);
   void on_parse_error(error_code ec);
   std::optional<response> prepare(request& into);
+  bool reserve_body();
   bool is_refused_page(const request& r) const;
   std::optional<response> check_access(request& r) const;
   void refuse(response r);
@@ -86,6 +90,7 @@ class http_session : public std::enable_shared_from_this<http_session> {
   boost::beast::flat_buffer buffer_;
   std::optional<http_parser<true>> parser_;
   request request_;
+  std::shared_ptr<void> body_reservation_;             // until the request is answered
   std::shared_ptr<std::function<void()>> on_hang_up_;  // of the request at work
   std::chrono::steady_clock::time_point waits_since_;
   bool idle_ = false, at_work_ = false;

@@ -1,11 +1,14 @@
 #include "broker/api/proto_json.hpp"
 
+#include <google/protobuf/io/coded_stream.h>
 #include <google/protobuf/struct.pb.h>
 #include <google/protobuf/util/json_util.h>
+#include <google/protobuf/wire_format_lite.h>
 
 #include <algorithm>
 #include <utility>
 
+#include "base/json_limits.hpp"
 #include "base/utf8.hpp"
 #include "broker/api/json_errors.hpp"
 
@@ -52,16 +55,39 @@ std::string print(const google::protobuf::Message& m, bool all_fields) {
 }
 
 std::optional<std::string> parse(std::string_view text, google::protobuf::Message& into,
-                                 bool ignore_unknown) {
+                                 bool ignore_unknown, const json_limits& limits) {
   constexpr std::string_view byte_order_mark = "\xEF\xBB\xBF";  // Windows writes it
   if (text.starts_with(byte_order_mark)) text.remove_prefix(byte_order_mark.size());
   if (text.empty()) return "the body is empty";
+  if (const auto over = exceeded_json_limit(text, limits)) return "the body " + *over;
   google::protobuf::util::JsonParseOptions options;
   options.ignore_unknown_fields = ignore_unknown;
   const auto status =
       google::protobuf::util::JsonStringToMessage({text.data(), text.size()}, &into, options);
   if (status.ok()) return {};
   return explain({status.message().data(), status.message().size()}, text, into);
+}
+
+// Takes one from `left` for each field. False: there are more, or the bytes are not a message.
+bool count_fields(google::protobuf::io::CodedInputStream& in,
+                  const google::protobuf::Descriptor& type, size_t& left) {
+  using wire = google::protobuf::internal::WireFormatLite;
+  while (const uint32_t tag = in.ReadTag()) {
+    if (left-- == 0 || wire::GetTagWireType(tag) == wire::WIRETYPE_START_GROUP) return false;
+    const auto* field = type.FindFieldByNumber(wire::GetTagFieldNumber(tag));
+    if (!field || !field->message_type() ||
+        wire::GetTagWireType(tag) != wire::WIRETYPE_LENGTH_DELIMITED) {
+      if (!wire::SkipField(&in, tag)) return false;
+      continue;
+    }
+    int size = 0;
+    if (!in.ReadVarintSizeAsInt(&size)) return false;
+    const auto [outer, depth_left] = in.IncrementRecursionDepthAndPushLimit(size);
+    if (depth_left < 0 || !count_fields(in, *field->message_type(), left) ||
+        !in.DecrementRecursionDepthAndPopLimit(outer))
+      return false;
+  }
+  return true;
 }
 
 constexpr int first_new_field = 100;  // proto/api.proto says why
@@ -96,16 +122,24 @@ std::string to_json(const google::protobuf::Message& m) { return print(m, true);
 std::string to_request_json(const google::protobuf::Message& m) { return print(m, false); }
 
 std::optional<std::string> from_json(const std::string& text, google::protobuf::Message& into) {
-  return parse(text, into, false);
+  return parse(text, into, false, json_document_limits);
 }
 
 std::optional<std::string> from_answer(const std::string& text, google::protobuf::Message& into) {
-  return parse(text, into, true);
+  return parse(text, into, true, json_node_limits);
+}
+
+bool from_binary(const std::string& bytes, google::protobuf::Message& into) {
+  google::protobuf::io::CodedInputStream in(reinterpret_cast<const uint8_t*>(bytes.data()),
+                                            static_cast<int>(bytes.size()));
+  size_t left = binary_fields_max;
+  return count_fields(in, *into.GetDescriptor(), left) && into.ParseFromString(bytes);
 }
 
 std::string without_new_fields(const std::string& json, const google::protobuf::Descriptor* type) {
   google::protobuf::Struct all;
-  if (!type || parse(json, all, false) || !remove_new_fields(all, *type)) return json;
+  if (!type || parse(json, all, false, json_node_limits) || !remove_new_fields(all, *type))
+    return json;
   return to_json(all);
 }
 

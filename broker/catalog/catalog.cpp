@@ -4,8 +4,6 @@
 
 #include <algorithm>
 #include <cstdio>
-#include <filesystem>
-#include <fstream>
 #include <map>
 #include <mutex>
 #include <tuple>
@@ -44,17 +42,6 @@ std::string_view group_of(std::string_view place) {
 
 std::string_view view(const rocksdb::Slice& s) { return {s.data(), s.size()}; }
 
-// After a start the whole fleet logs in, and its reads would reach nearly every block, one at a
-// time. Reading the files in order brings them into the cache of the kernel much sooner.
-void read_ahead(const std::string& path) {
-  constexpr std::streamsize bytes_max = 1 << 30;  // what is beyond is read when a login needs it
-  std::streamsize left = bytes_max;
-  std::error_code none_yet;
-  for (const auto& file : std::filesystem::directory_iterator(path, none_yet))
-    if (file.path().extension() == ".sst")
-      left -= std::ifstream(file.path(), std::ios::binary).ignore(left).gcount();
-}
-
 class disk_catalog final : public store {
  public:
   explicit disk_catalog(options o)
@@ -65,7 +52,8 @@ class disk_catalog final : public store {
                           {.name = "items", .write_buffer_bytes = 16 << 20, .read_by_key = true},
                           {"removals", 1 << 20}},
              .sync = std::move(o.sync),
-             .env = o.env}) {}
+             .env = o.env,
+             .accepted = storage::accepted_loss::none}) {}
 
   absl::Status open();
 
@@ -100,6 +88,7 @@ class disk_catalog final : public store {
   absl::Status commit(group& g);
   void forget_old_removals(const group& g, rocksdb::WriteBatch& b);
   absl::Status load_numbers();
+  absl::Status sum_again();
 
   const std::function<int64_t()> now_ms_;
   storage::database db_;
@@ -122,9 +111,13 @@ uint64_t sum_of(const Item& item, std::string_view bytes) {
   return item.what_case() == Item::WHAT_NOT_SET ? 0 : stable_hash(bytes);
 }
 
+// Opening verifies every block. That also brings the files into the cache of the kernel before the
+// whole fleet logs in.
 absl::Status disk_catalog::open() {
   if (auto s = db_.open(); !s.ok()) return s;
   if (auto s = load_numbers(); !s.ok()) return s;
+  if (db_.was_repaired())
+    if (auto s = sum_again(); !s.ok()) return s;
   writer_ = std::make_unique<storage::group_commit<change>>(
       [this](std::vector<change>& changes) { return handle(changes); });
   return absl::OkStatus();
@@ -151,6 +144,23 @@ absl::Status disk_catalog::load_numbers() {
     if (name.starts_with(sum_prefix)) sums_[std::string(name.substr(sum_prefix.size()))] = value;
   }
   return at->status().ok() ? absl::OkStatus() : db_.error("cannot be read", at->status());
+}
+
+// The stored sums still count the items that a repair has lost, so no other node would send them.
+absl::Status disk_catalog::sum_again() {
+  for (auto& [name, sum] : sums_) sum = 0;
+  const std::unique_ptr<rocksdb::Iterator> at(db_->NewIterator({}, db_.family(items)));
+  Item item;
+  for (at->SeekToFirst(); at->Valid(); at->Next()) {
+    if (!item.ParseFromArray(at->value().data(), static_cast<int>(at->value().size()))) continue;
+    stamps_.saw(item.stamp());
+    sums_[std::string(group_of(view(at->key())))] ^= sum_of(item, view(at->value()));
+  }
+  if (!at->status().ok()) return db_.error("cannot be read", at->status());
+  rocksdb::WriteBatch b;
+  for (const auto& [name, sum] : sums_)
+    b.Put(db_.family(numbers), std::string(sum_prefix) + name, std::to_string(sum));
+  return db_.write(b, true);
 }
 
 // -- reading --------------------------------------------------------------------
@@ -318,7 +328,6 @@ absl::Status for_each(const store& items, std::string_view kind,
 }
 
 absl::StatusOr<std::unique_ptr<store>> open(options o) {
-  read_ahead(o.path);
   auto opened = std::make_unique<disk_catalog>(std::move(o));
   if (auto s = opened->open(); !s.ok()) return s;
   return opened;

@@ -4,6 +4,7 @@
 #include <iterator>
 #include <memory>
 
+#include "base/read_at_most.hpp"
 #include "broker/cli/catalog_commands.hpp"
 #include "proto/catalog.pb.h"
 
@@ -42,10 +43,13 @@ int register_ca(const node_command& c, const registry_arguments& given) {
   for (const auto& [file, text] : {std::pair(given.certificate_file, a.mutable_certificate()),
                                    {given.verification_file, a.mutable_verification()}}) {
     std::ifstream in(file);
-    *text = api::clean(std::string(std::istreambuf_iterator<char>(in), {}));
-    if (in && text->find("PRIVATE KEY") == std::string::npos) continue;
+    const auto content = read_at_most(in, 1 << 20);
+    const bool is_read = content && in.is_open() && !in.bad();
+    *text = api::clean(content.value_or(""));
+    if (is_read && text->find("PRIVATE KEY") == std::string::npos) continue;
     std::cerr << printable(file)
-              << (in ? ": contains a private key, which must not be sent\n" : ": cannot be read\n");
+              << (is_read ? ": contains a private key, which must not be sent\n"
+                          : ": cannot be read, or is larger than 1 MiB\n");
     return wrong_configuration;
   }
   const auto reply = ask(c, "POST", authorities_route, api::to_request_json(a));

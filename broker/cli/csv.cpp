@@ -48,6 +48,10 @@ std::optional<csv_record> csv_reader::next() {
   if (rest_.empty()) return {};
   csv_record record{line_};
   for (;;) {
+    if (record.cells.size() == csv_record::cells_max) {
+      record.error = "more than " + std::to_string(csv_record::cells_max) + " cells";
+      record.cells.pop_back();
+    }
     csv_cell& cell = record.cells.emplace_back();
     if (const size_t first = rest_.find_first_not_of(' ');
         first != rest_.npos && rest_[first] == '"') {

@@ -16,7 +16,8 @@ struct csv_cell {
   bool quoted = false;
 };
 struct csv_record {
-  size_t line = 0;  // on which it begins
+  static constexpr size_t cells_max = 16'384;  // as in spreadsheets; over: an error
+  size_t line = 0;                             // on which it begins
   std::vector<csv_cell> cells = {};
   std::string error = {};
 };

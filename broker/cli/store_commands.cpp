@@ -1,5 +1,7 @@
 #include "broker/cli/store_commands.hpp"
 
+#include <sys/stat.h>
+
 #include <algorithm>
 #include <csignal>
 #include <filesystem>
@@ -15,6 +17,8 @@
 #include "broker/store/inspection.hpp"
 #include "storage/copy_database.hpp"
 #include "storage/data_format.hpp"
+#include "storage/database.hpp"
+#include "storage/repair.hpp"
 
 namespace dunlin::commands {
 namespace {
@@ -78,8 +82,8 @@ int check(const loaded_config& c, bool json) {
   std::cout << (faults.empty() ? "ok: " : "damaged: ") << i->sessions().size() << " sessions, "
             << messages << " messages, " << retained_in(*i) << " retained messages\n";
   if (!faults.empty())
-    std::cerr << "Hint: the node leaves out what it cannot read, and serves the rest. A backup may "
-                 "have more (docs/concepts/sessions.md)\n";
+    std::cerr << "Hint: the node repairs unreadable blocks by itself. For anything more, restore a "
+                 "backup or run `dunlin store repair` (docs/operate/storage.md)\n";
   return faults.empty() ? ok : failed;
 }
 
@@ -230,6 +234,7 @@ absl::Status copy_all(const fs::path& from, const fs::path& to) {
   for (const auto& f : files) {
     const std::string name = f.path().filename().string();
     if (name.find(".copy-") != name.npos || name.find(".read-") != name.npos) continue;  // a tool's
+    if (name.find(".repair") != name.npos || name == "lost") continue;
     const fs::path there = to / name;
     absl::Status s;
     if (fs::exists(f.path() / "CURRENT", fault)) {
@@ -268,6 +273,54 @@ int backup(const loaded_config& c, const std::string& to) {
   return ok;
 }
 
+// -- repair -------------------------------------------------------------------
+
+// False: it has said why.
+bool repair_database(const loaded_config& c, const std::string& path) {
+  storage::finish_repair(path);
+  if (std::error_code none; !fs::is_directory(path, none) || fs::is_empty(path, none)) return true;
+  auto families = storage::families_in(path);
+  if (families.empty()) {
+    std::cerr << path
+              << ": has neither a MANIFEST nor an OPTIONS file. Hint: restore a backup, or "
+                 "move the directory away\n";
+    return false;
+  }
+  storage::database db({.path = path,
+                        .name = "database",
+                        .families = std::move(families),
+                        .sync = c.values.store(),
+                        .accepted = storage::accepted_loss::any});
+  const auto repaired = db.repair_if_damaged();
+  if (!repaired.ok()) {
+    std::cerr << repaired.status().message() << '\n';
+    return false;
+  }
+  std::cout << path
+            << (*repaired ? ": repaired; the old files are in " + path + "/lost\n" : ": ok\n");
+  for (const std::string& loss : db.losses()) std::cout << "  " << loss << '\n';
+  if (!db.losses().empty() && path.ends_with("/catalog"))
+    std::cout
+        << "  Users, removals and revocations may be missing. A node of a cluster fetches them "
+           "from the others; on a single node, check them before clients connect.\n";
+  return true;
+}
+
+int repair_all(const loaded_config& c) {
+  const std::string& data_dir = c.values.node().data_dir();
+  if (std::error_code none; !fs::is_directory(data_dir, none)) {
+    std::cerr << data_dir
+              << ": there is no such directory. Hint: name the folder of the node with "
+                 "--config FILE or --set node.data_dir=FOLDER\n";
+    return failed;
+  }
+  ::umask(S_IRWXG | S_IRWXO);  // as the node does
+  bool all = true;
+  for (const char* name : {store::folder_name, "catalog", "spool", "queue", "peers"})
+    all &= repair_database(c, data_dir + "/" + name);
+  return all ? ok : failed;
+}
+
 // Adds a command that runs only on data whose form this version knows.
 CLI::App& add_command(command_line& c, CLI::App& store, const char* name, const char* help,
                       std::function<int(const loaded_config&)> run) {
@@ -292,6 +345,9 @@ void add_store_commands(command_line& c) {
        add_command(c, store, "export", "print sessions and messages, one JSON object in a line",
                    [client_id](const loaded_config& l) { return export_all(l, *client_id); }))
       .add_option("CLIENT", *client_id, "only the session of this client, with its messages");
+  add_command(c, store, "repair",
+              "rebuild the damaged databases of a stopped node, and print what is lost",
+              repair_all);
   const auto to = std::make_shared<std::string>();
   add_command(c, store, "backup", "copy everything in node.data_dir while the node runs",
               [to](const loaded_config& l) { return backup(l, *to); })

@@ -23,6 +23,7 @@ struct user_file_options {
 };
 
 struct user_file {
+  static constexpr size_t bytes_max = 256 << 20;
   static constexpr size_t errors_max = 20;  // over: only counted
   std::deque<catalog::User> users = {};
   std::vector<std::string> errors = {};  // "LINE: WHAT"; never with a password or hash

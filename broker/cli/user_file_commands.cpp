@@ -3,8 +3,8 @@
 #include <fstream>
 #include <iostream>
 #include <memory>
-#include <sstream>
 
+#include "base/read_at_most.hpp"
 #include "broker/cli/catalog_commands.hpp"
 #include "broker/cli/user_file.hpp"
 #include "broker/guard/ban_writer.hpp"
@@ -61,15 +61,20 @@ int send_user_batches(const node_command& c, std::deque<catalog::User>& users, b
 
 int import_user_file(const node_command& c, user_file_arguments& a) {
   std::ifstream in(a.file, std::ios::binary);
-  std::ostringstream text;
-  if (!in || !(text << in.rdbuf())) {
+  auto text = read_at_most(in, user_file::bytes_max);
+  if (!text) {
+    std::cerr << printable(a.file) << ": is larger than " << (user_file::bytes_max >> 20)
+              << " MiB. Hint: split it, and import each part\n";
+    return wrong_configuration;
+  }
+  if (in.bad() || text->empty()) {
     std::cerr << printable(a.file) << ": cannot be read, or is empty\n";
     return wrong_configuration;
   }
   api::AccessRoles roles;
   if (!understood(ask(c, "GET", "/api/v1/roles"), roles)) return failed;
   for (const auto& r : roles.roles()) a.options.roles.insert(r.name());
-  user_file f = read_user_file(std::move(text).str(), a.options);
+  user_file f = read_user_file(std::move(*text), a.options);
   for (const std::string& error : f.errors) std::cerr << printable(a.file) << ':' << error << '\n';
   if (f.error_count == 0) return send_user_batches(c, f.users, a.dry_run);
   std::cerr << f.error_count << (f.error_count == 1 ? " error" : " errors")

@@ -7,6 +7,7 @@
 #include <cstdio>
 #include <vector>
 
+#include "base/json_limits.hpp"
 #include "broker/config/check.hpp"
 #include "broker/config/render.hpp"
 
@@ -49,6 +50,8 @@ std::vector<const FieldDescriptor*> given_fields(const proto::Rule& r) {
 }  // namespace
 
 absl::StatusOr<proto::Rule> read_rule(const std::string& json) {
+  if (const auto over = exceeded_json_limit(json, json_token_limits))
+    return absl::InvalidArgumentError("the rule " + *over);
   google::protobuf::Struct given;
   if (!google::protobuf::util::JsonStringToMessage(json, &given).ok())
     return absl::InvalidArgumentError("the rule is not a JSON object");

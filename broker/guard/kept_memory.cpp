@@ -23,12 +23,11 @@ uint64_t kept_memory_max(const policy& p, uint64_t memory_limit_bytes) {
   return high == none ? most : std::min(most, high / 3 * 2);
 }
 
-void kept_memory::check(const kept_reading& r, uint64_t max_bytes, uint64_t now_ms) {
+void kept_memory::update(uint64_t message_bytes) {
   // The allocator's blocks are up to a quarter larger than what they hold.
-  const uint64_t used = r.bytes + r.bytes / 4 + r.copies * copy_bytes;
+  const uint64_t used = message_bytes + message_bytes / 4 + copies_ * copy_bytes;
+  const uint64_t max_bytes = max_bytes_;
   bytes_ = used;
-  max_bytes_ = max_bytes;
-  const uint64_t dropped = r.dropped - dropped_;
   if (max_bytes == none) {
     short_ = false;
     offline_max_ = connected_max_ = none;
@@ -37,11 +36,19 @@ void kept_memory::check(const kept_reading& r, uint64_t max_bytes, uint64_t now_
   short_ = used >= max_bytes / 10 * 9;
   offline_max_ = left_of(max_bytes, used) / 4;
   connected_max_ = left_of(max_bytes + max_bytes / 10, used);
+}
+
+void kept_memory::check(const kept_reading& r, uint64_t max_bytes, uint64_t now_ms) {
+  copies_ = r.copies;
+  max_bytes_ = max_bytes;
+  update(r.bytes);
+  if (max_bytes == none) return;
+  const uint64_t dropped = r.dropped - dropped_;
   if ((!short_ && dropped == 0) || (told_ms_ && now_ms - told_ms_ < log_interval_ms)) return;
   told_ms_ = now_ms;
   dropped_ = r.dropped;
   log::write(log::level::warn, "kept_memory_full",
-             {{"kept_bytes", used},
+             {{"kept_bytes", bytes()},
               {"kept_max_bytes", max_bytes},
               {"dropped", dropped},
               {"hint", "see limits.kept_memory_percent"}});

@@ -9,13 +9,15 @@
 //   - The output of a client that does not read grows only to output_low_bytes.
 //   - A client that is connected may queue as long as the node has less than 110 %.
 //
-// The first reactor calls check() four times a second; every thread reads the result.
+// The first reactor calls check() four times a second, and every reactor calls note_input(); every
+// thread reads the result.
 #pragma once
 
 #include <algorithm>
 #include <atomic>
 #include <cstdint>
 
+#include "base/kept_bytes.hpp"
 #include "broker/guard/limits.hpp"
 
 namespace dunlin::guard {
@@ -42,6 +44,15 @@ class kept_memory {
   // Logs at most once a minute that memory is short.
   void check(const kept_reading& r, uint64_t max_bytes, uint64_t now_ms);
 
+  // A client can send hundreds of megabytes between two checks, and what was admitted then would
+  // stay. So the limits also follow the input.
+  void note_input(size_t bytes) {
+    static constinit thread_local size_t unchecked = 0;
+    if ((unchecked += bytes) < unchecked_bytes_max) return;
+    unchecked = 0;
+    update(kept_bytes::total());
+  }
+
   // Nothing is taken that a client wants kept for long.
   bool is_short() const { return short_.load(std::memory_order_relaxed); }
   // The most bytes that the queue of a session may have.
@@ -53,9 +64,13 @@ class kept_memory {
   uint64_t max_bytes() const { return max_bytes_.load(std::memory_order_relaxed); }
 
  private:
+  static constexpr size_t unchecked_bytes_max = 256 << 10;  // for each reactor
+
+  void update(uint64_t message_bytes);
+
   std::atomic<bool> short_{false};
   std::atomic<uint64_t> offline_max_{~0ull}, connected_max_{~0ull};
-  std::atomic<uint64_t> bytes_{0}, max_bytes_{~0ull};
+  std::atomic<uint64_t> bytes_{0}, copies_{0}, max_bytes_{~0ull};
   uint64_t dropped_ = 0, told_ms_ = 0;
 };
 

@@ -36,6 +36,7 @@ dunlin_library(
         "//rules/webhook",
         "//rules:common",
         "//runtime",
+        "//storage",
         "//third_party:absl_status",
         "//third_party:caf",
     ],

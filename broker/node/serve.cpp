@@ -52,9 +52,11 @@
 #include "broker/node/signals.hpp"
 #include "broker/node/store_metrics.hpp"
 #include "broker/node/tls_digests.hpp"
+#include "broker/node/write_buffers.hpp"
 #include "broker/operate/reloader.hpp"
 #include "broker/product/openapi.hpp"
 #include "broker/store/disk_store.hpp"
+#include "storage/volume.hpp"
 
 namespace dunlin {
 namespace {
@@ -177,6 +179,7 @@ absl::Status service::start() {
   configuration::note_run(data_dir, reloader_.now());
   node_.guard().ban_list.open(data_dir);
   if (auto s = node_.open(); !s.ok()) return s;
+  fit_write_buffers(node_.guard());
   if (auto s = open_store(); !s.ok()) return s;
   if (auto s = catalog_.open(config_); !s.ok()) return s;
   node_.context().starting = true;
@@ -214,6 +217,7 @@ absl::Status service::open_store() {
   if (config_.store().sessions() == proto::Store::POSTGRESQL)
     database_ = std::make_unique<database_port>(node_, catalog_, config_);
   if (config_.store().sessions() != proto::Store::DISK) return absl::OkStatus();
+  if (auto s = storage::check_volume(config_.node().data_dir()); !s.ok()) return s;
   auto disk = store::open_on_disk({config_.node().data_dir() + "/sessions", config_.store()});
   if (disk.ok()) node_.context().disk = std::move(*disk);
   return disk.status();
@@ -376,6 +380,7 @@ void service::reload() {
   if (outcome.faults.empty()) {
     configuration::note_run(config_.node().data_dir(), reloader_.now());
     in_force_ = std::make_shared<const loaded_config>(reloader_.now());
+    fit_write_buffers(node_.guard());
     reload_certificates(outcome);
     reload_product_keys(node_, reloader_.now().values, outcome);
     // Keys of web tokens, too, may have changed where no key of the configuration has.

@@ -25,7 +25,7 @@ fault to_fault(const api::response& r) {
 api::response to_response(const fault& f, const std::string& request_id) {
   Error e;
   e.set_code(f.code);
-  e.set_message(api::clean(f.message));
+  e.set_message(api::clean(api::shortened(f.message)));
   e.set_request_id(request_id);
   e.set_host_id("dunlin");
   return api::json_response(e, f.status);

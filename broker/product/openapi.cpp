@@ -76,8 +76,10 @@ class front {
     const std::string id = node_->new_id();
     const auto c = read_call(r);
     if (!c)
-      return done(
-          to_response({400, "ParameterCheckFailed", "a % is not followed by two hex digits"}, id));
+      return done(to_response({400, "ParameterCheckFailed",
+                               "a % is not followed by two hex digits, or there are more than " +
+                                   std::to_string(api::form_fields_max) + " parameters"},
+                              id));
     const auto keys = node_->keys();
     if (const auto wrong = find_fault(*c, r, keys.get())) {
       log::warn("openapi_refused", {{"address", r.by.address},

@@ -94,6 +94,7 @@ fault mismatch(const std::string& text) {
 }  // namespace
 
 std::optional<parameters> parse_form(std::string_view text) {
+  if (api::has_too_many_fields(text)) return {};
   parameters out;
   while (!text.empty()) {
     const std::string_view field = text.substr(0, text.find('&'));

@@ -135,6 +135,7 @@ size_t client::consume(std::string_view bytes) {
     }
   }
   if (used > 0) last_packet_ms_ = session_.home().now_ms();  // a part of a packet does not count
+  session_.node().guard.kept.note_input(used);
   end_read(acks, used, began_ns);
   session_.end_call();
   return used;

@@ -18,6 +18,7 @@
 #include "broker/store/database_files.hpp"
 #include "broker/store/ledger.hpp"
 #include "storage/group_commit.hpp"
+#include "storage/volume.hpp"
 
 namespace dunlin::store {
 namespace {
@@ -134,11 +135,14 @@ absl::Status disk_store::open() {
   std::string alive;
   const auto read = db_->Get({}, ledger::alive_key, &alive);
   if (!read.ok() && !read.IsNotFound()) return db_.error("cannot be read", read);
-  ledger_.emplace(ledger::time_at_start(alive, wall_ms_()) - broker_ms(), [this](const auto& n) {
-    found_messages all = find_messages(db_, n, clock_ms());
-    last_read_ = all.status;
-    return std::move(all.messages);
-  });
+  ledger_.emplace(
+      ledger::time_at_start(alive, wall_ms_()) - broker_ms(),
+      [this](const auto& n) {
+        found_messages all = find_messages(db_, n, clock_ms());
+        last_read_ = all.status;
+        return std::move(all.messages);
+      },
+      storage::share_of_volume(path_, 32, groups::waste_bytes_max));
   if (auto s = load(family::meta); !s.ok()) return s;
   auto queues = std::async(std::launch::async, [this] { return load(family::groups); });
   for (const family f : {family::sessions, kept_family})
@@ -191,7 +195,8 @@ bool disk_store::remove_new(request& r) {
 
 // Deletes need some room, too, and so does the next start.
 void disk_store::look_at_room() {
-  if (clock::now() < room_at_) return;
+  const bool has_room = db_.has_room();
+  if (clock::now() < room_at_ && has_room == has_room_) return;
   room_at_ = clock::now() + room_interval;
   std::error_code fault;
   const auto disk = std::filesystem::space(path_, fault);
@@ -199,7 +204,6 @@ void disk_store::look_at_room() {
   const uint64_t reserve = std::min<uint64_t>(limits_.reserve_bytes(), disk.capacity / 10);
   const uint64_t most = limits_.bytes_max() ? limits_.bytes_max() : disk.capacity / 2;
   queue_bytes_max_ = (most - std::min<uint64_t>(most, count_.disk_bytes)) / 4;
-  const bool has_room = disk.available >= reserve;
   if (has_room_ && !has_room)
     log::error("store_full", {{"free_bytes", disk.available},
                               {"reserve_bytes", reserve},
@@ -291,7 +295,8 @@ void disk_store::refuse(std::vector<item>& items) {
 absl::StatusOr<std::unique_ptr<node_store>> open_on_disk(disk_options options) {
   auto opened = std::make_unique<disk_store>(options);
   absl::Status s = opened->open();
-  if (absl::IsDataLoss(s) && opened->repair(s).ok()) {  // a read has found a damaged block
+  if (absl::IsDataLoss(s)) {  // a read has found a damaged block
+    if (auto repaired = opened->repair(s); !repaired.ok()) return repaired;
     opened.reset();
     opened = std::make_unique<disk_store>(std::move(options));
     s = opened->open();

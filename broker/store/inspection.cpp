@@ -19,9 +19,15 @@ namespace {
 // The broker's clock shows the time of day here.
 constexpr int64_t clock_ms = 0;
 
+storage::database_options of_a_copy(const std::string& path) {
+  storage::database_options o = files_at(path);
+  o.accepted = storage::accepted_loss::any;
+  return o;
+}
+
 class copied_store final : public inspection {
  public:
-  explicit copied_store(std::string path) : path_(std::move(path)), db_(files_at(path_)) {}
+  explicit copied_store(std::string path) : path_(std::move(path)), db_(of_a_copy(path_)) {}
   ~copied_store() override {
     db_.reset();
     std::error_code ignored;
@@ -44,6 +50,7 @@ class copied_store final : public inspection {
 absl::Status copied_store::read() {
   if (auto s = db_->open(); !s.ok()) return s;
   if (db_->was_repaired()) faults_.emplace_back("files were damaged; what they had may be missing");
+  faults_.insert(faults_.end(), db_->losses().begin(), db_->losses().end());
   read(family::meta, "numbers");
   read(family::sessions, "sessions");
   read(family::groups, "queues");

@@ -34,8 +34,8 @@ class ledger {
   };
 
   // `clock_ms`: as in records.hpp. `read`: finds messages on the disk.
-  ledger(int64_t clock_ms, const groups::reader& read)
-      : clock_ms_(clock_ms), read_(read), groups_(clock_ms, read) {}
+  ledger(int64_t clock_ms, const groups::reader& read, uint64_t waste_max = groups::waste_bytes_max)
+      : clock_ms_(clock_ms), read_(read), groups_(clock_ms, read, waste_max) {}
 
   int64_t clock_ms() const { return clock_ms_; }
 

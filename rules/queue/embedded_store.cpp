@@ -44,8 +44,11 @@ embedded_store::embedded_store(std::string path, proto::EmbeddedQueue limits, pr
     : limits_(std::move(limits)),
       db_({.path = std::move(path),
            .name = "queue",
-           .families = {{"default", 64 << 20}, {"groups", 1 << 20}, {"acks", 4 << 20}},
-           .sync = std::move(sync)}),
+           .families = {{.name = "default", .write_buffer_bytes = 64 << 20, .filtered = false},
+                        {"groups", 1 << 20},
+                        {"acks", 4 << 20}},
+           .sync = std::move(sync),
+           .accepted = storage::accepted_loss::log_records}),
       opened_(now) {}
 
 // --- loading ---
@@ -153,6 +156,8 @@ absl::Status embedded_store::append(const std::string& topic,
   auto& t = topics_[topic];
   size_t bytes = 0;
   for (const auto& m : batch) bytes += m.body.size();
+  if (!db_.has_room())
+    return absl::ResourceExhaustedError("queue: less than store.reserve_bytes is free on the disk");
   if (auto s = make_room(topic, t, batch.size(), bytes); !s.ok()) return s;
   for (const auto& m : batch) {
     auto value = encode(m, clock_ms(now), t.bytes_total);

@@ -136,6 +136,10 @@ def test_damage_in_each_kind_of_file_is_named_and_the_rest_is_served(make_node, 
         content[at] ^= 0xFF
         file.write_bytes(content[:at] if cut else content)
         node.log_path.unlink()
+        if kind == "*.log" or (kind, cut) == ("*.sst", True):  # more than a block may be lost
+            node.launch_only()
+            assert node.process.wait(30) == 1
+            assert dunlin(node, "store", "repair")[0] == 0
         node.start()
         got = {name: take_queue(node, name) for name in queues}
         case = f"{file.name}, cut: {cut}\n{node.log()}"
@@ -143,7 +147,7 @@ def test_damage_in_each_kind_of_file_is_named_and_the_rest_is_served(make_node, 
         assert all(set(got[name]) <= set(queues[name]) for name in queues), case
         node.await_log(file.name)
         repairs = node.api.metrics()["dunlin_disk_repairs_total", ()]
-        assert repairs > 0 or kind == "*.log" and "database_end_torn" in node.log(), case
+        assert repairs > 0 or "dunlin store repair" in node.log(), case
         node.kill9()
 
 

@@ -69,6 +69,42 @@ dunlin_fuzz(
 )
 
 dunlin_fuzz(
+    name = "jwt_fuzz",
+    deps = [
+        ":require",
+        "//broker/access",
+    ],
+)
+
+dunlin_fuzz(
+    name = "user_file_fuzz",
+    deps = [
+        ":require",
+        "//broker/cli",
+    ],
+)
+
+dunlin_fuzz(
+    name = "request_fuzz",
+    deps = [
+        ":require",
+        "//base",
+        "//broker/api",
+        "//broker/product",
+        "//third_party:protobuf",
+    ],
+)
+
+dunlin_fuzz(
+    name = "record_file_fuzz",
+    deps = [
+        ":require",
+        "//storage",
+        "//tests/rules:temp_dir",
+    ],
+)
+
+dunlin_fuzz(
     name = "catalog_fuzz",
     deps = [
         ":require",

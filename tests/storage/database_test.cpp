@@ -40,7 +40,8 @@ class DatabaseTest : public ::testing::Test {
   database_options options() {
     return {.path = dir_ / "db",
             .name = "store",
-            .families = {{"default", 8 << 20}, {"other", 1 << 20}}};
+            .families = {{"default", 8 << 20}, {"other", 1 << 20}},
+            .accepted = accepted_loss::log_records};
   }
   static int readable(database& db) {
     int found = 0;
@@ -71,6 +72,7 @@ TEST_F(DatabaseTest, DamageCostsOnlyWhatIsDamagedWhereverItIs) {
 
 // What a power cut leaves of a write that was on its way to the disk.
 TEST_F(DatabaseTest, ATornEndIsNoDamage) {
+  std::filesystem::remove(dir_ / "db/COMMITTED");  // it says that the end was synced
   const std::string log = biggest_file(dir_ / "db", ".log");
   const auto size = static_cast<std::streamoff>(std::filesystem::file_size(log));
   for (const std::streamoff torn : {50, 3'000}) {

@@ -108,6 +108,7 @@ class handshake final : public net::consumer {
       return bytes.size();
     }
     const size_t used = f.size;
+    node_.guard.kept.note_input(used);
     on_connect(f);
     return used;
   }

@@ -7,6 +7,7 @@
 #include <string>
 #include <utility>
 
+#include "base/json_limits.hpp"
 #include "base/log.hpp"
 #include "base/wall_clock.hpp"
 #include "broker/catalog/revocations.hpp"
@@ -137,7 +138,8 @@ bool login::take(const mqtt::publish& p) {
   if (p.topic == "$SYS/enableOrderMsg") return true;  // the rule decides about the order
   if (!tokens_ || tokens_->all().empty() || p.topic != "$SYS/uploadToken") return false;
   google::protobuf::Struct json;
-  if (!google::protobuf::util::JsonStringToMessage(std::string(p.payload), &json).ok())
+  if (exceeded_json_limit(p.payload, json_token_limits) ||
+      !google::protobuf::util::JsonStringToMessage(std::string(p.payload), &json).ok())
     json.Clear();  // then the token is wrong
   auto& fields = *json.mutable_fields();
   const std::string type = fields["type"].string_value();

@@ -94,6 +94,15 @@ TEST_F(WebTokens, ForgedOnesAreRefused) {
   EXPECT_NE(fault(confused.sign("HS256", good, "k3")), "");
 }
 
+TEST_F(WebTokens, AnHmacOfTheWrongLengthIsRefusedBeforeItIsCompared) {
+  for (const char* algorithm : {"HS256", "HS384", "HS512"}) {
+    const std::string token = secret.sign(algorithm, good);
+    EXPECT_EQ(fault(token), "");
+    for (const std::string& wrong : {token.substr(0, token.rfind('.') + 5), token + "AAAA"})
+      EXPECT_EQ(fault(wrong), "its signature has the wrong length");
+  }
+}
+
 TEST_F(WebTokens, TheClaimsCount) {
   const auto of = [&](const std::string& claims) { return fault(secret.sign("HS256", claims)); };
   EXPECT_EQ(of(good), "");

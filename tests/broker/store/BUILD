@@ -7,6 +7,7 @@ dunlin_test(
     deps = [
         "//base",
         "//broker/store",
+        "//storage",
         "//tests/fakes:fake_store",
         "//tests/fakes:random",
         "//tests/rules:faulty_env",

@@ -12,6 +12,7 @@
 #include "broker/store/inspection.hpp"
 #include "broker/store/kept_records.hpp"
 #include "broker/store/records.hpp"
+#include "storage/database.hpp"
 #include "tests/rules/temp_dir.hpp"
 #include "tests/storage/damage.hpp"
 
@@ -24,6 +25,15 @@ std::unique_ptr<node_store> open(const std::string& path) {
   auto s = open_on_disk({.path = path});
   EXPECT_TRUE(s.ok()) << s.status();
   return s.ok() ? std::move(*s) : nullptr;
+}
+
+// What `dunlin store repair` does.
+void accept_the_loss(const std::string& path) {
+  storage::database db({.path = path,
+                        .name = "store",
+                        .families = storage::families_in(path),
+                        .accepted = storage::accepted_loss::any});
+  EXPECT_TRUE(db.repair_if_damaged().value());
 }
 
 void write(node_store& s, request r) {
@@ -80,6 +90,10 @@ TEST(StoreDamage, CostsOnlyWhatIsDamaged) {
         std::filesystem::resize_file(file, std::filesystem::file_size(file) / 2);
       else
         storage::damage(file);
+      if (kind == ".log" || (kind == ".sst" && cut)) {
+        EXPECT_TRUE(absl::IsFailedPrecondition(open_on_disk({.path = dir / "s"}).status()));
+        accept_the_loss(dir / "s");
+      }
       const auto s = open(dir / "s");
       ASSERT_TRUE(s);
       const found f = look_at(*s);
@@ -94,6 +108,7 @@ TEST(StoreDamage, InTheLogOfAStoreWithoutTablesCostsOneBlock) {
   rules::temp_dir dir;
   fill(*open(dir / "s"), 0);
   storage::damage(storage::biggest_file(dir / "s", ".log"), 0.1);
+  accept_the_loss(dir / "s");
   const found f = look_at(*open(dir / "s"));
   EXPECT_GE(f.sessions, sessions / 4);
   EXPECT_GE(f.retained, sessions / 4);
