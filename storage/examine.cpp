@@ -3,6 +3,7 @@
 #include <rocksdb/file_system.h>
 
 #include <algorithm>
+#include <cstdlib>
 #include <filesystem>
 #include <fstream>
 
@@ -64,9 +65,15 @@ bool lacks_oldest_log(const std::string& directory, const committed& mark) {
 
 }  // namespace
 
-// RocksDB calls it a corruption when it does not know the format of a table.
+// RocksDB calls it a corruption when it does not know the format of a table. It reports the bytes
+// at the end of a truncated table as a version, too.
 bool is_of_newer_version(const rocksdb::Status& s) {
-  return s.ToString().find("unsupported format_version") != std::string::npos;
+  constexpr std::string_view words = "unsupported format_version: ";
+  constexpr uint64_t plausible_max = 100;
+  const std::string text = s.ToString();
+  const size_t at = text.find(words);
+  return at != std::string::npos &&
+         std::strtoull(text.c_str() + at + words.size(), nullptr, 10) <= plausible_max;
 }
 
 bool is_damage(const rocksdb::Status& s) {

@@ -6,6 +6,7 @@
 #include <openssl/evp.h>
 
 #include <algorithm>
+#include <array>
 #include <fstream>
 #include <utility>
 
@@ -38,6 +39,12 @@ json parse(std::string_view text, const json_limits& limits = json_token_limits)
 std::string from_base64url(std::string_view text) {
   std::string out;
   return absl::WebSafeBase64Unescape({text.data(), text.size()}, &out) ? out : std::string();
+}
+
+// cjose aborts the process on padding in the wrong place, so it gets nothing that fails this.
+bool has_valid_padding(std::string_view text) {
+  const size_t end = std::min(text.find('='), text.size());
+  return end % 4 != 1 && text.find_first_not_of('=', end) == text.npos;
 }
 
 // A name may contain dots itself, as "https://example.com/roles" does. So the whole path is tried
@@ -83,6 +90,12 @@ bool fits(const cjose_jwk_t* key, const std::string& algorithm) {
     }
   }
   return false;
+}
+
+bool has_valid_numbers(const json_t* key) {
+  constexpr std::array names{"k", "n", "e", "x", "y", "d", "p", "q", "dp", "dq", "qi"};
+  return std::ranges::all_of(names,
+                             [key](const char* n) { return has_valid_padding(text_of(key, n)); });
 }
 
 bool is_for_signatures(const json_t* key) {
@@ -143,7 +156,7 @@ absl::StatusOr<std::shared_ptr<const web_tokens>> web_tokens::make(const std::st
     json_t* const one = json_array_get(keys, i);
     if (!is_for_signatures(one)) continue;
     key k{text_of(one, "kid"), text_of(one, "alg"), nullptr, to_edwards_key(one)};
-    if (!k.edwards) k.what.reset(cjose_jwk_import_json(one, nullptr));
+    if (!k.edwards && has_valid_numbers(one)) k.what.reset(cjose_jwk_import_json(one, nullptr));
     if (const char* flaw =
             k.edwards ? nullptr : flaw_of(k.what.get(), made->options_.public_keys_only)) {
       made->ignored_.push_back("key " + std::to_string(i + 1) + " is ignored: " + flaw);
@@ -169,6 +182,9 @@ bool web_tokens::is_one(std::string_view password) {
 web_tokens::holder web_tokens::read(std::string_view token, int64_t now_s) const {
   if (std::ranges::count(token, '.') != 2) return {"it is damaged"};
   const size_t first = token.find('.'), last = token.rfind('.');
+  for (const std::string_view part :
+       {token.substr(0, first), token.substr(first + 1, last - first - 1), token.substr(last + 1)})
+    if (!has_valid_padding(part)) return {"it is damaged"};
   const json header = parse(from_base64url(token.substr(0, first)));
   const std::string proof = from_base64url(token.substr(last + 1));
   if (!header || proof.empty()) return {"it is damaged"};

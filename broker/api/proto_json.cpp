@@ -41,7 +41,9 @@ std::string explain(std::string_view said, std::string_view text,
   if (said.find('\n') != said.npos)  // below the first line stands the place
     return "the body is not JSON: " + std::string(before("\n")) + place_of_syntax_error(text);
   auto name = field_name(before(": invalid value "));
-  if (name.empty() || name.find(' ') != name.npos) name = field_of_wrong_type(text, type);
+  // For an object in place of a scalar, the parser names only the enclosing message.
+  if (name.empty() || name.find(' ') != name.npos || said.find("Starting an object") != said.npos)
+    name = field_of_wrong_type(text, type);
   if (name.empty()) return "a field has a value of the wrong type";
   return '"' + name + "\" has a value of the wrong type";
 }

@@ -147,6 +147,15 @@ bool has_tab_before_text(const std::string& text, int line) {
 }  // namespace
 
 node parse_yaml(const std::string& text, const std::string& source, faults& wrong) {
+  // The parser reads a whole bracket ahead before it reports anything, at hundreds of bytes for
+  // each token.
+  constexpr std::ptrdiff_t marks_max = 300'000;
+  if (std::ranges::count_if(text, [](char c) { return c == '[' || c == '{' || c == ','; }) >
+      marks_max) {
+    wrong.add({source, 1, 1}, "", "has more than 300000 opening brackets and commas",
+              "move long lists of users into the catalog: dunlin users import");
+    return {};
+  }
   builder b(source, wrong);
   try {
     std::istringstream in(text);

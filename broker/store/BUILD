@@ -8,6 +8,7 @@ dunlin_library(
     deps = [
         "//base",
         "//broker/core",
+        "//broker/guard",
         "//proto:config",
         "//storage",
         "//third_party:absl_hash",

@@ -15,6 +15,7 @@
 
 #include "base/log.hpp"
 #include "base/wall_clock.hpp"
+#include "broker/guard/memory.hpp"
 #include "broker/store/database_files.hpp"
 #include "broker/store/ledger.hpp"
 #include "storage/group_commit.hpp"
@@ -156,6 +157,9 @@ absl::Status disk_store::open() {
   writer_ = std::make_unique<storage::group_commit<item>>([this](std::vector<item>& items) {
     let_others_finish();
     const auto requests = std::ranges::count_if(items, [](const item& i) { return i.damage.ok(); });
+    // A second without work. The allocator keeps the buffers of a burst in this thread's heap,
+    // where they would count as overload for as long as the node is idle.
+    if (items.empty()) guard::give_memory_back();
     const clock::time_point wake = handle(items);
     count_.requests -= static_cast<uint64_t>(requests);
     count_.refuses = !has_room_ || !db_.fault().ok();

@@ -5,6 +5,7 @@ block and logs the loss. Nothing that was deleted or replaced comes back.
 
 DAMAGE_EVERY_FILE=1 takes every file and every kind of damage instead of a sample.
 """
+
 import json
 import os
 import random
@@ -19,12 +20,20 @@ EVERY_FILE = bool(os.environ.get("DAMAGE_EVERY_FILE"))
 KEY = "a" * 32
 CONFIG = {
     "http": {"keys": [{"name": "admin", "role": "admin", "secret": KEY}]},
-    "access": {"roles": [{"name": "default", "topics": [{"filter": "#"}]}],
-               "users": [{"name": "test", "password": "pw", "any_client_id": True}]},
+    "access": {
+        "anonymous": False,
+        "roles": [{"name": "default", "client_id": "any", "topics": [{"filter": "#"}]}],
+        "users": [{"name": "test", "password": "pw"}],
+    },
     "rules": [{"id": "report", "type": "outbound", "topic": "sensors", "queue": "up"}],
 }
-SAMPLE = [("sessions/MANIFEST-*", "flip"), ("sessions/*.sst", "flip"), ("sessions/*.log", "cut"),
-          ("catalog/*.sst", "flip"), ("catalog/*.log", "delete")]
+SAMPLE = [
+    ("sessions/MANIFEST-*", "flip"),
+    ("sessions/*.sst", "flip"),
+    ("sessions/*.log", "cut"),
+    ("catalog/*.sst", "flip"),
+    ("catalog/*.log", "delete"),
+]
 RETAINED_IN_BLOCK = 40  # of 1,000 bytes each, with the deletions between them
 
 
@@ -68,7 +77,9 @@ class History:
                 client(node, name).disconnect()
                 self.ended.append(name)
         if run > 0:
-            call(node, "POST", "/import/users", {"users": [{"name": "u0-0", "secret": f"run{run}"}]})
+            call(
+                node, "POST", "/import/users", {"users": [{"name": "u0-0", "secret": f"run{run}"}]}
+            )
             self.truth["user", "u0-0"] = f"run{run}"
         assert p.publish_acked("sensors/a", f"run{run}") in (0, 0x10)
         node.api.queue_drain("up", "backend", lambda got: got, 30)
@@ -77,7 +88,9 @@ class History:
         self.truth = {key: value for key, value in self.truth.items() if value}
 
     def served(self, node):
-        found = {("user", u["name"]): u["secret"] for u in call(node, "GET", "/export/users")["users"]}
+        found = {
+            ("user", u["name"]): u["secret"] for u in call(node, "GET", "/export/users")["users"]
+        }
         s = client(node, "reader")
         count = int(node.api.metrics()["dunlin_retained_messages", ()])
         s.subscribe("r/#", 0)
@@ -94,7 +107,7 @@ def damage(file, how):
     if how == "delete":
         file.unlink()
     elif how == "cut":
-        file.write_bytes(content[:len(content) * 2 // 3])
+        file.write_bytes(content[: len(content) * 2 // 3])
     elif content:
         content[len(content) // 3] ^= 0xFF
         file.write_bytes(content)
@@ -124,7 +137,9 @@ def check_three_starts(node, history, file):
         if missing:
             node.await_log("database_repaired")
             assert file.name in node.log()
-            assert {kind for kind, _ in missing} == {"retained"} and len(missing) <= RETAINED_IN_BLOCK
+            assert {kind for kind, _ in missing} == {"retained"} and len(
+                missing
+            ) <= RETAINED_IN_BLOCK
         outcomes.append(found)
         node.kill9()
     assert outcomes[0] == outcomes[1] == outcomes[2]
@@ -147,10 +162,16 @@ def test_damage_never_brings_back_what_was_deleted_or_replaced(make_node, tmp_pa
     history = History(node, end)
     whole = shutil.copytree(node.data_dir, tmp_path / "whole")
     if EVERY_FILE:
-        cases = [(f, how) for f in sorted(whole.rglob("*")) if f.is_file()
-                 for how in (("flip", "cut", "delete") if f.stat().st_size else ("delete",))]
+        cases = [
+            (f, how)
+            for f in sorted(whole.rglob("*"))
+            if f.is_file()
+            for how in (("flip", "cut", "delete") if f.stat().st_size else ("delete",))
+        ]
     else:
-        cases = [(max(whole.glob(kind), key=lambda f: f.stat().st_size), how) for kind, how in SAMPLE]
+        cases = [
+            (max(whole.glob(kind), key=lambda f: f.stat().st_size), how) for kind, how in SAMPLE
+        ]
     for original, how in cases:
         shutil.rmtree(node.data_dir)
         shutil.copytree(whole, node.data_dir)

@@ -1,11 +1,11 @@
 """A node on the smallest volume that it supports, and on a smaller one."""
+
 import os
 import subprocess
 
 import pytest
 from kit.node import wait_until
 from kit.wire import Wire
-
 
 
 @pytest.fixture
@@ -52,7 +52,10 @@ def test_a_node_that_has_filled_it_starts_again(volume, make_node, topic):
     p, count = Wire.open(node.port, "publisher", 5), 0
 
     def is_taken(name):
-        return p.publish_acked(f"{topic}/{name}", os.urandom(200_000), retain=topic == "retained") < 0x80
+        return (
+            p.publish_acked(f"{topic}/{name}", os.urandom(200_000), retain=topic == "retained")
+            < 0x80
+        )
 
     while is_taken(count):
         count += 1

@@ -1,4 +1,5 @@
 """Input that is small on the wire and huge in a parser, against a node with 512 MiB of memory."""
+
 import base64
 import http.client
 import json
@@ -23,11 +24,13 @@ CAP = ["prlimit", f"--data={512 << 20}"] if MEASURED else []
 
 
 def bombs(size):
-    return [b'{"token":' + b"[" * size,
-            b'{"token":' + b"[" * 32_000 + b"]" * 32_000 + b"}",
-            b'{"a":' * (size // 5),
-            b'{"users":[' + b"{}," * (size // 3) + b"{}]}",
-            b"{'\"':" + b"[" * size]
+    return [
+        b'{"token":' + b"[" * size,
+        b'{"token":' + b"[" * 32_000 + b"]" * 32_000 + b"}",
+        b'{"a":' * (size // 5),
+        b'{"users":[' + b"{}," * (size // 3) + b"{}]}",
+        b"{'\"':" + b"[" * size,
+    ]
 
 
 def peak_mib(node):
@@ -51,15 +54,24 @@ def capped(make_node, tmp_path):
     keys = tmp_path / "keys.json"
     keys.write_text(json.dumps({"keys": [{"kty": "oct", "k": base64url(b"s" * 64)}]}))
     (port,) = free_ports(1)
-    node = make_node({
-        "http": {"keys": [{"name": "admin", "role": "admin", "secret": KEY}]},
-        "access": {"anonymous": False, "jwt": {"keys_file": str(keys)},
-                   "roles": [{"name": "default", "topics": [{"filter": "#"}]}]},
-        "limits": {"address_failures_per_s": 0},
-        "product": {"address": f"127.0.0.1:{port}", "topics": ["home"],
-                    "keys": [{"id": "id", "secret": "s" * 32}]},
-        "rules": [{"id": "x", "type": "outbound", "topic": "sensors", "queue": "x"}],
-    }, start=False)
+    node = make_node(
+        {
+            "http": {"keys": [{"name": "admin", "role": "admin", "secret": KEY}]},
+            "access": {
+                "anonymous": False,
+                "jwt": {"keys_file": str(keys)},
+                "roles": [{"name": "default", "topics": [{"filter": "#"}]}],
+            },
+            "limits": {"address_failures_per_s": 0},
+            "product": {
+                "address": f"127.0.0.1:{port}",
+                "topics": ["home"],
+                "keys": [{"id": "id", "secret": "s" * 32}],
+            },
+            "rules": [{"id": "x", "type": "outbound", "topic": "sensors", "queue": "x"}],
+        },
+        start=False,
+    )
     node.product_port, node.api.key = port, KEY
     node.config_path.write_text(json.dumps(node.config))
     node.launch([*CAP, node.binary, "serve", "--config", str(node.config_path)], cwd=node.folder)
@@ -72,19 +84,30 @@ def capped(make_node, tmp_path):
 @pytest.mark.timeout(180 * SLOW)
 def test_every_route_that_takes_a_body(capped):
     document = json.loads(capped.api.get("/api/v1/openapi.json")[1])
-    routes = [(method.upper(), re.sub(r"\{\w+\}", "x", path), "requestBody" in operation)
-              for path, methods in document["paths"].items() for method, operation in methods.items()
-              if method != "get" and "drain" not in path]
+    routes = [
+        (method.upper(), re.sub(r"\{\w+\}", "x", path), "requestBody" in operation)
+        for path, methods in document["paths"].items()
+        for method, operation in methods.items()
+        if method != "get" and "drain" not in path
+    ]
     assert sum(parses for _, _, parses in routes) >= 10
     for method, path, parses in routes:
         for body in bombs(4_000_000):
-            status, text = request(capped.http_port, method, path, body, {"Authorization": f"Bearer {KEY}"})
-            assert status < 500 and (status >= 400 or not parses) and len(text) < 40_000, (path, status, text[:300])
+            status, text = request(
+                capped.http_port, method, path, body, {"Authorization": f"Bearer {KEY}"}
+            )
+            assert status < 500 and (status >= 400 or not parses) and len(text) < 40_000, (
+                path,
+                status,
+                text[:300],
+            )
 
 
 def test_an_error_names_the_limit_and_does_not_echo_the_body(capped):
     def error_of(path, body):
-        status, text = request(capped.http_port, "POST", path, body, {"Authorization": f"Bearer {KEY}"})
+        status, text = request(
+            capped.http_port, "POST", path, body, {"Authorization": f"Bearer {KEY}"}
+        )
         assert status == 400 and len(text) < 40_000
         return json.loads(text)["error"]
 
@@ -128,7 +151,9 @@ def test_unfinished_bodies_share_one_budget(capped):
 
 def test_tokens_at_login_and_on_system_topics(capped):
     for password in [base64url(b[:45_000]) + ".e30.AAAA" for b in bombs(45_000)] + [
-            base64url(b'{"alg":"HS512"}') + ".e30.AAAA"]:
+        base64url(b'{"alg":"HS512"}') + ".e30.AAAA",
+        base64url(b'{"alg":"HS256"}') + ".A=AA." + "A" * 43,
+    ]:
         c = Wire(capped.port, 5)
         c.send(wire.connect("c", 5, user="ann", password=password))
         assert c.expect("connack").reason == 0x86
@@ -138,13 +163,17 @@ def test_tokens_at_login_and_on_system_topics(capped):
         c.publish_acked("$SYS/enableOrderMsg", body)
         began = time.monotonic()
         c.publish("$SYS/uploadToken", body)
-        assert [p.topic for p in c.expect_closed() if p.kind == "publish"] == ["$SYS/tokenInvalidNotice"]
+        assert [p.topic for p in c.expect_closed() if p.kind == "publish"] == [
+            "$SYS/tokenInvalidNotice"
+        ]
         assert time.monotonic() - began < 5 * SLOW
 
 
 def test_files(capped, tmp_path):
     def error_of(*arguments):
-        done = subprocess.run([*CAP, capped.binary, *arguments], capture_output=True, text=True, timeout=50 * SLOW)
+        done = subprocess.run(
+            [*CAP, capped.binary, *arguments], capture_output=True, text=True, timeout=50 * SLOW
+        )
         assert done.returncode in (1, 2) and len(done.stderr) < 40_000, done.stderr[:300]
         return done.stderr
 
@@ -163,7 +192,9 @@ def test_files(capped, tmp_path):
 @pytest.mark.skipif(not MEASURED, reason="a sanitizer's memory is not the node's")
 @pytest.mark.timeout(180)
 def test_overload_ends_when_the_client_that_caused_it_has_gone(make_node, kept):
-    node = make_node({"overload": {"memory_high_bytes": "200MiB", "memory_critical_bytes": "240MiB"}})
+    node = make_node(
+        {"overload": {"memory_high_bytes": "200MiB", "memory_critical_bytes": "240MiB"}}
+    )
     if kept == "retained":
         c = Wire.open(node.port, "greedy", 5, timeout=60)
         for n in range(300):
@@ -186,5 +217,9 @@ def test_overload_ends_when_the_client_that_caused_it_has_gone(make_node, kept):
         return c.expect("connack").reason == 0
 
     wait_until(is_admitted, 15, node.log_tail)
-    wait_until(lambda: node.api.metrics()["dunlin_overload_state", (("state", "normal"),)] == 1, 15, node.log_tail)
+    wait_until(
+        lambda: node.api.metrics()["dunlin_overload_state", (("state", "normal"),)] == 1,
+        15,
+        node.log_tail,
+    )
     assert peak_mib(node) < 300
