@@ -48,7 +48,7 @@ def call(node, method, path, body=None):
 
 
 class History:
-    """Three runs of a node, each of which deletes or replaces a part of what the earlier ones stored."""
+    """Three runs of a node. Each deletes or replaces a part of what the earlier ones stored."""
 
     def __init__(self, node, end):
         self.truth, self.ended, self.random = {}, [], random.Random(1)

@@ -138,7 +138,7 @@ def test_damage_in_each_kind_of_file_is_named_and_the_rest_is_served(make_node, 
         node.log_path.unlink()
         if kind == "*.log" or (kind, cut) == ("*.sst", True):  # more than a block may be lost
             node.launch_only()
-            assert node.process.wait(30) == 1
+            assert node.process.wait(30) == 2
             assert dunlin(node, "store", "repair")[0] == 0
         node.start()
         got = {name: take_queue(node, name) for name in queues}

@@ -128,7 +128,8 @@ def test_forms_and_bodies_of_callers_without_a_key(capped):
 
 
 def test_unfinished_bodies_share_one_budget(capped):
-    head = b"POST / HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: 4000000\r\nExpect: 100-continue\r\n\r\n"
+    head = b"POST / HTTP/1.1\r\nHost: 127.0.0.1\r\n"
+    head += b"Content-Length: 4000000\r\nExpect: 100-continue\r\n\r\n"
     sockets, statuses = [], []
     for _ in range(150):
         sockets.append(s := socket.create_connection(("127.0.0.1", capped.product_port), 20 * SLOW))
