@@ -9,18 +9,24 @@
 #   damage       every file of a stopped and of a killed node flipped, truncated and deleted in turn, then three starts
 #   rocketmq     RocketMQ and the node killed under load, away for 30 s
 #   queue        the queue of RocketMQ, whose processes are killed one by one
+#   connectors   the backend of each connector, and the node, killed under load and away for 30 s
 #   kubernetes   installs, changes and loads Dunlin on a real Kubernetes; its first build takes 13 minutes of processor time
-#   released     version 0.2, built from its commit, opens what this one stores and forms a cluster with it
+#   patroni      Patroni fails the database over while three nodes are under load
+#   soak         three hours of load on sessions in PostgreSQL: tables and latency stop growing (SOAK_SECONDS)
+#   debian12     ./run.sh and ./test.sh without root, in a fresh root file system of Debian 12
+#   debian13     the same for Debian 13
+#   released     version 0.3, built from its commit, opens what this one stores and forms a cluster with it
+#   keycloak     logins with the tokens of a real Keycloak
 #   lint         clang-tidy over all new C++, for which ./test.sh may lack the time
 #   fuzz         every fuzzer for 10 minutes
-# Without a name, all of them: about three hours on two cores. The last line is "N passed, N failed"; logs are in .run/logs.
+# Without a name, all of them: about nine hours on two cores. The last line is "N passed, N failed"; logs are in .run/logs.
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit 1
 . tools/lib.sh
-all=(model node cluster membership faults crash damage rocketmq queue kubernetes released lint fuzz)
+all=(model node cluster membership faults crash damage rocketmq queue connectors kubernetes patroni soak debian12 debian13 released keycloak lint fuzz)
 [ $# -gt 0 ] || set -- "${all[@]}"
 for name in "$@"; do
-  [[ " ${all[*]} " = *" $name "* ]] || { sed -n '2,16s/^# //p' "$0"; exit 2; }
+  [[ " ${all[*]} " = *" $name "* ]] || { sed -n '2,/^set /s/^# //p' "$0"; exit 2; }
 done
 
 seeds() { # count, command...: each time with other random numbers; the test prints those of a failure
@@ -31,13 +37,23 @@ seeds() { # count, command...: each time with other random numbers; the test pri
   done
 }
 released() {
-  local commit=9843637 kept
+  local commit=0beeaa7 kept
   kept=$DUNLIN_CACHE/released/$commit
   if [ ! -x "$kept/dunlin" ]; then
     mkdir -p "$kept/source" && git archive $commit | tar -x -C "$kept/source" &&
       (cd "$kept/source" && run_bazel build //broker:dunlin && cp bazel-bin/broker/dunlin .. && bazel clean --expunge) || return
   fi
   RELEASED_PROGRAM=$kept/dunlin DUNLIN_BIN=$bin/../broker/dunlin "$(tests/e2e/venv.sh)" -m pytest tests/e2e/test_released.py -q
+}
+availability() { # file
+  DUNLIN_BIN=$bin/../broker/dunlin "$(tests/e2e/venv.sh)" -m pytest "tests/availability/$1" -q -s
+}
+limit_of() { # name -> seconds
+  case $1 in
+    soak) echo $((${SOAK_SECONDS:-10800} + 1800)) ;;
+    debian*) echo 10800 ;;
+    *) echo 5400 ;;
+  esac
 }
 long_round() { # name
   case $1 in
@@ -50,8 +66,13 @@ long_round() { # name
     damage) DUNLIN_BIN=$bin/../broker/dunlin DAMAGE_EVERY_FILE=1 "$(tests/e2e/venv.sh)" -m pytest tests/crash/test_damage.py -q ;;
     rocketmq) tests/e2e/faults_30s.sh ;;
     queue) tests/e2e/rocketmq_queue.sh ;;
+    connectors) DUNLIN_BIN=$bin/../broker/dunlin E2E_STRICT=1 E2E_OUTAGE_SECONDS=30 "$(tests/e2e/venv.sh)" -m pytest tests/e2e/test_connectors_contract.py -q ;;
     kubernetes) tests/k8s/run.sh ;;
+    patroni) tools/setup.sh patroni && availability test_patroni.py ;;
+    soak) availability test_soak.py ;;
+    debian12 | debian13) tests/fresh_system.sh "${1#debian}" ;;
     released) released ;;
+    keycloak) tests/keycloak/run.sh "$bin/../broker/dunlin" ;;
     lint) tools/lint.py ;;
     fuzz) tests/fuzz/long.sh 600 ;;
   esac
@@ -59,12 +80,12 @@ long_round() { # name
 
 trap 'end_stage; exit 130' INT TERM
 tools/setup.sh build test fuzz </dev/null || fail "set-up"
-stage build 3600 run_bazel build //broker:dunlin //tests/{model:model_test,sim:random_sim_test,sim:random_{cluster,away}_sim_test,cluster:membership_sim_test} ||
+stage build 3600 run_bazel build //broker:dunlin //load:dunlin-load //tests/{model:model_test,sim:random_sim_test,sim:random_{cluster,away}_sim_test,cluster:membership_sim_test} ||
   fail "the build"
 bin=$(bazel_info bazel-bin)/tests
 passed=0 failed=0
 for name in "$@"; do
-  if stage "long-$name" 5400 long_round "$name"; then ((++passed)); else ((++failed)); fi
+  if stage "long-$name" "$(limit_of "$name")" long_round "$name"; then ((++passed)); else ((++failed)); fi
 done
 say "$passed passed, $failed failed"
 ((failed == 0))

@@ -54,7 +54,9 @@ CLI::App& command_line::group(const std::string& name, const std::string& help) 
 CLI::App& command_line::add(CLI::App& below, const std::string& name, const std::string& help,
                             std::function<int()> run) {
   CLI::App& command = *below.add_subcommand(name, help);
-  command.callback([this, run = std::move(run)] { chosen_ = run; });
+  command.callback([this, &command, run = std::move(run)] {
+    if (command.get_subcommands().empty()) chosen_ = run;  // otherwise one below it was named
+  });
   return command;
 }
 
@@ -96,6 +98,12 @@ CLI::App& command_line::ask(CLI::App& below, const std::string& name, const std:
     return wrong_configuration;
   });
   add_source(command);
+  add_node(command);
+  command.add_flag("--json", json_, "the node's answer as JSON");
+  return command;
+}
+
+void command_line::add_node(CLI::App& command) {
   command.add_option("-u,--url", url_,
                      "the node's HTTP interface, for example http://127.0.0.1:8080 (default: "
                      "http.address of the configuration)");
@@ -105,8 +113,6 @@ CLI::App& command_line::ask(CLI::App& below, const std::string& name, const std:
   command.add_option("--ca", ca_,
                      "a file with the authorities that may have signed the node's certificate "
                      "(default: the machine's)");
-  command.add_flag("--json", json_, "the node's answer as JSON");
-  return command;
 }
 
 CLI::App& command_line::with_json(CLI::App& command) {
@@ -227,7 +233,7 @@ std::string missing_command(const CLI::App& top, const std::vector<std::string>&
                           : "did you mean `" + path + " " + meant + "`?");
   }
   const auto names = names_below(*at);
-  if (names.empty()) return {};
+  if (at->get_require_subcommand_min() == 0) return {};
   return "`" + path + "` needs a command. Hint: " + configuration::join(names, ", ");
 }
 
