@@ -2,7 +2,7 @@
 
 import {find, get} from './api.js';
 import {charts} from './chart.js';
-import {el, fill, table, text} from './dom.js';
+import {el, facts, fill, table, text} from './dom.js';
 import {bytes, count, duration, number, rate} from './format.js';
 import {client_link} from './clients.js';
 
@@ -41,6 +41,21 @@ function draw_nodes(place, self, cluster) {
       bytes(self.overload?.memoryBytes)]]));
 }
 
+function draw_database(place, d) {
+  const known = d?.synchronousStandby !== undefined, counted = d?.countedMs > 0;
+  fill(place, d && [el('h2', 'Database'), facts([
+    ['Lease', state(!d.lease, d.lease ? 'held' : 'lost')],
+    ['Commit latency', d.lease ? `${(d.heartbeatMs ?? 0).toFixed(1)} ms` : ''],
+    ['Synchronous standby', known ? state(!d.synchronousStandby, d.synchronousStandby ? 'yes' : 'no') : ''],
+    ['Oldest snapshot', known
+      ? `${duration(d.oldestSnapshotS)}, ${count(d.oldestSnapshotTransactions ?? 0, 'transaction')}` : ''],
+    ['Offline sessions', counted ? number(d.offlineSessions) : ''],
+    ['Queued messages', counted ? number(d.queuedMessages) : ''],
+    ['Delayed messages', counted ? number(d.delayedMessages) : ''],
+    ['Size of messages', bytes(d.queuedBytes) + (d.bytesMax ? ` of ${bytes(d.bytesMax)}` : '')],
+  ])]);
+}
+
 function draw_slow(place, all) {
   fill(place, all.length > 0 && [el('h2', 'Clients that miss messages'),
     table('', ['Client', 'Dropped', 'Waiting', 'Behind for'], all.map((s) => [
@@ -60,7 +75,7 @@ export async function now(page) {
     ['Sessions', 'sessions', number],
     ['Memory', 'memoryBytes', bytes],
   ]);
-  const title = el('h2');
+  const [title, database] = [el('h2'), el('section')];
   await page.keep_fresh(async () => {
     const [wrong, self, cluster, history, late] = await Promise.all([get('/api/v1/troubles'),
       get('/api/v1/node'), find('/api/v1/cluster'), get('/api/v1/history'),
@@ -70,7 +85,9 @@ export async function now(page) {
     fill(title, 'The last hour', cluster && [' of node ', text(self.name)]);
     hour.draw(history);
     draw_nodes(nodes, self, cluster);
+    draw_database(database, self.database);
     draw_slow(slow, miss);
-    if (!page.place.firstChild) fill(page.place, troubles, slow, el('section', title, hour.place), nodes);
+    if (!page.place.firstChild)
+      fill(page.place, troubles, slow, el('section', title, hour.place), nodes, self.database && database);
   });
 }

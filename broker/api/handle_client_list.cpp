@@ -3,6 +3,7 @@
 
 #include "broker/api/ask_all.hpp"
 #include "broker/api/client_messages.hpp"
+#include "broker/api/offline_clients.hpp"
 #include "broker/api/parameters.hpp"
 #include "broker/api/proto_json.hpp"
 #include "broker/api/routes.hpp"
@@ -13,7 +14,7 @@ namespace dunlin::api {
 
 namespace {
 
-operate::client_query read(parameters& q) {
+operate::client_query read(parameters& q, bool has_offline_place) {
   operate::client_query what;
   what.most = q.number("max", 100, 1, 1000);
   what.prefix = q.text("prefix");
@@ -24,7 +25,7 @@ operate::client_query read(parameters& q) {
   what.topic = q.text("topic");
   if (!what.topic.empty() && !mqtt::valid_topic_name(what.topic))
     q.fault("topic is the name of a topic, without wildcards");
-  if (const std::string from = q.text("from"); !from.empty()) {
+  if (const std::string from = q.text("from"); !from.empty() && !has_offline_place) {
     const auto place = operate::client_place::parse(from);
     if (!place) q.fault("from is `next` of the page before");
     what.from = place.value_or(what.from);
@@ -39,8 +40,10 @@ operate::client_query read(parameters& q) {
 
 void list_clients(const std::shared_ptr<const provider>& p, const request& r, const respond& done) {
   parameters q(r);
-  const operate::client_query what = read(q);
+  const auto place = p->database ? offline_place(q.text("from")) : std::nullopt;
+  const operate::client_query what = read(q, place.has_value());
   if (q.wrong()) return done(error_response(400, *q.wrong()));
+  if (place) return add_offline_clients(*p, what, *place, {}, done);
   p->clients(what, [=](const std::optional<operate::client_page>& page) {
     if (!page) return done(error_response(503, "the node did not answer in time", "try again"));
     const client_messages here = to_messages(*page, p->node().name);
@@ -50,6 +53,8 @@ void list_clients(const std::shared_ptr<const provider>& p, const request& r, co
         if (Clients there; !from_answer(a.body, there)) pages.push_back(to_messages(there));
       Clients all = join(std::move(pages), what.most);
       for (const auto& node : others.not_heard) all.add_not_heard(clean(node));
+      if (p->database && !r.from_node && all.next().empty())
+        return add_offline_clients(*p, what, "", std::move(all), done);
       done(json_response(all));
     });
   });

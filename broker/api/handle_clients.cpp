@@ -1,5 +1,6 @@
 // One client, and those that are behind.
 #include "broker/api/client_messages.hpp"
+#include "broker/api/offline_clients.hpp"
 #include "broker/api/parameters.hpp"
 #include "broker/api/proto_json.hpp"
 #include "broker/api/routes.hpp"
@@ -51,15 +52,16 @@ void slow(const provider& p, const request& r, const respond& done) {
 }
 
 // Calls `go_on` with the client's session, lets the node answer that has it, or answers that there
-// is none.
+// is none. Only a session from the database comes with its filters.
 void with_client(const std::shared_ptr<const provider>& p, const request& r, const respond& done,
-                 std::function<void(const operate::session_facts&)> go_on) {
+                 std::function<void(const operate::client_facts&)> go_on) {
   const std::string& id = r.parameters.at("id");
   p->client(id, [p, r, id, done,
                  go_on = std::move(go_on)](const std::optional<operate::session_facts>& f) {
     if (!f) return done(error_response(503, "the node did not answer in time", "try again"));
-    if (f->found) return go_on(*f);
+    if (f->found) return go_on({*f, {}});
     if (!f->node.empty() && !r.from_node) return p->ask_node(f->node, r, done);
+    if (p->database) return with_offline_client(p, r, done, go_on);
     done(error_response(404, "there is no session of client \"" + id + "\""));
   });
 }
@@ -70,12 +72,16 @@ void add_clients(router& r, std::shared_ptr<const provider> p) {
   r.add("GET", "/api/v1/slow-subscribers", right::read,
         [p](const request& q, respond done) { slow(*p, q, done); });
   r.add("GET", "/api/v1/clients/{id}", right::read, [p](const request& q, respond done) {
-    with_client(p, q, done, [p, done](const operate::session_facts& f) {
-      p->subscriptions(f.client_id, [p, done, f](auto filters) {
+    with_client(p, q, done, [p, done](const operate::client_facts& f) {
+      const auto answer = [done, f](auto filters, const std::string& node) {
         Client c;
-        fill(operate::client_facts{f, std::move(filters)}, p->node().name, c);
+        fill(operate::client_facts{f, std::move(filters)}, node, c);
         done(json_response(c));
-      });
+      };
+      if (p->database && !f.connected && f.filters.size() == f.subscriptions)
+        return answer(f.filters, f.node);
+      p->subscriptions(f.client_id,
+                       [p, answer](auto filters) { answer(std::move(filters), p->node().name); });
     });
   });
   r.add("DELETE", "/api/v1/clients/{id}", right::operate, [p](const request& q, respond done) {
@@ -89,6 +95,7 @@ void add_clients(router& r, std::shared_ptr<const provider> p) {
   r.add("DELETE", "/api/v1/clients/{id}/session", right::operate,
         [p](const request& q, respond done) {
           with_client(p, q, done, [p, done](const operate::session_facts& f) {
+            if (p->database) return end_stored_session(p, f.client_id, done);
             p->end_session(f.client_id);
             Done out;
             out.set_count(1);

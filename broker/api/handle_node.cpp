@@ -32,6 +32,23 @@ void fill(const guard::load_facts& from, Overload& to) {
   to.set_reactor_lag_max_ms(static_cast<double>(from.lag_max_ms));
 }
 
+void fill(const operate::database_facts& from, Database& to) {
+  to.set_lease(from.lease);
+  to.set_error(clean(from.error));
+  to.set_heartbeat_ms(from.heartbeat_ms);
+  if (from.heartbeat_age_ms) to.set_heartbeat_age_ms(static_cast<double>(*from.heartbeat_age_ms));
+  if (from.synchronous_standby) to.set_synchronous_standby(*from.synchronous_standby);
+  to.set_oldest_snapshot_s(static_cast<double>(from.oldest_snapshot_s));
+  to.set_oldest_snapshot_transactions(static_cast<double>(from.oldest_snapshot_transactions));
+  to.set_queued_bytes(static_cast<double>(from.queued_bytes));
+  to.set_bytes_max(static_cast<double>(from.bytes_max));
+  to.set_counted_ms(static_cast<double>(from.totals.counted_ms));
+  to.set_offline_sessions(static_cast<double>(from.totals.offline_sessions));
+  to.set_offline_subscriptions(static_cast<double>(from.totals.offline_subscriptions));
+  to.set_queued_messages(static_cast<double>(from.totals.queued_messages));
+  to.set_delayed_messages(static_cast<double>(from.totals.delayed_messages));
+}
+
 }  // namespace
 
 Node describe_node(const provider& p) {
@@ -51,6 +68,7 @@ Node describe_node(const provider& p) {
   n.set_configuration_refused(facts.configuration_refused);
   n.set_login_service_fails(facts.login_service_fails);
   if (p.load) fill(p.load->facts(), *n.mutable_overload());
+  if (p.database) fill(p.database(), *n.mutable_database());
   const auto reasons = p.not_ready();
   n.set_state(reasons.empty() ? "ready" : "not ready");
   for (const std::string& r : reasons) n.add_reasons(clean(r));

@@ -26,6 +26,7 @@
 #include "broker/operate/client_events.hpp"
 #include "broker/operate/client_query.hpp"
 #include "broker/operate/cluster_facts.hpp"
+#include "broker/operate/database_facts.hpp"
 #include "broker/operate/lag.hpp"
 #include "broker/operate/publication.hpp"
 #include "broker/operate/retained_facts.hpp"
@@ -112,6 +113,15 @@ struct provider {
   std::function<void(operate::client_query,
                      std::function<void(std::optional<operate::client_page>)>)>
       clients;
+
+  // These three are null unless store.sessions is postgresql.
+  std::function<operate::database_facts()> database;
+  std::function<void(const std::string& id,
+                     std::function<void(absl::StatusOr<std::optional<operate::stored_client>>)>)>
+      stored_client;
+  std::function<void(const operate::client_query&, const std::string& place,
+                     std::function<void(absl::StatusOr<operate::offline_page>)>)>
+      offline_clients;
 
   std::function<void(operate::retained_query,
                      std::function<void(std::optional<operate::retained_page>)>)>

@@ -31,6 +31,32 @@ void look_at(const Node& n, Troubles& to) {
                               : "move clients to other nodes, or give the node more cores");
 }
 
+// k8s/monitoring/alerts.yaml has the same thresholds.
+void look_at(const Database& d, Troubles& to) {
+  constexpr double slow_heartbeat_ms = 500, old_snapshot_s = 300, old_snapshot_transactions = 1e6;
+  const auto whole = [](double n) { return std::to_string(static_cast<uint64_t>(n)); };
+  if (!d.lease())
+    add(to, "database", "the node has no lease on the database: CONNECTs and acknowledgements wait",
+        d.error().empty() ? "PostgreSQL has not responded yet" : d.error());
+  else if (!d.error().empty())
+    add(to, "database", "calls to the database fail and are being retried", d.error());
+  else if (d.heartbeat_ms() > slow_heartbeat_ms)
+    add(to, "database", "the database is slow: a commit took " + whole(d.heartbeat_ms()) + " ms",
+        "check the load and the disks of the primary and its standbys");
+  if (d.bytes_max() > 0 && d.queued_bytes() >= d.bytes_max())
+    add(to, "database", "the database is full: messages for persistent sessions are rejected",
+        "drain or end sessions with long queues, or raise store.postgresql.bytes_max");
+  if (d.has_synchronous_standby() && !d.synchronous_standby())
+    add(to, "database",
+        "the database has no synchronous standby: acknowledged messages are on one disk only",
+        "add standbys, and set synchronous_standby_names");
+  if (d.oldest_snapshot_s() > old_snapshot_s ||
+      d.oldest_snapshot_transactions() > old_snapshot_transactions)
+    add(to, "database", "an old snapshot blocks vacuum in the database, which slows every queue",
+        "find the long transaction, pg_dump or replication slot in pg_stat_activity and "
+        "pg_replication_slots, and end it");
+}
+
 void look_at(const Rule& r, Troubles& to) {
   if (const auto n = static_cast<uint64_t>(r.dead_letters_kept()))
     add(to, "rule " + r.id(), "rule " + r.id() + " has dead letters: " + std::to_string(n),
@@ -60,6 +86,7 @@ void look_at(const Cluster& c, Troubles& to) {
 Troubles find_troubles(const Node& node, const Rules& rules, const Cluster* cluster) {
   Troubles all;
   look_at(node, all);
+  if (node.has_database()) look_at(node.database(), all);
   for (const auto& r : rules.rules()) look_at(r, all);
   if (cluster != nullptr) look_at(*cluster, all);
   return all;

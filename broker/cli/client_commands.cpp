@@ -96,7 +96,7 @@ int disconnect(const node_command& c, const std::string& id) {
   return report_done(c, done.count() ? "disconnected" : "it is not connected", done.count());
 }
 
-int end_session(const node_command& c, const std::string& id) {
+int end_session_of(const node_command& c, const std::string& id) {
   api::Done done;
   if (!understood(ask(c, "DELETE", path_of(id) + "/session"), done)) return failed;
   return report_done(c, "its session has ended");
@@ -142,7 +142,7 @@ void add_client_commands(command_line& c) {
   add("disconnect", "close its connection (reason 0x98); its session stays, and it may come back",
       disconnect);
   add("end", "end its session with its subscriptions and queue, and close its connection",
-      end_session);
+      end_session_of);
   add_retained_commands(c);
 }
 

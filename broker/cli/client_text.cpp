@@ -52,11 +52,12 @@ std::string client_text(const api::Client& c) {
   add("node", or_none(c.node()));
   if (c.connected()) add("address", printable(c.address()) + ", listener " + or_none(c.listener()));
   add("user", or_none(c.user_name()));
-  add("protocol",
-      "MQTT " + c.version() +
-          (c.connected() ? c.keep_alive_s() > 0 ? ", keep-alive " + number(c.keep_alive_s()) + " s"
-                                                : ", no keep-alive"
-                         : ""));
+  if (!c.version().empty())  // the database does not keep it
+    add("protocol", "MQTT " + c.version() +
+                        (c.connected() ? c.keep_alive_s() > 0
+                                             ? ", keep-alive " + number(c.keep_alive_s()) + " s"
+                                             : ", no keep-alive"
+                                       : ""));
   add("session", expiry(c.session_expiry_s()));
   add("queued", number(c.queued_messages()) + " messages (" + bytes(c.queued_bytes()) + ")");
   add("in flight", number(c.in_flight()) + " messages");
@@ -94,7 +95,7 @@ std::string clients_text(std::vector<api::Client> all) {
   for (const auto& c : all)
     rows.push_back({printable(c.client_id()), or_none(c.node()), c.connected() ? "yes" : "no",
                     or_none(c.address()), or_none(c.listener()), or_none(c.user_name()),
-                    c.version(), number(c.subscriptions()), number(c.queued_messages())});
+                    or_none(c.version()), number(c.subscriptions()), number(c.queued_messages())});
   return table(rows);
 }
 

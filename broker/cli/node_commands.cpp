@@ -74,7 +74,9 @@ int drain_node(const node_command& c) {
     std::this_thread::sleep_for(std::chrono::seconds(1));
   }
   if (c.json) return ok;
-  if (!alone)
+  if (before.has_database())
+    std::cout << "the node has stopped, and its sessions are in the database\n";
+  else if (!alone)
     std::cout << "the node has stopped, and the other nodes have its sessions, unless its log says "
                  "sessions_lost\n";
   else if (before.sessions() + before.retained_messages() > 0)

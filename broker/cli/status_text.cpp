@@ -45,6 +45,26 @@ void add_cluster_totals(const api::ClusterTotals& t, std::vector<row>& to) {
   to.push_back({"  memory", bytes(t.memory_bytes())});
 }
 
+void add_database(const api::Database& d, std::vector<row>& to) {
+  to.push_back({"database",
+                d.lease() ? with_unit("%.1f", d.heartbeat_ms(), "ms") + " for a commit, lease held"
+                          : "no lease"});
+  if (d.has_synchronous_standby()) {
+    to.push_back({"  synchronous standby", d.synchronous_standby() ? "yes" : "no"});
+    to.push_back({"  oldest snapshot", number(d.oldest_snapshot_s()) + " s, " +
+                                           number(d.oldest_snapshot_transactions()) +
+                                           " transactions"});
+  }
+  if (d.counted_ms() > 0)
+    to.push_back({"  stored", number(d.offline_sessions()) + " offline sessions, " +
+                                  number(d.queued_messages()) + " queued and " +
+                                  number(d.delayed_messages()) + " delayed messages"});
+  if (d.has_heartbeat_age_ms())
+    to.push_back(
+        {"  size of messages",
+         bytes(d.queued_bytes()) + (d.bytes_max() > 0 ? " of " + bytes(d.bytes_max()) : "")});
+}
+
 std::string hints(const node_status& s) {
   std::string out;
   const auto all = api::find_troubles(s.node, s.rules, s.cluster ? &*s.cluster : nullptr);
@@ -91,6 +111,7 @@ std::string status_text(const node_status& s) {
                                        : counts(s.cluster->others(), [](const api::ClusterNode& o) {
                                            return o.standing();
                                          })});
+  if (n.has_database()) add_database(n.database(), rows);
   if (n.has_cluster()) add_cluster_totals(n.cluster(), rows);
   return table(rows) + hints(s);
 }

@@ -11,6 +11,7 @@
 #include "base/json_string.hpp"
 #include "base/utf8.hpp"
 #include "broker/cli/json_object.hpp"
+#include "broker/cli/store_import.hpp"
 #include "broker/cli/text.hpp"
 #include "broker/store/inspection.hpp"
 #include "storage/copy_database.hpp"
@@ -297,6 +298,15 @@ void add_store_commands(command_line& c) {
               [to](const loaded_config& l) { return backup(l, *to); })
       .add_option("FOLDER", *to, "a new folder")
       ->required();
+  const auto folders = std::make_shared<std::vector<std::string>>();
+  const auto force = std::make_shared<bool>(false);
+  CLI::App& import = c.with_json(c.configured(
+      store, "import", "copy the data of stopped disk-mode nodes into store.postgresql.url",
+      [&c, folders, force](const loaded_config& l) {
+        return import_folders(l.values, *folders, {.force = *force, .json = c.json()});
+      }));
+  import.add_option("FOLDER", *folders, "the node.data_dir of each node")->required();
+  import.add_flag("--force", *force, "also if messages for rules or other nodes are left behind");
 }
 
 }  // namespace dunlin::commands

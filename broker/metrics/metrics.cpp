@@ -320,9 +320,11 @@ void write_process(text_writer& w, const process_usage& p) {
 }  // namespace
 
 std::string render(const blocks& reactors, const std::vector<rules::rule_status>& rules,
-                   const process_usage& process) {
+                   const process_usage& process, const counters* more) {
   text_writer w;
-  write_table(w, reactors);
+  blocks all = reactors;
+  if (more != nullptr) all.push_back(more);
+  write_table(w, all);
   write_reactors(w, reactors);
   write_former(w, reactors.size());
   write_times(w, reactors);

@@ -15,8 +15,10 @@
 
 namespace dunlin::metrics {
 
+// `more` is added to the sums, but is no reactor.
 std::string render(const std::vector<const counters*>& reactors,
-                   const std::vector<rules::rule_status>& rules, const process_usage& process);
+                   const std::vector<rules::rule_status>& rules, const process_usage& process,
+                   const counters* more = nullptr);
 
 // One counter summed over the reactors, for GET /api/v1/node and $SYS:
 //   total(reactors, &counters::connections)

@@ -1,16 +1,18 @@
 #include "broker/node/database_port.hpp"
 
+#include <absl/strings/escaping.h>
+
 #include <algorithm>
 #include <map>
 #include <set>
 #include <utility>
 
 #include "base/log.hpp"
-#include "base/wall_clock.hpp"
 #include "broker/guard/ban_file.hpp"
 #include "broker/inbox/mode.hpp"
 #include "broker/inbox/postgresql_store.hpp"
 #include "broker/metrics/prometheus_text.hpp"
+#include "broker/node/signals.hpp"
 
 namespace dunlin {
 namespace {
@@ -31,13 +33,11 @@ shared_items::apply into_bans(guard::bans& list) {
   };
 }
 
-shared_items::item to_shared_item(const guard::ban& b) {
-  // A ban that has ended stays for a while, so that a node with an older copy learns of the end.
-  constexpr int64_t ended_kept_ms = int64_t{30} * 24 * 3'600'000;
-  return {std::string(to_string(b.kind)).append("/").append(b.value),
-          static_cast<uint64_t>(b.since_ms),
-          b.until_ms == 0 ? 0 : std::max(b.until_ms, wall_clock_ms()) + ended_kept_ms,
-          guard::write_bans({b})};
+std::vector<std::string> addresses_of_others(const postgresql::cluster_view& view) {
+  std::vector<std::string> all;
+  for (const postgresql::node_row& row : view.nodes)
+    if (row.id != view.self && !row.expelled && !row.address.empty()) all.push_back(row.address);
+  return all;
 }
 
 }  // namespace
@@ -47,7 +47,9 @@ database_port::database_port(node& n, catalog_port& catalog, const proto::Config
       catalog_(catalog),
       database_({.to = {c.store().postgresql().url(), c.store().postgresql().password_file()},
                  .node_name = c.node().name(),
-                 .bytes_max = c.store().postgresql().bytes_max()}),
+                 .bytes_max = c.store().postgresql().bytes_max(),
+                 .cluster_name = c.cluster().name()}),
+      status_(n, database_, c.store().postgresql()),
       catalog_items_(database_, shared_items::family::catalog, into_catalog(catalog)),
       bans_(database_, shared_items::family::bans, into_bans(n.guard().ban_list)) {
   sessions_ = inbox::start(n.system(), n.context(), inbox::make_postgresql_store(database_),
@@ -80,6 +82,19 @@ void database_port::write_through() {
       [this](std::function<void()> done) { bans_.when_written(std::move(done)); });
 }
 
+bool database_port::await_first_lease() {
+  other_nodes* others = node_.others();
+  if (others) database_.set_address(others->address());
+  while (!database_.wait_for_lease(std::chrono::milliseconds(50)))
+    if (must_stop()) return false;
+  if (!others) return true;
+  // Nodes without this database share no authority with this one, so they must refuse each other.
+  const postgresql::key id = database_.cluster_id();
+  others->use_database(absl::BytesToHexString(std::string(id.begin(), id.begin() + 6)));
+  others->set_registered(addresses_of_others(database_.view()));
+  return true;
+}
+
 void database_port::follow() {
   database_.observe({.on_beat = [this](const postgresql::cluster_view& view) {
     bans_.refresh();
@@ -93,6 +108,7 @@ void database_port::follow() {
 void database_port::watch_nodes(const postgresql::cluster_view& view) {
   other_nodes* others = node_.others();
   if (!others) return;
+  others->set_registered(addresses_of_others(view));
   std::map<std::string, int32_t> live;  // the latest process of each name
   for (const postgresql::node_row& row : view.nodes) {
     if (row.expelled) others->poke(row.name, {.expelled = row.id});
@@ -116,7 +132,9 @@ bool database_port::has_joined() const {
 }
 
 std::vector<std::string> database_port::not_ready() const {
-  const std::string error = database_.health().error;
+  if (status_.is_cut_off()) return {"this node cannot use the database, but other nodes can"};
+  if (!node_.context().starting || has_joined()) return {};
+  const std::string error = status_.error();
   return {error.empty() ? "connecting to the database" : "the database is unavailable: " + error};
 }
 
@@ -147,7 +165,7 @@ std::string database_port::metrics() const {
          "Calls that were repeated after an outage or a deadlock.", retries);
   number("dunlin_database_expulsions_total", metric_type::counter,
          "Unresponsive nodes that this node has expelled.", h.expulsions);
-  return w.take();
+  return w.take() + status_.metrics();
 }
 
 }  // namespace dunlin

@@ -1,6 +1,7 @@
 // A node's connection to the database of store.sessions: postgresql, and what is built on it.
 //
 //   database_port db(node, catalog, config);  // before node.start_core()
+//   db.await_first_lease();  node.start_cluster();
 //   db.follow();  while (!db.has_joined()) ...;  ...  db.stop();
 #pragma once
 
@@ -10,6 +11,7 @@
 #include <vector>
 
 #include "broker/node/catalog_port.hpp"
+#include "broker/node/database_status.hpp"
 #include "broker/node/node.hpp"
 #include "broker/node/shared_items.hpp"
 #include "broker/postgresql/database.hpp"
@@ -26,6 +28,9 @@ class database_port {
   database_port(node& n, catalog_port& catalog, const proto::Config& c);
   ~database_port();
 
+  // Blocks, then tells the cluster port which database this is and who else uses it. False: the
+  // process has to stop.
+  bool await_first_lease();
   // From here on it loads the catalog and the bans, and watches the other nodes. The node's core,
   // rules and API are running.
   void follow();
@@ -34,8 +39,12 @@ class database_port {
   // For /readyz; empty: ready.
   std::vector<std::string> not_ready() const;
   std::string metrics() const;  // Prometheus text
+  database_status& status() { return status_; }
   // Expels this node, so that the others take over at once.
-  void stop() { database_.stop(); }
+  void stop() {
+    status_.stop();
+    database_.stop();
+  }
 
  private:
   void write_through();
@@ -44,6 +53,7 @@ class database_port {
   node& node_;
   catalog_port& catalog_;
   postgresql::database database_;
+  database_status status_;
   shared_items catalog_items_, bans_;
   std::unique_ptr<inbox::service> sessions_;
   std::atomic<bool> asks_gossip_{false};

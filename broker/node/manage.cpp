@@ -70,7 +70,7 @@ void provide_rules(api::provider& p, backend& b) {
 
 void provide_facts(api::provider& p, node& n) {
   static_assert(static_cast<int>(metrics::drop_reason::no_subscriber) == 0);
-  std::vector<const metrics::counters*> counters;
+  std::vector<const metrics::counters*> counters{&n.database_counts()};
   for (auto* r : n.reactors()) counters.push_back(&r->count());
   p.totals = [counters = std::move(counters)] { return totals(counters); };
   p.listeners = [&n] { return n.listeners().numbers(); };

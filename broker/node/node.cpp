@@ -169,7 +169,7 @@ void node::publish_sys() {
   if (node_.limits().sys_interval_s() == 0) return;
   using std::to_string;
   auto sum = [this](auto of) {
-    uint64_t n = 0;
+    uint64_t n = of(*database_counts_);
     for (const auto& r : reactors_) n += of(r->count());
     return to_string(n);
   };

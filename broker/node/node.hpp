@@ -71,6 +71,8 @@ class node {
   node_context& context() { return node_; }
   std::vector<net::reactor*> reactors() const;
   guard::node_guard& guard() { return node_.guard; }
+  // Gauges of what is in the database and on no node. Zero on all nodes of a cluster but one.
+  metrics::counters& database_counts() { return *database_counts_; }
   uint64_t total(uint64_t (*of)(net::reactor&)) const;
   settings_ptr shared_settings() const { return node_.shared_settings(); }  // from any thread
 
@@ -88,6 +90,7 @@ class node {
   caf::actor_system system_;
   node_context node_;
   std::vector<std::unique_ptr<net::reactor>> reactors_;
+  const std::unique_ptr<metrics::counters> database_counts_ = std::make_unique<metrics::counters>();
   dunlin::listeners listeners_;
   std::unique_ptr<cluster_port> cluster_;  // null: the node is alone
   rules::ingress_actor ingress_;

@@ -27,9 +27,6 @@ node_config to_node_config(const proto::Config& c, api_server serve_api) {
   if (c.has_cluster())
     n.cluster = cluster_config{c.cluster(), c.node().data_dir(),
                                configuration::to_transport_options(c.cluster()), c.store()};
-  // Nodes with and without the database share no authority, so they must refuse each other.
-  if (n.cluster && c.store().sessions() == proto::Store::POSTGRESQL)
-    n.cluster->values.set_name(c.cluster().name() + " (postgresql)");
   return n;
 }
 

@@ -138,6 +138,7 @@ class service {
 
  private:
   std::shared_ptr<api::provider> provide();
+  std::vector<std::string> not_ready();
   absl::Status open_store();
   absl::Status start_http();
   absl::Status start_health(std::shared_ptr<const api::provider> known);
@@ -189,6 +190,7 @@ absl::Status service::start() {
   if (auto s = rules_->prepare(config_); !s.ok()) return s;
   rules_->put_in_force();
   if (auto s = start_http(); !s.ok()) return s;
+  if (database_ && !database_->await_first_lease()) return absl::OkStatus();  // it has to stop
   if (auto s = node_.start_cluster(); !s.ok()) return s;
   // The first client already finds what the clients of the other nodes want.
   if (database_) database_->follow();
@@ -223,6 +225,7 @@ absl::Status service::start_http() {
   in_force_ = std::make_shared<const loaded_config>(reloader_.now());
   const auto known = provide();
   known->changes->open(config_.node().data_dir() + "/audit");
+  if (database_) database_->status().provide(known);
   const auto calls = catalog_.calls();
   rules_->provide(*known, *calls);
   api::calls_of_this_node() = calls;
@@ -281,29 +284,33 @@ absl::Status service::start_product(const std::shared_ptr<const api::provider>& 
   return absl::OkStatus();
 }
 
+std::vector<std::string> service::not_ready() {
+  if (phase_ > phase::ready) return {"draining"};
+  if (database_)
+    if (auto reasons = database_->not_ready(); !reasons.empty()) return reasons;
+  if (!node_.has_joined())
+    return {node_.is_refused() ? "the other nodes refuse this one: see `dunlin cluster status`"
+                               : "joining the cluster"};
+  if (phase_ == phase::starting) return {"starting"};
+  return overload_reasons(node_.guard().load.facts());
+}
+
 std::shared_ptr<api::provider> service::provide() {
   auto p = std::make_shared<api::provider>();
   p->faults = [this] { return stalled_reactors(node_.context().watches, monotonic_ms()); };
-  p->not_ready = [this]() -> std::vector<std::string> {
-    if (phase_ > phase::ready) return {"draining"};
-    if (phase_ == phase::starting && database_ && !database_->has_joined())
-      return database_->not_ready();
-    if (!node_.has_joined())
-      return {node_.is_refused() ? "the other nodes refuse this one: see `dunlin cluster status`"
-                                 : "joining the cluster"};
-    if (phase_ == phase::starting) return {"starting"};
-    return overload_reasons(node_.guard().load.facts());
-  };
+  p->not_ready = [this] { return not_ready(); };
   std::vector<const metrics::counters*> counters;
   for (auto* r : node_.reactors()) counters.push_back(&r->count());
   p->node = [this, counters, started = std::chrono::steady_clock::now()] {
     using metrics::total;
+    const metrics::counters& stored = node_.database_counts();
     api::node_facts f;
     f.name = config_.node().name();
     f.uptime_s = std::chrono::duration<double>(std::chrono::steady_clock::now() - started).count();
     f.connections = total(counters, &metrics::counters::connections);
-    f.sessions = total(counters, &metrics::counters::sessions);
-    f.subscriptions = total(counters, &metrics::counters::subscriptions);
+    f.sessions = total(counters, &metrics::counters::sessions) + stored.sessions.value();
+    f.subscriptions =
+        total(counters, &metrics::counters::subscriptions) + stored.subscriptions.value();
     f.retained_messages = total(counters, &metrics::counters::retained_messages);
     f.reactors = static_cast<uint32_t>(counters.size());
     if (const auto roles = node_.shared_settings()->roles)
@@ -316,12 +323,13 @@ std::shared_ptr<api::provider> service::provide() {
   provide_rules(*p, *backend_);
   p->metrics = [this, counters](const std::vector<rules::rule_status>& statuses,
                                 const std::optional<operate::cluster_facts>& cluster) {
-    std::string text = metrics::render(counters, statuses, metrics::read_process()) +
-                       render_guard(node_.guard()) + render_identities() +
-                       metrics::render_listeners(node_.listeners().numbers()) +
-                       metrics::render_upkeep({.configuration_refused = refused_,
-                                               .login_service_fails = catalog::service_fails(),
-                                               .data_dir = config_.node().data_dir()});
+    std::string text =
+        metrics::render(counters, statuses, metrics::read_process(), &node_.database_counts()) +
+        render_guard(node_.guard()) + render_identities() +
+        metrics::render_listeners(node_.listeners().numbers()) +
+        metrics::render_upkeep({.configuration_refused = refused_,
+                                .login_service_fails = catalog::service_fails(),
+                                .data_dir = config_.node().data_dir()});
     if (const auto meters = node_.shared_settings()->topics.meters)
       text += metrics::render(*meters);
     if (const auto& disk = node_.context().disk) text += render_store(*disk);

@@ -1,10 +1,23 @@
 #include "broker/node/shared_items.hpp"
 
+#include <algorithm>
 #include <utility>
+
+#include "base/wall_clock.hpp"
+#include "broker/guard/ban_file.hpp"
 
 namespace dunlin {
 
-void shared_items::put(const std::vector<item>& all) {
+shared_items::item to_shared_item(const guard::ban& b) {
+  // A ban that has ended stays for a while, so that a node with an older copy learns of the end.
+  constexpr int64_t ended_kept_ms = int64_t{30} * 24 * 3'600'000;
+  return {std::string(to_string(b.kind)).append("/").append(b.value),
+          static_cast<uint64_t>(b.since_ms),
+          b.until_ms == 0 ? 0 : std::max(b.until_ms, wall_clock_ms()) + ended_kept_ms,
+          guard::write_bans({b})};
+}
+
+postgresql::parameters shared_items::to_parameters(family f, const std::vector<item>& all) {
   postgresql::array<postgresql::key> keys;
   postgresql::array<int64_t> stamps, expiries;
   postgresql::array<postgresql::bytea> values;
@@ -14,10 +27,12 @@ void shared_items::put(const std::vector<item>& all) {
     expiries.push_back(i.expires_ms);
     values.push_back(std::string_view(i.value));
   }
-  db_.kept().write("put_items",
-                   postgresql::parameters(family_, std::move(keys), std::move(stamps),
-                                          std::move(expiries), std::move(values)),
-                   {});
+  return postgresql::parameters(static_cast<int32_t>(f), std::move(keys), std::move(stamps),
+                                std::move(expiries), std::move(values));
+}
+
+void shared_items::put(const std::vector<item>& all) {
+  db_.kept().write("put_items", to_parameters(family_, all), {});
 }
 
 void shared_items::when_written(std::function<void()> done) {
@@ -50,7 +65,8 @@ void shared_items::read_page() {
       read_page();
     });
   };
-  db_.kept().read("load_items", postgresql::parameters(family_, version_, page), received);
+  db_.kept().read("load_items",
+                  postgresql::parameters(static_cast<int32_t>(family_), version_, page), received);
 }
 
 }  // namespace dunlin

@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "broker/guard/ban.hpp"
 #include "broker/postgresql/database.hpp"
 
 namespace dunlin {
@@ -27,8 +28,10 @@ class shared_items {
   using apply = std::function<void(std::vector<std::string> values, std::function<void(bool)>)>;
 
   shared_items(postgresql::database& db, family f, apply a)
-      : db_(db), family_(static_cast<int32_t>(f)), apply_(std::move(a)) {}
+      : db_(db), family_(f), apply_(std::move(a)) {}
 
+  // The arguments of put_items() in sql/30_items.sql, after the node.
+  static postgresql::parameters to_parameters(family f, const std::vector<item>& all);
   void put(const std::vector<item>& all);
   // Calls `done` when all items so far have committed.
   void when_written(std::function<void()> done);
@@ -40,10 +43,12 @@ class shared_items {
   void read_page();
 
   postgresql::database& db_;
-  const int32_t family_;
+  const family family_;
   const apply apply_;
   std::atomic<bool> reading_{false}, is_loaded_{false};
   int64_t version_ = 0;  // belongs to the read that is under way
 };
+
+shared_items::item to_shared_item(const guard::ban& b);
 
 }  // namespace dunlin

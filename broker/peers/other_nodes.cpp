@@ -157,6 +157,7 @@ void other_nodes::tick() {
 
 void other_nodes::find() {
   next_find_ms_ = now_ms() + (is_ready() ? find_every_ms : tick_ms);
+  ask_registered();
   for (const std::string& seed : options_.config.seeds()) {
     ++asking_;
     options_.resolve(seed, [this, seed](const std::vector<std::string>& addresses) {
@@ -170,6 +171,20 @@ void other_nodes::find() {
   }
 }
 
+void other_nodes::use_database(const std::string& id) {
+  first().post([this, id] { self_.cluster = options_.config.name() + " (postgresql " + id + ')'; });
+}
+
+void other_nodes::set_registered(std::vector<std::string> addresses) {
+  first().post([this, addresses = std::move(addresses)] { registered_ = addresses; });
+}
+
+void other_nodes::ask_registered() {
+  for (const std::string& address : std::exchange(asked_registered_, registered_))
+    if (std::ranges::find(registered_, address) == registered_.end()) refusals_.erase(address);
+  for (const std::string& address : registered_) ask(address, /*is_seed=*/false);
+}
+
 bool other_nodes::is_known(const std::string& address) const {
   if (address == self_.node.address()) return true;
   const auto all = membership_.members();
@@ -179,7 +194,7 @@ bool other_nodes::is_known(const std::string& address) const {
 }
 
 // Asks the node at this address who the others are.
-void other_nodes::ask(const std::string& address) {
+void other_nodes::ask(const std::string& address, bool is_seed) {
   if (is_known(address)) {
     absent_.erase(address);
     refusals_.erase(address);
@@ -188,10 +203,10 @@ void other_nodes::ask(const std::string& address) {
   const auto refused = refusals_.find(address);
   if (refused != refusals_.end() && now_ms() < refused->second.until_ms) return;
   ++asking_;
-  options_.dial(first(), address, [this, address](net::connection_ptr c, int) {
+  options_.dial(first(), address, [this, address, is_seed](net::connection_ptr c, int) {
     if (!c) {
       --asking_;
-      absent_.insert(address);
+      if (is_seed) absent_.insert(address);
       refusals_.erase(address);
       return;
     }

@@ -47,6 +47,14 @@ class other_nodes {
   };
   other_nodes(caf::actor_system& system, node_context& n, options o);
 
+  // With store.sessions: postgresql; any thread. Before start(): only nodes of the database with
+  // this ID belong to the cluster.
+  void use_database(const std::string& id);
+  // The addresses of the other nodes that the database knows. They are asked like seeds, but nobody
+  // waits for one that does not respond.
+  void set_registered(std::vector<std::string> addresses);
+  const std::string& address() const { return options_.address; }
+
   void start();
   // Another node has dialled this one.
   void accept(net::connection_ptr c);
@@ -104,7 +112,8 @@ class other_nodes {
 
   void tick();
   void find();
-  void ask(const std::string& address);
+  void ask_registered();
+  void ask(const std::string& address, bool is_seed = true);
   bool is_known(const std::string& address) const;
   void meet(const proto::Hello& h);
   void replaced_by(const proto::Member& later, bool has_ended);
@@ -130,7 +139,8 @@ class other_nodes {
   const peer_events events_;
   absl::btree_map<std::string, entry> others_;  // by name
   absl::btree_set<std::string> absent_;         // addresses of seeds that did not answer
-  size_t asking_ = 0;                           // questions to seeds without an answer
+  std::vector<std::string> registered_, asked_registered_;
+  size_t asking_ = 0;  // questions to seeds without an answer
   uint64_t started_ms_ = 0, next_find_ms_ = 0;
   struct refusal {
     uint64_t until_ms = 0;  // then it is asked again

@@ -1,8 +1,10 @@
 #include "broker/postgresql/connection.hpp"
 
+#include <netdb.h>
 #include <poll.h>
 #include <postgresql/libpq-fe.h>
 #include <sys/eventfd.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -33,8 +35,8 @@ std::string_view connection_hint(std::string_view message) {
       {"pg_hba.conf", "allow this host and user in the server's pg_hba.conf"},
       {"does not exist", "create the role and the database, or correct store.postgresql.url"},
       {"permission denied", "grant the role CONNECT on the database"},
-      {"too many", "raise max_connections: each node needs 6"},
-      {"connection slots", "raise max_connections: each node needs 6"},
+      {"too many", "raise max_connections: each node needs 7"},
+      {"connection slots", "raise max_connections: each node needs 7"},
       {"read-only",
        "no listed server accepts writes: promote a standby, or add the primary to "
        "store.postgresql.url"}};
@@ -143,6 +145,17 @@ connection::~connection() {
 void connection::interrupt() {
   interrupted_ = true;
   ::eventfd_write(interruption_, 1);
+}
+
+std::string connection::local_host() const {
+  sockaddr_storage storage{};
+  auto* const address = reinterpret_cast<sockaddr*>(&storage);
+  socklen_t size = sizeof storage;
+  char host[NI_MAXHOST];
+  if (::getsockname(PQsocket(connection_), address, &size) != 0) return {};
+  if (storage.ss_family == AF_UNIX) return "127.0.0.1";
+  if (::getnameinfo(address, size, host, sizeof host, nullptr, 0, NI_NUMERICHOST) != 0) return {};
+  return storage.ss_family == AF_INET6 ? std::string("[").append(host).append("]") : host;
 }
 
 void connection::close() { PQfinish(std::exchange(connection_, nullptr)); }

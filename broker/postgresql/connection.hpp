@@ -55,6 +55,9 @@ class connection {
   // Several statements without parameters, in one transaction.
   absl::Status execute_script(const std::string& sql, std::chrono::milliseconds timeout);
 
+  // This machine's address on the open connection, as in "10.0.0.1" or "[fd00::1]".
+  std::string local_host() const;
+
   bool timed_out() const { return timed_out_; }  // the last statement
   // From any thread: the running statement and all later ones return Cancelled.
   void interrupt();

@@ -113,6 +113,11 @@ void database::keep_lease() {
 absl::Status database::join() {
   if (absl::Status installed = install_schema(connection_, options_.files); !installed.ok())
     return installed;
+  if (!options_.cluster_name.empty())
+    if (const auto own = connection_.execute("SELECT " + schema_ + ".check_cluster_name($1)",
+                                             parameters(text{options_.cluster_name}));
+        !own.ok())
+      return own.status();
   const auto joined = connection_.execute(
       "SELECT * FROM " + schema_ + ".join_cluster($1,$2,$3,$4)",
       parameters(process_, text{options_.node_name}, static_cast<int32_t>(lanes_.size()),
@@ -127,6 +132,7 @@ absl::Status database::join() {
 
 absl::Status database::beat() {
   std::unique_lock lock(mutex_);
+  if (address_.starts_with(':')) address_.insert(0, connection_.local_host());
   const parameters arguments(process_, confirmed_beat_, routes_seen_, text{address_});
   lock.unlock();
   const auto began = std::chrono::steady_clock::now();
@@ -144,7 +150,13 @@ absl::Status database::beat() {
   }
   lease_.confirmed(seen.self, sent_ms, boot_clock_ms(), seen.nodes);
   const auto bytes = static_cast<uint64_t>(std::max<int64_t>((*result)[0][7].int64(), 0));
-  is_full_ = options_.bytes_max != 0 && bytes >= options_.bytes_max;
+  const bool full = options_.bytes_max != 0 && bytes >= options_.bytes_max;
+  if (!is_full_.exchange(full) && full)
+    log::warn("database_full",
+              {{"queued_bytes", bytes},
+               {"hint",
+                "messages for persistent sessions are rejected; drain or end sessions with long "
+                "queues, or raise store.postgresql.bytes_max"}});
 
   lock.lock();
   if (!stopping_ && fenced_.ok()) deadline_ms_ = lease_.deadline_ms();

@@ -55,7 +55,8 @@ class database {
   struct options {
     server to{};
     std::string node_name{};
-    uint64_t bytes_max = 0;  // 0: unlimited
+    uint64_t bytes_max = 0;      // 0: unlimited
+    std::string cluster_name{};  // the database of another cluster is refused; empty: any
     lease_times times{};
     std::span<const sql_file> files = sql_files();
     // Called once, when the node was expelled or commits were lost. If empty, the process exits
@@ -98,7 +99,7 @@ class database {
   // The first three cause a beat at once.
   void beat_now();
   void set_routes_seen(int64_t version);
-  void set_address(std::string address);
+  void set_address(std::string address);  // ":7946": on the host that reaches the database
   // The processes that gossip reaches, which get more time before they are expelled.
   void set_reachable(std::set<int32_t> nodes);
   // Another node has read that the process with this ID was expelled.

@@ -103,6 +103,17 @@ bool lane::await_beat(bool next) {
   return !stopping_;
 }
 
+std::string lane::error() const {
+  const std::lock_guard lock(mutex_);
+  return error_;
+}
+
+bool lane::set_error(std::string why) {
+  const std::lock_guard lock(mutex_);
+  error_.swap(why);
+  return error_ != why;
+}
+
 std::string lane::statement_of(const call& c) const {
   const std::string in = options_.schema + '.';
   const size_t fence_arguments = c.writes ? 3 : 0;
@@ -118,14 +129,16 @@ std::string lane::statement_of(const call& c) const {
 
 absl::StatusOr<rows> lane::repeat(const std::string& sql, const parameters& arguments,
                                   bool& uncertain) {
-  std::string logged;
   for (auto timeout = call_timeout;; ++retries_) {
     auto result = connection_.execute(sql, arguments, timeout);
     if (absl::IsAborted(result.status())) continue;
-    if (!absl::IsUnavailable(result.status())) return result;
+    if (!absl::IsUnavailable(result.status())) {
+      if (uncertain) set_error({});
+      return result;
+    }
     uncertain = true;
     if (connection_.timed_out()) timeout = std::min(2 * timeout, call_timeout_max);
-    if (const std::string why(result.status().message()); std::exchange(logged, why) != why)
+    if (const std::string why(result.status().message()); set_error(why))
       log::warn("database_call_retried", {{"lane", options_.name}, {"error", why}});
     // Retrying sooner would leave a backend behind each time, and use up max_connections.
     if (!await_beat(/*next=*/true)) return lane_stopped();

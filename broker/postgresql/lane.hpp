@@ -57,6 +57,7 @@ class lane {
   const histogram& latency() const { return latency_; }  // of a call, with its repetitions
   uint64_t retries() const { return retries_; }
   uint64_t errors() const { return errors_; }
+  std::string error() const;  // why the present call is being repeated; empty: it is not
 
   // For `database`. Calls wait for the first beat, and after a failure for the next one.
   void beat_succeeded(int32_t node, int64_t first_serial);
@@ -76,16 +77,18 @@ class lane {
   std::string statement_of(const call& c) const;
   absl::StatusOr<rows> repeat(const std::string& sql, const parameters& arguments, bool& uncertain);
   bool await_beat(bool next);
+  bool set_error(std::string why);  // true: it has changed
 
   const options options_;
   connection connection_;
   histogram latency_;
   std::atomic<uint64_t> retries_{0}, errors_{0};
 
-  std::mutex mutex_;
+  mutable std::mutex mutex_;
   std::condition_variable changed_;
   std::deque<call> calls_;
   uint64_t beats_ = 0;
+  std::string error_;
   bool stopping_ = false;
   // Set by the first beat; from then on they belong to the lane's thread.
   int32_t node_ = 0;

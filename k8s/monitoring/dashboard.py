@@ -13,6 +13,10 @@ def now(metric, by="pod", more=""):
     return f"sum by ({by}) ({metric}{{{PODS}{more}}})"
 
 
+def highest(metric: str) -> str:
+    return f"max({metric}{{{PODS}}})"
+
+
 def p99(metric, by="pod"):
     return f"histogram_quantile(0.99, sum by ({by}, le) (rate({metric}_bucket{{{PODS}}}[$__rate_interval])))"
 
@@ -54,6 +58,20 @@ ROWS = [
         ("Messages for other nodes", "ops", [(rate("dunlin_forwarded_total"), "{{pod}}")]),
         ("Lost and dropped on the way", "ops", [(rate("dunlin_forwards_lost_total"), "{{pod}}: lost"),
                                                (rate("dunlin_forwards_dropped_total"), "{{pod}}: dropped")]),
+    ]),
+    ("Database (store.sessions: postgresql)", [
+        ("Lease", "none", [(now("dunlin_database_lease"), "{{pod}}")]),
+        ("Calls, p99", "s", [(p99("dunlin_database_call_seconds", "lane"), "{{lane}}")]),
+        ("Retried calls", "ops", [(rate("dunlin_database_retries_total"), "{{pod}}")]),
+        ("Synchronous standby", "none",
+         [(highest("dunlin_database_synchronous_standby"), "configured")]),
+        ("Oldest snapshot", "short",
+         [(highest("dunlin_database_oldest_snapshot_transactions"), "transactions")]),
+        ("Size of messages", "bytes", [(highest("dunlin_database_queued_bytes"), "queued"),
+                                       (highest("dunlin_database_queued_bytes_max"), "limit")]),
+        ("Offline sessions", "short", [(highest("dunlin_database_offline_sessions"), "sessions")]),
+        ("Stored messages", "short", [(highest("dunlin_database_queued_messages"), "queued"),
+                                      (highest("dunlin_database_delayed_messages"), "delayed")]),
     ]),
     ("Rules", [
         ("Taken", "ops", [(rate("dunlin_rule_taken_total", "rule"), "{{rule}}")]),

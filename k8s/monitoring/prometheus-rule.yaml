@@ -42,6 +42,43 @@ spec:
       annotations:
         summary: "{{ or $labels.pod $labels.instance }} has found damaged files since its start, and lost what it could not read."
         runbook: "The log names them (database_damaged), and the clients that miss messages (messages_unreadable). Check the disk; a restart ends this alert."
+    - alert: DunlinDatabaseUnavailable
+      expr: dunlin_database_lease == 0 or dunlin_database_failing == 1
+      for: 1m
+      labels: {severity: critical}
+      annotations:
+        summary: "{{ or $labels.pod $labels.instance }} cannot use the database. CONNECTs and acknowledgements wait."
+        runbook: "`dunlin status` shows the error and what to do. The node recovers without a restart."
+    - alert: DunlinDatabaseSlow
+      expr: avg_over_time(dunlin_database_heartbeat_microseconds[5m]) > 500000
+      for: 5m
+      labels: {severity: warning}
+      annotations:
+        summary: "A commit of {{ or $labels.pod $labels.instance }} takes more than 500 ms."
+        runbook: "Check CPU, disk latency and replication lag of the primary and its standbys."
+    - alert: DunlinDatabaseWithoutStandby
+      expr: min by (namespace, job) (dunlin_database_synchronous_standby and dunlin_database_lease == 1) == 0
+      for: 5m
+      labels: {severity: warning}
+      annotations:
+        summary: "The database has no synchronous standby. Acknowledged messages are on one disk only."
+        runbook: "Add standbys, and set synchronous_standby_names."
+    - alert: DunlinDatabaseOldSnapshot
+      expr: >-
+        max by (namespace, job) (dunlin_database_oldest_snapshot_seconds) > 300
+        or max by (namespace, job) (dunlin_database_oldest_snapshot_transactions) > 1e6
+      for: 1m
+      labels: {severity: warning}
+      annotations:
+        summary: "An old snapshot blocks vacuum in the database, which slows every queue."
+        runbook: "Find it in pg_stat_activity or pg_replication_slots, and end it."
+    - alert: DunlinDatabaseFull
+      expr: max by (namespace, job) (dunlin_database_queued_bytes / (dunlin_database_queued_bytes_max > 0)) > 0.85
+      for: 1m
+      labels: {severity: critical}
+      annotations:
+        summary: "Queued messages use {{ $value | humanizePercentage }} of store.postgresql.bytes_max."
+        runbook: "At 100 % messages for persistent sessions are rejected. End sessions with long queues, or raise the limit."
     - alert: DunlinNodeMissing
       expr: dunlin_cluster_nodes{standing=~"dead|suspected"} > 0
       for: 1m

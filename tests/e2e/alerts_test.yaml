@@ -95,6 +95,34 @@ tests:
       exp_annotations:
         summary: "10.0.0.1:8080 does not answer."
         runbook: "Look at the end of its log: `journalctl -u dunlin`, or `kubectl logs --previous`. Its clients have gone to other nodes."
+- name: the database of dunlin-0 is unwell; those of the others are well or still starting
+  interval: 30s
+  input_series:
+  - {series: 'dunlin_database_lease{job="a", pod="dunlin-0"}', values: 1x60}
+  - {series: 'dunlin_database_failing{job="a", pod="dunlin-0"}', values: 1x60}
+  - {series: 'dunlin_database_heartbeat_microseconds{job="a", pod="dunlin-0"}', values: 900000x60}
+  - {series: 'dunlin_database_synchronous_standby{job="a", pod="dunlin-0"}', values: 0x60}
+  - {series: 'dunlin_database_oldest_snapshot_transactions{job="a", pod="dunlin-0"}', values: 2000000x60}
+  - {series: 'dunlin_database_queued_bytes{job="a", pod="dunlin-0"}', values: 90x60}
+  - {series: 'dunlin_database_queued_bytes_max{job="a", pod="dunlin-0"}', values: 100x60}
+  - {series: 'dunlin_database_lease{job="b", pod="dunlin-1"}', values: 1x60}
+  - {series: 'dunlin_database_failing{job="b", pod="dunlin-1"}', values: 0x60}
+  - {series: 'dunlin_database_heartbeat_microseconds{job="b", pod="dunlin-1"}', values: 2000x60}
+  - {series: 'dunlin_database_synchronous_standby{job="b", pod="dunlin-1"}', values: 1x60}
+  - {series: 'dunlin_database_oldest_snapshot_seconds{job="b", pod="dunlin-1"}', values: 1x60}
+  - {series: 'dunlin_database_queued_bytes{job="b", pod="dunlin-1"}', values: 90x60}
+  - {series: 'dunlin_database_queued_bytes_max{job="b", pod="dunlin-1"}', values: 0x60}
+  - {series: 'dunlin_database_lease{job="b", pod="dunlin-2"}', values: 0x60}
+  - {series: 'dunlin_database_synchronous_standby{job="b", pod="dunlin-2"}', values: 0x60}
+  promql_expr_test:
+  - expr: count by (alertname) (ALERTS{alertstate="firing", alertname=~".*Database.*"})
+    eval_time: 20m
+    exp_samples:
+    - {labels: '{alertname="DunlinDatabaseUnavailable"}', value: 2}
+    - {labels: '{alertname="DunlinDatabaseSlow"}', value: 1}
+    - {labels: '{alertname="DunlinDatabaseWithoutStandby"}', value: 1}
+    - {labels: '{alertname="DunlinDatabaseOldSnapshot"}', value: 1}
+    - {labels: '{alertname="DunlinDatabaseFull"}', value: 1}
 - name: identities
   interval: 30s
   input_series:

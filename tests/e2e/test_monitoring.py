@@ -87,12 +87,17 @@ class Prometheus:
         self.process.wait(10)
 
 
-def test_all_queries_work_and_a_lost_node_raises_the_alarm(folder, make_cluster):
+def test_all_queries_work_and_a_lost_node_raises_the_alarm(
+    folder, make_cluster, database, make_node
+):
+    with_database = make_node(database.config())
+    wait_until(lambda: "offline_sessions" in with_database.api.get("/metrics")[1], 20, "a count")
     cluster = make_cluster(3)
     with Prometheus(folder, cluster.nodes) as p:
         # Two samples of each node, so that rates exist.
         wait_until(lambda: len(p.query("count_over_time(dunlin_info[1m]) > 2")) == 3, 30, "Prometheus reads three nodes", every=0.2)
         known = set(p.ask("metadata"))  # also of metrics that have no sample yet
+        known |= set(re.findall(r"# TYPE (\w+)", with_database.api.get("/metrics")[1]))
         shown = {}
         for panel in json.loads((MONITORING / "dashboard.json").read_text())["panels"]:
             for target in panel.get("targets", []):

@@ -1,0 +1,68 @@
+// Writes what a disk-mode node has stored into PostgreSQL (broker/postgresql/sql/41_import.sql), in
+// transactions that each hold whole sessions. After an error it writes nothing more.
+//
+//   import_writer w(config);
+//   w.begin();  w.add_store(*inspection);  if (!w.status().ok()) ...
+#pragma once
+
+#include <absl/status/status.h>
+
+#include <cstdint>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "broker/core/route_table.hpp"
+#include "broker/node/shared_items.hpp"
+#include "broker/postgresql/connection.hpp"
+#include "broker/store/inspection.hpp"
+#include "proto/config.pb.h"
+
+namespace dunlin::commands {
+
+struct import_counts {
+  uint64_t sessions = 0, subscriptions = 0, messages = 0, wills = 0, retained = 0, delayed = 0;
+  uint64_t bans = 0, catalog_items = 0;
+  uint64_t sessions_known = 0;  // the database has, or has had, the same or a newer one
+  uint64_t expired = 0;         // sessions and messages
+  uint64_t unreadable = 0;      // messages
+};
+
+class import_writer {
+ public:
+  explicit import_writer(const proto::Config& c);
+
+  // Creates the schema. Fails if the database is another cluster's, or if a node is using it.
+  void begin();
+  void add_store(store::inspection& from);
+  void add_items(shared_items::family f, const std::vector<shared_items::item>& all);
+
+  const absl::Status& status() const { return status_; }
+  import_counts take_counts() { return std::exchange(counts_, {}); }
+
+ private:
+  struct subscription_batch;
+  struct chunk_batch;
+  postgresql::rows execute(const std::string& sql, const postgresql::parameters& p = {});
+  postgresql::rows call(const char* function, const postgresql::parameters& p);
+  void refuse_running_nodes();
+  void add_sessions(store::inspection& from, std::span<const store::stored_session* const> all);
+  void add_subscriptions(const store::stored_session& s, int64_t queue, subscription_batch& to);
+  void add_queue(store::inspection& from, const store::stored_session& s, int64_t queue,
+                 chunk_batch& to);
+  void write(chunk_batch& b);
+  void add_wills(const store::kept_messages& kept);
+  struct kept_row;
+  void add_kept(const store::kept_messages& kept);
+  void write(std::vector<kept_row>& all);
+
+  const proto::Config& config_;
+  const std::string schema_ = postgresql::function_schema();
+  postgresql::connection connection_;
+  const int64_t now_ms_;
+  core::route_table routes_;
+  import_counts counts_;
+  absl::Status status_;
+};
+
+}  // namespace dunlin::commands

@@ -1,0 +1,40 @@
+// What operators see of the database of store.sessions: postgresql.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "broker/operate/client_query.hpp"
+
+namespace dunlin::operate {
+
+// Of the whole cluster.
+struct database_totals {
+  int64_t counted_ms = 0;  // Unix time; 0: not counted yet
+  uint64_t offline_sessions = 0, offline_subscriptions = 0;
+  uint64_t queued_messages = 0;
+  uint64_t waiting_messages = 0;  // of these, the ones that no node has in flight
+  uint64_t delayed_messages = 0, delayed_bytes = 0;
+};
+
+struct database_facts {
+  bool lease = false;
+  std::string error = {};  // why calls fail; empty: they succeed
+  double heartbeat_ms = 0;
+  std::optional<uint64_t> heartbeat_age_ms = {};  // none before the first lease
+  std::optional<bool> synchronous_standby = {};
+  uint64_t oldest_snapshot_s = 0, oldest_snapshot_transactions = 0;
+  uint64_t queued_bytes = 0, bytes_max = 0;
+  database_totals totals = {};
+};
+
+// A persistent session as the database has it. `node` is its owner, and empty while it is offline.
+struct stored_client : client_facts {
+  int64_t queue = 0;  // another one after the session has ended
+};
+
+// Its places are opaque bytes; the empty one is the beginning.
+using offline_page = page<client_facts, std::string>;
+
+}  // namespace dunlin::operate

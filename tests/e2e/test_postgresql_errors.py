@@ -1,0 +1,238 @@
+"""A database that is wrong, broken or another cluster's; readiness; what outlives all disks."""
+
+import pytest
+from kit.certificates import Authority, openssl
+from kit.node import free_ports, merge, wait_until
+from kit.operator import dunlin
+from kit.wire import Nothing, Wire, connect
+from test_identities import BASE, add_registry, run
+from test_identities import connect as connect_with_certificate
+from test_postgresql import clean, offline, stored, wipe
+from test_postgresql_operate import get, troubles
+
+pytestmark = pytest.mark.dunlin
+
+
+def readiness(node):
+    try:
+        return node.api.get("/readyz")[1]
+    except OSError:
+        return ""
+
+
+def await_refusal(node, text):
+    """The node runs, and is not ready for this reason."""
+    wait_until(lambda: text in readiness(node), 30, lambda: readiness(node) + node.log_tail())
+    assert not node.api.ready() and node.api.get("/healthz")[0] == 200
+
+
+def assert_secret_is_hidden(node, secret):
+    shown = [node.api.get(f"/api/v1/{path}")[1] for path in ("node", "troubles", "config")]
+    assert secret not in "".join([node.log(), *shown, *dunlin(node, "status")[1:]])
+
+
+def member(make_node, name, config, /, **cluster):
+    """A node of a cluster that is launched, but may not be ready."""
+    own = {"listen": f"127.0.0.1:{free_ports(1)[0]}", **cluster}
+    node = make_node(merge(config, {"node": {"name": name}, "cluster": own}), start=False)
+    node.launch_only()
+    return node
+
+
+def address(node):
+    return node.config["cluster"]["listen"]
+
+
+def end_connections(database):
+    database.server.sql(
+        f"SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = '{database.name}'"
+    )
+
+
+def test_a_node_says_what_to_correct_and_starts_when_it_is_corrected(database, make_node, tmp_path):
+    password, sql, name = tmp_path / "password", database.server.sql, database.name
+    config = database.config(password_file=str(password))
+    config["store"]["postgresql"]["url"] = database.url.replace(f":{database.password}", "")
+    sql(f"ALTER DATABASE {name} OWNER TO postgres")
+    sql(f"ALTER DATABASE {name} RENAME TO other_{name}")
+    node = make_node(config, start=False)
+    password.write_text("a-wrong-password\n")
+    node.launch_only()
+    await_refusal(node, "check the user in store.postgresql.url")
+    password.write_text(database.password)
+    await_refusal(node, "create the role and the database")
+    sql(f"ALTER DATABASE other_{name} RENAME TO {name}")
+    await_refusal(node, "the role needs CREATE on the database")
+    assert "no lease" in dunlin(node, "status")[1]
+    sql(f"ALTER DATABASE {name} OWNER TO {name}")
+    offline(node.await_ready(), "s", "t")
+    for secret in ("a-wrong-password", database.password):
+        assert_secret_is_hidden(node, secret)
+
+
+def test_a_wrong_url_is_reported_without_its_password(make_node):
+    def node_with(url):
+        return make_node({"store": {"sessions": "postgresql", "postgresql": {"url": url}}}, False)
+
+    node = node_with(f"postgresql://u:hidden-word@127.0.0.1:{free_ports(1)[0]}/d")
+    node.launch_only()
+    await_refusal(node, "check that PostgreSQL is running")
+    assert_secret_is_hidden(node, "hidden-word")
+    node.stop()
+    node = node_with("postgresql://u:hidden-word@127.0.0.1:port/d")
+    node.launch_only()
+    assert node.process.wait(30) == 2
+    assert "not a valid connection string" in node.log() and "hidden-word" not in node.log()
+
+
+@pytest.mark.parametrize(
+    "fault, repair, advice",
+    [
+        (
+            "ALTER DATABASE {0} SET default_transaction_read_only = on",
+            "BEGIN READ WRITE; ALTER DATABASE {0} RESET ALL; COMMIT",
+            "promote",
+        ),
+        (
+            "REVOKE INSERT ON dunlin.chunk FROM {0}",
+            "GRANT INSERT ON dunlin.chunk TO {0}",
+            "must own the schemas",
+        ),
+    ],
+    ids=["read-only", "privilege"],
+)
+def test_nothing_is_acknowledged_until_the_repair(database, make_node, fault, repair, advice):
+    node = make_node(database.config())
+    subscriber, publisher = stored(node, "s"), clean(node, "p")
+    subscriber.subscribe("t", 1)
+    database.sql(fault.format(database.name))
+    end_connections(database)
+    publisher.publish("t", "x", 1)
+    wait_until(lambda: advice in troubles(node), 20, lambda: troubles(node))
+    assert node.api.metrics()["dunlin_database_failing", ()] == 1
+    node.await_log(advice)
+    with pytest.raises(Nothing):
+        publisher.recv(0.3)
+    database.sql(repair.format(database.name))
+    assert publisher.expect("puback").reason == 0
+    assert subscriber.take().payload == b"x"
+    wait_until(lambda: advice not in troubles(node), 20, lambda: troubles(node))
+    assert_secret_is_hidden(node, database.password)
+
+
+def test_only_a_node_that_alone_has_lost_the_database_is_unready(make_postgresql, make_node):
+    server = make_postgresql()
+    database = server.database()
+    link = database.link()
+    nodes = [member(make_node, "n1", link.config()), member(make_node, "n2", database.config())]
+    for node in nodes:
+        wait_until(lambda n=node: n.api.ready() and get(n, "cluster")["others"], 30, node.log_tail)
+    link.cut()
+    await_refusal(nodes[0], "other nodes can")
+    assert nodes[1].api.ready()
+    link.heal()
+    nodes[0].await_ready()
+
+    server.kill()
+
+    def ages():
+        assert all(n.api.ready() and n.api.get("/healthz")[0] == 200 for n in nodes)
+        return heartbeat_ages(nodes)
+
+    wait_until(lambda: min(ages()) > 6000, 30, "the leases have been over for a while")
+    assert "check that PostgreSQL is running" in troubles(nodes[1])
+    code, _, errors = dunlin(nodes[1], "clients", "end", "s")
+    assert code == 1 and "the database is unavailable" in errors
+    server.start()
+    wait_until(lambda: max(heartbeat_ages(nodes)) < 2000, 30, "the leases are back")
+    assert get(nodes[1], "clients")["clients"] == []
+
+
+def heartbeat_ages(nodes):
+    return [get(node, "node")["database"]["heartbeatAgeMs"] for node in nodes]
+
+
+def test_nodes_create_the_schema_at_once_and_find_each_other_without_seeds(database, make_node):
+    nodes = [member(make_node, f"n{n}", database.config()) for n in range(4)]
+    for node in nodes:
+        node.await_ready()
+        wait_until(lambda n=node: len(get(n, "cluster")["others"]) == 3, 30, node.log_tail)
+        assert "database_call_failed" not in node.log()
+    assert database.sql("SELECT count(*) FROM dunlin.cluster") == "1"
+    subscriber = clean(nodes[0], "s")
+    subscriber.subscribe("t")
+    late = member(make_node, "late", database.config()).await_ready()
+    clean(late, "p").publish("t", "at once")
+    assert subscriber.take().payload == b"at once"
+
+
+def test_nodes_and_databases_of_other_clusters_are_refused(database, make_node, postgresql_cleanup):
+    other = database.server.database()
+    postgresql_cleanup.callback(other.drop)
+    first = member(make_node, "first", database.config()).await_ready()
+    seeds = [address(first)]
+    renamed = member(make_node, "renamed", database.config(), name="staging")
+    elsewhere = member(make_node, "elsewhere", other.config(), seeds=seeds)
+    on_disk = member(make_node, "on-disk", {"store": {"sessions": "disk"}}, seeds=seeds)
+    await_refusal(renamed, "give each cluster its own database")
+    for node in (elsewhere, on_disk):
+        await_refusal(node, "the other nodes refuse this one")
+        assert "postgresql" in dunlin(node, "cluster", "status")[1]
+    assert get(first, "cluster")["others"] == []
+    assert database.sql("SELECT name FROM dunlin.node") == "first"
+
+
+def log_in(node, user, password):
+    client = Wire(node.port, 5)
+    client.send(connect("c", 5, user=user, password=password))
+    return client.expect("connack").reason
+
+
+def fill_catalog(node, ca):
+    """Returns a function that checks a node for all of it."""
+    lamp = ca.client_context(ca.issue("lamp", "lamp"))
+    locked = ca.issue("stolen", "stolen")
+    serial = openssl("x509", "-noout", "-serial", "-in", locked.certificate).strip().split("=")[1]
+    proof = ca.issue("proof", run(node, "ca", "code").strip())
+    run(node, "ca", "register", "plant", ca.certificate, proof.certificate)
+    run(node, "certificates", "lock", "01", serial, "--unregistered")
+    assert connect_with_certificate(node, lamp)[1] == 0
+    wait_until(lambda: "lamp" in run(node, "certificates", "list"), 10, "it is registered")
+    rule = {"type": "outbound", "topic": "plant", "queue": "up"}
+    for method, path, body in [
+        ("POST", "users", {"name": "ann", "secret": "of-ann"}),
+        ("POST", "users", {"name": "gone", "secret": "of-gone"}),
+        ("PUT", "rules/up", rule),
+        ("POST", "bans", {"clientId": "thief"}),
+        ("DELETE", "users/gone", None),
+    ]:
+        status, text = node.api.call(method, f"/api/v1/{path}", body)
+        assert status < 300, text
+
+    def check(node):
+        assert log_in(node, "ann", "of-ann") == 0
+        assert log_in(node, "gone", "of-gone") == 0x86
+        assert node.api.rule("up")["source"] == "api"
+        assert [b["clientId"] for b in get(node, "bans")["bans"]] == ["thief"]
+        assert "lamp" in run(node, "certificates", "list")
+        assert connect_with_certificate(node, lamp)[1] == 0
+        assert connect_with_certificate(node, ca.client_context(locked))[1] == 0x87
+
+    return check
+
+
+def test_users_rules_and_certificates_survive_the_data_directory(database, make_node, tmp_path):
+    ca = Authority(tmp_path, serial=1)
+    node = add_registry(make_node(merge(BASE, database.config()), start=False), ca).start()
+    check = fill_catalog(node, ca)
+    wipe(node)
+    check(node.start())
+
+    database.sql(f"REVOKE INSERT ON dunlin.item FROM {database.name}")
+    with pytest.raises(TimeoutError):
+        node.api.call("POST", "/api/v1/users", {"name": "bob", "secret": "of-bob"}, timeout=1)
+    database.sql(f"GRANT INSERT ON dunlin.item TO {database.name}")
+    assert node.api.call("POST", "/api/v1/users", {"name": "eve", "secret": "of-eve"})[0] < 300
+    wipe(node)
+    node.start()
+    assert (log_in(node, "bob", "of-bob"), log_in(node, "eve", "of-eve")) == (0, 0)
