@@ -14,6 +14,7 @@
 #include <utility>
 
 #include "base/log.hpp"
+#include "broker/node/bridge_owner.hpp"
 #include "rules/definition.hpp"
 #include "rules/rocketmq/queue.hpp"
 #include "runtime/spawn_function.hpp"
@@ -87,11 +88,12 @@ absl::Status prepare_data_dir(const std::string& path) {
 }
 
 backend::backend(const config& started, node_context& n, caf::actor_system& system,
-                 rules::ingress_actor ingress)
+                 rules::ingress_actor ingress, std::shared_ptr<rules::spool> shared_spool)
     : started_(started),
       system_(system),
       amqp_(n, system, ingress),
-      rules_(system, {started.node().data_dir(), started.store()}, std::move(ingress)) {}
+      rules_(system, {started.node().data_dir(), started.store(), std::move(shared_spool)},
+             std::move(ingress)) {}
 
 backend::connection backend::connection_of(const config& c) {
   return {c.rocketmq().SerializeAsString(), rules::read_tls_files(c.rocketmq().tls())};
@@ -131,8 +133,11 @@ void backend::put_in_force(const config& wanted) {
   queue_ = std::exchange(next_queue_, nullptr);
   connectors_ = std::exchange(next_connectors_, {});
   connection_ = std::move(next_connection_);
-  rules_.put_in_force(wanted.rules(), [this](const proto::Rule& r) {
-    return r.connector().empty() ? queue_ : connectors_.queue_for(r);
+  const connector_set::host host{
+      started_.node().name(), started_.node().data_dir(),
+      [this](const auto& rule, auto done) { ask_bridge_owner(others_, rule, std::move(done)); }};
+  rules_.put_in_force(wanted.rules(), [&](const proto::Rule& r) {
+    return r.connector().empty() ? queue_ : connectors_.queue_for(r, host);
   });
   rules::rule_list of_default_queue;
   for (const auto& r : wanted.rules())
