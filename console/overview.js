@@ -3,7 +3,7 @@
 import {get, has} from './api.js';
 import {charts} from './chart.js';
 import {client_link} from './clients.js';
-import {el, fill, table, text} from './dom.js';
+import {el, facts, fill, table, text} from './dom.js';
 import {bytes, count, duration, number, rate} from './format.js';
 import {rule_link} from './rules.js';
 
@@ -62,6 +62,21 @@ function draw_nodes(place, self, cluster) {
       [[text(self.name), ...common, self.version, duration(self.uptimeS)]]));
 }
 
+function draw_database(place, d) {
+  const known = d?.synchronousStandby !== undefined, counted = d?.countedMs > 0;
+  fill(place, d && [el('h2', 'Database'), facts([
+    ['Lease', state(!d.lease, d.lease ? 'held' : 'lost')],
+    ['Commit latency', d.lease ? `${(d.heartbeatMs ?? 0).toFixed(1)} ms` : ''],
+    ['Synchronous standby', known ? state(!d.synchronousStandby, d.synchronousStandby ? 'yes' : 'no') : ''],
+    ['Oldest snapshot', known
+      ? `${duration(d.oldestSnapshotS)}, ${count(d.oldestSnapshotTransactions ?? 0, 'transaction')}` : ''],
+    ['Offline sessions', counted ? number(d.offlineSessions) : ''],
+    ['Queued messages', counted ? number(d.queuedMessages) : ''],
+    ['Delayed messages', counted ? number(d.delayedMessages) : ''],
+    ['Size of messages', bytes(d.queuedBytes) + (d.bytesMax ? ` of ${bytes(d.bytesMax)}` : '')],
+  ])]);
+}
+
 function draw_slow(place, all) {
   fill(place, all.length > 0 && [el('h2', 'Slow subscribers and dropped messages'),
     table('', ['Client', 'Dropped', 'Queued', 'Lagging for'], all.map((s) => [
@@ -71,7 +86,8 @@ function draw_slow(place, all) {
 
 export async function overview(page) {
   const alerts = el('section', {'aria-live': 'polite'}), title = el('h2');
-  const [totals, nodes, slow] = [el('section'), el('section', {id: 'nodes'}), el('section')];
+  const [totals, database, slow] = [el('section'), el('section'), el('section')];
+  const nodes = el('section', {id: 'nodes'});
   const hour = charts([
     ['Connections', 'connections', number],
     ['Messages in', 'messagesIn', rate],
@@ -89,9 +105,11 @@ export async function overview(page) {
     draw_alerts(alerts, wrong.troubles ?? []);
     draw_totals(totals, self, history.samples?.at(-1));
     draw_nodes(nodes, self, cluster);
+    draw_database(database, self.database);
     fill(title, 'Last hour', cluster && [' on node ', text(self.name)]);
     hour.draw(history);
     draw_slow(slow, (late.subscribers ?? []).filter((s) => s.slow || s.dropped));
-    if (!page.place.firstChild) fill(page.place, alerts, totals, nodes, el('section', title, hour.place), slow);
+    if (!page.place.firstChild)
+      fill(page.place, alerts, totals, nodes, self.database && database, el('section', title, hour.place), slow);
   });
 }
