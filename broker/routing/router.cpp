@@ -1,5 +1,7 @@
 #include "broker/routing/router.hpp"
 
+#include <algorithm>
+
 namespace dunlin {
 
 publish_batch router::select_for_inboxes(const inbox_gate& gate) {
@@ -21,6 +23,8 @@ publish_batch router::select_for_inboxes(const inbox_gate& gate) {
       item.for_inboxes = wanted && item.delay_s == 0;
       if (item.for_inboxes || item.qos2_id != 0 || !leased) selected.items.push_back(item);
     }
+  // The batches are by shard, and an inbox keeps a publisher's order between topics too.
+  if (touched_.size() > 1) std::ranges::stable_sort(selected.items, {}, &publish_item::slot);
   if (!selected.items.empty() && routes->has_groups()) selected.routes = std::move(routes);
   return selected;
 }

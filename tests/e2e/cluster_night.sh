@@ -2,6 +2,7 @@
 # Cuts, freezes and kills nodes of a cluster again and again while clients publish: tests/e2e/cluster_night.sh [MINUTES=60]
 # Each round runs test_cluster_faults.py with new random faults for a minute. It ends with the first failure, and then the nodes'
 # logs are in the folder that it names.
+# It needs `bazel build //broker:dunlin //tests/history:check`.
 cd "$(dirname "$0")" || exit 1
 python=$(./venv.sh | tail -1) rounds=0 end=$((SECONDS + ${1:-60} * 60))
 logs=$(mktemp -d)

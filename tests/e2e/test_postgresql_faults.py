@@ -4,24 +4,10 @@ import shutil
 
 import pytest
 
-from kit.history import Fleet, Stream, violations
+from kit.history import Fleet
 from kit.node import wait_until
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(150)]
-
-
-@pytest.mark.parametrize(
-    "stream, finding",
-    [
-        (Stream("s", 1, {0, 1}, [0, 1, 0, 1, 2]), None),
-        (Stream("s", 1, {0, 1}, [0]), "s: lost [1]"),
-        (Stream("s", 1, {0, 1}, [1, 0]), "s: out of order [0]"),
-        (Stream("s", 2, {0, 1}, [0, 1, 0]), "s: QoS 2 duplicates [0]"),
-        (Stream("s", 1, sessions_lost=1), "s: session not present 1 times"),
-    ],
-)
-def test_the_check_finds_each_violation(stream, finding):
-    assert violations(stream) == ([finding] if finding else [])
 
 
 @pytest.fixture
@@ -29,7 +15,7 @@ def make_fleet():
     fleets = []
 
     def make(nodes):
-        fleets.append(Fleet(lambda: [node.port for node in nodes], pairs=6))
+        fleets.append(Fleet(lambda: [node.port for node in nodes], pairs=6, wills=True))
         return fleets[-1].start()
 
     yield make
@@ -58,24 +44,28 @@ def test_nodes_are_stopped_killed_and_wiped(database, make_cluster, make_fleet):
     nodes = make_cluster(3, database.config()).nodes
     fleet = make_fleet(nodes)
     for node in nodes:
-        node.stop()
-        replace([node])
+        with fleet.fault("stop", node.port):
+            node.stop()
+            replace([node])
     fleet.await_progress()
-    nodes[0].kill9()
-    fleet.await_progress()
-    replace(nodes)
+    with fleet.fault("kill", nodes[0].port):
+        nodes[0].kill9()
+        fleet.await_progress()
+        with fleet.fault("wipe", *[node.port for node in nodes]):
+            replace(nodes)
     assert fleet.finish() == []
 
 
 def test_a_node_is_paused(database, make_cluster, make_fleet):
     nodes = make_cluster(3, database.config()).nodes
     fleet = make_fleet(nodes)
-    nodes[0].freeze()
     expelled = "SELECT count(*) FROM dunlin.node WHERE expelled"
-    wait_until(lambda: database.sql(expelled) == "1", 30, "the expulsion", every=0.5)
-    fleet.await_progress()
-    nodes[0].thaw()
-    await_exit_after_expulsion(nodes[0])
+    with fleet.fault("pause", nodes[0].port):
+        nodes[0].freeze()
+        wait_until(lambda: database.sql(expelled) == "1", 30, "the expulsion", every=0.5)
+        fleet.await_progress()
+        nodes[0].thaw()
+        await_exit_after_expulsion(nodes[0])
     assert fleet.finish() == []
 
 
@@ -86,10 +76,11 @@ def test_a_node_is_partitioned_from_the_database(database, make_cluster, make_fl
     nodes[0].config |= link.config()
     replace(nodes[:1])
     fleet = make_fleet(nodes)
-    link.cut()
-    await_exit_after_expulsion(nodes[0])
-    fleet.await_progress()
-    link.heal()  # its last writes arrive now
+    with fleet.fault("isolate", nodes[0].port):
+        link.cut()
+        await_exit_after_expulsion(nodes[0])
+        fleet.await_progress()
+        link.heal()  # its last writes arrive now
     assert fleet.finish() == []
 
 
@@ -97,11 +88,12 @@ def test_the_database_fails_over_and_is_paused(make_postgresql, make_cluster, ma
     server = make_postgresql(standbys=2)
     nodes = make_cluster(3, server.database().config()).nodes
     fleet = make_fleet(nodes)
-    server.failover()
+    server.failover()  # not recorded as a fault: no connection ends, so every will stays due
     fleet.await_progress()
     losses = nodes[0].log().count("lease_lost")
     server.freeze()
     wait_until(lambda: nodes[0].log().count("lease_lost") > losses, 15, "the end of the lease")
     server.thaw()
     assert fleet.finish() == []
+    assert fleet.history.counts["wills_due"] > 0
     assert all(node.running() for node in nodes)

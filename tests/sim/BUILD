@@ -16,6 +16,7 @@ dunlin_library(
     visibility = ["//tests:__subpackages__"],
     deps = [
         "//base",
+        "//broker/inbox",
         "//broker/mqtt",
         "//broker/node",
         "//broker/peers",
@@ -34,10 +35,12 @@ dunlin_library(
     name = "nodes",
     testonly = True,
     srcs = [
+        "database.cpp",
         "network.cpp",
         "nodes.cpp",
     ],
     hdrs = [
+        "database.hpp",
         "network.hpp",
         "nodes.hpp",
     ],
@@ -49,6 +52,7 @@ dunlin_library(
         "//tests/fakes:fake_peer_disk",
         "//tests/fakes:fake_store",
         "//tests/fakes:random",
+        "//tests/fakes/database",
     ],
 )
 
@@ -253,6 +257,36 @@ dunlin_test(
         ":cluster_fixture",
         ":fleet",
     ],
+)
+
+dunlin_library(
+    name = "devices",
+    testonly = True,
+    srcs = [
+        "device.cpp",
+        "devices.cpp",
+        "faults.cpp",
+    ],
+    hdrs = [
+        "device.hpp",
+        "devices.hpp",
+        "faults.hpp",
+    ],
+    deps = [
+        ":nodes",
+        "//tests/history",
+    ],
+)
+
+dunlin_test(
+    name = "random_history_sim_test",
+    size = "medium",
+    srcs = [
+        "database_sim_test.cpp",
+        "random_history_sim_test.cpp",
+    ],
+    compute_bound = True,
+    deps = [":devices"],
 )
 
 dunlin_library(

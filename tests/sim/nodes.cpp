@@ -9,6 +9,7 @@
 
 #include "tests/fakes/fake_peer_disk.hpp"
 #include "tests/fakes/fake_store.hpp"
+#include "tests/sim/database.hpp"
 
 namespace dunlin::sim {
 namespace {
@@ -64,6 +65,10 @@ nodes::nodes(fakes::seeded_random& r, const std::vector<size_t>& reactors,
              const proto::Limits& limits, std::optional<proto::Store> store)
     : random_(r), limits_(limits), store_(std::move(store)), nodes_(reactors.size()) {
   latest = this;
+  if (store_ && store_->sessions() == proto::Store::POSTGRESQL) {
+    store_.reset();
+    database_ = std::make_unique<database>(random_);
+  }
   for (size_t i = 0; i < reactors.size(); ++i) nodes_[i].reactors = reactors[i];
   for (size_t i = 0; i < reactors.size(); ++i) start(i);
   for (int i = 0; i < 1000 && !all_ready(); ++i) advance(step_ms_);
@@ -75,6 +80,7 @@ nodes::~nodes() {
   for (guest& g : clients_)
     if (g.c.open()) g.c.lose();
   net_.end_all();
+  if (database_) database_->close();
   for (node& n : nodes_)
     if (n.w) ended_.push_back(std::move(n.w));
   for (auto& w : ended_) w->run();
@@ -92,10 +98,13 @@ void nodes::start(size_t i) {
     store = std::make_unique<fakes::fake_store>(n.stored->sessions, static_cast<int64_t>(now_ms_));
     n.stored->store = store.get();
   }
-  n.w = std::make_unique<world>(limits_, n.reactors, nodes_.size() > 1, std::move(store));
+  const uint64_t clock_ahead_ms = random_.below(1000);
+  n.w = database_
+            ? database_->start(i, limits_, n.reactors, nodes_.size() > 1, clock_ahead_ms)
+            : std::make_unique<world>(limits_, n.reactors, nodes_.size() > 1, std::move(store));
   if (store_) n.stored->store->hold();
   // The clocks of two machines do not quite agree.
-  n.w->pass(random_.below(1000));
+  n.w->pass(clock_ahead_ms);
   n.w->run();
   n.alive = true;
   n.paused = false;
@@ -127,6 +136,7 @@ void nodes::kill(size_t i) {
   node& n = nodes_[i];
   n.alive = n.paused = false;
   net_.end(address(i));
+  if (database_) database_->of(i).end();
   if (n.stored) {
     for (auto& [name, p] : n.stored->peers) p.jobs.clear();
     n.stored->store->hold_reads();  // its world runs again at the end, when the disk has changed
@@ -153,10 +163,16 @@ void nodes::heal(size_t a, size_t b) {
   net_.heal(address(b), address(a));
 }
 
+bool nodes::serves(size_t i) const {
+  const node& n = nodes_[i];
+  return n.alive && !n.w->dir().starting && !n.w->dir().draining &&
+         (nodes_.size() == 1 || n.w->others().is_ready());
+}
+
 bool nodes::all_ready() const {
-  if (nodes_.size() == 1) return true;
-  return std::all_of(nodes_.begin(), nodes_.end(),
-                     [](const node& n) { return !n.alive || n.w->others().is_ready(); });
+  return std::all_of(nodes_.begin(), nodes_.end(), [this](const node& n) {
+    return !n.alive || (!n.w->dir().starting && (nodes_.size() == 1 || n.w->others().is_ready()));
+  });
 }
 
 // -- clients ------------------------------------------------------------------
@@ -198,6 +214,19 @@ void nodes::work() {
   }
 }
 
+// A node begins to serve when it has loaded what it needs, and exits when it has been expelled.
+void nodes::serve_database() {
+  for (size_t i = 0; i < nodes_.size(); ++i) database_->of(i).fault.paused = nodes_[i].paused;
+  database_->pass(step_ms_);
+  for (size_t i = 0; i < nodes_.size(); ++i) {
+    if (!nodes_[i].alive) continue;
+    world& w = *nodes_[i].w;
+    if (database::has_loaded(w) && (nodes_.size() == 1 || w.others().is_ready()))
+      w.dir().starting = false;
+    if (database_->of(i).is_fenced()) kill(i);
+  }
+}
+
 void nodes::advance(uint64_t ms) {
   for (uint64_t passed = 0; passed < ms; passed += step_ms_) {
     now_ms_ += step_ms_;
@@ -206,6 +235,7 @@ void nodes::advance(uint64_t ms) {
       if (n.alive) n.w->pass(step_ms_);
     for (node& n : nodes_)
       if (n.stored && n.alive && !n.paused && !random_.one_in(3)) n.stored->work();
+    if (database_) serve_database();
     work();
   }
 }
@@ -213,7 +243,7 @@ void nodes::advance(uint64_t ms) {
 void nodes::run() {
   constexpr int patience = 300;  // steps
   work();
-  if (store_) advance(30 * step_ms_);
+  if (store_ || database_) advance(30 * step_ms_);
   for (int i = 0; i < patience && net_.is_busy(); ++i) advance(step_ms_);
 }
 

@@ -17,11 +17,14 @@
 
 namespace dunlin::sim {
 
+class database;
+
 class nodes {
  public:
   // One node for each number of reactors. They have found each other when this returns. A single
   // one does not look for others. With `store`, each has a disk that outlives its process, and
-  // takes a step of the clock or some for a write.
+  // takes a step of the clock or some for a write. With `sessions: postgresql` they share a
+  // database instead.
   explicit nodes(fakes::seeded_random& r, const std::vector<size_t>& reactors = {1, 1, 1},
                  const proto::Limits& limits = {}, std::optional<proto::Store> store = {});
   ~nodes();
@@ -29,6 +32,8 @@ class nodes {
   size_t size() const { return nodes_.size(); }
   world& operator[](size_t i) { return *nodes_[i].w; }
   network& net() { return net_; }
+  database& db() { return *database_; }
+  bool has_database() const { return database_ != nullptr; }
   static std::string address(size_t i) { return "n" + std::to_string(i) + ":7946"; }
 
   // -- clients, which may go from node to node --
@@ -69,6 +74,8 @@ class nodes {
   // Both ways.
   void cut(size_t a, size_t b);
   void heal(size_t a, size_t b);
+  // Whether the node would accept clients.
+  bool serves(size_t i) const;
   // Whether all nodes that run have heard what the clients of all others want.
   bool all_ready() const;
 
@@ -87,10 +94,12 @@ class nodes {
   };
 
   void work();
+  void serve_database();
 
   fakes::seeded_random& random_;
   const proto::Limits limits_;
-  const std::optional<proto::Store> store_;
+  std::optional<proto::Store> store_;   // none without disks
+  std::unique_ptr<database> database_;  // null unless the sessions are in it
   uint64_t now_ms_ = 1'000'000, step_ms_ = 10;
   network net_{random_};
   std::vector<node> nodes_;

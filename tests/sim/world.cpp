@@ -3,6 +3,7 @@
 #include <sstream>
 
 #include "base/log.hpp"
+#include "broker/inbox/mode.hpp"
 #include "broker/node/guard_hooks.hpp"
 #include "broker/node/session_mode.hpp"
 #include "broker/routing/ingress.hpp"
@@ -75,18 +76,35 @@ void ask(caf::event_based_actor* self, const rules::ingress_actor& ingress,
 
 world::world(const proto::Limits& limits, size_t reactors, bool clustered,
              std::unique_ptr<store::node_store> disk) {
+  make_reactors(limits, reactors, clustered);
+  node_.disk = std::move(disk);
+  use_node_local_sessions(node_);
+  start_actors();
+}
+
+world::world(const proto::Limits& limits, size_t reactors, bool clustered,
+             std::unique_ptr<inbox::shared_store> database) {
+  make_reactors(limits, reactors, clustered);
+  inboxes_ = inbox::start(system_, node_, std::move(database), [this](const std::string& name) {
+    if (others_) others_->poke(name, {});
+  });
+  start_actors();
+}
+
+void world::make_reactors(const proto::Limits& limits, size_t reactors, bool clustered) {
   log::configure(log::level::off, log::format::text);
   system_.await_actors_before_shutdown(false);
   settings initial;
   initial.limits = limits;
   node_.put(std::move(initial));
   node_.clustered = clustered;
-  node_.disk = std::move(disk);
-  use_node_local_sessions(node_);
   for (uint32_t i = 0; i < reactors; ++i) {
     reactors_.push_back(std::make_unique<net::reactor>(system_, i, [this] { return now_ms_; }));
     node_.reactors.push_back(reactors_.back().get());
   }
+}
+
+void world::start_actors() {
   for (auto& r : reactors_) {
     node_.shards.push_back(spawn_pinned<shard>(system_, *r, node_));
     node_.registries.push_back(spawn_pinned<registry>(system_, *r, node_));
@@ -112,6 +130,7 @@ world::~world() {
   for (const auto& s : node_.shards) end(s);
   for (const auto& r : node_.registries) end(r);
   end(ingress_);
+  if (inboxes_) end(inboxes_->actor);
   for (const auto& a : helpers_) end(a);
   run();
   scheduler().trigger_timeouts();
@@ -121,6 +140,7 @@ world::~world() {
   node_.registries.clear();
   node_.status_rules = {};
   ingress_ = nullptr;
+  if (inboxes_) inboxes_->actor = nullptr, node_.inboxes->writer = nullptr;
   helpers_.clear();
   clients_.clear();
   run();

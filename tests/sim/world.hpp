@@ -18,6 +18,11 @@
 #include "runtime/counters.hpp"
 #include "tests/sim/client.hpp"
 
+namespace dunlin::inbox {
+class shared_store;
+struct service;
+}  // namespace dunlin::inbox
+
 namespace dunlin::sim {
 
 // An outbound rule that answers at once, or when the test says so.
@@ -34,9 +39,14 @@ struct fake_rule {
 
 class world {
  public:
+  static constexpr uint64_t start_ms = 1'000'000;  // what its clock shows at first
+
   // `clustered`: the node can join others (nodes.hpp). `disk`: null: sessions end with the node.
   explicit world(const proto::Limits& limits = {}, size_t reactors = 1, bool clustered = false,
                  std::unique_ptr<store::node_store> disk = {});
+  // store.sessions: postgresql
+  world(const proto::Limits& limits, size_t reactors, bool clustered,
+        std::unique_ptr<inbox::shared_store> database);
   ~world();
 
   // -- clients --
@@ -93,11 +103,14 @@ class world {
   caf::scheduler::test_coordinator& scheduler() {
     return dynamic_cast<caf::scheduler::test_coordinator&>(system_.scheduler());
   }
+  void make_reactors(const proto::Limits& limits, size_t reactors, bool clustered);
+  void start_actors();
   void drive();
 
-  uint64_t now_ms_ = 1'000'000;
+  uint64_t now_ms_ = start_ms;
   config config_;
   caf::actor_system system_{config_};
+  std::unique_ptr<inbox::service> inboxes_;  // null unless sessions are in the database
   node_context node_;
   listener_ptr profile_ = std::make_shared<listener_profile>(listener_profile{"tcp"});
   std::vector<std::unique_ptr<net::reactor>> reactors_;

@@ -1,19 +1,20 @@
-"""Devices that publish to each other through faults, and a strict check of what they saw.
+"""Devices that publish to each other through faults, and record what they see (kit/checker.py).
 
-    fleet = Fleet(lambda: ports, pairs=6).start()
-    ...  # faults
+    fleet = Fleet(lambda: ports, pairs=6, wills=True).start()
+    with fleet.fault("kill", port):
+        ...
     assert fleet.finish() == []
 
 The check has no exemptions. It is the promise of store.sessions: postgresql for stored sessions.
 """
 
-import collections
 import dataclasses
 import itertools
 import random
 import threading
 import time
 
+from kit.checker import FOREVER, History
 from kit.node import wait_until
 from kit.wire import Closed, Nothing, Wire
 
@@ -26,65 +27,75 @@ class Stream:
 
     name: str
     qos: int
-    acknowledged: set = dataclasses.field(default_factory=set)
-    arrivals: list = dataclasses.field(default_factory=list)
-    sessions_lost: int = 0
-
-
-def violations(stream):
-    found = []
-    if lost := sorted(stream.acknowledged - set(stream.arrivals)):
-        found.append(f"{stream.name}: lost {lost[:5]}")
-    first = list(dict.fromkeys(stream.arrivals))
-    if late := [b for a, b in itertools.pairwise(first) if b < a]:
-        found.append(f"{stream.name}: out of order {late[:5]}")
-    twice = [n for n, times in collections.Counter(stream.arrivals).items() if times > 1]
-    if stream.qos == 2 and twice:
-        found.append(f"{stream.name}: QoS 2 duplicates {twice[:5]}")
-    if stream.sessions_lost:
-        found.append(f"{stream.name}: session not present {stream.sessions_lost} times")
-    return found
+    published: int = 0
+    highest_arrival: int = 0
 
 
 class Device(threading.Thread):
     """Keeps its session as MQTT requires, and changes nodes at random and after any silence."""
 
-    def __init__(self, fleet, stream, role):
+    def __init__(self, fleet, client_id, has_will):
         super().__init__(daemon=True)
-        self.fleet, self.stream, self.client_id = fleet, stream, f"{stream.name}-{role}"
-        self.connections = 0
+        self.fleet, self.client_id, self.has_will = fleet, client_id, has_will
+        self.attempts = itertools.count(1)
+        self.log = None  # of the present connection
+
+    def connect(self, port):
+        topic, name = f"will/{self.client_id}", f"{self.client_id}:will{next(self.attempts)}"
+        will = {"topic": topic, "qos": 2} if self.has_will else {}
+        fields = will and will | {"message": name}
+        self.log = self.fleet.history.connection(
+            self.client_id, node=port, expiry=FOREVER, **fields
+        )
+        will = will and will | {"payload": name}
+        wire = Wire.open(port, self.client_id, clean=False, timeout=2, will=will)
+        self.log.add("connack", present=wire.connack.session_present)
+        return wire
+
+    def serve(self, wire):
+        self.resume(wire)
+        leave_at = time.monotonic() + random.uniform(0.2, 3)
+        while not self.fleet.ended.is_set():
+            try:
+                self.step(wire)
+            except Nothing:
+                if self.fleet.publishing.is_set():
+                    return
+            if self.fleet.publishing.is_set() and time.monotonic() >= leave_at:
+                return
 
     def run(self):
         while not self.fleet.ended.is_set():
-            wire = None
+            wire, end = None, "close"
             try:
-                port = random.choice(self.fleet.ports())
-                wire = Wire.open(port, self.client_id, clean=False, timeout=2)
-                if self.connections and not wire.connack.session_present:
-                    self.stream.sessions_lost += 1
-                self.connections += 1
-                self.resume(wire)
-                leave_at = time.monotonic() + random.uniform(0.2, 3)
-                while time.monotonic() < leave_at and not self.fleet.ended.is_set():
-                    self.step(wire)
-            except (Closed, Nothing, OSError):
+                wire = self.connect(random.choice(self.fleet.ports()))
+                self.serve(wire)
+            except Nothing:
+                pass
+            except (Closed, OSError):
+                end = "closed"
+            self.log.add(end)
+            if wire:
+                wire.close()
+            if end == "closed":
                 time.sleep(0.05)
-            finally:
-                if wire:
-                    wire.close()
+
+    def resume(self, wire):
+        pass
 
 
 class Publisher(Device):
-    def __init__(self, fleet, stream):
-        super().__init__(fleet, stream, "publisher")
-        self.numbers, self.unfinished = itertools.count(), {}  # packet identifier: number
+    def __init__(self, fleet, stream, has_will):
+        super().__init__(fleet, f"{stream.name}-publisher", has_will)
+        self.stream = stream
+        self.unfinished = {}  # by packet identifier: the message, or None after its PUBREC
 
     def send(self, wire, pid, dup):
-        number = self.unfinished[pid]
-        if number in self.stream.acknowledged:
-            wire.ack("pubrel", pid)
+        if message := self.unfinished[pid]:
+            self.log.add("publish", message=message, topic=self.stream.name, qos=self.stream.qos)
+            wire.publish(self.stream.name, message, self.stream.qos, pid=pid, dup=dup)
         else:
-            wire.publish(self.stream.name, str(number), self.stream.qos, pid=pid, dup=dup)
+            wire.ack("pubrel", pid)
 
     def resume(self, wire):
         for pid in self.unfinished:
@@ -95,28 +106,32 @@ class Publisher(Device):
         if self.fleet.publishing.is_set() and len(self.unfinished) < WINDOW:
             # The lowest free identifier, so that one which the broker fails to forget is noticed.
             pid = next(n for n in itertools.count(1) if n not in self.unfinished)
-            self.unfinished[pid] = next(self.numbers)
+            self.stream.published += 1
+            self.unfinished[pid] = f"{self.stream.name}:{self.stream.published}"
             self.send(wire, pid, dup=False)
-        elif self.unfinished:
-            packet = wire.recv()
-            self.stream.acknowledged.add(self.unfinished[packet.pid])
-            if packet.kind == "pubrec":
-                wire.ack("pubrel", packet.pid)
-            else:
-                del self.unfinished[packet.pid]
+            return
+        packet = wire.recv()
+        if packet.kind != "pubcomp":
+            self.log.add("ack", message=self.unfinished[packet.pid])
+        if packet.kind == "pubrec":
+            self.unfinished[packet.pid] = None
+            wire.ack("pubrel", packet.pid)
+        else:
+            del self.unfinished[packet.pid]
 
 
 class Subscriber(Device):
-    def __init__(self, fleet, stream):
-        super().__init__(fleet, stream, "subscriber")
-        self.unreleased = set()
-        wire = Wire.open(fleet.ports()[0], self.client_id, clean=False)
-        assert wire.subscribe(stream.name, stream.qos) == stream.qos
-        wire.disconnect()
-        self.connections = 1
-
-    def resume(self, wire):
-        pass
+    def __init__(self, fleet, name, topic_filter, qos, stream=None):
+        super().__init__(fleet, name, has_will=False)
+        self.stream, self.unreleased = stream, set()
+        self.log = fleet.history.connection(name, node=fleet.ports()[0], expiry=FOREVER)
+        wire = Wire.open(fleet.ports()[0], name, clean=False)
+        self.log.add("connack", present=wire.connack.session_present)
+        self.log.add("subscribe", topic=topic_filter, qos=qos)
+        assert wire.subscribe(topic_filter, qos) == qos
+        self.log.add("suback", topic=topic_filter, qos=qos)
+        self.log.add("close")
+        wire.close()
 
     def step(self, wire):
         packet = wire.recv()
@@ -125,19 +140,32 @@ class Subscriber(Device):
             wire.ack("pubcomp", packet.pid)
             return
         if packet.pid not in self.unreleased:
-            self.stream.arrivals.append(int(packet.payload))
+            self.log.delivered(packet)
+        if self.stream:
+            number = int(packet.payload.rpartition(b":")[2])
+            self.stream.highest_arrival = max(self.stream.highest_arrival, number)
         if packet.qos == 2:
             self.unreleased.add(packet.pid)
         wire.ack("pubrec" if packet.qos == 2 else "puback", packet.pid)
 
 
 class Fleet:
-    def __init__(self, ports, pairs):
-        self.ports = ports
+    """With `wills` every fault has to be recorded: a node that fails may drop a will."""
+
+    def __init__(self, ports, pairs, wills=False):
+        self.ports, self.history = ports, History()
         self.publishing, self.ended = threading.Event(), threading.Event()
         self.streams = [Stream(f"stream{n}", 1 + n % 2) for n in range(pairs)]
-        self.subscribers = [Subscriber(self, stream) for stream in self.streams]
-        self.publishers = [Publisher(self, stream) for stream in self.streams]
+        self.subscribers = [
+            Subscriber(self, f"{s.name}-subscriber", s.name, s.qos, s) for s in self.streams
+        ]
+        if wills:
+            self.subscribers.append(Subscriber(self, "watcher", "will/#", 2))
+        self.publishers = [Publisher(self, stream, wills) for stream in self.streams]
+
+    def fault(self, kind, *ports):
+        """A context manager around a fault of the nodes with these ports."""
+        return self.history.fault(kind, *ports)
 
     def start(self):
         self.publishing.set()
@@ -148,11 +176,11 @@ class Fleet:
 
     def await_progress(self):
         """Until every stream has delivered messages that were published from now on."""
-        goals = [len(stream.acknowledged) + 3 * WINDOW for stream in self.streams]
+        goals = [stream.published + 2 * WINDOW for stream in self.streams]
 
         def behind():
             pairs = zip(self.streams, goals, strict=True)
-            return [s.name for s, goal in pairs if max(s.arrivals, default=0) < goal]
+            return [s.name for s, goal in pairs if s.highest_arrival < goal]
 
         wait_until(lambda: not behind(), 40, lambda: f"progress of {behind()}")
 
@@ -161,11 +189,11 @@ class Fleet:
         self.await_progress()
         self.publishing.clear()
         wait_until(lambda: not any(p.unfinished for p in self.publishers), 30, "the last PUBACK")
-        deadline = time.monotonic() + 15
-        while time.monotonic() < deadline and any(
-            s.acknowledged - set(s.arrivals) for s in self.streams
-        ):
-            time.sleep(0.1)
+        # A message or a will may be on its way. No other violation goes away by waiting.
+        deadline = time.monotonic() + 20
+        while (found := self.history.violations("postgresql")) and time.monotonic() < deadline:
+            time.sleep(1)
         assert all(device.is_alive() for device in self.subscribers + self.publishers)
         self.ended.set()
-        return [found for stream in self.streams for found in violations(stream)]
+        assert self.history.counts["deliveries_due"] > len(self.streams) * WINDOW
+        return found

@@ -2,7 +2,7 @@
 
     with Traffic(nodes) as t:
         ... something goes wrong, and ends ...
-    t.check_all_came(); t.pause(t.between("n1", "n2"))
+    t.check(); t.pause(t.between("n1", "n2"))
 
 Each stream has a publisher of its own, so that one that has to wait holds up no other.
 """
@@ -11,19 +11,27 @@ import threading
 import time
 
 from kit import wire
+from kit.checker import History
 from kit.node import wait_until
 from kit.wire import Closed, Wire
 
 WINDOW = 8  # messages of a stream without an acknowledgement
 
 
+def connect(history, node, client_id):
+    log = history.connection(client_id, node=node.folder.name, clean=True)
+    client = Wire.open(node.port, client_id)
+    log.add("connack")
+    return client, log
+
+
 class Stream:
     """From a client at one node to a client at another one."""
 
-    def __init__(self, sender, receiver, qos):
+    def __init__(self, history, sender, receiver, qos):
         self.sender, self.receiver, self.qos = sender.folder.name, receiver.folder.name, qos
         self.name = f"{self.sender}/{self.receiver}/{qos}"
-        self.client = Wire.open(sender.port, f"from/{self.name}")
+        self.client, self.log = connect(history, sender, f"from/{self.name}")
         self.sent, self.pending = 0, {}  # packet identifier -> number
         self.acked, self.came = {}, []  # number -> when; (number, when)
         self.began = time.monotonic()
@@ -31,12 +39,15 @@ class Stream:
     def publish(self):
         pid = self.sent % 65535 + 1
         self.pending[pid] = self.sent
-        self.client.send(wire.publish(f"t/{self.name}", str(self.sent), 4, self.qos, pid))
+        topic, message = f"t/{self.name}", f"{self.name}:{self.sent}"
+        self.log.add("publish", message=message, topic=topic, qos=self.qos)
+        self.client.send(wire.publish(topic, message, 4, self.qos, pid))
         self.sent += 1
 
     def read(self):
         for p in self.client.packets():
             if p.kind in ("puback", "pubrec"):
+                self.log.add("ack", message=f"{self.name}:{self.pending[p.pid]}")
                 self.acked[self.pending[p.pid] if p.kind == "pubrec" else self.pending.pop(p.pid)] = time.monotonic()
             if p.kind == "pubrec":
                 self.client.ack("pubrel", p.pid)
@@ -46,25 +57,22 @@ class Stream:
     def lost(self):
         return sorted(set(self.acked) - {number for number, _ in self.came})
 
-    def twice(self):
-        numbers = [number for number, _ in self.came]
-        return sorted({n for n in numbers if numbers.count(n) > 1}) if len(numbers) != len(set(numbers)) else []
-
-    def out_of_order(self):
-        numbers = [number for number, _ in self.came]
-        return [(a, b) for a, b in zip(numbers, numbers[1:]) if b < a]
-
 
 class Receiver:
-    def __init__(self, node, streams):
-        self.client = Wire.open(node.port, f"to/{node.folder.name}")
+    def __init__(self, history, node, streams):
+        self.node = node.folder.name
+        self.client, self.log = connect(history, node, f"to/{self.node}")
         self.streams = {f"t/{s.name}": s for s in streams if s.receiver == node.folder.name}
-        self.client.subscribe(f"t/+/{node.folder.name}/+", 2)
+        topic_filter = f"t/+/{node.folder.name}/+"
+        self.log.add("subscribe", topic=topic_filter, qos=2)
+        self.log.add("suback", topic=topic_filter, qos=self.client.subscribe(topic_filter, 2))
 
     def read(self):
         for p in self.client.packets():
             if p.kind == "publish":
-                self.streams[p.topic].came.append((int(p.payload), time.monotonic()))
+                self.log.delivered(p)
+                number = int(p.payload.rpartition(b":")[2])
+                self.streams[p.topic].came.append((number, time.monotonic()))
                 self.client.ack("puback" if p.qos == 1 else "pubrec", p.pid)
             elif p.kind == "pubrel":
                 self.client.ack("pubcomp", p.pid)
@@ -74,8 +82,10 @@ class Traffic:
     """`rate` messages a second in each stream. A client whose node goes away is not heard of any more."""
 
     def __init__(self, nodes, rate=25):
-        self.streams = [Stream(a, b, qos) for a in nodes for b in nodes for qos in (1, 2)]
-        self.receivers = [Receiver(node, self.streams) for node in nodes]
+        self.history = History()
+        self.streams = [Stream(self.history, a, b, qos)
+                        for a in nodes for b in nodes for qos in (1, 2)]
+        self.receivers = [Receiver(self.history, node, self.streams) for node in nodes]
         self.rate, self.error = rate, None
         self.stall = 0.0  # the longest time in which this process did not come to read
         self.resting, self.ended = threading.Event(), threading.Event()
@@ -106,6 +116,7 @@ class Traffic:
         try:
             what()
         except (Closed, OSError):
+            client.log.add("closed")
             del self.clients[client.client.socket]
 
     def settle(self, seconds=15):
@@ -129,21 +140,16 @@ class Traffic:
         return {s.name: f"{s.sent} sent, {len(s.acked)} acknowledged, {len(s.came)} came, lost {s.lost()[:5]}" for s in self.streams
                 if s.lost() or len(s.acked) != s.sent}
 
-    def check(self, besides=(), twice_from=()):
-        """No acknowledged message is lost, none came twice and none too early. Not for receivers at the nodes `besides`; publishers at
-        the nodes `twice_from` may have repeated some."""
+    def check(self, besides=()):
+        """No violation of MQTT, without exemptions. Only receivers at the nodes `besides` may have
+        lost their connections."""
         assert self.error is None, repr(self.error)
-        faults = []
         for s in self.streams:
             assert s.acked, f"{s.name}: nothing was acknowledged"
-            if s.receiver in besides:
-                continue
-            faults += [f"{s.name}: lost {s.lost()[:9]} of {len(s.acked)}"] if s.lost() else []
-            if s.sender in twice_from:
-                continue
-            faults += [f"{s.name}: twice {s.twice()[:9]}"] if s.twice() else []
-            faults += [f"{s.name}: out of order {s.out_of_order()[:5]}"] if s.out_of_order() else []
-        assert not faults, "\n".join(faults)
+        for r in self.receivers:
+            assert r.node in besides or r.client.socket in self.clients, f"{r.node} has closed"
+        found = self.history.violations("mqtt")
+        assert not found, "\n".join(found)
 
     def pause(self, streams):
         """The longest time without a message in one of them, in seconds. This process's own pauses do not count."""

@@ -1,0 +1,29 @@
+load("//tools/bazel:cc.bzl", "dunlin_binary", "dunlin_test")
+
+package(default_visibility = ["//visibility:private"])
+
+dunlin_test(
+    name = "cursor_test",
+    size = "small",
+    deps = [
+        "//broker/inbox",
+        "//tests/broker/core:packets",
+    ],
+)
+
+# It needs a database, so tests/e2e/test_postgresql_contract.py runs it.
+dunlin_binary(
+    name = "contract",
+    testonly = True,
+    srcs = [
+        "contract.cpp",
+        "random_caller.hpp",
+    ],
+    deps = [
+        "//base",
+        "//broker/inbox",
+        "//broker/postgresql",
+        "//tests/fakes:random",
+        "//tests/fakes/database",
+    ],
+)

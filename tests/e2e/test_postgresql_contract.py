@@ -1,0 +1,21 @@
+"""The fake database of the simulations does what PostgreSQL does."""
+
+import os
+import subprocess
+
+import pytest
+
+from kit.checker import built_program
+
+pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(3600)]
+
+
+def test_the_fake_and_postgresql_return_the_same_for_random_calls(database):
+    calls = int(os.environ.get("CONTRACT_CALLS", "1500"))
+    command = [built_program("tests/broker/inbox:contract"), database.url, str(calls)]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=60 + calls / 10)
+    seed, *lines = done.stdout.splitlines() or [""]
+    assert done.returncode == 0, "\n".join([seed, *lines[-30:], done.stderr])
+    assert len(lines) == calls
+    for reached in ("outcome 2", "outcome 3", "outcome 4", "revoked", "took 1", "dropped 1"):
+        assert any(reached in line for line in lines), f"{seed} has never reached '{reached}'"

@@ -1,0 +1,15 @@
+load("//tools/bazel:cc.bzl", "dunlin_library")
+
+dunlin_library(
+    name = "database",
+    testonly = True,
+    srcs = glob(["*.cpp"]),
+    hdrs = glob(["*.hpp"]),
+    visibility = ["//tests:__subpackages__"],
+    deps = [
+        "//broker/inbox",
+        "//broker/mqtt",
+        "//broker/postgresql",
+        "//tests/fakes:random",
+    ],
+)

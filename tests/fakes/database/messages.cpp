@@ -1,0 +1,268 @@
+// 21_inboxes.sql and 22_retained_and_delayed.sql
+#include <algorithm>
+
+#include "tests/fakes/database/tables.hpp"
+
+namespace dunlin::fakes {
+
+using inbox::shared_store;
+
+const tables::chunks& tables::chunks_of(int64_t queue) const {
+  static const chunks none;
+  const auto found = chunks_.find(queue);
+  return found == chunks_.end() ? none : found->second;
+}
+
+tables::session* tables::find(const key& id, int64_t queue) {
+  const auto found = sessions_.find(id);
+  return found != sessions_.end() && found->second.queue == queue ? &found->second : nullptr;
+}
+
+void tables::push(session& s, stored_chunk c) {
+  s.at.next += c.count;
+  s.messages += c.count;
+  s.bytes += c.messages.size();
+  chunks_[s.queue][s.at.next] = std::move(c);
+}
+
+tables::stored_chunk tables::remove(session& s, uint64_t last) {
+  stored_chunk c = std::move(chunks_.at(s.queue).at(last));
+  chunks_.at(s.queue).erase(last);
+  s.messages -= c.count;
+  s.bytes -= c.messages.size();
+  return c;
+}
+
+inbox::match_result tables::match(const inbox::match_request& r) const {
+  inbox::match_result result;
+  for (const auto& [filter, after] : r.filters) {
+    auto& found = result.emplace_back();
+    for (auto at = subscriptions_.upper_bound({filter, after});
+         at != subscriptions_.end() && at->first.first == filter && found.size() < r.page; ++at) {
+      const subscription& s = at->second;
+      found.push_back(
+          {at->first.second, s.queue, s.wants, s.is == subscription::kind::group ? s.filter : ""});
+    }
+  }
+  for (const key& id : r.clients) {
+    auto& found = result.emplace_back();
+    if (const auto s = sessions_.find(id); s != sessions_.end() && s->second.stored)
+      found.push_back({id, s->second.queue, {{.qos = 2}}});
+  }
+  return result;
+}
+
+// As in the SQL, the owner's report of what it has freed is believed: check_accounts() verifies it.
+bool tables::append_if_it_fits(session& s, const inbox::queue_change& c,
+                               const inbox::queue_limits& l) {
+  s.at.acked = std::max(s.at.acked, c.done.acked);
+  s.at.released = std::max(s.at.released, c.done.released);
+  s.messages -= c.done.freed_messages;
+  s.bytes -= c.done.freed_bytes;
+  if (chunks& own = chunks_[s.queue]; c.done.freed_messages > 0)
+    own.erase(own.upper_bound(c.done.acked_from), own.upper_bound(c.done.acked));
+  const bool fits = c.count == c.exempt || (s.bytes + c.pack.size() <= l.bytes_max &&
+                                            s.messages + c.count - c.exempt <=
+                                                l.messages_max + (s.node ? l.window_max : 0));
+  if (fits && c.count > 0) push(s, {c.count, c.expires_ms, c.pack});
+  return fits;
+}
+
+// Returns how many of the messages it has appended.
+uint32_t tables::append_to_full(session& s, const inbox::queue_change& c,
+                                const inbox::queue_limits& l, inbox::append_result& result) {
+  const uint64_t messages_max = l.messages_max + c.exempt + (s.node ? l.window_max : 0);
+  for (const auto& [last, k] : s.node ? chunks() : chunks_of(s.queue)) {
+    if (last - k.count < s.at.sent) continue;
+    const bool is_in_the_way =
+        s.messages + c.count - k.count >= messages_max || s.bytes + c.pack.size() > l.bytes_max;
+    if (k.expires_ms <= now_ms_)
+      result.expired += k.count;
+    else if (l.drops_oldest && c.pack.size() <= l.bytes_max && is_in_the_way)
+      result.dropped += k.count;
+    else
+      break;
+    remove(s, last);
+    if (s.at.sent <= s.at.acked) s.at.acked = s.at.sent = last;
+  }
+  const uint64_t most = messages_max * (l.drops_oldest ? 2 : 1);
+  uint32_t taken = c.count;
+  if (s.bytes >= l.bytes_max)
+    taken = 0;
+  else if (!l.drops_oldest || s.node != 0)
+    taken = std::min<uint64_t>(taken, most - std::min(most, s.messages));
+  if (taken > 0) push(s, {taken, c.expires_ms, c.pack});
+  result.dropped += c.count - taken;
+  return taken;
+}
+
+void tables::append_to_groups(const inbox::append_request& r, inbox::append_result& result) {
+  std::map<session*, std::vector<const inbox::queue_change*>> by_group;
+  for (const inbox::queue_change& c : r.groups)
+    if (session* group = find(c.id, c.queue)) by_group[group].push_back(&c);
+  for (const auto& [group, all] : by_group) {
+    uint64_t bytes = group->bytes;
+    for (const inbox::queue_change* c : all) bytes += c->pack.size();
+    const bool fits =
+        group->messages + all.size() <= r.limits.messages_max && bytes <= r.limits.bytes_max;
+    for (const inbox::queue_change* c : all) {
+      if (fits)
+        push(*group, {1, c->expires_ms, c->pack});
+      else
+        append_to_full(*group, {.pack = c->pack, .count = 1, .expires_ms = c->expires_ms}, r.limits,
+                       result);
+    }
+  }
+}
+
+inbox::append_result tables::append(int32_t n, const inbox::append_request& r) {
+  inbox::append_result result;
+  std::map<int32_t, letter> letters;
+  for (size_t i = 0; i < r.queues.size(); ++i) {
+    const inbox::queue_change& c = r.queues[i];
+    session* s = find(c.id, c.queue);
+    if (!s || (!s->stored && c.count > 0)) continue;
+    const uint32_t taken =
+        append_if_it_fits(*s, c, r.limits) ? c.count : append_to_full(*s, c, r.limits, result);
+    if (taken > 0 && s->node == n)
+      result.own.push_back({i, taken, s->at.next});
+    else if (taken > 0 && s->node != 0)
+      letters[s->node].appended.emplace_back(s->queue, s->at.next);
+  }
+  for (auto& [node, l] : letters) {
+    result.mailed.push_back(node);
+    mail_[++letters_] = {node, std::move(l.appended)};
+  }
+  append_to_groups(r, result);
+  for (const inbox::receipt_change& c : r.receipts) {
+    if (c.through)
+      received_[c.queue][c.packet_id] = {c.packet_id, *c.through};
+    else
+      received_[c.queue].erase(c.packet_id);
+  }
+  for (const int64_t id : r.read_mail) mail_.erase(id);
+  return result;
+}
+
+inbox::poll_result tables::poll(int32_t n, const inbox::poll_request& r) const {
+  constexpr size_t mail_max = 64;
+  inbox::poll_result p{.routes_version = routes_version_};
+  for (const auto& [id, l] : mail_) {
+    if (l.node != n || p.more_mail || std::ranges::count(r.read_mail, id) > 0) continue;
+    p.mail.push_back(id);
+    p.more_mail = p.mail.size() >= mail_max;
+    if (l.revoked) p.revoked.push_back(*l.revoked);
+    if (l.freed) p.freed.push_back(*l.freed);
+    for (const auto& [queue, last] : l.appended) {
+      const chunks& all = chunks_of(queue);
+      const auto k = all.find(last);
+      if (k == all.end() || k->second.messages.size() > shared_store::page_bytes)
+        p.announced.push_back({queue, last});
+      else
+        p.announced.push_back({queue, last, k->second.count, k->second.member, k->second.messages});
+    }
+  }
+  for (const auto& [queue, after] : r.fetches) {
+    const chunks& all = chunks_of(queue);
+    size_t messages = 0, bytes = 0;
+    for (auto k = all.upper_bound(after); k != all.end(); ++k) {
+      if (messages >= shared_store::page_messages || bytes >= shared_store::page_bytes) break;
+      p.fetched.push_back({queue, k->first, k->second.count, k->second.member, k->second.messages});
+      messages += k->second.count;
+      bytes += k->second.messages.size();
+    }
+  }
+  for (const key& id : r.groups)
+    if (const auto g = sessions_.find(id); g != sessions_.end() && g->second.messages > 0)
+      p.groups.emplace_back(id, g->second.messages);
+  return p;
+}
+
+inbox::take_result tables::take(int32_t n, const inbox::take_request& r) {
+  const auto member = sessions_.find(r.member.id), group = sessions_.find(r.group);
+  if (member == sessions_.end()) return {};
+  session& m = member->second;
+  if (m.claim != r.member.claim || m.node != n) return {};
+  uint32_t count = 0;
+  for (; group != sessions_.end() && count < r.count && group->second.messages > 0; ++count) {
+    session& g = group->second;
+    g.at.acked = g.at.sent = chunks_of(g.queue).begin()->first;
+    stored_chunk c = remove(g, g.at.acked);
+    c.origin = r.group;
+    c.member = r.options;
+    push(m, std::move(c));
+  }
+  return {count, m.at.next};
+}
+
+std::string tables::check_accounts() const {
+  size_t unowned = 0;
+  for (const auto& [queue, all] : chunks_) unowned += all.size();
+  for (const auto& [id, s] : sessions_) {
+    uint64_t messages = 0, bytes = 0;
+    for (const auto& [last, c] : chunks_of(s.queue)) {
+      if (last <= s.at.acked) return s.client_id + " keeps an acknowledged chunk";
+      messages += c.count;
+      bytes += c.messages.size();
+      --unowned;
+    }
+    if (messages != s.messages || bytes != s.bytes)
+      return s.client_id + " has " + std::to_string(messages) + " messages, and counts " +
+             std::to_string(s.messages);
+    if (s.at.acked > s.at.next) return s.client_id + " has acknowledged more than it has";
+  }
+  return unowned == 0 ? "" : "a chunk belongs to no session";
+}
+
+// -- retained and delayed messages ----------------------------------------------------------------
+
+void tables::keep(int32_t n, const std::vector<inbox::retained_row>& retained,
+                  const std::vector<inbox::delayed_row>& delayed) {
+  for (const inbox::retained_row& row : retained) {
+    ++retained_version_;
+    if (retained_message& m = retained_[row.id]; row.stamp == 0 || row.stamp >= m.row.stamp)
+      m = {row, retained_version_, n};
+  }
+  for (const inbox::delayed_row& row : delayed)
+    delayed_[++delayed_ids_] = {.due = now_ms_ + int64_t{row.delay_s} * 1000,
+                                .message = row.message};
+}
+
+inbox::retained_page tables::load_retained(int32_t n, int64_t after_version) const {
+  std::map<int64_t, const retained_message*> newer;
+  for (const auto& [id, m] : retained_)
+    if (m.version > after_version) newer[m.version] = &m;
+  inbox::retained_page page{.version = newer.empty() ? after_version : newer.rbegin()->first};
+  for (const auto& [version, m] : newer)
+    if (m->node != n) page.rows.push_back({.stamp = m->row.stamp, .message = m->row.message});
+  return page;
+}
+
+std::vector<int64_t> tables::claim_delayed(int32_t n, const std::vector<int64_t>& published,
+                                           bool more) {
+  constexpr size_t delayed_max = 64;
+  for (const int64_t id : published) delayed_.erase(id);
+  std::erase_if(retained_, [&](const auto& i) { return i.second.row.expires_ms <= now_ms_; });
+  std::set<std::pair<int64_t, int64_t>> due;
+  for (const auto& [id, m] : delayed_)
+    if (more && m.due <= now_ms_ && (m.node == 0 || is_expelled(m.node))) due.emplace(m.due, id);
+  std::vector<int64_t> ids;
+  for (auto at = due.begin(); at != due.end() && ids.size() < delayed_max; ++at) {
+    delayed_.at(at->second).node = n;
+    ids.push_back(at->second);
+  }
+  return ids;
+}
+
+std::vector<std::string> tables::load_delayed(const std::vector<int64_t>& ids) const {
+  std::map<std::pair<int64_t, int64_t>, std::string> found;
+  for (const int64_t id : ids)
+    if (const auto m = delayed_.find(id); m != delayed_.end())
+      found[{m->second.due, id}] = m->second.message;
+  std::vector<std::string> messages;
+  messages.reserve(found.size());
+  for (auto& [order, message] : found) messages.push_back(std::move(message));
+  return messages;
+}
+
+}  // namespace dunlin::fakes

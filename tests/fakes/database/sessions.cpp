@@ -1,0 +1,246 @@
+// 10_nodes.sql and 20_sessions.sql
+#include <algorithm>
+
+#include "broker/mqtt/topic.hpp"
+#include "tests/fakes/database/tables.hpp"
+
+namespace dunlin::fakes {
+
+using inbox::claim_outcome;
+
+constexpr int64_t will_grace_ms = int64_t{inbox::shared_store::will_grace_s} * 1000;
+
+int32_t tables::join(std::string name) {
+  nodes_.push_back({.id = static_cast<int32_t>(nodes_.size() + 1), .name = std::move(name)});
+  return nodes_.back().id;
+}
+
+inbox::cluster_view tables::beat(int32_t n, int64_t routes_seen) {
+  postgresql::node_row& row = nodes_.at(n - 1);
+  ++row.beat;
+  row.routes_seen = std::max(row.routes_seen, routes_seen);
+  return {n, nodes_, routes_version_};
+}
+
+bool tables::expel(int32_t n, std::optional<int64_t> seen) {
+  postgresql::node_row& row = nodes_.at(n - 1);
+  if (row.expelled || row.beat != seen.value_or(row.beat)) return false;
+  row.expelled = true;
+  expelled_at_[n] = now_ms_;
+  return true;
+}
+
+void tables::give_back(session& s, bool ends) {
+  const bool is_member = std::ranges::any_of(subscriptions_, [&](const auto& i) {
+    return i.second.queue == s.queue && i.second.is == subscription::kind::member;
+  });
+  if (!is_member) return;
+  for (const auto& [last, c] : chunks(chunks_of(s.queue))) {
+    if (!c.origin || last <= (ends ? s.at.acked : s.at.sent)) continue;
+    const auto group = sessions_.find(*c.origin);
+    const bool may_have_arrived =
+        last <= s.at.sent && std::min<int>(c.member[0], c.messages[0] & 3) == 2;
+    if (may_have_arrived || group == sessions_.end()) continue;
+    push(group->second, {c.count, c.expires_ms, remove(s, last).messages});
+  }
+}
+
+void tables::drop_group_if_unused(const key& id) {
+  const auto group = sessions_.find(id);
+  const auto member = subscriptions_.lower_bound({id, key{}});
+  if (group == sessions_.end() || (member != subscriptions_.end() && member->first.first == id))
+    return;
+  std::erase_if(subscriptions_, [&](const auto& i) { return i.first.second == id; });
+  chunks_.erase(group->second.queue);
+  sessions_.erase(group);
+}
+
+void tables::drop_queue(session& s) {
+  give_back(s, true);
+  std::vector<key> groups;
+  std::erase_if(subscriptions_, [&](const auto& i) {
+    if (i.second.queue != s.queue) return false;
+    if (i.second.is == subscription::kind::member) groups.push_back(i.first.first);
+    return true;
+  });
+  chunks_.erase(s.queue);
+  received_.erase(s.queue);
+  s.messages = s.bytes = 0;
+  for (const key& id : groups) drop_group_if_unused(id);
+}
+
+void tables::disconnected(session& s) const {
+  const int64_t expires =
+      s.expiry_s == ~0u ? inbox::never_ms : now_ms_ + int64_t{s.expiry_s} * 1000;
+  s.expires = expires;
+  s.will_due = std::min(now_ms_ + int64_t{s.will_delay_s} * 1000, expires);
+}
+
+void tables::orphaned(session& s) const {
+  if (s.expires) return;
+  s.at.sent = s.at.next;
+  s.flags |= inbox::sent_is_estimate;
+  disconnected(s);
+}
+
+void tables::park(session& s) {
+  for (const int32_t node : std::exchange(s.waiting, {}))
+    mail_[++letters_] = {.node = node, .freed = s.id};
+  s.node = 0;
+  if (s.expires.value_or(inbox::never_ms) > now_ms_) return give_back(s, false);
+  drop_queue(s);
+  s.stored = false;
+  s.at.acked = s.at.next;
+  if (s.will.empty()) sessions_.erase(key(s.id));
+}
+
+// For a session that no live node owns.
+claim_outcome tables::take_over(session& s, const inbox::claim_request& c, int64_t number) {
+  session next = s;
+  if (!next.expires) next.will.clear();
+  if (next.node != 0) orphaned(next);
+  const bool is_of_other_user =
+      c.same_user_only && !s.user_name.empty() && s.user_name != c.user_name;
+  const bool keeps = s.stored && !c.clean_start && next.expires > now_ms_ && !is_of_other_user;
+  if (!next.will.empty() && (next.flags & inbox::will_is_soft) == 0 &&
+      (!keeps || next.will_due <= now_ms_))
+    return claim_outcome::will_first;
+  s = std::move(next);
+  if (!keeps) {
+    drop_queue(s);
+    s = {.id = s.id, .queue = number, .stored = c.expiry_s > 0};
+  } else if (s.node != 0) {
+    received_[s.queue].erase(0);
+  }
+  s.flags &= ~inbox::will_is_soft;
+  s.expires.reset();
+  s.waiting.clear();
+  s.expiry_s = c.expiry_s;
+  s.will_delay_s = c.will_delay_s;
+  s.client_id = c.client_id;
+  s.user_name = c.user_name;
+  s.will = c.will;
+  return keeps ? claim_outcome::resumed : claim_outcome::created;
+}
+
+inbox::claim_result tables::claim(int32_t n, const inbox::claim_request& c) {
+  const int64_t number = ++claims_;
+  session& s = sessions_.try_emplace(c.id, session{.id = c.id}).first->second;
+  const int32_t owner = s.node;
+  if (owner != 0 && !is_expelled(owner)) {
+    if (owner != n) {
+      s.waiting.insert(n);
+      mail_[++letters_] = {.node = owner, .revoked = inbox::grant{.id = s.id, .claim = s.claim}};
+    }
+    return {claim_outcome::busy, owner, {s.id, s.queue, number}};
+  }
+  const claim_outcome outcome = take_over(s, c, number);
+  s.node = n;
+  s.claim = number;
+  return {outcome, owner, {s.id, s.queue, number}};
+}
+
+std::vector<inbox::session_row> tables::load(const std::vector<key>& ids) const {
+  std::vector<inbox::session_row> rows;
+  for (const key& id : ids) {
+    const auto found = sessions_.find(id);
+    if (found == sessions_.end()) continue;
+    const session& s = found->second;
+    rows.push_back({id, s.client_id, s.user_name, s.expiry_s, s.flags, s.at, s.will});
+    for (const auto& [which, i] : subscriptions_)
+      if (i.queue == s.queue) rows.back().subscriptions.emplace_back(i.filter, i.wants);
+    if (const auto receipts = received_.find(s.queue); receipts != received_.end())
+      for (const auto& [packet_id, r] : receipts->second) rows.back().receipts.push_back(r);
+  }
+  return rows;
+}
+
+std::vector<int32_t> tables::release(int32_t n, const std::vector<inbox::release_request>& all) {
+  std::set<int32_t> waiting;
+  for (const inbox::release_request& r : all) {
+    const auto found = sessions_.find(r.of.id);
+    if (found == sessions_.end()) continue;
+    session& s = found->second;
+    if (s.claim != r.of.claim || s.node != n) continue;
+    if (!s.will.empty()) received_[s.queue].erase(0);
+    if (!r.keeps_will) s.will.clear();
+    if (r.had_client) {
+      for (const chunks& own = chunks_[s.queue]; !own.empty() && own.begin()->first <= r.at.acked;)
+        remove(s, own.begin()->first);
+      s.at = {s.at.next, std::max(s.at.acked, r.at.acked), std::max(s.at.released, r.at.released),
+              r.at.sent};
+      s.flags = r.flags;
+      s.expiry_s = r.expiry_s;
+      disconnected(s);
+      if ((s.flags & inbox::will_is_soft) != 0)
+        s.will_due = std::max(s.will_due, now_ms_ + will_grace_ms);
+    }
+    waiting.insert(s.waiting.begin(), s.waiting.end());
+    park(s);
+  }
+  for (const inbox::release_request& r : all)
+    for (auto& [packet_id, receipt] : received_[r.of.queue])
+      receipt.routed = receipt.routed || std::ranges::count(r.routed, packet_id) > 0;
+  return {waiting.begin(), waiting.end()};
+}
+
+inbox::sweep_result tables::sweep(int32_t n) {
+  const auto is_gone = [&](int32_t node) {
+    return is_expelled(node) && expelled_at_.at(node) + will_grace_ms <= now_ms_;
+  };
+  std::vector<key> due;
+  for (const auto& [id, s] : sessions_)
+    if (is_gone(s.node) || (s.node == 0 && !s.is_group &&
+                            (s.will.empty() ? s.expires.value_or(0) : s.will_due) <= now_ms_))
+      due.push_back(id);
+  inbox::sweep_result result;
+  for (const key& id : due) {
+    session& s = sessions_.at(id);
+    orphaned(s);
+    const bool will_is_due = !s.will.empty() && s.will_due <= now_ms_;
+    if (!will_is_due) {
+      park(s);
+      continue;
+    }
+    s.node = n;
+    s.claim = ++claims_;
+    result.claimed.push_back({{id, s.queue, s.claim}, will_is_due});
+  }
+  std::erase_if(mail_, [&](const auto& i) { return is_gone(i.second.node); });
+  return result;
+}
+
+int64_t tables::subscribe(const std::vector<inbox::subscription_change>& changes,
+                          const std::vector<core::route>& routes) {
+  using kind = subscription::kind;
+  for (const inbox::subscription_change& c : changes) {
+    const auto shared = mqtt::parse_shared(c.filter);
+    const key id = shared ? inbox::group_key(c.filter) : postgresql::key_of(c.filter);
+    if (!c.wanted) {
+      subscriptions_.erase({id, c.of.id});
+      if (shared) drop_group_if_unused(id);
+      continue;
+    }
+    if (shared && !sessions_.contains(id)) {
+      sessions_[id] = {.id = id, .queue = ++claims_, .stored = true, .is_group = true};
+      subscriptions_[{postgresql::key_of(shared->filter), id}] = {
+          claims_, {{.qos = 2, .retain_as_published = true}}, c.filter, kind::group};
+    }
+    subscriptions_[{id, c.of.id}] = {c.of.queue, *c.wanted, c.filter,
+                                     shared ? kind::member : kind::plain};
+  }
+  if (!routes.empty()) ++routes_version_;
+  for (const core::route& r : routes)
+    if (std::ranges::none_of(routes_, [&](const auto& known) { return known.second == r; }))
+      routes_.emplace_back(routes_version_, r);
+  return routes_version_;
+}
+
+inbox::route_update tables::load_routes(int64_t after_version) const {
+  inbox::route_update u{.version = routes_version_};
+  for (const auto& [version, r] : routes_)
+    if (version > after_version) u.added.push_back(r);
+  return u;
+}
+
+}  // namespace dunlin::fakes

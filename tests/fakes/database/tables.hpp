@@ -1,0 +1,134 @@
+// The tables and functions of broker/postgresql/sql/, made of maps. Each member function is one
+// transaction of node `n`. tests/broker/inbox/contract.cpp compares them with PostgreSQL.
+//
+//   tables t;  const int32_t n = t.join("n1");  t.pass(1000);  t.claim(n, requests);
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "broker/inbox/store.hpp"
+
+namespace dunlin::fakes {
+
+class tables {
+ public:
+  using key = inbox::key;
+
+  explicit tables(int64_t unix_ms) : now_ms_(unix_ms) {}
+  void pass(int64_t ms) { now_ms_ += ms; }
+  int64_t now_ms() const { return now_ms_; }
+
+  // -- nodes --
+  int32_t join(std::string name);
+  inbox::cluster_view beat(int32_t n, int64_t routes_seen);
+  // Unless the node has beaten since `seen`.
+  bool expel(int32_t n, std::optional<int64_t> seen);
+  bool is_expelled(int32_t n) const { return expelled_at_.contains(n); }
+
+  // -- sessions --
+  inbox::claim_result claim(int32_t n, const inbox::claim_request& c);
+  std::vector<inbox::session_row> load(const std::vector<key>& ids) const;
+  std::vector<int32_t> release(int32_t n, const std::vector<inbox::release_request>& all);
+  inbox::sweep_result sweep(int32_t n);
+  int64_t subscribe(const std::vector<inbox::subscription_change>& changes,
+                    const std::vector<core::route>& routes);
+  inbox::route_update load_routes(int64_t after_version) const;
+
+  // -- messages --
+  inbox::match_result match(const inbox::match_request& r) const;
+  inbox::append_result append(int32_t n, const inbox::append_request& r);
+  inbox::poll_result poll(int32_t n, const inbox::poll_request& r) const;
+  inbox::take_result take(int32_t n, const inbox::take_request& r);
+
+  // -- retained and delayed messages --
+  void keep(int32_t n, const std::vector<inbox::retained_row>& retained,
+            const std::vector<inbox::delayed_row>& delayed);
+  inbox::retained_page load_retained(int32_t n, int64_t after_version) const;
+  std::vector<int64_t> claim_delayed(int32_t n, const std::vector<int64_t>& published, bool more);
+  std::vector<std::string> load_delayed(const std::vector<int64_t>& ids) const;
+
+  // Empty if each session's counters agree with its chunks, and every chunk has a session.
+  std::string check_accounts() const;
+
+ private:
+  struct session {
+    key id{};
+    int64_t queue = 0, claim = 0;
+    inbox::positions at = {};
+    uint64_t messages = 0, bytes = 0;
+    uint32_t expiry_s = 0, will_delay_s = 0;
+    std::optional<int64_t> expires = {};  // none while it has a client
+    int64_t will_due = 0;
+    int32_t node = 0, flags = 0;  // node 0: offline
+    bool stored = false, is_group = false;
+    std::set<int32_t> waiting = {};
+    std::string client_id = {}, user_name = {}, will = {};
+  };
+  struct subscription {
+    int64_t queue = 0;
+    core::subscription wants = {};
+    std::string filter = {};
+    enum class kind : uint8_t { plain, group, member } is = kind::plain;
+  };
+  struct stored_chunk {
+    uint32_t count = 0;
+    int64_t expires_ms = 0;
+    std::string messages = {};
+    std::optional<key> origin = {};  // the group that it was taken from
+    std::string member = {};
+  };
+  using chunks = std::map<uint64_t, stored_chunk>;  // by `last`
+  struct letter {
+    int32_t node = 0;
+    std::vector<std::pair<int64_t, uint64_t>> appended = {};  // queue and `last`
+    std::optional<inbox::grant> revoked = {};
+    std::optional<key> freed = {};
+  };
+  struct retained_message {
+    inbox::retained_row row = {};
+    int64_t version = 0;
+    int32_t node = 0;
+  };
+  struct delayed_message {
+    int64_t due = 0;
+    int32_t node = 0;
+    std::string message = {};
+  };
+
+  void give_back(session& s, bool ends);
+  void drop_group_if_unused(const key& id);
+  void drop_queue(session& s);
+  void disconnected(session& s) const;
+  void orphaned(session& s) const;
+  void park(session& s);
+  inbox::claim_outcome take_over(session& s, const inbox::claim_request& c, int64_t number);
+  session* find(const key& id, int64_t queue);
+  void push(session& s, stored_chunk c);
+  stored_chunk remove(session& s, uint64_t last);
+  bool append_if_it_fits(session& s, const inbox::queue_change& c, const inbox::queue_limits& l);
+  uint32_t append_to_full(session& s, const inbox::queue_change& c, const inbox::queue_limits& l,
+                          inbox::append_result& result);
+  void append_to_groups(const inbox::append_request& r, inbox::append_result& result);
+  const chunks& chunks_of(int64_t queue) const;
+
+  int64_t now_ms_;
+  int64_t claims_ = 0, letters_ = 0, routes_version_ = 0, retained_version_ = 0, delayed_ids_ = 0;
+  std::vector<postgresql::node_row> nodes_;
+  std::map<int32_t, int64_t> expelled_at_;
+  std::map<key, session> sessions_;
+  std::map<std::pair<key, key>, subscription> subscriptions_;  // by filter and session
+  std::vector<std::pair<int64_t, core::route>> routes_;        // with their versions
+  std::map<int64_t, chunks> chunks_;                           // by queue
+  std::map<int64_t, std::map<uint16_t, inbox::receipt>> received_;
+  std::map<int64_t, letter> mail_;
+  std::map<key, retained_message> retained_;
+  std::map<int64_t, delayed_message> delayed_;
+};
+
+}  // namespace dunlin::fakes

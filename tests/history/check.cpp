@@ -1,0 +1,51 @@
+#include "tests/history/check.hpp"
+
+#include <absl/strings/str_cat.h>
+
+#include <array>
+
+#include "tests/history/rules.hpp"
+
+namespace dunlin::history {
+
+std::string_view name_of(violation v) {
+  static constexpr std::array names{
+      "invalid_history", "lost_message",       "out_of_order",
+      "duplicate",       "unmarked_duplicate", "unexpected_message",
+      "lost_session",    "unexpected_session", "overlapping_connections",
+      "false_will",      "missing_will",       "duplicate_will",
+      "late_will",       "wrong_retained",     "unanswered"};
+  static_assert(names.size() == static_cast<size_t>(violation::unanswered) + 1);
+  return names[static_cast<size_t>(v)];
+}
+
+void report::add(const report& other) {
+  findings.insert(findings.end(), other.findings.begin(), other.findings.end());
+  for (const auto& [name, n] : other.counts) counts[name] += n;
+}
+
+std::string report::text() const {
+  constexpr size_t shown_max = 5;  // of each kind
+  std::string summary, details;
+  std::map<std::string, size_t> found;
+  for (const finding& f : findings)
+    if (const std::string name(name_of(f.what)); ++found[name] <= shown_max)
+      absl::StrAppend(&details, name, ": ", f.text, "\n");
+  for (const auto& [name, n] : counts) absl::StrAppend(&summary, "count ", name, " ", n, "\n");
+  for (const auto& [name, n] : found) absl::StrAppend(&summary, "found ", name, " ", n, "\n");
+  return summary + details;
+}
+
+report check(const events& all, mode m) {
+  facts f(all);
+  if (const absl::Status read = f.read(); !read.ok())
+    return {.findings = {{violation::invalid_history, std::string(read.message())}}};
+  report r{.counts = {{"faults", f.faults.size()}}};
+  check_messages(f, m, r);
+  check_sessions(f, r);
+  check_wills(f, r);
+  check_retained(f, r);
+  return r;
+}
+
+}  // namespace dunlin::history

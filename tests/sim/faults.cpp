@@ -1,0 +1,140 @@
+#include "tests/sim/faults.hpp"
+
+#include <algorithm>
+
+#include "broker/routing/inbox_gate.hpp"
+#include "tests/sim/database.hpp"
+
+namespace dunlin::sim {
+namespace {
+
+std::string node_name(size_t node) { return "n" + std::to_string(node); }
+
+}  // namespace
+
+// Shorter than a lease, about as long, or long enough for any expulsion.
+uint64_t faults::duration_ms() {
+  const size_t which = random_.below(5);
+  return which < 2 ? random_.below(3000) : 3000 + random_.below(which < 4 ? 5000 : 16'000);
+}
+
+void faults::begin(const std::string& subject, const std::string& name, uint64_t ms,
+                   std::function<void()> end) {
+  log_.add({.what = history::action::fault, .subject = subject, .kind = name});
+  active_[{subject, name}] = {nodes_.now_ms() + ms, std::move(end)};
+}
+
+void faults::partition(size_t node) {
+  if (std::ranges::any_of(state_, &node_state::is_partitioned)) return;
+  const auto set = [this, node](bool is_cut) {
+    state_[node].is_partitioned = is_cut;
+    for (size_t other = 0; other < nodes_.size(); ++other)
+      if (other != node) is_cut ? nodes_.cut(node, other) : nodes_.heal(node, other);
+  };
+  set(true);
+  begin(node_name(node), "partition", duration_ms(), [set] { set(false); });
+}
+
+// As broker/node/drain.cpp; work() does the rest.
+void faults::stop(size_t node) {
+  if (!nodes_.serves(node) || nodes_.is_paused(node)) return;
+  state_[node].is_stopping = true;
+  begin(node_name(node), "stop", 0, [] {});
+  node_context& context = nodes_[node].dir();
+  if (context.clustered) nodes_[node].others().announce_leaving([](const std::string&) {});
+  context.draining = true;
+  for (const auto& r : context.registries) caf::anon_send(r, shut_down{});
+}
+
+void faults::disturb_database(size_t node, kind k) {
+  if (active_.contains({node_name(node), "isolate"}) || active_.contains({"database", "pause"}))
+    return;
+  auto& f = nodes_.db().of(node).fault;
+  const size_t direction = random_.below(3);
+  f.flaky = k == kind::flaky;
+  f.holds_requests = !f.flaky && direction != 0;
+  f.holds_responses = !f.flaky && direction != 1;
+  begin(node_name(node), "isolate", duration_ms(),
+        [this, node] { nodes_.db().of(node).fault = {}; });
+}
+
+void faults::outage() {
+  if (std::ranges::any_of(active_, [](const auto& a) { return a.first.second == "isolate"; }) ||
+      active_.contains({"database", "pause"}))
+    return;
+  const auto set = [this](bool is_down) {
+    for (size_t node = 0; node < nodes_.size(); ++node)
+      nodes_.db().of(node).fault = {.holds_requests = is_down, .holds_responses = is_down};
+  };
+  set(true);
+  begin("database", "pause", duration_ms(), [set] { set(false); });
+}
+
+void faults::inject() {
+  const size_t node = random_.below(nodes_.size());
+  switch (const kind k = kinds_[random_.below(kinds_.size())]) {
+    case kind::kill:
+    case kind::kill_all:
+      for (size_t i = 0; i < nodes_.size(); ++i)
+        if (nodes_.runs(i) && (i == node || k == kind::kill_all)) nodes_.kill(i);
+      return work();
+    case kind::pause:
+      if (!nodes_.runs(node) || nodes_.is_paused(node)) return;
+      nodes_.pause(node);
+      return begin(node_name(node), "pause", duration_ms(), [this, node] { nodes_.go_on(node); });
+    case kind::partition:
+      return partition(node);
+    case kind::stop:
+      return stop(node);
+    case kind::isolate:
+    case kind::flaky:
+      return disturb_database(node, k);
+    case kind::outage:
+      return outage();
+  }
+}
+
+// What gossip would say.
+void faults::update_reachable() {
+  const auto is_heard = [this](size_t node) {
+    return nodes_.runs(node) && !nodes_.is_paused(node) && !state_[node].is_partitioned;
+  };
+  std::set<int32_t> heard;
+  for (size_t node = 0; node < nodes_.size(); ++node)
+    if (is_heard(node)) heard.insert(nodes_.db().of(node).id());
+  for (size_t node = 0; node < nodes_.size(); ++node)
+    nodes_.db().of(node).reachable = is_heard(node) ? heard : std::set<int32_t>();
+}
+
+void faults::work() {
+  // Nodes that have died together return together.
+  const uint64_t down_ms = random_.below(random_.one_in(3) ? 8000 : 1000);
+  for (size_t node = 0; node < nodes_.size(); ++node) {
+    node_state& s = state_[node];
+    if (s.is_stopping && nodes_.runs(node) && !nodes_.is_paused(node) &&
+        nodes_[node].dir().inboxes->unfinished == 0) {
+      nodes_.db().tables().expel(nodes_.db().of(node).id(), std::nullopt);
+      nodes_.kill(node);
+    }
+    if (nodes_.runs(node) || std::exchange(s.is_down, true)) continue;
+    s.is_stopping = false;
+    begin(node_name(node), "kill", down_ms, [this, node] {
+      nodes_.start(node);
+      state_[node].is_down = false;
+    });
+  }
+  std::erase_if(active_, [this](const auto& a) {
+    if (nodes_.now_ms() < a.second.ends_ms) return false;
+    a.second.end();
+    log_.add({.what = history::action::heal, .subject = a.first.first, .kind = a.first.second});
+    calm_since_ms_ = nodes_.now_ms();
+    return true;
+  });
+  if (nodes_.has_database()) update_reachable();
+}
+
+bool faults::are_over() const {
+  return active_.empty() && std::ranges::none_of(state_, &node_state::is_stopping);
+}
+
+}  // namespace dunlin::sim

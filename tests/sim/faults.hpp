@@ -1,0 +1,68 @@
+// Random faults of simulated nodes, which may overlap. Each is recorded in the history, and ends
+// after a random time. A node that has exited starts again.
+//
+//   faults f(nodes, random, log, {faults::kind::kill, faults::kind::pause});
+//   f.inject();  nodes.advance(20);  f.work();  ...until f.are_over()
+#pragma once
+
+#include <functional>
+#include <map>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "tests/sim/device.hpp"
+
+namespace dunlin::sim {
+
+class faults {
+ public:
+  enum class kind : uint8_t {
+    kill,
+    kill_all,
+    pause,
+    partition,  // between one node and the others
+    // Only with a database:
+    stop,     // in good order
+    isolate,  // a node from the database, in one direction or both
+    flaky,    // its requests are late, and its responses get lost
+    outage,   // of the database
+  };
+  faults(nodes& n, fakes::seeded_random& r, recorder& log, std::vector<kind> kinds)
+      : nodes_(n), random_(r), log_(log), kinds_(std::move(kinds)), state_(n.size()) {}
+
+  void inject();
+  // Ends the faults whose time is over, and follows the nodes that stop or exit.
+  void work();
+  bool are_over() const;
+  // When the latest one ended.
+  uint64_t calm_since_ms() const { return calm_since_ms_; }
+
+ private:
+  struct node_state {
+    bool is_down = false, is_stopping = false, is_partitioned = false;
+  };
+
+  void begin(const std::string& subject, const std::string& name, uint64_t ms,
+             std::function<void()> end);
+  uint64_t duration_ms();
+  void partition(size_t node);
+  void stop(size_t node);
+  void disturb_database(size_t node, kind k);
+  void outage();
+  void update_reachable();
+
+  nodes& nodes_;
+  fakes::seeded_random& random_;
+  recorder& log_;
+  const std::vector<kind> kinds_;
+  std::vector<node_state> state_;
+  struct active {
+    uint64_t ends_ms = 0;
+    std::function<void()> end = {};
+  };
+  std::map<std::pair<std::string, std::string>, active> active_;  // by subject and name
+  uint64_t calm_since_ms_ = 0;
+};
+
+}  // namespace dunlin::sim
