@@ -36,6 +36,10 @@ class fake_queue : public rules::embedded_queue {
                     std::function<void(bool)> done) override {
     done(topic == "up" && group == "g");
   }
+  void purge(const std::string&, bool,
+             std::function<void(absl::StatusOr<uint64_t>)> done) override {
+    done(absl::NotFoundError("there is no such queue"));
+  }
   void ack(const std::string& topic, const std::string& group,
            std::vector<rules::queue_message> messages,
            std::function<void(rules::queue_result)> done) override {
@@ -240,7 +244,7 @@ TEST_F(RoutesTest, DeadLettersAreShownWithTheirReasonAndMessage) {
   EXPECT_EQ(ask("GET", "/api/v1/rules/r/dead-letters?of=x").status, 400);
 }
 TEST_F(RoutesTest, RulesAreShownWithPlainNumbers) {
-  EXPECT_EQ(ask("GET", "/api/v1/rules").body, "{\"rules\":[]}\n");
+  EXPECT_EQ(ask("GET", "/api/v1/rules").body, "{\"rules\":[],\"notHeard\":[]}\n");
   rules::rule_status r;
   r.id = "report";
   r.type = "outbound";
@@ -259,10 +263,11 @@ TEST_F(RoutesTest, RulesAreShownWithPlainNumbers) {
       "\"lag\":0,"
       "\"oldestMs\":0,\"spoolBytes\":0,\"lastError\":\"topic \\\"q\\\" is missing\xEF\xBF\xBD\","
       "\"lastErrorMs\":1700000000123,\"damaged\":0,\"source\":\"\",\"deadLettersKept\":0,"
-      "\"connector\":\"\",\"topics\":[],\"clients\":[],\"omittedProperties\":0}\n");
+      "\"connector\":\"\",\"topics\":[],\"clients\":[],\"omittedProperties\":0,"
+      "\"localPrefix\":\"\",\"remotePrefix\":\"\"}\n");
   std::string one = answer_.body;
   one.pop_back();
-  EXPECT_EQ(ask("GET", "/api/v1/rules").body, "{\"rules\":[" + one + "]}\n");
+  EXPECT_EQ(ask("GET", "/api/v1/rules").body, "{\"rules\":[" + one + "],\"notHeard\":[]}\n");
   EXPECT_EQ(ask("GET", "/api/v1/rules/none").status, 404);
 }
 
