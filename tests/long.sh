@@ -3,6 +3,8 @@
 #   model        random clients of one node and of a cluster, against a reference model of MQTT
 #   node         a simulated node with three reactors
 #   cluster      simulated clusters whose connections break and whose nodes stand still and die
+#   history      5,000 simulated runs of the postgresql mode under the history checker
+#   contract     the simulation's fake database against PostgreSQL, 50,000 random calls
 #   membership   200 simulated nodes on a network that loses messages
 #   faults       three real nodes that are cut off, frozen and killed, for half an hour
 #   crash        a node with its sessions on the disk, killed 200 times under load
@@ -22,7 +24,7 @@
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit 1
 . tools/lib.sh
-all=(model node cluster membership faults crash rocketmq queue connectors kubernetes patroni soak debian12 debian13 released keycloak lint fuzz)
+all=(model node cluster history contract membership faults crash rocketmq queue connectors kubernetes patroni soak debian12 debian13 released keycloak lint fuzz)
 [ $# -gt 0 ] || set -- "${all[@]}"
 for name in "$@"; do
   [[ " ${all[*]} " = *" $name "* ]] || { sed -n '2,/^set /s/^# //p' "$0"; exit 2; }
@@ -59,6 +61,8 @@ long_round() { # name
     model) seeds 200 "$bin/model/model_test" --gtest_filter='*AnotherSeed' ;;
     node) seeds 200 "$bin/sim/random_sim_test" ;;
     cluster) SIM_SEEDS=300 "$bin/sim/random_cluster_sim_test" && SIM_SEEDS=300 "$bin/sim/random_away_sim_test" ;;
+    history) DUNLIN_SEED=$((RANDOM * 32768)) SIM_SEEDS=5000 "$bin/sim/random_history_sim_test" ;;
+    contract) DUNLIN_BIN=$bin/../broker/dunlin CONTRACT_CALLS=50000 "$(tests/e2e/venv.sh)" -m pytest tests/e2e/test_postgresql_contract.py -q ;;
     membership) MEMBERSHIP_RUNS=1000 "$bin/cluster/membership_sim_test" --gtest_filter='*200*' ;;
     faults) tests/e2e/cluster_night.sh 30 ;;
     crash) DUNLIN_BIN=$bin/../broker/dunlin CRASH_ROUNDS=200 "$(tests/e2e/venv.sh)" -m pytest tests/crash -q -k acknowledged ;;
@@ -78,7 +82,7 @@ long_round() { # name
 
 trap 'end_stage; exit 130' INT TERM
 tools/setup.sh build test fuzz </dev/null || fail "set-up"
-stage build 3600 run_bazel build //broker:dunlin //load:dunlin-load //tests/{model:model_test,sim:random_sim_test,sim:random_{cluster,away}_sim_test,cluster:membership_sim_test} ||
+stage build 3600 run_bazel build //broker:dunlin //load:dunlin-load //tests/{model:model_test,sim:random_sim_test,sim:random_{cluster,away,history}_sim_test,history:check,broker/inbox:contract,cluster:membership_sim_test} ||
   fail "the build"
 bin=$(bazel_info bazel-bin)/tests
 passed=0 failed=0

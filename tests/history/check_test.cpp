@@ -108,7 +108,7 @@ TEST(Messages, OneMemberOfAGroupMustGetIt) {
   std::string group;
   for (const std::string member : {"s#1", "p#1"})
     for (const char* step : {"\n4 subscribe ", "\n4 suback "})
-      group += step + member + " topic=$share/g/u qos=2";
+      group.append(step).append(member).append(" topic=$share/g/u qos=2");
   const std::string m = "message=a topic=u qos=1";
   EXPECT_EQ(found(group + sent(5, m) + got(6, m, "p#1")), "");
   EXPECT_EQ(found(group + sent(5, m)), "lost_message");
