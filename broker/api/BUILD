@@ -21,7 +21,6 @@ dunlin_library(
         "//proto:api",
         "//proto:catalog",
         "//proto:cluster",
-        "//proto:commented",
         "//proto:config",
         "//rules/kafka",
         "//rules/queue",

@@ -11,6 +11,7 @@
 
 #include "base/version.hpp"
 #include "broker/api/proto_json.hpp"
+#include "broker/config/commented_schemas.hpp"
 #include "proto/api.pb.h"
 #include "proto/catalog.pb.h"
 #include "proto/config.pb.h"
@@ -204,18 +205,8 @@ const shape* find(const router::route_info& r) {
   return nullptr;
 }
 
-// The messages of the program have no comments, so Bazel embeds the schemas once more.
 class comments {
  public:
-  comments() {
-    static constexpr unsigned char bytes[] = {
-#include "proto/commented.inc"
-    };
-    google::protobuf::FileDescriptorSet files;
-    files.ParseFromArray(bytes, sizeof bytes);
-    pool_.AllowUnknownDependencies();
-    for (const auto& file : files.file()) pool_.BuildFile(file);
-  }
   // Adds the comment of the message or field to its schema.
   std::string describe(const Descriptor& m, std::string schema) const {
     return add(pool_.FindMessageTypeByName(m.full_name()), std::move(schema));
@@ -238,7 +229,7 @@ class comments {
     return schema.insert(schema.size() - 1, R"(,"description":)" + json);
   }
 
-  google::protobuf::DescriptorPool pool_;
+  const google::protobuf::DescriptorPool& pool_ = configuration::commented_schemas();
 };
 
 // The API has a message Rule, too.

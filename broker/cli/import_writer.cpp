@@ -10,6 +10,7 @@
 #include "broker/inbox/postgresql_store.hpp"
 #include "broker/inbox/subscriptions.hpp"
 #include "broker/mqtt/topic.hpp"
+#include "broker/store/checkpoint.hpp"
 
 namespace dunlin::commands {
 namespace {
@@ -20,9 +21,15 @@ constexpr std::chrono::milliseconds import_call_timeout{300'000};
 constexpr size_t import_batch_rows = 1000, import_batch_bytes = 8 << 20;
 constexpr size_t import_chunk_messages = 64, import_chunk_bytes = 64 << 10;
 
-// The disk does not know how far a QoS 2 exchange had come. So, as after a restart in that mode,
-// the next CONNACK says that there is no session, while subscriptions and queue stay.
+bool may_have_exchanges(const store::stored_session& s) {
+  return !s.stopped_in_order || s.exchanges;
+}
+
+// An inbox cannot take over a QoS 2 exchange that is under way. So, as after a crash in the disk
+// mode, the next CONNACK says that there is no session, while subscriptions and queue stay.
 bool may_be_in_qos2(const store::stored_session& s) {
+  if (!may_have_exchanges(s)) return false;
+  if (s.exchanges && (s.exchanges->out_of_step || !s.exchanges->qos2.empty())) return true;
   return std::ranges::any_of(s.subscriptions,
                              [](const auto& i) { return i.second.options.qos == 2; }) ||
          std::ranges::any_of(s.messages, [](const auto& d) { return d.qos == 2; }) ||
@@ -193,7 +200,8 @@ void import_writer::add_queue(store::inspection& from, const store::stored_sessi
   const std::vector<mqtt::message_ptr> messages = from.messages(s);
   auto last = static_cast<int64_t>(s.head.sequence_reserved);
   // The first ones may have been sent, and are sent again as such.
-  const int64_t sent = last + (may_be_in_qos2(s) ? 0 : config_.limits().inflight_max());
+  const bool may_be_sent = may_have_exchanges(s) && !may_be_in_qos2(s);
+  const int64_t sent = last + (may_be_sent ? config_.limits().inflight_max() : 0);
   inbox::queue_change chunk;
   const auto end_chunk = [&] {
     to.ids.push_back(pg::key_of(s.head.client_id));
@@ -242,7 +250,8 @@ void import_writer::add_wills(const store::kept_messages& kept) {
   execute("BEGIN");
   for (const store::kept_will& w : kept.wills) {
     const std::string packed = inbox::pack_will(w.what);
-    const int64_t delay_s = std::max<int64_t>(w.what.delay_s, inbox::shared_store::will_grace_s);
+    const int64_t left_s = w.due_ms != 0 ? (w.due_ms - now_ms_ + 999) / 1000 : w.what.delay_s;
+    const int64_t delay_s = std::max<int64_t>(left_s, inbox::shared_store::will_grace_s);
     const pg::rows added =
         call("import_will",
              pg::parameters(

@@ -8,23 +8,14 @@
 #include <span>
 #include <utility>
 
+#include "broker/config/commented_schemas.hpp"
 #include "proto/config.pb.h"
 
 namespace dunlin::configuration {
 namespace {
 
-// The generated descriptors lack comments, so the build embeds a second copy that has them.
 class schema_comments {
  public:
-  schema_comments() {
-    static constexpr unsigned char bytes[] = {
-#include "proto/commented.inc"
-    };
-    google::protobuf::FileDescriptorSet files;
-    files.ParseFromArray(bytes, sizeof bytes);
-    pool_.AllowUnknownDependencies();
-    for (const auto& file : files.file()) pool_.BuildFile(file);
-  }
   std::string of(const google::protobuf::Descriptor& d) const {
     return text(pool_.FindMessageTypeByName(d.full_name()));
   }
@@ -45,7 +36,7 @@ class schema_comments {
     return all;
   }
 
-  google::protobuf::DescriptorPool pool_;
+  const google::protobuf::DescriptorPool& pool_ = commented_schemas();
 };
 
 // Uses the largest suffix that divides the number: 1048576 bytes are "1MiB".

@@ -21,7 +21,7 @@ namespace {
 // waiting this long has given up, and may be connected elsewhere.
 constexpr uint64_t impatient_after_ms = 1000;
 
-claim_request to_request(const key& id, const pending_connect& c) {
+claim_request to_request(const key& id, const pending_connect& c, int64_t known_claim) {
   const connect_request& r = *c.what.request;
   return {.id = id,
           .client_id = r.client_id,
@@ -31,7 +31,8 @@ claim_request to_request(const key& id, const pending_connect& c) {
           .expiry_s = r.session_expiry_s,
           .will = r.last_will ? pack_will(*r.last_will) : "",
           .presence = c.presence,
-          .will_delay_s = r.last_will ? r.last_will->delay_s : 0};
+          .will_delay_s = r.last_will ? r.last_will->delay_s : 0,
+          .known_claim = known_claim};
 }
 
 // Calls `done`, on any thread, when the status rules have spooled the client's events so far.
@@ -118,7 +119,7 @@ void claims::send_claims() {
     e.admitted = std::exchange(e.waiting, nullptr);
     e.freed_early = false;
     --waiting_connects_;
-    requests.push_back(to_request(id, *e.admitted));
+    requests.push_back(to_request(id, *e.admitted, known_claim_));
   }
   if (requests.empty()) return;
   claiming_ = true;
@@ -133,9 +134,10 @@ void claims::send_claims() {
 void claims::claimed(const claim_result& r) {
   const key id = r.granted.id;
   entry& e = entries_.at(id);
-  if (r.outcome == claim_outcome::busy) {
+  known_claim_ = std::max(known_claim_, r.granted.claim);
+  if (r.outcome == claim_outcome::busy || r.outcome == claim_outcome::outdated) {
     requeue(e, std::exchange(e.admitted, nullptr));
-    if (r.owner != co_.view().self && !e.freed_early) {
+    if (r.outcome == claim_outcome::busy && r.owner != co_.view().self && !e.freed_early) {
       e.blocked_by = r.owner;
       blocked_.insert(id);
       co_.poke(r.owner);
@@ -144,8 +146,7 @@ void claims::claimed(const claim_result& r) {
   }
   hold(e, r.granted);
   e.resumed = r.outcome == claim_outcome::resumed;
-  e.will_is_due = r.outcome == claim_outcome::will_first;
-  if (e.will_is_due) requeue(e, std::exchange(e.admitted, nullptr));
+  if (r.outcome == claim_outcome::will_first) requeue(e, std::exchange(e.admitted, nullptr));
   if (r.outcome == claim_outcome::created)
     loaded({.id = id, .client_id = e.client_id});
   else
@@ -182,15 +183,11 @@ void claims::open(const key& id, const std::shared_ptr<const session_row>& row) 
   const bool for_client = e.admitted && !e.swept;
   const auto c = for_client ? std::exchange(e.admitted, nullptr) : nullptr;
   session_link::setup setup{.granted = *e.held, .row = row, .resumed = e.resumed};
-  if (c && (!c->what.connection || is_abandoned(*c))) {
+  if (c && is_abandoned(*c)) {
     drop_connect(std::move(c->what.connection));
-    return release({.of = setup.granted,
-                    .had_client = true,
-                    .expiry_s = c->what.request->session_expiry_s,
-                    .flags = row->flags,
-                    .at = row->at});
+    return release({.of = setup.granted});
   }
-  if (!c && !e.will_is_due) return release({.of = setup.granted, .keeps_will = true});
+  if (c && !c->what.connection) return release({.of = setup.granted, .had_client = true});
   setup.has_client = c != nullptr;
   setup.stored = c && (e.resumed || c->what.request->session_expiry_s > 0);
   co_.writer().add_publisher(e.client_id, setup.granted.queue, row->receipts);
@@ -308,13 +305,12 @@ void claims::send_sweep() {
   sweeping_ = true;
   co_.store().sweep(co_.reply<sweep_result>([this](const sweep_result& result) {
     sweeping_ = false;
-    for (const swept_session& s : result.claimed) {
-      entry& e = entries_[s.granted.id];
-      hold(e, s.granted);
+    for (const grant& g : result.claimed) {
+      entry& e = entries_[g.id];
+      hold(e, g);
       e.swept = true;
       e.resumed = false;
-      e.will_is_due = s.will_is_due;
-      to_load_.push_back(s.granted.id);
+      to_load_.push_back(g.id);
     }
     if (result.more) next_sweep_ms_ = 0;
   }));

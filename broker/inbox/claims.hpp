@@ -64,8 +64,7 @@ class claims {
     int64_t revoked_claim = 0;  // mail may come before the response to that claim
     bool freed_early = false;   // the same
     bool resumed = false;
-    bool swept = false;        // the sweep has claimed it
-    bool will_is_due = false;  // it is held without a client
+    bool swept = false;  // the sweep has claimed it
   };
 
   void advance(const key& id);
@@ -87,6 +86,7 @@ class claims {
   std::vector<key> to_load_;
   std::vector<release_request> to_release_;
   size_t waiting_connects_ = 0;
+  int64_t known_claim_ = 0;  // the highest one in any result
   bool claiming_ = false, loading_ = false, releasing_ = false, sweeping_ = false;
   uint64_t next_sweep_ms_ = 0;
 };

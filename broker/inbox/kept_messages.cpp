@@ -12,11 +12,17 @@ namespace {
 // A removal stays this long, so that a node with an older value learns of it.
 constexpr int64_t removal_kept_ms = int64_t{24} * 3'600'000;
 
+bool is_at_delayed_limit(const node_context& n) {
+  return n.inboxes->delayed_messages >= n.limits().delayed_messages_max() ||
+         n.inboxes->delayed_bytes >= n.limits().delayed_bytes_max();
+}
+
 }  // namespace
 
 void kept_messages::keep(const std::vector<kept_message>& all, std::function<void(bool)> done) {
   const bool has_delayed = std::ranges::any_of(all, [](const auto& m) { return m.delay_s != 0; });
-  const bool refuses = done && has_delayed && co_.store().is_full();
+  const bool refuses =
+      done && has_delayed && (co_.store().is_full() || is_at_delayed_limit(co_.node()));
   if (batches_.empty() || batches_.back().bytes >= batch_bytes_max) batches_.emplace_back();
   batch& b = batches_.back();
   const int64_t offset_ms = co_.store().wall_clock_offset_ms();

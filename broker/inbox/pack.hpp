@@ -49,6 +49,7 @@ struct presence {
   int64_t claim = 0;
 };
 std::string pack_presence(const presence& p);
-std::optional<presence> unpack_lost_presence(std::string_view bytes);  // session_row::lost_presence
+// `bytes` has the claim in 8 bytes, big-endian, then the presence.
+std::optional<presence> unpack_lost_presence(std::string_view bytes);
 
 }  // namespace dunlin::inbox

@@ -46,6 +46,13 @@ array<T> column(const std::vector<T>& all) {
   return column<T>(all, std::identity());
 }
 
+template <class T, class Element>
+array<T> nullable_column(const std::vector<Element>& all, std::optional<T> Element::*member) {
+  array<T> values;
+  for (const Element& e : all) e.*member ? values.push_back(*(e.*member)) : values.push_null();
+  return values;
+}
+
 // The result of a write: big-endian numbers, one after the other.
 class result_reader {
  public:
@@ -94,13 +101,12 @@ session_row to_session(const row& r) {
                 .expiry_s = static_cast<uint32_t>(r[3].int64()),
                 .flags = r[4].int32(),
                 .at = {unsigned_of(r[5]), unsigned_of(r[6]), unsigned_of(r[7]), unsigned_of(r[8])},
-                .will = std::string(r[9].bytes()),
-                .lost_presence = std::string(r[10].bytes())};
-  const auto filters = r[11].elements(), options = r[12].elements(), ids = r[13].elements();
+                .will = std::string(r[9].bytes())};
+  const auto filters = r[10].elements(), options = r[11].elements(), ids = r[12].elements();
   for (size_t i = 0; i < filters.size(); ++i)
     s.subscriptions.emplace_back(filters[i].bytes(),
                                  decode_subscription(options[i].int32(), ids[i].int32()));
-  const auto packets = r[14].elements(), through = r[15].elements(), routed = r[16].elements();
+  const auto packets = r[13].elements(), through = r[14].elements(), routed = r[15].elements();
   for (size_t i = 0; i < packets.size(); ++i)
     s.receipts.push_back(
         {static_cast<uint16_t>(packets[i].int32()), through[i].uuid(), routed[i].boolean()});
@@ -191,12 +197,12 @@ class postgresql_store final : public shared_store {
 void postgresql_store::claim(std::vector<claim_request> all,
                              reply<std::vector<claim_result>> done) {
   using request = claim_request;
-  parameters p(column<key>(all, &request::id), column<bytea>(all, &request::client_id),
-               column<bytea>(all, &request::user_name), column<bool>(all, &request::clean_start),
-               column<bool>(all, &request::same_user_only),
-               column<int64_t>(all, &request::expiry_s), column<bytea, true>(all, &request::will),
-               column<int64_t>(all, &request::will_delay_s),
-               column<bytea, true>(all, &request::presence));
+  parameters p(
+      column<key>(all, &request::id), column<bytea>(all, &request::client_id),
+      column<bytea>(all, &request::user_name), column<bool>(all, &request::clean_start),
+      column<bool>(all, &request::same_user_only), column<int64_t>(all, &request::expiry_s),
+      column<bytea, true>(all, &request::will), column<int64_t>(all, &request::will_delay_s),
+      column<bytea, true>(all, &request::presence), column<int64_t>(all, &request::known_claim));
   std::vector<key> ids;
   ids.reserve(all.size());
   for (const request& r : all) ids.push_back(r.id);
@@ -249,8 +255,7 @@ void postgresql_store::release(std::vector<release_request> all, reply<std::vect
 void postgresql_store::sweep(reply<sweep_result> done) {
   const auto decode = [](result_reader& in) {
     sweep_result r{.more = in.int32() >= sweep_max};
-    while (!in.at_end())
-      r.claimed.push_back({{in.uuid(), in.int64(), in.int64()}, in.int32() != 0});
+    while (!in.at_end()) r.claimed.push_back({in.uuid(), in.int64(), in.int64()});
     return r;
   };
   db_.sessions().write("sweep", parameters(will_grace_s, sweep_max),
@@ -324,12 +329,6 @@ void postgresql_store::append(std::shared_ptr<const append_request> r, reply<app
   const auto of_progress = [&](uint64_t progress::*member) {
     return column<int64_t>(r->queues, [member](const change& c) { return c.done.*member; });
   };
-  array<key> through;
-  for (const receipt_change& c : r->receipts)
-    c.through ? through.push_back(*c.through) : through.push_null();
-  array<int64_t> affinities;
-  for (const change& c : r->groups)
-    c.affinity ? affinities.push_back(*c.affinity) : affinities.push_null();
   const auto size_of = [&](const change& c) {
     return c.pack.size() + (c.body != 0 ? r->bodies[c.body - 1].size() : 0);
   };
@@ -343,9 +342,11 @@ void postgresql_store::append(std::shared_ptr<const append_request> r, reply<app
       of_progress(&progress::freed_messages), of_progress(&progress::freed_bytes),
       column<key>(r->groups, &change::id), column<int64_t>(r->groups, &change::queue),
       column<bytea>(r->groups, &change::pack), column<int64_t>(r->groups, &change::expires_ms),
-      std::move(affinities), column<int64_t>(r->receipts, &receipt_change::queue),
-      column<int32_t>(r->receipts, &receipt_change::packet_id), std::move(through),
-      column(r->read_mail), as_limit(r->limits.messages_max), as_limit(r->limits.window_max),
+      nullable_column(r->groups, &change::affinity),
+      column<int64_t>(r->receipts, &receipt_change::queue),
+      column<int32_t>(r->receipts, &receipt_change::packet_id),
+      nullable_column(r->receipts, &receipt_change::through), column(r->read_mail),
+      as_limit(r->limits.messages_max), as_limit(r->limits.window_max),
       as_limit(r->limits.bytes_max), r->limits.drops_oldest, int64_t{r->limits.grace_ms});
   db_.messages().write("append", std::move(p), decoded_write(std::move(done), to_append_result));
 }

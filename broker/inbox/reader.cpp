@@ -36,8 +36,17 @@ void reader::mail_deleted(const std::vector<int64_t>& ids) {
   for (const int64_t id : ids) read_mail_.erase(id);
 }
 
+bool reader::waits_for_more() {
+  const uint64_t now_ms = co_.home().now_ms();
+  if (!is_busy_ || now_ms >= next_poll_ms_) return false;
+  if (!std::exchange(awaits_poll_time_, true))
+    co_.after(next_poll_ms_ - now_ms, [this] { awaits_poll_time_ = false; });
+  return true;
+}
+
 void reader::flush() {
-  if (polling_ || (!poll_is_due_ && fetches_.empty())) return;
+  if (polling_ || (fetches_.empty() && (!poll_is_due_ || waits_for_more()))) return;
+  next_poll_ms_ = co_.home().now_ms() + co_.shared().batch_interval_ms;
   poll_request r{.read_mail = {read_mail_.begin(), read_mail_.end()},
                  .groups = co_.groups().to_poll()};
   // A queue may be released and claimed again during the call, and the new session has not asked.
@@ -60,6 +69,8 @@ void reader::polled(const std::vector<asker>& askers, poll_result result) {
   read_mail_.insert(result.mail.begin(), result.mail.end());
   co_.writer().delete_mail(result.mail);
   if (result.more_mail) poll_soon();
+  is_busy_ = !result.more_mail && !result.announced.empty() &&
+             result.announced.front().queue != result.announced.back().queue;
   absl::flat_hash_map<int64_t, std::vector<chunk>> fetched;
   for (chunk& c : result.fetched) fetched[c.queue].push_back(std::move(c));
   for (const auto& [queue, who] : askers)

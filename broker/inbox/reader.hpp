@@ -1,5 +1,6 @@
 // Polls for the node's mail, fetches chunks, and gives them to the sessions. A part of the
-// coordinator. It polls in each tick, and at once when another node pokes this one.
+// coordinator. It polls in each tick, and when another node pokes this one: at once, or while
+// several sessions get messages, at most once in store.postgresql.batch_interval_ms.
 #pragma once
 
 #include <absl/container/flat_hash_map.h>
@@ -44,6 +45,7 @@ class reader {
   };
   using asker = std::pair<int64_t, session_actor>;  // of a fetch from that queue
 
+  bool waits_for_more();
   void polled(const std::vector<asker>& askers, poll_result result);
 
   coordinator& co_;
@@ -53,7 +55,9 @@ class reader {
   std::deque<int64_t> fetches_;
   absl::flat_hash_map<int64_t, uint64_t> fetch_from_;  // by queue
   absl::flat_hash_set<int64_t> read_mail_;             // until it is deleted
-  bool polling_ = false, poll_is_due_ = false;
+  bool polling_ = false, poll_is_due_ = false, awaits_poll_time_ = false;
+  bool is_busy_ = false;  // the last poll has found messages for several sessions
+  uint64_t next_poll_ms_ = 0;
 };
 
 }  // namespace dunlin::inbox

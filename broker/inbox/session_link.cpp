@@ -28,6 +28,7 @@ session_link::session_link(session& s, const service& shared, const setup& how)
       granted_(how.granted),
       stored_(how.stored),
       has_client_(how.has_client),
+      resumed_(how.resumed),
       cursor_(how.resumed ? how.row->at : positions{}, (how.row->flags & sent_is_estimate) != 0) {}
 
 void session_link::install(session& s, const service& shared, const setup& how) {
@@ -322,6 +323,13 @@ void session_link::flush() {
   });
 }
 
+// The limit stops growth. It ends no session that has been offline before or is changing nodes.
+bool session_link::exceeds_offline_limit() const {
+  const node_context& n = session_.node();
+  return stored_ && !resumed_ && !revoked_ && !n.draining &&
+         n.inboxes->offline_sessions >= n.limits().offline_sessions_max();
+}
+
 void session_link::release_if_done() {
   core::session_state& state = session_.state();
   if (phase_ != phase::flushed || !registered_) return;
@@ -339,6 +347,13 @@ void session_link::release_if_done() {
                              (row_has_will_ && !state.has_will() ? will_is_soft : 0),
                     .at = cursor_.at_release(outgoing()),
                     .routed = state.from_client.stored_qos2()};
+  if (r.expiry_s > 0 && exceeds_offline_limit()) {
+    r.expiry_s = 0;
+    core::tally t;
+    t.queued = t.session_ended = r.at.next - r.at.acked;
+    session_.home().count().published.add(t.queued);
+    session_.deliveries().count(t);
+  }
   post([r = std::move(r)](coordinator& co) mutable { co.claims().release(std::move(r)); });
 }
 

@@ -83,13 +83,14 @@ class session_link final : public session_hook {
   void inbox_changed();
   void committed(const progress& done);
   void flush();
+  bool exceeds_offline_limit() const;
   void release_if_done();
   const core::outgoing* outgoing() const { return stored_ ? &session_.state().to_client : nullptr; }
 
   session& session_;
   const service& shared_;
   const grant granted_;
-  const bool stored_, has_client_;
+  const bool stored_, has_client_, resumed_;
   cursor cursor_;
   std::vector<uint16_t> unrouted_;  // receipts that core::incoming does not have
   phase phase_ = phase::installed;

@@ -51,10 +51,13 @@ struct claim_request {
   std::string will = {};  // pack.hpp, as the next one; empty: none
   std::string presence = {};
   uint32_t will_delay_s = 0;
+  // The highest claim that the node knew of when it last saw the client waiting. A call can be
+  // delayed for any time, and must not undo a connection that the client has made since.
+  int64_t known_claim = std::numeric_limits<int64_t>::max();
 };
 enum class claim_outcome : uint8_t {
   created,
-  created_after_loss,  // load() has the presence of a connection whose node was expelled
+  outdated,  // the session has a claim above known_claim; grant::claim is a newer number
   resumed,
   will_first,  // granted, but only to publish the former will and release the session
   busy,        // `owner` is asked to release it, and this node gets mail when it has
@@ -87,7 +90,6 @@ struct session_row {
   int32_t flags = 0;
   positions at = {};
   std::string will = {};
-  std::string lost_presence = {};  // the claim in 8 bytes, big-endian, then the presence
   std::vector<std::pair<std::string, core::subscription>> subscriptions = {};
   std::vector<receipt> receipts = {};
 };
@@ -95,20 +97,18 @@ struct session_row {
 struct release_request {
   grant of = {};
   bool keeps_will = false;
-  bool had_client = false;  // else the rest is ignored, and the session's times stay
+  // Without a client the rest is ignored. If the claim was for a CONNECT, the will that it has
+  // cancelled waits again.
+  bool had_client = false;
   uint32_t expiry_s = 0;
   int32_t flags = 0;
   positions at = {};
   std::vector<uint16_t> routed = {};  // receipts
 };
 
-struct swept_session {
-  grant granted = {};
-  bool will_is_due = false;  // else only a lost connection is to be reported
-};
 struct sweep_result {
   bool more = false;
-  std::vector<swept_session> claimed = {};
+  std::vector<grant> claimed = {};  // their wills are due
 };
 
 // -- subscriptions --------------------------------------------------------------------------------

@@ -84,6 +84,10 @@ void database_status::count() {
     if (c.ok()) {
       const std::lock_guard lock(mutex_);
       totals_ = c->totals;
+      inbox_gate& gate = *node_.context().inboxes;
+      gate.offline_sessions = totals_.offline_sessions;
+      gate.delayed_messages = totals_.delayed_messages;
+      gate.delayed_bytes = totals_.delayed_bytes;
     }
     if (node_.context().draining)
       report({});

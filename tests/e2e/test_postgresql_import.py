@@ -146,3 +146,15 @@ def test_an_import_that_would_lose_something_is_refused(database, make_node, tmp
     new.stop()
     assert database.sql("SELECT count(*) FROM dunlin.session") == "0"
     assert run_import(new, "--force", old.data_dir)[1][0]["sessions"] == 1
+
+
+def test_a_qos_2_session_is_present_after_an_orderly_stop(database, make_node):
+    old, new = make_node(DISK), make_node(database.config(), start=False)
+    offline(old, "exact", "t", 2)
+    clean(old, "p").publish_acked("t", "once", 2)
+    old.stop()
+    imported(new, old)
+    exact = stored(new.start(), "exact")
+    assert exact.connack.session_present
+    got = exact.take()
+    assert (got.payload, got.dup) == (b"once", False)

@@ -171,3 +171,24 @@ def test_a_full_database_rejects_messages_until_a_queue_is_drained(database, mak
     wait_until(lambda: "bytes_max" not in troubles(node), 10, "there is room")
     assert publisher.publish_acked("t", "accepted") == 0
     assert subscriber.take().payload == b"accepted"
+
+
+def test_the_limits_of_offline_sessions_and_delayed_messages_hold(database, make_node):
+    node = make_node(
+        database.config() | {"limits": {"offline_sessions_max": 2, "delayed_messages_max": 2}}
+    )
+    publisher = clean(node, "p")
+    for name in ("a", "b"):
+        offline(node, name, "t")
+        assert publisher.publish_acked("$delayed/600/t", name) == 0
+
+    def counted():
+        totals = get(node, "node")["database"]
+        return int(totals["offlineSessions"]), int(totals["delayedMessages"])
+
+    wait_until(lambda: counted() == (2, 2), 15, "they are counted")
+    assert publisher.publish_acked("$delayed/600/t", "one too many") == 0x97
+    offline(node, "c", "t")
+    stored(node, "a").disconnect()
+    wait_until(lambda: ids(node, connected="true") == ["p"], 10, "they have left")
+    assert [stored(node, name).connack.session_present for name in "abc"] == [True, True, False]

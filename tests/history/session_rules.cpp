@@ -68,18 +68,6 @@ bool is_disturbed(const facts& f, const connection& c, uint64_t from_ms, uint64_
 
 moment next_attempt(const connection& c) { return c.next ? c.next->connect : never; }
 
-// An earlier CONNECT without a CONNACK, which a fault has delayed, may reach the broker only now.
-// To the broker that is the client's return.
-bool may_seem_back(const facts& f, const connection& c) {
-  constexpr uint64_t in_transit_ms = 5000;
-  const uint64_t since_ms = f.ms(c.connect) - std::min(f.ms(c.connect), in_transit_ms);
-  for (const connection& i : c.owner->connections)
-    if (i.connect < c.connect && !i.accepted() &&
-        is_disturbed(f, i, std::max(f.ms(i.connect), since_ms), f.ms(c.end)))
-      return true;
-  return false;
-}
-
 // MQTT does not acknowledge DISCONNECT. The evidence is that a healthy node closed the connection.
 bool disconnect_was_read(const facts& f, const connection& c) {
   return c.disconnect != never && c.closed_by_broker && c.end < next_attempt(c) &&
@@ -143,9 +131,6 @@ void check_will(const facts& f, const connection& c, report& out) {
 bool will_is_due(const facts& f, const connection& c) {
   if (!c.accepted() || c.end == never || c.disconnect != never) return false;
   const uint64_t due_ms = f.ms(c.end) + uint64_t{c.will_delay_s} * 1000;
-  const bool may_wait =
-      c.will_delay_s > 0 || is_disturbed(f, c, f.ms(c.served), due_ms + reaction_ms);
-  if (may_wait && may_seem_back(f, c)) return false;
   if (!c.next) return c.will_delay_s == 0 || due_ms + reaction_ms <= f.ms(never);
   if (is_disturbed(f, c, f.ms(c.served), f.ms(c.superseded) + reaction_ms)) return false;
   return c.will_delay_s == 0 || due_ms + reaction_ms <= f.ms(c.next->connect);

@@ -253,6 +253,13 @@ bool server::may_publish(const std::string& topic) const {
   return allowed;
 }
 
+// A queued message may belong to a subscription that the client has ended itself.
+bool server::may_receive(const std::string& topic) const {
+  return !p2p_target(topic).empty() || std::ranges::none_of(rights_, [&](const right& r) {
+    return !r.allows && r.subscribe && matches(r.filter, topic);
+  });
+}
+
 bool server::may_subscribe(const std::string& filter) const {
   static const std::vector<std::string> topics = all_topics();
   const std::string plain = is_shared(filter) ? filter_of(filter) : filter;
@@ -375,7 +382,7 @@ void server::deliver(const std::string& client, copy c) {
   if (!s.connected) {
     if (c.qos > 0) s.queue.push_back(std::move(c));
   } else if (c.qos == 0) {
-    if (!too_large(s, c)) give(client, std::move(c));
+    if (!is_withheld(s, c)) give(client, std::move(c));
   } else {
     s.queue.push_back(std::move(c));
     pump(client, s);
@@ -400,14 +407,14 @@ void server::pump(const std::string& client, session& s) {
   while (!s.queue.empty() && s.in_flight.size() < s.how.receive_max) {
     copy c = std::move(s.queue.front());
     s.queue.pop_front();
-    if (!expired(c) && !too_large(s, c)) send(client, s, std::move(c));
+    if (!expired(c) && !is_withheld(s, c)) send(client, s, std::move(c));
   }
 }
 
 // Sends the messages in flight again, in order and within the client's window, then the queue.
 void server::resend(const std::string& client, session& s) {
   std::erase_if(s.in_flight,
-                [&](const flight& f) { return !f.sent && !f.pubrec_came && too_large(s, f.c); });
+                [&](const flight& f) { return !f.sent && !f.pubrec_came && is_withheld(s, f.c); });
   size_t on_the_way = 0;
   for (auto& f : s.in_flight) {
     if (++on_the_way > s.how.receive_max) return;

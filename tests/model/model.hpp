@@ -182,6 +182,10 @@ class server {
   static bool too_large(const session& s, const copy& c) {
     return s.how.payload_max && c.payload.size() > *s.how.payload_max;
   }
+  bool may_receive(const std::string& topic) const;
+  bool is_withheld(const session& s, const copy& c) const {
+    return too_large(s, c) || !may_receive(c.topic);
+  }
   copy copy_of(const kept& k, int qos, bool retain) const;
 
   uint64_t now_ms_;

@@ -30,6 +30,7 @@ CREATE TABLE session(
   client_id bytea,                      -- NULL: a shared subscription
   user_name bytea,
   will bytea,
+  former_will bytea,                    -- that the claim has cancelled; it had `will_due`
   presence bytea                        -- of the connection, if a status rule reports it
 ) WITH (fillfactor = 70, autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 100000);
 CREATE INDEX ON session(node) WHERE node IS NOT NULL;
@@ -194,7 +195,7 @@ BEGIN
   UPDATE session SET node = NULL, waiting = NULL, presence = NULL,
       acked = s.acked, released = s.released, sent = s.sent, messages = s.messages, bytes = s.bytes,
       flags = s.flags, stored = s.stored, expiry_s = s.expiry_s, expires = s.expires,
-      will = s.will, will_due = s.will_due,
+      will = s.will, former_will = NULL, will_due = s.will_due,
       due = nullif(CASE WHEN s.will IS NULL THEN s.expires ELSE s.will_due END, 'infinity')
     WHERE id = s.id;
 END $$;
@@ -202,16 +203,17 @@ END $$;
 -- For each session: outcome (claim_outcome in broker/inbox/store.hpp), owner, queue and claim.
 CREATE FUNCTION claim(n int, ids uuid[], client_ids bytea[], users bytea[], clean bool[],
                       same_user_only bool[], expiries bigint[], wills bytea[], will_delays bigint[],
-                      presences bytea[]) RETURNS bytea
+                      presences bytea[], known_claims bigint[]) RETURNS bytea
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off
 SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
   gone int[] := ARRAY(SELECT id FROM node WHERE expelled);
-  c record; s session; number bigint; keeps bool; outcome int; results bytea[] := '{}';
+  c record; s session; number bigint; keeps bool; outcome int; cancelled bytea;
+  results bytea[] := '{}';
 BEGIN
   FOR c IN SELECT * FROM unnest(ids, client_ids, users, clean, same_user_only, expiries, wills,
-      will_delays, presences) u(id, client_id, user_name, clean, same_user_only, expiry_s, will,
-      will_delay_s, presence) LOOP
+      will_delays, presences, known_claims) u(id, client_id, user_name, clean, same_user_only,
+      expiry_s, will, will_delay_s, presence, known_claim) LOOP
     LOOP
       SELECT * INTO s FROM session WHERE id = c.id FOR UPDATE;
       number := nextval('claim_number');
@@ -229,7 +231,9 @@ BEGIN
     IF outcome = 0 AND c.presence IS NOT NULL AND pg_sequence_last_value('claim_number') <> number THEN
       UPDATE session SET claim = nextval('claim_number') WHERE id = c.id RETURNING claim INTO number;
     END IF;
-    IF outcome IS NULL AND s.node IS NOT NULL AND s.node <> ALL(gone) THEN
+    IF outcome IS NULL AND s.claim > c.known_claim THEN
+      outcome := 1;
+    ELSIF outcome IS NULL AND s.node IS NOT NULL AND s.node <> ALL(gone) THEN
       outcome := 4;
       IF s.node <> n THEN
         UPDATE session SET waiting = array_remove(waiting, n) || n WHERE id = s.id;
@@ -237,6 +241,7 @@ BEGIN
           VALUES (s.node, ascii('r'), ARRAY[s.id], ARRAY[s.claim]);
       END IF;
     ELSIF outcome IS NULL THEN
+      cancelled := s.will;
       -- A client that returns before the sweep has published its will has none.
       IF s.expires IS NULL THEN s.will := NULL; END IF;
       IF s.node IS NOT NULL THEN s := orphaned(s); END IF;
@@ -256,7 +261,8 @@ BEGIN
         END IF;
         UPDATE session SET node = n, claim = number, queue = s.queue, stored = s.stored,
             flags = s.flags & ~8, next = s.next, acked = s.acked, released = s.released,
-            sent = s.sent, messages = s.messages, bytes = s.bytes, expires = NULL, will_due = NULL,
+            sent = s.sent, messages = s.messages, bytes = s.bytes, expires = NULL,
+            former_will = cancelled, will_due = s.will_due,
             due = NULL, waiting = NULL, expiry_s = c.expiry_s, user_name = c.user_name,
             will = c.will, will_delay_s = c.will_delay_s, presence = c.presence
           WHERE id = s.id;
@@ -270,14 +276,13 @@ END $$;
 
 CREATE FUNCTION load_sessions(ids uuid[])
 RETURNS TABLE(id uuid, client_id bytea, user_name bytea, expiry_s bigint, flags int, next bigint,
-              acked bigint, released bigint, sent bigint, will bytea, lost_presence bytea,
-              filters bytea[], options int[], identifiers int[], packets int[], throughs uuid[],
-              routed bool[])
+              acked bigint, released bigint, sent bigint, will bytea, filters bytea[],
+              options int[], identifiers int[], packets int[], throughs uuid[], routed bool[])
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET enable_hashjoin = off
 SET enable_mergejoin = off SET plan_cache_mode = force_generic_plan AS $$
 BEGIN
   RETURN QUERY SELECT s.id, s.client_id, s.user_name, s.expiry_s, s.flags, s.next, s.acked,
-      s.released, s.sent, s.will, NULL::bytea, f.filters, f.options, f.identifiers, r.packets,
+      s.released, s.sent, s.will, f.filters, f.options, f.identifiers, r.packets,
       r.throughs, r.routed
     FROM unnest(ids) u(id) JOIN session s ON s.id = u.id,
       LATERAL (SELECT array_agg(b.filter) filters, array_agg(b.options) options,
@@ -295,7 +300,9 @@ CREATE FUNCTION release(n int, ids uuid[], claims bigint[], had_client bool[], k
                         will_grace_s int) RETURNS bytea
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET enable_hashjoin = off
 SET enable_mergejoin = off SET plan_cache_mode = force_generic_plan AS $$
-DECLARE c record; s session; freed record; waiters int[] := '{}';
+DECLARE
+  c record; s session; freed record; waiters int[] := '{}'; former_due timestamptz;
+  after_grace timestamptz := now() + will_grace_s * interval '1 s';
 BEGIN
   FOR c IN SELECT * FROM unnest(ids, claims, had_client, keeps_will, expiries, flag_sets, acks,
       releases, sents) u(id, claim, had_client, keeps_will, expiry_s, flags, acked, released, sent)
@@ -318,9 +325,13 @@ BEGIN
       s.released := greatest(s.released, c.released);
       s.sent := c.sent; s.flags := c.flags; s.expiry_s := c.expiry_s;
       s := disconnected(s);
-      IF s.flags & 8 <> 0 THEN
-        s.will_due := greatest(s.will_due, now() + will_grace_s * interval '1 s');
-      END IF;
+      IF s.flags & 8 <> 0 THEN s.will_due := greatest(s.will_due, after_grace); END IF;
+    ELSIF s.expires IS NULL THEN  -- the client had given up, so it has not returned
+      former_due := s.will_due;
+      s := disconnected(s);
+      s.will := s.former_will;
+      s.will_due := greatest(least(former_due, s.expires), after_grace);
+      IF s.will IS NOT NULL THEN s.flags := s.flags | 8; END IF;
     END IF;
     waiters := waiters || s.waiting;
     PERFORM park(s);
@@ -341,14 +352,13 @@ BEGIN
 END $$;
 
 -- Ends expired sessions, and takes those of nodes that were expelled `grace_s` ago offline. Claims
--- the ones with a due will. Returns how many it has looked at, then
--- for each claim: id, queue, claim, and whether the will is due.
+-- the ones with a due will. Returns how many it has looked at, then id, queue and number of each claim.
 CREATE FUNCTION sweep(n int, grace_s int, most int) RETURNS bytea
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off
 SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
   gone int[] := ARRAY(SELECT id FROM node WHERE expelled_at <= now() - grace_s * interval '1 s');
-  s session; number bigint; will_is_due bool; looked int := 0; result bytea := '';
+  s session; number bigint; looked int := 0; result bytea := '';
 BEGIN
   FOR s IN
     SELECT * FROM (SELECT * FROM session WHERE node = ANY(gone) LIMIT most FOR UPDATE SKIP LOCKED) a
@@ -357,14 +367,12 @@ BEGIN
   LOOP
     looked := looked + 1;
     IF s.node IS NOT NULL THEN s := orphaned(s); END IF;
-    will_is_due := s.will IS NOT NULL AND s.will_due <= now();
-    IF NOT will_is_due THEN PERFORM park(s); CONTINUE; END IF;
+    IF s.will IS NULL OR s.will_due > now() THEN PERFORM park(s); CONTINUE; END IF;
     number := nextval('claim_number');
     UPDATE session SET node = n, claim = number, due = NULL, sent = s.sent, flags = s.flags,
         expires = s.expires, will_due = s.will_due, presence = NULL
       WHERE id = s.id;
-    result := result || uuid_send(s.id) || int8send(s.queue) || int8send(number)
-      || int4send(will_is_due::int);
+    result := result || uuid_send(s.id) || int8send(s.queue) || int8send(number);
   END LOOP;
   PERFORM sweep_bodies(most);
   DELETE FROM mail WHERE node = ANY(gone);

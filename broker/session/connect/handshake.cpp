@@ -387,12 +387,12 @@ class handshake final : public net::consumer {
       return refuse(c.ver, reason::not_authorized, why, true);
     if (r->role && r->role->is_confined())
       if (const catalog::store* items = catalog::sources_of_this_node().items)
-        return check_client_id(std::move(r), *items);
+        return check_client_id(r, *items);
     hand_over(std::move(r));
   }
 
   // A client of the product must not take the ID, and so the session, of a user in the catalog.
-  void check_client_id(std::shared_ptr<connect_request> r, const catalog::store& items) {
+  void check_client_id(const std::shared_ptr<connect_request>& r, const catalog::store& items) {
     check_ = std::make_shared<late_check>();
     check_->owner = this;
     conn_->pause_reading();

@@ -132,11 +132,11 @@ class random_caller {
   }
   uint32_t interval_s() { return one_of({0u, step_s / 2, step_s * 5 / 2, step_s * 5 / 2, ~0u}); }
 
-  // What the sweep has claimed, or a CONNECT that has to wait for a will.
-  std::string give_up(const grant& g, bool keeps_will) {
+  // What the sweep has claimed, or a CONNECT that was abandoned or has to wait for a will.
+  std::string give_up(const grant& g) {
     const std::string before = describe(g.id);
-    const auto waiting = ask<std::vector<int32_t>>(
-        &shared_store::release, std::vector{release_request{.of = g, .keeps_will = keeps_will}});
+    const auto waiting =
+        ask<std::vector<int32_t>>(&shared_store::release, std::vector{release_request{.of = g}});
     return absl::StrCat(before, " wakes ", node_names(waiting), describe(g.id));
   }
 
@@ -146,19 +146,22 @@ class random_caller {
       if (random_.one_in(4))
         all.push_back({id, client_id, one_of({"", "u", "u", "u", "v"}), random_.one_in(6),
                        random_.one_in(4), interval_s(), one_of({"", "will1", "will2"}), "",
-                       one_of({0u, step_s / 2, step_s * 3 / 2})});
+                       one_of({0u, step_s / 2, step_s * 3 / 2}), random_.one_in(8) ? 0 : never_ms});
     std::string line = "claim";
     for (const claim_result& r : ask<std::vector<claim_result>>(&shared_store::claim, all)) {
       const grant& g = r.granted;
       absl::StrAppend(&line, " ", name(g.id), " outcome ", static_cast<int>(r.outcome));
+      if (r.outcome == claim_outcome::outdated) continue;
       if (r.outcome == claim_outcome::busy) {
         absl::StrAppend(&line, " owner ", node_names({r.owner}));
         continue;
       }
       absl::StrAppend(&line, " queue ", name(g.queue));
       absl::StrAppend(&line, " claim ", name(g.claim));
-      line += r.outcome == claim_outcome::will_first ? give_up(g, false) : describe(g.id);
-      if (r.outcome != claim_outcome::will_first) me().owned[g.id] = g;
+      const bool has_client = r.outcome != claim_outcome::will_first && !random_.one_in(8);
+      line += has_client ? describe(g.id) : give_up(g);
+      if (has_client) me().owned[g.id] = g;
+      grace_runs_ = grace_runs_ || !has_client;
       if (random_.one_in(10)) continue;  // publishers do not know the new queue yet
       known_queues_[g.id] = g.queue;
     }
@@ -197,10 +200,9 @@ class random_caller {
   std::string sweep() {
     if (grace_runs_) pass();  // the one interval that is short
     sweep_result r = ask<sweep_result>(&shared_store::sweep);
-    std::ranges::sort(r.claimed, {}, [](const swept_session& s) { return s.granted.id; });
+    std::ranges::sort(r.claimed, {}, &grant::id);
     std::string line = "sweep";
-    for (const swept_session& s : r.claimed)
-      line += (s.will_is_due ? " will " : " report ") + give_up(s.granted, !s.will_is_due);
+    for (const grant& g : r.claimed) line += " will " + give_up(g);
     return line;
   }
 

@@ -105,6 +105,8 @@ claim_outcome tables::take_over(session& s, const inbox::claim_request& c, int64
   if (!next.will.empty() && (next.flags & inbox::will_is_soft) == 0 &&
       (!keeps || next.will_due <= now_ms_))
     return claim_outcome::will_first;
+  std::string cancelled = std::move(s.will);
+  const int64_t cancelled_due = next.will_due;
   s = std::move(next);
   if (!keeps) {
     drop_queue(s);
@@ -120,6 +122,8 @@ claim_outcome tables::take_over(session& s, const inbox::claim_request& c, int64
   s.client_id = c.client_id;
   s.user_name = c.user_name;
   s.will = c.will;
+  s.former_will = std::move(cancelled);
+  s.will_due = cancelled_due;
   return keeps ? claim_outcome::resumed : claim_outcome::created;
 }
 
@@ -127,6 +131,7 @@ inbox::claim_result tables::claim(int32_t n, const inbox::claim_request& c) {
   const int64_t number = ++claims_;
   session& s = sessions_.try_emplace(c.id, session{.id = c.id}).first->second;
   const int32_t owner = s.node;
+  if (s.claim > c.known_claim) return {claim_outcome::outdated, owner, {s.id, s.queue, number}};
   if (owner != 0 && !is_expelled(owner)) {
     if (owner != n) {
       s.waiting.insert(n);
@@ -174,6 +179,12 @@ std::vector<int32_t> tables::release(int32_t n, const std::vector<inbox::release
       disconnected(s);
       if ((s.flags & inbox::will_is_soft) != 0)
         s.will_due = std::max(s.will_due, now_ms_ + will_grace_ms);
+    } else if (!s.expires) {
+      const int64_t former_due = s.will_due;
+      disconnected(s);
+      s.will = s.former_will;
+      s.will_due = std::max(std::min(former_due, s.expires.value_or(0)), now_ms_ + will_grace_ms);
+      if (!s.will.empty()) s.flags |= inbox::will_is_soft;
     }
     waiting.insert(s.waiting.begin(), s.waiting.end());
     park(s);
@@ -197,14 +208,13 @@ inbox::sweep_result tables::sweep(int32_t n) {
   for (const key& id : due) {
     session& s = sessions_.at(id);
     orphaned(s);
-    const bool will_is_due = !s.will.empty() && s.will_due <= now_ms_;
-    if (!will_is_due) {
+    if (s.will.empty() || s.will_due > now_ms_) {
       park(s);
       continue;
     }
     s.node = n;
     s.claim = ++claims_;
-    result.claimed.push_back({{id, s.queue, s.claim}, will_is_due});
+    result.claimed.push_back({id, s.queue, s.claim});
   }
   std::erase_if(mail_, [&](const auto& i) { return is_gone(i.second.node); });
   return result;

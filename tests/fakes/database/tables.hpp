@@ -68,7 +68,7 @@ class tables {
     int32_t node = 0, flags = 0;  // node 0: offline
     bool stored = false, is_group = false;
     std::set<int32_t> waiting = {};
-    std::string client_id = {}, user_name = {}, will = {};
+    std::string client_id = {}, user_name = {}, will = {}, former_will = {};
   };
   struct subscription {
     int64_t queue = 0;
