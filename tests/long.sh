@@ -14,6 +14,7 @@
 #   connectors   the backend of each connector, and the node, killed under load and away for 30 s
 #   kubernetes   installs, changes and loads Dunlin on a real Kubernetes; its first build takes 13 minutes of processor time
 #   patroni      Patroni fails the database over while three nodes are under load
+#   isolation    a node that has lost PostgreSQL and its peers disconnects its clients
 #   soak         three hours of load on sessions in PostgreSQL: tables and latency stop growing (SOAK_SECONDS)
 #   debian12     ./run.sh and ./test.sh without root, in a fresh root file system of Debian 12
 #   debian13     the same for Debian 13
@@ -25,7 +26,7 @@
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit 1
 . tools/lib.sh
-all=(model node cluster history contract membership faults crash damage rocketmq queue connectors kubernetes patroni soak debian12 debian13 released keycloak lint fuzz)
+all=(model node cluster history contract membership faults crash damage rocketmq queue connectors kubernetes patroni isolation soak debian12 debian13 released keycloak lint fuzz)
 [ $# -gt 0 ] || set -- "${all[@]}"
 for name in "$@"; do
   [[ " ${all[*]} " = *" $name "* ]] || { sed -n '2,/^set /s/^# //p' "$0"; exit 2; }
@@ -73,6 +74,7 @@ long_round() { # name
     connectors) DUNLIN_BIN=$bin/../broker/dunlin E2E_STRICT=1 E2E_OUTAGE_SECONDS=30 "$(tests/e2e/venv.sh)" -m pytest tests/e2e/test_connectors_contract.py -q ;;
     kubernetes) tests/k8s/run.sh ;;
     patroni) tools/setup.sh patroni && availability test_patroni.py ;;
+    isolation) availability test_isolation.py ;;
     soak) availability test_soak.py ;;
     debian12 | debian13) tests/fresh_system.sh "${1#debian}" ;;
     released) released ;;

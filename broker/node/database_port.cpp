@@ -154,6 +154,7 @@ bool database_port::has_joined() const {
 
 std::vector<std::string> database_port::not_ready() const {
   if (status_.is_cut_off()) return {"this node cannot use the database, but other nodes can"};
+  if (status_.is_isolated()) return {"this node is cut off from the database and the cluster"};
   if (!node_.context().starting || has_joined()) return {};
   const std::string error = status_.error();
   return {error.empty() ? "connecting to the database" : "the database is unavailable: " + error};

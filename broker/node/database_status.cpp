@@ -1,10 +1,13 @@
 #include "broker/node/database_status.hpp"
 
+#include <algorithm>
 #include <utility>
 
+#include "base/log.hpp"
 #include "broker/api/proto_json.hpp"
 #include "broker/metrics/prometheus_text.hpp"
 #include "broker/routing/inbox_gate.hpp"
+#include "broker/session/observe/client_list.hpp"
 #include "proto/api.pb.h"
 
 namespace dunlin {
@@ -15,6 +18,7 @@ constexpr uint64_t lease_duration_ms = postgresql::lease_times{}.lease_ms;
 // When the database fails, all leases end within one heartbeat of each other. So a peer counts as
 // having the database only if its heartbeat is much younger than a lease.
 constexpr uint64_t fresh_heartbeat_ms = lease_duration_ms - 1000;
+constexpr uint64_t isolated_after_ms = 60'000;
 
 void write_totals(const operate::database_totals& t, metrics::text_writer& w) {
   using metrics::metric_type;
@@ -120,9 +124,34 @@ void database_status::ask_for_leases() {
   };
   provider_->cluster([this, heard](const std::optional<operate::cluster_facts>& c) {
     if (!c) return;
+    check_isolation(*c);
     for (const operate::member_facts& m : c->others)
       if (m.standing == "alive" && m.reachable && !m.leaving)
         provider_->ask_node(m.name, {.method = "GET", .path = "/api/v1/node"}, heard);
+  });
+}
+
+// An isolated node cannot learn of its expulsion, and would keep its clients for ever.
+void database_status::check_isolation(const operate::cluster_facts& c) {
+  const auto known = std::ranges::count_if(c.others, [](auto& m) { return m.standing != "left"; });
+  const auto reached =
+      std::ranges::count_if(c.others, [](auto& m) { return m.standing == "alive" && m.reachable; });
+  const bool isolated = 2 * (reached + 1) <= known + 1 &&
+                        postgresql::boot_clock_ms() >= db_.lease_deadline_ms() + isolated_after_ms;
+  if (is_isolated_.exchange(isolated) || !isolated) return;
+  log::error("node_isolated", {{"hint", "check the node's network; its clients are disconnected"}});
+  disconnect_clients({});
+}
+
+void database_status::disconnect_clients(operate::client_place from) {
+  constexpr size_t page_size = 1000;
+  operate::client_query q{.from = std::move(from), .most = page_size};
+  list_clients(node_.context(), std::move(q), [this](const operate::client_page& page) {
+    for (const auto& c : page.items)
+      caf::anon_send(node_.context().registry_for(c.client_id),
+                     disconnect_client{c.client_id, mqtt::reason::use_another_server,
+                                       "the node is cut off from the database and the cluster"});
+    if (page.next) disconnect_clients(*page.next);
   });
 }
 

@@ -1,0 +1,28 @@
+"""A node without the database and without its peers: ./test.sh --long isolation"""
+
+import pytest
+
+from kit.postgresql import shared_server
+from kit.wire import Wire
+
+
+@pytest.fixture
+def link():
+    database = shared_server().database()
+    yield database.link()
+    database.drop()
+
+
+@pytest.mark.timeout(180)
+def test_its_clients_are_sent_away_after_a_minute(link, make_nodes):
+    alone, *others = make_nodes(link.config())
+    client = Wire.open(alone.port, "c", 5, keep_alive=0)
+    link.cut()
+    for node in others:
+        node.kill9()
+    client.expect_nothing(55)
+    assert [p.reason for p in client.expect_closed(30)] == [0x9C]
+    assert not alone.api.ready()
+    link.heal()
+    alone.await_ready()
+    Wire.open(alone.port, "c", 5).ping()
