@@ -53,7 +53,7 @@ stop_all() { # in order: the node drains into RocketMQ, then RocketMQ goes
       sleep 0.1
     done
     if running; then
-      say "Not stopped within 30 s: killed."
+      say "The node did not stop within 30 s and was killed."
       kill -KILL "${pids[@]}" 2>/dev/null
     fi
     wait "${pids[@]}" 2>/dev/null
@@ -309,6 +309,6 @@ hints
 wait "${pids[1]}"
 result=$?
 pids=()
-say "The node has ended by itself (exit code $result)."
+say "The node has exited (exit code $result)."
 stop_all
 exit "$result"

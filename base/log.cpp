@@ -118,8 +118,9 @@ class writer {
                         {{"of", event}, {"lines", r.lines - each_per_s}});
     const uint64_t now = dropped();
     if (now > dropped_told)
-      text += line_of(f, level::warn, "lines_dropped",
-                      {{"lines", now - dropped_told}, {"why", "nobody reads the log fast enough"}});
+      text += line_of(
+          f, level::warn, "lines_dropped",
+          {{"lines", now - dropped_told}, {"why", "the log is not being read fast enough"}});
     dropped_told = now;
     return text;
   }

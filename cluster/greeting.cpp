@@ -48,7 +48,7 @@ class greeting final : public net::consumer {
     if (f.size == 0 && !f.damaged) return 0;
     proto::Hello h;
     if (f.damaged || !h.ParseFromArray(f.header.data(), static_cast<int>(f.header.size()))) {
-      refuse(h, "it does not speak the protocol of a cluster");
+      refuse(h, "it does not speak the cluster protocol");
       return bytes.size();
     }
     const size_t used = f.size;

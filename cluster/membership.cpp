@@ -50,7 +50,7 @@ void membership::miss(const std::string& name, uint64_t now_ms) {
   if (peers_.contains(name) || name == self_.member().name()) return;
   peer& p = peers_[name];
   p.known.mutable_member()->set_name(name);  // without an incarnation: all news is later
-  give_up(p, news::DEAD, "it was away when this node ended", true);
+  give_up(p, news::DEAD, "it was down when this node stopped", true);
 }
 
 void membership::receive(const std::string& from, const proto::Gossip& gossip, uint64_t now_ms) {
@@ -98,7 +98,8 @@ void membership::process_gone(const proto::Member& process, uint64_t now_ms) {
   auto found = peers_.find(process.name());
   if (found == peers_.end() || !up(found->second.known)) return;
   if (found->second.known.member().incarnation() != process.incarnation()) return;
-  give_up(found->second, news::DEAD, "its process is gone, says " + self_.member().name(), true);
+  give_up(found->second, news::DEAD, "its process has ended, reported by " + self_.member().name(),
+          true);
 }
 
 bool membership::remove(const std::string& name, uint64_t now_ms) {
@@ -273,7 +274,7 @@ membership::peer& membership::introduce(const proto::Member& process) {
   auto& p = peers_[process.name()];
   if (p.known.has_member() && up(p.known)) {
     effects_.changes.push_back(
-        {p.known.member(), standing::dead, true, "a later process has taken its place"});
+        {p.known.member(), standing::dead, true, "a newer process has replaced it"});
   }
   p = {};
   *p.known.mutable_member() = process;
@@ -303,8 +304,8 @@ void membership::set(peer& p, const news& n) {
   if (!changed && !will_leave) return;
   if (changed) p.since_ms = now_ms_;
   const std::string evidence = !changed                      ? "it will shut down"
-                               : n.standing() == news::ALIVE ? "it says that it lives"
-                               : n.evidence().empty()        ? "it has said goodbye"
+                               : n.standing() == news::ALIVE ? "it reports that it is alive"
+                               : n.evidence().empty()        ? "it has left gracefully"
                                                              : n.evidence();
   const bool gone = n.standing() == news::LEFT || (n.standing() == news::DEAD && n.process_gone());
   effects_.changes.push_back(
@@ -324,8 +325,8 @@ std::string membership::silence(const peer& p) const {
   char seconds[32];
   auto since = p.silent_since != 0 ? p.silent_since : p.suspected;
   std::snprintf(seconds, sizeof seconds, "%.1f", static_cast<double>(lived_ - since) / 1000);
-  auto text = "no answer to " + self_.member().name() + " for " + seconds + " s";
-  return p.others.empty() ? text : text + ", also not to " + p.others;
+  auto text = "no response to " + self_.member().name() + " for " + seconds + " s";
+  return p.others.empty() ? text : text + ", nor to " + p.others;
 }
 
 void membership::send(const std::string& to, proto::Gossip::Kind kind, const std::string& target,

@@ -82,9 +82,10 @@ struct resolver::shared : std::enable_shared_from_this<resolver::shared> {
   }
   void tell(const std::string& seed, const std::string& why) {
     if (std::exchange(told[seed], why) == why || why.empty()) return;
-    log::warn("seed_not_found", {{"seed", seed},
-                                 {"why", why},
-                                 {"hint", "the node goes on to look for it; see cluster.seeds"}});
+    log::warn("seed_not_found",
+              {{"seed", seed},
+               {"why", why},
+               {"hint", "the node keeps trying to resolve it; see cluster.seeds"}});
   }
 
   explicit shared(net::reactor& r) : reactor(r) {}

@@ -46,7 +46,7 @@ std::string resolve_unix(const std::string& path, endpoint& out) {
 
 std::string resolve_host(std::string rest, bool allow_remote, endpoint& out) {
   if (const size_t slash = rest.find('/'); slash != std::string::npos) {
-    if (!out.websocket) return "a path belongs to ws:// and wss:// alone";
+    if (!out.websocket) return "only ws:// and wss:// take a path";
     out.path = rest.substr(slash);
     rest.resize(slash);
   } else if (out.websocket) {
@@ -66,7 +66,7 @@ std::string resolve_host(std::string rest, bool allow_remote, endpoint& out) {
   out.length = found->ai_addrlen;
   freeaddrinfo(found);
   if (allow_remote || is_loopback(reinterpret_cast<const sockaddr*>(&out.address))) return {};
-  return "is not a loopback address; --allow-remote if this load is wanted there";
+  return "is not a loopback address; pass --allow-remote to send load to it";
 }
 
 std::string resolve_text(const std::string& text, bool allow_remote, endpoint& out) {

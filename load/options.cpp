@@ -12,13 +12,13 @@ namespace {
 constexpr const char* examples = R"(Scenarios:
   connect    --clients N [--hold S]          connection rate, then memory of each idle connection
   subscribe  --clients N --per-client S      subscription rate, memory of each, then a message each
-  fan-in     --publishers N --subscribers M  each one's own topic to every subscriber
+  fan-in     --publishers N --subscribers M  one topic per publisher, to every subscriber
   fan-out    --subscribers N                 one topic to N subscribers
   pairs      --pairs N [--p2p PARENT]        2N clients, each sends to its partner
   shared     --publishers N --subscribers M  each message to one member of $share/GROUP
   retained   --messages N --subscribers M    N retained messages, then M that get all
   rules      --topic T [--verify-embedded U] into a rule, read back from its queue
-  failover   --pairs N [--abandon M]         stored sessions through faults that you inject
+  failover   --pairs N [--abandon M]         persistent sessions under faults that you inject
 
 Examples:
   dunlin-load fan-in --qos 1 --window 32 --pid $(pidof dunlin)
@@ -31,15 +31,15 @@ Examples:
   dunlin-load rules --topic sensors --verify-embedded http://127.0.0.1:8080 --queue sensors_up
   dunlin-load failover --abandon 30 --target 127.0.0.1:1883,127.0.0.1:1893,127.0.0.1:1903
 
-Exit code: 0 all that was sent is accounted for, 1 wrong usage or a client that could not
-connect or was cut off, 2 loss (or a run that ended before everything had come), 3 duplicates
-at QoS 2 or messages at the wrong receiver, 4 reordering, 5 the latency goal was missed.
+Exit codes: 0 every message is accounted for; 1 invalid usage, or a client could not connect
+or was disconnected; 2 loss, or the run ended before all messages had arrived; 3 duplicates at
+QoS 2, or messages at the wrong receiver; 4 reordering; 5 the latency goal was missed.
 
-With several targets the result names those that misbehave. One that goes away during the run
-is told and is no failure: the exit code is about messages between clients of the others.
+With several targets, the result names those that misbehave. A target that goes down during the
+run is reported but is not a failure: the exit code covers messages between clients of the others.
 
-failover makes no such exception. A lost session or a missing will counts as loss, and a will too
-many as a duplicate. Its defaults: --mqtt 5 --qos 1 --persistent --reconnect --keep-alive 10
+failover makes no such exception. A lost session or a missing will counts as loss, and an extra
+will as a duplicate. Its defaults: --mqtt 5 --qos 1 --persistent --reconnect --keep-alive 10
 --seconds 60 --drain-max 60, and a --rate of one message a second for each client.)";
 
 const std::map<std::string, scenario> scenarios = {
@@ -68,34 +68,36 @@ void add_client_options(CLI::App& app, options& o, raw& r) {
                  "nodes for the clients that only subscribe (default: as --target)")
       ->delimiter(',');
   app.add_flag("--reconnect", o.reconnect,
-               "clients whose node goes away during the run connect to the next target");
+               "clients whose node goes down during the run reconnect to the next target");
   app.add_option("--ca", o.certificates.ca,
                  "tls, wss: trusted certificates, PEM (default: the system's)");
-  app.add_flag("--insecure", o.certificates.insecure, "tls, wss: any certificate will do");
+  app.add_flag("--insecure", o.certificates.insecure,
+               "tls, wss: do not verify the server's certificate");
   auto* key = app.add_option("--key", o.certificates.key, "tls, wss: the clients' key, PEM");
   app.add_option("--cert", o.certificates.cert, "tls, wss: the clients' certificate, PEM")
       ->needs(key);
   app.add_option("--user", o.user, "the user name of all clients");
-  app.add_option("--password", o.password, "its password")->envname("MQTT_PASSWORD");
-  app.add_flag("--allow-remote", o.allow_remote, "targets beyond the loopback addresses");
+  app.add_option("--password", o.password, "the password of all clients")->envname("MQTT_PASSWORD");
+  app.add_flag("--allow-remote", o.allow_remote, "allow targets that are not loopback addresses");
   app.add_option("--mqtt", r.version, "3.1.1 or 5")
       ->check(CLI::IsMember({"3.1.1", "5"}))
       ->capture_default_str();
-  app.add_option("--qos", r.qos, "of publishers (default 0; rules: 1)")->check(CLI::Range(0, 2));
-  app.add_option("--subscribe-qos", r.subscribe_qos, "of subscribers (default: as --qos)")
+  app.add_option("--qos", r.qos, "QoS of publishers (default 0; rules: 1)")
+      ->check(CLI::Range(0, 2));
+  app.add_option("--subscribe-qos", r.subscribe_qos, "QoS of subscribers (default: as --qos)")
       ->check(CLI::Range(0, 2));
   app.add_flag("--clean", r.clean, "clean sessions (default)");
   app.add_flag("--persistent", o.persistent, "persistent sessions")->excludes("--clean");
   app.add_option("--keep-alive", o.keep_alive_s, "seconds")->capture_default_str();
   app.add_option("--client-prefix", o.client_prefix,
-                 "client IDs are this and a number (default: new in every run)");
+                 "prefix of the client IDs, followed by a number (default: new in every run)");
   app.add_option("--threads", o.threads, "event loops")
       ->check(CLI::Range(1, 256))
       ->capture_default_str();
   app.add_option("--connect-rate", o.connect_rate,
-                 "connections a second (0: as fast as they are taken)")
+                 "connections per second (0: as fast as they are accepted)")
       ->check(CLI::NonNegativeNumber);
-  app.add_option("--connecting", o.connecting_max, "handshakes at once")
+  app.add_option("--connecting", o.connecting_max, "concurrent handshakes")
       ->check(CLI::Range(1, 65535))
       ->capture_default_str();
   app.add_option("--per-address", o.per_address,
@@ -111,10 +113,10 @@ void add_load_options(CLI::App& app, options& o, raw& r) {
                  "failover: further clients that do not reconnect, so that their wills are due")
       ->check(CLI::Range(0, 10'000'000));
   app.add_option("--clients", o.clients)->check(count)->capture_default_str();
-  app.add_option("--per-client", o.per_client, "subscriptions of each")
+  app.add_option("--per-client", o.per_client, "subscriptions per client")
       ->check(count)
       ->capture_default_str();
-  app.add_option("--wildcard", o.wildcard_percent, "percent of the subscriptions")
+  app.add_option("--wildcard", o.wildcard_percent, "percentage of subscriptions with a wildcard")
       ->check(CLI::Range(0, 100))
       ->capture_default_str();
   app.add_option("--batch", o.batch, "filters in one SUBSCRIBE")
@@ -124,9 +126,9 @@ void add_load_options(CLI::App& app, options& o, raw& r) {
       ->check(count)
       ->capture_default_str();
   app.add_option("--p2p", o.p2p, "pairs: PARENT/p2p/clientId, without subscriptions");
-  app.add_option("--group", o.group, "of the shared subscription")->capture_default_str();
+  app.add_option("--group", o.group, "group of the shared subscription")->capture_default_str();
   app.add_option("--topic", o.topic, "parent of the topics used");
-  app.add_option("--payload", o.payload_bytes, "bytes")
+  app.add_option("--payload", o.payload_bytes, "payload size in bytes")
       ->check(CLI::Range(uint32_t(sizeof(stamp)), uint32_t(200'000'000)))
       ->capture_default_str();
   app.add_option(
@@ -134,22 +136,23 @@ void add_load_options(CLI::App& app, options& o, raw& r) {
          "QoS 1, 2: unacknowledged messages of a publisher (32); subscribe: SUBSCRIBEs (16)")
       ->check(CLI::Range(1, 65'535));
   app.add_option("--outstanding", r.outstanding,
-                 "messages on their way at once; 0: no bound (QoS 0 default: 1000)")
+                 "messages in flight; 0: no limit (QoS 0 default: 1000)")
       ->check(CLI::NonNegativeNumber);
-  app.add_option("--rate", o.rate,
-                 "messages a second, all publishers (0: as fast as window and outstanding let)")
+  app.add_option(
+         "--rate", o.rate,
+         "messages per second of all publishers (0: as fast as --window and --outstanding allow)")
       ->check(CLI::NonNegativeNumber);
   app.add_flag("--independent", o.independent,
-               "with --rate: each publisher at a moment of its own, so that messages meet");
+               "with --rate: each publisher keeps its own schedule, so that messages can coincide");
 }
 
 void add_run_options(CLI::App& app, options& o) {
   app.add_option("--count", o.count,
-                 "fan-in, fan-out, pairs, shared: messages to send in all, instead of a time");
-  app.add_option("--seconds", o.seconds, "measured")
+                 "fan-in, fan-out, pairs, shared: total messages to send, instead of a duration");
+  app.add_option("--seconds", o.seconds, "seconds to measure")
       ->check(CLI::Range(0.0, 1e7))
       ->capture_default_str();
-  app.add_option("--warmup", o.warmup, "seconds before")
+  app.add_option("--warmup", o.warmup, "seconds of warm-up before the measurement")
       ->check(CLI::Range(0.0, 1e6))
       ->capture_default_str();
   app.add_option("--hold", o.hold, "connect, subscribe: idle seconds before memory is read")
@@ -166,16 +169,15 @@ void add_run_options(CLI::App& app, options& o) {
   app.add_option("--queue", o.queue, "rules: topic of the embedded queue (default: as --topic)");
   app.add_option("--queue-group", o.queue_group, "rules: consumer group")->capture_default_str();
   app.add_option("--pid", o.pids, "the broker's process, for its CPU and memory")->delimiter(',');
-  auto* workers =
-      app.add_option("--workers", o.workers,
-                     "so many dunlin-load, each with these clients, begin at once and have one "
-                     "result, which worker 0 prints")
-          ->check(CLI::Range(1, 1000));
+  auto* workers = app.add_option("--workers", o.workers,
+                                 "number of dunlin-load processes, each with these clients, that "
+                                 "start together; worker 0 prints the combined result")
+                      ->check(CLI::Range(1, 1000));
   auto* first = app.add_option("--first-worker", o.first_worker, "host:port of worker 0");
-  app.add_option("--worker", o.worker, "the number of this one, from 0 on");
+  app.add_option("--worker", o.worker, "index of this worker, from 0");
   workers->needs(first);
-  app.add_option("--json", o.json, "the result as JSON into this file; - for standard output");
-  app.add_option("--goal-p99", o.goal_p99_ms, "fail when p99 is over this, ms")
+  app.add_option("--json", o.json, "write the result as JSON to this file; - for standard output");
+  app.add_option("--goal-p99", o.goal_p99_ms, "fail if the p99 latency exceeds this, in ms")
       ->check(CLI::NonNegativeNumber);
   app.add_flag("--quiet", o.quiet, "no progress line");
 }
@@ -211,7 +213,7 @@ std::string add_all_targets(const raw& r, options& o) {
 
 std::string complete_failover(const CLI::App& app, raw& r, options& o) {
   if (o.what != scenario::failover)
-    return o.abandon > 0 ? "--abandon belongs to the scenario failover" : "";
+    return o.abandon > 0 ? "--abandon applies only to the scenario failover" : "";
   if (r.qos == 0 || r.subscribe_qos == 0 || r.clean)
     return "failover: only persistent sessions at QoS 1 or 2 can be verified";
   if (o.count > 0 || !o.p2p.empty() || o.seconds == 0)
@@ -233,14 +235,14 @@ std::string complete(const raw& r, options& o) {
   if (o.what == scenario::rules && o.qos == 0)
     return "rules: --qos 1 or 2, since only acknowledged messages can be verified";
   if (!o.verify_embedded.empty() && o.what != scenario::rules)
-    return "--verify-embedded belongs to the scenario rules";
+    return "--verify-embedded applies only to the scenario rules";
   o.window = r.window >= 0 ? uint32_t(r.window) : o.what == scenario::subscribe ? 16 : 32;
   if (o.what == scenario::retained && r.outstanding > 0)
     return "retained: without --outstanding, since nobody receives the messages yet";
   const bool bound = o.rate == 0 && std::min(o.qos, o.subscribe_qos) == 0 &&
                      o.what != scenario::rules && o.what != scenario::retained;
   o.outstanding = r.outstanding >= 0 ? uint64_t(r.outstanding) : bound ? 1000 : 0;
-  if (o.worker >= o.workers) return "--worker is a number from 0 to --workers less one";
+  if (o.worker >= o.workers) return "--worker must be from 0 to --workers minus 1";
   if (o.topic.empty()) o.topic = o.what == scenario::rules ? "sensors" : "load";
   if (o.queue.empty()) o.queue = o.topic;
   if (o.workers > 1) o.topic += "/" + std::to_string(o.worker);  // its own clients alone get it
@@ -268,7 +270,7 @@ const char* name_of(scenario s) {
 parsed parse(int argc, const char* const* argv) {
   options o;
   raw r;
-  CLI::App app{"dunlin-load: load for an MQTT broker, and a check of every message.",
+  CLI::App app{"dunlin-load: generates load for an MQTT broker, and verifies every message.",
                "dunlin-load"};
   app.footer(examples);
   app.add_option("scenario", o.what, "see below")

@@ -69,7 +69,7 @@ std::vector<std::string> queue_reader::take(std::string_view json) {
   const auto parsed =
       google::protobuf::util::JsonStringToMessage({json.data(), json.size()}, &in, lenient);
   if (!parsed.ok()) {
-    error_ = "unreadable answer: " + parsed.ToString();
+    error_ = "unreadable response: " + parsed.ToString();
     return {};
   }
   std::vector<std::string> receipts;

@@ -148,9 +148,9 @@ void print_checks(const options& o, const outcome& r, std::string& out) {
   if (o.what != scenario::failover) print_nodes(v, out);
   if (o.what == scenario::failover && r.drained) print_failover(r.failover, out);
   const std::pair<const char*, uint64_t> odd[] = {
-      {"clients that failed or were cut off", v.failed_clients},
-      {"acknowledgements out of turn", v.acks_out_of_turn},
-      {"messages that are not of this run", v.foreign},
+      {"clients that failed or were disconnected", v.failed_clients},
+      {"acknowledgements out of order", v.acks_out_of_turn},
+      {"messages from another run", v.foreign},
       {"messages of a wrong size", v.wrong_size},
       {"malformed or unexpected packets", v.malformed},
       {"messages with the DUP flag", v.dup_flags}};

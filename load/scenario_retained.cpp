@@ -41,7 +41,7 @@ outcome run_retained(const options& o) {
     r.memory = memory;
     const uint64_t begin = now_ns();
     if (r.drained != drain_end::complete) {
-      r.error = "not all retained messages were taken";
+      r.error = "not all retained messages were accepted";
     } else if (e.subscribe()) {
       r.drained = e.wait_received(uint64_t(o.messages) * o.subscribers);
       r.retained_seconds = double(e.last_change() - begin) / 1e9;

@@ -84,8 +84,8 @@ bool set_up(engine& e, bool subscribe, outcome& r) {
   if (!connected) {
     const uint64_t failed = e.total(&worker_counters::failed);
     const uint64_t silent = r.clients - r.connected - failed;
-    r.error = std::to_string(failed) + " clients were refused or cut off, " +
-              std::to_string(silent) + " had no answer when the time for it was over (--setup-max)";
+    r.error = std::to_string(failed) + " clients were refused or disconnected, " +
+              std::to_string(silent) + " had no response before the timeout (--setup-max)";
     if (stop_requested()) r.error = "interrupted";
     return false;
   }

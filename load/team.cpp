@@ -87,7 +87,7 @@ std::string team::wait_for_others() {
   ::close(listener);
   if (others_.size() + 1 < options_.workers)
     return std::to_string(others_.size() + 1) + " of " + std::to_string(options_.workers) +
-           " workers were there when the time for it was over (--setup-max)";
+           " workers had joined before the timeout (--setup-max)";
   for (const int fd : others_) put(fd, {&begin, 1});
   return {};
 }
@@ -104,17 +104,17 @@ std::string team::find_first() {
     if (::connect(fd, reinterpret_cast<sockaddr*>(&at.address), at.length) == 0) {
       others_.push_back(fd);
       limit_wait(fd, options_.setup_max);
-      return put(fd, {&greeting, 1}) && get(fd, begin) ? "" : "worker 0 has not begun";
+      return put(fd, {&greeting, 1}) && get(fd, begin) ? "" : "worker 0 has not started";
     }
     ::close(fd);
-    wrong = "worker 0 does not answer at " + options_.first_worker;
+    wrong = "worker 0 does not respond at " + options_.first_worker;
   }
   return wrong;
 }
 
 void team::merge(outcome& r) {
   if (options_.worker != 0) {
-    if (!put(others_[0], write(r))) r.error = "worker 0 did not take the result";
+    if (!put(others_[0], write(r))) r.error = "worker 0 did not accept the result";
     return;
   }
   for (const int fd : others_) {

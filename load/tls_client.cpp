@@ -99,7 +99,7 @@ step tls_stream::failed() {
   const long verdict = SSL_get_verify_result(ssl_);
   why_ += verdict == X509_V_OK ? last_error()
                                : std::string(X509_verify_cert_error_string(verdict)) +
-                                     " (--ca, or --insecure to take any certificate)";
+                                     " (use --ca, or --insecure to skip verification)";
   return step::failed;
 }
 

@@ -80,7 +80,7 @@ step websocket_client::answered(std::string_view bytes, size_t& used) {
   const size_t end = bytes.find("\r\n\r\n");
   if (end == std::string_view::npos) {
     if (bytes.size() < answer_bytes_max) return step::wants_read;
-    why_ = "WebSocket: the answer to the upgrade does not end";
+    why_ = "WebSocket: the response to the upgrade does not end";
     return step::failed;
   }
   used = end + 4;
@@ -154,9 +154,9 @@ bool websocket_client::begin_frame() {
   }
   const bool last = header_[0] & final_bit;
   if (code == close || code == ping || code == pong) {
-    if (!last || left_ > control_max) return refuse("a control frame is split or too long");
+    if (!last || left_ > control_max) return refuse("a control frame is fragmented or too long");
   } else if (code == continuation || code == binary) {
-    if (in_message_ != (code == continuation)) return refuse("fragments out of turn");
+    if (in_message_ != (code == continuation)) return refuse("fragments out of order");
     in_message_ = !last;
   } else {
     return refuse("a frame that is neither binary nor control");  // [MQTT-6.0.0-1]

@@ -24,7 +24,7 @@ bool reload_certificates(transport& t, std::vector<tls_fault>& wrong) {
                                         {"key", "tls." + wrong[i].key},
                                         {"why", wrong[i].what},
                                         {"hint", wrong[i].hint},
-                                        {"in_use", "the former certificates"}});
+                                        {"in_use", "the previous certificates"}});
   return false;
 }
 

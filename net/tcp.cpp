@@ -121,7 +121,7 @@ absl::StatusOr<int> bind_unix(const std::string& path, uint32_t mode) {
       return absl::UnavailableError(
           absl::StrCat("cannot listen on ", path,
                        S_ISSOCK(there.st_mode) ? ": another process listens there"
-                                               : ": the file is there and no socket",
+                                               : ": the file exists and is not a socket",
                        ". Hint: stop that process, or choose another path"));
     }
     ::unlink(path.c_str());  // left by a process that is gone

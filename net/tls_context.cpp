@@ -203,7 +203,7 @@ class loader {
     if (o_.registry)
       return SSL_CTX_set_cert_verify_callback(&c, client_authorities::verify, nullptr);
     if (o_.ca.empty()) {
-      if (tell) fault("ca", "is needed to check the other side's certificate", "name a PEM file");
+      if (tell) fault("ca", "is needed to verify the peer's certificate", "name a PEM file");
       return;
     }
     const size_t before = wrong_.size();

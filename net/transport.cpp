@@ -119,7 +119,8 @@ class layered_stream final : public byte_stream {
                                     {"reason", to_string(why)}});
   }
 
-  static constexpr std::string_view cut_short = "the peer closed before its PROXY header was whole";
+  static constexpr std::string_view cut_short =
+      "the peer closed before its PROXY header was complete";
 
   transport& transport_;
   connection* connection_ = nullptr;

@@ -81,7 +81,7 @@ upgrade_answer answer(const request& r, const upgrade_rules& rules) {
     return refuse(websocket_refusal::path, "404 Not Found", "no such path; " + url);
   if (view(r[http::field::sec_websocket_version]) != "13")
     return refuse(websocket_refusal::version, "426 Upgrade Required",
-                  "only WebSocket version 13 is spoken here",
+                  "only WebSocket version 13 is supported",
                   "Upgrade: websocket\r\nSec-WebSocket-Version: 13\r\n");
   const std::string_view key = view(r[http::field::sec_websocket_key]);
   if (!good_key(key))
@@ -110,8 +110,9 @@ upgrade_answer answer_upgrade(std::string_view head, const upgrade_rules& rules)
   beast::error_code ec;
   parser.put(boost::asio::const_buffer(head.data(), head.size()), ec);
   if (ec || !parser.is_header_done())
-    return refuse(websocket_refusal::malformed, "400 Bad Request",
-                  "this is not HTTP: " + (ec ? ec.message() : std::string("the head is broken")));
+    return refuse(
+        websocket_refusal::malformed, "400 Bad Request",
+        "this is not HTTP: " + (ec ? ec.message() : std::string("the request head is malformed")));
   return answer(parser.get(), rules);
 }
 

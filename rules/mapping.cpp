@@ -169,11 +169,11 @@ std::variant<inbound_message, unmappable> from_queue(queue_message m, std::strin
     out.topic += *second;
   }
   if (!is_topic_name(out.topic)) {
-    return unmappable{"mqttSecondTopic makes no topic name: \"" + out.topic + "\""};
+    return unmappable{"mqttSecondTopic does not give a valid topic name: \"" + out.topic + "\""};
   }
   if (const auto* shown = find(m, "mqttRealTopic"); shown && !shown->empty()) {
     if (!is_topic_name(*shown)) {
-      return unmappable{"mqttRealTopic is no topic name: \"" + *shown + "\""};
+      return unmappable{"mqttRealTopic is not a topic name: \"" + *shown + "\""};
     }
     out.shown_topic = *shown;
   }

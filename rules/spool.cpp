@@ -25,7 +25,7 @@ using clock = std::chrono::steady_clock;
 
 constexpr size_t group_bytes_max = 16 << 20;  // of one write
 constexpr uint64_t reclaim_entries = 4096;    // removed entries between two looks for dead files
-constexpr const char* unknown_form = "unknown form of entry: is it of a newer version?";
+constexpr const char* unknown_form = "unknown entry format: did a newer version write it?";
 constexpr const char* source_prefix = "source/";  // of the keys that hold each rule's source
 
 // What the spool knows of one rule. Its members are the writer's, but for `dead`, which the mutex

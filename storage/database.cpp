@@ -336,7 +336,7 @@ absl::StatusOr<std::shared_lock<std::shared_mutex>> database::lock_for_reading()
   if (needs_operator_)
     return absl::UnavailableError(options_.name + " " + options_.path + ": is damaged" +
                                   not_repaired);
-  return absl::UnavailableError(options_.name + " " + options_.path + ": its disk fails");
+  return absl::UnavailableError(options_.name + " " + options_.path + ": its disk is failing");
 }
 
 absl::Status database::read_error(std::string_view what_failed, const rocksdb::Status& reason) {

@@ -70,7 +70,7 @@ stage() { # name, limit in seconds, command...
   set +m
   while now=$((SECONDS - begin)) && kill -0 "$STAGE_PID" 2>/dev/null; do
     if ((now >= limit)); then
-      echo "no end within $(elapsed "$limit")" >>"$log"
+      echo "timed out after $(elapsed "$limit")" >>"$log"
       end_stage
       rc=124
     elif ((now >= next)); then

@@ -33,7 +33,8 @@ verdict authenticate(const mqtt::connect& c, const policy& p, std::string_view c
     if (*c.props.authentication_method != scram_method)
       return {reason::bad_authentication_method, "the authentication method is not SCRAM-SHA-256"};
     if (!with_users)
-      return {reason::bad_authentication_method, "access.users is empty: there is no one to be"};
+      return {reason::bad_authentication_method,
+              "access.users is empty, so SCRAM has no users to authenticate"};
     return {.exchange = true};
   }
   if (!certificate_user.empty()) return {.user = certificate_user, .is_checked = true};

@@ -26,9 +26,9 @@ std::string_view owner_of(std::string_view client_id) {
 }
 
 std::string explain(const decision& d) {
-  if (d.out_of_scope) return "it is outside product.topics";
-  if (!d.by) return "no right allows it";
-  return "the right \"" + d.by->filter + (d.allowed ? "\" allows it" : "\" denies it");
+  if (d.out_of_scope) return "the topic is outside product.topics";
+  if (!d.by) return "no matching ACL rule";
+  return "the ACL rule \"" + d.by->filter + (d.allowed ? "\" allows it" : "\" denies it");
 }
 
 // -- a role ---------------------------------------------------------------------

@@ -125,7 +125,7 @@ bool edwards_signed(EVP_PKEY* key, std::string_view text, const std::string& pro
 // Why a key for signatures cannot be used; null: it can.
 const char* flaw_of(const cjose_jwk_t* key, bool public_only) {
   constexpr size_t rsa_bits_min = 2048;  // RFC 7518, 3.3
-  if (!key) return "its type is not supported, or it is damaged";
+  if (!key) return "its type is not supported, or it is malformed";
   const auto type = cjose_jwk_get_kty(key, nullptr);
   if (type == CJOSE_JWK_KTY_OCT && public_only) return "a published key must not be a secret";
   if (type == CJOSE_JWK_KTY_RSA && cjose_jwk_get_keysize(key, nullptr) < rsa_bits_min)
@@ -150,7 +150,7 @@ absl::StatusOr<std::shared_ptr<const web_tokens>> web_tokens::make(const std::st
     return absl::InvalidArgumentError(*over);
   const json all = parse(key_set, key_set_limits);
   const json_t* keys = json_object_get(all.get(), "keys");
-  if (!json_is_array(keys)) return absl::InvalidArgumentError("is no JSON Web Key Set");
+  if (!json_is_array(keys)) return absl::InvalidArgumentError("is not a valid JSON Web Key Set");
   const std::shared_ptr<web_tokens> made(new web_tokens(std::move(o)));
   for (size_t i = 0; i < json_array_size(keys); ++i) {
     json_t* const one = json_array_get(keys, i);
@@ -180,16 +180,16 @@ bool web_tokens::is_one(std::string_view password) {
 }
 
 web_tokens::holder web_tokens::read(std::string_view token, int64_t now_s) const {
-  if (std::ranges::count(token, '.') != 2) return {"it is damaged"};
+  if (std::ranges::count(token, '.') != 2) return {"it is malformed"};
   const size_t first = token.find('.'), last = token.rfind('.');
   for (const std::string_view part :
        {token.substr(0, first), token.substr(first + 1, last - first - 1), token.substr(last + 1)})
-    if (!has_valid_padding(part)) return {"it is damaged"};
+    if (!has_valid_padding(part)) return {"it is malformed"};
   const json header = parse(from_base64url(token.substr(0, first)));
   const std::string proof = from_base64url(token.substr(last + 1));
-  if (!header || proof.empty()) return {"it is damaged"};
+  if (!header || proof.empty()) return {"it is malformed"};
   const std::string algorithm = text_of(header.get(), "alg"), id = text_of(header.get(), "kid");
-  if (json_object_get(header.get(), "crit")) return {"it has extensions that are not known here"};
+  if (json_object_get(header.get(), "crit")) return {"it has unsupported extensions"};
   // cjose 0.6.2 compares an HMAC before it compares the lengths, and reads beyond a short one.
   if (algorithm.starts_with("HS") && algorithm != "HS" + std::to_string(proof.size() * 8))
     return {"its signature has the wrong length"};
@@ -208,7 +208,7 @@ web_tokens::holder web_tokens::read(std::string_view token, int64_t now_s) const
   };
   if (std::ranges::any_of(keys_, has_signed))
     return read_claims(from_base64url(token.substr(first + 1, last - first - 1)), now_s);
-  return {.fault = "no known key has signed it",
+  return {.fault = "it is not signed by a known key",
           .key_is_unknown = id.empty() || std::ranges::find(keys_, id, &key::id) == keys_.end()};
 }
 
@@ -217,12 +217,12 @@ web_tokens::holder web_tokens::read_claims(std::string_view text, int64_t now_s)
   const json claims = parse(text);
   const json_t* const end = json_object_get(claims.get(), "exp");
   const json_t* const begin = json_object_get(claims.get(), "nbf");
-  if (!json_is_number(end)) return {"it has no end (exp)"};
+  if (!json_is_number(end)) return {"it has no expiry (exp)"};
   if (json_number_value(end) <= static_cast<double>(now_s)) return {"it has expired"};
   if (begin && !(json_number_value(begin) <= static_cast<double>(now_s + clocks_differ_s)))
-    return {"it is not good yet (nbf)"};
+    return {"it is not valid yet (nbf)"};
   if (!options_.issuer.empty() && text_of(claims.get(), "iss") != options_.issuer)
-    return {"it is of another issuer (iss)"};
+    return {"it is from another issuer (iss)"};
   std::string audience_claim = options_.audience_claim;
   if (audience_claim.empty())
     audience_claim =
@@ -242,7 +242,7 @@ web_tokens::holder web_tokens::read_claims(std::string_view text, int64_t now_s)
   if (json_is_string(role))
     who.roles.emplace_back(json_string_value(role));
   else if (role && !who.roles_are_list && !json_is_null(role))
-    return {"its role is neither a name nor a list"};
+    return {"its role claim is neither a string nor a list"};
   for (size_t i = 0; i < json_array_size(role); ++i)
     if (const char* name = json_string_value(json_array_get(role, i))) who.roles.emplace_back(name);
   constexpr double year_3000_s = 32'503'680'000;

@@ -35,7 +35,7 @@ void ask_others(const std::shared_ptr<const provider>& p, const request& r, cons
                 std::function<void(others_answers)> then) {
   if (!p->cluster || r.from_node) return then({});
   p->cluster([=](const std::optional<operate::cluster_facts>& c) {
-    if (!c) return done(error_response(503, "the node did not answer in time", "try again"));
+    if (!c) return done(error_response(503, "the node did not respond in time", "try again"));
     std::vector<std::string> others;
     for (const auto& m : c->others)
       if (m.standing == "alive" || m.standing == "suspected") others.push_back(m.name);

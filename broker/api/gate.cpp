@@ -19,7 +19,7 @@ constexpr std::string_view scheme = "Bearer ";
 response unauthorized(std::string_view error) {
   auto r = error_response(401, error,
                           "send the header \"Authorization: Bearer SECRET\" with the secret of one "
-                          "of http.keys; commands of dunlin take it from --config or --key-file");
+                          "of http.keys; dunlin commands read it from --config or --key-file");
   r.headers.emplace_back("WWW-Authenticate", "Bearer");
   return r;
 }
@@ -31,14 +31,14 @@ response forbidden(const std::string& key, role is, right needed) {
       return error_response(403, name + "may not administer the node",
                             "use a key whose role is admin");
     case right::read:
-      return error_response(403, name + "may exchange messages, but not look at the node",
+      return error_response(403, name + "may exchange messages, but not read the node's state",
                             "use a key whose role is viewer, operator or admin");
     default:
       return error_response(
           403,
           name + (is == role::backend ? "may exchange messages, but not change anything"
                                       : "may read, but not change anything"),
-          "use a key whose role is operator: this route needs the right \"" +
+          "use a key whose role is operator: this route needs the permission \"" +
               std::string(to_string(needed)) + '"');
   }
 }
@@ -89,14 +89,14 @@ bool gate::knows_host(std::string_view header) const {
 // the browser of somebody who works here call the API. Such requests have the page's name as Host.
 std::optional<response> gate::refuse_without_keys(const caller& c, right needed) const {
   if (!c.on_this_machine)
-    return error_response(403, "without keys, the API answers only callers on the node's machine",
+    return error_response(403, "without keys, the API accepts only callers on the node's machine",
                           "set http.keys in the configuration of the node, and reload it");
   if (!knows_host(c.host))
     return error_response(403, "\"" + std::string(c.host) + "\" is not a name of this node",
                           "use an IP address or localhost, or add the name to http.hosts");
   // Every user of the machine reaches the port, but not everyone may edit the configuration.
   if (needed == right::administer)
-    return error_response(403, "to administer the node needs a key",
+    return error_response(403, "administering the node requires an API key",
                           "add a key with the role admin to http.keys, and reload the node");
   return {};
 }
@@ -104,14 +104,13 @@ std::optional<response> gate::refuse_without_keys(const caller& c, right needed)
 admission gate::admit(const caller& c, const demand& wanted) const {
   if (wanted.needs == right::none) return {};
   if (!needs_key_) return {refuse_without_keys(c, wanted.needs)};
-  if (c.authorization.empty()) return {unauthorized("this needs a key")};
+  if (c.authorization.empty()) return {unauthorized("this request requires an API key")};
   if (!absl::StartsWithIgnoreCase({c.authorization.data(), c.authorization.size()},
                                   {scheme.data(), scheme.size()}))
-    return {unauthorized("the header Authorization has no bearer token")};
+    return {unauthorized("the Authorization header has no bearer token")};
   const key* given = find(c.authorization.substr(scheme.size()));
   if (given == nullptr)
-    return {
-        unauthorized("the node has no key with this secret (SIGHUP makes it read its keys again)")};
+    return {unauthorized("the node has no key with this secret (SIGHUP reloads its keys)")};
   if (!may(given->is, wanted.needs)) return {forbidden(given->name, given->is, wanted.needs)};
   if (given->is == role::backend && wanted.queue &&
       std::ranges::find(given->queues, *wanted.queue) == given->queues.end())

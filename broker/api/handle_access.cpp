@@ -18,7 +18,7 @@ void decide_access(const catalog_ptr& c, const request& r, const respond& done) 
   asked.set_qos(static_cast<uint32_t>(q.number("qos", 0, 0, 2)));
   asked.set_retain(q.truth("retain").value_or(false));
   if (asked.action() != "connect" && asked.action() != "publish" && asked.action() != "subscribe")
-    q.fault("action is connect, publish or subscribe");
+    q.fault("action must be connect, publish or subscribe");
   q.nothing_else();
   if (const auto& wrong = q.wrong()) return done(error_response(400, *wrong));
   if (!c->decide_access) return done(error_response(503, "the node is starting"));

@@ -45,8 +45,9 @@ response from_status(const absl::Status& s) {
     case absl::StatusCode::kResourceExhausted:
       return error_response(507, std::string(s.message()), "remove some, or raise guard.bans_max");
     default:
-      return error_response(
-          500, "in force, but not stored: a restart forgets it: " + std::string(s.message()));
+      return error_response(500,
+                            "the ban is active but could not be stored, so a restart loses it: " +
+                                std::string(s.message()));
   }
 }
 
@@ -54,7 +55,7 @@ response from_status(const absl::Status& s) {
 std::optional<std::string> read(const Ban& in, int64_t now_ms, guard::ban& out) {
   const double duration_s = in.duration_s() != 0 ? in.duration_s() : in.seconds();
   if (in.has_client_id() + in.has_user_name() + in.has_address() != 1)
-    return "a ban is about one of clientId, userName and address";
+    return "a ban needs exactly one of clientId, userName and address";
   out.kind = in.has_client_id()   ? ban_kind::client_id
              : in.has_user_name() ? ban_kind::user_name
                                   : ban_kind::address;
@@ -62,10 +63,10 @@ std::optional<std::string> read(const Ban& in, int64_t now_ms, guard::ban& out) 
               : in.has_user_name() ? in.user_name()
                                    : in.address();
   if (out.value.size() > 65'535 || in.reason().size() > 1'000 || in.by().size() > 1'000)
-    return "names up to 65535 bytes, reason and by up to 1000";
+    return "names are limited to 65535 bytes, reason and by to 1000";
   if (!(duration_s >= 0 && in.until_ms() >= 0 && in.until_ms() <= year_9999_ms &&
         duration_s * 1000 <= year_9999_ms - static_cast<double>(now_ms)))
-    return "durationS and untilMs are not negative, and end before the year 10000";
+    return "durationS and untilMs must not be negative, and must end before the year 10000";
   out.reason = in.reason();
   out.by = in.by();
   out.since_ms = now_ms;
@@ -128,7 +129,7 @@ void remove(const provider& p, const request& r, const respond& done) {
         out.set_count(1);
         done(s.ok() ? json_response(out) : from_status(s));
       });
-  done(error_response(404, "\"" + name + "\" is no kind of ban",
+  done(error_response(404, "\"" + name + "\" is not a kind of ban",
                       "/api/v1/bans/clientId/ID, .../userName/NAME or .../address/10.0.0.0%2F8"));
 }
 

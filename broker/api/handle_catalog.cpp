@@ -114,9 +114,9 @@ struct kind<Device> {
 };
 
 response no_catalog() {
-  return error_response(409, "the configuration has no use for this",
+  return error_response(409, "this feature is not enabled in the configuration",
                         "users need access.roles, and devices need product.topics "
-                        "(docs/security/access-control.md): write them, and reload");
+                        "(docs/security/access-control.md): add them, and reload");
 }
 response not_found(const std::string& id) {
   return error_response(404, "there is no \"" + clean(id) + "\" in the catalog");
@@ -321,7 +321,7 @@ std::shared_ptr<const catalog_calls>& calls_of_this_node() {
 }
 
 response disk_fault(const absl::Status& s) {
-  return error_response(503, std::string(s.message()), "the log of the node says more");
+  return error_response(503, std::string(s.message()), "see the node's log for details");
 }
 
 void with_catalog(const catalog_ptr& c, const respond& done,

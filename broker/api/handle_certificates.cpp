@@ -39,7 +39,7 @@ struct registry_call {
     if (found.size() == 1) return found[0];
     done(found.empty()
              ? error_response(404, "there is no CA \"" + clean(name) + '"',
-                              "`dunlin ca list` shows all")
+                              "`dunlin ca list` lists them")
              : error_response(409, "several CAs have this serial number", "name the CA by its ID"));
     return {};
   }
@@ -59,7 +59,7 @@ struct registry_call {
     if (!ca) return {};
     const auto serial = catalog::normalize_serial(asked.parameters.at("serial"));
     if (!serial) {
-      done(error_response(400, "a serial number has up to 23 bytes in hexadecimal"));
+      done(error_response(400, "a serial number must be hexadecimal, up to 23 bytes"));
       return {};
     }
     catalog::Certificate c;

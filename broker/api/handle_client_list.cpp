@@ -24,15 +24,15 @@ operate::client_query read(parameters& q, bool has_offline_place) {
   what.connected = q.truth("connected");
   what.topic = q.text("topic");
   if (!what.topic.empty() && !mqtt::valid_topic_name(what.topic))
-    q.fault("topic is the name of a topic, without wildcards");
+    q.fault("topic must be a topic name, without wildcards");
   if (const std::string from = q.text("from"); !from.empty() && !has_offline_place) {
     const auto place = operate::client_place::parse(from);
-    if (!place) q.fault("from is `next` of the page before");
+    if (!place) q.fault("from must be the `next` value of the previous page");
     what.from = place.value_or(what.from);
   }
   if (const std::string address = q.text("address"); !address.empty()) {
     what.address = guard::parse_network(address);
-    if (!what.address) q.fault("address is an IP address or a network, such as 10.0.0.0/8");
+    if (!what.address) q.fault("address must be an IP address or a network, such as 10.0.0.0/8");
   }
   q.nothing_else();
   return what;
@@ -45,7 +45,7 @@ void list_clients(const std::shared_ptr<const provider>& p, const request& r, co
   if (q.wrong()) return done(error_response(400, *q.wrong()));
   if (place) return add_offline_clients(*p, what, *place, {}, done);
   p->clients(what, [=](const std::optional<operate::client_page>& page) {
-    if (!page) return done(error_response(503, "the node did not answer in time", "try again"));
+    if (!page) return done(error_response(503, "the node did not respond in time", "try again"));
     const client_messages here = to_messages(*page, p->node().name);
     ask_others(p, r, done, [=](const others_answers& others) {
       std::vector<client_messages> pages{here};

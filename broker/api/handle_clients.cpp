@@ -47,7 +47,7 @@ void slow(const provider& p, const request& r, const respond& done) {
       done(json_response(out));
     });
   }
-  done(error_response(400, "nothing is ranked by " + by,
+  done(error_response(400, "cannot sort by " + by,
                       "bytes, messages, latency, behind, held or dropped"));
 }
 
@@ -58,7 +58,7 @@ void with_client(const std::shared_ptr<const provider>& p, const request& r, con
   const std::string& id = r.parameters.at("id");
   p->client(id, [p, r, id, done,
                  go_on = std::move(go_on)](const std::optional<operate::session_facts>& f) {
-    if (!f) return done(error_response(503, "the node did not answer in time", "try again"));
+    if (!f) return done(error_response(503, "the node did not respond in time", "try again"));
     if (f->found) return go_on({*f, {}});
     if (!f->node.empty() && !r.from_node) return p->ask_node(f->node, r, done);
     if (p->database) return with_offline_client(p, r, done, go_on);

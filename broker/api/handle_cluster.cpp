@@ -63,11 +63,12 @@ response alone() {
 void empty_this_node(const provider& p, const operate::cluster_facts& f, const respond& done) {
   const auto stays = [](const auto& m) { return m.standing == "alive" && !m.leaving; };
   if (std::ranges::none_of(f.others, stays))
-    return done(error_response(409, "no other node is alive that could take its sessions",
+    return done(error_response(409, "no other live node can take over its sessions",
                                "start another node; one that is leaving does not count"));
   Health left;
   if (const uint64_t sessions = p.node().sessions; !p.empty_node())
-    left.add_reasons(sessions ? std::to_string(sessions) + " sessions" : "its last steps to take");
+    left.add_reasons(sessions ? std::to_string(sessions) + " sessions"
+                              : "the final steps of the drain");
   for (const auto& m : f.others)
     if (!m.link || m.link->backlog_messages > 0)
       left.add_reasons("messages for node " + clean(m.name) + " (" + m.standing + ")");
@@ -83,7 +84,7 @@ void empty_this_node(const provider& p, const operate::cluster_facts& f, const r
 void empty_node(const std::shared_ptr<const provider>& p, const request& q, const respond& done) {
   if (!p->cluster) return done(alone());
   p->cluster([p, q, done](const std::optional<operate::cluster_facts>& f) {
-    if (!f) return done(error_response(503, "the node did not answer in time", "try again"));
+    if (!f) return done(error_response(503, "the node did not respond in time", "try again"));
     const std::string& name = q.parameters.at("name");
     if (name == f->self.name) return empty_this_node(*p, *f, done);
     if (std::ranges::none_of(f->others, [&](const auto& m) { return m.name == name; }))
@@ -99,7 +100,7 @@ void add_cluster(router& r, std::shared_ptr<const provider> p) {
   r.add("GET", "/api/v1/cluster", right::read, [p](const request&, respond done) {
     if (!p->cluster) return done(alone());
     p->cluster([p, done](const std::optional<operate::cluster_facts>& f) {
-      if (!f) return done(error_response(503, "the node did not answer in time", "try again"));
+      if (!f) return done(error_response(503, "the node did not respond in time", "try again"));
       done(json_response(describe_cluster(*f, p->now_ms())));
     });
   });
@@ -112,7 +113,7 @@ void add_cluster(router& r, std::shared_ptr<const provider> p) {
           p->remove_node(name, [done, name](bool removed) {
             if (!removed)
               return done(error_response(409, "no dead node has the name \"" + clean(name) + '"',
-                                         "empty a node that runs, and then stop it"));
+                                         "for a running node, empty it first and then stop it"));
             Done out;
             out.set_count(1);
             done(json_response(out));

@@ -16,11 +16,12 @@ constexpr const char* form = R"(send {"topic": "home/lamp", "payload": "on", "qo
 // Returns what is wrong with the request, or nothing.
 std::optional<std::string> read(const Publish& in, operate::publication& out) {
   if (in.has_payload() == in.has_payload_base64())
-    return "a message has one of payload (text) and payloadBase64";
-  if (!mqtt::valid_topic_name(in.topic())) return "\"topic\" is not the topic of a message";
-  if (in.topic().starts_with('$')) return "topics that begin with $ belong to the node";
-  if (in.has_qos() && in.qos() > 2) return "qos is 0, 1 or 2";
-  if (!(in.expiry_s() >= 0 && in.expiry_s() <= 0xFFFF'FFFF)) return "expiryS is 0 to 4294967295";
+    return "a message needs exactly one of payload (text) and payloadBase64";
+  if (!mqtt::valid_topic_name(in.topic())) return "\"topic\" is not a valid topic name";
+  if (in.topic().starts_with('$')) return "topics that begin with $ are reserved for the node";
+  if (in.has_qos() && in.qos() > 2) return "qos must be 0, 1 or 2";
+  if (!(in.expiry_s() >= 0 && in.expiry_s() <= 0xFFFF'FFFF))
+    return "expiryS must be from 0 to 4294967295";
   constexpr size_t field_bytes_max = 65535;
   const std::string& reply_to = in.response_topic();
   if (!reply_to.empty() && (reply_to.size() > field_bytes_max || !mqtt::valid_topic_name(reply_to)))
@@ -47,10 +48,10 @@ void publish(const provider& p, const request& r, const respond& done) {
   if (const auto wrong = read(in, m)) return done(error_response(400, *wrong, form));
   p.publish(std::move(m), [done, id = p.new_message_id()](operate::published what) {
     if (what == operate::published::no_answer)
-      return done(error_response(503, "the receivers did not answer in time", "try again"));
+      return done(error_response(503, "the receivers did not respond in time", "try again"));
     if (what == operate::published::refused)
       return done(error_response(422, "a receiver's queue is full, or the message is too long",
-                                 "limits.packet_bytes_max and limits.queue_messages_max"));
+                                 "see limits.packet_bytes_max and limits.queue_messages_max"));
     Published out;
     out.set_message_id(id);
     out.set_received(what == operate::published::received);
@@ -81,7 +82,7 @@ void ask_other(const provider& p, const std::string& node, const std::string& id
 void is_online(const std::shared_ptr<const provider>& p, const std::string& id,
                const respond& done) {
   p->client(id, [p, id, done](const std::optional<operate::session_facts>& f) {
-    if (!f) return done(error_response(503, "the node did not answer in time", "try again"));
+    if (!f) return done(error_response(503, "the node did not respond in time", "try again"));
     if (!f->found && !f->node.empty()) return ask_other(*p, f->node, id, done);
     done(online(id, f->found && f->connected));
   });

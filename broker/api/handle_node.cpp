@@ -87,8 +87,8 @@ void fill(const operate::change& from, Change& to) {
 response told(const operate::reload_outcome& o) {
   if (!o.faults.empty()) {
     Faults f;
-    f.set_error("the configuration has faults; nothing was changed");
-    f.set_hint("mend what is listed and reload again");
+    f.set_error("the configuration is invalid; nothing was changed");
+    f.set_hint("fix the listed errors and reload again");
     for (const auto& line : o.faults) f.add_faults(clean(line));
     return json_response(f, 422);
   }

@@ -46,7 +46,7 @@ template <class M>
 queue_message from_wire(const M& from, const provider& p, std::vector<std::string>& wrong) {
   queue_message out;
   if (from.has_body() == from.has_body_base64())
-    wrong.push_back("a message has one of body (text) and bodyBase64");
+    wrong.push_back("a message needs exactly one of body (text) and bodyBase64");
   out.body = from.has_body() ? from.body() : from.body_base64();
   out.tag = from.tag();
   out.keys.assign(from.keys().begin(), from.keys().end());
@@ -151,7 +151,7 @@ bool read_receipts(const request& r, const respond& done, Ack& in,
   if (in.receipts_size() > 10'000)
     return done(error_response(413, "more than 10000 receipts")), false;
   if (!(in.delay_ms() >= 0 && in.delay_ms() <= 24.0 * 3'600'000))
-    return done(error_response(400, "delayMs goes from 0 to 86400000")), false;
+    return done(error_response(400, "delayMs must be from 0 to 86400000")), false;
   for (const auto& receipt : in.receipts()) {
     out.emplace_back();
     out.back().receipt = receipt;
@@ -234,7 +234,7 @@ void list_groups(const provider& p, const std::string& topic, const request&, co
     if (found == all.end())
       return done(
           error_response(404, "there is no queue \"" + topic + "\"",
-                         "GET /api/v1/queues lists them; one begins with its first message"));
+                         "GET /api/v1/queues lists them; a queue is created by its first message"));
     Queue queue;
     fill(*found, queue);
     ConsumerGroups out;
@@ -279,7 +279,7 @@ handler on_queue(std::shared_ptr<const provider> p, queue_handler run) {
     const std::string topic = given == r.parameters.end() ? "" : given->second;
     if (p->queue == nullptr)
       return done(error_response(
-          404, "this node has no queue of its own: its rules are bound to RocketMQ",
+          404, "this node has no embedded queue: its rules use RocketMQ",
           "use a RocketMQ client, or remove rocketmq.endpoint from the configuration"));
     if (given != r.parameters.end() && !good_name(topic))
       return done(error_response(400, "\"" + topic + "\" cannot be the name of a queue",

@@ -37,13 +37,13 @@ void find(const provider& p, const request& r, const respond& done, bool filter_
   if (const std::string filter = q.text("filter"); !filter.empty() || filter_needed)
     what.filter = filter;
   if (!mqtt::valid_topic_filter(what.filter) || mqtt::parse_shared(what.filter))
-    q.fault("filter is a topic filter, such as sensors/%23 (sensors/#)");
+    q.fault("filter must be a topic filter, such as sensors/%23 (sensors/#)");
   what.from = q.text("from");
   what.most = q.number("max", 100, 1, 1000);
   q.nothing_else();
   if (q.wrong()) return done(error_response(400, *q.wrong()));
   p.retained(what, [done, go_on = std::move(go_on)](const auto& page) {
-    if (!page) return done(error_response(503, "the node did not answer in time", "try again"));
+    if (!page) return done(error_response(503, "the node did not respond in time", "try again"));
     go_on(*page);
   });
 }
@@ -57,7 +57,7 @@ void show_retained_message(const provider& p, const request& r, const respond& d
   p.retained({.filter = topic, .most = 1, .payload_bytes_max = shown_payload_bytes_max},
              [done](const std::optional<operate::retained_page>& page) {
                if (!page)
-                 return done(error_response(503, "the node did not answer in time", "try again"));
+                 return done(error_response(503, "the node did not respond in time", "try again"));
                if (page->items.empty())
                  return done(error_response(404, "this topic has no retained message",
                                             "GET /api/v1/retained lists the topics that have one"));

@@ -51,7 +51,8 @@ void put(const rule_call& c) {
   auto rule = configuration::read_rule(c.body);
   if (!rule.ok()) return c.done(wrong_rule(rule.status()));
   if (rule->has_id() && rule->id() != c.id)
-    return c.done(error_response(400, "the body has another id than the path", "leave it out"));
+    return c.done(
+        error_response(400, "the id in the body differs from the one in the path", "leave it out"));
   rule->set_id(c.id);
   if (const auto s = c.node->check_rule(*rule); !s.ok()) return c.done(wrong_rule(s));
   store(c, configuration::to_json(*rule), show(*rule));

@@ -29,7 +29,8 @@ void try_bridge(const proto::Rule& r, const RuleTrial& in, RuleEffect& out) {
   const auto topic = r.type() == proto::Rule::INBOUND
                          ? rules::replace_prefix(in.topic(), r.remote_prefix(), r.local_prefix())
                          : rules::replace_prefix(in.topic(), r.local_prefix(), r.remote_prefix());
-  if (!topic) return out.set_dead_letter("the prefixes make no valid topic of this one");
+  if (!topic)
+    return out.set_dead_letter("applying the prefixes to this topic gives an invalid topic");
   out.set_topic(clean(*topic));
   out.set_qos(std::min(in.qos(), 1u));
   *out.mutable_properties() = in.properties();
@@ -88,9 +89,10 @@ response run_trial(const proto::Config& config, const catalog_calls& c, const re
   RuleTrial in;
   if (const auto wrong = from_json(r.body, in)) return error_response(400, *wrong, form);
   if (in.topic().empty() == in.queue().empty())
-    return error_response(400, "the message has either a topic or a queue", form);
+    return error_response(400, "the message needs exactly one of topic and queue", form);
   if (in.qos() > 2 || (in.queue().empty() && !mqtt::valid_topic_name(in.topic())))
-    return error_response(400, "qos is 0, 1 or 2, and a topic has no wildcard", form);
+    return error_response(400, "qos must be 0, 1 or 2, and the topic must not contain a wildcard",
+                          form);
   const auto all = rules_to_try(c, in);
   if (!all.ok()) return error_response(400, std::string(all.status().message()));
   RuleEffects out;

@@ -57,9 +57,9 @@ void start(const std::shared_ptr<const provider>& p, const request& r, const res
   in.clear_seconds_max();
   if (in.client_id().empty()) return done(error_response(400, "clientId is missing", form));
   if (!(in.duration_s() >= 0 && in.duration_s() <= 604'800))
-    return done(error_response(400, "durationS goes from 1 to 604800", form));
+    return done(error_response(400, "durationS must be from 1 to 604800", form));
   if (!(in.events_max() >= 0 && in.events_max() <= 1e6))
-    return done(error_response(400, "eventsMax goes from 1 to 1000000", form));
+    return done(error_response(400, "eventsMax must be from 1 to 1000000", form));
   operate::trace_request q;
   q.client_id = in.client_id();
   if (in.duration_s() > 0)

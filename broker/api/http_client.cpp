@@ -52,10 +52,10 @@ absl::StatusOr<http_reply> call(const std::string& url, const std::string& metho
           .call(std::move(r));
   if (got.failed == http_client::failure::none) return http_reply{got.status, std::move(got.body)};
   return absl::UnavailableError(
-      "no answer from " + *origin + ": " +
+      "no response from " + *origin + ": " +
       (got.failed == http_client::failure::tls
            ? "its certificate is not trusted: " + got.error +
-                 ". Hint: name the file of its authority with --ca"
+                 ". Hint: pass the CA certificate with --ca"
            : got.error + ". Hint: is the node running, and is this its http.address?"));
 }
 

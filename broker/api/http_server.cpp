@@ -107,7 +107,7 @@ struct http_server::core final : session_host, std::enable_shared_from_this<core
                                           {"key", "tls." + f.key},
                                           {"why", f.what},
                                           {"hint", f.hint},
-                                          {"in_use", "the former certificates"}});
+                                          {"in_use", "the previous certificates"}});
   }
 
   absl::Status listen() {

@@ -115,7 +115,7 @@ void http_session::on_handshake(error_code ec) {
       error_code(ERR_PACK(ERR_LIB_SSL, 0, SSL_R_HTTP_REQUEST), asio::error::get_ssl_category()))
     return close();
   const response said = host_->shape(
-      error_response(400, "this address speaks HTTPS", "use https:// instead of http://"));
+      error_response(400, "this address requires HTTPS", "use https:// instead of http://"));
   const auto answer = std::make_shared<const std::string>(
       "HTTP/1.1 400 Bad Request\r\nContent-Type: application/json\r\nConnection: close\r\n"
       "Content-Length: " +
@@ -251,7 +251,7 @@ std::optional<response> http_session::prepare(request& into) {
   const auto origin = view(from[http::field::origin]);
   answer_.origin = is_known_origin(origin, host_->limits()) ? std::string(origin) : "";
   if (!answer_.origin.empty() && into.method == "OPTIONS") return preflight(answer_.origin);
-  if (is_refused_page(into)) return error_response(403, "a page of another origin may not do that");
+  if (is_refused_page(into)) return error_response(403, "cross-origin request denied");
   return check_access(into);
 }
 
@@ -296,7 +296,7 @@ void http_session::dispatch() {
   parser_.reset();
   if (!is_probe(r)) {
     if (!host_->begin_work())
-      return write(error_response(503, "too many requests wait for their answers",
+      return write(error_response(503, "too many requests are waiting for a response",
                                   "end some long polls, or raise http.connections_max"));
     at_work_ = true;
   }

@@ -37,7 +37,7 @@ proto::ApiAnswer to_answer(const response& r, const proto::ApiCall& to) {
 
 response to_response(const proto::ApiAnswer& a, const std::string& node) {
   if (!a.has_status())
-    return error_response(502, "node " + node + " does not answer",
+    return error_response(502, "node " + node + " does not respond",
                           "`dunlin cluster status` shows the links between the nodes");
   return {a.status(), a.content_type(), a.body()};
 }

@@ -36,7 +36,7 @@ std::string parameters::text(const std::string& field) {
 std::optional<bool> parameters::truth(const std::string& field) {
   const auto* text = find(field);
   if (text == nullptr) return {};
-  if (*text != "true" && *text != "false") fault(field + " is true or false");
+  if (*text != "true" && *text != "false") fault(field + " must be true or false");
   return *text == "true";
 }
 
@@ -46,7 +46,7 @@ uint64_t parameters::number(const std::string& field, uint64_t otherwise, uint64
   if (text == nullptr) return otherwise;
   const auto n = configuration::parse_number(*text, configuration::unit::plain);
   if (n && *n >= least && *n <= most) return *n;
-  fault(field + " goes from " + std::to_string(least) + " to " + std::to_string(most));
+  fault(field + " must be from " + std::to_string(least) + " to " + std::to_string(most));
   return otherwise;
 }
 
@@ -56,7 +56,7 @@ uint64_t parameters::duration_ms(const std::string& field, uint64_t otherwise, u
   if (text == nullptr) return otherwise;
   const auto n = configuration::parse_number(*text, configuration::unit::milliseconds);
   if (n && *n >= least && *n <= most) return *n;
-  fault(field + " goes from " + std::to_string(least) + " to " + std::to_string(most) +
+  fault(field + " must be from " + std::to_string(least) + " to " + std::to_string(most) +
         " ms; it may be written 500ms, 10s, 5m");
   return otherwise;
 }

@@ -24,9 +24,9 @@ response not_allowed(const request& asked, const std::set<std::string>& methods)
   for (const auto& m : methods) allow += (allow.empty() ? "" : ", ") + m;
   const bool is_sdk = asked.method == "POST" && asked.path == "/";
   auto r =
-      error_response(405, "this path does not take that method",
-                     is_sdk ? "an SDK of the product's OpenAPI needs the port of product.address"
-                            : "it takes: " + allow);
+      error_response(405, "this method is not allowed for this path",
+                     is_sdk ? "an Alibaba Cloud OpenAPI SDK must use the port of product.address"
+                            : "allowed methods: " + allow);
   r.headers.emplace_back("Allow", allow);
   return r;
 }
@@ -90,8 +90,7 @@ void router::dispatch(request r, respond done) const {
   const route* best = find(r, methods);
   if (best == nullptr) {
     if (!methods.empty()) return done(not_allowed(r, methods));
-    return done(
-        error_response(404, "there is nothing at " + r.path, "GET /api/v1 lists what there is"));
+    return done(error_response(404, "there is no route " + r.path, "GET /api/v1 lists the routes"));
   }
   const auto path = split(r.path);
   for (size_t i = 0; i < path.size(); ++i) {
@@ -110,7 +109,7 @@ void router::dispatch(request r, respond done) const {
     best->run(r, done);
   } catch (const std::exception& e) {
     log::error("api_handler_failed", {{"path", r.path}, {"error", e.what()}});
-    done(error_response(500, "the request failed inside the node"));
+    done(error_response(500, "the request failed with an internal error"));
   }
 }
 

@@ -18,17 +18,18 @@ void look_at(const Node& n, Troubles& to) {
     if (!r.starts_with("overloaded"))  // reported below
       add(to, "node", "the node is not ready: " + r, "");
   if (n.store_refuses())
-    add(to, "node", "the disk is full or fails: the node refuses messages that it has to store",
+    add(to, "node",
+        "the disk is full or failing: the node rejects messages that it would have to store",
         "free some space on the volume of node.data_dir, and see the log");
   if (n.configuration_refused())
-    add(to, "node", "the last reload was refused: the node runs with the former configuration",
-        "`dunlin check` names the faults; mend them before the node starts again");
+    add(to, "node", "the last reload was refused: the node runs with the previous configuration",
+        "`dunlin check` lists the errors; fix them before the node restarts");
   if (n.login_service_fails())
-    add(to, "node", "the login service (access.http) fails: new clients cannot connect",
+    add(to, "node", "the login service (access.http) is failing: new clients cannot connect",
         "see login_service_failed in the log");
   const auto& o = n.overload();
   if (!o.state().empty() && o.state() != "normal")
-    add(to, "node", "the node is overloaded (" + o.state() + ", because of: " + o.cause() + ")",
+    add(to, "node", "the node is overloaded (" + o.state() + ", cause: " + o.cause() + ")",
         o.cause() == "memory" ? "look for clients with long queues, or give the node more memory"
                               : "move clients to other nodes, or give the node more cores");
 }
@@ -62,7 +63,7 @@ void look_at(const Database& d, Troubles& to) {
 void look_at(const Rule& r, Troubles& to) {
   if (const auto n = static_cast<uint64_t>(r.dead_letters_kept()))
     add(to, "rule " + r.id(), "rule " + r.id() + " has dead letters: " + std::to_string(n),
-        "its page in the console shows why, and tries them again or deletes them");
+        "the rule's page in the console shows why, and lets you retry or delete them");
   if (r.state() == "running" || r.state() == "paused" || r.state() == "standby") return;
   const std::string why = r.last_error().empty() ? "" : ": " + r.last_error();
   add(to, "rule " + r.id(), "rule " + r.id() + " is " + r.state() + why, "");
@@ -70,7 +71,7 @@ void look_at(const Rule& r, Troubles& to) {
 
 void look_at(const Cluster& c, Troubles& to) {
   if (c.others().empty() && !c.absent_seeds().empty())
-    add(to, "cluster", "this node is alone: no other one answers", "see `dunlin cluster status`");
+    add(to, "cluster", "this node is alone: no other node responds", "see `dunlin cluster status`");
   for (const auto& n : c.others())
     if (n.standing() != "left" && (n.standing() != "alive" || !n.reachable()))
       add(to, "node " + n.name(),
@@ -79,7 +80,7 @@ void look_at(const Cluster& c, Troubles& to) {
           "see `dunlin cluster status`");
   for (const auto& n : c.others())
     if (n.other_roles())
-      add(to, "node " + n.name(), "node " + n.name() + " has other roles than this one",
+      add(to, "node " + n.name(), "node " + n.name() + " has different roles than this node",
           "give all nodes the same access.roles, and reload them");
 }
 

@@ -36,7 +36,8 @@ rules::queue_message from_publish(const mqtt::publish& p, const proto::Rule& r) 
   if (auto topic = rules::replace_prefix(p.topic, r.remote_prefix(), r.local_prefix()))
     to.emplace_back("topic", std::move(*topic));
   else
-    m.unreadable = "the prefixes make no valid local topic of \"" + std::string(p.topic) + '"';
+    m.unreadable =
+        "applying the prefixes gives an invalid local topic for \"" + std::string(p.topic) + '"';
   if (p.qos == 0) to.emplace_back("qoslevel", "0");
   if (p.retain) to.emplace_back("mqttRetain", "true");
   if (const auto s = p.props.message_expiry_interval)

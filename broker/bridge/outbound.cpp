@@ -109,7 +109,7 @@ class publisher final : public rules::io_thread {
     const auto topic = rules::replace_prefix(m.topic, rule_.local_prefix(), rule_.remote_prefix());
     if (!topic)
       return reject(index, reason::topic_name_invalid,
-                    "local_prefix and remote_prefix make no valid topic of this one");
+                    "applying local_prefix and remote_prefix to this topic gives an invalid topic");
     properties_.clear();
     if (!m.content_type.empty()) mqtt::append_content_type(m.content_type, properties_);
     if (!m.response_topic.empty()) mqtt::append_response_topic(m.response_topic, properties_);

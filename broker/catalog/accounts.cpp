@@ -180,15 +180,15 @@ void set_others_of_this_node(std::shared_ptr<key_source> tokens, std::shared_ptr
 }
 
 verdict check_token(const login& l, const access::web_tokens* keys) {
-  const auto holder =
-      keys ? keys->read(l.password, wall_clock_ms() / 1000)
-           : access::web_tokens::holder{.fault = "no key is known", .key_is_unknown = true};
+  const auto holder = keys ? keys->read(l.password, wall_clock_ms() / 1000)
+                           : access::web_tokens::holder{.fault = "no verification key is available",
+                                                        .key_is_unknown = true};
   if (!holder.fault.empty())
     return {.code = reason::bad_user_name_or_password,
             .why = "the token is refused: " + holder.fault,
             .ask_keys = holder.key_is_unknown};
   if (!l.user_name.empty() && l.user_name != holder.user)
-    return {reason::bad_user_name_or_password, "the token is of another user"};
+    return {reason::bad_user_name_or_password, "the token belongs to another user"};
   User u;
   u.set_name(holder.user);
   for (const std::string& name : holder.roles)
@@ -234,13 +234,14 @@ verdict check(const login& l, const sources& s) {
 std::string own_role(std::string_view user_name) { return "user/" + std::string(user_name); }
 
 std::string fault_of_rights(const User& u) {
-  if (!u.role().empty() && u.topics_size() > 0) return "a user has a role or topics, not both";
+  if (!u.role().empty() && u.topics_size() > 0)
+    return "a user can have a role or topics, but not both";
   for (const Right& r : u.topics()) {
     if (!mqtt::valid_topic_filter(r.filter())) return '"' + r.filter() + "\" is not a topic filter";
     if (!is_act(r.allow()) || !is_act(r.deny()) || (!r.allow().empty() && !r.deny().empty()))
-      return "allow or deny is all, publish or subscribe";
+      return "allow or deny must be all, publish or subscribe";
     if (!r.deny().empty() && core::topic_pattern(r.filter(), 0).has_placeholder())
-      return "a denial takes no placeholder, since it would not apply to all clients";
+      return "a deny rule cannot contain a placeholder, because it would not apply to all clients";
   }
   return {};
 }
@@ -250,23 +251,28 @@ std::string fault_of(const User& u) {
   if (!u.client_id().empty() && !has_login) return fault_of_rights(u);
   if (!u.client_id().empty() || !u.sign_mode().empty()) {
     if (u.sign_mode() != "origin" && u.sign_mode() != "signed")
-      return "signMode is origin or signed";
-    if (!u.role().empty() || !u.hash().empty()) return "a custom identity has no role and no hash";
+      return "signMode must be origin or signed";
+    if (!u.role().empty() || !u.hash().empty())
+      return "a custom identity cannot have a role or a hash";
   }
-  if (u.name().empty() || u.name().size() > 65'535) return "a user has a name";
-  if (access::parse_product_login(u.name())) return "the name has the form of another login";
-  if (u.secret().empty() == u.hash().empty()) return "a user has a secret or a hash";
+  if (u.name().empty() || u.name().size() > 65'535)
+    return "a user needs a name of 1 to 65535 bytes";
+  if (access::parse_product_login(u.name()))
+    return "the name has the format of another kind of login";
+  if (u.secret().empty() == u.hash().empty()) return "a user needs exactly one of secret and hash";
   if (!u.hash().empty() && !access::is_catalog_hash(u.hash()))
-    return "the hash is none that mosquitto_passwd makes, and not bcrypt with a cost of at most "
-           "14. "
-           "Hint: its option -U hashes plain passwords, and access.users also takes yescrypt";
+    return "the hash is neither a mosquitto_passwd hash nor bcrypt with a cost of at most 14. "
+           "Hint: mosquitto_passwd -U hashes plain passwords, and access.users also accepts "
+           "yescrypt";
   return fault_of_rights(u);
 }
 
 std::string fault_of(const Device& d) {
-  if (d.client_id().empty() || d.client_id().size() > 65'535) return "a device has a client ID";
-  if (d.key().empty() || d.key().find('|') != std::string::npos) return "a key has no bar";
-  if (d.secret().empty()) return "a device has a secret";
+  if (d.client_id().empty() || d.client_id().size() > 65'535)
+    return "a device needs a client ID of 1 to 65535 bytes";
+  if (d.key().empty() || d.key().find('|') != std::string::npos)
+    return "a key must not be empty or contain |";
+  if (d.secret().empty()) return "a device needs a secret";
   return {};
 }
 

@@ -18,9 +18,9 @@ absl::Status check_last_run(const std::string& path) {
   int64_t ran_ms = 0;
   if (!(note >> ran_ms) || ran_ms > wall_clock_ms() - removed_kept_ms) return absl::OkStatus();
   return absl::FailedPreconditionError(
-      "node.data_dir: this node was away for over 30 days, and could bring removed users and "
-      "devices back. Hint: if other nodes ran meanwhile, delete " +
-      path + ", and the node takes their catalog. If none ran, delete only " + note_in(path));
+      "node.data_dir: this node was down for over 30 days, and could restore users and devices "
+      "that were removed. Hint: if other nodes ran meanwhile, delete " +
+      path + ", and the node fetches their catalog. If none ran, delete only " + note_in(path));
 }
 
 void note_run(const std::string& path) { std::ofstream(note_in(path)) << wall_clock_ms() << '\n'; }

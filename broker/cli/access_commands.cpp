@@ -50,7 +50,7 @@ absl::StatusOr<api::AccessDecision> by_node(command_line& c, const question& q) 
   if (reply->status == 404) return absl::NotFoundError("the node is older than version 0.4");
   api::Error e;
   return absl::UnavailableError(api::from_answer(reply->body, e)
-                                    ? "the node answered " + std::to_string(reply->status)
+                                    ? "the node responded with " + std::to_string(reply->status)
                                     : e.error());
 }
 
@@ -100,8 +100,9 @@ int test_access(command_line& c, const question& q) {
     return report_access(own, q, false, c.json());
   }
   if (d->source() != "catalog" && d->allowed() != own.allowed())
-    std::cerr << "note: the configuration gives the opposite result, so the node runs with another "
-                 "one. Hint: `dunlin reload` applies it, and --offline tests it\n";
+    std::cerr
+        << "note: the configuration gives the opposite result, so the node runs with a different "
+           "configuration. Hint: `dunlin reload` applies this one, and --offline tests it\n";
   return report_access(*d, q, true, c.json());
 }
 
@@ -140,15 +141,16 @@ void add_token_command(command_line& c, CLI::App& access) {
   const auto t = std::make_shared<token_request>();
   CLI::App& command =
       c.configured(access, "token",
-                   "print a token that allows clients of the product to use some "
-                   "topics (docs/security/access-control.md)",
+                   "print a token that grants Alibaba Cloud compatible clients access to topics "
+                   "(docs/security/access-control.md)",
                    [t, &c](const loaded_config& l) { return print_token(l, *t, c.json()); });
   c.with_json(command);
-  command.add_option("key", t->key, "the ID of a key of product.keys, which signs it")->required();
+  command.add_option("key", t->key, "the ID of the key in product.keys that signs the token")
+      ->required();
   command.add_option("filters", t->filters, "topic filters")->required();
   command.add_option("--actions", t->actions, "R (subscribe), W (publish) or RW (default)")
       ->check(CLI::IsMember({"R", "W", "RW"}));
-  command.add_option("--seconds", t->seconds, "how long it is good (default: 3600)")
+  command.add_option("--seconds", t->seconds, "the token's lifetime (default: 3600)")
       ->check(CLI::Range(access::token_seconds_min, access::token_seconds_max));
 }
 
@@ -156,26 +158,27 @@ void add_token_command(command_line& c, CLI::App& access) {
 
 void add_access_commands(command_line& c) {
   const auto q = std::make_shared<question>();
-  CLI::App& access = c.group("access", "find out who may do what");
-  CLI::App& test = c.add(
-      access, "test",
-      "ask the running node, or else the configuration, whether a client is allowed an operation, "
-      "and which ACL rule decides; the exit code is 1 when it is not",
-      [q, &c] { return test_access(c, *q); });
+  CLI::App& access = c.group("access", "check the permissions of clients");
+  CLI::App& test =
+      c.add(access, "test",
+            "check whether a client is allowed an operation, and which ACL rule decides; uses the "
+            "running node, or else the configuration; the exit code is 1 if it is denied",
+            [q, &c] { return test_access(c, *q); });
   c.add_source(test);
   c.add_node(test);
-  test.add_flag("--offline", q->offline, "evaluate the configuration, and ask no node")
+  test.add_flag("--offline", q->offline, "evaluate the configuration without contacting a node")
       ->excludes("--url");
   c.with_json(test);
   test.add_option("user", q->user, "the user name; '' for a client without one")->required();
-  test.add_option("client", q->client, "the client ID; '' for one that the node makes")->required();
+  test.add_option("client", q->client, "the client ID; '' for one that the node assigns")
+      ->required();
   test.add_option("act", q->act, "connect, publish or subscribe")
       ->required()
       ->check(CLI::IsMember({"connect", "publish", "subscribe"}));
   test.add_option("topic", q->topic, "the topic, or the filter of a subscription");
-  test.add_option("--role", q->role, "in place of the user's role, as a token gives one");
+  test.add_option("--role", q->role, "overrides the user's role, as a token's role claim does");
   test.add_flag("--retain", q->retain, "publish a retained message");
-  test.add_option("--qos", q->qos, "of the message")->check(CLI::Range(0, 2));
+  test.add_option("--qos", q->qos, "the QoS of the message")->check(CLI::Range(0, 2));
   add_token_command(c, access);
   add_catalog_commands(c);
 }

@@ -27,7 +27,7 @@ absl::StatusOr<api::http_reply> try_to_ask(const node_command& c, const std::str
 std::optional<api::http_reply> ask(const node_command& c, const std::string& method,
                                    const std::string& path, const std::string& body) {
   if (c.guessed && method != "GET") {
-    std::cerr << "the configuration does not say which node this is about. Hint: name it with "
+    std::cerr << "the configuration does not identify the node to contact. Hint: name it with "
                  "--url, for example --url http://"
               << c.url << '\n';
     return {};
@@ -54,7 +54,7 @@ int report_done(const node_command& c, const std::string& text, uint64_t count) 
 int refused(const api::http_reply& r) {
   api::Error e;
   if (api::from_answer(r.body, e))
-    std::cerr << "the node answered " << r.status << '\n';
+    std::cerr << "the node responded with " << r.status << '\n';
   else
     std::cerr << e.error() << (e.hint().empty() ? "" : ". Hint: " + e.hint()) << '\n';
   return failed;

@@ -30,7 +30,7 @@ std::pair<const char*, std::string> subject(const api::Ban& b) {
   return {"address", b.address()};
 }
 
-std::string until(double at_ms) { return at_ms <= 0 ? "for ever" : "until " + utc(at_ms); }
+std::string until(double at_ms) { return at_ms <= 0 ? "permanent" : "until " + utc(at_ms); }
 
 void print(const api::Ban& b) {
   const auto [kind, value] = subject(b);
@@ -50,7 +50,7 @@ int list_bans(const node_command& c) {
     std::cout << reply->body;
     return ok;
   }
-  if (all.bans().empty()) std::cout << "nobody is banned\n";
+  if (all.bans().empty()) std::cout << "there are no bans\n";
   for (const auto& b : all.bans()) print(b);
   return ok;
 }
@@ -84,11 +84,10 @@ int remove_ban(const node_command& c, const ban_command& b) {
 void add_ban_commands(command_line& c) {
   const auto b = std::make_shared<ban_command>();
   CLI::App& bans = c.group("bans", "list, add or remove bans");
-  c.ask(bans, "list", "list all bans that are in force", list_bans);
-  CLI::App& add =
-      c.ask(bans, "add",
-            "ban a client ID, a user name, or an address; whoever is connected is disconnected",
-            [b](const node_command& n) { return add_ban(n, *b); });
+  c.ask(bans, "list", "list the active bans", list_bans);
+  CLI::App& add = c.ask(
+      bans, "add", "ban a client ID, a user name or an address, and disconnect matching clients",
+      [b](const node_command& n) { return add_ban(n, *b); });
   CLI::App& remove = c.ask(bans, "remove", "remove a ban, so that the client may connect again",
                            [b](const node_command& n) { return remove_ban(n, *b); });
   for (CLI::App* command : {&add, &remove}) {
@@ -99,9 +98,9 @@ void add_ban_commands(command_line& c) {
     about->require_option(1);
   }
   add_seconds(add, "--seconds", b->seconds,
-              "how long the ban lasts, such as 3600 or 1h (default: for ever)");
-  add.add_option("--reason", b->reason, "why; MQTT 5.0 clients and the log get this text");
-  add.add_option("--by", b->by, "who made the ban");
+              "how long the ban lasts, such as 3600 or 1h (default: permanent)");
+  add.add_option("--reason", b->reason, "the reason, which is sent to MQTT 5 clients and logged");
+  add.add_option("--by", b->by, "who created the ban");
 }
 
 }  // namespace dunlin::commands

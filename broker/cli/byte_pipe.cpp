@@ -44,7 +44,7 @@ int dial(const addrinfo* found) {
 std::string tls_error() {
   const unsigned long e = ERR_get_error();
   const char* why = e ? ERR_reason_error_string(e) : nullptr;
-  return why ? why : "the other side closed the connection";
+  return why ? why : "the peer closed the connection";
 }
 
 // The name or address that the server's certificate must have.
@@ -69,7 +69,7 @@ absl::StatusOr<SSL*> start_tls(int socket, const std::string& host, const pipe_o
   if (o.ca.empty())
     SSL_CTX_set_default_verify_paths(context.get());
   else if (SSL_CTX_load_verify_locations(context.get(), o.ca.c_str(), nullptr) != 1)
-    return wrong(o.ca, "--ca names a PEM file with the authority of the server's certificate");
+    return wrong(o.ca, "--ca names a PEM file with the CA of the server's certificate");
   if (!o.certificate.empty() &&
       (SSL_CTX_use_certificate_chain_file(context.get(), o.certificate.c_str()) != 1 ||
        SSL_CTX_use_PrivateKey_file(context.get(), o.key.c_str(), SSL_FILETYPE_PEM) != 1))
@@ -84,8 +84,9 @@ absl::StatusOr<SSL*> start_tls(int socket, const std::string& host, const pipe_o
     return absl::InvalidArgumentError(absl::StrCat(
         "the certificate of ", o.address,
         " is not accepted: ", X509_verify_cert_error_string(verified),
-        ". Hint: --ca names the authority, and --address the name in the certificate"));
-  return wrong("no TLS with " + o.address, "is this the address of a tls listener?");
+        ". Hint: --ca must name its CA, and --address the host name in the certificate"));
+  return wrong("the TLS handshake failed with " + o.address,
+               "is this the address of a tls listener?");
 }
 
 }  // namespace
@@ -99,7 +100,8 @@ absl::StatusOr<std::unique_ptr<byte_pipe>> byte_pipe::open(const pipe_options& o
   wanted.ai_socktype = SOCK_STREAM;
   if (const int e =
           ::getaddrinfo(to->host.c_str(), std::to_string(to->port).c_str(), &wanted, &found))
-    return absl::UnavailableError(absl::StrCat("cannot find ", to->host, ": ", ::gai_strerror(e)));
+    return absl::UnavailableError(
+        absl::StrCat("cannot resolve ", to->host, ": ", ::gai_strerror(e)));
   const int socket = dial(found);
   const int why = errno;
   ::freeaddrinfo(found);

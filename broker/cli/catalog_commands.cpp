@@ -110,9 +110,8 @@ int load(const node_command& c, const std::string& file) {
     if (!understood(reply, done)) return failed;
     count += done.count();
   }
-  return report_done(
-      c, std::to_string(count) + " items loaded; where the node has a later change, it stays",
-      count);
+  return report_done(c, std::to_string(count) + " items loaded; newer items on the node were kept",
+                     count);
 }
 
 int send(const node_command& c, catalog::Page& page) {
@@ -219,11 +218,11 @@ void add_user_commands(command_line& c) {
         });
   add_user_file_commands(c, users);
   CLI::App& add_one =
-      c.ask(users, "add", "add a user, or give one another secret; prints the secret",
+      c.ask(users, "add", "add a user, or change a user's secret; prints the secret",
             [text](const node_command& n) { return add_user(n, path, text->first, text->second); });
   add_one.add_option("name", text->first, "the user name")->required();
   add_one.add_option("--role", text->second,
-                     "of access.roles (default: the one it has, or \"default\")");
+                     "a role of access.roles (default: the user's current role, or \"default\")");
   c.ask(users, "remove", "remove a user, and disconnect its clients",
         [text](const node_command& n) { return remove(n, path, text->first); })
       .add_option("name", text->first, "the user name")
@@ -234,12 +233,13 @@ void add_device_commands(command_line& c) {
   constexpr const char* path = "/api/v1/devices";
   const auto id = std::make_shared<std::string>();
   CLI::App& devices =
-      c.group("devices", "list, add or remove credentials of devices while the node runs");
+      c.group("devices", "list, add or remove device credentials while the node runs");
   c.ask(devices, "list", "list the client IDs that have a credential, with their keys",
         [](const node_command& n) {
           return list<catalog::Devices>(n, path, "there are no device credentials");
         });
-  c.ask(devices, "add", "make a credential, or another secret for one; prints both",
+  c.ask(devices, "add",
+        "create a device credential, or rotate its secret; prints the key and the secret",
         [id](const node_command& n) {
           catalog::Device d;
           d.set_client_id(*id);
@@ -262,24 +262,24 @@ void add_catalog_commands(command_line& c) {
   const auto file = std::make_shared<std::string>(), role = std::make_shared<std::string>(),
              format = std::make_shared<std::string>();  // as long as the commands
   CLI::App& all =
-      c.group("catalog", "save and load all users, devices and rules that the API has made");
-  c.ask(all, "save", "write them into a file, with their secrets",
+      c.group("catalog", "save and load all users, devices and rules created through the API");
+  c.ask(all, "save", "write the catalog to a file, including secrets",
         [file](const node_command& n) { return save(n, *file); })
       .add_option("file", *file, "the file")
       ->required();
-  c.ask(all, "load", "take what is in such a file, where it is newer",
+  c.ask(all, "load", "load a saved catalog; newer items on the node are kept",
         [file](const node_command& n) { return load(n, *file); })
       .add_option("file", *file, "the file")
       ->required();
   CLI::App& import_users =
-      c.ask(all, "import", "take the users of another broker's password file",
+      c.ask(all, "import", "import the users of another broker's password file",
             [file, role, format](const node_command& n) { return import_file(n, *file, *role); });
   import_users.add_option("format", *format, "mosquitto")
       ->required()
       ->check(CLI::IsMember({"mosquitto"}));
   import_users.add_option("file", *file, "the password file")->required();
-  import_users.add_option("--role", *role,
-                          "of access.roles (default: the role that a user has, or \"default\")");
+  import_users.add_option(
+      "--role", *role, "a role of access.roles (default: the user's current role, or \"default\")");
 }
 
 }  // namespace dunlin::commands

@@ -139,7 +139,7 @@ void add_certificate_commands(command_line& c) {
   for (const registry_change& x :
        {registry_change{"lock", "lock a certificate out, and disconnect its device", "POST",
                         "/lock", "locked out"},
-        {"unlock", "let a certificate in again", "POST", "/unlock", "unlocked"},
+        {"unlock", "lift the lock-out of a certificate", "POST", "/unlock", "unlocked"},
         {"delete", "delete a registration; the device can still connect", "DELETE", "",
          "deleted"}}) {
     CLI::App& one = c.ask(group, x.command, x.help, [a, x](const node_command& n) {
@@ -152,7 +152,8 @@ void add_certificate_commands(command_line& c) {
     one.add_option("serial", a->serial, "the certificate's serial number, in hexadecimal")
         ->required();
     if (std::string_view(x.command) == "lock")
-      one.add_flag("--unregistered", a->unregistered, "also if it has never connected");
+      one.add_flag("--unregistered", a->unregistered,
+                   "even if the certificate has never connected");
   }
 }
 

@@ -56,7 +56,7 @@ void print_summary(const loaded_config& c) {
     std::cout << "  access: everybody may publish and subscribe to everything (no access.roles)\n";
   else
     std::cout << "  access: " << v.access().roles_size() << " roles"
-              << (v.access().enforce() ? "" : ", only tried (access.enforce)") << '\n';
+              << (v.access().enforce() ? "" : ", not enforced (access.enforce)") << '\n';
   std::cout << "  queue: "
             << (v.rocketmq().endpoint().empty() ? "embedded"
                                                 : "RocketMQ at " + v.rocketmq().endpoint())
@@ -149,7 +149,7 @@ int check_configuration(command_line& c) {
 void add_configuration_commands(command_line& c,
                                 const std::function<int(const loaded_config&)>& serve) {
   c.add_watch(c.configured(c.top(), "serve",
-                           "run a node in the foreground; SIGTERM drains and ends it",
+                           "run a node in the foreground; SIGTERM drains and stops it",
                            [serve](const loaded_config& l) { return serve_with(l, serve); }));
   c.add_source(c.with_json(c.add(c.top(), "check", "check the configuration and print a summary",
                                  [&c] { return check_configuration(c); })));
@@ -177,8 +177,7 @@ void add_help_commands(command_line& c) {
   }));
   add_help_command(c);
   const auto shell = std::make_shared<std::string>();
-  c.add(c.top(), "completion",
-        "print a script that completes commands: source <(dunlin completion bash)",
+  c.add(c.top(), "completion", "print a shell completion script: source <(dunlin completion bash)",
         [&c, shell] {
           std::cout << completion(*shell, c.top());
           return ok;

@@ -49,7 +49,7 @@ bool get_clients(const node_command& c, const client_filter& f, api::Clients& al
   } while (!all.next().empty() && static_cast<uint32_t>(all.clients_size()) < f.most);
   for (const auto& node : all.not_heard())
     std::cerr << "warning: node " << printable(node)
-              << " did not answer: its clients are missing\n";
+              << " did not respond: its clients are missing\n";
   if (!all.next().empty())
     std::cerr << "there are more than " << f.most << " clients. Hint: --max\n";
   return true;
@@ -78,7 +78,7 @@ int list_subscribers(const node_command& c, const client_filter& f) {
   if (!understood(ask(c, "GET", "/api/v1/rules"), rules)) return failed;
   const std::string text =
       subscribers_text({all.clients().begin(), all.clients().end()}, rules, f.topic);
-  std::cout << (text.empty() ? "nobody gets what is published there\n" : text);
+  std::cout << (text.empty() ? "no client or rule receives messages on this topic\n" : text);
   return ok;
 }
 
@@ -106,8 +106,8 @@ void add_list(command_line& c, CLI::App& clients) {
   const auto f = std::make_shared<client_filter>();
   CLI::App& list_them = c.ask(clients, "list", "list the clients that have a session, on all nodes",
                               [f](const node_command& n) { return list(n, *f); });
-  list_them.add_option("PREFIX", f->prefix, "what their client IDs begin with");
-  list_them.add_option("--contains", f->contains, "a part of their client IDs");
+  list_them.add_option("PREFIX", f->prefix, "a prefix of their client IDs");
+  list_them.add_option("--contains", f->contains, "a substring of their client IDs");
   list_them.add_option("--user", f->user, "their user name");
   list_them.add_option("--listener", f->listener, "the name of the listener that they use");
   list_them.add_option("--address", f->address, "their address or network, such as 10.0.0.0/8");
@@ -117,9 +117,9 @@ void add_list(command_line& c, CLI::App& clients) {
       ->check(CLI::PositiveNumber);
 
   const auto s = std::make_shared<client_filter>();
-  CLI::App& subscribers = c.ask(c.top(), "subscribers",
-                                "list the clients and rules that get what is published to a topic",
-                                [s](const node_command& n) { return list_subscribers(n, *s); });
+  CLI::App& subscribers =
+      c.ask(c.top(), "subscribers", "list the clients and rules that receive messages on a topic",
+            [s](const node_command& n) { return list_subscribers(n, *s); });
   subscribers.add_option("TOPIC", s->topic, "the topic, for example sensors/1")->required();
   subscribers.add_option("--max", s->most, "how many clients to list (default 1000)")
       ->check(CLI::PositiveNumber);
@@ -128,7 +128,7 @@ void add_list(command_line& c, CLI::App& clients) {
 }  // namespace
 
 void add_client_commands(command_line& c) {
-  CLI::App& clients = c.group("clients", "look at clients and their sessions, or end them");
+  CLI::App& clients = c.group("clients", "inspect or disconnect clients, or end their sessions");
   add_list(c, clients);
   const auto id = std::make_shared<std::string>();
   const auto add = [&](const char* name, const char* help,
@@ -138,10 +138,12 @@ void add_client_commands(command_line& c) {
         ->required();
   };
   add("show", "show one client's connection, queue and subscriptions", show_client);
-  add("events", "show when one client came, went, was refused or missed messages", show_events);
-  add("disconnect", "close its connection (reason 0x98); its session stays, and it may come back",
+  add("events", "show a client's connects, disconnects, denials and dropped messages", show_events);
+  add("disconnect",
+      "close a client's connection (reason 0x98); its session is kept, and it may reconnect",
       disconnect);
-  add("end", "end its session with its subscriptions and queue, and close its connection",
+  add("end",
+      "end a client's session, including its subscriptions and queue, and close its connection",
       end_session_of);
   add_retained_commands(c);
 }

@@ -12,7 +12,7 @@ std::string or_none(const std::string& s) { return s.empty() ? "-" : printable(s
 
 std::string expiry(double s) {
   constexpr double never = 4'294'967'295.0;
-  if (s >= never) return "never ends by itself";
+  if (s >= never) return "never expires";
   return s <= 0 ? "ends with its connection"
                 : "ends " + duration(s * 1000) + " after its connection";
 }
@@ -22,7 +22,7 @@ std::string options(const api::Subscription& s) {
   const auto add = [&](const std::string& what) { out += (out.empty() ? "" : ", ") + what; };
   if (s.no_local()) add("no local");
   if (s.retain_as_published()) add("retain as published");
-  if (s.retain_handling() == 1) add("retained messages only when it is new");
+  if (s.retain_handling() == 1) add("retained messages only for a new subscription");
   if (s.retain_handling() == 2) add("no retained messages");
   if (s.id()) add("ID " + std::to_string(s.id()));
   return out.empty() ? "-" : out;
@@ -32,8 +32,8 @@ std::string options(const api::Subscription& s) {
 std::string state(const api::Client& c) {
   std::string out = c.connected() ? "connected" : "offline";
   if (c.slow()) out += ", slow";
-  if (c.holds_publishers()) out += ", holds back its publishers";
-  if (c.held()) out += ", not read until its messages are taken";
+  if (c.holds_publishers()) out += ", causes back-pressure on its publishers";
+  if (c.held()) out += ", paused by back-pressure";
   return out;
 }
 
@@ -79,8 +79,8 @@ std::string client_text(const api::Client& c) {
 std::string events_text(const api::ClientEvents& all) {
   std::string missing;
   for (const auto& node : all.not_heard())
-    missing += "node " + printable(node) + " did not answer: its events are missing\n";
-  if (all.events().empty()) return missing + "no node remembers anything of this client\n";
+    missing += "node " + printable(node) + " did not respond: its events are missing\n";
+  if (all.events().empty()) return missing + "no node has events for this client\n";
   std::vector<row> rows{{"time", "node", "event", "reason", "detail"}};
   for (const auto& e : all.events())
     rows.push_back({utc(e.at_ms()), or_none(e.node()),

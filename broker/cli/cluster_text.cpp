@@ -10,7 +10,7 @@ namespace {
 
 std::string directions(const api::PeerLink& l) {
   if (l.dialled() && l.accepted()) return "both ways";
-  return l.dialled() ? "only to it" : l.accepted() ? "only from it" : "none";
+  return l.dialled() ? "outgoing only" : l.accepted() ? "incoming only" : "none";
 }
 
 row row_of(const api::ClusterNode& n, double now_ms) {
@@ -43,12 +43,13 @@ std::string hint(const api::ClusterNode& n, const api::ClusterNode& self) {
     return name + " is dead: start it again, or if it runs, check the network between " + at +
            " and " + printable(self.address());
   if (n.standing() == "suspected")
-    return name + " does not answer anybody; if that lasts for 1.5 s, it counts as dead";
+    return name + " does not respond to any node; after 1.5 s it is declared dead";
   if (!n.reachable())
-    return name + " is not reachable from here, others hear it: check the network between " +
+    return name +
+           " is unreachable from this node but reachable from others: check the network between " +
            printable(self.address()) + " and " + at;
   if (!n.has_link())
-    return "this node did not say in time how it is connected with " + name +
+    return "this node did not report in time the state of its link to " + name +
            ": see `overload` of GET /api/v1/node";
   if (!n.link().dialled())
     return "this node cannot connect to " + name + ": check that " + at +
@@ -57,11 +58,11 @@ std::string hint(const api::ClusterNode& n, const api::ClusterNode& self) {
     return name + " cannot connect to this node: check that " + printable(self.address()) +
            " is the address of this node (cluster.advertise) and that no firewall blocks it";
   if (!n.link().in_step())
-    return name + " and this node know different subscriptions; " + name + " tells its own again";
+    return name + " and this node disagree about subscriptions; " + name + " is resending its own";
   if (n.other_roles())
     return name +
-           " has other roles, so a client's rights depend on where it connects: give all nodes the "
-           "same access.roles, and reload them";
+           " has different roles, so a client's permissions depend on where it connects: give all "
+           "nodes the same access.roles, and reload them";
   return {};
 }
 
@@ -83,7 +84,7 @@ std::string cluster_text(const api::Cluster& c) {
                    [](const api::ClusterNode& n) { return n.standing() == "alive"; });
   if (alone)
     for (const auto& seed : c.absent_seeds())
-      hints += "Hint: this node is alone, and no node answers at " + printable(seed) +
+      hints += "Hint: this node is alone, and no node responds at " + printable(seed) +
                ": start that node, or correct cluster.seeds of this one\n";
   std::sort(rows.begin(), rows.end());
   rows.insert(rows.begin(), {"node", "address", "standing", "link", "round trip", "backlog", "sent",

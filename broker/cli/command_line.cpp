@@ -99,7 +99,7 @@ CLI::App& command_line::ask(CLI::App& below, const std::string& name, const std:
   });
   add_source(command);
   add_node(command);
-  command.add_flag("--json", json_, "the node's answer as JSON");
+  command.add_flag("--json", json_, "print the node's response as JSON");
   return command;
 }
 
@@ -110,9 +110,9 @@ void command_line::add_node(CLI::App& command) {
   command.add_option("--key-file", key_file_,
                      "a file with the secret of one of the node's http.keys (default: a key of the "
                      "configuration, if --url is not given or --config is)");
-  command.add_option("--ca", ca_,
-                     "a file with the authorities that may have signed the node's certificate "
-                     "(default: the machine's)");
+  command.add_option(
+      "--ca", ca_,
+      "a PEM file with the CAs trusted for the node's certificate (default: the system's)");
 }
 
 CLI::App& command_line::with_json(CLI::App& command) {
@@ -135,7 +135,7 @@ absl::StatusOr<salvaged_config> command_line::load_what_is_good(bool warn) {
   if (from_.file.empty() || faults.starts_with("--set")) return loaded.status();
   auto salvaged = salvage_config(from_);
   if (salvaged.ok() && warn)
-    std::cerr << "warning: the configuration is damaged (`dunlin check` says more): "
+    std::cerr << "warning: the configuration is invalid (run `dunlin check` for details): "
               << faults.substr(0, faults.find('\n')) << '\n';
   return salvaged;
 }
@@ -153,8 +153,8 @@ absl::StatusOr<node_command> command_line::find_node(bool warn) {
     to.guessed = url_.empty() && !read->knows_address;
     if (url_.empty() && !http.enabled())
       return absl::FailedPreconditionError(
-          "http.enabled is off: the node cannot be asked. Hint: send it SIGHUP to reload, or name "
-          "another node with --url");
+          "http.enabled is off: the node has no API to call. Hint: send it SIGHUP to reload, or "
+          "name another node with --url");
     if (url_.empty()) to.url = (http.has_tls() ? "https://" : "http://") + http.address();
     // On its own machine a node may be asked by an address that its certificate does not have.
     if (url_.empty() && http.has_tls()) to.trust = {http.tls().certificate(), true};

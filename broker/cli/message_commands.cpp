@@ -50,7 +50,8 @@ absl::Status find_listener(command_line& c, pipe_options& to) {
 int publish(command_line& c, message_command& m) {
   if (!mqtt::valid_topic_name(m.topic)) {
     std::cerr << printable(m.topic)
-              << " is not a topic. Hint: it has no wildcard (+ or #), for example a/b\n";
+              << " is not a topic. Hint: a topic name must not contain a wildcard (+ or #), for "
+                 "example a/b\n";
     return wrong_configuration;
   }
   if (auto s = find_listener(c, m.login.to); !s.ok()) return told(s);
@@ -105,13 +106,12 @@ void add_login(command_line& c, CLI::App& command, message_command& m) {
                      "HOST:PORT of a tcp or tls listener (default: that of the configuration)");
   command.add_option("--user", m.login.user, "the user name");
   command.add_option("--password", m.login.password, "the password");
-  command.add_option("--id", m.login.client_id, "the client ID (default: the node makes one)");
+  command.add_option("--id", m.login.client_id, "the client ID (default: assigned by the node)");
   command.add_flag("--tls", m.login.to.tls, "use TLS");
-  command.add_option("--ca", m.login.to.ca,
-                     "PEM file with the authority of the server's certificate");
+  command.add_option("--ca", m.login.to.ca, "PEM file with the CA of the server's certificate");
   auto* certificate = command.add_option("--cert", m.login.to.certificate,
                                          "PEM file with the client's certificate");
-  auto* key = command.add_option("--key", m.login.to.key, "PEM file with its key");
+  auto* key = command.add_option("--key", m.login.to.key, "PEM file with the client's private key");
   certificate->needs(key);
   key->needs(certificate);
   command.add_option("-q,--qos", m.qos, "0, 1 or 2 (default 0)")->check(CLI::Range(0, 2));
@@ -124,12 +124,12 @@ void add_message_commands(command_line& c) {
   CLI::App& pub =
       c.add(c.top(), "pub", "publish a message over MQTT", [&c, m] { return publish(c, *m); });
   pub.add_option("TOPIC", m->topic, "the topic, for example sensors/1")->required();
-  pub.add_option("MESSAGE", m->payload, "the message (default: what comes on standard input)");
-  pub.add_flag("-r,--retain", m->retain, "the node keeps the message for later subscribers");
+  pub.add_option("MESSAGE", m->payload, "the message (default: standard input)");
+  pub.add_flag("-r,--retain", m->retain, "publish a retained message");
   CLI::App& sub = c.add(c.top(), "sub", "subscribe over MQTT and print the messages",
                         [&c, m] { return subscribe(c, *m); });
   sub.add_option("FILTER", m->filters, "topic filters, for example 'sensors/#'")->required();
-  sub.add_option("--count", m->most, "end after so many messages");
+  sub.add_option("--count", m->most, "exit after this many messages");
   sub.add_flag("--json", m->json, "one JSON object for each message");
   for (CLI::App* command : {&pub, &sub}) add_login(c, *command, *m);
 }

@@ -47,7 +47,7 @@ absl::Status mqtt_client::failure() const {
 // Without a PINGREQ, the node would end a connection on which nothing is sent.
 void mqtt_client::keep_alive() {
   const auto now = clock::now();
-  if (now - heard_ > 2 * keep_alive_) fail("the node does not answer");
+  if (now - heard_ > 2 * keep_alive_) fail("the node does not respond");
   if (now - sent_ > keep_alive_ / 2) send(mqtt::pingreq{});
 }
 
@@ -60,7 +60,7 @@ std::optional<mqtt::frame> mqtt_client::next() {
       return *f;
     }
     if (const auto* bad = std::get_if<mqtt::malformed>(&result)) {
-      fail(absl::StrCat("the other side does not speak MQTT: ", std::string(bad->why),
+      fail(absl::StrCat("the server does not speak MQTT: ", std::string(bad->why),
                         ". Hint: is this the address of a tcp or tls listener?"));
       break;
     }
@@ -115,7 +115,7 @@ absl::Status mqtt_client::connect(const mqtt_login& l) {
   if (!f) return failure();
   const auto result = mqtt::decode_connack(*f, version::v5);
   const auto* a = std::get_if<mqtt::connack>(&result);
-  if (!a) return absl::UnavailableError("the answer to CONNECT was not valid");
+  if (!a) return absl::UnavailableError("the response to CONNECT was not valid");
   if (mqtt::is_error(a->code))
     return absl::PermissionDeniedError(
         absl::StrCat("the node refuses the connection: ", told(a->code, a->props),
@@ -166,7 +166,7 @@ absl::Status mqtt_client::subscribe(const std::vector<std::string>& filters, uin
   if (!f) return failure();
   const auto result = mqtt::decode_suback(*f, version::v5);
   const auto* a = std::get_if<mqtt::suback>(&result);
-  if (!a) return absl::UnavailableError("the answer to SUBSCRIBE was not valid");
+  if (!a) return absl::UnavailableError("the response to SUBSCRIBE was not valid");
   for (size_t i = 0; i < a->codes.size() && i < filters.size(); ++i)
     if (mqtt::is_error(a->codes[i]))
       return absl::PermissionDeniedError(absl::StrCat(

@@ -136,7 +136,7 @@ int empty_node(const node_command& c, const std::string& path) {
     for (const auto& reason : h.reasons()) left += (left.empty() ? "" : ", ") + printable(reason);
     if (std::exchange(told, left) != left) std::cerr << "it still has " << left << '\n';
   }
-  return report_done(c, "it is empty and takes no clients: stop it now");
+  return report_done(c, "it is empty and accepts no clients: stop it now");
 }
 
 int remove_node(const node_command& c, const std::string& name) {
@@ -154,7 +154,7 @@ int remove_node(const node_command& c, const std::string& name) {
   report_done(c, "removed");
   if (const auto waited = static_cast<uint64_t>(gone->link().backlog_messages()))
     std::cerr << "deleted: " << waited
-              << " messages that waited for it at this node, and those at the others\n";
+              << " messages in this node's backlog for it, and the backlogs on the other nodes\n";
   return ok;
 }
 int show_cluster(const node_command& c) { return show(c, "/api/v1/cluster", cluster_text); }
@@ -167,28 +167,26 @@ void add_node_commands(command_line& c) {
         "cluster",
         show_status);
   c.ask(c.top(), "health",
-        "say whether a running node takes clients; the exit code is 1 when it does not",
+        "check whether a running node accepts clients; the exit code is 1 if it does not",
         show_health);
   add_rule_commands(c);
   c.ask(c.top(), "reload",
-        "make a running node read its own configuration file again, and print what changed",
-        reload_node);
-  c.ask(
-      c.top(), "drain",
-      "end a running node: its clients and sessions go to the other nodes before. Without another "
-      "node, sessions stay on its disk",
-      drain_node);
-  CLI::App& cluster = c.group("cluster", "look at the cluster that a node belongs to");
-  c.ask(cluster, "status", "list its nodes as the asked one sees them, with the links to them",
+        "make a running node reload its configuration file, and print what changed", reload_node);
+  c.ask(c.top(), "drain",
+        "shut a running node down after moving its clients and sessions to the other nodes. "
+        "Without another node, sessions stay on its disk",
+        drain_node);
+  CLI::App& cluster = c.group("cluster", "inspect and manage the cluster that a node belongs to");
+  c.ask(cluster, "status", "list the cluster's nodes and links, as seen from the contacted node",
         show_cluster);
   c.ask(cluster, "rebalance",
-        "disconnect some clients of full nodes, so that they connect to others; their sessions "
-        "follow them",
+        "disconnect some clients of the busiest nodes, so that they reconnect to others; their "
+        "sessions follow them",
         rebalance);
   const auto name = std::make_shared<std::string>();
   c.ask(cluster, "remove",
-        "for a node that goes for good: one that runs gives all its sessions to the others; a dead "
-        "one is forgotten, with what waits for it",
+        "remove a node permanently: a running node hands all its sessions to the others; a dead "
+        "node is evicted, and its backlog is deleted",
         [name](const node_command& n) { return remove_node(n, *name); })
       .add_option("NAME", *name, "the name of the node")
       ->required();

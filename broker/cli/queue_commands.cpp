@@ -39,7 +39,7 @@ std::string queues_text(const api::Queues& all) {
 
 std::string groups_text(const api::ConsumerGroups& all) {
   if (all.groups().empty()) return "no consumer group reads this queue\n";
-  std::vector<row> rows{{"group", "lag", "delivered", "last asked", "missed"}};
+  std::vector<row> rows{{"group", "lag", "delivered", "last polled", "missed"}};
   for (const auto& g : all.groups())
     rows.push_back({g.group(), number(g.lag()), number(g.delivered()),
                     duration(g.idle_s() * 1000) + " ago", number(g.damaged())});
@@ -82,7 +82,7 @@ int acknowledge(const node_command& c, const queue_command& q) {
     std::cout << (c.json ? reply->body : std::to_string(told.count()) + " messages acknowledged\n");
   for (const auto& receipt : told.refused())
     std::cerr << "refused: " << printable(receipt)
-              << " is of another queue or group, or its message was delivered again since\n";
+              << " belongs to another queue or group, or its message has since been redelivered\n";
   return told.refused().empty() ? ok : failed;
 }
 
@@ -165,7 +165,7 @@ int put(const node_command& c, const queue_command& q) {
 
 void add_queue_commands(command_line& c) {
   const auto q = std::make_shared<queue_command>();
-  CLI::App& queue = c.group("queue", "read and write the message queue inside the node");
+  CLI::App& queue = c.group("queue", "read and write the embedded queue");
   c.ask(queue, "list", "list the queues", list_queues);
   const auto add = [&](const char* name, const char* help,
                        int (*run)(const node_command&, const queue_command&)) -> CLI::App& {
@@ -177,14 +177,16 @@ void add_queue_commands(command_line& c) {
   add("groups", "list the consumer groups of a queue, and how far they are behind", list_groups);
   add("purge", "delete all messages of a queue; its consumer groups stay", purge_queue<false>);
   add("delete", "delete a queue with its messages and consumer groups", purge_queue<true>);
-  CLI::App& remove = add("remove-group",
-                         "forget a consumer group, which then holds back no message", remove_group);
-  CLI::App& take = add("get", "take messages; acknowledge them, or they come again", get);
+  CLI::App& remove = add(
+      "remove-group", "remove a consumer group, so that it no longer keeps messages in the queue",
+      remove_group);
+  CLI::App& take =
+      add("get", "receive messages; they are redelivered unless you acknowledge them", get);
   take.add_option("--max", q->most, "how many (default 1)");
   add_seconds(take, "--wait", q->wait_s, "seconds to wait for a message (default 0; at most 30)")
       .check(CLI::Range(0, 30));
   add_seconds(take, "--invisible", q->invisible_s,
-              "seconds until the messages come again, unless they are acknowledged (default 30)");
+              "seconds until unacknowledged messages are redelivered (default 30)");
   take.add_flag("--ack", q->acknowledge, "acknowledge the messages at once");
   take.add_flag("--create", q->create, "create the queue if it does not exist");
   CLI::App& ack = add("ack", "acknowledge messages", acknowledge);
@@ -192,8 +194,8 @@ void add_queue_commands(command_line& c) {
   for (CLI::App* command : {&remove, &take, &ack})
     command->add_option("-g,--group", q->group, "the consumer group")->required();
   CLI::App& store = add("put", "put a message into a queue", put);
-  store.add_option("MESSAGE", q->body, "the message (default: what comes on standard input)");
-  store.add_option("--tag", q->tag, "its tag");
+  store.add_option("MESSAGE", q->body, "the message (default: standard input)");
+  store.add_option("--tag", q->tag, "the message's tag");
   store.add_option("--property", q->properties, "NAME=VALUE; may be given several times")
       ->allow_extra_args(false)
       ->take_all();

@@ -85,7 +85,8 @@ int rebalance(const node_command& c) {
     }
     std::this_thread::sleep_for(time_to_come_back);
   }
-  std::cerr << "the clients come back to the same nodes. Hint: does the balancer know all nodes?\n";
+  std::cerr
+      << "the clients reconnect to the same nodes. Hint: does the load balancer know all nodes?\n";
   return failed;
 }
 

@@ -103,7 +103,7 @@ int remove_rule(const node_command& c, const rule_command& r) {
 }
 
 std::string effects_text(const api::RuleEffects& all) {
-  if (all.effects().empty()) return "no rule takes this message\n";
+  if (all.effects().empty()) return "no rule matches this message\n";
   std::vector<row> rows{{"rule", "connector", "to", "result"}};
   for (const auto& e : all.effects())
     rows.push_back({e.rule(), e.connector().empty() ? "-" : e.connector(),
@@ -190,7 +190,7 @@ void add_rule_commands(command_line& c) {
   of_one("remove", "remove a rule; it still sends what is in its spool", remove_rule);
   CLI::App& test =
       add(rules, "test", "show what the rules would do with a message; sends nothing", test_rules);
-  test.add_option("KEY", r->keys, "KEY=VALUE: tests this rule instead of those in force");
+  test.add_option("KEY", r->keys, "KEY=VALUE: tests this rule instead of the active ones");
   test.add_option("--topic", r->topic,
                   "a client publishes the message to this topic, here or on a bridged broker");
   test.add_option("--queue", r->queue, "a backend puts the message into this queue");

@@ -99,7 +99,7 @@ std::string status_text(const node_status& s) {
       {"retained messages", number(n.retained_messages())},
       {"memory", memory(n.overload())}};
   if (n.roles() == "tried" || n.roles() == "none")  // version 0.2 does not say
-    rows.push_back({"access", n.roles() == "tried" ? "the roles are only tried (access.enforce)"
+    rows.push_back({"access", n.roles() == "tried" ? "roles are not enforced (access.enforce)"
                                                    : "everybody may do everything"});
   const auto& rules = s.rules.rules();
   rows.push_back({"rules", rules.empty() ? "none" : counts(rules, [](const api::Rule& r) {
@@ -119,7 +119,7 @@ std::string status_text(const node_status& s) {
 std::string rules_text(const api::Rules& rules) {
   if (rules.rules().empty()) return "there are no rules\n";
   std::vector<row> rows{{"rule", "type", "from", "to", "state", "messages/s", "lag", "oldest",
-                         "dead letters", "last fault"}};
+                         "dead letters", "last error"}};
   for (const auto& r : rules.rules()) {
     const bool inbound = r.type() == "inbound";
     const std::string clients = rule_selection(r, r.type() == "status");

@@ -126,7 +126,7 @@ int stats(const loaded_config& c, bool json) {
     return ok;
   }
   std::cout << table({{"sessions", std::to_string(queues.size())},
-                      {"messages for them", std::to_string(total.messages), bytes(total.bytes)},
+                      {"queued messages", std::to_string(total.messages), bytes(total.bytes)},
                       {"retained messages", std::to_string(retained_in(*i))},
                       {"delayed messages", std::to_string(i->kept().delayed.size())},
                       {"wills", std::to_string(i->kept().wills.size())}});
@@ -200,8 +200,7 @@ int export_all(const loaded_config& c, const std::string& client_id) {
   size_t faults = i->faults().size();
   const auto result = [&faults] {
     if (faults > 0)
-      std::cerr
-          << "the store is damaged, and this is not all that it had. Hint: dunlin store check\n";
+      std::cerr << "the store is damaged, so this output is incomplete. Hint: dunlin store check\n";
     return faults > 0 ? failed : ok;
   };
   for (const store::stored_session& s : i->sessions()) {
@@ -256,7 +255,7 @@ absl::Status copy_all(const fs::path& from, const fs::path& to) {
 int backup(const loaded_config& c, const std::string& to) {
   std::error_code none;
   if (fs::exists(to, none)) {
-    std::cerr << to << ": is there already. Hint: name a new folder\n";
+    std::cerr << to << ": already exists. Hint: name a new folder\n";
     return failed;
   }
   const auto whole = [&](const std::string& p) {
@@ -270,7 +269,7 @@ int backup(const loaded_config& c, const std::string& to) {
     std::cerr << s.message() << '\n';
     return failed;
   }
-  std::cout << "everything in " << c.values.node().data_dir() << " is in " << to << '\n';
+  std::cout << "everything in " << c.values.node().data_dir() << " was copied to " << to << '\n';
   return ok;
 }
 
@@ -336,14 +335,14 @@ CLI::App& add_command(command_line& c, CLI::App& store, const char* name, const 
 }  // namespace
 
 void add_store_commands(command_line& c) {
-  CLI::App& store = c.group("store", "look into what a node has on its disk, and copy it");
-  c.with_json(add_command(c, store, "check", "read everything, and name what is damaged",
+  CLI::App& store = c.group("store", "inspect, back up, repair or import a node's data directory");
+  c.with_json(add_command(c, store, "check", "read all data and report corruption",
                           [&c](const loaded_config& l) { return check(l, c.json()); }));
   c.with_json(add_command(c, store, "stats", "count what is stored, and show the longest queues",
                           [&c](const loaded_config& l) { return stats(l, c.json()); }));
   const auto client_id = std::make_shared<std::string>();
   c.with_json(
-       add_command(c, store, "export", "print sessions and messages, one JSON object in a line",
+       add_command(c, store, "export", "print sessions and messages, one JSON object per line",
                    [client_id](const loaded_config& l) { return export_all(l, *client_id); }))
       .add_option("CLIENT", *client_id, "only the session of this client, with its messages");
   add_command(c, store, "repair",
@@ -362,7 +361,8 @@ void add_store_commands(command_line& c) {
         return import_folders(l.values, *folders, {.force = *force, .json = c.json()});
       }));
   import.add_option("FOLDER", *folders, "the node.data_dir of each node")->required();
-  import.add_flag("--force", *force, "also if messages for rules or other nodes are left behind");
+  import.add_flag("--force", *force,
+                  "import even if messages for rules or other nodes are left behind");
 }
 
 }  // namespace dunlin::commands

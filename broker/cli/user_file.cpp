@@ -236,7 +236,7 @@ class user_file_reader {
     if (std::string error = set_credential(cells, u); !error.empty()) return error;
     const auto any_id = truth_in_cell(cells[user_column::any_id]),
                is_super = truth_in_cell(cells[user_column::superuser]);
-    if (!any_id || !is_super) return "any_client_id and is_superuser are true or false";
+    if (!any_id || !is_super) return "any_client_id and is_superuser must be true or false";
     if (*is_super && o_.superuser_role.empty())
       return "a superuser. Hint: give such users a role with --superuser-role";
     u.set_any_client_id(*any_id);

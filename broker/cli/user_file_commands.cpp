@@ -117,16 +117,17 @@ void add_user_file_commands(command_line& c, CLI::App& users) {
       users, "import",
       "add or replace the users of a CSV or JSON Lines file; a file with an error changes nothing",
       [a](const node_command& n) { return import_user_file(n, *a); });
-  in.add_option("file", a->file, "with name, and password or hash; optionally role or topics")
+  in.add_option("file", a->file,
+                "a file with the columns name, and password or hash; optionally role or topics")
       ->required();
   in.add_flag("--dry-run", a->dry_run, "check the file and count the changes, but make none");
   in.add_option("--role", a->options.role,
-                "for users whose line names none (default: \"default\")");
+                "the role of users whose line names none (default: \"default\")");
   in.add_option("--superuser-role", a->options.superuser_role,
-                "for users whose is_superuser is true");
+                "the role of users whose is_superuser is true");
   in.add_option("--hash-scheme", a->options.hash_scheme,
-                "of hashes from EMQX: plain, DIGEST-prefix, DIGEST-suffix (the position of the "
-                "salt) or DIGEST-pbkdf2-ITERATIONS; DIGEST is md5, sha1, sha256 or sha512");
+                "the scheme of hashes from EMQX: plain, DIGEST-prefix, DIGEST-suffix (the position "
+                "of the salt) or DIGEST-pbkdf2-ITERATIONS; DIGEST is md5, sha1, sha256 or sha512");
   in.add_option("--ignore-column", a->options.ignored_columns, "a column to skip; may be repeated")
       ->allow_extra_args(false);
   in.add_flag("--without-password", a->options.without_password,

@@ -34,7 +34,7 @@ void check_mqtt(const checker& k) {
   const auto& m = k.config.mqtt();
   if (m.response_topic_prefix().find_first_of("+#") != std::string::npos ||
       m.response_topic_prefix().find('\0') != std::string::npos)
-    k.fault("mqtt.response_topic_prefix", "a topic name has no + and no #",
+    k.fault("mqtt.response_topic_prefix", "a topic name must not contain + or #",
             "the beginning of a topic, for example \"reply/%c/\"; %c is the client ID");
   constexpr size_t prefix_bytes_max = 1024;
   if (m.response_topic_prefix().size() > prefix_bytes_max)
@@ -78,7 +78,7 @@ void check_data_dir(const checker& k) {
     return k.fault(key, told + " is not a directory", "give another directory");
   if (access(at.c_str(), R_OK | W_OK | X_OK) != 0)
     k.fault(key, told + " cannot be read and written: " + std::strerror(errno),
-            "give this user the right to, or another directory");
+            "give this user read and write permission, or choose another directory");
 }
 
 }  // namespace
@@ -105,7 +105,7 @@ void check_rocketmq(const checker& k, const std::string& path, const proto::Rock
             "the address of RocketMQ's gRPC proxy, for example \"127.0.0.1:8081\"");
   if (r.access_key().empty() != r.secret_key().empty())
     k.fault(r.access_key().empty() ? path + ".access_key" : path + ".secret_key",
-            "access_key and secret_key go together", "set both or neither");
+            "access_key and secret_key must be set together", "set both or neither");
   // gRPC aborts the process on a header value that is not printable ASCII.
   if (std::ranges::any_of(r.namespace_(), [](unsigned char c) { return c <= ' ' || c > '~'; }))
     k.fault(path + ".namespace", "must be ASCII without spaces",

@@ -20,7 +20,7 @@ void check_user(const checker& k, int i) {
   const auto& u = k.config.access().users(i);
   const std::string path = "access.users." + std::to_string(i);
   if (u.name().empty() || u.name().size() > text_bytes_max)
-    k.fault(path + ".name", "a user needs a name", "the user name that its client gives");
+    k.fault(path + ".name", "a user needs a name", "the user name that its client sends");
   for (int j = 0; j < i; ++j)
     if (!u.name().empty() && k.config.access().users(j).name() == u.name())
       k.fault(path + ".name",
@@ -53,8 +53,8 @@ void count_slow_hashes(const checker& k) {
   if (std::count_if(all.begin(), all.end(),
                     [](const proto::User& u) { return access::is_slow_hash(u.hash()); }) > many)
     k.warn("access.users",
-           "more than 1000 users have bcrypt or yescrypt hashes, which are for "
-           "people: give devices long random passwords and $7$ hashes");
+           "more than 1000 users have bcrypt or yescrypt hashes, which are slow by design: give "
+           "devices long random passwords and $7$ hashes");
 }
 
 void check_product_key(const checker& k, int i) {
@@ -101,15 +101,13 @@ void check_openapi(const checker& k) {
   if (p.has_tls())
     check_https(k, "product.tls", p.tls());
   else if (const auto at = parse_address(p.address()); at && !only_this_machine(at->host))
-    k.warn(
-        "product.address",
-        "has no product.tls: the SDKs of the product use HTTPS unless the program says otherwise");
+    k.warn("product.address", "has no product.tls: Alibaba Cloud's SDKs use HTTPS by default");
 }
 
 void check_ban(const checker& k, const proto::Ban& b, const std::string& path) {
   const int named = !b.client_id().empty() + !b.user_name().empty() + !b.address().empty();
   if (named != 1)
-    k.fault(path, named == 0 ? "says nobody" : "says more than one",
+    k.fault(path, named == 0 ? "names no client, user or address" : "names more than one subject",
             "give one of client_id, user_name and address");
   if (!b.address().empty() && !guard::parse_network(b.address()))
     k.fault(path + ".address", '"' + b.address() + "\" is not an address or a network",
@@ -152,7 +150,7 @@ void check_access(const checker& k) {
   else
     for (const auto& l : k.config.listeners())
       if (lets_anybody_in(l, a)) {
-        k.warn("access.anonymous", "other machines reach " + l.address() +
+        k.warn("access.anonymous", "other machines can reach " + l.address() +
                                        " and may connect without a user name; to change that, add "
                                        "access.users and set access.anonymous: false");
         break;

@@ -16,7 +16,7 @@ void check_trust(const checker& k) {
   if (c.has_tls()) {
     const auto refuse = [&](const char* key, bool given) {
       if (given)
-        k.fault(key, "has no meaning between nodes, which always check each other", "remove it");
+        k.fault(key, "has no meaning between nodes, which always verify each other", "remove it");
     };
     refuse("cluster.tls.client_certificate", c.tls().has_client_certificate());
     refuse("cluster.tls.user_name_from", c.tls().has_user_name_from());
@@ -34,7 +34,7 @@ void check_trust(const checker& k) {
   const auto at = parse_address(c.listen());
   if (at && !only_this_machine(at->host) && !c.has_tls() && c.secret().empty())
     k.warn("cluster.listen",
-           "other machines reach " + c.listen() +
+           "other machines can reach " + c.listen() +
                ", and whoever connects there can join the cluster: set cluster.secret or "
                "cluster.tls");
   const bool makes_secrets = k.config.product().has_address() ||
@@ -43,8 +43,8 @@ void check_trust(const checker& k) {
                              });
   if (at && !only_this_machine(at->host) && !c.has_tls() && makes_secrets)
     k.warn("cluster.listen",
-           "the secrets of users and devices that the API makes go to the other nodes as plain "
-           "text: set cluster.tls");
+           "the secrets of users and devices created through the API are replicated in plain text: "
+           "set cluster.tls");
 }
 
 }  // namespace

@@ -28,11 +28,11 @@ void check_secret(const checker& k, const std::string& path, const proto::HttpKe
                    "name a file that holds the secret and nothing else");
   constexpr const char* make_one = "make one with: openssl rand -hex 32";
   if (secret->size() < secret_bytes_min || secret->size() > secret_bytes_max)
-    k.fault(at, "a secret has 16 to 1024 characters", make_one);
+    k.fault(at, "a secret must have 16 to 1024 characters", make_one);
   else if (!is_token(*secret))
-    k.fault(at, "a secret has no spaces and only characters of ASCII", make_one);
+    k.fault(at, "a secret must be ASCII without spaces", make_one);
   else if (secret->starts_with("REPLACE-"))
-    k.fault(at, "this is the example's secret, which everybody knows", make_one);
+    k.fault(at, "this is the example's secret, which is public", make_one);
   else if (!taken.insert(*secret).second)
     k.fault(at, "another key has the same secret", make_one);
 }
@@ -60,7 +60,7 @@ void check_hosts(const checker& k) {
   for (int i = 0; i < k.config.http().hosts_size(); ++i) {
     const auto& name = k.config.http().hosts(i);
     if (name.empty() || name.find_first_of("/: *") != std::string::npos)
-      k.fault("http.hosts." + std::to_string(i), '"' + name + "\" is not the name of a machine",
+      k.fault("http.hosts." + std::to_string(i), '"' + name + "\" is not a host name",
               "without http:// and port, for example \"dunlin.example\"");
   }
 }
@@ -81,7 +81,8 @@ void check_origins(const checker& k) {
 
 void check_https(const checker& k, const std::string& path, const proto::Tls& t) {
   if (t.client_certificate() != proto::ClientCertificate::NONE)
-    k.fault(path + ".client_certificate", "callers show keys here, not certificates", "remove it");
+    k.fault(path + ".client_certificate", "API callers authenticate with keys, not certificates",
+            "remove it");
   check_certificates(k, path, to_tls_options(t));
 }
 
@@ -94,8 +95,8 @@ void check_http(const checker& k) {
   if (h.enabled() && h.has_tls()) check_https(k, "http.tls", h.tls());
   const auto at = parse_address(h.address());
   if (h.enabled() && h.keys_size() == 0 && at && !only_this_machine(at->host))
-    k.warn("http.address", "other machines reach " + h.address() +
-                               ", but without http.keys the API answers only callers on this one");
+    k.warn("http.address", "other machines can reach " + h.address() +
+                               ", but without http.keys the API accepts only local callers");
 }
 
 }  // namespace dunlin::configuration

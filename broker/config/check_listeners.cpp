@@ -114,10 +114,10 @@ class listeners_check {
                  "for example \"mqtt.example.org\" or \"*.example.org\"");
     const bool checked = t.client_certificate() != proto::ClientCertificate::NONE;
     if (t.user_name_from() != proto::UserName::NONE && !checked)
-      k_.fault(path + ".tls.user_name_from", "needs clients' certificates",
+      k_.fault(path + ".tls.user_name_from", "needs client certificates",
                "set client_certificate: required (or optional) and ca");
     if (t.has_crl() && !checked)
-      k_.fault(path + ".tls.crl", "has no meaning without clients' certificates",
+      k_.fault(path + ".tls.crl", "has no meaning without client certificates",
                "set client_certificate: required (or optional) and ca");
     check_certificates(k_, path + ".tls", *to_transport_options(l).tls);
   }
@@ -147,8 +147,8 @@ void check_certificates(const checker& k, const std::string& path, const net::tl
   const auto material = net::load_tls(o, wrong);
   for (const auto& f : wrong) k.fault(path + '.' + f.key, f.what, f.hint);
   if (material && material->expires_s < static_cast<int64_t>(std::time(nullptr)))
-    k.warn(path + ".certificate", o.certificate + " has expired at " + material->not_after +
-                                      ": the other side will refuse it");
+    k.warn(path + ".certificate",
+           o.certificate + " has expired at " + material->not_after + ": peers will reject it");
 }
 
 void check_listeners(const checker& k) { listeners_check(k).run(); }

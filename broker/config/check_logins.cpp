@@ -58,7 +58,7 @@ void check_login_service(const checker& k, const proto::LoginService& s) {
   check_login_file(k, "access.http.certificate", s.certificate());
   check_login_file(k, "access.http.key", s.key());
   if (s.certificate().empty() != s.key().empty())
-    k.fault("access.http.certificate", "certificate and key belong together", "set both");
+    k.fault("access.http.certificate", "certificate and key must be set together", "set both");
   if (const auto headers = login_headers(s); !headers.ok())
     k.fault(s.has_headers_file() ? "access.http.headers_file" : "access.http.headers",
             std::string(headers.status().message()), "write \"Authorization: Bearer SECRET\"");
@@ -84,7 +84,7 @@ void check_registry_use(const checker& k) {
       k.fault(key + ".registry", "cannot be combined with ca or crl",
               "register the CA with `dunlin ca register`, and remove ca and crl");
     } else if (!asks) {
-      k.fault(key + ".registry", "needs clients' certificates", "set client_certificate: required");
+      k.fault(key + ".registry", "needs client certificates", "set client_certificate: required");
     }
   }
 }

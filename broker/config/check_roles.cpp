@@ -24,15 +24,15 @@ void check_filter(const checker& k, const TopicRight& r, const std::string& path
                    "for example \"home/+/on\" or \"devices/%u/#\"");
   check_placeholders(k, path + ".filter", r.filter());
   if (shared && core::topic_pattern(shared->group, 0).has_placeholder())
-    k.fault(path + ".filter", "the group of a shared subscription has no placeholder",
+    k.fault(path + ".filter", "the group of a shared subscription cannot contain a placeholder",
             "write its name");
   if (r.deny() == TopicRight::NONE) return;
   if (pattern.has_placeholder())
-    k.fault(path + ".filter", "a denial has no placeholder",
-            "it would not hold for clients whose name does not fit into a topic");
+    k.fault(path + ".filter", "a deny rule cannot contain a placeholder",
+            "it would not apply to clients whose name is not valid in a topic");
   if (shared)
     k.fault(
-        path + ".filter", "a denial is not for one group",
+        path + ".filter", "a deny rule cannot name a shared subscription group",
         "deny the filter behind $share/GROUP/, or name the group in the roles that may join it");
 }
 
@@ -40,11 +40,11 @@ void check_right(const checker& k, const TopicRight& r, const std::string& path)
   check_filter(k, r, path);
   const bool denies = r.deny() != TopicRight::NONE;
   if (denies == (r.allow() != TopicRight::NONE))
-    k.fault(path + (r.has_allow() ? ".allow" : ".deny"), "a right either allows or denies",
+    k.fault(path + (r.has_allow() ? ".allow" : ".deny"), "an ACL rule must either allow or deny",
             "write allow or deny, with all, publish or subscribe");
   if ((r.has_retain() || r.has_qos_max()) && (denies || r.allow() == TopicRight::SUBSCRIBE))
     k.fault(path + (r.has_retain() ? ".retain" : ".qos_max"),
-            "belongs to a right that allows to publish", "remove it");
+            "applies only to an ACL rule that allows publishing", "remove it");
 }
 
 std::string_view without_group(std::string_view filter) {
@@ -111,7 +111,7 @@ void check_role_of_user(const checker& k, int i) {
     k.fault(key, "there is no role \"" + u.role() + '"',
             u.has_role()
                 ? "add it to access.roles"
-                : "give the user a role, or add this one, which users have without another");
+                : "give the user a role, or add this role, which is the default for users");
 }
 
 }  // namespace

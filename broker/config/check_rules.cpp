@@ -62,9 +62,9 @@ class rule_check {
       only_for("an outbound rule", {"format", "order", "acknowledge", "envelope_messages_max"});
     if (r_.type() != Rule::INBOUND) only_for("an inbound rule", {"unroutable"});
     if (r_.type() != Rule::OUTBOUND && !is_bridge() && !r_.topics().empty())
-      fault("topics", "belongs to an outbound rule or a bridge", "remove it");
+      fault("topics", "applies only to an outbound rule or a bridge", "remove it");
     if (r_.type() != Rule::STATUS && !r_.clients().empty())
-      fault("clients", "belongs to a status rule", "remove it");
+      fault("clients", "applies only to a status rule", "remove it");
     ranges();
   }
 
@@ -76,13 +76,14 @@ class rule_check {
       return fault("connector", "there is no connector \"" + r_.connector() + '"',
                    "define it under `connectors` in the configuration file");
     if (is_bridge()) return bridge();
-    if (r_.has_local_prefix()) fault("local_prefix", "belongs to a rule of a bridge", "remove it");
+    if (r_.has_local_prefix())
+      fault("local_prefix", "applies only to a rule of a bridge", "remove it");
     if (r_.has_remote_prefix())
-      fault("remote_prefix", "belongs to a rule of a bridge", "remove it");
+      fault("remote_prefix", "applies only to a rule of a bridge", "remove it");
     if (connector_ != nullptr && connector_->has_webhook()) return webhook();
     needs("queue", r_.queue());
     if (is_kafka() && r_.format() == Rule::ENVELOPE)
-      fault("format", "Kafka takes no envelopes", "remove it: records are batched anyway");
+      fault("format", "Kafka does not support envelopes", "remove it: records are batched anyway");
   }
   void names() {
     const auto name = [this](const std::string& key, const std::string& value, bool of_kafka) {
@@ -95,12 +96,13 @@ class rule_check {
   }
   void bridge() {
     if (r_.type() == Rule::STATUS)
-      return fault("connector", "a bridge takes no status events",
+      return fault("connector", "a bridge does not support status events",
                    "use Kafka, RocketMQ or a webhook");
     if (r_.has_queue()) fault("queue", "has no meaning for a bridge", "remove it");
     if (r_.type() == Rule::INBOUND && r_.has_group())
       fault("group", "has no meaning for a bridge", "remove it");
-    if (r_.format() == Rule::ENVELOPE) fault("format", "a bridge takes no envelopes", "remove it");
+    if (r_.format() == Rule::ENVELOPE)
+      fault("format", "a bridge does not support envelopes", "remove it");
     if (r_.topics().empty())
       fault("topics", "a rule of a bridge needs topic filters", "write topics: [\"sensors/#\"]");
     prefix("local_prefix", r_.local_prefix());
@@ -129,7 +131,8 @@ class rule_check {
             "backends publish with POST /api/v1/messages");
     if (r_.has_queue()) fault("queue", "has no meaning for a webhook", "remove it");
     if (r_.format() == Rule::ENVELOPE)
-      fault("format", "a webhook takes no envelopes", "remove it: requests are batched anyway");
+      fault("format", "a webhook does not support envelopes",
+            "remove it: requests are batched anyway");
   }
   void filters() {
     if (r_.has_topic()) fault("topic", "cannot be combined with topics", "keep one of the two");
@@ -168,7 +171,7 @@ class rule_check {
     // An envelope holds messages of many devices; a FIFO topic keeps an order only within one
     // message group.
     if (r_.type() == Rule::OUTBOUND && r_.order() == Rule::DEVICE && r_.format() == Rule::ENVELOPE)
-      fault("order", "order: device cannot be kept with format: envelope",
+      fault("order", "order: device cannot be combined with format: envelope",
             "use format: message, or order: none");
   }
   void needs(const std::string& key, const std::string& value) {

@@ -19,11 +19,11 @@ void check_groups(const checker& k) {
     const std::string& name = groups[i].group();
     if (name.empty() || name.find_first_of("/+#") != name.npos)
       k.fault(key, '"' + name + "\" is not the name of a group",
-              "what stands behind $share/, without / + #");
+              "the name that follows $share/, without / + #");
     for (int j = 0; j < i; ++j)
       if (groups[j].group() == name)
         k.fault(key,
-                "the group \"" + name + "\" has its strategy from topics.shared_groups." +
+                "the group \"" + name + "\" already has a strategy in topics.shared_groups." +
                     std::to_string(j),
                 "give each group one entry");
   }
@@ -71,7 +71,7 @@ void check_meters(const checker& k) {
     if (!mqtt::valid_topic_filter(all[i]) || mqtt::parse_shared(all[i]))
       k.fault(key, '"' + all[i] + "\" is not a topic filter", "for example \"sensors/#\"");
     if (std::find(all.begin(), all.begin() + i, all[i]) != all.begin() + i)
-      k.fault(key, "the filter \"" + all[i] + "\" is there already", "name it once");
+      k.fault(key, "the filter \"" + all[i] + "\" is listed twice", "name it once");
   }
 }
 

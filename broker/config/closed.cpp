@@ -75,7 +75,7 @@ std::vector<std::string> opened_silently(const closures& before, const loaded_co
   const auto missing = [&](const std::string& key, const char* opening_line) {
     out.push_back((wanted.file.empty() ? "defaults" : wanted.file) + ": " + key +
                   ": has protected this node until now, and is missing. Hint: is the file "
-                  "complete? If the node may be open, write " +
+                  "complete? To disable this protection, write " +
                   opening_line);
   };
   for (const auto& p : protections)

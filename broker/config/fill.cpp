@@ -60,9 +60,9 @@ class filler {
         warnings_.push_back(value.key_where.to_string() + ": " + below + ": " + why);
       else if (const size_t colon = key.find(':'); colon != key.npos)  // the value may be secret
         wrong_.add(value.key_where, below.substr(0, below.size() - key.size() + colon),
-                   "has no space behind its colon", "write KEY: VALUE");
+                   "has no space after its colon", "write KEY: VALUE");
       else if (!field && value.what == node::kind::null && has_secret(*into.GetDescriptor()))
-        wrong_.add(value.key_where, path, "has a word that is no key",
+        wrong_.add(value.key_where, path, "contains a word that is not a key",
                    "if it is a part of a secret, put the secret in quotes");
       else if (field == nullptr)
         unknown(value, key, below, *into.GetDescriptor());
@@ -221,7 +221,7 @@ class filler {
     if (*value < least || *value > most) {
       wrong_.add(
           n.where, path, in_quotes(n.text) + " is out of range",
-          "it goes from " + std::to_string(least) + " to " + std::to_string(most) + measure(f));
+          "it must be from " + std::to_string(least) + " to " + std::to_string(most) + measure(f));
       return false;
     }
     if (narrow)

@@ -36,9 +36,11 @@ std::string read(const fs::path& note) {
 void write(const fs::path& file, const std::string& text) {
   if (read(file) == text) return;
   if (const auto s = guard::replace_file(file, text); !s.ok())
-    log::error("run_not_noted",
-               {{"why", std::string(s.message())},
-                {"hint", "after a restart, a damaged configuration could open this node"}});
+    log::error(
+        "run_not_noted",
+        {{"why", std::string(s.message())},
+         {"hint",
+          "after a restart, a truncated configuration could disable authentication unnoticed"}});
 }
 
 // `of`: the configuration that the note must be about; empty: any.

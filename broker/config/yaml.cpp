@@ -34,7 +34,7 @@ class builder : public YAML::EventHandler {
                 const std::string& value) override {
     const bool quoted = tag == "!";
     if (!quoted && value.find(at_key() ? "\xC2\xA0" : ":\xC2\xA0") != std::string::npos)
-      fault(mark, "a no-break space stands where YAML wants an ordinary one",
+      fault(mark, "contains a no-break space where YAML requires an ordinary space",
             "type the spaces of this line again");
     add(mark, node::kind::scalar, value);
   }
@@ -172,7 +172,7 @@ node parse_yaml(const std::string& text, const std::string& source, faults& wron
     if (b.broken()) return b.take();
     const place where{source, std::max(e.mark.line, 0) + 1, std::max(e.mark.column, 0) + 1};
     if (has_tab_before_text(text, e.mark.line))
-      wrong.add(where, "", "this line begins with a tab", "YAML wants spaces: replace the tabs");
+      wrong.add(where, "", "this line begins with a tab", "YAML requires spaces: replace the tabs");
     else
       wrong.add(where, "", "this is not YAML: " + e.msg,
                 "look at the indentation, and quote values with \": \" in them");

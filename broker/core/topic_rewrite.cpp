@@ -31,7 +31,7 @@ std::optional<topic_rewrite::fault> topic_rewrite::add(const rewrite_rule& r) {
   options.set_max_mem(regex_memory_max);
   auto regex = std::make_unique<re2::RE2>(piece(r.regex), options);
   if (!regex->ok())
-    return fault{"regex", '"' + r.regex + "\" is no regular expression: " + regex->error(),
+    return fault{"regex", '"' + r.regex + "\" is not a regular expression: " + regex->error(),
                  "RE2 syntax: no back references, no look-ahead"};
   topic_pattern to(r.to, groups_max);
   if (static_cast<int>(to.highest_group()) > regex->NumberOfCapturingGroups())

@@ -32,7 +32,7 @@ void bans::open(const std::string& data_dir) {
       log::error("bans_unreadable",
                  {{"file", path},
                   {"why", std::strerror(errno)},
-                  {"hint", "bans made at run time are not in force; repair the file and restart"}});
+                  {"hint", "bans added at run time are not active; repair the file and restart"}});
     auto found = read_bans(text.str());
     for (const size_t line : found.damaged)
       log::error("ban_damaged", {{"file", path}, {"line", line}});
@@ -43,7 +43,7 @@ void bans::open(const std::string& data_dir) {
                  {{"file", path},
                   {"lines", found.damaged.size()},
                   {"bans_read", found.bans.size()},
-                  {"hint", "the other bans are in force; add the missing ones again, " + path +
+                  {"hint", "the other bans are active; add the missing ones again, " + path +
                                ".damaged is a copy of the file"}});
     }
     std::lock_guard lock(mutex_);
@@ -170,7 +170,7 @@ void bans::add(ban b, ban_writer::done done) {
                         : absl::StrCat("\"", b.value, "\" is not an address or a network")));
   b.value = *normal;
   if (b.since_ms == 0) b.since_ms = now_();
-  if (b.over(now_())) return done(absl::InvalidArgumentError("the ban would be over already"));
+  if (b.over(now_())) return done(absl::InvalidArgumentError("the ban would already have expired"));
   {
     std::lock_guard lock(mutex_);
     const ban* there = list_.get(b.kind, b.value);

@@ -39,7 +39,7 @@ uint64_t failed_logins::add(std::string_view peer, const rate& failures, uint64_
     e.told_ms = now_ms;
     log::warn("failed_logins_slowed",
               {{"address", peer},
-               {"why", "many logins from this address have failed, so it gets answers later"},
+               {"why", "many logins from this address have failed, so its responses are delayed"},
                {"key", "limits.address_failures_per_s"}});
   }
   return delay_ms;

@@ -24,7 +24,7 @@ std::string render_listeners(const std::vector<listener_numbers>& all) {
     for (const auto& l : all)
       w.sample({{"listener", l.name}, {"transport", l.transport}}, static_cast<int64_t>(l.*of));
   };
-  each("dunlin_listener_connections", gauge, "Connections of a listener open now.",
+  each("dunlin_listener_connections", gauge, "Open connections of a listener.",
        &listener_numbers::open);
   each("dunlin_listener_connections_total", counter, "Connections that a listener accepted.",
        &listener_numbers::accepted);
@@ -38,8 +38,8 @@ std::string render_listeners(const std::vector<listener_numbers>& all) {
   write_reasons(w, all, "dunlin_websocket_refused_total", "WebSocket upgrades that were refused.",
                 &listener_numbers::websocket_refused);
   w.family("dunlin_tls_certificate_expires_seconds", gauge,
-           "When the certificate of a listener expires, or that of the cluster's connections "
-           "(listener=\"cluster\"), since the epoch.");
+           "Expiry time of a listener's certificate, or of the cluster's (listener=\"cluster\"), "
+           "in seconds since the epoch.");
   for (const auto& l : all)
     if (l.certificate_expires_s != 0) w.sample({{"listener", l.name}}, l.certificate_expires_s);
   return w.take();

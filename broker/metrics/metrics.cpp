@@ -99,8 +99,7 @@ std::vector<series> forbidden() {
 const std::vector<family>& table() {
   constexpr auto counter = metric_type::counter, gauge = metric_type::gauge;
   static const std::vector<family> all = {
-      {"dunlin_connections", gauge, "Network connections open now.", "",
-       plain(&counters::connections)},
+      {"dunlin_connections", gauge, "Open network connections.", "", plain(&counters::connections)},
       {"dunlin_connections_total", counter, "Network connections accepted.", "",
        plain(&counters::connections_total)},
       {"dunlin_peer_connections", gauge, "Connections with other nodes of the cluster.", "",
@@ -109,8 +108,8 @@ const std::vector<family>& table() {
        plain(&counters::peer_bytes_received)},
       {"dunlin_peer_bytes_sent_total", counter, "Bytes to other nodes.", "",
        plain(&counters::peer_bytes_sent)},
-      {"dunlin_connects_refused_total", counter, "CONNECTs answered with an error.", "reason",
-       by_reason(&counters::connects_refused)},
+      {"dunlin_connects_refused_total", counter, "CONNECT packets rejected with an error.",
+       "reason", by_reason(&counters::connects_refused)},
       {"dunlin_disconnects_total", counter,
        "Connections that ended: client (DISCONNECT), connection_lost, connect_timeout, or the "
        "node's reason.",
@@ -119,9 +118,9 @@ const std::vector<family>& table() {
        by_type(&counters::packets_received)},
       {"dunlin_packets_sent_total", counter, "MQTT packets to clients.", "type",
        by_type(&counters::packets_sent)},
-      {"dunlin_bytes_received_total", counter, "Bytes of MQTT from clients.", "",
+      {"dunlin_bytes_received_total", counter, "MQTT bytes received from clients.", "",
        plain(&counters::bytes_received)},
-      {"dunlin_bytes_sent_total", counter, "Bytes of MQTT to clients.", "",
+      {"dunlin_bytes_sent_total", counter, "MQTT bytes sent to clients.", "",
        plain(&counters::bytes_sent)},
       {"dunlin_messages_received_total", counter, "PUBLISH packets from clients.", "qos",
        by_qos(&counters::received)},
@@ -132,16 +131,15 @@ const std::vector<family>& table() {
        "dropped.",
        "", plain(&counters::published)},
       {"dunlin_messages_delivered_total", counter,
-       "Copies written (QoS 0) or acknowledged (QoS 1, 2, rules).", "",
+       "Message copies written (QoS 0) or acknowledged (QoS 1, 2, rules).", "",
        plain(&counters::delivered)},
-      {"dunlin_messages_queued", gauge, "Copies on their way or waiting for their receiver.", "",
+      {"dunlin_messages_queued", gauge, "Message copies that are in flight or queued.", "",
        plain(&counters::queued)},
-      {"dunlin_messages_expired_total", counter,
-       "Copies whose message expiry interval passed first.", "", plain(&counters::expired)},
+      {"dunlin_messages_expired_total", counter, "Message copies that expired before delivery.", "",
+       plain(&counters::expired)},
       {"dunlin_messages_refused_total", counter,
-       "Messages that a limit, a permission or their receiver refused.", "",
-       plain(&counters::refused)},
-      {"dunlin_messages_dropped_total", counter, "Copies that the node dropped.", "reason",
+       "Messages rejected by a limit, an ACL or their receiver.", "", plain(&counters::refused)},
+      {"dunlin_messages_dropped_total", counter, "Message copies that the node dropped.", "reason",
        drops()},
       {"dunlin_sessions", gauge, "Sessions, connected or not.", "", plain(&counters::sessions)},
       {"dunlin_subscriptions", gauge, "Subscriptions of all sessions.", "",
@@ -152,41 +150,40 @@ const std::vector<family>& table() {
        plain(&counters::retained_bytes)},
       {"dunlin_retained_refused_total", counter, "Messages not retained because of a limit.", "",
        plain(&counters::retained_refused)},
-      {"dunlin_delayed_received_total", counter, "Messages of $delayed/... that were held.", "",
+      {"dunlin_delayed_received_total", counter, "Messages to $delayed/... that were accepted.", "",
        plain(&counters::received_delayed)},
-      {"dunlin_delayed_published_total", counter, "Delayed messages whose time has come.", "",
+      {"dunlin_delayed_published_total", counter, "Delayed messages that became due.", "",
        plain(&counters::delayed_published)},
       {"dunlin_delayed_lost_total", counter,
-       "Delayed messages that were still held when the node stopped.", "",
+       "Delayed messages that were still pending when the node stopped.", "",
        plain(&counters::delayed_lost)},
-      {"dunlin_delayed_messages", gauge, "Delayed messages that wait for their time.", "",
+      {"dunlin_delayed_messages", gauge, "Pending delayed messages.", "",
        plain(&counters::delayed)},
       {"dunlin_delayed_bytes", gauge, "Bytes of delayed messages.", "",
        plain(&counters::delayed_bytes)},
       {"dunlin_forwarded_total", counter, "Messages sent to other nodes, once for each node.", "",
        plain(&counters::forwarded)},
-      {"dunlin_forwards_dropped_total", counter, "QoS 0 messages for a node that is silent.", "",
-       plain(&counters::forwards_dropped)},
+      {"dunlin_forwards_dropped_total", counter, "QoS 0 messages dropped for an unresponsive node.",
+       "", plain(&counters::forwards_dropped)},
       {"dunlin_forwards_lost_total", counter,
-       "Messages for a node that did not come back in time to take them.", "",
+       "Messages discarded because their destination node did not recover in time.", "",
        plain(&counters::forwards_lost)},
       {"dunlin_orphaned_wills", gauge,
-       "Wills of clients whose node has died, which this node will publish.", "",
+       "Wills of a dead node's clients that this node will publish.", "",
        plain(&counters::orphaned_wills)},
       {"dunlin_publishers_held_total", counter,
-       "Times a publisher was held back by a slow receiver.", "",
+       "Times a slow receiver caused back-pressure on a publisher.", "",
        plain(&counters::publishers_held)},
       {"dunlin_forbidden_total", counter,
-       "CONNECTs, messages and subscriptions that no right of their client's role allows.", "act",
+       "CONNECTs, messages and subscriptions denied by the ACL of the client's role.", "act",
        forbidden()},
       {"dunlin_banned_connections_total", counter,
-       "Connections closed before anything was read: their address is banned.", "",
+       "Connections closed unread because their address is banned.", "",
        plain(&counters::banned_peers)},
-      {"dunlin_rate_holds_total", counter,
-       "Times a client was not read for a while because it was over a rate.", "",
+      {"dunlin_rate_holds_total", counter, "Times a client was throttled by a rate limit.", "",
        plain(&counters::rate_holds)},
       {"dunlin_overload_holds_total", counter,
-       "Times a busy publisher was not read for a while because the node was overloaded.", "",
+       "Times a busy publisher was throttled by overload protection.", "",
        plain(&counters::overload_holds)},
   };
   return all;
@@ -222,20 +219,23 @@ void write_reactors(text_writer& w, const blocks& reactors) {
         w.sample({{"reactor", id}}, static_cast<double>(n) * unit);
     }
   };
-  each("dunlin_reactor_turns_total", metric_type::counter, "Turns of a reactor's loop.",
+  each("dunlin_reactor_turns_total", metric_type::counter, "Iterations of a reactor's event loop.",
        &counters::turns, 1);
   each("dunlin_reactor_busy_seconds_total", metric_type::counter,
        "Time that a reactor spent working, not waiting.", &counters::busy_ns, 1e-9);
   each("dunlin_reactor_turn_max_seconds", metric_type::gauge,
-       "The longest turn of the last ten seconds: other work of the reactor waited that long.",
+       "Longest event loop iteration of the last ten seconds, which delayed the reactor's other "
+       "work.",
        &counters::turn_max_ns, 1e-9);
 }
 
 // Names of version 0.1, when a reactor could be switched off.
 void write_former(text_writer& w, size_t reactors) {
-  w.family("dunlin_reactors_in_use", metric_type::gauge, "Reactors; all of them serve clients.");
+  w.family("dunlin_reactors_in_use", metric_type::gauge,
+           "Number of reactors; all of them serve clients.");
   w.sample({}, static_cast<int64_t>(reactors));
-  w.family("dunlin_actors_moved_total", metric_type::counter, "Always 0: sessions stay.");
+  w.family("dunlin_actors_moved_total", metric_type::counter,
+           "Always 0: sessions do not move between reactors.");
   w.sample({}, int64_t{0});
 }
 
@@ -247,17 +247,17 @@ void write_times(text_writer& w, const blocks& reactors) {
     w.sample({}, all);
   };
   of_reactors("dunlin_publish_accept_seconds",
-              "From reading a message to its PUBACK or PUBREC (QoS 0: to where one would be sent); "
-              "a sample of all messages.",
+              "Latency from reading a message to its PUBACK or PUBREC (QoS 0: to the equivalent "
+              "point); sampled.",
               &counters::accept_times);
   of_reactors("dunlin_publish_deliver_seconds",
-              "From reading a message to writing it to a connected subscriber; a sample of all.",
+              "Latency from reading a message to writing it to a connected subscriber; sampled.",
               &counters::delivery_times);
   w.family("dunlin_disk_sync_seconds", metric_type::histogram,
            "Time that a database took to sync a write to the disk.");
   w.sample({}, {&storage::sync_times});
   w.family("dunlin_disk_repairs_total", metric_type::counter,
-           "Times that a database has found damaged files. What it could not read is lost.");
+           "Times a database found corrupt files. Unreadable data is lost.");
   w.sample({}, static_cast<int64_t>(storage::repair_count.load()));
 }
 
@@ -271,26 +271,29 @@ void write_rules(text_writer& w, const std::vector<rules::rule_status>& all) {
     return [m](const status& r) { return static_cast<int64_t>(r.*m); };
   };
   constexpr auto counter = metric_type::counter, gauge = metric_type::gauge;
-  each("dunlin_rule_taken_total", counter, "Messages that a rule took.", count(&status::taken));
-  each("dunlin_rule_sent_total", counter, "Messages that a rule passed on.", count(&status::sent));
-  each("dunlin_rule_refused_total", counter, "Messages that a rule did not take.",
+  each("dunlin_rule_taken_total", counter, "Messages that a rule accepted.", count(&status::taken));
+  each("dunlin_rule_sent_total", counter, "Messages that a rule forwarded.", count(&status::sent));
+  each("dunlin_rule_refused_total", counter, "Messages that a rule rejected.",
        count(&status::refused));
   each("dunlin_rule_dead_letters_total", counter, "Messages set aside as dead letters.",
        count(&status::dead_letters));
   each("dunlin_rule_expired_total", counter, "Messages that expired in a rule.",
        count(&status::expired));
-  each("dunlin_rule_damaged_total", counter,
-       "Messages that were lost in a damaged part of a rule's spool.", count(&status::damaged));
-  each("dunlin_rule_lag", gauge, "Messages taken and not yet passed on.", count(&status::lag));
-  each("dunlin_rule_oldest_seconds", gauge, "Age of the oldest of them.",
+  each("dunlin_rule_damaged_total", counter, "Messages lost to corruption of a rule's spool.",
+       count(&status::damaged));
+  each("dunlin_rule_lag", gauge, "Messages that a rule has accepted and not yet forwarded.",
+       count(&status::lag));
+  each("dunlin_rule_oldest_seconds", gauge,
+       "Age of the oldest message that a rule has not yet forwarded.",
        [](const status& r) { return static_cast<double>(r.oldest_ms) / 1000; });
   each("dunlin_rule_spool_bytes", gauge, "Bytes of a rule's spool on disk.",
        count(&status::spool_bytes));
   w.family("dunlin_rule_send_seconds", metric_type::histogram,
-           "From storing a message to the queue's answer, for the oldest message of each batch.");
+           "Latency from storing a message to the queue's acknowledgement, for the oldest message "
+           "of each batch.");
   for (const auto& r : all)
     if (r.send_times) w.sample({{"rule", r.id}}, {r.send_times.get()});
-  w.family("dunlin_rule_state", gauge, "1 for the state that a rule is in.");
+  w.family("dunlin_rule_state", gauge, "1 for the current state of a rule.");
   for (const auto& r : all)
     for (const char* s : {"running", "retrying", "misconfigured", "paused", "draining", "removed",
                           "stopped", "unresponsive", "standby"})
@@ -299,17 +302,17 @@ void write_rules(text_writer& w, const std::vector<rules::rule_status>& all) {
 
 void write_process(text_writer& w, const process_usage& p) {
   constexpr auto counter = metric_type::counter, gauge = metric_type::gauge;
-  w.family("dunlin_info", gauge, "1, with the version.");
+  w.family("dunlin_info", gauge, "Always 1; the label has the version.");
   w.sample({{"version", version}}, int64_t{1});
   w.family("process_cpu_seconds_total", counter, "CPU time of the process.");
   w.sample({}, p.cpu_s);
-  w.family("process_resident_memory_bytes", gauge, "Memory of the process in RAM.");
+  w.family("process_resident_memory_bytes", gauge, "Resident memory of the process.");
   w.sample({}, p.resident_bytes);
-  w.family("process_virtual_memory_bytes", gauge, "Address space of the process.");
+  w.family("process_virtual_memory_bytes", gauge, "Virtual memory of the process.");
   w.sample({}, p.virtual_bytes);
   w.family("process_open_fds", gauge, "Open file descriptors.");
   w.sample({}, p.open_fds);
-  w.family("process_max_fds", gauge, "Most file descriptors that may be open.");
+  w.family("process_max_fds", gauge, "Maximum number of open file descriptors.");
   w.sample({}, p.max_fds);
   w.family("process_threads", gauge, "Threads of the process.");
   w.sample({}, p.threads);

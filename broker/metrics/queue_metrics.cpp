@@ -18,17 +18,17 @@ std::string render(const std::vector<rules::topic_status>& queues) {
       for (const auto& g : q.groups)
         w.sample({{"queue", q.name}, {"group", g.name}}, static_cast<int64_t>(g.*value));
   };
-  of_queues("dunlin_queue_messages", metric_type::gauge, "Messages that a queue keeps.",
-            &rules::topic_status::messages);
-  of_queues("dunlin_queue_bytes", metric_type::gauge, "Their bytes on disk.",
-            &rules::topic_status::bytes);
+  of_queues("dunlin_queue_messages", metric_type::gauge,
+            "Messages stored in a topic of the embedded queue.", &rules::topic_status::messages);
+  of_queues("dunlin_queue_bytes", metric_type::gauge,
+            "Bytes on disk of a topic of the embedded queue.", &rules::topic_status::bytes);
   of_queues("dunlin_queue_expired_total", metric_type::counter,
-            "Messages that were too old before every consumer group had acknowledged them.",
+            "Messages that expired before every consumer group had acknowledged them.",
             &rules::topic_status::expired);
   of_groups("dunlin_queue_lag", metric_type::gauge,
             "Messages that a consumer group has not acknowledged.", &rules::group_status::lag);
   of_groups("dunlin_queue_damaged_total", metric_type::counter,
-            "Messages that a consumer group missed because of a damaged disk.",
+            "Messages that a consumer group skipped because of disk corruption.",
             &rules::group_status::damaged);
   return w.take();
 }

@@ -73,11 +73,13 @@ std::string render(const topic_meters& m) {
     }
   };
   using reading = topic_meters::reading;
-  each("dunlin_topic_messages_total", "Messages of the topics of a filter of topics.metrics.",
+  each("dunlin_topic_messages_total", "Messages that match a filter of topics.metrics.",
        &reading::in, &reading::out);
-  each("dunlin_topic_bytes_total", "Bytes of their payloads.", &reading::in_bytes,
+  each("dunlin_topic_bytes_total",
+       "Payload bytes of the messages that match a filter of topics.metrics.", &reading::in_bytes,
        &reading::out_bytes);
-  w.family("dunlin_topic_dropped_total", metric_type::counter, "Their copies that were dropped.");
+  w.family("dunlin_topic_dropped_total", metric_type::counter,
+           "Dropped copies of the messages that match a filter of topics.metrics.");
   for (const auto& r : all)
     w.sample({{"filter", std::string(r.filter)}}, static_cast<int64_t>(r.dropped));
   return w.take();

@@ -11,7 +11,7 @@ namespace {
 constexpr malformed not_allowed{reason::malformed_packet, "property not defined for this packet"};
 constexpr malformed twice{reason::protocol_error, "property given twice"};
 constexpr malformed bad_value{reason::malformed_packet,
-                              "property value cut short or not well-formed"};
+                              "property value truncated or not well-formed"};
 constexpr malformed out_of_range{reason::protocol_error, "property value out of range"};
 constexpr malformed bad_response_topic{reason::topic_name_invalid,
                                        "response topic not a topic name"};

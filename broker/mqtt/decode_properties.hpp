@@ -49,9 +49,12 @@ inline constexpr malformed bad_code{reason::protocol_error,
                                     "reason code not defined for this packet"};
 
 inline malformed cut_short() {
-  return {reason::malformed_packet, "a field ends behind the packet, or is not well-formed"};
+  return {reason::malformed_packet,
+          "a field extends past the end of the packet, or is not well-formed"};
 }
-inline malformed trailing() { return {reason::malformed_packet, "bytes behind the last field"}; }
+inline malformed trailing() {
+  return {reason::malformed_packet, "extra bytes after the last field"};
+}
 inline malformed no_packet_id() { return {reason::protocol_error, "packet identifier 0"}; }
 inline malformed not_in_this_version() {
   return {reason::malformed_packet, "packet type not defined in this version"};

@@ -58,7 +58,7 @@ std::string_view to_string(reason r) {
 std::string_view explain(reason r) {
   switch (r) {
     case reason::not_authorized:
-      return "this client may not do that with this topic";
+      return "this client is not authorized for this topic";
     case reason::topic_filter_invalid:
       return "the filter is longer or deeper than the server allows";
     case reason::topic_name_invalid:
@@ -66,17 +66,17 @@ std::string_view explain(reason r) {
     case reason::packet_identifier_in_use:
       return "the packet identifier is in use";
     case reason::quota_exceeded:
-      return "over a limit of the server, or of a rule that takes this topic";
+      return "a limit of the server, or of a rule for this topic, is exceeded";
     case reason::message_rate_too_high:
-      return "more messages in a time than the server allows";
+      return "the message rate exceeds the server's limit";
     case reason::payload_format_invalid:
-      return "the payload is not UTF-8, which its format indicator says it is";
+      return "the payload is not UTF-8, although its format indicator says so";
     case reason::shared_subscriptions_not_supported:
-      return "shared subscriptions are switched off";
+      return "shared subscriptions are disabled";
     case reason::subscription_identifiers_not_supported:
-      return "subscription identifiers are switched off";
+      return "subscription identifiers are disabled";
     case reason::wildcard_subscriptions_not_supported:
-      return "wildcard subscriptions are switched off";
+      return "wildcard subscriptions are disabled";
     default:
       return to_string(r);
   }

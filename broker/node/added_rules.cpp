@@ -27,8 +27,9 @@ added_rules::added_rules(node& n, backend& b, catalog_port& c)
 absl::Status added_rules::check(const proto::Rule& r, const plan& beside) const {
   if (auto s = configuration::check_beside(r, beside.all); !s.ok()) return s;
   if (beside.all.rules_size() - beside.of_file >= rules_max && !has_rule(beside.all, r.id()))
-    return absl::ResourceExhaustedError("the API has made " + std::to_string(rules_max) +
-                                        " rules. Hint: write further ones into the file");
+    return absl::ResourceExhaustedError(
+        "the API has created " + std::to_string(rules_max) +
+        " rules. Hint: define further ones in the configuration file");
   for (const auto& running : backend_.rules())
     if (running.config.id() == r.id() && running.config.type() != r.type())
       return absl::FailedPreconditionError(

@@ -102,7 +102,7 @@ backend::connection backend::connection_of(const config& c) {
 absl::Status backend::prepare_embedded_queue() {
   if (!embedded_ && queue_)
     return absl::FailedPreconditionError(
-        "rocketmq.endpoint: the node was started with RocketMQ and has no queue of its own. Hint: "
+        "rocketmq.endpoint: the node was started with RocketMQ and has no embedded queue. Hint: "
         "restart it without an endpoint");
   next_connection_ = {};
   next_queue_ = embedded_;
@@ -238,7 +238,7 @@ void backend::stop(std::chrono::milliseconds at_most) {
     stop(r.status);
   }
   if (!waiting.empty() && !wait_for_end(system_, std::move(waiting), at_most))
-    log::warn("rules_still_busy", {{"hint", "what they hold is in their spools"}});
+    log::warn("rules_still_busy", {{"hint", "their unsent messages remain in their spools"}});
   rules_.close();
   connectors_.close();
   if (queue_) queue_->close();

@@ -178,7 +178,7 @@ void catalog_port::on_change(const std::vector<catalog::changed>& all) {
     if (of_client)
       caf::anon_send(node_.context().registry_for(name),
                      disconnect_client{name, mqtt::reason::not_authorized,
-                                       "its credential or its rights have changed"});
+                                       "its credential or its permissions have changed"});
     if (catalog::Item i; c.key.starts_with(revocations::kind) && i.ParseFromString(c.bytes)) {
       revocations::of_this_node().set(c.key, i.revoked());
       if (i.revoked()) check_tokens_soon();

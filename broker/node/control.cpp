@@ -87,7 +87,7 @@ void provide_cluster(api::provider& p, caf::actor_system& system, other_nodes& o
   p.ask_node = [&](const std::string& node, const api::request& r, api::respond done) {
     const auto answer = first_answer<api::response>(
         system, ask_node_timeout, std::move(done),
-        api::error_response(504, "node " + node + " did not answer in time"));
+        api::error_response(504, "node " + node + " did not respond in time"));
     others.call(node, api::to_call(r),
                 [node, answer](const proto::ApiAnswer& a) { answer(api::to_response(a, node)); });
   };

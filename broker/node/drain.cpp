@@ -104,7 +104,7 @@ class drainage {
       log::warn("memory_lost", {{"sessions", lost},
                                 {"queued_messages", queued},
                                 {"retained_messages", retained},
-                                {"why", "there is no other node that could take them"}});
+                                {"why", "there is no other node that could take them over"}});
   }
 
   void hand_over_rest(other_nodes& others) {
@@ -129,11 +129,12 @@ class drainage {
     // What is on the disk is back when this node starts again.
     const bool stored = context.disk != nullptr;
     if (const uint64_t lost = (stored ? 0 : sessions()) + context.sessions_lost)
-      log::warn("sessions_lost", {{"sessions", lost}, {"why", "no other node has taken them"}});
+      log::warn("sessions_lost",
+                {{"sessions", lost}, {"why", "no other node has taken them over"}});
     if (const uint64_t lost =
             stored ? total<&metrics::counters::orphaned_wills>() : kept_messages())
-      log::warn("messages_lost",
-                {{"delayed_messages_and_wills", lost}, {"why", "no other node has taken them"}});
+      log::warn("messages_lost", {{"delayed_messages_and_wills", lost},
+                                  {"why", "no other node has taken them over"}});
   }
 
   template <class Holds>

@@ -13,24 +13,24 @@ std::string render_guard(const guard::node_guard& g) {
     w.sample({}, static_cast<int64_t>(value == ~0ull ? 0 : value));
   };
   const guard::load_facts f = g.load.facts();
-  gauge("dunlin_bans", "Bans in force.", g.ban_list.count());
-  w.family(
-      "dunlin_overload_state", metric_type::gauge,
-      "1 for the state that the node is in: refusing new connections, holding busy publishers.");
+  gauge("dunlin_bans", "Active bans.", g.ban_list.count());
+  w.family("dunlin_overload_state", metric_type::gauge,
+           "1 for the current overload state: refusing rejects new connections, holding throttles "
+           "busy publishers.");
   for (const auto s : {guard::pressure::normal, guard::pressure::refusing, guard::pressure::holding,
                        guard::pressure::critical})
     w.sample({{"state", to_string(s)}}, static_cast<int64_t>(f.state.level == s));
-  gauge("dunlin_overload_memory_bytes", "Resident memory at the last look.", f.memory_bytes);
+  gauge("dunlin_overload_memory_bytes", "Resident memory at the last check.", f.memory_bytes);
   gauge("dunlin_overload_memory_high_bytes",
-        "Resident memory from which on new connections are refused; 0: not looked at.",
+        "Resident memory above which new connections are rejected; 0: not checked.",
         f.memory_high_bytes);
   gauge("dunlin_kept_memory_bytes",
-        "Messages and output that the node keeps for its clients, at the last look.",
+        "Memory for messages and output that the node holds for its clients, at the last check.",
         g.kept.bytes());
-  gauge("dunlin_kept_memory_max_bytes", "The most that it may keep; 0: no limit.",
+  gauge("dunlin_kept_memory_max_bytes", "The message memory limit; 0: no limit.",
         g.kept.max_bytes());
   w.family("dunlin_overload_reactor_lag_seconds", metric_type::gauge,
-           "How late the latest reactor was at the last look.");
+           "Highest reactor lag at the last check.");
   w.sample({}, static_cast<double>(f.lag_ms) / 1000);
   w.family("dunlin_overload_refused_total", metric_type::counter,
            "CONNECTs refused because the node was overloaded.");
@@ -61,8 +61,8 @@ std::vector<std::string> stalled_reactors(const reactor_watch::all& watches, uin
   std::vector<std::string> out;
   for (size_t i = 0; i < watches.size(); ++i)
     if (const uint64_t late = watches[i]->late_ms(now_ms); late >= stalled_ms)
-      out.push_back("reactor " + std::to_string(i) + " has stood still for " +
-                    std::to_string(late / 1000) + " s: its clients get no answers");
+      out.push_back("reactor " + std::to_string(i) + " has been stalled for " +
+                    std::to_string(late / 1000) + " s: its clients get no responses");
   return out;
 }
 

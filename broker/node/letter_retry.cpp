@@ -89,7 +89,7 @@ void give_to_rule(function_actor* self, const retry_ptr& r) {
   self->request(r->rule.outbound, store_timeout, std::move(all))
       .then([r](const rules::stored&) { remove(r, r->letters.size()); },
             [r](const caf::error&) {
-              r->done(absl::UnavailableError("the rule does not take messages now"));
+              r->done(absl::UnavailableError("the rule does not accept messages now"));
             });
 }
 

@@ -34,7 +34,7 @@ catalog::User to_user(const catalog::LoginAnswer& a, const std::string& name) {
 
 catalog::verdict to_verdict(const catalog::LoginAnswer& a, const catalog::login& l) {
   if (a.allow()) return let_in(to_user(a, l.user_name), l);
-  return {reason::bad_user_name_or_password, "the login service (access.http) refuses it"};
+  return {reason::bad_user_name_or_password, "the login service (access.http) denied the login"};
 }
 
 struct service_reply {
@@ -140,7 +140,7 @@ bool login_service::fails() {
 // With the lock.
 catalog::verdict login_service::without_service(const question& q) {
   if (const auto* known = remembered_.known(q.key, now_ms())) return to_verdict(*known, q.who);
-  return {reason::server_unavailable, "the login service (access.http) does not answer"};
+  return {reason::server_unavailable, "the login service (access.http) does not respond"};
 }
 
 catalog::verdict login_service::answer(const question& q, const http_client::response& reply) {

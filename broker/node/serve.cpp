@@ -90,9 +90,10 @@ void log_reload(const operate::reload_outcome& o) {
                            {"changed", o.changed.size()},
                            {"need_restart", o.needs_restart.size()}});
   else
-    log::error("reload_refused", {{"file", o.file},
-                                  {"faults", o.faults.size()},
-                                  {"hint", "nothing was changed; mend them and reload again"}});
+    log::error("reload_refused",
+               {{"file", o.file},
+                {"faults", o.faults.size()},
+                {"hint", "nothing was changed; fix the errors and reload again"}});
 }
 
 void log_openness(const config& c) {
@@ -103,7 +104,7 @@ void log_openness(const config& c) {
                 "and subscribe to everything"}});
   else if (!c.access().enforce())
     log::warn("everything_allowed",
-              {{"why", "access.enforce is off: the node only tells what the roles would refuse"}});
+              {{"why", "access.enforce is off: the node only logs what the roles would deny"}});
 }
 
 // The file of a secret may have changed where no key of the configuration has.
@@ -448,7 +449,7 @@ void service::empty_if_asked() {
 
 void service::stop() {
   phase_ = phase::stopping;
-  for (const auto& done : take_waiting()) done({.faults = {"the node shuts down"}});
+  for (const auto& done : take_waiting()) done({.faults = {"the node is shutting down"}});
   const std::chrono::seconds at_most(config_.node().drain_s());
   const auto now = std::chrono::steady_clock::now();
   const auto until = now + at_most;

@@ -13,7 +13,7 @@ absl::StatusOr<trace_ptr> traces::start(trace_request r, const proto::Trace& mos
   const std::lock_guard lock(mutex_);
   for (const auto& [id, t] : all_)
     if (!t->over(now_ms) && t->request().client_id == r.client_id)
-      return absl::AlreadyExistsError("this client is traced already, by trace " +
+      return absl::AlreadyExistsError("this client is already being traced, by trace " +
                                       std::to_string(id));
   while (all_.size() >= most.traces_max()) {
     const size_t before = all_.size();

@@ -30,7 +30,7 @@ void absence::met(bool again) {
   if (!backlog_) return;
   timer_.cancel();
   logged_ = 0;
-  lost(0, "while it was away");
+  lost(0, "while it was down");
   if (!link_.they_store()) return give_up("it has started without its stored sessions");
   keeps_ = true;
   standstill_.begin_to_watch();
@@ -86,7 +86,7 @@ void absence::forgotten() {
   const bool may_have_sessions =
       counted_ && home.now_ms() > away_since_ms_ + hearing_ms && was_out_of_touch();
   if (!has_sessions_ && !may_have_sessions && !backlog_->has_stored())
-    return give_up("it has gone without sessions");
+    return give_up("it has left without sessions");
   parts_.tell_all(peer_left{parts_.peer, true});
   silence_changed();
   home.timers().set(timer_, home.now_ms() + options_.away->ms);

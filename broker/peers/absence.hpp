@@ -51,7 +51,7 @@ class absence final : private disk_backlog::effects {
   void answer(const proto::Answers& a) override { answered_(a); }
 
   bool was_out_of_touch() const;  // this node, since the backlog began
-  void lose_patience() { give_up("it was away for longer than store.away_s"); }
+  void lose_patience() { give_up("it was down for longer than store.away_s"); }
   void give_up(const char* why);
 
   const local_parts& parts_;

@@ -68,7 +68,7 @@ void disk_backlog::store(item i) {
   // A session's queue only changes its place on this disk.
   const bool of_session = i.safe != nullptr;
   if (stored_.bytes() >= bytes_max_ && !of_session) {
-    effects_.lost(i.frame.messages(), "what waits for it has reached store.away_bytes_max");
+    effects_.lost(i.frame.messages(), "its backlog has reached store.away_bytes_max");
     return finish(i, true);
   }
   const auto held = std::make_shared<item>(std::move(i));

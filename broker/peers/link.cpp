@@ -255,7 +255,7 @@ void node_link::drop_backlog() {
     home_.count().forwards_lost.add(lost);
     log::warn("messages_lost", {{"node", name()},
                                 {"messages", lost},
-                                {"why", "its process has ended, or it was away for too long"}});
+                                {"why", "its process has ended, or it was down for too long"}});
   }
   ours.frames.drop_all();
 }

@@ -124,7 +124,7 @@ void message_exchange::answered(const proto::Answers& a) {
     if (r.answer() >= static_cast<uint32_t>(answers)) continue;
     if (a.part(static_cast<int>(r.answer())) == no_part &&
         mqtt::is_error(static_cast<mqtt::reason>(r.code())))
-      absence_.lost(1, "it cannot store what has waited for it");
+      absence_.lost(1, "it cannot store its backlog");
     auto& refusals = by_part[a.part(static_cast<int>(r.answer()))].refusals;
     const uint64_t batch = a.batch(static_cast<int>(r.answer()));
     if (refusals.empty() || refusals.back().batch != batch) refusals.push_back({batch, {}});

@@ -13,7 +13,7 @@ namespace {
 // A node that refuses this one is asked again after this time.
 constexpr uint64_t refused_for_ms = 30'000;
 constexpr char no_greeting[] =
-    "it closes the connection without a greeting (is cluster.tls the same on both nodes?)";
+    "it closes the connection without a handshake (is cluster.tls the same on both nodes?)";
 
 proto::Member member_of(const other_nodes::options& o) {
   proto::Member m;
@@ -260,7 +260,7 @@ void other_nodes::join(net::connection_ptr c, const proto::Hello& theirs, proto:
   for (const auto& m : all)
     if (m.process.name() == theirs.node().name() &&
         m.process.incarnation() > theirs.node().incarnation()) {
-      ours.set_refusal("a later process has its name, \"" + m.process.name() + '"');
+      ours.set_refusal("a newer process has its name, \"" + m.process.name() + '"');
       *ours.add_members() = m.process;
       ours.set_later_has_ended(has_ended(m.standing));
     }
@@ -301,12 +301,12 @@ void other_nodes::replaced_by(const proto::Member& later, bool has_ended) {
   if (has_ended)
     log::error("node_too_early",
                {{"why",
-                 "the clock was ahead when the former process of this node began, and the "
-                 "others take only later processes"},
-                {"hint", "start the node again: it knows that now"}});
+                 "the clock was ahead when this node last started, and the other nodes accept only "
+                 "a later start time"},
+                {"hint", "start the node again: it has recorded the correction"}});
   else
     log::error("node_replaced",
-               {{"by", later.address()}, {"why", "a later process has the name of this node"}});
+               {{"by", later.address()}, {"why", "a newer process has the name of this node"}});
   end_this_process(later, has_ended);
 }
 
@@ -352,7 +352,7 @@ void other_nodes::tell_hindrance() const {
     const entry& e = o.second;
     return std::tuple(!e.is_heard(), e.reached && e.told, e.caught_up);
   });
-  const char* const why = other.reached ? "that node has not told everything yet"
+  const char* const why = other.reached ? "that node has not sent all of its state yet"
                                         : "this node cannot connect to that one";
   const char* const hint = other.reached
                                ? "can that node connect to cluster.advertise of this one?"
@@ -380,7 +380,7 @@ void other_nodes::update_ready() {
   if (!others_.empty()) return;
   for (const std::string& address : absent_)
     log::warn("seed_absent", {{"address", address},
-                              {"why", "this node is alone, and no node answers there"},
+                              {"why", "this node is alone, and no node responds at this address"},
                               {"hint", "start that node, or correct cluster.seeds of this one"}});
 }
 

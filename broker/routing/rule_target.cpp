@@ -64,7 +64,7 @@ void rule_target::end_late() {
   const uint64_t now = home_.now_ms();
   while (!open_.empty() && open_.front()->late_at_ms <= now) {
     const auto s = open_.front();
-    end(*s, "no answer within limits.rule_timeout_ms");
+    end(*s, "no response within limits.rule_timeout_ms");
   }
   arm();
 }

@@ -53,48 +53,51 @@ shard::shard(caf::actor_config& c, node_context& n)
 }
 
 shard::behavior_type shard::make_behavior() {
-  return {[this](publish_batch& b) { take(b); },
-          [this](const subscribe_to& s) { subscribe(s); },
-          [this](unsubscribe_from& u) { unsubscribe(u); },
-          [this](const drained& d) { outbox_.session_drained(d.receiver); },
-          [this](const bind_rule& b) { bind(b); },
-          [this](const more_retained& m) {
-            feeds_.credit(m.status, m.page);
-            if (feeds_.runnable()) next_page_.ask();
-          },
-          [this](const dunlin::dispatch_again& d) { dispatch_again(d); },
-          [this](const member_changed& m) { look_at(m); },
-          [this](dunlin::publish_to_member& p) { publish_to_member(p); },
-          [this](const forwarded& f) {
-            peers_->on(f);
-            retained_.taken(f);
-          },
-          [this](const announced& a) { peers_->on(a); },
-          [this](const learn& l) {
-            last_.valid = false;
-            learned answer = peers_->on(l);
-            answer.lacks_copies = !retained_.send_differences(l);
-            answer_peer(current_sender(), answer);
-          },
-          [this](const peer_joined& p) {
-            last_.valid = false;
-            retained_.on(p);
-            peers_->on(p);
-          },
-          [this](const peer_silent& p) { peers_->on(p); },
-          [this](const peer_left& p) {
-            last_.valid = false;
-            retained_.on(p);
-            peers_->on(p);
-          },
-          [this](const hand_over_delayed& h) { on(h); },
-          [this](const got_late& g) { on(g); },
-          [this](const look_for_will& l) {
-            if (retained_.messages().is_last(*l.will))
-              send(l.who, disconnect_client{.code = reason::unspecified_error,
-                                            .why = "the payload of its will is retained, so it has "
-                                                   "to connect again"});
-          }};
+  return {
+      [this](publish_batch& b) { take(b); },
+      [this](const subscribe_to& s) { subscribe(s); },
+      [this](unsubscribe_from& u) { unsubscribe(u); },
+      [this](const drained& d) { outbox_.session_drained(d.receiver); },
+      [this](const bind_rule& b) { bind(b); },
+      [this](const more_retained& m) {
+        feeds_.credit(m.status, m.page);
+        if (feeds_.runnable()) next_page_.ask();
+      },
+      [this](const dunlin::dispatch_again& d) { dispatch_again(d); },
+      [this](const member_changed& m) { look_at(m); },
+      [this](dunlin::publish_to_member& p) { publish_to_member(p); },
+      [this](const forwarded& f) {
+        peers_->on(f);
+        retained_.taken(f);
+      },
+      [this](const announced& a) { peers_->on(a); },
+      [this](const learn& l) {
+        last_.valid = false;
+        learned answer = peers_->on(l);
+        answer.lacks_copies = !retained_.send_differences(l);
+        answer_peer(current_sender(), answer);
+      },
+      [this](const peer_joined& p) {
+        last_.valid = false;
+        retained_.on(p);
+        peers_->on(p);
+      },
+      [this](const peer_silent& p) { peers_->on(p); },
+      [this](const peer_left& p) {
+        last_.valid = false;
+        retained_.on(p);
+        peers_->on(p);
+      },
+      [this](const hand_over_delayed& h) { on(h); },
+      [this](const got_late& g) { on(g); },
+      [this](const look_for_will& l) {
+        if (retained_.messages().is_last(*l.will))
+          send(
+              l.who,
+              disconnect_client{
+                  .code = reason::unspecified_error,
+                  .why = "its will is the current retained message, so the client must reconnect"});
+      }};
 }
 
 caf::invoke_message_result shard::consume(caf::mailbox_element& m) {

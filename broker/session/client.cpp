@@ -155,7 +155,8 @@ void client::end_read(read_acks& acks, size_t bytes, uint64_t began_ns) {
       !(session_.hook() && session_.hook()->reads_ahead(bytes))) {
     waits_for_answers_ = true;
     session_.connection()->pause_reading();
-    if (session_.trace()) session_.trace()->note("held", "", "not read until batches are answered");
+    if (session_.trace())
+      session_.trace()->note("held", "", "paused until its batches are acknowledged");
   }
   if (session_.connection() && rate_) rate_->end_read();
   if (!session_.connection() || session_.connection()->unsent() == 0) return;
@@ -257,7 +258,7 @@ inline bool client::on_publish(const mqtt::frame& f) {
   if (p.qos > promised().qos_max()) return fail(reason::qos_not_supported, "QoS above the maximum");
   if (p.retain) [[unlikely]] {
     if (!promised().retain_available())
-      return fail(reason::retain_not_supported, "retained messages are switched off");
+      return fail(reason::retain_not_supported, "retained messages are disabled");
     session_.ownership().retained_publish(session_, p, session_.home().now_ms() - last_packet_ms_);
   }
   if (!within_limits(p.topic, session_.node().limits()))
@@ -301,7 +302,7 @@ void client::send_acks() {
   if (pubrecs) sent[packet_type::pubrec].add(pubrecs);
   // 3.x has no way to tell a refusal: no acknowledgement, and the client sends the message again.
   if (is_error(r)) {
-    fail(r, "a message could not be taken");
+    fail(r, "a message could not be accepted");
     return;
   }
   if (session_.connection()->unsent() > 0) session_.connection()->changed();
@@ -424,7 +425,7 @@ void client::answer(const pending_answers::answer& a) {
   if (send_answer(session_, a, problem_information_))
     session_.connection()->changed();
   else
-    fail(reason::packet_too_large, "the answer is over the client's maximum packet size");
+    fail(reason::packet_too_large, "the response exceeds the client's maximum packet size");
 }
 
 // -- AUTH and DISCONNECT ------------------------------------------------------

@@ -259,7 +259,7 @@ void deliveries::end_grace_period() {
                                 {"unsent_bytes", c ? c->unsent() : 0},
                                 {"why", "its QoS 0 messages are dropped until it has caught up"}});
   if (session_.trace())
-    session_.trace()->note("slow", "", "its publishers are not held back any longer");
+    session_.trace()->note("slow", "", "it no longer causes back-pressure on its publishers");
   session_.status().congested.store(false);
   release_publishers();
   session_.end_call();

@@ -14,7 +14,7 @@ using mqtt::reason;
 void client::check_keep_alive() {
   const uint64_t now = session_.home().now_ms();
   if (login_ && !login_->tokens_hold()) {
-    fail(reason::not_authorized, "its token has ended");
+    fail(reason::not_authorized, "its token has expired");
     return;
   }
   const uint64_t token_due_ms = login_ ? login_->due_ms() : dunlin::login::never;
@@ -31,7 +31,7 @@ void client::check_keep_alive() {
     if (more) return session_.wake_at(now);
   }
   if (now < over_ms()) return session_.wake_at(std::min(over_ms(), token_due_ms));
-  fail(reason::keep_alive_timeout, "no packet within one and a half keep-alive times");
+  fail(reason::keep_alive_timeout, "no packet within 1.5 times the keep-alive interval");
 }
 
 void client::tell(std::string_view topic, std::string_view payload) {

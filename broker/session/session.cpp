@@ -349,7 +349,7 @@ void session::end(end_reason why) {
     // unless the client comes back.
     state_.forget_will();
     disconnect(departure::by_server, node_.in_force().leave_code(reason::server_shutting_down),
-               "the server shuts down");
+               "the server is shutting down");
     return;
   }
   if (why == end_reason::elsewhere)

@@ -102,7 +102,7 @@ void auto_subscribe(session_base& s) {
     if (!a.filter.expand(s.user(), {}, filter)) {
       log::warn("auto_subscribe_skipped",
                 {{"client_id", s.client_id()},
-                 {"why", "its client ID or user name is empty or holds one of / + #"}});
+                 {"why", "its client ID or user name is empty or contains one of / + #"}});
       continue;
     }
     if (s.state().subscriptions().contains(filter)) continue;

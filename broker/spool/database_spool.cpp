@@ -131,8 +131,9 @@ void database_spool::send_entries() {
   parameters arguments = is_full ? encode_write({}) : encode_write(batch);
   auto written = [this, is_full, batch = std::move(batch)](const absl::StatusOr<std::string>& r) {
     const absl::Status result =
-        is_full ? absl::ResourceExhaustedError("the database holds store.postgresql.bytes_max")
-                : r.status();
+        is_full
+            ? absl::ResourceExhaustedError("the database has reached store.postgresql.bytes_max")
+            : r.status();
     for (const pending_entry& p : batch) p.answer(result);
     std::unique_lock again(mutex_);
     writes_entries_ = false;

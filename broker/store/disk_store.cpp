@@ -124,9 +124,9 @@ absl::Status disk_store::load(family f) {
     c.key = at->key().ToStringView();
     c.value = at->value().ToStringView();
     if (!ledger_->load(c))
-      return db_.error("cannot be read",
-                       rocksdb::Status::NotSupported("unknown form of value: another version of "
-                                                     "dunlin has written it. Use that one again"));
+      return db_.error("cannot be read", rocksdb::Status::NotSupported(
+                                             "unknown value format: another version of dunlin has "
+                                             "written it. Use that version again"));
   }
   return at->status().ok() ? absl::OkStatus() : db_.error("cannot be read", at->status());
 }
@@ -212,8 +212,8 @@ void disk_store::look_at_room() {
     log::error("store_full", {{"free_bytes", disk.available},
                               {"reserve_bytes", reserve},
                               {"hint",
-                               "the node takes no messages that it would have to store. Free "
-                               "some space on this disk, or see store.reserve_bytes"}});
+                               "the node rejects messages that it would have to store. Free some "
+                               "space on this disk, or see store.reserve_bytes"}});
   has_room_ = has_room;
 }
 

@@ -49,7 +49,8 @@ class copied_store final : public inspection {
 
 absl::Status copied_store::read() {
   if (auto s = db_->open(); !s.ok()) return s;
-  if (db_->was_repaired()) faults_.emplace_back("files were damaged; what they had may be missing");
+  if (db_->was_repaired())
+    faults_.emplace_back("files were damaged; their contents may be missing");
   faults_.insert(faults_.end(), db_->losses().begin(), db_->losses().end());
   read(family::meta, "numbers");
   read(family::sessions, "sessions");

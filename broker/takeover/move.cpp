@@ -150,7 +150,7 @@ void session_move::give_up_client(session& s, const transfer& t) {
   if (!m.side_.join_later_session(s.take_state()))
     log::error("subscriptions_lost",
                {{"client_id", s.client_id()},
-                {"why", "its two sessions become one, and they are too long"}});
+                {"why", "its two sessions were merged, and their subscriptions are too large"}});
   m.wait_for_answers();
   m.go_on();
 }
@@ -310,7 +310,7 @@ void session_move::merge(session& s, const transfer& t) {
   s.take(d);
   if (s.connects().note_other_session(epoch, s.connection() != nullptr))
     s.disconnect(departure::by_server, reason::unspecified_error,
-                 "the client had two sessions, and has to connect again");
+                 "the client had two sessions, and must reconnect");
 }
 
 }  // namespace dunlin

@@ -203,7 +203,8 @@ void relocations::remove_session(const std::string& client_id, node to, moving::
   const registry_entry* e = registry_.find(client_id);
   const session_actor who = e->who;
   if (s.what->step() == proto::Transfer::CLAIM)
-    log::info("session_given_up", {{"client_id", client_id}, {"why", "a later one is elsewhere"}});
+    log::info("session_given_up",
+              {{"client_id", client_id}, {"why", "a newer session exists on another node"}});
   owner_.give_away(*e, to);
   registry_.send(who, session_move::task(carry(to, std::move(s))));
 }
@@ -218,8 +219,8 @@ void relocations::admit(const std::string& client_id, registry_side::outcome how
   if (!o.connection) return;
   if (how == registry_side::outcome::no_answer)
     log::warn("session_not_moved", {{"client_id", client_id},
-                                    {"why", "the node that has it does not answer"},
-                                    {"hint", "the client begins a new session"}});
+                                    {"why", "the node that owns the session does not respond"},
+                                    {"hint", "the client requested a clean start"}});
   if (how == registry_side::outcome::ended) o.request->clean_start = true;
   if (!o.connection->has_hung_up()) return owner_.attach(o);
   drop_connect(std::move(o.connection));

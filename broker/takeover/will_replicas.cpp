@@ -35,9 +35,9 @@ void act_on(session& s, will_finding f) {
                             ? s.connects().says_it_is_here()
                             : s.connects().was_present_within(long_pause_s, s.home().now_ms());
   if (!replaced) drop_will(s);
-  s.disconnect(replaced ? departure::doubted : departure::by_server,
-               mqtt::reason::unspecified_error,
-               "its will was published while this node was silent, so it has to connect again");
+  s.disconnect(
+      replaced ? departure::doubted : departure::by_server, mqtt::reason::unspecified_error,
+      "its will was published while this node was unresponsive, so the client must reconnect");
 }
 
 }  // namespace

@@ -13,14 +13,14 @@ spec:
       for: 1m
       labels: {severity: critical}
       annotations:
-        summary: "{{ or $labels.pod $labels.instance }} does not answer."
+        summary: "{{ or $labels.pod $labels.instance }} does not respond."
         runbook: "Look at the end of its log: `journalctl -u dunlin`, or `kubectl logs --previous`. Its clients have gone to other nodes."
     - alert: DunlinAllNodesDown
       expr: absent(up{job=~".*dunlin.*"} == 1)
       for: 1m
       labels: {severity: critical}
       annotations:
-        summary: "No node of Dunlin answers."
+        summary: "No Dunlin node responds."
         runbook: "On Kubernetes, look at `kubectl get pods,events`; elsewhere at `systemctl status dunlin`. No client is connected."
     - alert: DunlinConfigurationRefused
       expr: dunlin_configuration_refused == 1
@@ -28,7 +28,7 @@ spec:
       labels: {severity: warning}
       annotations:
         summary: "{{ or $labels.pod $labels.instance }} has refused its configuration file, and would not start with it."
-        runbook: "`dunlin check` names the faults, and so does the log (reload_fault). Mend them before the node starts again."
+        runbook: "`dunlin check` lists the errors, and so does the log (reload_fault). Fix them before the node restarts."
     - alert: DunlinDiskFull
       expr: dunlin_data_free_bytes < 0.15 * dunlin_data_size_bytes
       for: 1m
@@ -85,7 +85,7 @@ spec:
       labels: {severity: critical}
       annotations:
         summary: "{{ or $labels.pod $labels.instance }} misses {{ $value }} nodes of the cluster ({{ $labels.standing }})."
-        runbook: "`dunlin cluster status` names them. Start them, or look for a fault in the network. `dunlin cluster remove` forgets one for good."
+        runbook: "`dunlin cluster status` names them. Start them, or check for a network partition. `dunlin cluster remove` evicts one permanently."
     - alert: DunlinNodesDisconnected
       expr: dunlin_peer_connected == 0
       for: 1m
@@ -99,13 +99,13 @@ spec:
       labels: {severity: warning}
       annotations:
         summary: "{{ $value | humanize1024 }}B from {{ or $labels.pod $labels.instance }} wait for {{ $labels.node }}."
-        runbook: "{{ $labels.node }} is away, or slower than its messages come. docs/operate/cluster.md has the limits at which messages are lost."
+        runbook: "{{ $labels.node }} is down, or cannot keep up with its messages. docs/operate/cluster.md has the limits at which messages are lost."
     - alert: DunlinMessagesLost
       expr: increase(dunlin_forwards_lost_total[5m]) > 0
       labels: {severity: critical}
       annotations:
         summary: "{{ or $labels.pod $labels.instance }} has lost {{ $value | humanize }} messages for another node."
-        runbook: "A node was away for too long, or its backlog was full. Find it with DunlinNodeMissing; devices may have to send again."
+        runbook: "A node was down for too long, or its backlog was full. Find it with DunlinNodeMissing; devices may have to send again."
     - alert: DunlinMessagesDropped
       expr: sum by (namespace, pod, instance, reason) (rate(dunlin_messages_dropped_total{reason!~"no_subscriber|session_ended"}[5m])) > 1
       for: 5m
@@ -118,14 +118,14 @@ spec:
       for: 1m
       labels: {severity: critical}
       annotations:
-        summary: "{{ or $labels.pod $labels.instance }} is overloaded ({{ $labels.state }}) and turns new clients away."
+        summary: "{{ or $labels.pod $labels.instance }} is overloaded ({{ $labels.state }}) and rejects new clients."
         runbook: "Add nodes, or give them more memory or processors. docs/security/rate-limits.md explains the states."
     - alert: DunlinMemoryHigh
       expr: dunlin_overload_memory_bytes > 0.9 * dunlin_overload_memory_high_bytes and dunlin_overload_memory_high_bytes > 0
       for: 5m
       labels: {severity: warning}
       annotations:
-        summary: "{{ or $labels.pod $labels.instance }} uses {{ $value | humanize1024 }}B. From 10 % more on it turns new clients away."
+        summary: "{{ or $labels.pod $labels.instance }} uses {{ $value | humanize1024 }}B. At 10 % more, it rejects new clients."
         runbook: "Look at queued and retained messages in the dashboard. Add nodes for more clients, or memory for more messages."
     - alert: DunlinReactorsBusy
       expr: avg by (namespace, pod, instance) (rate(dunlin_reactor_busy_seconds_total[5m])) > 0.85
@@ -146,7 +146,7 @@ spec:
       for: 1m
       labels: {severity: critical}
       annotations:
-        summary: "{{ or $labels.pod $labels.instance }} gets no usable answer from the service for logins (access.http)."
+        summary: "{{ or $labels.pod $labels.instance }} gets no usable response from the login service (access.http)."
         runbook: "`dunlin status` and the log say why. Of the clients that only this service knows, those of the last hour can still connect."
     - alert: DunlinRuleStuck
       expr: dunlin_rule_oldest_seconds > 60 unless ignoring(state) dunlin_rule_state{state="paused"} == 1
@@ -166,7 +166,7 @@ spec:
       expr: increase(dunlin_rule_dead_letters_total[10m]) > 0
       labels: {severity: warning}
       annotations:
-        summary: "The rule {{ $labels.rule }} at {{ or $labels.pod $labels.instance }} has set {{ $value | humanize }} messages aside."
+        summary: "The rule {{ $labels.rule }} at {{ or $labels.pod $labels.instance }} has stored {{ $value | humanize }} messages as dead letters."
         runbook: "GET /api/v1/rules/{{ $labels.rule }}/dead-letters shows them and the reason."
     - alert: DunlinCertificateExpires
       expr: dunlin_tls_certificate_expires_seconds - time() < 14 * 86400

@@ -199,7 +199,7 @@ void inject_batch(self_ptr self, const source_ptr& from, sorted_batch b) {
             s.sent.add(v.met, self->clock().now());
             if (v.no_receiver + v.refused > 0) {
               set_state(self, s.counters.state,
-                        v.refused > 0 ? "devices refuse messages" : "no device takes a message");
+                        v.refused > 0 ? "devices refuse messages" : "no device receives a message");
             }
             ack(self, from, std::move(v.ack));
             nack(self, from, std::move(v.nack));
@@ -209,7 +209,7 @@ void inject_batch(self_ptr self, const source_ptr& from, sorted_batch b) {
           [self, from, injected_ones](const caf::error& e) {
             auto& s = self->state;
             s.counters.refused += injected_ones->size();
-            set_state(self, "retrying", "the broker did not answer: " + self->system().render(e));
+            set_state(self, "retrying", "the broker did not respond: " + self->system().render(e));
             nack(self, from, give_back(std::move(*injected_ones), s.config.rule));
             finish_batch(self, from);
           });

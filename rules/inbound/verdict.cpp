@@ -87,7 +87,7 @@ verdict judge(std::vector<queue_message> injected, const std::vector<injection>&
         if (r.unroutable() == proto::Rule::ACK) {
           v.ack.push_back(std::move(m));
         } else {
-          v.dead.push_back(as_dead_letter(std::move(m), r, "no device takes it", now_ms));
+          v.dead.push_back(as_dead_letter(std::move(m), r, "no device receives it", now_ms));
         }
         break;
       case injection::refused:

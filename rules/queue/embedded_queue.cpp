@@ -74,13 +74,12 @@ bool is_name(std::string_view text) {
 queue_result bad_name(std::string_view name) {
   return {outcome::refused, 0,
           "\"" + std::string(name) +
-              "\" is no name of a topic or group: 1 to 127 visible ASCII "
-              "characters, no slash"};
+              "\" is not a valid topic or group name: 1 to 127 visible ASCII characters, no slash"};
 }
 queue_result refused(std::vector<std::string> receipts) {
   auto text = std::to_string(receipts.size()) +
-              " receipts are refused: they are not of this topic and group, or their messages were "
-              "delivered again since";
+              " receipts are refused: they belong to another topic or group, or their messages "
+              "have since been redelivered";
   return {outcome::refused, 0, std::move(text), std::move(receipts)};
 }
 queue_result closed() { return {outcome::retry, 0, "the queue is being closed"}; }

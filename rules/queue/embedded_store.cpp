@@ -266,10 +266,11 @@ void embedded_store::drop_old(const std::string& topic, topic_state& t, int64_t 
 }
 
 void embedded_store::put_away(const std::string& topic, const std::string& group, group_state& g) {
-  log::info("queue_group_removed", {{"topic", topic},
-                                    {"group", group},
-                                    {"reason", "it was not used for embedded_queue.group_expiry_s"},
-                                    {"hint", "if it comes back, it goes on where it was"}});
+  log::info("queue_group_removed",
+            {{"topic", topic},
+             {"group", group},
+             {"reason", "it was not used for embedded_queue.group_expiry_s"},
+             {"hint", "if it returns, it resumes at its previous position"}});
   g.away = true;
   g.out.clear();
   g.by_time.clear();

@@ -124,7 +124,7 @@ meaning meaning_of(int code, std::string_view text, const rocketmq_call& call) {
     case 43101:  // MESSAGE_PROPERTIES_TOO_LARGE
       return {outcome::refused, {}};
     case 40013:
-      return {outcome::refused, "the delivery has expired; the message comes again"};
+      return {outcome::refused, "the delivery has expired; the message will be redelivered"};
     case 40014:
       return wrong_type(text, call);
     case 40100:
@@ -175,14 +175,14 @@ queue_result classify_transport(int grpc_code, std::string_view text, std::strin
     case 1:  // CANCELLED
       return {outcome::retry, 0, "the call to" + at + " was cancelled" + said};
     case 4:  // DEADLINE_EXCEEDED
-      return {outcome::retry, 0, "no answer in time from" + at + said};
+      return {outcome::retry, 0, "timeout waiting for" + at + said};
     case 7:   // PERMISSION_DENIED
     case 16:  // UNAUTHENTICATED
       return {outcome::misconfigured, 0, "no access to" + at + said};
     case 12:  // UNIMPLEMENTED
       return {outcome::misconfigured, 0,
               "rocketmq.endpoint " + std::string(endpoint) +
-                  " is not the gRPC port of a RocketMQ 5 proxy (8081 as a rule)" + said};
+                  " is not the gRPC port of a RocketMQ 5 proxy (usually 8081)" + said};
     case 14:  // UNAVAILABLE
       if (const auto hint = tls_hint(text); !hint.empty())
         return {outcome::misconfigured, 0, "no connection to" + at + ": " + hint + said};

@@ -297,7 +297,7 @@ void rocketmq_consumer::tick() {
       drop_stream();
       fail_waiting(
           {outcome::retry, 0,
-           "no answer in time to the consumer's settings from RocketMQ at " + server_.address});
+           "no response in time to the consumer's settings from RocketMQ at " + server_.address});
     }
     return;
   }

@@ -175,7 +175,8 @@ std::string topic_fault(std::string_view topic) {
     return "the queue's name has " + std::to_string(topic.size()) + " bytes; RocketMQ takes " +
            std::to_string(rocketmq_topic_bytes_max);
   if (!std::all_of(topic.begin(), topic.end(), fits))
-    return quoted_excerpt(topic) + " is no RocketMQ topic: letters, digits, -, _, % and | only";
+    return quoted_excerpt(topic) +
+           " is not a valid RocketMQ topic: letters, digits, -, _, % and | only";
   return {};
 }
 

@@ -99,8 +99,8 @@ TEST_F(Membership, ASilentNodeIsSuspectedAndThenDeadAndTheLogSaysWhoHadNoAnswer)
   EXPECT_EQ(changes_[1].standing, standing::dead);
   EXPECT_EQ(changes_[1].process.name(), "n3");
   auto& why = changes_[1].evidence;
-  EXPECT_TRUE(why == "no answer to n1 for 2.0 s, also not to n2, n4" ||
-              why == "no answer to n1 for 2.0 s, also not to n4, n2")
+  EXPECT_TRUE(why == "no response to n1 for 2.0 s, nor to n2, n4" ||
+              why == "no response to n1 for 2.0 s, nor to n4, n2")
       << why;
 }
 
@@ -133,7 +133,7 @@ TEST_F(Membership, AProcessThatIsGoneIsDeadAtOnceAndOthersHearOfIt) {
   auto effects = take();
   ASSERT_EQ(changes_.size(), 1u);
   EXPECT_EQ(changes_[0].standing, standing::dead);
-  EXPECT_EQ(changes_[0].evidence, "its process is gone, says n1");
+  EXPECT_EQ(changes_[0].evidence, "its process has ended, reported by n1");
   for (auto to : {"n2", "n4"}) EXPECT_TRUE(sent(effects, to, proto::Gossip::NEWS)) << to;
 }
 

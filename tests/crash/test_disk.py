@@ -203,4 +203,4 @@ def test_an_export_says_that_it_lacks_damaged_messages(make_node):
     content[len(content) // 2] ^= 0xFF
     log.write_bytes(content)
     code, _, err = dunlin(node, "store", "export")
-    assert (code, "is not all that it had" in err) == (1, True), err
+    assert (code, "this output is incomplete" in err) == (1, True), err

@@ -93,7 +93,7 @@ tests:
     exp_alerts:
     - exp_labels: {severity: critical, job: dunlin, instance: "10.0.0.1:8080"}
       exp_annotations:
-        summary: "10.0.0.1:8080 does not answer."
+        summary: "10.0.0.1:8080 does not respond."
         runbook: "Look at the end of its log: `journalctl -u dunlin`, or `kubectl logs --previous`. Its clients have gone to other nodes."
 - name: the database of dunlin-0 is unwell; those of the others are well or still starting
   interval: 30s

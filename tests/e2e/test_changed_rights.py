@@ -72,7 +72,7 @@ def test_roles_come_into_force_for_connected_clients(make_node):
     assert (reads_all.subscribe("#"), reads_own.subscribe("open")) == (0, 0)
     only_open = [{"name": "anonymous", "client_id": "any", "topics": [{"filter": "open"}]}]
     assert reload(node, {"anonymous": True, "roles": only_open, "enforce": False}).returncode == 0
-    assert reads_own.publish_acked("closed") < 0x80, "the roles are only tried"
+    assert reads_own.publish_acked("closed") < 0x80, "roles are not enforced"
     node.await_log("would_be_forbidden client_id=b")
     assert reload(node, {"anonymous": True, "roles": only_open}).returncode == 0
     assert reads_all.expect_closed()[-1].reason == 0x87

@@ -165,7 +165,7 @@ def test_commands_work_while_the_file_is_damaged(node):
             ["bans", "remove", "--client", "dev7"],
         ):
             code, out, err = dunlin(node, *arguments)
-            assert code == 0 and "the configuration is damaged" in err, (arguments, code, out, err)
+            assert code == 0 and "the configuration is invalid" in err, (arguments, code, out, err)
 
 
 def test_data_of_a_newer_version_are_not_touched(node):

@@ -71,7 +71,7 @@ def test_remove_gives_up_a_dead_node_and_spares_the_last_one(make_cluster):
     n1.kill9()
     n1.start()  # only its disk knows of n2 now
     assert backlog(n1, "n2") == ("dead", 1)
-    for name, why in (("n1", "no other node is alive"), ("n9", "no node has the name")):
+    for name, why in (("n1", "no other live node"), ("n9", "no node has the name")):
         code, _, err = dunlin(n1, "cluster", "remove", name)
         assert (code, why in err) == (1, True), err
     assert dunlin(n1, "cluster", "remove", "n2")[0] == 0

@@ -17,7 +17,7 @@ from kit.wire import varint
 pytestmark = [pytest.mark.dunlin, pytest.mark.alone]
 SECRET = "a secret of this test"
 PAUSE = 0.2 * SLOW
-NO_NODE = "it does not speak the protocol of a cluster"
+NO_NODE = "it does not speak the cluster protocol"
 GARBAGE = {
     "http": b"GET / HTTP/1.1\r\nHost: x\r\n\r\n",
     "tls": bytes.fromhex("1603010200010001fc0303") + bytes(200),
@@ -161,7 +161,7 @@ def test_a_node_that_never_reads_is_given_up(make_cluster):
         assert memory(nodes[0]) < before + (100 if SLOW == 1 else 1000)
     t.check()
     assert t.wait(t.streams) < 4 * SLOW
-    assert re.search("node_dead node=n9 .*no answer", nodes[0].log())
+    assert re.search("node_dead node=n9 .*no response", nodes[0].log())
     intruder.close()
 
 

@@ -163,5 +163,5 @@ def test_a_ban_holds_at_every_node_and_at_one_that_joins(make_cluster):
     wait_until(lambda: "clientId c" in dunlin(n3, "bans", "list")[1], 5, "n3 has got it")
     assert dunlin(n3, "bans", "remove", "--client", "c")[0] == 0
     for node in (n1, n2):
-        wait_until(lambda: "nobody" in dunlin(node, "bans", "list")[1], 5, "it is removed everywhere")
+        wait_until(lambda: "no bans" in dunlin(node, "bans", "list")[1], 5, "it is removed everywhere")
     n2.client("c").ping()

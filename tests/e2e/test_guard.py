@@ -139,7 +139,7 @@ def test_bans_of_the_configuration_and_a_damaged_file(make_node):
 @pytest.mark.parametrize("body, part", [
     ({}, "one of"), ({"clientId": "a", "userName": "b"}, "one of"), ({"clientId": ""}, "empty"),
     ({"address": "10.0.0.0/40"}, "not an address"), ({"clientId": "a", "durationS": -1}, "negative"),
-    ({"clientId": "a", "untilMs": 5}, "over already"), ({"clientId": "a", "typo": 1}, "typo"),
+    ({"clientId": "a", "untilMs": 5}, "have expired"), ({"clientId": "a", "typo": 1}, "typo"),
     ({"clientId": "a", "durationS": 1e300}, "10000"),
 ])
 def test_a_wrong_ban_is_told(broker, body, part):

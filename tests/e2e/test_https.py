@@ -26,7 +26,7 @@ def test_https_for_the_api_and_its_commands(make_node, tmp_path):
         assert answer.status == 200
     assert Api(node.http_port).get("/healthz") == (
         400,
-        '{"error":"this address speaks HTTPS","hint":"use https:// instead of http://"}\n',
+        '{"error":"this address requires HTTPS","hint":"use https:// instead of http://"}\n',
     )
     assert command(node, "bans", "list", "--config", "dunlin.yaml")[0] == 0
     (node.folder / "key").write_text(OPERATOR)

@@ -219,7 +219,7 @@ def test_an_operator_finds_out_why_a_lamp_missed_messages(make_node, uid):
     assert code == 0 and "5 messages dropped" in out.splitlines()[3], (out, err)
     code, out, err = dunlin(node, "slow", "--by", "dropped")
     assert code == 0 and out.splitlines()[1].startswith(f"{uid}lamp  offline"), (out, err)
-    assert "no node remembers" in dunlin(node, "clients", "events", "nobody")[1]
+    assert "no node has events" in dunlin(node, "clients", "events", "nobody")[1]
 
 
 def test_a_client_is_shown_and_disconnected(make_node, uid):
@@ -298,7 +298,7 @@ def test_a_listener_that_cannot_be_opened_changes_nothing(make_node, uid):
 
 def test_bans_are_listed_added_and_removed_by_command(make_node):
     node = make_node()
-    assert dunlin(node, "bans", "list") == (0, "nobody is banned\n", "")
+    assert dunlin(node, "bans", "list") == (0, "there are no bans\n", "")
     connected = Wire.open(node.port, "dev7", 5)
     code, out, err = dunlin(node, "bans", "add", "--client", "dev7", "--seconds", "3600", "--reason", "too\x1b noisy", "--by", "ops")
     assert (code, err) == (0, ""), err
@@ -307,7 +307,7 @@ def test_bans_are_listed_added_and_removed_by_command(make_node):
     refused = Wire(node.port, 5)
     refused.send(connect("dev7", 5))
     assert refused.expect("connack").reason == 0x8A
-    assert dunlin(node, "bans", "add", "--address", "203.0.113.0/24")[1] == "address 203.0.113.0/24  for ever  (api)\n"
+    assert dunlin(node, "bans", "add", "--address", "203.0.113.0/24")[1] == "address 203.0.113.0/24  permanent  (api)\n"
     assert len(json.loads(dunlin(node, "bans", "list", "--json")[1])["bans"]) == 2
     assert dunlin(node, "bans", "remove", "--client", "dev7") == (0, "removed\n", "")
     Wire.open(node.port, "dev7", 5).ping()

@@ -296,7 +296,7 @@ def test_the_checklist_for_production(machine, tmp_path):
     (machine.root / "etc/hosts").write_text("127.0.0.1 localhost\n")
     do(f"{load} 1 --ca /ca.pem".replace("mqtt.example.org", "localhost"))
     assert "refused" in says("dunlin access test lamp1 lamp1 publish home/lamp2/on")
-    assert "this needs a key" in client("curl http://127.0.0.1:8080/api/v1/node")
+    assert "requires an API key" in client("curl http://127.0.0.1:8080/api/v1/node")
     assert "dunlin_connections" in client("curl http://127.0.0.1:8090/metrics")
     assert "1048576" in says("systemctl show dunlin -p LimitNOFILE")
     assert "memory" in says("dunlin status")

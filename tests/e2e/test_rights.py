@@ -58,7 +58,7 @@ def test_a_refused_message_is_told_to_operators(site):
     c.publish_acked("home/lamp1/on", "x")
     site.await_log(
         "forbidden client_id=lamp2 user=lamp2 role=default act=publish topic=home/lamp1/on "
-        'why="no right allows it"'
+        'why="no matching ACL rule"'
     )
     assert site.log().count("forbidden client_id=lamp2") == 1
     assert site.api.metrics()["dunlin_forbidden_total", (("act", "publish"),)] >= 2

@@ -31,7 +31,7 @@ def node(make_node):
 
 def test_a_rule_is_created_tested_changed_paused_and_removed(node):
     keys = ["type=outbound", "topics=a/+", "topics=b/#", "queue=one", "linger_ms=1"]
-    assert "no rule takes" in command(node, "rules", "test", "--topic", "a/1")
+    assert "no rule matches" in command(node, "rules", "test", "--topic", "a/1")
     assert "queue one" in command(node, "rules", "test", "--topic", "a/1", *keys)
     assert command(node, "rules", "create", "up", *keys) == "created\n"
     assert "exists" in command(node, "rules", "create", "up", *keys, code=1)

@@ -78,7 +78,7 @@ def test_what_is_wrong_changes_nothing(node):
         ("a", {**UP, "inFlightMax": 0}, 400, "in_flight_max"),
         ("a", {**UP, "queue": ["x"]}, 400, "single value"),
         ("a", {**UP, "queue": "down"}, 400, 'the rule "file": queue: makes a loop'),
-        ("a", {**UP, "id": "b"}, 400, "another id"),
+        ("a", {**UP, "id": "b"}, 400, "id in the body"),
         ("a", [1], 400, "JSON object"),
         ("..%2Fa", UP, 400, "not an id"),
         ("file", UP, 409, node.config_path.name),

@@ -267,7 +267,7 @@ def test_the_server_ends_with_close_notify(node, ca, uid):
     ({"key": "CERTIFICATE"}, "holds no usable key"),
     ({"certificate": "KEY"}, "holds no usable certificate"),
     ({"client_certificate": "required"}, "tls.ca: is needed"),
-    ({"user_name_from": "cn"}, "needs clients' certificates"),
+    ({"user_name_from": "cn"}, "needs client certificates"),
     ({"ciphers": "NONSENSE"}, "tls.ciphers: \"NONSENSE\""),
     ({"sni": [{"host": "x", "certificate": "/none.pem", "key": "KEY"}]}, "tls.sni.0.certificate: /none.pem"),
 ])

@@ -155,8 +155,8 @@ TEST(FromQueue, AllThatIsSettableIsSet) {
 }
 
 TEST(FromQueue, NonsenseIsRefusedWithTheReason) {
-  EXPECT_NE(refused({{"mqttSecondTopic", "/a/#"}}).find("no topic name"), std::string::npos);
-  EXPECT_NE(refused({{"mqttSecondTopic", "/+/a"}}).find("no topic name"), std::string::npos);
+  EXPECT_NE(refused({{"mqttSecondTopic", "/a/#"}}).find("valid topic name"), std::string::npos);
+  EXPECT_NE(refused({{"mqttSecondTopic", "/+/a"}}).find("valid topic name"), std::string::npos);
   EXPECT_NE(refused({{"mqttRealTopic", "#"}}).find("mqttRealTopic"), std::string::npos);
   EXPECT_NE(refused({{"qoslevel", "3"}}).find("qoslevel"), std::string::npos);
   EXPECT_NE(refused({{"qoslevel", "1x"}}).find("qoslevel"), std::string::npos);

@@ -216,10 +216,10 @@ TEST_F(AccessSim, RolesThatAreOnlyTriedRefuseNothingAndTellEverything) {
   world_->run();
   const std::string log = logged.end();
   EXPECT_NE(log.find("would_be_forbidden client_id=not-its-own user=u1 role=default act=publish "
-                     "topic=a/b why=\"no right allows it\" more_before=0"),
+                     "topic=a/b why=\"no matching ACL rule\" more_before=0"),
             std::string::npos)
       << log;
-  EXPECT_NE(log.find("topic=a/c why=\"no right allows it\" more_before=2"), std::string::npos)
+  EXPECT_NE(log.find("topic=a/c why=\"no matching ACL rule\" more_before=2"), std::string::npos)
       << log;
 }
 

@@ -100,7 +100,7 @@ SQL
 # A commit is on any one standby, so only a comparison of all standbys finds one that has them all.
 failover() {
   local port best
-  [ "$(standbys | wc -l)" -ge 2 ] || fail "a failover needs two standbys: one goes on as standby"
+  [ "$(standbys | wc -l)" -ge 2 ] || fail "a failover needs two standbys: one remains a standby"
   for port in $(standbys); do
     is_up "$port" || fail "the standby on port $port is down and may have commits that others lack"
   done

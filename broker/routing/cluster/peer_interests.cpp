@@ -127,7 +127,8 @@ void peer_interests::on(const announced& a) {
   p->told = std::max(p->told, a.serial);
   release_waiting();
   if (!a.differs || p->next) return;
-  log::error("interests_differ", {{"part", place_.part}, {"hint", "all is told again"}});
+  log::error("interests_differ",
+             {{"part", place_.part}, {"hint", "all subscriptions are sent again"}});
   const auto again = std::make_shared<proto::Interests>();
   *again->mutable_void_() = own_slots();
   p->next = std::make_unique<own_interests::position>();

@@ -164,7 +164,7 @@ void apply_changed_rights(client_host& s, client& c) {
     if (!connected && !c.has_configured_user()) return;
     drop_will(s);
     return s.disconnect(departure::by_server, reason::not_authorized,
-                        "its user or its role is gone, or its key has changed");
+                        "its user or its role was removed, or its key has changed");
   }
   if (connected) c.set_role(*role);
   if (!*role || !(*role)->enforced()) return;

@@ -215,7 +215,8 @@ class handshake final : public net::consumer {
   mqtt::malformed check(const mqtt::connect& c) const {
     const proto::Limits& limits = node_.limits();
     if (node_.draining.load())
-      return {node_.in_force().leave_code(reason::server_unavailable), "the server shuts down"};
+      return {node_.in_force().leave_code(reason::server_unavailable),
+              "the server is shutting down"};
     if (connections() > limits.connections_max())
       return {reason::quota_exceeded, "connections_max is reached"};
     return check_connect(c, node_.in_force(), node_.guard.kept.is_short());
@@ -349,7 +350,7 @@ class handshake final : public net::consumer {
     if (f.type == mqtt::packet_type::auth)
       on_auth(f);
     else  // [MQTT-3.1.2-30]; a DISCONNECT is not answered
-      refuse(mqtt::version::v5, reason::protocol_error, "not AUTH while it authenticates",
+      refuse(mqtt::version::v5, reason::protocol_error, "authentication expects AUTH",
              f.type != mqtt::packet_type::disconnect);
     return used;
   }

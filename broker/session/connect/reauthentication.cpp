@@ -31,14 +31,15 @@ reauthentication::step reauthentication::check(const mqtt::auth& a, const users_
   if (a.props.authentication_method.value_or("") != access::scram_method)  // [MQTT-4.12.0-5]
     return {reason::protocol_error, {}, "AUTH with another authentication method than CONNECT"};
   if (a.code == reason::reauthenticate) {
-    if (exchange_) return {reason::protocol_error, {}, "AUTH before the one before has ended"};
+    if (exchange_)
+      return {reason::protocol_error, {}, "AUTH while a re-authentication is in progress"};
     if (!users) return {reason::not_authorized, {}, failed};
     return {reason::success};
   }
   if (a.code != reason::continue_authentication)
     return {reason::protocol_error, {}, "an AUTH that only a server sends"};
   if (!exchange_ || !exchange_->computed)
-    return {reason::protocol_error, {}, "AUTH that continues nothing"};
+    return {reason::protocol_error, {}, "AUTH continues an authentication that was not started"};
   return {reason::success};
 }
 

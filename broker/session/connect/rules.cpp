@@ -40,16 +40,17 @@ mqtt::malformed check_will(const mqtt::will_message& w, const settings& s, bool 
   if (w.qos > limits.qos_max())  // [MQTT-3.2.2-12]
     return {reason::qos_not_supported, "will QoS above the maximum"};
   if (w.retain && !limits.retain_available())  // [MQTT-3.2.2-13]
-    return {reason::retain_not_supported, "retained messages are switched off"};
+    return {reason::retain_not_supported, "retained messages are disabled"};
   if (!within_limits(w.topic, limits))
     return {reason::topic_name_invalid,
             "will topic over limits.topic_bytes_max or topic_levels_max"};
   if (w.topic.substr(0, 5) == "$SYS/")
-    return {reason::not_authorized, "a will in $SYS, which is the server's own"};
+    return {reason::not_authorized, "a will topic in $SYS, which is reserved for the server"};
   if (limits.payload_bytes_max() && w.payload.size() > limits.payload_bytes_max())
     return {reason::quota_exceeded, "will payload above payload_bytes_max"};
   if (w.props.payload_is_utf8 && s.mqtt.validate_payload_format() && !utf8_valid(w.payload))
-    return {reason::payload_format_invalid, "the will is not UTF-8, which it says it is"};
+    return {reason::payload_format_invalid,
+            "the will payload is not UTF-8, although its format indicator says so"};
   return {reason::success, {}};
 }
 

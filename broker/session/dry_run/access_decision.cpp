@@ -23,10 +23,10 @@ outcome about_topic(const settings& s, const access::rights& r, const api::Acces
   const bool publish = q.action() == "publish";
   if (topic.empty() || (publish ? !mqtt::valid_topic_name(topic) || topic.starts_with("$SYS/")
                                 : !mqtt::valid_topic_filter(topic)))
-    return {false, "no client can " + q.action() + " to that"};
+    return {false, "no client can " + q.action() + " to this topic"};
   if (publish ? is_error(change_topic(s, who, topic, delay_s))
               : !change_filter(s, who, topic, buffer))
-    return {false, "a limit, or what topics.rewrite makes of the topic"};
+    return {false, "denied by a limit, or by the result of topics.rewrite"};
   const auto d = publish ? r.may_publish(topic, static_cast<uint8_t>(q.qos()), q.retain())
                          : r.may_subscribe(topic);
   return {d.allowed, "role " + r.role().name() + ": " + explain(d)};

@@ -47,7 +47,7 @@ TEST(Rights, ADenialWinsWhereverItStands) {
     if (!first) std::swap(lines[0], lines[1]);
     const auto r = of(lines, {"c", "u"});
     EXPECT_FALSE(may_publish(r, "a/b/c"));
-    EXPECT_EQ(explain(r.may_publish("a/b/c", 0, false)), "the right \"a/+/c\" denies it");
+    EXPECT_EQ(explain(r.may_publish("a/b/c", 0, false)), "the ACL rule \"a/+/c\" denies it");
     EXPECT_TRUE(may_publish(r, "a/b"));
     EXPECT_TRUE(r.may_subscribe("a/b/c").allowed) << "only publishing is denied";
   }
@@ -59,7 +59,7 @@ TEST(Rights, ADenialWinsWhereverItStands) {
 TEST(Rights, TwoPermissionsDoNotAddUp) {
   const auto r = of({{"a/b"}, {"a/+/#"}}, {"c", "u"});
   EXPECT_FALSE(r.may_subscribe("a/#").allowed);
-  EXPECT_EQ(explain(r.may_subscribe("a/#")), "no right allows it");
+  EXPECT_EQ(explain(r.may_subscribe("a/#")), "no matching ACL rule");
 }
 
 TEST(Rights, AClientIdHasAtMostOneOwner) {

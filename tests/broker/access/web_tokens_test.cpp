@@ -106,7 +106,7 @@ TEST_F(WebTokens, AnHmacOfTheWrongLengthIsRefusedBeforeItIsCompared) {
 TEST_F(WebTokens, MisplacedPaddingIsRefusedBeforeItIsDecoded) {
   std::string token = secret.sign("HS256", good);
   token.insert(token.find('.') + 2, "===");
-  EXPECT_EQ(fault(token), "it is damaged");
+  EXPECT_EQ(fault(token), "it is malformed");
 }
 
 TEST_F(WebTokens, TheClaimsCount) {

@@ -65,7 +65,7 @@ TEST_F(RouterTest, UnknownPathsAre404) {
     const auto r = ask("GET", path);
     EXPECT_EQ(r.status, 404) << path;
     EXPECT_EQ(r.content_type, "application/json");
-    EXPECT_NE(r.body.find("there is nothing at"), std::string::npos);
+    EXPECT_NE(r.body.find("there is no route"), std::string::npos);
   }
 }
 TEST_F(RouterTest, OtherMethodsAre405AndTheAllowedOnesAreTold) {

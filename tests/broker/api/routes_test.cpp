@@ -145,10 +145,10 @@ TEST_F(RoutesTest, HealthAndReadinessTellWhatIsWrong) {
   EXPECT_EQ(ask("GET", "/readyz").status, 503);
   EXPECT_EQ(answer_.body, "{\"status\":\"not ready\",\"reasons\":[\"draining\"]}\n");
   EXPECT_EQ(ask("GET", "/healthz").status, 200);
-  faults_ = {"reactor 1 has stood still for 7 s"};
+  faults_ = {"reactor 1 has been stalled for 7 s"};
   EXPECT_EQ(ask("GET", "/healthz").status, 503);
   EXPECT_EQ(answer_.body,
-            "{\"status\":\"faulty\",\"reasons\":[\"reactor 1 has stood still for 7 s\"]}\n");
+            "{\"status\":\"faulty\",\"reasons\":[\"reactor 1 has been stalled for 7 s\"]}\n");
 }
 TEST_F(RoutesTest, TheIndexListsEveryRoute) {
   guard::bans bans([] { return 0; });

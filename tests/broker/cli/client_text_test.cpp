@@ -75,7 +75,7 @@ TEST(ClientText, SubscribersAndRulesOfATopicAreShown) {
 
 TEST(ClientText, EventsAreOneLineEachAndCountWhatWasDropped) {
   api::ClientEvents all;
-  EXPECT_EQ(events_text(all), "no node remembers anything of this client\n");
+  EXPECT_EQ(events_text(all), "no node has events for this client\n");
   api::ClientEvent& first = *all.add_events();
   first.set_what("connected");
   first.set_node("n1");

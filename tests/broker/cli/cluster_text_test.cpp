@@ -53,9 +53,10 @@ TEST(ClusterText, IsATableByNameWithoutHintsWhenAllIsWell) {
 TEST(ClusterText, NamesTheTwoSidesOfABrokenNetwork) {
   api::Cluster c = two_nodes();
   c.mutable_others(0)->set_reachable(false);
-  EXPECT_EQ(hint_of(c),
-            "Hint: n1 is not reachable from here, others hear it: check the network between "
-            "n2:7946 and n1:7946\n");
+  EXPECT_EQ(
+      hint_of(c),
+      "Hint: n1 is unreachable from this node but reachable from others: check the network between "
+      "n2:7946 and n1:7946\n");
 }
 
 TEST(ClusterText, SaysWhichSideCannotConnect) {
@@ -81,16 +82,17 @@ TEST(ClusterText, NamesSeedsThatDoNotAnswerWhenTheNodeIsAlone) {
   c.add_absent_seeds("n3:7946");
   EXPECT_EQ(hint_of(c), "");
   c.clear_others();
-  EXPECT_EQ(hint_of(c),
-            "Hint: this node is alone, and no node answers at n3:7946: start that node, or correct "
-            "cluster.seeds of this one\n");
+  EXPECT_EQ(
+      hint_of(c),
+      "Hint: this node is alone, and no node responds at n3:7946: start that node, or correct "
+      "cluster.seeds of this one\n");
 }
 
 TEST(ClusterText, ShowsANodeWhoseLinkIsNotKnown) {
   api::Cluster c = two_nodes();
   c.mutable_others(0)->clear_link();
   EXPECT_NE(cluster_text(c).find("alive for 12 s        not known\n"), std::string::npos);
-  EXPECT_TRUE(hint_of(c).starts_with("Hint: this node did not say in time"));
+  EXPECT_TRUE(hint_of(c).starts_with("Hint: this node did not report in time"));
 }
 
 TEST(ClusterText, NamesWhoRefusesTheNode) {

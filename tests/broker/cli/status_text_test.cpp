@@ -64,7 +64,7 @@ TEST(StatusText, ANodeWhereEverybodyMayDoEverythingSaysSo) {
   EXPECT_NE(status_text(s).find("\naccess             everybody may do everything\n"),
             std::string::npos);
   s.node.set_roles("tried");
-  EXPECT_NE(status_text(s).find("\naccess             the roles are only tried (access.enforce)\n"),
+  EXPECT_NE(status_text(s).find("\naccess             roles are not enforced (access.enforce)\n"),
             std::string::npos);
 }
 
@@ -74,7 +74,7 @@ TEST(StatusText, RulesAreATable) {
   *all.add_rules() = rule("a", "running");
   EXPECT_EQ(rules_text(all),
             "rule  type      from           to        state    messages/s  lag  oldest  dead "
-            "letters  last fault\n"
+            "letters  last error\n"
             "a     outbound  topic sensors  queue up  running  12.3        0    -       0          "
             "   -\n");
 }

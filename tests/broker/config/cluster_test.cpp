@@ -72,7 +72,7 @@ TEST(ConfigCluster, WarnsWhenEverybodyMayJoin) {
     const std::string listen = "listen: \"" + std::string(open) + '"';
     const auto warnings = good(listen).warnings;
     ASSERT_EQ(warnings.size(), 1u) << open;
-    EXPECT_EQ(warnings[0], "f.yaml:1:19: cluster.listen: other machines reach " +
+    EXPECT_EQ(warnings[0], "f.yaml:1:19: cluster.listen: other machines can reach " +
                                std::string(open) +
                                ", and whoever connects there can join the cluster: set "
                                "cluster.secret or cluster.tls");
@@ -116,7 +116,7 @@ TEST_F(ConfigClusterTls, BothSidesShowCertificates) {
 
 TEST_F(ConfigClusterTls, FaultyKeysAreNamed) {
   const std::pair<std::string, std::string> wrong[] = {
-      {own_, "cluster.tls.ca: is needed to check the other side's certificate"},
+      {own_, "cluster.tls.ca: is needed to verify the peer's certificate"},
       {"ca: " + ca_.file, "cluster.tls.certificate: TLS needs a certificate"},
       {"ca: " + ca_.file, "cluster.tls.key: TLS needs a key"},
       {own_ + ", ca: /none", "cluster.tls.ca: /none cannot be read"},

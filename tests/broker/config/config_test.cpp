@@ -112,11 +112,11 @@ TEST(ConfigFault, WrongNumber) {
   EXPECT_EQ(fault("limits:\n  slow_grace_ms: 1.5s\n").substr(0, 53),
             "f.yaml:2:18: limits.slow_grace_ms: \"1.5s\" is not a nu");
   EXPECT_EQ(fault("limits: {qos_max: 3}"),
-            "f.yaml:1:19: limits.qos_max: \"3\" is out of range. Hint: it goes from 0 to 2");
-  EXPECT_EQ(fault("limits: {packet_bytes_max: 300MiB}"),
-            "f.yaml:1:28: limits.packet_bytes_max: \"300MiB\" is out of range. Hint: it goes from "
-            "128 to 268435460 "
-            "bytes");
+            "f.yaml:1:19: limits.qos_max: \"3\" is out of range. Hint: it must be from 0 to 2");
+  EXPECT_EQ(
+      fault("limits: {packet_bytes_max: 300MiB}"),
+      "f.yaml:1:28: limits.packet_bytes_max: \"300MiB\" is out of range. Hint: it must be from "
+      "128 to 268435460 bytes");
   EXPECT_EQ(fault("limits: {connections_max: -1}").substr(0, 53),
             "f.yaml:1:27: limits.connections_max: \"-1\" is not a nu");
   EXPECT_EQ(fault("limits: {connections_max: 4294967296}").substr(0, 72),
@@ -275,8 +275,8 @@ TEST(ConfigCheck, Rocketmq) {
   EXPECT_EQ(fault("rocketmq: {endpoint: localhost}").substr(0, 66),
             "f.yaml:1:22: rocketmq.endpoint: \"localhost\" is not host:port. Hint");
   EXPECT_EQ(fault("rocketmq: {access_key: a}"),
-            "f.yaml:1:11: rocketmq.secret_key: access_key and secret_key go together. Hint: set "
-            "both or neither");
+            "f.yaml:1:11: rocketmq.secret_key: access_key and secret_key must be set together. "
+            "Hint: set both or neither");
 }
 TEST(ConfigCheck, Rules) {
   const auto rules = [](const std::string& lines) { return fault("rules:\n" + lines); };
@@ -309,8 +309,8 @@ TEST(ConfigCheck, Rules) {
             "f.yaml:2:55: rules.0.order: has no meaning for an inbound rule. ");
   EXPECT_EQ(
       rules("  - {id: a, type: outbound, topic: t, queue: q, order: device, format: envelope}\n"),
-      "f.yaml:2:56: rules.0.order: order: device cannot be kept with format: envelope. Hint: use "
-      "format: "
+      "f.yaml:2:56: rules.0.order: order: device cannot be combined with format: envelope. Hint: "
+      "use format: "
       "message, or order: none");
   EXPECT_EQ(rules("  - {id: a, type: outbound, topic: t, queue: q, retry_min_ms: 1m}\n"),
             "f.yaml:2:63: rules.0.retry_min_ms: retry_min_ms (60000 ms) is above retry_max_ms "
@@ -488,7 +488,7 @@ TEST(Config, ANodeThatLetsStrangersInIsWarnedAbout) {
     return c.ok() && !c->warnings.empty() ? c->warnings[0] : "";
   };
   const std::string open = "listeners: [{name: a, address: \"0.0.0.0:1883\"}]\n";
-  EXPECT_NE(warned(open).find("access.anonymous: other machines reach 0.0.0.0:1883"),
+  EXPECT_NE(warned(open).find("access.anonymous: other machines can reach 0.0.0.0:1883"),
             std::string::npos);
   EXPECT_EQ(warned(open + "access: {anonymous: false, users: [{name: a, password: b}]}"), "");
   EXPECT_NE(warned("access: {users: [{name: a, password: b}]}").find("access.users: clients with"),

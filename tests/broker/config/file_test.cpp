@@ -42,10 +42,10 @@ TEST_F(ConfigFolder, TheCauseIsNamedWhereYamlOnlyStumbles) {
   EXPECT_EQ(told("# a\rnode:\r  name: a\r").substr(0, 29), ": its lines end with CR alone");
   EXPECT_EQ(told("\n```yaml\nnode: {name: a}\n```\n").substr(0, 24), ":2: is the fence of a co");
   EXPECT_EQ(told("node:\n\tname: n1\n"),
-            ":2:6: this line begins with a tab. Hint: YAML wants spaces: replace the tabs");
+            ":2:6: this line begins with a tab. Hint: YAML requires spaces: replace the tabs");
   for (const char* odd :
        {"node:\n\u00A0 name: n1\n", "node:\n  name:\u00A0n1\n", "node:\u00A0{name: n1}\n"})
-    EXPECT_NE(told(odd).find("a no-break space stands where"), std::string::npos) << told(odd);
+    EXPECT_NE(told(odd).find("contains a no-break space where"), std::string::npos) << told(odd);
   EXPECT_EQ(told("guard: {bans: [{client_id: a, reason: \"a\u00A0b: c\"}]}"), "ok");
   EXPECT_EQ(told("{\n\t\"node\": {\n\t\t\"name\": \"a\"\n\t}\n}\n"), "ok") << "JSON with tabs";
   EXPECT_EQ(told(std::string("n\0o\0d\0e\0", 8)).substr(0, 19), ": is not UTF-8 text");

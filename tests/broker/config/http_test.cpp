@@ -24,9 +24,10 @@ TEST(HttpKeys, HaveANameAndASecret) {
       {"{" + secret + "}", "http.keys.0.name: a key needs a name"},
       {"{name: a}", "http.keys.0: a key needs a secret or a secret_file"},
       {"{name: a, secret_file: x, " + secret + "}", "http.keys.0: a key needs a secret or"},
-      {"{name: a, secret: short}", "http.keys.0.secret: a secret has 16 to 1024 characters"},
+      {"{name: a, secret: short}", "http.keys.0.secret: a secret must have 16 to 1024 characters"},
       {"{name: a, secret: REPLACE-this-by-a-random-secret}", "http.keys.0.secret: this is the ex"},
-      {"{name: a, secret: 'with spaces in between'}", "http.keys.0.secret: a secret has no spaces"},
+      {"{name: a, secret: 'with spaces in between'}",
+       "http.keys.0.secret: a secret must be ASCII without spaces"},
       {"{name: a, secret_file: /no/such}",
        "http.keys.0.secret_file: the file with the secret cannot be read: No"},
       {"{name: a, " + secret + "}, {name: a, secret: 0123456789abcdeX}",
@@ -45,8 +46,8 @@ TEST(HttpKeys, HostsAreNames) {
 TEST(HttpKeys, AnAddressForOthersWithoutKeysIsWarnedOf) {
   EXPECT_EQ(
       said("address: \"0.0.0.0:8080\""),
-      "f.yaml:1:17: http.address: other machines reach 0.0.0.0:8080, but without http.keys the "
-      "API answers only callers on this one");
+      "f.yaml:1:17: http.address: other machines can reach 0.0.0.0:8080, but without http.keys the "
+      "API accepts only local callers");
   EXPECT_EQ(said("address: \"127.0.0.1:8080\""), "ok");
   EXPECT_EQ(said("address: \"0.0.0.0:8080\", enabled: false"), "ok");
   EXPECT_EQ(said("address: \"0.0.0.0:8080\", keys: [{name: a, secret: 0123456789abcdef}]"), "ok");

@@ -98,8 +98,8 @@ struct wrong {
   const char* told;
 };
 const wrong faults[] = {
-    {"guard: {bans: [{reason: x}]}", "guard.bans.0: says nobody"},
-    {"guard: {bans: [{client_id: a, user_name: b}]}", "says more than one"},
+    {"guard: {bans: [{reason: x}]}", "guard.bans.0: names no client"},
+    {"guard: {bans: [{client_id: a, user_name: b}]}", "names more than one"},
     {"guard: {bans: [{address: 10.0.0.0/40}]}", "guard.bans.0.address: \"10.0.0.0/40\" is not"},
     {"guard: {bans: [{client_id: a, until: tomorrow}]}", "guard.bans.0.until: \"tomorrow\" is not"},
     {"guard: {bans_max: 1, bans: [{client_id: a}, {client_id: b}]}", "guard.bans_max"},

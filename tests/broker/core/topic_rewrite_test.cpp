@@ -75,7 +75,7 @@ TEST(TopicRewrite, FaultsNameTheKey) {
   EXPECT_EQ(fault({.filter = "a", .regex = "", .to = "y"}),
             "regex: a rewrite needs a regular expression");
   EXPECT_EQ(fault({.filter = "a", .regex = "(", .to = "y"}),
-            "regex: \"(\" is no regular expression: missing ): (");
+            "regex: \"(\" is not a regular expression: missing ): (");
   EXPECT_EQ(fault({.filter = "a", .regex = "(x)", .to = "y/$2"}),
             "to: \"y/$2\" names group $2, and regex has 1");
   EXPECT_EQ(fault({.filter = "a", .regex = "x", .to = "y/+"}),

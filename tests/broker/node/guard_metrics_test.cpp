@@ -30,7 +30,7 @@ TEST(StalledReactors, AreNamedOnceTheyHaveStoodStillForSeconds) {
   run_first(4000);
   const auto stalled = stalled_reactors(watches, now);
   ASSERT_EQ(stalled.size(), 1u);
-  EXPECT_TRUE(stalled[0].starts_with("reactor 1 has stood still for 7 s")) << stalled[0];
+  EXPECT_TRUE(stalled[0].starts_with("reactor 1 has been stalled for 7 s")) << stalled[0];
   for (const auto& w : watches) w->stop();
 }
 

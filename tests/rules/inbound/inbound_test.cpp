@@ -228,7 +228,7 @@ TEST_F(InboundTest, NoReceiverIsADeadLetterWhenTheRuleSaysSo) {
   auto letters = store_->list_dead_letters("in", 10);
   ASSERT_TRUE(letters.ok());
   ASSERT_EQ(letters->size(), 1u);
-  EXPECT_EQ((*letters)[0].reason, "no device takes it");
+  EXPECT_EQ((*letters)[0].reason, "no device receives it");
   EXPECT_EQ(acked(), list{"1"});
   EXPECT_EQ(status().dead_letters, 1u);
 }
