@@ -66,9 +66,11 @@ void check_cluster(const checker& k) {
   const auto uses_default = [](const proto::Rule& r) { return r.connector().empty(); };
   if (std::ranges::any_of(k.config.rules(), uses_default) && k.config.rocketmq().endpoint().empty())
     k.fault("rules",
-            "need RocketMQ in a cluster: each node has an embedded queue of its own, so a backend "
+            "need RocketMQ or a connector in a cluster: each node has an embedded queue of its "
+            "own, so a backend "
             "would see only a part of the messages",
-            "set rocketmq.endpoint to the address of RocketMQ's gRPC proxy, or remove the rules");
+            "set rocketmq.endpoint to the address of RocketMQ's gRPC proxy, or give each rule a "
+            "connector");
 }
 
 }  // namespace dunlin::configuration

@@ -36,7 +36,7 @@ bool needs_catalog(const proto::Config& c) {
   const auto has_registry = [](const proto::Listener& l) { return l.tls().registry(); };
   return std::ranges::any_of(c.listeners(), has_registry) || c.access().roles_size() > 0 ||
          c.product().topics_size() > 0 || std::ranges::any_of(c.http().keys(), is_admin) ||
-         (c.has_cluster() && !c.rocketmq().endpoint().empty());
+         (c.has_cluster() && (!c.rocketmq().endpoint().empty() || c.connectors_size() > 0));
 }
 
 bool is_for_logins(const std::string& key) {
