@@ -1,6 +1,7 @@
 // Many users in one request, for `dunlin users import` and `export`.
 #include <set>
 
+#include "base/control_characters.hpp"
 #include "base/wall_clock.hpp"
 #include "broker/access/password_hash.hpp"
 #include "broker/api/handle_catalog.hpp"
@@ -19,6 +20,7 @@ std::string fault_of_batch(const catalog::UserBatch& batch, const access::role_t
         u.client_id().empty() ? fault_of(u) : "clientId belongs to /api/v1/identities";
     if (!u.sign_mode().empty()) fault = "custom identities cannot be imported";
     if (!u.role().empty() && !roles.find(u.role())) fault = "there is no role \"" + u.role() + '"';
+    if (has_control_character(u.name())) fault = "the name contains a control character";
     if (!names.insert(u.name()).second) fault = "the name occurs twice";
     if (!fault.empty()) return "user \"" + clean(u.name()) + "\": " + fault;
   }

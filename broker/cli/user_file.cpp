@@ -8,6 +8,7 @@
 #include <array>
 #include <unordered_map>
 
+#include "base/control_characters.hpp"
 #include "base/utf8.hpp"
 #include "broker/access/password_hash.hpp"
 #include "broker/api/proto_json.hpp"
@@ -233,6 +234,9 @@ class user_file_reader {
         return R"(topics is not a list such as [{"filter": "a/#", "allow": "subscribe"}])";
     u.set_name(cells[user_column::name]);
     if (u.name().empty()) return "the name is empty";
+    if (has_control_character(u.name()))
+      return "the name \"" + printable(u.name()) +
+             "\" contains a control character. Hint: remove tabs, line breaks and the like";
     if (std::string error = set_credential(cells, u); !error.empty()) return error;
     const auto any_id = truth_in_cell(cells[user_column::any_id]),
                is_super = truth_in_cell(cells[user_column::superuser]);

@@ -3,6 +3,7 @@
 import csv
 import hashlib
 import json
+import re
 import socket
 import threading
 import time
@@ -237,6 +238,24 @@ def test_users_from_files(make_node, tmp_path):
     for delimiter in ",;":
         rows = csv.reader(file.read_text().splitlines(), delimiter=delimiter)
         assert not [cell for row in rows for cell in row if cell.startswith("=")]
+
+
+def test_a_control_character_in_a_name_is_refused_with_its_line(make_node, tmp_path):
+    node, file = make_node(BASE), tmp_path / "users"
+    node.api.key = ADMIN
+    names = ["zoë", "a\tb", "a\x1b[2J", "a\x7f", "a\x85", "a\nb"]
+    as_csv = "name,password\n" + "".join(f'"{name}",pw\n' for name in names)
+    as_json = "".join(json.dumps({"name": n, "password": "pw"}) + "\n" for n in [*names, "a\0"])
+    for text, lines in ((as_csv, range(3, 8)), (as_json, range(2, 8))):
+        file.write_bytes(text.encode())
+        code, _, errors = dunlin(node, "users", "import", file)
+        found = re.findall(r"users:(\d+): the name .* contains a control character", errors)
+        assert (code, [int(line) for line in found]) == (2, list(lines)), errors
+        assert "\x1b" not in errors
+    batch = {"users": [{"name": "a\tb", "secret": "pw"}]}
+    status, text = node.api.call("POST", "/api/v1/import/users", batch)
+    assert status == 400 and "control character" in text
+    assert run(node, "users", "list") == ""
 
 
 def test_only_hashes_are_stored_and_the_audit_log_survives_a_crash(make_node, tmp_path):
