@@ -16,12 +16,13 @@ ptrdiff_t severity_of(std::string_view state) {
   return std::ranges::find(order, state) - order.begin();
 }
 
-void add_figures(const Rule& r, Rule& to) {
+void add_figures(const Rule& r, Rule& to, bool shared_dead_letters) {
   to.set_taken(to.taken() + r.taken());
   to.set_sent(to.sent() + r.sent());
   to.set_refused(to.refused() + r.refused());
   to.set_dead_letters(to.dead_letters() + r.dead_letters());
-  to.set_dead_letters_kept(to.dead_letters_kept() + r.dead_letters_kept());
+  if (!shared_dead_letters)
+    to.set_dead_letters_kept(to.dead_letters_kept() + r.dead_letters_kept());
   to.set_expired(to.expired() + r.expired());
   to.set_damaged(to.damaged() + r.damaged());
   to.set_omitted_properties(to.omitted_properties() + r.omitted_properties());
@@ -37,12 +38,12 @@ void add_figures(const Rule& r, Rule& to) {
 
 }  // namespace
 
-void add_rules_of_node(const Rules& node, Rules& to) {
+void add_rules_of_node(const Rules& node, Rules& to, bool shared_dead_letters) {
   std::map<std::string, Rule*> known;
   for (Rule& r : *to.mutable_rules()) known[r.id()] = &r;
   for (const Rule& r : node.rules()) {
     if (const auto at = known.find(r.id()); at != known.end())
-      add_figures(r, *at->second);
+      add_figures(r, *at->second, shared_dead_letters);
     else
       *to.add_rules() = r;
   }

@@ -70,9 +70,10 @@ void with_rules(const std::shared_ptr<const provider>& p, const request& q, cons
     for (Rule& r : *own.mutable_rules()) set_source(*p, r);
     if (!of_cluster) return done(show(own));
     ask_others(p, {.method = "GET", .path = "/api/v1/rules"}, done,
-               [own, show, done](const others_answers& others) mutable {
+               [p, own, show, done](const others_answers& others) mutable {
                  for (const response& r : others.answers)
-                   if (Rules there; !from_answer(r.body, there)) add_rules_of_node(there, own);
+                   if (Rules there; !from_answer(r.body, there))
+                     add_rules_of_node(there, own, p->database != nullptr);
                  for (const std::string& node : others.not_heard) own.add_not_heard(clean(node));
                  done(show(own));
                });

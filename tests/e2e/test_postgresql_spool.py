@@ -191,6 +191,7 @@ def test_dead_letters_are_one_list_for_all_nodes(database, make_cluster, backend
     for node, sent, total in ((first, ["1", "2", "3"], 3), (second, ["4", "5"], 5)):
         assert publish(node.client(f"d{total}", 5), sent) == [0] * len(sent)
         await_rule(node, deadLettersKept=total, lag=0)
+    assert json.loads(second.api.get("/api/v1/rules/up?cluster=true")[1])["deadLettersKept"] == 5
     first.stop()
     letters = second.api.dead_letters("up")
     assert [(d["body"], "HTTP 422" in d["reason"]) for d in letters] == [
