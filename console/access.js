@@ -1,6 +1,6 @@
 // Who may do what: users and their rights, devices, roles, keys, bans, and what people have changed.
 
-import {call, caller, get, has, may, path} from './api.js';
+import {call, call_if_exists, caller, find, get, has, may, path} from './api.js';
 import {button, el, facts, fill, sure, table, text} from './dom.js';
 import {duration, time} from './format.js';
 
@@ -34,7 +34,7 @@ function draw_roles(place, all) {
 function draw_bans(place, all, refresh) {
   const of = (b) => ['clientId', 'userName', 'address'].find((kind) => b[kind] !== undefined);
   const lift = (b) => async () => {
-    await call('DELETE', path`/api/v1/bans/${of(b)}/${b[of(b)]}`);
+    await call_if_exists('DELETE', path`/api/v1/bans/${of(b)}/${b[of(b)]}`);
     refresh();
   };
   fill(place, el('h2', 'Bans'), all.length ? table('', ['Banned', 'Reason', 'Remaining', ''], all.map((b) => [
@@ -97,10 +97,13 @@ export async function user(page, name) {
     await call('DELETE', path`/api/v1/users/${name}`);
     location.hash = '#/access';
   };
+  const remove_button = button('Remove this user', remove);
   fill(page.place, el('p.back', el('a', {href: '#/access'}, 'Access')), el('h1', text(name)), rights, said,
-    el('section.buttons', button('Remove this user', remove)));
+    el('section.buttons', remove_button));
   await page.keep_fresh(async () => {
-    const u = await get(path`/api/v1/users/${name}`), own = u.topics ?? [];
+    const u = await find(path`/api/v1/users/${name}`), own = u?.topics ?? [];
+    remove_button.hidden = !u;
+    if (!u) return fill(rights, el('p.hint', 'There is no such user.'));
     fill(rights, facts([['Role', own.length || u.signMode ? '' : text(u.role || 'default')], ['Created', time(u.createdMs)],
       ['Changed', time(u.changedMs)]]), own.length > 0 && [el('h2', 'Permissions'),
       table('', ['Action', 'Topic filter', ''], own.map((t) => [what_of(t), text(t.filter),

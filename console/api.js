@@ -14,8 +14,8 @@ export class Refusal extends Error {
   }
 }
 
-export async function call(method, path, body) {
-  const headers = {};
+export async function call(method, path, body, more_headers = {}) {
+  const headers = {...more_headers};
   if (hasKey()) headers.Authorization = `Bearer ${sessionStorage.getItem(name)}`;
   if (body) headers['Content-Type'] = 'application/json';
   const answer = await fetch(path, {method, headers, body: body && JSON.stringify(body)})
@@ -34,14 +34,18 @@ export function path(texts, ...names) {
   return String.raw({raw: texts}, ...names.map(encodeURIComponent));
 }
 
-export function get(where, query = {}) {
+function with_query(where, query = {}) {
   const given = Object.entries(query).filter(([, value]) => value !== '' && value !== undefined);
-  return call('GET', where + (given.length ? `?${new URLSearchParams(given)}` : ''));
+  return where + (given.length ? `?${new URLSearchParams(given)}` : '');
 }
 
-// The answer, or nothing where the node has no such thing (404).
-export const find = (where, query) =>
-  get(where, query).catch((e) => { if (e.status !== 404) throw e; });
+export const get = (where, query) => call('GET', with_query(where, query));
+
+// The response, or null where the node has no such thing. The browser would log a 404 as an error.
+export const call_if_exists = (method, where) => call(method, where, undefined, {Prefer: 'not-found=null'});
+export const find = (where, query) => call_if_exists('GET', with_query(where, query));
+
+export const needs_login = async () => !hasKey() && (await get('/console/login')).keyRequired;
 
 // Learns what this caller may do. Fails when the node wants another key.
 export async function enter() {

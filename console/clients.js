@@ -1,6 +1,6 @@
 // The list of clients, and one client: why did it miss messages?
 
-import {call, find, get, may, path} from './api.js';
+import {call, call_if_exists, find, get, may, path} from './api.js';
 import {button, el, facts, field, fill, sure, table, text} from './dom.js';
 import {bytes, count, duration, number, time} from './format.js';
 import {watch} from './trace.js';
@@ -147,13 +147,14 @@ export async function client(page, id) {
     page.refresh();
   });
   const said = el('p', {role: 'status'});
+  const of_session = [
+    may('DELETE /api/v1/clients/{id}') && act('Disconnect', `Disconnect ${id}? It can reconnect.`,
+      () => call_if_exists('DELETE', here), 'Disconnected.'),
+    may('DELETE /api/v1/clients/{id}/session') && act('Delete session',
+      `Delete the session of ${id}, with its subscriptions and queued messages?`,
+      () => call_if_exists('DELETE', `${here}/session`), 'Session deleted.')].filter(Boolean);
   fill(page.place, el('p.back', el('a', {href: '#/clients'}, 'Clients')), el('h1', text(id)), said_of, events, now,
-    may('POST /api/v1/traces') && trace, el('section.buttons',
-      may('DELETE /api/v1/clients/{id}') && act('Disconnect', `Disconnect ${id}? It can reconnect.`,
-        () => call('DELETE', here), 'Disconnected.'),
-      may('DELETE /api/v1/clients/{id}/session') && act('Delete session',
-        `Delete the session of ${id}, with its subscriptions and queued messages?`,
-        () => call('DELETE', `${here}/session`), 'Session deleted.'),
+    may('POST /api/v1/traces') && trace, el('section.buttons', of_session,
       may('POST /api/v1/bans') && act('Ban for an hour', `Ban ${id} for an hour?`,
         () => call('POST', '/api/v1/bans', {clientId: id, durationS: 3600, reason: 'console'}),
         'Banned for an hour.')), said);
@@ -163,6 +164,7 @@ export async function client(page, id) {
       may('GET /api/v1/clients/{id}/events') && get(`${here}/events`, {max: 100})]);
     fill(said_of, found ? verdict(found) : el('p.verdict', 'This client has no session, so no messages ',
       'are queued for it. A clean session, or one without an expiry, ends with its connection.'));
+    of_session.forEach((b) => { b.hidden = !found; });
     if (found) draw_client(now, found);
     else fill(now);
     draw_events(events, past);

@@ -1,12 +1,13 @@
 // Shows the page that the address names after its #, and keeps its numbers fresh.
 
-import {caller, enter, forgetKey, hasKey, may, Refusal, useKey} from './api.js';
+import {caller, enter, forgetKey, hasKey, may, needs_login, Refusal, useKey} from './api.js';
 import {button, el, fill, text} from './dom.js';
 import {time} from './format.js';
 import {access, user} from './access.js';
 import {certificates} from './certificates.js';
 import {client, clients} from './clients.js';
 import {overview} from './overview.js';
+import {queue} from './queues.js';
 import {rule_editor} from './rule_editor.js';
 import {rule, rules} from './rules.js';
 import {configuration, listeners} from './settings.js';
@@ -26,7 +27,9 @@ const pages = [
   ['configuration', 'Configuration', configuration, null, 'GET /api/v1/config'],
   ['mqtt', 'MQTT client', try_out],
 ];
-const editor = ['rules', 'Rules', rule_editor, rule_editor];
+// Pages without an entry of their own in the navigation.
+const subpages = new Map([['edit-rule', ['rules', 'Rules', rule_editor, rule_editor]],
+  ['queues', ['rules', 'Rules', rules, queue]]]);
 const main = document.getElementById('main');
 const stale = document.getElementById('stale');
 
@@ -82,7 +85,7 @@ async function show() {
   shown.end();
   const [name, ...rest] = location.hash.replace(/^#\/?/, '').split('/');
   const allowed = pages.filter(([, , , , route]) => !route || may(route));
-  const at = name === 'edit-rule' ? editor : allowed.find((p) => p[0] === name) ?? pages[0];
+  const at = subpages.get(name) ?? allowed.find((p) => p[0] === name) ?? pages[0];
   fill(document.getElementById('nav'), allowed.map(([path, title]) => el('a',
     {href: `#/${path}`, 'aria-current': path === at[0] ? 'page' : undefined}, title)));
   document.title = `${at[1]} – Dunlin`;
@@ -112,6 +115,7 @@ function ask_for_key(wrong) {
 
 async function start() {
   try {
+    if (await needs_login()) return ask_for_key('');
     await enter();
   } catch (e) {
     return e.status === 403 && hasKey() ? ask_for_key(e.message) : fail(e);

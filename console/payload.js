@@ -1,9 +1,9 @@
 // Shows a payload as text, JSON or hex.
 
-import {button, el, fill, text} from './dom.js';
+import {button, el, facts, fill, text} from './dom.js';
 import {bytes} from './format.js';
 
-const shown_bytes_max = 65536, depth_max = 32;
+const shown_bytes_max = 65536, depth_max = 32, preview_length_max = 200;
 
 // Keeps every token as it is: JSON.stringify would round large numbers and drop repeated keys.
 function indent(json) {
@@ -35,12 +35,13 @@ function hex_dump(data) {
   return lines.join('\n');
 }
 
-// `message` has `bytes`, and `body` or `bodyBase64`.
+// `message` has `body` or `bodyBase64`, and `bytes` if that is only the beginning.
 export function payload_view(message) {
   const is_text = message.body !== undefined;
-  const data = (is_text ? new TextEncoder().encode(message.body)
-    : Uint8Array.from(atob(message.bodyBase64 ?? ''), (c) => c.charCodeAt(0))).subarray(0, shown_bytes_max);
-  const whole = data.length === message.bytes, decoded = new TextDecoder().decode(data);
+  const given = is_text ? new TextEncoder().encode(message.body)
+    : Uint8Array.from(atob(message.bodyBase64 ?? ''), (c) => c.charCodeAt(0));
+  const data = given.subarray(0, shown_bytes_max), size = message.bytes ?? given.length;
+  const whole = data.length === size, decoded = new TextDecoder().decode(data);
   const formats = {Text: () => decoded, ...(is_text && whole && is_json(decoded) && {JSON: () => indent(decoded)}),
     Hex: () => hex_dump(data)};
   const place = el('div');
@@ -49,7 +50,20 @@ export function payload_view(message) {
     choice.setAttribute('aria-pressed', name === chosen);
     return choice;
   })), el('pre', {tabindex: 0}, text(formats[chosen]())),
-  !whole && el('p.hint', `The first ${bytes(data.length)} of ${bytes(message.bytes)}.`));
+  !whole && el('p.hint', `The first ${bytes(data.length)} of ${bytes(size)}.`));
   show(formats.JSON ? 'JSON' : is_text ? 'Text' : 'Hex');
   return place;
 }
+
+export const preview = (m) => (m.body === undefined ? el('span.hint', 'binary') : text(m.body.slice(0, preview_length_max)));
+
+export function dialog(label, ...content) {
+  const box = el('dialog.wide', {onclose: () => box.remove(), 'aria-label': label},
+    content, el('div.buttons.end', button('Close', () => box.close())));
+  document.body.append(box);
+  box.showModal();
+}
+
+// A queued message or a dead letter. `fields` are pairs of name and text; its properties follow them.
+export const message_dialog = (m, fields) => dialog('Message', facts([...fields, ...Object.entries(m.properties ?? {})]
+  .map(([name, value]) => [text(name), value && text(value)])), payload_view(m));

@@ -2,58 +2,64 @@
 
 import {call, find, get, has, may, path} from './api.js';
 import {button, el, facts, fill, sure, table, text} from './dom.js';
-import {bytes, count, duration, number, rate, time} from './format.js';
-import {may_edit} from './rule_editor.js';
+import {count, duration, number, rate, time} from './format.js';
+import {message_dialog, preview} from './payload.js';
+import {draw_queues, queue_link} from './queues.js';
+import {may_edit, no_such_rule, test_connector} from './rule_editor.js';
+
+const letters_first = 50, letters_max = 1000;
 
 export const rule_link = (id) => el('a', {href: `#/rules/${encodeURIComponent(id)}`}, text(id));
 const state = (r) => el(r.state === 'running' ? 'span.state.good'
   : ['paused', 'standby'].includes(r.state) ? 'span.state' : 'span.state.bad', r.state);
-const selection = (r) => r.topic || r.topics?.join(', ') || `clients ${r.clients?.join(', ') || r.group}`;
-const target = (r) => [r.connector, r.queue].filter(Boolean).join(': ');
+const filters = (r, prefix = '') => r.topic || r.topics?.map((filter) => prefix + filter).join(', ');
+const local = (r) => text(r.type === 'status' ? `clients ${r.clients?.join(', ') || r.group}` : filters(r, r.localPrefix) ?? '');
+const remote = (r) => (r.queue && !r.connector && has('embedded_queue') ? queue_link(r.queue)
+  : text([r.connector, r.queue || (r.type === 'inbound' || r.localPrefix || r.remotePrefix) && filters(r, r.remotePrefix)]
+    .filter(Boolean).join(': ')));
+const ends = (r) => (r.type === 'inbound' ? [remote(r), local(r)] : [local(r), remote(r)]);
 const dead = (n) => (n ? el('span.bad', number(n)) : '0');
 
-function draw_rules(place, all) {
-  fill(place, el('div.title', el('h2', 'Rules'),
-    may_edit() && has('catalog') && el('a', {href: '#/edit-rule'}, 'New rule')), all.length
-    ? table('', ['Rule', 'State', 'Rate', 'Backlog', 'Dead letters', 'Source', 'Destination'], all.map((r) => {
-      const [from, to] = r.type === 'inbound' ? [target(r), r.topic] : [r.type ? selection(r) : '', target(r)];
-      return [rule_link(r.id), state(r), rate(r.rate), number(r.lag), dead(r.deadLettersKept),
-        text(from), text(to)];
-    }))
-    : el('p.hint', 'The node has no rules.'));
-}
+const load_rules = () => get('/api/v1/rules', {cluster: true});
+const missing_nodes = ({notHeard}) => notHeard?.length > 0
+  && el('p.bad', 'The figures are too low: no response from ', text(notHeard.join(', ')), '.');
 
-function draw_queues(place, all) {
-  if (!all) return;
-  const groups = (q) => (q.groups ?? []).map((g) => el('div', text(g.group), ': ',
-    count(g.lag, 'message'), ' behind', g.idleS > 60 && `, idle for ${duration(g.idleS)}`));
-  fill(place, el('h2', 'Embedded queues'), all.length
-    ? table('', ['Queue', 'Messages', 'Size', 'Consumer groups'], all.map((q) => [text(q.topic),
-      number(q.messages), bytes(q.bytes), q.groups?.length ? groups(q)
-        : q.messages ? el('span.bad', 'No consumer: messages accumulate') : 'none']))
-    : el('p.hint', 'None yet.'));
+function draw_rules(place, known) {
+  const all = known.rules ?? [];
+  fill(place, el('div.title', el('h2', has('cluster') ? 'Rules of the cluster' : 'Rules'),
+    may_edit() && has('catalog') && el('a', {href: '#/edit-rule'}, 'New rule')), missing_nodes(known), all.length
+    ? table('', ['Rule', 'State', 'Rate', 'Backlog', 'Dead letters', 'Source', 'Destination'],
+      all.map((r) => [rule_link(r.id), state(r), rate(r.rate), number(r.lag), dead(r.deadLettersKept), ...ends(r)]))
+    : el('p.hint', 'There are no rules.'));
 }
 
 export async function rules(page) {
   const [all, queues] = [el('section'), el('section')];
   fill(page.place, el('h1', 'Rules and queues'), all, queues);
   await page.keep_fresh(async () => {
-    const [known, stored] = await Promise.all([get('/api/v1/rules'),
+    const [known, stored] = await Promise.all([load_rules(),
       has('embedded_queue') && get('/api/v1/queues')]);
-    draw_rules(all, known.rules ?? []);
-    draw_queues(queues, stored && (stored.queues ?? []));
+    draw_rules(all, known);
+    if (stored) draw_queues(queues, stored.queues ?? []);
   });
 }
 
-function draw_rule(place, r) {
-  fill(place, r.lastError && el('p.verdict.bad', text(r.lastError), ` (${time(r.lastErrorMs)})`),
-    facts([['State', state(r)], ['Selects', r.type ? text(selection(r)) : ''], ['Backend', text(target(r))],
+function draw_rule(place, r, known) {
+  const [source, destination] = ends(r);
+  fill(place, missing_nodes(known), r.lastError && el('p.verdict.bad', text(r.lastError), ` (${time(r.lastErrorMs)})`),
+    facts([['State', state(r)], ['Source', source], ['Destination', destination],
       ['Accepted', count(r.taken, 'message')], ['Delivered', `${number(r.sent)}, now ${rate(r.rate)}`],
       ['Backlog', r.lag ? `${number(r.lag)}, the oldest for ${duration(r.oldestMs / 1000)}` : '0'],
       ['Expired', number(r.expired)], ['Dead letters', dead(r.deadLettersKept)]]));
 }
 
-const body = (d) => (d.body === undefined ? el('span.hint', 'binary') : text(d.body.slice(0, 200)));
+function letter_table(all, inbound) {
+  const columns = inbound ? ['Source', 'Message ID'] : ['Topic', 'Client ID'];
+  const view = (d) => message_dialog(d, [['Time', time(d.timeMs)], ['Reason', d.reason], [columns[0], d.topic],
+    [columns[1], d.clientId]]);
+  return table('', ['Time', 'Reason', ...columns, 'Payload', ''], all.map((d, i) => [time(d.timeMs), text(d.reason),
+    text(d.topic), text(d.clientId), preview(d), button('View', () => view(d), 'small', `View dead letter ${i + 1}`)]));
+}
 
 export async function rule(page, id) {
   const here = path`/api/v1/rules/${id}`, letters_route = '/api/v1/rules/{id}/dead-letters';
@@ -83,6 +89,8 @@ export async function rule(page, id) {
     location.hash = '#/rules';
   };
   const switches = el('div.buttons');
+  let max = letters_first;
+  const show_more = () => { max = Math.min(max * 4, letters_max); page.refresh(); };
   const switch_to = (name) => button(name, async () => {
     await call('POST', `${here}/${name.toLowerCase()}`).catch((e) => fill(said, text(e.message)));
     page.refresh();
@@ -90,18 +98,26 @@ export async function rule(page, id) {
   fill(page.place, el('p.back', el('a', {href: '#/rules'}, 'Rules and queues')), el('h1', text(id)), now,
     switches, said, letters);
   await page.keep_fresh(async () => {
-    const [known, kept] = await Promise.all([get(here), find(`${here}/dead-letters`, {max: 50})]);
-    const all = kept?.deadLetters ?? [];
-    draw_rule(now, known);
-    fill(switches, known.source === 'api' && may('POST /api/v1/rules/{id}/pause')
-      && [switch_to(known.state === 'paused' ? 'Resume' : 'Pause'),
+    const [known, own, kept] = await Promise.all([load_rules(), has('cluster') && find(here),
+      find(`${here}/dead-letters`, {max})]);
+    const r = known.rules?.find((one) => one.id === id), all = kept?.deadLetters ?? [];
+    fill(switches, r?.source === 'api' && may('POST /api/v1/rules/{id}/pause')
+      && [switch_to(r.state === 'paused' ? 'Resume' : 'Pause'),
         button('Edit', () => { location.hash = `#/edit-rule/${encodeURIComponent(id)}`; }),
-        button('Remove rule', remove_rule)]);
-    fill(letters, el('h2', 'Dead letters'), all.length ? [el('div.buttons',
-      may(`POST ${letters_route}/retry`) && button('Retry all', retry, 'first'),
-      may(`DELETE ${letters_route}`) && button('Delete all', ask_and_remove)),
-    table('', ['Time', 'Reason', 'Topic', 'Client or message ID', 'Payload'], all.map((d) => [time(d.timeMs),
-      text(d.reason), text(d.topic), text(d.clientId), body(d)]))]
-      : el('p.hint', 'None.'));
+        button('Remove rule', remove_rule)],
+    r?.connector && may('POST /api/v1/connectors/{name}/test') && button('Test connector', () => test_connector(said, r.connector)));
+    if (!r) {
+      fill(letters);
+      return fill(now, no_such_rule());
+    }
+    draw_rule(now, r, known);
+    const total = (has('cluster') ? own : r)?.deadLettersKept ?? 0, elsewhere = r.deadLettersKept - total;
+    fill(letters, el('h2', 'Dead letters'),
+      elsewhere > 0 && el('p.hint', `Other nodes hold ${count(elsewhere, 'dead letter')}. Open their consoles to manage those.`),
+      all.length ? [all.length < total && el('p.hint', `The oldest ${number(all.length)} of ${number(total)}.`), el('div.buttons',
+        may(`POST ${letters_route}/retry`) && button('Retry all', retry, 'first'),
+        may(`DELETE ${letters_route}`) && button('Delete all', ask_and_remove),
+        all.length === max && max < Math.min(total, letters_max) && button('Show more', show_more)),
+      letter_table(all, r.type === 'inbound')] : !(elsewhere > 0) && el('p.hint', 'None.'));
   });
 }

@@ -1,10 +1,10 @@
 // The subscribers of a topic, retained messages, and the topic metrics.
 
-import {call, get, may} from './api.js';
+import {call, find, get, may} from './api.js';
 import {client_link, find_clients, missing_nodes, state} from './clients.js';
 import {button, el, fill, sure, table, text} from './dom.js';
 import {bytes, count, duration, number} from './format.js';
-import {payload_view} from './payload.js';
+import {dialog, payload_view} from './payload.js';
 
 const rows_max = 50;
 
@@ -24,12 +24,9 @@ async function delete_retained(filter) {
 }
 
 async function show_payload(topic) {
-  const content = await get('/api/v1/retained/message', {topic}).then(payload_view,
-    (e) => el('p.bad', text(e.message)));
-  const box = el('dialog.wide', {onclose: () => box.remove(), 'aria-label': 'Retained message'},
-    el('h2', text(topic)), content, el('div.buttons.end', button('Close', () => box.close())));
-  document.body.append(box);
-  box.showModal();
+  const content = await find('/api/v1/retained/message', {topic}).then(
+    (m) => (m ? payload_view(m) : el('p.hint', 'The message was deleted or has expired.')), (e) => el('p.bad', text(e.message)));
+  dialog('Retained message', el('h2', text(topic)), content);
 }
 
 function draw_retained(place, filter, kept, search) {

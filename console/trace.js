@@ -1,6 +1,6 @@
 // What one client sends and receives, while somebody looks.
 
-import {call, get} from './api.js';
+import {call, call_if_exists, find} from './api.js';
 import {button, el, fill, text} from './dom.js';
 import {bytes, time} from './format.js';
 
@@ -19,7 +19,7 @@ export function watch(page, place, id) {
   const toggle = button('', () => (trace ? end() : begin().catch(fail)));
   const draw = () => fill(toggle, trace ? 'Stop trace' : 'Start trace');
   const end = () => {
-    if (trace) call('DELETE', `/api/v1/traces/${trace}`).catch(() => {});
+    if (trace) call_if_exists('DELETE', `/api/v1/traces/${trace}`).catch(() => {});
     trace = undefined;
     draw();
   };
@@ -28,8 +28,9 @@ export function watch(page, place, id) {
     if (page.over) return end();
     draw();
     for (let after = 0, mine = trace; trace === mine;) {
-      const more = await get(`/api/v1/traces/${mine}/events`, {after, max: 100, wait: '5s'});
+      const more = await find(`/api/v1/traces/${mine}/events`, {after, max: 100, wait: '5s'});
       if (trace !== mine) return;
+      if (!more) return end();
       after = more.next;
       rows.prepend(...(more.events ?? []).map(row).reverse());
       while (rows.children.length > rows_max) rows.lastChild.remove();

@@ -2,13 +2,16 @@
 //
 // Used by serve.cpp. Other nodes ask for routes of the API only, so they have none of these.
 //
-//   add_console(routes);
+//   add_console(routes, provider);
 #pragma once
 
+#include <memory>
+
+#include "broker/api/provider.hpp"
 #include "broker/api/route_table.hpp"
 
 namespace dunlin::api {
 
-void add_console(router& r);
+void add_console(router& r, const std::shared_ptr<const provider>& node);
 
 }  // namespace dunlin::api

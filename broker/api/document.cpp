@@ -90,6 +90,8 @@ const std::vector<shape>& shapes() {
       {"GET /api/v1/queues/{topic}/messages", "Takes messages.",
        "group:text* max:number wait:text invisible:text", nullptr, d(Messages())},
       {"POST /api/v1/queues/{topic}/messages", "Stores messages.", "", d(Put()), d(Stored())},
+      {"GET /api/v1/queues/{topic}/peek", "Reads messages without consuming them.",
+       "offset:number max:number", nullptr, d(Messages())},
       {"POST /api/v1/queues/{topic}/ack", "Acknowledges messages.", "", d(Ack()), d(Settled())},
       {"POST /api/v1/queues/{topic}/nack", "Gives messages back.", "", d(Ack()), d(Settled())},
       {"GET /api/v1/bans", "The bans in force.", "", nullptr, d(Bans())},

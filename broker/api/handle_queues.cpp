@@ -138,6 +138,24 @@ void receive(const provider& p, const std::string& topic, const request& r, cons
   *r.on_hang_up = [queue = p.queue, cancel = p.queue->poll(what, answer)] { cancel(); };
 }
 
+void peek_messages(const provider& p, const std::string& topic, const request& r,
+                   const respond& done) {
+  parameters q(r);
+  const uint64_t offset = q.number("offset", 0, 0, 1ull << 53);
+  const uint64_t max = q.number("max", 32, 1, 1000);
+  q.nothing_else();
+  if (q.wrong()) return done(error_response(400, *q.wrong(), "?offset=0&max=32"));
+  p.queue->peek(topic, offset, max, [done](const absl::StatusOr<std::vector<queue_message>>& all) {
+    if (absl::IsNotFound(all.status()))
+      return done(error_response(404, std::string(all.status().message()),
+                                 "GET /api/v1/queues lists them"));
+    if (!all.ok()) return done(error_response(503, std::string(all.status().message())));
+    Messages out;
+    for (const auto& m : *all) to_wire(m, *out.add_messages());
+    done(json_response(out));
+  });
+}
+
 // Reads the request of ack and nack. When it is wrong, answers it and returns false.
 bool read_receipts(const request& r, const respond& done, Ack& in,
                    std::vector<queue_message>& out) {
@@ -298,6 +316,7 @@ void add_queues(router& r, std::shared_ptr<const provider> p) {
   r.add("DELETE", "/api/v1/queues/{topic}/messages", right::operate,
         on_queue(p, purge_messages<false>));
   r.add("DELETE", "/api/v1/queues/{topic}", right::operate, on_queue(p, purge_messages<true>));
+  r.add("GET", "/api/v1/queues/{topic}/peek", right::exchange, on_queue(p, peek_messages));
   // To receive is to change: other consumers of the group do not get the message.
   r.add("GET", "/api/v1/queues/{topic}/messages", right::exchange, on_queue(p, receive));
   r.add("POST", "/api/v1/queues/{topic}/messages", right::exchange, on_queue(p, put));

@@ -31,6 +31,12 @@ response not_allowed(const request& asked, const std::set<std::string>& methods)
   return r;
 }
 
+// For the console: a browser logs every 404 as an error, even one that the page expects.
+bool prefers_null(const request& r) {
+  const auto header = r.headers.find("prefer");
+  return header != r.headers.end() && header->second == "not-found=null";
+}
+
 }  // namespace
 
 void router::add(std::string method, const std::string& pattern, right needs, handler h) {
@@ -101,6 +107,10 @@ void router::dispatch(request r, respond done) const {
       return done(error_response(400, "a % in the path is not followed by two hex digits"));
     r.parameters[best->parts[i].text] = std::move(*value);
   }
+  if (prefers_null(r) && !r.from_node)  // the audit log below still gets the 404
+    done = [done = std::move(done)](response answer) {
+      done(answer.status == 404 ? response{200, "application/json", "null\n"} : std::move(answer));
+    };
   if (changed_ && best->needs >= right::operate && !r.from_node)
     done = [f = changed_, r, done = std::move(done)](response answer) {
       f(r, answer.status);

@@ -245,7 +245,7 @@ absl::Status service::start_http() {
   const auto& h = config_.http();
   if (!h.enabled()) return absl::OkStatus();
   api::router with_console = routes_;
-  api::add_console(with_console);
+  api::add_console(with_console, known);
   auto server = api::http_server::start(h, std::move(with_console));
   if (!server.ok())
     return absl::Status(server.status().code(),

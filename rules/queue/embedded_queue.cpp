@@ -51,6 +51,12 @@ struct nack_op {
 struct describe_op {
   std::function<void(std::vector<topic_status>)> done;
 };
+struct peek_op {
+  std::string topic;
+  uint64_t offset;
+  size_t max;
+  std::function<void(absl::StatusOr<std::vector<queue_message>>)> done;
+};
 struct remove_group_op {
   std::string topic, group;
   std::function<void(bool)> done;
@@ -63,7 +69,7 @@ struct purge_op {
   std::optional<uint64_t> messages = {};
 };
 struct close_op {};
-using op = std::variant<send_op, receive_op, cancel_op, ack_op, nack_op, describe_op,
+using op = std::variant<send_op, receive_op, cancel_op, ack_op, nack_op, describe_op, peek_op,
                         remove_group_op, purge_op, close_op>;
 
 bool is_name(std::string_view text) {
@@ -112,6 +118,7 @@ class worker {
   bool change(ack_op& a);
   bool change(nack_op&) { return false; }
   bool change(describe_op&) { return false; }
+  bool change(peek_op&) { return false; }
   bool change(remove_group_op& r) { return r.found = store_->remove_group(r.topic, r.group); }
   bool change(purge_op& p) { return (p.messages = store_->purge(p.topic, p.remove)).has_value(); }
   bool change(close_op&) {
@@ -125,6 +132,7 @@ class worker {
   void answer(ack_op& a, const absl::Status& fault);
   void answer(nack_op& n, const absl::Status&);
   void answer(describe_op& d, const absl::Status&) { d.done(store_->describe(clock::now())); }
+  void answer(peek_op& p, const absl::Status&) { p.done(store_->peek(p.topic, p.offset, p.max)); }
   void answer(remove_group_op& r, const absl::Status&) { r.done(r.found); }
   void answer(purge_op& p, const absl::Status& fault);
   void answer(close_op&, const absl::Status&) {}
@@ -271,6 +279,10 @@ class queue_on_disk : public embedded_queue {
   }
   void describe(std::function<void(std::vector<topic_status>)> done) override {
     thread_.push(describe_op{std::move(done)});
+  }
+  void peek(const std::string& topic, uint64_t offset, size_t max,
+            std::function<void(absl::StatusOr<std::vector<queue_message>>)> done) override {
+    thread_.push(peek_op{topic, offset, max, std::move(done)});
   }
   void remove_group(const std::string& topic, const std::string& group,
                     std::function<void(bool)> done) override {

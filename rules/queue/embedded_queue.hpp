@@ -39,6 +39,10 @@ class embedded_queue : public message_queue {
  public:
   // Answers with all topics, by name.
   virtual void describe(std::function<void(std::vector<topic_status>)> done) = 0;
+  // Reads up to `max` messages, skipping the `offset` oldest, and changes nothing. NOT_FOUND: there
+  // is no such topic.
+  virtual void peek(const std::string& topic, uint64_t offset, size_t max,
+                    std::function<void(absl::StatusOr<std::vector<queue_message>>)> done) = 0;
   // Answers false when there is no such group. A consumer that goes on makes a new one.
   virtual void remove_group(const std::string& topic, const std::string& group,
                             std::function<void(bool)> done) = 0;

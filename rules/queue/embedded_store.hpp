@@ -5,6 +5,7 @@
 #pragma once
 
 #include <absl/status/status.h>
+#include <absl/status/statusor.h>
 
 #include <chrono>
 #include <cstdint>
@@ -52,6 +53,9 @@ class embedded_store {
   // As embedded_queue::purge(). Nothing: there is no such topic.
   std::optional<uint64_t> purge(const std::string& topic, bool remove);
   std::vector<topic_status> describe(time_point now) const;
+  // As embedded_queue::peek(). It sees committed messages only.
+  absl::StatusOr<std::vector<queue_message>> peek(const std::string& topic, uint64_t offset,
+                                                  size_t max);
 
   // Writes the changes since the last commit. When that fails they stay for the next commit; append
   // nothing more until one succeeds.

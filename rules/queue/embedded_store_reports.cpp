@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "rules/queue/embedded_store.hpp"
+#include "rules/queue/stored_message.hpp"
 
 namespace dunlin::rules {
 
@@ -60,6 +61,26 @@ std::vector<topic_status> embedded_store::describe(time_point now) const {
                              .damaged = g.damaged,
                              .idle_s = std::chrono::duration<double>(now - g.used).count()});
   }
+  return all;
+}
+
+absl::StatusOr<std::vector<queue_message>> embedded_store::peek(const std::string& topic,
+                                                                uint64_t offset, size_t max) {
+  constexpr size_t peek_bytes_max = 4 << 20;  // the message that reaches it is the last one
+  const auto found = topics_.find(topic);
+  if (found == topics_.end() || !found->second.exists())
+    return absl::NotFoundError("there is no queue \"" + topic + '"');
+  if (faulty()) return db_.fault();
+  const topic_state& t = found->second;
+  std::vector<queue_message> all;
+  if (offset >= t.next - t.first) return all;
+  const auto at = iterate(message_key(topic, t.first + offset), message_key(topic, t.next));
+  for (size_t bytes = 0; all.size() < max && bytes < peek_bytes_max && at.it->Valid();
+       at.it->Next()) {
+    bytes += at.it->value().size();
+    if (queue_message m; decode(at.it->value().ToStringView(), m)) all.push_back(std::move(m));
+  }
+  if (!at.it->status().ok()) return db_.read_error("cannot be read", at.it->status());
   return all;
 }
 

@@ -29,7 +29,7 @@ class Receiver(BaseHTTPRequestHandler):
         )
         signature = "v1," + base64.b64encode(hmac.digest(KEY, signed, hashlib.sha256)).decode()
         batch = json.loads(body)
-        items = batch.get("messages") or batch["events"]
+        items = batch.get("messages") or batch.get("events", [])
         known = (
             self.headers["webhook-signature"] == signature
             and self.headers["Authorization"] == "Bearer token-1"

@@ -57,7 +57,6 @@ def page(node, tmp_path):
         browser.write("Key", SECRET)
         browser.press("Enter")
         browser.see("Last hour")
-        browser.failed_requests.clear()  # the 401 that asks for the key
         yield browser
         assert browser.faults == []
         assert browser.failed_requests == []
@@ -457,8 +456,6 @@ def test_listeners_certificates_and_configuration(make_node, page, tmp_path):
         page.write("Key", secret)
         page.press("Enter")
         page.see("Last hour")
-        assert all("/api/v1: " in failed and "401" in failed for failed in page.failed_requests)
-        page.failed_requests.clear()
 
     page.open(f"http://127.0.0.1:{other.http_port}/console/")
     log_in(SECRET)

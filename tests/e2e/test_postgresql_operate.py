@@ -149,11 +149,12 @@ def test_the_console_shows_the_database_and_ends_a_session(database, make_node, 
             page.see(text)
         page.click("Clients")
         page.click("sleeper")
-        page.see("1 message waits for it")
+        page.see("Offline, with 1 queued message")
         page.see("home/lamp")
-        page.click("End its session")
+        page.click("Delete session")
         page.run("document.querySelector('dialog button.danger').click()")
-        page.see("No node has a session")
+        page.see("This client has no session")
+        assert page.failed_requests == []
     assert not stored(node, "sleeper").connack.session_present
 
 

@@ -1,5 +1,6 @@
 """Rules on the embedded queue, over HTTP: mapping both ways, status, what holds when the node is killed."""
 import contextlib
+import json
 import subprocess
 import threading
 import time
@@ -90,6 +91,18 @@ def test_two_groups_consume_the_same_queue(broker, uid):
     for group in ("one", "two"):
         got = Embedded(broker, group).receive("sensors_up", lambda ms: any(m.body == uid.encode() for m in ms), 10)
         assert [m.body for m in got].count(uid.encode()) == 1
+
+
+def test_peek_consumes_nothing_and_a_404_can_be_null(broker, uid):
+    path, prefer = broker.api.queue_path(uid, "peek"), {"Prefer": "not-found=null"}
+    assert broker.api.get(path)[0] == 404
+    assert broker.api.call("GET", path, headers=prefer) == (200, "null\n")
+    assert broker.api.call("GET", "/api/v1/mistyped", headers=prefer)[0] == 404
+    assert broker.api.call("GET", f"{path}?max=0", headers=prefer)[0] == 400
+    broker.api.queue_put_many(uid, ["a", "b", "c"])
+    found = json.loads(broker.api.get(f"{path}?offset=1&max=1")[1])["messages"]
+    assert [m["body"] for m in found] == ["b"]
+    assert [m.attempt for m in broker.api.queue_get(uid, "g")] == [1, 1, 1]
 
 
 def test_the_long_poll_waits_and_wakes(broker, uid):

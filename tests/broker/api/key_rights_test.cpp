@@ -40,6 +40,7 @@ const std::map<std::string, std::string> expected = {
     {"DELETE /api/v1/queues/{topic}/groups/{group}", "oa"},
     {"GET /api/v1/queues/{topic}/messages", "boa"},
     {"POST /api/v1/queues/{topic}/messages", "boa"},
+    {"GET /api/v1/queues/{topic}/peek", "boa"},
     {"POST /api/v1/queues/{topic}/ack", "boa"},
     {"POST /api/v1/queues/{topic}/nack", "boa"},
     {"GET /api/v1/bans", "voa"},

@@ -32,6 +32,10 @@ class fake_queue : public rules::embedded_queue {
   void describe(std::function<void(std::vector<rules::topic_status>)> done) override {
     done(topics_);
   }
+  void peek(const std::string&, uint64_t, size_t,
+            std::function<void(absl::StatusOr<std::vector<rules::queue_message>>)> done) override {
+    done(absl::NotFoundError("there is no such queue"));
+  }
   void remove_group(const std::string& topic, const std::string& group,
                     std::function<void(bool)> done) override {
     done(topic == "up" && group == "g");

@@ -183,5 +183,17 @@ TEST_F(EmbeddedStoreTest, NumbersOfRemovedMessagesAreNotUsedAgain) {
   EXPECT_TRUE(all[0].receipt.starts_with("1-")) << all[0].receipt;
 }
 
+TEST_F(EmbeddedStoreTest, PeekCountsFromTheOldestMessageAndChangesNothing) {
+  EXPECT_TRUE(absl::IsNotFound(store_->peek("t", 0, 10).status()));
+  send("purged");
+  ASSERT_TRUE(store_->purge("t", false).has_value());
+  for (const char* body : {"1", "2", "3"}) send(body);
+  EXPECT_EQ(bodies(store_->peek("t", 0, 2).value()), "12");
+  EXPECT_EQ(bodies(store_->peek("t", 2, 2).value()), "3");
+  EXPECT_EQ(bodies(store_->peek("t", UINT64_MAX, 2).value()), "");
+  EXPECT_TRUE(store_->describe(now_).at(0).groups.empty());
+  EXPECT_EQ(bodies(take("g")), "123");
+}
+
 }  // namespace
 }  // namespace dunlin::rules
