@@ -93,6 +93,8 @@ const std::vector<shape>& shapes() {
       {"GET /api/v1/queues/{topic}/messages", "Receives messages.",
        "group:text* max:number wait:text invisible:text", nullptr, d(Messages())},
       {"POST /api/v1/queues/{topic}/messages", "Stores messages.", "", d(Put()), d(Stored())},
+      {"GET /api/v1/queues/{topic}/peek", "Reads messages without consuming them.",
+       "offset:number max:number", nullptr, d(Messages())},
       {"POST /api/v1/queues/{topic}/ack", "Acknowledges messages.", "", d(Ack()), d(Settled())},
       {"POST /api/v1/queues/{topic}/nack", "Returns messages to the queue for redelivery.", "",
        d(Ack()), d(Settled())},

@@ -80,7 +80,8 @@ std::string to_json(const proto::Rule& r) {
 absl::Status check_beside(const proto::Rule& r, const proto::Config& others) {
   if (others.has_cluster() && r.connector().empty() && others.rocketmq().endpoint().empty())
     return absl::InvalidArgumentError(
-        "rules need RocketMQ in a cluster. Hint: set rocketmq.endpoint");
+        "rules need RocketMQ or a connector in a cluster. Hint: set rocketmq.endpoint, or name a "
+        "connector");
   proto::Config all;
   *all.mutable_connectors() = others.connectors();
   *all.add_rules() = r;

@@ -145,6 +145,17 @@ def test_every_node_runs_it_and_one_that_was_away_from_its_first_client_on(make_
     wait_until(lambda: call(n3, "GET", "up/definition")[0] == 404, 10, "n3 knows it")
 
 
+def test_a_node_with_only_a_connector_runs_the_rules_of_others(make_cluster):
+    hook = {"name": "hook", "webhook": {"url": f"http://127.0.0.1:{free_ports(1)[0]}/"}}
+    n1, n2 = make_cluster(2, {"http": HTTP, "connectors": [hook]}).nodes
+    n2.stop()
+    n2.config["http"]["keys"] = [{"name": "reader", "role": "read", "secret": KEY}]
+    n2.start()
+    rule = {"type": "outbound", "topic": "home", "connector": "hook"}
+    assert call(n1, "PUT", "up", rule)[0] == 200
+    wait_until(lambda: call(n2, "GET", "up")[0] == 200, 10, "n2 runs the rule")
+
+
 def test_a_cluster_without_rocketmq_takes_no_rule(make_cluster):
     status, answer = call(make_cluster(2, {"http": HTTP}).nodes[0], "PUT", "up", UP)
     assert status == 400 and "rocketmq.endpoint" in answer["error"]
