@@ -149,7 +149,7 @@ def test_a_node_with_only_a_connector_runs_the_rules_of_others(make_cluster):
     hook = {"name": "hook", "webhook": {"url": f"http://127.0.0.1:{free_ports(1)[0]}/"}}
     n1, n2 = make_cluster(2, {"http": HTTP, "connectors": [hook]}).nodes
     n2.stop()
-    n2.config["http"]["keys"] = [{"name": "reader", "role": "read", "secret": KEY}]
+    n2.config["http"]["keys"] = [{"name": "reader", "role": "viewer", "secret": KEY}]
     n2.start()
     rule = {"type": "outbound", "topic": "home", "connector": "hook"}
     assert call(n1, "PUT", "up", rule)[0] == 200
