@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
-# Installs what is missing, builds Dunlin and runs a node here: ./run.sh [--nodes N] [--postgresql] [--rocketmq] [--kafka] [--no-build] [-- dunlin's options]
+# Installs what is missing, builds Dunlin and runs a node here: ./run.sh [--nodes N] [--postgresql] [--rocketmq] [--kafka] [--webhook] [--no-build] [-- dunlin's options]
 #   --nodes N   runs a cluster of N nodes, each with its own ports, and with its data and its log below .run
 #   --postgresql  also starts a local PostgreSQL, and keeps the sessions there (store.sessions: postgresql)
 #   --rocketmq  also starts a real local RocketMQ, creates the topics of the configured rules, and connects the rules to it
 #   --kafka     also starts a real local Kafka, and adds the connector kafka with a rule in each direction
+#   --webhook   also starts an HTTP server that prints what it receives, and adds the connector webhook with a rule
 #   --no-build  runs the program of the last build
 #   for example: ./run.sh -- --set listeners.0.address=127.0.0.1:1884
 # The configuration is ./dunlin.yaml; the script writes one with comments if there is none. Ctrl-C stops everything that it started.
@@ -12,18 +13,20 @@ cd "$(dirname "${BASH_SOURCE[0]}")" || exit 1
 . tools/lib.sh
 . tools/postgresql/run.sh
 . tools/kafka/run.sh
+. tools/webhook/run.sh
 
-nodes=1 postgresql=0 rocketmq=0 kafka=0 build=1 options=()
+nodes=1 postgresql=0 rocketmq=0 kafka=0 webhook=0 build=1 options=()
 while [ $# -gt 0 ]; do
   case $1 in
     --nodes) nodes=${2:-}; shift ;;
     --postgresql) postgresql=1 ;;
     --rocketmq) rocketmq=1 ;;
     --kafka) kafka=1 ;;
+    --webhook) webhook=1 ;;
     --no-build) build=0 ;;
-    -h | --help) sed -n '2,9s/^# //p' "$0"; exit 0 ;;
+    -h | --help) sed -n '2,10s/^# //p' "$0"; exit 0 ;;
     --) shift; options=("$@"); break ;;
-    *) fail "unknown argument '$1' (--nodes N, --postgresql, --rocketmq, --kafka, --no-build, -- dunlin's options)" ;;
+    *) fail "unknown argument '$1' (--nodes N, --postgresql, --rocketmq, --kafka, --webhook, --no-build, -- dunlin's options)" ;;
   esac
   shift
 done
@@ -149,8 +152,6 @@ options_of() { # number of the node -> the array own: what it does not share wit
     [ -n "$address" ] || break
     own+=(--set "listeners.$n.address=$(address_at "$1" "$address")")
   done
-  # The rules of a cluster need RocketMQ, since each node has an embedded queue of its own.
-  ((kafka)) || [ -n "$(setting 'rocketmq\.endpoint' '')" ] || own+=(--set 'rules=[]')
 }
 
 launch() { # number of the node
@@ -289,7 +290,8 @@ H
     $curl -X POST '$scheme://$http/api/v1/queues/sensors_down/messages' -d '{"messages": [{"body": "on", "properties": {"mqttSecondTopic": "/room1/set"}}]}'
 H
   fi
-  ((nodes > 1 && !rocketmq && !kafka)) || printf '  what the rules do\n    %s %s/api/v1/rules\n' "$curl" "$scheme://$http"
+  if ((webhook)); then webhook_hints "$at"; else echo "  device to a webhook, with nothing to install: ./run.sh --webhook"; fi
+  ((nodes > 1 && !rocketmq && !kafka && !webhook)) || printf '  what the rules do\n    %s %s/api/v1/rules\n' "$curl" "$scheme://$http"
   printf '\nCtrl-C stops everything.\n\n'
 }
 
@@ -302,7 +304,10 @@ http=$(setting 'http\.address' 127.0.0.1:8080)
 scheme=http$([ -z "$(setting 'http\.tls\.certificate' '')" ] || echo s)
 ((postgresql)) && start_postgresql
 ((rocketmq)) && start_rocketmq
-((kafka)) && { start_kafka "$nodes" || { stop_all; exit 1; }; }
+# The configured rules of a cluster need RocketMQ, since each node has an embedded queue of its own.
+if ((nodes > 1)) && [ -z "$(setting 'rocketmq\.endpoint' '')" ]; then options+=(--set 'rules=[]'); fi
+((kafka)) && { start_kafka || { stop_all; exit 1; }; }
+((webhook)) && { start_webhook || { stop_all; exit 1; }; }
 start_nodes
 hints
 ((nodes > 1)) && keep_cluster 2>/dev/null  # where bash reports each process that was killed

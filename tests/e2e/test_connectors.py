@@ -5,13 +5,16 @@ import hashlib
 import hmac
 import json
 import subprocess
+import sys
 import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
 
 import pytest
 
 from kit.clients import Paho, publish_properties
-from kit.node import wait_until
+from kit.node import Process, free_ports, port_open, wait_until
+from kit.rules import command
 
 pytestmark = pytest.mark.dunlin
 KEY = b"0123456789abcdef0123456789abcdef"
@@ -240,3 +243,21 @@ def test_check_names_the_wrong_key(dunlin_bin, tmp_path, webhook, change, key):
         timeout=60,
     )
     assert done.returncode == 2 and key + ":" in done.stderr, done.stderr
+
+
+def test_the_example_receiver_prints_a_connector_test_and_a_message(make_node, tmp_path):
+    root, (port,), receiver = Path(__file__).parents[2], free_ports(1), Process(tmp_path, "hook")
+    receiver.launch([sys.executable, root / "tools/webhook/receiver.py", str(port)])
+    try:
+        wait_until(lambda: port_open(port), 20, receiver.log_tail)
+        connector = {"name": "hook", "webhook": {"url": f"http://127.0.0.1:{port}/"}}
+        node = make_node({"connectors": [connector], "rules": [rule(topics=["alarms/#"])]})
+        assert command(node, "rules", "test-connector", "hook") == "ok\n"
+        with Paho(node.port, "door", 5) as c:
+            c.publish("alarms/door", "open\x9b2J", 1)
+        wait_until(lambda: node.api.rule("up")["sent"] == 1, 20, receiver.log_tail)
+    finally:
+        receiver.kill9()
+    empty, batch = (json.loads(line[len("webhook: ") :]) for line in receiver.log().splitlines())
+    assert empty == {"rule": "", "messages": []}
+    assert batch["messages"][0]["payload"] == "open\x9b2J" and receiver.log().isascii()

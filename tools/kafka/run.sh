@@ -9,7 +9,7 @@ add_entry() { # list, key that every entry has, KEY=VALUE...: appends an entry t
   for pair in "${@:3}"; do options+=(--set "$1.$n.$pair"); done
 }
 
-start_kafka() { # number of nodes
+start_kafka() {
   local port=${KAFKA_PORT:-9092}
   # shellcheck source=/dev/null
   if ! (. tools/kafka/env.sh && kafka_up); then
@@ -20,8 +20,6 @@ start_kafka() { # number of nodes
     kafka_started=1
   fi
   stage "Kafka (the first time fetches 55 MB)" 1200 tools/kafka/start.sh telemetry commands 9>&- || return
-  # The embedded queue cannot serve the rules of a cluster.
-  if (($1 > 1)) && [ -z "$(setting 'rocketmq\.endpoint' '')" ]; then options+=(--set 'rules=[]'); fi
   add_entry connectors name name=kafka "kafka.bootstrap_servers=127.0.0.1:$port"
   add_entry rules id id=to_kafka type=outbound connector=kafka topic=meters queue=telemetry
   add_entry rules id id=from_kafka type=inbound connector=kafka topic=devices queue=commands
