@@ -57,6 +57,11 @@ def test_inbound_p2p(broker, uid):
     scenarios.inbound_p2p(broker, Embedded(broker), uid, "commands", "sensors_down")
 
 
+def test_request_and_response(broker, uid):
+    scenarios.request_and_response(broker, Embedded(broker), uid, "sensors", "sensors_up",
+                                   "commands", "sensors_down")
+
+
 def test_status(broker, uid):
     scenarios.status(broker, Embedded(broker), uid, "GID_watched", "presence")
 

@@ -74,6 +74,13 @@ def test_inbound_p2p(node, backend, uid, client):
 
 
 @CLIENTS
+def test_request_and_response(node, backend, uid, client):
+    up, down = f"e2e_up_{client}_{RUN}", f"e2e_down_{client}_{RUN}"
+    scenarios.request_and_response(node, backend, uid, f"sensors{client}", up,
+                                   f"commands{client}", down)
+
+
+@CLIENTS
 def test_status(node, backend, uid, client):
     scenarios.status(node, backend, uid, f"GID_{client}", f"e2e_presence_{client}_{RUN}")
 

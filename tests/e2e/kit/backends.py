@@ -5,12 +5,14 @@ topic down.
 """
 
 import json
+import signal
 import threading
 import time
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 from kit.clients import Paho
 from kit.node import free_ports, wait_until
+from kit.proxy import Proxy
 from kit.rules import FAST
 from kit.wire import Wire
 
@@ -168,11 +170,36 @@ class Webhook(Backend):
 class Bridge(Backend):
     def __init__(self, request):
         self.server, self.got = request.getfixturevalue("make_mosquitto")(), []
-        # Mosquitto acknowledges from memory, so SIGKILL would lose messages with any bridge.
-        self.kill, self.start = self.server.stop, self.server.start
+        self.link, self.putting = Proxy(self.server.port), threading.Lock()
         self.reader = persistent_reader(self.server.port, "up/#")
-        self.close = self.reader.disconnect
-        self.node_config = self.config(self.server.connector(), None, {"topics": ["down"]})
+        self.node_config = self.config(
+            self.server.connector(server=f"127.0.0.1:{self.link.port}"), None, {"topics": ["down"]}
+        )
+
+    def kill(self):
+        """SIGKILL, with messages of the bridge in flight.
+
+        Mosquitto acknowledges from memory, and no bridge can recover what it loses after that. So
+        the link first holds back all data, and Mosquitto saves what it has acknowledged.
+        """
+        saved = self.server.folder / "mosquitto.db"
+        self.link.cut()
+        before = self.node.api.rule("up")["taken"]
+        wait_until(lambda: self.node.api.rule("up")["taken"] > before + 9, 60, "messages in flight")
+        with self.putting:
+            saved.unlink(missing_ok=True)
+            self.server.process.send_signal(signal.SIGUSR1)
+            wait_until(saved.exists, 60, "Mosquitto saves its sessions")
+            self.server.kill9()
+        self.link.close()
+
+    def start(self):
+        self.server.start()
+        self.link.listen()
+
+    def close(self):
+        self.reader.disconnect()
+        self.link.close()
 
     def await_reader(self):
         wait_until(lambda: "site-down 1 down" in self.server.log(), 60, "the bridge subscribes")
@@ -180,8 +207,9 @@ class Bridge(Backend):
     def put(self, payloads):
         c = Wire.open(self.server.port, "writer")
         try:
-            for payload in payloads:
-                c.publish_acked("down", payload)
+            with self.putting:
+                for payload in payloads:
+                    c.publish_acked("down", payload)
         finally:
             c.close()
 

@@ -80,6 +80,33 @@ def inbound(node, backend, uid, topic, queue):
     assert (m.topic, m.payload) == ("another/name", b"shown")
 
 
+def request_and_response(node, backend, uid, up_topic, up_queue, down_topic, down_queue):
+    """Response Topic, Correlation Data and the retain flag pass in both directions."""
+    ask, reply, data = f"{up_topic}/{uid}", f"{down_topic}/{uid}", b"\x00\xff\x01\x02"
+    device = Wire.open(node.port, f"{uid}dev", 5)
+    device.subscribe(reply, 1)
+    device.publish_acked(ask, "?", retain=True,
+                         props={"response_topic": reply, "correlation_data": data})
+    got = backend.receive(up_queue, lambda ms: any(m.properties["topic"] == ask for m in ms), 60)
+    request = next(m.properties for m in got if m.properties["topic"] == ask)
+    expected = {"mqttRetain": "true", "mqtt5ResponseTopic": reply,
+                "mqtt5CorrelationData": "AP8BAg=="}
+    assert expected.items() <= request.items()
+
+    backend.send(down_queue, "!", {**expected, "mqttSecondTopic": f"/{uid}",
+                                   "mqtt5ResponseTopic": ask})
+    live = device.take(20)
+    late = Wire.open(node.port, f"{uid}late", 5)
+    late.subscribe(reply, 1)
+    for m, retained in ((live, False), (late.take(20), True)):
+        assert (m.topic, m.payload, bool(m.retain)) == (reply, b"!", retained)
+        assert m.props == {"response_topic": ask, "correlation_data": data}
+    late.disconnect()
+    device.disconnect()
+    # Later subscribers must not get the response.
+    Wire.open(node.port, f"{uid}clear", 5).publish_acked(reply, retain=True)
+
+
 def inbound_p2p(node, backend, uid, topic, queue):
     """Tag MQ2MQTT and mqttSecondTopic=/p2p/{clientId}, as the product's samples send it."""
     name = f"GID_{uid}@@@phone"
