@@ -2,18 +2,25 @@
 rule, for each connector.
 
 Run it with the interpreter that tests/e2e/venv.sh prints. Each rule is measured twice: `spool`
-while it is paused and only stores, `send` while it then empties its spool. Beside them are
-Mosquitto's own bridge (the CPU time that it adds to Mosquitto) and a node with 1,000 rules that
-do not match.
+while it is paused and only stores, `send` while it then empties its spool. The baselines are
+librdkafka alone (kafka_producer.c) and the CPU time that Mosquitto's own bridge adds to Mosquitto.
+
+The cost of rules that do not match is counted in instructions for a delivered message, with
+callgrind and one reactor, as instructions.sh does. It needs valgrind and a C compiler.
 """
 
 import contextlib
 import json
 import os
+import re
+import resource
+import shutil
 import socket
+import subprocess
 import sys
 import tempfile
 import threading
+import time
 from collections.abc import Callable, Iterator
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
@@ -27,6 +34,8 @@ from kit.wire import Wire
 
 WINDOW = 20  # Mosquitto's default Receive Maximum
 DEVICES = 50
+ROUND = DEVICES * WINDOW
+COUNTED_MAX = 100 * ROUND  # messages under callgrind, which is some 50 times slower
 
 
 class Sink(BaseHTTPRequestHandler):
@@ -51,19 +60,21 @@ def cpu_us(process: Any, work: Callable[[], object], count: int) -> float:
     return (now() - before) * 1e6 / count
 
 
-def publish(port: int, count: int) -> None:
-    """Each device has WINDOW messages in flight."""
+def publish(port: int, count: int, subscriber: Any = None) -> None:
+    """Each device has WINDOW messages in flight. `subscriber` receives them with QoS 0."""
     devices = [Wire.open(port, f"device-{n}") for n in range(DEVICES)]
     burst = b"".join(
         b"\x32\x6c\x00\x04up/x" + (n + 1).to_bytes(2, "big") + b"x" * 100 for n in range(WINDOW)
     )
     for device in devices:
         device.socket.settimeout(None)
-    for _ in range(count // (DEVICES * WINDOW)):
+    for _ in range(count // ROUND):
         for device in devices:
             device.send(burst)
         for device in devices:
             assert len(device.socket.recv(4 * WINDOW, socket.MSG_WAITALL)) == 4 * WINDOW
+        if subscriber:
+            assert len(subscriber.socket.recv(108 * ROUND, socket.MSG_WAITALL)) == 108 * ROUND
     for device in devices:
         device.close()
 
@@ -126,20 +137,91 @@ def measure_mosquitto_bridge(folder: Path, count: int, remote: Any) -> float:
     ) - once("without")
 
 
+def measure_librdkafka(folder: Path, count: int, kafka: Any) -> dict[str, float]:
+    """A run with one message is subtracted, so that starting and connecting do not count."""
+    program, source = folder / "kafka_producer", Path(__file__).with_name("kafka_producer.c")
+    subprocess.run(["cc", "-O2", "-Wall", source, "-lrdkafka", "-o", program], check=True)
+    topic = kafka.topic()
+
+    def cpu_s(messages: int, kind: str) -> float:
+        before = sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])
+        subprocess.run([program, kafka.address, topic, str(messages), kind], check=True)
+        return sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]) - before
+
+    start = cpu_s(1, "bare")
+    return {kind: (cpu_s(count + 1, kind) - start) * 1e6 / count for kind in ("bare", "headers")}
+
+
+class CountedNode(Dunlin):
+    """A node under callgrind, which starts without counting because that is much faster."""
+
+    dumps = 0
+
+    def launch(self, command: list[str], **more: Any) -> None:
+        options = ["-q", "--tool=callgrind", "--instr-atstart=no", "--callgrind-out-file=counts"]
+        super().launch(["valgrind", *options, *command], **more)
+
+    def control(self, option: str) -> None:
+        command = ["callgrind_control", option, str(self.process.pid)]
+        subprocess.run(command, check=True, capture_output=True, timeout=60)
+
+    def instructions(self) -> int:
+        """Those since the last call."""
+        self.control("--dump")
+        self.dumps += 1
+        counts = (self.folder / f"counts.{self.dumps}").read_text()
+        return int(re.findall(r"^totals: (\d+)", counts, re.M)[0])
+
+
 def measure_idle_rules(binary: str, folder: Path, count: int, rules: int) -> float:
+    """The difference between a long and a short run with the same clients, after a warm-up."""
     idle = [
         {"id": f"r{n}", "type": "outbound", "topics": [f"up/+/{n}"], "queue": "q"}
         for n in range(rules)
     ]
-    with running(Dunlin(binary, folder, {"rules": idle})) as node:
-        return cpu_us(node, lambda: publish(node.port, count), count)
+    with running(CountedNode(binary, folder, {"node": {"reactors": 1}, "rules": idle})) as node:
+        subscriber = Wire.open(node.port, "subscriber")
+        subscriber.subscribe("up/#", 0)
+        subscriber.socket.settimeout(None)
+        node.control("--instr=on")
+
+        def run(messages: int) -> int:
+            publish(node.port, messages, subscriber)
+            return int(node.instructions())
+
+        _, short, long = run(ROUND), run(ROUND), run(ROUND + count)
+        return (long - short) / count
 
 
-def main(binary: str, messages: str = "200000") -> None:
-    binary, count = (
-        os.path.abspath(binary),
-        max(1, int(messages) // (DEVICES * WINDOW)) * DEVICES * WINDOW,
-    )
+def print_idle_rules(binary: str, folder: Path, count: int) -> None:
+    print(f"\n{count} messages; instructions for one message")
+    each = {}
+    for rules in (0, 1, 1000):
+        each[rules] = measure_idle_rules(binary, folder / f"idle{rules}", count, rules)
+        change = 100 * (each[rules] / each[0] - 1)
+        label = f"rules that do not match: {rules}"
+        print(f"{label:40}{each[rules]:8.0f}  {change:+.1f} %", flush=True)
+    print("goal for 1000 rules: at most +2 %")
+
+
+def print_ratios(total: dict[str, float]) -> None:
+    queue = total["embedded queue"]
+    print(f"\n{'':56}{'ratio':>8}  goal")
+    for name, label, baseline, goal in (
+        ("Kafka", "(queue + librdkafka, bare)", queue + total["librdkafka, bare"], 1.5),
+        ("Kafka", "(queue + librdkafka, headers)", queue + total["librdkafka, headers"], 1.5),
+        ("webhook", "queue", queue, 2),
+        ("bridge to Mosquitto", "bridge of Mosquitto", total["bridge of Mosquitto"], 0.2),
+    ):
+        ratio = total[name] / baseline if baseline > 0 else float("nan")
+        print(f"{f'{name} / {label}':56}{ratio:8.2f}  at most {goal}", flush=True)
+
+
+def main(binary: str, messages: str = "100000") -> None:
+    if not (shutil.which("callgrind_control") and shutil.which("cc")):
+        sys.exit("valgrind or the C compiler is not installed (apt-get install valgrind gcc)")
+    binary, count = os.path.abspath(binary), max(1, int(messages) // ROUND) * ROUND
+    began, total = time.monotonic(), {}
     with tempfile.TemporaryDirectory() as name, contextlib.ExitStack() as stack:
         folder = Path(name)
         kafka = Kafka(folder)
@@ -165,17 +247,22 @@ def main(binary: str, messages: str = "200000") -> None:
         print(f"{'':24}{'spool':>8}{'send':>8}{'total':>8}  messages/s for a core")
         for label, (connector, keys) in cases.items():
             spool, send = measure_rule(binary, folder / label, count, connector, **keys)
+            total[label] = spool + send
             print(
                 f"{label:24}{spool:8.2f}{send:8.2f}{spool + send:8.2f}  {1e6 / (spool + send):.0f}",
                 flush=True,
             )
-        print(
-            f"{'bridge of Mosquitto':40}{measure_mosquitto_bridge(folder, count, remote):8.2f}",
-            flush=True,
-        )
-        for rules in (1, 1000):
-            took = measure_idle_rules(binary, folder / f"idle{rules}", count, rules)
-            print(f"{f'{rules} rules that do not match':40}{took:8.2f}", flush=True)
+        baselines = {
+            f"librdkafka, {kind}": us
+            for kind, us in measure_librdkafka(folder, count, kafka).items()
+        }
+        baselines["bridge of Mosquitto"] = measure_mosquitto_bridge(folder, count, remote)
+        for label, us in baselines.items():
+            print(f"{label:40}{us:8.2f}")
+        print_ratios(total | baselines)
+        stack.close()
+        print_idle_rules(binary, folder, min(count, COUNTED_MAX))
+    print(f"\nThe benchmark took {time.monotonic() - began:.0f} s.")
 
 
 if __name__ == "__main__":
