@@ -1,7 +1,7 @@
 // Server certificates of the listeners, and the registry of CAs and device certificates.
 
 import {call, get, has, may, path} from './api.js';
-import {button, el, fill, sure, table, text} from './dom.js';
+import {button, el, field, fill, sure, table, text} from './dom.js';
 import {duration, number, time} from './format.js';
 
 const day_ms = 86400000, warning_days = 30, rows_max = 50;
@@ -23,26 +23,66 @@ function draw_servers(place, listeners) {
     : el('p.hint', 'No listener uses TLS.'));
 }
 
-function draw_authorities(place, all, change) {
-  const toggle = (ca) => (ca.suspended ? change('Resume', ca.name, path`/api/v1/authorities/${ca.id}/resume`)
-    : change('Suspend', ca.name, path`/api/v1/authorities/${ca.id}/suspend`,
-      `Suspend the CA ${ca.name}? All its devices are disconnected.`));
-  fill(place, el('h2', 'Certificate authorities'), all.length
+async function registration_dialog(on_registered) {
+  const {code} = await get('/api/v1/authorities/registration-code');
+  const name = field('Name', {required: true}), said = el('p.bad', {role: 'alert'});
+  const pem = (id, label) => {
+    const input = el('textarea', {id, rows: 5, required: true, spellcheck: 'false'});
+    return {input, parts: el('div', el('label', {for: id}, label), input)};
+  };
+  const ca = pem('ca-pem', 'CA certificate (ca.pem)'), proof = pem('proof-pem', 'Verification certificate (proof.pem)');
+  const register = async (event) => {
+    event.preventDefault();
+    try {
+      await call('POST', '/api/v1/authorities',
+        {name: name.input.value, certificate: ca.input.value, verification: proof.input.value});
+    } catch (e) {
+      return fill(said, text(e.message));
+    }
+    box.close();
+    on_registered();
+  };
+  const box = el('dialog.wide', {onclose: () => box.remove(), 'aria-label': 'Register a CA'}, el('h2', 'Register a CA'),
+    el('p', 'To prove that you have its private key, issue a certificate whose common name is the registration code:'),
+    el('pre', `openssl req -x509 -newkey rsa:2048 -nodes -keyout /dev/null -subj /CN=${code} -CA ca.pem -CAkey ca.key -out proof.pem`),
+    el('form.editor', {onsubmit: register}, name.parts, ca.parts, proof.parts, said,
+      el('div.buttons.end', button('Cancel', () => box.close()), el('button.first', 'Register'))));
+  document.body.append(box);
+  box.showModal();
+}
+
+function draw_authorities(place, all, change, register) {
+  const actions = (ca, here = path`/api/v1/authorities/${ca.id}`) => [
+    ca.suspended ? change('Resume', ca.name, 'POST', `${here}/resume`)
+      : change('Suspend', ca.name, 'POST', `${here}/suspend`, `Suspend the CA ${ca.name}? All its devices are disconnected.`),
+    ' ', change('Delete', ca.name, 'DELETE', here,
+      `Delete the CA ${ca.name}? All its devices are disconnected, and their registrations are deleted.`)];
+  fill(place, el('div.title', el('h2', 'Certificate authorities'), button('Register a CA', register, 'small')), all.length
     ? table('', ['Name', 'Subject', 'Devices', 'Expires', 'State', ''], all.map((ca) => [text(ca.name),
-      text(ca.subject), number(ca.devices), expiry(ca.notAfterMs), state(ca.suspended, 'suspended'), toggle(ca)]))
-    : el('p.hint', 'No CA is registered. See "dunlin help ca".'));
+      text(ca.subject), number(ca.devices), expiry(ca.notAfterMs), state(ca.suspended, 'suspended'), actions(ca)]))
+    : el('p.hint', 'No CA is registered.'));
+}
+
+// Returns false if the chosen CA no longer exists. The list then shows all.
+function draw_ca_filter(select, all) {
+  const chosen = select.value, exists = !chosen || all.some((ca) => ca.id === chosen);
+  fill(select, el('option', {value: ''}, 'All'), all.map((ca) => el('option', {value: ca.id}, ca.name)));
+  select.value = exists ? chosen : '';
+  return exists;
 }
 
 function draw_devices(place, found, authorities, change, go_to) {
   const all = found.certificates ?? [], names = new Map(authorities.map((ca) => [ca.id, ca.name]));
-  const toggle = (c, name = c.name || c.serial) => (c.locked
-    ? change('Unlock', name, path`/api/v1/certificates/${c.caId}/${c.serial}/unlock`)
-    : change('Lock', name, path`/api/v1/certificates/${c.caId}/${c.serial}/lock`,
-      `Lock the certificate of ${name}? The device is disconnected.`));
+  const actions = (c, name = c.name || c.serial, here = path`/api/v1/certificates/${c.caId}/${c.serial}`) => [
+    c.locked ? change('Unlock', name, 'POST', `${here}/unlock`)
+      : change('Lock', name, 'POST', `${here}/lock`, `Lock the certificate of ${name}? The device is disconnected.`),
+    // A lock-out without a registration has no dates, and nothing to delete.
+    c.notAfterMs > 0 && [' ', change('Delete', name, 'DELETE', here, `Delete the registration of ${name}? ${c.locked
+      ? 'Its lock-out stays.' : 'The device can still connect, which registers it again.'}`)]];
   fill(place, all.length ? [el('p.hint', `Total: ${number(found.total)}`),
     table('', ['Common name', 'Serial number', 'CA', 'Expires', 'State', ''], all.map((c) => [text(c.name),
       text(c.serial), text(names.get(c.caId) ?? c.caId), expiry(c.notAfterMs), state(c.locked, 'locked'),
-      names.has(c.caId) && toggle(c)]))] : el('p.hint', 'No certificate matches.'),
+      names.has(c.caId) && actions(c)]))] : el('p.hint', 'No certificate matches.'),
   found.next && el('div.buttons', button('Next page', () => go_to(found.next))));
 }
 
@@ -53,22 +93,25 @@ export async function certificates(page) {
   let from = '';
   const go_to = (next) => { from = next; page.refresh(); };
   const filter = el('select', {id: 'shown', onchange: () => go_to('')}, Object.keys(filters).map((f) => el('option', f)));
-  const change = (verb, name, route, question) => button(verb, async () => {
+  const ca_filter = el('select', {id: 'issuer', onchange: () => go_to('')});
+  const change = (verb, name, method, route, question) => button(verb, async () => {
     if (question && !await sure(question, verb)) return;
-    await call('POST', route).then(() => fill(said), (e) => fill(said, text(`${e.message}. ${e.hint ?? ''}`)));
+    await call(method, route).then(() => fill(said), (e) => fill(said, text(`${e.message}. ${e.hint ?? ''}`)));
     page.refresh();
   }, 'small', `${verb} ${name}`);
   fill(page.place, el('h1', 'Certificates'), servers, registry
     ? [said, authorities, el('section', el('div.title', el('h2', 'Device certificates'),
-      el('span', el('label', {for: 'shown'}, 'Show '), filter)), devices)]
+      el('div.search', el('label', {for: 'issuer'}, 'CA'), ca_filter, el('label', {for: 'shown'}, 'Show'), filter)), devices)]
     : el('p.hint', is_admin ? 'This node has no certificate registry. Set tls.registry on a listener to use one.'
       : 'CAs and device certificates need a key with the role admin.'));
   await page.keep_fresh(async () => {
-    const [own, cas, found] = await Promise.all([get('/api/v1/listeners'), registry && get('/api/v1/authorities'),
-      registry && get('/api/v1/certificates', {...filters[filter.value], from, max: rows_max})]);
+    const [own, cas] = await Promise.all([get('/api/v1/listeners'), registry && get('/api/v1/authorities')]);
     draw_servers(servers, own.listeners ?? []);
     if (!registry) return;
-    draw_authorities(authorities, cas.authorities ?? [], change);
-    draw_devices(devices, found, cas.authorities ?? [], change, go_to);
+    const all = cas.authorities ?? [];
+    if (!draw_ca_filter(ca_filter, all)) from = '';
+    const found = await get('/api/v1/certificates', {...filters[filter.value], ca: ca_filter.value, from, max: rows_max});
+    draw_authorities(authorities, all, change, () => registration_dialog(page.refresh));
+    draw_devices(devices, found, all, change, go_to);
   });
 }

@@ -5,6 +5,7 @@ import {charts} from './chart.js';
 import {client_link} from './clients.js';
 import {el, facts, fill, table, text} from './dom.js';
 import {bytes, count, duration, number, rate} from './format.js';
+import {accumulates, queue_link} from './queues.js';
 import {rule_link} from './rules.js';
 
 // Rules that fail in the same way, such as those of one backend, share an alert.
@@ -25,11 +26,20 @@ const alert_item = (a) => el('li',
   el('p.hint', a.hint && [text(a.hint), ' '],
     a.rules.length > 0 && el('span.links', 'Open:', a.rules.map(rule_link))));
 
-function draw_alerts(place, troubles) {
-  const all = to_alerts(troubles);
+const links_max = 10;
+
+const queues_alert = (all) => el('li',
+  el('p', `Messages accumulate in ${count(all.length, 'queue')} without a consumer`),
+  el('p.hint', 'Start a consumer, or purge the queue and remove the rule that fills it. ',
+    el('span.links', 'Open:', all.slice(0, links_max).map((q) => queue_link(q.topic)),
+      all.length > links_max && el('a', {href: '#/rules'}, 'all queues'))));
+
+function draw_alerts(place, troubles, queues) {
+  const unread = queues.filter(accumulates);
+  const all = [...to_alerts(troubles).map(alert_item), ...(unread.length ? [queues_alert(unread)] : [])];
   fill(place, el('div.title', el('h1', 'Overview'),
     el(all.length ? 'span.state.bad' : 'span.state.good', all.length ? count(all.length, 'alert') : 'No alerts')),
-  all.length > 0 && el('ul.alerts', {tabindex: 0, 'aria-label': 'Alerts'}, all.map(alert_item)));
+  all.length > 0 && el('ul.alerts', {tabindex: 0, 'aria-label': 'Alerts'}, all));
 }
 
 function draw_totals(place, self, latest) {
@@ -99,10 +109,11 @@ export async function overview(page) {
     ['Memory', 'memoryBytes', bytes],
   ]);
   await page.keep_fresh(async () => {
-    const [wrong, self, cluster, history, late] = await Promise.all([get('/api/v1/troubles'),
+    const [wrong, self, cluster, history, late, stored] = await Promise.all([get('/api/v1/troubles'),
       get('/api/v1/node', {cluster: true}), has('cluster') && get('/api/v1/cluster'),
-      get('/api/v1/history'), get('/api/v1/slow-subscribers', {by: 'dropped', max: 10})]);
-    draw_alerts(alerts, wrong.troubles ?? []);
+      get('/api/v1/history'), get('/api/v1/slow-subscribers', {by: 'dropped', max: 10}),
+      has('embedded_queue') && get('/api/v1/queues')]);
+    draw_alerts(alerts, wrong.troubles ?? [], stored.queues ?? []);
     draw_totals(totals, self, history.samples?.at(-1));
     draw_nodes(nodes, self, cluster);
     draw_database(database, self.database);

@@ -9,7 +9,8 @@ const rows_max = 50, route = '/api/v1/queues/{topic}';
 
 export const queue_link = (name) => el('a', {href: `#/queues/${encodeURIComponent(name)}`}, text(name));
 
-const no_consumer = (q) => (q.messages ? el('span.bad', 'No consumer: messages accumulate') : 'none');
+export const accumulates = (q) => q.messages > 0 && !q.groups?.length;
+const no_consumer = (q) => (accumulates(q) ? el('span.bad', 'No consumer: messages accumulate') : 'none');
 
 export function draw_queues(place, all) {
   const groups = (q) => q.groups.map((g) => el('div', text(g.group), ': ',

@@ -67,7 +67,7 @@ def test_a_queue_is_browsed_purged_and_deleted(node, page, tmp_path):
     assert "orders" not in node.api.get("/api/v1/queues")[1]
 
 
-def test_a_viewer_sees_a_queue_without_its_messages(make_node, page):
+def test_a_viewer_sees_a_queue_and_its_alert_but_not_its_messages(make_node, page):
     viewer = {"name": "guest", "role": "viewer", "secret": SECRET[::-1]}
     other = make_node({"http": {"keys": [*CONFIG["http"]["keys"], viewer]}})
     other.api.key = SECRET
@@ -77,6 +77,17 @@ def test_a_viewer_sees_a_queue_without_its_messages(make_node, page):
     page.see("Messages need a key with the role operator.")
     page.see("Expired unread")
     assert "private" not in page.text() and "Purge" not in page.text()
+
+    other.api.queue_put("orders", "x")
+    page.click("Overview")
+    page.see("Messages accumulate in 2 queues without a consumer")
+    page.see("1 alert")
+    other.api.queue_get("orders", "shop")
+    other.api.call("DELETE", "/api/v1/queues/%25DLQ%25shop/messages")
+    page.click("orders")
+    page.see("Queue orders")
+    page.click("Overview")
+    page.see("No alerts")
 
 
 def test_dead_letters_are_browsed_and_deleted(node, page):
