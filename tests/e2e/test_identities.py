@@ -5,6 +5,7 @@ import hashlib
 import json
 import re
 import socket
+import ssl
 import threading
 import time
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -16,10 +17,12 @@ from alibabacloud_tea_openapi.models import Config
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from kit import wire
 from kit.certificates import Authority, openssl
+from kit.cluster import Cluster
 from kit.node import free_ports, wait_until
 from kit.operator import dunlin, rewrite
+from kit.rules import check, visible_text
 from kit.wire import Wire
-from test_outside_logins import base64url, log_in, with_service
+from test_outside_logins import Handler, base64url, log_in, with_service
 
 pytestmark = pytest.mark.dunlin
 ADMIN = "the-key-of-an-administrator"
@@ -39,12 +42,12 @@ def run(node, *arguments):
     return out
 
 
-def connect(node, context, session=None):
+def connect(node, context, session=None, client_id="GID_a@@@lamp"):
     plain = socket.create_connection(("127.0.0.1", node.tls_port), 20)
     c = Wire(
         version=5, sock=context.wrap_socket(plain, server_hostname="localhost", session=session)
     )
-    c.send(wire.connect("GID_a@@@lamp", 5))
+    c.send(wire.connect(client_id, 5))
     return c, c.expect("connack").reason
 
 
@@ -99,6 +102,37 @@ def test_a_lock_out_reaches_other_nodes_resumed_sessions_and_restarts(make_clust
     assert reason == 0
     run(second, "ca", "delete", "01")
     assert c.expect_closed()[-1].reason == 0x87
+
+
+@pytest.fixture
+def registry_cluster(dunlin_bin, tmp_path, postgresql_cleanup):
+    """-> a CA with the serial number 01, and two nodes that know it"""
+    ca = Authority(tmp_path, serial=1)
+    probes = {"name": "anonymous", "client_id": "any", "topics": [{"filter": "#"}]}
+    cluster = Cluster(dunlin_bin, tmp_path, 2, {**BASE, "access": {"roles": [*ROLES, probes]}})
+    first, second = (add_registry(node, ca) for node in cluster.nodes)
+    try:
+        cluster.start()
+        proof = ca.issue("proof", run(first, "ca", "code").strip())
+        run(first, "ca", "register", "plant", ca.certificate, proof.certificate)
+        wait_until(lambda: "plant" in run(second, "ca", "list"), 10, "the CA on the other node")
+        yield ca, cluster.nodes
+    finally:
+        assert cluster.end() == []
+
+
+def test_a_lock_out_closes_that_certificate_on_every_node_and_no_other(registry_cluster):
+    ca, nodes = registry_cluster
+    pair = ca.issue("lamp", "lamp")
+    serial = openssl("x509", "-noout", "-serial", "-in", pair.certificate).strip().split("=")[1]
+    stolen = ca.client_context(pair)
+    copies = [connect(node, stolen, client_id=node.folder.name) for node in nodes]
+    bystander, reason = connect(nodes[1], ca.client_context(ca.issue("fan", "fan")))
+    assert [reason, *(code for _, code in copies)] == [0, 0, 0]
+    run(nodes[0], "certificates", "lock", "01", serial, "--unregistered")
+    assert [c.expect_closed()[-1].reason for c, _ in copies] == [0x87, 0x87]
+    assert [connect(node, stolen, client_id="again")[1] for node in nodes] == [0x87, 0x87]
+    bystander.ping()
 
 
 def test_the_certificate_actions_of_the_sdk(make_node, tmp_path):
@@ -188,6 +222,43 @@ def test_keys_url_follows_a_rotation_and_outlasts_an_outage(make_node):
     server.shutdown()
 
 
+def test_keys_url_is_refreshed_without_a_login(make_node):
+    old, new, server = Signer("old"), Signer("new"), ThreadingHTTPServer(("127.0.0.1", 0), Provider)
+    server.keys, server.fetches = old.keys, 0
+    threading.Thread(target=server.serve_forever, args=(0.05,), daemon=True).start()
+    url = f"http://127.0.0.1:{server.server_port}/keys"
+    node = with_jwt(make_node, keys_url=url, keys_refresh_s=1, keys_retry_s=600)
+    assert log_in(node, "ann", old.token())[1] == 0
+    server.keys = new.keys
+    # A known "kid" causes no fetch, so only the periodic one can withdraw the old key.
+    wait_until(lambda: log_in(node, "ann", old.token())[1] == 0x86, 10, "a refresh", every=0.2)
+    assert log_in(node, "ann", new.token())[1] == 0
+    server.keys, before = "", server.fetches
+    node.await_log("jwt_keys_not_refreshed")
+    assert server.fetches > before and log_in(node, "ann", new.token())[1] == 0
+    server.shutdown()
+
+
+def test_a_missing_issuer_or_audience_is_an_error_or_a_warning(make_node, dunlin_bin, tmp_path):
+    file, warning = tmp_path / "keys.json", "without issuer and audience"
+    file.write_text(Signer("key").keys)
+    url = f"http://127.0.0.1:{free_ports(1)[0]}/keys"
+
+    def checked(**jwt):
+        done = check(dunlin_bin, tmp_path, {"access": {**BASE["access"], "jwt": jwt}})
+        return done.returncode, done.stdout + done.stderr
+
+    for given in ({}, {"issuer": "id"}, {"audience": "mqtt"}):
+        code, said = checked(keys_url=url, **given)
+        assert code == 2 and re.search("access.jwt.keys_url.*requires issuer and audience", said)
+        code, said = checked(keys_file=str(file), **given)
+        assert code == 0 and warning in said
+    for keys in ({"keys_url": url}, {"keys_file": str(file)}):
+        code, said = checked(**keys, issuer="id", audience="mqtt")
+        assert code == 0 and "issuer" not in said
+    make_node({"access": {**BASE["access"], "jwt": {"keys_file": str(file)}}}).await_log(warning)
+
+
 def test_a_changed_keys_file_is_read_again(make_node, tmp_path):
     old, new, file = Signer("old"), Signer("new"), tmp_path / "keys.json"
     file.write_text(old.keys)
@@ -204,6 +275,52 @@ def test_the_login_service_gets_the_exact_password_and_may_answer_null(make_node
     c, reason = log_in(node, "ann", b"k\x80")
     assert (reason, c.subscribe("home/ann/a", 1)) == (0, 1)
     assert service.asked[0]["passwordBase64"] == "a4A="
+    service.shutdown()
+
+
+class Witness(Handler):
+    """Records how the node has authenticated itself, and on which connection."""
+
+    protocol_version = "HTTP/1.1"
+
+    def do_POST(self):
+        name = dict(part[0] for part in self.connection.getpeercert()["subject"])["commonName"]
+        proof = name, self.headers["Authorization"], self.headers["X-Site"]
+        self.server.seen.append((proof, self.client_address))
+        super().do_POST()
+
+
+def test_the_node_authenticates_itself_to_a_login_service_over_https(make_node, tmp_path):
+    ca, stranger = Authority(tmp_path), Authority(tmp_path, "stranger")
+    own, pair, headers = ca.server(), ca.issue("node", "broker-1"), tmp_path / "headers"
+    tls = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH, cafile=ca.certificate)
+    tls.load_cert_chain(own.certificate, own.key)
+    tls.verify_mode = ssl.CERT_REQUIRED
+    service = ThreadingHTTPServer(("127.0.0.1", 0), Witness)
+    service.socket = tls.wrap_socket(service.socket, server_side=True)
+    vars(service).update(answer={"allow": True}, status=200, delay=0, asked=[], seen=[])
+    threading.Thread(target=service.serve_forever, args=(0.05,), daemon=True).start()
+    headers.write_text("\r\nX-Site: secret-of-the-file\r\n")
+    without_certificate = {
+        "url": f"https://127.0.0.1:{service.server_port}/mqtt",
+        "ca": str(ca.certificate),
+        "headers": ["Authorization: Bearer secret-of-the-node"],
+        "headers_file": str(headers),
+    }
+    http = {**without_certificate, "certificate": str(pair.certificate), "key": str(pair.key)}
+    node = make_node({**BASE, "access": {**BASE["access"], "http": http}})
+    node.api.key = ADMIN
+    assert [log_in(node, name, "pw")[1] for name in ("ann", "bob", "carl")] == [0, 0, 0]
+    proof, connection = service.seen[0]
+    assert proof == ("broker-1", "Bearer secret-of-the-node", "secret-of-the-file")
+    assert service.seen == [(proof, connection)] * 3
+
+    for wrong in (without_certificate, {**http, "ca": str(stranger.certificate)}):
+        rewrite(node, access={**BASE["access"], "http": wrong})
+        run(node, "reload")
+        assert log_in(node, "dan", "pw")[1] == 0x88
+    assert len(service.seen) == 3
+    assert "secret-of-the" not in visible_text(node)
     service.shutdown()
 
 

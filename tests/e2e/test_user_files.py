@@ -1,0 +1,116 @@
+"""`dunlin users import` with files as people, Windows and spreadsheets save them."""
+
+import csv
+import io
+import json
+
+import pytest
+from kit.operator import dunlin
+from test_identities import BASE, run
+from test_outside_logins import log_in
+
+pytestmark = pytest.mark.dunlin
+CONFIG = BASE
+HEADER = ["name", "password", "role", "topics", "any_client_id"]
+ROWS = [
+    ["zoë", "pässword", "reader", "", "false"],
+    ["meter 7", "a,b;c", "default", "", "false"],
+    ["007", "0042", "reader", "", "false"],
+    ["gate", 'say "hi"', "", '[{"filter": "a/#"}]', "true"],
+]
+
+
+def table(header=HEADER, rows=ROWS, lineterminator="\n", **dialect):
+    out = io.StringIO()
+    csv.writer(out, lineterminator=lineterminator, **dialect).writerows([header, *rows])
+    return out.getvalue()
+
+
+def json_lines(end="\n", ensure_ascii=False):
+    users = [{key: value for key, value in zip(HEADER, row) if value} for row in ROWS]
+    users[-1] |= {"topics": json.loads(users[-1]["topics"]), "any_client_id": True}
+    return "".join(json.dumps(user, ensure_ascii=ensure_ascii) + end for user in users)
+
+
+SAME_USERS = {
+    "bom": table().encode("utf-8-sig"),
+    "utf-16 with tabs": table(delimiter="\t", lineterminator="\r\n").encode("utf-16"),
+    "semicolons": table(delimiter=";"),
+    "separator line": "sep=;\r\n" + table(delimiter=";", lineterminator="\r\n"),
+    "cr": table(lineterminator="\r"),
+    "no last line end": table().rstrip("\n"),
+    "all quoted": table(quoting=csv.QUOTE_ALL),
+    "title lines": "Fleet export,,,,\n,,,,\n" + table(),
+    "empty rows": table(rows=[ROWS[0], [], [""] * 5, *ROWS[1:], [""] * 5]),
+    "empty last column": table([*HEADER, ""], [[*row, ""] for row in ROWS]),
+    "other column order": table(HEADER[::-1], [row[::-1] for row in ROWS]),
+    "other titles": table([" User Name", "PASSWORD\xa0", "Role", "Topics", "Any Client ID"]),
+    "repeated header": table(rows=[*ROWS[:2], HEADER, *ROWS[2:]]),
+    "capital booleans": table(rows=[[*row[:4], row[4].upper()] for row in ROWS]),
+    "json lines with bom and crlf": json_lines("\r\n\r\n").encode("utf-8-sig"),
+    "json lines with escapes": json_lines(ensure_ascii=True),
+}
+# The file, and the line and cause of its error. The user "new" is valid where it appears.
+FIRST = "name,password,role\nnew,pw,\n"
+ERRORS = {
+    "windows-1252": ((FIRST + "zoë,pw,\n").encode("cp1252"), "3: the text is not UTF-8"),
+    "utf-16 without bom": (FIRST.encode("utf-16-le"), "1: this is not a text file in UTF-8"),
+    "further column": ("name,password,Remarks\nnew,pw,ok\n", '1: unknown column "Remarks"'),
+    "no name column": ("password,role\npw,reader\n", '1: no header with a column "name"'),
+    "space after comma": (FIRST + "ann, pw, reader\n", "3: the password begins or ends with a"),
+    "rounded number": (FIRST + "8.60123E+14,pw,\n", "3: cell 1 is a number that a spreadsheet"),
+    "formula": (FIRST + '"=""007""",pw,\n', "3: cell 1 is a formula"),
+    "unquoted comma": (FIRST + "ann,a,b,reader\n", "3: cell 4 has no column title"),
+    "open quotation mark": (FIRST + 'ann,"pw,\n', "3: a quotation mark is not closed"),
+    "capital role": (FIRST + "ann,pw,READER\n", '3: there is no role "READER"'),
+    "empty name": (FIRST + ",pw,\n", "3: the name is empty"),
+    "footer": (FIRST + "\nTotal: 1,,\n", "4: no password and no hash"),
+    "json number": ('{"name": "new", "password": 42}\n', '1: "password" must not be a number'),
+}
+
+
+def import_file(node, content):
+    file = node.folder / "users"
+    file.write_bytes(content if isinstance(content, bytes) else content.encode())
+    return dunlin(node, "users", "import", str(file))
+
+
+@pytest.fixture(scope="module")
+def node(broker):
+    assert import_file(broker, table())[0] == 0
+    assert [log_in(broker, name, password)[1] for name, password, *_ in ROWS[:3]] == [0, 0, 0]
+    return broker
+
+
+@pytest.mark.parametrize("form", SAME_USERS)
+def test_another_form_of_the_file_gives_the_same_users(node, form):
+    assert import_file(node, SAME_USERS[form]) == (0, "0 added, 0 changed, 4 unchanged\n", "")
+
+
+@pytest.mark.parametrize("form", ERRORS)
+def test_an_error_names_its_line_and_cause_and_changes_nothing(node, form):
+    content, error = ERRORS[form]
+    code, _, errors = import_file(node, content)
+    assert code == 2 and f"users:{error}" in errors
+    assert log_in(node, "new", "pw")[1] == 0x86
+
+
+def test_imported_bcrypt_hashes_log_in_after_an_export_and_a_restart(make_node, tmp_path):
+    salt_and_digest = "abcdefghijklmnopqrstuum174eFeoTj0DHmtuueFaS3Wde4P7wHG"  # of "pässword"
+    hashes = {version: f"${version}$04${salt_and_digest}" for version in ("2a", "2b", "2y")}
+    node, exported = make_node(BASE), tmp_path / "exported.csv"
+    code, _, errors = import_file(node, f"name,hash\nslow,$2b$15${salt_and_digest}\n")
+    assert code == 2 and "users:2: " in errors and "at most 14" in errors
+    assert salt_and_digest not in errors
+
+    # As EMQX exports them: the salt is repeated in a column of its own.
+    rows = [[name, hashed, hashed[:29], "false"] for name, hashed in hashes.items()]
+    emqx = table(["user_id", "password_hash", "salt", "is_superuser"], rows)
+    assert import_file(node, emqx)[:2] == (0, "3 added, 0 changed, 0 unchanged\n")
+    run(node, "users", "export", exported)
+    assert {row[0]: row[2] for row in list(csv.reader(exported.open()))[1:]} == hashes
+    node.stop()
+    node.start()
+    for name, hashed in hashes.items():
+        attempts = ("pässword", "password", hashed)
+        assert [log_in(node, name, password)[1] for password in attempts] == [0, 0x86, 0x86]
