@@ -240,7 +240,8 @@ def test_a_node_with_other_roles_is_named(make_cluster):
     roles, n2.api.key = CONFIG["access"]["roles"], KEY
     rewrite(n2, access={"roles": roles[:2]})
     assert reload(n2)[0] == 200
-    wait_until(lambda: "different roles" in str(call(n1, "GET", "/api/v1/troubles")), 20, "a trouble")
+    wait_until(lambda: "different roles" in str(call(n1, "GET", "/api/v1/troubles")),
+               20, "a trouble")
     assert "different roles" in dunlin(n1, "cluster", "status").stdout
     rewrite(n2, access={"roles": roles[::-1]})
     assert reload(n2)[0] == 200
