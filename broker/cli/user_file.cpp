@@ -61,6 +61,24 @@ bool is_rounded_number(const std::string& text) {
          text.find_first_not_of("0123456789", e + 2) == text.npos;
 }
 
+bool is_spreadsheet_error(std::string_view text) {
+  constexpr std::array<std::string_view, 7> errors{"#N/A",   "#REF!", "#VALUE!", "#DIV/0!",
+                                                   "#NAME?", "#NUM!", "#NULL!"};
+  return std::ranges::find(errors, text) != errors.end();
+}
+
+// A serial number with a fraction or thousands separators: "860123456789012.0", "860,123,456,789".
+bool is_formatted_number(const std::string& text) {
+  constexpr size_t digits_min = 7;
+  const size_t digits = text.find_first_not_of("0123456789");
+  if (digits == text.npos || digits == 0) return false;
+  if (digits >= digits_min) return text.substr(digits) == ".0" || text.substr(digits) == ".00";
+  // An IPv4 address has three dots.
+  return digits <= 3 && text.find_first_not_of("0123456789,. ") == text.npos &&
+         std::ranges::count(text, text[digits]) >= (text[digits] == '.' ? 4 : 2) &&
+         (text.size() - digits) == 4 * static_cast<size_t>(std::ranges::count(text, text[digits]));
+}
+
 std::optional<bool> truth_in_cell(const std::string& text) {
   const std::string word = absl::AsciiStrToLower(text);
   if (word == "true" || word == "yes" || word == "1") return true;
@@ -165,6 +183,11 @@ class user_file_reader {
       if (is_exact && is_rounded_number(text))
         return "cell " + std::to_string(i + 1) +
                " is a number that a spreadsheet has rounded. Hint: format the column as text";
+      if (column == user_column::name && is_formatted_number(text))
+        return "cell " + std::to_string(i + 1) +
+               " is a number that a spreadsheet has formatted. Hint: format the column as text";
+      if (is_exact && is_spreadsheet_error(text))
+        return "cell " + std::to_string(i + 1) + " is a spreadsheet error. Hint: fix its formula";
       if (is_exact && text.starts_with("=\"") && text.ends_with('"'))
         return "cell " + std::to_string(i + 1) + " is a formula. Hint: save the values instead";
       has_blanks |= column == user_column::password && text != cell.text;
@@ -272,6 +295,9 @@ user_file read_user_file(std::string bytes, const user_file_options& o) {
     reader.report(1, "this is not a text file in UTF-8. Hint: save it as \"CSV UTF-8\"");
   else if (first != text.npos && text[first] == '{')
     reader.read_json_lines(text);
+  else if (first != text.npos && text[first] == '[' &&
+           text.find_first_not_of(" \t\r\n", first + 1) == text.find('{'))
+    reader.report(1, "this is a JSON array. Hint: write one user per line, as jq -c '.[]' does");
   else
     reader.read_csv(text);
   return std::move(reader.file);

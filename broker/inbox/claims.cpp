@@ -159,7 +159,7 @@ void claims::hold(entry& e, const grant& g) {
   e.blocked_by = 0;
   blocked_.erase(g.id);
   ++co_.node().inboxes->unfinished;
-  co_.reader().expect(g.queue);
+  co_.reader().expect(g);
 }
 
 void claims::send_loads() {

@@ -62,9 +62,9 @@ void coordinator::when_leased(std::function<void()> f) {
   awaiting_lease_.push_back(std::move(f));
 }
 
-void coordinator::poke(int32_t node) const {
+void coordinator::poke(int32_t node, std::string appended) const {
   for (const auto& row : view_.nodes)
-    if (row.id == node && !row.expelled) service_.poke(row.name);
+    if (row.id == node && !row.expelled) return service_.poke(row.name, std::move(appended));
 }
 
 void coordinator::after(uint64_t delay_ms, std::function<void()> f) {

@@ -41,12 +41,14 @@ using coordinator_actor =
     caf::typed_actor<caf::reacts_to<publish_batch>, caf::reacts_to<coordinator_task>,
                      caf::reacts_to<accepted>>;
 
+// Tells the node with this name, or with an empty one all nodes, to poll now. With `appended`
+// (pack.hpp) it need not. Polling alone is correct, only slower.
+using poke_function = std::function<void(const std::string& node, std::string appended)>;
+
 // What every thread may use.
 struct service {
   std::unique_ptr<shared_store> store;
-  // Tells the node with this name, or with an empty one all nodes, to poll now. Polling alone is
-  // correct, only slower.
-  std::function<void(const std::string& node)> poke;
+  poke_function poke;
   coordinator_actor actor = {};
   uint32_t batch_interval_ms = 0;  // store.postgresql.batch_interval_ms; set before the first beat
 
@@ -80,7 +82,7 @@ class coordinator final : public pinned<coordinator_actor::base> {
   void on_beat(cluster_view v);
   // Runs `f` now, or when the node has a lease again. Keeps the order of its calls.
   void when_leased(std::function<void()> f);
-  void poke(int32_t node) const;
+  void poke(int32_t node, std::string appended = {}) const;
   // Runs `f` in this actor later, with a finer resolution than the timer wheel has.
   void after(uint64_t delay_ms, std::function<void()> f);
 

@@ -101,7 +101,7 @@ void groups::taken(const std::vector<take_request>& requests,
   }
   if (!dealt) return;
   co_.reader().poll_soon();
-  co_.shared().poke({});
+  co_.shared().poke({}, {});
 }
 
 }  // namespace dunlin::inbox

@@ -115,8 +115,7 @@ class inbox_storage final : public session_storage {
 }  // namespace
 
 std::unique_ptr<service> start(caf::actor_system& system, node_context& n,
-                               std::unique_ptr<shared_store> store,
-                               std::function<void(const std::string&)> poke) {
+                               std::unique_ptr<shared_store> store, poke_function poke) {
   auto made = std::make_unique<service>(service{std::move(store), std::move(poke)});
   service& shared = *made;
   n.inboxes = std::make_shared<inbox_gate>();
@@ -125,6 +124,9 @@ std::unique_ptr<service> start(caf::actor_system& system, node_context& n,
   gate.writer = caf::actor_cast<inbox_writer_actor>(shared.actor);
   gate.has_lease = [&shared, &gate] { return gate.has_routes && shared.store->has_lease(); };
   gate.on_poke = [&shared] { shared.post([](coordinator& co) { co.reader().poll_soon(); }); };
+  gate.on_append = [&shared](std::string appended) {
+    shared.post([appended = std::move(appended)](coordinator& co) { co.reader().take(appended); });
+  };
   gate.keep = [&shared](std::vector<kept_message> all, std::function<void(bool)> done) {
     shared.post([all = std::move(all), done = std::move(done)](coordinator& co) {
       co.kept().keep(all, done);

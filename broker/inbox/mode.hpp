@@ -15,7 +15,6 @@ namespace dunlin::inbox {
 // Gives the node its ownership, its storage and its inbox gate. The reactors exist, and the
 // registries do not yet. `poke`: as in `service`. The result has to outlive the reactors' threads.
 std::unique_ptr<service> start(caf::actor_system& system, node_context& n,
-                               std::unique_ptr<shared_store> store,
-                               std::function<void(const std::string&)> poke);
+                               std::unique_ptr<shared_store> store, poke_function poke);
 
 }  // namespace dunlin::inbox

@@ -76,6 +76,19 @@ void add_subscription_id(core::delivery& d, uint32_t id) {
   d.subscription_ids = core::shared_text(ids);
 }
 
+void pack_appended(const appended_chunk& c, std::string& out) {
+  put_number(out, c.queue);
+  put_number(out, c.claim);
+  put_number(out, c.last);
+  put_number(out, c.count);
+  put_string(out, c.messages);
+}
+
+appended_chunk unpack_appended(byte_reader& in) {
+  return {in.number<int64_t>(), in.number<int64_t>(), in.number<uint64_t>(), in.number<uint32_t>(),
+          in.string()};
+}
+
 std::string pack_member(const core::subscription& s, uint32_t share) {
   std::string out;
   put_number(out, s.options.qos);

@@ -34,6 +34,17 @@ void add_subscription_id(core::delivery& d, uint32_t id);
 std::string pack_member(const core::subscription& s, uint32_t share);
 void apply_member(std::string_view member, core::delivery& d);
 
+// A chunk that was just committed, for the node that owned its session under this claim. Several
+// follow each other in proto::Frame::appended.
+struct appended_chunk {
+  int64_t queue = 0, claim = 0;
+  uint64_t last = 0;
+  uint32_t count = 0;  // 0: the owner has to fetch it
+  std::string_view messages = {};
+};
+void pack_appended(const appended_chunk& c, std::string& out);
+appended_chunk unpack_appended(byte_reader& in);
+
 // A retained or delayed message, with its publisher. Unpacking returns null for damaged bytes.
 std::string pack_published(const mqtt::message_ptr& msg, const core::publisher& from,
                            int64_t offset_ms);

@@ -141,10 +141,9 @@ append_result to_append_result(result_reader& in) {
   r.expired = static_cast<uint64_t>(in.int64());
   r.dropped = static_cast<uint64_t>(in.int64());
   for (int32_t left = in.int32(); left > 0; --left) r.crowded.push_back(in.int64());
-  for (int32_t left = in.int32(); left > 0; --left) r.mailed.push_back(in.int32());
   while (!in.at_end())
-    r.own.push_back({static_cast<size_t>(in.int32() - 1), static_cast<uint32_t>(in.int32()),
-                     static_cast<uint64_t>(in.int64())});
+    r.owned.push_back({static_cast<size_t>(in.int32() - 1), static_cast<uint32_t>(in.int32()),
+                       static_cast<uint64_t>(in.int64()), in.int32(), in.int64()});
   return r;
 }
 

@@ -4,31 +4,47 @@
 
 #include "broker/inbox/claims.hpp"
 #include "broker/inbox/groups.hpp"
+#include "broker/inbox/pack.hpp"
 #include "broker/inbox/session_link.hpp"
 #include "broker/inbox/subscriptions.hpp"
 #include "broker/inbox/writer.hpp"
 
 namespace dunlin::inbox {
 
-void reader::expect(int64_t queue) {
-  const auto early = early_.find(queue);
-  queues_[queue] = {.next = early == early_.end() ? 0 : early->second};
+void reader::expect(const grant& g) {
+  const auto early = early_.find(g.queue);
+  queues_[g.queue] = {.claim = g.claim, .next = early == early_.end() ? 0 : early->second};
 }
 
 void reader::attach(int64_t queue, const session_actor& who) {
   owned_queue& q = queues_.at(queue);
   q.who = who;
-  if (q.next > 0) announce({.queue = queue, .last = q.next});
+  announce({.queue = queue, .last = std::exchange(q.next, 0)});
 }
 
 void reader::announce(chunk c) {
   const auto found = queues_.find(c.queue);
   if (found == queues_.end()) {
     if (co_.claims().is_claiming()) early_[c.queue] = std::max(early_[c.queue], c.last);
-  } else if (!found->second.who) {
-    found->second.next = std::max(found->second.next, c.last);
-  } else {
-    to_session(found->second.who, [c = std::move(c)](session_link& s) { s.announced(c); });
+    return;
+  }
+  owned_queue& q = found->second;
+  const bool is_news = c.count > 0 || c.last > q.next;
+  q.next = std::max(q.next, c.last);
+  if (q.who && is_news) to_session(q.who, [c = std::move(c)](session_link& s) { s.announced(c); });
+}
+
+void reader::take(std::string_view appended) {
+  for (byte_reader in(appended); !in.rest().empty();) {
+    const appended_chunk c = unpack_appended(in);
+    if (!in.whole()) return;
+    // Between two claims the database may have dropped the chunk.
+    const auto q = queues_.find(c.queue);
+    const bool is_current = q != queues_.end() && q->second.claim == c.claim;
+    announce({.queue = c.queue,
+              .last = c.last,
+              .count = is_current ? c.count : 0,
+              .messages = std::string(c.messages)});
   }
 }
 
@@ -36,17 +52,8 @@ void reader::mail_deleted(const std::vector<int64_t>& ids) {
   for (const int64_t id : ids) read_mail_.erase(id);
 }
 
-bool reader::waits_for_more() {
-  const uint64_t now_ms = co_.home().now_ms();
-  if (!is_busy_ || now_ms >= next_poll_ms_) return false;
-  if (!std::exchange(awaits_poll_time_, true))
-    co_.after(next_poll_ms_ - now_ms, [this] { awaits_poll_time_ = false; });
-  return true;
-}
-
 void reader::flush() {
-  if (polling_ || (fetches_.empty() && (!poll_is_due_ || waits_for_more()))) return;
-  next_poll_ms_ = co_.home().now_ms() + co_.shared().batch_interval_ms;
+  if (polling_ || (!poll_is_due_ && fetches_.empty())) return;
   poll_request r{.read_mail = {read_mail_.begin(), read_mail_.end()},
                  .groups = co_.groups().to_poll()};
   // A queue may be released and claimed again during the call, and the new session has not asked.
@@ -69,8 +76,6 @@ void reader::polled(const std::vector<asker>& askers, poll_result result) {
   read_mail_.insert(result.mail.begin(), result.mail.end());
   co_.writer().delete_mail(result.mail);
   if (result.more_mail) poll_soon();
-  is_busy_ = !result.more_mail && !result.announced.empty() &&
-             result.announced.front().queue != result.announced.back().queue;
   absl::flat_hash_map<int64_t, std::vector<chunk>> fetched;
   for (chunk& c : result.fetched) fetched[c.queue].push_back(std::move(c));
   for (const auto& [queue, who] : askers)

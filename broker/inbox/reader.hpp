@@ -1,6 +1,6 @@
 // Polls for the node's mail, fetches chunks, and gives them to the sessions. A part of the
-// coordinator. It polls in each tick, and when another node pokes this one: at once, or while
-// several sessions get messages, at most once in store.postgresql.batch_interval_ms.
+// coordinator. It polls in each tick, and at once when another node pokes this one. Usually the
+// node that has appended a chunk has sent it here before its mail is read.
 #pragma once
 
 #include <absl/container/flat_hash_map.h>
@@ -19,7 +19,7 @@ class reader {
   explicit reader(coordinator& c) : co_(c) {}
 
   // This node has claimed the queue, and will attach its session.
-  void expect(int64_t queue);
+  void expect(const grant& g);
   void attach(int64_t queue, const session_actor& who);
   void detach(int64_t queue) {
     queues_.erase(queue);
@@ -29,6 +29,7 @@ class reader {
   void forget_early() { early_.clear(); }
 
   void announce(chunk c);
+  void take(std::string_view appended);  // pack.hpp
   void fetch(int64_t queue, uint64_t from) {
     fetches_.push_back(queue);
     fetch_from_[queue] = from;
@@ -41,11 +42,11 @@ class reader {
   static constexpr size_t fetches_max = 250;  // in one call
   struct owned_queue {
     session_actor who = {};
-    uint64_t next = 0;  // as announced before the session was there
+    int64_t claim = 0;
+    uint64_t next = 0;  // the highest that was announced
   };
   using asker = std::pair<int64_t, session_actor>;  // of a fetch from that queue
 
-  bool waits_for_more();
   void polled(const std::vector<asker>& askers, poll_result result);
 
   coordinator& co_;
@@ -55,9 +56,7 @@ class reader {
   std::deque<int64_t> fetches_;
   absl::flat_hash_map<int64_t, uint64_t> fetch_from_;  // by queue
   absl::flat_hash_set<int64_t> read_mail_;             // until it is deleted
-  bool polling_ = false, poll_is_due_ = false, awaits_poll_time_ = false;
-  bool is_busy_ = false;  // the last poll has found messages for several sessions
-  uint64_t next_poll_ms_ = 0;
+  bool polling_ = false, poll_is_due_ = false;
 };
 
 }  // namespace dunlin::inbox

@@ -183,9 +183,10 @@ struct append_result {
     size_t index = 0;  // in `queues`
     uint32_t count = 0;
     uint64_t next = 0;
+    int32_t owner = 0;  // has mail, unless it is this node
+    int64_t claim = 0;
   };
-  std::vector<appended> own = {};    // to sessions of this node, which get no mail
-  std::vector<int32_t> mailed = {};  // nodes
+  std::vector<appended> owned = {};  // to sessions that have an owner
   uint64_t expired = 0, dropped = 0;
   // Queues that have taken messages and are over half of a limit, while their clients have
   // acknowledged something within queue_limits::grace_ms.
@@ -208,7 +209,7 @@ struct poll_request {
 struct poll_result {
   std::vector<int64_t> mail = {};
   bool more_mail = false;
-  std::vector<chunk> announced = {};  // by mail
+  std::vector<chunk> announced = {};  // by mail, without their messages
   std::vector<chunk> fetched = {};
   std::vector<grant> revoked = {};  // without the queue
   std::vector<key> freed = {};

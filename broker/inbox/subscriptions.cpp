@@ -45,7 +45,7 @@ void subscriptions::send_batch() {
     batches_.pop_front();
     writing_ = false;
     barriers_.push_back({version, std::move(done.effective)});
-    if (version > newest_version_) co_.shared().poke({});
+    if (version > newest_version_) co_.shared().poke({}, {});
     version_exists(version);
     for (const auto& f : done.written) f();
   };

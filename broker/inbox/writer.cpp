@@ -1,5 +1,6 @@
 #include "broker/inbox/writer.hpp"
 
+#include <absl/container/btree_map.h>
 #include <absl/container/flat_hash_set.h>
 
 #include <algorithm>
@@ -7,6 +8,7 @@
 
 #include "base/log.hpp"
 #include "base/stable_hash.hpp"
+#include "broker/inbox/pack.hpp"
 #include "broker/inbox/reader.hpp"
 #include "broker/mqtt/topic.hpp"
 
@@ -242,15 +244,21 @@ void writer::send_append() {
 }
 
 void writer::appended(const append_request& request, const append_result& result) {
-  for (const int32_t node : result.mailed) co_.poke(node);
-  for (const auto& own : result.own) {
-    const queue_change& c = request.queues[own.index];
-    co_.reader().announce(
-        {.queue = c.queue, .last = own.next, .count = c.body ? 0 : own.count, .messages = c.pack});
+  absl::btree_map<int32_t, std::string> by_owner;
+  for (const auto& to : result.owned) {
+    const queue_change& c = request.queues[to.index];
+    appended_chunk chunk{c.queue, to.claim, to.next};
+    if (c.body == 0 && c.pack.size() <= shared_store::page_bytes) {
+      chunk.count = to.count;
+      chunk.messages = c.pack;
+    }
+    pack_appended(chunk, by_owner[to.owner]);
   }
+  for (auto& [node, chunks] : by_owner)
+    node == co_.view().self ? co_.reader().take(chunks) : co_.poke(node, std::move(chunks));
   if (!request.groups.empty()) {
     co_.reader().poll_soon();
-    co_.shared().poke({});
+    co_.shared().poke({}, {});
   }
   co_.reader().mail_deleted(request.read_mail);
   auto& counters = co_.home().count();
@@ -292,7 +300,9 @@ void writer::finish(std::vector<job> jobs) {
 void writer::flush() {
   if (!co_.node().inboxes->has_routes) return;
   while (!matcher_ && !unmatched_.empty() && !waits_for_more()) begin_match();
-  while (!appending_ && (!matched_.empty() || !await_progress_.empty() || lazy_is_due_))
+  const bool batch_is_near = matcher_ || !unmatched_.empty();  // it takes the progress along
+  while (!appending_ &&
+         (!matched_.empty() || !await_progress_.empty() || (lazy_is_due_ && !batch_is_near)))
     send_append();
 }
 

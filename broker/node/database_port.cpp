@@ -55,8 +55,9 @@ database_port::database_port(node& n, catalog_port& catalog, const proto::Config
       bans_(database_, shared_items::family::bans, into_bans(n.guard().ban_list)),
       spool_(std::make_shared<spool::database_spool>(database_)) {
   sessions_ = inbox::start(n.system(), n.context(), inbox::make_postgresql_store(database_),
-                           [&n](const std::string& name) {
-                             if (other_nodes* others = n.others()) others->poke(name, {});
+                           [&n](const std::string& name, std::string appended) {
+                             if (other_nodes* others = n.others())
+                               others->poke(name, {.appended = std::move(appended)});
                            });
   sessions_->batch_interval_ms = c.store().postgresql().batch_interval_ms();
   n.context().inboxes->on_expulsion = [this](int32_t id) { database_.learn_of_expulsion(id); };

@@ -95,7 +95,7 @@ void other_nodes::call(const std::string& node, proto::ApiCall c, api_answered d
 }
 
 void other_nodes::poke(const std::string& node, poke_peer p) {
-  first().post([this, node, p] {
+  first().post([this, node, p = std::move(p)] {
     for (const auto& [name, other] : others_)
       if (node.empty() || name == node) caf::anon_send(other.actor, p);
   });

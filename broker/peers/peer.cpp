@@ -6,6 +6,20 @@
 #include "runtime/carried.hpp"
 
 namespace dunlin {
+namespace {
+
+void poke(node_link& link, poke_peer p) {
+  proto::Frame f;
+  if (p.expelled != 0)
+    f.set_expelled(p.expelled);
+  else if (p.appended.empty() || link.is_silent())  // nothing piles up for a paused node
+    f.set_poke(true);
+  else
+    f.set_appended(std::move(p.appended));
+  link.ours.say(f);
+}
+
+}  // namespace
 
 peer::peer(caf::actor_config& c, node_context& n, peer_options o)
     : pinned(c),
@@ -39,11 +53,7 @@ peer::behavior_type peer::make_behavior() {
           [this](call_api& c) { operators_.on(c); },
           [this](answer_api& a) { operators_.on(a); },
           [this](const share_bans& b) { operators_.on(b); },
-          [this](const poke_peer& p) {
-            proto::Frame f;
-            p.expelled != 0 ? f.set_expelled(p.expelled) : f.set_poke(true);
-            link_.ours.say(f);
-          },
+          [this](poke_peer& p) { poke(link_, std::move(p)); },
           [this](const describe_peer&) {
             operate::peer_facts f;
             link_.describe(f);
@@ -89,6 +99,7 @@ bool peer::take(node_link::half& h, std::string_view header, std::string_view bo
   if (f.has_api_answer()) operators_.answered(f.api_answer());
   if (f.has_bans()) operators_.learn_bans(f.bans());
   if (f.poke() && parts_.node.inboxes) parts_.node.inboxes->on_poke();
+  if (f.has_appended() && parts_.node.inboxes) parts_.node.inboxes->on_append(f.appended());
   if (f.has_expelled() && parts_.node.inboxes) parts_.node.inboxes->on_expulsion(f.expelled());
   if (f.has_gossip()) {
     link_.measure(f.gossip());

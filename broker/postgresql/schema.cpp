@@ -80,8 +80,9 @@ absl::Status install_schema(connection& c, std::span<const sql_file> files) {
   for (const sql_file& file : files) script += execute_statement(functions_of(file));
   // A plan that cannot avoid a disabled scan type looks costly enough to be compiled each time.
   script += "FOR f IN SELECT oid FROM pg_proc WHERE pronamespace = '" + schema +
-            "'::regnamespace LOOP EXECUTE format('ALTER FUNCTION %s SET search_path = " + schema +
-            ", dunlin SET jit = off', f); END LOOP;\nEND $install$";
+            "'::regnamespace AND obj_description(oid, 'pg_proc') IS DISTINCT FROM 'inherits' "
+            "LOOP EXECUTE format('ALTER FUNCTION %s SET search_path = " +
+            schema + ", dunlin SET jit = off', f); END LOOP;\nEND $install$";
   return c.execute_script(script, install_timeout);
 }
 

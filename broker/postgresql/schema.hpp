@@ -6,7 +6,9 @@
 // - The rest runs once for each release, in a schema that is named after a hash of the functions.
 //   So nodes of two releases work on the same tables, each with its own functions.
 //
-// Every function gets the search path of both schemas, and runs without JIT compilation.
+// Every function gets the search path of both schemas, and runs without JIT compilation. Switching
+// these settings costs more than a small function does, so one with the comment 'inherits' keeps
+// those of its caller. If nodes call it directly, it must qualify its names.
 #pragma once
 
 #include <absl/status/status.h>

@@ -5,6 +5,7 @@
 #include <atomic>
 #include <functional>
 #include <memory>
+#include <string>
 #include <vector>
 
 #include "broker/core/route_table.hpp"
@@ -28,7 +29,8 @@ struct inbox_gate {
   // Without a lease the routes may be stale, and nothing is acknowledged. From any thread.
   std::function<bool()> has_lease;
   std::function<void()> on_poke;  // another node has written something for this one
-  std::function<void(int32_t node)> on_expulsion;  // another node reports it
+  std::function<void(std::string appended)> on_append;  // the same, with the messages
+  std::function<void(int32_t node)> on_expulsion;       // another node reports it
   // Writes them to the database. `done` may be empty, and runs on any thread.
   std::function<void(std::vector<kept_message>, std::function<void(bool stored)> done)> keep;
   std::atomic<bool> has_routes{false}, has_retained{false};  // loaded since the node started

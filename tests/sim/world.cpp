@@ -85,9 +85,10 @@ world::world(const proto::Limits& limits, size_t reactors, bool clustered,
 world::world(const proto::Limits& limits, size_t reactors, bool clustered,
              std::unique_ptr<inbox::shared_store> database) {
   make_reactors(limits, reactors, clustered);
-  inboxes_ = inbox::start(system_, node_, std::move(database), [this](const std::string& name) {
-    if (others_) others_->poke(name, {});
-  });
+  inboxes_ = inbox::start(system_, node_, std::move(database),
+                          [this](const std::string& name, std::string appended) {
+                            if (others_) others_->poke(name, {.appended = std::move(appended)});
+                          });
   start_actors();
 }
 

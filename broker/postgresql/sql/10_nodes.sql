@@ -32,9 +32,11 @@ CREATE TABLE lane(
   result bytea,
   bytes bigint NOT NULL DEFAULT 0,
   PRIMARY KEY (node, lane)
-) WITH (fillfactor = 10, autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 1000);
+) WITH (fillfactor = 10, autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 1000,
+        toast.autovacuum_vacuum_scale_factor = 0, toast.autovacuum_vacuum_threshold = 5000);
+ALTER TABLE lane ALTER result SET STORAGE EXTERNAL;
 
-CREATE FUNCTION check_settings() RETURNS void LANGUAGE plpgsql AS $$
+CREATE FUNCTION check_settings() RETURNS bool LANGUAGE plpgsql AS $$
 BEGIN
   IF current_setting('synchronous_commit') = 'off' OR current_setting('synchronous_commit') = 'local'
       AND current_setting('synchronous_standby_names') <> '' THEN
@@ -45,6 +47,7 @@ BEGIN
     RAISE 'default_transaction_isolation is %; set it to read committed for this role',
       current_setting('transaction_isolation') USING ERRCODE = 'DN003';
   END IF;
+  RETURN true;
 END $$;
 
 -- The fence -----------------------------------------------------------------------------------------
@@ -58,8 +61,7 @@ BEGIN
   -- With a higher serial, nobody waits for this attempt, or the row is another process's.
   IF NOT FOUND OR stored > s THEN RAISE 'this node was expelled' USING ERRCODE = 'DN001'; END IF;
   IF stored < s - 1 THEN RAISE 'the database has lost commits' USING ERRCODE = 'DN002'; END IF;
-  PERFORM check_settings();
-  RETURN stored < s;
+  RETURN check_settings() AND stored < s;
 END $$;
 
 CREATE FUNCTION counted_bytes() RETURNS bigint LANGUAGE plpgsql AS $$
@@ -69,9 +71,9 @@ END $$;
 
 -- A write calls this with the size of the messages that it queues, or minus the size of those that
 -- it deletes. The sum goes into the lane's row, so no two connections contend for a counter.
-CREATE FUNCTION count_bytes(change bigint) RETURNS void LANGUAGE plpgsql AS $$
+CREATE FUNCTION count_bytes(change bigint) RETURNS text LANGUAGE plpgsql AS $$
 BEGIN
-  PERFORM set_config('dunlin.bytes', (counted_bytes() + coalesce(change, 0))::text, true);
+  RETURN set_config('dunlin.bytes', (counted_bytes() + coalesce(change, 0))::text, true);
 END $$;
 
 CREATE FUNCTION queued_bytes() RETURNS bigint LANGUAGE plpgsql AS $$
@@ -80,9 +82,9 @@ BEGIN
 END $$;
 
 CREATE FUNCTION finish(n int, l int, s bigint, r bytea) RETURNS bytea LANGUAGE plpgsql AS $$
-DECLARE change bigint := counted_bytes();
+DECLARE change bigint := coalesce(nullif(current_setting('dunlin.bytes', true), '')::bigint, 0);
 BEGIN
-  UPDATE lane SET serial = s, result = r, bytes = bytes + change WHERE node = n AND lane = l;
+  UPDATE dunlin.lane SET serial = s, result = r, bytes = bytes + change WHERE node = n AND lane = l;
   RETURN r;
 END $$;
 
@@ -103,8 +105,7 @@ END $$;
 -- take back what was read. It locks nothing and leaves nothing to vacuum.
 CREATE FUNCTION confirm() RETURNS bool LANGUAGE plpgsql AS $$
 BEGIN
-  PERFORM pg_logical_emit_message(true, 'dunlin', '');
-  RETURN true;
+  RETURN pg_logical_emit_message(true, 'dunlin', '') IS NOT NULL;
 END $$;
 
 -- The lease -----------------------------------------------------------------------------------------
@@ -190,3 +191,9 @@ BEGIN
     WHERE (a.datname = current_database() OR a.datname IS NULL)
       AND a.backend_type IS DISTINCT FROM 'autovacuum worker';
 END $$;
+
+COMMENT ON FUNCTION check_settings IS 'inherits';
+COMMENT ON FUNCTION counted_bytes IS 'inherits';
+COMMENT ON FUNCTION count_bytes IS 'inherits';
+COMMENT ON FUNCTION finish IS 'inherits';
+COMMENT ON FUNCTION confirm IS 'inherits';

@@ -424,3 +424,9 @@ BEGIN
   RETURN QUERY SELECT v.version, r.pattern, r.shape, r.group_filter
     FROM routes_version v LEFT JOIN route r ON r.version > after;
 END $$;
+
+COMMENT ON FUNCTION give_back IS 'inherits';
+COMMENT ON FUNCTION drop_queue IS 'inherits';
+COMMENT ON FUNCTION disconnected IS 'inherits';
+COMMENT ON FUNCTION orphaned IS 'inherits';
+COMMENT ON FUNCTION park IS 'inherits';

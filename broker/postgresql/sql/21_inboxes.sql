@@ -69,9 +69,8 @@ END $$;
 -- element for each message, so that members can take them one by one. The row lock of a session is
 -- held until the commit, so its positions have no gaps and become visible in their order.
 --
--- Returns the expired and the dropped messages; the crowded queues and the other nodes that got
--- mail, each list after its length; then element, messages taken and `next` for each of this node's
--- queues.
+-- Returns the expired and the dropped messages; the number of crowded queues, and these; then for
+-- each queue with an owner that has taken messages: element, how many, `next`, owner and claim.
 CREATE FUNCTION append(n int, ids uuid[], queues bigint[], counts int[], exempts int[],
                        packs bytea[], sizes int[], body_numbers int[], bodies bytea[],
                        expiries bigint[], acked_from bigint[], acks bigint[], releases bigint[],
@@ -84,7 +83,7 @@ RETURNS bytea
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET enable_hashjoin = off
 SET enable_mergejoin = off SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
-  change bigint; own bytea; owners int[]; overflows int[]; i int; o record; r record;
+  counted text; owned bytea; overflows int[]; i int; o record; r record;
   expired bigint := 0; dropped bigint := 0; crowded bytea; body_ids bigint[];
   recently timestamptz := now() - grace_ms * interval '1 ms';
 BEGIN
@@ -110,7 +109,7 @@ BEGIN
       u(id, queue, count, exempt, pack, size, body, expires_ms, acked_from, acked, released,
         freed_messages, freed_bytes, at)
     WHERE t.id = u.id AND t.queue + 0 = u.queue AND (t.stored OR u.count = 0)
-    RETURNING u.at::int, t.queue, t.next, t.node, t.fits, u.count, u.pack, u.size, u.body,
+    RETURNING u.at::int, t.queue, t.next, t.node, t.claim, t.fits, u.count, u.pack, u.size, u.body,
       u.expires_ms, u.acked_from, u.acked, u.freed_messages, u.freed_bytes,
       t.acked_at > recently AND (t.messages > messages_max / 2 OR t.bytes > bytes_max / 2) AS is_crowded),
   inserted AS (
@@ -122,29 +121,28 @@ BEGIN
   mailed AS (
     INSERT INTO mail(node, kind, numbers, lasts)
       SELECT c.node, ascii('w'), array_agg(c.queue), array_agg(c.next) FROM changed c
-      WHERE c.count > 0 AND c.fits AND c.node <> n GROUP BY c.node RETURNING node)
-  SELECT sum(CASE WHEN c.fits THEN c.size ELSE 0 END - c.freed_bytes),
-      string_agg(int4send(c.at) || int4send(c.count) || int8send(c.next), '')
-        FILTER (WHERE c.count > 0 AND c.fits AND c.node = n),
+      WHERE c.count > 0 AND c.fits AND c.node <> n GROUP BY c.node)
+  SELECT count_bytes(sum(CASE WHEN c.fits THEN c.size ELSE 0 END - c.freed_bytes)::bigint),
+      string_agg(int4send(c.at) || int4send(c.count) || int8send(c.next) || int4send(c.node)
+                 || int8send(c.claim), '') FILTER (WHERE c.count > 0 AND c.fits),
       string_agg(int8send(c.queue), '') FILTER (WHERE c.count > 0 AND c.fits AND c.is_crowded),
-      array_agg(c.at) FILTER (WHERE NOT c.fits), ARRAY(SELECT node FROM mailed)
-    INTO change, own, crowded, overflows, owners FROM changed c;
-  PERFORM count_bytes(change);
+      array_agg(c.at) FILTER (WHERE NOT c.fits)
+    INTO counted, owned, crowded, overflows FROM changed c;
 
   FOREACH i IN ARRAY coalesce(overflows, '{}') LOOP
-    SELECT node INTO o FROM session WHERE id = ids[i];
+    SELECT node, claim INTO o FROM session WHERE id = ids[i];
     r := append_to_full(ids[i], counts[i], packs[i] || coalesce(bodies[body_numbers[i]], ''),
                         expiries[i],
                         messages_max + exempts[i] + CASE WHEN o.node IS NULL THEN 0 ELSE window_max END,
                         bytes_max, drops_oldest, NULL);
     expired := expired + r.expired;
     dropped := dropped + r.dropped + counts[i] - r.taken;
-    IF r.taken > 0 AND o.node = n THEN
-      own := coalesce(own, '') || int4send(i) || int4send(r.taken) || int8send(r.last);
-    ELSIF r.taken > 0 AND o.node IS NOT NULL THEN
+    CONTINUE WHEN r.taken = 0 OR o.node IS NULL;
+    owned := coalesce(owned, '') || int4send(i) || int4send(r.taken) || int8send(r.last)
+      || int4send(o.node) || int8send(o.claim);
+    IF o.node <> n THEN
       INSERT INTO mail(node, kind, numbers, lasts)
         VALUES (o.node, ascii('w'), ARRAY[queues[i]], ARRAY[r.last]);
-      owners := array_remove(owners, o.node) || o.node;
     END IF;
   END LOOP;
 
@@ -165,11 +163,10 @@ BEGIN
   END IF;
   IF cardinality(read_mail) > 0 THEN DELETE FROM mail WHERE node = n AND id = ANY(read_mail); END IF;
   RETURN int8send(expired) || int8send(dropped) || int4send(coalesce(length(crowded), 0) / 8)
-    || coalesce(crowded, '') || int4send(cardinality(owners))
-    || coalesce((SELECT string_agg(int4send(x), '') FROM unnest(owners) x), '') || coalesce(own, '');
+    || coalesce(crowded, '') || coalesce(owned, '');
 END $$;
 
--- Everything that a node waits for, by kind: its mail ('w' with the chunks, 'r', 'f'), the chunks
+-- Everything that a node waits for, by kind: its mail ('w', 'r', 'f'), the chunks
 -- after the given positions ('c'), how many messages its groups have ('g'), the routes' version ('v').
 CREATE FUNCTION poll(n int, read_mail bigint[], mail_max int, queues bigint[], afters bigint[],
                      page_messages int, page_bytes int, groups uuid[])
@@ -178,12 +175,10 @@ RETURNS TABLE(kind int, mail_id bigint, session uuid, number bigint, last bigint
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET enable_hashjoin = off
 SET enable_mergejoin = off SET plan_cache_mode = force_generic_plan AS $$
 BEGIN
-  RETURN QUERY SELECT m.kind, m.id, u.session, u.number, u.last, k.count, k.member, k.messages
+  RETURN QUERY SELECT m.kind, m.id, u.session, u.number, u.last, 0, NULL::bytea, NULL::bytea
     FROM (SELECT * FROM mail x WHERE x.node = n AND x.id <> ALL(read_mail) ORDER BY x.id
           LIMIT mail_max) m
-      CROSS JOIN LATERAL unnest(m.sessions, m.numbers, m.lasts) u(session, number, last)
-      LEFT JOIN chunk k ON k.queue = u.number AND k.last = u.last AND k.size <= page_bytes
-        AND k.body IS NULL;
+      CROSS JOIN LATERAL unnest(m.sessions, m.numbers, m.lasts) u(session, number, last);
   IF cardinality(queues) > 0 THEN
     RETURN QUERY SELECT ascii('c'), 0::bigint, NULL::uuid, u.queue, k.last, k.count, k.member,
         CASE WHEN k.body IS NULL THEN k.messages

@@ -125,7 +125,8 @@ struct share_bans {
 
 // The other node should poll the database now.
 struct poke_peer {
-  int32_t expelled = 0;  // instead: its process with this ID in the database was expelled
+  int32_t expelled = 0;       // instead: its process with this ID in the database was expelled
+  std::string appended = {};  // instead: as in proto::Frame
 };
 
 // -- sessions that move to another node ---------------------------------------

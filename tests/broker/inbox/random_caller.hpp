@@ -281,11 +281,12 @@ class random_caller {
     }
     const auto result = ask<append_result>(&shared_store::append, r);
     me().read_mail.clear();
-    texts own;
-    for (const auto& i : result.own) own.insert(absl::StrCat(i.index, "+", i.count, "=", i.next));
-    return absl::StrCat("append", matched, " own ", list(own), " mailed ",
-                        node_names(result.mailed), " expired ", result.expired, " dropped ",
-                        result.dropped);
+    texts owned;
+    for (const auto& i : result.owned)
+      owned.insert(absl::StrCat(i.index, "+", i.count, "=", i.next, " at ", node_names({i.owner}),
+                                " claim ", name(i.claim)));
+    return absl::StrCat("append", matched, " owned ", list(owned), " expired ", result.expired,
+                        " dropped ", result.dropped);
   }
 
   std::string poll() {

@@ -124,15 +124,11 @@ inbox::append_result tables::append(int32_t n, const inbox::append_request& r) {
     if (!s || (!s->stored && c.count > 0)) continue;
     const uint32_t taken =
         append_if_it_fits(*s, c, r.limits) ? c.count : append_to_full(*s, c, r.limits, result);
-    if (taken > 0 && s->node == n)
-      result.own.push_back({i, taken, s->at.next});
-    else if (taken > 0 && s->node != 0)
-      letters[s->node].appended.emplace_back(s->queue, s->at.next);
+    if (taken == 0 || s->node == 0) continue;
+    result.owned.push_back({i, taken, s->at.next, s->node, s->claim});
+    if (s->node != n) letters[s->node].appended.emplace_back(s->queue, s->at.next);
   }
-  for (auto& [node, l] : letters) {
-    result.mailed.push_back(node);
-    mail_[++letters_] = {node, std::move(l.appended)};
-  }
+  for (auto& [node, l] : letters) mail_[++letters_] = {node, std::move(l.appended)};
   append_to_groups(r, result);
   for (const inbox::receipt_change& c : r.receipts) {
     if (c.through)
@@ -153,14 +149,7 @@ inbox::poll_result tables::poll(int32_t n, const inbox::poll_request& r) const {
     p.more_mail = p.mail.size() >= mail_max;
     if (l.revoked) p.revoked.push_back(*l.revoked);
     if (l.freed) p.freed.push_back(*l.freed);
-    for (const auto& [queue, last] : l.appended) {
-      const chunks& all = chunks_of(queue);
-      const auto k = all.find(last);
-      if (k == all.end() || k->second.messages.size() > shared_store::page_bytes)
-        p.announced.push_back({queue, last});
-      else
-        p.announced.push_back({queue, last, k->second.count, k->second.member, k->second.messages});
-    }
+    for (const auto& [queue, last] : l.appended) p.announced.push_back({queue, last});
   }
   for (const auto& [queue, after] : r.fetches) {
     const chunks& all = chunks_of(queue);
