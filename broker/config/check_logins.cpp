@@ -19,6 +19,8 @@ void check_login_url(const checker& k, const std::string& key, const std::string
   const auto at = host ? parse_address(*host) : std::nullopt;
   if (!host)
     k.fault(key, "is not the address of a service", "write https://HOST:PORT/PATH");
+  else if (url.find('@') < url.find_first_of("/?#", url.find("//") + 2))  // URLs are shown
+    k.fault(key, "must not contain a user name or password", "send credentials in a header");
   else if (!url.starts_with("https://") && !(at && only_this_machine(at->host)))
     k.warn(key, exposed);
 }

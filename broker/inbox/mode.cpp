@@ -61,6 +61,7 @@ class leased_ownership final : public session_ownership {
     session_link::of(s)->connecting(a);
   }
   void disconnected(session& s, bool) override { session_link::of(s)->disconnected(); }
+  void will_is_due(session_base& s, will_cause) override { session_link::of(s)->will_is_due(); }
   void will_changed(session_base& s) override { session_link::of(s)->will_changed(); }
 
  private:

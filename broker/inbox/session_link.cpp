@@ -295,17 +295,18 @@ void session_link::revoke() {
 }
 
 void session_link::will_changed() {
-  if (session_.state().has_will()) return;
-  published_will_ = std::exchange(row_has_will_, false);
+  if (!session_.state().has_will()) row_has_will_ = false;
+}
+
+void session_link::will_is_due() {
+  publish_will(session_);
+  published_will_ = true;
 }
 
 void session_link::disconnected() {
   core::session_state& state = session_.state();
   phase_ = phase::flushing;
-  if (state.has_will() && (state.expiry_s() == 0 || state.last_will().delay_s == 0)) {
-    publish_will(session_);
-    published_will_ = true;
-  }
+  if (state.has_will() && (state.expiry_s() == 0 || state.last_will().delay_s == 0)) will_is_due();
   // Later, because a read that is being handled has not sent its messages yet.
   to_session(self(), [](session_link& s) { s.flush(); });
 }

@@ -42,6 +42,7 @@ class session_link final : public session_hook {
   void connected();
   void disconnected();
   void will_changed();
+  void will_is_due();
   bool is_stored() const { return stored_; }
   bool stores_subscriptions() const { return stored_ || was_member_; }
   // True: it requests the retained messages when the subscription is effective.

@@ -153,7 +153,10 @@ size_t transfer::take_header(char* data, size_t, size_t size, void* self) {
   t.too_large_ = t.header_bytes_ > response_header_bytes_max;
   if (t.too_large_) return 0;
   const std::string_view line(data, size);
-  if (line.starts_with("HTTP/")) {
+  if (line == "\r\n" || line == "\n") {
+    t.has_all_headers_ = true;
+  } else if (line.starts_with("HTTP/")) {
+    t.has_all_headers_ = false;
     t.response_.headers.clear();  // those of an interim response
   } else if (const size_t colon = line.find(':'); colon != std::string_view::npos) {
     std::string name(line.substr(0, colon));
@@ -174,6 +177,8 @@ size_t transfer::take_body(char* data, size_t, size_t size, void* self) {
 void transfer::finish(CURLcode code) {
   long status = 0;
   curl_easy_getinfo(easy_.get(), CURLINFO_RESPONSE_CODE, &status);
+  // libcurl takes a connection that ends within the headers for the end of the response.
+  if (code == CURLE_OK && !has_all_headers_) code = CURLE_WEIRD_SERVER_REPLY;
   if (code == CURLE_OK || too_large_) response_.status = static_cast<int>(status);
   if (too_large_)
     fail(failure::too_large,

@@ -33,6 +33,7 @@ class transfer {
   clock::time_point deadline_;
   response response_;
   size_t header_bytes_ = 0;
+  bool has_all_headers_ = false;
   bool too_large_ = false;
   char error_[CURL_ERROR_SIZE] = {};
   std::unique_ptr<curl_slist, decltype(&curl_slist_free_all)> headers_{nullptr,

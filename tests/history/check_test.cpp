@@ -244,11 +244,11 @@ TEST(Wills, TheDeathOfItsNodeLeavesAWillOpenIfTheClientLeftOrReturned) {
   }
 }
 
-TEST(Wills, ADelayedConnectMayCancelOnlyOneThatWaits) {
+TEST(Wills, AnAbandonedConnectCancelsNone) {
   const std::string tried = "3 connect d#0 node=n1\n3 close d#0\n",
                     paused = "3 fault n1 kind=pause";
   const std::string died = "5 fault n3 kind=kill\n5 closed d#1";
-  EXPECT_EQ(found(tried + paused + device + died), "");
+  EXPECT_EQ(found(tried + paused + device + died), "missing_will");
   EXPECT_EQ(found(tried + device + died), "missing_will");
   EXPECT_EQ(found(tried + paused + device + "5 close d#1"), "missing_will");
 }

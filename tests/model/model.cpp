@@ -51,8 +51,8 @@ bool server::connect(const std::string& client, const connection& c) {
     lose(client);
   }
   if (c.clean_start && sessions_.contains(client)) end_session(client);
-  if (sessions_.contains(client) && end_forbidden(sessions_[client]))
-    begin_anew(client, sessions_[client]);
+  if (const auto old = sessions_.find(client); old != sessions_.end() && !rights_.empty())
+    if (end_forbidden(old->second) || old->second.begins_anew) begin_anew(client, old->second);
   const bool present = sessions_.contains(client) && !sessions_[client].begins_anew;
   session& s = sessions_[client];
   s.begins_anew = s.left_by_crash = false;
@@ -284,9 +284,12 @@ void server::change_rights(std::vector<right> all) {
   for (const auto& [client, s] : sessions_) clients.push_back(client);
   for (const auto& client : clients) {
     session& s = sessions_[client];
-    if (!s.connected || !end_forbidden(s)) continue;
+    const auto is_forbidden = [&](const auto& f) { return !may_subscribe(f.first); };
+    if (!s.connected || std::ranges::none_of(s.subscriptions, is_forbidden)) continue;
+    std::erase_if(s.subscriptions,
+                  [&](const auto& f) { return is_shared(f.first) && is_forbidden(f); });
+    s.begins_anew = true;
     connection_ends(client, true);
-    if (sessions_.contains(client)) begin_anew(client, sessions_[client]);
   }
 }
 

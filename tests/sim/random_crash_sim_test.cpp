@@ -1,6 +1,7 @@
 // A node that crashes at random moments, with a disk that is sometimes slow. Every subscriber with
 // a persistent session gets each message that was acknowledged, in order, and so does a group of
 // them.
+#include <algorithm>
 #include <map>
 #include <set>
 #include <string>
@@ -158,9 +159,11 @@ TEST_F(RandomCrashSim, WhatWasAcknowledgedArrives) {
   store().release();
   for (subscriber& s : subscribers_)
     if (!s.c->open()) join(s, 0);
-  for (int i = 0; i < 200; ++i) {
+  for (int quiet_turns = 0; quiet_turns < 200; ++quiet_turns) {
     world_->run();
     read_all(random);
+    if (std::ranges::any_of(subscribers_, [](auto& s) { return !s.unacknowledged.empty(); }))
+      quiet_turns = 0;
   }
   check();
   EXPECT_GT(publishers_[0].acknowledged.size(), 1u);

@@ -184,7 +184,7 @@ TEST_F(OpenApi, AMisspeltParameterIsNotLeftOut) {
   const auto r = call("QueryCustomAuthIdentity", "InstanceId=inst&Size=10&UserName=anna");
   EXPECT_EQ(r.status, 400);
   EXPECT_NE(r.body.find("did you mean Username?"), std::string::npos) << r.body;
-  const auto of_another_action = call("ListGroupId", "InstanceId=inst&Tag=x");
+  const auto of_another_action = call("ListGroupId", "InstanceId=inst&Tagz=x");
   EXPECT_NE(of_another_action.body.find("did you mean Tags?"), std::string::npos);
   EXPECT_EQ(call("ListGroupId", "InstanceId=inst&Tags.1.Key=x").status, 400);
   EXPECT_EQ(call("QueryToken", "InstanceId=inst&Token=x&OfANewerSdk=1").status, 200);
