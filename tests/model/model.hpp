@@ -100,9 +100,8 @@ class server {
   // The client has acknowledged at once everything that it had to get by then.
   void acknowledged(const std::string& client, uint64_t at_ms);
 
-  // The rights of all clients change. Who may not have a subscription any more loses it and its
-  // connection, and begins anew; the other subscriptions and their messages stay. A client that is
-  // away loses it when it connects, if it still may not have it then.
+  // The permissions of all clients change. A client with a forbidden subscription is disconnected
+  // and begins anew. Shared ones end at once, others at its next CONNECT if still forbidden then.
   void change_rights(std::vector<right> all);
   bool may_publish(const std::string& topic) const;
   bool may_subscribe(const std::string& filter) const;
