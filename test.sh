@@ -61,6 +61,8 @@ end_to_end() { # name, options of pytest...
 programs="test_real_clients or test_guides or test_server_sdk or test_packages or test_conformance"
 devices() { end_to_end devices -m "not rocketmq and not alone" -k "not ($programs or test_postgresql)"; }
 postgresql() { end_to_end postgresql -k test_postgresql; }
+# The conformance tests again, with the sessions in PostgreSQL.
+conformance() { E2E_SESSIONS=postgresql end_to_end conformance -m "not rocketmq and not alone" -k test_conformance; }
 programs() { end_to_end programs -m "not rocketmq and not alone" -k "$programs"; }
 rocketmq_rules() { end_to_end rocketmq_rules -m rocketmq -k test_rules_rocketmq; }
 # With ports of its own, since it runs beside the one above.
@@ -118,8 +120,8 @@ bazel_test parsers-asan --config=asan -- "${parsers[@]}"
 bazel_test unit //...
 stage "packages of other languages" 1200 fetch_patiently
 export DUNLIN_BIN=$(bazel_info bazel-bin)/broker/dunlin
-rounds=(devices rocketmq_rules rocketmq_rest programs postgresql crashes) # the longest first
-((quick)) && rounds=(devices programs postgresql crashes)
+rounds=(devices rocketmq_rules rocketmq_rest programs postgresql conformance crashes) # the longest first
+((quick)) && rounds=(devices programs postgresql conformance crashes)
 for name in "${rounds[@]}"; do report "$STAGE_LOGS/$name.xml"; done
 rm -f "$STAGE_LOGS/linters.passed"
 STAGE_TAIL=200 stage "end to end, linters" 2700 at_once "${rounds[@]}" linters

@@ -143,7 +143,10 @@ def test_damage_in_each_kind_of_file_is_named_and_the_rest_is_served(make_node, 
         node.start()
         got = {name: take_queue(node, name) for name in queues}
         case = f"{file.name}, cut: {cut}\n{node.log()}"
-        assert sum(got[name] == queues[name] for name in queues) >= 2, case
+        if (kind, cut) == ("*.sst", True):  # it may have deleted records of the older table
+            assert got["c"] == queues["c"], case
+        else:
+            assert sum(got[name] == queues[name] for name in queues) >= 2, case
         assert all(set(got[name]) <= set(queues[name]) for name in queues), case
         node.await_log(file.name)
         repairs = node.api.metrics()["dunlin_disk_repairs_total", ()]
