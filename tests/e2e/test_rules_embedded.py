@@ -200,7 +200,7 @@ def test_inbound_comes_again_when_the_node_dies_in_between(make_node, uid):
 def test_a_node_whose_disk_is_full_starts_when_there_is_room(make_node, tmp_path):
     disk = tmp_path / "disk"
     disk.mkdir()
-    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=24m", "tmpfs", disk], check=True)
+    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=64m", "tmpfs", disk], check=True)
     try:
         node = make_node({"node": {"data_dir": f"{disk}/data"}, "rules": CONFIG["rules"][:1]})
         device = Wire.open(node.port, "device", 5)

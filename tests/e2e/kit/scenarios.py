@@ -103,8 +103,9 @@ def request_and_response(node, backend, uid, up_topic, up_queue, down_topic, dow
         assert m.props == {"response_topic": ask, "correlation_data": data}
     late.disconnect()
     device.disconnect()
-    # Later subscribers must not get the response.
-    Wire.open(node.port, f"{uid}clear", 5).publish_acked(reply, retain=True)
+    # Later subscribers must not get them.
+    for topic in (ask, reply):
+        Wire.open(node.port, f"{uid}clear", 5).publish_acked(topic, retain=True)
 
 
 def inbound_p2p(node, backend, uid, topic, queue):
