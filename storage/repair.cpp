@@ -65,8 +65,10 @@ Status copy_notes(const repair_paths& paths) {
 }
 
 // Positions the iterator on the first readable record behind the damaged block that follows
-// `last`, by seeking to ever more distant keys. False: there is none.
-bool skip_damaged_block(rocksdb::Iterator& at, const std::string& last) {
+// `last`, by seeking to ever more distant keys. False: there is none. Sets `skipped_more` if it has
+// passed another damaged block, and so the readable ones in between.
+bool skip_damaged_block(rocksdb::Iterator& at, const std::string& last, bool& skipped_more) {
+  const std::string damage = at.status().ToString();  // names the block's offset
   for (std::string probe = last + '\0'; !probe.empty(); probe.pop_back())
     while (probe.back() != '\xff') {
       ++probe.back();
@@ -75,6 +77,7 @@ bool skip_damaged_block(rocksdb::Iterator& at, const std::string& last) {
       if (!at.Valid()) at.SeekToLast();
       std::string first;
       for (; at.Valid() && at.key().compare(last) > 0; at.Prev()) first = at.key().ToString();
+      skipped_more |= !at.status().ok() && at.status().ToString() != damage;
       if (!first.empty()) at.Seek(first);
       return !first.empty() && at.Valid();
     }
@@ -159,6 +162,7 @@ Status rebuild::copy_table(const std::string& file, rocksdb::ColumnFamilyHandle*
   const std::unique_ptr<rocksdb::Iterator> at{reader.NewIterator({})};
   std::string last, value;
   size_t holes = 0;
+  bool skipped_more = false;
   at->SeekToFirst();
   do {
     for (; at->Valid(); at->Next()) {
@@ -171,10 +175,15 @@ Status rebuild::copy_table(const std::string& file, rocksdb::ColumnFamilyHandle*
     if (at->status().ok()) break;
     if (!is_damage(at->status())) return at->status();
     ++holes;
-  } while (skip_damaged_block(*at, last));
+  } while (skip_damaged_block(*at, last, skipped_more));
   if (holes == 0) return Status::OK();
   damaged_tables_.emplace_back(fs::path(file).filename());
   exact &= reader.GetTableProperties()->filter_size > 0;
+  if (skipped_more)
+    return accept(
+        accepted_loss::any,
+        absl::StrCat("the table ", file, " (", from->GetName(),
+                     ") has several unreadable blocks, and what lies between them is lost"));
   return accept(accepted_loss::blocks, absl::StrCat("the table ", file, " (", from->GetName(),
                                                     ") has unreadable blocks in ", holes,
                                                     holes == 1 ? " place" : " places"));

@@ -152,7 +152,11 @@ class publisher final : public rules::io_thread {
     }
     --in_flight_;
     states_[index] = state::settled;
-    if (!mqtt::is_error(a->code)) return;
+    if (!mqtt::is_error(a->code)) {
+      // It is repeated behind the refused one, so that the newest message arrives last.
+      if (later_) states_[index] = state::unsent;
+      return;
+    }
     const std::string text = "the message was refused with " + reason_text(a->code);
     if (a->code == reason::not_authorized || a->code == reason::topic_name_invalid ||
         a->code == reason::payload_format_invalid)

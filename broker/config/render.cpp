@@ -43,7 +43,7 @@ std::string quoted(const std::string& s) {
 std::string render(const Message& m, const FieldDescriptor& f) {
   const auto& r = *m.GetReflection();
   if (f.options().GetExtension(proto::secret) && !r.GetString(m, &f).empty()) return hidden;
-  if (f.name() == "url") {  // services take their keys in the query
+  if (f.name() == "url" || f.name() == "keys_url") {  // services take their keys in the query
     const std::string url = r.GetString(m, &f);
     if (const size_t query = url.find('?'); query != url.npos)
       return configuration::quoted(url.substr(0, query) + "?(hidden)");

@@ -26,13 +26,18 @@ claim_request to_request(const key& id, const pending_connect& c, int64_t known_
   return {.id = id,
           .client_id = r.client_id,
           .user_name = r.user_name,
-          .clean_start = r.clean_start,
+          .clean_start = r.clean_start || c.ends_session,
           .same_user_only = r.role && r.role->enforced(),
           .expiry_s = r.session_expiry_s,
           .will = r.last_will ? pack_will(*r.last_will) : "",
           .presence = c.presence,
           .will_delay_s = r.last_will ? r.last_will->delay_s : 0,
           .known_claim = known_claim};
+}
+
+void supersede(pending_connect& earlier, pending_connect& later) {
+  later.ends_session |= earlier.ends_session;
+  drop_connect(std::move(earlier.what.connection));
 }
 
 // Calls `done`, on any thread, when the status rules have spooled the client's events so far.
@@ -66,7 +71,7 @@ void claims::connect(const std::shared_ptr<pending_connect>& c) {
   e.client_id = c->what.request->client_id;
   c->since_ms = co_.home().now_ms();
   if (e.waiting)
-    drop_connect(std::move(e.waiting->what.connection));
+    supersede(*e.waiting, *c);
   else
     ++waiting_connects_;
   e.waiting = c;
@@ -75,13 +80,13 @@ void claims::connect(const std::shared_ptr<pending_connect>& c) {
 
 // It waits again, unless a later CONNECT has come.
 void claims::requeue(entry& e, std::shared_ptr<pending_connect> c) {
-  if (e.waiting) return drop_connect(std::move(c->what.connection));
+  if (e.waiting) return supersede(*c, *e.waiting);
   e.waiting = std::move(c);
   ++waiting_connects_;
 }
 
 bool claims::is_abandoned(const pending_connect& c) const {
-  return c.what.connection &&
+  return c.what.connection && !c.ends_session &&
          (co_.node().draining || (co_.home().now_ms() >= c.since_ms + impatient_after_ms &&
                                   c.what.connection->has_hung_up()));
 }

@@ -27,6 +27,7 @@ struct pending_connect {
   open_session what = {};
   std::string presence = {};  // as in claim_request
   uint64_t since_ms = 0;
+  bool ends_session = false;  // an operator's request, or a CONNECT that has replaced one
 };
 
 class claims {

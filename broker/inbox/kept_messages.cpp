@@ -41,10 +41,7 @@ void kept_messages::keep(const std::vector<kept_message>& all, std::function<voi
         m.msg->payload().empty() ? now_ms + removal_kept_ms : expiry_of(*m.msg, offset_ms),
         std::move(packed)};
   }
-  if (refuses)
-    done(false);
-  else if (done)
-    b.done.push_back(std::move(done));
+  if (done) b.done.emplace_back([done = std::move(done), refuses](bool) { done(!refuses); });
 }
 
 void kept_messages::send_batch() {

@@ -37,7 +37,7 @@ class leased_registry final : public registry_ownership {
                                                "an operator has ended its session"});
     auto request = std::make_shared<connect_request>();
     request->client_id = client_id;
-    claim({{nullptr, std::move(request)}});
+    claim({.what = {nullptr, std::move(request)}, .ends_session = true});
   }
 
  private:

@@ -17,9 +17,10 @@ void kept_target::add(store::change c) {
 
 void kept_target::add(kept_message m, uint32_t slot) {
   outbox_.touch(*this);
+  // The database refuses only delayed messages.
+  if (m.delay_s != 0 && slot != core::incoming::no_slot) slots_.push_back(slot);
   shared_.push_back(std::move(m));
   awaited_ = true;
-  if (slot != core::incoming::no_slot) slots_.push_back(slot);
 }
 
 void kept_target::write(std::vector<store::change> c) const {

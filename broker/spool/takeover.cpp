@@ -83,7 +83,8 @@ void takeover::survey() {
     if (!unsent.ok()) return adopt({});
     if (!unsent->empty())
       for (rules::running_rule& r : running_())
-        if (!r.inbound && unsent->erase(r.config.id()) > 0) heirs.push_back(std::move(r));
+        if (!r.inbound && !r.removed && unsent->erase(r.config.id()) > 0)
+          heirs.push_back(std::move(r));
     const database_spool::totals known = spool_.abandoned();
     for (const auto& [rule, state] : *unsent)
       if (!known.contains(rule))

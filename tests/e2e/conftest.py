@@ -25,6 +25,7 @@ ROOT = Path(__file__).resolve().parents[2]
 STAND_IN = os.environ.get("E2E_BROKER", "dunlin") == "mosquitto"
 STRICT = os.environ.get("E2E_STRICT") == "1"
 BINARY = os.environ.get("DUNLIN_BIN")
+os.environ["E2E_BINARY"] = BINARY or ""  # kit/checker.py finds its programs beside it
 BAZEL_STARTUP = os.environ.get("DUNLIN_BAZEL_STARTUP", "").split()
 numbers = itertools.count(1)
 for _name in [n for n in os.environ if n.startswith("DUNLIN_")]:

@@ -1,11 +1,12 @@
 """store.sessions: postgresql under load: order, backpressure, broadcasts and group strategies."""
 
 import contextlib
+import time
 
 import pytest
 
 from kit.node import wait_until
-from kit.wire import Nothing, publish
+from kit.wire import Nothing, Wire, ack, connect, packet, publish
 from test_postgresql import clean, offline, owners, stored
 
 pytestmark = pytest.mark.dunlin
@@ -18,6 +19,27 @@ def test_a_publisher_keeps_its_order_across_topics(database, make_node):
     topics = [f"t/{n}" if n % 5 else f"t{n}/p2p/s" for n in range(40)]
     publisher.send(b"".join(publish(t, t, 5, 1, n) for n, t in enumerate(topics, 1)))
     assert [subscriber.take().payload.decode() for _ in topics] == topics
+
+
+def test_making_room_keeps_the_rest_of_a_chunk_that_was_read_in_part(database, make_node):
+    node = make_node(database.config() | {"limits": {"queue_messages_max": 12}})
+    offline(node, "s", "t")
+    publisher = clean(node, "p")
+    publisher.send(b"".join(publish("t", str(n), 5, 1, n + 1) for n in range(10)))
+    assert [publisher.expect("puback").reason for _ in range(10)] == [0] * 10
+    subscriber = Wire(node.port, 5)
+    subscriber.send(connect("s", 5, clean=False, props={"session_expiry": 60, "receive_maximum": 5}))
+    subscriber.expect("connack")
+    first = [subscriber.expect("publish") for _ in range(5)]
+    subscriber.send(b"".join(ack("puback", p.pid) for p in first) + packet("disconnect", 0, b""))
+    positions = "SELECT acked, sent FROM dunlin.session WHERE client_id = 's' AND node IS NULL"
+    wait_until(lambda: database.sql(positions) == "5|5", 10, lambda: database.sql(positions))
+    for _ in range(2):
+        publisher.publish_acked("t", "stale", props={"message_expiry": 1})
+    time.sleep(1.1)
+    publisher.publish_acked("t", "10")
+    subscriber = stored(node, "s")
+    assert [int(subscriber.take().payload) for _ in range(6)] == list(range(5, 11))
 
 
 def test_publishers_of_a_crowded_queue_wait_while_its_client_makes_progress(database, make_node):

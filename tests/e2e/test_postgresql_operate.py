@@ -2,6 +2,7 @@
 
 import json
 import shutil
+from concurrent.futures import ThreadPoolExecutor
 from urllib.parse import quote, urlencode
 
 import pytest
@@ -9,7 +10,7 @@ from conftest import missing
 from kit.browser import Browser
 from kit.node import wait_until
 from kit.operator import dunlin
-from kit.wire import Wire
+from kit.wire import Wire, connect, publish
 from test_postgresql import clean, offline, owners, stored
 
 pytestmark = pytest.mark.dunlin
@@ -188,8 +189,25 @@ def test_the_limits_of_offline_sessions_and_delayed_messages_hold(database, make
         return int(totals["offlineSessions"]), int(totals["delayedMessages"])
 
     wait_until(lambda: counted() == (2, 2), 15, "they are counted")
-    assert publisher.publish_acked("$delayed/600/t", "one too many") == 0x97
+    retained = (publish(f"r/{n}", "x", 5, 1, n, retain=True) for n in range(1, 9))
+    publisher.send(publish("$delayed/600/t", "one too many", 5, 1, 9) + b"".join(retained))
+    assert [publisher.expect("puback").reason == 0x97 for _ in range(9)] == [True] + [False] * 8
     offline(node, "c", "t")
     stored(node, "a").disconnect()
     wait_until(lambda: ids(node, connected="true") == ["p"], 10, "they have left")
     assert [stored(node, name).connack.session_present for name in "abc"] == [True, True, False]
+
+
+def test_a_reconnect_does_not_cancel_the_end_of_a_session(database, make_node):
+    node = make_node(database.config())
+    client, again = stored(node, "s"), Wire(node.port, 5, timeout=30)
+    client.subscribe("t", 1)
+    # The release waits for this lock, and the operator's request for the release.
+    locked = "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'"
+    with ThreadPoolExecutor() as pool:
+        pool.submit(database.sql, "SELECT FROM dunlin.session FOR UPDATE; SELECT pg_sleep(3)")
+        wait_until(lambda: database.sql(locked) == "1", 10, "the row is locked")
+        pool.submit(dunlin, node, "clients", "end", "s")
+        client.expect_closed()
+        again.send(connect("s", 5, clean=False, props={"session_expiry": 60}))
+        assert not again.expect("connack").session_present

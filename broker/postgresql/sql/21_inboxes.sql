@@ -45,7 +45,11 @@ BEGIN
       EXIT;
     END IF;
     DELETE FROM chunk c WHERE c.queue = s.queue AND c.last = k.last;
-    IF s.sent <= s.acked THEN s.acked := k.last; s.sent := k.last; END IF;
+    -- A chunk that the client has read in part stays in front of it.
+    IF s.sent <= s.acked AND NOT EXISTS (SELECT FROM chunk c
+        WHERE c.queue = s.queue AND c.last > s.acked AND c.last < k.last) THEN
+      s.acked := k.last; s.sent := k.last;
+    END IF;
     s.messages := s.messages - k.count; s.bytes := s.bytes - k.size; freed := freed + k.size;
   END LOOP;
   taken := CASE WHEN s.bytes >= bytes_max THEN 0

@@ -23,7 +23,7 @@ FOREVER = 0xFFFFFFFF  # the expiry of a persistent session in MQTT 3.1.1
 
 def built_program(label):
     """The program of a Bazel target such as tests/history:check, built beside DUNLIN_BIN."""
-    beside = [Path(given).parent.parent] if (given := os.environ.get("DUNLIN_BIN")) else []
+    beside = [Path(given).parent.parent] if (given := os.environ.get("E2E_BINARY")) else []
     for folder in [*beside, ROOT / "bazel-bin"]:
         if os.access(program := folder / label.replace(":", "/"), os.X_OK):
             return program

@@ -83,7 +83,9 @@ uint32_t tables::append_to_full(session& s, const inbox::queue_change& c,
     else
       break;
     remove(s, last);
-    if (s.at.sent <= s.at.acked) s.at.acked = s.at.sent = last;
+    const chunks& left = chunks_of(s.queue);
+    if (s.at.sent <= s.at.acked && (left.empty() || left.begin()->first > last))
+      s.at.acked = s.at.sent = last;
   }
   const uint64_t most = messages_max * (l.drops_oldest ? 2 : 1);
   uint32_t taken = c.count;
