@@ -241,10 +241,12 @@ absl::Status database::repair_files(std::string_view reason) {
     return absl::FailedPreconditionError(text);
   }
   repaired_ = true;
-  log::warn("database_repaired", {{"database", options_.name},
-                                  {"lost", lost.empty() ? "nothing" : absl::StrJoin(lost, "; ")},
-                                  {"hint", "the damaged files are in " + options_.path +
-                                               "/lost; delete them when you do not need them"}});
+  log::warn("database_repaired",
+            {{"database", options_.name},
+             {"lost", lost.empty() ? "nothing, unless table files are missing too"
+                                   : absl::StrJoin(lost, "; ")},
+             {"hint", "the damaged files are in " + options_.path +
+                          "/lost; delete them when you do not need them"}});
   losses_.insert(losses_.end(), lost.begin(), lost.end());
   return absl::OkStatus();
 }

@@ -269,6 +269,9 @@ int backup(const loaded_config& c, const std::string& to) {
     std::cerr << s.message() << '\n';
     return failed;
   }
+  if (c.values.store().sessions() == proto::Store::POSTGRESQL)
+    std::cerr << "store.sessions is postgresql: this is no backup of sessions, messages or users. "
+                 "Hint: back up the database\n";
   std::cout << "everything in " << c.values.node().data_dir() << " was copied to " << to << '\n';
   return ok;
 }

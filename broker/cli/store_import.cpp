@@ -71,6 +71,9 @@ absl::Status check_drained(const std::string& path, const char* receivers) {
 
 absl::Status check_importable(const std::string& folder, bool force) {
   const std::string sessions = folder + '/' + store::folder_name, catalog = folder + "/catalog";
+  for (const std::string& path : {sessions, catalog})
+    if (path_exists(path) && !path_exists(path + "/CURRENT"))
+      return absl::DataLossError(path + " is damaged; run `dunlin store repair` on it first");
   if (!path_exists(sessions + "/CURRENT") && !path_exists(catalog + "/CURRENT") &&
       !path_exists(folder + "/bans"))
     return absl::NotFoundError("no sessions, catalog or bans here; name a node's node.data_dir");

@@ -69,6 +69,11 @@ database_port::database_port(node& n, catalog_port& catalog, const proto::Config
                {"hint",
                 "spools are in the database now; run the node with its former store.sessions to "
                 "send what is left in this folder, then delete the folder"}});
+  const std::string local_sessions = c.node().data_dir() + "/sessions";
+  if (std::error_code e; std::filesystem::exists(local_sessions, e))
+    log::warn("local_sessions_ignored",
+              {{"path", local_sessions},
+               {"hint", "run `dunlin store import` before clients connect, then move it away"}});
   database_.start();
 }
 

@@ -158,3 +158,13 @@ def test_a_qos_2_session_is_present_after_an_orderly_stop(database, make_node):
     assert exact.connack.session_present
     got = exact.take()
     assert (got.payload, got.dup) == (b"once", False)
+
+
+def test_a_damaged_store_is_not_taken_for_a_missing_one(database, make_node):
+    old, new = make_node(DISK), make_node(database.config(), start=False)
+    offline(old, "s", "t")
+    assert dunlin(old, "bans", "add", "--client", "x")[0] == 0
+    old.stop()
+    (old.data_dir / "sessions/CURRENT").unlink()
+    code, _, errors = run_import(new, old.data_dir)
+    assert code == 1 and "dunlin store repair" in errors
