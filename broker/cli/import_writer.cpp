@@ -276,7 +276,8 @@ void import_writer::add_kept(const store::kept_messages& kept) {
   for (const mqtt::message_ptr& m : kept.retained) {
     std::string packed = inbox::pack_published(m, {}, 0);
     const bool is_removal = m->payload().empty();
-    add({.mark = import_mark('r', m->stamp(), packed),
+    const pg::key mark = import_mark('r', m->stamp(), packed);
+    add({.mark = mark,
          .packed = std::move(packed),
          .topic = pg::key_of(m->topic()),
          .stamp = static_cast<int64_t>(m->stamp()),
@@ -285,7 +286,8 @@ void import_writer::add_kept(const store::kept_messages& kept) {
   }
   for (const store::delayed_message& d : kept.delayed) {
     std::string packed = inbox::pack_published(d.msg, d.from, 0);
-    add({.mark = import_mark('d', d.number, '/' + std::to_string(d.due_ms) + packed),
+    const pg::key mark = import_mark('d', d.number, '/' + std::to_string(d.due_ms) + packed);
+    add({.mark = mark,
          .packed = std::move(packed),
          .delay_s = (d.due_ms - wall_clock_ms() + 999) / 1000});
   }

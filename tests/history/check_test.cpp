@@ -162,8 +162,8 @@ TEST(Retained, TheLastAcknowledgedValueStays) {
   EXPECT_EQ(found(sent(5, a) + sent(6, b) + probe + " message=a"), "wrong_retained");
   EXPECT_EQ(found(sent(5, a) + probe), "wrong_retained");
   EXPECT_EQ(found(sent(5, a) + sent(6, b + " empty") + probe), "");
-  for (const char* either : {" message=a", " message=b"})
-    EXPECT_EQ(found(sent(5, a) + "6 publish p#1 " + b + "\n7 close p#1\n" + probe + either), "");
+  const std::string undecided = sent(5, a) + "6 publish p#1 " + b + "\n7 close p#1\n" + probe;
+  for (const char* either : {" message=a", " message=b"}) EXPECT_EQ(found(undecided + either), "");
 }
 
 TEST(Retained, AWillReplacesItsOwnOnlineAndNotTheNextOne) {
