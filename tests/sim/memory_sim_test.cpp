@@ -61,9 +61,12 @@ TEST_F(MemorySim, RetainedAndDelayedMessagesAndLargeWillsAreRefusedFirst) {
     w.advance(250);
   }
   const std::string answers = p.take();
-  // Message 18 crosses the limit, which is noticed while it is read or just after it.
-  EXPECT_NE(answers.find("puback 17; puback 18"), std::string::npos) << answers;
-  EXPECT_NE(answers.find("puback 19 97; puback 20 97; puback 21 97"), std::string::npos) << answers;
+  // Eight fit. A check during a read counts the message in transit too, which delays the eighth.
+  const std::string_view last = std::string_view(answers).substr(answers.find("puback 17;"));
+  EXPECT_TRUE(
+      last == "puback 17; puback 18; puback 19 97; puback 20 97; puback 21 97; puback 22 97" ||
+      last == "puback 17; puback 18 97; puback 19; puback 20 97; puback 21 97; puback 22 97")
+      << answers;
   EXPECT_EQ(s.take_packets().size(), 22u) << "those that are not retained arrive too";
   p.publish("$delayed/5/a", "x", 1);
   w.run();
