@@ -28,7 +28,8 @@ def test_making_room_keeps_the_rest_of_a_chunk_that_was_read_in_part(database, m
     publisher.send(b"".join(publish("t", str(n), 5, 1, n + 1) for n in range(10)))
     assert [publisher.expect("puback").reason for _ in range(10)] == [0] * 10
     subscriber = Wire(node.port, 5)
-    subscriber.send(connect("s", 5, clean=False, props={"session_expiry": 60, "receive_maximum": 5}))
+    properties = {"session_expiry": 60, "receive_maximum": 5}
+    subscriber.send(connect("s", 5, clean=False, props=properties))
     subscriber.expect("connack")
     first = [subscriber.expect("publish") for _ in range(5)]
     subscriber.send(b"".join(ack("puback", p.pid) for p in first) + packet("disconnect", 0, b""))
