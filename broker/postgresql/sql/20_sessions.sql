@@ -109,7 +109,8 @@ CREATE TABLE mail(
 ALTER TABLE mail ALTER numbers SET STORAGE EXTERNAL, ALTER lasts SET STORAGE EXTERNAL;
 
 -- The plans of these functions are cached while the tables may still be empty. Hence the settings,
--- which leave the planner only index lookups.
+-- which leave the planner only index scans. And hence joins by `key = ANY(ARRAY[value])`: with a
+-- plain `=`, it may scan a whole index as the outer side, if it takes the table for tiny.
 
 -- Moves the chunks that the session has taken from groups back to them: those that were never sent,
 -- and with `ends` also unacknowledged ones below QoS 2 (MQTT 5.0 section 4.8.2).
@@ -284,7 +285,7 @@ BEGIN
   RETURN QUERY SELECT s.id, s.client_id, s.user_name, s.expiry_s, s.flags, s.next, s.acked,
       s.released, s.sent, s.will, f.filters, f.options, f.identifiers, r.packets,
       r.throughs, r.routed
-    FROM unnest(ids) u(id) JOIN session s ON s.id = u.id,
+    FROM unnest(ids) u(id) JOIN session s ON s.id = ANY(ARRAY[u.id]),
       LATERAL (SELECT array_agg(b.filter) filters, array_agg(b.options) options,
                       array_agg(b.identifier) identifiers
                FROM subscription b WHERE b.queue = s.queue) f,
@@ -337,7 +338,7 @@ BEGIN
     PERFORM park(s);
   END LOOP;
   UPDATE received r SET routed = true FROM unnest(routed_queues, routed_packets) u(queue, packet)
-    WHERE r.queue = u.queue AND r.packet = u.packet;
+    WHERE r.queue = ANY(ARRAY[u.queue]) AND r.packet = ANY(ARRAY[u.packet]);
   RETURN (SELECT string_agg(DISTINCT int4send(w), '') FROM unnest(waiters) w);
 END $$;
 

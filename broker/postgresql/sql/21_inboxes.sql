@@ -14,7 +14,8 @@ BEGIN
                ORDER BY x.session LIMIT page) b;
   IF cardinality(clients) > 0 THEN
     RETURN QUERY SELECT -u.at::int, s.id, s.queue, 2, 0, NULL::bytea
-      FROM unnest(clients) WITH ORDINALITY u(id, at) JOIN session s ON s.id = u.id WHERE s.stored;
+      FROM unnest(clients) WITH ORDINALITY u(id, at) JOIN session s ON s.id = ANY(ARRAY[u.id])
+      WHERE s.stored;
   END IF;
 END $$;
 
@@ -112,7 +113,7 @@ BEGIN
                 releases, freed_messages, freed_bytes) WITH ORDINALITY
       u(id, queue, count, exempt, pack, size, body, expires_ms, acked_from, acked, released,
         freed_messages, freed_bytes, at)
-    WHERE t.id = u.id AND t.queue + 0 = u.queue AND (t.stored OR u.count = 0)
+    WHERE t.id = ANY(ARRAY[u.id]) AND t.queue + 0 = u.queue AND (t.stored OR u.count = 0)
     RETURNING u.at::int, t.queue, t.next, t.node, t.claim, t.fits, u.count, u.pack, u.size, u.body,
       u.expires_ms, u.acked_from, u.acked, u.freed_messages, u.freed_bytes,
       t.acked_at > recently AND (t.messages > messages_max / 2 OR t.bytes > bytes_max / 2) AS is_crowded),
@@ -121,7 +122,8 @@ BEGIN
       body_ids[c.body] FROM changed c WHERE c.count > 0 AND c.fits),
   deleted AS (
     DELETE FROM chunk k USING changed c
-      WHERE c.freed_messages > 0 AND k.queue = c.queue AND k.last > c.acked_from AND k.last <= c.acked),
+      WHERE c.freed_messages > 0 AND k.queue = ANY(ARRAY[c.queue])
+        AND k.last > c.acked_from AND k.last <= c.acked),
   mailed AS (
     INSERT INTO mail(node, kind, numbers, lasts)
       SELECT c.node, ascii('w'), array_agg(c.queue), array_agg(c.next) FROM changed c
@@ -163,7 +165,7 @@ BEGIN
       ON CONFLICT (queue, packet) DO UPDATE SET through = excluded.through, routed = false;
     DELETE FROM received p USING unnest(receipt_queues, receipt_packets, receipt_throughs)
         u(queue, packet, through)
-      WHERE u.through IS NULL AND p.queue = u.queue AND p.packet = u.packet;
+      WHERE u.through IS NULL AND p.queue = ANY(ARRAY[u.queue]) AND p.packet = ANY(ARRAY[u.packet]);
   END IF;
   IF cardinality(read_mail) > 0 THEN DELETE FROM mail WHERE node = n AND id = ANY(read_mail); END IF;
   RETURN int8send(expired) || int8send(dropped) || int4send(coalesce(length(crowded), 0) / 8)
@@ -197,7 +199,7 @@ BEGIN
   END IF;
   IF cardinality(groups) > 0 THEN
     RETURN QUERY SELECT ascii('g'), 0::bigint, s.id, s.messages, 0::bigint, 0, NULL::bytea, NULL::bytea
-      FROM unnest(groups) u(id) JOIN session s ON s.id = u.id WHERE s.messages > 0;
+      FROM unnest(groups) u(id) JOIN session s ON s.id = ANY(ARRAY[u.id]) WHERE s.messages > 0;
   END IF;
   RETURN QUERY SELECT ascii('v'), 0::bigint, NULL::uuid, v.version, 0::bigint, 0, NULL::bytea, NULL::bytea
     FROM routes_version v;
