@@ -76,7 +76,7 @@ def main() -> None:
             database.sql("VACUUM ANALYZE")
             database.sql("CHECKPOINT")
             seeded = sessions
-            measure(database, sessions, with_requests=sessions == sizes[-1])
+            measure(database, sessions, with_requests=sessions == sizes[-1] > 999)
     finally:
         server.remove()
 

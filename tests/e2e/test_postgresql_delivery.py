@@ -46,18 +46,24 @@ def test_making_room_keeps_the_rest_of_a_chunk_that_was_read_in_part(database, m
 def test_a_plan_made_for_an_empty_table_does_not_scan_it(database, make_node):
     node = make_node(database.config())
     database.sql("VACUUM ANALYZE")
-    offline(node, "s", "t")
-    publisher = clean(node, "p")
-    publisher.publish_acked("t", "plans are cached")
-    database.sql("""INSERT INTO dunlin.session(id, queue, stored)
-                    SELECT gen_random_uuid(), -n, true FROM generate_series(1, 5000) n""")
-    for n in range(10):
-        publisher.publish_acked("t", str(n))
+    subscriber, publisher = stored(node, "s"), clean(node, "p")
+    subscriber.subscribe("t", 1)
+
+    def exchange(number):
+        publisher.publish_acked("t", "x")
+        subscriber.take()
+        acked = "SELECT acked FROM dunlin.session WHERE client_id = 's'"
+        wait_until(lambda: database.sql(acked) == str(number), 10, "its chunk is deleted")
+
+    exchange(1)  # the plans are cached now
+    database.sql("""INSERT INTO dunlin.chunk(queue, last, expires_ms, count, size, messages)
+                    SELECT -n, 1, 0, 1, 0, '' FROM generate_series(1, 5000) n""")
+    exchange(2)
     node.stop()
     backends = f"SELECT count(*) FROM pg_stat_activity WHERE usename = '{database.name}'"
     wait_until(lambda: database.server.sql(backends) == "0", 10, "they have reported")
-    read = "SELECT idx_tup_read FROM pg_stat_user_indexes WHERE indexrelname = 'session_pkey'"
-    assert 10 <= int(database.sql(read)) < 1000
+    read = "SELECT idx_tup_read FROM pg_stat_user_indexes WHERE indexrelname = 'chunk_pkey'"
+    assert 2 <= int(database.sql(read)) < 1000
 
 
 def test_publishers_of_a_crowded_queue_wait_while_its_client_makes_progress(database, make_node):
