@@ -12,6 +12,7 @@ dunlin_library(
         "//broker/catalog",
         "//broker/config",
         "//broker/guard",
+        "//broker/http",
         "//broker/metrics",
         "//broker/mqtt",
         "//broker/operate",

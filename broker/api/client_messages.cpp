@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "broker/api/proto_json.hpp"
+#include "broker/http/proto_json.hpp"
 
 namespace dunlin::api {
 namespace {

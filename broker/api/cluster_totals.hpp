@@ -4,7 +4,7 @@
 #include <memory>
 
 #include "broker/api/provider.hpp"
-#include "broker/api/route_table.hpp"
+#include "broker/http/route_table.hpp"
 #include "proto/api.pb.h"
 
 namespace dunlin::api {

@@ -10,7 +10,7 @@
 #include <utility>
 
 #include "base/version.hpp"
-#include "broker/api/proto_json.hpp"
+#include "broker/http/proto_json.hpp"
 #include "broker/config/commented_schemas.hpp"
 #include "proto/api.pb.h"
 #include "proto/catalog.pb.h"

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "broker/api/route_table.hpp"
+#include "broker/http/route_table.hpp"
 
 namespace dunlin::api {
 

@@ -9,7 +9,7 @@
 #include "base/wall_clock.hpp"
 #include "broker/access/password_hash.hpp"
 #include "broker/api/parameters.hpp"
-#include "broker/api/proto_json.hpp"
+#include "broker/http/proto_json.hpp"
 #include "broker/catalog/accounts.hpp"
 #include "broker/catalog/sharing.hpp"
 #include "proto/api.pb.h"

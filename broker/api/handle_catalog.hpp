@@ -9,7 +9,7 @@
 #include "broker/access/product_keys.hpp"
 #include "broker/access/roles.hpp"
 #include "broker/api/provider.hpp"
-#include "broker/api/route_table.hpp"
+#include "broker/http/route_table.hpp"
 #include "broker/catalog/catalog.hpp"
 #include "proto/api.pb.h"
 

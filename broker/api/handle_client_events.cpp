@@ -4,7 +4,7 @@
 
 #include "broker/api/ask_all.hpp"
 #include "broker/api/parameters.hpp"
-#include "broker/api/proto_json.hpp"
+#include "broker/http/proto_json.hpp"
 #include "broker/api/routes.hpp"
 #include "proto/api.pb.h"
 

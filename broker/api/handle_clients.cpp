@@ -2,7 +2,7 @@
 #include "broker/api/client_messages.hpp"
 #include "broker/api/offline_clients.hpp"
 #include "broker/api/parameters.hpp"
-#include "broker/api/proto_json.hpp"
+#include "broker/http/proto_json.hpp"
 #include "broker/api/routes.hpp"
 #include "proto/api.pb.h"
 

@@ -4,7 +4,7 @@
 #include <algorithm>
 
 #include "broker/api/describe.hpp"
-#include "broker/api/proto_json.hpp"
+#include "broker/http/proto_json.hpp"
 #include "broker/api/routes.hpp"
 #include "broker/api/troubles.hpp"
 #include "broker/config/show.hpp"

@@ -4,7 +4,7 @@
 #include "base/version.hpp"
 #include "broker/api/cluster_totals.hpp"
 #include "broker/api/describe.hpp"
-#include "broker/api/proto_json.hpp"
+#include "broker/http/proto_json.hpp"
 #include "broker/api/routes.hpp"
 #include "broker/metrics/queue_metrics.hpp"
 #include "proto/api.pb.h"

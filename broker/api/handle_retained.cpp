@@ -2,7 +2,7 @@
 #include <utility>
 
 #include "broker/api/parameters.hpp"
-#include "broker/api/proto_json.hpp"
+#include "broker/http/proto_json.hpp"
 #include "broker/api/routes.hpp"
 #include "broker/mqtt/topic.hpp"
 #include "proto/api.pb.h"

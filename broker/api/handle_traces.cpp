@@ -3,7 +3,7 @@
 
 #include "base/utf8.hpp"
 #include "broker/api/parameters.hpp"
-#include "broker/api/proto_json.hpp"
+#include "broker/http/proto_json.hpp"
 #include "broker/api/routes.hpp"
 #include "broker/api/trace_elsewhere.hpp"
 #include "proto/api.pb.h"

@@ -6,7 +6,7 @@
 #include "broker/access/password_hash.hpp"
 #include "broker/api/handle_catalog.hpp"
 #include "broker/api/parameters.hpp"
-#include "broker/api/proto_json.hpp"
+#include "broker/http/proto_json.hpp"
 #include "broker/catalog/accounts.hpp"
 
 namespace dunlin::api {

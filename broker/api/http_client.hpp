@@ -12,7 +12,7 @@
 #include <chrono>
 #include <string>
 
-#include "broker/api/http.hpp"
+#include "broker/http/message.hpp"
 
 namespace dunlin::api {
 

@@ -8,7 +8,7 @@
 
 #include <string>
 
-#include "broker/api/http.hpp"
+#include "broker/http/message.hpp"
 #include "proto/cluster.pb.h"
 
 namespace dunlin::api {

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "broker/api/client_messages.hpp"
-#include "broker/api/proto_json.hpp"
+#include "broker/http/proto_json.hpp"
 
 namespace dunlin::api {
 namespace {

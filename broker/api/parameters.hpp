@@ -11,7 +11,7 @@
 #include <set>
 #include <string>
 
-#include "broker/api/http.hpp"
+#include "broker/http/message.hpp"
 
 namespace dunlin::api {
 

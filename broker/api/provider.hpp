@@ -17,7 +17,7 @@
 
 #include "broker/api/audit_log.hpp"
 #include "broker/api/history.hpp"
-#include "broker/api/http.hpp"
+#include "broker/http/message.hpp"
 #include "broker/config/config.hpp"
 #include "broker/guard/bans.hpp"
 #include "broker/guard/monitor.hpp"

@@ -5,7 +5,7 @@
 #include <mutex>
 #include <set>
 
-#include "broker/api/proto_json.hpp"
+#include "broker/http/proto_json.hpp"
 #include "proto/api.pb.h"
 
 namespace dunlin::api {

@@ -5,7 +5,7 @@
 #include <memory>
 
 #include "broker/api/provider.hpp"
-#include "broker/api/route_table.hpp"
+#include "broker/http/route_table.hpp"
 
 namespace dunlin::api {
 

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "broker/api/proto_json.hpp"
+#include "broker/http/proto_json.hpp"
 #include "proto/api.pb.h"
 
 namespace dunlin::api {

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "broker/api/http_client.hpp"
-#include "broker/api/proto_json.hpp"
+#include "broker/http/proto_json.hpp"
 #include "broker/cli/text.hpp"
 #include "proto/api.pb.h"
 

@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "broker/core/route_table.hpp"
-#include "broker/node/shared_items.hpp"
+#include "broker/database/shared_items.hpp"
 #include "broker/postgresql/connection.hpp"
 #include "broker/store/inspection.hpp"
 #include "proto/config.pb.h"

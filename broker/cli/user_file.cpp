@@ -11,7 +11,7 @@
 #include "base/control_characters.hpp"
 #include "base/utf8.hpp"
 #include "broker/access/password_hash.hpp"
-#include "broker/api/proto_json.hpp"
+#include "broker/http/proto_json.hpp"
 #include "broker/catalog/accounts.hpp"
 #include "broker/cli/csv.hpp"
 #include "broker/cli/text.hpp"

@@ -2,8 +2,8 @@ load("//tools/bazel:cc.bzl", "COLD", "dunlin_library")
 
 dunlin_library(
     name = "node",
-    srcs = glob(["*.cpp"]),
-    hdrs = glob(["*.hpp"]),
+    srcs = glob(["*.cpp"]) + ["//broker:services.cpp"],
+    hdrs = glob(["*.hpp"]) + ["//broker:services.hpp"],
     copts = COLD,
     visibility = ["//visibility:public"],
     deps = [
@@ -14,6 +14,7 @@ dunlin_library(
         "//broker/catalog",
         "//broker/config",
         "//broker/guard",
+        "//broker/http",
         "//broker/metrics",
         "//broker/operate",
         "//broker/peers",

@@ -13,12 +13,12 @@
 #include "broker/inbox/mode.hpp"
 #include "broker/inbox/postgresql_store.hpp"
 #include "broker/metrics/prometheus_text.hpp"
-#include "broker/node/signals.hpp"
+#include "broker/process/signals.hpp"
 
 namespace dunlin {
 namespace {
 
-shared_items::apply into_catalog(catalog_port& port) {
+shared_items::apply into_catalog(catalog_service& port) {
   return [&port](std::vector<std::string> values, std::function<void(bool)> done) {
     catalog::Page page;
     for (std::string& value : values) page.add_items(std::move(value));
@@ -43,7 +43,7 @@ std::vector<std::string> addresses_of_others(const postgresql::cluster_view& vie
 
 }  // namespace
 
-database_port::database_port(node& n, catalog_port& catalog, const proto::Config& c)
+database_port::database_port(node& n, catalog_service& catalog, const proto::Config& c)
     : node_(n),
       catalog_(catalog),
       database_({.to = {c.store().postgresql().url(), c.store().postgresql().password_file()},

@@ -10,10 +10,10 @@
 #include <string>
 #include <vector>
 
-#include "broker/node/catalog_port.hpp"
-#include "broker/node/database_status.hpp"
+#include "broker/identity/catalog_service.hpp"
+#include "broker/database/status.hpp"
 #include "broker/node/node.hpp"
-#include "broker/node/shared_items.hpp"
+#include "broker/database/shared_items.hpp"
 #include "broker/postgresql/database.hpp"
 #include "broker/spool/takeover.hpp"
 
@@ -26,7 +26,7 @@ struct service;
 class database_port {
  public:
   // Connects in the background, also while PostgreSQL is down.
-  database_port(node& n, catalog_port& catalog, const proto::Config& c);
+  database_port(node& n, catalog_service& catalog, const proto::Config& c);
   ~database_port();
 
   // Blocks, then tells the cluster port which database this is and who else uses it. False: the
@@ -52,7 +52,7 @@ class database_port {
   void watch_nodes(const postgresql::cluster_view& view);
 
   node& node_;
-  catalog_port& catalog_;
+  catalog_service& catalog_;
   postgresql::database database_;
   database_status status_;
   shared_items catalog_items_, bans_;

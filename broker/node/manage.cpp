@@ -1,7 +1,7 @@
 #include "broker/node/manage.hpp"
 
 #include <caf/all.hpp>
-#include "broker/node/connector_probe.hpp"
+#include "broker/backends/connector_probe.hpp"
 
 #include "broker/metrics/metrics.hpp"
 #include "broker/node/control.hpp"

@@ -24,7 +24,7 @@
 #include "base/version.hpp"
 #include "base/wall_clock.hpp"
 #include "broker/api/console.hpp"
-#include "broker/api/http_server.hpp"
+#include "broker/http/server.hpp"
 #include "broker/api/node_calls.hpp"
 #include "broker/api/role_watch.hpp"
 #include "broker/api/routes.hpp"
@@ -33,25 +33,25 @@
 #include "broker/config/to_settings.hpp"
 #include "broker/metrics/metrics.hpp"
 #include "broker/metrics/upkeep.hpp"
-#include "broker/node/added_rules.hpp"
-#include "broker/node/backend.hpp"
-#include "broker/node/catalog_port.hpp"
-#include "broker/node/cluster_metrics.hpp"
+#include "broker/backends/catalog_rules.hpp"
+#include "broker/backends/backend.hpp"
+#include "broker/identity/catalog_service.hpp"
+#include "broker/monitoring/cluster_metrics.hpp"
 #include "broker/node/control.hpp"
 #include "broker/node/database_port.hpp"
 #include "broker/node/drain.hpp"
-#include "broker/node/file_watch.hpp"
+#include "broker/process/file_watch.hpp"
 #include "broker/node/guard_hooks.hpp"
-#include "broker/node/guard_metrics.hpp"
-#include "broker/node/identity_metrics.hpp"
+#include "broker/monitoring/guard_metrics.hpp"
+#include "broker/monitoring/identity_metrics.hpp"
 #include "broker/node/last_wills.hpp"
 #include "broker/node/manage.hpp"
 #include "broker/node/node.hpp"
 #include "broker/node/options.hpp"
-#include "broker/node/service_manager.hpp"
-#include "broker/node/signals.hpp"
-#include "broker/node/store_metrics.hpp"
-#include "broker/node/tls_digests.hpp"
+#include "broker/process/service_manager.hpp"
+#include "broker/process/signals.hpp"
+#include "broker/monitoring/store_metrics.hpp"
+#include "broker/process/tls_digests.hpp"
 #include "broker/node/write_buffers.hpp"
 #include "broker/operate/reloader.hpp"
 #include "broker/product/openapi.hpp"
@@ -155,7 +155,7 @@ class service {
 
   const config& config_;  // that it was started with
   node node_;
-  catalog_port catalog_;
+  catalog_service catalog_;
   std::unique_ptr<database_port> database_;  // null unless store.sessions is postgresql
   operate::reloader reloader_;
   std::map<std::string, uint64_t> tls_digests_ = tls_digests(reloader_.now().values);
@@ -164,7 +164,7 @@ class service {
     std::vector<reload_answer> answers;
   } waiting_;  // for a reload
   std::optional<backend> backend_;
-  std::optional<added_rules> rules_;
+  std::optional<catalog_rules> rules_;
   api::router routes_;
   std::unique_ptr<api::http_server> http_;
   std::unique_ptr<api::http_server> health_;   // null without http.health_address

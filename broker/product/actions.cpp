@@ -2,7 +2,7 @@
 
 #include <google/protobuf/descriptor.h>
 
-#include "broker/api/proto_json.hpp"
+#include "broker/http/proto_json.hpp"
 #include "proto/api.pb.h"
 #include "proto/product.pb.h"
 

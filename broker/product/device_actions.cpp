@@ -3,7 +3,7 @@
 
 #include <memory>
 
-#include "broker/api/proto_json.hpp"
+#include "broker/http/proto_json.hpp"
 #include "broker/catalog/catalog.hpp"
 #include "broker/product/actions.hpp"
 #include "proto/catalog.pb.h"

@@ -5,7 +5,7 @@
 #include <mutex>
 
 #include "base/log.hpp"
-#include "broker/api/proto_json.hpp"
+#include "broker/http/proto_json.hpp"
 #include "broker/config/tree.hpp"
 #include "broker/product/nonces.hpp"
 #include "proto/api.pb.h"

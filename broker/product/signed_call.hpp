@@ -14,7 +14,7 @@
 #include <utility>
 #include <vector>
 
-#include "broker/api/http.hpp"
+#include "broker/http/message.hpp"
 
 namespace dunlin::product {
 

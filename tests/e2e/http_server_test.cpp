@@ -1,5 +1,5 @@
 // The HTTP server and the HTTP client over loopback, each against raw bytes.
-#include "broker/api/http_server.hpp"
+#include "broker/http/server.hpp"
 
 #include <arpa/inet.h>
 #include <gtest/gtest.h>

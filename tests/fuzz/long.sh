@@ -22,7 +22,7 @@ files_of() { # target
     scram_*) ls broker/access/scram*.cpp broker/access/crypto*.cpp ;;
     token_*) ls broker/access/tokens.cpp ;;
     user_file_*) ls broker/cli/{csv,user_file,password_file}.cpp ;;
-    request_*) ls base/json_limits.cpp broker/api/{http,proto_json,json_errors}.cpp broker/product/signed_call.cpp ;;
+    request_*) ls base/json_limits.cpp broker/http/{message,proto_json,json_errors}.cpp broker/product/signed_call.cpp ;;
     jwt_*) ls broker/access/web_tokens.cpp ;;
     record_file_*) ls storage/record_file.cpp ;;
     catalog_*) ls broker/catalog/{catalog,accounts}.cpp ;;

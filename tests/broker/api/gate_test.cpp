@@ -1,4 +1,4 @@
-#include "broker/api/gate.hpp"
+#include "broker/http/gate.hpp"
 
 #include <gtest/gtest.h>
 

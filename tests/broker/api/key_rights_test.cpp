@@ -1,5 +1,5 @@
 // Which role of a key may use which route. A new route needs a line here.
-#include "broker/api/key_rights.hpp"
+#include "broker/http/key_rights.hpp"
 
 #include <gtest/gtest.h>
 
@@ -7,7 +7,7 @@
 #include <string>
 
 #include "broker/api/document.hpp"
-#include "broker/api/gate.hpp"
+#include "broker/http/gate.hpp"
 #include "broker/api/routes.hpp"
 
 namespace dunlin::api {

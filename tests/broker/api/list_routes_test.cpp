@@ -4,7 +4,7 @@
 #include <memory>
 #include <string>
 
-#include "broker/api/proto_json.hpp"
+#include "broker/http/proto_json.hpp"
 #include "broker/api/routes.hpp"
 #include "proto/api.pb.h"
 

@@ -3,7 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "broker/api/audit_log.hpp"
-#include "broker/api/cross_site.hpp"
+#include "broker/http/cross_site.hpp"
 #include "broker/api/history.hpp"
 #include "broker/api/troubles.hpp"
 

@@ -3,7 +3,7 @@
 
 #include <gtest/gtest.h>
 
-#include "broker/api/proto_json.hpp"
+#include "broker/http/proto_json.hpp"
 #include "proto/api.pb.h"
 
 namespace dunlin::api {

@@ -1,4 +1,4 @@
-#include "broker/api/route_table.hpp"
+#include "broker/http/route_table.hpp"
 
 #include <gtest/gtest.h>
 

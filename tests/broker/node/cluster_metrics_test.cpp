@@ -1,4 +1,4 @@
-#include "broker/node/cluster_metrics.hpp"
+#include "broker/monitoring/cluster_metrics.hpp"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "broker/node/file_watch.hpp"
+#include "broker/process/file_watch.hpp"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "broker/node/guard_metrics.hpp"
+#include "broker/monitoring/guard_metrics.hpp"
 
 #include <gtest/gtest.h>
 

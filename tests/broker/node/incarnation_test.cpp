@@ -1,4 +1,4 @@
-#include "broker/node/incarnation.hpp"
+#include "broker/process/incarnation.hpp"
 
 #include <gtest/gtest.h>
 

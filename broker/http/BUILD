@@ -1,0 +1,20 @@
+load("//tools/bazel:cc.bzl", "COLD", "dunlin_library")
+
+dunlin_library(
+    name = "http",
+    srcs = glob(["*.cpp"]),
+    hdrs = glob(["*.hpp"]),
+    copts = COLD,
+    visibility = ["//visibility:public"],
+    deps = [
+        "//base",
+        "//broker/config",
+        "//net",
+        "//proto:api",
+        "//proto:config",
+        "//third_party:absl_status",
+        "//third_party:boost",
+        "//third_party:openssl",
+        "//third_party:protobuf",
+    ],
+)
