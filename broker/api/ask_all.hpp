@@ -20,7 +20,7 @@ struct others_answers {
 // Calls `then` once, when every node that is alive has answered or its time is over. There are no
 // answers when the node is alone, or when another node has passed the request on. `done` gets an
 // error when the node does not know the others in time.
-void ask_others(const std::shared_ptr<const provider>& p, const request& r, const respond& done,
-                std::function<void(others_answers)> then);
+void ask_others(const std::shared_ptr<const cluster_provider>& p, const request& r,
+                const respond& done, std::function<void(others_answers)> then);
 
 }  // namespace dunlin::api

@@ -37,7 +37,8 @@ void add_others_to_totals(const others_answers& others, ClusterTotals& to) {
 }  // namespace
 
 // It uses only routes that nodes of version 0.3 have too.
-void respond_with_totals(const std::shared_ptr<const provider>& p, Node self, const respond& done) {
+void respond_with_totals(const std::shared_ptr<const node_provider>& p, Node self,
+                         const respond& done) {
   if (!p->cluster) return done(json_response(self));
   const auto out = std::make_shared<Node>(std::move(self));
   add_to_totals(*out, *out->mutable_cluster());

@@ -10,6 +10,7 @@
 namespace dunlin::api {
 
 // Responds with `self`, and in a cluster with the totals in its field `cluster`.
-void respond_with_totals(const std::shared_ptr<const provider>& p, Node self, const respond& done);
+void respond_with_totals(const std::shared_ptr<const node_provider>& p, Node self,
+                         const respond& done);
 
 }  // namespace dunlin::api

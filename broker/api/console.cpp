@@ -48,7 +48,7 @@ response answer_with(const console::page& p, const request& q) {
 
 // The files tell nothing about the node, so everybody gets them. Their scripts ask the API with the
 // key that a person has typed in.
-void add_console(router& r, const std::shared_ptr<const provider>& node) {
+void add_console(router& r, const std::shared_ptr<const config_provider>& node) {
   for (const auto& p : console::pages()) {
     const bool first = p.name == "index.html";
     r.add("GET", "/console/" + std::string(first ? "" : p.name), right::none,

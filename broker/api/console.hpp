@@ -12,6 +12,6 @@
 
 namespace dunlin::api {
 
-void add_console(router& r, const std::shared_ptr<const provider>& node);
+void add_console(router& r, const std::shared_ptr<const config_provider>& node);
 
 }  // namespace dunlin::api

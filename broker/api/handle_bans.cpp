@@ -2,8 +2,8 @@
 #include <algorithm>
 #include <cmath>
 
-#include "broker/http/proto_json.hpp"
 #include "broker/api/routes.hpp"
+#include "broker/http/proto_json.hpp"
 #include "proto/api.pb.h"
 
 namespace dunlin::api {
@@ -78,7 +78,7 @@ std::optional<std::string> read(const Ban& in, int64_t now_ms, guard::ban& out) 
 
 // A product key calls these routes as a backend. It may change only the bans that such keys have
 // made, and replace those for flapping, which end by themselves.
-std::optional<response> protect_ban(const provider& p, const request& r,
+std::optional<response> protect_ban(const ban_provider& p, const request& r,
                                     std::string_view client_id) {
   if (r.by.is != role::backend) return {};
   const auto b = p.bans->find({.client_id = client_id});
@@ -89,7 +89,7 @@ std::optional<response> protect_ban(const provider& p, const request& r,
                         "an operator can lift it with `dunlin bans remove`");
 }
 
-void list(const provider& p, const respond& done) {
+void list(const ban_provider& p, const respond& done) {
   Bans out;
   const int64_t now = p.now_ms();
   for (const auto& b : p.bans->all())
@@ -97,7 +97,7 @@ void list(const provider& p, const respond& done) {
   done(json_response(out));
 }
 
-void add(const provider& p, const request& r, const respond& done) {
+void add(const ban_provider& p, const request& r, const respond& done) {
   Ban in;
   if (const auto wrong = from_json(r.body, in)) return done(error_response(400, *wrong, ban_form));
   guard::ban b;
@@ -114,7 +114,7 @@ void add(const provider& p, const request& r, const respond& done) {
   });
 }
 
-void remove(const provider& p, const request& r, const respond& done) {
+void remove(const ban_provider& p, const request& r, const respond& done) {
   constexpr std::pair<const char*, ban_kind> kinds[] = {{"clientId", ban_kind::client_id},
                                                         {"userName", ban_kind::user_name},
                                                         {"client_id", ban_kind::client_id},  // 0.1
@@ -135,7 +135,7 @@ void remove(const provider& p, const request& r, const respond& done) {
 
 }  // namespace
 
-void add_bans(router& r, std::shared_ptr<const provider> p) {
+void add_bans(router& r, std::shared_ptr<const ban_provider> p) {
   if (p->bans == nullptr) return;
   r.add("GET", "/api/v1/bans", right::read, [p](const request&, respond done) { list(*p, done); });
   r.add("POST", "/api/v1/bans", right::operate,

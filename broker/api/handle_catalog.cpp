@@ -9,9 +9,9 @@
 #include "base/wall_clock.hpp"
 #include "broker/access/password_hash.hpp"
 #include "broker/api/parameters.hpp"
-#include "broker/http/proto_json.hpp"
 #include "broker/catalog/accounts.hpp"
 #include "broker/catalog/sharing.hpp"
+#include "broker/http/proto_json.hpp"
 #include "proto/api.pb.h"
 
 namespace dunlin::api {
@@ -311,14 +311,6 @@ void take_page(const catalog_ptr& c, const request& r, const respond& done) {
 }
 
 }  // namespace
-
-std::shared_ptr<const catalog_calls>& calls_of_this_node() {
-  static auto calls =
-      std::make_shared<const catalog_calls>(catalog_calls{.items = [] { return nullptr; },
-                                                          .roles = [] { return nullptr; },
-                                                          .product = [] { return nullptr; }});
-  return calls;
-}
 
 response disk_fault(const absl::Status& s) {
   return error_response(503, std::string(s.message()), "see the node's log for details");

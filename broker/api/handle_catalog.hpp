@@ -9,19 +9,19 @@
 #include "broker/access/product_keys.hpp"
 #include "broker/access/roles.hpp"
 #include "broker/api/provider.hpp"
-#include "broker/http/route_table.hpp"
 #include "broker/catalog/catalog.hpp"
+#include "broker/http/route_table.hpp"
 #include "proto/api.pb.h"
 
 namespace dunlin::api {
 
 struct catalog_calls {
   // Null: nothing in the configuration could use a catalog.
-  std::function<catalog::store*()> items = {};
-  std::function<std::shared_ptr<const access::role_table>()> roles = {};      // null: none
-  std::function<std::shared_ptr<const access::product_keys>()> product = {};  // null: none
-  std::function<bool(std::string_view name)> is_configured_user = {};         // in access.users
-  std::function<bool()> hashes_passwords = {};  // access.hash_passwords
+  std::function<catalog::store*()> items = [] { return nullptr; };
+  std::function<std::shared_ptr<const access::role_table>()> roles = [] { return nullptr; };
+  std::function<std::shared_ptr<const access::product_keys>()> product = [] { return nullptr; };
+  std::function<bool(std::string_view name)> is_configured_user = {};  // in access.users
+  std::function<bool()> hashes_passwords = {};                         // access.hash_passwords
   // Reads the catalog: call it on a worker.
   std::function<absl::StatusOr<AccessDecision>(const AccessQuestion&)> decide_access = {};
   // Runs it on a thread that may wait for the disk.
@@ -45,8 +45,10 @@ void add_certificates(router& r, const catalog_ptr& c);
 void add_user_batches(router& r, const catalog_ptr& c);
 void add_access(router& r, const catalog_ptr& c);
 void add_tokens(router& r, const catalog_ptr& c);
-void add_rule_changes(router& r, const std::shared_ptr<const provider>& p, const catalog_ptr& c);
-void add_rule_trial(router& r, const std::shared_ptr<const provider>& p, const catalog_ptr& c);
+void add_rule_changes(router& r, const std::shared_ptr<const config_provider>& p,
+                      const catalog_ptr& c);
+void add_rule_trial(router& r, const std::shared_ptr<const config_provider>& p,
+                    const catalog_ptr& c);
 
 // Calls `f` with the catalog on a thread that may read the disk; answers 409 where there is none.
 void with_catalog(const catalog_ptr& c, const respond& done,
@@ -55,8 +57,5 @@ void with_catalog(const catalog_ptr& c, const respond& done,
 void store_items(const catalog_ptr& c, std::vector<catalog::Item> items, const response& good,
                  const respond& done);
 response disk_fault(const absl::Status& s);
-
-// Those of this process, which has no catalog until they are set. Before make_routes().
-std::shared_ptr<const catalog_calls>& calls_of_this_node();
 
 }  // namespace dunlin::api

@@ -7,8 +7,8 @@
 #include "base/wall_clock.hpp"
 #include "broker/api/handle_catalog.hpp"
 #include "broker/api/parameters.hpp"
-#include "broker/http/proto_json.hpp"
 #include "broker/catalog/certificates.hpp"
+#include "broker/http/proto_json.hpp"
 #include "proto/api.pb.h"
 
 namespace dunlin::api {

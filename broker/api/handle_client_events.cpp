@@ -4,14 +4,14 @@
 
 #include "broker/api/ask_all.hpp"
 #include "broker/api/parameters.hpp"
-#include "broker/http/proto_json.hpp"
 #include "broker/api/routes.hpp"
+#include "broker/http/proto_json.hpp"
 #include "proto/api.pb.h"
 
 namespace dunlin::api {
 namespace {
 
-ClientEvents read(const provider& p, const std::string& client_id, size_t most) {
+ClientEvents read(const client_provider& p, const std::string& client_id, size_t most) {
   ClientEvents out;
   const std::string node = clean(p.node().name);
   for (const operate::client_event& e : p.events->of(client_id, most)) {
@@ -37,7 +37,7 @@ void cut(ClientEvents& all, size_t most) {
   if (more > 0) events.DeleteSubrange(0, more);
 }
 
-void list(const std::shared_ptr<const provider>& p, const request& r, const respond& done) {
+void list(const std::shared_ptr<const client_provider>& p, const request& r, const respond& done) {
   parameters q(r);
   const size_t most = q.number("max", 100, 1, 1000);
   q.nothing_else();
@@ -55,7 +55,7 @@ void list(const std::shared_ptr<const provider>& p, const request& r, const resp
 
 }  // namespace
 
-void add_client_events(router& r, std::shared_ptr<const provider> p) {
+void add_client_events(router& r, std::shared_ptr<const client_provider> p) {
   r.add("GET", "/api/v1/clients/{id}/events", right::read,
         [p](const request& q, respond done) { list(p, q, done); });
 }

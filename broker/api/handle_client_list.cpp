@@ -5,8 +5,8 @@
 #include "broker/api/client_messages.hpp"
 #include "broker/api/offline_clients.hpp"
 #include "broker/api/parameters.hpp"
-#include "broker/http/proto_json.hpp"
 #include "broker/api/routes.hpp"
+#include "broker/http/proto_json.hpp"
 #include "broker/mqtt/topic.hpp"
 #include "proto/api.pb.h"
 
@@ -38,7 +38,8 @@ operate::client_query read(parameters& q, bool has_offline_place) {
   return what;
 }
 
-void list_clients(const std::shared_ptr<const provider>& p, const request& r, const respond& done) {
+void list_clients(const std::shared_ptr<const client_provider>& p, const request& r,
+                  const respond& done) {
   parameters q(r);
   const auto place = p->database ? offline_place(q.text("from")) : std::nullopt;
   const operate::client_query what = read(q, place.has_value());
@@ -62,7 +63,7 @@ void list_clients(const std::shared_ptr<const provider>& p, const request& r, co
 
 }  // namespace
 
-void add_client_list(router& r, std::shared_ptr<const provider> p) {
+void add_client_list(router& r, std::shared_ptr<const client_provider> p) {
   r.add("GET", "/api/v1/clients", right::read,
         [p](const request& q, respond done) { list_clients(p, q, done); });
 }

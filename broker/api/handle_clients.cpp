@@ -2,8 +2,8 @@
 #include "broker/api/client_messages.hpp"
 #include "broker/api/offline_clients.hpp"
 #include "broker/api/parameters.hpp"
-#include "broker/http/proto_json.hpp"
 #include "broker/api/routes.hpp"
+#include "broker/http/proto_json.hpp"
 #include "proto/api.pb.h"
 
 namespace dunlin::api {
@@ -30,7 +30,7 @@ constexpr std::pair<const char*, operate::rank> ranks[] = {
     {"latency", operate::rank::latency}, {"behind", operate::rank::behind},
     {"held", operate::rank::held},       {"dropped", operate::rank::dropped}};
 
-void slow(const provider& p, const request& r, const respond& done) {
+void slow(const client_provider& p, const request& r, const respond& done) {
   request rest = r;  // `by` is a word, and parameters reads only numbers and names
   const auto given = rest.query.extract("by");
   const std::string by = given.empty() ? "bytes" : given.mapped();
@@ -53,8 +53,8 @@ void slow(const provider& p, const request& r, const respond& done) {
 
 // Calls `go_on` with the client's session, lets the node answer that has it, or answers that there
 // is none. Only a session from the database comes with its filters.
-void with_client(const std::shared_ptr<const provider>& p, const request& r, const respond& done,
-                 std::function<void(const operate::client_facts&)> go_on) {
+void with_client(const std::shared_ptr<const client_provider>& p, const request& r,
+                 const respond& done, std::function<void(const operate::client_facts&)> go_on) {
   const std::string& id = r.parameters.at("id");
   p->client(id, [p, r, id, done,
                  go_on = std::move(go_on)](const std::optional<operate::session_facts>& f) {
@@ -68,7 +68,7 @@ void with_client(const std::shared_ptr<const provider>& p, const request& r, con
 
 }  // namespace
 
-void add_clients(router& r, std::shared_ptr<const provider> p) {
+void add_clients(router& r, std::shared_ptr<const client_provider> p) {
   r.add("GET", "/api/v1/slow-subscribers", right::read,
         [p](const request& q, respond done) { slow(*p, q, done); });
   r.add("GET", "/api/v1/clients/{id}", right::read, [p](const request& q, respond done) {

@@ -2,8 +2,8 @@
 #include <algorithm>
 
 #include "broker/api/describe.hpp"
-#include "broker/http/proto_json.hpp"
 #include "broker/api/routes.hpp"
+#include "broker/http/proto_json.hpp"
 #include "proto/api.pb.h"
 
 namespace dunlin::api {
@@ -60,7 +60,7 @@ response alone() {
 }
 
 // Answers with all that would be lost if this node went for good now.
-void empty_this_node(const provider& p, const operate::cluster_facts& f, const respond& done) {
+void empty_this_node(const node_provider& p, const operate::cluster_facts& f, const respond& done) {
   const auto stays = [](const auto& m) { return m.standing == "alive" && !m.leaving; };
   if (std::ranges::none_of(f.others, stays))
     return done(error_response(409, "no other live node can take over its sessions",
@@ -81,7 +81,8 @@ void empty_this_node(const provider& p, const operate::cluster_facts& f, const r
   });
 }
 
-void empty_node(const std::shared_ptr<const provider>& p, const request& q, const respond& done) {
+void empty_node(const std::shared_ptr<const node_provider>& p, const request& q,
+                const respond& done) {
   if (!p->cluster) return done(alone());
   p->cluster([p, q, done](const std::optional<operate::cluster_facts>& f) {
     if (!f) return done(error_response(503, "the node did not respond in time", "try again"));
@@ -96,7 +97,7 @@ void empty_node(const std::shared_ptr<const provider>& p, const request& q, cons
 
 }  // namespace
 
-void add_cluster(router& r, std::shared_ptr<const provider> p) {
+void add_cluster(router& r, std::shared_ptr<const node_provider> p) {
   r.add("GET", "/api/v1/cluster", right::read, [p](const request&, respond done) {
     if (!p->cluster) return done(alone());
     p->cluster([p, done](const std::optional<operate::cluster_facts>& f) {

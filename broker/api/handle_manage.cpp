@@ -4,16 +4,16 @@
 #include <algorithm>
 
 #include "broker/api/describe.hpp"
-#include "broker/http/proto_json.hpp"
 #include "broker/api/routes.hpp"
 #include "broker/api/troubles.hpp"
 #include "broker/config/show.hpp"
+#include "broker/http/proto_json.hpp"
 
 namespace dunlin::api {
 
 namespace {
 
-void troubles(const std::shared_ptr<const provider>& p, const respond& done) {
+void troubles(const std::shared_ptr<const node_provider>& p, const respond& done) {
   p->rule_statuses([p, done](const std::vector<rules::rule_status>& all) {
     const auto answer =
         [p, done, rules = describe_rules(all)](const std::optional<operate::cluster_facts>& facts) {
@@ -26,7 +26,7 @@ void troubles(const std::shared_ptr<const provider>& p, const respond& done) {
   });
 }
 
-response listeners(const provider& p) {
+response listeners(const node_provider& p) {
   const auto in_force = p.configuration();
   Listeners out;
   for (const auto& l : p.listeners()) {
@@ -42,7 +42,7 @@ response listeners(const provider& p) {
   return json_response(out);
 }
 
-response configuration(const provider& p) {
+response configuration(const node_provider& p) {
   const auto in_force = p.configuration();
   Configuration out;
   out.set_file(clean(in_force->file));
@@ -55,7 +55,7 @@ response configuration(const provider& p) {
   return json_response(out);
 }
 
-response keys(const provider& p) {
+response keys(const node_provider& p) {
   const auto in_force = p.configuration();
   Keys out;
   for (const auto& k : in_force->values.http().keys()) {
@@ -72,7 +72,7 @@ response keys(const provider& p) {
   return json_response(out);
 }
 
-response roles(const provider& p) {
+response roles(const node_provider& p) {
   const auto in_force = p.configuration();
   const auto lower = [](const std::string& name) { return absl::AsciiStrToLower(name); };
   AccessRoles out;
@@ -96,7 +96,7 @@ response roles(const provider& p) {
 
 }  // namespace
 
-void keep_history(std::shared_ptr<const provider> p) {
+void keep_history(std::shared_ptr<const node_provider> p) {
   p->rule_statuses([p](const std::vector<rules::rule_status>& all) {
     node_totals now = p->totals();
     for (const auto& r : all) now.rules_lag += static_cast<double>(r.lag);
@@ -105,7 +105,7 @@ void keep_history(std::shared_ptr<const provider> p) {
   });
 }
 
-void add_manage(router& r, std::shared_ptr<const provider> p) {
+void add_manage(router& r, std::shared_ptr<const node_provider> p) {
   r.add("GET", "/api/v1/troubles", right::read,
         [p](const request&, respond done) { troubles(p, done); });
   r.add("GET", "/api/v1/history", right::read,

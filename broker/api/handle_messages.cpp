@@ -2,8 +2,8 @@
 #include <algorithm>
 #include <cmath>
 
-#include "broker/http/proto_json.hpp"
 #include "broker/api/routes.hpp"
+#include "broker/http/proto_json.hpp"
 #include "broker/mqtt/topic.hpp"
 #include "proto/api.pb.h"
 
@@ -41,7 +41,7 @@ std::optional<std::string> read(const Publish& in, operate::publication& out) {
   return {};
 }
 
-void publish(const provider& p, const request& r, const respond& done) {
+void publish(const client_provider& p, const request& r, const respond& done) {
   Publish in;
   operate::publication m;
   if (const auto wrong = from_json(r.body, in)) return done(error_response(400, *wrong, form));
@@ -67,7 +67,7 @@ response online(const std::string& id, bool is) {
 }
 
 // Another node has the session. Nodes of version 0.2 know only the route of the whole client.
-void ask_other(const provider& p, const std::string& node, const std::string& id,
+void ask_other(const client_provider& p, const std::string& node, const std::string& id,
                const respond& done) {
   request whole{.method = "GET", .path = "/api/v1/clients/" + percent_encode(id)};
   whole.parameters["id"] = id;
@@ -79,7 +79,7 @@ void ask_other(const provider& p, const std::string& node, const std::string& id
   });
 }
 
-void is_online(const std::shared_ptr<const provider>& p, const std::string& id,
+void is_online(const std::shared_ptr<const client_provider>& p, const std::string& id,
                const respond& done) {
   p->client(id, [p, id, done](const std::optional<operate::session_facts>& f) {
     if (!f) return done(error_response(503, "the node did not respond in time", "try again"));
@@ -90,7 +90,7 @@ void is_online(const std::shared_ptr<const provider>& p, const std::string& id,
 
 }  // namespace
 
-void add_messages(router& r, std::shared_ptr<const provider> p) {
+void add_messages(router& r, std::shared_ptr<const client_provider> p) {
   r.add("POST", "/api/v1/messages", right::exchange,
         [p](const request& q, respond done) { publish(*p, q, done); });
   r.add("GET", "/api/v1/clients/{id}/online", right::exchange,

@@ -4,8 +4,8 @@
 #include "base/version.hpp"
 #include "broker/api/cluster_totals.hpp"
 #include "broker/api/describe.hpp"
-#include "broker/http/proto_json.hpp"
 #include "broker/api/routes.hpp"
+#include "broker/http/proto_json.hpp"
 #include "broker/metrics/queue_metrics.hpp"
 #include "proto/api.pb.h"
 
@@ -51,7 +51,7 @@ void fill(const operate::database_facts& from, Database& to) {
 
 }  // namespace
 
-Node describe_node(const provider& p) {
+Node describe_node(const node_provider& p) {
   const auto facts = p.node();
   Node n;
   n.set_name(clean(facts.name));
@@ -101,7 +101,7 @@ response told(const operate::reload_outcome& o) {
 }
 
 // The metrics of the queue inside the node, if there is one. While its disk hangs there are none.
-void queue_metrics(const provider& p, const std::function<void(std::string)>& done) {
+void queue_metrics(const node_provider& p, const std::function<void(std::string)>& done) {
   if (!p.queue) return done("");
   const auto answered = std::make_shared<std::atomic<bool>>(false);
   p.queue->describe([done, answered](const std::vector<rules::topic_status>& queues) {
@@ -112,7 +112,7 @@ void queue_metrics(const provider& p, const std::function<void(std::string)>& do
   });
 }
 
-response show_topics(const provider& p) {
+response show_topics(const node_provider& p) {
   Topics out;
   for (const auto& t : p.topics()) {
     Topic& to = *out.add_topics();
@@ -128,7 +128,7 @@ response show_topics(const provider& p) {
 
 }  // namespace
 
-void add_health(router& r, std::shared_ptr<const provider> p) {
+void add_health(router& r, std::shared_ptr<const node_provider> p) {
   r.add("GET", "/healthz", right::none,
         [p](const request&, respond done) { done(health(p->faults(), "ok", "faulty")); });
   r.add("GET", "/readyz", right::none,
@@ -146,7 +146,7 @@ void add_health(router& r, std::shared_ptr<const provider> p) {
   });
 }
 
-void add_node(router& r, std::shared_ptr<const provider> p) {
+void add_node(router& r, std::shared_ptr<const node_provider> p) {
   r.add("GET", "/api/v1/node", right::read, [p](const request& q, respond done) {
     const auto cluster = q.query.find("cluster");
     if (cluster == q.query.end() || cluster->second != "true")

@@ -3,8 +3,8 @@
 #include <mutex>
 
 #include "broker/api/parameters.hpp"
-#include "broker/http/proto_json.hpp"
 #include "broker/api/routes.hpp"
+#include "broker/http/proto_json.hpp"
 #include "proto/api.pb.h"
 
 namespace dunlin::api {
@@ -43,7 +43,7 @@ void to_wire(const queue_message& from, Message& to) {
 
 // M: Message or Put, which have these fields in common.
 template <class M>
-queue_message from_wire(const M& from, const provider& p, std::vector<std::string>& wrong) {
+queue_message from_wire(const M& from, const queue_provider& p, std::vector<std::string>& wrong) {
   queue_message out;
   if (from.has_body() == from.has_body_base64())
     wrong.push_back("a message needs exactly one of body (text) and bodyBase64");
@@ -81,7 +81,7 @@ std::optional<response> check_batch(const std::vector<queue_message>& batch,
   return {};
 }
 
-void put(const provider& p, const std::string& topic, const request& r, const respond& done) {
+void put(const queue_provider& p, const std::string& topic, const request& r, const respond& done) {
   Put in;
   if (const auto wrong = from_json(r.body, in))
     return done(error_response(400, *wrong,
@@ -115,7 +115,8 @@ std::function<void()> give_back(const std::shared_ptr<rules::embedded_queue>& qu
   };
 }
 
-void receive(const provider& p, const std::string& topic, const request& r, const respond& done) {
+void receive(const queue_provider& p, const std::string& topic, const request& r,
+             const respond& done) {
   parameters q(r);
   rules::receive_request what;
   what.topic = topic;
@@ -138,7 +139,7 @@ void receive(const provider& p, const std::string& topic, const request& r, cons
   *r.on_hang_up = [queue = p.queue, cancel = p.queue->poll(what, answer)] { cancel(); };
 }
 
-void peek_messages(const provider& p, const std::string& topic, const request& r,
+void peek_messages(const queue_provider& p, const std::string& topic, const request& r,
                    const respond& done) {
   parameters q(r);
   const uint64_t offset = q.number("offset", 0, 0, 1ull << 53);
@@ -185,7 +186,7 @@ response settled(size_t receipts, const queue_result& r) {
   return json_response(out, out.count() == 0 ? 422 : 200);  // so that the consumer notices
 }
 
-void ack(const provider& p, const std::string& topic, const request& r, const respond& done) {
+void ack(const queue_provider& p, const std::string& topic, const request& r, const respond& done) {
   Ack in;
   std::vector<queue_message> messages;
   if (!read_receipts(r, done, in, messages)) return;
@@ -212,7 +213,8 @@ struct nack_progress {
   queue_result result = {};
 };
 
-void nack(const provider& p, const std::string& topic, const request& r, const respond& done) {
+void nack(const queue_provider& p, const std::string& topic, const request& r,
+          const respond& done) {
   Ack in;
   std::vector<queue_message> messages;
   if (!read_receipts(r, done, in, messages)) return;
@@ -238,7 +240,7 @@ void fill(const rules::topic_status& from, Queue& to) {
   }
 }
 
-void list_queues(const provider& p, const std::string&, const request&, const respond& done) {
+void list_queues(const queue_provider& p, const std::string&, const request&, const respond& done) {
   p.queue->describe([done](const std::vector<rules::topic_status>& all) {
     Queues out;
     for (const auto& t : all) fill(t, *out.add_queues());
@@ -246,7 +248,8 @@ void list_queues(const provider& p, const std::string&, const request&, const re
   });
 }
 
-void list_groups(const provider& p, const std::string& topic, const request&, const respond& done) {
+void list_groups(const queue_provider& p, const std::string& topic, const request&,
+                 const respond& done) {
   p.queue->describe([done, topic](const std::vector<rules::topic_status>& all) {
     const auto found = std::ranges::find(all, topic, &rules::topic_status::name);
     if (found == all.end())
@@ -261,7 +264,7 @@ void list_groups(const provider& p, const std::string& topic, const request&, co
   });
 }
 
-void remove_group(const provider& p, const std::string& topic, const request& r,
+void remove_group(const queue_provider& p, const std::string& topic, const request& r,
                   const respond& done) {
   const auto& group = r.parameters.at("group");
   p.queue->remove_group(topic, group, [done, topic](bool found) {
@@ -275,7 +278,7 @@ void remove_group(const provider& p, const std::string& topic, const request& r,
 }
 
 template <bool remove>
-void purge_messages(const provider& p, const std::string& topic, const request&,
+void purge_messages(const queue_provider& p, const std::string& topic, const request&,
                     const respond& done) {
   p.queue->purge(topic, remove, [done](const absl::StatusOr<uint64_t>& messages) {
     if (absl::IsNotFound(messages.status()))
@@ -288,10 +291,10 @@ void purge_messages(const provider& p, const std::string& topic, const request&,
   });
 }
 
-using queue_handler = void (*)(const provider&, const std::string& topic, const request&,
+using queue_handler = void (*)(const queue_provider&, const std::string& topic, const request&,
                                const respond&);
 
-handler on_queue(std::shared_ptr<const provider> p, queue_handler run) {
+handler on_queue(std::shared_ptr<const queue_provider> p, queue_handler run) {
   return [p, run](const request& r, respond done) {
     const auto given = r.parameters.find("topic");
     const std::string topic = given == r.parameters.end() ? "" : given->second;
@@ -308,7 +311,7 @@ handler on_queue(std::shared_ptr<const provider> p, queue_handler run) {
 
 }  // namespace
 
-void add_queues(router& r, std::shared_ptr<const provider> p) {
+void add_queues(router& r, std::shared_ptr<const queue_provider> p) {
   r.add("GET", "/api/v1/queues", right::read, on_queue(p, list_queues));
   r.add("GET", "/api/v1/queues/{topic}/groups", right::read, on_queue(p, list_groups));
   r.add("DELETE", "/api/v1/queues/{topic}/groups/{group}", right::operate,

@@ -2,8 +2,8 @@
 #include <utility>
 
 #include "broker/api/parameters.hpp"
-#include "broker/http/proto_json.hpp"
 #include "broker/api/routes.hpp"
+#include "broker/http/proto_json.hpp"
 #include "broker/mqtt/topic.hpp"
 #include "proto/api.pb.h"
 
@@ -30,7 +30,7 @@ response shown(const operate::retained_page& p) {
 }
 
 // Reads the request and calls `go_on` with the messages that it is about.
-void find(const provider& p, const request& r, const respond& done, bool filter_needed,
+void find(const retained_provider& p, const request& r, const respond& done, bool filter_needed,
           std::function<void(const operate::retained_page&)> go_on) {
   parameters q(r);
   operate::retained_query what;
@@ -48,7 +48,7 @@ void find(const provider& p, const request& r, const respond& done, bool filter_
   });
 }
 
-void show_retained_message(const provider& p, const request& r, const respond& done) {
+void show_retained_message(const retained_provider& p, const request& r, const respond& done) {
   parameters q(r);
   const std::string topic = q.text("topic");
   if (!mqtt::valid_topic_name(topic)) q.fault("topic must be a topic name, without wildcards");
@@ -69,7 +69,7 @@ void show_retained_message(const provider& p, const request& r, const respond& d
 
 }  // namespace
 
-void add_retained(router& r, std::shared_ptr<const provider> p) {
+void add_retained(router& r, std::shared_ptr<const retained_provider> p) {
   r.add("GET", "/api/v1/retained", right::read, [p](const request& q, respond done) {
     find(*p, q, done, false, [done](const auto& page) { done(shown(page)); });
   });

@@ -80,7 +80,7 @@ void show_definition(const rule_call& c) {
   c.done(c.stored.empty() ? not_of_the_api(c) : response{200, "application/json", c.stored + '\n'});
 }
 
-handler with_rule(const std::shared_ptr<const provider>& p, const catalog_ptr& node,
+handler with_rule(const std::shared_ptr<const config_provider>& p, const catalog_ptr& node,
                   void (*then)(const rule_call&)) {
   return [p, node, then](const request& r, const respond& done) {
     rule_call c{node, r.parameters.at("id"), r.body, done};
@@ -102,7 +102,8 @@ handler with_rule(const std::shared_ptr<const provider>& p, const catalog_ptr& n
 
 }  // namespace
 
-void add_rule_changes(router& r, const std::shared_ptr<const provider>& p, const catalog_ptr& c) {
+void add_rule_changes(router& r, const std::shared_ptr<const config_provider>& p,
+                      const catalog_ptr& c) {
   const std::string one = "/api/v1/rules/{id}";
   r.add("GET", one + "/definition", right::read, with_rule(p, c, show_definition));
   r.add("PUT", one, right::administer, with_rule(p, c, put));

@@ -3,9 +3,9 @@
 
 #include "base/wall_clock.hpp"
 #include "broker/api/handle_catalog.hpp"
-#include "broker/http/proto_json.hpp"
 #include "broker/config/connectors.hpp"
 #include "broker/config/rule_json.hpp"
+#include "broker/http/proto_json.hpp"
 #include "broker/mqtt/topic.hpp"
 #include "proto/api.pb.h"
 #include "rules/definition.hpp"
@@ -115,7 +115,8 @@ response run_trial(const proto::Config& config, const catalog_calls& c, const re
 
 }  // namespace
 
-void add_rule_trial(router& r, const std::shared_ptr<const provider>& p, const catalog_ptr& c) {
+void add_rule_trial(router& r, const std::shared_ptr<const config_provider>& p,
+                    const catalog_ptr& c) {
   r.add("POST", "/api/v1/rules/test", right::operate,
         [p, c](const request& q, const respond& done) {
           done(run_trial(p->configuration()->values, *c, q));

@@ -3,8 +3,8 @@
 #include "broker/api/cluster_rules.hpp"
 #include "broker/api/describe.hpp"
 #include "broker/api/parameters.hpp"
-#include "broker/http/proto_json.hpp"
 #include "broker/api/routes.hpp"
+#include "broker/http/proto_json.hpp"
 #include "proto/api.pb.h"
 #include "rules/record.hpp"
 
@@ -51,7 +51,7 @@ Rules describe_rules(const std::vector<rules::rule_status>& all) {
 namespace {
 
 // A rule that was removed has no source.
-void set_source(const provider& p, Rule& r) {
+void set_source(const rule_provider& p, Rule& r) {
   if (!p.configuration || r.state() == "draining" || r.state() == "removed") return;
   const auto file = p.configuration();
   r.set_source("api");
@@ -60,8 +60,8 @@ void set_source(const provider& p, Rule& r) {
 }
 
 // The rules of this node or, with cluster=true, of all nodes.
-void with_rules(const std::shared_ptr<const provider>& p, const request& q, const respond& done,
-                const std::function<response(const Rules&)>& show) {
+void with_rules(const std::shared_ptr<const rule_provider>& p, const request& q,
+                const respond& done, const std::function<response(const Rules&)>& show) {
   parameters in(q);
   const bool of_cluster = in.truth("cluster").value_or(false);
   if (in.wrong()) return done(error_response(400, *in.wrong()));
@@ -138,7 +138,7 @@ response counted(const absl::StatusOr<size_t>& letters) {
 
 }  // namespace
 
-void add_rules(router& r, std::shared_ptr<const provider> p) {
+void add_rules(router& r, std::shared_ptr<const rule_provider> p) {
   r.add("GET", "/api/v1/rules", right::read, [p](const request& q, respond done) {
     with_rules(p, q, done, [](const Rules& all) { return json_response(all); });
   });

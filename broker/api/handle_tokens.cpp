@@ -4,8 +4,8 @@
 
 #include "base/wall_clock.hpp"
 #include "broker/api/handle_catalog.hpp"
-#include "broker/http/proto_json.hpp"
 #include "broker/catalog/revocations.hpp"
+#include "broker/http/proto_json.hpp"
 #include "broker/mqtt/topic.hpp"
 #include "proto/api.pb.h"
 

@@ -3,9 +3,9 @@
 
 #include "base/utf8.hpp"
 #include "broker/api/parameters.hpp"
-#include "broker/http/proto_json.hpp"
 #include "broker/api/routes.hpp"
 #include "broker/api/trace_elsewhere.hpp"
+#include "broker/http/proto_json.hpp"
 #include "proto/api.pb.h"
 
 namespace dunlin::api {
@@ -47,7 +47,7 @@ void fill(const operate::trace_event& from, bool payloads, TraceEvent& to) {
     to.set_payload_base64(from.payload);
 }
 
-void start(const std::shared_ptr<const provider>& p, const request& r, const respond& done) {
+void start(const std::shared_ptr<const trace_provider>& p, const request& r, const respond& done) {
   constexpr const char* form = R"({"clientId": "c1", "durationS": 60, "payloadBytes": 0})";
   TraceRequest in;
   if (const auto wrong = from_json(r.body, in)) return done(error_response(400, *wrong, form));
@@ -79,7 +79,7 @@ void start(const std::shared_ptr<const provider>& p, const request& r, const res
   done(json_response(out, 201));
 }
 
-operate::trace_ptr find(const provider& p, const request& r, uint64_t* id) {
+operate::trace_ptr find(const trace_provider& p, const request& r, uint64_t* id) {
   const std::string& text = r.parameters.at("id");
   const auto [end, ec] = std::from_chars(text.data(), text.data() + text.size(), *id);
   if (ec != std::errc{} || end != text.data() + text.size()) return nullptr;
@@ -100,7 +100,7 @@ response page_of(const operate::trace& t, uint64_t after, size_t max, uint64_t n
   return json_response(out);
 }
 
-void events(const std::shared_ptr<const provider>& p, const request& r, const respond& done) {
+void events(const std::shared_ptr<const trace_provider>& p, const request& r, const respond& done) {
   parameters q(r);
   const uint64_t after = q.number("after", 0, 0, 1ull << 53);
   const uint64_t max = q.number("max", 100, 1, page_max);
@@ -124,7 +124,7 @@ void events(const std::shared_ptr<const provider>& p, const request& r, const re
 
 }  // namespace
 
-void add_traces(router& r, std::shared_ptr<const provider> p) {
+void add_traces(router& r, std::shared_ptr<const trace_provider> p) {
   r.add("POST", "/api/v1/traces", right::operate,
         [p](const request& q, respond done) { start(p, q, done); });
   r.add("GET", "/api/v1/traces", right::read, [p](const request&, respond done) {

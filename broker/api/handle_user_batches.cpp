@@ -6,8 +6,8 @@
 #include "broker/access/password_hash.hpp"
 #include "broker/api/handle_catalog.hpp"
 #include "broker/api/parameters.hpp"
-#include "broker/http/proto_json.hpp"
 #include "broker/catalog/accounts.hpp"
+#include "broker/http/proto_json.hpp"
 
 namespace dunlin::api {
 namespace {

@@ -28,7 +28,7 @@ response session_has_ended() {
   return json_response(out);
 }
 
-void await_end(const std::shared_ptr<const provider>& p, const std::string& client_id,
+void await_end(const std::shared_ptr<const client_provider>& p, const std::string& client_id,
                int64_t queue, uint64_t until_ms, const respond& done) {
   p->stored_client(client_id, [=](const stored_answer& now) {
     if (now.ok() && (!*now || (*now)->queue != queue)) return done(session_has_ended());
@@ -49,8 +49,8 @@ std::optional<std::string> offline_place(const std::string& from) {
   return absl::HexStringToBytes(hex);
 }
 
-void add_offline_clients(const provider& p, operate::client_query what, const std::string& place,
-                         Clients page, const respond& done) {
+void add_offline_clients(const client_provider& p, operate::client_query what,
+                         const std::string& place, Clients page, const respond& done) {
   if (what.connected.value_or(false) || what.address || !what.listener.empty())
     return done(json_response(page));
   what.most -= static_cast<size_t>(page.clients_size());
@@ -77,7 +77,7 @@ void add_offline_clients(const provider& p, operate::client_query what, const st
   p.offline_clients(what, place, add);
 }
 
-void with_offline_client(const std::shared_ptr<const provider>& p, const request& r,
+void with_offline_client(const std::shared_ptr<const client_provider>& p, const request& r,
                          const respond& done,
                          std::function<void(const operate::client_facts&)> found) {
   const std::string& id = r.parameters.at("id");
@@ -91,8 +91,8 @@ void with_offline_client(const std::shared_ptr<const provider>& p, const request
   });
 }
 
-void end_stored_session(const std::shared_ptr<const provider>& p, const std::string& client_id,
-                        const respond& done) {
+void end_stored_session(const std::shared_ptr<const client_provider>& p,
+                        const std::string& client_id, const respond& done) {
   p->stored_client(client_id, [p, client_id, done](const stored_answer& before) {
     if (!before.ok()) return done(database_error(before.status()));
     p->end_session(client_id);

@@ -17,16 +17,16 @@ namespace dunlin::api {
 std::optional<std::string> offline_place(const std::string& from);
 
 // Fills the rest of the page with offline sessions, and responds.
-void add_offline_clients(const provider& p, operate::client_query what, const std::string& place,
-                         Clients page, const respond& done);
+void add_offline_clients(const client_provider& p, operate::client_query what,
+                         const std::string& place, Clients page, const respond& done);
 
 // For a client that no node is known to have: calls `found` if it is offline, else responds.
-void with_offline_client(const std::shared_ptr<const provider>& p, const request& r,
+void with_offline_client(const std::shared_ptr<const client_provider>& p, const request& r,
                          const respond& done,
                          std::function<void(const operate::client_facts&)> found);
 
 // Responds when the end of the session has committed.
-void end_stored_session(const std::shared_ptr<const provider>& p, const std::string& client_id,
-                        const respond& done);
+void end_stored_session(const std::shared_ptr<const client_provider>& p,
+                        const std::string& client_id, const respond& done);
 
 }  // namespace dunlin::api

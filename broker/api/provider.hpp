@@ -1,4 +1,5 @@
-// The functions through which the API's handlers reach the node.
+// The functions through which the API's handlers reach the node, grouped by subject. A handler
+// takes only the group that it needs.
 //
 // broker/node/serve.cpp fills it in, tests give fakes. The HTTP server's thread calls the functions
 // at any time while it runs, so none may block. A function with a callback calls it once, on any
@@ -17,10 +18,10 @@
 
 #include "broker/api/audit_log.hpp"
 #include "broker/api/history.hpp"
-#include "broker/http/message.hpp"
 #include "broker/config/config.hpp"
 #include "broker/guard/bans.hpp"
 #include "broker/guard/monitor.hpp"
+#include "broker/http/message.hpp"
 #include "broker/metrics/listener_numbers.hpp"
 #include "broker/operate/change.hpp"
 #include "broker/operate/client_events.hpp"
@@ -52,13 +53,49 @@ struct topic_facts {
   uint64_t in = 0, in_bytes = 0, out = 0, out_bytes = 0, dropped = 0;
 };
 
-struct provider {
-  // What makes the process useless, so that it should be restarted; empty: it is healthy.
-  std::function<std::vector<std::string>()> faults;
-  // Why the node does not take clients (starting, draining); empty: it is ready.
-  std::function<std::vector<std::string>()> not_ready;
+struct clock_provider {
+  std::function<int64_t()> now_ms;  // since the epoch
+  std::function<uint64_t()> monotonic_ms;
+  std::function<void(std::chrono::milliseconds, std::function<void()>)> after;
+  std::function<std::string()> new_message_id;  // unique, also across restarts
+};
+
+struct config_provider {
+  std::function<std::shared_ptr<const loaded_config>()> configuration;  // in force
+};
+
+struct cluster_provider : virtual clock_provider {
   std::function<node_facts()> node;
-  std::function<std::vector<topic_facts>()> topics;  // of topics.metrics
+  // Gives nothing when the node does not answer in time. Null where the node is alone.
+  std::function<void(std::function<void(std::optional<operate::cluster_facts>)>)> cluster;
+  // Asks the API of another node. Null where the node is alone.
+  std::function<void(const std::string& node, request, respond)> ask_node;
+  std::function<operate::database_facts()> database;  // null unless store.sessions is postgresql
+};
+
+struct ban_provider : virtual clock_provider {
+  guard::bans* bans = nullptr;
+};
+
+struct queue_provider : virtual clock_provider {
+  // The queue inside the node; null when rules are bound to RocketMQ.
+  std::shared_ptr<rules::embedded_queue> queue;
+};
+
+struct retained_provider {
+  std::function<void(operate::retained_query,
+                     std::function<void(std::optional<operate::retained_page>)>)>
+      retained;
+  std::function<void(const operate::retained_page&)> delete_retained;
+};
+
+struct trace_provider : virtual cluster_provider {
+  // The node's traces. start_trace also tells the client's session, which `traces->start` does not.
+  operate::traces* traces = nullptr;
+  std::function<absl::StatusOr<operate::trace_ptr>(operate::trace_request)> start_trace;
+};
+
+struct rule_provider : virtual cluster_provider, config_provider {
   // In the order of the configuration, also when a rule does not answer.
   std::function<void(std::function<void(std::vector<rules::rule_status>)>)> rule_statuses;
   // The oldest `max` dead letters of a rule. NOT_FOUND: there is no such rule.
@@ -73,78 +110,69 @@ struct provider {
   // NOT_FOUND: there is no such connector. UNAVAILABLE: too many tests are running.
   std::function<void(const std::string& name, std::function<void(absl::StatusOr<std::string>)>)>
       test_connector;
-  // Gives nothing when the node does not answer in time. Null where the node is alone.
-  std::function<void(std::function<void(std::optional<operate::cluster_facts>)>)> cluster;
-  // Lets the cluster forget a dead node; gives false if no dead node has the name. Null where the
-  // node is alone.
-  std::function<void(const std::string& node, std::function<void(bool)>)> remove_node;
-  // The node begins to give all its clients and sessions to others. Returns whether that is over.
-  std::function<bool()> empty_node;
-  // Asks the API of another node. Null where the node is alone.
-  std::function<void(const std::string& node, request, respond)> ask_node;
-  std::function<std::string(const std::vector<rules::rule_status>&,
-                            const std::optional<operate::cluster_facts>&)>
-      metrics;
-  // Bans and the node's load. Null in tests that need neither.
-  guard::bans* bans = nullptr;
-  const guard::monitor* load = nullptr;
-  // The queue inside the node; null when rules are bound to RocketMQ.
-  std::shared_ptr<rules::embedded_queue> queue;
-  // Reads the configuration again.
-  std::function<void(std::function<void(operate::reload_outcome)>)> reload;
+};
 
-  // The node's traces. start_trace also tells the client's session, which `traces->start` does not.
-  operate::traces* traces = nullptr;
-  std::function<absl::StatusOr<operate::trace_ptr>(operate::trace_request)> start_trace;
-  std::function<uint64_t()> monotonic_ms;
-  std::function<void(std::chrono::milliseconds, std::function<void()>)> after;
-
-  // Leaves out a reactor that does not answer in time.
-  std::function<void(operate::rank by, size_t most,
-                     std::function<void(std::vector<operate::slow_subscriber>)>)>
-      slow_subscribers;
+struct client_provider : virtual cluster_provider {
   // Gives nothing when the session's reactor does not answer in time.
   std::function<void(std::string id, std::function<void(std::optional<operate::session_facts>)>)>
       client;
-  const operate::client_events* events = nullptr;
-  std::function<void(std::string id, std::string why)> disconnect_client;
-  // Of a client that has its session on this node; none when the node does not answer in time.
-  std::function<void(std::string id, std::function<void(std::vector<operate::subscription_facts>)>)>
-      subscriptions;
-  // Also ends the client's connection.
-  std::function<void(std::string id)> end_session;
   // The clients that have a session on this node.
   std::function<void(operate::client_query,
                      std::function<void(std::optional<operate::client_page>)>)>
       clients;
-
-  // These three are null unless store.sessions is postgresql.
-  std::function<operate::database_facts()> database;
+  // Of a client that has its session on this node; none when the node does not answer in time.
+  std::function<void(std::string id, std::function<void(std::vector<operate::subscription_facts>)>)>
+      subscriptions;
+  const operate::client_events* events = nullptr;
+  // Leaves out a reactor that does not answer in time.
+  std::function<void(operate::rank by, size_t most,
+                     std::function<void(std::vector<operate::slow_subscriber>)>)>
+      slow_subscribers;
+  std::function<void(std::string id, std::string why)> disconnect_client;
+  // Also ends the client's connection.
+  std::function<void(std::string id)> end_session;
+  // Publishes a message as an inbound rule does.
+  std::function<void(operate::publication, std::function<void(operate::published)>)> publish;
+  // These two are null unless store.sessions is postgresql.
   std::function<void(const std::string& id,
                      std::function<void(absl::StatusOr<std::optional<operate::stored_client>>)>)>
       stored_client;
   std::function<void(const operate::client_query&, const std::string& place,
                      std::function<void(absl::StatusOr<operate::offline_page>)>)>
       offline_clients;
+};
 
-  std::function<void(operate::retained_query,
-                     std::function<void(std::optional<operate::retained_page>)>)>
-      retained;
-  std::function<void(const operate::retained_page&)> delete_retained;
-
-  // Publishes a message as an inbound rule does.
-  std::function<void(operate::publication, std::function<void(operate::published)>)> publish;
-
-  std::function<std::shared_ptr<const loaded_config>()> configuration;  // in force
+// Health, statistics and the life cycle of the node.
+struct node_provider : rule_provider, queue_provider {
+  // What makes the process useless, so that it should be restarted; empty: it is healthy.
+  std::function<std::vector<std::string>()> faults;
+  // Why the node does not take clients (starting, draining); empty: it is ready.
+  std::function<std::vector<std::string>()> not_ready;
+  std::function<std::vector<topic_facts>()> topics;  // of topics.metrics
+  // Lets the cluster forget a dead node; gives false if no dead node has the name. Null where the
+  // node is alone.
+  std::function<void(const std::string& node, std::function<void(bool)>)> remove_node;
+  // The node begins to give all its clients and sessions to others. Returns whether that is over.
+  std::function<bool()> empty_node;
+  std::function<std::string(const std::vector<rules::rule_status>&,
+                            const std::optional<operate::cluster_facts>&)>
+      metrics;
+  const guard::monitor* load = nullptr;
+  // Reads the configuration again.
+  std::function<void(std::function<void(operate::reload_outcome)>)> reload;
   std::function<std::vector<metrics::listener_numbers>()> listeners;
   std::function<node_totals()> totals;  // without rules_lag
   const std::shared_ptr<history> last_hour = std::make_shared<history>();
   const std::shared_ptr<audit_log> changes = std::make_shared<audit_log>();
-
-  std::function<int64_t()> now_ms;              // since the epoch
-  std::function<std::string()> new_message_id;  // unique, also across restarts
   // Begins to end the node, as SIGTERM does.
   std::function<void()> drain;
 };
+
+// Only for the wiring: make_routes() and broker/node.
+struct provider : node_provider,
+                  client_provider,
+                  trace_provider,
+                  retained_provider,
+                  ban_provider {};
 
 }  // namespace dunlin::api

@@ -25,7 +25,7 @@ bool differ(const response& mine, const response& theirs) {
 
 class role_watch {
  public:
-  role_watch(const provider& p, const router& routes) : node_(p), routes_(routes) {}
+  role_watch(const node_provider& p, const router& routes) : node_(p), routes_(routes) {}
 
   void ask_later() {
     node_.after(ask_every, [this] {
@@ -63,7 +63,7 @@ class role_watch {
       differing_.erase(name);
   }
 
-  const provider& node_;  // owns this watch
+  const node_provider& node_;  // owns this watch
   const router& routes_;
   std::mutex mutex_;
   std::set<std::string> differing_;
@@ -71,7 +71,7 @@ class role_watch {
 
 }  // namespace
 
-void watch_roles(const std::shared_ptr<provider>& p, const router& routes) {
+void watch_roles(const std::shared_ptr<node_provider>& p, const router& routes) {
   if (!p->cluster) return;  // the node is alone
   const auto watch = std::make_shared<role_watch>(*p, routes);
   p->cluster = [watch, facts = p->cluster](const auto& done) {

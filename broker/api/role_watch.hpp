@@ -12,6 +12,6 @@
 namespace dunlin::api {
 
 // Call it before other threads use the provider. `routes` must stay as long as the node runs.
-void watch_roles(const std::shared_ptr<provider>& p, const router& routes);
+void watch_roles(const std::shared_ptr<node_provider>& p, const router& routes);
 
 }  // namespace dunlin::api

@@ -26,7 +26,7 @@ void fill(const identity& from, Caller& to) {
 
 }  // namespace
 
-router make_routes(std::shared_ptr<const provider> p) {
+router make_routes(std::shared_ptr<const provider> p, const catalog_ptr& calls) {
   router r;
   add_health(r, p);
   add_node(r, p);
@@ -39,26 +39,25 @@ router make_routes(std::shared_ptr<const provider> p) {
   add_client_list(r, p);
   add_client_events(r, p);
   add_retained(r, p);
-  add_catalog(r, calls_of_this_node());
-  add_certificates(r, calls_of_this_node());
-  add_user_batches(r, calls_of_this_node());
-  add_access(r, calls_of_this_node());
-  add_tokens(r, calls_of_this_node());
-  add_rule_changes(r, p, calls_of_this_node());
-  add_rule_trial(r, p, calls_of_this_node());
+  add_catalog(r, calls);
+  add_certificates(r, calls);
+  add_user_batches(r, calls);
+  add_access(r, calls);
+  add_tokens(r, calls);
+  add_rule_changes(r, p, calls);
+  add_rule_trial(r, p, calls);
   add_messages(r, p);
   add_manage(r, p);
   r.on_change([p](const request& q, int status) { p->changes->add(q, status, p->now_ms()); });
   const auto index = std::make_shared<Index>();
-  r.add("GET", "/api/v1", right::read,
-        [p, index, calls = calls_of_this_node()](const request& q, respond done) {
-          Index answer = *index;
-          if (calls->items()) answer.add_features("catalog");
-          if (p->cluster) answer.add_features("cluster");
-          if (p->queue) answer.add_features("embedded_queue");
-          fill(q.by, *answer.mutable_caller());
-          done(json_response(answer));
-        });
+  r.add("GET", "/api/v1", right::read, [p, index, calls](const request& q, respond done) {
+    Index answer = *index;
+    if (calls->items()) answer.add_features("catalog");
+    if (p->cluster) answer.add_features("cluster");
+    if (p->queue) answer.add_features("embedded_queue");
+    fill(q.by, *answer.mutable_caller());
+    done(json_response(answer));
+  });
   const auto all = std::make_shared<std::vector<router::route_info>>();
   r.add("GET", "/api/v1/openapi.json", right::read, [all](const request&, const respond& done) {
     done({200, "application/json", openapi_document(*all)});

@@ -33,7 +33,7 @@ operate::trace_event read(const TraceEvent& e, const std::string& node) {
 // The trace at one other node. The functions that wait for an answer keep it alive.
 class distant_trace : public std::enable_shared_from_this<distant_trace> {
  public:
-  distant_trace(std::shared_ptr<const provider> p, std::string node, std::string body,
+  distant_trace(std::shared_ptr<const cluster_provider> p, std::string node, std::string body,
                 operate::trace_ptr to)
       : provider_(std::move(p)),
         node_(std::move(node)),
@@ -75,7 +75,7 @@ class distant_trace : public std::enable_shared_from_this<distant_trace> {
                         [me = shared_from_this(), then](const response& a) { then(a); });
   }
 
-  const std::shared_ptr<const provider> provider_;
+  const std::shared_ptr<const cluster_provider> provider_;
   const std::string node_, body_;
   const operate::trace_ptr to_;
   std::string path_;
@@ -83,7 +83,7 @@ class distant_trace : public std::enable_shared_from_this<distant_trace> {
 
 }  // namespace
 
-void trace_elsewhere(const std::shared_ptr<const provider>& p, const std::string& body,
+void trace_elsewhere(const std::shared_ptr<const cluster_provider>& p, const std::string& body,
                      const operate::trace_ptr& t) {
   if (!p->cluster) return;
   p->cluster([p, body, t](const std::optional<operate::cluster_facts>& c) {

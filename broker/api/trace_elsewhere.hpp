@@ -13,7 +13,7 @@
 
 namespace dunlin::api {
 
-void trace_elsewhere(const std::shared_ptr<const provider>& p, const std::string& body,
+void trace_elsewhere(const std::shared_ptr<const cluster_provider>& p, const std::string& body,
                      const operate::trace_ptr& t);
 
 }  // namespace dunlin::api

@@ -19,9 +19,9 @@
 #include <vector>
 
 #include "broker/amqp/server.hpp"
-#include "broker/config/config.hpp"
 #include "broker/backends/connector_set.hpp"
 #include "broker/backends/dead_letters.hpp"
+#include "broker/config/config.hpp"
 #include "rules/queue/embedded_queue.hpp"
 #include "rules/rocketmq/tls_files.hpp"
 #include "rules/rule_set.hpp"
@@ -65,18 +65,18 @@ class backend {
   // The rest from any thread.
 
   std::vector<rules::running_rule> rules() const { return rules_.all(); }
-  // The queue inside the node; null when the node was started with RocketMQ. When the rules change
+  // The embedded queue; null when the node was started with RocketMQ. When the rules change
   // to RocketMQ, backends can still fetch what is left in it.
   std::shared_ptr<rules::embedded_queue> embedded_queue() const { return embedded_; }
   // Asks every rule about itself; `done` runs once, on a thread of the actor system, within
-  // describe_timeout. A rule that does not answer is shown as "unresponsive".
+  // describe_timeout. A rule that does not respond is shown as "unresponsive".
   void describe_rules(std::function<void(std::vector<rules::rule_status>)> done) const;
   // The oldest dead letters of one rule; `done` runs once, on a thread of its own.
   void list_dead_letters(
       const std::string& id, size_t max,
       std::function<void(absl::StatusOr<std::vector<rules::dead_letter>>)> done) const;
 
-  // Of one rule: gives the oldest dead letters back to where they came from, or deletes all.
+  // Of one rule: retries the oldest dead letters, or deletes all.
   // `done` gets how many.
   void retry_dead_letters(const std::string& id, size_t max, letters_done done) const;
   void delete_dead_letters(const std::string& id, const letters_done& done) const;

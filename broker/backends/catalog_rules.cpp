@@ -19,8 +19,8 @@ bool has_rule(const config& c, const std::string& id) {
 
 }  // namespace
 
-catalog_rules::catalog_rules(node& n, backend& b, catalog_service& c)
-    : node_(n), backend_(b), catalog_(c) {
+catalog_rules::catalog_rules(backend& b, catalog_service& c, std::function<void()> bind)
+    : bind_(std::move(bind)), backend_(b), catalog_(c) {
   c.on_changed_rules([this] { on_main_thread([this] { refresh().IgnoreError(); }); });
 }
 
@@ -68,7 +68,7 @@ absl::Status catalog_rules::prepare(const config& file) {
 
 void catalog_rules::put_in_force() {
   backend_.put_in_force(prepared_->all);
-  node_.bind(backend_.rules());
+  bind_();
   in_force_ = prepared_;
 }
 
@@ -84,7 +84,7 @@ absl::Status catalog_rules::refresh() {
   return s;
 }
 
-void catalog_rules::provide(api::provider& p, api::catalog_calls& c) {
+void catalog_rules::provide(api::rule_provider& p, api::catalog_calls& c) {
   c.rules = [this] {
     const auto now = in_force_.load();
     return std::vector<proto::Rule>(now->all.rules().begin(), now->all.rules().end());

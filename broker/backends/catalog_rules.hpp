@@ -1,10 +1,10 @@
-// Adds the rules that the API has made to those of the configuration, and puts both in force.
+// Adds the rules created through the API to those of the configuration file, and activates both.
 //
-// The file wins: a rule of the catalog that does not fit beside those of the file does not run, and
-// the API shows it as misconfigured. So such a rule never stops a start or a reload.
+// The file wins: a rule of the catalog that conflicts with it does not run, and the API shows that
+// rule as misconfigured. Such a rule therefore never prevents a start or a reload.
 //
-//   catalog_rules all(node, backend, catalog);
-//   if (all.prepare(config).ok()) all.put_in_force();   // at the start, and at each reload
+//   catalog_rules all(backend, catalog, bind);
+//   if (all.prepare(config).ok()) all.put_in_force();  // at startup, and at each reload
 #pragma once
 
 #include <atomic>
@@ -19,9 +19,10 @@ namespace dunlin {
 // On the main thread. What provide() hands out works on any thread.
 class catalog_rules {
  public:
-  static constexpr int rules_max = 100;  // of the API; over: it answers 409
+  static constexpr int rules_max = 100;  // of the API; over: it responds 409
 
-  catalog_rules(node& n, backend& b, catalog_service& c);
+  // `bind` routes messages to the rules that the backend now runs.
+  catalog_rules(backend& b, catalog_service& c, std::function<void()> bind);
 
   // Opens what the rules need. An error changes nothing.
   absl::Status prepare(const config& file);
@@ -29,7 +30,7 @@ class catalog_rules {
   // Both, for a change of the catalog. The file is not read: somebody may be editing it.
   absl::Status refresh();
 
-  void provide(api::provider& p, api::catalog_calls& c);
+  void provide(api::rule_provider& p, api::catalog_calls& c);
 
  private:
   struct plan {
@@ -40,7 +41,7 @@ class catalog_rules {
   absl::Status check(const proto::Rule& r, const plan& beside) const;
   void add(const catalog::Item& item, plan& to) const;
 
-  node& node_;
+  const std::function<void()> bind_;
   backend& backend_;
   const catalog_service& catalog_;
   std::shared_ptr<const plan> prepared_;

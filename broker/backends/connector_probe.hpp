@@ -13,7 +13,7 @@
 
 namespace dunlin {
 
-// `done`: as in api::provider::test_connector.
+// `done`: as in api::rule_provider::test_connector.
 void test_connector(const proto::Config& config, const std::vector<rules::running_rule>& rules,
                     const std::string& name, std::function<void(absl::StatusOr<std::string>)> done);
 

@@ -1,4 +1,4 @@
-// Gives dead letters back to where they came from, or deletes them.
+// Retries dead letters, or deletes them.
 //
 // Used by the HTTP API. The letters are removed from the disk when the rule or the queue has stored
 // them, so a crash in between makes copies, but loses none.

@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "broker/api/http_client.hpp"
-#include "broker/http/proto_json.hpp"
 #include "broker/cli/text.hpp"
+#include "broker/http/proto_json.hpp"
 #include "proto/api.pb.h"
 
 namespace dunlin::commands {

@@ -58,7 +58,7 @@ void shared_items::read_page() {
     for (const postgresql::row r : *rows) values.emplace_back(r[1].bytes());
     apply_(std::move(values), [this, last = (*rows)[rows->size() - 1][0].int64()](bool applied) {
       if (!applied) {
-        reading_ = false;  // the next beat tries again
+        reading_ = false;  // the next heartbeat tries again
         return;
       }
       version_ = last;

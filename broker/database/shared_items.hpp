@@ -1,6 +1,6 @@
 // A family of items in the database: the catalog, or the bans. The node's own copy is a cache that
 // can be empty at a start. A change is written here before the API confirms it, and each node reads
-// the changes of all after every beat. Of two changes of an item the later one wins everywhere.
+// the changes of all after every heartbeat. Of two changes of an item the later one wins everywhere.
 // Thread-safe.
 #pragma once
 

@@ -40,10 +40,15 @@ void write_totals(const operate::database_totals& t, metrics::text_writer& w) {
 
 }  // namespace
 
-database_status::database_status(node& n, postgresql::database& db, const proto::Postgresql& c)
-    : node_(n), db_(db), bytes_max_(c.bytes_max()), queries_(db, {c.url(), c.password_file()}) {}
+database_status::database_status(node_context& n, metrics::counters& gauges,
+                                 postgresql::database& db, const proto::Postgresql& c)
+    : node_(n),
+      gauges_(gauges),
+      db_(db),
+      bytes_max_(c.bytes_max()),
+      queries_(db, {c.url(), c.password_file()}) {}
 
-void database_status::provide(const std::shared_ptr<api::provider>& p) {
+void database_status::provide(const std::shared_ptr<api::client_provider>& p) {
   p->database = [this] { return facts(); };
   p->stored_client = [this](const std::string& id, auto done) {
     queries_.find(id, std::move(done));
@@ -69,7 +74,7 @@ void database_status::list_offline(const operate::client_query& what, const std:
     });
   // Routes cover every subscription that queues messages.
   auto filters = filters_matching(what.topic);
-  if (!filters) filters = node_.context().inboxes->routes.load()->candidates(what.topic);
+  if (!filters) filters = node_.inboxes->routes.load()->candidates(what.topic);
   if (filters->empty()) return done(operate::offline_page{});
   queries_.list(what, std::move(*filters), from, done);
 }
@@ -88,23 +93,22 @@ void database_status::count() {
     if (c.ok()) {
       const std::lock_guard lock(mutex_);
       totals_ = c->totals;
-      inbox_gate& gate = *node_.context().inboxes;
+      inbox_gate& gate = *node_.inboxes;
       gate.offline_sessions = totals_.offline_sessions;
       gate.delayed_messages = totals_.delayed_messages;
       gate.delayed_bytes = totals_.delayed_bytes;
     }
-    if (node_.context().draining)
+    if (node_.draining)
       report({});
     else if (c.ok())
       report(c->is_reporter ? c->totals : operate::database_totals{});
     counting_ = false;
   };
-  queries_.take_census(!node_.context().draining, node_.shared_settings()->limits.inflight_max(),
-                       counted);
+  queries_.take_census(!node_.draining, node_.shared_settings()->limits.inflight_max(), counted);
 }
 
 void database_status::report(const operate::database_totals& t) {
-  metrics::counters& to = node_.database_counts();
+  metrics::counters& to = gauges_;
   to.sessions.set(t.offline_sessions);
   to.subscriptions.set(t.offline_subscriptions);
   to.queued.set(t.waiting_messages);
@@ -146,9 +150,9 @@ void database_status::check_isolation(const operate::cluster_facts& c) {
 void database_status::disconnect_clients(operate::client_place from) {
   constexpr size_t page_size = 1000;
   operate::client_query q{.from = std::move(from), .most = page_size};
-  list_clients(node_.context(), std::move(q), [this](const operate::client_page& page) {
+  list_clients(node_, std::move(q), [this](const operate::client_page& page) {
     for (const auto& c : page.items)
-      caf::anon_send(node_.context().registry_for(c.client_id),
+      caf::anon_send(node_.registry_for(c.client_id),
                      disconnect_client{c.client_id, mqtt::reason::use_another_server,
                                        "the node is cut off from the database and the cluster"});
     if (page.next) disconnect_clients(*page.next);
@@ -187,6 +191,26 @@ std::string database_status::metrics() const {
     w.family(name, type, help);
     w.sample({}, static_cast<int64_t>(value));
   };
+  const postgresql::database_health h = db_.health();
+  uint64_t retries = 0;
+  for (const auto& lane : db_.lanes()) retries += lane->retries();
+  number("dunlin_database_lease", metric_type::gauge,
+         "1 while the node has a lease. Without one, CONNECTs and acknowledgements wait.",
+         h.has_lease);
+  number("dunlin_database_leases_lost_total", metric_type::counter,
+         "Times that the node's lease has run out.", h.leases_lost);
+  number("dunlin_database_heartbeat_microseconds", metric_type::gauge,
+         "Latency of the last successful heartbeat, which is one commit.", h.beat_us);
+  number("dunlin_database_synchronous_standby", metric_type::gauge,
+         "1 if commits wait for a standby.", h.synchronous_standby.value_or(false));
+  number("dunlin_database_oldest_snapshot_transactions", metric_type::gauge,
+         "Age of the oldest snapshot, which holds back vacuum.", h.oldest_snapshot_transactions);
+  number("dunlin_database_queued_bytes", metric_type::gauge,
+         "Queued and delayed messages of the whole cluster.", h.queued_bytes);
+  number("dunlin_database_retries_total", metric_type::counter,
+         "Calls that were repeated after an outage or a deadlock.", retries);
+  number("dunlin_database_expulsions_total", metric_type::counter,
+         "Unresponsive nodes that this node has expelled.", h.expulsions);
   const operate::database_facts f = facts();
   number("dunlin_database_failing", metric_type::gauge,
          "1 while heartbeats or other calls fail and are being retried.", !f.error.empty());

@@ -9,16 +9,18 @@
 
 #include "broker/api/provider.hpp"
 #include "broker/database/queries.hpp"
-#include "broker/node/node.hpp"
+#include "broker/routing/node_context.hpp"
 
 namespace dunlin {
 
 class database_status {
  public:
-  database_status(node& n, postgresql::database& db, const proto::Postgresql& c);
+  // `gauges` get the totals of the database, on one node of the cluster.
+  database_status(node_context& n, metrics::counters& gauges, postgresql::database& db,
+                  const proto::Postgresql& c);
 
   // Adds its functions to the provider, which has all others, and starts its timer.
-  void provide(const std::shared_ptr<api::provider>& p);
+  void provide(const std::shared_ptr<api::client_provider>& p);
   // This node has no lease, but another one has: clients are better off there.
   bool is_cut_off() const;
   // It has had neither the database nor a majority of the nodes for a minute.
@@ -38,10 +40,11 @@ class database_status {
   void check_isolation(const operate::cluster_facts& c);
   void disconnect_clients(operate::client_place from);
 
-  node& node_;
+  node_context& node_;
+  metrics::counters& gauges_;
   postgresql::database& db_;
   const uint64_t bytes_max_;
-  std::shared_ptr<const api::provider> provider_;
+  std::shared_ptr<const api::cluster_provider> provider_;
   std::atomic<bool> counting_{false}, is_isolated_{false};
   std::atomic<uint64_t> peer_heartbeat_ms_{0};  // the latest that is known, by boot_clock_ms()
   mutable std::mutex mutex_;

@@ -21,9 +21,9 @@ struct page {
 
 bool is_known_origin(std::string_view origin, const proto::Http& options);
 bool is_of_another_site(const page& from, const proto::Http& options);
-// What lets the browser show the answer to a page of http.origins.
+// What lets the browser show the response to a page of http.origins.
 void allow_origin(std::string_view origin, response& answer);
-// The answer to the question that a browser sends before it lets such a page change something.
+// The response to a CORS preflight request.
 response preflight(std::string_view origin);
 
 }  // namespace dunlin::api

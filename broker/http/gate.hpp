@@ -3,7 +3,7 @@
 //
 //   gate g(config.http(), "host7");
 //   const auto a = g.admit({.on_this_machine = true, .host = "localhost:8080"}, {right::read});
-//   if (a.refusal) ...   // an answer with 401 or 403 that says what to do
+//   if (a.refusal) ...   // a response with 401 or 403 that says what to do
 #pragma once
 
 #include <optional>

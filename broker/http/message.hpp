@@ -2,7 +2,7 @@
 //
 //   void show_time(const request& r, respond done) { done(text_response(200, "noon")); }
 // A handler calls `done` once, at once or later, from any thread. When it drops `done` instead, the
-// server answers 500. A handler that answers later can learn that its client has gone meanwhile:
+// server responds 500. A handler that responds later can learn that its client has gone meanwhile:
 //   *r.on_hang_up = [] { stop_waiting(); };
 #pragma once
 
@@ -38,10 +38,10 @@ struct request {
   std::string body = {};
   identity by = {};
   bool from_node = false;  // another node has passed it on, and it is answered here
-  // Nodes and commands of version 0.2 refuse an answer with a field that they do not know.
+  // Nodes and commands of version 0.2 refuse a response with a field that they do not know.
   bool takes_new_fields = true;
   // The handler may set the function before it returns. The server calls it once if the client
-  // closes the connection before the answer.
+  // closes the connection before the response.
   std::shared_ptr<std::function<void()>> on_hang_up = std::make_shared<std::function<void()>>();
 };
 
@@ -50,7 +50,7 @@ struct response {
   std::string content_type = "application/json";
   std::string body;
   std::vector<std::pair<std::string, std::string>> headers = {};
-  // The server calls it when the client has gone and cannot get the answer.
+  // The server calls it when the client has gone and cannot get the response.
   std::function<void()> undelivered = {};
   const google::protobuf::Descriptor* type = nullptr;  // of the message in the body, if it has one
 };

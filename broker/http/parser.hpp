@@ -1,4 +1,4 @@
-// Beast's parser of requests or answers, but a field that is too long for it is the error
+// Beast's parser of requests or responses, but a field that is too long for it is the error
 // `header_limit`. Beast itself throws, in the middle of an asynchronous read.
 #pragma once
 

@@ -20,14 +20,14 @@ std::string to_json(const google::protobuf::Message& m);
 std::string to_request_json(const google::protobuf::Message& m);
 // Returns what is wrong with the text, or nothing. A field that the message does not have is wrong.
 std::optional<std::string> from_json(const std::string& text, google::protobuf::Message& into);
-// The same for the answer of a node, which may be newer and have more fields.
+// The same for the response of a node, which may be newer and have more fields.
 std::optional<std::string> from_answer(const std::string& text, google::protobuf::Message& into);
 
 // For a binary message inside a request, where two bytes can stand for an object of 200. False: it
 // is invalid, or has more fields than this at all levels together.
 inline constexpr size_t binary_fields_max = 250'000;
 bool from_binary(const std::string& bytes, google::protobuf::Message& into);
-// An answer for version 0.2: without the fields of the message `type` that are newer. A null `type`
+// A response for version 0.2: without the fields of the message `type` that are newer. A null `type`
 // stands for any text, which stays as it is.
 std::string without_new_fields(const std::string& json, const google::protobuf::Descriptor* type);
 // Replaces bytes that are not UTF-8 by U+FFFD, since JSON cannot hold them.

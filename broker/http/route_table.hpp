@@ -38,7 +38,7 @@ class router {
   // Gets each request that needs the right to operate or more, with the status of its answer; but
   // not those of other nodes, which have told it themselves.
   void on_change(std::function<void(const request&, int status)> f) { changed_ = std::move(f); }
-  // Fills in the parameters and calls the handler. When the handler throws, the answer is 500.
+  // Fills in the parameters and calls the handler. When the handler throws, the response is 500.
   void dispatch(request r, respond done) const;
 
  private:

@@ -13,9 +13,9 @@
 #include <thread>
 
 #include "base/log.hpp"
-#include "broker/http/session.hpp"
 #include "broker/config/listener_options.hpp"
 #include "broker/config/value.hpp"
+#include "broker/http/session.hpp"
 
 namespace dunlin::api {
 
@@ -36,7 +36,7 @@ std::string own_name() {
 
 }  // namespace
 
-// Sessions keep it alive too, since a handler may answer after the server has stopped.
+// Sessions keep it alive too, since a handler may respond after the server has stopped.
 struct http_server::core final : session_host, std::enable_shared_from_this<core> {
   core(const proto::Http& o, router r, error_form f)
       : options(o), table(std::move(r)), form(std::move(f)), doors(o, own_name()) {
@@ -66,7 +66,7 @@ struct http_server::core final : session_host, std::enable_shared_from_this<core
   bool stopping() const override { return stop_begun; }
   void ended(http_session* s) override {
     const std::lock_guard lock(
-        mutex);  // once stopped, a late answer ends its session on a thread of its own
+        mutex);  // once stopped, a late response ends its session on a thread of its own
     sessions.erase(s);
     if (stopped) return;
     keep_spare();
@@ -224,7 +224,7 @@ struct http_server::core final : session_host, std::enable_shared_from_this<core
   asio::io_context io{1};
   asio::executor_work_guard<asio::io_context::executor_type> guard{io.get_executor()};
   tcp::acceptor acceptor{io};
-  // Before it accepts again after an error, and at the end for the answers that are still due.
+  // Before it accepts again after an error, and at the end for the responses that are still due.
   asio::steady_timer timer{io};
   std::optional<net::tls_context> certificates;  // none: plain HTTP
   asio::steady_timer certificate_timer{io};

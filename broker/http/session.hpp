@@ -1,7 +1,7 @@
 // One HTTP connection. Used by server.cpp alone, since it includes Beast.
 //
-// It runs on the server's thread. A handler may answer on any thread: session_host::post() brings
-// the answer to the server's.
+// It runs on the server's thread. A handler may respond on any thread: session_host::post() brings
+// the response to the server's.
 #pragma once
 
 #include <boost/asio/io_context.hpp>
@@ -30,7 +30,7 @@ class session_host {
   virtual const router& routes() const = 0;
   virtual const gate& access() const = 0;
   virtual response shape(response r) const = 0;  // gives an error the form of this server
-  // Takes a place for a request whose answer may take long. False when all are taken.
+  // Takes a place for a request whose response may take long. False when all are taken.
   virtual bool begin_work() = 0;
   virtual void end_work() = 0;
   // Reserves memory for a request body (http.bodies_bytes_max) until the result is destroyed, on
@@ -55,9 +55,9 @@ class http_session : public std::enable_shared_from_this<http_session> {
   void start();
   void close();
   bool is_open() const { return stream_.socket().is_open(); }
-  void close_if_idle();  // nothing of a request has come and none is at work
-  // Since when the node waits for the client, which has to send a request or to read an answer.
-  // Nothing while a handler is at work, and when the connection is closed.
+  void close_if_idle();  // nothing of a request has come and none is in progress
+  // Since when the node waits for the client, which has to send a request or to read a response.
+  // Nothing while a handler is in progress, and when the connection is closed.
   std::optional<std::chrono::steady_clock::time_point> waits_since() const;
 
  private:
@@ -91,7 +91,7 @@ class http_session : public std::enable_shared_from_this<http_session> {
   std::optional<http_parser<true>> parser_;
   request request_;
   std::shared_ptr<void> body_reservation_;             // until the request is answered
-  std::shared_ptr<std::function<void()>> on_hang_up_;  // of the request at work
+  std::shared_ptr<std::function<void()>> on_hang_up_;  // of the request in progress
   std::chrono::steady_clock::time_point waits_since_;
   bool idle_ = false, at_work_ = false;
   struct {

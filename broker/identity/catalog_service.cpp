@@ -7,14 +7,11 @@
 #include <utility>
 
 #include "base/log.hpp"
-#include "broker/http/proto_json.hpp"
 #include "broker/catalog/certificates.hpp"
 #include "broker/catalog/outdated.hpp"
 #include "broker/catalog/revocations.hpp"
 #include "broker/config/check_logins.hpp"
-#include "broker/node/guard_hooks.hpp"
 #include "broker/identity/login_service.hpp"
-#include "broker/process/signals.hpp"
 #include "broker/identity/token_keys.hpp"
 #include "broker/session/dry_run/access_decision.hpp"
 #include "broker/session/observe/client_list.hpp"
@@ -24,11 +21,6 @@ namespace dunlin {
 namespace {
 
 using catalog::revocations;
-
-constexpr std::chrono::milliseconds compare_interval{1'000};
-// The API waits no longer until the other nodes have a change.
-constexpr std::chrono::milliseconds share_max{500};
-constexpr std::chrono::seconds catch_up_max{60};
 
 // Rules may come from an administrator of this node, or of another one.
 bool needs_catalog(const proto::Config& c) {
@@ -103,7 +95,7 @@ absl::Status catalog_service::open_items(const proto::Config& c) {
   };
   if (auto s = catalog::for_each(**opened, revocations::kind, remember); !s.ok()) return s;
   const auto end_connection = [this](const std::string& client_id) {
-    caf::anon_send(node_.context().registry_for(client_id), check_bans{client_id});
+    caf::anon_send(node_.registry_for(client_id), check_bans{client_id});
   };
   if (auto s = catalog::certificates::of_this_node().load(**opened, end_connection); !s.ok())
     return s;
@@ -134,18 +126,11 @@ std::shared_ptr<api::catalog_calls> catalog_service::calls() {
   };
   c->on_worker = [this](std::function<void()> f) {
     // First, so that a node that has just joined gets a change at once, too.
-    find_others(
-        [this, f = std::move(f)] { node_.context().workers.run(*node_.reactors()[0], f, [] {}); });
+    replication_.find_others(
+        [this, f = std::move(f)] { node_.workers.run(*node_.reactors[0], f, [] {}); });
   };
   c->when_shared = [this](std::function<void()> done) {
-    catalog::sharing* const s = shared_;
-    if (!s) return done();
-    const auto answered = std::make_shared<std::atomic<bool>>(false);
-    const auto once = [answered, done = std::move(done)] {
-      if (!answered->exchange(true)) done();
-    };
-    s->when_shared(once);
-    if (!*answered) provider_->after(share_max, once);
+    replication_.when_replicated(std::move(done));
   };
   if (when_written_)
     c->when_shared = [this, with_peers = c->when_shared](std::function<void()> done) {
@@ -173,10 +158,10 @@ void catalog_service::on_change(const std::vector<catalog::changed>& all) {
     const bool of_user = c.key.starts_with("user/") && (c.replaces || users_by_certificate_);
     const bool of_client =
         (c.key.starts_with("device/") && c.replaces) || c.key.starts_with("client/");
-    if (of_user || of_client) node_.context().login_changes.note(name);
+    if (of_user || of_client) node_.login_changes.note(name);
     if (of_user) users.push_back(name);
     if (of_client)
-      caf::anon_send(node_.context().registry_for(name),
+      caf::anon_send(node_.registry_for(name),
                      disconnect_client{name, mqtt::reason::not_authorized,
                                        "its credential or its permissions have changed"});
     if (catalog::Item i; c.key.starts_with(revocations::kind) && i.ParseFromString(c.bytes)) {
@@ -184,7 +169,7 @@ void catalog_service::on_change(const std::vector<catalog::changed>& all) {
       if (i.revoked()) check_tokens_soon();
     }
   }
-  if (catalog::sharing* const s = shared_; s && !from_here.empty()) s->changed(from_here);
+  if (!from_here.empty()) replication_.changed(from_here);
   if (put_through_ && !from_here.empty()) put_through_(from_here);
   std::ranges::sort(users);
   if (!users.empty()) disconnect_users(std::move(users), {});
@@ -196,128 +181,29 @@ void catalog_service::check_tokens_soon() {
   if (tokens_due_.exchange(true)) return;
   provider_->after(collect, [this] {
     tokens_due_ = false;
-    check_rights(node_.context());
+    recheck_();
   });
 }
 
-// They connect again, and then they have their new rights. Those that are offline lose their wills.
+// They connect again, and then they have their new permissions. Those that are offline lose their wills.
 void catalog_service::disconnect_users(std::vector<std::string> names, operate::client_place from) {
   constexpr size_t most = 1'000;
   operate::client_query q{.from = std::move(from), .most = most};
   if (names.size() == 1) q.user = names[0];
-  list_clients(node_.context(), std::move(q), [this, names](const operate::client_page& page) {
+  list_clients(node_, std::move(q), [this, names](const operate::client_page& page) {
     const auto users = node_.shared_settings()->users;
     for (const auto& c : page.items)
       if (std::ranges::binary_search(names, c.user) && !(users && users->has(c.user)))
-        caf::anon_send(node_.context().registry_for(c.client_id),
+        caf::anon_send(node_.registry_for(c.client_id),
                        disconnect_client{c.client_id, mqtt::reason::not_authorized,
                                          "its user was changed or removed"});
     if (page.next) disconnect_users(names, *page.next);
   });
 }
 
-// -- the other nodes ------------------------------------------------------------
-
-void catalog_service::share(std::shared_ptr<const api::provider> p) {
+void catalog_service::share(std::shared_ptr<const api::cluster_provider> p) {
   provider_ = std::move(p);
-  if (provider_->cluster) look_at_others();
-}
-
-void catalog_service::look_at_others() {
-  if (catalog::store* const items = opened_; items && !sharing_) {
-    sharing_ = std::make_unique<catalog::sharing>(*items, calls_to_others());
-    shared_ = sharing_.get();
-    keep_noting_run();
-  }
-  compare_with_others([] {});
-  provider_->after(compare_interval, [this] { look_at_others(); });
-}
-
-void catalog_service::keep_noting_run() {
-  catalog::note_run(data_dir_ + "/catalog");
-  provider_->after(std::chrono::hours(1), [this] { keep_noting_run(); });
-}
-
-void catalog_service::compare_with_others(const std::function<void()>& begun) {
-  find_others([this, begun] {
-    std::vector<std::string> alive;
-    {
-      const std::lock_guard lock(mutex_);
-      alive = others_;
-    }
-    if (catalog::sharing* const s = shared_)
-      for (const auto& name : alive) s->compare(name);
-    begun();
-  });
-}
-
-bool catalog_service::catch_up() {
-  catalog::sharing* const s = shared_;
-  if (!s) return false;
-  const auto begun = std::make_shared<std::atomic<bool>>(false);
-  compare_with_others([begun] { *begun = true; });
-  const auto until = std::chrono::steady_clock::now() + catch_up_max;
-  while ((!*begun || s->is_comparing()) && std::chrono::steady_clock::now() < until && !must_stop())
-    std::this_thread::sleep_for(std::chrono::milliseconds(5));
-  return true;
-}
-
-void catalog_service::find_others(std::function<void()> next) {
-  if (!provider_->cluster) return next();  // the node is alone
-  provider_->cluster([this, next](const std::optional<operate::cluster_facts>& c) {
-    std::vector<std::string> alive;
-    if (c)
-      for (const auto& m : c->others)
-        if (m.standing == "alive" && m.reachable) alive.push_back(m.name);
-    {
-      const std::lock_guard lock(mutex_);
-      others_ = std::move(alive);
-    }
-    next();
-  });
-}
-
-// Gives the body of a good answer, or null.
-void catalog_service::ask(const std::string& name, api::request r,
-                       std::function<void(const std::string*)> done) {
-  provider_->ask_node(name, std::move(r), [done = std::move(done)](const api::response& a) {
-    done(a.status == 200 ? &a.body : nullptr);
-  });
-}
-
-catalog::sharing::calls catalog_service::calls_to_others() {
-  // Reads the answer into a message of type M, for a function that takes null for none.
-  const auto read = []<class M>(std::function<void(const M*)> done) {
-    return [done = std::move(done)](const std::string* body) {
-      M answer;
-      done(body && !api::from_answer(*body, answer) ? &answer : nullptr);
-    };
-  };
-  catalog::sharing::calls c;
-  c.others = [this] {
-    const std::lock_guard lock(mutex_);
-    return others_;
-  };
-  c.ask_sums = [this, read](const std::string& name, const std::string& known,
-                            std::function<void(const catalog::Sums*)> done) {
-    ask(name, {.method = "GET", .path = "/api/v1/catalog/sums", .query = {{"known", known}}},
-        read(std::move(done)));
-  };
-  c.ask_page = [this, read](const std::string& name, const std::string& within,
-                            const std::string& from,
-                            std::function<void(const catalog::Page*)> done) {
-    ask(name,
-        {.method = "GET",
-         .path = "/api/v1/catalog/items",
-         .query = {{"within", within}, {"from", from}}},
-        read(std::move(done)));
-  };
-  c.send = [this](const std::string& name, const catalog::Page& page, std::function<void()> done) {
-    ask(name,
-        {.method = "POST", .path = "/api/v1/catalog/items", .body = api::to_request_json(page)},
-        [done = std::move(done)](const std::string*) { done(); });
-  };
-  return c;
+  replication_.start(provider_);
 }
 
 }  // namespace dunlin

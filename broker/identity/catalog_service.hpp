@@ -1,10 +1,9 @@
-// The catalog of a running node: opens it when the configuration needs it, gives it to the logins
-// and to the HTTP API, ends the connections of users and devices that change, and shares it with
-// the other nodes.
+// The catalog of a running node: opens it when the configuration needs it, provides it to logins
+// and to the HTTP API, and closes the connections of users and devices that change.
 //
-//   catalog_service c(node, data_dir);
-//   c.open(config);             // also after each reload
-//   c.share(provider);          // from here on with the other nodes
+//   catalog_service c(node, data_dir, recheck_permissions);
+//   c.open(config);     // also after each reload
+//   c.share(provider);  // starts the replication to other nodes
 #pragma once
 
 #include <absl/status/status.h>
@@ -12,15 +11,14 @@
 #include <atomic>
 #include <functional>
 #include <memory>
-#include <mutex>
 #include <string>
 #include <vector>
 
 #include "broker/api/handle_catalog.hpp"
 #include "broker/api/provider.hpp"
 #include "broker/catalog/accounts.hpp"
-#include "broker/catalog/sharing.hpp"
-#include "broker/node/node.hpp"
+#include "broker/identity/catalog_replication.hpp"
+#include "broker/routing/node_context.hpp"
 #include "broker/settings/settings.hpp"
 #include "proto/config.pb.h"
 
@@ -28,7 +26,9 @@ namespace dunlin {
 
 class catalog_service {
  public:
-  catalog_service(node& n, std::string data_dir) : node_(n), data_dir_(std::move(data_dir)) {}
+  // `recheck` makes all sessions check their permissions again.
+  catalog_service(node_context& n, std::string data_dir, std::function<void()> recheck)
+      : node_(n), data_dir_(std::move(data_dir)), recheck_(std::move(recheck)) {}
 
   // Opens the catalog where anything could use it, and takes the keys of web tokens and
   // the address of the login service.
@@ -48,10 +48,8 @@ class catalog_service {
     opened_.load()->learn(page, std::move(stored));
   }
   std::shared_ptr<api::catalog_calls> calls();
-  void share(std::shared_ptr<const api::provider> p);
-  // Waits until the node has what the other nodes have, for a minute at most. Else its first
-  // clients would be refused, or their messages would miss a rule. False: nothing is shared.
-  bool catch_up();
+  void share(std::shared_ptr<const api::cluster_provider> p);
+  bool catch_up() { return replication_.catch_up(); }
 
  private:
   absl::Status open_items(const proto::Config& c);
@@ -59,33 +57,24 @@ class catalog_service {
   void on_change(const std::vector<catalog::changed>& all);
   void offer_to_logins();
   void check_tokens_soon();
-  void keep_noting_run();
-  void compare_with_others(const std::function<void()>& begun);
   void disconnect_users(std::vector<std::string> names, operate::client_place from);
-  catalog::sharing::calls calls_to_others();
-  void ask(const std::string& name, api::request r, std::function<void(const std::string*)> done);
-  void look_at_others();
-  // Learns which other nodes are alive, and then calls `next`.
-  void find_others(std::function<void()> next);
 
-  node& node_;
+  node_context& node_;
   const std::string data_dir_;
+  const std::function<void()> recheck_;
   std::shared_ptr<catalog::service> service_;  // null: no access.http
   std::string service_options_;                // that it was made of
   std::shared_ptr<catalog::key_source> keys_;  // null: no access.jwt
   std::string keys_options_;
   std::atomic<bool> hash_passwords_{false}, users_by_certificate_{false};
   std::unique_ptr<catalog::store> items_;
-  std::atomic<catalog::store*> opened_{nullptr};   // items_, for other threads
-  std::shared_ptr<const api::provider> provider_;  // null: not shared yet
-  std::unique_ptr<catalog::sharing> sharing_;
-  std::atomic<catalog::sharing*> shared_{nullptr};  // sharing_, for other threads
+  std::atomic<catalog::store*> opened_{nullptr};           // items_, for other threads
+  std::shared_ptr<const api::cluster_provider> provider_;  // null: not shared yet
+  catalog_replication replication_{opened_, data_dir_ + "/catalog"};
   std::function<void()> rules_changed_;
   std::function<void(const std::vector<std::string>&)> put_through_;
   std::function<void(std::function<void()>)> when_written_;
   std::atomic<bool> tokens_due_{false};  // the sessions will check their tokens soon
-  std::mutex mutex_;                     // of others_
-  std::vector<std::string> others_;      // that are alive
 };
 
 }  // namespace dunlin

@@ -1,8 +1,8 @@
-// Asks the operator's own HTTP service about users that the node does not know (access.http).
+// Authenticates users that the node does not know with the operator's HTTP service (access.http).
 //
-// Requests share kept-alive connections, and one timeout covers all of a request. A service that
-// is away, slow or answers nonsense is no wrong password: clients that came in within the last hour
-// come in by what it answered then, and others hear that the server is not available.
+// Requests share kept-alive connections, and one timeout covers all of a request. An outage, a
+// timeout or an invalid response is not a wrong password: clients that logged in within the last
+// hour get the cached result, and the others get "server unavailable".
 #pragma once
 
 #include <functional>
@@ -18,7 +18,7 @@ namespace dunlin {
 
 class login_service final : public catalog::service {
  public:
-  static constexpr size_t waiting_max = 10'000;  // over: as if the service were away
+  static constexpr size_t waiting_max = 10'000;  // over: as if the service were down
 
   login_service(proto::LoginService options, std::vector<http_client::header> headers);
   void ask(const catalog::login& l, std::function<void(catalog::verdict)> done) override;
@@ -38,7 +38,7 @@ class login_service final : public catalog::service {
   std::vector<http_client::header> headers_;
   std::mutex mutex_;  // of remembered_
   catalog::remembered remembered_;
-  http_client::client client_;  // ends first, and answers the open questions
+  http_client::client client_;  // ends first, and answers the open requests
 };
 
 }  // namespace dunlin

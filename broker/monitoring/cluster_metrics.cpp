@@ -19,7 +19,7 @@ std::string render_cluster(const operate::cluster_facts& c) {
                                  [&](const member_facts& m) { return m.standing == standing; });
     w.sample({{"standing", standing}}, static_cast<int64_t>(n + (c.self.standing == standing)));
   }
-  // A node that has said goodbye is not missed, unless something waits for it.
+  // A node that left gracefully is not missing, unless something waits for it.
   const auto each = [&](const char* name, const char* help, const auto& sample) {
     w.family(name, metric_type::gauge, help);
     for (const member_facts& m : c.others)

@@ -1,4 +1,4 @@
-// What the cluster shows in /metrics.
+// The cluster's part of /metrics.
 #pragma once
 
 #include <string>

@@ -1,4 +1,4 @@
-// What the guard shows in /metrics, /healthz and /readyz.
+// The guard's part of /metrics, /healthz and /readyz.
 #pragma once
 
 #include <string>
@@ -12,7 +12,7 @@ namespace dunlin {
 std::string render_guard(const guard::node_guard& g);  // Prometheus text
 // Why no new connections are taken; empty: they are.
 std::vector<std::string> overload_reasons(const guard::load_facts& f);
-// The reactors that have stood still for seconds, so that their clients get no answers.
+// The reactors that have stalled for seconds, so that their clients get no responses.
 std::vector<std::string> stalled_reactors(const reactor_watch::all& watches, uint64_t now_ms);
 
 }  // namespace dunlin

@@ -12,7 +12,6 @@
 #include "broker/guard/ban_file.hpp"
 #include "broker/inbox/mode.hpp"
 #include "broker/inbox/postgresql_store.hpp"
-#include "broker/metrics/prometheus_text.hpp"
 #include "broker/process/signals.hpp"
 
 namespace dunlin {
@@ -50,7 +49,7 @@ database_port::database_port(node& n, catalog_service& catalog, const proto::Con
                  .node_name = c.node().name(),
                  .bytes_max = c.store().postgresql().bytes_max(),
                  .cluster_name = c.cluster().name()}),
-      status_(n, database_, c.store().postgresql()),
+      status_(n.context(), n.database_counts(), database_, c.store().postgresql()),
       catalog_items_(database_, shared_items::family::catalog, into_catalog(catalog)),
       bans_(database_, shared_items::family::bans, into_bans(n.guard().ban_list)),
       spool_(std::make_shared<spool::database_spool>(database_)) {
@@ -164,36 +163,6 @@ std::vector<std::string> database_port::not_ready() const {
   if (!node_.context().starting || has_joined()) return {};
   const std::string error = status_.error();
   return {error.empty() ? "connecting to the database" : "the database is unavailable: " + error};
-}
-
-std::string database_port::metrics() const {
-  using metrics::metric_type;
-  metrics::text_writer w;
-  const auto number = [&](const char* name, metric_type type, const char* help, uint64_t value) {
-    w.family(name, type, help);
-    w.sample({}, static_cast<int64_t>(value));
-  };
-  const postgresql::database_health h = database_.health();
-  uint64_t retries = 0;
-  for (const auto& lane : database_.lanes()) retries += lane->retries();
-  number("dunlin_database_lease", metric_type::gauge,
-         "1 while the node has a lease. Without one, CONNECTs and acknowledgements wait.",
-         h.has_lease);
-  number("dunlin_database_leases_lost_total", metric_type::counter,
-         "Times that the node's lease has run out.", h.leases_lost);
-  number("dunlin_database_heartbeat_microseconds", metric_type::gauge,
-         "Latency of the last successful heartbeat, which is one commit.", h.beat_us);
-  number("dunlin_database_synchronous_standby", metric_type::gauge,
-         "1 if commits wait for a standby.", h.synchronous_standby.value_or(false));
-  number("dunlin_database_oldest_snapshot_transactions", metric_type::gauge,
-         "Age of the oldest snapshot, which holds back vacuum.", h.oldest_snapshot_transactions);
-  number("dunlin_database_queued_bytes", metric_type::gauge,
-         "Queued and delayed messages of the whole cluster.", h.queued_bytes);
-  number("dunlin_database_retries_total", metric_type::counter,
-         "Calls that were repeated after an outage or a deadlock.", retries);
-  number("dunlin_database_expulsions_total", metric_type::counter,
-         "Unresponsive nodes that this node has expelled.", h.expulsions);
-  return w.take() + status_.metrics();
 }
 
 }  // namespace dunlin

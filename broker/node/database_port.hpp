@@ -10,10 +10,10 @@
 #include <string>
 #include <vector>
 
-#include "broker/identity/catalog_service.hpp"
-#include "broker/database/status.hpp"
-#include "broker/node/node.hpp"
 #include "broker/database/shared_items.hpp"
+#include "broker/database/status.hpp"
+#include "broker/identity/catalog_service.hpp"
+#include "broker/node/node.hpp"
 #include "broker/postgresql/database.hpp"
 #include "broker/spool/takeover.hpp"
 
@@ -42,7 +42,6 @@ class database_port {
   bool has_joined() const;
   // For /readyz; empty: ready.
   std::vector<std::string> not_ready() const;
-  std::string metrics() const;  // Prometheus text
   database_status& status() { return status_; }
   // Expels this node, so that the others take over at once.
   void stop();

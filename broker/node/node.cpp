@@ -81,8 +81,7 @@ void node::start_core() {
   start_guard(node_);
   if (cluster_) cluster_->make_others();
   running_ = true;
-  started_at_ = std::chrono::steady_clock::now();
-  reactors_[0]->post([this] { publish_sys(); });
+  sys_topics_.start();
   node_.workers.start(config_.reactors);
   for (auto& r : reactors_) r->start();
 }
@@ -133,7 +132,7 @@ void node::put(settings s) {
   if (meters && s.topics.meters && meters->filters() == s.topics.meters->filters())
     s.topics.meters = meters;
   node_.put(std::move(s));
-  if (other_interval) reactors_[0]->post([this] { publish_sys(); });
+  if (other_interval) sys_topics_.interval_changed();
 }
 
 void node::stop() {
@@ -150,55 +149,8 @@ void node::stop() {
     for (auto& r : reactors_) r->count().delayed_lost.add(r->count().delayed.value());
   const uint64_t lost = total([](net::reactor& r) { return r.count().delayed_lost.value(); });
   if (lost) log::warn("delayed_messages_lost", {{"messages", lost}});
-  sys_timer_.cancel();
+  sys_topics_.stop();
   stop_guard(node_);
-}
-
-// -- $SYS ---------------------------------------------------------------------
-
-void node::publish_sys_topic(const std::string& name, const std::string& value) {
-  const std::string topic = "$SYS/broker/" + name;
-  publish_batch b;
-  b.items.push_back(
-      {mqtt::message::make({.topic = topic, .payload = value, .qos = 0, .retain = true}),
-       core::incoming::no_slot,
-       {}});
-  caf::anon_send(node_.shards[node_.shard_of(topic)], std::move(b));
-}
-
-void node::publish_sys() {
-  sys_timer_.cancel();
-  if (node_.limits().sys_interval_s() == 0) return;
-  using std::to_string;
-  auto sum = [this](auto of) {
-    uint64_t n = of(*database_counts_);
-    for (const auto& r : reactors_) n += of(r->count());
-    return to_string(n);
-  };
-  using counters = metrics::counters;
-  const auto uptime = std::chrono::steady_clock::now() - started_at_;
-  publish_sys_topic("version", "dunlin " + config_.version);
-  publish_sys_topic(
-      "uptime",
-      to_string(std::chrono::duration_cast<std::chrono::seconds>(uptime).count()) + " seconds");
-  publish_sys_topic("clients/connected", sum([](counters& c) { return c.connections.value(); }));
-  publish_sys_topic("clients/total", sum([](counters& c) { return c.sessions.value(); }));
-  publish_sys_topic("subscriptions/count",
-                    sum([](counters& c) { return c.subscriptions.value(); }));
-  publish_sys_topic("retained messages/count",
-                    sum([](counters& c) { return c.retained_messages.value(); }));
-  publish_sys_topic("messages/received", sum([](counters& c) {
-                      return c.received[0].value() + c.received[1].value() + c.received[2].value();
-                    }));
-  publish_sys_topic("messages/sent", sum([](counters& c) {
-                      return c.sent[0].value() + c.sent[1].value() + c.sent[2].value();
-                    }));
-  publish_sys_topic("messages/queued", sum([](counters& c) { return c.queued.value(); }));
-  publish_sys_topic("messages/delayed", sum([](counters& c) { return c.delayed.value(); }));
-  publish_sys_topic("bytes/received", sum([](counters& c) { return c.bytes_received.value(); }));
-  publish_sys_topic("bytes/sent", sum([](counters& c) { return c.bytes_sent.value(); }));
-  reactors_[0]->timers().set(sys_timer_,
-                             reactors_[0]->now_ms() + node_.limits().sys_interval_s() * 1000ull);
 }
 
 }  // namespace dunlin

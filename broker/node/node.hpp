@@ -19,6 +19,7 @@
 #include <string>
 #include <vector>
 
+#include "broker/monitoring/sys_topics.hpp"
 #include "broker/node/cluster_port.hpp"
 #include "broker/node/listeners.hpp"
 #include "broker/routing/node_context.hpp"
@@ -78,8 +79,6 @@ class node {
 
  private:
   void while_reactors_wait(const std::function<void()>& change);
-  void publish_sys();
-  void publish_sys_topic(const std::string& name, const std::string& value);
 
   struct actor_config : caf::actor_system_config {
     actor_config();
@@ -94,8 +93,7 @@ class node {
   dunlin::listeners listeners_;
   std::unique_ptr<cluster_port> cluster_;  // null: the node is alone
   rules::ingress_actor ingress_;
-  net::member_timer<&node::publish_sys> sys_timer_{*this};
-  std::chrono::steady_clock::time_point started_at_;
+  sys_topics sys_topics_{node_, *database_counts_, config_.version};
   bool running_ = false;
 };
 

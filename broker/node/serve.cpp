@@ -24,36 +24,36 @@
 #include "base/version.hpp"
 #include "base/wall_clock.hpp"
 #include "broker/api/console.hpp"
-#include "broker/http/server.hpp"
 #include "broker/api/node_calls.hpp"
 #include "broker/api/role_watch.hpp"
 #include "broker/api/routes.hpp"
+#include "broker/backends/backend.hpp"
+#include "broker/backends/catalog_rules.hpp"
 #include "broker/config/last_run.hpp"
 #include "broker/config/listener_options.hpp"
 #include "broker/config/to_settings.hpp"
+#include "broker/http/server.hpp"
+#include "broker/identity/catalog_service.hpp"
 #include "broker/metrics/metrics.hpp"
 #include "broker/metrics/upkeep.hpp"
-#include "broker/backends/catalog_rules.hpp"
-#include "broker/backends/backend.hpp"
-#include "broker/identity/catalog_service.hpp"
 #include "broker/monitoring/cluster_metrics.hpp"
+#include "broker/monitoring/guard_metrics.hpp"
+#include "broker/monitoring/identity_metrics.hpp"
+#include "broker/monitoring/store_metrics.hpp"
 #include "broker/node/control.hpp"
 #include "broker/node/database_port.hpp"
 #include "broker/node/drain.hpp"
-#include "broker/process/file_watch.hpp"
 #include "broker/node/guard_hooks.hpp"
-#include "broker/monitoring/guard_metrics.hpp"
-#include "broker/monitoring/identity_metrics.hpp"
 #include "broker/node/last_wills.hpp"
 #include "broker/node/manage.hpp"
 #include "broker/node/node.hpp"
 #include "broker/node/options.hpp"
-#include "broker/process/service_manager.hpp"
-#include "broker/process/signals.hpp"
-#include "broker/monitoring/store_metrics.hpp"
-#include "broker/process/tls_digests.hpp"
 #include "broker/node/write_buffers.hpp"
 #include "broker/operate/reloader.hpp"
+#include "broker/process/file_watch.hpp"
+#include "broker/process/service_manager.hpp"
+#include "broker/process/signals.hpp"
+#include "broker/process/tls_digests.hpp"
 #include "broker/product/openapi.hpp"
 #include "broker/session/storage/disk/orderly_stop.hpp"
 #include "broker/store/disk_store.hpp"
@@ -130,7 +130,8 @@ class service {
                                                   done(api::to_answer(r, c));
                                                 });
                              })),
-        catalog_(node_, config_.node().data_dir()),
+        catalog_(node_.context(), config_.node().data_dir(),
+                 [this] { check_rights(node_.context()); }),
         reloader_(loaded) {}
 
   absl::Status start();
@@ -192,7 +193,7 @@ absl::Status service::start() {
                    database_ ? database_->shared_spool() : nullptr);
   node_.listeners().serve_backends(
       [this](const auto& c, const auto& l) { return backend_->serve(c, l); });
-  rules_.emplace(node_, *backend_, catalog_);
+  rules_.emplace(*backend_, catalog_, [this] { node_.bind(backend_->rules()); });
   if (auto s = rules_->prepare(config_); !s.ok()) return s;
   rules_->put_in_force();
   if (auto s = start_http(); !s.ok()) return s;
@@ -236,8 +237,7 @@ absl::Status service::start_http() {
   if (database_) database_->status().provide(known);
   const auto calls = catalog_.calls();
   rules_->provide(*known, *calls);
-  api::calls_of_this_node() = calls;
-  routes_ = api::make_routes(known);  // other nodes ask, too
+  routes_ = api::make_routes(known, calls);  // other nodes ask, too
   api::watch_roles(known, routes_);
   catalog_.share(known);
   api::keep_history(known);
@@ -341,7 +341,7 @@ std::shared_ptr<api::provider> service::provide() {
     if (const auto meters = node_.shared_settings()->topics.meters)
       text += metrics::render(*meters);
     if (const auto& disk = node_.context().disk) text += render_store(*disk);
-    if (database_) text += database_->metrics();
+    if (database_) text += database_->status().metrics();
     if (cluster) text += render_cluster(*cluster);
     return text;
   };

@@ -1,4 +1,4 @@
-// Notices that a file has changed and rests, also when a link on its path leads to another file:
+// Notices that a file has changed and settled, also when a link on its path leads to another file:
 // that is how Kubernetes changes the files of a ConfigMap.
 //
 // Used by serve.cpp, once a second.
@@ -17,7 +17,7 @@ class file_watch {
 
   explicit file_watch(std::string file) : file_(std::move(file)), told_(stamp()), last_(told_) {}
 
-  // True once after each change, when this many further looks have found the file as it is. A file
+  // True once after each change, when this many further polls have found the file as it is. A file
   // that is missing has not changed.
   bool changed();
 
@@ -25,7 +25,7 @@ class file_watch {
   std::string stamp() const;
 
   std::string file_, told_, last_;
-  int same_ = 0;  // looks that found the file as before
+  int same_ = 0;  // polls that found the file as before
 };
 
 }  // namespace dunlin

@@ -10,7 +10,7 @@
 namespace dunlin {
 namespace {
 
-constexpr uint64_t year_3000 = 32'503'680'000'000;  // a later one stands in a damaged file
+constexpr uint64_t year_3000 = 32'503'680'000'000;  // a later one is in a damaged file
 
 std::string path_in(const std::string& data_dir) { return data_dir + "/incarnation"; }
 

@@ -1,4 +1,4 @@
-// Tells systemd how far the node is, for units with Type=notify. Without systemd it does nothing.
+// Reports the node's state to systemd, for units with Type=notify. Without systemd it does nothing.
 //
 // Used by serve.cpp.   tell_service_manager("READY=1");
 #pragma once

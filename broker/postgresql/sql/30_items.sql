@@ -1,4 +1,4 @@
--- The catalog and the bans. broker/node/shared_items.hpp says how nodes use them.
+-- The catalog and the bans. broker/database/shared_items.hpp says how nodes use them.
 
 -- One row. Its lock makes versions visible in their order, so a reader needs only a cursor.
 CREATE TABLE item_version(version bigint NOT NULL)

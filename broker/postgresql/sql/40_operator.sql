@@ -1,4 +1,4 @@
--- What operators ask: offline sessions, and totals. broker/node/database_queries.hpp calls these.
+-- What operators ask: offline sessions, and totals. broker/database/queries.hpp calls these.
 
 -- One row, written by the first node.
 CREATE TABLE cluster_name(name text NOT NULL, singleton bool PRIMARY KEY DEFAULT true);

@@ -7,8 +7,8 @@
 #include <string>
 
 #include "broker/api/document.hpp"
-#include "broker/http/gate.hpp"
 #include "broker/api/routes.hpp"
+#include "broker/http/gate.hpp"
 
 namespace dunlin::api {
 namespace {

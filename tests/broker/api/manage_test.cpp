@@ -3,9 +3,9 @@
 #include <gtest/gtest.h>
 
 #include "broker/api/audit_log.hpp"
-#include "broker/http/cross_site.hpp"
 #include "broker/api/history.hpp"
 #include "broker/api/troubles.hpp"
+#include "broker/http/cross_site.hpp"
 
 namespace dunlin::api {
 namespace {
