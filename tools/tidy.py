@@ -46,6 +46,7 @@ LAYERS = [
 ]
 # They may include what they need of each other; libraries include neither.
 PROGRAMS = ("broker", "load")
+MODE_AWARE = ("broker/session/storage/disk/", "broker/session/ownership/registry.cpp")
 LAYER_OF = {folder: row for row, folders in enumerate(LAYERS) for folder in folders}
 
 # A definition at the left margin, up to the brace that closes it there; namespaces, types and tables of data are not functions.
@@ -117,6 +118,15 @@ def check_includes(name, lines):
             faults.append(f"{name}:{number}: {user} may not include {include[1]} (see the layers in tools/tidy.py)")
 
 
+def check_mode_independence(name: str, lines: list[str]) -> None:
+    """A session reaches its mode only through the interfaces. The registry also routes messages to other nodes."""
+    if not name.startswith("broker/session/") or name.startswith(MODE_AWARE):
+        return
+    for number, line in enumerate(lines, 1):
+        if re.search(r"(\.|->)(disk|clustered|inboxes)\b|session/storage/disk/", line.split("//")[0]):
+            faults.append(f"{name}:{number}: a session may not depend on its mode: use its ownership or storage")
+
+
 def check_names(names):
     for name in names:
         path = pathlib.PurePath(name)
@@ -170,6 +180,7 @@ for source in sources:
         check_classes(source, "\n".join(text))
     if not source.startswith("tests/"):
         check_includes(source, text)
+        check_mode_independence(source, text)
 for schema in (name for name in files if name.endswith(".proto")):
     check_columns(schema, (root / schema).read_text().splitlines())
 check_names(name for name in sources if not name.startswith("tests/"))

@@ -1,7 +1,7 @@
 // A family of items in the database: the catalog, or the bans. The node's own copy is a cache that
 // can be empty at a start. A change is written here before the API confirms it, and each node reads
-// the changes of all after every heartbeat. Of two changes of an item the later one wins everywhere.
-// Thread-safe.
+// the changes of all after every heartbeat. Of two changes of an item the later one wins
+// everywhere. Thread-safe.
 #pragma once
 
 #include <atomic>

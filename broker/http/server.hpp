@@ -5,10 +5,10 @@
 //   auto server = http_server::start(config.http(), make_routes(provider));
 //   if (!server.ok()) ...      // "127.0.0.1:8080: cannot listen: Address already in use"
 //   (*server)->stop();         // the destructor does the same
-// proto/config.proto (message Http) has the limits and the response when one is reached. Requests of
-// one connection are answered one after the other, pipelined or not. gate.hpp decides who may use a
-// route. A web page of another origin cannot change anything: the server refuses (403) what its
-// browser sends to routes that need an operator, and all requests other than GET and HEAD.
+// proto/config.proto (message Http) has the limits and the response when one is reached. Requests
+// of one connection are answered one after the other, pipelined or not. gate.hpp decides who may
+// use a route. A web page of another origin cannot change anything: the server refuses (403) what
+// its browser sends to routes that need an operator, and all requests other than GET and HEAD.
 //
 // Probes get a response however busy the server is. When all connections are taken, a new one takes
 // the place of the one whose client has been idle longest. Long polls leave a quarter of them
@@ -41,8 +41,8 @@ class http_server {
   // Applies new limits and keys. The address stays; open connections keep the limit of
   // their headers.
   void change(const proto::Http& options);
-  // Takes no more requests, gives the handlers in progress a second to respond, and ends the thread.
-  // Later responses are dropped.
+  // Takes no more requests, gives the handlers in progress a second to respond, and ends the
+  // thread. Later responses are dropped.
   void stop();
 
  private:

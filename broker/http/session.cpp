@@ -62,8 +62,8 @@ bool is_command_of_0_2(const http::fields& head) {
 // Probes are answered at once and at all times, whatever else is in progress.
 bool is_probe(const request& r) { return r.path == "/healthz" || r.path == "/readyz"; }
 
-// Brings a handler's response to the server's thread, once. When the handler drops it, the response is
-// 500.
+// Brings a handler's response to the server's thread, once. When the handler drops it, the response
+// is 500.
 class answer {
  public:
   answer(std::shared_ptr<session_host> host, std::function<void(response)> write)
@@ -325,8 +325,8 @@ bool http_session::client_has_gone() {
   return n == 0 || (n < 0 && errno != EAGAIN && errno != EINTR);
 }
 
-// Tells the handler in progress when the client goes. When the client has already sent its next request
-// instead, nobody notices its end before the response is written.
+// Tells the handler in progress when the client goes. When the client has already sent its next
+// request instead, nobody notices its end before the response is written.
 void http_session::watch_client() {
   if (tls_) {
     next_look_.expires_after(look_every);
@@ -403,7 +403,8 @@ void http_session::end() {
   linger(linger_bytes_max);
 }
 
-// Reads what the client still sends before closing: a reset could make the client lose the response.
+// Reads what the client still sends before closing: a reset could make the client lose the
+// response.
 void http_session::linger(size_t bytes_left) {
   stream_.tcp().async_read_some(asio::buffer(discard_),
                                 [self = shared_from_this(), bytes_left](error_code ec, size_t n) {

@@ -185,7 +185,8 @@ void catalog_service::check_tokens_soon() {
   });
 }
 
-// They connect again, and then they have their new permissions. Those that are offline lose their wills.
+// They connect again, and then they have their new permissions. Those that are offline lose their
+// wills.
 void catalog_service::disconnect_users(std::vector<std::string> names, operate::client_place from) {
   constexpr size_t most = 1'000;
   operate::client_query q{.from = std::move(from), .most = most};

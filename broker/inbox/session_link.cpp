@@ -51,7 +51,7 @@ void session_link::resume(const session_row& row) {
   // The repetition of an unrouted message passes as a new one, and the writer skips the inboxes.
   for (const receipt& r : row.receipts) (r.routed ? c.qos2 : unrouted_).push_back(r.packet_id);
   session_.status().queue = static_cast<uint64_t>(granted_.queue);
-  session_.begin_with(c, 0);
+  session_.begin_with(c, {});
   if ((row.flags & awaits_retained) != 0) session_.deliveries().note_lost_retained();
 }
 

@@ -10,7 +10,7 @@ namespace dunlin {
 
 class sys_topics {
  public:
-  sys_topics(const node_context& n, metrics::counters& database_counts, std::string version)
+  sys_topics(const routing_context& n, metrics::counters& database_counts, std::string version)
       : node_(n), database_counts_(database_counts), version_(std::move(version)) {}
 
   void start();
@@ -21,7 +21,7 @@ class sys_topics {
   void publish();
   void publish_one(const std::string& name, const std::string& value);
 
-  const node_context& node_;
+  const routing_context& node_;
   metrics::counters& database_counts_;
   const std::string version_;
   std::chrono::steady_clock::time_point started_at_;

@@ -137,7 +137,7 @@ void database_port::watch_nodes(const postgresql::cluster_view& view) {
   others->set_registered(addresses_of_others(view));
   std::map<std::string, int32_t> live;  // the latest process of each name
   for (const postgresql::node_row& row : view.nodes) {
-    if (row.expelled) others->poke(row.name, {.expelled = row.id});
+    if (row.expelled) others->report(row.name, report_expulsion{row.id});
     if (!row.expelled) live[row.name] = row.id;
   }
   if (asks_gossip_.exchange(true)) return;

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "broker/peers/other_nodes.hpp"
-#include "runtime/spawn_function.hpp"
 
 namespace dunlin {
 
@@ -55,16 +54,11 @@ void other_nodes::flush(std::function<void()> done) {
 
 void other_nodes::after_fences(const std::vector<peer_actor>& of,
                                const std::function<void()>& done) {
-  spawn_function(system_, [of, done](function_actor* self) -> caf::behavior {
-    for (const peer_actor& p : of)
-      self->send(p, want_fence{caf::actor_cast<caf::strong_actor_ptr>(self), {}});
-    const auto due = std::make_shared<size_t>(of.size());
-    return {[self, done, due](const fence_passed&) {
-      if (--*due > 0) return;
-      done();
-      self->quit();
-    }};
-  });
+  const auto due = std::make_shared<std::atomic<size_t>>(of.size());
+  const auto passed = [due, done] {
+    if (--*due == 0) done();
+  };
+  for (const peer_actor& p : of) caf::anon_send(p, want_fence{passed});
 }
 
 void other_nodes::leave() {

@@ -6,7 +6,7 @@
 //   fences f;
 //   f.add(question);
 //   if (const uint64_t number = f.next()) send_fence(number);
-//   for (const want_fence& w : f.passed(number)) answer(w);
+//   for (const want_fence& w : f.passed(number)) w.passed();
 #pragma once
 
 #include <cstdint>

@@ -16,7 +16,7 @@ namespace dunlin {
 
 struct local_parts {
   pinned<peer_actor::base>& self;  // the peer's actor
-  node_context& node;
+  routing_context& node;
   const uint32_t peer;  // its number
 
   uint32_t count() const {

@@ -25,7 +25,7 @@ std::shared_ptr<const proto::Interests> no_news(bool complete = false) {
 
 bool message_exchange::publish(const proto::Messages& m, std::string_view body, uint64_t serial) {
   if (m.batch_size() != m.count_size()) return false;
-  if (absence_.is_just_back()) parts_.node.late_ms = parts_.self.home().now_ms();
+  hook_.messages_arrived();
   if (serial) batches_due_[serial] = m.batch_size();
   for (int i = 0; i < m.batch_size(); ++i)
     if (!publish_batch_of(m, i, body, serial)) return false;
@@ -36,7 +36,7 @@ bool message_exchange::publish(const proto::Messages& m, std::string_view body, 
 bool message_exchange::publish_batch_of(const proto::Messages& m, int batch, std::string_view& body,
                                         uint64_t serial) {
   using kind = core::publisher::kind;
-  const node_context& node = parts_.node;
+  const routing_context& node = parts_.node;
   router& r = router::of_this_thread();
   const uint32_t read = jobs_.new_number();
   job j{.part = m.part(), .id = m.batch(batch), .serial = serial};
@@ -62,7 +62,7 @@ bool message_exchange::publish_batch_of(const proto::Messages& m, int batch, std
     // decides which shard gets the message.
     const std::string_view filter = chosen->filter.view();
     const size_t shard =
-        node.shard_of(node_context::in_every_shard(filter) ? item.routed_to() : filter);
+        node.shard_of(node_topology::in_every_shard(filter) ? item.routed_to() : filter);
     parts_.self.send(node.shards[shard],
                      publish_to_member{read, std::string(f.member), std::move(item)});
     ++j.answers_due;
@@ -70,7 +70,7 @@ bool message_exchange::publish_batch_of(const proto::Messages& m, int batch, std
   j.answers_due += r.batches();
   r.send_all(parts_.self, node, read,
              {.what = m.copies() ? kind::copy : kind::peer,
-              .is_late = m.late() || absence_.has_missed_moves()});
+              .is_late = m.late() || hook_.has_missed_moves()});
   if (j.answers_due == 0)
     finish(j);
   else
@@ -108,7 +108,7 @@ void message_exchange::learn(const proto::Interests& i) {
 
 bool message_exchange::begin_lingering() {
   net::reactor& home = parts_.self.home();
-  if (!absence_.catches_up() && home.now_ms() >= missed_until_ms_) return false;
+  if (!hook_.catches_up() && home.now_ms() >= missed_until_ms_) return false;
   if (!linger_timer_.armed()) home.timers().set(linger_timer_, home.now_ms() + hearing_ms);
   return true;
 }
@@ -124,7 +124,7 @@ void message_exchange::answered(const proto::Answers& a) {
     if (r.answer() >= static_cast<uint32_t>(answers)) continue;
     if (a.part(static_cast<int>(r.answer())) == no_part &&
         mqtt::is_error(static_cast<mqtt::reason>(r.code())))
-      absence_.lost(1, "it cannot store its backlog");
+      hook_.backlog_message_refused();
     auto& refusals = by_part[a.part(static_cast<int>(r.answer()))].refusals;
     const uint64_t batch = a.batch(static_cast<int>(r.answer()));
     if (refusals.empty() || refusals.back().batch != batch) refusals.push_back({batch, {}});
@@ -137,13 +137,13 @@ void message_exchange::answered(const proto::Answers& a) {
   }
   for (const auto& k : a.known())
     parts_.tell(k.part(), announced{parts_.peer, k.serial(), k.differs()});
-  if (disk_backlog* kept = absence_.kept())
+  if (disk_backlog* kept = hook_.backlog())
     for (const uint64_t serial : a.confirmed()) kept->confirm(serial);
 }
 
 // Each part first sends what it has to this peer, and then tells the peer that it has done so.
 void message_exchange::asked(const proto::Fence& f) {
-  absence_.asked();
+  hook_.barrier_requested();
   job j{0, f.number(), parts_.count()};
   j.fence = true;
   parts_.tell_all(dunlin::learn{parts_.peer, jobs_.begin(std::move(j)), no_news()});
@@ -156,7 +156,7 @@ void message_exchange::pass_fence(uint64_t number) {
     f.mutable_fence()->set_number(number);
     link_.ours.send(f);
   };
-  absence_.kept() ? absence_.kept()->when_sent(pass) : pass();
+  hook_.backlog() ? hook_.backlog()->when_sent(pass) : pass();
 }
 
 // A process that has just begun wants nothing that the former one did not, so nobody waits for it.
@@ -187,7 +187,7 @@ void message_exchange::forgotten() {
 // -- from shards and registries -----------------------------------------------
 
 void message_exchange::on(forward& f) {
-  disk_backlog* const kept = f.copies ? nullptr : absence_.kept();
+  disk_backlog* const kept = f.copies ? nullptr : hook_.backlog();
   if (!link_.is_known() && !kept) {
     const uint64_t all = std::accumulate(f.counts.begin(), f.counts.end(), uint64_t{0});
     if (!f.copies) parts_.self.home().count().forwards_lost.add(all - f.retained);
@@ -215,7 +215,7 @@ void message_exchange::on(const announce& a) {
   frame.mutable_interests()->set_part(a.part);
   frame.mutable_interests()->set_serial(a.serial);
   frame.mutable_interests()->set_clients(a.part >= parts_.node.shards.size());
-  if (absence_.has_missed_moves()) frame.set_missed(true);
+  if (hook_.has_missed_moves()) frame.set_missed(true);
   link_.ours.send(frame);
 }
 
@@ -243,7 +243,7 @@ void message_exchange::on(const learned& l) {
   if (done->interests && done->interests->clients() && !done->interests->has_digest())
     their_sessions_ = done->count;
   if (their_sessions_ > 0 || all_parts_have(&part_facts::told))
-    absence_.has_sessions(their_sessions_ > 0);
+    hook_.has_sessions(their_sessions_ > 0);
 }
 
 // A part of the other node has told everything that its clients want.
@@ -293,13 +293,13 @@ void message_exchange::finish(const job& j) {
 
 void message_exchange::send_answers() {
   if (!answers_.has_answers()) return;
-  if (absence_.has_missed_moves()) answers_.set_missed(true);
+  if (hook_.has_missed_moves()) answers_.set_missed(true);
   link_.theirs.send(answers_);
   answers_.Clear();
 }
 
 void message_exchange::describe(operate::peer_facts& f) const {
-  if (const disk_backlog* kept = absence_.kept()) {
+  if (const disk_backlog* kept = hook_.backlog()) {
     const auto [messages, bytes] = kept->size();
     f.backlog_messages += messages;
     f.backlog_bytes += bytes;

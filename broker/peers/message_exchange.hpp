@@ -9,8 +9,8 @@
 #include <cstdint>
 #include <string_view>
 
-#include "broker/peers/absence.hpp"
 #include "broker/peers/confirmations.hpp"
+#include "broker/peers/hook.hpp"
 #include "broker/peers/jobs.hpp"
 #include "broker/peers/link.hpp"
 #include "broker/peers/local_parts.hpp"
@@ -19,9 +19,9 @@ namespace dunlin {
 
 class message_exchange {
  public:
-  message_exchange(const local_parts& p, const peer_events& e, node_link& l, absence& a,
+  message_exchange(const local_parts& p, const peer_events& e, node_link& l, peer_hook& h,
                    confirmations& r)
-      : parts_(p), events_(e), link_(l), absence_(a), confirmations_(r) {}
+      : parts_(p), events_(e), link_(l), hook_(h), confirmations_(r) {}
 
   // -- from the other node --
   bool publish(const proto::Messages& m, std::string_view body, uint64_t serial);
@@ -67,7 +67,7 @@ class message_exchange {
   const local_parts& parts_;
   const peer_events& events_;
   node_link& link_;
-  absence& absence_;
+  peer_hook& hook_;
   confirmations& confirmations_;
   proto::Frame answers_;  // that leave at the end of the turn
   jobs jobs_;

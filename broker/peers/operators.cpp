@@ -94,6 +94,13 @@ void other_nodes::call(const std::string& node, proto::ApiCall c, api_answered d
   });
 }
 
+void other_nodes::report(const std::string& node, report_expulsion e) {
+  first().post([this, node, e] {
+    if (const auto found = others_.find(node); found != others_.end())
+      caf::anon_send(found->second.actor, e);
+  });
+}
+
 void other_nodes::poke(const std::string& node, poke_peer p) {
   first().post([this, node, p = std::move(p)] {
     for (const auto& [name, other] : others_)

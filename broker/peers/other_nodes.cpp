@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/log.hpp"
+#include "broker/routing/cluster/hook.hpp"
 #include "cluster/frame.hpp"
 
 namespace dunlin {
@@ -44,7 +45,7 @@ const char* event_of(const cluster::membership_effects::change& c) {
 
 }  // namespace
 
-other_nodes::other_nodes(caf::actor_system& system, node_context& n, options o)
+other_nodes::other_nodes(caf::actor_system& system, routing_context& n, options o)
     : system_(system),
       node_(n),
       options_(std::move(o)),
@@ -109,7 +110,7 @@ peer_events other_nodes::make_events() {
 
 // What has waited for this node on another one's disk comes before a fence. It is for the stored
 // sessions, and no new client shall get it. Some may have left this node, so a node that starts
-// hears first where they are (absence.hpp).
+// hears first where they are (takeover/peer_outage.hpp).
 void other_nodes::ask_for_backlogs() {
   const auto is_unheard = [](const auto& o) { return o.second.is_heard() && !o.second.told; };
   if (!is_ready() && (!has_asked_seeds() || std::ranges::any_of(others_, is_unheard))) return;
@@ -146,7 +147,7 @@ void other_nodes::tick() {
   look_who_is_reachable();
   const bool is_cut = std::ranges::any_of(
       others_, [](const auto& o) { return o.second.alive && !o.second.reachable; });
-  if (is_cut || node_.nodes_away >= 2) node_.out_of_touch_ms = now_ms();
+  if (node_.hook) node_.hook->membership_checked(is_cut, now_ms());
   ask_for_backlogs();
   update_ready();
   if (asking_ == 0 && now_ms() >= next_find_ms_) find();

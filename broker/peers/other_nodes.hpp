@@ -45,7 +45,7 @@ class other_nodes {
     uint64_t random_seed = 0;
     away_options away;
   };
-  other_nodes(caf::actor_system& system, node_context& n, options o);
+  other_nodes(caf::actor_system& system, routing_context& n, options o);
 
   // With store.sessions: postgresql; any thread. Before start(): only nodes of the database with
   // this ID belong to the cluster.
@@ -90,6 +90,8 @@ class other_nodes {
   void share(const guard::ban& b);
   // Sends it to this node, or with an empty name to all others. Any thread.
   void poke(const std::string& node, poke_peer p);
+  // Any thread.
+  void report(const std::string& node, report_expulsion e);
 
  private:
   static constexpr uint64_t tick_ms = 100;
@@ -126,13 +128,13 @@ class other_nodes {
   peer_events make_events();
   bool has_asked_seeds() const;
   void ask_for_backlogs();
-  void after_fences(const std::vector<peer_actor>& of, const std::function<void()>& done);
+  static void after_fences(const std::vector<peer_actor>& of, const std::function<void()>& done);
 
   net::reactor& first() const { return *node_.reactors[0]; }
   uint64_t now_ms() const { return first().now_ms(); }
 
   caf::actor_system& system_;
-  node_context& node_;
+  routing_context& node_;
   options options_;
   cluster::identity self_;
   cluster::membership membership_;

@@ -2,17 +2,26 @@
 
 #include <utility>
 
+#include "broker/routing/cluster/hook.hpp"
 #include "broker/routing/inbox_gate.hpp"
 #include "runtime/carried.hpp"
 
 namespace dunlin {
 namespace {
 
+void release(const std::vector<want_fence>& waiting) {
+  for (const want_fence& w : waiting) w.passed();
+}
+
+void report(node_link& link, const report_expulsion& e) {
+  proto::Frame f;
+  f.set_expelled(e.process);
+  link.ours.say(f);
+}
+
 void poke(node_link& link, poke_peer p) {
   proto::Frame f;
-  if (p.expelled != 0)
-    f.set_expelled(p.expelled);
-  else if (p.appended.empty() || link.is_silent())  // nothing piles up for a paused node
+  if (p.appended.empty() || link.is_silent())  // nothing piles up for a paused node
     f.set_poke(true);
   else
     f.set_appended(std::move(p.appended));
@@ -21,16 +30,21 @@ void poke(node_link& link, poke_peer p) {
 
 }  // namespace
 
-peer::peer(caf::actor_config& c, node_context& n, peer_options o)
+peer::peer(caf::actor_config& c, routing_context& n, peer_options o)
     : pinned(c),
       options_(std::move(o)),
       parts_{*this, n, options_.number},
       link_(home(), *this, options_),
-      absence_(parts_, options_, link_, [this](const proto::Answers& a) { messages_.answered(a); }),
       confirmations_(parts_, link_),
-      messages_(parts_, *options_.events, link_, absence_, confirmations_),
-      sessions_(parts_, link_, absence_, confirmations_),
+      hook_(make_hook()),
+      messages_(parts_, *options_.events, link_, *hook_, confirmations_),
       operators_(parts_, *options_.events, link_) {}
+
+std::unique_ptr<peer_hook> peer::make_hook() {
+  if (!parts_.node.hook) return std::make_unique<peer_hook>(parts_);
+  return parts_.node.hook->for_peer({parts_, options_, link_, confirmations_,
+                                     [this](const proto::Answers& a) { messages_.answered(a); }});
+}
 
 peer::behavior_type peer::make_behavior() {
   return {[this](forward& f) { messages_.on(f); },
@@ -40,20 +54,19 @@ peer::behavior_type peer::make_behavior() {
           [this](attach_peer& a) { link_.accept(a); },
           [this](const peer_standing& s) {
             link_.stand(s);
-            sessions_.stand(s);
-            absence_.stand(s);
+            hook_->on(s);
           },
-          [this](transfer& t) { sessions_.on(t); },
-          [this](want_fence& w) { sessions_.on(w); },
-          [this](const keep_will& w) { sessions_.on(w); },
-          [this](const client_came& c) { sessions_.on(c); },
-          [this](const hand_over_wills& h) { sessions_.on(h); },
-          [this](const keep_delayed& d) { sessions_.on(d); },
+          [this](transfer& t) { hook_->on(t); },
+          [this](want_fence& w) { on(w); },
+          [this](const peer_task& t) { t.run(*hook_); },
+          [this](const hand_over_wills& h) { hook_->on(h); },
+          [this](const keep_delayed& d) { hook_->on(d); },
           [this](say_gossip& g) { link_.say(g.what); },
           [this](call_api& c) { operators_.on(c); },
           [this](answer_api& a) { operators_.on(a); },
           [this](const share_bans& b) { operators_.on(b); },
           [this](poke_peer& p) { poke(link_, std::move(p)); },
+          [this](const report_expulsion& e) { report(link_, e); },
           [this](const describe_peer&) {
             operate::peer_facts f;
             link_.describe(f);
@@ -77,6 +90,29 @@ caf::invoke_message_result peer::consume(caf::mailbox_element& m) {
   return caf::invoke_message_result::consumed;
 }
 
+// -- barriers -----------------------------------------------------------------
+
+void peer::on(want_fence& w) {
+  if (link_.is_silent() || !link_.is_known()) return w.passed();
+  fences_.add(std::move(w));
+  send_fence();
+}
+
+void peer::on(const proto::Fence& f) {
+  if (!f.passed()) return messages_.asked(f);
+  release(fences_.passed(f.number()));
+  send_fence();
+}
+
+void peer::send_fence() {
+  const uint64_t number = fences_.next();
+  if (number == 0) return;
+  proto::Frame f;
+  f.mutable_fence()->set_passed(false);
+  f.mutable_fence()->set_number(number);
+  link_.ours.send(f);
+}
+
 // -- from the link ------------------------------------------------------------
 
 bool peer::take(node_link::half& h, std::string_view header, std::string_view body) {
@@ -91,10 +127,8 @@ bool peer::take(node_link::half& h, std::string_view header, std::string_view bo
   if (f.missed()) messages_.missed();
   if (f.has_interests()) messages_.learn(f.interests());
   if (f.has_answers()) messages_.answered(f.answers());
-  if (f.has_fence()) f.fence().passed() ? sessions_.passed(f.fence()) : messages_.asked(f.fence());
-  if (f.has_will()) return sessions_.take(f.will(), body);
-  if (f.has_delayed()) return sessions_.take(f.delayed(), body);
-  if (f.has_transfer()) sessions_.take(h, f.transfer(), body, f.serial());
+  if (f.has_fence()) on(f.fence());
+  if (f.has_will() || f.has_delayed() || f.has_transfer()) return hook_->take(h, f, body);
   if (f.has_api_call()) operators_.serve(f.api_call());
   if (f.has_api_answer()) operators_.answered(f.api_answer());
   if (f.has_bans()) operators_.learn_bans(f.bans());
@@ -109,24 +143,25 @@ bool peer::take(node_link::half& h, std::string_view header, std::string_view bo
 }
 
 void peer::met(bool again) {
-  absence_.met(again);
-  parts_.tell_all(peer_joined{options_.number, self(), absence_.kept() != nullptr});
+  hook_->joining(again);
+  parts_.tell_all(peer_joined{options_.number, self(), hook_->backlog() != nullptr});
   // A node that has said goodbye answers for a moment longer.
   parts_.tell_all(peer_silent{options_.number, link_.is_silent()});
   messages_.met(again);
-  sessions_.met(again);
+  hook_->joined(again);
   operators_.met();
 }
 
 void peer::silence_changed() {
   parts_.tell_all(peer_silent{options_.number, link_.is_silent()});
-  absence_.silence_changed();
-  sessions_.silence_changed();
+  hook_->silence_changed();
+  if (link_.is_silent()) release(fences_.take_all());
 }
 
 void peer::forgotten() {
-  absence_.forgotten();
-  sessions_.forgotten();
+  hook_->evict();
+  release(fences_.take_all());
+  hook_->evicted();
   messages_.forgotten();
 }
 

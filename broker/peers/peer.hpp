@@ -2,24 +2,24 @@
 // and each message to the part that carries such things:
 //
 //   message_exchange   messages, and what the clients of both nodes want
-//   session_exchange   sessions that move, wills, delayed messages
 //   operator_exchange  requests to the API, bans
-//   absence, confirmations  what has to outlive a crash of either node
+//   confirmations      which stored frames have arrived
+//   peer_hook          takeover, will replicas and the backlog, if the mode has them
 #pragma once
 
 #include <string_view>
 
+#include "broker/peers/fences.hpp"
 #include "broker/peers/link.hpp"
 #include "broker/peers/local_parts.hpp"
 #include "broker/peers/message_exchange.hpp"
 #include "broker/peers/operator_exchange.hpp"
-#include "broker/peers/session_exchange.hpp"
 
 namespace dunlin {
 
 class peer : public pinned<peer_actor::base>, private node_link::user {
  public:
-  peer(caf::actor_config& c, node_context& n, peer_options o);
+  peer(caf::actor_config& c, routing_context& n, peer_options o);
   const char* name() const override { return "peer"; }
   behavior_type make_behavior() override;
   caf::invoke_message_result consume(caf::mailbox_element& m) override;
@@ -36,14 +36,19 @@ class peer : public pinned<peer_actor::base>, private node_link::user {
 
   void handled() override { messages_.send_answers(); }
 
+  std::unique_ptr<peer_hook> make_hook();
+  void on(want_fence& w);
+  void on(const proto::Fence& f);
+  void send_fence();
+
   const peer_options options_;
   const local_parts parts_;
   node_link link_;
   proto::Frame received_;
-  absence absence_;
   confirmations confirmations_;
+  const std::unique_ptr<peer_hook> hook_;
   message_exchange messages_;
-  session_exchange sessions_;
+  fences fences_;
   operator_exchange operators_;
 };
 

@@ -107,9 +107,18 @@ struct drained {
   receiver_status* receiver = nullptr;
 };
 
-// The response of a shard or of the storage. Tokens up to 65,535 name a packet of the client.
+// The part of a session that waits for a response, and its own number for the request.
+struct reply_to {
+  enum class part : uint8_t { nobody, client, past_subscriptions, hook };
+  part who = part::nobody;
+  uint16_t request = 0;
+
+  explicit operator bool() const { return who != part::nobody; }
+};
+
+// A shard or the storage has applied a change of the session's subscriptions.
 struct subscribed {
-  uint32_t token = 0;
+  reply_to to;
 };
 
 // -- sessions -----------------------------------------------------------------
@@ -203,12 +212,13 @@ struct describe_client {
   std::string client_id;
 };
 
-using session_actor = caf::typed_actor<
-    caf::reacts_to<deliver>, caf::reacts_to<accepted>, caf::reacts_to<subscribed>,
-    caf::reacts_to<attach_connection>, caf::reacts_to<end_session>, caf::reacts_to<check_ban>,
-    caf::reacts_to<begin_trace>, caf::reacts_to<disconnect_client>,
-    caf::replies_to<describe_client>::with<operate::session_facts>, caf::reacts_to<return_unsent>,
-    caf::reacts_to<fence_passed>, caf::reacts_to<session_task>>;
+using session_actor =
+    caf::typed_actor<caf::reacts_to<deliver>, caf::reacts_to<accepted>, caf::reacts_to<subscribed>,
+                     caf::reacts_to<attach_connection>, caf::reacts_to<end_session>,
+                     caf::reacts_to<check_ban>, caf::reacts_to<begin_trace>,
+                     caf::reacts_to<disconnect_client>,
+                     caf::replies_to<describe_client>::with<operate::session_facts>,
+                     caf::reacts_to<return_unsent>, caf::reacts_to<session_task>>;
 
 // -- subscribing --------------------------------------------------------------
 
@@ -220,7 +230,7 @@ struct subscribe_to {
   bool send_retained = true;
   session_actor who;
   receiver_status* status = nullptr;
-  uint32_t token = 0;       // 0: the session does not wait for an answer
+  reply_to reply = {};
   uint16_t generation = 0;  // of the session: it gets a new one when it begins anew
   bool has_moved = false;   // the former node gives the subscription up after the answer
 };
@@ -228,7 +238,7 @@ struct unsubscribe_from {
   core::filter_ptr filter;
   core::shared_text group;
   receiver_status* status = nullptr;
-  uint32_t token = 0;  // 0: the session does not wait for an answer
+  reply_to reply = {};
 };
 
 // A member of a shared subscription left before it had these messages: other members get them.
@@ -299,8 +309,7 @@ using registry_actor = caf::typed_actor<
     caf::replies_to<describe_client>::with<operate::session_facts>, caf::reacts_to<forwarded>,
     caf::reacts_to<announced>, caf::reacts_to<learn>, caf::reacts_to<peer_joined>,
     caf::reacts_to<peer_silent>, caf::reacts_to<peer_leaving>, caf::reacts_to<peer_left>,
-    caf::reacts_to<transfer>, caf::reacts_to<registry_task>, caf::reacts_to<fence_passed>,
-    caf::reacts_to<keep_will>, caf::reacts_to<client_came>, caf::reacts_to<publish_orphan>,
+    caf::reacts_to<transfer>, caf::reacts_to<registry_task>, caf::reacts_to<publish_orphan>,
     caf::reacts_to<hand_over_sessions>>;
 
 }  // namespace dunlin

@@ -14,7 +14,7 @@ constexpr uint64_t pause_ms = 100;
 
 }  // namespace
 
-delayed_messages::delayed_messages(net::reactor& home, node_context& n, kept_target& disk,
+delayed_messages::delayed_messages(net::reactor& home, routing_context& n, kept_target& disk,
                                    std::function<void()> on_due)
     : home_(home), node_(n), disk_(disk), due_now_(home, std::move(on_due)) {}
 

@@ -24,7 +24,7 @@ namespace dunlin {
 class delayed_messages {
  public:
   // Calls `on_due` on the reactor when messages are due.
-  delayed_messages(net::reactor& home, node_context& n, kept_target& disk,
+  delayed_messages(net::reactor& home, routing_context& n, kept_target& disk,
                    std::function<void()> on_due);
 
   // What the disk had when the node started, of this shard.
@@ -65,7 +65,7 @@ class delayed_messages {
   void count_bytes();
 
   net::reactor& home_;
-  node_context& node_;
+  routing_context& node_;
   kept_target& disk_;
   next_turn due_now_;
   // Each has the number of its record on the disk as its number; 0: it has none.

@@ -21,7 +21,7 @@ using ingress_interface = caf::typed_actor<caf::replies_to<rules::inject>::with<
 
 class ingress : public pinned<ingress_interface::base> {
  public:
-  ingress(caf::actor_config& c, node_context& n) : pinned(c), node_(n) {}
+  ingress(caf::actor_config& c, routing_context& n) : pinned(c), node_(n) {}
   const char* name() const override { return "ingress"; }
   behavior_type make_behavior() override;
 
@@ -37,7 +37,7 @@ class ingress : public pinned<ingress_interface::base> {
   void answered(const accepted& a);
   mqtt::message_ptr make(const rules::inbound_message& m);
 
-  node_context& node_;
+  routing_context& node_;
   absl::flat_hash_map<uint32_t, job> jobs_;
   uint32_t last_job_ = 0;
 };

@@ -21,7 +21,7 @@ namespace dunlin {
 
 class kept_target final : public relay {
  public:
-  kept_target(net::reactor& home, node_context& n, outbox& o)
+  kept_target(net::reactor& home, routing_context& n, outbox& o)
       : relay(kind::rule), home_(home), node_(n), outbox_(o) {}  // no subscription leads here
 
   bool is_there() const { return node_.disk != nullptr; }
@@ -52,7 +52,7 @@ class kept_target final : public relay {
   void answered(uint64_t request, bool stored);
 
   net::reactor& home_;
-  node_context& node_;
+  routing_context& node_;
   outbox& outbox_;
   std::vector<store::change> changes_;
   std::vector<kept_message> shared_;

@@ -13,7 +13,7 @@ void node_context::put(settings s) {
   for (auto* r : reactors) r->post([before] {});
 }
 
-void trace_no_subscriber(node_context& n, const core::publisher& from, const publish_item& item,
+void trace_no_subscriber(routing_context& n, const core::publisher& from, const publish_item& item,
                          uint64_t now_ms) {
   const auto t = n.traces.find(from.client_id.view(), now_ms);
   if (!t) return;

@@ -1,8 +1,9 @@
-// What all parts of one node share: its reactors, shards and registries, the settings in force,
-// bans and limits, traces.
+// What the parts of one node share, in three layers. Each part takes the narrowest one that it
+// needs.
 //
-// The node fills it before any listener starts; after that every reactor reads it. Only the
-// settings change then, and status_rules while all reactors wait (node::bind).
+// The node fills it in before any listener starts. After that, the plain members are constant,
+// except status_rules, which changes while all reactors wait (node::bind). The others are
+// thread-safe.
 #pragma once
 
 #include <absl/container/flat_hash_map.h>
@@ -28,44 +29,17 @@
 
 namespace dunlin {
 
+class cluster_hook;
 class session_ownership;
 class session_storage;
 struct inbox_gate;
 
-struct node_context : present_settings {
-  std::string name;        // node.name
-  bool clustered = false;  // there may be other nodes
+// Which actor is responsible for a topic or a client ID. For the router.
+struct node_topology {
   std::vector<net::reactor*> reactors;
   std::vector<shard_actor> shards;         // one for each reactor
   std::vector<registry_actor> registries;  // one for each reactor
-  rules::status_routes status_rules;
-  std::atomic<uint32_t> offline_sessions{0};
-  std::atomic<uint32_t> sessions_lost{0};  // with their node, which shuts down
-  std::atomic<bool> starting{false};       // it does not know yet all who want a message
-  std::atomic<bool> draining{false};
-  std::atomic<bool> joined{false};        // it has all that the other nodes had for it
-  std::atomic<uint32_t> nodes_away{0};    // whose stored sessions will be back
-  std::atomic<uint32_t> nodes_missed{0};  // those of them that are silent, and may be running
-  // When sessions could last move between other nodes without this one hearing of it: it was cut
-  // off from one that lives, or two of them were away.
-  std::atomic<uint64_t> out_of_touch_ms{0};
-  std::atomic<uint64_t> session_left_ms{0};  // when one last went to another node
-  std::atomic<uint64_t> late_ms{0};         // when messages last came from a node that is just back
-  std::unique_ptr<store::node_store> disk;  // null: sessions end with the process
-  // Chosen at startup, before the registries exist (broker/node/session_mode.hpp).
-  std::shared_ptr<session_ownership> ownership;
-  std::shared_ptr<session_storage> storage;
-  std::shared_ptr<inbox_gate> inboxes;  // null unless sessions are in PostgreSQL
-  guard::node_guard guard;
-  access::login_changes login_changes;
-  reactor_watch::all watches;  // by the reactor's index
-  operate::traces traces;
-  operate::client_events events;
-  net::work_pool workers;  // for passwords and TLS handshakes
-
-  // Puts other settings in force. The former ones are freed when the last one who uses them lets
-  // go.
-  void put(settings s);
+  std::shared_ptr<inbox_gate> inboxes;     // null unless sessions are in PostgreSQL
 
   size_t shard_of(std::string_view topic) const {
     return shards.size() == 1 ? 0 : part_of(mqtt::first_two_levels(topic), shards.size());
@@ -93,9 +67,39 @@ struct node_context : present_settings {
   }
 };
 
+// For shards and peers.
+struct routing_context : present_settings, node_topology {
+  std::string name;                         // node.name
+  bool clustered = false;                   // there may be other nodes
+  std::atomic<bool> starting{false};        // it does not know all subscribers yet
+  std::atomic<bool> joined{false};          // it has all that the other nodes had for it
+  std::unique_ptr<store::node_store> disk;  // null: sessions end with the process
+  std::shared_ptr<cluster_hook> hook;       // null except in a cluster of the memory or disk mode
+  guard::node_guard guard;
+  operate::traces traces;
+};
+
+// For connections, sessions and registries.
+struct node_context : routing_context {
+  // Chosen at startup, before the registries exist (broker/node/session_mode.hpp).
+  std::shared_ptr<session_ownership> ownership;
+  std::shared_ptr<session_storage> storage;
+  rules::status_routes status_rules;
+  std::atomic<uint32_t> offline_sessions{0};
+  std::atomic<uint32_t> sessions_lost{0};  // with their node, which shuts down
+  std::atomic<bool> draining{false};
+  access::login_changes login_changes;
+  reactor_watch::all watches;  // by the reactor's index
+  operate::client_events events;
+  net::work_pool workers;  // for passwords and TLS handshakes
+
+  // Activates new settings. The former ones are freed with their last reference.
+  void put(settings s);
+};
+
 // Tells the trace of the publisher, if there is one, that nobody subscribes to the topic of this
 // message.
-void trace_no_subscriber(node_context& n, const core::publisher& from, const publish_item& item,
+void trace_no_subscriber(routing_context& n, const core::publisher& from, const publish_item& item,
                          uint64_t now_ms);
 
 }  // namespace dunlin

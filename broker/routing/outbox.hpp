@@ -101,7 +101,7 @@ class relay : public destination {
 
 class outbox {
  public:
-  outbox(net::reactor& home, node_context& n)
+  outbox(net::reactor& home, routing_context& n)
       : home_(home),
         node_(n),
         to_store_(home, n, *this),
@@ -218,7 +218,7 @@ class outbox {
   void forget_batch();
 
   net::reactor& home_;
-  node_context& node_;
+  routing_context& node_;
   store_target to_store_;
   absl::flat_hash_map<const receiver_status*, std::unique_ptr<session_target>> targets_;
   std::vector<session_target*> sessions_;  // of the present batch

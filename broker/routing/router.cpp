@@ -18,7 +18,7 @@ publish_batch router::select_for_inboxes(const inbox_gate& gate) {
       }
       if (const std::string_view topic = item.routed_to(); topic != last_topic) {
         last_topic = topic;
-        wanted = routes->matches(topic) || !node_context::p2p_target(topic).empty();
+        wanted = routes->matches(topic) || !node_topology::p2p_target(topic).empty();
       }
       item.for_inboxes = wanted && item.delay_s == 0;
       if (item.for_inboxes || item.qos2_id != 0 || !leased) selected.items.push_back(item);

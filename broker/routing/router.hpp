@@ -18,14 +18,14 @@ namespace dunlin {
 
 class router {
  public:
-  void add(const node_context& n, publish_item&& item) {
+  void add(const node_topology& n, publish_item&& item) {
     batch(n, item.routed_to(), item.delay_s != 0).push_back(std::move(item));
   }
   // Whether the last message of this read had the same topic, as most have. Then its name is looked
   // at once.
   bool repeats(std::string_view topic) const { return topic == last_topic_; }
   // A message that is not delayed and is routed by the topic that subscribers see.
-  void add(const node_context& n, mqtt::message_ptr&& msg, uint32_t slot, bool repeats) {
+  void add(const node_topology& n, mqtt::message_ptr&& msg, uint32_t slot, bool repeats) {
     const std::string_view topic = msg->topic();
     auto& items = repeats ? *last_ : batch(n, topic, false);
     last_topic_ = topic;
@@ -40,7 +40,7 @@ class router {
   // Sends every batch, and returns their number. `sender` is the actor that gets the answers.
   // `read_ns`: as in publish_batch.
   template <class Sender>
-  uint32_t send_all(Sender& sender, const node_context& n, uint32_t read,
+  uint32_t send_all(Sender& sender, const node_topology& n, uint32_t read,
                     const core::publisher& from, uint64_t read_ns = 0) {
     uint32_t sent = batches();
     std::shared_ptr<const core::route_table> routes;
@@ -75,7 +75,7 @@ class router {
     return sent;
   }
   // The same when nobody waits for the answers.
-  void send_unanswered(const node_context& n, const core::publisher& from) {
+  void send_unanswered(const node_topology& n, const core::publisher& from) {
     nobody sender;
     send_all(sender, n, 0, from);
   }
@@ -96,10 +96,10 @@ class router {
   // Copies the items that may have stored subscribers, or whose acknowledgement needs the lease.
   publish_batch select_for_inboxes(const inbox_gate& gate);
 
-  std::vector<publish_item>& batch(const node_context& n, std::string_view topic, bool delayed) {
+  std::vector<publish_item>& batch(const node_topology& n, std::string_view topic, bool delayed) {
     const size_t shards = n.shards.size();
     // A delayed message waits in the shard of its topic, also when it is for one client.
-    const auto client = delayed ? std::string_view() : node_context::p2p_target(topic);
+    const auto client = delayed ? std::string_view() : node_topology::p2p_target(topic);
     const size_t to = client.empty() ? n.shard_of(topic) : shards + n.registry_of(client);
     if (to >= batches_.size()) [[unlikely]]  // the first batch on this thread
       batches_.resize(shards + n.registries.size());

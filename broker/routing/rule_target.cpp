@@ -7,8 +7,8 @@
 
 namespace dunlin {
 
-rule_target::rule_target(rules::outbound_actor who, net::reactor& home, node_context& n, outbox& o,
-                         request r)
+rule_target::rule_target(rules::outbound_actor who, net::reactor& home, const present_settings& n,
+                         outbox& o, request r)
     : relay(kind::rule),
       who_(std::move(who)),
       home_(home),

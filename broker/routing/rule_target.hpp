@@ -26,7 +26,8 @@ class rule_target final : public relay {
   using done = std::function<void(const std::string& error)>;
   using request = std::function<void(const rules::outbound_actor&, rules::store, done)>;
 
-  rule_target(rules::outbound_actor who, net::reactor& home, node_context& n, outbox& o, request r);
+  rule_target(rules::outbound_actor who, net::reactor& home, const present_settings& n, outbox& o,
+              request r);
 
   // A message of the present batch; `slot` names it in a refusal.
   void add(const rules::device_message& m, uint32_t slot);
@@ -56,7 +57,7 @@ class rule_target final : public relay {
 
   const rules::outbound_actor who_;
   net::reactor& home_;
-  node_context& node_;
+  const present_settings& node_;
   outbox& outbox_;
   const request request_;
   std::string records_;

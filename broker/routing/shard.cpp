@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "broker/routing/cluster/hook.hpp"
 #include "broker/routing/router.hpp"
 #include "runtime/carried.hpp"
 
@@ -27,7 +28,7 @@ publish_item without_retain(const publish_item& item) {
 
 }  // namespace
 
-shard::shard(caf::actor_config& c, node_context& n)
+shard::shard(caf::actor_config& c, routing_context& n)
     : pinned(c),
       node_(n),
       outbox_(home(), n),
@@ -38,17 +39,16 @@ shard::shard(caf::actor_config& c, node_context& n)
   if (!n.clustered) return;
   const peer_interests::place here{home().index(), home().index(),
                                    static_cast<uint32_t>(n.reactors.size())};
-  peers_ = std::make_unique<peer_routes>(
-      home(), outbox_, here,
-      peer_interests::owner{[this](const std::string& text, peer_target& p, bool wanted) {
-                              learn_text(text, p, wanted);
-                            },
-                            [this](dunlin::dispatch_again d) { send(this, std::move(d)); },
-                            [this](publish_batch& b, const caf::strong_actor_ptr& from) {
-                              publish(b, from);
-                              outbox_.flush();
-                            },
-                            [this](proto::Interests& i) { retained_.add_sums(i); }});
+  const peer_interests::owner calls{
+      [this](const std::string& text, peer_target& p, bool wanted) { learn_text(text, p, wanted); },
+      [this](dunlin::dispatch_again d) { send(this, std::move(d)); },
+      [this](publish_batch& b, const caf::strong_actor_ptr& from) {
+        publish(b, from);
+        outbox_.flush();
+      },
+      [this](proto::Interests& i) { retained_.add_sums(i); }};
+  peers_ = n.hook ? n.hook->for_shard(home(), outbox_, here, calls)
+                  : std::make_unique<peer_routes>(home(), outbox_, here, calls);
   retained_.share(*peers_);
 }
 
@@ -268,7 +268,7 @@ void shard::publish_delayed() {
   bool all_here = true;  // this shard knows every receiver
   for (auto& e : delayed_.take_due()) {
     publish_item item{std::move(e.msg), core::incoming::no_slot, {}};
-    if (node_context::p2p_target(item.msg->topic()).empty()) {
+    if (node_topology::p2p_target(item.msg->topic()).empty()) {
       publish_one(item, e.publisher, 1, nobody_waits);
     } else {
       to_clients.add(node_, std::move(item));
@@ -309,7 +309,7 @@ void shard::subscribe(const subscribe_to& s) {
 // Answers the session when the other nodes know the subscription, which may have ended by then. Its
 // retained messages follow.
 void shard::confirm(const subscribe_to& s) {
-  if (s.token) send(s.who, subscribed{s.token});
+  if (s.reply) send(s.who, subscribed{s.reply});
   if (!s.send_retained || !s.group.empty() || !retained_.messages().may_match(s.filter.view()))
     return;
   if (!index_.contains(s.filter.view(), outbox_.find(s.status))) return;
@@ -357,7 +357,7 @@ void shard::leave(group& g, const group::member& m) {
 // -- what the other nodes know ------------------------------------------------
 
 bool shard::announces(const core::filter_ptr& filter) const {
-  return peers_ && (home().index() == 0 || !node_context::in_every_shard(filter.view()));
+  return peers_ && (home().index() == 0 || !node_topology::in_every_shard(filter.view()));
 }
 
 void shard::announce(const core::filter_ptr& filter, bool wanted) {
@@ -424,7 +424,7 @@ void shard::unsubscribe(unsubscribe_from& u) {
   }
   if (t->uses == 0) feeds_.forget(u.status);
   outbox_.forget_if_unused(*t);
-  if (u.token) send(who, subscribed{u.token});
+  if (u.reply) send(who, subscribed{u.reply});
 }
 
 }  // namespace dunlin

@@ -34,7 +34,7 @@ namespace dunlin {
 
 class shard : public pinned<shard_actor::base> {
  public:
-  shard(caf::actor_config& c, node_context& n);
+  shard(caf::actor_config& c, routing_context& n);
   const char* name() const override { return "shard"; }
   behavior_type make_behavior() override;
   // From CAF. A batch goes straight to take().
@@ -133,7 +133,7 @@ class shard : public pinned<shard_actor::base> {
   void repeat_retained(const std::vector<std::string>& topics,
                        const destination* only = nullptr);  // outdated_topics.hpp
 
-  node_context& node_;
+  routing_context& node_;
   settings_ptr settings_;  // that the last batch was published with
   outbox outbox_;
   core::topic_index<entry> index_;

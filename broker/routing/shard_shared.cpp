@@ -11,7 +11,7 @@ namespace {
 
 // Stands in for a publisher: the former member's copies go when another node has the new ones.
 caf::strong_actor_ptr write_when_accepted(caf::actor_system& system, net::reactor& home,
-                                          node_context& n, const store::request& r) {
+                                          routing_context& n, const store::request& r) {
   return caf::actor_cast<caf::strong_actor_ptr>(
       spawn_function(system, [&home, &n, r](function_actor* self) -> caf::behavior {
         return {[&home, &n, r, self](const accepted&) {

@@ -27,7 +27,7 @@ struct session_target;
 
 class store_target {
  public:
-  store_target(net::reactor& home, node_context& n, outbox& o)
+  store_target(net::reactor& home, routing_context& n, outbox& o)
       : home_(home), node_(n), outbox_(o) {}
 
   // The present batch has brought this one of t.pending for a stored session.
@@ -65,7 +65,7 @@ class store_target {
   void answered(uint64_t request, bool stored);
 
   net::reactor& home_;
-  node_context& node_;
+  routing_context& node_;
   outbox& outbox_;
   std::vector<place> noted_;  // in the order in which the messages were published
   store::request next_;

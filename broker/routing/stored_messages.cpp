@@ -9,7 +9,7 @@
 
 namespace dunlin {
 
-void restore_messages(node_context& n, const std::function<void()>& done) {
+void restore_messages(routing_context& n, const std::function<void()>& done) {
   struct part {
     std::vector<mqtt::message_ptr> retained;
     std::vector<store::delayed_message> delayed;

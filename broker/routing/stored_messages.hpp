@@ -9,6 +9,6 @@
 namespace dunlin {
 
 // Calls `done` on a reactor when all shards have theirs.
-void restore_messages(node_context& n, const std::function<void()>& done);
+void restore_messages(routing_context& n, const std::function<void()>& done);
 
 }  // namespace dunlin

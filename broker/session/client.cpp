@@ -360,7 +360,7 @@ bool client::on_subscribe(const mqtt::frame& f) {
   if (const auto* m = std::get_if<mqtt::malformed>(&result)) return fail(m->code, m->why);
   const mqtt::subscribe& s = *std::get_if<mqtt::subscribe>(&result);
   send_batches();  // the shards see what the client sent before first
-  const uint32_t token = answers_.next_token();
+  const reply_to token{reply_to::part::client, answers_.next_token()};
   pending_answers::answer a{packet_type::suback, s.packet_id};
   const uint32_t id = s.props.subscription_identifier.value_or(0);
   for (auto e : s.entries) {
@@ -388,7 +388,7 @@ bool client::on_unsubscribe(const mqtt::frame& f) {
   if (const auto* m = std::get_if<mqtt::malformed>(&result)) return fail(m->code, m->why);
   const mqtt::unsubscribe& u = *std::get_if<mqtt::unsubscribe>(&result);
   send_batches();
-  const uint32_t token = answers_.next_token();
+  const reply_to token{reply_to::part::client, answers_.next_token()};
   pending_answers::answer a{packet_type::unsuback, u.packet_id};
   for (const auto& asked : u.filters) {
     std::string buffer;
@@ -405,7 +405,7 @@ bool client::on_unsubscribe(const mqtt::frame& f) {
   return answer_later(token, std::move(a));
 }
 
-bool client::answer_later(uint32_t token, pending_answers::answer a) {
+bool client::answer_later(reply_to token, pending_answers::answer a) {
   if (session_.storage().stores_subscriptions(session_)) {
     ++a.shards_due;
     session_.storage().when_stored(session_, subscribed{token});
@@ -413,7 +413,7 @@ bool client::answer_later(uint32_t token, pending_answers::answer a) {
   if (a.shards_due == 0)
     answer(a);
   else
-    answers_.add(token, std::move(a));
+    answers_.add(token.request, std::move(a));
   return session_.connection() != nullptr;
 }
 

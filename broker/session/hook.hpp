@@ -1,4 +1,4 @@
-// The one place where a session mode enters the path of a message.
+// The one place where a session mode enters the path of a message in a session.
 //
 // A session has at most one hook, which its ownership (ownership/session_ownership.hpp) installs.
 // On a single node no session has one. In a cluster of the memory or disk mode a session has one
@@ -42,8 +42,7 @@ class session_hook {
   // Another node is handing the session over, or taking it over.
   virtual bool is_transferring() const { return false; }
   // The response of a shard or of the storage to a request of the hook.
-  virtual void replied(uint32_t token) {}
-  virtual void barrier_passed() {}
+  virtual void replied(uint32_t request) {}
   // True: the session's timer was the hook's.
   virtual bool on_timer() { return false; }
   virtual void session_ends() {}

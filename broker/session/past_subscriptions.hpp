@@ -13,9 +13,6 @@ namespace dunlin {
 
 class past_subscriptions {
  public:
-  // With which the shards confirm that they have nothing more for these subscriptions.
-  static constexpr uint32_t token = 1u << 16;
-
   // Of the present subscriptions. It goes to the shards with each of them, and comes back with its
   // messages.
   uint16_t generation() const { return generation_; }

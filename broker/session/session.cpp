@@ -22,8 +22,6 @@ using mqtt::reason;
 
 namespace {
 
-constexpr uint32_t client_token_max = 65'535;  // see `subscribed`
-
 void leave_if_banned(client_host& s, const login* l) {
   if (!s.connection()) return;
   if (const char* why = l && l->certificate() ? l->certificate()->revoked.load() : nullptr) {
@@ -111,9 +109,6 @@ session::behavior_type session::handlers() {
             if (!running_->connection())
               running_->deliveries_.return_unsent(core::share_of(r.group.view(), r.filter.view()));
           },
-          [](const fence_passed&) {
-            if (running_->hook_) running_->hook_->barrier_passed();
-          },
           [](const session_task& t) { t.run(*running_); }};
 }
 
@@ -154,13 +149,19 @@ void session::take(accepted& a) {
 }
 
 void session::on(subscribed& s) {
-  if (s.token <= client_token_max) return client_.shard_answered(s.token);
-  if (s.token != past_subscriptions::token) {
-    if (hook_) hook_->replied(s.token);
-    return;
+  switch (s.to.who) {
+    case reply_to::part::client:
+      return client_.shard_answered(s.to.request);
+    case reply_to::part::hook:
+      if (hook_) hook_->replied(s.to.request);
+      return;
+    case reply_to::part::past_subscriptions:
+      past_.shard_answered();
+      if (phase_ == phase::forgotten && !past_.are_awaited()) quit();
+      return;
+    case reply_to::part::nobody:
+      return;
   }
-  past_.shard_answered();
-  if (phase_ == phase::forgotten && !past_.are_awaited()) quit();
 }
 
 void session::enter(phase p) {
@@ -377,7 +378,7 @@ void session::moved_away() {
   if (!past_.are_awaited()) quit();
 }
 
-uint32_t session::begin_with(core::session_copy& c, uint32_t token) {
+uint32_t session::begin_with(core::session_copy& c, reply_to reply) {
   const auto unfinished = static_cast<uint64_t>(std::count_if(
       c.messages.begin(), c.messages.end(),
       [](const core::copied& m) { return m.at == core::outgoing::stage::published; }));
@@ -390,12 +391,12 @@ uint32_t session::begin_with(core::session_copy& c, uint32_t token) {
   const bool is_new_here = storage().import(*this, c);
   home().count().subscriptions.add(core::restore(state_, c, home().now_ms()));
   if (is_new_here) storage().head_changed(*this);
-  return subscribes ? subscribe_again(*this, token) : 0;
+  return subscribes ? subscribe_again(*this, reply) : 0;
 }
 
 void session::discard_state() {
   const auto shared = state_.shared_subscriptions();
-  past_.add(shared, leave_shards(*this, past_subscriptions::token, answers::of_shared));
+  past_.add(shared, leave_shards(*this, {reply_to::part::past_subscriptions}, answers::of_shared));
   // After that, so that the shards do not choose this session again.
   deliveries_.return_all(shared);
   core::tally t;

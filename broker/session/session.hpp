@@ -48,9 +48,9 @@ class session final : public client_host {
     return {state_, connects_.epoch(), connects_.out_of_step()};
   }
   // Takes what another node or a store has of this session, and empties the lists of `c`. Returns
-  // how many shards will answer with `token`. wait_for_client() follows when all is
+  // how many shards will answer with `reply`. wait_for_client() follows when all is
   // here.
-  uint32_t begin_with(core::session_copy& c, uint32_t token);
+  uint32_t begin_with(core::session_copy& c, reply_to reply);
 
   // -- how it goes on --
   enum class phase : uint8_t {

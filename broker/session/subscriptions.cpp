@@ -27,11 +27,11 @@ uint32_t send_to_shards(session_base& s, const Message& m, std::string_view filt
 
 // `retained`: with the retained messages of the filter.
 uint32_t join_shards(session_base& s, const core::filter_parts& parts,
-                     const core::subscription& wanted, bool retained, uint32_t token,
+                     const core::subscription& wanted, bool retained, reply_to reply,
                      bool has_moved = false) {
   return send_to_shards(s,
                         subscribe_to{parts.filter, parts.group, wanted.options, wanted.id, retained,
-                                     caf::actor_cast<session_actor>(&s), &s.status(), token,
+                                     caf::actor_cast<session_actor>(&s), &s.status(), reply,
                                      s.past().generation(), has_moved},
                         parts.filter.view());
 }
@@ -49,7 +49,7 @@ void tell_limit(const session_base& s) {
 
 }  // namespace
 
-reason subscribe(session_base& s, const mqtt::subscribe_entry& e, uint32_t id, uint32_t token,
+reason subscribe(session_base& s, const mqtt::subscribe_entry& e, uint32_t id, reply_to reply,
                  const proto::Limits& promised, uint32_t& due) {
   const core::filter_ptr text(e.filter);
   const core::filter_parts parts(text);
@@ -70,22 +70,22 @@ reason subscribe(session_base& s, const mqtt::subscribe_entry& e, uint32_t id, u
   core::subscription granted{e.options, id};
   granted.options.qos = static_cast<uint8_t>(std::min<uint32_t>(e.options.qos, promised.qos_max()));
   if (!s.storage().admits(s, e.filter, granted)) return reason::quota_exceeded;
-  if (token != 0) s.connects().note_subscribing();  // not by topics.auto_subscribe
+  if (reply) s.connects().note_subscribing();  // not by topics.auto_subscribe
   const bool is_new = s.state().subscribe(text, granted);
   if (is_new) s.home().count().subscriptions.add();
   const bool retained =
       e.options.retain_handling == 0 || (e.options.retain_handling == 1 && is_new);
   const bool deferred = s.storage().subscription_changed(s, text.view(), &granted, retained);
-  due += join_shards(s, parts, granted, retained && !deferred, token);
+  due += join_shards(s, parts, granted, retained && !deferred, reply);
   return static_cast<reason>(granted.options.qos);
 }
 
-bool unsubscribe(session_base& s, deliveries& d, std::string_view filter, uint32_t token,
+bool unsubscribe(session_base& s, deliveries& d, std::string_view filter, reply_to reply,
                  uint32_t& due) {
   const auto it = s.state().subscriptions().find(filter);
   if (it == s.state().subscriptions().end()) return false;
   const core::filter_parts parts(it->first);
-  due += send_to_shards(s, unsubscribe_from{parts.filter, parts.group, &s.status(), token},
+  due += send_to_shards(s, unsubscribe_from{parts.filter, parts.group, &s.status(), reply},
                         parts.filter.view());
   if (!parts.group.empty())
     d.return_unsent(core::share_of(parts.group.view(), parts.filter.view()));
@@ -107,18 +107,18 @@ void auto_subscribe(session_base& s) {
     }
     if (s.state().subscriptions().contains(filter)) continue;
     uint32_t due = 0;
-    const reason r = subscribe(s, {filter, a.options}, 0, 0, s.node().limits(), due);
+    const reason r = subscribe(s, {filter, a.options}, 0, {}, s.node().limits(), due);
     if (mqtt::is_error(r))
       log::warn("auto_subscribe_skipped",
                 {{"client_id", s.client_id()}, {"filter", filter}, {"why", mqtt::to_string(r)}});
   }
 }
 
-uint32_t subscribe_again(session_base& s, uint32_t token) {
+uint32_t subscribe_again(session_base& s, reply_to reply) {
   uint32_t due = 0;
   for (const auto& [text, subscription] : s.state().subscriptions()) {
     const core::filter_parts parts(text);
-    due += join_shards(s, parts, subscription, false, token, token != 0);
+    due += join_shards(s, parts, subscription, false, reply, bool(reply));
   }
   return due;
 }
@@ -127,21 +127,21 @@ void ask_retained_again(session_base& s) {
   for (const auto& [text, subscription] : s.state().subscriptions()) {
     const core::filter_parts parts(text);
     if (parts.group.empty() && subscription.options.retain_handling != 2)
-      join_shards(s, parts, subscription, true, 0);
+      join_shards(s, parts, subscription, true, {});
   }
 }
 
 void request_retained(session_base& s, std::string_view filter) {
   const auto found = s.state().subscriptions().find(filter);
   if (found != s.state().subscriptions().end())
-    join_shards(s, core::filter_parts(found->first), found->second, true, 0);
+    join_shards(s, core::filter_parts(found->first), found->second, true, {});
 }
 
-uint32_t leave_shards(session_base& s, uint32_t token, answers wanted) {
+uint32_t leave_shards(session_base& s, reply_to reply, answers wanted) {
   uint32_t due = 0;
   for (const auto& [filter, subscription] : s.state().subscriptions()) {
     const core::filter_parts parts(filter);
-    const uint32_t own = wanted == answers::of_shared && parts.group.empty() ? 0 : token;
+    const reply_to own = wanted == answers::of_shared && parts.group.empty() ? reply_to{} : reply;
     const uint32_t shards = send_to_shards(
         s, unsubscribe_from{parts.filter, parts.group, &s.status(), own}, parts.filter.view());
     if (own) due += shards;

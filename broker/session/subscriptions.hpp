@@ -12,18 +12,18 @@ namespace dunlin {
 class deliveries;
 class session_base;
 
-// Subscribes in the shards, which answer with `token`; `due` counts them. `promised` are the limits
+// Subscribes in the shards, which answer with `reply`; `due` counts them. `promised` are the limits
 // that the client was told. Returns the code for SUBACK.
-mqtt::reason subscribe(session_base& s, const mqtt::subscribe_entry& e, uint32_t id, uint32_t token,
+mqtt::reason subscribe(session_base& s, const mqtt::subscribe_entry& e, uint32_t id, reply_to reply,
                        const proto::Limits& promised, uint32_t& due);
 // False: there is no such subscription.
-bool unsubscribe(session_base& s, deliveries& d, std::string_view filter, uint32_t token,
+bool unsubscribe(session_base& s, deliveries& d, std::string_view filter, reply_to reply,
                  uint32_t& due);
 // Subscribes to the filters of topics.auto_subscribe, unless the session has them.
 void auto_subscribe(session_base& s);
 // Subscribes in the shards to what the session has brought from another node. Returns how many
-// shards will answer with `token`.
-uint32_t subscribe_again(session_base& s, uint32_t token);
+// shards will answer with `reply`.
+uint32_t subscribe_again(session_base& s, reply_to reply);
 // Asks the shards once more for the retained messages of all subscriptions that want them.
 void ask_retained_again(session_base& s);
 // The same for one subscription, if it still exists.
@@ -31,8 +31,8 @@ void request_retained(session_base& s, std::string_view filter);
 // Which shards answer: all, or only those of shared subscriptions, which may have sent messages
 // that other members must get.
 enum class answers : uint8_t { all, of_shared };
-// Unsubscribes from everything in the shards. Returns how many shards will answer with `token`.
-uint32_t leave_shards(session_base& s, uint32_t token, answers wanted);
+// Unsubscribes from everything in the shards. Returns how many shards will answer with `reply`.
+uint32_t leave_shards(session_base& s, reply_to reply, answers wanted);
 // Tells the shards of its shared subscriptions that its client has come or gone.
 void announce_member(session_base& s);
 

@@ -4,8 +4,10 @@ load("//tools/bazel:cc.bzl", "dunlin_library")
 PROTOCOL = [
     "recent_connects.*",
     "registry_side.*",
+    "replica_table.*",
     "session_side.*",
     "steps.*",
+    "will_frames.*",
 ]
 
 dunlin_library(
@@ -13,12 +15,15 @@ dunlin_library(
     srcs = [
         "registry_side.cpp",
         "session_side.cpp",
+        "will_frames.cpp",
     ],
     hdrs = [
         "recent_connects.hpp",
         "registry_side.hpp",
+        "replica_table.hpp",
         "session_side.hpp",
         "steps.hpp",
+        "will_frames.hpp",
     ],
     visibility = ["//tests:__subpackages__"],
     deps = [
@@ -44,6 +49,7 @@ dunlin_library(
     ],
     deps = [
         ":protocol",
+        "//broker/peers",
         "//broker/session",
         "//broker/session/storage/disk",
     ],

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "broker/takeover/peer_registry.hpp"
+#include "broker/takeover/session_exchange.hpp"
 
 namespace dunlin {
 
@@ -18,8 +19,8 @@ void lost_clients::on(const forget_session& f) {
   ask();
 }
 
-void lost_clients::on(const keep_will& w) {
-  next_.push_back({{w.client_id, registry_.find(w.client_id)->epoch}, true});
+void lost_clients::will_is_due(const std::string& client_id) {
+  next_.push_back({{client_id, registry_.find(client_id)->epoch}, true});
   ask();
 }
 
@@ -33,8 +34,8 @@ void lost_clients::ask() {
   peers_.for_each([&](peer_target& p) {
     if (p.is_silent()) return;
     ++fences_due_;
-    registry_.send(p.who(),
-                   want_fence{caf::actor_cast<caf::strong_actor_ptr>(&registry_), {}, fence_});
+    registry_.send(
+        p.who(), owner_.barrier({[this, number = fence_](registry&) { barrier_passed(number); }}));
   });
   if (fences_due_ > 0) return;
   auto asked = std::exchange(asked_, {});
@@ -44,8 +45,8 @@ void lost_clients::ask() {
     for (const question& q : asked) is_lost(q);
 }
 
-void lost_clients::on(const fence_passed& f) {
-  if (f.number != fence_ || --fences_due_ > 0) return;
+void lost_clients::barrier_passed(uint64_t number) {
+  if (number != fence_ || --fences_due_ > 0) return;
   auto asked = std::exchange(asked_, {});
   if (again_)
     next_.insert(next_.begin(), std::make_move_iterator(asked.begin()),
@@ -131,15 +132,15 @@ void lost_clients::nodes_change() {
   tells_until_ms_ = registry_.home().now_ms() + recent_connects::kept_ms;
 }
 
-void lost_clients::came(const client_came& c, bool with_will) {
+void lost_clients::came(const client_connected& c, bool with_will) {
   const uint64_t now = registry_.home().now_ms();
   connects_.add(client_key(c.client_id), here, now);
   if (!with_will || now >= tells_until_ms_) return;
   on(c);
-  peers_.for_each([&](const peer_target& p) { registry_.send(p.who(), c); });
+  peers_.for_each([&](const peer_target& p) { send_will_frame(p.who(), c); });
 }
 
-void lost_clients::on(const client_came& c) {
+void lost_clients::on(const client_connected& c) {
   if (!has_connected_since(c.client_id, c.epoch))
     epochs_.add(client_key(c.client_id), c.epoch, registry_.home().now_ms());
 }

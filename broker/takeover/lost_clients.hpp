@@ -25,6 +25,7 @@
 #include "broker/routing/actors.hpp"
 #include "broker/routing/cluster/peer_interests.hpp"
 #include "broker/takeover/recent_connects.hpp"
+#include "broker/takeover/will_frames.hpp"
 
 namespace dunlin {
 
@@ -38,18 +39,17 @@ class lost_clients {
   // A session ends, and may have the will of a lost client.
   void on(const forget_session& f);
   // A session stays, and the will of its lost client is due.
-  void on(const keep_will& w);
-  void on(const fence_passed& f);
+  void will_is_due(const std::string& client_id);
   // The registry knows this by now.
   void on(const learn& l);
   void on(const peer_joined& p);
   void on(const peer_silent& p);
   void on(const peer_leaving& p);
   void on(const peer_left& p);
-  void on(const client_came& c);
+  void on(const client_connected& c);
 
   // The client has connected here, or at another node.
-  void came(const client_came& c, bool with_will);
+  void came(const client_connected& c, bool with_will);
   // Other nodes may have counted this one as silent.
   void recheck_soon();
   void went(std::string_view client_id, uint32_t peer);
@@ -74,6 +74,7 @@ class lost_clients {
   static constexpr uint64_t calm_ms = rest_max_ms + 2000;
 
   void ask();
+  void barrier_passed(uint64_t number);
   void answer(question& q);
   void is_lost(const question& q);
   void nodes_change();

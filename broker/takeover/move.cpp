@@ -11,6 +11,7 @@
 #include "broker/session/storage/disk/copy.hpp"
 #include "broker/session/storage/disk/queue.hpp"
 #include "broker/session/subscriptions.hpp"
+#include "broker/takeover/peer_protocol.hpp"
 #include "broker/takeover/peer_registry.hpp"
 
 namespace dunlin {
@@ -50,6 +51,13 @@ session_move& session_move::attach_to(session& s) {
 
 session_task session_move::task(transfer t) {
   return {[t = std::move(t)](session& s) { take_step(s, t); }};
+}
+
+std::function<void()> session_move::notifier(session_actor who, moving::question q) {
+  const auto notify = [q](session& s) {
+    if (s.hook()) s.hook()->replied(q);
+  };
+  return [who = std::move(who), notify] { caf::anon_send(who, session_task{notify}); };
 }
 
 // The other node gets the queue from memory.
@@ -107,9 +115,8 @@ void session_move::on(const transfer& t) {
   if (came && s.state().shares()) s.deliveries().return_unsent(0);
   if (came && t.what->step() == Transfer::END)
     s.send(s.node().registry_for(s.client_id()),
-           registry_task{[id = std::string(s.client_id())](registry& r) {
-             static_cast<peer_registry&>(r.ownership()).takeovers().arrived(id);
-           }});
+           peer_registry::task(
+               [id = std::string(s.client_id())](peer_registry& r) { r.takeovers().arrived(id); }));
 }
 
 // -- the session goes ---------------------------------------------------------
@@ -192,19 +199,18 @@ void session_move::send(moving::step m, uint64_t messages) {
   transfer t{{}, std::move(m.what), std::move(m.messages)};
   if (t.what->step() == Transfer::STATE && session_.status().is_stored()) {
     ++unsafe_steps_;
-    t.safe = [who = caf::actor_cast<session_actor>(&session_)] {
-      caf::anon_send(who, subscribed{moving::step_is_safe});
-    };
+    t.safe = notifier(caf::actor_cast<session_actor>(&session_), moving::step_is_safe);
   }
   session_.send(other_, std::move(t));
 }
 
 void session_move::ask_other() {
-  session_.send(other_, want_fence{caf::actor_cast<caf::strong_actor_ptr>(&session_), {}});
+  session_.send(other_,
+                want_fence{notifier(caf::actor_cast<session_actor>(&session_), moving::taken)});
 }
 
 uint32_t session_move::leave_shards() {
-  return dunlin::leave_shards(session_, moving::left_shards, answers::all);
+  return dunlin::leave_shards(session_, {reply_to::part::hook, moving::left_shards}, answers::all);
 }
 
 void session_move::return_shared() {
@@ -214,10 +220,10 @@ void session_move::return_shared() {
 // -- the session comes --------------------------------------------------------
 
 uint32_t session_move::begin_with(core::session_copy& c) {
-  const uint32_t answers = session_.begin_with(c, moving::joined_shards);
+  const uint32_t answers = session_.begin_with(c, {reply_to::part::hook, moving::joined_shards});
   steps_.clear();
   if (!side_.comes() || !session_.status().is_stored()) return answers;
-  when_stored(session_, subscribed{moving::joined_shards});
+  when_stored(session_, subscribed{{reply_to::part::hook, moving::joined_shards}});
   return answers + 1;
 }
 
@@ -259,7 +265,7 @@ void session_move::end_later() {
 
 void session_move::end() {
   if (!awaits_node_) return session_.set_hook(nullptr);
-  awaits_node_ = session_.node().nodes_away > 0;
+  awaits_node_ = peer_protocol::of(session_.node()).nodes_down > 0;
   side_.save_memory();
   end_later();
 }
@@ -289,7 +295,7 @@ void session_move::merge(session& s, const transfer& t) {
         s.home().count().subscriptions.add();
         store_subscription(s, filter.view(), &subscription);
       }
-    subscribe_again(s, 0);
+    subscribe_again(s, {});
   }
   if (t.what->more()) {  // they have come ahead, and for a moment both get the same messages
     if (!s.is_transferring()) attach_to(s).expect_another();

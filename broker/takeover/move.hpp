@@ -26,6 +26,8 @@ class session_move final : public session_hook, private moving::session_side::ef
   static session_move& attach_to(session& s);
   // With which the registry gives a step to the session.
   static session_task task(transfer t);
+  // A callback for any thread, which reports a response to the session.
+  static std::function<void()> notifier(session_actor who, moving::question q);
   // The client has another session, on a node that does not answer.
   void expect_another();
 
@@ -37,7 +39,6 @@ class session_move final : public session_hook, private moving::session_side::ef
   // False: it only looks for messages that come twice.
   bool is_transferring() const override { return side_.at() != moving::session_side::state::here; }
   void replied(uint32_t question) override;
-  void barrier_passed() override { replied(moving::taken); }
   bool on_timer() override;
   // Other members of its shared subscriptions get what it has held.
   void session_ends() override;

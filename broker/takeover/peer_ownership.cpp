@@ -9,8 +9,8 @@
 #include "broker/session/ownership/epoch.hpp"
 #include "broker/session/ownership/wills.hpp"
 #include "broker/takeover/move.hpp"
+#include "broker/takeover/pause_detector.hpp"
 #include "broker/takeover/peer_registry.hpp"
-#include "runtime/standstill.hpp"
 
 namespace dunlin {
 
@@ -23,7 +23,10 @@ void peer_ownership::connecting(session& s, const attach_connection& a) {
 }
 
 void peer_ownership::will_changed(session_base& s) {
-  s.send(s.node().registry_for(s.client_id()), keep_will{std::string(s.client_id()), copy_will(s)});
+  auto change = [id = std::string(s.client_id()), will = copy_will(s)](peer_registry& r) {
+    will ? r.wills().set(id, will) : r.wills().clear(id);
+  };
+  s.send(s.node().registry_for(s.client_id()), peer_registry::task(std::move(change)));
 }
 
 // A lost client may be at another node, which the registry finds out first (lost_clients.hpp). A
@@ -31,9 +34,10 @@ void peer_ownership::will_changed(session_base& s) {
 void peer_ownership::will_is_due(session_base& s, will_cause cause) {
   if (cause == will_cause::certain || s.node().draining) return publish_will(s);
   if (cause == will_cause::lost_with_session) return;  // it asks when the session is released
-  auto copy = std::make_shared<const core::will>(s.state().last_will());
-  s.send(s.node().registry_for(s.client_id()),
-         keep_will{std::string(s.client_id()), std::move(copy), true});
+  auto lost = [id = std::string(s.client_id()), will = s.state().last_will()](peer_registry& r) {
+    r.wills().client_lost(id, will);
+  };
+  s.send(s.node().registry_for(s.client_id()), peer_registry::task(std::move(lost)));
 }
 
 // The client may have said since that it is online, at a node that this one cannot reach.
@@ -47,7 +51,7 @@ void peer_ownership::retained_publish(session_base& s, const mqtt::publish& p, u
   if (is_presence)
     s.connects().note_presence(s.home().now_ms(), p.payload != state.last_will().msg->payload());
   if ((is_presence || s.connection()->has_hung_up()) &&
-      silent_ms >= standstill::noticed_elsewhere_ms)
+      silent_ms >= pause_detector::noticed_elsewhere_ms)
     router::of_this_thread().note_that_sender_may_have_left();
 }
 

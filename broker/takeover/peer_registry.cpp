@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "broker/store/records.hpp"
+#include "broker/takeover/peer_protocol.hpp"
 
 namespace dunlin {
 namespace {
@@ -40,7 +41,7 @@ void peer_registry::attach(open_session& o) {
   attach_connection& a = prepared.attach;
   const std::string& client_id = a.request->client_id;
   lost_.came({client_id, e.epoch}, bool(a.request->last_will));
-  if (relocations_.has_just_stood_still()) lost_.recheck_soon();
+  if (relocations_.has_just_resumed()) lost_.recheck_soon();
   if (a.request->clean_start) relocations_.begun_anew(client_id, e.epoch);
   // Another node that has the client does not respond. It learns of this CONNECT when it does.
   peers_.find_receivers(client_key(client_id), [&](const peer_target& p) {
@@ -65,7 +66,7 @@ void peer_registry::evict(const std::string& client_id) {
 void peer_registry::give_away(const registry_entry& e, uint32_t peer) {
   node_context& node = registry_.node();
   lost_.went(e.client_id(), peer);
-  node.session_left_ms = registry_.home().now_ms();
+  peer_protocol::of(node).session_left_ms = registry_.home().now_ms();
   if (e.has_will() && !node.draining) node.storage->will_changed(e.client_id(), nullptr);
   registry_.remove(e);
 }
@@ -101,9 +102,10 @@ void peer_registry::handle(const peer_left& p) {
   wills_.replace(p.peer);
 }
 
-void peer_registry::handle(const fence_passed& f) {
-  if (f.client_id.empty()) return lost_.on(f);
-  relocations_.on(f);
+want_fence peer_registry::barrier(registry_task passed) const {
+  return {[who = caf::actor_cast<registry_actor>(&registry_), passed = std::move(passed)] {
+    caf::anon_send(who, passed);
+  }};
 }
 
 }  // namespace dunlin

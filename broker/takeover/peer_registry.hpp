@@ -29,6 +29,14 @@ class peer_registry final : public registry_ownership {
   registry& host() const { return registry_; }
   relocations& takeovers() { return relocations_; }
   lost_clients& lost() { return lost_; }
+  will_replicas& wills() { return wills_; }
+  // A message for a registry, which calls `f` with its peer_registry.
+  template <class F>
+  static registry_task task(F f) {
+    return {[f = std::move(f)](registry& r) { f(static_cast<peer_registry&>(r.ownership())); }};
+  }
+  // A barrier for a peer. This registry runs `passed` afterwards.
+  want_fence barrier(registry_task passed) const;
   // Gives the connection to the client's session here, or to a new one.
   void attach(open_session& o);
   void end_if_unused(const forget_session& f);
@@ -42,9 +50,6 @@ class peer_registry final : public registry_ownership {
   void handle(const peer_leaving& p);
   void handle(const peer_left& p);
   void handle(transfer& t) { relocations_.on(t); }
-  void handle(const fence_passed& f);
-  void handle(const keep_will& w) { wills_.keep(w); }
-  void handle(const client_came& c) { lost_.on(c); }
 
   peer_interests& peers_;
   relocations relocations_;

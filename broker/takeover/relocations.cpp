@@ -8,6 +8,7 @@
 #include "broker/session/ownership/wills.hpp"
 #include "broker/takeover/move.hpp"
 #include "broker/takeover/peer_registry.hpp"
+#include "broker/takeover/session_exchange.hpp"
 #include "broker/takeover/session_side.hpp"
 
 namespace dunlin {
@@ -24,7 +25,7 @@ relocations::relocations(peer_registry& owner, peer_interests& p)
       registry_(owner.host()),
       peers_(p),
       side_(*this, registry_.node().name),
-      standstill_(registry_.home(), standstill_ms) {}
+      pauses_(registry_.home(), pause_ms) {}
 
 uint64_t relocations::now_ms() const { return registry_.home().now_ms(); }
 
@@ -35,7 +36,7 @@ bool relocations::seek(open_session& o) {
   const bool is_here = !side_.moves(client_id) && registry_.find(client_id);
   // The client has given up waiting, and may be at another node by now.
   if (o.connection->has_hung_up() &&
-      (standstill_.has_just_ended() || (!is_here && !who_has(client_id, false).empty()))) {
+      (pauses_.has_just_ended() || (!is_here && !who_has(client_id, false).empty()))) {
     drop_connect(std::move(o.connection));
     return true;
   }
@@ -60,7 +61,6 @@ void relocations::on(transfer& t) {
   if (from) side_.on(*from, {std::move(t.what), std::move(t.messages), t.is_returned}, now_ms());
   watch();
 }
-void relocations::on(const fence_passed& f) { side_.answered(f.client_id, f.number, now_ms()); }
 void relocations::arrived(const std::string& client_id) { side_.arrived(client_id, now_ms()); }
 void relocations::lost(uint32_t peer) {
   lost_ms_ = now_ms();
@@ -178,8 +178,10 @@ void relocations::send(node to, moving::step s) {
 }
 
 void relocations::ask_fence(node of, const std::string& client_id, uint64_t number) {
-  registry_.send(peers_.who(of),
-                 want_fence{caf::actor_cast<caf::strong_actor_ptr>(&registry_), client_id, number});
+  const auto passed = [this, client_id, number](registry&) {
+    side_.answered(client_id, number, now_ms());
+  };
+  registry_.send(peers_.who(of), owner_.barrier({passed}));
 }
 
 void relocations::make_session(const std::string& client_id, node from,
@@ -192,7 +194,7 @@ void relocations::make_session(const std::string& client_id, node from,
   e.will_keeper = registry_entry::no_client;
   for (moving::step& s : offer)
     registry_.send(e.who, session_move::task(carry(from, std::move(s))));
-  peers_.when_told([who = e.who] { caf::anon_send(who, subscribed{moving::joined_shards}); }, true);
+  peers_.when_told(session_move::notifier(e.who, moving::joined_shards), true);
 }
 
 void relocations::give_session(const std::string& client_id, node other, moving::step s) {
@@ -233,7 +235,7 @@ void relocations::admit(const std::string& client_id, registry_side::outcome how
   if (!will || will->delay_s == 0 || !registry_.find(client_id)) return;
   const auto keeper = peers_.who(peers_.one_for(client_key(client_id)));
   auto kept = resolve_will(registry_.node().in_force(), {client_id, o.request->user_name}, *will);
-  if (keeper && kept) registry_.send(keeper, keep_will{client_id, std::move(kept), true});
+  if (keeper && kept) send_will_frame(keeper, adopt_will{client_id, std::move(kept)});
 }
 
 void relocations::connect_again(const std::string& client_id) {

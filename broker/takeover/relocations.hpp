@@ -13,8 +13,8 @@
 
 #include "broker/routing/actors.hpp"
 #include "broker/routing/cluster/peer_interests.hpp"
+#include "broker/takeover/pause_detector.hpp"
 #include "broker/takeover/registry_side.hpp"
-#include "runtime/standstill.hpp"
 
 namespace dunlin {
 
@@ -30,7 +30,6 @@ class relocations final : private moving::registry_side::effects {
   void on(transfer& t);
   // The session is here now, and its client can have it.
   void arrived(const std::string& client_id);
-  void on(const fence_passed& f);
   // This node shuts down: it asks the others to take its sessions, some at a time.
   void on(const hand_over_sessions& h);
   // A node is silent or gone: nobody waits for it.
@@ -46,8 +45,8 @@ class relocations final : private moving::registry_side::effects {
   void compare(const learn& l);
   // Tells another node the client's last CONNECT here. The earlier one of two sessions gives way.
   void claim(const std::string& client_id, uint32_t peer) { side_.compare(client_id, peer); }
-  bool has_just_stood_still() const { return standstill_.has_just_ended(); }
-  void node_has_joined() { standstill_.begin_to_watch(); }
+  bool has_just_resumed() const { return pauses_.has_just_ended(); }
+  void node_has_joined() { pauses_.start(); }
   bool leaves(const std::string& client_id) const { return side_.leaves(client_id); }
 
  private:
@@ -57,7 +56,7 @@ class relocations final : private moving::registry_side::effects {
   static constexpr uint64_t finding_ms = 3000;
   // Others may still hear a node that has just fallen silent here, and then it is back this soon.
   static constexpr uint64_t doubt_ms = 1000;
-  static constexpr uint64_t standstill_ms = 500;
+  static constexpr uint64_t pause_ms = 500;
 
   std::optional<uint32_t> epoch(const std::string& client_id) const override;
   bool has_will(const std::string& client_id) const override;
@@ -87,7 +86,7 @@ class relocations final : private moving::registry_side::effects {
   registry& registry_;
   peer_interests& peers_;
   moving::registry_side side_;
-  standstill standstill_;
+  pause_detector pauses_;
   absl::flat_hash_map<std::string, open_session> waiting_;  // by client ID
   uint64_t lost_ms_ = 0, found_ms_ = 0, expects_until_ms_ = 0;
   absl::flat_hash_set<uint32_t> heard_early_;  // peers, since they fell silent

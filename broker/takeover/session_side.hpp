@@ -18,12 +18,12 @@
 
 namespace dunlin::moving {
 
-// What a session itself asks the shards and the other node. All other tokens are its client's.
-enum question : uint32_t {
-  left_shards = ~0u,        // a shard has nothing more for the session, which moves
-  joined_shards = ~0u - 1,  // a shard knows the session that has come; so do all nodes
-  taken = ~0u - 2,          // the other node has what was sent
-  step_is_safe = ~0u - 3,   // a crash cannot lose one of the steps any more
+// The responses that a session waits for during a takeover.
+enum question : uint8_t {
+  left_shards,    // a shard has nothing more for the session, which moves
+  joined_shards,  // a shard knows the session that has come; so do all nodes
+  taken,          // the other node has what was sent
+  step_is_safe,   // a crash cannot lose one of the steps any more
 };
 
 core::copied_subscriptions subscriptions_of(const proto::Transfer& t);

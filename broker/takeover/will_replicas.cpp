@@ -7,6 +7,7 @@
 #include "broker/routing/cluster/stamps.hpp"
 #include "broker/session/ownership/wills.hpp"
 #include "broker/takeover/peer_registry.hpp"
+#include "broker/takeover/session_exchange.hpp"
 
 namespace dunlin {
 namespace {
@@ -49,29 +50,41 @@ void report_will(registry& r, const registry_entry& e, will_finding f) {
 will_replicas::will_replicas(peer_registry& owner, peer_interests& p)
     : owner_(owner), registry_(owner.host()), peers_(p) {}
 
-void will_replicas::keep(const keep_will& w) {
-  registry_.node().storage->will_changed(w.client_id, w.what.get());
-  const registry_entry* e = registry_.find(w.client_id);
+void will_replicas::client_lost(const std::string& client_id, const core::will& will) {
+  registry_.node().storage->will_changed(client_id, &will);
+  if (registry_.find(client_id)) owner_.lost().will_is_due(client_id);
+}
+
+void will_replicas::on(const will_published& p) {
+  registry_.node().storage->will_changed(p.client_id, nullptr);
+  const registry_entry* e = registry_.find(p.client_id);
   if (!e) return;
-  if (w.orphaned && w.what) return owner_.lost().on(w);
-  if (w.orphaned) {
-    const bool is_earlier = w.published_epoch != 0 && w.published_epoch < e->epoch;
-    const bool is_latest = owner_.takeovers().has_just_stood_still() && !is_earlier;
-    return report_will(registry_, *e, is_latest ? will_finding::published : will_finding::outdated);
-  }
-  if (!w.what) {
-    if (const auto replica = peers_.who(e->will_keeper)) registry_.send(replica, w);
-    e->will_keeper = registry_entry::no_will;
-    return;
-  }
+  const bool is_earlier = p.epoch != 0 && p.epoch < e->epoch;
+  const bool is_latest = owner_.takeovers().has_just_resumed() && !is_earlier;
+  report_will(registry_, *e, is_latest ? will_finding::published : will_finding::outdated);
+}
+
+void will_replicas::clear(const std::string& client_id) {
+  registry_.node().storage->will_changed(client_id, nullptr);
+  const registry_entry* e = registry_.find(client_id);
+  if (!e) return;
+  if (const auto replica = peers_.who(e->will_keeper))
+    send_will_frame(replica, drop_replica{client_id});
+  e->will_keeper = registry_entry::no_will;
+}
+
+void will_replicas::set(const std::string& client_id, const will_ptr& will) {
+  registry_.node().storage->will_changed(client_id, will.get());
+  const registry_entry* e = registry_.find(client_id);
+  if (!e) return;
   const auto former = peers_.who(e->will_keeper);
   if (!former || peers_.is_leaving(e->will_keeper)) {
-    const uint32_t next = peers_.one_for(client_key(w.client_id));
+    const uint32_t next = peers_.one_for(client_key(client_id));
     if (!former || peers_.who(next)) e->will_keeper = next;
-    if (former && peers_.who(next)) registry_.send(former, keep_will{w.client_id, nullptr});
+    if (former && peers_.who(next)) send_will_frame(former, drop_replica{client_id});
   }
   if (const auto replica = peers_.who(e->will_keeper))
-    registry_.send(replica, w);
+    send_will_frame(replica, store_replica{client_id, will});
   else
     e->will_keeper = registry_entry::nobody;
 }
@@ -90,11 +103,11 @@ void will_replicas::replace(uint32_t peer) {
 // While this node shuts down, a will outlives its session here.
 void will_replicas::removing(const registry_entry& e) {
   if (const auto replica = peers_.who(e.will_keeper); replica && !registry_.node().draining)
-    registry_.send(replica, keep_will{std::string(e.client_id()), nullptr});
+    send_will_frame(replica, drop_replica{std::string(e.client_id())});
 }
 
-void will_replicas::recover(const publish_orphan& o) {
-  if (o.heir) registry_.home().count().orphaned_wills.sub();
+void will_replicas::recover(const publish_orphan& o, const peer_actor& heir) {
+  if (heir) registry_.home().count().orphaned_wills.sub();
   if (owner_.lost().has_connected_since(o.client_id, o.what->epoch)) return;
   const registry_entry* here = registry_.find(o.client_id);
   if (here && here->supersedes(*o.what)) return;
@@ -106,14 +119,14 @@ void will_replicas::recover(const publish_orphan& o) {
   // Its session there may have expired by now.
   if (since == o.dead_peer) restarted = peers_.who(o.dead_peer);
   if (since && since != o.dead_peer && !other && !restarted) return;
-  if (o.heir) return registry_.send(o.heir, keep_will{o.client_id, o.what, true});
+  if (heir) return send_will_frame(heir, adopt_will{o.client_id, o.what});
   if (here && other) return;
   if (other || restarted) {
     // The session may be from a disk, or from a node that was stopped. Only the node that has it
     // knows whether the client has come back.
     auto due = std::make_shared<core::will>(*o.what);
     due->delay_s = 0;
-    return registry_.send(other ? other : restarted, keep_will{o.client_id, std::move(due), true});
+    return send_will_frame(other ? other : restarted, adopt_will{o.client_id, std::move(due)});
   }
   // The client has left its connection here for the dead node, unless the clocks differ.
   if (here && here->has_connected()) report_will(registry_, *here, will_finding::published);

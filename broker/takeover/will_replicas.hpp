@@ -8,6 +8,7 @@
 
 #include "broker/routing/actors.hpp"
 #include "broker/routing/cluster/peer_interests.hpp"
+#include "broker/takeover/will_frames.hpp"
 
 namespace dunlin {
 
@@ -28,10 +29,16 @@ class will_replicas {
  public:
   will_replicas(peer_registry& owner, peer_interests& p);
 
-  void keep(const keep_will& w);
+  // -- from the client's session --
+  void set(const std::string& client_id, const will_ptr& will);
+  void clear(const std::string& client_id);
+  void client_lost(const std::string& client_id, const core::will& will);
+
+  void on(const will_published& p);
   // Finds another node for the replicas on this peer. `nobody`: for wills without a replica.
   void replace(uint32_t peer);
-  void recover(const publish_orphan& o);
+  // With an `heir`, this node shuts down before the will is due, and that node gets it.
+  void recover(const publish_orphan& o, const peer_actor& heir = {});
   void removing(const registry_entry& e);
 
  private:

@@ -77,6 +77,7 @@ dunlin_test(
         "fairness_sim_test.cpp",
         "flow_sim_test.cpp",
         "guard_sim_test.cpp",
+        "invariants_sim_test.cpp",
         "memory_sim_test.cpp",
         "operator_sim_test.cpp",
         "publish_sim_test.cpp",

@@ -123,10 +123,13 @@ struct share_bans {
   std::string bans;
 };
 
-// The other node should poll the database now.
+// The database has news for the other node.
 struct poke_peer {
-  int32_t expelled = 0;       // instead: its process with this ID in the database was expelled
-  std::string appended = {};  // instead: as in proto::Frame
+  std::string appended = {};  // a copy of them, which saves the poll; as in proto::Frame
+};
+// The other node's process with this ID in the database was expelled.
+struct report_expulsion {
+  int32_t process = 0;
 };
 
 // -- sessions that move to another node ---------------------------------------
@@ -134,32 +137,18 @@ struct poke_peer {
 // One step of the move. A peer gets it to send it to the other node; a registry or session gets it
 // from the other node.
 struct transfer;
-// The answer to want_fence: everything has come that the other node had for this one at the time of
-// the question.
-struct fence_passed {
-  std::string client_id;
-  uint64_t number = 0;  // as in want_fence
-};
-using fence_actor = caf::typed_actor<caf::reacts_to<fence_passed>>;
-// Asks a peer for fence_passed.
+// A barrier. The peer calls `passed` on its reactor when everything has arrived that the other node
+// had for this one at the time of the request, or when that node is unresponsive.
 struct want_fence {
-  caf::strong_actor_ptr who;  // a fence_actor
-  std::string client_id;
-  uint64_t number = 0;
+  std::function<void()> passed;
 };
 
-// Another node keeps the will of a client, since this one may die.
-struct keep_will {
-  std::string client_id;
-  std::shared_ptr<const core::will> what;  // null: the will is over
-  bool orphaned = false;                   // as in proto::Will
-  uint32_t published_epoch = 0;            // of a will that the other node has published
+// Runs in the order of the peer's mailbox. The cluster hook talks to its own parts with it.
+class peer_hook;
+struct peer_task {
+  std::function<void(peer_hook&)> run;
 };
-// A client has connected while nodes come and go: its earlier wills are over, whoever keeps them.
-struct client_came {
-  std::string client_id;
-  uint32_t epoch = 0;
-};
+
 // This node shuts down: the peer gives the wills that it keeps to another node, if the clients' own
 // node is dead or shuts down as well.
 struct hand_over_wills;
@@ -179,9 +168,9 @@ using peer_actor = caf::typed_actor<
     caf::reacts_to<forward>, caf::reacts_to<announce>, caf::reacts_to<accepted>,
     caf::reacts_to<learned>, caf::reacts_to<attach_peer>, caf::reacts_to<peer_standing>,
     caf::reacts_to<say_gossip>, caf::reacts_to<transfer>, caf::reacts_to<want_fence>,
-    caf::reacts_to<keep_will>, caf::reacts_to<client_came>, caf::reacts_to<hand_over_wills>,
-    caf::reacts_to<keep_delayed>, caf::reacts_to<call_api>, caf::reacts_to<answer_api>,
-    caf::reacts_to<share_bans>, caf::reacts_to<poke_peer>,
+    caf::reacts_to<peer_task>, caf::reacts_to<hand_over_wills>, caf::reacts_to<keep_delayed>,
+    caf::reacts_to<call_api>, caf::reacts_to<answer_api>, caf::reacts_to<share_bans>,
+    caf::reacts_to<poke_peer>, caf::reacts_to<report_expulsion>,
     caf::replies_to<describe_peer>::with<operate::peer_facts>,
     caf::replies_to<describe_client>::with<operate::session_facts>>;
 
@@ -202,7 +191,6 @@ struct publish_orphan {
   std::shared_ptr<const core::will> what;
   uint32_t dead_peer = ~0u;     // that node, which may have started again; ~0: not known
   int64_t silent_since_ms = 0;  // that node, as a time of day; 0: it was not silent
-  peer_actor heir = {};         // this node shuts down before the will is due: that one gets it
 };
 // To a shard: the node shuts down, and this peer gets the delayed messages.
 struct hand_over_delayed {
@@ -232,15 +220,14 @@ CAF_ALLOW_UNSAFE_MESSAGE_TYPE(dunlin::peer_standing)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(dunlin::say_gossip)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(dunlin::transfer)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(dunlin::want_fence)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(dunlin::fence_passed)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(dunlin::describe_peer)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(dunlin::operate::peer_facts)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(dunlin::call_api)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(dunlin::answer_api)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(dunlin::share_bans)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(dunlin::poke_peer)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(dunlin::keep_will)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(dunlin::client_came)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(dunlin::report_expulsion)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(dunlin::peer_task)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(dunlin::hand_over_wills)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(dunlin::keep_delayed)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(dunlin::publish_orphan)

@@ -30,7 +30,7 @@ struct retained_result {
 
 // The search in one shard, on its reactor. The function that waits keeps it alive.
 struct search : std::enable_shared_from_this<search> {
-  search(node_context& n, size_t which, std::shared_ptr<retained_result> a)
+  search(node_topology& n, size_t which, std::shared_ptr<retained_result> a)
       : node(n), reactor(*n.reactors[which]), index(which), to(std::move(a)), from(to->what.from) {}
 
   void go_on() {
@@ -54,7 +54,7 @@ struct search : std::enable_shared_from_this<search> {
     node.reactors[0]->post([me = shared_from_this()] { me->to->add(std::move(me->found)); });
   }
 
-  node_context& node;
+  node_topology& node;
   net::reactor& reactor;
   const size_t index;
   const std::shared_ptr<retained_result> to;
@@ -65,14 +65,14 @@ struct search : std::enable_shared_from_this<search> {
 
 }  // namespace
 
-void list_retained(node_context& n, operate::retained_query what,
+void list_retained(node_topology& n, operate::retained_query what,
                    std::function<void(operate::retained_page)> done) {
   const auto a = std::make_shared<retained_result>(
       retained_result{std::move(what), std::move(done), n.shards.size()});
   for (size_t i = 0; i < n.shards.size(); ++i) std::make_shared<search>(n, i, a)->go_on();
 }
 
-void delete_retained(node_context& n, const operate::retained_page& p) {
+void delete_retained(node_topology& n, const operate::retained_page& p) {
   std::vector<publish_batch> batches(n.shards.size());
   for (const auto& m : p.items)
     batches[n.shard_of(m.topic)].items.push_back(

@@ -16,11 +16,11 @@
 namespace dunlin {
 
 // From any thread. Calls `done` on a reactor's thread.
-void list_retained(node_context& n, operate::retained_query what,
+void list_retained(node_topology& n, operate::retained_query what,
                    std::function<void(operate::retained_page)> done);
 
 // Publishes an empty retained message to each of these topics, as MQTT clients delete them: on all
 // nodes of a cluster, and subscribers are told.
-void delete_retained(node_context& n, const operate::retained_page& p);
+void delete_retained(node_topology& n, const operate::retained_page& p);
 
 }  // namespace dunlin

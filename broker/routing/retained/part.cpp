@@ -31,7 +31,7 @@ bool has_come(const core::retained& all, const mqtt::message& m) {
 
 }  // namespace
 
-retained_part::retained_part(net::reactor& home, node_context& n, outbox& o,
+retained_part::retained_part(net::reactor& home, routing_context& n, outbox& o,
                              outdated_topics::repeat r)
     : home_(home),
       node_(n),

@@ -30,7 +30,7 @@ namespace dunlin {
 
 class retained_part {
  public:
-  retained_part(net::reactor& home, node_context& n, outbox& o, outdated_topics::repeat r);
+  retained_part(net::reactor& home, routing_context& n, outbox& o, outdated_topics::repeat r);
 
   // For other messages of the shard that outlive the process.
   kept_target& disk() { return disk_; }
@@ -70,7 +70,7 @@ class retained_part {
   void send_copies();
 
   net::reactor& home_;
-  node_context& node_;
+  routing_context& node_;
   kept_target disk_;
   core::retained messages_;
   uint64_t counted_messages_ = 0, counted_bytes_ = 0;

@@ -45,7 +45,7 @@ std::string end_forbidden(client_host& s, const access::rights& r, bool only_sha
   if (forbidden.empty()) return {};
   uint32_t due = 0;
   for (const auto& filter : forbidden)
-    if (!only_shared || mqtt::parse_shared(filter)) unsubscribe(s, s.deliveries(), filter, 0, due);
+    if (!only_shared || mqtt::parse_shared(filter)) unsubscribe(s, s.deliveries(), filter, {}, due);
   s.connects().set_out_of_step();
   return forbidden.front();
 }

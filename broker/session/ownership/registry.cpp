@@ -75,9 +75,6 @@ registry::behavior_type registry::make_behavior() {
           },
           [this](transfer& t) { ownership_->on(std::move(t)); },
           [this](const registry_task& t) { t.run(*this); },
-          [this](const fence_passed& f) { ownership_->on(f); },
-          [this](const keep_will& w) { ownership_->on(w); },
-          [this](const client_came& c) { ownership_->on(c); },
           [this](const publish_orphan& o) { ownership_->recover_will(o); },
           [this](const hand_over_sessions& h) { ownership_->drain(h); }};
 }

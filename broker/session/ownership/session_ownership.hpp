@@ -19,9 +19,8 @@ class session;
 class session_base;
 struct registry_entry;
 
-// What other nodes tell a registry about themselves, their sessions and their wills.
-using peer_event = std::variant<learn, peer_joined, peer_silent, peer_leaving, peer_left, transfer,
-                                fence_passed, keep_will, client_came>;
+// What other nodes tell a registry about themselves and their sessions.
+using peer_event = std::variant<learn, peer_joined, peer_silent, peer_leaving, peer_left, transfer>;
 
 // The half for the client IDs of one registry. All calls run on that registry's reactor.
 class registry_ownership {

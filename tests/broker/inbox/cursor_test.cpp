@@ -219,5 +219,11 @@ TEST_F(Cursor, ACleanSessionHasFinishedWhatItHasTaken) {
   EXPECT_EQ(cursor_->at_release(nullptr).acked, 2u);
 }
 
+TEST_F(Cursor, APositionThatMovesBackAbortsTheProcess) {
+  resume({.next = 5, .acked = 5});
+  to_client_.restore_sequence(6);
+  EXPECT_DEATH(sent(), "invariant violated: at > ");
+}
+
 }  // namespace
 }  // namespace dunlin::inbox

@@ -5,12 +5,15 @@
 namespace dunlin {
 namespace {
 
-want_fence from(const char* client_id) { return {{}, client_id}; }
+std::string released;
+
+want_fence from(const char* name) {
+  return {[name] { released += name; }};
+}
 
 std::string names(const std::vector<want_fence>& all) {
-  std::string text;
-  for (const want_fence& w : all) text += w.client_id;
-  return text;
+  for (const want_fence& w : all) w.passed();
+  return std::exchange(released, {});
 }
 
 TEST(Fences, OneServesAllWhoAskedBeforeItWasSent) {

@@ -1,8 +1,12 @@
 load("//tools/bazel:cc.bzl", "dunlin_test")
 
 dunlin_test(
-    name = "connect_history_test",
+    name = "takeover_test",
     size = "small",
+    srcs = glob(
+        ["*_test.cpp"],
+        exclude = ["move_test.cpp"],
+    ),
     deps = ["//broker/takeover:protocol"],
 )
 
@@ -14,10 +18,4 @@ dunlin_test(
         "//broker/takeover:protocol",
         "//tests/fakes:random",
     ],
-)
-
-dunlin_test(
-    name = "recent_connects_test",
-    size = "small",
-    deps = ["//broker/takeover:protocol"],
 )

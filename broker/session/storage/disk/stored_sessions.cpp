@@ -78,7 +78,7 @@ session& restore(registry& r, store::stored_session s) {
   c.out_of_step = known.out_of_step;
   c.qos2 = std::move(known.qos2);
   if (!known.items.empty()) c.first_sequence = known.first_sequence;
-  made.begin_with(c, 0);
+  made.begin_with(c, {});
   resume_messages(made, known);
   r.home().count().published.add(messages.size());
   r.home().count().queued.add(messages.size());

@@ -1,13 +1,13 @@
-// The wills of another node's clients, which this node keeps: when that node dies, nobody there can
+// Replicas of the wills of another node's clients: when that node dies, nobody there can
 // publish them.
 //
 // Pure; each peer has one. If a client connects to another node in time, its will is not published.
 //
-//   kept_wills wills;  wills.keep("lamp-1", will);  wills.forget("lamp-2");
+//   replica_table wills;  wills.keep("lamp-1", will);  wills.forget("lamp-2");
 //   wills.owner_died(now_ms);
 //   for (auto& w : wills.take_due(now_ms)) publish(w);
 //   for (auto& w : wills.take_due(~0ull)) give_to_another_node(w);
-//   for (auto& published : wills.owner_met(true)) tell_owner(published);  // it only stood still
+//   for (auto& published : wills.owner_met(true)) tell_owner(published);  // it was only paused
 #pragma once
 
 #include <absl/container/flat_hash_map.h>
@@ -23,7 +23,7 @@
 
 namespace dunlin {
 
-class kept_wills {
+class replica_table {
  public:
   using will_ptr = std::shared_ptr<const core::will>;
   struct orphan {
@@ -36,7 +36,7 @@ class kept_wills {
   using published = std::vector<std::pair<std::string, uint32_t>>;  // clients, and their epochs
   // The clients have so much time to connect to another node before their wills are published. A
   // will with a longer delay is published after that delay.
-  static constexpr uint64_t patience_ms = 5000;
+  static constexpr uint64_t grace_ms = 5000;
 
   void keep(const std::string& client_id, will_ptr w) { kept_[client_id] = std::move(w); }
   void forget(const std::string& client_id) { kept_.erase(client_id); }
@@ -44,7 +44,7 @@ class kept_wills {
   void owner_died(uint64_t now_ms) {
     for (auto& [client_id, w] : std::exchange(kept_, {}))
       orphans_.push_back(
-          {client_id, w, now_ms + std::max<uint64_t>(patience_ms, w->delay_s * 1000ull)});
+          {client_id, w, now_ms + std::max<uint64_t>(grace_ms, w->delay_s * 1000ull)});
   }
   // The client's node is dead already, and another node has kept the will until now.
   void adopt(const std::string& client_id, will_ptr w, uint64_t now_ms) {
@@ -83,7 +83,7 @@ class kept_wills {
  private:
   absl::flat_hash_map<std::string, will_ptr> kept_;
   std::vector<orphan> orphans_;
-  published published_;  // of a node that may have stood still
+  published published_;  // of a node that may have been paused
 };
 
 }  // namespace dunlin

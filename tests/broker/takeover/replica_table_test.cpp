@@ -1,46 +1,46 @@
-#include "broker/peers/kept_wills.hpp"
+#include "broker/takeover/replica_table.hpp"
 
 #include <gtest/gtest.h>
 
 namespace dunlin {
 namespace {
 
-kept_wills::will_ptr will(uint32_t delay_s = 0) {
+replica_table::will_ptr will(uint32_t delay_s = 0) {
   return std::make_shared<const core::will>(core::will{{}, delay_s});
 }
 
-std::string names(const std::vector<kept_wills::orphan>& all) {
+std::string names(const std::vector<replica_table::orphan>& all) {
   std::string text;
   for (const auto& o : all) text += o.client_id;
   return text;
 }
 
-TEST(KeptWills, AreDueSomeTimeAfterTheDeathOfTheirNode) {
-  kept_wills w;
+TEST(ReplicaTable, AreDueSomeTimeAfterTheDeathOfTheirNode) {
+  replica_table w;
   w.keep("a", will()), w.keep("b", will()), w.keep("c", will(60));
   w.forget("b");
   EXPECT_EQ(w.next_due_ms(), ~0ull);
   w.owner_died(1000);
   EXPECT_EQ(w.orphans(), 2u);
-  EXPECT_EQ(w.next_due_ms(), 1000 + kept_wills::patience_ms);
-  EXPECT_EQ(names(w.take_due(1000 + kept_wills::patience_ms - 1)), "");
-  EXPECT_EQ(names(w.take_due(1000 + kept_wills::patience_ms)), "a");
+  EXPECT_EQ(w.next_due_ms(), 1000 + replica_table::grace_ms);
+  EXPECT_EQ(names(w.take_due(1000 + replica_table::grace_ms - 1)), "");
+  EXPECT_EQ(names(w.take_due(1000 + replica_table::grace_ms)), "a");
   EXPECT_EQ(names(w.take_due(61'000)), "c");
   EXPECT_EQ(w.orphans(), 0u);
 }
 
-TEST(KeptWills, ANodeThatOnlyStoodStillPublishesThoseThatWereNotDue) {
-  kept_wills w;
+TEST(ReplicaTable, ANodeThatWasOnlyPausedPublishesThoseThatWereNotDue) {
+  replica_table w;
   w.keep("a", will()), w.keep("b", will(60));
   w.owner_died(0);
   w.adopt("c", will(60), 0);
   w.take_due(10'000);
-  EXPECT_EQ(w.owner_met(true), (kept_wills::published{{"a", 0}}));
+  EXPECT_EQ(w.owner_met(true), (replica_table::published{{"a", 0}}));
   EXPECT_EQ(names(w.take_due(~0ull)), "c") << "its node is another one, and dead";
 }
 
-TEST(KeptWills, AnotherProcessOfTheNodeKnowsNothingOfThem) {
-  kept_wills w;
+TEST(ReplicaTable, AnotherProcessOfTheNodeKnowsNothingOfThem) {
+  replica_table w;
   w.keep("a", will()), w.keep("b", will(60));
   w.owner_died(0);
   w.take_due(10'000);
@@ -49,8 +49,8 @@ TEST(KeptWills, AnotherProcessOfTheNodeKnowsNothingOfThem) {
   EXPECT_TRUE(w.owner_met(false).empty());
 }
 
-TEST(KeptWills, NorDoesItWhenItHasStoodStillLater) {
-  kept_wills w;
+TEST(ReplicaTable, NorDoesItWhenItWasPausedLater) {
+  replica_table w;
   w.keep("a", will()), w.keep("b", will(600));
   w.owner_died(0);
   w.owner_met(false);
