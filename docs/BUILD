@@ -1,4 +1,7 @@
 exports_files(
-    ["security/access-control.md"],
+    [
+        "reference/limitations.md",
+        "security/access-control.md",
+    ],
     visibility = ["//tests:__subpackages__"],
 )

@@ -2,7 +2,7 @@
 # Long rounds of what ./test.sh tests in a short form: ./test.sh --long [NAME...]
 #   model        random clients of one node and of a cluster, against a reference model of MQTT
 #   node         a simulated node with three reactors
-#   cluster      simulated clusters whose connections break and whose nodes stand still and die
+#   cluster      2,100 simulated runs of the memory and disk modes under the history checker
 #   history      5,000 simulated runs of the postgresql mode under the history checker
 #   contract     the simulation's fake database against PostgreSQL, 50,000 random calls
 #   membership   200 simulated nodes on a network that loses messages
@@ -62,8 +62,8 @@ long_round() { # name
   case $1 in
     model) seeds 200 "$bin/model/model_test" --gtest_filter='*AnotherSeed' ;;
     node) seeds 200 "$bin/sim/random_sim_test" ;;
-    cluster) SIM_SEEDS=300 "$bin/sim/random_cluster_sim_test" && SIM_SEEDS=300 "$bin/sim/random_away_sim_test" ;;
-    history) DUNLIN_SEED=$((RANDOM * 32768)) SIM_SEEDS=5000 "$bin/sim/random_history_sim_test" ;;
+    cluster) SIM_SEEDS=300 "$bin/sim/random_history_sim_test" --gtest_filter='*.Disk*:*.Memory*' ;;
+    history) DUNLIN_SEED=$((RANDOM * 32768)) SIM_SEEDS=5000 "$bin/sim/random_history_sim_test" --gtest_filter='*.Postgresql' ;;
     contract) DUNLIN_BIN=$bin/../broker/dunlin CONTRACT_CALLS=50000 "$(tests/e2e/venv.sh)" -m pytest tests/e2e/test_postgresql_contract.py -q ;;
     membership) MEMBERSHIP_RUNS=1000 "$bin/cluster/membership_sim_test" --gtest_filter='*200*' ;;
     faults) tests/e2e/cluster_night.sh 30 ;;
@@ -86,7 +86,7 @@ long_round() { # name
 
 trap 'end_stage; exit 130' INT TERM
 tools/setup.sh build test fuzz </dev/null || fail "set-up"
-stage build 3600 run_bazel build //broker:dunlin //load:dunlin-load //tests/{model:model_test,sim:random_sim_test,sim:random_{cluster,away,history}_sim_test,history:check,broker/inbox:contract,cluster:membership_sim_test} ||
+stage build 3600 run_bazel build //broker:dunlin //load:dunlin-load //tests/{model:model_test,sim:random_sim_test,sim:random_history_sim_test,history:check,broker/inbox:contract,cluster:membership_sim_test} ||
   fail "the build"
 bin=$(bazel_info bazel-bin)/tests
 passed=0 failed=0

@@ -6,31 +6,11 @@ import os
 import random
 
 import pytest
-from bookkeeper import Fleet, Subscriber
 from conftest import BINARY
 from kit.cluster import Cluster
+from kit.workload import Workload
 
 ROUNDS = int(os.environ.get("CRASH_ROUNDS", "10")) // 2
-
-
-class Wanderer(Subscriber):
-    """While the node of its session is down, it gets a new one."""
-
-    def connect(self, clean=False):
-        wire = super().connect(clean)
-        wire.subscribe("crash/#", qos=1)
-        wire.connack.session_present = True
-        return wire
-
-
-class BalancedFleet(Fleet):
-    port = property(lambda self: random.choice(self.ports), lambda self, _: None)
-
-    def __init__(self, ports, seed):
-        self.ports = ports
-        super().__init__(None, seed)
-        self.subscribers = [Wanderer(self, s.name, s.delay_s, s.away) for s in self.subscribers]
-        self.clients = [*self.publishers, *self.subscribers, self.retainer]
 
 
 @pytest.mark.timeout(120 + 20 * ROUNDS)
@@ -40,15 +20,17 @@ def test_what_a_cluster_has_acknowledged_arrives_after_crashes(tmp_path):
     moments = random.Random(seed)
     cluster = Cluster(BINARY, tmp_path, 3)
     try:
-        with BalancedFleet([n.port for n in cluster.start().nodes], seed) as fleet:
+        with Workload([n.port for n in cluster.start().nodes], seed) as load:
             for _ in range(ROUNDS):
                 node = moments.choice(cluster.nodes)
-                fleet.over.wait(moments.uniform(1, 2))
-                node.kill9()
-                fleet.over.wait(moments.uniform(0, 1.5))
-                node.start()
-            fleet.settle(60)
+                load.over.wait(moments.uniform(1, 2))
+                with load.history.fault("kill", node.port):
+                    node.kill9()
+                    load.over.wait(moments.uniform(0, 1.5))
+                    node.start()
+            found = load.finish("disk", 60)
     finally:
         faults = cluster.end()
-    assert not faults + fleet.missing() + [f for c in fleet.clients for f in c.faults]
-    assert all(len(p.acknowledged) > 10 * ROUNDS for p in fleet.publishers)
+    assert not faults + found, "\n".join(faults + found)
+    assert not [name for name in load.history.exempted if name.endswith("/lost_message")]
+    assert all(p.acknowledged > 10 * ROUNDS for p in load.publishers)

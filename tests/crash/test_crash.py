@@ -7,7 +7,7 @@ import os
 import random
 
 import pytest
-from bookkeeper import Fleet
+from kit.workload import Workload
 
 ROUNDS = int(os.environ.get("CRASH_ROUNDS", "10"))
 
@@ -16,54 +16,52 @@ def crash(node, rounds, then=lambda: None):
     seed = int(os.environ.get("CRASH_SEED", random.randrange(1 << 32)))
     print(f"CRASH_SEED={seed}")
     moments = random.Random(seed)
-    with Fleet(node.port, seed) as fleet:
+    with Workload([node.port], seed) as load:
         for _ in range(rounds):
-            fleet.over.wait(moments.uniform(0.05, 1.5))
-            node.kill9()
-            then()
-            node.start()
-        fleet.settle(60)
-    assert all(len(p.acknowledged) > 10 * rounds for p in fleet.publishers)
-    return fleet
+            load.over.wait(moments.uniform(0.05, 1.5))
+            with load.history.fault("kill", node.port):
+                node.kill9()
+                then()
+                node.start()
+        found = load.finish("disk", 60)
+    assert all(p.acknowledged > 10 * rounds for p in load.publishers)
+    return found
 
 
 @pytest.mark.timeout(120 + 10 * ROUNDS)
 def test_what_was_acknowledged_is_there_after_a_crash(make_node):
-    assert not crash(make_node({"store": {"sessions": "disk"}}), ROUNDS).faults()
+    assert not crash(make_node({"store": {"sessions": "disk"}}), ROUNDS)
 
 
 @pytest.mark.timeout(120 + 10 * ROUNDS)
 def test_what_was_acknowledged_is_there_after_a_power_cut(disk, make_node):
     node = make_node({"node": {"data_dir": disk.data_dir}})
-    assert not crash(node, ROUNDS, then=disk.cut_power).faults()
+    assert not crash(node, ROUNDS, then=disk.cut_power)
     assert "database_damaged" not in node.log()
+
+
+def crash_once(node, seed, then=lambda: None):
+    with Workload([node.port], seed) as load:
+        while not all(p.acknowledged > 100 for p in load.publishers):
+            load.over.wait(0.1)
+        load.quiet.set()
+        with load.history.fault("kill", node.port):
+            node.kill9()
+            then()
+            node.start()
+        return "\n".join(load.finish("disk", 3))
 
 
 def test_a_power_cut_takes_what_was_not_synced(disk, make_node):
     node = make_node({"node": {"data_dir": disk.data_dir}, "store": {"sync": "never"}})
     # Now and then another program syncs all file systems of the machine.
     for seed in range(3):
-        with Fleet(node.port, seed) as fleet:
-            while not all(len(p.acknowledged) > 100 for p in fleet.publishers):
-                fleet.over.wait(0.1)
-            fleet.quiet.set()
-            node.kill9()
-            disk.cut_power()
-            node.start()
-            fleet.settle(3)
-        if fleet.missing():
+        if "found lost_message" in crash_once(node, seed, then=disk.cut_power):
             return
     pytest.fail("nothing was lost, so the power cuts of these tests prove nothing")
 
 
-def test_the_bookkeeper_notices_what_is_lost(make_node):
-    node = make_node({"store": {"sessions": "memory"}})
-    with Fleet(node.port, 1) as fleet:
-        while not any(fleet.retainer.kept.values()):
-            fleet.over.wait(1)
-        fleet.quiet.set()  # nothing is published anew
-        node.kill9()
-        node.start()
-        fleet.settle(3)
-    assert fleet.missing()
-    assert fleet.retainer.faults
+def test_the_checker_notices_what_is_lost(make_node):
+    found = crash_once(make_node({"store": {"sessions": "memory"}}), 1)
+    for violation in ("lost_message", "lost_session", "wrong_retained"):
+        assert f"found {violation}" in found

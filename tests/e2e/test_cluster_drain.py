@@ -2,7 +2,6 @@
 import itertools
 import json
 import subprocess
-import threading
 import time
 
 import pytest
@@ -10,7 +9,8 @@ import pytest
 from kit.certificates import Authority
 from kit.node import wait_until
 from kit.slow import SLOW
-from kit.wire import Closed, Nothing, Wire, connect
+from kit.wire import Closed, Wire, connect
+from kit.workload import Workload
 
 pytestmark = pytest.mark.dunlin
 WILL = {"payload": b"offline", "qos": 1}
@@ -72,41 +72,14 @@ class Roamer:
 
 def test_a_rolling_restart_loses_nothing(make_cluster):
     nodes = make_cluster(3).nodes
-    for name in ("s", "p"):
-        first = nodes[0].client(name, clean=False)
-        if name == "s":
-            first.subscribe("a/b", 1)
-        first.disconnect()
-    p, s = Roamer(nodes, "p"), Roamer(nodes, "s")
-    over, acknowledged, got = threading.Event(), [], set()
-
-    def publish():
-        while not over.is_set():
-            p.call(lambda wire: wire.publish_acked("a/b", str(len(acknowledged)), 1))
-            acknowledged.append(len(acknowledged))
-
-    publisher = threading.Thread(target=publish)
-    publisher.start()
-
-    def restart():
+    with Workload([node.port for node in nodes], seed=1) as load:
         for node in nodes:
-            node.stop()
-            node.start()
-        over.set()
-
-    restarting = threading.Thread(target=restart)
-    restarting.start()
-    while True:
-        try:
-            got.add(int(s.call(lambda wire: wire.take(timeout=1)).payload))
-        except Nothing:
-            if over.is_set():
-                break
-    publisher.join()
-    restarting.join()
-    p.wire.close()
-    s.wire.close()
-    assert len(acknowledged) > 100 and got >= set(acknowledged)
+            with load.history.fault("stop", node.port):
+                node.stop()
+                node.start()
+        found = load.finish("disk", 20 * SLOW)
+    assert not found, "\n".join(found)
+    assert load.history.counts["deliveries_due"] > 100
 
 
 def test_the_command_drain_waits_for_the_end(make_cluster):

@@ -14,6 +14,7 @@ from kit.node import wait_until
 from kit.slow import SLOW
 from kit.traffic import Traffic
 from kit.wire import Wire, connect
+from kit.workload import Workload
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.alone]
 PAUSE = 0.2 * SLOW  # of those who have nothing to do with the fault
@@ -204,6 +205,19 @@ def test_clients_that_move_during_a_split_get_what_both_sides_have_acknowledged(
         assert sorted(s.take(timeout=3 * GIVEN_UP).payload for _ in senders) == [b"far", b"near"]
         s.expect_nothing(0.3)
     await_in_step(cluster)
+
+
+def test_clients_that_keep_changing_nodes_during_a_partition_lose_nothing(cluster, network):
+    with Workload([node.port for node in cluster.nodes], seed=1) as load:
+        time.sleep(1)
+        with load.history.fault("partition", cluster.nodes[2].port):
+            network.split([0, 1], [2])
+            time.sleep(5)
+            network.heal()
+            await_in_step(cluster)
+        found = load.finish("disk", 30 * SLOW)
+    assert not found, "\n".join(found)
+    assert not [name for name in load.history.exempted if name.endswith("/lost_message")]
 
 
 def test_short_faults_at_random_lose_nothing(cluster, network, fault_seconds):

@@ -1,4 +1,4 @@
-load("//tools/bazel:cc.bzl", "dunlin_binary", "dunlin_library", "dunlin_test")
+load("//tools/bazel:cc.bzl", "COLD", "dunlin_binary", "dunlin_library", "dunlin_test")
 
 package(default_visibility = ["//visibility:private"])
 
@@ -14,6 +14,7 @@ dunlin_library(
         ],
     ),
     hdrs = glob(["*.hpp"]),
+    copts = COLD,
     visibility = ["//tests:__subpackages__"],
     deps = ["//third_party:absl_status"],
 )
@@ -28,5 +29,10 @@ dunlin_binary(
 dunlin_test(
     name = "check_test",
     size = "small",
+    srcs = [
+        "check_test.cpp",
+        "exemptions_test.cpp",
+    ],
+    data = ["//docs:reference/limitations.md"],
     deps = [":history"],
 )

@@ -4,6 +4,7 @@
 
 #include <array>
 
+#include "tests/history/exemptions.hpp"
 #include "tests/history/rules.hpp"
 
 namespace dunlin::history {
@@ -14,24 +15,29 @@ std::string_view name_of(violation v) {
       "duplicate",       "unmarked_duplicate", "unexpected_message",
       "lost_session",    "unexpected_session", "overlapping_connections",
       "false_will",      "missing_will",       "duplicate_will",
-      "late_will",       "wrong_retained",     "unanswered"};
+      "late_will",       "wrong_retained",     "stale_presence",
+      "unanswered"};
   static_assert(names.size() == static_cast<size_t>(violation::unanswered) + 1);
   return names[static_cast<size_t>(v)];
 }
 
 void report::add(const report& other) {
   findings.insert(findings.end(), other.findings.begin(), other.findings.end());
+  exempted.insert(exempted.end(), other.exempted.begin(), other.exempted.end());
   for (const auto& [name, n] : other.counts) counts[name] += n;
 }
 
 std::string report::text() const {
   constexpr size_t shown_max = 5;  // of each kind
   std::string summary, details;
-  std::map<std::string, size_t> found;
+  std::map<std::string, size_t> found, exempt;
+  for (const finding& f : exempted)
+    ++exempt[std::string(f.exemption) + "/" + std::string(name_of(f.what))];
   for (const finding& f : findings)
     if (const std::string name(name_of(f.what)); ++found[name] <= shown_max)
       absl::StrAppend(&details, name, ": ", f.text, "\n");
   for (const auto& [name, n] : counts) absl::StrAppend(&summary, "count ", name, " ", n, "\n");
+  for (const auto& [name, n] : exempt) absl::StrAppend(&summary, "exempt ", name, " ", n, "\n");
   for (const auto& [name, n] : found) absl::StrAppend(&summary, "found ", name, " ", n, "\n");
   return summary + details;
 }
@@ -40,11 +46,17 @@ report check(const events& all, mode m) {
   facts f(all);
   if (const absl::Status read = f.read(); !read.ok())
     return {.findings = {{violation::invalid_history, std::string(read.message())}}};
-  report r{.counts = {{"faults", f.faults.size()}}};
-  check_messages(f, m, r);
-  check_sessions(f, r);
-  check_wills(f, r);
-  check_retained(f, r);
+  verdict v{.counts = {{"faults", f.faults.size()}}};
+  check_messages(f, m, v);
+  check_sessions(f, v);
+  check_wills(f, v);
+  check_retained(f, v);
+  check_last_presence(f, v);
+  report r{.counts = std::move(v.counts)};
+  for (const breach& b : v.breaches) {
+    const std::string_view name = exemption_for(f, m, b);
+    (name.empty() ? r.findings : r.exempted).push_back({b.kind, b.text, name});
+  }
   return r;
 }
 

@@ -1,5 +1,5 @@
 // Judges a history by MQTT and by the guarantees that the manual gives for a session mode.
-// It knows no exemptions.
+// Only the memory and disk modes have exemptions (exemptions.hpp).
 // The history must end in a quiet state: faults healed, and stored sessions connected and drained.
 //
 //   const history::report r = history::check(events, history::mode::postgresql);
@@ -19,6 +19,8 @@ namespace dunlin::history {
 enum class mode : uint8_t {
   mqtt,        // the specification
   postgresql,  // for stored sessions, and a publisher's order also holds between topics
+  disk,        // the specification, except for the documented limitations
+  memory,      // the same, and a crash loses what the node held
 };
 
 enum class violation : uint8_t {
@@ -36,6 +38,7 @@ enum class violation : uint8_t {
   duplicate_will,
   late_will,
   wrong_retained,
+  stale_presence,
   unanswered,
 };
 std::string_view name_of(violation v);
@@ -43,10 +46,12 @@ std::string_view name_of(violation v);
 struct finding {
   violation what = violation::invalid_history;
   std::string text{};
+  std::string_view exemption{};
 };
 
 struct report {
   std::vector<finding> findings{};
+  std::vector<finding> exempted{};
   // How much was judged, so that a test can show that it has not passed for lack of work:
   // acknowledged, deliveries_due, resumptions, wills_due, wills_forbidden, wills_undecided, faults.
   std::map<std::string, size_t> counts{};
@@ -54,7 +59,7 @@ struct report {
   bool passed() const { return findings.empty(); }
   // Adds the results of another history.
   void add(const report& other);
-  // Lines "count NAME N" and "found NAME N", then the first findings of each kind.
+  // Lines "count NAME N", "exempt NAME/VIOLATION N" and "found NAME N", then the first findings of each kind.
   std::string text() const;
 };
 

@@ -178,6 +178,15 @@ TEST(Retained, AWillReplacesItsOwnOnlineAndNotTheNextOne) {
   EXPECT_EQ(found(first + second + probe + "off"), "wrong_retained");
 }
 
+TEST(Retained, ASubscriberAgreesWithItsNodeOnPresence) {
+  const std::string on = "message=on topic=t/1 qos=1";
+  const std::string text = connected(4, "d#1", stored + will + " retain") +
+                           sent(5, on + " retain", "d#1") + "6 close d#1";
+  const std::string probe = "9 retained n1 topic=t/1 message=w";
+  EXPECT_EQ(found(text + got(7, on) + got(8, will) + probe), "");
+  EXPECT_EQ(found(text + got(7, will) + got(8, on) + probe), "stale_presence");
+}
+
 TEST(Sessions, OneIsPresentUntilItExpiresOrIsCleaned) {
   EXPECT_EQ(found("4 close s#1" + connected(5, "s#2", stored, "present")), "");
   EXPECT_EQ(found("4 close s#1" + connected(5, "s#2", stored)), "lost_session");

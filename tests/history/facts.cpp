@@ -73,8 +73,14 @@ bool facts::has_fault(std::initializer_list<std::string_view> kinds, uint64_t fr
   });
 }
 
+const message* facts::find_message(const std::string& name) const {
+  const auto known = messages_.find(name);
+  return known == messages_.end() ? nullptr : known->second;
+}
+
 std::string facts::add(moment m) {
-  static const std::set<std::string> kinds{"kill", "stop", "wipe", "pause", "partition", "isolate"};
+  static const std::set<std::string> kinds{"kill",    "stop", "wipe",  "pause",    "partition",
+                                           "isolate", "cut",  "reset", "slow_disk"};
   const event& e = at(m);
   switch (e.what) {
     case action::end:
@@ -185,6 +191,7 @@ std::string facts::add_message(connection& c, moment m) {
                                            .sent = m});
   ++known->transmissions;
   known->last_sent = m;
+  known->nodes.insert(c.node);
   return known->from->owner == c.owner && known->topic == e.topic ? "" : "this name is taken";
 }
 

@@ -6,6 +6,7 @@
 #include <deque>
 #include <initializer_list>
 #include <map>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -47,6 +48,7 @@ struct message {
   moment sent = never;  // first; for a will its CONNECT
   moment last_sent = never, acknowledged = never;
   moment first_delivered = never;
+  std::set<std::string> nodes{};  // that it was sent to
 };
 
 struct subscription {
@@ -101,6 +103,9 @@ class facts {
   // `node` stands for any.
   bool has_fault(std::initializer_list<std::string_view> kinds, uint64_t from_ms, uint64_t to_ms,
                  std::string_view node = {}) const;
+
+  // Null if nobody has published it.
+  const message* find_message(const std::string& name) const;
 
   std::map<std::string, client> clients;
   std::deque<message> messages;  // in the order of `sent`

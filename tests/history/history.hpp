@@ -45,7 +45,7 @@ struct event {
   std::string node{};
   std::string topic{};    // or filter
   std::string message{};  // a name that is unique in the history, usually the payload
-  std::string kind{};     // of a fault: kill, stop, wipe, pause, partition, isolate
+  std::string kind{};     // of a fault
   uint32_t qos = 0, expiry_s = 0, delay_s = 0;
   bool clean = false, present = false, retain = false, dup = false;
   bool empty = false;  // the payload is empty, so with `retain` it deletes

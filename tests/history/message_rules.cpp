@@ -11,10 +11,6 @@
 namespace dunlin::history {
 namespace {
 
-bool covers(const subscription& s, const message& m, moment until) {
-  return s.granted < m.sent && until <= s.revoked && matches(s.filter, m.topic);
-}
-
 // A p2p topic needs no subscription, only a session.
 template <class Lasts>
 bool is_addressed(const client& c, const message& m, moment until, Lasts lasts, uint32_t qos_min) {
@@ -32,20 +28,21 @@ std::string describe(const facts& f, const message& m) {
                       f.ms(m.sent), ")");
 }
 
-void check_losses(const facts& f, const message& m, report& out) {
+void check_losses(const facts& f, const message& m, verdict& out) {
   struct group {
     bool owed = false, arrived = false, member_left = false;
   };
   std::map<std::string, group> groups;
-  const auto lost = [&](const std::string& receiver) {
-    out.findings.push_back({violation::lost_message,
+  const auto lost = [&](const std::string& receiver, const client* c) {
+    out.breaches.push_back({violation::lost_message,
                             absl::StrCat(describe(f, m), " was acknowledged at ",
-                                         f.ms(m.acknowledged), " and never reached ", receiver)});
+                                         f.ms(m.acknowledged), " and never reached ", receiver),
+                            &m, c});
   };
   for (const auto& [id, c] : f.clients) {
     if (is_owed(c, m, m.acknowledged)) {
       ++out.counts["deliveries_due"];
-      if (!c.arrived.contains(&m)) lost(id);
+      if (!c.arrived.contains(&m)) lost(id, &c);
     }
     for (const subscription& s : c.subscriptions) {
       if (!s.shared || !matches(s.filter, m.topic) || !p2p_receiver(m.topic).empty()) continue;
@@ -59,12 +56,12 @@ void check_losses(const facts& f, const message& m, report& out) {
   for (const auto& [name, g] : groups) {
     if (!g.owed || g.member_left) continue;
     ++out.counts["deliveries_due"];
-    if (!g.arrived) lost(name);
+    if (!g.arrived) lost(name, nullptr);
   }
 }
 
 // A QoS 2 message goes to one member of each group, once (4.8.2).
-void check_group_copies(const facts& f, const message& m, report& out) {
+void check_group_copies(const facts& f, const message& m, verdict& out) {
   std::set<std::string> groups;
   std::vector<moment> copies;
   for (const auto& [id, c] : f.clients) {
@@ -80,9 +77,10 @@ void check_group_copies(const facts& f, const message& m, report& out) {
   }
   if (groups.empty() || copies.size() <= groups.size()) return;
   const moment at = *std::max_element(copies.begin(), copies.end());
-  out.findings.push_back(
-      {violation::duplicate, absl::StrCat(describe(f, m), " reached ", *groups.begin(), " ",
-                                          copies.size(), " times, last at ", f.ms(at))});
+  out.breaches.push_back({violation::duplicate,
+                          absl::StrCat(describe(f, m), " reached ", *groups.begin(), " ",
+                                       copies.size(), " times, last at ", f.ms(at)),
+                          &m, nullptr, nullptr, at});
 }
 
 bool is_expected(const facts& f, const client& c, const delivery& d) {
@@ -106,7 +104,7 @@ bool may_be_shared(const client& c, const message& m) {
 // Follows the deliveries to one client.
 class receiver {
  public:
-  receiver(const facts& f, const client& c, mode m, report& out)
+  receiver(const facts& f, const client& c, mode m, verdict& out)
       : facts_(f), client_(c), mode_(m), out_(out) {}
 
   void take(const delivery& d) {
@@ -139,11 +137,11 @@ class receiver {
     const message*& latest = latest_[{m.from->owner, whole ? "" : m.topic, whole ? 0 : m.qos}];
     if (m.is_will) {
       if (latest && latest->from->connack >= m.from->superseded)
-        complain(violation::late_will, d, "after " + describe(facts_, *latest));
+        complain(violation::late_will, d, "after " + describe(facts_, *latest), latest);
     } else if (!latest || latest->sent < m.sent) {
       latest = &m;
     } else if (was_subscribed(d)) {
-      complain(violation::out_of_order, d, "after " + describe(facts_, *latest));
+      complain(violation::out_of_order, d, "after " + describe(facts_, *latest), latest);
     }
   }
 
@@ -153,16 +151,18 @@ class receiver {
     return is_addressed(client_, *d.what, std::min(d.at, d.what->acknowledged), lasts, 0);
   }
 
-  void complain(violation kind, const delivery& d, const std::string& how) {
+  void complain(violation kind, const delivery& d, const std::string& how,
+                const message* newer = nullptr) {
     const std::string what = d.what ? describe(facts_, *d.what) : facts_.at(d.at).message;
-    out_.findings.push_back(
-        {kind, absl::StrCat(d.on->name, " got ", what, " at ", facts_.ms(d.at), " ", how)});
+    out_.breaches.push_back(
+        {kind, absl::StrCat(d.on->name, " got ", what, " at ", facts_.ms(d.at), " ", how), d.what,
+         &client_, d.on, d.at, newer});
   }
 
   const facts& facts_;
   const client& client_;
   const mode mode_;
-  report& out_;
+  verdict& out_;
   std::map<std::pair<const message*, const connection*>, uint32_t> copies_;
   std::map<std::tuple<const client*, std::string, uint32_t>, const message*> latest_;
 };
@@ -187,12 +187,16 @@ bool replaces(const facts& f, const message& later, const message& earlier) {
 
 }  // namespace
 
+bool covers(const subscription& s, const message& m, moment until) {
+  return s.granted < m.sent && until <= s.revoked && matches(s.filter, m.topic);
+}
+
 bool is_owed(const client& c, const message& m, moment until) {
   const auto lasts = [](const connection& i) { return i.session_ends == never; };
   return m.qos > 0 && is_addressed(c, m, until, lasts, 1);
 }
 
-void check_messages(const facts& f, mode m, report& out) {
+void check_messages(const facts& f, mode m, verdict& out) {
   for (const message& i : f.messages) {
     check_group_copies(f, i, out);
     if (i.acknowledged == never) continue;
@@ -206,7 +210,7 @@ void check_messages(const facts& f, mode m, report& out) {
 }
 
 // What is found must be a value that no write has certainly replaced [MQTT-3.3.1-5].
-void check_retained(const facts& f, report& out) {
+void check_retained(const facts& f, verdict& out) {
   const message nothing{.empty = true, .sent = 0, .acknowledged = 0};
   for (const moment probe : f.probes) {
     const event& e = f.at(probe);
@@ -224,10 +228,34 @@ void check_retained(const facts& f, report& out) {
     }
     ++out.counts["retained_probes"];
     if (found && !newer) continue;
-    out.findings.push_back(
+    out.breaches.push_back(
         {violation::wrong_retained,
          absl::StrCat(e.subject, " retains '", e.message, "' on ", e.topic, ", which ",
-                      newer ? describe(f, *newer) + " has replaced" : "nobody has published")});
+                      newer ? describe(f, *newer) + " has replaced" : "nobody has published"),
+         found == &nothing ? nullptr : found, nullptr, nullptr, probe, newer});
+  }
+}
+
+// A subscriber that has stayed connected agrees with its node on whether a will is the last word
+// (docs/concepts/clustering.md, "Retained messages").
+void check_last_presence(const facts& f, verdict& out) {
+  for (const auto& [id, c] : f.clients) {
+    const connection& on = c.connections.back();
+    std::map<std::string, const delivery*> last;
+    for (const delivery& d : c.deliveries)
+      if (d.on == &on && on.end == never && d.what && d.what->retain) last[d.what->topic] = &d;
+    for (const moment probe : f.probes) {
+      const auto heard = last.find(f.at(probe).topic);
+      const message* kept = f.find_message(f.at(probe).message);
+      if (f.at(probe).subject != on.node || heard == last.end() || !kept) continue;
+      const message& m = *heard->second->what;
+      if (m.is_will == kept->is_will || !is_owed(c, *kept, never)) continue;
+      out.breaches.push_back(
+          {violation::stale_presence,
+           absl::StrCat(on.name, " got ", describe(f, m), " last, at ", f.ms(heard->second->at),
+                        ", but ", on.node, " retains ", kept->name),
+           &m, &c, &on, heard->second->at, kept});
+    }
   }
 }
 

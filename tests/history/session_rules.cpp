@@ -13,19 +13,21 @@ constexpr uint64_t reaction_ms = 2000;
 // Brokers count will delays in steps, and by a clock of their own.
 constexpr uint64_t clock_error_ms = 200;
 
-void check_presence(const facts& f, const client& c, report& out) {
+void check_presence(const facts& f, const client& c, verdict& out) {
   const connection* former = nullptr;
   for (const connection& i : c.connections) {
     if (!i.accepted()) continue;
     const std::string where = absl::StrCat(i.name, " at ", i.node, " at ", f.ms(i.connack));
     if (i.present && (i.clean || &i == &c.connections.front()))
-      out.findings.push_back(
-          {violation::unexpected_session, where + " resumed a session that cannot exist"});
+      out.breaches.push_back({violation::unexpected_session,
+                              where + " resumed a session that cannot exist", nullptr, &c, &i,
+                              i.connack});
     if (former && former->session_ends > i.connack) {
       ++out.counts["resumptions"];
       if (!i.present)
-        out.findings.push_back(
-            {violation::lost_session, where + " did not find the session of " + former->name});
+        out.breaches.push_back({violation::lost_session,
+                                where + " did not find the session of " + former->name, nullptr, &c,
+                                &i, i.connack});
     }
     former = &i;
   }
@@ -33,14 +35,15 @@ void check_presence(const facts& f, const client& c, report& out) {
 
 // Packets may be on their way when a takeover happens. So only what was caused after the later
 // CONNACK shows that both connections were served [MQTT-3.1.4-3].
-void check_overlaps(const facts& f, report& out) {
-  std::map<moment, finding> first;  // by CONNECT
+void check_overlaps(const facts& f, verdict& out) {
+  std::map<moment, breach> first;  // by CONNECT
   const auto overlaps = [&](const connection& c, moment at, const std::string& how) {
     first.try_emplace(
         c.connect,
-        finding{violation::overlapping_connections,
-                absl::StrCat(c.name, " ", how, " at ", f.ms(at), ", after the CONNACK of ",
-                             f.at(c.superseded).subject, " at ", f.ms(c.superseded))});
+        breach{violation::overlapping_connections,
+               absl::StrCat(c.name, " ", how, " at ", f.ms(at), ", after the CONNACK of ",
+                            f.at(c.superseded).subject, " at ", f.ms(c.superseded)),
+               nullptr, c.owner, &c, at});
   };
   for (const answer& a : f.answers)
     if (a.sent > a.on->superseded) overlaps(*a.on, a.at, "was answered");
@@ -55,7 +58,7 @@ void check_overlaps(const facts& f, report& out) {
     for (const connection& i : c.connections)
       if (i.superseded != never && i.end == never) overlaps(i, never, "was still open");
   }
-  for (auto& [at, b] : first) out.findings.push_back(std::move(b));
+  for (auto& [at, b] : first) out.breaches.push_back(std::move(b));
 }
 
 // Whether the node may have ended the connection, or missed its end, unknown to the client.
@@ -102,7 +105,7 @@ std::string_view will_premature(const facts& f, const connection& c) {
   return {};
 }
 
-void check_will(const facts& f, const connection& c, report& out) {
+void check_will(const facts& f, const connection& c, verdict& out) {
   const message& will = *c.will;
   std::string_view why = will_forbidden(f, c);
   const bool is_due = will_is_due(f, c);
@@ -110,19 +113,20 @@ void check_will(const facts& f, const connection& c, report& out) {
   if (will.first_delivered != never) {
     if (why.empty()) why = will_premature(f, c);
     if (!why.empty())
-      out.findings.push_back(
-          {violation::false_will,
-           absl::StrCat("the will of ", c.name, " came at ", f.ms(will.first_delivered), ", but ",
-                        std::string(why))});
+      out.breaches.push_back({violation::false_will,
+                              absl::StrCat("the will of ", c.name, " came at ",
+                                           f.ms(will.first_delivered), ", but ", std::string(why)),
+                              &will, nullptr, nullptr, will.first_delivered});
   }
   // A will that one subscriber has got was published, so it is owed to all.
   if (!is_due && will.first_delivered == never) return;
   for (const auto& [id, watcher] : f.clients)
     if (is_owed(watcher, will, never) && !watcher.arrived.contains(&will))
-      out.findings.push_back(
+      out.breaches.push_back(
           {violation::missing_will,
            absl::StrCat("the will of ", c.name, " at ", c.node, ", which ended at ", f.ms(c.end),
-                        ", never reached ", id)});
+                        ", never reached ", id),
+           &will, &watcher});
 }
 
 }  // namespace
@@ -136,21 +140,22 @@ bool will_is_due(const facts& f, const connection& c) {
   return c.will_delay_s == 0 || due_ms + reaction_ms <= f.ms(c.next->connect);
 }
 
-void check_sessions(const facts& f, report& out) {
+void check_sessions(const facts& f, verdict& out) {
   for (const auto& [id, c] : f.clients) {
     check_presence(f, c, out);
     for (const connection& i : c.connections) {
-      if (i.end != never) continue;
+      if (i.end != never || i.superseded != never) continue;  // the latter is an overlap
       for (const auto& [request, sent] : i.waiting)
-        out.findings.push_back(
+        out.breaches.push_back(
             {violation::unanswered,
-             absl::StrCat(i.name, " at ", i.node, " sent ", request, " at ", f.ms(sent))});
+             absl::StrCat(i.name, " at ", i.node, " sent ", request, " at ", f.ms(sent)), nullptr,
+             &c, &i, sent});
     }
   }
   check_overlaps(f, out);
 }
 
-void check_wills(const facts& f, report& out) {
+void check_wills(const facts& f, verdict& out) {
   for (const message& m : f.messages)
     if (m.is_will) check_will(f, *m.from, out);
 }

@@ -1,4 +1,4 @@
-load("//tools/bazel:cc.bzl", "dunlin_library", "dunlin_test")
+load("//tools/bazel:cc.bzl", "COLD", "dunlin_library", "dunlin_test")
 
 package(default_visibility = ["//visibility:private"])
 
@@ -159,7 +159,6 @@ dunlin_test(
     size = "medium",
     srcs = [
         "long_queue_sim_test.cpp",
-        "random_crash_sim_test.cpp",
         "stored_messages_sim_test.cpp",
         "stored_sim_test.cpp",
     ],
@@ -200,6 +199,7 @@ dunlin_test(
         "cluster_retained_sim_test.cpp",
         "cluster_shared_sim_test.cpp",
         "cluster_sim_test.cpp",
+        "database_sim_test.cpp",
         "drain_sim_test.cpp",
         "forgotten_sim_test.cpp",
         "move_sim_test.cpp",
@@ -211,14 +211,6 @@ dunlin_test(
         "//broker/access",
         "//broker/session",
     ],
-)
-
-dunlin_library(
-    name = "fleet",
-    testonly = True,
-    srcs = ["fleet.cpp"],
-    hdrs = ["fleet.hpp"],
-    deps = [":nodes"],
 )
 
 dunlin_test(
@@ -240,54 +232,53 @@ dunlin_library(
     deps = [":cluster_fixture"],
 )
 
-dunlin_test(
-    name = "random_away_sim_test",
-    size = "medium",
-    compute_bound = True,
-    deps = [
-        ":cluster_fixture",
-        ":fleet",
-    ],
-)
-
-dunlin_test(
-    name = "random_cluster_sim_test",
-    size = "medium",
-    compute_bound = True,
-    deps = [
-        ":cluster_fixture",
-        ":fleet",
-    ],
-)
-
 dunlin_library(
-    name = "devices",
+    name = "simulation",
     testonly = True,
     srcs = [
         "device.cpp",
         "devices.cpp",
         "faults.cpp",
+        "simulation.cpp",
     ],
     hdrs = [
         "device.hpp",
         "devices.hpp",
         "faults.hpp",
+        "simulation.hpp",
     ],
+    copts = COLD,
     deps = [
         ":nodes",
         "//tests/history",
     ],
 )
 
+dunlin_library(
+    name = "replay",
+    testonly = True,
+    srcs = ["replay.cpp"],
+    hdrs = ["replay.hpp"],
+    linkopts = ["-no-pie"],
+    deps = ["//third_party:absl_hash"],
+)
+
 dunlin_test(
     name = "random_history_sim_test",
     size = "medium",
-    srcs = [
-        "database_sim_test.cpp",
-        "random_history_sim_test.cpp",
+    timeout = "long",
+    deps = [
+        ":replay",
+        ":simulation",
     ],
-    compute_bound = True,
-    deps = [":devices"],
+)
+
+sh_test(
+    name = "replay_test",
+    size = "medium",
+    srcs = ["replay_test.sh"],
+    args = ["$(location :random_history_sim_test)"],
+    data = [":random_history_sim_test"],
 )
 
 dunlin_library(

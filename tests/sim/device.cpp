@@ -10,6 +10,10 @@ using mqtt::packet_type;
 
 constexpr uint16_t probe_id = 1000;
 
+std::string message_name(const received& r) {
+  return r.payload == "offline" ? r.properties.substr(r.properties.find('=') + 1) : r.payload;
+}
+
 void device::record(const link& l, history::event e) {
   e.subject = l.name;
   log_.add(std::move(e));
@@ -35,6 +39,7 @@ void device::connect(size_t node, bool clean_start) {
                    .node = "n" + std::to_string(node),
                    .expiry_s = profile_.expiry_s,
                    .clean = o.clean};
+  std::string properties;
   if (!profile_.will_topic.empty()) {
     e.topic = profile_.will_topic;
     e.message = l.name + ":will";
@@ -42,6 +47,11 @@ void device::connect(size_t node, bool clean_start) {
     e.retain = profile_.will_retain;
     e.delay_s = profile_.will_delay_s;
     o.will = {e.topic, e.message, profile_.will_qos, e.retain, e.delay_s};
+  }
+  if (profile_.will_retain) {
+    properties = std::string{0x03, 0, static_cast<char>(e.message.size())} + e.message;
+    o.will->payload = "offline";
+    o.will->props.forwarded = properties;
   }
   record(l, e);
   nodes_.begin_connect(node, *l.wire, o);
@@ -89,6 +99,7 @@ void device::accepted(link& l, bool present) {
   for (const auto& [filter, qos] : unconfirmed_) request(filter, qos);
   for (const message& m : unfinished_)  // [MQTT-4.4.0-1]
     m.acknowledged ? send_ack(l, packet_type::pubrel, m.packet_id) : send(l, m, true);
+  if (profile_.will_retain) publish(profile_.will_topic, 1, true);  // "online"
 }
 
 // -- to the node ----------------------------------------------------------------------------------
@@ -116,7 +127,7 @@ void device::send_ack(link& l, packet_type type, uint16_t packet_id) {
 }
 
 void device::publish(const std::string& topic, uint8_t qos, bool retain) {
-  if (!is_online() || unfinished_.size() >= window) return;
+  if (!is_online() || (unfinished_.size() >= window && topic != profile_.will_topic)) return;
   if (waiting_ms() == 0) current_->heard_ms = nodes_.now_ms();
   // The lowest free identifier, so that one which the broker fails to forget is noticed.
   uint16_t packet_id = qos == 0 ? 0 : 1;
@@ -164,7 +175,7 @@ void device::delivered(link& l, const received& r) {
   if (r.qos < 2 || unreleased_.insert(r.id).second)
     record(l, {.what = action::deliver,
                .topic = r.topic,
-               .message = r.payload,
+               .message = message_name(r),
                .qos = r.qos,
                .retain = r.retain,
                .dup = r.dup});

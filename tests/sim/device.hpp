@@ -32,6 +32,10 @@ struct recorder {
   }
 };
 
+// The name of a message in the history. Retained wills all have the payload "offline", as in the
+// recipe for presence, so theirs is in the Content Type.
+std::string message_name(const received& r);
+
 class device {
  public:
   struct profile {

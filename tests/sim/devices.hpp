@@ -25,6 +25,8 @@ class devices {
   void wind_down() { winding_down_ = true; }
   // Whether all stored sessions are connected, and no device waits for a response.
   bool are_quiet() const;
+  // Whether each has at least sent CONNECT, so that the history shows a missing response.
+  bool have_connections() const;
   // Records what each node retains.
   void probe_retained();
 
@@ -33,17 +35,24 @@ class devices {
     resident,  // keeps its session throughout
     restless,  // starts clean now and then
     visitor,   // has no subscriptions, and may never return, so that its will is due
+    // Only without a database:
+    service,   // stays on its node, so that no limitation of takeovers applies to it
+    listener,  // only receives
+    beacon,    // a visitor with a retained will and a retained "online", whom the services greet
   };
   struct member {
     device d;
     role is = role::resident;
+    size_t home = 0;  // of a service
     uint64_t returns_ms = 0;
     uint64_t timeout_ms = 0;
     bool has_left = false;
   };
 
   void add(role r, device::profile p);
-  void add_visitor();
+  void add_visitor(role r);
+  void add_service(size_t node);
+  void greet(const device& d);
   void connect(member& m);
   void leave(member& m);
   void publish(device& d);

@@ -7,10 +7,12 @@
 
 #include <functional>
 #include <map>
+#include <memory>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "broker/session/storage/disk/stored_wills.hpp"
 #include "tests/sim/device.hpp"
 
 namespace dunlin::sim {
@@ -21,7 +23,11 @@ class faults {
     kill,
     kill_all,
     pause,
-    partition,  // between one node and the others
+    partition,  // between one or two nodes and the others
+    // Only without a database:
+    cut,    // between two nodes, in one direction or both
+    reset,  // of the connections between two nodes
+    slow_disk,
     // Only with a database:
     stop,     // in good order
     isolate,  // a node from the database, in one direction or both
@@ -35,18 +41,25 @@ class faults {
   // Ends the faults whose time is over, and follows the nodes that stop or exit.
   void work();
   bool are_over() const;
+  // Whether this is the middle of a long fault, far from the beginning and the end of any.
+  bool are_steady() const;
   // When the latest one ended.
   uint64_t calm_since_ms() const { return calm_since_ms_; }
 
  private:
   struct node_state {
     bool is_down = false, is_stopping = false, is_partitioned = false;
+    bool is_starting = false;
+    uint64_t started_ms = 0, killed_ms = 0;
   };
 
   void begin(const std::string& subject, const std::string& name, uint64_t ms,
              std::function<void()> end);
   uint64_t duration_ms();
   void partition(size_t node);
+  void cut(size_t from, size_t to);
+  void set_cut(size_t from, size_t to, bool is_cut);
+  void finish_start(size_t node);
   void stop(size_t node);
   void disturb_database(size_t node, kind k);
   void outage();
@@ -62,7 +75,9 @@ class faults {
     std::function<void()> end = {};
   };
   std::map<std::pair<std::string, std::string>, active> active_;  // by subject and name
-  uint64_t calm_since_ms_ = 0;
+  std::map<std::pair<size_t, size_t>, int> cuts_;  // how many faults block this direction
+  std::vector<std::unique_ptr<stored_wills>> wills_;
+  uint64_t calm_since_ms_ = 0, began_ms_ = 0;
 };
 
 }  // namespace dunlin::sim

@@ -98,7 +98,7 @@ void nodes::start(size_t i) {
     store = std::make_unique<fakes::fake_store>(n.stored->sessions, static_cast<int64_t>(now_ms_));
     n.stored->store = store.get();
   }
-  const uint64_t clock_ahead_ms = random_.below(1000);
+  const uint64_t clock_ahead_ms = store_ && nodes_.size() == 1 ? 0 : random_.below(1000);
   n.w = database_
             ? database_->start(i, limits_, n.reactors, nodes_.size() > 1, clock_ahead_ms)
             : std::make_unique<world>(limits_, n.reactors, nodes_.size() > 1, std::move(store));
@@ -143,6 +143,8 @@ void nodes::kill(size_t i) {
   }
   for (guest& g : clients_)
     if (g.at == i && g.c.open()) g.c.lose(), g.c.forget_connection();
+  // Until it is idle, a reactor stays this thread's current one, and would capture new actors.
+  if (std::exchange(n.is_interrupted, false)) n.w->run();
   ended_.push_back(std::move(n.w));
 }
 
@@ -238,6 +240,16 @@ void nodes::advance(uint64_t ms) {
     if (database_) serve_database();
     work();
   }
+}
+
+void nodes::run_some_turns(size_t i) {
+  node& n = nodes_[i];
+  n.is_interrupted = true;
+  for (size_t left = random_.below(8); left > 0; --left) {
+    n.w->turn(random_.below(n.reactors));
+    if (n.stored && random_.one_in(3)) n.stored->work();
+  }
+  for (guest& g : clients_) g.c.poll();
 }
 
 void nodes::run() {

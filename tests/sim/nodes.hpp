@@ -34,6 +34,7 @@ class nodes {
   network& net() { return net_; }
   database& db() { return *database_; }
   bool has_database() const { return database_ != nullptr; }
+  bool has_disks() const { return store_.has_value(); }
   static std::string address(size_t i) { return "n" + std::to_string(i) + ":7946"; }
 
   // -- clients, which may go from node to node --
@@ -48,6 +49,8 @@ class nodes {
   // Lets the nodes work, and time pass, until nothing is on its way.
   void run();
   void advance(uint64_t ms);
+  // Some turns of the node's reactors and writes of its disk, in random order. Work may remain.
+  void run_some_turns(size_t i);
   // How far the clock moves at once.
   void set_step(uint64_t ms) { step_ms_ = ms; }
   uint64_t now_ms() const { return now_ms_; }
@@ -86,6 +89,7 @@ class nodes {
     std::unique_ptr<world> w;
     size_t reactors = 1;
     bool alive = false, paused = false;
+    bool is_interrupted = false;  // by run_some_turns()
   };
   struct guest {
     explicit guest(std::string id, mqtt::version v) : c(std::move(id), v) {}

@@ -1,120 +1,73 @@
-// Devices change nodes while nodes and the database fail, and the history checker (tests/history)
-// judges what they have seen.
+// Devices change nodes while nodes, the network and the database fail, and the history checker
+// (tests/history) judges what they have seen.
 //
-//   SIM_SEEDS=5000 random_history_sim_test                  so many seeds, from 1 or DUNLIN_SEED
-//   DUNLIN_SEED=7 SIM_SEEDS=1 SIM_HISTORY=FILE random_...   one run again, which writes its history
+//   SIM_SEEDS=5000 random_history_sim_test                    so many seeds, from 1 or DUNLIN_SEED
+//   DUNLIN_SEED=7 SIM_SEEDS=1 SIM_HISTORY=FOLDER random_...   one seed; writes FOLDER/TEST.7
 #include <gtest/gtest.h>
 
 #include <cstdlib>
 #include <fstream>
 #include <iostream>
-#include <vector>
+#include <string>
 
 #include "tests/history/check.hpp"
-#include "tests/sim/database.hpp"
-#include "tests/sim/devices.hpp"
-#include "tests/sim/faults.hpp"
+#include "tests/sim/replay.hpp"
+#include "tests/sim/simulation.hpp"
 
 namespace dunlin::sim {
 namespace {
 
-using kind = faults::kind;
+using history::mode;
 
-const std::vector<kind> all_faults{kind::kill,    kind::kill,      kind::kill_all, kind::pause,
-                                   kind::pause,   kind::partition, kind::stop,     kind::isolate,
-                                   kind::isolate, kind::flaky,     kind::flaky,    kind::outage};
+uint64_t from_environment(const char* name, uint64_t otherwise) {
+  const char* given = std::getenv(name);
+  return given ? std::strtoull(given, nullptr, 10) : otherwise;
+}
 
-class simulation {
- public:
-  explicit simulation(uint64_t seed)
-      : random_(seed),
-        nodes_(random_, reactors(seed), {}, in_database()),
-        devices_(nodes_, random_, log_),
-        faults_(nodes_, random_, log_, all_faults) {}
-
-  // Returns the history.
-  history::events run() {
-    nodes_.set_step(20);
-    for (const uint64_t end_ms = nodes_.now_ms() + faults_ms; nodes_.now_ms() < end_ms;) {
-      if (random_.one_in(150)) faults_.inject();
-      if (random_.one_in(2)) devices_.act();
-      step(20);
-    }
-    settle();
-    devices_.probe_retained();
-    log_.add({.what = history::action::end});
-    EXPECT_EQ(nodes_.db().tables().check_accounts(), "");
-    return std::move(log_.events);
+history::events history_of(scenario s, uint64_t seed) {
+  const run_result r = run_isolated(seed, [&] { return to_text(simulate(s, seed)); });
+  EXPECT_EQ(r.errors, "");
+  if (const char* folder = std::getenv("SIM_HISTORY")) {
+    const std::string test = testing::UnitTest::GetInstance()->current_test_info()->name();
+    std::ofstream(folder + ("/" + test) + "." + std::to_string(seed)) << r.value;
   }
+  const auto events = history::parse(r.value);
+  EXPECT_TRUE(events.ok()) << events.status();
+  return events.value_or(history::events());
+}
 
- private:
-  static constexpr uint64_t faults_ms = 20'000;
-  // An expulsion, the grace of a will and its delay take 13 s.
-  static constexpr uint64_t recovery_ms = 15'000, recovery_max_ms = 90'000;
-
-  static std::vector<size_t> reactors(uint64_t seed) {
-    static const std::vector<size_t> all[] = {{1, 1, 1}, {1, 2, 1}, {2, 1}, {1, 1, 1}, {1}};
-    return all[seed % std::size(all)];
-  }
-  static proto::Store in_database() {
-    proto::Store s;
-    s.set_sessions(proto::Store::POSTGRESQL);
-    return s;
-  }
-
-  void step(uint64_t ms) {
-    nodes_.advance(ms);
-    faults_.work();
-    devices_.work();
-  }
-
-  // Until the faults are long over, and nothing has happened for a while.
-  void settle() {
-    nodes_.set_step(100);
-    const uint64_t begin_ms = nodes_.now_ms();
-    const auto calm_ms = [&] {
-      return faults_.are_over() ? nodes_.now_ms() - std::max(begin_ms, faults_.calm_since_ms()) : 0;
-    };
-    const auto is_quiet = [&] {
-      return devices_.are_quiet() && nodes_.now_ms() > log_.events.back().ms + 3000;
-    };
-    while (calm_ms() < recovery_max_ms && (calm_ms() < recovery_ms || !is_quiet())) {
-      if (calm_ms() > recovery_ms / 2) devices_.wind_down();
-      step(100);
-    }
-    EXPECT_TRUE(devices_.are_quiet());
-    nodes_.set_step(20);
-  }
-
-  fakes::seeded_random random_;
-  nodes nodes_;
-  recorder log_{nodes_};
-  devices devices_;
-  faults faults_;
-};
-
-TEST(RandomHistory, ThePostgresqlModeKeepsItsPromise) {
-  const char* given = std::getenv("SIM_SEEDS");
-  const uint64_t first = std::getenv("DUNLIN_SEED") ? fakes::seeded_random().seed() : 1;
+void check_seeds(scenario s, uint64_t seeds) {
+  const uint64_t first = from_environment("DUNLIN_SEED", 1);
   history::report all;
-  for (int i = 0; i < (given ? std::atoi(given) : 200); ++i) {
-    const uint64_t seed = first + i;
+  for (uint64_t seed = first; seed < first + from_environment("SIM_SEEDS", seeds); ++seed) {
     SCOPED_TRACE("DUNLIN_SEED=" + std::to_string(seed));
-    const history::events events = simulation(seed).run();
-    if (const char* file = std::getenv("SIM_HISTORY")) std::ofstream(file) << to_text(events);
-    const history::report r = history::check(events, history::mode::postgresql);
+    const history::report r = history::check(history_of(s, seed), s.mode);
     EXPECT_TRUE(r.passed()) << r.text();
     all.add(r);
   }
   std::cout << all.text();
-  for (const char* name : {"deliveries_due", "resumptions", "wills_due", "faults"})
+  for (const char* name : {"deliveries_due", "resumptions", "wills_due"})
     EXPECT_GT(all.counts[name], 0u) << name;
+  EXPECT_EQ(all.counts["faults"] == 0, s.faults == schedule::no_faults);
 }
 
-TEST(RandomHistory, ASeedReplaysExactly) {
-  for (uint64_t seed = 1; seed <= 5; ++seed) {
-    const std::string once = to_text(simulation(seed).run());
-    EXPECT_TRUE(once == to_text(simulation(seed).run())) << "DUNLIN_SEED=" << seed;
+TEST(RandomHistory, Postgresql) { check_seeds({mode::postgresql, schedule::overlapping}, 200); }
+
+TEST(RandomHistory, DiskSingleNode) { check_seeds({mode::disk, schedule::single_node}, 12); }
+TEST(RandomHistory, DiskNoFaults) { check_seeds({mode::disk, schedule::no_faults}, 4); }
+TEST(RandomHistory, DiskOneFault) { check_seeds({mode::disk, schedule::one_at_a_time}, 24); }
+TEST(RandomHistory, DiskOverlapping) { check_seeds({mode::disk, schedule::overlapping}, 12); }
+
+TEST(RandomHistory, MemoryNoFaults) { check_seeds({mode::memory, schedule::no_faults}, 4); }
+TEST(RandomHistory, MemoryOneFault) { check_seeds({mode::memory, schedule::one_at_a_time}, 12); }
+TEST(RandomHistory, MemoryOverlapping) { check_seeds({mode::memory, schedule::overlapping}, 12); }
+
+TEST(Simulation, NodesThatStoreNothingFailTheCheckOfTheDiskMode) {
+  for (const schedule s : {schedule::single_node, schedule::one_at_a_time, schedule::overlapping}) {
+    history::report all;
+    for (const uint64_t seed : {3, 6, 9})
+      all.add(history::check(history_of({mode::memory, s}, seed), mode::disk));
+    EXPECT_NE(all.text().find("found lost_message"), std::string::npos) << all.text();
   }
 }
 

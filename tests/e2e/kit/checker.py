@@ -50,6 +50,7 @@ class History:
         self.lines, self.lock = [], threading.Lock()
         self.connections = collections.Counter()
         self.counts = {}  # what the last check has judged
+        self.exempted = {}  # by "EXEMPTION/VIOLATION"
         self.began = time.monotonic()
 
     def now_ms(self):
@@ -86,6 +87,15 @@ class History:
         assert done.returncode in (0, 1), done.stdout + done.stderr
         lines = [line.split(" ", 2) for line in done.stdout.splitlines()]
         self.counts = {name: int(n) for kind, name, n in lines if kind == "count"}
-        found = [" ".join(line) for line in lines if line[0] != "count"]
+        self.exempted = {name: int(n) for kind, name, n in lines if kind == "exempt"}
+        found = [" ".join(line) for line in lines if line[0] not in ("count", "exempt")]
         assert bool(found) == bool(done.returncode), done.stdout
+        return found
+
+    def lasting_violations(self, mode, seconds):
+        """Waits for messages and wills that are on their way. No other violation goes away."""
+        deadline = time.monotonic() + seconds
+        while (found := self.violations(mode)) and time.monotonic() < deadline:
+            time.sleep(1)
+        print(f"history: checked {self.counts}, exempted {self.exempted}")
         return found

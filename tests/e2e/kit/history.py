@@ -189,10 +189,7 @@ class Fleet:
         self.await_progress()
         self.publishing.clear()
         wait_until(lambda: not any(p.unfinished for p in self.publishers), 30, "the last PUBACK")
-        # A message or a will may be on its way. No other violation goes away by waiting.
-        deadline = time.monotonic() + 20
-        while (found := self.history.violations("postgresql")) and time.monotonic() < deadline:
-            time.sleep(1)
+        found = self.history.lasting_violations("postgresql", 20)
         assert all(device.is_alive() for device in self.subscribers + self.publishers)
         self.ended.set()
         assert self.history.counts["deliveries_due"] > len(self.streams) * WINDOW

@@ -1,0 +1,212 @@
+"""QoS 1 clients with persistent sessions, which connect to random nodes and record a history.
+
+with Workload(ports, seed) as load:
+    with load.history.fault("kill", port):
+        ...
+    assert load.finish("disk", 60) == []
+"""
+
+import contextlib
+import itertools
+import random
+import threading
+import time
+
+from kit.checker import History
+from kit.node import wait_until
+from kit.wire import Closed, Nothing, Wire, connect, subscribe
+
+WEEK_S = 7 * 86400
+RETAINED_TOPICS = [f"kept/{n}" for n in range(20)]
+
+
+class Client(threading.Thread):
+    """Connects again whenever its connection ends."""
+
+    def __init__(self, load, name):
+        super().__init__(name=name, daemon=True)
+        self.load, self.random = load, random.Random(f"{load.seed} {name}")
+        self.log = None  # of the present connection
+        self.error = None
+
+    @contextlib.contextmanager
+    def connection(self, clean=False):
+        port, end = self.random.choice(self.load.ports), "close"
+        wire = Wire(port, 5, timeout=15)
+        self.log = self.load.history.connection(self.name, node=port, expiry=WEEK_S, clean=clean)
+        try:
+            wire.send(connect(self.name, 5, clean=clean, props={"session_expiry": WEEK_S}))
+            wire.connack = self.receive(wire)
+            if wire.connack.reason:
+                raise Closed(f"CONNACK {wire.connack.reason:#x}")
+            self.log.add("connack", present=wire.connack.session_present)
+            yield wire
+        except (Closed, OSError):
+            end = "closed"
+            raise
+        finally:
+            self.log.add(end)
+            wire.close()
+
+    def receive(self, wire, timeout=None):
+        packet = wire.recv(timeout)
+        if packet.kind == "disconnect":
+            raise Closed(f"DISCONNECT {packet.reason:#x}")
+        if packet.kind == "publish":
+            self.log.delivered(packet)
+        return packet
+
+    def subscribe(self, wire):
+        self.log.add("subscribe", topic="load/#", qos=1)
+        wire.send(subscribe(1, [("load/#", 1)], 5))
+        while (packet := self.receive(wire)).kind == "publish":
+            wire.ack("puback", packet.pid)
+        assert list(packet.codes) == [1], packet
+        self.log.add("suback", topic="load/#", qos=1)
+
+    def run(self):
+        while not self.load.over.is_set():
+            try:
+                self.visit()
+            except (Closed, Nothing, OSError):
+                time.sleep(0.02)
+            except Exception as e:  # for the test's thread
+                self.error = e
+                return
+
+
+class Publisher(Client):
+    WINDOW = 20
+    PAUSE_S = 0.1  # before it fills its window again, so that all subscribers keep up
+
+    def __init__(self, load, name):
+        super().__init__(load, name)
+        self.numbers, self.acknowledged = itertools.count(1), 0
+        self.unanswered = {}  # the fields of a `publish` event, by packet identifier
+
+    def next_fields(self):
+        return {"topic": f"load/{self.name}"}
+
+    def send(self, wire, pid, dup):
+        m = self.unanswered[pid]
+        self.log.add("publish", qos=1, **m)
+        payload = "" if m.get("empty") else m["message"]
+        wire.publish(m["topic"], payload, 1, retain="retain" in m, dup=dup, pid=pid)
+
+    def fill_window(self, wire):
+        while len(self.unanswered) < self.WINDOW and not self.load.quiet.is_set():
+            number = next(self.numbers)
+            pid = number % 65535 + 1
+            self.unanswered[pid] = {"message": f"{self.name}:{number}", **self.next_fields()}
+            self.send(wire, pid, dup=False)
+
+    def visit(self):
+        with self.connection() as wire:
+            for pid in self.unanswered:
+                self.send(wire, pid, dup=True)
+            while not self.load.over.is_set():
+                self.fill_window(wire)
+                while self.unanswered:
+                    answer = self.receive(wire)
+                    action = "ack" if answer.reason < 0x80 else "refuse"
+                    self.log.add(action, message=self.unanswered[answer.pid]["message"])
+                    self.acknowledged += action == "ack"
+                    del self.unanswered[answer.pid]
+                time.sleep(self.PAUSE_S)
+
+
+class Retainer(Publisher):
+    """Writes and deletes retained messages."""
+
+    WINDOW, PAUSE_S = 1, 0.002
+
+    def next_fields(self):
+        topic = self.random.choice(RETAINED_TOPICS)
+        return {"topic": topic, "retain": True, "empty": self.random.random() < 0.3}
+
+
+class Subscriber(Client):
+    """`delay_s`: between a message and its acknowledgement. `away`: how often it leaves."""
+
+    def __init__(self, load, name, delay_s=0.0, away=0.0):
+        super().__init__(load, name)
+        self.delay_s, self.away, self.is_subscribed = delay_s, away, True
+        with self.connection(clean=True) as wire:
+            self.subscribe(wire)
+
+    def visit(self):
+        with self.connection() as wire:
+            self.is_subscribed &= wire.connack.session_present
+            if not self.is_subscribed:
+                self.subscribe(wire)
+                self.is_subscribed = True
+            while not self.load.over.is_set():
+                with contextlib.suppress(Nothing):
+                    message = self.receive(wire, 0.1)
+                    if not self.load.quiet.is_set():
+                        time.sleep(self.delay_s)
+                        if self.random.random() < self.away:
+                            break
+                    wire.ack("puback", message.pid)
+        time.sleep(self.random.uniform(0, 0.5))
+
+
+class CleanStarter(Client):
+    """Discards its session again and again. Nothing of an old session may come back."""
+
+    def visit(self):
+        with self.connection(clean=True) as wire, contextlib.suppress(Nothing):
+            self.receive(wire, 0.05)
+        if self.load.quiet.is_set():
+            self.load.over.wait()
+            return
+        with self.connection() as wire:
+            self.subscribe(wire)
+            time.sleep(self.random.uniform(0, 0.3))
+
+
+class Workload:
+    def __init__(self, ports, seed):
+        self.ports, self.seed, self.history = ports, seed, History()
+        self.quiet, self.over = threading.Event(), threading.Event()
+        self.publishers = [*(Publisher(self, f"p{i}") for i in range(3)), Retainer(self, "retainer")]
+        self.clients = [
+            *self.publishers,
+            Subscriber(self, "fast"),
+            Subscriber(self, "slow", delay_s=0.001),
+            Subscriber(self, "restless", away=0.01),
+            Subscriber(self, "absent", away=1.0),
+        ]
+        if len(ports) == 1:
+            self.clients.append(CleanStarter(self, "clean"))
+
+    def __enter__(self):
+        for c in self.clients:
+            c.start()
+        return self
+
+    def __exit__(self, *_):
+        self.quiet.set()
+        self.over.set()
+        for c in self.clients:
+            c.join(30)
+        assert not (errors := {c.name: c.error for c in self.clients if c.error}), errors
+
+    def probe_retained(self, port):
+        wire, found = Wire.open(port, "reader", version=5, timeout=5), {}
+        wire.subscribe("kept/#", qos=0)
+        with contextlib.suppress(Nothing):
+            while message := wire.expect("publish", timeout=0.5):
+                found[message.topic] = message.payload.decode()
+        wire.disconnect()
+        for topic in RETAINED_TOPICS:
+            self.history.add("retained", port, topic=topic, message=found.get(topic))
+
+    def finish(self, mode, seconds):
+        """Publishes nothing new, and returns the violations that remain after that time."""
+        self.quiet.set()
+        wait_until(lambda: not any(p.unanswered for p in self.publishers), 60, "the last PUBACK")
+        self.history.lasting_violations(mode, seconds)
+        for port in self.ports:
+            self.probe_retained(port)
+        return self.history.violations(mode)
