@@ -160,9 +160,9 @@ bool second_session(const incident& i) {
 bool unanswered_connect(const incident& i) {
   if (!i.is(unanswered) || i.b.on->accepted() || !i.b.on->clean) return false;
   const uint64_t sent_ms = i.f.ms(i.b.on->connect);
-  return is_failed_takeover(i.f, *i.b.on) &&
-         any_failure(i.f, {sent_ms, sent_ms},
-                     [&](const fault& x) { return x.kind == "pause" && x.node == i.b.on->node; });
+  const period p{sent_ms, sent_ms};
+  return holders_of(i.f, *i.receiver, p).size() > 1 &&
+         is_unresponsive(i.f, p, {i.b.on->node}, all_nodes(i.f));
 }
 
 // -- losses ---------------------------------------------------------------------------------------
@@ -323,7 +323,20 @@ bool will_of_second_session(const incident& i) {
   if (!i.is(missing_will, false_will) || i.is_loss()) return false;
   const connection& c = *i.b.what->from;
   const period waiting{i.sending.from_ms, with_failures(i.f, i.sending).to_ms};
-  return c.superseded != never && had_two_sessions(i.f, *c.owner, waiting);
+  return (i.is(missing_will) || c.superseded != never) && had_two_sessions(i.f, *c.owner, waiting);
+}
+
+bool will_in_two_failures(const incident& i) {
+  if (!i.is(missing_will, false_will, duplicate_will)) return false;
+  const auto affects = [&](const fault& x) {
+    return separates(x, i.b.what->nodes, all_nodes(i.f));
+  };
+  const period p = with_failures(i.f, i.sending);
+  return any_failure(i.f, p, [&](const fault& first) {
+    return (is_crash(first) || evicts(first)) && affects(first) &&
+           any_failure(i.f, {first.begin_ms, extent(first).to_ms},
+                       [&](const fault& x) { return x.begin_ms != first.begin_ms && affects(x); });
+  });
 }
 
 // A client that is connected in the end must be shown as online.
@@ -378,6 +391,7 @@ constexpr exemption exemptions[] = {
     {"order_across_nodes", order_across_nodes},
     {"retained_correction", retained_correction},
     {"outdated_subscription", outdated_subscription},
+    {"will_in_two_failures", will_in_two_failures},
 };
 
 }  // namespace

@@ -99,7 +99,7 @@ const std::vector<example> sessions{
     {"second_session", failure("partition", "n2") + joins(21, "p#2", "n1") + sends(22, u),
      at(31, "closed p#1"), at(40, "closed p#1")},
     {"unanswered_connect", at(21, "close p#1") + at(21, "connect p#2 node=n3 clean"),
-     failure("pause", "n3"), failure("pause", "n2")},
+     failure("pause", "n3"), failure("pause", "n3", 5, 10)},
 };
 
 const std::vector<example> deliveries{
@@ -141,7 +141,11 @@ const std::vector<example> wills{
     {"stale_will_replica",
      device + failure("partition", "n3") + at(21, "disconnect d#1") + at(21, "closed d#1") +
          receives(35, will),
-     failure("kill", "n3", 25), failure("kill", "n2", 25)},
+     failure("kill", "n3", 25), failure("pause", "n3", 25)},
+    {"will_in_two_failures",
+     device + failure("kill", "n3", 20, 23) + at(20, "closed d#1") + receives(25, will) +
+         receives(28, will),
+     failure("kill", "n2", 22), failure("kill", "n2", 40, 42)},
     {"will_of_second_session", device + failure("partition", "n3"), moves(21, "d", "n1"),
      at(21, "close d#1")},
     {"outdated_will_retained",
