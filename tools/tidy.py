@@ -46,6 +46,7 @@ LAYERS = [
 ]
 # They may include what they need of each other; libraries include neither.
 PROGRAMS = ("broker", "load")
+# The registry also routes point-to-point messages to other nodes.
 MODE_AWARE = ("broker/session/storage/disk/", "broker/session/ownership/registry.cpp")
 LAYER_OF = {folder: row for row, folders in enumerate(LAYERS) for folder in folders}
 
@@ -119,12 +120,13 @@ def check_includes(name, lines):
 
 
 def check_mode_independence(name: str, lines: list[str]) -> None:
-    """A session reaches its mode only through the interfaces. The registry also routes messages to other nodes."""
+    """A session reaches its mode only through the interfaces."""
     if not name.startswith("broker/session/") or name.startswith(MODE_AWARE):
         return
     for number, line in enumerate(lines, 1):
-        if re.search(r"(\.|->)(disk|clustered|inboxes)\b|session/storage/disk/", line.split("//")[0]):
-            faults.append(f"{name}:{number}: a session may not depend on its mode: use its ownership or storage")
+        code = line.split("//")[0]
+        if re.search(r"(\.|->)(disk|clustered|inboxes)\b|session/storage/disk/", code):
+            faults.append(f"{name}:{number}: depends on the mode: use the ownership or storage")
 
 
 def check_names(names):
