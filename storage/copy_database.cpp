@@ -1,6 +1,7 @@
 #include "storage/copy_database.hpp"
 
 #include <absl/strings/str_cat.h>
+#include <absl/strings/str_replace.h>
 #include <unistd.h>
 
 #include <chrono>
@@ -8,6 +9,9 @@
 #include <set>
 #include <system_error>
 #include <thread>
+
+#include "storage/database.hpp"
+#include "storage/examine.hpp"
 
 namespace dunlin::storage {
 namespace {
@@ -87,6 +91,19 @@ absl::Status copy_database(const std::string& from, const std::string& to) {
   fs::copy(near, to, fs::copy_options::recursive, fault);
   fs::remove_all(near, ignored);
   return fault ? not_copied(from, to, fault) : absl::OkStatus();
+}
+
+absl::Status verify_database(const std::string& path, bool syncs) {
+  database_files copy{.path = absl::StrCat(path, ".copy-", ::getpid()), .syncs = syncs};
+  if (auto s = link_database(path, copy.path); !s.ok()) return s;
+  for (const column_family& f : families_in(copy.path))
+    copy.families.emplace_back(f.name, rocksdb::ColumnFamilyOptions());
+  const rocksdb::Status s = examine(copy, true).status;
+  std::error_code ignored;
+  fs::remove_all(copy.path, ignored);
+  if (s.ok()) return absl::OkStatus();
+  const std::string text = path + ": " + absl::StrReplaceAll(s.ToString(), {{copy.path, path}});
+  return is_damage(s) ? absl::DataLossError(text) : absl::UnavailableError(text);
 }
 
 }  // namespace dunlin::storage

@@ -15,5 +15,8 @@ namespace dunlin::storage {
 absl::Status copy_database(const std::string& from, const std::string& to);
 // Faster, on the same file system: the tables are hard links. So damage to them hits both.
 absl::Status link_database(const std::string& from, const std::string& to);
+// Reads every block and log of such a copy. DataLoss: the database is corrupt. `syncs`: false for
+// store.sync: never.
+absl::Status verify_database(const std::string& path, bool syncs);
 
 }  // namespace dunlin::storage

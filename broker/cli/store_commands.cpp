@@ -1,7 +1,5 @@
 #include "broker/cli/store_commands.hpp"
 
-#include <sys/stat.h>
-
 #include <algorithm>
 #include <csignal>
 #include <filesystem>
@@ -14,12 +12,11 @@
 #include "base/utf8.hpp"
 #include "broker/cli/json_object.hpp"
 #include "broker/cli/store_import.hpp"
+#include "broker/cli/store_repair.hpp"
 #include "broker/cli/text.hpp"
 #include "broker/store/inspection.hpp"
 #include "storage/copy_database.hpp"
 #include "storage/data_format.hpp"
-#include "storage/database.hpp"
-#include "storage/repair.hpp"
 
 namespace dunlin::commands {
 namespace {
@@ -61,6 +58,7 @@ int check(const loaded_config& c, bool json) {
   const store_ptr i = look_into(c);
   if (!i) return failed;
   std::vector<std::string> faults = i->faults();
+  for (std::string& error : verify_databases(c.values)) faults.push_back(std::move(error));
   uint64_t messages = 0;
   for (const store::stored_session& s : i->sessions()) {
     const auto all = i->messages(s);
@@ -252,7 +250,7 @@ absl::Status copy_all(const fs::path& from, const fs::path& to) {
   return absl::OkStatus();
 }
 
-int backup(const loaded_config& c, const std::string& to) {
+int backup(const loaded_config& c, const std::string& to, bool json) {
   std::error_code none;
   if (fs::exists(to, none)) {
     std::cerr << to << ": already exists. Hint: name a new folder\n";
@@ -272,56 +270,11 @@ int backup(const loaded_config& c, const std::string& to) {
   if (c.values.store().sessions() == proto::Store::POSTGRESQL)
     std::cerr << "store.sessions is postgresql: this is no backup of sessions, messages or users. "
                  "Hint: back up the database\n";
-  std::cout << "everything in " << c.values.node().data_dir() << " was copied to " << to << '\n';
+  if (json)
+    std::cout << json_object().text("from", c.values.node().data_dir()).text("to", to).line();
+  else
+    std::cout << "everything in " << c.values.node().data_dir() << " was copied to " << to << '\n';
   return ok;
-}
-
-// -- repair -------------------------------------------------------------------
-
-// False: it has said why.
-bool repair_database(const loaded_config& c, const std::string& path) {
-  storage::finish_repair(path);
-  if (std::error_code none; !fs::is_directory(path, none) || fs::is_empty(path, none)) return true;
-  auto families = storage::families_in(path);
-  if (families.empty()) {
-    std::cerr << path
-              << ": has neither a MANIFEST nor an OPTIONS file. Hint: restore a backup, or "
-                 "move the directory away\n";
-    return false;
-  }
-  storage::database db({.path = path,
-                        .name = "database",
-                        .families = std::move(families),
-                        .sync = c.values.store(),
-                        .accepted = storage::accepted_loss::any});
-  const auto repaired = db.repair_if_damaged();
-  if (!repaired.ok()) {
-    std::cerr << repaired.status().message() << '\n';
-    return false;
-  }
-  std::cout << path
-            << (*repaired ? ": repaired; the old files are in " + path + "/lost\n" : ": ok\n");
-  for (const std::string& loss : db.losses()) std::cout << "  " << loss << '\n';
-  if (!db.losses().empty() && path.ends_with("/catalog"))
-    std::cout
-        << "  Users, removals and revocations may be missing. A node of a cluster fetches them "
-           "from the others; on a single node, check them before clients connect.\n";
-  return true;
-}
-
-int repair_all(const loaded_config& c) {
-  const std::string& data_dir = c.values.node().data_dir();
-  if (std::error_code none; !fs::is_directory(data_dir, none)) {
-    std::cerr << data_dir
-              << ": there is no such directory. Hint: name the folder of the node with "
-                 "--config FILE or --set node.data_dir=FOLDER\n";
-    return failed;
-  }
-  ::umask(S_IRWXG | S_IRWXO);  // as the node does
-  bool all = true;
-  for (const char* name : {store::folder_name, "catalog", "spool", "queue", "peers"})
-    all &= repair_database(c, data_dir + "/" + name);
-  return all ? ok : failed;
 }
 
 // Adds a command that runs only on data whose form this version knows.
@@ -339,7 +292,8 @@ CLI::App& add_command(command_line& c, CLI::App& store, const char* name, const 
 
 void add_store_commands(command_line& c) {
   CLI::App& store = c.group("store", "inspect, back up, repair or import a node's data directory");
-  c.with_json(add_command(c, store, "check", "read all data and report corruption",
+  c.with_json(add_command(c, store, "check",
+                          "verify all databases; the exit code is 1 if one is corrupt",
                           [&c](const loaded_config& l) { return check(l, c.json()); }));
   c.with_json(add_command(c, store, "stats", "count what is stored, and show the longest queues",
                           [&c](const loaded_config& l) { return stats(l, c.json()); }));
@@ -348,12 +302,13 @@ void add_store_commands(command_line& c) {
        add_command(c, store, "export", "print sessions and messages, one JSON object per line",
                    [client_id](const loaded_config& l) { return export_all(l, *client_id); }))
       .add_option("CLIENT", *client_id, "only the session of this client, with its messages");
-  add_command(c, store, "repair",
-              "rebuild the damaged databases of a stopped node, and print what is lost",
-              repair_all);
+  c.with_json(add_command(
+      c, store, "repair", "rebuild the damaged databases of a stopped node, and print what is lost",
+      [&c](const loaded_config& l) { return repair_databases(l.values, c.json()); }));
   const auto to = std::make_shared<std::string>();
-  add_command(c, store, "backup", "copy everything in node.data_dir while the node runs",
-              [to](const loaded_config& l) { return backup(l, *to); })
+  c.with_json(add_command(c, store, "backup",
+                          "copy everything in node.data_dir while the node runs",
+                          [&c, to](const loaded_config& l) { return backup(l, *to, c.json()); }))
       .add_option("FOLDER", *to, "a new folder")
       ->required();
   const auto folders = std::make_shared<std::vector<std::string>>();

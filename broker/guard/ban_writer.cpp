@@ -8,6 +8,7 @@
 #include <chrono>
 #include <cstdio>
 #include <cstring>
+#include <fstream>
 
 #include "base/log.hpp"
 
@@ -94,7 +95,12 @@ void ban_writer::run() {
     asked.swap(waiting_);
     dirty_ = false;
     lock.unlock();
-    const absl::Status s = replace_file(path_, text_());
+    // bans::open() detects a truncated or deleted file by this size. It is absent during the write,
+    // so that a crash leaves no wrong one.
+    const std::string text = text_(), size_path = path_ + ".size";
+    ::unlink(size_path.c_str());
+    const absl::Status s = replace_file(path_, text);
+    if (s.ok()) std::ofstream(size_path) << text.size() << '\n';
     if (!s.ok()) log::error("bans_not_stored", {{"why", std::string(s.message())}});
     for (const auto& d : asked) d(s);
     lock.lock();

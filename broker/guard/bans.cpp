@@ -24,7 +24,18 @@ bans::bans(clock now) : now_(std::move(now)) {}
 void bans::open(const std::string& data_dir) {
   const std::string path = data_dir + "/bans";
   std::error_code ec;
-  if (std::filesystem::exists(path, ec)) {
+  uint64_t written_bytes = 0;
+  std::ifstream(path + ".size") >> written_bytes;
+  const bool exists = std::filesystem::exists(path, ec);
+  const uint64_t bytes = exists ? std::filesystem::file_size(path, ec) : 0;
+  if (bytes < written_bytes)
+    log::error(
+        "bans_missing",
+        {{"file", path},
+         {"bytes", bytes},
+         {"written_bytes", written_bytes},
+         {"hint", "the file was truncated or deleted; restore it, or add the missing bans again"}});
+  if (exists) {
     std::ifstream in(path, std::ios::binary);
     std::ostringstream text;
     text << in.rdbuf();

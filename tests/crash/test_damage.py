@@ -10,6 +10,8 @@ import json
 import os
 import random
 import shutil
+import tempfile
+from pathlib import Path
 
 import pytest
 from kit.node import wait_until
@@ -25,7 +27,10 @@ CONFIG = {
         "roles": [{"name": "default", "client_id": "any", "topics": [{"filter": "#"}]}],
         "users": [{"name": "test", "password": "pw"}],
     },
-    "rules": [{"id": "report", "type": "outbound", "topic": "sensors", "queue": "up"}],
+    "rules": [
+        {"id": "report", "type": "outbound", "topic": "sensors", "queue": "up"},
+        {"id": "held", "type": "outbound", "topic": "sensors", "queue": "held", "paused": True},
+    ],
 }
 SAMPLE = [
     ("sessions/MANIFEST-*", "flip"),
@@ -33,7 +38,9 @@ SAMPLE = [
     ("sessions/*.log", "cut"),
     ("catalog/*.sst", "flip"),
     ("catalog/*.log", "delete"),
+    ("bans", "delete"),
 ]
+MAY_LOSE = {"sessions": "retained", "bans": "ban", "queue": "queued", "spool": "spooled"}
 RETAINED_IN_BLOCK = 40  # of 1,000 bytes each, with the deletions between them
 
 
@@ -76,6 +83,12 @@ class History:
                 del self.truth["user", name]
                 client(node, name).disconnect()
                 self.ended.append(name)
+        for name in (f"banned{run}", f"lifted{run}"):
+            call(node, "POST", "/bans", {"clientId": name})
+        call(node, "DELETE", f"/bans/clientId/lifted{run}")
+        self.truth["ban", f"banned{run}"] = True
+        node.api.queue_put("jobs", f"job{run}")
+        self.truth["queued", f"job{run}"] = self.truth["spooled", run] = True
         if run > 0:
             call(
                 node, "POST", "/import/users", {"users": [{"name": "u0-0", "secret": f"run{run}"}]}
@@ -91,6 +104,10 @@ class History:
         found = {
             ("user", u["name"]): u["secret"] for u in call(node, "GET", "/export/users")["users"]
         }
+        found |= {("ban", b["clientId"]): True for b in call(node, "GET", "/bans")["bans"]}
+        found |= {("spooled", n): True for n in range(call(node, "GET", "/rules/held")["lag"])}
+        jobs = json.loads(node.api.get("/api/v1/queues/jobs/peek")[1]).get("messages", [])
+        found |= {("queued", m["body"]): True for m in jobs}
         s = client(node, "reader")
         count = int(node.api.metrics()["dunlin_retained_messages", ()])
         s.subscribe("r/#", 0)
@@ -135,16 +152,18 @@ def check_three_starts(node, history, file):
         assert [key for key in found if history.truth.get(key) != found[key]] == []
         missing = history.truth.keys() - found.keys()
         if missing:
-            node.await_log("database_repaired")
+            node.await_log("error bans_" if file.name == "bans" else "database_repaired")
             assert file.name in node.log()
-            assert {kind for kind, _ in missing} == {"retained"} and len(
-                missing
-            ) <= RETAINED_IN_BLOCK
+            part = file.relative_to(node.data_dir).parts[0]
+            assert {kind for kind, _ in missing} == {MAY_LOSE[part]}
+            assert len(missing) <= RETAINED_IN_BLOCK
         outcomes.append(found)
         node.kill9()
     assert outcomes[0] == outcomes[1] == outcomes[2]
     if outcomes[0] is None and file.parent != node.data_dir:
         assert "dunlin store repair" in node.log()
+        code, out, err = dunlin(node, "store", "check")
+        assert (code, str(file.parent) in out + err) == (1, True), out + err
         code, out, err = dunlin(node, "store", "repair")
         assert (code, f"{file.parent}: repaired" in out) == (0, True), out + err
         assert starts(node), node.log_tail()
@@ -191,3 +210,17 @@ def test_the_repair_command_leaves_a_running_node_and_intact_files_alone(make_no
     code, out, _ = dunlin(node, "store", "repair")
     assert (code, "sessions: ok" in out, "repaired" in out) == (0, True, False)
     assert files_of(node.data_dir / "sessions") == before
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
+def test_a_repair_by_root_keeps_the_owner_of_the_files(make_node):
+    node, owner = make_node(CONFIG), 10001
+    node.stop()
+    with tempfile.TemporaryDirectory() as folder:  # the owner cannot enter pytest's
+        data = Path(shutil.copytree(node.data_dir, folder, dirs_exist_ok=True))
+        for file in [data, *data.rglob("*")]:
+            os.chown(file, owner, owner)
+        damage(data / "catalog/CURRENT", "delete")
+        code, out, err = dunlin(node, "store", "repair", "--set", f"node.data_dir={data}")
+        assert (code, "catalog: repaired" in out) == (0, True), out + err
+        assert {file.stat().st_uid for file in data.rglob("*")} == {owner}

@@ -121,6 +121,10 @@ def test_commands_print_json(make_node):
     )
     assert [q["clientId"] for q in stats["longestQueues"]] == ['a"b']
     assert as_json(node, "store", "check")["ok"] is True
+    assert as_json(node, "store", "backup", "copy")["to"] == "copy"
+    assert as_json(node, "store", "repair", code=1)["ok"] is False  # the node is running
+    repair = as_json(node, "store", "repair", "--set", "node.data_dir=copy")
+    assert {d["repaired"] for d in repair["databases"]} == {False}
     as_json(node, "users", "add", "ann")
     assert as_json(node, "catalog", "save", "saved") == {"count": 1}
     assert as_json(node, "catalog", "load", "saved") == {"count": 1}
@@ -140,6 +144,13 @@ def test_commands_without_a_configuration_print_json_or_help(dunlin_bin):
     assert run("version").stdout == f"dunlin {version}\n"
     assert json.loads(run("scram-user", "ann", "--json").stdout)["scram"].startswith("SCRAM")
     assert "--role" in run("help", "catalog", "import", "mosquitto").stdout
+
+
+def test_every_command_that_prints_data_takes_json(dunlin_bin):
+    commands = json.loads(subprocess.check_output([dunlin_bin, "help", "--json"]))["commands"]
+    groups = {c["command"].rpartition(" ")[0] for c in commands}
+    without = {c["command"] for c in commands if all(o["name"] != "--json" for o in c["options"])}
+    assert without - groups == {"dunlin serve", "dunlin pub", "dunlin completion"}
 
 
 def test_status_shows_the_totals_of_a_cluster(make_cluster):
