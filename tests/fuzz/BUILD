@@ -181,6 +181,48 @@ dunlin_fuzz(
     ],
 )
 
+dunlin_fuzz(
+    name = "backend_fuzz",
+    deps = [
+        ":require",
+        "//broker/mqtt",
+        "//rules:common",
+        "//rules/rocketmq",
+    ],
+)
+
+dunlin_fuzz(
+    name = "identity_fuzz",
+    deps = [
+        ":require",
+        "//broker/access",
+        "//broker/catalog",
+        "//broker/guard",
+    ],
+)
+
+dunlin_library(
+    name = "record_kind",
+    testonly = True,
+    hdrs = ["record_kind.hpp"],
+    deps = [
+        "//broker/guard",
+        "//broker/inbox",
+        "//broker/peers",
+        "//broker/store",
+        "//rules:common",
+        "//rules/queue",
+    ],
+)
+
+dunlin_fuzz(
+    name = "record_fuzz",
+    deps = [
+        ":record_kind",
+        ":require",
+    ],
+)
+
 dunlin_binary(
     name = "corpus_writer",
     testonly = True,
@@ -189,10 +231,12 @@ dunlin_binary(
         "cluster_seeds.hpp",
         "config_seeds.hpp",
         "corpus_writer.cpp",
+        "record_seeds.hpp",
         "text_seeds.hpp",
     ],
     deps = [
         ":connection_program",
+        ":record_kind",
         "//broker/amqp",
         "//broker/core",
         "//cluster",

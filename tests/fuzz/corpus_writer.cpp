@@ -14,6 +14,7 @@
 #include "tests/fuzz/cluster_seeds.hpp"
 #include "tests/fuzz/config_seeds.hpp"
 #include "tests/fuzz/connection_program.hpp"
+#include "tests/fuzz/record_seeds.hpp"
 #include "tests/fuzz/text_seeds.hpp"
 
 namespace dunlin::fuzz {
@@ -212,7 +213,8 @@ int write_all(const fs::path& to) {
          write_seeds(to / "amqp", amqp_streams()) |
          write_seeds(to / "proxy", texts(proxy_headers)) |
          write_seeds(to / "websocket", texts(websockets)) |
-         write_seeds(to / "cluster", cluster_inputs());
+         write_seeds(to / "cluster", cluster_inputs()) |
+         write_seeds(to / "record", record_inputs());
 }
 
 }  // namespace

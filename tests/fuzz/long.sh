@@ -25,6 +25,10 @@ files_of() { # target
     request_*) ls base/json_limits.cpp broker/http/{message,proto_json,json_errors}.cpp broker/product/signed_call.cpp ;;
     jwt_*) ls broker/access/web_tokens.cpp ;;
     record_file_*) ls storage/record_file.cpp ;;
+    record_*) ls broker/store/{checkpoint,kept_records,pieces,records}.cpp broker/inbox/pack.cpp rules/record.cpp ;;
+    backend_*) ls rules/mapping.cpp rules/rocketmq/inflate.cpp ;;
+    identity_*) ls broker/access/password_hash.cpp broker/guard/address.cpp ;;
+    amqp_*) ls broker/amqp/{codec,protocol}.cpp ;;
     catalog_*) ls broker/catalog/{catalog,accounts}.cpp ;;
     config_*) ls broker/config/*.cpp ;;
     proxy_*) ls net/proxy_protocol*.cpp ;;
