@@ -23,7 +23,7 @@ function to_alerts(troubles) {
 
 const alert_item = (a) => el('li',
   el('p', text(a.rules.length > 1 ? `${a.rules.length} rules are ${a.cause}` : a.what)),
-  el('p.hint', a.hint && [text(a.hint), ' '],
+  el('p.hint', a.hint && [a.hint.split('`').map((part, i) => (i % 2 ? el('code', part) : part)), ' '],
     a.rules.length > 0 && el('span.links', 'Open:', a.rules.map(rule_link))));
 
 const links_max = 10;
@@ -58,7 +58,7 @@ const state = (bad, name) => el(bad ? 'span.state.bad' : 'span.state.good', name
 function other_node(n) {
   const bad = n.standing !== 'left' && (n.standing !== 'alive' || !n.reachable);
   return [text(n.name), state(bad, n.standing === 'alive' && bad ? 'unreachable' : n.standing),
-    number(n.link?.clients), n.reachable && n.link?.roundTripMs ? duration(n.link.roundTripMs / 1000) : '–',
+    bad ? '–' : number(n.link?.clients), n.reachable && n.link?.roundTripMs ? `${n.link.roundTripMs.toFixed(1)} ms` : '–',
     n.link ? count(n.link.backlogMessages ?? 0, 'message') : '–', text(n.address)];
 }
 
@@ -105,7 +105,7 @@ export async function overview(page) {
     ['Messages dropped', 'dropped', rate, true],
     ['Sessions', 'sessions', number],
     ['Queued for clients', 'queued', number],
-    ['Rule backlog', 'rulesLag', number],
+    ['Rule lag', 'rulesLag', number],
     ['Memory', 'memoryBytes', bytes],
   ]);
   await page.keep_fresh(async () => {

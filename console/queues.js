@@ -9,11 +9,14 @@ const rows_max = 50, route = '/api/v1/queues/{topic}';
 
 export const queue_link = (name) => el('a', {href: `#/queues/${encodeURIComponent(name)}`}, text(name));
 
-export const accumulates = (q) => q.messages > 0 && !q.groups?.length;
+// A group stays for a day after its last consumer has stopped.
+const idle_max_s = 300;
+const has_stopped = (g) => g.lag > 0 && g.idleS > idle_max_s;
+export const accumulates = (q) => q.messages > 0 && (q.groups ?? []).every(has_stopped);
 const no_consumer = (q) => (accumulates(q) ? el('span.bad', 'No consumer: messages accumulate') : 'none');
 
 export function draw_queues(place, all) {
-  const groups = (q) => q.groups.map((g) => el('div', text(g.group), ': ',
+  const groups = (q) => q.groups.map((g) => el(has_stopped(g) ? 'div.bad' : 'div', text(g.group), ': ',
     count(g.lag, 'message'), ' behind', g.idleS > 60 && `, idle for ${duration(g.idleS)}`));
   fill(place, el('h2', 'Embedded queues'), all.length
     ? table('', ['Queue', 'Messages', 'Size', 'Consumer groups'], all.map((q) => [queue_link(q.topic),

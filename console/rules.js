@@ -28,7 +28,7 @@ function draw_rules(place, known) {
   const all = known.rules ?? [];
   fill(place, el('div.title', el('h2', has('cluster') ? 'Rules of the cluster' : 'Rules'),
     may_edit() && has('catalog') && el('a', {href: '#/edit-rule'}, 'New rule')), missing_nodes(known), all.length
-    ? table('', ['Rule', 'State', 'Rate', 'Backlog', 'Dead letters', 'Source', 'Destination'],
+    ? table('', ['Rule', 'State', 'Rate', 'Lag', 'Dead letters', 'Source', 'Destination'],
       all.map((r) => [rule_link(r.id), state(r), rate(r.rate), number(r.lag), dead(r.deadLettersKept), ...ends(r)]))
     : el('p.hint', 'There are no rules.'));
 }
@@ -49,7 +49,7 @@ function draw_rule(place, r, known) {
   fill(place, missing_nodes(known), r.lastError && el('p.verdict.bad', text(r.lastError), ` (${time(r.lastErrorMs)})`),
     facts([['State', state(r)], ['Source', source], ['Destination', destination],
       ['Accepted', count(r.taken, 'message')], ['Delivered', `${number(r.sent)}, now ${rate(r.rate)}`],
-      ['Backlog', r.lag ? `${number(r.lag)}, the oldest for ${duration(r.oldestMs / 1000)}` : '0'],
+      ['Lag', r.lag ? `${number(r.lag)}, the oldest for ${duration(r.oldestMs / 1000)}` : '0'],
       ['Expired', number(r.expired)], ['Dead letters', dead(r.deadLettersKept)]]));
 }
 
@@ -84,7 +84,7 @@ export async function rule(page, id) {
     if (await sure(`Delete all dead letters of ${id}?`, 'Delete')) await remove();
   };
   const remove_rule = async () => {
-    if (!await sure(`Remove the rule ${id} from all nodes? Its backlog is still delivered.`, 'Remove')) return;
+    if (!await sure(`Remove the rule ${id} from all nodes? Its spool is still delivered.`, 'Remove')) return;
     await call('DELETE', here);
     location.hash = '#/rules';
   };

@@ -1,19 +1,50 @@
-// The subscribers of a topic, retained messages, and the topic metrics.
+// Subscriptions, retained messages, and the topic metrics.
 
-import {call, find, get, may} from './api.js';
+import {call, find, get, may, path} from './api.js';
 import {client_link, find_clients, missing_nodes, state} from './clients.js';
 import {button, el, fill, sure, table, text} from './dom.js';
-import {bytes, count, duration, number} from './format.js';
+import {bytes, duration, number} from './format.js';
 import {dialog, payload_view} from './payload.js';
 
-const rows_max = 50;
+const rows_max = 50, clients_max = 20, filters_max = 20;
 
-function draw_subscriptions(place, topic, found) {
-  fill(place, found && [el('h2', 'Subscriptions that match ', text(topic)), missing_nodes(found),
-    found.clients.length ? table('', ['Client', 'Topic filter', 'QoS', 'State', 'Node'],
-      found.clients.flatMap((c) => (c.filters ?? []).map((f) => [client_link(c.clientId), text(f.filter), f.qos,
-        state(c), text(c.node)]))) : !found.next && el('p.hint', 'No subscription matches.'),
-    found.next && el('p.hint', `The search stopped after ${count(found.clients.length, 'client')}; there may be more.`)]);
+// Whether some topic matches both the search and the subscription.
+function overlaps(search, filter) {
+  const [a, b] = [search, filter.replace(/^\$share\/[^/]+\//, '')].map((f) => f.split('/'));
+  if (a[0].startsWith('$') !== b[0].startsWith('$')) return false;
+  for (let i = 0; i < Math.max(a.length, b.length); ++i) {
+    if (a[i] === '#' || b[i] === '#') return true;
+    if (i === a.length || i === b.length || (a[i] !== b[i] && a[i] !== '+' && b[i] !== '+')) return false;
+  }
+  return true;
+}
+
+// Nodes look up the subscribers of a topic. For a filter, the page reads a few clients at a time.
+async function find_subscriptions(search, from) {
+  if (search && !/[+#]/.test(search)) return find_clients({topic: search, from}, rows_max);
+  const found = await find_clients({from}, clients_max);
+  // A browser would resolve the client IDs . and .. in the path.
+  const readable = found.clients.filter((c) => c.subscriptions > 0 && !/^\.\.?$/.test(c.clientId));
+  await Promise.all(readable.map(async (c) => {
+    const all = (await find(path`/api/v1/clients/${c.clientId}`))?.filters ?? [];
+    c.filters = all.filter((f) => !search || f.filter === search || overlaps(search, f.filter));
+  }));
+  return found;
+}
+
+function subscription_rows(c) {
+  const all = c.filters ?? [], row = (filter, qos) => [client_link(c.clientId), filter, qos, state(c), text(c.node)];
+  return [...all.slice(0, filters_max).map((f) => row(text(f.filter), f.qos)),
+    ...(all.length > filters_max ? [row(el('span.hint', `and ${number(all.length - filters_max)} more`), '')] : [])];
+}
+
+function draw_subscriptions(place, search, found, show_from) {
+  if (!found) return fill(place);
+  const rows = found.clients.flatMap(subscription_rows);
+  fill(place, el('h2', 'Subscriptions', search && [' that match ', text(search)]), missing_nodes(found),
+    rows.length ? table('', ['Client', 'Topic filter', 'QoS', 'State', 'Node'], rows)
+      : el('p.hint', found.next ? 'No matches among these clients.' : 'No subscription matches.'),
+    found.next && el('div.buttons', button('Next clients', () => show_from(found.next))));
 }
 
 async function delete_retained(filter) {
@@ -60,18 +91,17 @@ export async function topics(page) {
     placeholder: 'home/kitchen/lamp or home/#'});
   const [readers, retained, metrics] = [el('section', {'aria-live': 'polite'}), el('section'), el('section')];
   let latest = 0;
-  const search = async (filter, from) => {
+  const search = async (filter, from, clients_from) => {
     const mine = ++latest;
-    const one = filter && !/[+#]/.test(filter);  // nodes know the receivers of a topic, not of a filter
-    const [found, kept] = await Promise.all([one && find_clients({topic: filter}, rows_max),
+    const [found, kept] = await Promise.all([find_subscriptions(filter, clients_from),
       get('/api/v1/retained', {filter, from, max: rows_max})]).catch((e) => {
       if (e.status !== 400) throw e;
       return [false, null];
     });
     if (page.over || mine !== latest) return;
-    draw_subscriptions(readers, filter, found);
+    draw_subscriptions(readers, filter, found, (next) => search(filter, from, next));
     if (!kept) return fill(retained, el('p.bad', {role: 'alert'}, 'This is not a valid topic or topic filter.'));
-    draw_retained(retained, filter, kept, (next) => search(filter, next));
+    draw_retained(retained, filter, kept, (next) => search(filter, next, clients_from));
   };
   const submit = (event) => { event.preventDefault(); search(topic.value); };
   fill(page.place, el('h1', 'Topics'), el('form.search', {onsubmit: submit, role: 'search'},

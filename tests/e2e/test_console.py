@@ -311,6 +311,32 @@ def test_the_overview_of_a_cluster(make_cluster, page, tmp_path):
         page.see(words)
 
 
+def test_subscriptions_are_listed_filtered_and_paged(make_node, page, tmp_path):
+    node = make_node({})
+    filters = ["$share/g/a/b", "+/b/c", "a", "x/#"]
+    first = node.client("first/<b>")
+    for one in filters:
+        first.subscribe(one)
+    page.open(f"http://127.0.0.1:{node.http_port}/console/#/topics")
+    page.see("x/#")
+    assert sorted(column(page, "Topic filter")) == filters
+    show(page, tmp_path, "subscriptions")
+
+    def search(words, name):
+        page.write("Topic or filter", words)
+        page.press("Enter")
+        page.see(f"Subscriptions that match {words}")
+        return sorted(column(page, name))
+
+    assert search("a/#", "Topic filter") == filters[:3]
+    assert search("a/+", "Topic filter") == filters[:1]
+    for n in range(25):
+        node.client(f"c{n}").subscribe("t")
+    seen = set(search("#", "Client"))
+    page.click("Next clients")
+    wait_until(lambda: len(seen | set(column(page, "Client"))) == 26, 10, "the second page")
+
+
 def test_a_chart_shows_the_value_under_the_pointer(page):
     page.wait("document.querySelector('.tile .line') !== null", "two samples", 40)
     first_time = page.run("document.querySelector('.x-axis span').innerText")

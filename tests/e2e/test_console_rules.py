@@ -90,6 +90,14 @@ def test_a_viewer_sees_a_queue_and_its_alert_but_not_its_messages(make_node, pag
     page.see("No alerts")
 
 
+def test_a_queue_whose_consumers_have_stopped_is_a_warning(page):
+    stopped, done, busy = ({"lag": n, "idleS": s} for n, s in ((5, 600), (0, 600), (5, 1)))
+    queues = [{"messages": 5, "groups": g} for g in ([stopped], [done], [stopped, busy])]
+    page.run(f"import('./queues.js').then((m) => window.warns = {queues}.map(m.accumulates))")
+    page.wait("window.warns !== undefined", "the module")
+    assert page.run("window.warns") == [True, False, False]
+
+
 def test_dead_letters_are_browsed_and_deleted(node, page):
     bodies = [f'{{"n":{n}}}' for n in range(60)]
     node.api.queue_put_many("jobs", bodies, {"mqttSecondTopic": "/p2p/nobody"})
