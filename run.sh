@@ -175,7 +175,7 @@ await_ready() { # number of the node
     if ! kill -0 "${pids[$1]}" 2>/dev/null; then
       wait "${pids[$1]}"
       result=$?
-      ((nodes > 1)) && { say "Node n$1 has ended (exit code $result); the end of its log:"; tail -n 20 "$STATE/n$1/log"; }
+      ((nodes > 1)) && { say "Node n$1 has exited (exit code $result); the end of its log:"; tail -n 20 "$STATE/n$1/log"; }
       stop_all
       exit "$result"
     fi
@@ -206,7 +206,7 @@ keep_cluster() {
     for n in "${!pids[@]}"; do
       if [ -n "${due[n]-}" ] || kill -0 "${pids[$n]}"; then continue; fi
       wait "${pids[$n]}"
-      say "Node n$n has ended (exit code $?). It starts again in 20 s."
+      say "Node n$n has exited (exit code $?). It starts again in 20 s."
       due[n]=$((SECONDS + 20))
     done
     ready=()
@@ -241,7 +241,7 @@ Try in another terminal:
   subscribe at one node, publish at another
     mosquitto_sub $(client_at 2) -t 'chat/#' -v
     mosquitto_pub $(client_at 1) -t chat/room1 -q 1 -m hello
-  straight to one client, wherever it is connected
+  point-to-point to one client, wherever it is connected
     mosquitto_sub $(client_at 2) -i GID_demo@@@phone -t unused -v
     mosquitto_pub $(client_at 1) -t chat/p2p/GID_demo@@@phone -q 1 -m 'for you alone'
   kill a node and see what the others do; it starts again after 20 s
@@ -257,7 +257,7 @@ Dunlin runs: MQTT at $mqtt, HTTP at $scheme://$http (metrics, health, rules). Tr
   device to device
     mosquitto_sub $at -t 'chat/#' -v
     mosquitto_pub $at -t chat/room1 -q 1 -m hello
-  straight to one client, which subscribes to nothing
+  point-to-point, without a matching subscription
     mosquitto_sub $at -i GID_demo@@@phone -t unused -v
     mosquitto_pub $at -t chat/p2p/GID_demo@@@phone -q 1 -m 'for you alone'
 H
@@ -292,7 +292,7 @@ H
   fi
   if ((webhook)); then webhook_hints "$at"; else echo "  device to a webhook, with nothing to install: ./run.sh --webhook"; fi
   ((nodes > 1 && !rocketmq && !kafka && !webhook)) || printf '  what the rules do\n    %s %s/api/v1/rules\n' "$curl" "$scheme://$http"
-  printf '\nCtrl-C stops everything.\n\n'
+  printf '\nThe console is at %s/console/. Ctrl-C stops everything.\n\n' "$scheme://$http"
 }
 
 trap interrupted INT TERM HUP PIPE  # the terminal may be closed, or a pipe that shows the output

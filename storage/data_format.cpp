@@ -15,7 +15,7 @@ absl::Status check_format(const std::string& data_dir) {
   if (!(in >> found >> since) || found < 1)
     return absl::DataLossError(absl::StrCat(
         path,
-        ": is damaged. It says which versions can read this folder. Hint: if that is this "
+        ": is damaged. It records which versions can read this directory. Hint: if that is this "
         "version, write \"1 0.3.0\" into it"));
   if (found <= data_format) return absl::OkStatus();
   return absl::FailedPreconditionError(

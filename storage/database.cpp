@@ -208,12 +208,11 @@ rocksdb::Status database::open_files() {
   if (!s.ok()) return s;
   mark_->note_opened(*db_);
   if (found.damaged.empty()) return s;
-  log::warn("database_end_torn",
-            {{"database", options_.name},
-             {"files", found.damaged},
-             {"hint",
-              "if the node or its machine has ended during a write, that write was not confirmed. "
-              "Otherwise the newest records are lost"}});
+  log::warn("database_end_torn", {{"database", options_.name},
+                                  {"files", found.damaged},
+                                  {"hint",
+                                   "after a crash or power failure, the incomplete write was never "
+                                   "acknowledged. Otherwise the newest records are lost"}});
   return s;
 }
 

@@ -6,13 +6,13 @@
 #   history      5,000 simulated runs of the postgresql mode under the history checker
 #   contract     the simulation's fake database against PostgreSQL, 50,000 random calls
 #   membership   200 simulated nodes on a network that loses messages
-#   faults       three real nodes that are cut off, frozen and killed, for half an hour
+#   faults       three real nodes that are partitioned, paused and killed, for half an hour
 #   crash        a node with its sessions on the disk, killed 200 times under load
 #   damage       every file of a stopped and of a killed node flipped, truncated and deleted in turn, then three starts
-#   rocketmq     RocketMQ and the node killed under load, away for 30 s
+#   rocketmq     RocketMQ and the node killed under load, down for 30 s
 #   queue        the queue of RocketMQ, whose processes are killed one by one
-#   connectors   the backend of each connector, and the node, killed under load and away for 30 s
-#   kubernetes   installs, changes and loads Dunlin on a real Kubernetes; its first build takes 13 minutes of processor time
+#   connectors   the backend of each connector, and the node, killed under load and down for 30 s
+#   kubernetes   installs, changes and loads Dunlin on a real Kubernetes; its first build takes 13 minutes of CPU time
 #   patroni      Patroni fails the database over while three nodes are under load
 #   isolation    a node that has lost PostgreSQL and its peers disconnects its clients
 #   soak         three hours of load on sessions in PostgreSQL: tables and latency stop growing (SOAK_SECONDS)

@@ -55,7 +55,7 @@ tools/pack_image.py "$root" "$name" "$to" <<C
  "ExposedPorts": {"1883/tcp": {}}, "StopSignal": "SIGTERM",
  "Healthcheck": {"Test": ["CMD", "/usr/bin/dunlin", "health", "--config", "/etc/dunlin/dunlin.yaml"], "Interval": 10000000000},
  "Labels": {"org.opencontainers.image.title": "Dunlin", "org.opencontainers.image.version": "$version",
-            "org.opencontainers.image.description": "MQTT broker with rules to and from RocketMQ",
+            "org.opencontainers.image.description": "MQTT broker for IoT and chat platforms",
             "org.opencontainers.image.licenses": "Apache-2.0"}}
 C
 if ((push)); then

@@ -83,7 +83,7 @@ Recommends: ca-certificates
 Section: net
 Priority: optional
 Installed-Size: $(du -sk "$root" | cut -f1)
-Description: clustered MQTT broker with rules to and from RocketMQ
+Description: clustered MQTT broker for IoT and chat platforms
  Dunlin speaks MQTT 3.1, 3.1.1 and 5.0. Several nodes can act as one broker.
 C
 dpkg-deb --root-owner-group -Zgzip --build "$root" "$work/dunlin_${version}_$architecture.deb" >/dev/null

@@ -41,7 +41,7 @@ Json = dict[str, Any]
 
 # Words that read as code: $SYS/..., --flag, section.key, snake_case, %u, /api/v1.
 CODE = re.compile(
-    r"(?<![\w/.-])(\$\w[\w/#+{}$]*(?:\.\.\.)?|--[a-z][\w-]*|%[a-z]\b|/[a-z][\w/{}-]*"
+    r"(?<![\w/.-])(\$\w[\w/#+{}$]*(?:\.\.\.)?|--[a-z][\w-]*|%[a-z]\b|/[a-z][\w/{}-]*(?:\.[a-z]+)?"
     r"|(?!e\.g|i\.e)[a-z][a-z0-9]*(?:[._][a-z][a-z0-9]*|_\d+)+)"
 )
 
@@ -239,6 +239,17 @@ def route_row(method: str, path: str, operation: Json) -> list[str]:
     ]
 
 
+def api_sentence(text: str, fields: Iterable[str]) -> str:
+    """Spells fields as in JSON, and keeps the case of a description that lists values."""
+    for field in fields:
+        in_proto = re.sub(r"[A-Z]", lambda m: "_" + m[0].lower(), field)
+        if in_proto != field:
+            text = re.sub(rf"(?<![\w.`])`?{in_proto}\b`?", code(field), text)
+    if re.fullmatch(r"\w+(, (not )?\w+)+( or \w+)?", text) and text.islower():
+        return "One of " + ", ".join(map(code, re.split(", | or ", text))) + "."
+    return sentence("one of " + text if re.match(r"[a-z]+, [a-z]+[,;]", text) else text)
+
+
 def api_page(document: Json) -> str:
     routes = [
         route_row(method, path, operation)
@@ -248,13 +259,14 @@ def api_page(document: Json) -> str:
     header = ["Route", "Description", "Permission", "Request", "Response"]
     blocks = [ROUTES, "## Routes", table(header, routes), "## Objects"]
     for name, schema in document["components"]["schemas"].items():
+        properties = schema.get("properties", {})
         fields = [
-            [code(field), type_of(s), sentence(s.get("description", ""))]
-            for field, s in schema.get("properties", {}).items()
+            [code(field), type_of(s), api_sentence(s.get("description", ""), properties)]
+            for field, s in properties.items()
         ]
         blocks += [
             f"### {name} object",
-            paragraph(sentence(schema.get("description", ""))),
+            paragraph(api_sentence(schema.get("description", ""), properties)),
             table(["Field", "Type", "Description"], fields),
         ]
     return page("HTTP API reference", blocks)

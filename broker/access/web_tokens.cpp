@@ -29,10 +29,11 @@ using edwards_key = std::unique_ptr<EVP_PKEY, releaser<EVP_PKEY, EVP_PKEY_free>>
 constexpr json_limits key_set_limits{.bytes_max = 1 << 20, .values_max = 100'000};
 
 // Integers are read as doubles, since a claim may have any size.
-json parse(std::string_view text, const json_limits& limits = json_token_limits) {
+json parse(std::string_view text, const json_limits& limits = json_token_limits,
+           json_error_t* error = nullptr) {
   if (exceeded_json_limit(text, limits)) return nullptr;
   constexpr size_t flags = JSON_REJECT_DUPLICATES | JSON_DECODE_INT_AS_REAL;
-  return json(json_loadb(text.data(), text.size(), flags, nullptr));
+  return json(json_loadb(text.data(), text.size(), flags, error));
 }
 
 // Empty: it is not base64url.
@@ -148,7 +149,12 @@ absl::StatusOr<std::shared_ptr<const web_tokens>> web_tokens::make(const std::st
                                                                    options o) {
   if (const auto over = exceeded_json_limit(key_set, key_set_limits))
     return absl::InvalidArgumentError(*over);
-  const json all = parse(key_set, key_set_limits);
+  json_error_t error{};  // its text may quote a secret key
+  const json all = parse(key_set, key_set_limits, &error);
+  if (!all)
+    return absl::InvalidArgumentError("is not a valid JSON Web Key Set: invalid JSON at line " +
+                                      std::to_string(error.line) + ", column " +
+                                      std::to_string(error.column));
   const json_t* keys = json_object_get(all.get(), "keys");
   if (!json_is_array(keys)) return absl::InvalidArgumentError("is not a valid JSON Web Key Set");
   const std::shared_ptr<web_tokens> made(new web_tokens(std::move(o)));

@@ -87,7 +87,7 @@ void connection::on_checked(std::optional<backend> who) {
       std::ranges::all_of(login_.queues, [this](const auto& q) { return may_consume(q); }))
     return;
   constexpr fault lost{code::access_refused,
-                       "the key or user is gone, is banned or has lost a right"};
+                       "the key or user was removed or banned, or has lost a permission"};
   log::warn("amqp_refused", {{"address", conn_->peer()}, {"why", lost.why}});
   end(lost);
 }
@@ -132,7 +132,7 @@ static void tell_refusal(std::string_view topic, const char* why) {
 
 void connection::on(event::publish& p) {
   if (!who_->may_publish(p.topic)) {
-    tell_refusal(p.topic, "it may not publish there (product.topics, or the rights of the user)");
+    tell_refusal(p.topic, "it may not publish to this topic (product.topics, or the user's ACL)");
     return protocol_.confirm(conn_->out(), p, false);
   }
   published_.push_back({p.channel, p.number, p.topic, {}, {}, p.opening});
@@ -162,7 +162,8 @@ void connection::on_injected(const std::vector<event::publish>& all,
   for (size_t i = 0; i < all.size(); ++i) {
     const bool taken = i < answer.results.size() && answer.results[i] != rules::injection::refused;
     if (!taken)
-      tell_refusal(all[i].topic, "the topic is not valid, or a limit or the disk refuses it");
+      tell_refusal(all[i].topic,
+                   "the topic is not valid, a limit is exceeded, or the disk is full");
     protocol_.confirm(conn_->out(), all[i], taken);
   }
   const bool paused = unanswered_ > unanswered_max;
@@ -188,7 +189,7 @@ void connection::on(event::consume& c) {
   if (!server_.sources_.find(c.queue, c.group)) {
     const std::string& name = is_status ? c.group : c.queue;
     return refuse(code::not_found,
-                  "no rule gives this a queue of its own: add {id: " + name +
+                  "no rule has a dedicated queue for this subscription: add {id: " + name +
                       (is_status ? ", type: status, group: " : ", type: outbound, topic: ") + name +
                       ", queue: " + name + "}");
   }

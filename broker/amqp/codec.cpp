@@ -30,13 +30,14 @@ frame_result next_frame(std::string_view bytes, uint32_t frame_bytes_max) {
   const auto size = in.number<uint32_t>();
   if (!bytes.empty() && type != frame_type::method && type != frame_type::header &&
       type != frame_type::body && type != frame_type::heartbeat)
-    return fault{code::frame_error, "this is no AMQP frame"};
+    return fault{code::frame_error, "not an AMQP frame"};
   if (!in.whole()) return need_more{head_bytes};
   if (size > frame_bytes_max - frame_overhead)
     return fault{code::frame_error, "the frame is larger than frame-max"};
   const size_t whole = size + frame_overhead;
   if (bytes.size() < whole) return need_more{whole};
-  if (bytes[whole - 1] != end_mark) return fault{code::frame_error, "the frame has no end mark"};
+  if (bytes[whole - 1] != end_mark)
+    return fault{code::frame_error, "the frame-end octet is missing"};
   return frame{type, channel, bytes.substr(head_bytes, size), whole};
 }
 

@@ -12,7 +12,7 @@ constexpr uint16_t basic_class = 60;
 // Bits of methods.
 constexpr uint8_t consume_no_ack = 2, ack_multiple = 1;
 
-constexpr fault not_served{code::not_implemented, "this server does not have this method"};
+constexpr fault not_served{code::not_implemented, "this method is not implemented"};
 
 std::string_view text_of(const table& t, std::string_view name) {
   const auto at = std::ranges::find(t, name, &table::value_type::first);
@@ -71,7 +71,7 @@ void protocol::take(const frame& f, std::string& out, events& to) {
     before_open(m, in, out, to);
   }
   if (!in.whole() && now_ != state::closing)
-    fail(out, to, {code::syntax_error, "the method's arguments are damaged"});
+    fail(out, to, {code::syntax_error, "the method's arguments are malformed"});
 }
 
 void protocol::before_open(uint32_t m, reader& in, std::string& out, events& to) {
@@ -91,7 +91,7 @@ void protocol::before_open(uint32_t m, reader& in, std::string& out, events& to)
     now_ = state::open;
     return;
   }
-  fail(out, to, {code::command_invalid, "this method has no place in the login"});
+  fail(out, to, {code::command_invalid, "unexpected method during the handshake"});
 }
 
 void protocol::log_in(reader& in, std::string& out, events& to) {
@@ -101,7 +101,7 @@ void protocol::log_in(reader& in, std::string& out, events& to) {
   if (!in.whole()) return;
   const size_t cut = response.find('\0', 1);
   if (mechanism != "PLAIN" || !response.starts_with('\0') || cut == std::string_view::npos)
-    return fail(out, to, {code::access_refused, "the login has another form than PLAIN"});
+    return fail(out, to, {code::access_refused, "only the SASL mechanism PLAIN is supported"});
   now_ = state::checking;
   to.emplace_back(event::log_in{
       std::string(response.substr(1, cut - 1)), std::string(response.substr(cut + 1)),
@@ -203,7 +203,7 @@ void protocol::on_content(const frame& f, std::string& out, events& to) {
     in.number<uint32_t>();  // class, weight
     c.body_bytes = in.number<uint64_t>();
     c.message.props = in.message_properties();
-    if (!in.whole()) return fail(out, to, {code::syntax_error, "the properties are damaged"});
+    if (!in.whole()) return fail(out, to, {code::syntax_error, "the properties are malformed"});
     if (c.body_bytes > body_bytes_max_) {
       close_channel(
           out, f.channel,
@@ -213,7 +213,7 @@ void protocol::on_content(const frame& f, std::string& out, events& to) {
     c.expects = channel::part::body;
   } else {
     if (f.payload.size() > c.body_bytes - c.message.body.size())
-      return fail(out, to, {code::frame_error, "the message is longer than it says"});
+      return fail(out, to, {code::frame_error, "the body exceeds the size in its content header"});
     c.message.body += f.payload;
   }
   if (c.message.body.size() < c.body_bytes) return;

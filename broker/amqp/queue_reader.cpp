@@ -65,7 +65,7 @@ void consumer::fetch() {
     const size_t room = owner_->room();
     if (room == 0) return;
     const auto from = sources_.find(name_, group_);
-    if (!from) return owner_->fail(*this, {code::not_found, "the rule for this queue has gone"});
+    if (!from) return owner_->fail(*this, {code::not_found, "the rule for this queue was removed"});
     receive(from, std::clamp<size_t>(room / calls_, 1, batch_max));
   }
 }

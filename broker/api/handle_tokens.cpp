@@ -46,9 +46,9 @@ Token describe(const token_call& c, const std::string& text) {
 void make(const token_call& c, const respond& done) {
   const Token& in = c.given;
   if (!in.publish() && !in.subscribe())
-    return done(error_response(400, "a token allows to publish, to subscribe or both"));
+    return done(error_response(400, "a token must allow publishing, subscribing or both"));
   if (in.filters().empty() || in.filters_size() > filters_max)
-    return done(error_response(400, "a token has 1 to 100 filters"));
+    return done(error_response(400, "a token must have 1 to 100 filters"));
   const access::rights of_key(c.role, {});
   for (const std::string& filter : in.filters()) {
     // A zero would end the filter inside the token, and begin another one that nobody has checked.
@@ -78,7 +78,8 @@ void revoke(const token_call& c, const respond& done) {
   constexpr uint64_t clocks_differ_s = 3600;  // at most, between the nodes
   constexpr size_t removed_max = 64;
   const auto t = access::read_token(c.given.token(), c.secret);
-  if (!t) return done(error_response(400, "the token is damaged, or another key has signed it"));
+  if (!t)
+    return done(error_response(400, "the token is malformed, or was signed with another key"));
   Token out = describe(c, c.given.token());
   if (out.state() != "valid") return done(json_response(out));
   const revocations& all = revocations::of_this_node();
@@ -87,7 +88,7 @@ void revoke(const token_call& c, const respond& done) {
     items.emplace_back().set_key(key);
   if (items.empty() && all.size() >= revocations::tokens_max)
     return done(error_response(429, "a million tokens are revoked already",
-                               "another secret for the key ends all its tokens"));
+                               "change the key's secret to invalidate all its tokens"));
   items.emplace_back().set_key(revocations::key_of(*t));
   items.back().set_revoked(true);
   out.set_state("revoked");

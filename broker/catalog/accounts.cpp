@@ -91,7 +91,7 @@ absl::StatusOr<User> find_user(const login& l, const store& items) {
   const auto by_id = items.find("client/" + l.client_id);
   if (!by_id.ok()) return by_id.status();
   User user = by_name->value_or(Item()).user();
-  if (!user.name().empty() && user.sign_mode().empty()) return user;  // it is no custom identity
+  if (!user.name().empty() && user.sign_mode().empty()) return user;  // it is not a custom identity
   const User client = by_id->value_or(Item()).user();
   if (!client.secret().empty() && client.name() == l.user_name) {
     user.set_name(client.name());

@@ -142,7 +142,7 @@ void add_token_command(command_line& c, CLI::App& access) {
   CLI::App& command =
       c.configured(access, "token",
                    "print a token that grants Alibaba Cloud compatible clients access to topics "
-                   "(docs/security/access-control.md)",
+                   "(docs/develop/alibaba-cloud.md)",
                    [t, &c](const loaded_config& l) { return print_token(l, *t, c.json()); });
   c.with_json(command);
   command.add_option("key", t->key, "the ID of the key in product.keys that signs the token")
@@ -172,7 +172,7 @@ void add_access_commands(command_line& c) {
   test.add_option("user", q->user, "the user name; '' for a client without one")->required();
   test.add_option("client", q->client, "the client ID; '' for one that the node assigns")
       ->required();
-  test.add_option("act", q->act, "connect, publish or subscribe")
+  test.add_option("act", q->act, "the operation: connect, publish or subscribe")
       ->required()
       ->check(CLI::IsMember({"connect", "publish", "subscribe"}));
   test.add_option("topic", q->topic, "the topic, or the filter of a subscription");

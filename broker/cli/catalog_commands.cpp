@@ -274,7 +274,7 @@ void add_catalog_commands(command_line& c) {
   CLI::App& import_users =
       c.ask(all, "import", "import the users of another broker's password file",
             [file, role, format](const node_command& n) { return import_file(n, *file, *role); });
-  import_users.add_option("format", *format, "mosquitto")
+  import_users.add_option("format", *format, "the file format: mosquitto")
       ->required()
       ->check(CLI::IsMember({"mosquitto"}));
   import_users.add_option("file", *file, "the password file")->required();

@@ -160,7 +160,7 @@ void add_configuration_commands(command_line& c,
                  std::cout << (*json ? show_config_json(l) : show_config(l));
                  return ok;
                })
-      .add_flag("--json", *json, "as JSON");
+      .add_flag("--json", *json, "print the result as JSON");
   const auto user = std::make_shared<std::string>();
   c.with_json(c.add(c.top(), "scram-user",
                     "read a password from standard input and print an entry for access.users",
@@ -182,7 +182,7 @@ void add_help_commands(command_line& c) {
           std::cout << completion(*shell, c.top());
           return ok;
         })
-      .add_option("shell", *shell, "bash or zsh")
+      .add_option("shell", *shell, "the shell: bash or zsh")
       ->required()
       ->check(CLI::IsMember({"bash", "zsh"}));
 }

@@ -41,8 +41,7 @@ void drop_arguments_after_help(const CLI::App& top, std::vector<char*>& words) {
 
 }  // namespace
 
-command_line::command_line()
-    : app_{"Dunlin, an MQTT broker with rules to and from RocketMQ", "dunlin"} {
+command_line::command_line() : app_{"Dunlin, a clustered MQTT broker", "dunlin"} {
   app_.require_subcommand(1);
   app_.set_version_flag("--version", "dunlin " + std::string(version));
 }

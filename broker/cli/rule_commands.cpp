@@ -168,7 +168,7 @@ void add_rule_commands(command_line& c) {
       add(rules, "list", "list the rules with their state, lag and last error", list_all_rules);
   for (CLI::App* command : {&rules, &list})
     command->add_flag("--this-node", r->this_node,
-                      "the figures of this node instead of the cluster's");
+                      "show this node's counters instead of the cluster's totals");
   const auto of_one = [&](const char* name, const char* help, auto run) -> CLI::App& {
     CLI::App& command = add(rules, name, help, run);
     command.add_option("ID", r->id, "the ID of the rule")->required();

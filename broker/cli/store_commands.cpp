@@ -268,8 +268,9 @@ int backup(const loaded_config& c, const std::string& to, bool json) {
     return failed;
   }
   if (c.values.store().sessions() == proto::Store::POSTGRESQL)
-    std::cerr << "store.sessions is postgresql: this is no backup of sessions, messages or users. "
-                 "Hint: back up the database\n";
+    std::cerr
+        << "store.sessions is postgresql: this backup contains no sessions, messages or users. "
+           "Hint: back up the database\n";
   if (json)
     std::cout << json_object().text("from", c.values.node().data_dir()).text("to", to).line();
   else

@@ -135,7 +135,8 @@ void add_user_file_commands(command_line& c, CLI::App& users) {
   CLI::App& out = c.ask(users, "export", "write the users into a file that only its owner can read",
                         [a](const node_command& n) { return export_user_file(n, *a); });
   out.add_option("file", a->file, "the file")->required();
-  out.add_option("--format", a->format, "csv or jsonl (default: jsonl for *.jsonl, else csv)")
+  out.add_option("--format", a->format,
+                 "the format: csv or jsonl (default: jsonl for *.jsonl, else csv)")
       ->check(CLI::IsMember({"csv", "jsonl"}));
   out.add_flag("--without-secrets", a->without_secrets, "leave out passwords and hashes");
 }

@@ -32,7 +32,7 @@ void check_user(const checker& k, int i) {
                     : u.scram().empty() ? ".hash"
                                         : ".scram"),
             "a user needs a password, a scram line or a hash",
-            "give one of the three; dunlin scram-user NAME makes a scram line");
+            "set exactly one; dunlin scram-user NAME generates a scram line");
   else if (u.password().size() > text_bytes_max)
     k.fault(path + ".password", "is longer than a client can send", "65535 bytes at most");
   else if (access::is_password_hash(u.password()))

@@ -46,7 +46,7 @@ void check_jwt(const checker& k, const proto::Jwt& j) {
   const auto keys = access::load_web_tokens(j.keys_file(), {});
   if (!keys.ok())
     return k.fault("access.jwt.keys_file", std::string(keys.status().message()),
-                   "a JSON Web Key Set, which your identity provider has: {\"keys\": [...]}");
+                   "use your identity provider's JSON Web Key Set: {\"keys\": [...]}");
   for (const auto& why : (*keys)->ignored_keys()) k.warn("access.jwt.keys_file", why);
   if (!is_bound)
     k.warn("access.jwt",

@@ -160,7 +160,7 @@ class rule_check {
       needs("topic", r_.topic());
     if (!r_.topic().empty() && !good_parent_topic(r_.topic()))
       fault("topic", '"' + r_.topic() + "\" is not a parent topic",
-            "write the first level alone: the rule takes it and all topics below it");
+            "write the first level alone: the rule covers it and all topics below it");
     if (r_.type() == Rule::OUTBOUND) only_for("an inbound or status rule", {"group"});
   }
   void ranges() {

@@ -39,7 +39,7 @@ bool has_secret(const Descriptor& d) {
 
 // Keys of former versions, and why they have no effect.
 constexpr std::pair<std::string_view, const char*> former[] = {
-    {"node.reactors_min", "has no effect any more: node.reactors says how many there are"}};
+    {"node.reactors_min", "has no effect any more: node.reactors sets the number of reactors"}};
 
 class filler {
  public:

@@ -119,11 +119,20 @@ key_reference reference_of(const google::protobuf::FieldDescriptor& field, proto
   return key;
 }
 
+// All TLS sections share one schema, but these keys are errors, or have no effect, outside listeners.
+bool is_inapplicable(const std::string& section, const std::string& key) {
+  const bool is_https = section == "http.tls." || section == "product.tls.";
+  if (!is_https && section != "cluster.tls.") return false;
+  return key == "client_certificate" || key == "user_name_from" || key == "registry" ||
+         (is_https ? key == "ca" || key == "crl" : key == "sni");
+}
+
 void collect_keys(const google::protobuf::Descriptor& section, const std::string& prefix,
                   proto::Reload inherited, const schema_comments& comments,
                   std::vector<key_reference>& keys) {
   for (int i = 0; i < section.field_count(); ++i) {
     const auto& field = *section.field(i);
+    if (is_inapplicable(prefix, field.name())) continue;
     const proto::Reload own = field.options().GetExtension(proto::reload);
     const proto::Reload reload = own == proto::AS_SECTION ? inherited : own;
     key_reference key = reference_of(field, reload, comments);

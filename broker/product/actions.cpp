@@ -12,7 +12,8 @@ namespace {
 // What a route refuses, in the words of the product.
 fault to_fault(const api::response& r) {
   api::Error e;
-  if (api::from_answer(r.body, e)) e.set_error("the node answered " + std::to_string(r.status));
+  if (api::from_answer(r.body, e))
+    e.set_error("the node responded with " + std::to_string(r.status));
   const std::string text = e.error() + (e.hint().empty() ? "" : ". Hint: " + e.hint());
   if (r.status >= 500) return {503, "ServiceUnavailable", text};
   if (r.status == 403) return {400, "PermissionCheckFailed", text};

@@ -35,7 +35,7 @@ void remove_ban(const exchange_ptr& x) {
 void list_bans(const exchange_ptr& x) {
   size_t size = 0;
   if (!absl::SimpleAtoi((*x)["Size"], &size) || size < 1 || size > 100)
-    return x->refuse({400, "ParameterCheckFailed", "Size is 1 to 100"});
+    return x->refuse({400, "ParameterCheckFailed", "Size must be from 1 to 100"});
   x->ask("GET", "/api/v1/bans", "", [x, size](const std::string& body) {
     api::Bans all;
     api::from_answer(body, all);

@@ -132,7 +132,7 @@ std::optional<numbered_page> numbered_page_of(const exchange_ptr& x) {
   if (absl::SimpleAtoi((*x)["PageNo"], &p.number) && absl::SimpleAtoi((*x)["PageSize"], &p.size) &&
       p.number >= 1 && p.size >= 1 && p.size <= 100)
     return p;
-  x->refuse(wrong_parameter("PageSize is 1 to 100, and PageNo begins at 1"));
+  x->refuse(wrong_parameter("PageSize must be from 1 to 100, and PageNo at least 1"));
   return {};
 }
 

@@ -18,7 +18,7 @@ void answer_credential(const exchange_ptr& x, const std::string& body) {
   catalog::Device d;
   if (body.empty() || api::from_answer(body, d))
     return x->refuse({404, "ResourceNotFound",
-                      "the client has no credential: RegisterDeviceCredential makes one"});
+                      "the client has no credential: create one with RegisterDeviceCredential"});
   DeviceCredential out;
   auto& c = *out.mutable_device_credential();
   c.set_client_id(d.client_id());
@@ -96,7 +96,8 @@ void list_devices(const exchange_ptr& x) {
   uint32_t page = 1;
   if (!absl::SimpleAtoi((*x)["PageSize"], &l->size) || l->size < 1 || l->size > 100 ||
       (x->given.has("PageNo") && (!absl::SimpleAtoi((*x)["PageNo"], &page) || page < 1)))
-    return x->refuse({400, "ParameterCheckFailed", "PageSize is 1 to 100, and PageNo begins at 1"});
+    return x->refuse(
+        {400, "ParameterCheckFailed", "PageSize must be from 1 to 100, and PageNo at least 1"});
   if (!x->given.has("NextToken")) l->skip = (page - 1) * l->size;
   auto& list = *l->out.mutable_device_credential_client_id_list();
   list.set_page_no(page);

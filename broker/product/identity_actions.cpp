@@ -51,18 +51,19 @@ void with_identity(const exchange_ptr& x, const char* user_parameter, const char
                    const std::function<void(User&)>& then) {
   const bool of_client = (*x)["IdentityType"] == "CLIENT";
   if (!of_client && (*x)["IdentityType"] != "USER")
-    return x->refuse(wrong_parameter("IdentityType is USER or CLIENT"));
+    return x->refuse(wrong_parameter("IdentityType must be USER or CLIENT"));
   const std::string parameter = of_client ? client_parameter : user_parameter, id = (*x)[parameter];
   if (id.empty()) return x->refuse(wrong_parameter("the parameter " + parameter + " is missing"));
-  x->look_for(
-      "GET", route_of(of_client) + '/' + api::percent_encode(id), [=](const std::string& body) {
-        User u;
-        api::from_answer(body, u);
-        if (is_operators(u))
-          return x->refuse({400, "PermissionCheckFailed", '"' + id + "\" is no custom identity"});
-        of_client ? u.set_client_id(id) : u.set_name(id);
-        then(u);
-      });
+  x->look_for("GET", route_of(of_client) + '/' + api::percent_encode(id),
+              [=](const std::string& body) {
+                User u;
+                api::from_answer(body, u);
+                if (is_operators(u))
+                  return x->refuse(
+                      {400, "PermissionCheckFailed", '"' + id + "\" is not a custom identity"});
+                of_client ? u.set_client_id(id) : u.set_name(id);
+                then(u);
+              });
 }
 
 void refuse_unknown(const exchange& x, const User& u) {
@@ -73,7 +74,7 @@ template <bool must_exist>
 void set_identity(const exchange_ptr& x) {
   if ((*x)["Secret"].empty()) return x->refuse(wrong_parameter("Secret is empty"));
   if ((*x)["SignMode"] != "ORIGIN" && (*x)["SignMode"] != "SIGNED")
-    return x->refuse(wrong_parameter("SignMode is ORIGIN or SIGNED"));
+    return x->refuse(wrong_parameter("SignMode must be ORIGIN or SIGNED"));
   with_identity(x, "Username", "ClientId", [x](User& u) {
     if (must_exist && u.secret().empty()) return refuse_unknown(*x, u);
     u.set_name((*x)["Username"]);
@@ -127,8 +128,8 @@ void change_permission(const exchange_ptr& x, const std::optional<catalog::Right
 void set_permission(const exchange_ptr& x) {
   const auto wanted = read_right(*x);
   if (!wanted)
-    return x->refuse(
-        wrong_parameter("PermitAction is PUB, SUB or PUB_SUB, and Effect is ALLOW or DENY"));
+    return x->refuse(wrong_parameter(
+        "PermitAction must be PUB, SUB or PUB_SUB, and Effect must be ALLOW or DENY"));
   change_permission(x, wanted);
 }
 
@@ -211,7 +212,7 @@ template <class Answer>
 void list(const exchange_ptr& x, const char* user_parameter, const char* client_parameter) {
   const auto l = std::make_shared<listing<Answer>>();
   if (!absl::SimpleAtoi((*x)["Size"], &l->size) || l->size < 1 || l->size > 100)
-    return x->refuse(wrong_parameter("Size is 1 to 100"));
+    return x->refuse(wrong_parameter("Size must be from 1 to 100"));
   l->x = x;
   l->only_user = (*x)[user_parameter];
   l->only_client = (*x)[client_parameter];

@@ -82,7 +82,7 @@ exchange::go_on answer_done(const exchange_ptr& x) {
 
 bool names_group(const exchange& x) {
   if (is_group(x["GroupId"])) return true;
-  x.refuse(wrong_parameter("GroupId begins with GID_ or GID-"));
+  x.refuse(wrong_parameter("GroupId must begin with GID_ or GID-"));
   return false;
 }
 
@@ -153,7 +153,7 @@ bool names_instance(const exchange& x) {
     return p.first.starts_with("ResourceId.") && !own.empty() && p.second != own;
   };
   if (absl::AsciiStrToLower(x["ResourceType"]) != the_instance)
-    x.refuse(wrong_parameter("ResourceType is instance"));
+    x.refuse(wrong_parameter("ResourceType must be instance"));
   else if (std::ranges::any_of(x.given.query, is_another) ||
            std::ranges::any_of(x.given.form, is_another))
     x.refuse({400, "InstancePermissionCheckFailed", "this is the instance \"" + own + '"'});

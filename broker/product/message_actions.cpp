@@ -25,7 +25,7 @@ void send_message(const exchange_ptr& x) {
                       "the topic \"" + topic + "\" is not below one of product.topics"});
   if (!mqtt::valid_topic_name(topic) || topic.ends_with("/p2p/"))
     return x->refuse({400, "ParameterCheckFailed",
-                      "MqttTopic must not have a wildcard, and needs a client ID behind p2p/"});
+                      "MqttTopic must not have a wildcard, and needs a client ID after p2p/"});
   api::Publish m;
   m.set_topic(topic);
   m.set_payload_base64(std::string(x->given["Payload"]));

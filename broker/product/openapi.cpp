@@ -144,7 +144,7 @@ class front {
     const std::lock_guard lock(mutex_);
     switch (seen_.take(c.key, c.nonce, now_ms)) {
       case nonces::used:
-        return fault{400, "SignatureNonceUsed", "the node has had this request already"};
+        return fault{400, "SignatureNonceUsed", "the nonce has already been used"};
       case nonces::full:
         return fault{429, throttling, "too many requests in the last 30 minutes"};
       case nonces::fresh:
@@ -188,7 +188,7 @@ api::response in_form_of_the_product(api::response r) {
     return r;
   if (r.status == 431) {  // the parameters are in the query
     r.status = 413;
-    e.set_hint("the Payload of a message may have 64 KiB");
+    e.set_hint("the Payload of a message is limited to 64 KiB");
   }
   const char* code = r.status == 413   ? "RequestEntityTooLarge"
                      : r.status == 404 ? "InvalidAction.NotFound"

@@ -10,7 +10,7 @@ constexpr const char* traces =
 constexpr const char* sni =
     "Instead, name the certificates of each host in `tls.sni` of a listener.";
 constexpr const char* recovery =
-    "Instead, run several nodes as a cluster: each takes the clients of one that fails.";
+    "Instead, run several nodes as a cluster: clients fail over to the remaining nodes.";
 
 constexpr std::pair<const char*, const char*> all[] = {{"QueryMqttTraceMessagePublish", traces},
                                                        {"QueryMqttTraceMessageSubscribe", traces},
@@ -22,7 +22,7 @@ void refuse(const exchange_ptr& x) {
   for (const auto& [name, instead] : all)
     if (x->given.action == name)
       x->refuse({400, "UnsupportedOperation",
-                 "Dunlin does not have the action " + x->given.action + ". " + instead});
+                 "Dunlin does not support the action " + x->given.action + ". " + instead});
 }
 
 }  // namespace

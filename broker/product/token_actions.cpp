@@ -27,16 +27,16 @@ void apply(const exchange_ptr& x) {
   api::Token t;
   const std::string actions = (*x)["Actions"], resources = (*x)["Resources"];
   for (const absl::string_view a : absl::StrSplit(actions, ',')) {
-    if (a != "R" && a != "W") return x->refuse(wrong_parameter("Actions is R, W or R,W"));
+    if (a != "R" && a != "W") return x->refuse(wrong_parameter("Actions must be R, W or R,W"));
     a == "R" ? t.set_subscribe(true) : t.set_publish(true);
   }
   for (const absl::string_view filter : absl::StrSplit(resources, ','))
     t.add_filters(std::string(filter));
   if (t.filters_size() > resources_max)
-    return x->refuse({400, "ApplyTokenOverFlow", "a token has at most 100 resources"});
+    return x->refuse({400, "ApplyTokenOverFlow", "a token can have at most 100 resources"});
   int64_t end_ms = 0;
   if (!absl::SimpleAtoi((*x)["ExpireTime"], &end_ms))
-    return x->refuse(wrong_parameter("ExpireTime is in milliseconds since 1970"));
+    return x->refuse(wrong_parameter("ExpireTime must be in milliseconds since the Unix epoch"));
   t.set_until_ms(static_cast<double>(end_ms));
   ask(x, "/api/v1/tokens", std::move(t), [x](const api::Token& made) {
     Token out;

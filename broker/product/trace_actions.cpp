@@ -65,8 +65,9 @@ std::optional<window> read_window(const exchange& x) {
       absl::SimpleAtoi(x["CurrentPage"], &w.page) && w.page >= 1 &&
       absl::SimpleAtoi(x["PageSize"], &w.size) && w.size >= 1 && w.size <= 100)
     return w;
-  x.refuse(wrong_parameter(
-      "times are in milliseconds since 1970, CurrentPage begins at 1, and PageSize is 1 to 100"));
+  x.refuse(
+      wrong_parameter("times must be in milliseconds since the Unix epoch, CurrentPage at least 1, "
+                      "and PageSize from 1 to 100"));
   return {};
 }
 
@@ -132,9 +133,10 @@ void trace_messages(const exchange_ptr& x) {
     for (const auto& t : all.traces())
       if (t.client_id() == (*x)["ClientId"]) newest = std::max(newest, t.id());
     if (newest == 0)
-      return x->refuse({404, "ResourceNotFound",
-                        "the node notes the messages of a client only while a trace runs: `dunlin "
-                        "trace client ID` starts one"});
+      return x->refuse(
+          {404, "ResourceNotFound",
+           "the node records the messages of a client only while a trace runs: `dunlin "
+           "trace client ID` starts one"});
     read_trace(x, w, newest, 0, std::make_shared<MessageTrace>());
   });
 }

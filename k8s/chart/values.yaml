@@ -1,4 +1,4 @@
-# What is empty here is as in the manifests of k8s/, from which this chart is made.
+# Empty values default to the manifests in k8s/, from which this chart is generated.
 
 # The parts to install: the folders of k8s/components, whose first lines explain them. A single node has none.
 components: [cluster]
@@ -17,7 +17,7 @@ postgresql:
 
 # Keys of dunlin.yaml, which tools/dunlin.sample.yaml explains. A list replaces the whole list. The nodes reload them.
 configuration: {}
-# More variables of the container. They set keys, too, also from a Secret:
+# Additional environment variables. They can set configuration keys from a Secret:
 #   - {name: DUNLIN_ACCESS_USERS_ANN_PASSWORD, valueFrom: {secretKeyRef: {name: users, key: ann}}}
 environment: []
 
@@ -33,6 +33,6 @@ volumeMounts: []
 ports: []
 serviceMetadata: {}     # annotations and labels of the service for clients
 
-# The nodes know each other by the Secret dunlin-cluster. The chart makes it once. Programs that only print the chart, such as Argo CD,
-# need one that was made before, and false here.
+# Nodes authenticate each other with the Secret dunlin-cluster, which the chart generates once. For tools that only render the
+# chart, such as Argo CD, create the Secret yourself and set this to false.
 makeSecret: true

@@ -35,12 +35,12 @@ spec:
       labels: {severity: critical}
       annotations:
         summary: "{{ or $labels.pod $labels.instance }} has {{ $value | humanize1024 }}B left for its data."
-        runbook: "`dunlin rules` shows what waits there: messages that a rule cannot pass on, or that nobody reads. Or make the volume larger."
+        runbook: "`dunlin rules`, `dunlin queue list` and `dunlin store stats` show what uses the space. Drain it, or enlarge the volume."
     - alert: DunlinDiskDamaged
       expr: dunlin_disk_repairs_total > 0
       labels: {severity: critical}
       annotations:
-        summary: "{{ or $labels.pod $labels.instance }} has found damaged files since its start, and lost what it could not read."
+        summary: "{{ or $labels.pod $labels.instance }} has found corrupt files since it started."
         runbook: "The log names them (database_damaged), and the clients that miss messages (messages_unreadable). Check the disk; a restart ends this alert."
     - alert: DunlinDatabaseUnavailable
       expr: dunlin_database_lease == 0 or dunlin_database_failing == 1
@@ -84,7 +84,7 @@ spec:
       for: 1m
       labels: {severity: critical}
       annotations:
-        summary: "{{ or $labels.pod $labels.instance }} misses {{ $value }} nodes of the cluster ({{ $labels.standing }})."
+        summary: "{{ or $labels.pod $labels.instance }} cannot reach {{ $value }} nodes of the cluster ({{ $labels.standing }})."
         runbook: "`dunlin cluster status` names them. Start them, or check for a network partition. `dunlin cluster remove` evicts one permanently."
     - alert: DunlinNodesDisconnected
       expr: dunlin_peer_connected == 0
@@ -111,7 +111,7 @@ spec:
       for: 5m
       labels: {severity: warning}
       annotations:
-        summary: "{{ or $labels.pod $labels.instance }} drops {{ $value | humanize }} messages a second ({{ $labels.reason }})."
+        summary: "{{ or $labels.pod $labels.instance }} drops {{ $value | humanize }} messages per second ({{ $labels.reason }})."
         runbook: "`dunlin slow --by dropped` names the subscribers that do not keep up."
     - alert: DunlinOverloaded
       expr: dunlin_overload_state{state!="normal"} == 1
@@ -119,7 +119,7 @@ spec:
       labels: {severity: critical}
       annotations:
         summary: "{{ or $labels.pod $labels.instance }} is overloaded ({{ $labels.state }}) and rejects new clients."
-        runbook: "Add nodes, or give them more memory or processors. docs/security/rate-limits.md explains the states."
+        runbook: "Add nodes, or give them more memory or CPU. docs/security/rate-limits.md explains the states."
     - alert: DunlinMemoryHigh
       expr: dunlin_overload_memory_bytes > 0.9 * dunlin_overload_memory_high_bytes and dunlin_overload_memory_high_bytes > 0
       for: 5m
@@ -133,35 +133,35 @@ spec:
       labels: {severity: warning}
       annotations:
         summary: "The reactors of {{ or $labels.pod $labels.instance }} are busy {{ $value | humanizePercentage }} of the time."
-        runbook: "Add nodes, or request more processors for each."
+        runbook: "Add nodes, or request more CPU for each."
     - alert: DunlinConnectsRefused
       expr: sum by (namespace, pod, instance, reason) (rate(dunlin_connects_refused_total[5m])) > 1
       for: 5m
       labels: {severity: warning}
       annotations:
-        summary: "{{ or $labels.pod $labels.instance }} refuses {{ $value | humanize }} clients a second ({{ $labels.reason }})."
+        summary: "{{ or $labels.pod $labels.instance }} rejects {{ $value | humanize }} clients per second ({{ $labels.reason }})."
         runbook: "The log names the clients (connect_refused). Devices may have old passwords, or a limit is too low for them."
     - alert: DunlinLoginServiceFails
       expr: dunlin_login_service_fails == 1
       for: 1m
       labels: {severity: critical}
       annotations:
-        summary: "{{ or $labels.pod $labels.instance }} gets no usable response from the login service (access.http)."
-        runbook: "`dunlin status` and the log say why. Of the clients that only this service knows, those of the last hour can still connect."
+        summary: "{{ or $labels.pod $labels.instance }} gets no usable response from the HTTP authentication service (access.http)."
+        runbook: "`dunlin status` and the log say why. Clients that authenticated within the last hour can still connect."
     - alert: DunlinRuleStuck
       expr: dunlin_rule_oldest_seconds > 60 unless ignoring(state) dunlin_rule_state{state="paused"} == 1
       for: 2m
       labels: {severity: critical}
       annotations:
         summary: "The rule {{ $labels.rule }} at {{ or $labels.pod $labels.instance }} is {{ $value | humanizeDuration }} behind."
-        runbook: "GET /api/v1/rules says why. Nothing is lost while there is room for its spool. Look at RocketMQ first."
+        runbook: "`dunlin rules` shows the error. Nothing is lost while there is room for its spool. Check the backend first."
     - alert: DunlinRuleFails
       expr: dunlin_rule_state{state=~"misconfigured|stopped|unresponsive"} == 1
       for: 1m
       labels: {severity: critical}
       annotations:
         summary: "The rule {{ $labels.rule }} at {{ or $labels.pod $labels.instance }} is {{ $labels.state }}."
-        runbook: "GET /api/v1/rules says why: usually a topic is missing in RocketMQ, or a password is wrong."
+        runbook: "`dunlin rules` shows the error: usually a topic is missing in the backend, or a password is wrong."
     - alert: DunlinDeadLetters
       expr: increase(dunlin_rule_dead_letters_total[10m]) > 0
       labels: {severity: warning}

@@ -72,6 +72,13 @@ def test_a_damaged_catalog_file_is_named_with_its_line(make_node):
     assert code == 1 and said.startswith("saved:3: ") and "column 14" in said
 
 
+def test_a_syntax_error_in_a_key_set_is_named_with_its_line(make_node, tmp_path):
+    keys = tmp_path / "keys.json"
+    keys.write_text('{"keys": [\n{"kty": "oct"},\n]}')
+    code, _, err = dunlin(make_node({}), "check", "--set", f"access.jwt.keys_file={keys}")
+    assert code == 2 and str(keys) in err and "line 3, column 1" in err, err
+
+
 def test_reload_works_with_a_key_that_the_node_does_not_have_yet(make_node):
     node = make_node(CONFIG)
     new = {**ADMIN, "name": "new", "secret": "the-key-of-a-new-administrator"}

@@ -103,6 +103,12 @@ def test_pages_name_only_commands_and_options_that_exist(dunlin_bin):
     assert checked > 100 and not wrong, "\n".join(wrong)
 
 
+def test_every_key_is_explained_and_applies_to_its_section(dunlin_bin):
+    keys = {k["key"]: k for k in json.loads(run(dunlin_bin, "help", "--json").stdout)["keys"]}
+    assert [n for n, k in keys.items() if not any(x["description"] for x in [k, *k["values"]])] == []
+    assert [n for n in keys if n.endswith(".user_name_from")] == ["listeners[].tls.user_name_from"]
+
+
 def test_every_alert_has_a_runbook():
     groups = yaml.safe_load((ROOT / "k8s/monitoring/alerts.yaml").read_text())["groups"]
     alerts = {rule["alert"] for group in groups for rule in group["rules"] if "alert" in rule}

@@ -103,7 +103,7 @@ def test_all_queries_work_and_a_lost_node_raises_the_alarm(
             for target in panel.get("targets", []):
                 text = target["expr"].replace("$namespace", "dunlin").replace("$pod", ".*").replace("$__rate_interval", "10s")
                 shown[panel["title"]] = p.ask("query", query=text)["result"]
-        for title in ("Connections", "Processor time", "Busy reactors", "Memory", "Connected", "Round trip", "Traffic"):
+        for title in ("Connections", "CPU time", "Busy reactors", "Memory", "Connected", "Round trip", "Traffic"):
             assert shown[title], f"{title} shows nothing"
         files = (MONITORING / "dashboard.json").read_text() + (MONITORING / "alerts.yaml").read_text()
         unknown = {re.sub("_bucket$", "", m) for m in re.findall(r"\b(?:dunlin|process)_\w+", files)} - known

@@ -265,7 +265,7 @@ def test_an_identity_reads_over_amqp_while_it_has_the_right(node):
     comes_in(node, "lamp", "reader", "s").publish_acked("home/a", "x")
     assert backend.take()[1] == b"x"
     permit(node, "reader", "home/door", effect="DENY")
-    assert b"lost a right" in backend.expect(CLOSE)
+    assert b"lost a permission" in backend.expect(CLOSE)
 
 
 @pytest.mark.parametrize("how", ["secret", "ban"])

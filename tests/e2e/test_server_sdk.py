@@ -146,5 +146,5 @@ def test_a_program_does_not_read_a_queue_that_has_other_topics_too(node):
     billing = {"id": "billing", "type": "outbound", "topic": "billing", "queue": "home_up"}
     rewrite(node, rules=[*RULES, billing])
     assert reload(node)[0] == 200
-    with pytest.raises(AssertionError, match="a queue of its own"):
+    with pytest.raises(AssertionError, match="a dedicated queue"):
         Amqp(node.amqp_port, KEY, SECRET).consume("home")

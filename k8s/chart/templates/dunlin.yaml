@@ -1,4 +1,4 @@
-# Made by k8s/chart.py from the manifests in k8s, whose sum is c6a860f5753f629e.
+# Made by k8s/chart.py from the manifests in k8s, whose sum is 13d7f17f786f83f0.
 {{- include "dunlin.require" (list .Values "autoscaler" "cluster") }}
 {{- include "dunlin.require" (list .Values "client-address" "cluster") }}
 {{- include "dunlin.require" (list .Values "postgresql" "cluster") }}

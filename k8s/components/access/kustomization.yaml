@@ -1,6 +1,6 @@
-# Users and roles from the Secret "dunlin-access". Its file access.yaml has what stands below `access:` in dunlin.yaml (docs/security/access-control.md):
+# Users and roles from the Secret "dunlin-access". Its file access.yaml has the contents of the `access` section (docs/security/access-control.md):
 #   kubectl -n dunlin create secret generic dunlin-access --from-file=access.yaml
-# After a change of the Secret: kubectl -n dunlin rollout restart statefulset/dunlin
+# After changing the Secret: kubectl -n dunlin rollout restart statefulset/dunlin
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 patches:

@@ -1,5 +1,5 @@
-# More nodes when the processors or the connections are many, but never fewer. Before you add this to a cluster that runs, let
-# kubectl forget how many pods it has asked for. Otherwise it goes back to one, and then to three:
+# Scales up with CPU usage and connections; scales down only with the postgresql component. Before you add this to a running
+# cluster, remove kubectl's record of the replica count, or the cluster briefly shrinks to one pod:
 #   kubectl -n dunlin annotate statefulset/dunlin kubectl.kubernetes.io/last-applied-configuration-
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component

@@ -1,5 +1,4 @@
-# A pod that is stopped sends its MQTT 5 clients to the pod that started last. For clients that can reach the addresses of pods, as those
-# in the same Kubernetes can.
+# A stopping pod redirects its MQTT 5 clients to the most recently started pod. Clients must be able to reach pod addresses.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 patches:

@@ -1,5 +1,5 @@
-# Clients from outside of Kubernetes, by a balancer that keeps their addresses. Limits and bans for an address need them. The balancer
-# sends clients only to machines that have a pod.
+# External access through a load balancer that preserves client addresses, which per-address limits and bans need. It routes
+# only to machines that run a pod.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 patches:

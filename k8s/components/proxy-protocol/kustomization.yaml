@@ -1,5 +1,5 @@
-# Clients from outside of Kubernetes, by a balancer that hides their addresses and tells them by the PROXY protocol. They have port 8883
-# and a listener of their own. Needs the component tls.
+# External access through a load balancer that sends the PROXY protocol, on port 8883 with a separate listener. Requires the
+# tls component.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources: [service.yaml]
