@@ -50,7 +50,8 @@ std::optional<kept_frame> from_record(std::string_view record, int64_t now_ms, u
                                       bool follows) {
   byte_reader in{record};
   if (in.number<uint8_t>() != version) return {};
-  const auto age_ms = static_cast<uint64_t>(std::max<int64_t>(now_ms - in.number<int64_t>(), 0));
+  const int64_t made_ms = std::min(in.number<int64_t>(), now_ms);
+  const uint64_t age_ms = static_cast<uint64_t>(now_ms) - static_cast<uint64_t>(made_ms);
   const bool same_process = in.number<uint64_t>() == receiver;
   const std::string_view header = in.string();
   kept_frame f{{}, {}, now_ms, receiver};
