@@ -19,12 +19,13 @@ function overlaps(search, filter) {
   return true;
 }
 
+const fits_in_url = (id) => id.length <= 1000 && id !== '.' && id !== '..';
+
 // Nodes look up the subscribers of a topic. For a filter, the page reads a few clients at a time.
 async function find_subscriptions(search, from) {
   if (search && !/[+#]/.test(search)) return find_clients({topic: search, from}, rows_max);
   const found = await find_clients({from}, clients_max);
-  // A browser would resolve the client IDs . and .. in the path.
-  const readable = found.clients.filter((c) => c.subscriptions > 0 && !/^\.\.?$/.test(c.clientId));
+  const readable = found.clients.filter((c) => c.subscriptions > 0 && fits_in_url(c.clientId));
   await Promise.all(readable.map(async (c) => {
     const all = (await find(path`/api/v1/clients/${c.clientId}`))?.filters ?? [];
     c.filters = all.filter((f) => !search || f.filter === search || overlaps(search, f.filter));
@@ -40,6 +41,7 @@ function subscription_rows(c) {
 
 function draw_subscriptions(place, search, found, show_from) {
   if (!found) return fill(place);
+  if (found instanceof Error) return fill(place, el('h2', 'Subscriptions'), el('p.bad', text(found.message)));
   const rows = found.clients.flatMap(subscription_rows);
   fill(place, el('h2', 'Subscriptions', search && [' that match ', text(search)]), missing_nodes(found),
     rows.length ? table('', ['Client', 'Topic filter', 'QoS', 'State', 'Node'], rows)
@@ -93,7 +95,8 @@ export async function topics(page) {
   let latest = 0;
   const search = async (filter, from, clients_from) => {
     const mine = ++latest;
-    const [found, kept] = await Promise.all([find_subscriptions(filter, clients_from),
+    const subscriptions = find_subscriptions(filter, clients_from).catch((e) => { if (e.status !== 503) throw e; return e; });
+    const [found, kept] = await Promise.all([subscriptions,
       get('/api/v1/retained', {filter, from, max: rows_max})]).catch((e) => {
       if (e.status !== 400) throw e;
       return [false, null];

@@ -98,7 +98,7 @@ CLI::App& command_line::ask(CLI::App& below, const std::string& name, const std:
   });
   add_source(command);
   add_node(command);
-  command.add_flag("--json", json_, "print the node's response as JSON");
+  command.add_flag("--json", json_, "print the result as JSON");
   return command;
 }
 

@@ -119,7 +119,7 @@ key_reference reference_of(const google::protobuf::FieldDescriptor& field, proto
   return key;
 }
 
-// All TLS sections share one schema, but these keys are errors, or have no effect, outside listeners.
+// All TLS sections share one schema, but these keys are errors or ignored outside listeners.
 bool is_inapplicable(const std::string& section, const std::string& key) {
   const bool is_https = section == "http.tls." || section == "product.tls.";
   if (!is_https && section != "cluster.tls.") return false;

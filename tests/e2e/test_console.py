@@ -314,7 +314,7 @@ def test_the_overview_of_a_cluster(make_cluster, page, tmp_path):
 def test_subscriptions_are_listed_filtered_and_paged(make_node, page, tmp_path):
     node = make_node({})
     filters = ["$share/g/a/b", "+/b/c", "a", "x/#"]
-    first = node.client("first/<b>")
+    first = Wire.open(node.port, "first/<b>", 5)
     for one in filters:
         first.subscribe(one)
     page.open(f"http://127.0.0.1:{node.http_port}/console/#/topics")
@@ -330,8 +330,9 @@ def test_subscriptions_are_listed_filtered_and_paged(make_node, page, tmp_path):
 
     assert search("a/#", "Topic filter") == filters[:3]
     assert search("a/+", "Topic filter") == filters[:1]
-    for n in range(25):
-        node.client(f"c{n}").subscribe("t")
+    others = [Wire.open(node.port, f"c{n}", 5) for n in range(25)]
+    for other in others:
+        other.subscribe("t")
     seen = set(search("#", "Client"))
     page.click("Next clients")
     wait_until(lambda: len(seen | set(column(page, "Client"))) == 26, 10, "the second page")
