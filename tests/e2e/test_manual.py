@@ -105,7 +105,7 @@ def test_pages_name_only_commands_and_options_that_exist(dunlin_bin):
 
 def test_every_key_is_explained_and_applies_to_its_section(dunlin_bin):
     keys = {k["key"]: k for k in json.loads(run(dunlin_bin, "help", "--json").stdout)["keys"]}
-    assert [n for n, k in keys.items() if not any(x["description"] for x in [k, *k["values"]])] == []
+    assert not [n for n, k in keys.items() if not any(x["description"] for x in [k, *k["values"]])]
     assert [n for n in keys if n.endswith(".user_name_from")] == ["listeners[].tls.user_name_from"]
 
 
