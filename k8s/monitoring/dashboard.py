@@ -24,23 +24,23 @@ def p99(metric, by="pod"):
 # A row has a title and panels. A panel has a title, a unit of Grafana, and one or two queries with the names of their lines.
 ROWS = [
     ("Overview", [
-        ("Nodes that are alive", "none", [(f'min(dunlin_cluster_nodes{{{PODS}, standing="alive"}})', "nodes")]),
+        ("Live nodes", "none", [(f'min(dunlin_cluster_nodes{{{PODS}, standing="alive"}})', "nodes")]),
         ("Connections", "short", [(now("dunlin_connections"), "{{pod}}")]),
         ("Messages from clients", "ops", [(rate("dunlin_messages_received_total"), "{{pod}}")]),
         ("Messages to clients", "ops", [(rate("dunlin_messages_sent_total"), "{{pod}}")]),
         ("Dropped messages", "ops", [(rate("dunlin_messages_dropped_total", "reason"), "{{reason}}")]),
         ("Refused connections", "ops", [(rate("dunlin_connects_refused_total", "reason"), "{{reason}}")]),
         ("New connections", "ops", [(rate("dunlin_connections_total"), "{{pod}}")]),
-        ("Ended connections", "ops", [(rate("dunlin_disconnects_total", "reason"), "{{reason}}")]),
+        ("Disconnects", "ops", [(rate("dunlin_disconnects_total", "reason"), "{{reason}}")]),
     ]),
-    ("Latency: 99 of 100 are faster", [
+    ("Latency (p99)", [
         ("From a publisher to a subscriber", "s", [(p99("dunlin_publish_deliver_seconds"), "{{pod}}")]),
         ("From PUBLISH to PUBACK", "s", [(p99("dunlin_publish_accept_seconds"), "{{pod}}")]),
-        ("From a rule to its queue", "s", [(p99("dunlin_rule_send_seconds", "rule"), "{{rule}}")]),
-        ("Sync to the disk", "s", [(p99("dunlin_disk_sync_seconds"), "{{pod}}")]),
+        ("From a rule to its backend", "s", [(p99("dunlin_rule_send_seconds", "rule"), "{{rule}}")]),
+        ("Disk sync", "s", [(p99("dunlin_disk_sync_seconds"), "{{pod}}")]),
     ]),
     ("Nodes", [
-        ("Processor time", "percentunit", [(rate("process_cpu_seconds_total"), "{{pod}}")]),
+        ("CPU time", "percentunit", [(rate("process_cpu_seconds_total"), "{{pod}}")]),
         ("Busy reactors", "percentunit", [(rate("dunlin_reactor_busy_seconds_total", "pod, reactor"), "{{pod}}: {{reactor}}")]),
         ("Memory", "bytes", [(now("process_resident_memory_bytes"), "{{pod}}"),
                              (now("dunlin_overload_memory_high_bytes"), "{{pod}}: turns clients away")]),
@@ -48,7 +48,7 @@ ROWS = [
         ("Sessions", "short", [(now("dunlin_sessions"), "{{pod}}")]),
         ("Subscriptions", "short", [(now("dunlin_subscriptions"), "{{pod}}")]),
         ("Retained messages", "short", [(now("dunlin_retained_messages"), "{{pod}}")]),
-        ("Publishers held back by slow receivers", "ops", [(rate("dunlin_publishers_held_total"), "{{pod}}")]),
+        ("Back-pressure on publishers", "ops", [(rate("dunlin_publishers_held_total"), "{{pod}}")]),
     ]),
     ("Links between the nodes", [
         ("Connected", "none", [(now("dunlin_peer_connected", "pod, node"), "{{pod}} with {{node}}")]),
@@ -56,7 +56,7 @@ ROWS = [
         ("Backlog", "bytes", [(now("dunlin_peer_backlog_bytes", "pod, node"), "{{pod}} for {{node}}")]),
         ("Traffic", "Bps", [(rate("dunlin_peer_bytes_sent_total"), "{{pod}}")]),
         ("Messages for other nodes", "ops", [(rate("dunlin_forwarded_total"), "{{pod}}")]),
-        ("Lost and dropped on the way", "ops", [(rate("dunlin_forwards_lost_total"), "{{pod}}: lost"),
+        ("Lost and dropped between nodes", "ops", [(rate("dunlin_forwards_lost_total"), "{{pod}}: lost"),
                                                (rate("dunlin_forwards_dropped_total"), "{{pod}}: dropped")]),
     ]),
     ("Database (store.sessions: postgresql)", [
@@ -74,9 +74,9 @@ ROWS = [
                                       (highest("dunlin_database_delayed_messages"), "delayed")]),
     ]),
     ("Rules", [
-        ("Taken", "ops", [(rate("dunlin_rule_taken_total", "rule"), "{{rule}}")]),
-        ("Passed on", "ops", [(rate("dunlin_rule_sent_total", "rule"), "{{rule}}")]),
-        ("Not passed on yet", "short", [(now("dunlin_rule_lag", "rule"), "{{rule}}")]),
+        ("Accepted", "ops", [(rate("dunlin_rule_taken_total", "rule"), "{{rule}}")]),
+        ("Forwarded", "ops", [(rate("dunlin_rule_sent_total", "rule"), "{{rule}}")]),
+        ("Lag", "short", [(now("dunlin_rule_lag", "rule"), "{{rule}}")]),
         ("Age of the oldest message", "s", [(f"max by (rule) (dunlin_rule_oldest_seconds{{{PODS}}})", "{{rule}}")]),
         ("Spool on disk", "bytes", [(now("dunlin_rule_spool_bytes", "rule"), "{{rule}}")]),
         ("Dead letters", "short", [(now("dunlin_rule_dead_letters_total", "rule"), "{{rule}}")]),
