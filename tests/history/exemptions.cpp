@@ -95,7 +95,7 @@ bool memory_crash(const incident& i) {
              });
     });
   }
-  if (!i.is_loss()) return false;
+  if (!i.is_loss()) return subscription_is<flaw::crashed>(i);
   uint64_t since_ms = 0;  // when the session was last known to exist
   for (const connection& c : i.receiver->connections)
     if (c.connack < i.b.what->sent) since_ms = i.f.ms(c.connect);
@@ -153,8 +153,10 @@ bool second_session(const incident& i) {
   const uint64_t merged_ms =
       with_failures(i.f, {takeover.from_ms, takeover.to_ms + recovery_ms}).to_ms;
   const bool is_closed = i.f.ms(i.b.on->end) <= merged_ms;
-  return (is_closed || i.f.ms(i.b.on->next->session_ends) <= merged_ms) &&
-         had_two_sessions(i.f, *i.receiver, takeover);
+  const connection& newer = *i.b.on->next;
+  const bool has_ended = i.f.ms(newer.session_ends) <= merged_ms ||
+                         (i.in_memory && crashed(i.f, {takeover.from_ms, merged_ms}, {newer.node}));
+  return (is_closed || has_ended) && had_two_sessions(i.f, *i.receiver, takeover);
 }
 
 bool unanswered_connect(const incident& i) {

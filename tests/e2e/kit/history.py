@@ -16,9 +16,10 @@ import time
 
 from kit.checker import FOREVER, History
 from kit.node import wait_until
-from kit.wire import Closed, Nothing, Wire
+from kit.wire import Closed, Nothing, Wire, connect
 
 WINDOW = 8
+SERVER_UNAVAILABLE = 3
 
 
 @dataclasses.dataclass
@@ -48,7 +49,12 @@ class Device(threading.Thread):
             self.client_id, node=port, expiry=FOREVER, **fields
         )
         will = will and will | {"payload": name}
-        wire = Wire.open(port, self.client_id, clean=False, timeout=2, will=will)
+        wire = Wire(port, timeout=2)
+        wire.send(connect(self.client_id, clean=False, will=will))
+        wire.connack = wire.expect("connack")
+        if wire.connack.reason == SERVER_UNAVAILABLE:
+            raise Closed("the node is stopping")
+        assert wire.connack.reason == 0, wire.connack
         self.log.add("connack", present=wire.connack.session_present)
         return wire
 
