@@ -59,7 +59,8 @@ struct report {
   bool passed() const { return findings.empty(); }
   // Adds the results of another history.
   void add(const report& other);
-  // Lines "count NAME N", "exempt NAME/VIOLATION N" and "found NAME N", then the first findings of each kind.
+  // Lines "count NAME N", "exempt NAME/VIOLATION N" and "found NAME N", then the first findings of
+  // each kind.
   std::string text() const;
 };
 

@@ -33,8 +33,13 @@ bool is_replaced(const incident& i, const subscription& s) {
       return t.on == &c && t.text == s.text && t.granted != never &&
              f.ms(t.sent) <= f.ms(c.connack) + at_once_ms;
     });
+    // An abandoned CONNECT may have created the session that is present.
+    const bool is_new =
+        !c.present || std::ranges::any_of(i.receiver->connections, [&](const connection& tried) {
+          return tried.next == &c && !tried.accepted() && is_failed_takeover(f, tried);
+        });
     return !renews && is_failed_takeover(f, c) &&
-           (!c.present || had_two_sessions(f, *i.receiver, granting));
+           (is_new || had_two_sessions(f, *i.receiver, granting));
   });
 }
 

@@ -77,6 +77,10 @@ const std::vector<example> losses{
      failure("partition", "n3")},
     {"replaced_subscription", failure("pause", "n1") + moves(21, "s", "n2", "") + sends(40, a),
      subscribes(21, "s#2", "u"), subscribes(21, "s#2")},
+    {"replaced_subscription",
+     failure("pause", "n1") + at(21, "close s#1") + joins(23, "s#3", "n2", "present") +
+         subscribes(24, "s#3", "u") + sends(40, a),
+     at(21, "connect s#2 node=n2 expiry=3600") + at(22, "close s#2"), ""},
     {"start_during_failure", failure("kill", "n2", 20, 22) + sends(23, a), failure("kill", "n1"),
      failure("kill", "n1", 20, 22)},
     {"move_in_partial_partition", moves(21, "s", "n3") + sends(22, a), failure("cut", "n2+n3"),

@@ -169,7 +169,8 @@ class Workload:
     def __init__(self, ports, seed):
         self.ports, self.seed, self.history = ports, seed, History()
         self.quiet, self.over = threading.Event(), threading.Event()
-        self.publishers = [*(Publisher(self, f"p{i}") for i in range(3)), Retainer(self, "retainer")]
+        self.publishers = [Publisher(self, f"p{i}") for i in range(3)]
+        self.publishers.append(Retainer(self, "retainer"))
         self.clients = [
             *self.publishers,
             Subscriber(self, "fast"),
