@@ -206,13 +206,13 @@ bool stale_packet_identifier(const incident& i) {
   if (!i.is(lost_message, wrong_retained)) return false;
   const message* m = i.is(lost_message) ? i.b.what : i.b.newer;
   if (!m || m->is_will || m->qos != 2 || m->first_delivered != never) return false;
-  const period sending = sending_of(i.f, *m);
-  const uint64_t since_ms = with_failures(i.f, {i.f.ms(m->from->connect), sending.to_ms}).from_ms;
-  return (m->from->present || m->transmissions > 1) &&
-         std::ranges::any_of(m->from->owner->connections, [&](const connection& c) {
-           return c.connack < m->acknowledged && i.f.ms(c.connack) >= since_ms &&
-                  is_failed_takeover(i.f, c);
-         });
+  bool has_returned = false;  // to an older session, which keeps the identifier after the failure
+  for (const connection& c : m->from->owner->connections)
+    if (c.connack < m->acknowledged)
+      has_returned =
+          c.present &&
+          (has_returned || had_two_sessions(i.f, *c.owner, {i.f.ms(c.connect), i.f.ms(c.connack)}));
+  return has_returned;
 }
 
 // -- duplicates and order -------------------------------------------------------------------------
