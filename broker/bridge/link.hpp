@@ -56,6 +56,7 @@ class link {
   bool flush(bool expecting, bool reading = true);
   // What to wait for before the next receive().
   pollfd watched(bool reading) const;
+  void await_bytes(size_t count) { stream_.await_bytes(count); }
   bool has_more_input() const { return more_input_; }
 
   // Closes the connection and sets error().

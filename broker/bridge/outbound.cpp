@@ -20,6 +20,26 @@ using rules::outcome;
 constexpr size_t bridge_batch_max = 1000;
 constexpr size_t unsent_bytes_max = size_t{256} << 10;
 constexpr uint32_t consecutive_denials_max = 100;
+// Many brokers write each PUBACK separately, and a wake-up costs more than a message. So after
+// sending, the thread sleeps until all PUBACKs have arrived, or for this long.
+constexpr std::chrono::milliseconds gather_pubacks_max{2};
+constexpr size_t puback_bytes_min = 4;
+
+// Whether the reason in a PUBACK or DISCONNECT says that a PUBLISH will never be accepted.
+bool is_permanent(reason code) {
+  return code == reason::malformed_packet || code == reason::protocol_error ||
+         code == reason::not_authorized || code == reason::topic_name_invalid ||
+         code == reason::packet_too_large || code == reason::payload_format_invalid;
+}
+
+// Does not use the codec, which accepts only the reasons that MQTT lists for a PUBACK: Mosquitto
+// also sends 0x95, for its message_size_limit.
+std::optional<mqtt::ack> read_puback(std::string_view body) {
+  if (body.size() < 2) return std::nullopt;
+  const auto byte = [body](size_t at) { return static_cast<uint8_t>(body[at]); };
+  return mqtt::ack{.packet_id = static_cast<uint16_t>(byte(0) << 8 | byte(1)),
+                   .code = body.size() > 2 ? static_cast<reason>(byte(2)) : reason::success};
+}
 
 class publisher final : public rules::io_thread {
  public:
@@ -35,12 +55,11 @@ class publisher final : public rules::io_thread {
     if (!std::ranges::equal(batch, batch_, {}, id, id)) {
       states_.assign(batch.size(), state::unsent);
       rejected_.clear();
+      suspects_end_ = 0;
     }
-    std::ranges::replace(states_, state::in_flight, state::unsent);
     batch_ = std::move(batch);
     done_ = std::move(done);
-    next_ = in_flight_ = 0;
-    later_.reset();
+    rewind();
     used_ = clock::now();
   }
 
@@ -50,10 +69,12 @@ class publisher final : public rules::io_thread {
   sleep turn() override {
     const auto on_frame = [this](const mqtt::frame& f) { on_puback(f); };
     // A connection that has ended while it was idle is no error.
-    if (link_.connected() && !link_.receive(on_frame) && next_ > 0) answer(link_.error());
+    if (link_.connected() && !link_.receive(on_frame) && next_ > 0) on_closed();
+    if (!link_.connected()) published_ = 0;
     if (!link_.connected() && done_ && !link_.connect(stopping())) answer(link_.error());
     if (!done_ && clock::now() - used_ > rules::sender_idle_max) link_.disconnect();
     if (!link_.connected()) return {std::chrono::hours(1)};
+    const uint64_t published_before = published_;
     for (; may_send(); ++next_)
       if (states_[next_] == state::unsent) publish(next_);
     if (!link_.flush(in_flight_ > 0)) {
@@ -63,7 +84,28 @@ class publisher final : public rules::io_thread {
     if (done_ && in_flight_ == 0 && link_.unsent() == 0 && (later_ || next_ == batch_.size()))
       later_ ? answer(*later_) : complete();
     const bool busy = may_send() || link_.has_more_input();
-    return {std::chrono::milliseconds(busy ? 0 : 250), link_.watched(true)};
+    const bool gathers = !busy && published_ > published_before && in_flight_ > 1;
+    link_.await_bytes(gathers ? in_flight_ * puback_bytes_min : 1);
+    return {gathers ? gather_pubacks_max : std::chrono::milliseconds(busy ? 0 : 250),
+            link_.watched(true)};
+  }
+
+  void rewind() {
+    std::ranges::replace(states_, state::in_flight, state::unsent);
+    next_ = in_flight_ = 0;
+    later_.reset();
+  }
+
+  // A DISCONNECT does not say which message has caused it. So those in flight are sent again one
+  // by one, and a message is rejected when it was the only one of its connection.
+  void on_closed() {
+    const auto code = static_cast<reason>(link_.error().code);
+    if (in_flight_ == 0 || !is_permanent(code)) return answer(link_.error());
+    if (published_ == 1)
+      reject(std::ranges::find(states_, state::in_flight) - states_.begin(), code,
+             "the message makes the remote broker disconnect with " + reason_text(code));
+    suspects_end_ = std::max(suspects_end_, next_);
+    rewind();
   }
 
   void finish() override {
@@ -72,8 +114,9 @@ class publisher final : public rules::io_thread {
   }
 
   bool may_send() const {
-    return done_ && !later_ && next_ < batch_.size() &&
-           in_flight_ < link_.limits().receive_maximum && link_.unsent() < unsent_bytes_max;
+    const size_t window = next_ <= suspects_end_ ? 1 : link_.limits().receive_maximum;
+    return done_ && !later_ && next_ < batch_.size() && in_flight_ < window &&
+           link_.unsent() < unsent_bytes_max;
   }
 
   void answer(rules::queue_result result) {
@@ -135,6 +178,7 @@ class publisher final : public rules::io_thread {
     }
     states_[index] = p.qos == 0 ? state::settled : state::in_flight;
     in_flight_ += p.qos;
+    ++published_;
   }
 
   bool record_fits(size_t bytes) const {
@@ -143,10 +187,9 @@ class publisher final : public rules::io_thread {
 
   void on_puback(const mqtt::frame& f) {
     if (f.type != mqtt::packet_type::puback) return;
-    const auto decoded = mqtt::decode_ack(f, link_.version());
-    const auto* a = std::get_if<mqtt::ack>(&decoded);
+    const auto a = read_puback(f.body);
     const size_t index = a ? a->packet_id - size_t{1} : SIZE_MAX;
-    if (!done_ || index >= next_ || states_[index] != state::in_flight) {
+    if (!a || !done_ || index >= next_ || states_[index] != state::in_flight) {
       link_.fail(outcome::retry, "a PUBACK is malformed, or names no open message");
       return;
     }
@@ -158,9 +201,7 @@ class publisher final : public rules::io_thread {
       return;
     }
     const std::string text = "the message was refused with " + reason_text(a->code);
-    if (a->code == reason::not_authorized || a->code == reason::topic_name_invalid ||
-        a->code == reason::payload_format_invalid)
-      return reject(index, a->code, text);
+    if (is_permanent(a->code)) return reject(index, a->code, text);
     states_[index] = state::unsent;
     later_ = {outcome::retry, static_cast<int>(a->code), link_.describe(text)};
   }
@@ -174,6 +215,8 @@ class publisher final : public rules::io_thread {
   std::optional<rules::queue_result>
       later_;  // the remote broker is busy: send no more of the batch
   size_t next_ = 0, in_flight_ = 0;
+  size_t suspects_end_ = 0;  // the messages before this index are sent one by one
+  uint64_t published_ = 0;   // on this connection
   clock::time_point used_;
   rules::device_message message_;
   std::string properties_;

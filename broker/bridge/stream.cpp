@@ -1,8 +1,12 @@
 #include "broker/bridge/stream.hpp"
 
 #include <curl/curl.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <sys/socket.h>
 
 #include <mutex>
+#include <utility>
 
 namespace dunlin::bridge {
 namespace {
@@ -21,6 +25,7 @@ void set_tls_options(CURL* c, const settings& s) {
   if (s.certificate_file.empty()) return;
   curl_easy_setopt(c, CURLOPT_SSLCERT, s.certificate_file.c_str());
   curl_easy_setopt(c, CURLOPT_SSLKEY, s.key_file.c_str());
+  curl_easy_setopt(c, CURLOPT_KEYPASSWD, "");  // never prompt on the terminal
 }
 
 }  // namespace
@@ -59,6 +64,7 @@ void stream::close() {
   curl_easy_cleanup(curl_);
   curl_ = nullptr;
   socket_ = -1;
+  awaited_bytes_ = 1;
   writing_ = next_ = {};
   written_ = 0;
 }
@@ -77,6 +83,15 @@ bool stream::flush() {
     written_ += sent;
   }
   return true;
+}
+
+void stream::await_bytes(size_t count) {
+  const int bytes = static_cast<int>(count), on = 1;
+  if (std::exchange(awaited_bytes_, bytes) != bytes)
+    ::setsockopt(socket_, SOL_SOCKET, SO_RCVLOWAT, &bytes, sizeof bytes);
+  // With Nagle's algorithm, which is Mosquitto's default, the server sends the rest only after the
+  // TCP acknowledgement of the first bytes. Linux would delay that by 40 ms.
+  if (bytes > 1) ::setsockopt(socket_, IPPROTO_TCP, TCP_QUICKACK, &on, sizeof on);
 }
 
 bool stream::read(std::string& into, size_t most) {

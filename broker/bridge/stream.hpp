@@ -36,10 +36,13 @@ class stream {
   // Both return false when the connection has ended.
   bool flush();
   bool read(std::string& into, size_t most);
+  // From now on, poll() reports input only when there is that much, or the connection has ended.
+  void await_bytes(size_t count);
 
  private:
   void* curl_ = nullptr;
   int socket_ = -1;
+  int awaited_bytes_ = 1;
   // OpenSSL wants the same buffer when a write is repeated, so new output goes to another one.
   std::string writing_, next_;
   size_t written_ = 0;

@@ -4,6 +4,7 @@ rule, for each connector.
 Run it with the interpreter that tests/e2e/venv.sh prints. Each rule is measured twice: `spool`
 while it is paused and only stores, `send` while it then empties its spool. The baselines are
 librdkafka alone (kafka_producer.c) and the CPU time that Mosquitto's own bridge adds to Mosquitto.
+That is compared with what the rule adds to a node without rules. Both have 20 messages in flight.
 
 The cost of rules that do not match is counted in instructions for a delivered message, with
 callgrind and one reactor, as instructions.sh does. It needs valgrind and a C compiler.
@@ -211,7 +212,7 @@ def print_ratios(total: dict[str, float]) -> None:
         ("Kafka", "(queue + librdkafka, bare)", queue + total["librdkafka, bare"], 1.5),
         ("Kafka", "(queue + librdkafka, headers)", queue + total["librdkafka, headers"], 1.5),
         ("webhook", "queue", queue, 2),
-        ("bridge to Mosquitto", "bridge of Mosquitto", total["bridge of Mosquitto"], 0.2),
+        ("added by the bridge", "bridge of Mosquitto", total["bridge of Mosquitto"], 0.2),
     ):
         ratio = total[name] / baseline if baseline > 0 else float("nan")
         print(f"{f'{name} / {label}':56}{ratio:8.2f}  at most {goal}", flush=True)
@@ -257,6 +258,9 @@ def main(binary: str, messages: str = "100000") -> None:
             for kind, us in measure_librdkafka(folder, count, kafka).items()
         }
         baselines["bridge of Mosquitto"] = measure_mosquitto_bridge(folder, count, remote)
+        with running(Dunlin(binary, folder / "bare")) as node:
+            baselines["node without rules"] = cpu_us(node, lambda: publish(node.port, count), count)
+        total["added by the bridge"] = total["bridge to Mosquitto"] - baselines["node without rules"]
         for label, us in baselines.items():
             print(f"{label:40}{us:8.2f}")
         print_ratios(total | baselines)

@@ -187,6 +187,27 @@ def test_tls_a_wrong_password_and_refused_messages(make_node, make_mosquitto, tm
         await_rule(node, "up", state="misconfigured", deadLetters=102, lag=5)
 
 
+@pytest.mark.parametrize("kind", ["mosquitto", "dunlin"])
+def test_a_message_that_ends_the_connection_is_a_dead_letter(kind, make_node, make_mosquitto):
+    if kind == "mosquitto":
+        remote = make_mosquitto("message_size_limit 1000")
+        bad = {3: ("up/\x01", "a"), 4: ("up/\uffff", "b"), 30: ("up/x", "c" * 2000)}
+    else:
+        remote = make_node({"limits": {"topic_levels_max": 4}})
+        bad = {n: ("up/1/2/3/4", f"deep {n}") for n in (0, 20, 49)}
+    node = make_node({"connectors": [connector(remote.port)], "rules": [up(linger_ms=200)]})
+    with Paho(remote.port, "far", 5) as far, Paho(node.port, "near", 5) as near:
+        far.subscribe("up/#", 1)
+        for n in range(50):
+            near.publish_soon(*bad.get(n, ("up/x", str(n))), 1)
+        await_rule(node, "up", sent=47, deadLetters=3, lag=0, state="running")
+        first_copies = {}
+        while len(first_copies) < 47:
+            first_copies.setdefault(int(far.get().payload))
+    assert list(first_copies) == [n for n in range(50) if n not in bad]
+    assert {d["body"] for d in node.api.dead_letters("up")} == {body for _, body in bad.values()}
+
+
 def test_changed_filters_are_unsubscribed_also_after_a_restart(make_node, make_mosquitto):
     remote = make_mosquitto()
     node = make_node({"connectors": [remote.connector()], "rules": [down()]})
