@@ -43,6 +43,8 @@ for library in c m dl rt pthread resolv nss_dns nss_files; do
   done
 done
 cp -L /etc/ssl/certs/ca-certificates.crt "$root/etc/ssl/certs/"
+mkdir "$root/usr/lib/ssl" # where OpenSSL, and so librdkafka, looks for the system's CAs
+ln -s ../../../etc/ssl/certs/ca-certificates.crt "$root/usr/lib/ssl/cert.pem"
 cp k8s/base/dunlin.yaml "$root/etc/dunlin/"
 echo 'dunlin:x:10001:10001::/var/lib/dunlin:/none' >"$root/etc/passwd"
 echo 'dunlin:x:10001:' >"$root/etc/group"

@@ -111,6 +111,7 @@ def test_the_image_runs_without_rights(dunlin_bin, packages, tmp_path):
     root = tmp_path / "root"
     root.mkdir()
     run("tar", "--extract", "--file", tmp_path / image["Layers"][0], "--directory", root)
+    assert "BEGIN CERTIFICATE" in (root / "usr/lib/ssl/cert.pem").read_text()  # for Kafka
     read_only = "mount -o remount,bind,ro . && mount -t tmpfs -o uid=10001 data var/lib/dunlin " \
         f"&& mount --bind {folder} etc/dunlin"
     with open(tmp_path / "log", "w") as log, \
