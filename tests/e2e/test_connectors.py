@@ -7,6 +7,7 @@ import json
 import subprocess
 import sys
 import threading
+import time
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
@@ -14,7 +15,8 @@ import pytest
 
 from kit.clients import Paho, publish_properties
 from kit.node import Process, free_ports, port_open, wait_until
-from kit.rules import command
+from kit.rules import await_rule, command
+from kit.wire import Wire
 
 pytestmark = pytest.mark.dunlin
 KEY = b"0123456789abcdef0123456789abcdef"
@@ -41,6 +43,8 @@ class Receiver(BaseHTTPRequestHandler):
         if status == 200:
             self.server.accepted.setdefault(batch["rule"], []).extend(items)
         self.send_response(status)
+        if status == 429:
+            self.send_header("Retry-After", "1")
         self.send_header("Content-Length", "0")
         self.end_headers()
 
@@ -139,6 +143,35 @@ def test_an_outage_and_a_crash_lose_nothing_and_keep_the_order(make_node, hook):
     node.start()
     hook.status_for = lambda items: 200
     assert [m["payload"] for m in accepted(hook, "up", 150)] == [str(n) for n in range(150)]
+
+
+def test_retry_after_delays_the_next_request(make_node, hook):
+    times = []
+
+    def busy_once(items):
+        times.append(time.monotonic())
+        return 429 if len(times) == 1 else 200
+
+    hook.status_for = busy_once
+    node = make_node({"connectors": [hook.connector], "rules": [rule()]})
+    with Paho(node.port, "d", 5) as c:
+        c.publish("a/x", "1", 1)
+    accepted(hook, "up", 1)
+    assert times[1] - times[0] >= 1
+
+
+def test_a_hanging_endpoint_with_a_full_spool_stalls_nobody_else(make_node, hook):
+    release = threading.Event()
+    hook.status_for = lambda items: 200 if items[0]["topic"] == "b" or release.wait(60) else 503
+    rules = [rule(spool_bytes_max=1 << 20), rule(id="other", topics=["b"])]
+    node = make_node({"connectors": [hook.connector], "rules": rules})
+    device = Wire.open(node.port, "d", 5)
+    codes = [device.publish_acked("a/x", "x" * 100_000) for _ in range(12)]
+    assert codes == [0] * 10 + [0x97] * 2
+    assert device.publish_acked("b", "x") == 0
+    accepted(hook, "other", 1)
+    release.set()
+    await_rule(node, "up", sent=10, lag=0)
 
 
 def test_a_refused_message_is_a_dead_letter_but_refusing_all_is_a_misconfiguration(make_node, hook):

@@ -104,12 +104,15 @@ def test_a_lock_out_reaches_other_nodes_resumed_sessions_and_restarts(make_clust
     assert c.expect_closed()[-1].reason == 0x87
 
 
-@pytest.fixture
-def registry_cluster(dunlin_bin, tmp_path, postgresql_cleanup):
+@pytest.fixture(params=["disk", "postgresql"])
+def registry_cluster(request, dunlin_bin, tmp_path, postgresql_cleanup):
     """-> a CA with the serial number 01, and two nodes that know it"""
     ca = Authority(tmp_path, serial=1)
     probes = {"name": "anonymous", "client_id": "any", "topics": [{"filter": "#"}]}
-    cluster = Cluster(dunlin_bin, tmp_path, 2, {**BASE, "access": {"roles": [*ROLES, probes]}})
+    config = {**BASE, "access": {"roles": [*ROLES, probes]}}
+    if request.param == "postgresql":
+        config |= request.getfixturevalue("database").config()
+    cluster = Cluster(dunlin_bin, tmp_path, 2, config)
     first, second = (add_registry(node, ca) for node in cluster.nodes)
     try:
         cluster.start()
