@@ -14,6 +14,7 @@ dunlin_library(
         "//proto:config",
         "//storage",
         "//third_party:absl_status",
+        "//third_party:cjose",
         "//third_party:rocksdb",
     ],
 )

@@ -51,12 +51,14 @@ class remembered {
   bool may_ask(uint64_t now_ms) {
     if (faults_ < faults_in_row) return true;
     if (now_ms < next_try_ms_) return false;
+    ++faults_;                           // until it is answered
     next_try_ms_ = now_ms + pause_ms();  // one client tries for all
     return true;
   }
   bool fails() const { return faults_ > 0; }
+  // Only tries lengthen the pause, not the many open requests that one outage fails together.
   void failed(uint64_t now_ms) {
-    ++faults_;
+    if (faults_ < faults_in_row) ++faults_;
     next_try_ms_ = now_ms + pause_ms();
   }
 

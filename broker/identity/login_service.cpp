@@ -8,8 +8,10 @@
 #include <utility>
 
 #include "base/crypto.hpp"
+#include "base/json_string.hpp"
 #include "base/log.hpp"
 #include "broker/api/http_client.hpp"
+#include "broker/catalog/simple_admission.hpp"
 #include "broker/http/proto_json.hpp"
 
 namespace dunlin {
@@ -74,6 +76,8 @@ service_reply read_admission(google::protobuf::Struct given) {
 // Status 401 or 403 refuses the client whatever the body is, and so does "allow": false whatever
 // the status is. Only a response that says nothing about the client is an outage.
 service_reply read_reply(int status, const std::string& body) {
+  if (status == 200)
+    if (auto simple = catalog::read_simple_admission(body)) return {.answer = std::move(*simple)};
   google::protobuf::Struct given;
   std::optional<bool> allow;
   if (!api::from_json(body, given) && given.fields().contains("allow")) {
@@ -88,15 +92,20 @@ service_reply read_reply(int status, const std::string& body) {
   return read_admission(std::move(given));
 }
 
+// A catalog::LoginQuestion, without the cost of protobuf's JSON printer.
 std::string to_json(const catalog::login& l) {
-  catalog::LoginQuestion q;
-  q.set_client_id(l.client_id);
-  q.set_user_name(l.user_name);
-  q.set_password(api::clean(l.password));
-  q.set_password_base64(l.password);
-  q.set_address(l.address);
-  q.set_listener(l.listener);
-  return api::to_json(q);
+  std::string out;
+  const auto add = [&out](std::string_view name, std::string_view text) {
+    out.append(out.empty() ? "{\"" : ",\"").append(name).append("\":");
+    append_json_string(out, text);
+  };
+  add("clientId", l.client_id);
+  add("userName", l.user_name);
+  add("password", api::clean(l.password));
+  add("address", l.address);
+  add("listener", l.listener);
+  add("passwordBase64", crypto::to_base64(l.password));
+  return out + "}\n";
 }
 
 }  // namespace

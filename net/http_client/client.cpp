@@ -39,7 +39,9 @@ class client::loop {
     std::unique_lock lock(mutex_);
     const bool closed = closed_;
     if (!closed && waiting_.size() < options_.waiting_max) {
+      first_deadline_ = std::min(first_deadline_, t->deadline());
       waiting_.push_back(std::move(t));
+      lock.unlock();
       curl_multi_wakeup(multi_);
       return;
     }
@@ -62,7 +64,8 @@ class client::loop {
     while (const auto wait = admit()) {
       int unused = 0;
       curl_multi_perform(multi_, &unused);
-      if (!collect()) curl_multi_poll(multi_, nullptr, 0, static_cast<int>(wait->count()), nullptr);
+      if (!collect() || !has_waiting())
+        curl_multi_poll(multi_, nullptr, 0, static_cast<int>(wait->count()), nullptr);
     }
     for (auto& [easy, t] : running_) {
       curl_multi_remove_handle(multi_, easy);
@@ -70,6 +73,11 @@ class client::loop {
     }
     running_.clear();
     for (auto& t : waiting_) t->fail(failure::closed, closed_text);  // add() no longer touches it
+  }
+
+  bool has_waiting() {
+    const std::lock_guard lock(mutex_);
+    return !waiting_.empty();
   }
 
   // Starts or times out waiting requests. Returns the time until the next of them is due, or
@@ -81,20 +89,31 @@ class client::loop {
     {
       const std::lock_guard lock(mutex_);
       if (closed_) return std::nullopt;
-      for (auto& t : waiting_) {
-        if (t->deadline() <= now)
-          late.push_back(std::move(t));
-        else if (running_.size() + starting.size() < options_.connections_max)
-          starting.push_back(std::move(t));
-        else
-          next = std::min(next, t->deadline());
+      if (first_deadline_ <= now) late = take_late(now);
+      while (!waiting_.empty() && running_.size() + starting.size() < options_.connections_max) {
+        starting.push_back(std::move(waiting_.front()));
+        waiting_.pop_front();
       }
-      std::erase(waiting_, nullptr);
+      next = std::min(next, first_deadline_);
     }
     for (auto& t : late) t->time_out();
     for (auto& t : starting)
       if (!start(std::move(t))) next = now;  // its place is free for a waiting request
     return std::chrono::ceil<std::chrono::milliseconds>(next - now);
+  }
+
+  // With the lock.
+  transfers take_late(transfer::clock::time_point now) {
+    transfers late;
+    first_deadline_ = transfer::clock::time_point::max();
+    for (auto& t : waiting_) {
+      if (t->deadline() <= now)
+        late.push_back(std::move(t));
+      else
+        first_deadline_ = std::min(first_deadline_, t->deadline());
+    }
+    std::erase(waiting_, nullptr);
+    return late;
   }
 
   bool start(std::unique_ptr<transfer> t) {
@@ -125,8 +144,10 @@ class client::loop {
   const options options_;
   CURLM* multi_ = nullptr;
   std::unordered_map<CURL*, std::unique_ptr<transfer>> running_;
-  std::mutex mutex_;  // for waiting_ and closed_
+  std::mutex mutex_;  // for the next three
   transfers waiting_;
+  // No waiting request times out before this.
+  transfer::clock::time_point first_deadline_ = transfer::clock::time_point::max();
   bool closed_ = false;
   std::thread thread_;
 };

@@ -1,5 +1,7 @@
 #include "net/http_client/transfer.hpp"
 
+#include <unistd.h>
+
 #include <algorithm>
 #include <cctype>
 
@@ -27,6 +29,12 @@ std::string url_part(CURLU* url, CURLUPart part, unsigned flags) {
   std::string out = text;
   curl_free(text);
   return out;
+}
+
+bool has_system_bundle() {
+  static const char* const file = curl_version_info(CURLVERSION_NOW)->cainfo;
+  static const bool readable = file != nullptr && ::access(file, R_OK) == 0;
+  return readable;
 }
 
 failure failure_of(CURLcode code) {
@@ -135,10 +143,10 @@ void transfer::set_tls(const options& settings) {
   CURL* easy = easy_.get();
   curl_easy_setopt(easy, CURLOPT_SSLVERSION, static_cast<long>(CURL_SSLVERSION_TLSv1_2));
   if (!settings.verify_host_name) curl_easy_setopt(easy, CURLOPT_SSL_VERIFYHOST, 0L);
-  if (!settings.ca_file.empty()) {
-    curl_easy_setopt(easy, CURLOPT_CAINFO, settings.ca_file.c_str());
+  if (!settings.ca_file.empty()) curl_easy_setopt(easy, CURLOPT_CAINFO, settings.ca_file.c_str());
+  // With a CA directory, libcurl parses the whole bundle again for each connection.
+  if (!settings.ca_file.empty() || has_system_bundle())
     curl_easy_setopt(easy, CURLOPT_CAPATH, static_cast<const char*>(nullptr));
-  }
   if (!settings.certificate_file.empty())
     curl_easy_setopt(easy, CURLOPT_SSLCERT, settings.certificate_file.c_str());
   if (!settings.key_file.empty()) {

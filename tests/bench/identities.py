@@ -12,6 +12,7 @@ the default size of 1,000,000; --size 100000 takes less than a minute.
 import argparse
 import base64
 import contextlib
+import itertools
 import json
 import os
 import socket
@@ -30,6 +31,7 @@ from typing import Any
 from logins import field, varint
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "e2e"))
+from kit import wire  # noqa: E402
 from kit.certificates import Authority  # noqa: E402
 from kit.node import Dunlin, merge  # noqa: E402
 from kit.wire import Wire  # noqa: E402
@@ -92,18 +94,35 @@ def login(program: str, folder: Path, size: int) -> bool:
     pair, context = ca.server(), ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(pair.certificate, pair.key)
     server = ThreadingHTTPServer(("127.0.0.1", 0), LoginService)
+    server.socket.listen(100)
     server.socket = context.wrap_socket(server.socket, server_side=True)
     threading.Thread(target=server.serve_forever, daemon=True).start()
     service = {"url": f"https://127.0.0.1:{server.server_port}/", "ca": str(ca.certificate)}
     with running(Dunlin(program, folder, merge(CONFIG, {"access": {"http": service}}))) as node:
+        numbers = itertools.count()
 
-        def log_in(n: int) -> None:
-            Wire.open(node.port, f"u{n}", user=f"u{n}", password="secret").disconnect()
+        def cost_ms(together: int, user: str | None = None) -> float:
+            def log_in(_: int) -> None:
+                clients = [Wire(node.port) for _ in range(together)]
+                for client in clients:
+                    name = user or f"u{next(numbers)}"
+                    client.send(wire.connect(name, user=name, password=KEY))
+                for client in clients:
+                    assert client.expect("connack").reason == 0
+                for client in clients:
+                    client.disconnect()
 
-        log_in(-1)
-        ms = cpu_ms_each(node, min(size, 3000), log_in)
+            log_in(0)
+            return cpu_ms_each(node, max(1, min(size, 3000) // together), log_in) / together
+
+        print(f"login of a configured user: {cost_ms(1, 'probe'):.3f} ms of CPU time")
+        met = True
+        for together in (1, 20):
+            ms = cost_ms(together)
+            figure = f"login through HTTPS, {together} at a time: {ms:.3f} ms of CPU time"
+            met &= report(figure, "at most 0.3 ms", ms <= 0.3)
     server.shutdown()
-    return report(f"login through HTTPS: {ms:.3f} ms of CPU time", "at most 0.3 ms", ms <= 0.3)
+    return met
 
 
 def fill_registry(node: Dunlin, certificate: Path, size: int) -> None:

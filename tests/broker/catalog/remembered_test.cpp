@@ -43,11 +43,22 @@ TEST(Remembered, AServiceThatFailsIsAskedLessOften) {
   EXPECT_TRUE(r.may_ask(1'000));
   EXPECT_FALSE(r.may_ask(1'000));  // one client tries for all
   uint64_t now_ms = 1'000;
-  for (int i = 0; i < 20; ++i) r.failed(now_ms);
+  for (int i = 0; i < 20; ++i) {
+    now_ms += remembered::pause_max_ms;
+    EXPECT_TRUE(r.may_ask(now_ms));
+    r.failed(now_ms);
+  }
   EXPECT_FALSE(r.may_ask(now_ms + remembered::pause_max_ms - 1));
   EXPECT_TRUE(r.may_ask(now_ms + remembered::pause_max_ms));
   r.answered("lamp", allowed(0), now_ms);
   EXPECT_TRUE(r.may_ask(now_ms));
+}
+
+TEST(Remembered, RequestsThatFailTogetherCauseTheShortestPause) {
+  remembered r;
+  for (int i = 0; i < 100; ++i) r.failed(0);
+  EXPECT_FALSE(r.may_ask(999));
+  EXPECT_TRUE(r.may_ask(1'000));
 }
 
 TEST(Remembered, WrongLoginsPushOutNoGoodOnes) {
