@@ -39,7 +39,7 @@ struct registry_call {
     if (found.size() == 1) return found[0];
     done(found.empty()
              ? error_response(404, "there is no CA \"" + clean(name) + '"',
-                              "`dunlin ca list` lists them")
+                              "use the ID or serial number that `dunlin ca list` shows")
              : error_response(409, "several CAs have this serial number", "name the CA by its ID"));
     return {};
   }

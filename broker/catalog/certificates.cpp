@@ -3,7 +3,7 @@
 #include <absl/strings/escaping.h>
 
 #include <algorithm>
-#include <unordered_map>
+#include <cstdlib>
 #include <utility>
 
 #include "base/stable_hash.hpp"
@@ -211,31 +211,84 @@ bool certificates::is_locked(const std::string& ca_id, const std::string& serial
   return it != issuers_.end() && it->second.locked.contains(pack(serial));
 }
 
+// A copy of what decides which certificates need renewal, so that the lock can be released.
+struct certificates::renewals {
+  struct candidate {
+    uint64_t subject = 0;
+    int64_t not_after_ms = 0;
+    packed_serial serial = {};
+    auto operator<=>(const candidate&) const = default;
+  };
+  std::vector<candidate> expiring;
+  std::vector<uint64_t> lasting_subjects;
+
+  // The latest certificate of each subject that has no lasting one.
+  std::vector<candidate> take_due() {
+    std::ranges::sort(expiring, std::greater());
+    std::ranges::sort(lasting_subjects);
+    expiring.erase(std::ranges::unique(expiring, {}, &candidate::subject).begin(), expiring.end());
+    std::erase_if(expiring, [this](const candidate& c) {
+      return std::ranges::binary_search(lasting_subjects, c.subject);
+    });
+    return std::move(expiring);
+  }
+};
+
 // With the lock.
-std::set<certificates::packed_serial> certificates::needing_renewal(const issuer& i,
-                                                                    int64_t now_ms) const {
+certificates::renewals certificates::collect_renewals(const issuer& i, int64_t now_ms) const {
   const int64_t soon_ms = now_ms + int64_t{limits_.expiry_warning_s()} * 1000;
-  std::unordered_map<uint64_t, std::pair<int64_t, packed_serial>> latest;  // by subject
-  for (const auto& [serial, d] : i.devices)
-    if (d.not_after_ms < soon_ms && !i.locked.contains(serial))
-      latest[d.subject] = std::max(latest[d.subject], std::pair(d.not_after_ms, serial));
-  if (!latest.empty())
-    for (const auto& [serial, d] : i.devices)
-      if (d.not_after_ms >= soon_ms) latest.erase(d.subject);
-  std::set<packed_serial> out;
-  for (const auto& [subject, last] : latest) out.insert(last.second);
-  return out;
+  renewals r;
+  for (const auto& [serial, d] : i.devices) {
+    if (d.not_after_ms >= soon_ms)
+      r.lasting_subjects.push_back(d.subject);
+    else if (!i.locked.contains(serial))
+      r.expiring.push_back({d.subject, d.not_after_ms, serial});
+  }
+  if (r.expiring.empty()) r.lasting_subjects.clear();
+  return r;
+}
+
+certificates::expiry_counts certificates::count_expiry(int64_t now_ms) const {
+  expiry_counts counts;
+  std::map<std::string, renewals> all;
+  {
+    const std::shared_lock lock(mutex_);
+    for (const auto& [id, i] : issuers_) all.emplace(id, collect_renewals(i, now_ms));
+  }
+  for (auto& [id, r] : all) {
+    census& c = counts[id];
+    for (const auto& due : r.take_due()) ++(due.not_after_ms < now_ms ? c.expired : c.expiring);
+  }
+  return counts;
+}
+
+certificates::expiry_counts certificates::last_expiry_counts(int64_t now_ms) const {
+  constexpr int64_t interval_ms = 60'000;
+  const std::lock_guard lock(expiry_mutex_);
+  if (next_expiry_.valid() &&
+      next_expiry_.wait_for(std::chrono::seconds(0)) != std::future_status::timeout)
+    expiry_ = next_expiry_.get();
+  if (!next_expiry_.valid() && std::abs(now_ms - expiry_started_ms_) >= interval_ms) {
+    expiry_started_ms_ = now_ms;
+    // The default policy defers the count if no thread can be started, instead of throwing.
+    next_expiry_ = std::async([this, now_ms] { return count_expiry(now_ms); });
+  }
+  return expiry_;
 }
 
 std::vector<certificates::census> certificates::count(int64_t now_ms) const {
+  std::shared_lock lock(mutex_);
+  const bool is_small = devices_ <= counted_at_once_max;
+  lock.unlock();
+  expiry_counts counts = is_small ? count_expiry(now_ms) : last_expiry_counts(now_ms);
   std::vector<census> all;
-  const std::shared_lock lock(mutex_);
+  lock.lock();
   for (const auto& [id, i] : issuers_) {
     if (!i.parsed) continue;
-    census c{i.ca, std::ssize(i.devices), std::ssize(i.locked)};
-    for (const packed_serial& s : needing_renewal(i, now_ms))
-      ++(i.devices.at(s).not_after_ms < now_ms ? c.expired : c.expiring);
-    all.push_back(std::move(c));
+    census& c = all.emplace_back(counts[id]);
+    c.ca = i.ca;
+    c.registered = std::ssize(i.devices);
+    c.locked = std::ssize(i.locked);
   }
   return all;
 }
@@ -251,7 +304,9 @@ Certificates certificates::list(const query& q, int64_t now_ms) const {
     const std::string& id = entry.first;
     const issuer& i = entry.second;
     if (!i.parsed || (!q.ca_id.empty() && id != q.ca_id)) continue;
-    const auto due = q.expiring ? needing_renewal(i, now_ms) : std::set<packed_serial>();
+    std::set<packed_serial> due;
+    if (q.expiring)
+      for (const auto& c : collect_renewals(i, now_ms).take_due()) due.insert(c.serial);
     const auto visit = [&](const packed_serial& s, const device* d) {
       if (q.expires_before_ms != 0 && (!d || d->not_after_ms >= q.expires_before_ms)) return;
       if ((q.expiring && !due.contains(s)) || (q.locked == false && i.locked.contains(s))) return;

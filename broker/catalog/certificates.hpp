@@ -13,6 +13,7 @@
 #include <array>
 #include <atomic>
 #include <functional>
+#include <future>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -72,6 +73,9 @@ class certificates {
   // With IDs, serials and `locked` only: the rest is in the catalog.
   Certificates list(const query& q, int64_t now_ms) const;
   bool is_locked(const std::string& ca_id, const std::string& serial) const;
+  // Returns quickly. With more than counted_at_once_max certificates, `expiring` and `expired` are
+  // those of the last background count, which a call starts at most once a minute.
+  static constexpr size_t counted_at_once_max = 10'000;
   std::vector<census> count(int64_t now_ms) const;
   uint64_t skipped() const { return skipped_; }
 
@@ -93,7 +97,11 @@ class certificates {
   void publish_authorities() const;
   void revoke_uses(const std::string& prefix, bool is_whole_key, const char* why);
   void register_device(const net::peer_certificate& c, int64_t now_ms);
-  std::set<packed_serial> needing_renewal(const issuer& i, int64_t now_ms) const;
+  struct renewals;
+  renewals collect_renewals(const issuer& i, int64_t now_ms) const;
+  using expiry_counts = std::map<std::string, census>;  // by the CA's ID
+  expiry_counts count_expiry(int64_t now_ms) const;
+  expiry_counts last_expiry_counts(int64_t now_ms) const;
 
   mutable std::shared_mutex mutex_;  // of the next three
   std::map<std::string, issuer> issuers_;
@@ -105,6 +113,10 @@ class certificates {
   std::multimap<std::string, certificate_use*> uses_;  // by "CA-ID/SERIAL"
   std::set<std::string> unstored_;                     // keys of registrations under way
   std::atomic<uint64_t> skipped_{0};
+  mutable std::mutex expiry_mutex_;  // of the next three
+  mutable expiry_counts expiry_;
+  mutable int64_t expiry_started_ms_ = 0;
+  mutable std::future<expiry_counts> next_expiry_;
 };
 
 }  // namespace dunlin::catalog
