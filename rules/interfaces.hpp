@@ -61,7 +61,8 @@ struct inject {
 enum class injection : uint8_t {
   met,          // every receiver has it, or its session keeps it
   no_receiver,  // nobody subscribes to its topic
-  refused,      // a receiver's queue is full, or the message is not valid
+  refused,      // a receiver's queue is full
+  invalid,      // its topic is not valid, or it exceeds the node's limits
 };
 struct injected {
   std::vector<injection> results;  // one for each message, in order

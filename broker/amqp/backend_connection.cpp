@@ -160,7 +160,9 @@ void connection::on_injected(const std::vector<event::publish>& all,
                              const rules::injected& answer) {
   if (over_) return;
   for (size_t i = 0; i < all.size(); ++i) {
-    const bool taken = i < answer.results.size() && answer.results[i] != rules::injection::refused;
+    const bool taken = i < answer.results.size() &&
+                       answer.results[i] != rules::injection::refused &&
+                       answer.results[i] != rules::injection::invalid;
     if (!taken)
       tell_refusal(all[i].topic,
                    "the topic is not valid, a limit is exceeded, or the disk is full");

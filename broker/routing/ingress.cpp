@@ -43,7 +43,7 @@ caf::typed_response_promise<rules::injected> ingress::inject(rules::inject& in) 
   for (const auto& m : in.messages) {
     auto msg = make(m);
     if (!msg) {
-      j.results[slot++] = rules::injection::refused;
+      j.results[slot++] = rules::injection::invalid;
       continue;
     }
     core::shared_text route;

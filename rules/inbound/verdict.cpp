@@ -90,6 +90,12 @@ verdict judge(std::vector<queue_message> injected, const std::vector<injection>&
           v.dead.push_back(as_dead_letter(std::move(m), r, "no device receives it", now_ms));
         }
         break;
+      case injection::invalid:  // retries would only hold up the acknowledgements behind it
+        v.dead.push_back(as_dead_letter(std::move(m), r,
+                                        "its topic is not valid, or it exceeds "
+                                        "limits.packet_bytes_max or limits.topic_bytes_max",
+                                        now_ms));
+        break;
       case injection::refused:
         ++v.refused;
         if (m.attempt >= inbound_attempts_max) {

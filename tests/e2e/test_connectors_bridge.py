@@ -208,6 +208,16 @@ def test_a_message_that_ends_the_connection_is_a_dead_letter(kind, make_node, ma
     assert {d["body"] for d in node.api.dead_letters("up")} == {body for _, body in bad.values()}
 
 
+def test_an_inbound_message_over_the_limit_is_a_dead_letter_at_once(make_node, make_mosquitto):
+    remote, limits = make_mosquitto(), {"packet_bytes_max": 4096}
+    node = make_node({"connectors": [remote.connector()], "rules": [down()], "limits": limits})
+    remote.await_log("site-down 1 down/#")
+    with Paho(remote.port, "far", 5) as far:
+        far.publish("down/large", "x" * 5000, 1)
+    assert await_rule(node, "down", deadLetters=1)["taken"] == 1
+    assert "limits.packet_bytes_max" in node.api.dead_letters("down")[0]["reason"]
+
+
 def test_changed_filters_are_unsubscribed_also_after_a_restart(make_node, make_mosquitto):
     remote = make_mosquitto()
     node = make_node({"connectors": [remote.connector()], "rules": [down()]})
