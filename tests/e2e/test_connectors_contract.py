@@ -27,14 +27,15 @@ DEVICES = ['d"0\\', "d,1=é", "<d2>%s"]
 class Writer(threading.Thread):
     """Calls write(payloads) with numbered payloads, and repeats a call that fails."""
 
-    def __init__(self, name, write, at_once=1):
+    def __init__(self, name, write, pause_s, at_once=1):
         super().__init__(daemon=True)
         self.prefix, self.write, self.at_once = name, write, at_once
+        self.pause_s = pause_s
         self.acked, self.ending, self.error = [], threading.Event(), None
         self.start()
 
     def run(self):
-        while not self.ending.wait(0.01 * self.at_once):
+        while not self.ending.wait(self.pause_s):
             payloads = [
                 f"{self.prefix}:{len(self.acked) + n}".encode() for n in range(self.at_once)
             ]
@@ -45,7 +46,7 @@ class Writer(threading.Thread):
                 self.error = e
 
 
-def device_writer(node, client_id):
+def device_writer(node, client_id, pause_s):
     connection = []
 
     def write(payloads):
@@ -57,7 +58,7 @@ def device_writer(node, client_id):
             raise
         connection.append(c)
 
-    return Writer(client_id, write)
+    return Writer(client_id, write, pause_s)
 
 
 class Traffic:
@@ -66,8 +67,8 @@ class Traffic:
         self.reader = persistent_reader(node.port, "down")
         if backend.has_inbound:
             backend.await_reader()
-        self.devices = [device_writer(node, name) for name in DEVICES]
-        self.commands = [Writer("command", backend.put, 10)] if backend.has_inbound else []
+        self.devices = [device_writer(node, name, backend.pause_s) for name in DEVICES]
+        self.commands = [Writer("command", backend.put, 0.1, 10)] if backend.has_inbound else []
         self.await_progress(self.devices + self.commands)
 
     def await_progress(self, writers):

@@ -19,6 +19,7 @@ from kit.wire import Wire
 
 class Backend:
     has_inbound = True
+    pause_s = 0.01  # between two messages of a device
     node = None  # set by the test
 
     def config(self, connector=None, up=None, down=None):
@@ -66,6 +67,8 @@ class Embedded(Backend):
 
 
 class Rocket(Backend):
+    pause_s = 0.1  # the Java consumer acknowledges each message separately, and has to keep up
+
     def __init__(self, request):
         self.server, name = request.getfixturevalue("rocketmq"), f"contract_{time.time_ns()}"
         self.down = f"{name}_down"

@@ -86,6 +86,7 @@ class Kafka:
 
     def topic(self, name=None, **configs):
         name = name or f"test.topic-{next(self.numbers)}"
+        self.admin_client = None  # it fails after Kafka has closed its idle connection
         self.admin().create_topics(
             [
                 NewTopic(
