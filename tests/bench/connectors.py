@@ -36,7 +36,7 @@ from kit.wire import Wire
 WINDOW = 20  # Mosquitto's default Receive Maximum
 DEVICES = 50
 ROUND = DEVICES * WINDOW
-COUNTED_MAX = 100 * ROUND  # messages under callgrind, which is some 50 times slower
+COUNTED_MAX = 30 * ROUND  # messages under callgrind, which is some 50 times slower
 
 
 class Sink(BaseHTTPRequestHandler):
@@ -190,7 +190,8 @@ def measure_idle_rules(binary: str, folder: Path, count: int, rules: int) -> flo
             publish(node.port, messages, subscriber)
             return int(node.instructions())
 
-        _, short, long = run(ROUND), run(ROUND), run(ROUND + count)
+        # The minimum omits the periodic sample of all rules for the console's charts.
+        short, long = (min(run(n) for _ in range(3)) for n in (ROUND, ROUND + count))
         return (long - short) / count
 
 
@@ -212,7 +213,7 @@ def print_ratios(total: dict[str, float]) -> None:
         ("Kafka", "(queue + librdkafka, bare)", queue + total["librdkafka, bare"], 1.5),
         ("Kafka", "(queue + librdkafka, headers)", queue + total["librdkafka, headers"], 1.5),
         ("webhook", "queue", queue, 2),
-        ("added by the bridge", "bridge of Mosquitto", total["bridge of Mosquitto"], 0.2),
+        ("added by a bridge", "bridge of Mosquitto", total["bridge of Mosquitto"], 0.2),
     ):
         ratio = total[name] / baseline if baseline > 0 else float("nan")
         print(f"{f'{name} / {label}':56}{ratio:8.2f}  at most {goal}", flush=True)
@@ -260,7 +261,7 @@ def main(binary: str, messages: str = "100000") -> None:
         baselines["bridge of Mosquitto"] = measure_mosquitto_bridge(folder, count, remote)
         with running(Dunlin(binary, folder / "bare")) as node:
             baselines["node without rules"] = cpu_us(node, lambda: publish(node.port, count), count)
-        total["added by the bridge"] = total["bridge to Mosquitto"] - baselines["node without rules"]
+        total["added by a bridge"] = total["bridge to Mosquitto"] - baselines["node without rules"]
         for label, us in baselines.items():
             print(f"{label:40}{us:8.2f}")
         print_ratios(total | baselines)
