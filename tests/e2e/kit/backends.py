@@ -74,7 +74,7 @@ class Rocket(Backend):
         self.down = f"{name}_down"
         self.server.topics(f"{name}:FIFO", self.down, groups=[f"{name}:ordered", self.down])
         self.consumer = self.server.consume_when_there(name, name)
-        self.name = name
+        self.name, self.earlier = name, []
         self.node_config = self.config(
             {"name": "remote", "rocketmq": {"endpoint": self.server.endpoint}},
             {"queue": name},
@@ -94,14 +94,18 @@ class Rocket(Backend):
     def received(self):
         return [
             (m.properties["topic"], m.properties["clientId"], m.body)
-            for m in self.consumer.messages
+            for m in self.earlier + self.consumer.messages
         ]
 
     def kill(self):
         self.server.kill("proxy")
 
     def start(self):
+        """The Java consumer exits when it loses the proxy, so a new one continues."""
+        self.consumer.close()
         self.server.start()
+        self.earlier += self.consumer.messages
+        self.consumer = self.server.consume_when_there(self.name, self.name)
 
     def close(self):
         self.consumer.close()
