@@ -32,7 +32,7 @@ class gathering {
 }  // namespace
 
 void ask_others(const std::shared_ptr<const cluster_provider>& p, const request& r,
-                const respond& done, std::function<void(others_answers)> then) {
+                const respond& done, const std::function<void(others_answers)>& then) {
   if (!p->cluster || r.from_node) return then({});
   p->cluster([=](const std::optional<operate::cluster_facts>& c) {
     if (!c) return done(error_response(503, "the node did not respond in time", "try again"));

@@ -21,6 +21,6 @@ struct others_answers {
 // answers when the node is alone, or when another node has passed the request on. `done` gets an
 // error when the node does not know the others in time.
 void ask_others(const std::shared_ptr<const cluster_provider>& p, const request& r,
-                const respond& done, std::function<void(others_answers)> then);
+                const respond& done, const std::function<void(others_answers)>& then);
 
 }  // namespace dunlin::api

@@ -135,7 +135,7 @@ void remove(const ban_provider& p, const request& r, const respond& done) {
 
 }  // namespace
 
-void add_bans(router& r, std::shared_ptr<const ban_provider> p) {
+void add_bans(router& r, const std::shared_ptr<const ban_provider>& p) {
   if (p->bans == nullptr) return;
   r.add("GET", "/api/v1/bans", right::read, [p](const request&, respond done) { list(*p, done); });
   r.add("POST", "/api/v1/bans", right::operate,

@@ -55,7 +55,7 @@ void list(const std::shared_ptr<const client_provider>& p, const request& r, con
 
 }  // namespace
 
-void add_client_events(router& r, std::shared_ptr<const client_provider> p) {
+void add_client_events(router& r, const std::shared_ptr<const client_provider>& p) {
   r.add("GET", "/api/v1/clients/{id}/events", right::read,
         [p](const request& q, respond done) { list(p, q, done); });
 }

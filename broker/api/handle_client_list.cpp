@@ -63,7 +63,7 @@ void list_clients(const std::shared_ptr<const client_provider>& p, const request
 
 }  // namespace
 
-void add_client_list(router& r, std::shared_ptr<const client_provider> p) {
+void add_client_list(router& r, const std::shared_ptr<const client_provider>& p) {
   r.add("GET", "/api/v1/clients", right::read,
         [p](const request& q, respond done) { list_clients(p, q, done); });
 }

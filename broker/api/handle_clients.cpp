@@ -68,7 +68,7 @@ void with_client(const std::shared_ptr<const client_provider>& p, const request&
 
 }  // namespace
 
-void add_clients(router& r, std::shared_ptr<const client_provider> p) {
+void add_clients(router& r, const std::shared_ptr<const client_provider>& p) {
   r.add("GET", "/api/v1/slow-subscribers", right::read,
         [p](const request& q, respond done) { slow(*p, q, done); });
   r.add("GET", "/api/v1/clients/{id}", right::read, [p](const request& q, respond done) {

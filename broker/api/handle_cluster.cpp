@@ -97,7 +97,7 @@ void empty_node(const std::shared_ptr<const node_provider>& p, const request& q,
 
 }  // namespace
 
-void add_cluster(router& r, std::shared_ptr<const node_provider> p) {
+void add_cluster(router& r, const std::shared_ptr<const node_provider>& p) {
   r.add("GET", "/api/v1/cluster", right::read, [p](const request&, respond done) {
     if (!p->cluster) return done(alone());
     p->cluster([p, done](const std::optional<operate::cluster_facts>& f) {

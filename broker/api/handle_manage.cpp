@@ -96,7 +96,7 @@ response roles(const node_provider& p) {
 
 }  // namespace
 
-void keep_history(std::shared_ptr<const node_provider> p) {
+void keep_history(const std::shared_ptr<const node_provider>& p) {
   p->rule_statuses([p](const std::vector<rules::rule_status>& all) {
     node_totals now = p->totals();
     for (const auto& r : all) now.rules_lag += static_cast<double>(r.lag);
@@ -105,7 +105,7 @@ void keep_history(std::shared_ptr<const node_provider> p) {
   });
 }
 
-void add_manage(router& r, std::shared_ptr<const node_provider> p) {
+void add_manage(router& r, const std::shared_ptr<const node_provider>& p) {
   r.add("GET", "/api/v1/troubles", right::read,
         [p](const request&, respond done) { troubles(p, done); });
   r.add("GET", "/api/v1/history", right::read,

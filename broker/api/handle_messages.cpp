@@ -90,7 +90,7 @@ void is_online(const std::shared_ptr<const client_provider>& p, const std::strin
 
 }  // namespace
 
-void add_messages(router& r, std::shared_ptr<const client_provider> p) {
+void add_messages(router& r, const std::shared_ptr<const client_provider>& p) {
   r.add("POST", "/api/v1/messages", right::exchange,
         [p](const request& q, respond done) { publish(*p, q, done); });
   r.add("GET", "/api/v1/clients/{id}/online", right::exchange,

@@ -128,7 +128,7 @@ response show_topics(const node_provider& p) {
 
 }  // namespace
 
-void add_health(router& r, std::shared_ptr<const node_provider> p) {
+void add_health(router& r, const std::shared_ptr<const node_provider>& p) {
   r.add("GET", "/healthz", right::none,
         [p](const request&, respond done) { done(health(p->faults(), "ok", "faulty")); });
   r.add("GET", "/readyz", right::none,
@@ -146,7 +146,7 @@ void add_health(router& r, std::shared_ptr<const node_provider> p) {
   });
 }
 
-void add_node(router& r, std::shared_ptr<const node_provider> p) {
+void add_node(router& r, const std::shared_ptr<const node_provider>& p) {
   r.add("GET", "/api/v1/node", right::read, [p](const request& q, respond done) {
     const auto cluster = q.query.find("cluster");
     if (cluster == q.query.end() || cluster->second != "true")

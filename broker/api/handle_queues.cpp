@@ -294,7 +294,7 @@ void purge_messages(const queue_provider& p, const std::string& topic, const req
 using queue_handler = void (*)(const queue_provider&, const std::string& topic, const request&,
                                const respond&);
 
-handler on_queue(std::shared_ptr<const queue_provider> p, queue_handler run) {
+handler on_queue(const std::shared_ptr<const queue_provider>& p, queue_handler run) {
   return [p, run](const request& r, respond done) {
     const auto given = r.parameters.find("topic");
     const std::string topic = given == r.parameters.end() ? "" : given->second;
@@ -311,7 +311,7 @@ handler on_queue(std::shared_ptr<const queue_provider> p, queue_handler run) {
 
 }  // namespace
 
-void add_queues(router& r, std::shared_ptr<const queue_provider> p) {
+void add_queues(router& r, const std::shared_ptr<const queue_provider>& p) {
   r.add("GET", "/api/v1/queues", right::read, on_queue(p, list_queues));
   r.add("GET", "/api/v1/queues/{topic}/groups", right::read, on_queue(p, list_groups));
   r.add("DELETE", "/api/v1/queues/{topic}/groups/{group}", right::operate,

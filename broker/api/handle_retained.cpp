@@ -69,7 +69,7 @@ void show_retained_message(const retained_provider& p, const request& r, const r
 
 }  // namespace
 
-void add_retained(router& r, std::shared_ptr<const retained_provider> p) {
+void add_retained(router& r, const std::shared_ptr<const retained_provider>& p) {
   r.add("GET", "/api/v1/retained", right::read, [p](const request& q, respond done) {
     find(*p, q, done, false, [done](const auto& page) { done(shown(page)); });
   });

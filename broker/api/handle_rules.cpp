@@ -138,7 +138,7 @@ response counted(const absl::StatusOr<size_t>& letters) {
 
 }  // namespace
 
-void add_rules(router& r, std::shared_ptr<const rule_provider> p) {
+void add_rules(router& r, const std::shared_ptr<const rule_provider>& p) {
   r.add("GET", "/api/v1/rules", right::read, [p](const request& q, respond done) {
     with_rules(p, q, done, [](const Rules& all) { return json_response(all); });
   });

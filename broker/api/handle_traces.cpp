@@ -124,7 +124,7 @@ void events(const std::shared_ptr<const trace_provider>& p, const request& r, co
 
 }  // namespace
 
-void add_traces(router& r, std::shared_ptr<const trace_provider> p) {
+void add_traces(router& r, const std::shared_ptr<const trace_provider>& p) {
   r.add("POST", "/api/v1/traces", right::operate,
         [p](const request& q, respond done) { start(p, q, done); });
   r.add("GET", "/api/v1/traces", right::read, [p](const request&, respond done) {

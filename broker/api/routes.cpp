@@ -26,7 +26,7 @@ void fill(const identity& from, Caller& to) {
 
 }  // namespace
 
-router make_routes(std::shared_ptr<const provider> p, const catalog_ptr& calls) {
+router make_routes(const std::shared_ptr<const provider>& p, const catalog_ptr& calls) {
   router r;
   add_health(r, p);
   add_node(r, p);

@@ -11,25 +11,26 @@
 namespace dunlin::api {
 
 // Used by serve.cpp:  http_server::start(config.http(), make_routes(provider, calls));
-router make_routes(std::shared_ptr<const provider> p,
+router make_routes(const std::shared_ptr<const provider>& p,
                    const catalog_ptr& calls = std::make_shared<catalog_calls>());
 
 // The parts of make_routes(), each in its handle_*.cpp.
-void add_health(router& r, std::shared_ptr<const node_provider> p);  // also for http.health_address
-void add_node(router& r, std::shared_ptr<const node_provider> p);
-void add_cluster(router& r, std::shared_ptr<const node_provider> p);
-void add_rules(router& r, std::shared_ptr<const rule_provider> p);
-void add_queues(router& r, std::shared_ptr<const queue_provider> p);
-void add_bans(router& r, std::shared_ptr<const ban_provider> p);
-void add_traces(router& r, std::shared_ptr<const trace_provider> p);
-void add_clients(router& r, std::shared_ptr<const client_provider> p);
-void add_client_list(router& r, std::shared_ptr<const client_provider> p);
-void add_client_events(router& r, std::shared_ptr<const client_provider> p);
-void add_retained(router& r, std::shared_ptr<const retained_provider> p);
-void add_messages(router& r, std::shared_ptr<const client_provider> p);
-void add_manage(router& r, std::shared_ptr<const node_provider> p);
+// Also for http.health_address.
+void add_health(router& r, const std::shared_ptr<const node_provider>& p);
+void add_node(router& r, const std::shared_ptr<const node_provider>& p);
+void add_cluster(router& r, const std::shared_ptr<const node_provider>& p);
+void add_rules(router& r, const std::shared_ptr<const rule_provider>& p);
+void add_queues(router& r, const std::shared_ptr<const queue_provider>& p);
+void add_bans(router& r, const std::shared_ptr<const ban_provider>& p);
+void add_traces(router& r, const std::shared_ptr<const trace_provider>& p);
+void add_clients(router& r, const std::shared_ptr<const client_provider>& p);
+void add_client_list(router& r, const std::shared_ptr<const client_provider>& p);
+void add_client_events(router& r, const std::shared_ptr<const client_provider>& p);
+void add_retained(router& r, const std::shared_ptr<const retained_provider>& p);
+void add_messages(router& r, const std::shared_ptr<const client_provider>& p);
+void add_manage(router& r, const std::shared_ptr<const node_provider>& p);
 
 // Adds a sample to p->last_hour now and then, as long as the node runs.
-void keep_history(std::shared_ptr<const node_provider> p);
+void keep_history(const std::shared_ptr<const node_provider>& p);
 
 }  // namespace dunlin::api

@@ -76,7 +76,7 @@ bool catalog_replication::catch_up() {
   return true;
 }
 
-void catalog_replication::find_others(std::function<void()> next) {
+void catalog_replication::find_others(const std::function<void()>& next) {
   if (!provider_->cluster) return next();  // the node is alone
   provider_->cluster([this, next](const std::optional<operate::cluster_facts>& c) {
     std::vector<std::string> alive;

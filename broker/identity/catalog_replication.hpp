@@ -28,7 +28,7 @@ class catalog_replication {
   // Calls `done` when the other nodes have all changes so far, or after a timeout.
   void when_replicated(std::function<void()> done);
   // Refreshes the list of live nodes, and then calls `next`.
-  void find_others(std::function<void()> next);
+  void find_others(const std::function<void()>& next);
 
  private:
   void tick();
