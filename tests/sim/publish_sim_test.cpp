@@ -481,11 +481,11 @@ TEST_F(PublishSim, IngressTellsWhatBecameOfEachMessage) {
   rules::inbound_message none{"cmd/y", "", "c", 1, {}, "", {}};
   rules::inbound_message bad{"cmd/#", "", "d", 1, {}, "", {}};
   auto answer = w.inject({met, bad, none, p2p});
-  EXPECT_EQ(*answer, "met refused no_receiver met");
+  EXPECT_EQ(*answer, "met invalid no_receiver met");
   const auto got = s.take();
   EXPECT_NE(got.find("cmd/x=a q1"), std::string::npos) << got;
   EXPECT_NE(got.find("shown/topic=b q1"), std::string::npos) << got;
-  EXPECT_EQ(*w.inject({bad}), "refused");
+  EXPECT_EQ(*w.inject({bad}), "invalid");
   EXPECT_EQ(*w.inject({}), "");
 }
 

@@ -65,7 +65,7 @@ void ask(caf::event_based_actor* self, const rules::ingress_actor& ingress,
          std::shared_ptr<std::string> answer, std::vector<rules::inbound_message> messages) {
   self->request(ingress, caf::infinite, rules::inject{std::move(messages)})
       .then([answer](const rules::injected& i) {
-        static constexpr const char* names[] = {"met", "no_receiver", "refused"};
+        static constexpr const char* names[] = {"met", "no_receiver", "refused", "invalid"};
         answer->clear();
         for (auto r : i.results)
           *answer += (answer->empty() ? "" : " ") + std::string(names[static_cast<int>(r)]);
