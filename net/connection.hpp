@@ -2,8 +2,8 @@
 // to send wait in a buffer that the reactor flushes once a turn.
 //
 // A connection belongs to one reactor, and only that reactor's thread may use it; any thread may
-// hold a connection_ptr. Its consumer is first the handshake (broker/session/handshake.cpp) and
-// then the session:
+// hold a connection_ptr. Its consumer is first the handshake (broker/session/connect/handshake.cpp)
+// and then the session:
 //
 //   c->set_consumer(&session);  c->start_reading();
 //   c->out() += packet;  c->changed();

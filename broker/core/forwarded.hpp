@@ -1,7 +1,7 @@
 // A published message as it travels to another node, among many others in one piece of memory.
 //
-// broker/routing/peer_target.cpp writes them, and broker/peers/message_exchange.cpp reads them on
-// the other node. Copies of retained messages, wills and moving sessions have the same form.
+// broker/routing/cluster/peer_target.cpp writes them, and broker/peers/message_exchange.cpp reads
+// them on the other node. Copies of retained messages, wills and moving sessions use this form.
 //
 //   append_forwarded(*msg, {.slot = slot}, now_ms, records);
 //   std::string_view rest = records;

@@ -5,7 +5,7 @@
 //   if (known.contains(*next)) drop(next);
 //
 // The stamp alone does not tell: shards of different nodes may give the same stamp to messages of
-// the same millisecond (broker/routing/stamps.hpp). So the content counts as well.
+// the same millisecond (broker/routing/cluster/stamps.hpp). So the content counts as well.
 #pragma once
 
 #include <absl/container/flat_hash_set.h>

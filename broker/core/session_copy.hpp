@@ -29,7 +29,7 @@ using copied_subscriptions = std::vector<std::pair<filter_ptr, subscription>>;
 struct session_copy {
   copied_subscriptions subscriptions = {};
   std::vector<copied> messages = {};  // those in flight come first
-  uint32_t epoch = 0;                 // of the client's last CONNECT (broker/session/table.hpp)
+  uint32_t epoch = 0;                 // of the client's last CONNECT (session/ownership/epoch.hpp)
   uint32_t expiry_s = 0;
   uint64_t offline_ms = 0;          // how long the client has been away
   uint64_t first_sequence = 0;      // of the messages in flight

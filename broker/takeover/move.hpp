@@ -1,5 +1,4 @@
-// Carries out what a session does to leave this node, or to come to it
-// (broker/moving/session_side.hpp).
+// Carries out what a session does to leave this node, or to come to it (session_side.hpp).
 //
 // A part of its session, from the first step of a move until a minute after the last one, or while
 // the client has another session at a node that is away. It is the only part that gets the whole

@@ -1,6 +1,6 @@
-// Carries out, for a registry, what its half of a move decides (broker/moving/registry_side.hpp): a
-// client has connected here, and its session is elsewhere, or the other way round. It has the
-// CONNECTs that wait meanwhile.
+// Carries out, for a registry, what its half of a move decides (registry_side.hpp): a client has
+// connected here, and its session is elsewhere, or the other way round. It has the CONNECTs that
+// wait meanwhile.
 //
 // A part of peer_registry.
 #pragma once
