@@ -1,5 +1,7 @@
 """A database that is wrong, broken or another cluster's; readiness; what outlives all disks."""
 
+import contextlib
+
 import pytest
 from kit.certificates import Authority, openssl
 from kit.node import free_ports, merge, wait_until
@@ -31,10 +33,11 @@ def assert_secret_is_hidden(node, secret):
     assert secret not in "".join([node.log(), *shown, *dunlin(node, "status")[1:]])
 
 
-def member(make_node, name, config, /, **cluster):
+def member(make_node, name, config, binary=None, /, **cluster):
     """A node of a cluster that is launched, but may not be ready."""
     own = {"listen": f"127.0.0.1:{free_ports(1)[0]}", **cluster}
     node = make_node(merge(config, {"node": {"name": name}, "cluster": own}), start=False)
+    node.binary = binary or node.binary
     node.launch_only()
     return node
 
@@ -64,7 +67,10 @@ def test_a_node_says_what_to_correct_and_starts_when_it_is_corrected(database, m
     sql(f"ALTER DATABASE other_{name} RENAME TO {name}")
     await_refusal(node, "the role needs CREATE on the database")
     assert "no lease" in dunlin(node, "status")[1]
+    sql(f"ALTER DATABASE {name} SET synchronous_commit = off")
     sql(f"ALTER DATABASE {name} OWNER TO {name}")
+    await_refusal(node, "synchronous_commit is off")
+    sql(f"ALTER DATABASE {name} RESET ALL")
     offline(node.await_ready(), "s", "t")
     for secret in ("a-wrong-password", database.password):
         assert_secret_is_hidden(node, secret)
@@ -85,6 +91,12 @@ def test_a_wrong_url_is_reported_without_its_password(make_node):
     assert "not a valid connection string" in node.log() and "hidden-word" not in node.log()
 
 
+DISK_FULL = """
+CREATE FUNCTION public.no_space() RETURNS trigger LANGUAGE plpgsql AS
+  $$ BEGIN RAISE 'could not extend file: No space left on device' USING ERRCODE = '53100'; END $$;
+CREATE TRIGGER no_space BEFORE INSERT ON dunlin.chunk FOR EACH ROW EXECUTE FUNCTION no_space()"""
+
+
 @pytest.mark.parametrize(
     "fault, repair, advice",
     [
@@ -98,8 +110,18 @@ def test_a_wrong_url_is_reported_without_its_password(make_node):
             "GRANT INSERT ON dunlin.chunk TO {0}",
             "must own the schemas",
         ),
+        (
+            "ALTER DATABASE {0} SET synchronous_commit = off",
+            "ALTER DATABASE {0} RESET ALL",
+            "synchronous_commit is off, so acknowledged messages could be lost; set it to on",
+        ),
+        (
+            DISK_FULL,
+            "DROP TRIGGER no_space ON dunlin.chunk",
+            "the database's disk is full: free space or enlarge the volume",
+        ),
     ],
-    ids=["read-only", "privilege"],
+    ids=["read-only", "privilege", "asynchronous-commit", "disk-full"],
 )
 def test_nothing_is_acknowledged_until_the_repair(database, make_node, fault, repair, advice):
     node = make_node(database.config())
@@ -118,6 +140,53 @@ def test_nothing_is_acknowledged_until_the_repair(database, make_node, fault, re
     assert subscriber.take().payload == b"x"
     wait_until(lambda: advice not in troubles(node), 20, lambda: troubles(node))
     assert_secret_is_hidden(node, database.password)
+
+
+def await_exits(nodes):
+    wait_until(lambda: not any(n.running() for n in nodes), 30, lambda: nodes[-1].log_tail())
+    assert [node.process.returncode for node in nodes] == [1] * len(nodes)
+
+
+@pytest.mark.parametrize(
+    "loss",
+    [
+        "UPDATE dunlin.node SET beat = beat - 1000 WHERE name = 'n1'",
+        # Lane 0 stores messages. One row only, since a second lock could deadlock with the node.
+        """UPDATE dunlin.lane SET serial = serial - 1
+             WHERE lane = 0 AND node = (SELECT id FROM dunlin.node WHERE name = 'n1')""",
+    ],
+    ids=["heartbeat", "write"],
+)
+def test_all_nodes_exit_when_one_finds_that_commits_are_lost(database, make_cluster, loss):
+    nodes = make_cluster(2, database.config()).nodes
+    offline(nodes[1], "s", "t")
+    publisher = clean(nodes[0], "p")
+    assert publisher.publish_acked("t", "before") == 0
+    database.sql(loss)
+    with contextlib.suppress(OSError):
+        publisher.publish("t", "after", 1)
+    await_exits(nodes)
+    assert "database_lost_commits" in nodes[0].log()
+    assert stored(nodes[1].start(), "s").take().payload == b"before"
+
+
+def test_a_restored_backup_ends_the_node_and_serves_after_a_restart(make_postgresql, make_node):
+    server = make_postgresql()
+    node = make_node(server.database().config())
+    offline(node, "s", "t")
+    publisher = clean(node, "p")
+    assert publisher.publish_acked("t", "in the backup") == 0
+    server.back_up()
+    assert publisher.publish_acked("t", "lost") == 0
+    server.stop()
+    publisher.publish("t", "never acknowledged", 1)
+    server.restore()
+    await_exits([node])
+    assert "database_lost_commits" in node.log() and "a backup was restored" in node.log()
+    assert publisher.expect_closed() == []
+    subscriber = stored(node.start(), "s")
+    assert clean(node, "p").publish_acked("t", "new") == 0
+    assert [subscriber.take().payload for _ in range(2)] == [b"in the backup", b"new"]
 
 
 def test_only_a_node_that_alone_has_lost_the_database_is_unready(make_postgresql, make_node):

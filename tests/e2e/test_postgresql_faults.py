@@ -1,11 +1,14 @@
 """The promise of store.sessions: postgresql under load, while clients change nodes."""
 
+import contextlib
 import shutil
 
 import pytest
 
 from kit.history import Fleet
+from kit.network import Network, RemoteCluster
 from kit.node import wait_until
+from test_postgresql_operate import get
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(150)]
 
@@ -21,6 +24,36 @@ def make_fleet():
     yield make
     for fleet in fleets:
         fleet.ended.set()
+
+
+@pytest.fixture
+def network():
+    with contextlib.ExitStack() as stack:
+        try:
+            made = stack.enter_context(Network(3))
+        except (AssertionError, FileNotFoundError) as e:
+            pytest.skip(f"no network namespaces here: {e}")
+        yield made
+
+
+@pytest.fixture
+def remote_nodes(network, database, dunlin_bin, tmp_path):
+    """Three nodes in the namespaces of `network`. No partition affects their database."""
+    with contextlib.closing(database.link(network.gateway)) as link:
+        cluster = RemoteCluster(dunlin_bin, tmp_path, network, link.config())
+        try:
+            yield cluster.start().nodes
+        finally:
+            faults = cluster.end()
+    assert not faults, "\n".join(faults)
+
+
+def await_live_peers(nodes, expected):
+    def counts():
+        others = [get(node, "cluster")["others"] for node in nodes]
+        return [sum(p["standing"] in ("alive", "suspected") for p in peers) for peers in others]
+
+    wait_until(lambda: counts() == expected, 40, lambda: f"{expected} live peers, not {counts()}")
 
 
 def replace(nodes):
@@ -81,6 +114,41 @@ def test_a_node_is_partitioned_from_the_database(database, make_cluster, make_fl
         await_exit_after_expulsion(nodes[0])
         fleet.await_progress()
         link.heal()  # its last writes arrive now
+    assert fleet.finish() == []
+
+
+def test_the_nodes_are_partitioned_from_each_other(network, remote_nodes, database, make_fleet):
+    fleet = make_fleet(remote_nodes)
+    # Not recorded as a fault: no connection ends, so every will stays due.
+    network.split([0], [1, 2])
+    await_live_peers(remote_nodes, [0, 1, 1])
+    fleet.await_progress()
+    network.split([1], [2])
+    await_live_peers(remote_nodes, [0, 0, 0])
+    fleet.await_moves()
+    fleet.await_progress()
+    assert all(node.api.ready() for node in remote_nodes)
+    network.heal()
+    await_live_peers(remote_nodes, [2, 2, 2])
+    assert fleet.finish() == []
+    assert fleet.history.counts["wills_due"] > 0
+    assert database.sql("SELECT count(*) FROM dunlin.node WHERE NOT expelled") == "3"
+
+
+def test_the_cluster_shrinks_to_one_node_and_grows_again(database, make_cluster, make_fleet):
+    nodes = make_cluster(3, database.config()).nodes
+    fleet = make_fleet(nodes)
+    with fleet.fault("stop", nodes[2].port):
+        nodes[2].stop()
+        fleet.await_progress()
+        with fleet.fault("stop", nodes[1].port):
+            nodes[1].stop()
+            assert database.sql("SELECT name FROM dunlin.node WHERE NOT expelled") == "n1"
+            fleet.await_progress()
+            assert nodes[0].api.ready()
+            replace(nodes[1:])
+    await_live_peers(nodes, [2, 2, 2])
+    fleet.await_moves()
     assert fleet.finish() == []
 
 

@@ -10,6 +10,7 @@ The check has no exemptions. It is the promise of store.sessions: postgresql for
 
 import dataclasses
 import itertools
+import operator
 import random
 import threading
 import time
@@ -40,6 +41,7 @@ class Device(threading.Thread):
         self.fleet, self.client_id, self.has_will = fleet, client_id, has_will
         self.attempts = itertools.count(1)
         self.log = None  # of the present connection
+        self.port, self.moves = None, 0  # of the last accepted connection; changes of that port
 
     def connect(self, port):
         topic, name = f"will/{self.client_id}", f"{self.client_id}:will{next(self.attempts)}"
@@ -56,6 +58,8 @@ class Device(threading.Thread):
             raise Closed("the node is stopping")
         assert wire.connack.reason == 0, wire.connack
         self.log.add("connack", present=wire.connack.session_present)
+        self.moves += self.port not in (None, port)
+        self.port = port
         return wire
 
     def serve(self, wire):
@@ -189,6 +193,16 @@ class Fleet:
             return [s.name for s, goal in pairs if s.highest_arrival < goal]
 
         wait_until(lambda: not behind(), 40, lambda: f"progress of {behind()}")
+
+    def await_moves(self):
+        """Until a publisher and a subscriber have each resumed their session on another node."""
+        groups = [self.publishers, self.subscribers]
+
+        def moves():
+            return [sum(device.moves for device in group) for group in groups]
+
+        before = moves()
+        wait_until(lambda: all(map(operator.gt, moves(), before)), 40, "devices change nodes")
 
     def finish(self):
         """Returns the violations."""

@@ -27,6 +27,7 @@ class Network:
     def __init__(self, count):
         self.name = f"dn{os.getpid()}"  # names of interfaces are short
         self.subnet = f"198.18.{os.getpid() % 256}"  # reserved for tests of networks
+        self.gateway = f"{self.subnet}.254"  # this machine
         self.spaces = [f"{self.name}n{n}" for n in range(1, count + 1)]
         self.hosts = [f"{self.subnet}.{n}" for n in range(1, count + 1)]
         self.lost = set()  # (from, to)
@@ -34,7 +35,7 @@ class Network:
     def __enter__(self):
         try:
             ip("link", "add", self.name, "type", "bridge")
-            ip("addr", "add", f"{self.subnet}.254/24", "dev", self.name)
+            ip("addr", "add", f"{self.gateway}/24", "dev", self.name)
             ip("link", "set", self.name, "up")
             for space, host in zip(self.spaces, self.hosts):
                 ip("netns", "add", space)

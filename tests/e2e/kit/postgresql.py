@@ -135,6 +135,19 @@ class PostgreSQL:
             self.kill()
         self.script("failover")
 
+    def back_up(self):
+        """Takes a physical backup of a server without standbys, which is down meanwhile."""
+        self.stop()
+        subprocess.run(["cp", "-a", str(self.primary), "backup"], cwd=self.folder, check=True)
+        self.start()
+
+    def restore(self):
+        """Replaces the data with the backup, and starts the server."""
+        self.stop()
+        shutil.rmtree(self.folder / str(self.primary))
+        (self.folder / "backup").rename(self.folder / str(self.primary))
+        self.start()
+
     def _proxies(self):
         return [proxy for link in self.links for proxy in link.proxies]
 

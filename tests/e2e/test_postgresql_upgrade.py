@@ -1,0 +1,106 @@
+"""Nodes of two releases on one database (broker/postgresql/schema.hpp)."""
+
+from pathlib import Path
+
+import pytest
+
+from kit.history import Fleet
+from test_postgresql import clean, offline, stored
+from test_postgresql_errors import await_refusal, member
+
+pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(150)]
+
+# The next release is this program with other SQL texts. It has a migration that the database has
+# not seen, in place of 41_import.sql, and one function is spelled differently.
+NEXT_RELEASE = {
+    b"41_import.sql": b"42_import.sql",
+    b"CREATE TABLE imported(": b"CREATE TABLE upgraded(",
+    b"-- `dunlin store import` (broker/cli/": b"ALTER TABLE session ADD added int; --",
+    b"RETURN check_settings() AND stored < s;": b"RETURN check_settings() and stored < s;",
+}
+SCHEMAS = "SELECT count(*) FROM pg_namespace WHERE nspname LIKE 'dunlin\\_v%'"
+MEMBERS = "SELECT count(*) FROM dunlin.node"
+
+
+@pytest.fixture
+def next_release(dunlin_bin, tmp_path):
+    program = Path(dunlin_bin).read_bytes()
+    for old, new in NEXT_RELEASE.items():
+        assert old in program and len(new) == len(old), f"adapt NEXT_RELEASE: {old}"
+        program = program.replace(old, new)
+    path = tmp_path / "dunlin-next"
+    path.write_bytes(program)
+    path.chmod(0o755)
+    yield str(path)
+    path.unlink()
+
+
+def test_a_rolling_upgrade_and_its_rollback_lose_nothing(next_release, database, make_cluster):
+    old, new = nodes = make_cluster(2, database.config()).nodes
+    fleet = Fleet(lambda: [node.port for node in nodes], pairs=4, wills=True).start()
+
+    def restart(node, binary):
+        with fleet.fault("stop", node.port):
+            node.stop()
+            node.binary = binary
+            node.launch_only()
+            node.await_ready()
+
+    try:
+        restart(new, next_release)
+        assert database.sql(SCHEMAS) == "2"
+        assert database.sql("SELECT count(*) FROM dunlin.migration WHERE name ^@ '42_'") == "1"
+        assert database.sql("SELECT count(added) FROM dunlin.session") == "0"
+        fleet.await_moves()
+        fleet.await_progress()
+        restart(new, old.binary)
+        assert fleet.finish() == []
+    finally:
+        fleet.ended.set()
+    assert not any("database_call_failed" in node.log() for node in nodes)
+
+
+def test_a_session_moves_between_releases(next_release, database, make_node):
+    old = member(make_node, "old", database.config()).await_ready()
+    offline(old, "s", "t")
+    publisher = clean(old, "p")
+    assert publisher.publish_acked("t", "before the upgrade") == 0
+    new = member(make_node, "new", database.config(), next_release).await_ready()
+    first = stored(new, "s")
+    in_flight = first.expect("publish")
+    assert in_flight.payload == b"before the upgrade"
+    assert clean(new, "q").publish_acked("t", "after the upgrade") == 0
+
+    second = stored(old, "s")
+    again = second.take()
+    assert (again.pid, again.payload, again.dup) == (in_flight.pid, in_flight.payload, True)
+    assert second.take().payload == b"after the upgrade"
+
+
+@pytest.mark.parametrize(
+    "change, repair, message",
+    [
+        (
+            "UPDATE dunlin.migration SET digest = 'x' || digest WHERE name = '21_inboxes.sql'",
+            "UPDATE dunlin.migration SET digest = ltrim(digest, 'x')",
+            "the tables of 21_inboxes.sql were created by an incompatible build of Dunlin",
+        ),
+        (
+            "UPDATE dunlin.cluster SET oldest_reader = oldest_reader + 1",
+            "UPDATE dunlin.cluster SET oldest_reader = oldest_reader - 1",
+            "a newer release of Dunlin has upgraded the schema; upgrade this node",
+        ),
+    ],
+    ids=["digest", "oldest-reader"],
+)
+def test_an_incompatible_schema_is_refused(database, make_node, change, repair, message):
+    make_node(database.config()).stop()
+    members = database.sql(MEMBERS)
+    database.sql(change)
+    node = make_node(database.config(), start=False)
+    node.launch_only()
+    await_refusal(node, message)
+    node.await_log(message)
+    assert database.sql(MEMBERS) == members
+    database.sql(repair)
+    node.await_ready()
