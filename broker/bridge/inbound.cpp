@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <filesystem>
 #include <fstream>
+#include <optional>
 #include <set>
 #include <utility>
 
@@ -12,6 +13,7 @@
 #include "broker/bridge/link.hpp"
 #include "broker/mqtt/properties.hpp"
 #include "broker/mqtt/topic.hpp"
+#include "broker/mqtt/wire.hpp"
 #include "rules/connector/source.hpp"
 #include "rules/definition.hpp"
 #include "rules/json_text.hpp"
@@ -33,6 +35,7 @@ rules::queue_message from_publish(const mqtt::publish& p, const proto::Rule& r) 
   m.body = p.payload;
   m.born_ms = wall_clock_ms();
   auto& to = m.properties;
+  if (p.topic.empty()) return m;  // see salvage()
   if (auto topic = rules::replace_prefix(p.topic, r.remote_prefix(), r.local_prefix()))
     to.emplace_back("topic", std::move(*topic));
   else
@@ -51,6 +54,26 @@ rules::queue_message from_publish(const mqtt::publish& p, const proto::Rule& r) 
   mqtt::for_each_user_property(p.props.forwarded, [&](const auto& one) { all.push_back(one); });
   rules::append_user_properties(to.emplace_back("mqtt5UserProperty", "").second, all);
   return m;
+}
+
+// Reads the topic, the packet identifier and the payload of a PUBLISH that the decoder has refused.
+// The topic is empty if it is invalid or the start of the payload is unknown, so that a retry of
+// the dead letter publishes nothing wrong. Returns nothing if the packet cannot be acknowledged.
+std::optional<mqtt::publish> salvage(const mqtt::frame& f, mqtt::version v) {
+  mqtt::publish p;
+  p.qos = f.flags >> 1 & 3;
+  p.retain = (f.flags & 1) != 0;
+  mqtt::reader r(f.body);
+  if (!r.binary(p.topic) || (p.qos > 0 && (!r.u16(p.packet_id) || p.packet_id == 0)))
+    return std::nullopt;
+  if (!mqtt::valid_utf8(p.topic) || !mqtt::valid_topic_name(p.topic)) p.topic = {};
+  p.payload = {r.position(), r.left()};
+  if (v != mqtt::version::v5) return p;
+  if (uint32_t properties = 0; r.varint(properties) && properties <= r.left())
+    p.payload = {r.position() + properties, r.left() - properties};
+  else
+    p.topic = {};
+  return p;
 }
 
 class subscriber final : public rules::windowed_source {
@@ -171,19 +194,23 @@ class subscriber final : public rules::windowed_source {
 
   void on_publish(const mqtt::frame& f) {
     const auto decoded = mqtt::decode_publish(f, link_.version());
-    const auto* p = std::get_if<mqtt::publish>(&decoded);
-    if (p == nullptr || p->qos > 1 || p->props.topic_alias) {
+    // The remote broker would resend a malformed message on every new connection.
+    const auto* bad = std::get_if<mqtt::malformed>(&decoded);
+    const auto p = bad ? salvage(f, link_.version()) : std::get<mqtt::publish>(decoded);
+    if (!p || p->qos > 1 || p->props.topic_alias) {
       link_.fail(outcome::retry, "a PUBLISH is malformed, or has QoS 2 or a topic alias");
       return;
     }
     // What the session has queued for a former filter is only acknowledged.
-    const bool wanted = std::ranges::any_of(
-        filters_, [&](const std::string& filter) { return mqtt::matches(filter, p->topic); });
-    if (wanted)
-      window().add(p->qos == 0 ? rules::ack_window::no_stream : session_stream, p->packet_id,
-                   from_publish(*p, rule_));
-    else if (p->qos > 0)
-      window().skip(session_stream, p->packet_id);
+    const auto matches = [&](const std::string& filter) { return mqtt::matches(filter, p->topic); };
+    if (!p->topic.empty() && std::ranges::none_of(filters_, matches)) {
+      if (p->qos > 0) window().skip(session_stream, p->packet_id);
+      return;
+    }
+    auto m = from_publish(*p, rule_);
+    if (bad) m.unreadable = "the remote broker sent a malformed PUBLISH: " + std::string(bad->why);
+    window().add(p->qos == 0 ? rules::ack_window::no_stream : session_stream, p->packet_id,
+                 std::move(m));
   }
 
   // MQTT cannot list a session's subscriptions, so each node records the filters that the rule has

@@ -12,6 +12,7 @@ import threading
 
 import pytest
 
+from kit import wire
 from kit.certificates import Authority
 from kit.clients import Paho, publish_properties
 from kit.node import wait_until
@@ -216,6 +217,44 @@ def test_an_inbound_message_over_the_limit_is_a_dead_letter_at_once(make_node, m
         far.publish("down/large", "x" * 5000, 1)
     assert await_rule(node, "down", deadLetters=1)["taken"] == 1
     assert "limits.packet_bytes_max" in node.api.dead_letters("down")[0]["reason"]
+
+
+def test_a_malformed_inbound_message_is_a_dead_letter_and_blocks_nothing(make_node):
+    """The remote broker is scripted, since each real one forwards other violations."""
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        server.settimeout(60)
+        node = make_node({"connectors": [connector(server.getsockname()[1])], "rules": [down()]})
+        connection = server.accept()[0]
+    with connection, connection.makefile("rb") as sent, Paho(node.port, "near", 5) as near:
+        connection.settimeout(30)
+
+        def short_packet():
+            header = sent.read(2)
+            assert header, "the bridge has disconnected"
+            return header[0] >> 4, sent.read(header[1])
+
+        near.subscribe("#", 1)
+        assert short_packet()[0] == 1
+        connection.sendall(wire.packet("connack", 0, bytes(3)))
+        connection.sendall(wire.packet("suback", 0, short_packet()[1][:2] + b"\x00\x01"))
+        wildcard = {"response_topic": "a/#"}
+        connection.sendall(
+            wire.publish("down/1", "wildcard", 5, 1, 1, props=wildcard)
+            + wire.publish("down/0", "QoS 0", 5, props=wildcard)
+            + wire.publish("former/filter", "skipped", 5, 1, 2, props=wildcard)
+            + wire.packet("publish", 2, b"\x00\x06down/\xff\x00\x03\x00bad topic")
+            + wire.packet("publish", 2, wire.text("down/4") + b"\x00\x04~long properties")
+            + wire.publish("down/5", "valid", 5, 1, 5)
+        )
+        assert [short_packet() for _ in range(5)] == [(4, bytes([0, n])) for n in range(1, 6)]
+        assert near.get().payload == b"valid"
+        await_rule(node, "down", deadLetters=4, sent=1, state="running")
+        reasons = {d["body"]: d["reason"] for d in node.api.dead_letters("down")}
+        assert set(reasons) == {"wildcard", "QoS 0", "bad topic", "~long properties"}
+        assert all("malformed PUBLISH" in reason for reason in reasons.values())
+        assert node.api.call("POST", "/api/v1/rules/down/dead-letters/retry")[0] == 200
+        assert {m.topic for m in near.get_many(2)} == {"down/0", "down/1"}
+        await_rule(node, "down", deadLetters=6, deadLettersKept=2, sent=3)
 
 
 def test_changed_filters_are_unsubscribed_also_after_a_restart(make_node, make_mosquitto):
