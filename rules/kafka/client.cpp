@@ -170,13 +170,17 @@ void kafka_client::notify(int eventfd) {
   rd_kafka_queue_io_event_enable(events_, eventfd, &one, sizeof one);
 }
 
-rd_kafka_resp_err_t kafka_client::look_up(const std::string& topic, int timeout_ms) {
+rd_kafka_resp_err_t kafka_client::look_up(const std::string& topic, int timeout_ms,
+                                          int* partitions) {
   const kafka_topic which(topic.empty() ? nullptr
                                         : rd_kafka_topic_new(handle_, topic.c_str(), nullptr));
   const struct rd_kafka_metadata* found = nullptr;
   auto error = rd_kafka_metadata(handle_, 0, which.get(), &found, timeout_ms);
   if (error != RD_KAFKA_RESP_ERR_NO_ERROR) return error;
-  if (which && found->topic_cnt > 0) error = found->topics[0].err;
+  if (which && found->topic_cnt > 0) {
+    error = found->topics[0].err;
+    if (partitions != nullptr) *partitions = found->topics[0].partition_cnt;
+  }
   rd_kafka_metadata_destroy(found);
   return error;
 }

@@ -44,7 +44,8 @@ class kafka_client {
   void notify(int eventfd);
 
   // Asks Kafka for the topic, or with an empty name only for its brokers. Blocks.
-  rd_kafka_resp_err_t look_up(const std::string& topic, int timeout_ms);
+  // `partitions` receives the number of the topic's partitions.
+  rd_kafka_resp_err_t look_up(const std::string& topic, int timeout_ms, int* partitions = nullptr);
   bool failed_fatally() const;
 
   // Always retry or misconfigured.

@@ -24,6 +24,13 @@ std::span<rd_kafka_topic_partition_t> entries_of(rd_kafka_topic_partition_list_t
   return {list->elems, static_cast<size_t>(list->cnt)};
 }
 
+// The error of a request, or else of one of its partitions.
+rd_kafka_resp_err_t first_error(rd_kafka_resp_err_t error, rd_kafka_topic_partition_list_t* list) {
+  for (const auto& p : entries_of(list))
+    if (error == RD_KAFKA_RESP_ERR_NO_ERROR) error = p.err;
+  return error;
+}
+
 bool resets_to_end(const kafka_settings& settings) {
   bool end = true;
   for (const auto& [name, value] : settings.properties)
@@ -76,7 +83,9 @@ class kafka_consumer final : public windowed_source {
   void set_paused(bool paused);
   void assign(rd_kafka_topic_partition_list_t* partitions);
   void revoke(rd_kafka_topic_partition_list_t* partitions);
-  void commit_start_positions(rd_kafka_topic_partition_list_t* partitions);
+  rd_kafka_resp_err_t commit_start_positions(rd_kafka_topic_partition_list_t* partitions);
+  rd_kafka_resp_err_t read_committed(rd_kafka_topic_partition_list_t* list);
+  void retry_start();
   static void on_rebalance(rd_kafka_t*, rd_kafka_resp_err_t what,
                            rd_kafka_topic_partition_list_t* partitions, void* client);
 
@@ -85,8 +94,9 @@ class kafka_consumer final : public windowed_source {
   own_client client_;
   std::set<int32_t> assigned_;
   queue_result group_error_;  // lasts until Kafka assigns partitions or delivers a record
+  rd_kafka_resp_err_t start_error_ = RD_KAFKA_RESP_ERR_NO_ERROR;  // of commit_start_positions()
   bool paused_ = false;
-  clock::time_point polled_, looked_up_;
+  clock::time_point polled_, looked_up_, connect_at_;
 };
 
 void kafka_consumer::on_rebalance(rd_kafka_t*, rd_kafka_resp_err_t what,
@@ -120,16 +130,21 @@ void kafka_consumer::disconnect() {
   client_.close();
   for (const int32_t partition : std::exchange(assigned_, {})) window().forget(partition);
   group_error_ = {};
+  start_error_ = RD_KAFKA_RESP_ERR_NO_ERROR;
   paused_ = false;
 }
 
 io_thread::sleep kafka_consumer::exchange() {
+  if (clock::now() < connect_at_) return {};
   if (client_.get() == nullptr && !connect()) return {std::chrono::seconds(10)};
   store_offsets();
   poll_records();
   check_health();
   report_standby(assigned_.empty());
-  if (client_.failed_fatally()) disconnect();
+  if (start_error_)
+    retry_start();
+  else if (client_.failed_fatally())
+    disconnect();
   return {};
 }
 
@@ -141,7 +156,7 @@ void kafka_consumer::poll_records() {
   while (paused_ || !window().full()) {
     const std::unique_ptr<rd_kafka_message_t, kafka_deleter<rd_kafka_message_destroy>> record(
         rd_kafka_consumer_poll(client_.get(), 0));
-    if (!record) return;
+    if (!record || start_error_) return;
     if (record->err == RD_KAFKA_RESP_ERR_NO_ERROR) {
       if (group_error_.what != outcome::ok) group_error_ = {};
       window().add(record->partition, record->offset, from_record(*record, topic_));
@@ -186,40 +201,69 @@ void kafka_consumer::set_paused(bool paused) {
     rd_kafka_resume_partitions(client_.get(), all.get());
 }
 
-// Without a committed offset, a member that follows a crashed one would start at the end again, and
-// skip what has arrived in between.
-void kafka_consumer::commit_start_positions(rd_kafka_topic_partition_list_t* partitions) {
-  const kafka_partitions known(rd_kafka_topic_partition_list_copy(partitions));
-  if (rd_kafka_committed(client_.get(), known.get(), consumer_request_timeout_ms)) return;
-  const kafka_partitions ends(rd_kafka_topic_partition_list_new(0));
-  for (const auto& p : entries_of(known.get()))
-    if (p.err == RD_KAFKA_RESP_ERR_NO_ERROR && p.offset < 0)
-      rd_kafka_topic_partition_list_add(ends.get(), p.topic, p.partition)->offset =
-          RD_KAFKA_OFFSET_END;
-  if (ends->cnt == 0 ||
-      rd_kafka_offsets_for_times(client_.get(), ends.get(), consumer_request_timeout_ms))
-    return;
-  for (const auto& p : entries_of(ends.get()))
-    if (p.offset >= 0)
-      rd_kafka_topic_partition_list_set_offset(partitions, p.topic, p.partition, p.offset);
-  rd_kafka_commit(client_.get(), ends.get(), 0);
+// Gives each of the partitions a committed offset. Without one, a member that follows a crashed one
+// would start at the end again, and skip what has arrived in between.
+//
+// If the group has an offset for another partition, this one was added later, and starts at its
+// beginning. A new group commits the ends of all partitions in one request, including those of
+// other members, which would otherwise take theirs for added ones.
+rd_kafka_resp_err_t kafka_consumer::commit_start_positions(
+    rd_kafka_topic_partition_list_t* partitions) {
+  const auto has_offset = [](const rd_kafka_topic_partition_t& p) { return p.offset >= 0; };
+  const kafka_partitions own(rd_kafka_topic_partition_list_copy(partitions));
+  if (const auto error = read_committed(own.get())) return error;
+  if (std::ranges::all_of(entries_of(own.get()), has_offset)) return RD_KAFKA_RESP_ERR_NO_ERROR;
+
+  int count = 0;
+  if (const auto error = client_.look_up(topic_, consumer_request_timeout_ms, &count)) return error;
+  for (const auto& p : entries_of(partitions))
+    count = std::max(count, p.partition + 1);  // the broker that answered may lag
+  const kafka_partitions all(rd_kafka_topic_partition_list_new(count));
+  rd_kafka_topic_partition_list_add_range(all.get(), topic_.c_str(), 0, count - 1);
+  if (const auto error = read_committed(all.get())) return error;
+
+  const bool new_group = std::ranges::none_of(entries_of(all.get()), has_offset);
+  const kafka_partitions starts(rd_kafka_topic_partition_list_new(0));
+  for (const auto& p : entries_of(all.get()))
+    if (new_group ||
+        (!has_offset(p) && rd_kafka_topic_partition_list_find(partitions, p.topic, p.partition)))
+      rd_kafka_topic_partition_list_add(starts.get(), p.topic, p.partition)->offset =
+          new_group ? RD_KAFKA_OFFSET_END : RD_KAFKA_OFFSET_BEGINNING;
+  if (starts->cnt == 0) return RD_KAFKA_RESP_ERR_NO_ERROR;
+  const auto found =
+      rd_kafka_offsets_for_times(client_.get(), starts.get(), consumer_request_timeout_ms);
+  if (const auto error = first_error(found, starts.get())) return error;
+  for (const auto& p : entries_of(starts.get()))  // no effect for those of other members
+    rd_kafka_topic_partition_list_set_offset(partitions, p.topic, p.partition, p.offset);
+  return first_error(rd_kafka_commit(client_.get(), starts.get(), 0), starts.get());
 }
 
+rd_kafka_resp_err_t kafka_consumer::read_committed(rd_kafka_topic_partition_list_t* list) {
+  return first_error(rd_kafka_committed(client_.get(), list, consumer_request_timeout_ms), list);
+}
+
+// librdkafka requires the assignment to be accepted even if it has no start positions.
 void kafka_consumer::assign(rd_kafka_topic_partition_list_t* partitions) {
-  if (partitions->cnt > 0 && starts_at_end_) commit_start_positions(partitions);
+  if (partitions->cnt > 0 && starts_at_end_ && !start_error_)
+    start_error_ = commit_start_positions(partitions);
   if (rd_kafka_error_t* error = rd_kafka_incremental_assign(client_.get(), partitions)) {
     group_error_ = client_.judge(rd_kafka_error_code(error), topic_);
     return rd_kafka_error_destroy(error);
   }
-  const kafka_partitions starts(rd_kafka_topic_partition_list_new(0));
-  for (const auto& p : entries_of(partitions)) {
-    assigned_.insert(p.partition);
-    if (p.offset >= 0)
-      rd_kafka_topic_partition_list_add(starts.get(), p.topic, p.partition)->offset = p.offset;
-  }
-  rd_kafka_offsets_store(client_.get(), starts.get());  // in case their commit has failed
+  for (const auto& p : entries_of(partitions)) assigned_.insert(p.partition);
   group_error_ = {};
   set_paused(paused_);  // a partition that comes back may still be paused
+}
+
+// Leaves the group without having consumed from the new partitions, and joins it again later.
+void kafka_consumer::retry_start() {
+  auto error = client_.judge(start_error_, topic_,
+                             std::string("cannot determine or commit the start offsets: ") +
+                                 rd_kafka_err2str(start_error_));
+  disconnect();
+  connect_at_ = clock::now() + look_up_interval;
+  group_error_ = std::move(error);
+  report(group_error_);
 }
 
 // What the devices have not acknowledged yet goes to the next owner again.

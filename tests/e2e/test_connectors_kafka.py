@@ -2,9 +2,11 @@
 test_connectors_contract.py.
 """
 
+import ctypes
 import json
 
 import pytest
+from kafka.admin import NewPartitions
 from kafka.partitioner.default import murmur2
 
 from kit.clients import Paho, publish_properties
@@ -198,6 +200,74 @@ def test_a_paused_rule_gives_up_its_partitions_and_a_backlog_keeps_its_order(mak
         second.config_path.write_text(json.dumps(second.config))
         command(second, "reload")
         assert [m.payload for m in c.get_many(len(backlog), 60)] == backlog
+
+
+def test_an_added_partition_is_read_from_its_beginning(make_node, kafka):
+    topic = kafka.topic()
+    kafka.put(topic, [b"before the group existed"], 0)
+    node = make_node({"connectors": [kafka.connector()], "rules": [down(topic)]})
+    wait_until(lambda: kafka.has_positions(f"g.{topic}"), 60, "committed start positions")
+
+    def set_paused(paused):
+        node.config["rules"] = [down(topic, paused=paused)]
+        node.config_path.write_text(json.dumps(node.config))
+        command(node, "reload")
+
+    set_paused(True)  # so that the record certainly precedes the assignment
+    wait_until(lambda: kafka.group_state(f"g.{topic}") == "Empty", 60, "an empty group")
+    kafka.admin().create_partitions({topic: NewPartitions(PARTITIONS + 1)})
+    kafka.producer.close()  # it has cached the number of partitions
+    kafka.producer = None
+    kafka.put(topic, [b"early"], PARTITIONS)
+    with Paho(node.port, "d", 5) as c:
+        c.subscribe("cmd", 1)
+        set_paused(False)
+        assert c.get(30).payload == b"early"
+    await_rule(node, "down", taken=1, sent=1)
+
+
+def test_a_new_group_of_several_nodes_reads_no_old_records(make_cluster, kafka):
+    topic = kafka.topic()
+    for partition in range(PARTITIONS):
+        kafka.put(topic, [b"old"], partition)
+    nodes = make_cluster(2, {"connectors": [kafka.connector()], "rules": [down(topic)]}).nodes
+    wait_until(lambda: kafka.has_positions(f"g.{topic}"), 60, "committed start positions")
+    with Paho(nodes[0].port, "d", 5) as c:
+        c.subscribe("cmd", 1)
+        for partition in range(PARTITIONS):
+            kafka.put(topic, [b"new"], partition)
+        assert [m.payload for m in c.get_many(PARTITIONS, 60)] == [b"new"] * PARTITIONS
+
+
+@pytest.fixture
+def mock_kafka():
+    """librdkafka's mock cluster, which can fail single requests: its address, and
+    fail_once(API key, error code).
+    """
+    library, pointer = ctypes.CDLL("librdkafka.so.1"), ctypes.c_void_p
+    library.rd_kafka_new.restype = library.rd_kafka_mock_cluster_new.restype = pointer
+    library.rd_kafka_mock_cluster_bootstraps.restype = ctypes.c_char_p
+    client = pointer(library.rd_kafka_new(0, None, None, ctypes.c_size_t(0)))
+    cluster = pointer(library.rd_kafka_mock_cluster_new(client, 1))
+    library.rd_kafka_mock_topic_create(cluster, b"t", PARTITIONS, 1)
+    yield (
+        library.rd_kafka_mock_cluster_bootstraps(cluster).decode(),
+        lambda key, code: library.rd_kafka_mock_push_request_errors(
+            cluster, key, ctypes.c_size_t(1), code
+        ),
+    )
+    library.rd_kafka_mock_cluster_destroy(cluster)
+    library.rd_kafka_destroy(client)
+
+
+@pytest.mark.parametrize("api_key", [9, 2, 8], ids=["OffsetFetch", "ListOffsets", "OffsetCommit"])
+def test_a_failure_to_set_the_start_offsets_is_reported_and_retried(make_node, mock_kafka, api_key):
+    address, fail_once = mock_kafka
+    fail_once(api_key, 29)  # TOPIC_AUTHORIZATION_FAILED, which librdkafka does not retry
+    section = {"bootstrap_servers": address, "properties": ["session.timeout.ms=6000"]}
+    node = make_node({"connectors": [{"name": "remote", "kafka": section}], "rules": [down("t")]})
+    assert "start offsets" in await_rule(node, "down", 20, state="misconfigured")["lastError"]
+    await_rule(node, "down", state="running")
 
 
 @pytest.mark.parametrize(
