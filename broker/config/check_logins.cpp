@@ -44,6 +44,10 @@ void check_jwt(const checker& k, const proto::Jwt& j) {
     return;
   }
   const auto keys = access::load_web_tokens(j.keys_file(), {});
+  // The path of a missing file is omitted: it may be an HMAC key, written there by mistake.
+  if (absl::IsNotFound(keys.status()))
+    return k.fault("access.jwt.keys_file", "the file cannot be read",
+                   "name a file that contains your identity provider's JSON Web Key Set");
   if (!keys.ok())
     return k.fault("access.jwt.keys_file", std::string(keys.status().message()),
                    "use your identity provider's JSON Web Key Set: {\"keys\": [...]}");

@@ -59,7 +59,8 @@ absl::Status read_headers(const proto::WebhookConnector& w, std::vector<http_cli
     if (auto s = add_header("headers_file", line, to); !s.ok()) return s;
   }
   if (in.eof()) return absl::OkStatus();
-  return key_error("headers_file", w.headers_file() + " cannot be read");
+  // The error omits the path: it may be a header with a secret, written there by mistake.
+  return key_error("headers_file", "the file cannot be read");
 }
 
 void check_section(const checker& k, const std::string& path, const proto::ConnectorTls& tls,

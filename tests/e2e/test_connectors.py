@@ -294,3 +294,35 @@ def test_the_example_receiver_prints_a_connector_test_and_a_message(make_node, t
     empty, batch = (json.loads(line[len("webhook: ") :]) for line in receiver.log().splitlines())
     assert empty == {"rule": "", "messages": []}
     assert batch["messages"][0]["payload"] == "open\x9b2J" and receiver.log().isascii()
+
+
+@pytest.mark.parametrize("words", [["check"], ["show-config"]])
+def test_a_secret_in_the_place_of_a_file_name_is_not_printed(dunlin_bin, tmp_path, words):
+    url, server, slip = "http://127.0.0.1/x", "127.0.0.1:1", "hidden-secret"
+    sections = [
+        {"webhook": {"url": url, "headers_file": f"Authorization: {slip}"}},
+        {"webhook": {"url": url, "secret_file": slip}},
+        {"webhook": {"url_file": f"{url}/{slip}"}},
+        {"mqtt": {"server": server, "client_id": "a", "username": "a", "password_file": slip}},
+        {"kafka": {"bootstrap_servers": server, "sasl": {"username": "a", "password_file": slip}}},
+    ]
+    config = {
+        "connectors": [{"name": f"c{n}", **section} for n, section in enumerate(sections)],
+        "access": {"jwt": {"keys_file": slip}, "http": {"url": url, "headers_file": slip}},
+        "http": {"keys": [{"name": "a", "secret_file": slip}]},
+        "product": {"keys": [{"id": "a", "secret_file": slip}], "topics": ["a"]},
+        "store": {
+            "sessions": "postgresql",
+            "postgresql": {"url": f"postgresql://a@{server}/a", "password_file": slip},
+        },
+    }
+    (tmp_path / "c.yaml").write_text(json.dumps(config))
+    done = subprocess.run(
+        [dunlin_bin, *words, "--config", "c.yaml"],
+        cwd=tmp_path,
+        capture_output=True,
+        text=True,
+        timeout=60,
+    )
+    assert done.returncode == 2 and done.stderr.count("cannot be read") == 10, done.stderr
+    assert slip not in done.stdout + done.stderr
