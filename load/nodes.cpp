@@ -17,7 +17,7 @@ void add(std::string& to, const std::string& what) { to += (to.empty() ? "" : ";
 
 std::string of_connections(const node_view& n) {
   const std::string why = " (" + n.error + ")";
-  if (n.gone) return "went away: " + std::to_string(n.ended) + " connections ended" + why;
+  if (n.gone) return "down: " + std::to_string(n.ended) + " connections ended" + why;
   std::string out;
   if (n.refused > 0) add(out, std::to_string(n.refused) + " connections refused");
   if (n.ended > 0)

@@ -1,7 +1,7 @@
 // Which of several nodes misbehaved, judged by what clients saw at each node and between each two.
 //
 // verify.hpp counts; report.hpp prints one line for each node.
-//   complaints(nodes, paths)[1] -> "went away: 17 connections ended (closed by the broker)"
+//   complaints(nodes, paths)[1] -> "down: 17 connections ended (closed by the broker)"
 #pragma once
 
 #include <cstddef>

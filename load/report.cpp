@@ -91,7 +91,7 @@ void print_nodes(const verdict& v, std::string& out) {
     out += "target         " + v.nodes[i].name + ": " + (wrong[i].empty() ? "ok" : wrong[i]) + '\n';
   if (v.missing_with_gone > 0) {
     print(out,
-          "note           %s more messages to or from clients of targets that went away are "
+          "note           %s more messages to or from clients of targets that went down are "
           "missing\n",
           grouped(v.missing_with_gone).c_str());
   }
@@ -210,7 +210,7 @@ std::string to_text(const options& o, const outcome& r) {
   if (!r.error.empty()) out += "error          " + r.error + '\n';
   if (nothing_is_left(r.checked))
     out +=
-        "error          nothing to check: the targets that went away had all publishers or all "
+        "error          nothing to check: the targets that went down had all publishers or all "
         "subscribers\n";
   out += std::string("verdict        ") + verdicts[judge(o, r)] + '\n';
   return out;

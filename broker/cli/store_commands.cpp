@@ -253,14 +253,14 @@ absl::Status copy_all(const fs::path& from, const fs::path& to) {
 int backup(const loaded_config& c, const std::string& to, bool json) {
   std::error_code none;
   if (fs::exists(to, none)) {
-    std::cerr << to << ": already exists. Hint: name a new folder\n";
+    std::cerr << to << ": already exists. Hint: name a new directory\n";
     return failed;
   }
   const auto whole = [&](const std::string& p) {
     return (fs::weakly_canonical(fs::absolute(p, none), none) / "").string();
   };
   if (whole(to).starts_with(whole(c.values.node().data_dir()))) {
-    std::cerr << to << ": is inside node.data_dir. Hint: name a folder beside it\n";
+    std::cerr << to << ": is inside node.data_dir. Hint: name a directory outside it\n";
     return failed;
   }
   if (const auto s = copy_all(c.values.node().data_dir(), to); !s.ok()) {
@@ -310,7 +310,7 @@ void add_store_commands(command_line& c) {
   c.with_json(add_command(c, store, "backup",
                           "copy everything in node.data_dir while the node runs",
                           [&c, to](const loaded_config& l) { return backup(l, *to, c.json()); }))
-      .add_option("FOLDER", *to, "a new folder")
+      .add_option("DIRECTORY", *to, "a new directory")
       ->required();
   const auto folders = std::make_shared<std::vector<std::string>>();
   const auto force = std::make_shared<bool>(false);
@@ -319,7 +319,7 @@ void add_store_commands(command_line& c) {
       [&c, folders, force](const loaded_config& l) {
         return import_folders(l.values, *folders, {.force = *force, .json = c.json()});
       }));
-  import.add_option("FOLDER", *folders, "the node.data_dir of each node")->required();
+  import.add_option("DIRECTORY", *folders, "the node.data_dir of each node")->required();
   import.add_flag("--force", *force,
                   "import even if messages for rules or other nodes are left behind");
 }

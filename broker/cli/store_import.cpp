@@ -79,7 +79,7 @@ absl::Status check_importable(const std::string& folder, bool force) {
     return absl::NotFoundError("no sessions, catalog or bans here; name a node's node.data_dir");
   if (auto s = storage::check_format(folder); !s.ok()) return s;
   if (is_open_elsewhere(sessions) || is_open_elsewhere(catalog))
-    return absl::FailedPreconditionError("a node is running on this folder; stop all nodes first");
+    return absl::FailedPreconditionError("a node is using this directory; stop all nodes first");
   if (force) return absl::OkStatus();
   if (auto s = check_drained(folder + "/peers", "nodes"); !s.ok()) return s;
   return check_drained(folder + "/spool", "rules");

@@ -91,7 +91,7 @@ int repair_databases(const proto::Config& config, bool json) {
   if (::access(data_dir.c_str(), W_OK | X_OK) != 0) {
     std::perror(data_dir.c_str());
     std::cerr << "Hint: run the command as root or as the node's user, and name the data directory "
-                 "with --config FILE or --set node.data_dir=FOLDER\n";
+                 "with --config FILE or --set node.data_dir=DIRECTORY\n";
     return failed;
   }
   ::umask(S_IRWXG | S_IRWXO);  // as the node does

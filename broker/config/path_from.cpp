@@ -12,8 +12,8 @@ std::string path_from(const place& where, const std::string& key, const std::str
   std::error_code ec;
   if (fs::exists(folder / given, ec) || !fs::exists(given, ec)) return folder / given;
   warnings.push_back(where.to_string() + ": " + key + ": " + given +
-                     " is only in the working directory. Paths are relative to the folder of the "
-                     "configuration: write " +
+                     " is only in the working directory. Paths are relative to the directory of "
+                     "the configuration file: write " +
                      fs::absolute(given, ec).lexically_normal().string());
   return given;
 }

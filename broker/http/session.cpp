@@ -69,7 +69,8 @@ class answer {
   answer(std::shared_ptr<session_host> host, std::function<void(response)> write)
       : host_(std::move(host)), write_(std::move(write)) {}
   ~answer() {
-    if (!given_.load()) give(error_response(500, "the request was dropped inside the node"));
+    if (!given_.load())
+      give(error_response(500, "internal error: the request ended without a response"));
   }
   void give(response r) {
     if (given_.exchange(true)) return;

@@ -100,8 +100,8 @@ absl::StatusOr<std::unique_ptr<inspection>> inspection::of(const std::string& pa
   std::error_code none;
   if (!std::filesystem::exists(path + "/CURRENT", none))
     return absl::NotFoundError(path +
-                               ": there is no store. Hint: name the folder of the node with "
-                               "--config FILE or --set node.data_dir=FOLDER");
+                               ": there is no store. Hint: name the data directory with "
+                               "--config FILE or --set node.data_dir=DIRECTORY");
   const std::string begin = path + ".read-";
   remove_old_copies(begin);
   const std::string copy = begin + std::to_string(::getpid());

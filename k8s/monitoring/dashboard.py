@@ -43,7 +43,7 @@ ROWS = [
         ("CPU time", "percentunit", [(rate("process_cpu_seconds_total"), "{{pod}}")]),
         ("Busy reactors", "percentunit", [(rate("dunlin_reactor_busy_seconds_total", "pod, reactor"), "{{pod}}: {{reactor}}")]),
         ("Memory", "bytes", [(now("process_resident_memory_bytes"), "{{pod}}"),
-                             (now("dunlin_overload_memory_high_bytes"), "{{pod}}: turns clients away")]),
+                             (now("dunlin_overload_memory_high_bytes"), "{{pod}}: rejects connections")]),
         ("Queued messages", "short", [(now("dunlin_messages_queued"), "{{pod}}")]),
         ("Sessions", "short", [(now("dunlin_sessions"), "{{pod}}")]),
         ("Subscriptions", "short", [(now("dunlin_subscriptions"), "{{pod}}")]),

@@ -68,7 +68,7 @@ batch_builder::result batch_builder::add_message(const device_message& m, uint64
     omitted = add_optional(m, out);
   }
   if (out.body.empty() && !limits.empty_bodies)
-    return refuse("empty payload: RocketMQ takes no empty body (format: envelope carries it)");
+    return refuse("empty payload: RocketMQ does not accept empty bodies; use format: envelope");
   if (out.body.size() > limits.body_bytes_max) {
     return refuse("payload of " + std::to_string(out.body.size()) +
                   " bytes, over the message queue's " + std::to_string(limits.body_bytes_max));

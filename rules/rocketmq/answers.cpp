@@ -77,7 +77,7 @@ meaning server_error(std::string_view text, const rocketmq_call& call) {
   if (contains(text, "message body size exceeded") || contains(text, "message is illegal") ||
       contains(text, "message size exceeded"))
     return {outcome::refused,
-            "the message or batch is larger than the server takes (maxMessageSize of the broker)"};
+            "the message or batch is larger than the server allows (maxMessageSize of the broker)"};
   if (contains(text, "subscription group") && contains(text, "not exist"))
     return group_missing(call);
   if (contains(text, "RemotingConnectException") || contains(text, "RemotingSendRequestException"))

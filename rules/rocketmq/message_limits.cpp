@@ -118,7 +118,7 @@ size_t property_bytes(const queue_message& m) {
 
 std::string property_refusal(const queue_message& m) {
   if (m.properties.size() > rocketmq_properties_max)
-    return std::to_string(m.properties.size()) + " properties; RocketMQ takes " +
+    return std::to_string(m.properties.size()) + " properties; RocketMQ allows at most " +
            std::to_string(rocketmq_properties_max);
   for (const auto& [name, value] : m.properties) {
     if (reserved_property(name))
@@ -130,8 +130,8 @@ std::string property_refusal(const queue_message& m) {
       return "the value of property " + quoted_excerpt(name) + " " + why;
   }
   if (const auto n = property_bytes(m); n > rocketmq_property_bytes_max)
-    return "tag, keys and properties have " + std::to_string(n) + " bytes; RocketMQ takes " +
-           std::to_string(rocketmq_property_bytes_max);
+    return "tag, keys and properties have " + std::to_string(n) +
+           " bytes; RocketMQ allows at most " + std::to_string(rocketmq_property_bytes_max);
   return {};
 }
 
@@ -149,9 +149,9 @@ bool reserved_property(std::string_view name) {
 }
 
 std::string refusal(const queue_message& m) {
-  if (m.body.empty()) return "the body is empty; RocketMQ takes none";
+  if (m.body.empty()) return "the body is empty; RocketMQ does not accept empty bodies";
   if (m.body.size() > rocketmq_body_bytes_max)
-    return "the body has " + std::to_string(m.body.size()) + " bytes; RocketMQ takes " +
+    return "the body has " + std::to_string(m.body.size()) + " bytes; RocketMQ allows at most " +
            std::to_string(rocketmq_body_bytes_max);
   if (const auto* why = text_fault(m.message_id, false))
     return std::string("the message ID ") + why;
@@ -172,8 +172,8 @@ std::string topic_fault(std::string_view topic) {
   };
   if (topic.empty()) return "the queue's name is empty";
   if (topic.size() > rocketmq_topic_bytes_max)
-    return "the queue's name has " + std::to_string(topic.size()) + " bytes; RocketMQ takes " +
-           std::to_string(rocketmq_topic_bytes_max);
+    return "the queue's name has " + std::to_string(topic.size()) +
+           " bytes; RocketMQ allows at most " + std::to_string(rocketmq_topic_bytes_max);
   if (!std::all_of(topic.begin(), topic.end(), fits))
     return quoted_excerpt(topic) +
            " is not a valid RocketMQ topic: letters, digits, -, _, % and | only";
@@ -194,7 +194,7 @@ std::string batch_fault(const std::vector<queue_message>& batch, bool mixed) {
     bytes += m.body.size() + m.message_id.size() + property_bytes(m) + overhead;
   }
   if (bytes > rocketmq_batch_bytes_max)
-    return "a batch of " + std::to_string(bytes) + " bytes; RocketMQ takes " +
+    return "a batch of " + std::to_string(bytes) + " bytes; RocketMQ allows at most " +
            std::to_string(rocketmq_batch_bytes_max);
   return {};
 }

@@ -7,8 +7,8 @@
 # measures a run of COUNT (100000) deliveries and a short run with the same clients, and divides the difference by the number of
 # further deliveries. Only instructions in user space count, not those of the kernel.
 # --against names an older program. The script measures both, and its exit code is 1 when a scenario needs over TOLERANCE percent
-# more. With --roles the newer program checks three rights (access.roles) and the older one none; without --against both are the same
-# program, so the change is what rights cost. DIR keeps callgrind.SIDE.SCENARIO for callgrind_annotate. Programs: DUNLIN_BIN, LOAD_BIN (built when not given).
+# more. With --roles the newer program checks three ACL rules (access.roles) and the older one none; without --against both are the same
+# program, so the change is what ACL checks cost. DIR keeps callgrind.SIDE.SCENARIO for callgrind_annotate. Programs: DUNLIN_BIN, LOAD_BIN (built when not given).
 set -uo pipefail
 HERE=$(cd "$(dirname "$0")" && pwd)
 . "$HERE/brokers.sh"

@@ -138,7 +138,7 @@ def test_an_import_that_would_lose_something_is_refused(database, make_node, tmp
         return errors
 
     assert "name a node's node.data_dir" in refused(new, tmp_path)
-    assert "a node is running on this folder" in refused(new, old.data_dir)
+    assert "a node is using this directory" in refused(new, old.data_dir)
     old.kill9()
     assert "store.sessions is not postgresql" in refused(old, old.data_dir)
     assert "waiting for these rules: up" in refused(new, old.data_dir)

@@ -40,7 +40,7 @@ TEST(Nodes, GoneIsWhoLostAllConnectionsWhileOthersServe) {
   paths[0 * 3 + 1].missing = 7;  // to the node that is gone: no fault of the others
   const auto said = complaints(nodes, paths);
   EXPECT_EQ(said[0], "");
-  EXPECT_EQ(said[1], "went away: 10 connections ended (closed by the broker)");
+  EXPECT_EQ(said[1], "down: 10 connections ended (closed by the broker)");
   EXPECT_EQ(said[2], "1 of 10 connections ended (closed by the broker)");
 }
 

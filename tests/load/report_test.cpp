@@ -88,7 +88,7 @@ TEST(Judge, ANodeThatWentAwayIsToldAndIsNoFailure) {
   r.checked.nodes = {{"a", 5, 0, 0, "", false}, {"b", 5, 5, 0, "closed by the broker", true}};
   r.checked.paths.resize(4);
   EXPECT_EQ(judge(with_qos(1), r), ok);
-  EXPECT_NE(to_text(with_qos(1), r).find("b: went away: 5 connections ended"), std::string::npos);
+  EXPECT_NE(to_text(with_qos(1), r).find("b: down: 5 connections ended"), std::string::npos);
   EXPECT_NE(to_json(with_qos(1), r).find("\"went_away\": true"), std::string::npos);
   r.checked.expected = 0;
   EXPECT_EQ(judge(with_qos(1), r), failed);
