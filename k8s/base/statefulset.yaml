@@ -4,7 +4,7 @@ metadata:
   name: dunlin
 spec:
   serviceName: dunlin-nodes
-  podManagementPolicy: Parallel         # a pod whose machine is away holds up no other one
+  podManagementPolicy: Parallel         # a pod on an unavailable machine does not block the others
   replicas: 1
   selector:
     matchLabels: {app.kubernetes.io/name: dunlin}

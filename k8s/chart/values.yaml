@@ -4,7 +4,7 @@
 components: [cluster]
 replicas: 3             # with the component cluster; the autoscaler changes it by itself
 
-image: ""               # for example registry.example/dunlin:0.3.0, made by tools/image.sh
+image: ""               # for example registry.example/dunlin:0.4.0, made by tools/image.sh
 resources: {}           # a node has a reactor for each core that it requests
 storage: ""             # size of each volume, at the first installation
 storageClassName: ""    # of the volumes, at the first installation; empty: the cluster's default

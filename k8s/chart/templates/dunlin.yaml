@@ -1,4 +1,4 @@
-# Made by k8s/chart.py from the manifests in k8s, whose sum is 13d7f17f786f83f0.
+# Made by k8s/chart.py from the manifests in k8s, whose sum is b692863dacf96bb5.
 {{- include "dunlin.require" (list .Values "autoscaler" "cluster") }}
 {{- include "dunlin.require" (list .Values "client-address" "cluster") }}
 {{- include "dunlin.require" (list .Values "postgresql" "cluster") }}
@@ -182,7 +182,7 @@ spec:
           value: 0.0.0.0:8083
         {{- end }}
         {{- with .Values.environment }}{{ toYaml . | nindent 8 }}{{- end }}
-        image: {{ .Values.image | default "dunlin:0.3.0" }}
+        image: {{ .Values.image | default "dunlin:0.4.0" }}
         lifecycle:
           preStop:
             sleep:

@@ -16,5 +16,5 @@ spec:
       metric: {name: dunlin_connections}
       target: {type: AverageValue, averageValue: 200k}
   behavior:
-    scaleDown:                # a node has to give its sessions away first: `dunlin cluster remove`
+    scaleDown:                # a node must first hand over its sessions: `dunlin cluster remove`
       selectPolicy: Disabled
