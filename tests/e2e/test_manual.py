@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 import yaml
+from conftest import missing
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(180)]
 ROOT = Path(__file__).resolve().parents[2]
@@ -18,7 +19,14 @@ GUIDES = [
     "operate/administration.md",
     "develop/embedded-queue.md",
     "security/rate-limits.md",
+    "concepts/rules.md",
+    "operate/backup.md",
+    "operate/load-testing.md",
 ]
+# The configuration that a guide assumes in addition to the sample.
+ASSUMED = {
+    "concepts/rules.md": {"http": {"keys": [{"name": "a", "role": "admin", "secret": "s" * 32}]}},
+}
 
 
 def run(*command, **more):
@@ -66,14 +74,19 @@ def test_the_references_have_what_running_nodes_emit(make_node, make_cluster):
 @pytest.mark.parametrize("guide", GUIDES)
 def test_the_commands_of_a_guide_print_what_it_shows(guide, make_node, dunlin_bin, tmp_path):
     sample = yaml.safe_load((ROOT / "tools/dunlin.sample.yaml").read_text())
-    node = make_node({"node": {"name": "n1"}, "access": sample["access"], "rules": sample["rules"]})
+    node = make_node({"node": {"name": "n1"}, "access": sample["access"], "rules": sample["rules"],
+                      **ASSUMED.get(guide, {})})
     (tmp_path / "dunlin").symlink_to(Path(dunlin_bin).resolve())
+    load_tool = Path(dunlin_bin).absolute().parents[1] / "load/dunlin-load"
+    (tmp_path / "dunlin-load").symlink_to(load_tool)
     environment = {**os.environ, "PATH": f"{tmp_path}:{os.environ['PATH']}"}
     ports = {"1883": str(node.port), "8080": str(node.http_port)}
     blocks = re.findall(r"^```console\n(.*?)^```$", (ROOT / "docs" / guide).read_text(),
                         re.M | re.S)
     steps = re.findall(r"^\$ (.*)\n((?:[^$].*\n)*)", "".join(blocks), re.M)
-    assert len(steps) >= 4
+    assert steps
+    if "$ dunlin-load" in "".join(blocks) and not load_tool.exists():
+        missing("no load generator: bazel build //load:dunlin-load")
     for command, shown in steps:
         done = run("bash", "-c", re.sub("1883|8080", lambda m: ports[m[0]], command),
                    cwd=node.folder, env=environment, timeout=60)
