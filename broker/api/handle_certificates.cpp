@@ -30,6 +30,32 @@ struct registry_call {
   void store(catalog::Item item, const response& good) const {
     store_items(calls, {std::move(item)}, good, done);
   }
+  // A product key calls these routes as a backend. It may suspend any CA and lock out any
+  // certificate, as it may ban any client ID, but it may undo only what such keys have done.
+  bool by_product_key() const { return asked.by.is == role::backend; }
+  // Each of these three returns false if it has answered the request.
+  bool may_replace(const Authority& ca) const {
+    if (!by_product_key() || !ca.product_key().empty()) return true;
+    done(error_response(403, "this CA was not registered through the OpenAPI",
+                        "an administrator can renew or delete it with `dunlin ca`"));
+    return false;
+  }
+  bool may_change_suspension(const Authority& ca) const {
+    if (!by_product_key() || !ca.suspended() || ca.suspended_by_product_key()) return true;
+    done(error_response(403, "this CA was not suspended through the OpenAPI",
+                        "an administrator can resume it with `dunlin ca resume`"));
+    return false;
+  }
+  bool may_change_lockout(const std::string& key) const {
+    if (!by_product_key()) return true;
+    const auto lockout = items.find(key);
+    if (lockout.ok() && (!*lockout || (*lockout)->by_product_key())) return true;
+    done(lockout.ok()
+             ? error_response(403, "this certificate was not locked out through the OpenAPI",
+                              "an administrator can unlock it with `dunlin certificates unlock`")
+             : disk_fault(lockout.status()));
+    return false;
+  }
   // By its ID or its serial number. Nothing: the request has been answered.
   std::optional<Authority> find_ca(const std::string& name) const {
     std::vector<Authority> found = certificate_registry().authorities();
@@ -118,11 +144,16 @@ void register_authority(const registry_call& c) {
   if (!ca.ok()) return c.done(error_response(400, std::string(ca.status().message()), how));
   const auto all = certificate_registry().authorities();
   const auto before = std::ranges::find(all, ca->id(), &Authority::id);
-  if (before != all.end())
-    ca->set_suspended(before->suspended());  // a renewal does not lift a suspension
-  else if (all.size() >= certificate_registry().limits().authorities_max())
+  if (c.by_product_key()) ca->set_product_key(clean(c.asked.by.key));
+  if (before != all.end()) {  // a renewal lifts neither a suspension nor the confinement
+    if (!c.may_replace(*before) || !c.may_change_suspension(*before)) return;
+    ca->set_suspended(before->suspended());
+    ca->set_suspended_by_product_key(before->suspended_by_product_key());
+    ca->set_product_key(before->product_key());
+  } else if (all.size() >= certificate_registry().limits().authorities_max()) {
     return c.done(error_response(507, "access.certificates.authorities_max is reached",
                                  "delete a CA, or raise the limit"));
+  }
   c.store(catalog::to_item(*ca), json_response(*ca, 201));
 }
 
@@ -133,8 +164,9 @@ void show_authority(const registry_call& c) {
 template <bool suspended>
 void set_suspended(const registry_call& c) {
   auto ca = c.find_ca(c.asked.parameters.at("ca"));
-  if (!ca) return;
+  if (!ca || !c.may_change_suspension(*ca)) return;
   ca->set_suspended(suspended);
+  ca->set_suspended_by_product_key(suspended && c.by_product_key());
   c.store(catalog::to_item(*ca), json_response(*ca));
 }
 
@@ -158,7 +190,9 @@ void delete_authority_from(const registry_call& c, const std::string& id, const 
 }
 
 void delete_authority(const registry_call& c) {
-  if (const auto ca = c.find_ca(c.asked.parameters.at("ca")))
+  const auto ca = c.find_ca(c.asked.parameters.at("ca"));
+  // A CA that is deleted and registered again is no longer suspended.
+  if (ca && c.may_replace(*ca) && c.may_change_suspension(*ca))
     delete_authority_from(c, ca->id(), "");
 }
 
@@ -209,7 +243,9 @@ void set_locked(const registry_call& c) {
   if (!found) return;
   catalog::Item item;
   item.set_key(catalog::key_of_certificate(catalog::lockout_kind, found->ca_id(), found->serial()));
+  if (!c.may_change_lockout(item.key())) return;
   if (locked) item.set_revoked(true);
+  item.set_by_product_key(locked && c.by_product_key());
   found->set_locked(locked);
   c.store(std::move(item), json_response(*found));
 }

@@ -127,13 +127,24 @@ const char* certificates::refusal(const net::peer_certificate& c, int64_t now_ms
     return "the serial number of its certificate is too long";
   // A resumed TLS session has not checked the dates again.
   if (net::not_after_ms(c.certificate.get()) < now_ms) return "its certificate has expired";
+  if (const char* why = revocation(c.ca_id, c.serial)) return why;
   const std::shared_lock lock(mutex_);
-  const auto it = issuers_.find(c.ca_id);
+  const bool has_expired = issuers_.at(c.ca_id).ca.not_after_ms() < static_cast<double>(now_ms);
+  return has_expired ? "the CA of its certificate has expired" : nullptr;
+}
+
+const char* certificates::revocation(const std::string& ca_id, const std::string& serial) const {
+  const std::shared_lock lock(mutex_);
+  const auto it = issuers_.find(ca_id);
   if (it == issuers_.end() || !it->second.parsed) return why_unknown_ca;
   if (it->second.ca.suspended()) return why_suspended;
-  if (it->second.ca.not_after_ms() < static_cast<double>(now_ms))
-    return "the CA of its certificate has expired";
-  return it->second.locked.contains(pack(c.serial)) ? why_locked : nullptr;
+  return it->second.locked.contains(pack(serial)) ? why_locked : nullptr;
+}
+
+bool certificates::is_of_administrator(const std::string& ca_id) const {
+  const std::shared_lock lock(mutex_);
+  const auto it = issuers_.find(ca_id);
+  return it != issuers_.end() && it->second.parsed && it->second.ca.product_key().empty();
 }
 
 std::shared_ptr<const certificate_use> certificates::admit(const net::peer_certificate& c,

@@ -63,6 +63,10 @@ class certificates {
 
   // Null: the client may connect.
   const char* refusal(const net::peer_certificate& c, int64_t now_ms) const;
+  // Null: its CA is registered and not suspended, and the certificate is not locked out.
+  const char* revocation(const std::string& ca_id, const std::string& serial) const;
+  // False for a CA that a product key has registered, and for an unknown one.
+  bool is_of_administrator(const std::string& ca_id) const;
   // Registers the certificate if it is new, without waiting for the disk.
   std::shared_ptr<const certificate_use> admit(const net::peer_certificate& c,
                                                const std::string& client_id, int64_t now_ms);

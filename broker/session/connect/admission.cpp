@@ -2,6 +2,7 @@
 
 #include "base/log.hpp"
 #include "broker/catalog/accounts.hpp"
+#include "broker/catalog/certificates.hpp"
 #include "broker/catalog/revocations.hpp"
 #include "broker/session/connect/will_author.hpp"
 #include "broker/session/topic_rules.hpp"
@@ -27,10 +28,33 @@ std::string refused_by(const access::role_ptr& role, const settings& s, const co
   return answer.allowed ? "" : "its will to " + std::string(topic) + ": " + explain(answer);
 }
 
+// Whoever has a product key can register a CA and issue a certificate with any name. So such a
+// certificate is worth what the key is worth, also where it only opens the listener. Returns why
+// the client may not connect; empty: it may.
+std::string confine_to_product(const settings& s, identity& who) {
+  if (who.role && who.role->is_confined()) return {};
+  if (!s.product) return "its CA was registered through the OpenAPI, and product.topics is not set";
+  // `with` is set for the users of the catalog, of JWTs and of the authentication service.
+  if (who.with || (who.is_checked && s.users && s.users->has(who.user_name)))
+    return "its CA was registered through the OpenAPI, so it cannot log in as this user";
+  static const auto no_tokens = std::make_shared<const access::tokens>();
+  who.role = s.product->role();
+  who.with = no_tokens;  // like a device credential, it does not depend on the secret of a key
+  who.by_product_ca = true;
+  return {};
+}
+
 }  // namespace
 
-std::string admit(const node_context& n, const identity& who, connect_request& r,
+std::string admit(const node_context& n, identity who,
+                  const std::optional<net::peer_certificate>& certificate, connect_request& r,
                   metrics::counters& count) {
+  const settings& s = n.in_force();
+  if (certificate && !catalog::certificates::of_this_node().is_of_administrator(certificate->ca_id))
+    if (std::string why = confine_to_product(s, who); !why.empty()) {
+      count.forbidden[access::act::connect].add();
+      return why;
+    }
   r.user_name = who.user_name;
   r.user_is_checked = who.is_checked;
   r.role = who.role;
@@ -38,10 +62,9 @@ std::string admit(const node_context& n, const identity& who, connect_request& r
   if (who.with)
     for (const auto& t : who.with->all())
       if (catalog::revocations::of_this_node().has(t.what)) return "a token is revoked";
-  const settings& s = n.in_force();
   if (s.product && r.role && r.role->ends_connection() && !who.in_catalog)
     r.key_fingerprint = s.product->fingerprint_of(who.user_name);
-  if (r.last_will) r.last_will->author = describe_author(n, who, r);
+  if (r.last_will) r.last_will->author = describe_author(n, who, certificate, r);
   if (!s.roles && !r.role) return {};
   const std::string_view user = who.is_checked ? std::string_view(who.user_name) : "";
   const std::string name(r.role ? r.role->name() : s.roles->role_of(user));

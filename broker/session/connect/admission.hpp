@@ -4,9 +4,11 @@
 // Used by the handshake, when it knows who the client is.
 #pragma once
 
+#include <optional>
 #include <string>
 
 #include "broker/routing/node_context.hpp"
+#include "net/client_authorities.hpp"
 
 namespace dunlin {
 
@@ -18,11 +20,13 @@ struct identity {
   access::role_ptr role = {};          // that the login gives; null: that of the user
   std::shared_ptr<const access::tokens> with = {};  // null: it used none
   bool in_catalog = false;
+  bool by_product_ca = false;  // admit() has confined it, because of the CA of its certificate
 };
 
 // Sets the role, the user name and, where the node makes it, the client ID. Returns why the client
-// may not connect; empty: it may.
-std::string admit(const node_context& n, const identity& who, connect_request& r,
+// may not connect; empty: it may. `certificate` is one that the registry has verified.
+std::string admit(const node_context& n, identity who,
+                  const std::optional<net::peer_certificate>& certificate, connect_request& r,
                   metrics::counters& count);
 
 }  // namespace dunlin

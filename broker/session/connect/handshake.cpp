@@ -193,7 +193,8 @@ class handshake final : public net::consumer {
         return refuse(c.ver, reason::not_authorized, why, true);
     const settings& s = node_.in_force();
     if (!certified.empty()) {
-      if (s.roles && catalog::has_sources()) return begin_check(c, f, certified);  // for its role
+      // The catalog may have a user of this name.
+      if ((s.roles || certificate_) && catalog::has_sources()) return begin_check(c, f, certified);
       return accept(c, {std::move(certified), true});
     }
     const auto who = access::authenticate(
@@ -213,11 +214,10 @@ class handshake final : public net::consumer {
 
   // What the node cannot take, whoever the client is.
   mqtt::malformed check(const mqtt::connect& c) const {
-    const proto::Limits& limits = node_.limits();
     if (node_.draining.load())
       return {node_.in_force().leave_code(reason::server_unavailable),
               "the server is shutting down"};
-    if (connections() > limits.connections_max())
+    if (connections() > node_.limits().connections_max())
       return {reason::quota_exceeded, "connections_max is reached"};
     return check_connect(c, node_.in_force(), node_.guard.kept.is_short());
   }
@@ -384,8 +384,8 @@ class handshake final : public net::consumer {
       r->enhanced = true;
       r->authentication_data = *who.proof;
     }
-    if (const auto why = admit(node_, who, *r, conn_->reactor().count()); !why.empty())
-      return refuse(c.ver, reason::not_authorized, why, true);
+    const std::string why = admit(node_, who, certificate_, *r, conn_->reactor().count());
+    if (!why.empty()) return refuse(c.ver, reason::not_authorized, why, true);
     if (r->role && r->role->is_confined())
       if (const catalog::store* items = catalog::sources_of_this_node().items)
         return check_client_id(r, *items);

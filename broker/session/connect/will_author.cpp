@@ -5,6 +5,7 @@
 
 #include "base/wall_clock.hpp"
 #include "broker/catalog/accounts.hpp"
+#include "broker/catalog/certificates.hpp"
 #include "broker/catalog/revocations.hpp"
 #include "broker/mqtt/topic.hpp"
 #include "broker/session/topic_rules.hpp"
@@ -24,6 +25,7 @@ uint64_t id_of_this_process() {
 }
 
 WillAuthor::Login kind_of_login(const settings& s, const identity& who) {
+  if (who.by_product_ca) return WillAuthor::PRODUCT_CERTIFICATE;
   if (!who.is_checked) return WillAuthor::ANONYMOUS;
   if (who.role && who.role->ends_connection())
     return who.in_catalog ? WillAuthor::DEVICE_CREDENTIAL : WillAuthor::PRODUCT_KEY;
@@ -109,14 +111,20 @@ catalog::verdict role_in_catalog(const node_context& n, std::string_view client_
 catalog::verdict role_of_author(const node_context& n, std::string_view client_id,
                                 const WillAuthor& a) {
   const settings& s = n.in_force();
+  if (!a.ca_id().empty())
+    if (const char* why = catalog::certificates::of_this_node().revocation(a.ca_id(), a.serial()))
+      return author_is_gone(why);
   switch (a.login()) {
+    case WillAuthor::PRODUCT_CERTIFICATE:
+      if (!s.product) return author_is_gone("product.topics was removed");
+      return {.role = s.product->role()};
     case WillAuthor::PRODUCT_KEY:
       return role_of_product_key(s, a);
     case WillAuthor::CATALOG_USER:
     case WillAuthor::DEVICE_CREDENTIAL:
       return role_in_catalog(n, client_id, a);
     case WillAuthor::EXTERNAL:
-      // Topics that the login service gave were checked at CONNECT, and cannot have changed.
+      // Topics from the authentication service were checked at CONNECT, and cannot have changed.
       if (a.role() == catalog::own_role(a.user())) return {};
       break;
     case WillAuthor::CONFIGURED_USER:
@@ -132,6 +140,7 @@ catalog::verdict role_of_author(const node_context& n, std::string_view client_i
 }  // namespace
 
 core::shared_text describe_author(const node_context& n, const identity& who,
+                                  const std::optional<net::peer_certificate>& certificate,
                                   const connect_request& r) {
   const settings& s = n.in_force();
   WillAuthor a;
@@ -139,6 +148,10 @@ core::shared_text describe_author(const node_context& n, const identity& who,
   if (who.is_checked) a.set_user(who.user_name);
   if (who.role) a.set_role(who.role->name());
   a.set_key_fingerprint(r.key_fingerprint);
+  if (certificate) {
+    a.set_ca_id(certificate->ca_id);
+    a.set_serial(certificate->serial);
+  }
   a.set_process(id_of_this_process());
   a.set_changes_seen(r.changes_seen);
   if (r.last_will && who.with && !who.with->all().empty())

@@ -3,7 +3,7 @@
 // A will can outlive its connection, its process and its node, so it carries a description of how
 // its client logged in (catalog::WillAuthor).
 //
-//   will.author = describe_author(node, who, request);          // at CONNECT
+//   will.author = describe_author(node, who, certificate, request);  // at CONNECT
 //   if (why_will_is_denied(node, client_id, will.author, *msg).empty()) publish(msg);
 #pragma once
 
@@ -17,6 +17,7 @@ namespace dunlin {
 
 // The request must have a will.
 core::shared_text describe_author(const node_context& n, const identity& who,
+                                  const std::optional<net::peer_certificate>& certificate,
                                   const connect_request& r);
 // The author of the will after its client has uploaded a token.
 core::shared_text author_with_tokens(const settings& s, const core::topic_user& who,
