@@ -25,7 +25,8 @@ void look_at(const Node& n, Troubles& to) {
     add(to, "node", "the last reload was refused: the node runs with the previous configuration",
         "`dunlin check` lists the errors; fix them before the node restarts");
   if (n.login_service_fails())
-    add(to, "node", "the login service (access.http) is failing: new clients cannot connect",
+    add(to, "node",
+        "the authentication service (access.http) is failing: new clients cannot connect",
         "see login_service_failed in the log");
   const auto& o = n.overload();
   if (!o.state().empty() && o.state() != "normal")

@@ -189,6 +189,9 @@ verdict check_token(const login& l, const access::web_tokens* keys) {
             .ask_keys = holder.key_is_unknown};
   if (!l.user_name.empty() && l.user_name != holder.user)
     return {reason::bad_user_name_or_password, "the token belongs to another user"};
+  // A client that sends no user name must not bypass the precedence of access.users.
+  if (l.users && l.users->has(holder.user))
+    return {reason::bad_user_name_or_password, "the token names a user of access.users"};
   User u;
   u.set_name(holder.user);
   for (const std::string& name : holder.roles)

@@ -69,7 +69,8 @@ int report_access(const api::AccessDecision& d, const question& q, bool from_nod
     std::cerr << "such a client may do only what its tokens allow\n";
   if (d.source() == "assumed")
     std::cerr << (from_node ? "neither access.users nor the catalog has this user, so its role is "
-                              "assumed. Hint: --role takes the role of its token or login service\n"
+                              "assumed. Hint: --role takes the role from its token or the "
+                              "authentication service\n"
                             : "access.users does not have this user, so its role is assumed. Hint: "
                               "`dunlin users list` shows the roles of other users, and --role "
                               "takes one\n");

@@ -36,7 +36,8 @@ catalog::User to_user(const catalog::LoginAnswer& a, const std::string& name) {
 
 catalog::verdict to_verdict(const catalog::LoginAnswer& a, const catalog::login& l) {
   if (a.allow()) return let_in(to_user(a, l.user_name), l);
-  return {reason::bad_user_name_or_password, "the login service (access.http) denied the login"};
+  return {reason::bad_user_name_or_password,
+          "the authentication service (access.http) denied the login"};
 }
 
 struct service_reply {
@@ -108,6 +109,12 @@ std::string to_json(const catalog::login& l) {
   return out + "}\n";
 }
 
+// Everything that the service is asked about, except the port. Only the password can contain NUL.
+std::string cache_key(const catalog::login& l) {
+  const std::string host = l.address.substr(0, l.address.rfind(':'));
+  return l.listener + '\0' + host + '\0' + l.client_id + '\0' + l.user_name + '\0' + l.password;
+}
+
 }  // namespace
 
 login_service::login_service(proto::LoginService options, std::vector<http_client::header> headers)
@@ -123,8 +130,7 @@ login_service::login_service(proto::LoginService options, std::vector<http_clien
 }
 
 void login_service::ask(const catalog::login& l, std::function<void(catalog::verdict)> done) {
-  const std::string who = l.client_id + '\0' + l.user_name + '\0' + l.password;
-  question q{crypto::hmac_sha256(secret_, who), l, std::move(done)};
+  question q{crypto::hmac_sha256(secret_, cache_key(l)), l, std::move(done)};
   std::unique_lock lock(mutex_);
   std::optional<catalog::verdict> now;
   if (const auto* known = remembered_.fresh(q.key, now_ms()))
@@ -149,7 +155,7 @@ bool login_service::fails() {
 // With the lock.
 catalog::verdict login_service::without_service(const question& q) {
   if (const auto* known = remembered_.known(q.key, now_ms())) return to_verdict(*known, q.who);
-  return {reason::server_unavailable, "the login service (access.http) does not respond"};
+  return {reason::server_unavailable, "the authentication service (access.http) does not respond"};
 }
 
 catalog::verdict login_service::answer(const question& q, const http_client::response& reply) {
@@ -177,7 +183,7 @@ catalog::verdict login_service::answer(const question& q, const http_client::res
   if (r.kind == service_reply::invalid) {
     remembered_.forget(q.key);  // the cached permissions are no longer what the service grants
     return {reason::server_unavailable,
-            "the login service (access.http) returned invalid permissions"};
+            "the authentication service (access.http) returned invalid permissions"};
   }
   remembered_.failed(now_ms());
   return without_service(q);

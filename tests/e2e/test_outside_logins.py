@@ -1,9 +1,10 @@
-"""Users whom other places know: signed web tokens, and the operator's own login service."""
+"""Users whom other places know: signed web tokens, and the HTTP authentication service."""
 
 import base64
 import hashlib
 import hmac
 import json
+import socket
 import subprocess
 import threading
 import time
@@ -12,7 +13,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 import pytest
 
 from kit import wire
-from kit.node import wait_until
+from kit.node import free_ports, wait_until
 from kit.operator import reload, rewrite
 from kit.wire import Wire
 
@@ -123,7 +124,7 @@ def test_the_login_service(make_node):
     service.answer = {"allow": True, "topics": []}
     c, code = log_in(node, "dan", "pw", client_id="dan")
     assert (code, c.subscribe("home/dan/a", 1)) == (0, 0x87)
-    assert "login service" not in node.api.get("/api/v1/troubles")[1]
+    assert "authentication service" not in node.api.get("/api/v1/troubles")[1]
     service.answer = {"allow": False}
     assert log_in(node, "eve", "pw")[1] == 0x86
     # A service that fails is no wrong password, and known devices get in.
@@ -140,7 +141,7 @@ def test_the_login_service(make_node):
     began = time.monotonic()
     assert log_in(node, "carl", "pw")[1] == 0x88  # after so many faults the node does not ask
     assert time.monotonic() - began < 0.4
-    assert "login service" in node.api.get("/api/v1/troubles")[1]
+    assert "authentication service" in node.api.get("/api/v1/troubles")[1]
     assert node.api.metrics()["dunlin_login_service_fails", ()] == 1
     assert "pw" not in [word.strip('",') for word in node.log().split()]
     service.shutdown()
@@ -235,4 +236,36 @@ def test_a_custom_identity_does_not_hide_a_user_of_the_service(make_node):
     identity = {"name": "ann", "secret": "another", "signMode": "origin"}
     assert node.api.call("POST", "/api/v1/users", identity)[0] == 201
     assert log_in(node, "ann", "pw")[1] == 0
+    service.shutdown()
+
+
+def test_a_token_cannot_name_a_user_of_the_configuration(make_node, tmp_path):
+    keys = tmp_path / "keys.json"
+    keys.write_text(json.dumps({"keys": [{"kty": "oct", "k": base64url(SECRET)}]}))
+    users = [{"name": "ann", "password": "pw"}]
+    node = make_node({"access": {"roles": ROLES, "users": users, "jwt": {"keys_file": str(keys)}}})
+    assert [log_in(node, name, token())[1] for name in ("ann", "", None)] == [0x86] * 3
+    assert [log_in(node, name, token(sub="bob"))[1] for name in ("bob", "", None)] == [0] * 3
+
+
+def test_a_cached_admission_holds_only_for_its_listener_and_address(make_node):
+    service, (other_port,) = Service(), free_ports(1)
+    http = {"url": f"http://127.0.0.1:{service.server_port}/mqtt"}
+    node = make_node({"access": {"anonymous": False, "roles": ROLES, "http": http}}, start=False)
+    node.config["listeners"].append({"name": "other", "address": f"127.0.0.1:{other_port}"})
+    node.start()
+
+    def reason_from(source, port):
+        c = Wire(version=5, sock=socket.create_connection(("127.0.0.1", port), 10, (source, 0)))
+        c.send(wire.connect("c1", 5, user="ann", password="pw"))
+        return c.expect("connack").reason
+
+    service.answer = {"allow": True, "cacheS": 600}
+    assert reason_from("127.0.0.1", node.port) == 0
+    service.answer = {"allow": False}
+    assert reason_from("127.0.0.2", node.port) == 0x86
+    assert reason_from("127.0.0.1", other_port) == 0x86
+    service.answer, service.status = b"", 500
+    assert reason_from("127.0.0.3", node.port) == 0x88
+    assert reason_from("127.0.0.1", node.port) == 0 and len(service.asked) == 4
     service.shutdown()
