@@ -121,6 +121,47 @@ TEST_F(WebTokens, TheClaimsCount) {
   EXPECT_NE(of("nonsense"), "");
 }
 
+TEST_F(WebTokens, AudienceClaimSelectsTheClaimThatNamesTheAudience) {
+  const auto of = [&](const std::string& claim, const std::string& more) {
+    const auto keys = *web_tokens::make(key_set({secret.json(true)}),
+                                        {.audience = "mqtt", .audience_claim = claim});
+    const std::string claims = R"({"sub":"ann","exp":1800000060,)" + more + "}";
+    return keys->read(secret.sign("HS256", claims), now_s).fault;
+  };
+  EXPECT_EQ(of("azp", R"("azp":"mqtt","aud":"account")"), "");
+  EXPECT_EQ(of("azp", R"("azp":"web","aud":"mqtt")"), "it is for another audience (azp)");
+  EXPECT_NE(of("azp", R"("aud":"mqtt","client_id":"mqtt")"), "");
+  EXPECT_EQ(of("app.ids", R"("app":{"ids":["web","mqtt"]})"), "");
+  EXPECT_EQ(of("", R"("client_id":"mqtt")"), "");
+  EXPECT_NE(of("", R"("client_id":"mqtt","aud":"web")"), "");
+  EXPECT_NE(of("", R"("azp":"mqtt")"), "");
+}
+
+TEST_F(WebTokens, RsaKeysBelow2048BitsAreIgnored) {
+  const signer weak{
+      cjose_jwk_create_RSA_random(1024, reinterpret_cast<const uint8_t*>("\1\0\1"), 3, nullptr)};
+  EXPECT_EQ(web_tokens::make(key_set({weak.json(false)}), {}).status().message(),
+            "has no key for signatures: key 1 is ignored: RSA needs at least 2048 bits");
+  const auto keys = *web_tokens::make(key_set({rsa.json(false), weak.json(false)}), {});
+  EXPECT_EQ(keys->ignored_keys().size(), 1u);
+  EXPECT_EQ(keys->read(rsa.sign("RS256", good), now_s).fault, "");
+  EXPECT_EQ(keys->read(weak.sign("RS256", good), now_s).fault, "it is not signed by a known key");
+}
+
+TEST_F(WebTokens, EncryptionKeysVerifyNothing) {
+  const std::string token = rsa.sign("RS256", good);
+  const auto rsa_with = [&](const std::string& more) { return rsa.json(false).insert(1, more); };
+  for (const char* mark :
+       {R"("use":"enc",)", R"("key_ops":["encrypt"],)", R"("alg":"RSA-OAEP",)"}) {
+    EXPECT_FALSE(web_tokens::make(key_set({rsa_with(mark)}), {}).ok()) << mark;
+    const auto keys = *web_tokens::make(key_set({rsa_with(mark), ec.json(false)}), {});
+    EXPECT_EQ(keys->read(token, now_s).fault, "it is not signed by a known key") << mark;
+  }
+  const auto keys =
+      *web_tokens::make(key_set({rsa_with(R"("use":"sig","key_ops":["verify"],)")}), {});
+  EXPECT_EQ(keys->read(token, now_s).fault, "");
+}
+
 TEST(WebTokenKeys, WeakAndUnknownOnesAreFaults) {
   const signer weak{cjose_jwk_create_oct_random(128, nullptr)};
   for (const std::string& set : {std::string(), std::string("{}"), key_set({}),
