@@ -36,7 +36,7 @@ std::string cut(const std::string& text) {
 
 std::string subject_of(const request& r) {
   if (r.method == "DELETE") return r.query.contains("filter") ? r.query.at("filter") : "";
-  if (r.path == "/api/v1/import/users") return {};  // large, and names nobody in particular
+  if (r.path == "/api/v1/import/users") return {};  // too large to parse again
   // Refused requests are recorded too, so this body may come from anybody.
   constexpr json_limits limits{.bytes_max = json_document_limits.bytes_max,
                                .values_max = json_token_limits.values_max};
@@ -59,9 +59,14 @@ std::string subject_of(const request& r) {
 }  // namespace
 
 void audit_log::add(const request& r, int status, int64_t now_ms) {
+  if (r.path == "/api/v1/import/users" && status == 200) return;  // its handler records it
+  if (audit_kind_of(r)) add(r, status, now_ms, subject_of(r));
+}
+
+void audit_log::add(const request& r, int status, int64_t now_ms, const std::string& about) {
   const auto kind = audit_kind_of(r);
   if (!kind) return;
-  const std::string subject = cut(subject_of(r)), path = cut(r.path);
+  const std::string subject = cut(about), path = cut(r.path);
   if (*kind == audit_change)
     log::info("changed_by_api", {{"key", r.by.key},
                                  {"address", r.by.address},

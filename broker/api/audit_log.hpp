@@ -28,6 +28,8 @@ class audit_log {
   void open(const std::string& directory);
 
   void add(const request& r, int status, int64_t now_ms);
+  // For a successful import of users, whose subject only its handler knows.
+  void add(const request& r, int status, int64_t now_ms, const std::string& about);
   Audit show() const;
 
  private:

@@ -199,7 +199,7 @@ const std::vector<shape>& identity_shapes() {
        d(catalog::Certificate())},
       {"POST /api/v1/certificates/{ca}/{serial}/unlock", "Lifts a lock-out.", "", nullptr,
        d(catalog::Certificate())},
-      {"POST /api/v1/import/users", "Adds or replaces many users atomically.", "",
+      {"POST /api/v1/import/users", "Adds or updates many users atomically.", "",
        d(catalog::UserBatch()), d(catalog::ImportResult())},
       {"GET /api/v1/export/users", "Users with their passwords or hashes.", "from:text", nullptr,
        d(catalog::Users())},

@@ -1,4 +1,5 @@
 // Many users in one request, for `dunlin users import` and `export`.
+#include <algorithm>
 #include <set>
 
 #include "base/control_characters.hpp"
@@ -27,9 +28,25 @@ std::string fault_of_batch(const catalog::UserBatch& batch, const access::role_t
   return {};
 }
 
+// A custom identity passes nothing on: a product key has chosen its topics, which are confined only
+// as long as it is one.
+void keep_permissions(const catalog::UserBatch& batch, const catalog::User& old, catalog::User& u) {
+  if (old.name().empty() || !old.sign_mode().empty()) return;
+  const bool keeps_acl = u.role().empty() && u.topics().empty();
+  const bool is_same_role =
+      u.role() == access::default_role && old.role().empty() && old.topics().empty();
+  if (keeps_acl || is_same_role) {
+    u.set_role(old.role());
+    *u.mutable_topics() = old.topics();
+  }
+  const bool keeps_any_id = batch.has_keep_any_client_id() ? batch.keep_any_client_id() : keeps_acl;
+  if (keeps_any_id && old.any_client_id() && (keeps_acl || !u.topics().empty()))
+    u.set_any_client_id(true);
+}
+
 // An unchanged user is not written, so repeating an import disconnects nobody.
 void import_batch(const catalog_ptr& c, catalog::UserBatch& batch, const catalog::store& items,
-                  const respond& done) {
+                  bool has_default_role, const respond& done) {
   const bool hashes = c->hashes_passwords && c->hashes_passwords();
   const auto now_ms = static_cast<double>(wall_clock_ms());
   catalog::ImportResult result;
@@ -38,6 +55,12 @@ void import_batch(const catalog_ptr& c, catalog::UserBatch& batch, const catalog
     const auto before = items.find("user/" + u.name());
     if (!before.ok()) return done(disk_fault(before.status()));
     const catalog::User old = before->value_or(catalog::Item()).user();
+    const bool is_new = old.name().empty() || !old.sign_mode().empty();
+    if (is_new && !has_default_role && u.role().empty() && u.topics().empty())
+      return done(error_response(
+          400, "user \"" + clean(u.name()) + "\" is new, and there is no role \"default\"",
+          "give it a role or topics"));
+    keep_permissions(batch, old, u);
     if (hashes && !u.secret().empty()) {
       const bool same =
           old.hash().starts_with("$7$") && access::verify_hash(old.hash(), u.secret());
@@ -60,14 +83,29 @@ void import_batch(const catalog_ptr& c, catalog::UserBatch& batch, const catalog
   store_items(c, std::move(changed), json_response(result), done);
 }
 
-void import_users(const catalog_ptr& c, const request& r, const respond& done) {
+// For the audit log: "dry run: 4000 users: ann, bob, ..., zoe".
+std::string subject_of_batch(const catalog::UserBatch& batch) {
+  constexpr int names_max = 10;
+  const int count = batch.users_size();
+  std::string text = (batch.dry_run() ? "dry run: " : "") + std::to_string(count) +
+                     (count == 1 ? " user" : " users");
+  for (int i = 0; i < std::min(count, names_max); ++i) {
+    const bool skips = count > names_max && i == names_max - 1;
+    text.append(i == 0 ? ": " : ", ").append(skips ? "..., " : "");
+    text.append(batch.users(skips ? count - 1 : i).name());
+  }
+  return text;
+}
+
+void import_users(const std::shared_ptr<const provider>& p, const catalog_ptr& c, const request& r,
+                  const respond& done) {
   const auto roles = c->roles();
   if (!roles) return done(error_response(409, "users need access.roles", "add a role, and reload"));
-  with_catalog(c, done, [c, roles, body = r.body, done](const catalog::store& items) {
+  with_catalog(c, done, [p, c, roles, r, done](const catalog::store& items) {
     constexpr const char* form = R"(send {"users": [{"name": "ann", "secret": "PASSWORD"}]})";
     catalog::UserBatch batch;
     catalog::Users packed;
-    if (const auto wrong = from_json(body, batch)) return done(error_response(400, *wrong, form));
+    if (const auto wrong = from_json(r.body, batch)) return done(error_response(400, *wrong, form));
     if (!from_binary(batch.packed(), packed))
       return done(error_response(400,
                                  "packed is not a binary message Users of at most " +
@@ -76,7 +114,12 @@ void import_users(const catalog_ptr& c, const request& r, const respond& done) {
     batch.mutable_users()->MergeFrom(packed.users());
     if (const auto fault = fault_of_batch(batch, *roles); !fault.empty())
       return done(error_response(400, fault));
-    import_batch(c, batch, items, done);
+    const request without_body{.method = r.method, .path = r.path, .by = r.by};
+    const auto audit = [p, without_body, subject = subject_of_batch(batch), done](response a) {
+      if (a.status == 200) p->changes->add(without_body, a.status, p->now_ms(), subject);
+      done(std::move(a));
+    };
+    import_batch(c, batch, items, roles->find(access::default_role) != nullptr, audit);
   });
 }
 
@@ -101,9 +144,9 @@ void export_users(const catalog_ptr& c, const request& r, const respond& done) {
 
 }  // namespace
 
-void add_user_batches(router& r, const catalog_ptr& c) {
+void add_user_batches(router& r, const std::shared_ptr<const provider>& p, const catalog_ptr& c) {
   r.add("POST", "/api/v1/import/users", right::administer,
-        [c](const request& q, respond done) { import_users(c, q, done); });
+        [p, c](const request& q, const respond& done) { import_users(p, c, q, done); });
   r.add("GET", "/api/v1/export/users", right::administer,
         [c](const request& q, respond done) { export_users(c, q, done); });
 }

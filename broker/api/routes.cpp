@@ -41,7 +41,7 @@ router make_routes(const std::shared_ptr<const provider>& p, const catalog_ptr& 
   add_retained(r, p);
   add_catalog(r, calls);
   add_certificates(r, calls);
-  add_user_batches(r, calls);
+  add_user_batches(r, p, calls);
   add_access(r, calls);
   add_tokens(r, calls);
   add_rule_changes(r, p, calls);

@@ -101,19 +101,23 @@ class user_file_reader {
         for (const csv_cell& c : header->cells) columns.push_back(column_of(c.text));
         if (std::ranges::count(columns, user_column::name) == 0) continue;
         if (!check_header(*header, columns)) return;
-        while (const auto record = reader.next())
+        file.has_any_client_id = std::ranges::count(columns, user_column::any_id) > 0;
+        for (auto record = reader.next(); record && !is_full_; record = reader.next())
           report(record->line, take_record(*record, columns));
         return;
       }
     }
+    if (text.find("\n{\"") != text.npos)
+      return report(1, "not a JSON object. Hint: remove the lines before the first user");
     report(1, "no header with a column \"name\". Hint: begin with the line name,password,role");
   }
 
   void read_json_lines(std::string_view text) {
-    for (size_t number = 1; !text.empty(); ++number) {
-      const size_t end = std::min(text.find('\n'), text.size());
+    for (size_t number = 1; !text.empty() && !is_full_; ++number) {
+      const size_t end = std::min(text.find_first_of("\r\n"), text.size());
       const std::string line = without_blanks(std::string(text.substr(0, end)));
-      text.remove_prefix(std::min(end + 1, text.size()));
+      text.remove_prefix(end);
+      if (!text.empty()) text.remove_prefix(text.starts_with("\r\n") ? 2 : 1);
       if (!line.empty()) report(number, take_object(line, number));
     }
   }
@@ -215,6 +219,7 @@ class user_file_reader {
       const auto column = column_of(key);
       if (column > user_column::ignored) return unknown_column(key);
       if (column == user_column::ignored || value.has_null_value()) continue;
+      file.has_any_client_id |= column == user_column::any_id;
       if (value.has_number_value()) return '"' + printable(key) + "\" must not be a number";
       cells[column] =
           value.has_string_value() ? value.string_value() : without_blanks(api::to_json(value));
@@ -269,21 +274,34 @@ class user_file_reader {
     u.set_any_client_id(*any_id);
     u.set_role(*is_super ? o_.superuser_role : cells[user_column::role]);
     if (u.role().empty() && u.topics().empty()) u.set_role(o_.role);
-    if (const std::string role = u.role().empty() ? "default" : u.role();
-        u.topics().empty() && !o_.roles.contains(role))
-      return "there is no role \"" + printable(role) + "\" in access.roles";
+    if (!u.role().empty() && !o_.roles.contains(u.role()))
+      return "there is no role \"" + printable(u.role()) + "\" in access.roles";
+    file.needs_default_role |=
+        u.role().empty() && u.topics().empty() && !o_.roles.contains("default");
     if (std::string error = fault_of(u); !error.empty()) return printable(error);
     const auto [first, is_new] = lines_.emplace(u.name(), line);
     if (!is_new)
       return "user \"" + printable(u.name()) + "\" is also on line " +
              std::to_string(first->second);
-    file.users.push_back(std::move(u));
+    is_full_ = file.users.size() == user_file::users_max;
+    if (is_full_)
+      return "the file has more than " + std::to_string(user_file::users_max) +
+             " users. Hint: split it, and import each part";
+    catalog::Users one;
+    one.add_users()->Swap(&u);
+    file.users.push_back(one.SerializeAsString());
     return {};
   }
 
   const user_file_options& o_;
   std::unordered_map<std::string, size_t> lines_;  // by user name
+  bool is_full_ = false;
 };
+
+// An import keeps what a file leaves out, so an export names the default role.
+std::string exported_role(const catalog::User& u) {
+  return u.role().empty() && u.topics().empty() ? "default" : u.role();
+}
 
 }  // namespace
 
@@ -309,7 +327,7 @@ std::string to_csv_line(const catalog::User& u) {
     topics += (topics.empty() ? "[" : ",") + without_blanks(api::to_request_json(r));
   if (!topics.empty()) topics += ']';
   bool escaped = false;
-  for (const std::string& text : {u.name(), u.secret(), u.hash(), u.role(), topics}) {
+  for (const std::string& text : {u.name(), u.secret(), u.hash(), exported_role(u), topics}) {
     const std::string safe = escape_formulas(text);
     escaped |= safe != text;
     line += csv_quoted(safe) + ',';
@@ -320,7 +338,11 @@ std::string to_csv_line(const catalog::User& u) {
 std::string to_json_line(catalog::User u) {
   u.clear_created_ms();
   u.clear_changed_ms();
-  return api::to_request_json(u);
+  u.set_role(exported_role(u));
+  std::string line = api::to_request_json(u);
+  if (!u.topics().empty() && !u.any_client_id())
+    line.insert(line.rfind('}'), R"(,"anyClientId":false)");
+  return line;
 }
 
 }  // namespace dunlin::commands

@@ -24,8 +24,13 @@ struct user_file_options {
 
 struct user_file {
   static constexpr size_t bytes_max = 256 << 20;
-  static constexpr size_t errors_max = 20;  // over: only counted
-  std::deque<catalog::User> users = {};
+  static constexpr size_t users_max = 1'000'000;  // over: an error, and the rest is not read
+  static constexpr size_t errors_max = 20;        // over: only counted
+  // Each is a binary catalog::Users with one user, so that they can be concatenated. A parsed ACL
+  // would take ten times the memory of its text.
+  std::deque<std::string> users = {};
+  bool has_any_client_id = false;        // the file has this column or field
+  bool needs_default_role = false;       // which does not exist, unless the users without a role do
   std::vector<std::string> errors = {};  // "LINE: WHAT"; never with a password or hash
   size_t error_count = 0;
 };

@@ -3,6 +3,7 @@
 #include <fstream>
 #include <iostream>
 #include <memory>
+#include <optional>
 
 #include "base/read_at_most.hpp"
 #include "broker/cli/catalog_commands.hpp"
@@ -19,28 +20,27 @@ struct user_file_arguments {
 };
 
 // Sends the users in batches, each of which the node takes whole or not at all.
-int send_user_batches(const node_command& c, std::deque<catalog::User>& users, bool dry_run) {
+// Nothing: it has printed an error.
+std::optional<catalog::ImportResult> send_user_batches(const node_command& c, const user_file& f,
+                                                       bool dry_run) {
+  const std::deque<std::string>& users = f.users;
   constexpr size_t batch_bytes = 512 << 10, batch_users = 4'000;
   using clock = std::chrono::steady_clock;
   catalog::ImportResult total;
   auto told = clock::now();
   for (size_t sent = 0; sent < users.size();) {
-    catalog::Users some;
-    size_t end = sent;
-    for (size_t size = 0; end < users.size() && size < batch_bytes && end - sent < batch_users;
-         ++end) {
-      size += users[end].ByteSizeLong();
-      some.add_users()->Swap(&users[end]);
-    }
     catalog::UserBatch batch;
-    batch.set_packed(some.SerializeAsString());
+    size_t end = sent;
+    while (end < users.size() && batch.packed().size() < batch_bytes && end - sent < batch_users)
+      batch.mutable_packed()->append(users[end++]);
+    batch.set_keep_any_client_id(!f.has_any_client_id);
     batch.set_dry_run(dry_run);
     catalog::ImportResult result;
     if (!understood(ask(c, "POST", "/api/v1/import/users", api::to_request_json(batch)), result)) {
       if (!dry_run)
         std::cerr << "stopped after " << sent << " of " << users.size()
                   << " users. Hint: run the command again; it leaves imported users as they are\n";
-      return failed;
+      return {};
     }
     total.set_added(total.added() + result.added());
     total.set_changed(total.changed() + result.changed());
@@ -50,11 +50,19 @@ int send_user_batches(const node_command& c, std::deque<catalog::User>& users, b
     told = clock::now();
     std::cerr << sent << " of " << users.size() << " users\n";
   }
+  return total;
+}
+
+int send_user_file(const node_command& c, const user_file& f, bool dry_run) {
+  // Only the node knows which users are new, and a file with an error must change nothing.
+  if (f.needs_default_role && !dry_run && !send_user_batches(c, f, true)) return failed;
+  const auto total = send_user_batches(c, f, dry_run);
+  if (!total) return failed;
   if (c.json)
-    std::cout << api::to_json(total);
+    std::cout << api::to_json(*total);
   else
-    std::cout << (dry_run ? "dry run: " : "") << number(total.added()) << " added, "
-              << number(total.changed()) << " changed, " << number(total.unchanged())
+    std::cout << (dry_run ? "dry run: " : "") << number(total->added()) << " added, "
+              << number(total->changed()) << " changed, " << number(total->unchanged())
               << " unchanged\n";
   return ok;
 }
@@ -74,9 +82,9 @@ int import_user_file(const node_command& c, user_file_arguments& a) {
   api::AccessRoles roles;
   if (!understood(ask(c, "GET", "/api/v1/roles"), roles)) return failed;
   for (const auto& r : roles.roles()) a.options.roles.insert(r.name());
-  user_file f = read_user_file(std::move(*text), a.options);
+  const user_file f = read_user_file(std::move(*text), a.options);
   for (const std::string& error : f.errors) std::cerr << printable(a.file) << ':' << error << '\n';
-  if (f.error_count == 0) return send_user_batches(c, f.users, a.dry_run);
+  if (f.error_count == 0) return send_user_file(c, f, a.dry_run);
   std::cerr << f.error_count << (f.error_count == 1 ? " error" : " errors")
             << "; nothing was imported\n";
   return wrong_configuration;
@@ -115,14 +123,15 @@ void add_user_file_commands(command_line& c, CLI::App& users) {
   const auto a = std::make_shared<user_file_arguments>();
   CLI::App& in = c.ask(
       users, "import",
-      "add or replace the users of a CSV or JSON Lines file; a file with an error changes nothing",
+      "add or update the users of a CSV or JSON Lines file; a file with an error changes nothing",
       [a](const node_command& n) { return import_user_file(n, *a); });
   in.add_option("file", a->file,
                 "a file with the columns name, and password or hash; optionally role or topics")
       ->required();
   in.add_flag("--dry-run", a->dry_run, "check the file and count the changes, but make none");
   in.add_option("--role", a->options.role,
-                "the role of users whose line names none (default: \"default\")");
+                "the role of users whose line names none (default: an existing user keeps its "
+                "permissions, and a new one gets \"default\")");
   in.add_option("--superuser-role", a->options.superuser_role,
                 "the role of users whose is_superuser is true");
   in.add_option("--hash-scheme", a->options.hash_scheme,

@@ -398,7 +398,7 @@ def test_only_hashes_are_stored_and_the_audit_log_survives_a_crash(make_node, tm
     node.kill9()
     entries = json.loads(node.start().api.get("/api/v1/audit")[1])["changes"]
     assert sorted((e["kind"], e["subject"]) for e in entries) == [
-        ("change", ""),
+        ("change", "1 user: bob"),
         ("change", "ann"),
         ("secret_read", ""),
         ("token", "home/#"),

@@ -6,7 +6,7 @@ import json
 
 import pytest
 from kit.operator import dunlin
-from test_identities import BASE, run
+from test_identities import ADMIN, BASE, run
 from test_outside_logins import log_in
 
 pytestmark = pytest.mark.dunlin
@@ -48,6 +48,7 @@ SAME_USERS = {
     "repeated header": table(rows=[*ROWS[:2], HEADER, *ROWS[2:]]),
     "capital booleans": table(rows=[[*row[:4], row[4].upper()] for row in ROWS]),
     "json lines with bom and crlf": json_lines("\r\n\r\n").encode("utf-8-sig"),
+    "json lines with cr": json_lines("\r"),
     "json lines with escapes": json_lines(ensure_ascii=True),
 }
 # The file, and the line and cause of its error. The user "new" is valid where it appears.
@@ -69,6 +70,8 @@ ERRORS = {
     "capital role": (FIRST + "ann,pw,READER\n", '3: there is no role "READER"'),
     "empty name": (FIRST + ",pw,\n", "3: the name is empty"),
     "footer": (FIRST + "\nTotal: 1,,\n", "4: no password and no hash"),
+    "json after a comment": ("// exported\n" + json_lines(), "1: not a JSON object"),
+    "json with crlf": (json_lines("\r\n") + "{\r\n", "5: not a JSON object"),
     "json number": ('{"name": "new", "password": 42}\n', '1: "password" must not be a number'),
 }
 
@@ -118,3 +121,70 @@ def test_imported_bcrypt_hashes_log_in_after_an_export_and_a_restart(make_node, 
     for name, hashed in hashes.items():
         attempts = ("pässword", "password", hashed)
         assert [log_in(node, name, password)[1] for password in attempts] == [0, 0x86, 0x86]
+
+
+def permissions(node):
+    users = json.loads(node.api.get("/api/v1/users")[1])["users"]
+    return {u["name"]: (u["role"], len(u["topics"]), u["anyClientId"]) for u in users}
+
+
+def test_an_import_keeps_the_permissions_that_it_does_not_give(make_node):
+    node = make_node(BASE)
+    node.api.key = ADMIN
+    import_file(node, table())
+    before = permissions(node)
+    assert import_file(node, "name,password\nzoë,new\ngate,new\n")[0] == 0
+    assert import_file(node, "name,password,role\nzoë,new,\n")[0] == 0
+    assert import_file(node, '{"name": "gate", "secret": "x", "topics": [{"filter": "b"}]}')[0] == 0
+    node.api.call("POST", "/api/v1/import/users", {"users": [{"name": "gate", "secret": "y"}]})
+    assert permissions(node) == before and log_in(node, "zoë", "new")[1] == 0
+    import_file(node, "name,password,any_client_id\ngate,y,false\n")
+    assert permissions(node)["gate"] == ("", 1, False)
+    run(node, "users", "import", node.folder / "users", "--role", "reader")
+    assert permissions(node)["gate"] == ("reader", 0, False)
+
+    # The topics of a custom identity are confined only as long as it is one.
+    identity = {"name": "eve", "secret": "pw", "signMode": "origin", "topics": [{"filter": "#"}]}
+    assert node.api.call("POST", "/api/v1/users", identity)[0] == 201
+    import_file(node, "name,password\neve,pw\n")
+    assert permissions(node)["eve"] == ("", 0, False)
+
+
+@pytest.mark.parametrize("file", ["saved.csv", "saved.jsonl"])
+def test_importing_an_export_takes_back_later_permissions(make_node, file):
+    node = make_node(BASE)
+    node.api.key = ADMIN
+    own = '"[{""filter"": ""a""}]"'
+    import_file(node, f"name,password,topics\nann,pw,\nbob,pw,{own}\n")
+    run(node, "users", "export", file)
+    import_file(node, f"name,password,topics,any_client_id\nann,pw,{own},\nbob,pw,{own},true\n")
+    run(node, "users", "import", file)
+    assert permissions(node) == {"ann": ("default", 0, False), "bob": ("", 1, False)}
+
+
+def test_only_new_users_need_the_default_role(make_node):
+    node = make_node({**BASE, "access": {**BASE["access"], "roles": BASE["access"]["roles"][1:]}})
+    names = [f"u{n}" for n in range(4001)]  # more than one request
+    import_file(node, table(HEADER[:3], [[name, "old", "reader"] for name in names]))
+    code, _, errors = import_file(node, table(HEADER[:2], [[n, "new"] for n in [*names, "ann"]]))
+    assert code == 1 and 'user "ann" is new, and there is no role "default"' in errors
+    assert import_file(node, "name,password\nu0,new\n")[1] == "0 added, 1 changed, 0 unchanged\n"
+
+
+def test_a_file_has_at_most_a_million_users(node):
+    lines = "".join(f"{n:x},p\n" for n in range(1_000_001))
+    code, _, errors = import_file(node, "name,password\n" + lines + ",is not read\n")
+    assert code == 2 and "users:1000002: the file has more than 1000000 users" in errors
+    assert "split it" in errors and "1 error;" in errors
+
+
+def test_the_audit_log_names_imported_users_and_dry_runs(make_node):
+    node = make_node(BASE)
+    node.api.key = ADMIN
+    import_file(node, table(HEADER[:2], [[name, "pw"] for name in "abcdefghijkl"]))
+    (node.folder / "users").write_text("name,password\nann,pw\n")
+    run(node, "users", "import", node.folder / "users", "--dry-run")
+    assert [e["subject"] for e in json.loads(node.api.get("/api/v1/audit")[1])["changes"]] == [
+        "dry run: 1 user: ann",
+        "12 users: a, b, c, d, e, f, g, h, i, ..., l",
+    ]

@@ -24,11 +24,14 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const user_file_options options{.roles = {"default"}, .hash_scheme = "sha256-suffix"};
   const user_file file = read_user_file(text, options);
   require(file.errors.size() <= user_file::errors_max, "too many errors are kept");
-  for (const auto& user : file.users) {
+  for (const std::string& packed : file.users) {
+    dunlin::catalog::Users one;
+    require(one.ParseFromString(packed) && one.users_size() == 1, "a user cannot be parsed");
+    dunlin::catalog::User& user = *one.mutable_users(0);
     const user_file again = read_user_file(to_json_line(user), options);
-    require(
-        again.users.size() == 1 && again.users[0].SerializeAsString() == user.SerializeAsString(),
-        "an exported user is imported as another");
+    if (user.role().empty() && user.topics().empty()) user.set_role("default");
+    require(again.users.size() == 1 && again.users[0] == one.SerializeAsString(),
+            "an exported user is imported as another");
   }
 
   std::istringstream in(text);
