@@ -8,6 +8,8 @@ namespace {
 
 constexpr uint64_t none = ~0ull;
 constexpr uint64_t log_interval_ms = 60'000;
+// The program and the store's buffers, which exceed a third of a small overload threshold.
+constexpr uint64_t overhead_bytes = 100 << 20;
 
 uint64_t left_of(uint64_t max_bytes, uint64_t used) {
   return max_bytes - std::min(max_bytes, used);
@@ -20,7 +22,9 @@ uint64_t kept_memory_max(const policy& p, uint64_t memory_limit_bytes) {
   if (most == 0)
     most = memory_limit_bytes ? memory_limit_bytes / 100 * p.kept_memory_percent : none;
   const uint64_t high = p.overload.enabled ? memory_high(p.overload, memory_limit_bytes) : none;
-  return high == none ? most : std::min(most, high / 3 * 2);
+  if (high == none) return most;
+  return std::min(
+      most, std::clamp(left_of(high, overhead_bytes), high / 2, std::max(high / 2, high / 3 * 2)));
 }
 
 void kept_memory::update(uint64_t message_bytes) {

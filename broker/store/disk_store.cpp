@@ -13,6 +13,7 @@
 #include <system_error>
 #include <utility>
 
+#include "base/kept_bytes.hpp"
 #include "base/log.hpp"
 #include "base/wall_clock.hpp"
 #include "broker/guard/memory.hpp"
@@ -68,6 +69,8 @@ class disk_store final : public node_store {
     const bool may_wait = r.add.empty() && r.changes.empty() && !done;
     count_.requests.fetch_add(1, std::memory_order_relaxed);
     item i{std::move(r), std::move(done)};
+    for (const change& c : i.what.changes) i.change_bytes += c.key.size() + c.value.size();
+    kept_bytes::add(i.change_bytes);
     may_wait ? writer_->push_lazy(std::move(i)) : writer_->push(std::move(i));
   }
   void read(std::vector<uint64_t> numbers, found f) override {
@@ -79,6 +82,8 @@ class disk_store final : public node_store {
     request what = {};
     answer done = {};
     absl::Status damage = {};  // that the reader has found
+    // Records are copies, which pile up behind a slow disk. So they count toward the memory limit.
+    size_t change_bytes = 0;
   };
   struct question {
     std::vector<uint64_t> numbers;
@@ -160,7 +165,10 @@ absl::Status disk_store::open() {
     // A second without work. The allocator keeps the buffers of a burst in this thread's heap,
     // where they would count as overload for as long as the node is idle.
     if (items.empty()) guard::give_memory_back();
+    size_t change_bytes = 0;
+    for (const item& i : items) change_bytes += i.change_bytes;
     const clock::time_point wake = handle(items);
+    kept_bytes::remove(change_bytes);
     count_.requests -= static_cast<uint64_t>(requests);
     count_.refuses = !has_room_ || !db_.fault().ok();
     return wake;
@@ -237,6 +245,7 @@ clock::time_point disk_store::handle(std::vector<item>& items) {
     if (!has_room_ && remove_new(items[i].what) && items[i].done)
       std::exchange(items[i].done, nullptr)(false);
     for (const entry& e : items[i].what.add) bytes += e.what.msg->footprint();
+    bytes += items[i].change_bytes;
     ledger_->take(std::move(items[i].what));
     if (items[i].done) waiting_.push_back(std::move(items[i].done));
     if (i + 1 < items.size() && bytes < batch_bytes_max) continue;

@@ -15,6 +15,8 @@ TEST(KeptMemory, IsAPartOfTheMemoryAndWellBelowTheOverloadProtection) {
   EXPECT_EQ(kept_memory_max(p, 1000 * mib), 100 * mib);
   p.kept_memory_bytes = 900 * mib;
   EXPECT_LT(kept_memory_max(p, 1000 * mib), 600 * mib);  // the protection begins at 850
+  p.overload.memory_high_bytes = 240 * mib;
+  EXPECT_EQ(kept_memory_max(p, 1000 * mib), 140 * mib) << "the program needs the rest";
   p.overload.enabled = false;
   EXPECT_EQ(kept_memory_max(p, 1000 * mib), 900 * mib);
   EXPECT_EQ(kept_memory_max({}, 0), none) << "the memory of the machine is not known";

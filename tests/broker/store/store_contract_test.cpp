@@ -14,6 +14,7 @@
 #include <thread>
 #include <vector>
 
+#include "base/kept_bytes.hpp"
 #include "broker/store/disk_store.hpp"
 #include "broker/store/inspection.hpp"
 #include "broker/store/records.hpp"
@@ -277,6 +278,23 @@ TEST(StoreContract, WhatWasKeptDuringAFaultIsWrittenWithoutAnotherRequest) {
   env.free_disk();
   while (s->count().refuses) std::this_thread::sleep_for(std::chrono::milliseconds(5));
   EXPECT_EQ(inspection::of(dir / "sessions").value()->sessions().size(), 2u);
+}
+
+TEST(StoreMemory, RecordsCountWhileTheyWaitForTheDisk) {
+  const rules::temp_dir dir;
+  auto s = open_on_disk({.path = dir / "sessions"}).value();
+  const auto large_record = [&] {
+    const head h{.client_id = std::string(60'000, 'c'), .user_name = ""};
+    return request{.changes = {put_head(s->new_queue(), h)}};
+  };
+  const uint64_t before = kept_bytes::total();
+  std::promise<void> disk_is_fast;
+  s->write(large_record(), [&](bool) { disk_is_fast.get_future().wait(); });
+  for (int i = 0; i < 99; ++i) s->write(large_record());
+  EXPECT_GE(kept_bytes::total(), before + 6'000'000);
+  disk_is_fast.set_value();
+  s.reset();
+  EXPECT_EQ(kept_bytes::total(), before);
 }
 
 TEST(StoreClock, NeitherACorrectedNorAWrongWallClockAgesAnything) {
