@@ -36,7 +36,7 @@ class route_table {
   // Beyond this a new route is as wide as possible; at twice as many, new routes are refused.
   static constexpr size_t narrow_routes_max = 10'000;
   static constexpr size_t shapes_max = 256;
-  static constexpr size_t shapes_per_session_max = 16;
+  static constexpr size_t shapes_per_connection_max = 16;  // that one connection may add
 
   // `filter` is as the client wrote it, with "$share/name/" if it is shared.
   route route_for(std::string_view filter) const;

@@ -152,9 +152,10 @@ void database_status::disconnect_clients(operate::client_place from) {
   operate::client_query q{.from = std::move(from), .most = page_size};
   list_clients(node_, std::move(q), [this](const operate::client_page& page) {
     for (const auto& c : page.items)
-      caf::anon_send(node_.registry_for(c.client_id),
-                     disconnect_client{c.client_id, mqtt::reason::use_another_server,
-                                       "the node is cut off from the database and the cluster"});
+      caf::anon_send(
+          node_.registry_for(c.client_id),
+          disconnect_client{c.client_id, mqtt::reason::use_another_server,
+                            "the node is partitioned from the database and the cluster"});
     if (page.next) disconnect_clients(*page.next);
   });
 }

@@ -50,7 +50,7 @@ void cursor::end_fetch(const std::vector<chunk>& found, int64_t offset_ms) {
 }
 
 void cursor::add(const chunk& c, int64_t offset_ms) {
-  if (c.last <= fetched_) return;
+  if (c.count == 0 || c.last <= fetched_) return;
   byte_reader in(c.messages);
   for (uint64_t position = c.last - c.count; position < c.last; ++position) {
     core::delivery d = unpack_delivery(in, offset_ms);

@@ -58,7 +58,9 @@ class cursor {
   // Returns the number of PUBRELs that it has appended.
   size_t committed(const progress& done, const core::outgoing& to_client, std::string& out);
   positions at_release(const core::outgoing* to_client) const;
-  bool sent_is_estimate() const { return sent_is_estimate_ && position() < loaded_.sent; }
+  // Messages that a former connection may have received are still to be sent again.
+  bool has_retransmissions() const { return position() < loaded_.sent; }
+  bool sent_is_estimate() const { return sent_is_estimate_ && has_retransmissions(); }
 
   uint64_t position() const { return buffer_.empty() ? fetched_ : buffer_[0].position; }
   uint64_t next() const { return next_; }

@@ -27,7 +27,11 @@ void kept_messages::keep(const std::vector<kept_message>& all, std::function<voi
   batch& b = batches_.back();
   const int64_t offset_ms = co_.store().wall_clock_offset_ms();
   for (const kept_message& m : all) {
-    if (m.delay_s != 0 && refuses) continue;
+    if (m.delay_s != 0 && refuses) {
+      co_.home().count().published.add();
+      co_.home().count().refused.add();
+      continue;
+    }
     std::string packed = pack_published(m.msg, m.from, offset_ms);
     b.bytes += packed.size();
     if (m.delay_s != 0) {

@@ -1,7 +1,5 @@
 #include "broker/inbox/mode.hpp"
 
-#include <absl/container/flat_hash_set.h>
-
 #include <utility>
 
 #include "broker/inbox/claims.hpp"
@@ -9,7 +7,6 @@
 #include "broker/inbox/pack.hpp"
 #include "broker/inbox/reader.hpp"
 #include "broker/inbox/session_link.hpp"
-#include "broker/inbox/subscriptions.hpp"
 #include "broker/session/observe/presence.hpp"
 #include "broker/session/ownership/registry.hpp"
 
@@ -74,15 +71,7 @@ class inbox_storage final : public session_storage {
   void head_changed(session_base& s) override { session_link::of(s)->connected(); }
 
   bool admits(session_base& s, std::string_view filter, const core::subscription& wanted) override {
-    if (!session_link::of(s)->is_stored() || !needs_route(filter, wanted)) return true;
-    const auto routes = s.node().inboxes->routes.load();
-    if (!routes->admits(filter)) return false;
-    if (routes->has_shape(core::route_table::shape_of(filter))) return true;
-    absl::flat_hash_set<std::string> shapes{core::route_table::shape_of(filter)};
-    for (const auto& [text, subscription] : s.state().subscriptions())
-      if (needs_route(text.view(), subscription))
-        shapes.insert(core::route_table::shape_of(text.view()));
-    return shapes.size() <= core::route_table::shapes_per_session_max;
+    return session_link::of(s)->admits(filter, wanted);
   }
   bool subscription_changed(session_base& s, std::string_view filter,
                             const core::subscription* wanted, bool with_retained) override {

@@ -162,9 +162,7 @@ class postgresql_store final : public shared_store {
     const auto now = std::chrono::steady_clock::now().time_since_epoch();
     return wall_clock_ms() - std::chrono::duration_cast<std::chrono::milliseconds>(now).count();
   }
-  void observe(reply<cluster_view> on_beat) override {
-    db_.observe({.on_beat = std::move(on_beat)});
-  }
+  void observe(reply<cluster_view> on_beat) override { db_.observe(std::move(on_beat)); }
   void beat_now() override { db_.beat_now(); }
   void set_routes_seen(int64_t version) override { db_.set_routes_seen(version); }
 
@@ -356,7 +354,7 @@ void postgresql_store::poll(poll_request r, reply<poll_result> done) {
                         parameters(db_.node_id(), column(r.read_mail), mail_max,
                                    column<int64_t>(r.fetches, &fetch::first),
                                    column<int64_t>(r.fetches, &fetch::second), page_messages,
-                                   page_bytes, column(r.groups)),
+                                   page_bytes, poll_bytes, column(r.groups)),
                         decoded_read(std::move(done), to_poll_result));
 }
 

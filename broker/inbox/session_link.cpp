@@ -91,6 +91,17 @@ void session_link::write(session_write w, std::function<void(session_link&)> don
 
 // -- subscriptions --------------------------------------------------------------------------------
 
+bool session_link::admits(std::string_view filter, const core::subscription& wanted) {
+  if (!stored_ || !needs_route(filter, wanted)) return true;
+  const auto routes = session_.node().inboxes->routes.load();
+  if (!routes->admits(filter)) return false;
+  std::string shape = core::route_table::shape_of(filter);
+  if (routes->has_shape(shape) || std::ranges::count(added_shapes_, shape) > 0) return true;
+  if (added_shapes_.size() >= core::route_table::shapes_per_connection_max) return false;
+  added_shapes_.push_back(std::move(shape));
+  return true;
+}
+
 void session_link::join_group(std::string_view filter, const core::subscription& s) {
   const auto shared = mqtt::parse_shared(filter);
   was_member_ = true;
@@ -142,13 +153,24 @@ bool session_link::intercept(deliver& d) {
   std::vector<core::delivery> own;
   const size_t removed = std::erase_if(d.items, [&](core::delivery& i) {
     if (i.qos == 0) return false;
-    if (d.page != 0 || i.share != 0) own.push_back(std::move(i));
+    if (i.exempt || i.share != 0) own.push_back(std::move(i));
     return true;
   });
   session_.home().count().published.sub(removed);  // they count when they leave the inbox
   session_.status().arriving.fetch_sub(static_cast<uint32_t>(removed));
-  if (!own.empty() && phase_ <= phase::connected) write({.own = std::move(own)}, {});
+  if (own.empty() || phase_ > phase::connected) return false;
+  ++own_writes_;
+  write({.own = std::move(own)}, [](session_link& s) {
+    --s.own_writes_;
+    s.inbox_changed();
+  });
   return false;
+}
+
+// Retained messages are exempt from the queue limits, so only this keeps them from filling the
+// database.
+bool session_link::holds_retained() const {
+  return stored_ && (own_writes_ > 0 || backlog() > shared_store::page_messages);
 }
 
 void session_link::announced(const chunk& c) {
@@ -217,9 +239,11 @@ void session_link::report() {
   });
 }
 
-bool session_link::defers_pubrel() {
-  if (stored_) cursor_.note_pubrec();
-  return stored_;
+// An unknown identifier may be that of a message that is not fetched yet. A PUBREL would make the
+// client forget it, and take the retransmission for a new message.
+bool session_link::defers_pubrel(bool known) {
+  if (stored_ && known) cursor_.note_pubrec();
+  return stored_ && (known || cursor_.has_retransmissions());
 }
 
 void session_link::committed(const progress& done) {
@@ -245,18 +269,25 @@ void session_link::window_changed() {
 
 // -- messages from the client ---------------------------------------------------------------------
 
-// The client reuses the identifier of a refused message, so its receipt has to be gone first.
+// An MQTT 5 client reuses the identifier of a refused message, so its receipt has to be gone first.
+// An older client is disconnected and repeats the message, which the receipt keeps out of inboxes.
 bool session_link::intercept(accepted& a) {
-  if (!stored_ || a.refusals.empty() || passes_response_ || phase_ != phase::connected)
+  if (!stored_ || a.refusals.empty() || passes_response_ || phase_ != phase::connected ||
+      session_.state().to_client.client().ver != mqtt::version::v5)
     return false;
   auto ids = session_.state().from_client.rejected_qos2(a.read, a.refusals);
   if (ids.empty()) return false;
+  for (const uint16_t id : ids) std::erase(unrouted_, id);
   write({.forget = std::move(ids)}, [a = std::move(a)](session_link& s) mutable {
     s.passes_response_ = true;
     s.session_.take(a);
     s.passes_response_ = false;
   });
   return true;
+}
+
+bool session_link::has_receipt(uint16_t packet_id) const {
+  return std::ranges::find(unrouted_, packet_id) != unrouted_.end();
 }
 
 bool session_link::defers_pubcomp(uint16_t packet_id, bool known) {

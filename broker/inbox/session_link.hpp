@@ -7,6 +7,7 @@
 
 #include <functional>
 #include <memory>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -43,8 +44,9 @@ class session_link final : public session_hook {
   void disconnected();
   void will_changed();
   void will_is_due();
-  bool is_stored() const { return stored_; }
   bool stores_subscriptions() const { return stored_ || was_member_; }
+  // Whether the subscription's route is within the limits.
+  bool admits(std::string_view filter, const core::subscription& wanted);
   // True: it requests the retained messages when the subscription is effective.
   bool subscription_changed(std::string_view filter, const core::subscription* wanted,
                             bool with_retained);
@@ -57,9 +59,11 @@ class session_link final : public session_hook {
   // -- as the hook --
   bool intercept(deliver& d) override;
   void window_changed() override;
-  bool defers_pubrel() override;
+  bool defers_pubrel(bool known) override;
+  bool holds_retained() const override;
   bool intercept(accepted& a) override;
   void accepted_by_receivers() override;
+  bool has_receipt(uint16_t packet_id) const override;
   bool defers_pubcomp(uint16_t packet_id, bool known) override;
   bool reads_ahead(size_t bytes_read) override;
   int64_t claim_number() const override { return granted_.claim; }
@@ -93,11 +97,13 @@ class session_link final : public session_hook {
   const grant granted_;
   const bool stored_, has_client_, resumed_;
   cursor cursor_;
-  std::vector<uint16_t> unrouted_;  // receipts that core::incoming does not have
+  std::vector<uint16_t> unrouted_;         // receipts that core::incoming does not have
+  std::vector<std::string> added_shapes_;  // that the routes lacked when the client subscribed
   phase phase_ = phase::installed;
   bool registered_ = false, revoked_ = false, awaits_lease_ = false, was_member_ = false;
   bool row_has_will_ = false, published_will_ = false, passes_response_ = false;
   uint32_t retained_requests_ = 0;  // that wait for the barrier
+  uint32_t own_writes_ = 0;         // to its own inbox, not yet committed
   size_t read_ahead_bytes_ = 0;
   uint64_t offered_limit_ = 0;  // to groups
 };

@@ -255,6 +255,8 @@ class shared_store {
   static constexpr int32_t will_grace_s = 5;
   // Of a fetch, which may exceed them by one chunk.
   static constexpr int32_t page_messages = 256, page_bytes = 128 << 10;
+  // Of all fetches of a poll, likewise. The chunks beyond it come without their messages.
+  static constexpr int32_t poll_bytes = 16 << 20;
 
   virtual ~shared_store() = default;
 

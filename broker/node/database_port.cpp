@@ -80,11 +80,11 @@ database_port::~database_port() = default;
 
 void database_port::take_over_spools(spool::takeover::rule_source running) {
   takeover_ = std::make_unique<spool::takeover>(database_, *spool_, std::move(running));
-  database_.observe({.on_beat = [this](const postgresql::cluster_view&) {
+  database_.observe([this](const postgresql::cluster_view&) {
     spool_->send_removals();
     // A node that leaves adopts nothing, and does not wait for what others have left.
     node_.context().draining ? spool_->set_abandoned({}) : takeover_->poll();
-  }});
+  });
 }
 
 void database_port::stop() {
@@ -122,11 +122,11 @@ bool database_port::await_first_lease() {
 }
 
 void database_port::follow() {
-  database_.observe({.on_beat = [this](const postgresql::cluster_view& view) {
+  database_.observe([this](const postgresql::cluster_view& view) {
     bans_.refresh();
     if (catalog_.items()) catalog_items_.refresh();
     watch_nodes(view);
-  }});
+  });
 }
 
 // An expelled node that cannot reach the database learns of it here. One that gossip still reaches
@@ -159,7 +159,7 @@ bool database_port::has_joined() const {
 
 std::vector<std::string> database_port::not_ready() const {
   if (status_.is_cut_off()) return {"this node cannot use the database, but other nodes can"};
-  if (status_.is_isolated()) return {"this node is cut off from the database and the cluster"};
+  if (status_.is_isolated()) return {"this node is partitioned from the database and the cluster"};
   if (!node_.context().starting || has_joined()) return {};
   const std::string error = status_.error();
   return {error.empty() ? "connecting to the database" : "the database is unavailable: " + error};

@@ -241,10 +241,10 @@ void database::end(const absl::Status& why) {
   } else {
     log::error("expelled", {{"node_id", node_id_.load()},
                             {"hint",
-                             "this node was paused or cut off from the database, and other nodes "
-                             "have its sessions; it exits and must be restarted"}});
+                             "this node was paused or partitioned from the database and other "
+                             "nodes have its sessions, or a backup was restored; it exits and "
+                             "must be restarted"}});
   }
-  if (options_.on_end) return options_.on_end(why);
   log::flush();
   std::quick_exit(1);
 }
@@ -275,11 +275,8 @@ void database::notify_observers() {
       log::warn("lease_lost", {{"effect", "CONNECTs and acknowledgements wait for the database"}});
     const cluster_view seen = view_;
     lock.unlock();
-    for (size_t i = 0; i < observers.size(); ++i) {
-      const observer& o = observers[i];
-      if (o.on_beat && (i < known ? new_view : told_beats > 0)) o.on_beat(seen);
-      if (o.on_lease && (i < known ? lease_changed : held)) o.on_lease(held);
-    }
+    for (size_t i = 0; i < observers.size(); ++i)
+      if (i < known ? new_view : told_beats > 0) observers[i](seen);
     lock.lock();
   }
 }

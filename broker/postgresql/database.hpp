@@ -1,7 +1,7 @@
 // A node's place in the shared database: its row, its lease, and its lanes. Thread-safe.
 //
 //   database db({.to = {url, password_file}, .node_name = "n1"});
-//   db.observe({.on_beat = [](const cluster_view& v) { ... }, .on_lease = [](bool held) { ... }});
+//   db.observe([](const cluster_view& v) { ... });
 //   db.start();                       // returns at once, also while PostgreSQL is down
 //   db.sessions().write("claim", ...);  // waits in its lane until the node has joined
 //   if (db.has_lease()) acknowledge();
@@ -59,19 +59,12 @@ class database {
     std::string cluster_name{};  // the database of another cluster is refused; empty: any
     lease_times times{};
     std::span<const sql_file> files = sql_files();
-    // Called once, when the node was expelled or commits were lost. If empty, the process exits
-    // with code 1: it must not serve its clients for another moment.
-    std::function<void(const absl::Status&)> on_end{};
   };
   explicit database(options o);
   ~database() { stop(); }
 
-  // Either function may be empty. Beats that follow each other quickly may be reported as one. When
-  // a beat brings the lease back, on_beat is called first.
-  struct observer {
-    std::function<void(const cluster_view&)> on_beat{};
-    std::function<void(bool held)> on_lease{};
-  };
+  // Called for each beat. Beats that follow each other quickly may be reported as one.
+  using observer = std::function<void(const cluster_view&)>;
   // At any time: a late observer is told the present state. It must be valid until stop().
   void observe(observer o);
 

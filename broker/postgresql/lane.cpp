@@ -2,8 +2,6 @@
 
 #include <pthread.h>
 
-#include <future>
-
 #include "base/log.hpp"
 
 namespace dunlin::postgresql {
@@ -13,14 +11,6 @@ namespace {
 constexpr std::chrono::milliseconds call_timeout_max{80'000};
 
 absl::Status lane_stopped() { return absl::CancelledError("the node is stopping"); }
-
-template <class Result, class Submit>
-Result wait_for_call(const Submit& submit) {
-  const auto promise = std::make_shared<std::promise<Result>>();
-  auto result = promise->get_future();
-  submit([promise](Result r) { promise->set_value(std::move(r)); });
-  return result.get();
-}
 
 }  // namespace
 
@@ -40,16 +30,6 @@ void lane::write(std::string_view function, parameters arguments, write_callback
 
 void lane::read(std::string_view function, parameters arguments, read_callback done) {
   submit({false, std::string(function), std::move(arguments), std::move(done)});
-}
-
-absl::StatusOr<std::string> lane::write_and_wait(std::string_view function, parameters arguments) {
-  return wait_for_call<absl::StatusOr<std::string>>(
-      [&](write_callback done) { write(function, std::move(arguments), std::move(done)); });
-}
-
-absl::StatusOr<rows> lane::read_and_wait(std::string_view function, parameters arguments) {
-  return wait_for_call<absl::StatusOr<rows>>(
-      [&](read_callback done) { read(function, std::move(arguments), std::move(done)); });
 }
 
 void lane::submit(call c) {
@@ -154,6 +134,9 @@ absl::StatusOr<rows> lane::execute(call& c) {
   bool uncertain = false;
   auto result = repeat(sql, arguments, uncertain);
   const absl::Status& status = result.status();
+  // A beat ends the process if the schema is gone. The first may have begun before this call.
+  if (absl::IsNotFound(status) && !(await_beat(/*next=*/true) && await_beat(/*next=*/true)))
+    return lane_stopped();
   if (status.ok()) {
     if (c.writes) ++serial_;
     latency_.add(std::chrono::nanoseconds(std::chrono::steady_clock::now() - began).count());
@@ -161,7 +144,6 @@ absl::StatusOr<rows> lane::execute(call& c) {
     options_.on_fenced(status);
     return absl::CancelledError(status.message());
   } else if (!absl::IsCancelled(status)) {
-    ++errors_;
     log::error("database_call_failed",
                {{"function", c.function}, {"error", std::string(status.message())}});
     // An abandoned attempt may still commit, and must not pass for the next call.

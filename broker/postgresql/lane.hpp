@@ -49,14 +49,9 @@ class lane {
   using read_callback = std::function<void(absl::StatusOr<rows>)>;
   void read(std::string_view function, parameters arguments, read_callback done);
 
-  // The same, blocking: for startup and commands. Never call these from a callback or an actor.
-  absl::StatusOr<std::string> write_and_wait(std::string_view function, parameters arguments = {});
-  absl::StatusOr<rows> read_and_wait(std::string_view function, parameters arguments = {});
-
   const std::string& name() const { return options_.name; }
   const histogram& latency() const { return latency_; }  // of a call, with its repetitions
   uint64_t retries() const { return retries_; }
-  uint64_t errors() const { return errors_; }
   std::string error() const;  // why the present call is being repeated; empty: it is not
 
   // For `database`. Calls wait for the first beat, and after a failure for the next one.
@@ -82,7 +77,7 @@ class lane {
   const options options_;
   connection connection_;
   histogram latency_;
-  std::atomic<uint64_t> retries_{0}, errors_{0};
+  std::atomic<uint64_t> retries_{0};
 
   mutable std::mutex mutex_;
   std::condition_variable changed_;

@@ -161,11 +161,6 @@ class parameters {
     for (value& v : more.values_) values_.push_back(std::move(v));
     return *this;
   }
-  template <wire::scalar T>
-  parameters& add_null() {
-    values_.push_back({wire::oids<T>.first, {}, true});
-    return *this;
-  }
 
   const std::vector<value>& values() const { return values_; }
 

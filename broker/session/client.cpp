@@ -151,8 +151,9 @@ void client::end_read(read_acks& acks, size_t bytes, uint64_t began_ns) {
   if (!session_.connection()) return incoming.disconnect();
   if (batches == 0) send_acks();
   if (session_.connection() &&
-      incoming.unanswered() >= session_.node().limits().batches_outstanding_max() &&
-      !(session_.hook() && session_.hook()->reads_ahead(bytes))) {
+      (answers_.is_full() ||
+       (incoming.unanswered() >= session_.node().limits().batches_outstanding_max() &&
+        !(session_.hook() && session_.hook()->reads_ahead(bytes))))) {
     waits_for_answers_ = true;
     session_.connection()->pause_reading();
     if (session_.trace())
@@ -278,9 +279,11 @@ bool client::refuse(const mqtt::publish& p, reason r) {
   if (r == reason::not_authorized && login_ && login_->ends_connection())
     return fail(r, "it may not publish to this topic");
   if (r == reason::not_authorized && login_ && p.qos && is_v5(session_)) login_->name_topic_of(p);
+  // An exchange that has begun must end with PUBREL, or its receipt would swallow the next message.
+  const bool has_begun = p.qos == 2 && session_.hook() && session_.hook()->has_receipt(p.packet_id);
   if (p.qos)
     session_.state().from_client.add_answer(p.packet_id, p.qos,
-                                            is_v5(session_) ? r : reason::success);
+                                            is_v5(session_) && !has_begun ? r : reason::success);
   return true;
 }
 
@@ -306,12 +309,16 @@ void client::send_acks() {
     return;
   }
   if (session_.connection()->unsent() > 0) session_.connection()->changed();
-  if (waits_for_answers_ &&
-      incoming.unanswered() < session_.node().limits().batches_outstanding_max()) {
-    waits_for_answers_ = false;
-    if (session_.trace()) session_.trace()->note("read_again", "");
-    resume_reading();
-  }
+  if (waits_for_answers_) resume_if_answered();
+}
+
+void client::resume_if_answered() {
+  if (answers_.is_full() || session_.state().from_client.unanswered() >=
+                                session_.node().limits().batches_outstanding_max())
+    return;
+  waits_for_answers_ = false;
+  if (session_.trace()) session_.trace()->note("read_again", "");
+  resume_reading();
 }
 
 // -- acknowledgements ---------------------------------------------------------
@@ -331,8 +338,8 @@ bool client::on_ack(const mqtt::frame& f, read_acks& acks) {
     case packet_type::pubrec: {
       std::string& out = session_.connection()->out();
       const size_t before = out.size();
-      if (state.to_client.pubrec(a.packet_id, a.code, out, acks.tally) && hook &&
-          hook->defers_pubrel())
+      const bool known = state.to_client.pubrec(a.packet_id, a.code, out, acks.tally);
+      if (hook && hook->defers_pubrel(known))
         out.resize(before);
       else
         sent[packet_type::pubrel].add();
@@ -419,6 +426,7 @@ bool client::answer_later(reply_to token, pending_answers::answer a) {
 
 void client::shard_answered(uint32_t token) {
   if (const auto a = answers_.shard_answered(token)) answer(*a);
+  if (waits_for_answers_) resume_if_answered();
 }
 
 void client::answer(const pending_answers::answer& a) {

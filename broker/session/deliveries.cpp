@@ -301,7 +301,8 @@ void deliveries::ask_retained() {
   const node_context& n = session_.node();
   const net::connection* c = session_.connection();
   if (!c || session_.state().to_client.queued_messages() > queued_max ||
-      c->unsent() > n.limits().output_low_bytes())
+      c->unsent() > n.limits().output_low_bytes() ||
+      (session_.hook() && session_.hook()->holds_retained()))
     return;
   for (const page_due& p : std::exchange(*pages_due_, {}))
     caf::anon_send(n.shards[p.shard], more_retained{&session_.status(), p.page});

@@ -1,4 +1,4 @@
-// The one place where a session mode enters the path of a message in a session.
+// Where a session mode enters the path of a message in a session.
 //
 // A session has at most one hook, which its ownership (ownership/session_ownership.hpp) installs.
 // On a single node no session has one. In a cluster of the memory or disk mode a session has one
@@ -24,13 +24,18 @@ class session_hook {
   virtual void delivered() {}
   // The client of a session with shared subscriptions can take more or fewer messages.
   virtual void window_changed() {}
-  // True: the hook sends the PUBREL for a received PUBREC later.
-  virtual bool defers_pubrel() { return false; }
+  // True: the hook sends the PUBREL for a received PUBREC later. `known`: the session had this
+  // packet identifier.
+  virtual bool defers_pubrel(bool known) { return false; }
+  // True: the shards must not send the next page of retained messages yet.
+  virtual bool holds_retained() const { return false; }
 
   // -- messages from the client --
   // True: the hook passes the response to session::take() later.
   virtual bool intercept(accepted&) { return false; }
   virtual void accepted_by_receivers() {}
+  // True: an earlier connection has published the QoS 2 message with this packet identifier.
+  virtual bool has_receipt(uint16_t packet_id) const { return false; }
   // True: the hook sends the PUBCOMP later. `known`: the session had this packet identifier.
   virtual bool defers_pubcomp(uint16_t packet_id, bool known) { return false; }
   // A read has reached limits.batches_outstanding_max. True: the client is read all the same.

@@ -40,10 +40,14 @@ class pending_answers {
     if (by_token_->empty()) by_token_.reset();
     return a;
   }
+  // The client is not read until this is false. One more read cannot use up the tokens.
+  bool is_full() const { return by_token_ && by_token_->size() >= packets_max; }
   // The connection has ended.
   void clear() { by_token_.reset(); }
 
  private:
+  static constexpr size_t packets_max = 1000;
+
   std::unique_ptr<absl::flat_hash_map<uint32_t, answer>> by_token_;  // null: nothing is pending
   uint16_t last_token_ = 0;
 };

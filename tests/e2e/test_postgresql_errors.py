@@ -305,3 +305,24 @@ def test_users_rules_and_certificates_survive_the_data_directory(database, make_
     wipe(node)
     node.start()
     assert (log_in(node, "bob", "of-bob"), log_in(node, "eve", "of-eve")) == (0, 0)
+
+
+def test_a_backup_from_before_the_start_of_the_node(make_postgresql, make_node):
+    server = make_postgresql()
+    node = make_node(server.database().config())
+    node.stop()
+    server.back_up()
+    offline(node.start(), "s", "t")
+    server.restore()
+    await_exits([node])
+    assert "a backup was restored" in node.log(), node.log_tail(3)
+
+
+def test_a_dropped_schema(database, make_node):
+    node = make_node(database.config())
+    subscriber = stored(node, "s")
+    subscriber.subscribe("t", 1)
+    database.sql("DROP SCHEMA dunlin CASCADE")
+    await_exits([node])
+    assert "report this" not in node.log(), node.log_tail(3)
+    assert "database_lost_commits" in node.log()

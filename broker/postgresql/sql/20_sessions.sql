@@ -145,6 +145,20 @@ BEGIN
   DELETE FROM session WHERE id = g;
 END $$;
 
+-- A claim or release may change the groups of its sessions, which append() and take() lock by id
+-- among the sessions. Locking a group after its member would deadlock with them.
+CREATE FUNCTION lock_with_groups(ids uuid[]) RETURNS void LANGUAGE plpgsql AS $$
+DECLARE groups uuid[];
+BEGIN
+  IF NOT EXISTS (SELECT FROM subscription WHERE options & 256 <> 0) THEN RETURN; END IF;
+  groups := ARRAY(SELECT unnest(ARRAY(SELECT b.key FROM subscription b
+                                      WHERE b.queue = s.queue AND b.options & 512 <> 0))
+                  FROM session s WHERE s.id = ANY(ids));
+  IF cardinality(groups) > 0 THEN
+    PERFORM FROM session WHERE id = ANY(ids || groups) ORDER BY id FOR UPDATE;
+  END IF;
+END $$;
+
 -- Deletes everything of a locked session but its row.
 CREATE FUNCTION drop_queue(s session) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE groups uuid[];
@@ -212,6 +226,7 @@ DECLARE
   c record; s session; number bigint; keeps bool; outcome int; cancelled bytea;
   results bytea[] := '{}';
 BEGIN
+  PERFORM lock_with_groups(ids);
   FOR c IN SELECT * FROM unnest(ids, client_ids, users, clean, same_user_only, expiries, wills,
       will_delays, presences, known_claims) u(id, client_id, user_name, clean, same_user_only,
       expiry_s, will, will_delay_s, presence, known_claim) LOOP
@@ -305,6 +320,7 @@ DECLARE
   c record; s session; freed record; waiters int[] := '{}'; former_due timestamptz;
   after_grace timestamptz := now() + will_grace_s * interval '1 s';
 BEGIN
+  PERFORM lock_with_groups(ids);
   FOR c IN SELECT * FROM unnest(ids, claims, had_client, keeps_will, expiries, flag_sets, acks,
       releases, sents) u(id, claim, had_client, keeps_will, expiry_s, flags, acked, released, sent)
   LOOP
@@ -394,6 +410,8 @@ LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off
 SET plan_cache_mode = force_generic_plan AS $$
 DECLARE c record; group_queue bigint; v bigint;
 BEGIN
+  PERFORM FROM session WHERE id = ANY(ARRAY(SELECT u.key FROM unnest(keys, group_keys) u(key, group_key)
+                                            WHERE u.group_key IS NOT NULL)) ORDER BY id FOR UPDATE;
   FOR c IN SELECT * FROM unnest(keys, sessions, queues, option_sets, identifiers, filters, group_keys)
       u(key, session, queue, options, identifier, filter, group_key) LOOP
     IF c.options < 0 THEN
@@ -427,6 +445,7 @@ BEGIN
 END $$;
 
 COMMENT ON FUNCTION give_back IS 'inherits';
+COMMENT ON FUNCTION lock_with_groups IS 'inherits';
 COMMENT ON FUNCTION drop_queue IS 'inherits';
 COMMENT ON FUNCTION disconnected IS 'inherits';
 COMMENT ON FUNCTION orphaned IS 'inherits';

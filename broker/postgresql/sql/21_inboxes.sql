@@ -175,7 +175,7 @@ END $$;
 -- Everything that a node waits for, by kind: its mail ('w', 'r', 'f'), the chunks
 -- after the given positions ('c'), how many messages its groups have ('g'), the routes' version ('v').
 CREATE FUNCTION poll(n int, read_mail bigint[], mail_max int, queues bigint[], afters bigint[],
-                     page_messages int, page_bytes int, groups uuid[])
+                     page_messages int, page_bytes int, poll_bytes int, groups uuid[])
 RETURNS TABLE(kind int, mail_id bigint, session uuid, number bigint, last bigint, count int,
               member bytea, messages bytea)
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET enable_hashjoin = off
@@ -186,16 +186,18 @@ BEGIN
           LIMIT mail_max) m
       CROSS JOIN LATERAL unnest(m.sessions, m.numbers, m.lasts) u(session, number, last);
   IF cardinality(queues) > 0 THEN
-    RETURN QUERY SELECT ascii('c'), 0::bigint, NULL::uuid, u.queue, k.last, k.count, k.member,
-        CASE WHEN k.body IS NULL THEN k.messages
-             ELSE k.messages || (SELECT b.message FROM body b WHERE b.id = k.body) END
-      FROM unnest(queues, afters) u(queue, after),
-        LATERAL (SELECT c.*, sum(c.count) OVER w - c.count AS messages_before,
-                        sum(c.size) OVER w - c.size AS bytes_before
-                 FROM chunk c WHERE c.queue = u.queue AND c.last > u.after
-                 WINDOW w AS (ORDER BY c.last ROWS UNBOUNDED PRECEDING)
-                 ORDER BY c.last LIMIT page_messages) k
-      WHERE k.messages_before < page_messages AND k.bytes_before < page_bytes;
+    RETURN QUERY SELECT ascii('c'), 0::bigint, NULL::uuid, p.queue, p.last,
+        CASE WHEN p.fits THEN p.count ELSE 0 END, p.member,
+        CASE WHEN NOT p.fits THEN NULL WHEN p.body IS NULL THEN p.messages
+             ELSE p.messages || (SELECT b.message FROM body b WHERE b.id = p.body) END
+      FROM (SELECT k.*, sum(k.size) OVER (ORDER BY u.at, k.last) - k.size < poll_bytes AS fits
+        FROM unnest(queues, afters) WITH ORDINALITY u(queue, after, at),
+          LATERAL (SELECT c.*, sum(c.count) OVER w - c.count AS messages_before,
+                          sum(c.size) OVER w - c.size AS bytes_before
+                   FROM chunk c WHERE c.queue = u.queue AND c.last > u.after
+                   WINDOW w AS (ORDER BY c.last ROWS UNBOUNDED PRECEDING)
+                   ORDER BY c.last LIMIT page_messages) k
+        WHERE k.messages_before < page_messages AND k.bytes_before < page_bytes) p;
   END IF;
   IF cardinality(groups) > 0 THEN
     RETURN QUERY SELECT ascii('g'), 0::bigint, s.id, s.messages, 0::bigint, 0, NULL::bytea, NULL::bytea

@@ -32,10 +32,17 @@ BEGIN
   END LOOP;
 END $$;
 
+-- Whether the first message of a group has one.
+CREATE FUNCTION has_affinity(group_queue bigint, acked bigint) RETURNS bool LANGUAGE plpgsql AS $$
+BEGIN
+  RETURN (SELECT affinity FROM chunk WHERE queue = group_queue AND last > acked ORDER BY last LIMIT 1)
+    IS NOT NULL;
+END $$;
+
 -- Moves the first messages of a locked group to the connected members that their affinities select,
 -- by rendezvous hashing. To keep the order it stops at one whose member has 4,096 queued. `share` is
 -- the end of pack_member(). Returns how many it has moved.
-CREATE FUNCTION deal(group_id uuid, share bytea) RETURNS int LANGUAGE plpgsql AS $$
+CREATE FUNCTION deal(group_id uuid, locked uuid[], share bytea) RETURNS int LANGUAGE plpgsql AS $$
 DECLARE g session; m record; dealt int := 0; dealt_bytes bigint := 0; through bigint := 0;
 BEGIN
   SELECT * INTO g FROM session WHERE id = group_id;
@@ -47,7 +54,7 @@ BEGIN
         FROM subscription b JOIN session s ON s.id = ANY(ARRAY[b.session])
           JOIN node o ON o.id = s.node
         WHERE b.key = group_id AND NOT o.expelled AND s.expires IS NULL
-        ORDER BY s.id FOR UPDATE OF s),
+          AND array_position(locked, b.session) IS NOT NULL),
     chosen AS (
       SELECT k.last, k.size, t.*, row_number() OVER (PARTITION BY t.id ORDER BY k.last) AS at
         FROM (SELECT last, size, affinity FROM chunk WHERE queue = g.queue AND last > g.acked
@@ -80,8 +87,13 @@ CREATE FUNCTION take(n int, groups uuid[], members uuid[], claims bigint[], coun
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET enable_hashjoin = off
 SET enable_mergejoin = off SET plan_cache_mode = force_generic_plan AS $$
 DECLARE c record; g record; m record; moved record; dealt int; result bytea := '';
+  dealing uuid[]; locked uuid[];
 BEGIN
-  PERFORM FROM session WHERE id = ANY(groups || members) ORDER BY id FOR UPDATE;
+  -- deal() writes to all members of its group, and locking them later would deadlock.
+  dealing := ARRAY(SELECT s.id FROM session s WHERE s.id = ANY(groups) AND has_affinity(s.queue, s.acked));
+  locked := groups || members || ARRAY(
+    SELECT unnest(ARRAY(SELECT b.session FROM subscription b WHERE b.key = d)) FROM unnest(dealing) d);
+  PERFORM FROM session WHERE id = ANY(locked) ORDER BY id FOR UPDATE;
   FOR c IN SELECT * FROM unnest(groups, members, claims, counts, member_options)
       u(group_id, member, claim, count, options) LOOP
     SELECT queue, acked INTO g FROM session WHERE id = c.group_id;
@@ -90,9 +102,9 @@ BEGIN
       result := result || int4send(0) || int8send(0) || int4send(0);
       CONTINUE;
     END IF;
-    IF (SELECT affinity FROM chunk WHERE queue = g.queue AND last > g.acked ORDER BY last LIMIT 1)
-        IS NOT NULL THEN
-      dealt := deal(c.group_id, substr(c.options, 7));
+    IF has_affinity(g.queue, g.acked) THEN
+      dealt := CASE WHEN c.group_id = ANY(dealing) THEN deal(c.group_id, locked, substr(c.options, 7))
+                    ELSE 0 END;
       result := result || int4send(0) || (SELECT int8send(next) FROM session WHERE id = c.member)
         || int4send(dealt);
       CONTINUE;
@@ -114,3 +126,5 @@ BEGIN
   END LOOP;
   RETURN result;
 END $$;
+
+COMMENT ON FUNCTION has_affinity IS 'inherits';

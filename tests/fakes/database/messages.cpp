@@ -153,12 +153,16 @@ inbox::poll_result tables::poll(int32_t n, const inbox::poll_request& r) const {
     if (l.freed) p.freed.push_back(*l.freed);
     for (const auto& [queue, last] : l.appended) p.announced.push_back({queue, last});
   }
+  size_t poll_bytes = 0;
   for (const auto& [queue, after] : r.fetches) {
     const chunks& all = chunks_of(queue);
     size_t messages = 0, bytes = 0;
     for (auto k = all.upper_bound(after); k != all.end(); ++k) {
       if (messages >= shared_store::page_messages || bytes >= shared_store::page_bytes) break;
-      p.fetched.push_back({queue, k->first, k->second.count, k->second.member, k->second.messages});
+      const bool fits = poll_bytes < shared_store::poll_bytes;
+      p.fetched.push_back({queue, k->first, fits ? k->second.count : 0, k->second.member,
+                           fits ? k->second.messages : ""});
+      poll_bytes += k->second.messages.size();
       messages += k->second.count;
       bytes += k->second.messages.size();
     }
