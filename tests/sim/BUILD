@@ -176,6 +176,7 @@ dunlin_test(
     deps = [
         ":sim_test",
         "//tests/fakes:random",
+        "//tests/history",
     ],
 )
 

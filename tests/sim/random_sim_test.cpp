@@ -1,16 +1,17 @@
-// Random clients on three reactors that reconnect on any of them. No acknowledged message is lost,
-// QoS 2 messages come once, the order holds and every copy is counted, however the work
-// interleaves.
+// Random clients on three reactors that reconnect on any of them. Their history satisfies MQTT, and
+// every copy is counted, however the work interleaves.
 #include <map>
 #include <set>
 #include <string>
 
 #include "tests/fakes/random.hpp"
+#include "tests/history/check.hpp"
 #include "tests/sim/sim_test.hpp"
 
 namespace dunlin::sim {
 namespace {
 
+using history::action;
 using mqtt::packet_type;
 using mqtt::reason;
 
@@ -20,23 +21,43 @@ constexpr size_t reactors = 3;
 
 std::string topic_of(size_t n) { return "root" + std::to_string(n) + "/x"; }
 
+// A client with a persistent session, whose packets are part of the history.
+struct recorded {
+  history::events* events = nullptr;
+  client* c = nullptr;
+  int connections = 0;
+  bool ready = false;  // has received its CONNACK
+
+  void record(history::event e) const {
+    e.subject = c->id() + "#" + std::to_string(connections);
+    events->push_back(std::move(e));
+  }
+  void connecting() {
+    ++connections;
+    ready = false;
+    record({.what = action::connect, .node = "n1", .expiry_s = 3600});
+  }
+  void connected(const received& connack) {
+    ready = true;
+    record({.what = action::connack, .present = connack.text.ends_with("present")});
+  }
+};
+
 // Publishes with QoS 1 and 2. After a reconnect it sends unacknowledged messages again.
-struct publisher {
+struct publisher : recorded {
   struct in_flight {
     std::string topic, payload;
     uint8_t qos;
     bool released = false;
   };
-  client* c = nullptr;
   int index = 0;
   uint16_t last_id = 0;
   std::map<uint16_t, in_flight> flying;  // identifiers do not wrap in one run, so they are in order
-  std::set<std::string> acknowledged;
   int next = 0;
-  bool ready = false;  // has received its CONNACK
 
   void send(uint16_t id, const in_flight& f, bool dup) {
     if (f.released) return c->ack(packet_type::pubrel, id);
+    record({.what = action::publish, .topic = f.topic, .message = f.payload, .qos = f.qos});
     mqtt::publish p;
     p.topic = f.topic;
     p.payload = f.payload;
@@ -46,11 +67,9 @@ struct publisher {
     c->send_publish(p);
   }
   void publish(const std::string& topic, uint8_t qos, bool retain) {
-    char number[16];
-    std::snprintf(number, sizeof number, "%06d", next++);
-    const std::string payload =
-        "p" + std::to_string(index) + "." + topic + "." + std::to_string(qos) + "." + number;
+    const std::string payload = "p" + std::to_string(index) + "." + std::to_string(next++);
     if (qos == 0) {
+      record({.what = action::publish, .topic = topic, .message = payload, .retain = retain});
       c->publish(topic, payload, 0, retain);
       return;
     }
@@ -60,13 +79,13 @@ struct publisher {
   void read() {
     for (const auto& r : c->take_packets()) {
       if (r.type == packet_type::connack) {
-        ready = true;
+        connected(r);
         for (const auto& [id, f] : flying) send(id, f, true);
       }
       auto it = flying.find(r.id);
       if (it == flying.end()) continue;
       if (r.type == packet_type::puback || r.type == packet_type::pubrec)
-        acknowledged.insert(it->second.payload);
+        record({.what = action::ack, .message = it->second.payload});
       if (r.type == packet_type::pubrec) {
         it->second.released = true;
         if (c->open()) c->ack(packet_type::pubrel, r.id);
@@ -76,22 +95,14 @@ struct publisher {
   }
 };
 
-// A subscriber with a persistent session.
-struct subscriber {
-  client* c = nullptr;
-  uint8_t qos = 2;
-  bool wildcard = false;
-  std::multiset<std::string> got;           // what an application would receive
-  std::map<std::string, std::string> last;  // by publisher, topic and QoS: the last new one
-  std::set<uint16_t> qos2_ids;              // received but not released
+struct subscriber : recorded {
+  std::set<uint16_t> qos2_ids;  // received but not released
   std::vector<received> to_ack;
-  std::string fault;
-  bool ready = true;
 
   void read(fakes::seeded_random& random) {
     for (auto& r : c->take_packets()) {
       if (r.type == packet_type::connack) {
-        ready = true;
+        connected(r);
         to_ack.clear();
       }
       if (r.type == packet_type::publish) {
@@ -115,13 +126,20 @@ struct subscriber {
       c->ack(r.qos == 1 ? packet_type::puback : packet_type::pubrec, r.id);
     }
   }
-  void deliver(const received& r) {
-    const bool is_new = !got.contains(r.payload);
-    got.insert(r.payload);
-    const std::string stream = r.payload.substr(0, r.payload.rfind('.'));
-    auto& before = last[stream];
-    if (is_new && !r.retain && r.payload < before) fault = r.payload + " came behind " + before;
-    if (is_new && !r.retain) before = r.payload;
+  void deliver(const received& r) const {
+    record({.what = action::deliver,
+            .topic = r.topic,
+            .message = r.payload,
+            .qos = r.qos,
+            .retain = r.retain,
+            .dup = r.dup});
+  }
+  void subscribe(world& w, const std::string& filter, uint8_t qos) const {
+    record({.what = action::subscribe, .topic = filter, .qos = qos});
+    c->subscribe(filter, qos);
+    w.run();
+    ASSERT_EQ(c->take_packets().at(0).type, packet_type::suback);
+    record({.what = action::suback, .topic = filter, .qos = qos});
   }
 };
 
@@ -139,6 +157,8 @@ class RandomSim : public SimTest {
       p.c = &w.make_client("pub" + std::to_string(i), i == 1 ? v311 : v5);
       p.c->auto_ack = false;
       p.index = i;
+      p.events = &events_;
+      p.connecting();
       w.connect(*p.c, persistent());
       p.read();
     }
@@ -146,15 +166,14 @@ class RandomSim : public SimTest {
       auto& s = subscribers_.emplace_back();
       s.c = &w.make_client("sub" + std::to_string(i), i == 1 ? v311 : v5);
       s.c->auto_ack = false;
-      s.qos = i == 0 ? 1 : 2;
-      s.wildcard = i != 1;
+      s.events = &events_;
+      s.connecting();
       w.connect(*s.c, persistent(), static_cast<size_t>(i & 1));
-      if (s.wildcard)
-        s.c->subscribe("+/x", s.qos);
+      s.read(random_);
+      if (i != 1)
+        s.subscribe(w, "+/x", i == 0 ? 1 : 2);
       else
-        for (size_t t = 0; t < topics; ++t) s.c->subscribe(topic_of(t), s.qos);
-      w.run();
-      s.c->take_packets();
+        for (size_t t = 0; t < topics; ++t) s.subscribe(w, topic_of(t), 2);
     }
     noise_ = &w.make_client("GID_noise@@@1");
     w.watch_group("GID_noise");
@@ -162,9 +181,9 @@ class RandomSim : public SimTest {
 
   void reconnect(client& c) {
     for (auto& p : publishers_)
-      if (p.c == &c) p.read(), p.ready = false;
+      if (p.c == &c) p.read(), p.record({.what = action::close}), p.connecting();
     for (auto& s : subscribers_)
-      if (s.c == &c) s.read(random_), s.ready = false;
+      if (s.c == &c) s.read(random_), s.record({.what = action::close}), s.connecting();
     // The old connection may still be open; then this is a takeover.
     const size_t reactor = random_.below(reactors);
     elsewhere_ += &c.connection().reactor() != &world_->reactor(reactor);
@@ -283,6 +302,7 @@ class RandomSim : public SimTest {
   }
 
   fakes::seeded_random random_;
+  history::events events_;
   std::vector<publisher> publishers_;
   std::vector<subscriber> subscribers_;
   client* noise_ = nullptr;
@@ -297,20 +317,12 @@ TEST_F(RandomSim, LosesNothingAcknowledgedKeepsOrderAndCountsEveryCopy) {
     if (HasFatalFailure()) return;
     ASSERT_EQ(world_->check_identity(), "") << "round " << round;
   }
-  size_t acknowledged = 0;
-  for (auto& p : publishers_) {
-    acknowledged += p.acknowledged.size();
-    for (const auto& payload : p.acknowledged)
-      for (auto& s : subscribers_) {
-        const bool exactly_once = s.qos == 2 && payload.find(".2.") != std::string::npos;
-        const auto n = s.got.count(payload);
-        ASSERT_GE(n, 1u) << payload << " is lost for " << s.c->id();
-        ASSERT_LE(n, exactly_once ? 1u : n) << payload << " twice for " << s.c->id();
-      }
-  }
-  EXPECT_GT(acknowledged, 500u);
+  events_.push_back({.what = action::end});
+  history::report r = history::check(events_, history::mode::mqtt);
+  EXPECT_TRUE(r.passed()) << r.text();
+  EXPECT_GT(r.counts["acknowledged"], 500u);
+  EXPECT_GT(r.counts["deliveries_due"], 1500u);
   EXPECT_GT(elsewhere_, 100u);
-  for (auto& s : subscribers_) EXPECT_EQ(s.fault, "") << s.c->id();
 }
 
 }  // namespace
