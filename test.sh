@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Installs what is missing, builds, and runs every test: ./test.sh [--quick] [--sanitize | --sanitize-threads | --long [NAME...]]
+# Installs what is missing, builds, and runs the tests (on Debian 12, the linters too): ./test.sh [--quick] [--sanitize | --sanitize-threads | --long [NAME...]]
 #   --quick             without the real RocketMQ
 #   --long              instead: some tests for hours (tests/long.sh has their names). Do it before a release, and the one
 #                       with the name of what you have changed.
@@ -61,8 +61,10 @@ end_to_end() { # name, options of pytest...
 programs="test_real_clients or test_guides or test_server_sdk or test_packages or test_conformance"
 devices() { end_to_end devices -m "not rocketmq and not alone" -k "not ($programs or test_postgresql)"; }
 postgresql() { end_to_end postgresql -k test_postgresql; }
-# The conformance tests again, with the sessions in PostgreSQL.
-conformance() { E2E_SESSIONS=postgresql end_to_end conformance -m "not rocketmq and not alone" -k test_conformance; }
+# The tests of MQTT again, with the sessions in PostgreSQL.
+mqtt="(test_conformance or test_basic.py or test_mqtt5.py or test_session.py or test_routing.py or test_topics.py)"
+mqtt+=" and not test_the_bounds_of_delayed_messages" # which this mode applies with a delay
+conformance() { E2E_SESSIONS=postgresql end_to_end conformance -m "not rocketmq and not alone" -k "$mqtt"; }
 programs() { end_to_end programs -m "not rocketmq and not alone" -k "$programs"; }
 rocketmq_rules() { end_to_end rocketmq_rules -m rocketmq -k test_rules_rocketmq; }
 # With ports of its own, since it runs beside the one above.

@@ -20,13 +20,13 @@
 #   debian13     the same for Debian 13
 #   released     version 0.3, built from its commit, opens what this one stores and forms a cluster with it
 #   keycloak     logins with the tokens of a real Keycloak
-#   lint         clang-tidy over all new C++, for which ./test.sh may lack the time
+#   bazel7       the build, the unit tests and tools/compile_commands.py with Bazel 7; needs micromamba
 #   fuzz         every fuzzer for 10 minutes
 # Without a name, all of them: about nine hours on two cores. The last line is "N passed, N failed"; logs are in .run/logs.
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit 1
 . tools/lib.sh
-all=(model node cluster history contract membership faults crash damage rocketmq queue connectors kubernetes patroni isolation soak debian12 debian13 released keycloak lint fuzz)
+all=(model node cluster history contract membership faults crash damage rocketmq queue connectors kubernetes patroni isolation soak debian12 debian13 released keycloak bazel7 fuzz)
 [ $# -gt 0 ] || set -- "${all[@]}"
 for name in "$@"; do
   [[ " ${all[*]} " = *" $name "* ]] || { sed -n '2,/^set /s/^# //p' "$0"; exit 2; }
@@ -47,6 +47,14 @@ released() {
       (cd "$kept/source" && run_bazel build //broker:dunlin && cp bazel-bin/broker/dunlin .. && bazel clean --expunge) || return
   fi
   RELEASED_PROGRAM=$kept/dunlin DUNLIN_BIN=$bin/../broker/dunlin "$(tests/e2e/venv.sh)" -m pytest tests/e2e/test_released.py -q
+}
+bazel7() {
+  local home=$DUNLIN_CACHE/bazel-7.7.1
+  [ -x "$home/bin/bazel" ] || micromamba create -qy -p "$home" -c conda-forge bazel=7.7.1 || return
+  mkdir -p "$home/only" && ln -sf "$home/bin/bazel" "$home/only/" # not its compilers and libraries
+  export PATH=$home/only:$PATH DUNLIN_BAZEL_STARTUP=--output_base=$home/output
+  run_bazel test --symlink_prefix=/ //... && tools/compile_commands.py --symlink_prefix=/ &&
+    grep -q '"file": "broker/session/client.cpp"' compile_commands.json
 }
 availability() { # file
   DUNLIN_BIN=$bin/../broker/dunlin "$(tests/e2e/venv.sh)" -m pytest "tests/availability/$1" -q -s
@@ -79,7 +87,7 @@ long_round() { # name
     debian12 | debian13) tests/fresh_system.sh "${1#debian}" ;;
     released) released ;;
     keycloak) tests/keycloak/run.sh "$bin/../broker/dunlin" ;;
-    lint) tools/lint.py ;;
+    bazel7) bazel7 ;;
     fuzz) tests/fuzz/long.sh 600 ;;
   esac
 }

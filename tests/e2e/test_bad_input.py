@@ -56,12 +56,12 @@ def test_what_is_no_connect_is_closed(broker, uid, name):
     Wire.open(broker.port, uid).ping()
 
 
-@pytest.mark.parametrize("version", [4, 5])
-@pytest.mark.parametrize("name", AFTER_CONNECT)
+@pytest.mark.parametrize(
+    ("name", "version"),
+    [(n, v) for n in AFTER_CONNECT for v in ([5] if "propert" in n or "reserved" in n else [4, 5])],
+)
 def test_a_broken_packet_ends_its_connection_alone(broker, uid, name, version):
     raw, reason = AFTER_CONNECT[name]
-    if version == 4 and ("propert" in name or "reserved" in name):
-        pytest.skip("a packet of MQTT 5")
     c, other = Wire.open(broker.port, f"{uid}c", version), Wire.open(broker.port, f"{uid}o", version)
     c.send(raw)
     said = [p.reason for p in c.expect_closed(5) if p.kind == "disconnect"]

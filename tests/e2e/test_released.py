@@ -63,9 +63,10 @@ def test_every_interface_of_0_3_is_still_there(dunlin_bin):
     run("compare.py", dunlin_bin)
 
 
-needs_former = pytest.mark.skipif(
-    not FORMER, reason="RELEASED_PROGRAM names no program of version 0.3"
-)
+def needs_former(test):
+    """For ./test.sh --long released, which builds that program."""
+    test.__test__ = bool(FORMER)
+    return test
 
 
 @needs_former
