@@ -355,13 +355,6 @@ void session_link::flush() {
   });
 }
 
-// The limit stops growth. It ends no session that has been offline before or is changing nodes.
-bool session_link::exceeds_offline_limit() const {
-  const node_context& n = session_.node();
-  return stored_ && !resumed_ && !revoked_ && !n.draining &&
-         n.inboxes->offline_sessions >= n.limits().offline_sessions_max();
-}
-
 void session_link::release_if_done() {
   core::session_state& state = session_.state();
   if (phase_ != phase::flushed || !registered_) return;
@@ -379,7 +372,10 @@ void session_link::release_if_done() {
                              (row_has_will_ && !state.has_will() ? will_is_soft : 0),
                     .at = cursor_.at_release(outgoing()),
                     .routed = state.from_client.stored_qos2()};
-  if (r.expiry_s > 0 && exceeds_offline_limit()) {
+  // The limit stops growth. It ends no session that has been offline before or is changing nodes.
+  const node_context& n = session_.node();
+  if (r.expiry_s > 0 && !resumed_ && !revoked_ && !n.draining &&
+      n.inboxes->offline_sessions >= n.limits().offline_sessions_max()) {
     r.expiry_s = 0;
     core::tally t;
     t.queued = t.session_ended = r.at.next - r.at.acked;

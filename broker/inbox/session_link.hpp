@@ -88,7 +88,6 @@ class session_link final : public session_hook {
   void inbox_changed();
   void committed(const progress& done);
   void flush();
-  bool exceeds_offline_limit() const;
   void release_if_done();
   const core::outgoing* outgoing() const { return stored_ ? &session_.state().to_client : nullptr; }
 

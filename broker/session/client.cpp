@@ -102,6 +102,12 @@ bool client::fail(reason code, std::string_view why) {
 }
 
 void client::resume_reading() {
+  if (waits_for_answers_ && !answers_.is_full() &&
+      session_.state().from_client.unanswered() <
+          session_.node().limits().batches_outstanding_max()) {
+    waits_for_answers_ = false;
+    if (session_.trace()) session_.trace()->note("read_again", "");
+  }
   if (!session_.connection() || is_held()) return;
   last_packet_ms_ = session_.home().now_ms();  // it was silent because the node did not read it
   session_.connection()->start_reading();
@@ -309,16 +315,7 @@ void client::send_acks() {
     return;
   }
   if (session_.connection()->unsent() > 0) session_.connection()->changed();
-  if (waits_for_answers_) resume_if_answered();
-}
-
-void client::resume_if_answered() {
-  if (answers_.is_full() || session_.state().from_client.unanswered() >=
-                                session_.node().limits().batches_outstanding_max())
-    return;
-  waits_for_answers_ = false;
-  if (session_.trace()) session_.trace()->note("read_again", "");
-  resume_reading();
+  if (waits_for_answers_) resume_reading();
 }
 
 // -- acknowledgements ---------------------------------------------------------
@@ -426,7 +423,7 @@ bool client::answer_later(reply_to token, pending_answers::answer a) {
 
 void client::shard_answered(uint32_t token) {
   if (const auto a = answers_.shard_answered(token)) answer(*a);
-  if (waits_for_answers_) resume_if_answered();
+  if (waits_for_answers_) resume_reading();
 }
 
 void client::answer(const pending_answers::answer& a) {

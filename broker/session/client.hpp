@@ -99,7 +99,6 @@ class client final : public net::consumer {
   bool on_auth(const mqtt::frame& f);
   void end_read(read_acks& acks, size_t bytes, uint64_t began_ns);
   void send_batches(uint64_t read_ns = 0);
-  void resume_if_answered();
   bool answer_later(reply_to token, pending_answers::answer a);
   void answer(const pending_answers::answer& a);
 

@@ -1,4 +1,4 @@
-"""store.sessions: postgresql: QoS 2 exchanges that are interrupted, and bounds on greedy clients."""
+"""store.sessions: postgresql: interrupted QoS 2 exchanges, and bounds on greedy clients."""
 
 import re
 from pathlib import Path
