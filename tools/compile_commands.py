@@ -13,7 +13,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
 # Clang rejects these options of GCC, or warns of them.
-GCC_ONLY = ("-fno-canonical-system-headers", "--param=", "-Wno-subobject-linkage", "-Werror")
+GCC_ONLY = ("-fno-canonical-system-headers", "-Wno-subobject-linkage", "-Werror")
 # Outputs, and the precompiled header, which only the compiler that made it can read.
 DROPPED_WITH_VALUE = ("-o", "-MF", "-include")
 

@@ -1,10 +1,10 @@
-load("//tools/bazel:cc.bzl", "HOT", "dunlin_library")
+load("//tools/bazel:cc.bzl", "dunlin_library")
 
 dunlin_library(
     name = "core",
     srcs = glob(["*.cpp"]),
     hdrs = glob(["*.hpp"]),
-    copts = HOT,
+    hot = True,
     visibility = ["//visibility:public"],
     deps = [
         "//base",

@@ -48,6 +48,14 @@ precompiled_header(
     headers = COMMON_HEADERS,
 )
 
+# In a file as large as a whole library, GCC stops inlining too early, which costs 8 % more instructions per message.
+# The parameter belongs here: GCC takes it from the precompiled header, and silently ignores it on the command line.
+precompiled_header(
+    name = "hot",
+    copts = ["--param=inline-unit-growth=200"],
+    headers = COMMON_HEADERS,
+)
+
 precompiled_header(
     name = "test",
     testonly = True,

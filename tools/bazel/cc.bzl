@@ -15,14 +15,11 @@ COPTS = [
     "-Wno-subobject-linkage",  # it takes the parts of _as_one() for headers
 ]
 
-def _if_optimized(copts):
-    return select({"//tools/bazel:optimized": copts, "//conditions:default": []})
+def _if_optimized(values, otherwise = []):
+    return select({"//tools/bazel:optimized": values, "//conditions:default": otherwise})
 
 # For code that is not on the path of a message: it compiles faster.
 COLD = _if_optimized(["-O1"])
-
-# For the path of a message. In a file as large as a whole library GCC stops inlining too early, which costs 4 %.
-HOT = _if_optimized(["--param=inline-unit-growth=200"])
 
 def _precompiled(name):
     return ["-include", "$(GENDIR)/tools/bazel/%s.hpp" % name]
@@ -47,12 +44,14 @@ def _as_one(name, srcs, is_test = False):
         "//conditions:default": [name + ".all.cpp"] + [s for s in srcs if s not in sources],
     })
 
-def dunlin_library(name, srcs = [], copts = [], deps = [], **kwargs):
+def dunlin_library(name, srcs = [], copts = [], deps = [], hot = False, **kwargs):
+    """A `hot` library is on the path of a message, and gets the inlining limits of //tools/bazel:hot."""
+    header = "hot" if hot else "common"
     native.cc_library(
         name = name,
         srcs = _as_one(name, srcs),
-        copts = COPTS + _precompiled("common") + copts,
-        deps = deps + ["//tools/bazel:common"],
+        copts = COPTS + _if_optimized(_precompiled(header), _precompiled("common")) + copts,
+        deps = deps + _if_optimized(["//tools/bazel:" + header], ["//tools/bazel:common"]),
         linkstatic = True,  # otherwise `bazel build //...` also links a shared object, which nobody uses
         **kwargs
     )
