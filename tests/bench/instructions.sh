@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # instructions.sh: counts the instructions that the node executes for each delivered message, and tells whether a change needs more.
 #
-#   tests/bench/instructions.sh [--against DUNLIN] [--roles] [--scenarios "fanin0 fanin1 fanout0 pairs1"] [--tolerance 3] [--out DIR]
+#   tests/bench/instructions.sh [--against DUNLIN] [--roles] [--postgresql] [--scenarios "fanin0 fanin1 fanout0 pairs1"] [--tolerance 3] [--out DIR]
 #
 # The node runs with one reactor under valgrind (callgrind), so other programs on the machine hardly change a figure. The script
 # measures a run of COUNT (100000) deliveries and a short run with the same clients, and divides the difference by the number of
@@ -9,15 +9,18 @@
 # --against names an older program. The script measures both, and its exit code is 1 when a scenario needs over TOLERANCE percent
 # more. With --roles the newer program checks three ACL rules (access.roles) and the older one none; without --against both are the same
 # program, so the change is what ACL checks cost. DIR keeps callgrind.SIDE.SCENARIO for callgrind_annotate. Programs: DUNLIN_BIN, LOAD_BIN (built when not given).
+# With --postgresql the newer program has its sessions in PostgreSQL, with one that subscribes to other topics than the load.
+# Only the reactor counts then, because opening a database connection costs as much as 30,000 messages.
 set -uo pipefail
 HERE=$(cd "$(dirname "$0")" && pwd)
 . "$HERE/brokers.sh"
 . "$HERE/scenarios.sh"
-SCENARIOS="fanin0 fanin1 fanout0 pairs1" AGAINST='' ROLES='' TOLERANCE=3 COUNT=${COUNT:-100000} OUT='' PORT=${PORT:-21830}
+SCENARIOS="fanin0 fanin1 fanout0 pairs1" AGAINST='' ROLES='' DATABASE='' TOLERANCE=3 COUNT=${COUNT:-100000} OUT='' PORT=${PORT:-21830}
 while [ $# -gt 0 ]; do
   case $1 in
     --against) AGAINST=$2; shift 2 ;;
     --roles) ROLES='{roles: [{name: anonymous, client_id: any, topics: [{filter: "news/#"}, {filter: "+/%c/#"}, {filter: "#"}]}]}'; shift ;;
+    --postgresql) DATABASE=/var/tmp/dunlin-instructions.$$; shift ;;
     --scenarios) SCENARIOS=${2//,/ }; shift 2 ;;
     --tolerance) TOLERANCE=$2; shift 2 ;;
     --out) OUT=$2; shift 2 ;;
@@ -33,7 +36,9 @@ NOW_BIN=${DUNLIN_BIN:-$(built //broker:dunlin)} || exit 1
 TMP=$(mktemp -d)
 OUT=${OUT:-$TMP/out}
 mkdir -p "$OUT"
-trap 'stop_broker; [ "$OUT" = "$TMP/out" ] || rm -rf "$TMP"' EXIT
+database() { "$HERE/../../tools/postgresql/cluster.sh" "$1" "$DATABASE" "${@:2}"; }
+remove_database() { [ -z "$DATABASE" ] || { database stop; rm -rf "$DATABASE"; }; }
+trap 'stop_broker; remove_database; [ "$OUT" = "$TMP/out" ] || rm -rf "$TMP"' EXIT
 trap 'exit 130' INT TERM
 ulimit -n 4096
 START_MAX_S=120 STOP_MAX_S=60
@@ -43,13 +48,15 @@ run() { # SIDE NAME ARGUMENT...: one load on a fresh node; leaves callgrind.SIDE
   local side=$1 name=$2
   shift 2
   start_broker dunlin "$PORT" "$CORES" "$TMP/node" || return 1
+  [ -z "${DUNLIN_STORE-}" ] || mosquitto_sub -p "$PORT" -i stored -c -q 1 -t 'other/+/#' -E || return 1
   timeout 300 "$LOAD_BIN" "$@" --target "127.0.0.1:$PORT" --setup-max 120 --drain-max 200 --quiet \
     --json "$OUT/load.$side.$name" >"$TMP/load.log" 2>&1 || cat "$TMP/load.log" >&2
   stop_broker
   mv "$TMP/callgrind" "$OUT/callgrind.$side.$name"
 }
 measure() { # SIDE PROGRAM
-  printf '#!/bin/sh\nexec valgrind -q --tool=callgrind --callgrind-out-file=%s/callgrind %s "$@"\n' "$TMP" "$2" >"$TMP/dunlin"
+  printf '#!/bin/sh\nexec valgrind -q --tool=callgrind --callgrind-out-file=%s/callgrind %s %s "$@"\n' "$TMP" \
+    "${DATABASE:+--toggle-collect="'dunlin::net::reactor::turn(*'"}" "$2" >"$TMP/dunlin"
   chmod +x "$TMP/dunlin"
   DUNLIN_BIN=$TMP/dunlin
   local scenario few many
@@ -65,6 +72,10 @@ measure() { # SIDE PROGRAM
 for s in $SCENARIOS; do scenario_arguments "$s" >/dev/null || exit 1; done
 if [ -n "$AGAINST" ]; then measure before "$AGAINST" || exit 1; fi
 [ -z "$ROLES" ] || export DUNLIN_ACCESS=$ROLES
+if [ -n "$DATABASE" ]; then
+  database start $((PORT + 1)) && url=$(database database dunlin) || exit 1
+  export DUNLIN_STORE="{sessions: postgresql, postgresql: {url: \"$url\"}}"
+fi
 measure now "$NOW_BIN" || exit 1
 python3 - "$OUT" "$TOLERANCE" "$SCENARIOS" <<'PY'
 import json, os, re, sys
