@@ -74,14 +74,14 @@ crashes() { "$(tests/e2e/venv.sh)" -m pytest tests/crash -q --junitxml="$STAGE_L
 linters() { { [ "$release" != 12 ] || tools/lint.py; } && touch "$STAGE_LOGS/linters.passed"; }
 
 at_once() { # functions..., three at a time: one test waits where another computes
-  local name job jobs=() rc=0
+  local name failed=$STAGE_LOGS/at_once.failed # a file, because Bash may forget the status of a job that has ended
+  rm -f "$failed"
   for name in "$@"; do
     while (($(jobs -rp | wc -l) >= 3)); do sleep 1; done
-    { $name >"$STAGE_LOGS/$name.log" 2>&1 || { echo "== $name"; tail -n 100 "$STAGE_LOGS/$name.log"; false; }; } &
-    jobs+=($!)
+    { $name >"$STAGE_LOGS/$name.log" 2>&1 || { echo "== $name"; tail -n 100 "$STAGE_LOGS/$name.log"; touch "$failed"; }; } &
   done
-  for job in "${jobs[@]}"; do wait "$job" || rc=1; done
-  return $rc
+  wait
+  [ ! -e "$failed" ]
 }
 
 export ASAN_OPTIONS=detect_leaks=1:detect_stack_use_after_return=1:abort_on_error=1 UBSAN_OPTIONS=print_stacktrace=1
