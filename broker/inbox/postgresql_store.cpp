@@ -351,7 +351,7 @@ void postgresql_store::append(std::shared_ptr<const append_request> r, reply<app
 void postgresql_store::poll(poll_request r, reply<poll_result> done) {
   using fetch = std::pair<int64_t, uint64_t>;
   session_reader().read("poll",
-                        parameters(db_.node_id(), column(r.read_mail), mail_max,
+                        parameters(db_.node_id(), column(r.read_mail), r.with_mail ? mail_max : 0,
                                    column<int64_t>(r.fetches, &fetch::first),
                                    column<int64_t>(r.fetches, &fetch::second), page_messages,
                                    page_bytes, poll_bytes, column(r.groups)),

@@ -54,7 +54,10 @@ void reader::mail_deleted(const std::vector<int64_t>& ids) {
 
 void reader::flush() {
   if (polling_ || (!poll_is_due_ && fetches_.empty())) return;
-  poll_request r{.read_mail = {read_mail_.begin(), read_mail_.end()},
+  // Under load, mail overtakes the copies that other nodes send, and causes a fetch. If that read
+  // the mail again, every chunk would be fetched from then on.
+  poll_request r{.with_mail = poll_is_due_,
+                 .read_mail = {read_mail_.begin(), read_mail_.end()},
                  .groups = co_.groups().to_poll()};
   // A queue may be released and claimed again during the call, and the new session has not asked.
   std::vector<asker> askers;

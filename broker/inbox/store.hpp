@@ -202,6 +202,7 @@ struct chunk {
   std::string messages = {};
 };
 struct poll_request {
+  bool with_mail = true;
   std::vector<int64_t> read_mail = {};                     // is left out
   std::vector<std::pair<int64_t, uint64_t>> fetches = {};  // queue, and the first position wanted
   std::vector<key> groups = {};

@@ -52,7 +52,8 @@ class writer {
  private:
   // For one call; one job adds at most half of it.
   static constexpr size_t rows_max = 2000, bytes_max = 4 << 20, lookups_max = 4000;
-  static constexpr size_t worthwhile_messages = 1000;  // so many do not wait for more
+  // So many cost the database about as much as their call does, and do not wait for more.
+  static constexpr size_t worthwhile_messages = 500;
 
   struct job {
     caf::strong_actor_ptr from = {};

@@ -146,7 +146,8 @@ inbox::poll_result tables::poll(int32_t n, const inbox::poll_request& r) const {
   constexpr size_t mail_max = 64;
   inbox::poll_result p{.routes_version = routes_version_};
   for (const auto& [id, l] : mail_) {
-    if (l.node != n || p.more_mail || std::ranges::count(r.read_mail, id) > 0) continue;
+    if (!r.with_mail || l.node != n || p.more_mail || std::ranges::count(r.read_mail, id) > 0)
+      continue;
     p.mail.push_back(id);
     p.more_mail = p.mail.size() >= mail_max;
     if (l.revoked) p.revoked.push_back(*l.revoked);
