@@ -92,21 +92,27 @@ load retained --messages 100 --subscribers 2
 check "retained messages that never come" 2 'r["missing"] == 200' 'r["drain"] == "silent"'
 
 # -- a broker that stalls, dies, is not there
-load_later() { # SECONDS COMMAND...
+await_clients() { # on a busy machine, the tool may need long to start
+  for _ in $(seq 3000); do
+    [ -z "$(ss -Htn state established "dport = :$PORT")" ] || return 0
+    sleep 0.01
+  done
+}
+load_later() { # SECONDS after the next load has connected, COMMAND...
   local after=$1
   shift
-  (sleep "$after"; "$@") &
+  (await_clients; sleep "$after"; "$@") &
 }
 stall() { kill -STOP "$BROKER_PID"; sleep 0.4; kill -CONT "$BROKER_PID"; }
 load_later 0.8 stall
 load fan-in --seconds 1.5 --warmup 0 --publishers 5 --rate 1000 --qos 1
 check "a stall of 0.4 s is seen by all that were due in it" 0 'r["delivery_ms"]["max"] > 350' 'r["delivery_ms"]["p90"] > 100' 'r["sent"] == 1500'
 load_later 0.4 kill -STOP "$BROKER_PID"
-load fan-in --seconds 0.6 --warmup 0 --publishers 5 --drain-max 0.5
+load fan-in --seconds 1.5 --warmup 0 --publishers 5 --drain-max 0.5
 check "a run that was cut off is not verified" 2 'not r["verified"]' 'r["drain"] == "cut_off"'
 kill -CONT "$BROKER_PID"
 load_later 0.4 kill "$BROKER_PID"
-load fan-in --seconds 0.8 --warmup 0 --publishers 5 --qos 1 --drain-max 3
+load fan-in --seconds 1.5 --warmup 0 --publishers 5 --qos 1 --drain-max 3
 check "a broker that dies" 1 'r["failed_clients"] == 6'
 stop
 load fan-in $QUICK
@@ -118,6 +124,7 @@ start "$LIMIT" "$PORT"
 for warmup in 0 30; do  # the interrupt comes while the run is measured, or before
   timeout 20 "$LOAD" fan-in --seconds 60 --warmup $warmup --target "127.0.0.1:$PORT" --json "$TMP/json" >"$TMP/out" 2>&1 &
   LOADER=$!
+  await_clients
   sleep 1
   pkill -INT -P "$LOADER"
   wait "$LOADER"
