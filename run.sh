@@ -102,7 +102,9 @@ configure() {
     say "Wrote $CONFIG: it explains the keys."
   fi
   # A fault in the configuration ends here, before anything is started.
-  $NODE check --config $CONFIG "${options[@]}" >$STATE/check.txt 2>&1 || { cat $STATE/check.txt >&2; exit 2; }
+  local data=() # the check compares with the protections that the node's data directory records
+  ((nodes == 1)) || data=(--set "node.data_dir=$STATE/n1/data")
+  $NODE check --config $CONFIG "${options[@]}" "${data[@]}" >$STATE/check.txt 2>&1 || { cat $STATE/check.txt >&2; exit 2; }
 }
 
 setting() { # key default: the effective value, as the node will see it
@@ -247,6 +249,14 @@ Try in another terminal:
   kill a node and see what the others do; it starts again after 20 s
     kill -9 \$(cat $STATE/n$nodes/pid)
     $NODE cluster status --set http.address=$http
+H
+  ((postgresql)) || return 0
+  cat <<H
+  a persistent session outlives its node: subscribe, publish, kill that node, and resume at another one
+    mosquitto_sub $(client_at "$nodes") -i meter -c -q 1 -t jobs -E
+    mosquitto_pub $(client_at "$nodes") -t jobs -q 1 -m 'not lost'
+    kill -9 \$(cat $STATE/n$nodes/pid)
+    mosquitto_sub $(client_at 1) -i meter -c -q 1 -t jobs -C 1
 H
 }
 node_hints() {
