@@ -52,7 +52,7 @@ bazel7() {
   local home=$DUNLIN_CACHE/bazel-7.7.1
   [ -x "$home/bin/bazel" ] || micromamba create -qy -p "$home" -c conda-forge bazel=7.7.1 || return
   mkdir -p "$home/only" && ln -sf "$home/bin/bazel" "$home/only/" # not its compilers and libraries
-  export PATH=$home/only:$PATH DUNLIN_BAZEL_STARTUP=--output_base=$home/output
+  export JAVA_HOME=$home/lib/jvm PATH=$home/only:$PATH DUNLIN_BAZEL_STARTUP=--output_base=$home/output
   run_bazel test --symlink_prefix=/ //... && tools/compile_commands.py --symlink_prefix=/ &&
     grep -q '"file": "broker/session/client.cpp"' compile_commands.json
 }
