@@ -1,4 +1,4 @@
-load("//tools/bazel:cc.bzl", "dunlin_binary")
+load("//tools/bazel:cc.bzl", "dunlin_program")
 
 # The services that a node wires together. They are compiled as a part of //broker/node, because each library of their own would
 # instantiate the same templates of CAF and Protobuf again.
@@ -19,10 +19,9 @@ SERVICES = [
     ".hpp",
 ]]
 
-dunlin_binary(
+dunlin_program(
     name = "dunlin",
     srcs = ["main.cpp"],
-    linkopts = ["-Wl,--icf=safe"],  # folds identical functions, which saves 3 % of the program
     visibility = ["//visibility:public"],
     deps = [
         "//broker/cli",

@@ -1,4 +1,4 @@
-load("//tools/bazel:cc.bzl", "dunlin_binary", "dunlin_library")
+load("//tools/bazel:cc.bzl", "dunlin_library", "dunlin_program")
 
 dunlin_library(
     name = "load",
@@ -18,7 +18,7 @@ dunlin_library(
     ],
 )
 
-dunlin_binary(
+dunlin_program(
     name = "dunlin-load",
     srcs = ["main.cpp"],
     visibility = ["//visibility:public"],

@@ -20,8 +20,6 @@ for program in "$DUNLIN_BIN" "$(dirname "$DUNLIN_BIN")/../load/dunlin-load"; do
   name=$(basename "$program")
   install -m 755 "$program" "$to/bin/$name"
   strip "$to/bin/$name"
-  # An RPATH, unlike a RUNPATH, also holds for the libraries that other libraries need.
-  patchelf --force-rpath --set-rpath '$ORIGIN/../lib/dunlin' "$to/bin/$name"
   ldd "$program" | grep -oE '/[^ ]+\.so[^ ]*' | grep -vE "$glibc" | while read -r library; do
     install -m 644 "$(readlink -f "$library")" "$to/lib/dunlin/$(basename "$library")"
   done

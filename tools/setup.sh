@@ -26,7 +26,7 @@ TEST=(postgresql clang-format shellcheck yamllint mosquitto libmosquitto-dev ope
 # package, which is installed when the PATH has no such command.
 TEST_TOOLS=("node 18 nodejs" "npm 8 npm" "go 1.19 golang-go" "chromium 100 chromium")
 DEV=(clang-19 lld-19)
-PACKAGE=(binutils ca-certificates dpkg-dev mmdebstrap patchelf skopeo)
+PACKAGE=(binutils ca-certificates dpkg-dev mmdebstrap skopeo)
 KUBERNETES=(runc containerd containernetworking-plugins iptables nftables openssl curl gcc libc6-dev)
 if [ "$release" = 12 ]; then
   BUILD+=(libboost1.81-dev)

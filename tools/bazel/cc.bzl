@@ -59,6 +59,20 @@ def dunlin_library(name, srcs = [], copts = [], deps = [], hot = False, **kwargs
 def dunlin_binary(name, copts = [], deps = [], **kwargs):
     native.cc_binary(name = name, copts = COPTS + _precompiled("common") + copts, deps = deps + ["//tools/bazel:common"], **kwargs)
 
+def dunlin_program(name, **kwargs):
+    """A program that is shipped. Packed relocations, which gold cannot write, keep it small."""
+    dunlin_binary(
+        name = name,
+        features = ["-supports_start_end_lib"],
+        linkopts = [
+            "-fuse-ld=bfd",
+            "-Wl,-z,pack-relative-relocs",
+            # Where tools/bundle.sh puts the libraries. An RPATH, unlike a RUNPATH, also holds for those that other libraries need.
+            "-Wl,--disable-new-dtags,-rpath,$$ORIGIN/../lib/dunlin",
+        ],
+        **kwargs
+    )
+
 def dunlin_test(name, srcs = None, deps = [], copts = [], compute_bound = False, **kwargs):
     """A GoogleTest program. Most test code runs once, so it is not optimized unless it is `compute_bound`."""
     header = "common" if compute_bound else "test"
