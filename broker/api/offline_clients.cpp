@@ -46,7 +46,10 @@ std::optional<std::string> offline_place(const std::string& from) {
   const std::string hex = from.substr(offline_mark.size());
   if (hex.size() % 2 != 0 || hex.find_first_not_of("0123456789abcdef") != std::string::npos)
     return std::nullopt;
+#pragma GCC diagnostic push  // Debian 12's Abseil has only the form that Debian 13's deprecates
+#pragma GCC diagnostic ignored "-Wdeprecated-declarations"
   return absl::HexStringToBytes(hex);
+#pragma GCC diagnostic pop
 }
 
 void add_offline_clients(const client_provider& p, operate::client_query what,

@@ -23,7 +23,10 @@ certificates& certificates::of_this_node() {
 }
 
 certificates::packed_serial certificates::pack(const std::string& serial) {
+#pragma GCC diagnostic push  // Debian 12's Abseil has only the form that Debian 13's deprecates
+#pragma GCC diagnostic ignored "-Wdeprecated-declarations"
   const std::string bytes = absl::HexStringToBytes(serial);
+#pragma GCC diagnostic pop
   packed_serial out{};
   out[0] = static_cast<char>(bytes.copy(&out[1], serial_bytes_max));
   return out;
