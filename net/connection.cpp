@@ -96,6 +96,19 @@ void connection::start_reading() {
   if (!input_.reading && (input_.readable || !input_.partial.empty())) read_later();
 }
 
+void connection::detach() {
+  input_.paused = true;
+  consumer_ = nullptr;
+  check_abandoned();
+}
+
+// Only a read can tell whether input precedes the hang-up, because TLS and WebSocket send a closing
+// message of their own. What it reads stays in `partial`.
+void connection::check_abandoned() {
+  if (consumer_ || !has_hung_up() || closed_ || input_.reading || !input_.partial.empty()) return;
+  if (!read_socket_once()) input_.abandoned.store(true, std::memory_order_relaxed);
+}
+
 void connection::read_later() {
   if (closed_ || input_.queued) return;
   input_.queued = true;
@@ -104,7 +117,8 @@ void connection::read_later() {
 
 void connection::read_now() {
   input_.queued = false;
-  if (closed_ || input_.paused || input_.reading) return;
+  if (input_.paused) return check_abandoned();
+  if (closed_ || input_.reading) return;
   input_.reading = true;
   // A consumer that paused may take more now.
   if (!input_.partial.empty() && input_.partial.size() >= input_.awaited)
@@ -112,7 +126,8 @@ void connection::read_now() {
   const bool failed = !closed_ && !input_.paused && input_.readable && !read_socket_once();
   input_.reading = false;
   if (failed) return lost();
-  if (!input_.paused && input_.readable) read_later();
+  if (input_.paused) return check_abandoned();
+  if (input_.readable) read_later();
 }
 
 bool connection::read_waiting() {

@@ -66,6 +66,8 @@ class connection : public connection_base, public pollable {
   bool closed() const { return closed_; }
   // The peer sends nothing more than it has sent by now. Any thread.
   bool has_hung_up() const { return input_.hang_up.load(std::memory_order_relaxed); }
+  // The peer has hung up after detach(), or before, and has left no input to consume. Any thread.
+  bool is_abandoned() const { return input_.abandoned.load(std::memory_order_relaxed); }
 
   // As byte_stream says; empty without TLS.
   std::optional<peer_certificate> registered_certificate() const {
@@ -77,6 +79,8 @@ class connection : public connection_base, public pollable {
   // From now on `c` gets the bytes, those that the former consumer did not take first.
   void set_consumer(consumer* c) { consumer_ = c; }
   bool serves(const consumer* c) const { return consumer_ == c; }
+  // Removes the consumer and pauses reading. Input waits for the next consumer.
+  void detach();
   void start_reading();
   void pause_reading() { input_.paused = true; }
   // For consume(): what it does not take is the beginning of a packet of this size, and it is not
@@ -134,6 +138,7 @@ class connection : public connection_base, public pollable {
     bool readable = false;             // the socket may have more
     std::atomic<bool> hang_up{false};  // the peer sends nothing more than what the socket has
     bool ended = false;                // ... and that has been read
+    std::atomic<bool> abandoned{false};
     bool paused = true;
     bool reading = false;  // read_now() runs
     bool queued = false;   // the reactor will call read_now()
@@ -141,6 +146,7 @@ class connection : public connection_base, public pollable {
 
   void read_later();
   bool read_socket_once();
+  void check_abandoned();
   void consume(std::string_view bytes);
   long write(const char* from, size_t size);
   void lost();

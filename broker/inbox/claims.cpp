@@ -86,9 +86,10 @@ void claims::requeue(entry& e, std::shared_ptr<pending_connect> c) {
 }
 
 bool claims::is_abandoned(const pending_connect& c) const {
-  return c.what.connection && !c.ends_session &&
-         (co_.node().draining || (co_.home().now_ms() >= c.since_ms + impatient_after_ms &&
-                                  c.what.connection->has_hung_up()));
+  const auto& connection = c.what.connection;
+  if (!connection || c.ends_session) return false;
+  return co_.node().draining || connection->is_abandoned() ||
+         (connection->has_hung_up() && co_.home().now_ms() >= c.since_ms + impatient_after_ms);
 }
 
 // Does what is next for this client ID.

@@ -424,8 +424,7 @@ class handshake final : public net::consumer {
     }
     const auto& to = node_.registry_for(r->client_id);
     // What the client sent behind its CONNECT waits in the connection until the session begins.
-    conn_->pause_reading();
-    conn_->set_consumer(nullptr);
+    conn_->detach();
     caf::anon_send(to, open_session{std::move(conn_), std::move(r)});
     delete this;
   }
