@@ -47,13 +47,6 @@ pg::key import_mark(char kind, uint64_t number, std::string_view content) {
 
 }  // namespace
 
-struct import_writer::subscription_batch {
-  pg::array<pg::key> keys, sessions, group_keys, route_keys;
-  pg::array<int64_t> queues;
-  pg::array<int32_t> options, identifiers;
-  pg::array<pg::bytea> filters, patterns, shapes, route_groups;
-};
-
 struct import_writer::chunk_batch {
   pg::array<pg::key> ids;
   pg::array<int64_t> queues, lasts, sents, expiries;
@@ -161,9 +154,9 @@ void import_writer::add_sessions(store::inspection& from,
     add_queue(from, s, r[1].int64(), chunks);
   }
   write(chunks);
-  call("subscribe",
-       pg::parameters(int32_t{0}, b.keys, b.sessions, b.queues, b.options, b.identifiers, b.filters,
-                      b.group_keys, b.route_keys, b.patterns, b.shapes, b.route_groups));
+  pg::parameters subscriptions(int32_t{0});
+  subscriptions.add(inbox::subscribe_parameters(b));
+  call("subscribe", subscriptions);
   execute("COMMIT");
   counts_.sessions += created.size();
   counts_.sessions_known += all.size() - created.size();
@@ -171,26 +164,13 @@ void import_writer::add_sessions(store::inspection& from,
 
 void import_writer::add_subscriptions(const store::stored_session& s, int64_t queue,
                                       subscription_batch& to) {
-  constexpr int32_t member_option = 512;
+  const inbox::grant of{.id = pg::key_of(s.head.client_id), .queue = queue};
   for (const auto& [filter, wanted] : s.subscriptions) {
-    const auto shared = mqtt::parse_shared(filter);
-    to.keys.push_back(shared ? inbox::group_key(filter) : pg::key_of(filter));
-    shared ? to.group_keys.push_back(pg::key_of(shared->filter)) : to.group_keys.push_null();
-    to.sessions.push_back(pg::key_of(s.head.client_id));
-    to.queues.push_back(queue);
-    to.options.push_back(inbox::encode_options(wanted.options) | (shared ? member_option : 0));
-    to.identifiers.push_back(static_cast<int32_t>(wanted.id));
-    to.filters.push_back(std::string_view(filter));
-    ++counts_.subscriptions;
+    inbox::subscription_change c{of, filter, wanted};
     // Also beyond the limits on routes: the client was told that it has this subscription.
-    if (!inbox::needs_route(filter, wanted)) continue;
-    const core::route r = routes_.route_for(filter);
-    if (routes_.contains(r)) continue;
-    routes_.add(r);
-    to.route_keys.push_back(pg::key_of(r.pattern + '\0' + r.shape + '\0' + r.group));
-    to.patterns.push_back(std::string_view(r.pattern));
-    to.shapes.push_back(std::string_view(r.shape));
-    to.route_groups.push_back(std::string_view(r.group));
+    if (inbox::needs_route(filter, wanted)) routes_.add(c.route.emplace(routes_.route_for(filter)));
+    to.push_back(std::move(c));
+    ++counts_.subscriptions;
   }
 }
 

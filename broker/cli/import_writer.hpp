@@ -14,6 +14,7 @@
 
 #include "broker/core/route_table.hpp"
 #include "broker/database/shared_items.hpp"
+#include "broker/inbox/store.hpp"
 #include "broker/postgresql/connection.hpp"
 #include "broker/store/inspection.hpp"
 #include "proto/config.pb.h"
@@ -41,7 +42,7 @@ class import_writer {
   import_counts take_counts() { return std::exchange(counts_, {}); }
 
  private:
-  struct subscription_batch;
+  using subscription_batch = std::vector<inbox::subscription_change>;
   struct chunk_batch;
   postgresql::rows execute(const std::string& sql, const postgresql::parameters& p = {});
   postgresql::rows call(const char* function, const postgresql::parameters& p);

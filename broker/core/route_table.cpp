@@ -84,6 +84,8 @@ bool route_table::contains(const route& r) const {
 }
 
 void route_table::add(const route& r) {
+  if (r.pattern.starts_with('+') || r.pattern.starts_with('#')) first_bytes_.fill(true);
+  first_bytes_[static_cast<uint8_t>(r.pattern[0])] = true;
   uint32_t at = 0;
   for (size_t from = 0; from <= r.pattern.size();) {
     const std::string_view level = next_route_level(r.pattern, from);

@@ -13,6 +13,7 @@
 #include <absl/container/flat_hash_map.h>
 #include <absl/container/flat_hash_set.h>
 
+#include <array>
 #include <cstdint>
 #include <string>
 #include <string_view>
@@ -47,6 +48,10 @@ class route_table {
   bool admits(std::string_view filter) const;
   bool has_shape(const std::string& shape) const { return shapes_.contains(shape); }
 
+  // A cheap test by the first byte. If it is false, so is matches().
+  bool may_match(std::string_view topic) const {
+    return topic.empty() || first_bytes_[static_cast<uint8_t>(topic.front())];
+  }
   bool matches(std::string_view topic) const;
   // The filters that may have stored subscriptions and match the topic.
   std::vector<std::string> candidates(std::string_view topic) const;
@@ -70,6 +75,7 @@ class route_table {
   std::vector<node> nodes_{1};
   absl::flat_hash_set<std::string> shapes_;
   absl::flat_hash_set<std::string, text_hash, text_equal> groups_;
+  std::array<bool, 256> first_bytes_{};
   size_t size_ = 0;
 };
 

@@ -46,10 +46,14 @@ class topic_index {
         places.emplace(s.key(), places.size());
     return {all.back(), true};
   }
-  bool contains(std::string_view filter, key_type key) {
+  // Null if the filter has no such subscriber. Valid until the next change of the index.
+  const Subscriber* get(std::string_view filter, key_type key) {
     const subscribers* all = find(filter);
-    return all && find(*all, large_of(filter, *all), key) < all->size();
+    if (!all) return nullptr;
+    const size_t place = find(*all, large_of(filter, *all), key);
+    return place < all->size() ? &(*all)[place] : nullptr;
   }
+  bool contains(std::string_view filter, key_type key) { return get(filter, key) != nullptr; }
   // False when there was no such subscriber.
   bool remove(std::string_view filter, key_type key) {
     subscribers* all = find(filter);

@@ -27,7 +27,7 @@ class append_builder {
   // The last change of a receipt counts.
   void set_receipt(int64_t queue, uint16_t packet_id, const std::optional<key>& through);
 
-  bool has(int64_t queue) const { return index_.contains(queue); }
+  const std::vector<queue_change>& queues() const { return request_.queues; }
   size_t rows() const { return request_.queues.size() + request_.groups.size(); }
   size_t bytes() const { return bytes_; }
   bool empty() const { return rows() == 0 && receipts_.empty(); }

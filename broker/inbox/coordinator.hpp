@@ -50,7 +50,8 @@ struct service {
   std::unique_ptr<shared_store> store;
   poke_function poke;
   coordinator_actor actor = {};
-  uint32_t batch_interval_ms = 0;  // store.postgresql.batch_interval_ms; set before the first beat
+  // Of store.postgresql; set before the first beat.
+  uint32_t batch_interval_ms = 0, ack_interval_ms = 0;
 
   void post(std::function<void(coordinator&)> f) const {
     caf::anon_send(actor, coordinator_task{std::move(f)});

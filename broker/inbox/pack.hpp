@@ -35,7 +35,7 @@ std::string pack_member(const core::subscription& s, uint32_t share);
 void apply_member(std::string_view member, core::delivery& d);
 
 // A chunk that was just committed, for the node that owned its session under this claim. Several
-// follow each other in proto::Frame::appended.
+// follow each other in proto::Frame::appended, after the ID of the mail that announces them or 0.
 struct appended_chunk {
   int64_t queue = 0, claim = 0;
   uint64_t last = 0;

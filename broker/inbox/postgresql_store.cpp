@@ -141,6 +141,10 @@ append_result to_append_result(result_reader& in) {
   r.expired = static_cast<uint64_t>(in.int64());
   r.dropped = static_cast<uint64_t>(in.int64());
   for (int32_t left = in.int32(); left > 0; --left) r.crowded.push_back(in.int64());
+  for (int32_t left = in.int32(); left > 0; --left) {
+    const int32_t owner = in.int32();
+    r.mail.emplace_back(owner, in.int64());
+  }
   while (!in.at_end())
     r.owned.push_back({static_cast<size_t>(in.int32() - 1), static_cast<uint32_t>(in.int32()),
                        static_cast<uint64_t>(in.int64()), in.int32(), in.int64()});
@@ -170,8 +174,8 @@ class postgresql_store final : public shared_store {
   void load(std::vector<key> ids, reply<std::vector<session_row>> done) override;
   void release(std::vector<release_request> all, reply<std::vector<int32_t>> done) override;
   void sweep(reply<sweep_result> done) override;
-  void subscribe(std::vector<subscription_change> changes, std::vector<core::route> routes,
-                 reply<int64_t> done) override;
+  void subscribe(std::vector<subscription_change> changes, reply<int64_t> done) override;
+  void prune_routes(reply<int64_t> done) override;
   void load_routes(int64_t after_version, reply<route_update> done) override;
   void match(match_request r, reply<match_result> done) override;
   void append(std::shared_ptr<const append_request> r, reply<append_result> done) override;
@@ -189,6 +193,11 @@ class postgresql_store final : public shared_store {
   postgresql::lane& session_reader() { return db_.reader(1); }
 
   postgresql::database& db_;
+  // Of the last load_routes(). The lane may outlive the store.
+  struct loaded_routes {
+    std::atomic<int64_t> version{-1}, server{0};
+  };
+  const std::shared_ptr<loaded_routes> loaded_ = std::make_shared<loaded_routes>();
 };
 
 void postgresql_store::claim(std::vector<claim_request> all,
@@ -259,38 +268,22 @@ void postgresql_store::sweep(reply<sweep_result> done) {
                        decoded_write(std::move(done), decode));
 }
 
-void postgresql_store::subscribe(std::vector<subscription_change> changes,
-                                 std::vector<core::route> routes, reply<int64_t> done) {
-  using change = subscription_change;
-  array<key> keys, group_keys;
-  array<int32_t> options;
-  for (const change& c : changes) {
-    const auto shared = mqtt::parse_shared(c.filter);
-    keys.push_back(shared ? group_key(c.filter) : postgresql::key_of(c.filter));
-    shared ? group_keys.push_back(postgresql::key_of(shared->filter)) : group_keys.push_null();
-    options.push_back(c.wanted ? encode_options(c.wanted->options) | (shared ? member_option : 0)
-                               : -1);
-  }
-  const auto key_of_route = [](const core::route& r) {
-    return postgresql::key_of(r.pattern + '\0' + r.shape + '\0' + r.group);
-  };
-  parameters p(
-      std::move(keys), column<key>(changes, [](const change& c) { return c.of.id; }),
-      column<int64_t>(changes, [](const change& c) { return c.of.queue; }), std::move(options),
-      column<int32_t>(changes, [](const change& c) { return c.wanted ? c.wanted->id : 0; }),
-      column<bytea>(changes, &change::filter), std::move(group_keys),
-      column<key>(routes, key_of_route), column<bytea>(routes, &core::route::pattern),
-      column<bytea>(routes, &core::route::shape), column<bytea>(routes, &core::route::group));
-  db_.sessions().write(
-      "subscribe", std::move(p),
-      decoded_write(std::move(done), [](result_reader& in) { return in.int64(); }));
+void postgresql_store::subscribe(std::vector<subscription_change> changes, reply<int64_t> done) {
+  db_.sessions().write("subscribe", subscribe_parameters(changes),
+                       decoded_write(std::move(done), std::mem_fn(&result_reader::int64)));
+}
+
+void postgresql_store::prune_routes(reply<int64_t> done) {
+  db_.sessions().write("prune_routes", {},
+                       decoded_write(std::move(done), std::mem_fn(&result_reader::int64)));
 }
 
 void postgresql_store::load_routes(int64_t after_version, reply<route_update> done) {
-  const auto decode = [](const rows& all) {
-    route_update u;
+  const auto decode = [loaded = loaded_](const rows& all) {
+    route_update u{.version = all[0][0].int64(), .replaces = all[0][4].boolean()};
+    loaded->version = u.version;
+    loaded->server = all[0][5].int64();
     for (const row r : all) {
-      u.version = r[0].int64();
       if (!r[1].is_null())
         u.added.push_back(
             {std::string(r[1].bytes()), std::string(r[2].bytes()), std::string(r[3].bytes())});
@@ -314,10 +307,10 @@ void postgresql_store::match(match_request r, reply<match_result> done) {
     }
     return result;
   };
-  match_reader().read(
+  match_reader().read_unconfirmed(
       "match_subscriptions",
       parameters(column<key>(r.filters, &filter::first), column<key>(r.filters, &filter::second),
-                 static_cast<int32_t>(r.page), column(r.clients)),
+                 static_cast<int32_t>(r.page), column(r.clients), loaded_->server.load()),
       decoded_read(std::move(done), decode));
 }
 
@@ -350,12 +343,13 @@ void postgresql_store::append(std::shared_ptr<const append_request> r, reply<app
 
 void postgresql_store::poll(poll_request r, reply<poll_result> done) {
   using fetch = std::pair<int64_t, uint64_t>;
-  session_reader().read("poll",
-                        parameters(db_.node_id(), column(r.read_mail), r.with_mail ? mail_max : 0,
-                                   column<int64_t>(r.fetches, &fetch::first),
-                                   column<int64_t>(r.fetches, &fetch::second), page_messages,
-                                   page_bytes, poll_bytes, column(r.groups)),
-                        decoded_read(std::move(done), to_poll_result));
+  session_reader().read_unconfirmed(
+      "poll",
+      parameters(db_.node_id(), column(r.read_mail), r.with_mail ? mail_max : 0,
+                 column<int64_t>(r.fetches, &fetch::first),
+                 column<int64_t>(r.fetches, &fetch::second), page_messages, page_bytes, poll_bytes,
+                 column(r.groups), loaded_->version.load(), loaded_->server.load()),
+      decoded_read(std::move(done), to_poll_result));
 }
 
 void postgresql_store::take(std::vector<take_request> all, reply<std::vector<take_result>> done) {
@@ -426,6 +420,27 @@ void postgresql_store::load_delayed(std::vector<int64_t> ids,
 
 std::unique_ptr<shared_store> make_postgresql_store(postgresql::database& db) {
   return std::make_unique<postgresql_store>(db);
+}
+
+parameters subscribe_parameters(const std::vector<subscription_change>& changes) {
+  using change = subscription_change;
+  array<key> keys, group_keys, routes;
+  array<int32_t> options;
+  for (const change& c : changes) {
+    const auto shared = mqtt::parse_shared(c.filter);
+    keys.push_back(shared ? group_key(c.filter) : postgresql::key_of(c.filter));
+    shared ? group_keys.push_back(postgresql::key_of(shared->filter)) : group_keys.push_null();
+    c.route ? routes.push_back(route_key(*c.route)) : routes.push_null();
+    options.push_back(c.wanted ? encode_options(c.wanted->options) | (shared ? member_option : 0)
+                               : -1);
+  }
+  return parameters(
+      std::move(keys), column<key>(changes, [](const change& c) { return c.of.id; }),
+      column<int64_t>(changes, [](const change& c) { return c.of.queue; }), std::move(options),
+      column<int32_t>(changes, [](const change& c) { return c.wanted ? c.wanted->id : 0; }),
+      column<bytea>(changes, &change::filter), std::move(group_keys), std::move(routes),
+      column<bytea>(changes, [](const change& c) { return c.route ? c.route->pattern : ""; }),
+      column<bytea>(changes, [](const change& c) { return c.route ? c.route->shape : ""; }));
 }
 
 int32_t encode_options(const mqtt::subscription_options& o) {

@@ -13,4 +13,7 @@ std::unique_ptr<shared_store> make_postgresql_store(postgresql::database& db);
 int32_t encode_options(const mqtt::subscription_options& o);
 core::subscription decode_subscription(int32_t options, int32_t identifier);
 
+// For the SQL function subscribe(), after the node's ID.
+postgresql::parameters subscribe_parameters(const std::vector<subscription_change>& changes);
+
 }  // namespace dunlin::inbox

@@ -35,7 +35,9 @@ void reader::announce(chunk c) {
 }
 
 void reader::take(std::string_view appended) {
-  for (byte_reader in(appended); !in.rest().empty();) {
+  byte_reader in(appended);
+  const auto mail = in.number<int64_t>();
+  while (!in.rest().empty()) {
     const appended_chunk c = unpack_appended(in);
     if (!in.whole()) return;
     // Between two claims the database may have dropped the chunk.
@@ -46,6 +48,7 @@ void reader::take(std::string_view appended) {
               .count = is_current ? c.count : 0,
               .messages = std::string(c.messages)});
   }
+  if (mail != 0 && read_mail_.insert(mail).second) co_.writer().delete_mail({mail});
 }
 
 void reader::mail_deleted(const std::vector<int64_t>& ids) {

@@ -231,10 +231,12 @@ void session_link::report() {
   const auto due = cursor_.report(outgoing());
   if (!due) return;
   if (!due->urgent)
-    return post(
-        [of = granted_, done = due->done](coordinator& co) { co.writer().report(of, done, {}); });
+    return post([of = granted_, done = due->done,
+                 caught_up = stored_ && due->done.acked == cursor_.next()](coordinator& co) {
+      co.writer().report(of, done, caught_up);
+    });
   post([of = granted_, done = due->done, who = self()](coordinator& co) {
-    co.writer().report(
+    co.writer().report_now(
         of, done, [who, done] { to_session(who, [done](session_link& s) { s.committed(done); }); });
   });
 }

@@ -117,11 +117,17 @@ struct subscription_change {
   grant of = {};
   std::string filter = {};                        // as the client wrote it
   std::optional<core::subscription> wanted = {};  // none: it has ended
+  std::optional<core::route> route = {};          // that covers it, if it needs one
 };
 struct route_update {
   int64_t version = 0;
   std::vector<core::route> added = {};
+  bool replaces = false;  // routes were removed, so `added` has all that are left
 };
+// A group has one route, whichever pattern its first member's node has chosen.
+inline key route_key(const core::route& r) {
+  return r.group.empty() ? postgresql::key_of(r.pattern + '\0' + r.shape) : group_key(r.group);
+}
 
 // -- messages -------------------------------------------------------------------------------------
 
@@ -191,6 +197,8 @@ struct append_result {
   // Queues that have taken messages and are over half of a limit, while their clients have
   // acknowledged something within queue_limits::grace_ms.
   std::vector<int64_t> crowded = {};
+  // Owners, and the IDs of mails to them that say no more than `owned` does.
+  std::vector<std::pair<int32_t, int64_t>> mail = {};
 };
 
 // The messages at the positions from last - count up to last.
@@ -277,9 +285,10 @@ class shared_store {
   virtual void release(std::vector<release_request> all, reply<std::vector<int32_t>> done) = 0;
   virtual void sweep(reply<sweep_result> done) = 0;
 
-  // Replies with a version of the routes that includes the given ones.
-  virtual void subscribe(std::vector<subscription_change> changes, std::vector<core::route> routes,
-                         reply<int64_t> done) = 0;
+  // Replies with a version of the routes that includes those of the changes.
+  virtual void subscribe(std::vector<subscription_change> changes, reply<int64_t> done) = 0;
+  // Removes the routes that no subscription uses, and replies with the version.
+  virtual void prune_routes(reply<int64_t> done) = 0;
   virtual void load_routes(int64_t after_version, reply<route_update> done) = 0;
 
   virtual void match(match_request r, reply<match_result> done) = 0;

@@ -15,13 +15,11 @@ bool needs_route(std::string_view filter, const core::subscription& s) {
 void subscriptions::change(subscription_change c, bool stored) {
   if (batches_.size() <= (writing_ ? 1 : 0) || batches_.back().changes.size() >= batch_max)
     batches_.emplace_back();
-  batch& b = batches_.back();
-  if (stored && c.wanted && needs_route(c.filter, *c.wanted))
-    if (core::route r = planned_.route_for(c.filter); !planned_.contains(r)) {
-      planned_.add(r);
-      b.routes.push_back(std::move(r));
-    }
-  b.changes.push_back(std::move(c));
+  if (stored && c.wanted && needs_route(c.filter, *c.wanted)) {
+    c.route = planned_.route_for(c.filter);
+    if (!planned_.contains(*c.route)) planned_.add(*c.route);
+  }
+  batches_.back().changes.push_back(std::move(c));
 }
 
 void subscriptions::when_written(std::function<void()> f) {
@@ -49,8 +47,7 @@ void subscriptions::send_batch() {
     version_exists(version);
     for (const auto& f : done.written) f();
   };
-  co_.store().subscribe(std::move(batches_.front().changes), std::move(batches_.front().routes),
-                        co_.reply<int64_t>(written));
+  co_.store().subscribe(std::move(batches_.front().changes), co_.reply<int64_t>(written));
 }
 
 void subscriptions::version_exists(int64_t version) {
@@ -61,6 +58,7 @@ void subscriptions::send_load() {
   loading_ = true;
   co_.store().load_routes(loaded_version_, co_.reply<route_update>([this](const route_update& u) {
     loading_ = false;
+    if (u.replaces) loaded_ = planned_ = {};
     for (const core::route& r : u.added) {
       loaded_.add(r);
       planned_.add(r);
@@ -68,6 +66,7 @@ void subscriptions::send_load() {
     loaded_version_ = u.version;
     inbox_gate& gate = *co_.node().inboxes;
     gate.routes = std::make_shared<const core::route_table>(loaded_);
+    gate.latest_routes = gate.routes.load().get();
     gate.has_routes = true;
     co_.store().set_routes_seen(u.version);
   }));
@@ -82,7 +81,19 @@ int64_t subscriptions::version_everywhere() const {
 }
 
 void subscriptions::tick() {
-  if (!barriers_.empty() && co_.store().has_lease()) co_.store().beat_now();
+  if (!co_.store().has_lease()) return;
+  if (!barriers_.empty()) co_.store().beat_now();
+  if (pruning_ || co_.home().now_ms() < next_prune_ms_) return;
+  next_prune_ms_ = co_.home().now_ms() + prune_interval_ms;
+  // Any node could do it, and one is enough.
+  const auto& nodes = co_.view().nodes;
+  const auto oldest = std::ranges::find(nodes, false, &postgresql::node_row::expelled);
+  if (oldest == nodes.end() || oldest->id != co_.view().self) return;
+  pruning_ = true;
+  co_.store().prune_routes(co_.reply<int64_t>([this](int64_t version) {
+    pruning_ = false;
+    version_exists(version);
+  }));
 }
 
 void subscriptions::flush() {

@@ -3,6 +3,8 @@
 //
 // A node reports the version of its routes in its beat. The barrier has passed when each node that
 // is not expelled has reported the version that the write has returned.
+//
+// The database decides whether a route is new, because unused ones are removed at any time.
 #pragma once
 
 #include <deque>
@@ -34,9 +36,9 @@ class subscriptions {
 
  private:
   static constexpr size_t batch_max = 1000;
+  static constexpr uint64_t prune_interval_ms = 10'000;
   struct batch {
     std::vector<subscription_change> changes = {};
-    std::vector<core::route> routes = {};
     std::vector<std::function<void()>> written = {}, effective = {};
   };
   struct barrier {
@@ -54,7 +56,8 @@ class subscriptions {
   core::route_table loaded_;
   core::route_table planned_;  // also has the routes that this node is writing
   int64_t loaded_version_ = -1, newest_version_ = 0;
-  bool writing_ = false, loading_ = false;
+  uint64_t next_prune_ms_ = 0;
+  bool writing_ = false, loading_ = false, pruning_ = false;
 };
 
 }  // namespace dunlin::inbox

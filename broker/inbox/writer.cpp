@@ -71,17 +71,16 @@ void writer::write(const session_actor& from, session_write w, std::function<voi
                  .done = std::move(done)});
 }
 
-void writer::report(const grant& of, const progress& done, std::function<void()> committed) {
-  const auto [at, is_new] = progress_.try_emplace(of.queue, pending_progress{of.id, done});
-  progress& sum = at->second.done;
-  if (!is_new) {
-    sum.acked = done.acked;
-    sum.released = done.released;
-    sum.freed_messages += done.freed_messages;
-    sum.freed_bytes += done.freed_bytes;
-  }
-  if (!committed) return;
-  at->second.urgent = true;
+void writer::report(const grant& of, const progress& done, bool caught_up) {
+  const proto::Limits& l = co_.node().limits();
+  progress_.add(of, done, co_.home().now_ms(),
+                {.interval_ms = caught_up ? co_.shared().ack_interval_ms : 0,
+                 .queue_messages_max = l.queue_messages_max(),
+                 .queue_bytes_max = l.queue_bytes_max()});
+}
+
+void writer::report_now(const grant& of, const progress& done, std::function<void()> committed) {
+  progress_.add_urgent(of, done);
   await_progress_.push_back(std::move(committed));
 }
 
@@ -193,25 +192,8 @@ bool writer::add_job(job& j, append_builder& b) {
   if (const auto p = publishers_.find(w.client_id.view()); p != publishers_.end())
     for (const uint16_t packet_id : w.forget) p->second.inherited.erase(packet_id);
   for (const core::delivery& d : w.own) b.add(w.of.id, w.of.queue, d);
-  if (w.is_last) progress_.erase(w.of.queue);
+  if (w.is_last) progress_.remove(w.of.queue);
   return true;
-}
-
-// Progress that is not due rides along where the session's row is written anyway.
-void writer::add_progress(append_builder& b) {
-  bool left_over = false;
-  for (auto at = progress_.begin(); at != progress_.end();) {
-    const auto& [queue, p] = *at;
-    const bool has_room = b.rows() < 2 * rows_max;
-    if (p.urgent || (lazy_is_due_ && has_room) || b.has(queue)) {
-      b.set_progress(p.id, queue, p.done);
-      progress_.erase(at++);
-    } else {
-      left_over = lazy_is_due_;
-      ++at;
-    }
-  }
-  lazy_is_due_ = left_over;
 }
 
 void writer::send_append() {
@@ -227,7 +209,7 @@ void writer::send_append() {
   matched_.insert(matched_.begin(), std::make_move_iterator(unfinished.begin()),
                   std::make_move_iterator(unfinished.end()));
   const bool mail_is_due = lazy_is_due_ && !read_mail_.empty();
-  add_progress(b);
+  lazy_is_due_ = !progress_.move_to(b, co_.home().now_ms(), 2 * rows_max);
   for (auto& f : std::exchange(await_progress_, {})) complete.push_back({.done = std::move(f)});
   if (b.empty() && !mail_is_due) return finish(std::move(complete));
   auto request = std::make_shared<append_request>(std::move(b).finish());
@@ -245,6 +227,7 @@ void writer::send_append() {
 
 void writer::appended(const append_request& request, const append_result& result) {
   absl::btree_map<int32_t, std::string> by_owner;
+  for (const auto& [owner, mail] : result.mail) put_number(by_owner[owner], mail);
   for (const auto& to : result.owned) {
     const queue_change& c = request.queues[to.index];
     appended_chunk chunk{c.queue, to.claim, to.next};
@@ -252,7 +235,9 @@ void writer::appended(const append_request& request, const append_result& result
       chunk.count = to.count;
       chunk.messages = c.pack;
     }
-    pack_appended(chunk, by_owner[to.owner]);
+    std::string& out = by_owner[to.owner];
+    if (out.empty()) put_number(out, int64_t{0});
+    pack_appended(chunk, out);
   }
   for (auto& [node, chunks] : by_owner)
     node == co_.view().self ? co_.reader().take(chunks) : co_.poke(node, std::move(chunks));

@@ -19,6 +19,7 @@
 #include "broker/inbox/append_builder.hpp"
 #include "broker/inbox/coordinator.hpp"
 #include "broker/inbox/matcher.hpp"
+#include "broker/inbox/progress_buffer.hpp"
 
 namespace dunlin::inbox {
 
@@ -38,8 +39,9 @@ class writer {
   void publish(publish_batch b, const caf::strong_actor_ptr& from);
   // Runs `done` when this and all earlier batches of the session have committed.
   void write(const session_actor& from, session_write w, std::function<void()> done);
-  // With `committed` it is written at once; without, within a tick.
-  void report(const grant& of, const progress& done, std::function<void()> committed);
+  // `caught_up`: the client has acknowledged its whole inbox, so the write may be deferred.
+  void report(const grant& of, const progress& done, bool caught_up);
+  void report_now(const grant& of, const progress& done, std::function<void()> committed);
   void delete_mail(const std::vector<int64_t>& ids);
 
   // The messages with these receipts are not appended again.
@@ -68,11 +70,6 @@ class writer {
     int64_t queue = 0;
     absl::flat_hash_map<uint16_t, key> inherited = {};  // receipt::through, from a former owner
   };
-  struct pending_progress {
-    key id{};
-    progress done = {};
-    bool urgent = false;
-  };
   struct slice_end {
     size_t rows = 0, bytes = 0;
     bool is_reached(const append_builder& b) const {
@@ -86,7 +83,6 @@ class writer {
   void continue_match();
   bool add_job(job& j, append_builder& b);
   bool add_item(job& j, append_builder& b, const slice_end& end);
-  void add_progress(append_builder& b);
   void send_append();
   void appended(const append_request& request, const append_result& result);
   void throttle(std::vector<job>& jobs, const std::vector<int64_t>& crowded);
@@ -103,7 +99,7 @@ class writer {
   bool awaits_batch_time_ = false;
   uint64_t next_batch_ms_ = 0;
   absl::flat_hash_map<std::string, publisher, core::text_hash, core::text_equal> publishers_;
-  absl::flat_hash_map<int64_t, pending_progress> progress_;  // by queue
+  progress_buffer progress_;
   std::vector<std::function<void()>> await_progress_;
   std::vector<int64_t> read_mail_;
   uint64_t drops_logged_ms_ = 0;

@@ -102,10 +102,10 @@ void other_nodes::report(const std::string& node, report_expulsion e) {
 }
 
 void other_nodes::poke(const std::string& node, poke_peer p) {
-  first().post([this, node, p = std::move(p)] {
-    for (const auto& [name, other] : others_)
-      if (node.empty() || name == node) caf::anon_send(other.actor, p);
-  });
+  if (node.empty())
+    for (const auto& [name, other] : others_) caf::anon_send(other.actor, p);
+  else if (const auto other = others_.find(node); other != others_.end())
+    caf::anon_send(other->second.actor, std::move(p));
 }
 
 void other_nodes::share(const guard::ban& b) {

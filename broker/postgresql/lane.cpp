@@ -32,6 +32,10 @@ void lane::read(std::string_view function, parameters arguments, read_callback d
   submit({false, std::string(function), std::move(arguments), std::move(done)});
 }
 
+void lane::read_unconfirmed(std::string_view function, parameters arguments, read_callback done) {
+  submit({false, std::string(function), std::move(arguments), std::move(done), false});
+}
+
 void lane::submit(call c) {
   std::unique_lock lock(mutex_);
   if (stopping_) {
@@ -101,6 +105,7 @@ std::string lane::statement_of(const call& c) const {
   for (size_t i = 1; i <= c.arguments.values().size(); ++i)
     list += (list.empty() ? "$" : ",$") + std::to_string(fence_arguments + i);
   const std::string function = in + c.function + '(' + list + ')';
+  if (!c.confirms) return "SELECT * FROM " + function;
   // The subquery is evaluated once, also when there are no rows.
   if (!c.writes) return "SELECT * FROM " + function + " WHERE (SELECT " + in + "confirm())";
   return "SELECT CASE WHEN " + in + "enter($1,$2,$3) THEN " + in + "finish($1,$2,$3," + function +

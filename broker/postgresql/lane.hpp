@@ -48,6 +48,8 @@ class lane {
   // back what it returns.
   using read_callback = std::function<void(absl::StatusOr<rows>)>;
   void read(std::string_view function, parameters arguments, read_callback done);
+  // The same without the wait for a standby. The function calls confirm() if its result needs it.
+  void read_unconfirmed(std::string_view function, parameters arguments, read_callback done);
 
   const std::string& name() const { return options_.name; }
   const histogram& latency() const { return latency_; }  // of a call, with its repetitions
@@ -65,6 +67,7 @@ class lane {
     std::string function;
     parameters arguments;
     read_callback done;
+    bool confirms = true;
   };
   void submit(call c);
   void run();

@@ -26,6 +26,8 @@ struct inbox_gate {
   inbox_writer_actor writer;  // responds with `accepted`, as a shard does
   std::atomic<std::shared_ptr<const core::route_table>> routes{
       std::make_shared<const core::route_table>()};
+  // Set after `routes`, whose load() takes a lock. Routers only compare it with their copies.
+  std::atomic<const core::route_table*> latest_routes{routes.load().get()};
   // Without a lease the routes may be stale, and nothing is acknowledged. From any thread.
   std::function<bool()> has_lease;
   std::function<void()> on_poke;  // another node has written something for this one

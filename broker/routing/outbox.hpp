@@ -62,6 +62,7 @@ struct session_target final : destination {
   const uint16_t generation;            // as in deliver
   bool in_batch = false;                // the present batch has something for it
   bool in_chunk = false;                // `pending` belongs to a batch that is sent in chunks
+  bool has_inbox = false;               // it is a persistent session of the postgresql mode
 
   size_t unfinished() const { return pending.size() - finished; }
   // The delivery of this message that another subscription has made; null: there is none.

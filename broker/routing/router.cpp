@@ -1,32 +1,33 @@
 #include "broker/routing/router.hpp"
 
 #include <algorithm>
+#include <utility>
 
 namespace dunlin {
 
-publish_batch router::select_for_inboxes(const inbox_gate& gate) {
-  publish_batch selected;
-  std::shared_ptr<const core::route_table> routes;
-  bool leased = true, wanted = false;
+bool router::select_for_inboxes(const node_topology& n) {
+  const inbox_gate& gate = *n.inboxes;
+  bool checked = false, leased = true, wanted = false;
   std::string_view last_topic;
   for (const size_t to : touched_)
     for (publish_item& item : batches_[to]) {
       if (item.msg->qos() == 0) continue;
-      if (!routes) {
+      if (!std::exchange(checked, true)) {
         leased = gate.has_lease();
-        routes = gate.routes.load();
+        if (routes_.get() != gate.latest_routes) routes_ = gate.routes.load();
       }
-      if (const std::string_view topic = item.routed_to(); topic != last_topic) {
-        last_topic = topic;
-        wanted = routes->matches(topic) || !node_topology::p2p_target(topic).empty();
+      const std::string_view topic = item.routed_to();
+      if (to >= n.shards.size()) {  // point-to-point
+        item.for_inboxes = true;
+      } else if (item.delay_s == 0 && routes_->may_match(topic)) {
+        if (std::exchange(last_topic, topic) != topic) wanted = routes_->matches(topic);
+        item.for_inboxes = wanted;
       }
-      item.for_inboxes = wanted && item.delay_s == 0;
-      if (item.for_inboxes || item.qos2_id != 0 || !leased) selected.items.push_back(item);
+      if (item.for_inboxes || item.qos2_id != 0 || !leased) for_inboxes_.push_back(item);
     }
   // Inboxes keep a publisher's order across topics, which belong to different shards.
-  if (touched_.size() > 1) std::ranges::stable_sort(selected.items, {}, &publish_item::slot);
-  if (!selected.items.empty() && routes->has_groups()) selected.routes = std::move(routes);
-  return selected;
+  if (touched_.size() > 1) std::ranges::stable_sort(for_inboxes_, {}, &publish_item::slot);
+  return !for_inboxes_.empty();
 }
 
 }  // namespace dunlin

@@ -8,6 +8,8 @@
 //   r.send_all(session, node, read, from);
 #pragma once
 
+#include <memory>
+#include <utility>
 #include <vector>
 
 #include "broker/routing/actors.hpp"
@@ -46,15 +48,11 @@ class router {
     std::shared_ptr<const core::route_table> routes;
     // What comes from another node is in the inboxes already.
     if (n.inboxes && from.what != core::publisher::kind::peer &&
-        from.what != core::publisher::kind::copy) [[unlikely]] {
-      publish_batch b = select_for_inboxes(*n.inboxes);
-      if (!b.items.empty()) {
-        b.read = read;
-        b.from = from;
-        routes = b.routes;
-        sender.send(n.inboxes->writer, std::move(b));
-        ++sent;
-      }
+        from.what != core::publisher::kind::copy && select_for_inboxes(n)) [[unlikely]] {
+      if (routes_->has_groups()) routes = routes_;
+      sender.send(n.inboxes->writer,
+                  publish_batch{read, std::exchange(for_inboxes_, {}), from, 0, routes});
+      ++sent;
     }
     for (size_t to : touched_) {
       publish_batch b{read, {}, from, read_ns, routes};
@@ -93,8 +91,9 @@ class router {
     }
   };
 
-  // Copies the items that may have stored subscribers, or whose acknowledgement needs the lease.
-  publish_batch select_for_inboxes(const inbox_gate& gate);
+  // Copies the items that may have stored subscribers, or whose acknowledgement needs the lease,
+  // to for_inboxes_. False: there are none.
+  bool select_for_inboxes(const node_topology& n);
 
   std::vector<publish_item>& batch(const node_topology& n, std::string_view topic, bool delayed) {
     const size_t shards = n.shards.size();
@@ -113,6 +112,8 @@ class router {
   std::string_view last_topic_;                     // of the last message; empty: none
   std::vector<publish_item>* last_ = nullptr;       // its batch
   bool may_have_left_ = false;
+  std::vector<publish_item> for_inboxes_;
+  std::shared_ptr<const core::route_table> routes_;  // a copy of inbox_gate::routes
 };
 
 }  // namespace dunlin

@@ -123,19 +123,28 @@ void shard::use_present_settings() {
 void shard::match(std::string_view topic) {
   last_.entries.clear();
   last_.peers.clear();
-  const auto add_peer = [this](peer_target* p) {
-    if (std::find(last_.peers.begin(), last_.peers.end(), p) == last_.peers.end())
-      last_.peers.push_back(p);
+  last_.direct_peers.clear();
+  const auto add_peer = [this](peer_target* p, uint32_t interests) {
+    const auto add_to = [p](std::vector<peer_target*>& all) {
+      if (std::ranges::find(all, p) == all.end()) all.push_back(p);
+    };
+    add_to(last_.peers);
+    if (node_.inboxes && (interests & interest::all) != 0) add_to(last_.direct_peers);
   };
   index_.match(topic, [&](const entry& e) {
     if (e.to->what == destination::kind::peer) [[unlikely]]
-      add_peer(static_cast<peer_target*>(e.to));
+      add_peer(static_cast<peer_target*>(e.to), e.id);
     else if (e.to->what != destination::kind::rule ||  // several filters of a rule may match
              std::ranges::find(last_.entries, e.to, &entry::to) == last_.entries.end())
       last_.entries.push_back(e);
   });
-  if (peers_ && peers_->has_receivers())
-    peers_->find_receivers(topic_key(topic), [&](peer_target& p) { add_peer(&p); });
+  if (peers_ && peers_->has_receivers()) {
+    const uint64_t key = topic_key(topic);
+    peers_->find_receivers(key, [&](peer_target& p) { add_peer(&p, interest::all); });
+    if (node_.inboxes)
+      peers_->find_receivers(outside_inboxes_key(key),
+                             [&](peer_target& p) { add_peer(&p, interest::outside_inboxes); });
+  }
   last_.topic.assign(topic);
   last_.valid = true;
   const auto& meters = settings_->topics.meters;
@@ -196,7 +205,8 @@ void shard::publish(publish_batch& b, const caf::strong_actor_ptr& from) {
   const bool for_all = item.msg->retain() && kept;
   if (leaves && (!last_.peers.empty() || (for_all && !peers_->none()))) [[unlikely]] {
     // What this node refuses to keep, no other one keeps.
-    peers_->send(last_.peers, kept ? item : without_retain(item), !last_.entries.empty());
+    peers_->send(item.for_inboxes ? last_.direct_peers : last_.peers,
+                 kept ? item : without_retain(item), !last_.entries.empty());
     if (!taken) return;
   }
   if ((!taken || from.is_late) && item.may_be_passed_on() && !last_.peers.empty()) [[unlikely]] {
@@ -286,15 +296,15 @@ void shard::publish_delayed() {
 void shard::subscribe(const subscribe_to& s) {
   last_.valid = false;
   session_target& t = outbox_.target_of(s.who, s.status, s.generation);
+  if (t.uses == 0) t.has_inbox = node_.inboxes && s.status->is_stored();
   if (s.group.empty()) {
     const entry wanted{&t, s.id, s.options};
     const auto [e, added] = index_.add(s.filter, wanted);
-    if (added) {
+    announce(s.filter, wanted, true);
+    if (added)
       ++t.uses;
-      announce(s.filter, true);
-    } else {
-      e = wanted;
-    }
+    else
+      announce(s.filter, std::exchange(e, wanted), false);
   } else {
     bool created = false;
     group& g = groups_.join(s, t, created);
@@ -360,13 +370,19 @@ bool shard::announces(const core::filter_ptr& filter) const {
   return peers_ && (home().index() == 0 || !node_topology::in_every_shard(filter.view()));
 }
 
-void shard::announce(const core::filter_ptr& filter, bool wanted) {
+void shard::announce(const core::filter_ptr& filter, const entry& e, bool wanted) {
   if (!announces(filter)) return;
   own_interests& own = peers_->own();
-  if (mqtt::has_wildcard(filter.view()))
-    wanted ? own.add_text(filter.view()) : own.remove_text(filter.view());
-  else
-    wanted ? own.add(topic_key(filter.view())) : own.remove(topic_key(filter.view()));
+  const bool uses_inbox = static_cast<session_target*>(e.to)->has_inbox && e.options.qos > 0;
+  if (mqtt::has_wildcard(filter.view())) {
+    std::string text(filter.view());
+    if (uses_inbox) text += outside_inboxes_suffix;
+    wanted ? own.add_text(text) : own.remove_text(text);
+  } else {
+    uint64_t key = topic_key(filter.view());
+    if (uses_inbox) key = outside_inboxes_key(key);
+    wanted ? own.add(key) : own.remove(key);
+  }
 }
 
 // The other nodes choose among all members, and prefer those that can take messages now.
@@ -390,10 +406,12 @@ void shard::announce_member(group& g, group::member& m) {
 void shard::learn_text(const std::string& text, peer_target& p, bool wanted) {
   last_.valid = false;
   const auto m = member_text::parse(text);
-  if (!m && wanted) {
-    index_.add(core::filter_ptr(text), {&p});
-  } else if (!m) {
-    index_.remove(text, &p);
+  if (!m) {
+    const std::string_view filter = std::string_view(text).substr(0, text.find('\0'));
+    const uint32_t bit = filter == text ? interest::all : interest::outside_inboxes;
+    uint32_t& interests = index_.add(core::filter_ptr(filter), {&p}).first.id;
+    interests = wanted ? interests | bit : interests & ~bit;
+    if (interests == 0) index_.remove(filter, &p);
   } else if (wanted) {
     bool created = false;
     group& g = groups_.join(*m, p, created);
@@ -411,9 +429,10 @@ void shard::unsubscribe(unsubscribe_from& u) {
   if (!t) return;
   const session_actor who = t->who;
   if (u.group.empty()) {
-    if (index_.remove(u.filter.view(), t)) {
+    if (const entry* e = index_.get(u.filter.view(), t)) {
+      announce(u.filter, *e, false);
+      index_.remove(u.filter.view(), t);
       --t->uses;
-      announce(u.filter, false);
     }
     feeds_.stop(u.status, u.filter.view());
   } else if (group* g = groups_.find(u.group, u.filter)) {

@@ -57,7 +57,7 @@ class shard : public pinned<shard_actor::base> {
   // One way from a topic filter to a destination.
   struct entry {
     destination* to = nullptr;
-    uint32_t id = 0;  // subscription identifier
+    uint32_t id = 0;  // subscription identifier; for a peer, its `interest` bits
     mqtt::subscription_options options = {};
 
     const destination* key() const { return to; }
@@ -66,8 +66,9 @@ class shard : public pinned<shard_actor::base> {
   struct last_match {
     std::string topic;
     std::vector<entry> entries;
-    std::vector<peer_target*> peers;  // other nodes, each once
-    uint64_t meters = 0;              // which filters of topics.metrics match, one bit each
+    std::vector<peer_target*> peers;         // other nodes, each once
+    std::vector<peer_target*> direct_peers;  // those of them with interest::all
+    uint64_t meters = 0;                     // which filters of topics.metrics match, one bit each
     bool valid = false;
   };
   // It stays when the rule is gone: answers may still come.
@@ -121,7 +122,7 @@ class shard : public pinned<shard_actor::base> {
   // Whether this shard tells the other nodes of the filter. If the filter stands in every shard,
   // only the first one does.
   bool announces(const core::filter_ptr& filter) const;
-  void announce(const core::filter_ptr& filter, bool wanted);
+  void announce(const core::filter_ptr& filter, const entry& e, bool wanted);
   void announce_member(group& g, group::member& m);
   void learn_text(const std::string& text, peer_target& p, bool wanted);
 

@@ -8,8 +8,11 @@ CREATE TABLE cluster(
   bytes bigint NOT NULL DEFAULT 0);
 INSERT INTO cluster(oldest_reader) VALUES (1);
 
--- One row.
-CREATE TABLE routes_version(version bigint NOT NULL);
+-- One row. 24_subscriptions.sql explains it.
+CREATE TABLE routes_version(
+  version bigint NOT NULL,
+  pruned bigint NOT NULL DEFAULT 0,     -- the last version that removed routes
+  server timestamptz NOT NULL DEFAULT pg_postmaster_start_time());  -- identifies the primary
 INSERT INTO routes_version VALUES (0);
 
 -- One row for each process. `process` is random, because a restored backup hands out an id again.
@@ -101,7 +104,7 @@ BEGIN
   RETURN NULL;
 END $$;
 
--- Part of every read. The WAL record makes the commit wait for a standby, so that a failover cannot
+-- Part of a read. The WAL record makes the commit wait for a standby, so that a failover cannot
 -- take back what was read. It locks nothing and leaves nothing to vacuum.
 CREATE FUNCTION confirm() RETURNS bool LANGUAGE plpgsql AS $$
 BEGIN

@@ -1,4 +1,4 @@
--- Sessions: who owns them, and what they subscribe to. broker/inbox/store.hpp describes each call.
+-- Sessions: their tables, and who owns them. broker/inbox/store.hpp describes each call.
 -- Arrays of sessions arrive sorted by id, which is the lock order.
 
 -- Numbers each claim. A queue is named by the claim that created it, so a late append misses.
@@ -45,9 +45,11 @@ CREATE TABLE subscription(
   options int NOT NULL,                 -- as in SUBSCRIBE; 256: a group, 512: a member
   identifier int NOT NULL,
   filter bytea NOT NULL,
+  route uuid,                           -- that covers it; NULL: it needs none
   PRIMARY KEY (key, session)
 ) WITH (autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 100000);
 CREATE INDEX ON subscription(queue);
+CREATE INDEX ON subscription(route) WHERE route IS NOT NULL;
 
 -- broker/core/route_table.hpp
 CREATE TABLE route(
@@ -72,7 +74,12 @@ CREATE TABLE chunk(
   PRIMARY KEY (queue, last)
 ) WITH (autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 20000,
         toast.autovacuum_vacuum_scale_factor = 0, toast.autovacuum_vacuum_threshold = 20000);
-ALTER TABLE chunk ALTER messages SET STORAGE EXTERNAL;
+-- The messages of a chunk repeat their topics. LZ4 costs less than the WAL that it saves; pglz does not.
+DO $$ BEGIN
+  ALTER TABLE chunk ALTER messages SET COMPRESSION lz4;
+EXCEPTION WHEN feature_not_supported THEN
+  ALTER TABLE chunk ALTER messages SET STORAGE EXTERNAL;
+END $$;
 CREATE INDEX ON chunk(body) WHERE body IS NOT NULL;
 
 -- A message with many receivers. The sweep deletes it when no chunk refers to it.
@@ -398,50 +405,8 @@ BEGIN
       AND NOT EXISTS (SELECT FROM session t WHERE t.node = x.id)
       AND NOT EXISTS (SELECT FROM delayed d WHERE d.due <= now() AND d.node = x.id)
     FOR UPDATE SKIP LOCKED));
+  PERFORM current_routes_version();  -- so that reads become cheap again after a failover
   RETURN int4send(looked) || result;
-END $$;
-
--- Negative options remove a subscription. `group_keys` has the key of a group's filter, and NULL for
--- other subscriptions. Returns the version of the routes, which include the given ones.
-CREATE FUNCTION subscribe(n int, keys uuid[], sessions uuid[], queues bigint[], option_sets int[],
-                          identifiers int[], filters bytea[], group_keys uuid[], route_keys uuid[],
-                          patterns bytea[], shapes bytea[], route_groups bytea[]) RETURNS bytea
-LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off
-SET plan_cache_mode = force_generic_plan AS $$
-DECLARE c record; group_queue bigint; v bigint;
-BEGIN
-  PERFORM FROM session WHERE id = ANY(ARRAY(SELECT u.key FROM unnest(keys, group_keys) u(key, group_key)
-                                            WHERE u.group_key IS NOT NULL)) ORDER BY id FOR UPDATE;
-  FOR c IN SELECT * FROM unnest(keys, sessions, queues, option_sets, identifiers, filters, group_keys)
-      u(key, session, queue, options, identifier, filter, group_key) LOOP
-    IF c.options < 0 THEN
-      DELETE FROM subscription WHERE key = c.key AND session = c.session;
-      IF c.group_key IS NOT NULL THEN PERFORM drop_group_if_unused(c.key); END IF;
-      CONTINUE;
-    END IF;
-    IF c.group_key IS NOT NULL THEN
-      INSERT INTO session(id, queue, stored) VALUES (c.key, nextval('claim_number'), true)
-        ON CONFLICT (id) DO UPDATE SET stored = true RETURNING queue INTO group_queue;
-      INSERT INTO subscription VALUES (c.group_key, c.key, group_queue, 256 | 8 | 2, 0, c.filter)
-        ON CONFLICT DO NOTHING;
-    END IF;
-    INSERT INTO subscription AS b VALUES (c.key, c.session, c.queue, c.options, c.identifier, c.filter)
-      ON CONFLICT (key, session) DO UPDATE SET options = c.options, identifier = c.identifier
-      WHERE (b.options, b.identifier) <> (c.options, c.identifier);
-  END LOOP;
-  IF cardinality(route_keys) = 0 THEN RETURN (SELECT int8send(version) FROM routes_version); END IF;
-  UPDATE routes_version SET version = version + 1 RETURNING version INTO v;
-  INSERT INTO route SELECT k, v, p, s, g
-    FROM unnest(route_keys, patterns, shapes, route_groups) u(k, p, s, g) ON CONFLICT DO NOTHING;
-  RETURN int8send(v);
-END $$;
-
--- At least one row, which has the version.
-CREATE FUNCTION load_routes(after bigint)
-RETURNS TABLE(version bigint, pattern bytea, shape bytea, group_filter bytea) LANGUAGE plpgsql AS $$
-BEGIN
-  RETURN QUERY SELECT v.version, r.pattern, r.shape, r.group_filter
-    FROM routes_version v LEFT JOIN route r ON r.version > after;
 END $$;
 
 COMMENT ON FUNCTION give_back IS 'inherits';

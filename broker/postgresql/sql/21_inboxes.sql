@@ -1,8 +1,8 @@
 -- The path of a message: match, append, poll. The tables are in 20_sessions.sql.
 
 -- The subscriptions with each key after the given session, and the stored sessions among `clients`.
--- `at` counts the keys from 1, and the clients from -1 down.
-CREATE FUNCTION match_subscriptions(keys uuid[], afters uuid[], page int, clients uuid[])
+-- `at` counts the keys from 1, and the clients from -1 down. 24_subscriptions.sql explains `server`.
+CREATE FUNCTION match_subscriptions(keys uuid[], afters uuid[], page int, clients uuid[], server bigint)
 RETURNS TABLE(at int, session uuid, queue bigint, options int, identifier int, group_filter bytea)
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET enable_hashjoin = off
 SET enable_mergejoin = off SET plan_cache_mode = force_generic_plan AS $$
@@ -17,6 +17,7 @@ BEGIN
       FROM unnest(clients) WITH ORDINALITY u(id, at) JOIN session s ON s.id = ANY(ARRAY[u.id])
       WHERE s.stored;
   END IF;
+  IF cardinality(clients) > 0 OR NOT is_server(server) THEN PERFORM confirm(); END IF;
 END $$;
 
 -- For a locked session whose queue is full. Removes expired chunks from the front, and with
@@ -74,8 +75,9 @@ END $$;
 -- element for each message, so that members can take them one by one. The row lock of a session is
 -- held until the commit, so its positions have no gaps and become visible in their order.
 --
--- Returns the expired and the dropped messages; the number of crowded queues, and these; then for
--- each queue with an owner that has taken messages: element, how many, `next`, owner and claim.
+-- Returns the expired and the dropped messages; the number of crowded queues, and these; the number of
+-- mails, and the node and id of each; then for each queue with an owner that has taken messages:
+-- element, how many, `next`, owner and claim.
 CREATE FUNCTION append(n int, ids uuid[], queues bigint[], counts int[], exempts int[],
                        packs bytea[], sizes int[], body_numbers int[], bodies bytea[],
                        expiries bigint[], acked_from bigint[], acks bigint[], releases bigint[],
@@ -89,7 +91,8 @@ LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET enable
 SET enable_mergejoin = off SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
   counted text; owned bytea; overflows int[]; i int; o record; r record;
-  expired bigint := 0; dropped bigint := 0; crowded bytea; body_ids bigint[];
+  expired bigint := 0; dropped bigint := 0; crowded bytea; mails bytea; body_ids bigint[];
+  elements int[] := ARRAY(SELECT generate_series(1, cardinality(ids)));
   recently timestamptz := now() - grace_ms * interval '1 ms';
 BEGIN
   IF cardinality(group_ids) > 0 THEN
@@ -109,8 +112,10 @@ BEGIN
         FROM (SELECT u.count = u.exempt OR t.bytes - u.freed_bytes + u.size <= bytes_max
                 AND t.messages - u.freed_messages + u.count - u.exempt
                   <= messages_max + CASE WHEN t.node IS NULL THEN 0 ELSE window_max END AS fits) f)
-    FROM unnest(ids, queues, counts, exempts, packs, sizes, body_numbers, expiries, acked_from, acks,
-                releases, freed_messages, freed_bytes) WITH ORDINALITY
+    -- In FROM, unnest() would copy each array into a tuple store of its own.
+    FROM (SELECT unnest(ids), unnest(queues), unnest(counts), unnest(exempts), unnest(packs),
+            unnest(sizes), unnest(body_numbers), unnest(expiries), unnest(acked_from), unnest(acks),
+            unnest(releases), unnest(freed_messages), unnest(freed_bytes), unnest(elements))
       u(id, queue, count, exempt, pack, size, body, expires_ms, acked_from, acked, released,
         freed_messages, freed_bytes, at)
     WHERE t.id = ANY(ARRAY[u.id]) AND t.queue + 0 = u.queue AND (t.stored OR u.count = 0)
@@ -127,13 +132,14 @@ BEGIN
   mailed AS (
     INSERT INTO mail(node, kind, numbers, lasts)
       SELECT c.node, ascii('w'), array_agg(c.queue), array_agg(c.next) FROM changed c
-      WHERE c.count > 0 AND c.fits AND c.node <> n GROUP BY c.node)
+      WHERE c.count > 0 AND c.fits AND c.node <> n GROUP BY c.node RETURNING node, id)
   SELECT count_bytes(sum(CASE WHEN c.fits THEN c.size ELSE 0 END - c.freed_bytes)::bigint),
       string_agg(int4send(c.at) || int4send(c.count) || int8send(c.next) || int4send(c.node)
                  || int8send(c.claim), '') FILTER (WHERE c.count > 0 AND c.fits),
       string_agg(int8send(c.queue), '') FILTER (WHERE c.count > 0 AND c.fits AND c.is_crowded),
-      array_agg(c.at) FILTER (WHERE NOT c.fits)
-    INTO counted, owned, crowded, overflows FROM changed c;
+      array_agg(c.at) FILTER (WHERE NOT c.fits),
+      (SELECT string_agg(int4send(m.node) || int8send(m.id), '') FROM mailed m)
+    INTO counted, owned, crowded, overflows, mails FROM changed c;
 
   FOREACH i IN ARRAY coalesce(overflows, '{}') LOOP
     SELECT node, claim INTO o FROM session WHERE id = ids[i];
@@ -169,22 +175,27 @@ BEGIN
   END IF;
   IF cardinality(read_mail) > 0 THEN DELETE FROM mail WHERE node = n AND id = ANY(read_mail); END IF;
   RETURN int8send(expired) || int8send(dropped) || int4send(coalesce(length(crowded), 0) / 8)
-    || coalesce(crowded, '') || coalesce(owned, '');
+    || coalesce(crowded, '') || int4send(coalesce(length(mails), 0) / 12) || coalesce(mails, '')
+    || coalesce(owned, '');
 END $$;
 
 -- Everything that a node waits for, by kind: its mail ('w', 'r', 'f'), the chunks
 -- after the given positions ('c'), how many messages its groups have ('g'), the routes' version ('v').
+-- A result without news needs no confirm(), unless the node has learnt of another primary.
 CREATE FUNCTION poll(n int, read_mail bigint[], mail_max int, queues bigint[], afters bigint[],
-                     page_messages int, page_bytes int, poll_bytes int, groups uuid[])
+                     page_messages int, page_bytes int, poll_bytes int, groups uuid[],
+                     known_version bigint, server bigint)
 RETURNS TABLE(kind int, mail_id bigint, session uuid, number bigint, last bigint, count int,
               member bytea, messages bytea)
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET enable_hashjoin = off
 SET enable_mergejoin = off SET plan_cache_mode = force_generic_plan AS $$
+DECLARE latest bigint := (SELECT v.version FROM routes_version v); has_news bool;
 BEGIN
   RETURN QUERY SELECT m.kind, m.id, u.session, u.number, u.last, 0, NULL::bytea, NULL::bytea
     FROM (SELECT * FROM mail x WHERE x.node = n AND x.id <> ALL(read_mail) ORDER BY x.id
           LIMIT mail_max) m
       CROSS JOIN LATERAL unnest(m.sessions, m.numbers, m.lasts) u(session, number, last);
+  has_news := FOUND OR cardinality(queues) > 0 OR latest <> known_version;
   IF cardinality(queues) > 0 THEN
     RETURN QUERY SELECT ascii('c'), 0::bigint, NULL::uuid, p.queue, p.last,
         CASE WHEN p.fits THEN p.count ELSE 0 END, p.member,
@@ -202,7 +213,8 @@ BEGIN
   IF cardinality(groups) > 0 THEN
     RETURN QUERY SELECT ascii('g'), 0::bigint, s.id, s.messages, 0::bigint, 0, NULL::bytea, NULL::bytea
       FROM unnest(groups) u(id) JOIN session s ON s.id = ANY(ARRAY[u.id]) WHERE s.messages > 0;
+    has_news := has_news OR FOUND;
   END IF;
-  RETURN QUERY SELECT ascii('v'), 0::bigint, NULL::uuid, v.version, 0::bigint, 0, NULL::bytea, NULL::bytea
-    FROM routes_version v;
+  RETURN QUERY SELECT ascii('v'), 0::bigint, NULL::uuid, latest, 0::bigint, 0, NULL::bytea, NULL::bytea;
+  IF has_news OR NOT is_server(server) THEN PERFORM confirm(); END IF;
 END $$;

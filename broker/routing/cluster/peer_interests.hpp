@@ -38,6 +38,14 @@ inline uint64_t topic_key(std::string_view topic) {
   constexpr uint64_t slot = ~0ull << (64 - slot_bits);
   return (stable_hash(mqtt::first_two_levels(topic)) & slot) | (stable_hash(topic) & ~slot);
 }
+// In the postgresql mode, a persistent session gets QoS 1 and 2 messages through its inbox, so its
+// node needs no copy of them. Such a subscription is announced with another key or text.
+struct interest {
+  static constexpr uint32_t all = 1, outside_inboxes = 2;
+};
+inline uint64_t outside_inboxes_key(uint64_t key) { return key ^ 1; }  // in the same slot
+inline constexpr std::string_view outside_inboxes_suffix{"\0000", 2};  // NUL and '0'
+
 inline uint64_t client_key(std::string_view client_id) { return stable_hash(client_id); }
 
 // To the peer that sent `learn`.

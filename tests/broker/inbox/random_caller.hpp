@@ -57,6 +57,7 @@ class random_caller {
 
  private:
   struct process {
+    int32_t id = 0;
     std::map<key, grant> owned = {};
     std::vector<int64_t> read_mail = {}, delayed = {};
     int64_t routes_version = 0, retained_version = 0;
@@ -103,8 +104,8 @@ class random_caller {
   }
 
   std::string restart() {
-    node_names_.emplace(subject_.start(node_), node_names_.size());
-    me() = {};
+    me() = {.id = subject_.start(node_)};
+    node_names_.emplace(me().id, node_names_.size());
     grace_runs_ = true;
     return "restart";
   }
@@ -208,7 +209,6 @@ class random_caller {
 
   std::string subscribe() {
     std::vector<subscription_change> changes;
-    std::vector<core::route> routes;
     for (const auto& [id, g] : me().owned) {
       changes.push_back({g, filters[random_.below(filters.size())]});
       if (random_.one_in(4)) continue;
@@ -216,14 +216,19 @@ class random_caller {
                                 .no_local = random_.one_in(2),
                                 .retain_as_published = random_.one_in(2)},
                                static_cast<uint32_t>(random_.below(3))};
+      if (random_.one_in(3)) continue;
+      const std::string& filter = changes.back().filter;
+      changes.back().route = {absl::StrCat("a/", random_.below(4)), "xx",
+                              filter.starts_with('$') ? filter : ""};
     }
-    if (random_.one_in(4)) routes.push_back({absl::StrCat("a/", random_.below(20)), "xx"});
-    const auto version = ask<int64_t>(&shared_store::subscribe, changes, routes);
+    auto version = ask<int64_t>(&shared_store::subscribe, changes);
+    if (random_.one_in(3)) version = ask<int64_t>(&shared_store::prune_routes);
     const auto u = ask<route_update>(&shared_store::load_routes, me().routes_version);
     me().routes_version = u.version;
     texts added;
     for (const core::route& r : u.added) added.insert(r.pattern + r.shape + r.group);
-    return absl::StrCat("subscribe ", version, " ", u.version, list(added));
+    return absl::StrCat("subscribe ", version, " ", u.version, u.replaces ? " all" : "",
+                        list(added));
   }
 
   // -- messages --
@@ -282,6 +287,11 @@ class random_caller {
     const auto result = ask<append_result>(&shared_store::append, r);
     me().read_mail.clear();
     texts owned;
+    for (const auto& [owner, id] : result.mail) {
+      owned.insert("mail for " + node_names({owner}));
+      for (process& p : processes_)  // its copy of the chunks arrives, or does not
+        if (p.id == owner && messages_ % 2 == 0) p.read_mail.push_back(id);
+    }
     for (const auto& i : result.owned)
       owned.insert(absl::StrCat(i.index, "+", i.count, "=", i.next, " at ", node_names({i.owner}),
                                 " claim ", name(i.claim)));
@@ -290,7 +300,8 @@ class random_caller {
   }
 
   std::string poll() {
-    poll_request r{.groups = {group_key(filters[2]), group_key(filters[3])}};
+    poll_request r{.with_mail = !random_.one_in(4),
+                   .groups = {group_key(filters[2]), group_key(filters[3])}};
     for (const auto& [id, g] : me().owned) r.fetches.emplace_back(g.queue, load(id).at.acked);
     texts announced, fetched, others;
     for (bool more = true; more;) {

@@ -41,10 +41,12 @@ class database_connection::store final : public inbox::shared_store {
   void sweep(reply<inbox::sweep_result> done) override {
     write(sessions, std::move(done), [](tables& t, int32_t n) { return t.sweep(n); });
   }
-  void subscribe(std::vector<inbox::subscription_change> changes, std::vector<core::route> routes,
-                 reply<int64_t> done) override {
+  void subscribe(std::vector<inbox::subscription_change> changes, reply<int64_t> done) override {
     write(sessions, std::move(done),
-          [changes, routes](tables& t, int32_t) { return t.subscribe(changes, routes); });
+          [changes](tables& t, int32_t) { return t.subscribe(changes); });
+  }
+  void prune_routes(reply<int64_t> done) override {
+    write(sessions, std::move(done), [](tables& t, int32_t) { return t.prune_routes(); });
   }
   void load_routes(int64_t after, reply<inbox::route_update> done) override {
     read(loads, std::move(done), [after](tables& t, int32_t) { return t.load_routes(after); });

@@ -124,13 +124,19 @@ inbox::append_result tables::append(int32_t n, const inbox::append_request& r) {
     const inbox::queue_change& c = r.queues[i];
     session* s = find(c.id, c.queue);
     if (!s || (!s->stored && c.count > 0)) continue;
-    const uint32_t taken =
-        append_if_it_fits(*s, c, r.limits) ? c.count : append_to_full(*s, c, r.limits, result);
+    const bool fits = append_if_it_fits(*s, c, r.limits);
+    const uint32_t taken = fits ? c.count : append_to_full(*s, c, r.limits, result);
     if (taken == 0 || s->node == 0) continue;
     result.owned.push_back({i, taken, s->at.next, s->node, s->claim});
-    if (s->node != n) letters[s->node].appended.emplace_back(s->queue, s->at.next);
+    if (s->node == n) continue;
+    letter& l = fits ? letters[s->node] : mail_[++letters_];
+    l.node = s->node;
+    l.appended.emplace_back(s->queue, s->at.next);
   }
-  for (auto& [node, l] : letters) mail_[++letters_] = {node, std::move(l.appended)};
+  for (auto& [node, l] : letters) {
+    mail_[++letters_] = std::move(l);
+    result.mail.emplace_back(node, letters_);
+  }
   append_to_groups(r, result);
   for (const inbox::receipt_change& c : r.receipts) {
     if (c.through)

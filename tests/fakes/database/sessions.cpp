@@ -1,4 +1,4 @@
-// 10_nodes.sql and 20_sessions.sql
+// 10_nodes.sql, 20_sessions.sql and 24_subscriptions.sql
 #include <algorithm>
 
 #include "broker/mqtt/topic.hpp"
@@ -220,8 +220,8 @@ inbox::sweep_result tables::sweep(int32_t n) {
   return result;
 }
 
-int64_t tables::subscribe(const std::vector<inbox::subscription_change>& changes,
-                          const std::vector<core::route>& routes) {
+int64_t tables::subscribe(const std::vector<inbox::subscription_change>& changes) {
+  const int64_t next_version = routes_version_ + 1;
   using kind = subscription::kind;
   for (const inbox::subscription_change& c : changes) {
     const auto shared = mqtt::parse_shared(c.filter);
@@ -238,18 +238,27 @@ int64_t tables::subscribe(const std::vector<inbox::subscription_change>& changes
     }
     subscriptions_[{id, c.of.id}] = {c.of.queue, *c.wanted, c.filter,
                                      shared ? kind::member : kind::plain};
+    if (!c.route) continue;
+    const key route = inbox::route_key(*c.route);
+    subscriptions_.at({id, c.of.id}).route = route;
+    if (shared) subscriptions_.at({postgresql::key_of(shared->filter), id}).route = route;
+    if (routes_.try_emplace(route, next_version, *c.route).second) routes_version_ = next_version;
   }
-  if (!routes.empty()) ++routes_version_;
-  for (const core::route& r : routes)
-    if (std::ranges::none_of(routes_, [&](const auto& known) { return known.second == r; }))
-      routes_.emplace_back(routes_version_, r);
+  return routes_version_;
+}
+
+int64_t tables::prune_routes() {
+  std::set<std::optional<key>> used;
+  for (const auto& [id, s] : subscriptions_) used.insert(s.route);
+  if (std::erase_if(routes_, [&](const auto& r) { return !used.contains(r.first); }) > 0)
+    pruned_version_ = ++routes_version_;
   return routes_version_;
 }
 
 inbox::route_update tables::load_routes(int64_t after_version) const {
-  inbox::route_update u{.version = routes_version_};
-  for (const auto& [version, r] : routes_)
-    if (version > after_version) u.added.push_back(r);
+  inbox::route_update u{.version = routes_version_, .replaces = pruned_version_ > after_version};
+  for (const auto& [id, r] : routes_)
+    if (u.replaces || r.first > after_version) u.added.push_back(r.second);
   return u;
 }
 

@@ -36,8 +36,8 @@ class tables {
   std::vector<inbox::session_row> load(const std::vector<key>& ids) const;
   std::vector<int32_t> release(int32_t n, const std::vector<inbox::release_request>& all);
   inbox::sweep_result sweep(int32_t n);
-  int64_t subscribe(const std::vector<inbox::subscription_change>& changes,
-                    const std::vector<core::route>& routes);
+  int64_t subscribe(const std::vector<inbox::subscription_change>& changes);
+  int64_t prune_routes();
   inbox::route_update load_routes(int64_t after_version) const;
 
   // -- messages --
@@ -75,6 +75,7 @@ class tables {
     core::subscription wants = {};
     std::string filter = {};
     enum class kind : uint8_t { plain, group, member } is = kind::plain;
+    std::optional<key> route = {};
   };
   struct stored_chunk {
     uint32_t count = 0;
@@ -119,11 +120,12 @@ class tables {
 
   int64_t now_ms_;
   int64_t claims_ = 0, letters_ = 0, routes_version_ = 0, retained_version_ = 0, delayed_ids_ = 0;
+  int64_t pruned_version_ = 0;
   std::vector<postgresql::node_row> nodes_;
   std::map<int32_t, int64_t> expelled_at_;
   std::map<key, session> sessions_;
   std::map<std::pair<key, key>, subscription> subscriptions_;  // by filter and session
-  std::vector<std::pair<int64_t, core::route>> routes_;        // with their versions
+  std::map<key, std::pair<int64_t, core::route>> routes_;      // with their versions
   std::map<int64_t, chunks> chunks_;                           // by queue
   std::map<int64_t, std::map<uint16_t, inbox::receipt>> received_;
   std::map<int64_t, letter> mail_;
