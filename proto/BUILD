@@ -1,4 +1,4 @@
-load("//tools/bazel:cc.bzl", "COLD")
+load("//tools/bazel:cc.bzl", "COLD", "RARE")
 load("//tools/bazel:cc_proto.bzl", "cc_proto")
 
 package(default_visibility = ["//visibility:private"])
@@ -13,6 +13,7 @@ exports_files(
 cc_proto(
     name = "rocketmq",
     src = "rocketmq.proto",
+    copts = COLD,
     grpc = True,
     visibility = [
         "//rules:__subpackages__",
@@ -24,7 +25,7 @@ cc_proto(
 cc_proto(
     name = "config",
     src = "config.proto",
-    copts = COLD,
+    copts = RARE,
     visibility = [
         "//broker:__subpackages__",
         "//rules:__subpackages__",
@@ -54,7 +55,7 @@ cc_proto(
 cc_proto(
     name = "api",
     src = "api.proto",
-    copts = COLD,
+    copts = RARE,
     visibility = [
         "//broker:__subpackages__",
         "//load:__pkg__",
@@ -66,7 +67,7 @@ cc_proto(
 cc_proto(
     name = "product",
     src = "product.proto",
-    copts = COLD,
+    copts = RARE,
     visibility = [
         "//broker:__subpackages__",
         "//tests:__subpackages__",

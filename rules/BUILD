@@ -1,4 +1,4 @@
-load("//tools/bazel:cc.bzl", "dunlin_library")
+load("//tools/bazel:cc.bzl", "COLD", "dunlin_library")
 
 package(default_visibility = ["//visibility:public"])
 
@@ -19,6 +19,7 @@ dunlin_library(
         "//base",
         "//proto:config",
         "//rules/queue:message_queue",
+        "//runtime",
         "//storage",
         "//third_party:absl_status",
         "//third_party:boost_json",
@@ -31,6 +32,7 @@ dunlin_library(
     name = "rules",
     srcs = ["rule_set.cpp"],
     hdrs = ["rule_set.hpp"],
+    copts = COLD,
     deps = [
         ":common",
         "//rules/inbound",

@@ -9,6 +9,7 @@
 
 #include "proto/config.pb.h"
 #include "rules/queue/message_queue.hpp"
+#include "runtime/local_message.hpp"
 
 namespace dunlin::rules {
 
@@ -25,4 +26,4 @@ struct change_rule {
 
 }  // namespace dunlin::rules
 
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(dunlin::rules::change_rule)
+DUNLIN_LOCAL_MESSAGE(dunlin::rules::change_rule)

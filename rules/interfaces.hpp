@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "rules/state.hpp"
+#include "runtime/local_message.hpp"
 
 namespace dunlin::rules {
 
@@ -83,11 +84,11 @@ using ingress_actor = caf::typed_actor<caf::replies_to<inject>::with<injected>>;
 
 }  // namespace dunlin::rules
 
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(dunlin::rules::store)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(dunlin::rules::stored)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(dunlin::rules::client_event)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(dunlin::rules::inject)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(dunlin::rules::injected)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(dunlin::rules::describe)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(dunlin::rules::rule_status)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(dunlin::rules::stop)
+DUNLIN_LOCAL_MESSAGE(dunlin::rules::store)
+DUNLIN_LOCAL_MESSAGE(dunlin::rules::stored)
+DUNLIN_LOCAL_MESSAGE(dunlin::rules::client_event)
+DUNLIN_LOCAL_MESSAGE(dunlin::rules::inject)
+DUNLIN_LOCAL_MESSAGE(dunlin::rules::injected)
+DUNLIN_LOCAL_MESSAGE(dunlin::rules::describe)
+DUNLIN_LOCAL_MESSAGE(dunlin::rules::rule_status)
+DUNLIN_LOCAL_MESSAGE(dunlin::rules::stop)

@@ -8,6 +8,7 @@
 #include <memory>
 
 #include "rules/spool.hpp"
+#include "runtime/local_message.hpp"
 
 namespace dunlin::rules {
 
@@ -25,5 +26,5 @@ struct hold_until_spooled {
 
 }  // namespace dunlin::rules
 
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(dunlin::rules::adopt_spool)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(dunlin::rules::hold_until_spooled)
+DUNLIN_LOCAL_MESSAGE(dunlin::rules::adopt_spool)
+DUNLIN_LOCAL_MESSAGE(dunlin::rules::hold_until_spooled)

@@ -13,10 +13,9 @@
 //   }
 #pragma once
 
-#include <caf/mailbox_element.hpp>
-
-#include <tuple>
 #include <typeinfo>
+
+#include "runtime/local_message.hpp"
 
 namespace dunlin {
 
@@ -24,7 +23,7 @@ namespace dunlin {
 template <class T>
 T* carried(caf::mailbox_element& m) {
   using exactly = caf::mailbox_element_vals<T>;
-  return &typeid(m) == &typeid(exactly) ? &std::get<0>(static_cast<exactly&>(m).data()) : nullptr;
+  return &typeid(m) == &typeid(exactly) ? &static_cast<exactly&>(m).value : nullptr;
 }
 
 }  // namespace dunlin

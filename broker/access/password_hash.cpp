@@ -12,6 +12,7 @@
 #include <optional>
 
 #include "base/crypto.hpp"
+#include "base/hex.hpp"
 
 namespace dunlin::access {
 
@@ -86,13 +87,10 @@ std::optional<foreign_hash> parse_salted(std::string_view text) {
   if (scheme.size() < 2 ||
       (name != "md5" && name != "sha1" && name != "sha256" && name != "sha512"))
     return {};
-#pragma GCC diagnostic push  // Debian 12's Abseil has only the form that Debian 13's deprecates
-#pragma GCC diagnostic ignored "-Wdeprecated-declarations"
   foreign_hash h{.digest = EVP_get_digestbyname(name.c_str()),
                  .salt_first = scheme[1] == "prefix",
-                 .salt = absl::HexStringToBytes(parts[3]),
-                 .hash = absl::HexStringToBytes(parts[4])};
-#pragma GCC diagnostic pop
+                 .salt = from_hex(parts[3]),
+                 .hash = from_hex(parts[4])};
   if (!h.digest || h.hash.size() < hash_bytes_min || h.hash.size() > sha512_bytes) return {};
   const bool is_valid = scheme[1] == "pbkdf2"
                             ? scheme.size() == 3 && absl::SimpleAtoi(scheme[2], &h.iterations) &&

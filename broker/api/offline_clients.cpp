@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/hex.hpp"
 #include "broker/api/client_messages.hpp"
 #include "broker/http/proto_json.hpp"
 
@@ -46,10 +47,7 @@ std::optional<std::string> offline_place(const std::string& from) {
   const std::string hex = from.substr(offline_mark.size());
   if (hex.size() % 2 != 0 || hex.find_first_not_of("0123456789abcdef") != std::string::npos)
     return std::nullopt;
-#pragma GCC diagnostic push  // Debian 12's Abseil has only the form that Debian 13's deprecates
-#pragma GCC diagnostic ignored "-Wdeprecated-declarations"
-  return absl::HexStringToBytes(hex);
-#pragma GCC diagnostic pop
+  return from_hex(hex);
 }
 
 void add_offline_clients(const client_provider& p, operate::client_query what,

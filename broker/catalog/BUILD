@@ -1,9 +1,10 @@
-load("//tools/bazel:cc.bzl", "dunlin_library")
+load("//tools/bazel:cc.bzl", "COLD", "dunlin_library")
 
 dunlin_library(
     name = "catalog",
     srcs = glob(["*.cpp"]),
     hdrs = glob(["*.hpp"]),
+    copts = COLD,
     visibility = ["//visibility:public"],
     deps = [
         "//base",

@@ -6,6 +6,7 @@
 #include <cstdlib>
 #include <utility>
 
+#include "base/hex.hpp"
 #include "base/stable_hash.hpp"
 
 namespace dunlin::catalog {
@@ -23,10 +24,7 @@ certificates& certificates::of_this_node() {
 }
 
 certificates::packed_serial certificates::pack(const std::string& serial) {
-#pragma GCC diagnostic push  // Debian 12's Abseil has only the form that Debian 13's deprecates
-#pragma GCC diagnostic ignored "-Wdeprecated-declarations"
-  const std::string bytes = absl::HexStringToBytes(serial);
-#pragma GCC diagnostic pop
+  const std::string bytes = from_hex(serial);
   packed_serial out{};
   out[0] = static_cast<char>(bytes.copy(&out[1], serial_bytes_max));
   return out;

@@ -21,6 +21,7 @@
 #include "broker/inbox/store.hpp"
 #include "broker/routing/inbox_gate.hpp"
 #include "broker/routing/node_context.hpp"
+#include "runtime/local_message.hpp"
 #include "runtime/pinned.hpp"
 
 namespace dunlin::inbox {
@@ -116,4 +117,4 @@ class coordinator final : public pinned<coordinator_actor::base> {
 
 }  // namespace dunlin::inbox
 
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(dunlin::inbox::coordinator_task)
+DUNLIN_LOCAL_MESSAGE(dunlin::inbox::coordinator_task)

@@ -13,7 +13,9 @@ namespace dunlin::inbox {
 
 void reader::expect(const grant& g) {
   const auto early = early_.find(g.queue);
-  queues_[g.queue] = {.claim = g.claim, .next = early == early_.end() ? 0 : early->second};
+  owned_queue& q = queues_[g.queue];  // new: the previous claim has detached it
+  q.claim = g.claim;
+  q.next = early == early_.end() ? 0 : early->second;
 }
 
 void reader::attach(int64_t queue, const session_actor& who) {

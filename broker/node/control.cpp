@@ -10,13 +10,14 @@
 #include "broker/api/node_calls.hpp"
 #include "broker/routing/retained/list.hpp"
 #include "broker/session/observe/client_list.hpp"
+#include "runtime/local_message.hpp"
 #include "runtime/spawn_function.hpp"
 
 namespace dunlin {
 struct time_is_over {};
 }  // namespace dunlin
 
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(dunlin::time_is_over)
+DUNLIN_LOCAL_MESSAGE(dunlin::time_is_over)
 
 namespace dunlin {
 namespace {

@@ -1,10 +1,10 @@
-load("//tools/bazel:cc.bzl", "COLD", "dunlin_library")
+load("//tools/bazel:cc.bzl", "RARE", "dunlin_library")
 
 dunlin_library(
     name = "product",
     srcs = glob(["*.cpp"]),
     hdrs = glob(["*.hpp"]),
-    copts = COLD,
+    copts = RARE,
     visibility = ["//visibility:public"],
     deps = [
         "//base",

@@ -12,6 +12,7 @@
 #include "rules/inbound/verdict.hpp"
 #include "rules/rate_meter.hpp"
 #include "rules/retry.hpp"
+#include "runtime/local_message.hpp"
 #include "runtime/told.hpp"
 
 namespace dunlin::rules {
@@ -59,7 +60,7 @@ struct inbound_progress {
 }  // namespace
 }  // namespace dunlin::rules
 
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(dunlin::rules::inbound_progress)
+DUNLIN_LOCAL_MESSAGE(dunlin::rules::inbound_progress)
 
 namespace dunlin::rules {
 namespace {

@@ -22,6 +22,7 @@
 #include "rules/outbound/core.hpp"
 #include "rules/queue/message_queue.hpp"
 #include "rules/spool.hpp"
+#include "runtime/local_message.hpp"
 
 namespace dunlin::rules {
 
@@ -122,4 +123,4 @@ class driver {
 
 }  // namespace dunlin::rules
 
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(dunlin::rules::progress)
+DUNLIN_LOCAL_MESSAGE(dunlin::rules::progress)

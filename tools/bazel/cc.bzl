@@ -21,6 +21,9 @@ def _if_optimized(values, otherwise = []):
 # For code that is not on the path of a message: it compiles faster.
 COLD = _if_optimized(["-O1"])
 
+# For code that serves operators, or mostly calls libraries: it compiles faster still.
+RARE = _if_optimized(["-Og"])
+
 def _precompiled(name):
     return ["-include", "$(GENDIR)/tools/bazel/%s.hpp" % name]
 

@@ -4,6 +4,12 @@ A target uses it by depending on it and passing `-include $(GENDIR)/PACKAGE/NAME
 NAME.hpp.gch first. The header is compiled with the toolchain and the options of the current configuration.
 """
 
+def _include(name):
+    line = "#include <%s>\n" % name
+
+    # GCC forgets the diagnostic pragmas of a precompiled header, and Debian 13's hash tables need theirs.
+    return "#if __GNUC__ < 13\n%s#endif\n" % line if "flat_hash" in name else line
+
 def _precompiled_header(ctx):
     toolchain = ctx.attr._cc_toolchain[cc_common.CcToolchainInfo]
     features = cc_common.configure_features(
@@ -24,7 +30,7 @@ def _precompiled_header(ctx):
     )
     header = ctx.actions.declare_file(ctx.label.name + ".hpp")
     compiled = ctx.actions.declare_file(ctx.label.name + ".hpp.gch")
-    ctx.actions.write(header, "".join(["#include <%s>\n" % name for name in ctx.attr.headers]))
+    ctx.actions.write(header, "".join([_include(name) for name in ctx.attr.headers]))
 
     # Clang records the path and the time of its input file, which would tie the result to one checkout.
     source = [header.path]
