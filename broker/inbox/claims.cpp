@@ -63,13 +63,14 @@ std::vector<T> take_front(std::vector<T>& all, size_t most) {
 // -- CONNECT --------------------------------------------------------------------------------------
 
 void claims::connect(const std::shared_ptr<pending_connect>& c) {
+  c->since_ms = co_.home().now_ms();
+  if (is_abandoned(*c)) return drop_connect(std::move(c->what.connection));
   if (waiting_connects_ >= waiting_connects_max && c->what.connection)
     return refuse_connect(std::move(c->what.connection), co_.node(), c->what.request,
                           {mqtt::reason::server_busy, "too many CONNECTs wait for the database"});
   const key id = postgresql::key_of(c->what.request->client_id);
   entry& e = entries_[id];
   e.client_id = c->what.request->client_id;
-  c->since_ms = co_.home().now_ms();
   if (e.waiting)
     supersede(*e.waiting, *c);
   else

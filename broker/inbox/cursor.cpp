@@ -22,22 +22,32 @@ cursor::cursor(const positions& at, bool sent_is_estimate)
 
 // -- from the database ----------------------------------------------------------------------------
 
-bool cursor::has_room(size_t messages_max, size_t bytes_max) const {
-  return buffer_.size() < messages_max && buffer_bytes_ < bytes_max;
+bool cursor::has_room() const {
+  return buffer_.size() < shared_store::page_messages && buffer_bytes_ < shared_store::page_bytes;
 }
 
 void cursor::announce(const chunk& c, int64_t offset_ms) {
-  constexpr size_t pages = 8;
   next_ = std::max(next_, c.last);
-  if (c.count > 0 && c.last - c.count == fetched_ &&
-      has_room(pages * shared_store::page_messages, pages * shared_store::page_bytes))
+  if (c.count == 0 || c.last <= fetched_) return;
+  if (c.last - c.count == fetched_ && has_room())
     add(c, offset_ms);
+  else if (copies_bytes_ < copies_bytes_max &&
+           copies_.try_emplace(c.last - c.count, c, offset_ms).second)
+    copies_bytes_ += sizeof c + c.messages.size();
+  unpack_copies();
+}
+
+void cursor::unpack_copies() {
+  while (!copies_.empty() && copies_.begin()->first <= fetched_ && has_room()) {
+    const auto& [c, offset_ms] = copies_.begin()->second;
+    add(c, offset_ms);
+    copies_bytes_ -= sizeof c + c.messages.size();
+    copies_.erase(copies_.begin());
+  }
 }
 
 std::optional<uint64_t> cursor::begin_fetch() {
-  if (next_at_fetch_ || fetched_ >= next_ ||
-      !has_room(shared_store::page_messages, shared_store::page_bytes))
-    return std::nullopt;
+  if (next_at_fetch_ || fetched_ >= next_ || !has_room()) return std::nullopt;
   next_at_fetch_ = next_;
   return fetched_;
 }
@@ -47,6 +57,7 @@ void cursor::end_fetch(const std::vector<chunk>& found, int64_t offset_ms) {
   // What was in the inbox before the fetch and is not there now has been removed.
   if (found.empty()) fetched_ = std::max(fetched_, next_at_fetch_.value_or(0));
   next_at_fetch_.reset();
+  unpack_copies();
 }
 
 void cursor::add(const chunk& c, int64_t offset_ms) {
@@ -70,6 +81,7 @@ cursor::entry cursor::pop() {
   entry e = std::move(buffer_.front());
   buffer_.pop_front();
   if (e.what.msg) buffer_bytes_ -= e.what.msg->footprint();
+  unpack_copies();
   return e;
 }
 

@@ -11,9 +11,11 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "broker/core/outgoing.hpp"
@@ -27,7 +29,7 @@ class cursor {
   cursor(const positions& at, bool sent_is_estimate);
 
   // -- from the database --
-  // A chunk that was just appended. It is kept if it is the next one and there is room.
+  // A chunk that was just appended. If there is room it is kept, which saves fetching it.
   void announce(const chunk& c, int64_t offset_ms);
   // The position to fetch from, if a fetch is needed and none is under way.
   std::optional<uint64_t> begin_fetch();
@@ -76,9 +78,11 @@ class cursor {
     uint32_t count = 0, bytes = 0;
   };
   static constexpr uint64_t packet_ids = 65'535;
+  static constexpr size_t copies_bytes_max = 1 << 20;
 
   void add(const chunk& c, int64_t offset_ms);
-  bool has_room(size_t messages_max, size_t bytes_max) const;
+  bool has_room() const;
+  void unpack_copies();
   entry pop();
   uint64_t core::tally::*why_dropped(const entry& e, const policy& p) const;
   void send_one(entry e, core::outgoing& to_client, const policy& p, std::string& out,
@@ -93,6 +97,10 @@ class cursor {
   std::optional<uint64_t> next_at_fetch_;  // while one is under way
   core::ring<entry> buffer_;
   size_t buffer_bytes_ = 0;
+  // Announced chunks beyond buffer_, with their offset_ms, by first position. Without them, a
+  // session that has fallen behind once would have to fetch every later chunk.
+  std::map<uint64_t, std::pair<chunk, int64_t>> copies_;
+  size_t copies_bytes_ = 0;
   core::ring<extent> extents_;
   progress reported_;
   uint64_t urgent_acked_;  // the last one that was reported as urgent

@@ -88,7 +88,7 @@ class other_nodes {
   void call(const std::string& node, proto::ApiCall c, api_answered done);
   // Tells all others that a ban was made or removed here. Any thread.
   void share(const guard::ban& b);
-  // Sends it to this node, or with an empty name to all others. Any thread.
+  // Sends it to this node, or with an empty name to all others. On the first reactor.
   void poke(const std::string& node, poke_peer p);
   // Any thread.
   void report(const std::string& node, report_expulsion e);

@@ -58,6 +58,7 @@ class connection {
   // This machine's address on the open connection, as in "10.0.0.1" or "[fd00::1]".
   std::string local_host() const;
 
+  void close();                                  // the next statement connects again
   bool timed_out() const { return timed_out_; }  // the last statement
   // From any thread: the running statement and all later ones return Cancelled.
   void interrupt();
@@ -65,7 +66,6 @@ class connection {
  private:
   using deadline = std::chrono::steady_clock::time_point;
   absl::Status open();
-  void close();
   absl::Status broken();
   absl::Status await(deadline until);
   absl::StatusOr<rows> collect(std::chrono::milliseconds timeout);

@@ -167,7 +167,8 @@ absl::Status database::beat() {
   if (!std::exchange(health_.error, {}).empty()) log::info("database_available");
   lock.unlock();
   state_changed_.notify_all();
-  for (const auto& l : lanes_) l->beat_succeeded(node_id_, first_serial_of(process_));
+  for (const auto& l : lanes_)
+    l->beat_succeeded(node_id_, first_serial_of(process_), (*result)[0][8].int64());
   return absl::OkStatus();
 }
 

@@ -2,6 +2,8 @@
 
 #include <pthread.h>
 
+#include <utility>
+
 #include "base/log.hpp"
 
 namespace dunlin::postgresql {
@@ -47,8 +49,9 @@ void lane::submit(call c) {
   changed_.notify_one();
 }
 
-void lane::beat_succeeded(int32_t node, int64_t first_serial) {
+void lane::beat_succeeded(int32_t node, int64_t first_serial, int64_t server) {
   const std::lock_guard lock(mutex_);
+  if (std::exchange(server_, server) != server && beats_ > 0) server_changed_ = true;
   if (beats_++ == 0) {
     node_ = node;
     serial_ = first_serial;
@@ -74,7 +77,9 @@ void lane::run() {
     if (calls_.empty()) return;
     call next = std::move(calls_.front());
     calls_.pop_front();
+    const bool reconnects = std::exchange(server_changed_, false);
     lock.unlock();
+    if (reconnects) connection_.close();
     next.done(execute(next));
   }
 }

@@ -57,7 +57,9 @@ class lane {
   std::string error() const;  // why the present call is being repeated; empty: it is not
 
   // For `database`. Calls wait for the first beat, and after a failure for the next one.
-  void beat_succeeded(int32_t node, int64_t first_serial);
+  // `server` identifies the primary. When it changes the lane reconnects, because a deposed primary
+  // may go on answering unconfirmed reads.
+  void beat_succeeded(int32_t node, int64_t first_serial, int64_t server);
   // Cancels all calls, also later ones, and returns after their callbacks.
   void stop();
 
@@ -86,6 +88,8 @@ class lane {
   std::condition_variable changed_;
   std::deque<call> calls_;
   uint64_t beats_ = 0;
+  int64_t server_ = 0;
+  bool server_changed_ = false;
   std::string error_;
   bool stopping_ = false;
   // Set by the first beat; from then on they belong to the lane's thread.

@@ -22,9 +22,11 @@ CREATE FUNCTION pg_temp.key_of(t text) RETURNS uuid LANGUAGE sql
 INSERT INTO dunlin.session(id, queue, stored, expiry_s, expires, client_id, user_name)
   SELECT pg_temp.key_of('dev' || n), -n, true, 4294967295, 'infinity', ('dev' || n)::bytea,
     ('user' || n / 10)::bytea FROM generate_series({0}, {1}) n;
-INSERT INTO dunlin.subscription(key, session, queue, options, identifier, filter)
-  SELECT pg_temp.key_of('dev/' || n), pg_temp.key_of('dev' || n), -n, 1, 0, ('dev/' || n)::bytea
-    FROM generate_series({0}, {1}) n;
+INSERT INTO dunlin.route VALUES (pg_temp.key_of('dev/+'), 0, 'dev/+', 'xx', '')
+  ON CONFLICT DO NOTHING;
+INSERT INTO dunlin.subscription(key, session, queue, options, identifier, filter, route)
+  SELECT pg_temp.key_of('dev/' || n), pg_temp.key_of('dev' || n), -n, 1, 0, ('dev/' || n)::bytea,
+    pg_temp.key_of('dev/+') FROM generate_series({0}, {1}) n;
 """
 REQUESTS = [
     ("GET", "clients?max=100"),

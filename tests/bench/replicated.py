@@ -23,6 +23,8 @@ DUNLIN = os.path.abspath(os.environ.pop("DUNLIN_BIN", BUILT / "broker/dunlin"))
 LOAD = os.environ.get("LOAD_BIN", BUILT / "load/dunlin-load")
 SYSTEMS = {
     "dunlin": lambda: systems.dunlin(DUNLIN),
+    # The payloads of dunlin-load compress far better than real ones. This is the other extreme.
+    "uncompressed": lambda: systems.dunlin(DUNLIN, compresses=False),
     "nats": systems.nats,
     "rabbitmq": systems.rabbitmq,
 }
@@ -61,7 +63,7 @@ def run_load(system, arguments, seconds):
     subprocess.run([LOAD, *warm_up.split(), "--target", targets], capture_output=True, check=True)
     command = [LOAD, *arguments.split(), "--qos", "1", "--payload", "100", "--persistent"]
     command += ["--target", targets, "--connecting", "16", "--setup-max", "180"]
-    command += ["--drain-max", "30", "--warmup", "2"]
+    command += ["--drain-max", "30", "--warmup", "5"]  # as long as acknowledgements are deferred
     command += ["--pid", ",".join(str(p) for pids in system.processes().values() for p in pids)]
     command += ["--seconds", str(seconds), "--json", "-", "--quiet"]
     before = cpu_by_role(system)
@@ -91,6 +93,7 @@ def describe(result):
 def meets_goal(name, results):
     """Prints the comparison of Dunlin with the best peer that finished the scenario."""
     own = results.pop("dunlin")
+    results.pop("uncompressed", None)
     met = cost(own) is not None
     if met and name.startswith("sparse") and own["delivery_ms"]["p99"] > SPARSE_P99_MS:
         print(f"  p99 is over {SPARSE_P99_MS} ms")
@@ -118,7 +121,7 @@ def main():
         for title in options.systems:
             with SYSTEMS[title]() as system:
                 results[title] = run_load(system, SCENARIOS[name][0], options.seconds)
-            print(f"  {title:9}{describe(results[title])}", flush=True)
+            print(f"  {title:13}{describe(results[title])}", flush=True)
         if "dunlin" in results:
             met = meets_goal(name, results) and met
     return 0 if met else 1

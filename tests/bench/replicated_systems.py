@@ -17,7 +17,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "e2e"))
 from kit.cluster import Cluster
 from kit.node import Process, free_ports, port_open, wait_until
 from kit.postgresql import Database, PostgreSQL
-from kit.wire import Wire
+from kit.wire import Closed, Nothing, Wire
 
 PEERS = Path(os.environ.get("DUNLIN_CACHE", Path.home() / ".cache/dunlin")) / "peers"
 NATS, RABBITMQ = "2.15.3", "4.2.5"
@@ -35,9 +35,11 @@ class System:
 
 @contextlib.contextmanager
 def postgresql(standbys=2):
-    server = PostgreSQL(standbys, POSTGRESQL_SETTINGS)
+    server = PostgreSQL(standbys, f"{POSTGRESQL_SETTINGS}\nmin_wal_size = 1GB\nwal_keep_size = 32MB")
     try:
-        yield server.start().database()
+        server.start().preallocate_wal(segments=20)
+        os.sync()
+        yield server.database()
     finally:
         server.remove()
 
@@ -66,15 +68,17 @@ def dunlin_on(database, program, nodes=3):
 
 
 @contextlib.contextmanager
-def dunlin(program):
+def dunlin(program, compresses=True):
     with postgresql() as database, dunlin_on(database, program) as system:
+        if not compresses:
+            database.sql("ALTER TABLE dunlin.chunk ALTER messages SET STORAGE EXTERNAL")
         yield system
 
 
 def accepts_sessions(port):
     try:
         Wire.open(port, f"probe-{port}").close()
-    except (AssertionError, OSError):
+    except (AssertionError, OSError, Closed, Nothing):
         return False
     return True
 

@@ -17,5 +17,6 @@ def test_the_fake_and_postgresql_return_the_same_for_random_calls(database):
     seed, *lines = done.stdout.splitlines() or [""]
     assert done.returncode == 0, "\n".join([seed, *lines[-30:], done.stderr])
     assert len(lines) == calls
-    for reached in ("outcome 2", "outcome 3", "outcome 4", "revoked", "took 1", "dropped 1"):
+    outcomes = "outcome 2", "outcome 3", "outcome 4"
+    for reached in (*outcomes, "revoked", "took 1", "dropped 1", " all[", "mail for"):
         assert any(reached in line for line in lines), f"{seed} has never reached '{reached}'"

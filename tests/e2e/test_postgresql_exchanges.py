@@ -1,7 +1,6 @@
 """store.sessions: postgresql: interrupted QoS 2 exchanges, and bounds on greedy clients."""
 
-import re
-from pathlib import Path
+import signal
 
 import pytest
 from kit.node import wait_until
@@ -9,7 +8,6 @@ from kit.wire import Wire, ack, connect, publish, subscribe
 from test_postgresql import STORED, clean, offline, owners, stored, wipe
 
 pytestmark = pytest.mark.dunlin
-MANUAL = Path(__file__).parents[2] / "docs/operate/database.md"
 
 
 def queued(database, client_id):
@@ -154,29 +152,14 @@ def test_members_that_come_and_go_do_not_deadlock_with_their_groups(database, ma
     assert database.server.sql(deadlocks) == "0"
 
 
-def test_the_manual_frees_routes_that_no_subscription_uses(database, make_node):
-    node = make_node(database.config())
-    offline(node, "group", "$share/used/jobs/+/#")
-    hoarder = stored(node, "hoarder")
-    hoarder.subscribe("$share/former/é//+", 1)
-    offline(node, "plain", "é//+")  # which the route of that group covers
-    hoarder.disconnect()
-    shapes = ["/".join(f"{n:08b}".replace("1", "+")) for n in range(255)]
-    for first in range(0, 254, 16):
-        hoarder = stored(node, "hoarder")
-        assert {hoarder.subscribe(f, 1) for f in shapes[first : min(first + 16, 254)]} == {1}
-    assert stored(node, "new").subscribe(shapes[254], 1) == 0x97
-    clean(node, "hoarder").disconnect()
-    wait_until(lambda: int(owners(database)) <= 1, 10, "the hoarder's session has ended")
-    statements = re.search(r"```sql\n(BEGIN;.*?)```", MANUAL.read_text(), re.S)[1]
-    routes = "SELECT count(*), count(nullif(group_filter, '')) FROM dunlin.route"
-    database.sql(statements)
-    assert database.sql(routes) == "256|2"
-    node.stop()
-    database.sql(statements)
-    assert database.sql(routes) == "2|1"
-    node.start()
-    assert stored(node, "new").subscribe(shapes[254], 1) == 1
-    for client_id, topic in [("plain", "é//x"), ("group", "jobs/1/2")]:
-        clean(node, "p").publish_acked(topic, "x")
-        assert stored(node, client_id).take().topic == topic
+def test_a_connect_that_was_abandoned_at_a_paused_node_takes_nothing_over(database, make_cluster):
+    n1, n2 = make_cluster(2, database.config()).nodes
+    current = stored(n2, "device")
+    n1.process.send_signal(signal.SIGSTOP)
+    abandoned = Wire(n1.port, 5)
+    abandoned.send(connect("device", 5, **STORED))
+    abandoned.close()
+    n1.process.send_signal(signal.SIGCONT)
+    stored(n1, "later")
+    current.expect_nothing()
+    current.ping()

@@ -30,5 +30,113 @@ TEST(DatabaseSim, MessagesOfOneReadKeepTheirOrderAcrossShardsAndP2p) {
   EXPECT_EQ(s.payloads(), sent);
 }
 
+class DatabaseClusterSim : public testing::Test {
+ protected:
+  void subscribe(client& c, std::string_view filter, uint8_t qos) {
+    n_.subscribe(c, filter, qos);
+    n_.advance(1000);
+  }
+  // Returns how many copies node 0 has forwarded to the other node.
+  uint64_t publish(client& c, std::string_view topic, uint8_t qos) {
+    const auto forwarded = [](const metrics::counters& i) -> const auto& { return i.forwarded; };
+    const uint64_t before = n_[0].total(forwarded);
+    c.publish(topic, "x", qos);
+    n_.advance(1000);
+    return n_[0].total(forwarded) - before;
+  }
+  size_t routes() { return n_[0].dir().inboxes->routes.load()->size(); }
+
+  const connect_options persistent_{.clean = false, .expiry_s = 3600};
+  fakes::seeded_random random_;
+  nodes n_{random_, {2, 3}, {}, in_database()};
+};
+
+TEST_F(DatabaseClusterSim, AConnectAbandonedAtAPausedNodeTakesNothingOver) {
+  client& abandoned = n_.make_client("d");
+  n_.pause(0);
+  n_.begin_connect(0, abandoned, persistent_);
+  abandoned.lose();
+  client& current = n_.make_client("d");
+  n_.begin_connect(1, current, persistent_);
+  n_.advance(1500);
+  n_.go_on(0);
+  n_.advance(2000);
+  EXPECT_TRUE(current.open()) << current.take();
+}
+
+TEST_F(DatabaseClusterSim, AClientMayPublishAndCloseWithoutWaitingForConnack) {
+  client& s = n_.connect(1, "s", persistent_);
+  subscribe(s, "t", 1);
+  client& hasty = n_.make_client("hasty");
+  n_.begin_connect(0, hasty);
+  hasty.publish("t", "x", 1);
+  hasty.lose();
+  n_.advance(2000);
+  EXPECT_EQ(s.payloads(), "x");
+}
+
+TEST_F(DatabaseClusterSim, ANodeGetsNoCopyOfWhatItsInboxesDeliver) {
+  client& s = n_.connect(1, "s", persistent_);
+  client& clean = n_.connect(1, "clean");
+  client& p = n_.connect(0, "p");
+  for (const char* filter : {"a/b/c", "a/b/+", "#"}) {
+    SCOPED_TRACE(filter);
+    subscribe(s, filter, 1);
+    EXPECT_EQ(publish(p, "a/b/c", 1), 0u);
+    EXPECT_EQ(publish(p, "a/b/c", 0), 1u);
+    subscribe(clean, filter, 1);
+    EXPECT_EQ(publish(p, "a/b/c", 1), 1u);
+    EXPECT_EQ(clean.payloads(), "x");
+    clean.unsubscribe(filter);
+    n_.advance(1000);
+    EXPECT_EQ(publish(p, "a/b/c", 1), 0u);
+    EXPECT_EQ(s.payloads(), "x x x x");
+    subscribe(s, filter, 0);
+    EXPECT_EQ(publish(p, "a/b/c", 1), 1u);
+    EXPECT_EQ(s.payloads(), "x");
+    s.unsubscribe(filter);
+    n_.advance(1000);
+    EXPECT_EQ(publish(p, "a/b/c", 0), 0u);
+  }
+}
+
+TEST_F(DatabaseClusterSim, ASubscriptionRestoresARouteWhoseRemovalItsNodeHasNotSeen) {
+  client& s = n_.connect(1, "s", persistent_);
+  subscribe(s, "t", 1);
+  s.unsubscribe("t");
+  n_.advance(500);
+  n_.db().tables().prune_routes();
+  subscribe(s, "t", 1);
+  publish(n_.connect(0, "p"), "t", 1);
+  EXPECT_EQ(s.payloads(), "x");
+}
+
+TEST_F(DatabaseClusterSim, AGroupKeepsItsRouteUntilItsLastMemberLeaves) {
+  client& s = n_.connect(1, "s", persistent_);
+  client& clean = n_.connect(1, "clean");
+  for (client* c : {&s, &clean}) subscribe(*c, "$share/g/t", 1);
+  for (client* c : {&s, &clean}) {
+    EXPECT_EQ(routes(), 1u);
+    c->unsubscribe("$share/g/t");
+    n_.advance(12'000);
+  }
+  EXPECT_EQ(routes(), 0u);
+  subscribe(clean, "$share/g/t", 1);
+  publish(n_.connect(0, "p"), "t", 1);
+  EXPECT_EQ(clean.payloads(), "x");
+}
+
+TEST_F(DatabaseClusterSim, ACleanMemberKeepsTheRouteOfAFormerGroupWithTheSameName) {
+  client& s = n_.connect(1, "s", persistent_);
+  client& clean = n_.connect(1, "clean");
+  subscribe(s, "$share/g/t", 1);
+  s.unsubscribe("$share/g/t");
+  n_.advance(500);
+  subscribe(clean, "$share/g/t", 1);
+  ASSERT_EQ(routes(), 1u);  // so messages go through the group's inbox
+  n_.advance(12'000);
+  EXPECT_EQ(routes(), 1u);
+}
+
 }  // namespace
 }  // namespace dunlin::sim

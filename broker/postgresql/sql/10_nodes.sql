@@ -36,7 +36,8 @@ CREATE TABLE lane(
   bytes bigint NOT NULL DEFAULT 0,
   PRIMARY KEY (node, lane)
 ) WITH (fillfactor = 10, autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 1000,
-        toast.autovacuum_vacuum_scale_factor = 0, toast.autovacuum_vacuum_threshold = 5000);
+        toast.autovacuum_vacuum_scale_factor = 0, toast.autovacuum_vacuum_threshold = 5000,
+        toast_tuple_target = 4000);
 ALTER TABLE lane ALTER result SET STORAGE EXTERNAL;
 
 CREATE FUNCTION check_settings() RETURNS bool LANGUAGE plpgsql AS $$
@@ -130,7 +131,7 @@ END $$;
 -- `confirmed` is the value of node.beat that the caller has last seen committed.
 CREATE FUNCTION beat(p uuid, confirmed bigint, routes bigint, own_address text)
 RETURNS TABLE(id int, name text, address text, beat bigint, routes_seen bigint, expelled bool,
-              routes_version bigint, queued_bytes bigint)
+              routes_version bigint, queued_bytes bigint, server timestamptz)
 LANGUAGE plpgsql SET lock_timeout = '1s' AS $$
 DECLARE written bigint; bytes bigint := queued_bytes();
 BEGIN
@@ -140,7 +141,8 @@ BEGIN
     WHERE n.process = p AND NOT n.expelled RETURNING n.beat INTO written;
   IF NOT FOUND THEN RAISE 'this node was expelled' USING ERRCODE = 'DN001'; END IF;
   IF written <= confirmed THEN RAISE 'the database has lost commits' USING ERRCODE = 'DN002'; END IF;
-  RETURN QUERY SELECT n.id, n.name, n.address, n.beat, n.routes_seen, n.expelled, v.version, bytes
+  RETURN QUERY SELECT n.id, n.name, n.address, n.beat, n.routes_seen, n.expelled, v.version, bytes,
+      pg_postmaster_start_time()
     FROM node n, routes_version v ORDER BY n.id;
 END $$;
 

@@ -38,11 +38,10 @@ BEGIN
     IF c.group_key IS NOT NULL THEN
       INSERT INTO session(id, queue, stored) VALUES (c.key, nextval('claim_number'), true)
         ON CONFLICT (id) DO UPDATE SET stored = true RETURNING queue INTO group_queue;
-      -- The group keeps its route while it has any member, because its inbox may have messages.
-      INSERT INTO subscription AS b
-        VALUES (c.group_key, c.key, group_queue, 256 | 8 | 2, 0, c.filter, c.route)
-        ON CONFLICT (key, session) DO UPDATE SET route = c.route
-        WHERE b.route IS NULL AND c.route IS NOT NULL;
+      -- Its route has its id as the key. If the route exists, the inbox may have messages, so any
+      -- member keeps it, also one that needs none.
+      INSERT INTO subscription VALUES (c.group_key, c.key, group_queue, 256 | 8 | 2, 0, c.filter, c.key)
+        ON CONFLICT DO NOTHING;
     END IF;
     INSERT INTO subscription AS b
       VALUES (c.key, c.session, c.queue, c.options, c.identifier, c.filter, c.route)
@@ -59,9 +58,10 @@ BEGIN
   RETURN int8send(current_routes_version());
 END $$;
 
--- Removes the routes that no subscription uses. Returns the version of the routes.
+-- Removes the routes that no subscription uses. Returns the version of the routes. It gives up if a
+-- subscribe() is slow, because all later ones wait behind its lock request.
 CREATE FUNCTION prune_routes(n int) RETURNS bytea
-LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off AS $$
+LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET lock_timeout = '100ms' AS $$
 DECLARE
   unused uuid[] := ARRAY(SELECT r.key FROM route r
     WHERE (SELECT true FROM subscription b WHERE b.route = r.key LIMIT 1) IS NULL);
@@ -73,6 +73,8 @@ BEGIN
     IF FOUND THEN UPDATE routes_version SET version = version + 1, pruned = version + 1; END IF;
   END IF;
   RETURN int8send(current_routes_version());
+EXCEPTION WHEN lock_not_available THEN
+  RETURN (SELECT int8send(version) FROM routes_version);
 END $$;
 
 -- The routes that were added since version `after`, or all if any were removed. At least one row.

@@ -3,8 +3,9 @@ load("//tools/bazel:cc.bzl", "dunlin_binary", "dunlin_test")
 package(default_visibility = ["//visibility:private"])
 
 dunlin_test(
-    name = "cursor_test",
+    name = "inbox_test",
     size = "small",
+    srcs = glob(["*_test.cpp"]),
     deps = [
         "//broker/inbox",
         "//tests/broker/core:packets",

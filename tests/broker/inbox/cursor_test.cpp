@@ -77,7 +77,7 @@ TEST_F(Cursor, FetchesFromTheAcknowledgedPositionOneCallAtATime) {
   EXPECT_EQ(cursor_->begin_fetch(), std::nullopt);
 }
 
-TEST_F(Cursor, AnAnnouncedChunkIsUsedOnlyIfItIsTheNextOne) {
+TEST_F(Cursor, AnAnnouncedChunkWaitsForThoseBeforeIt) {
   resume({});
   cursor_->announce(make_chunk(0, "a"), 0);
   cursor_->announce(make_chunk(0, "a"), 0);
@@ -87,6 +87,25 @@ TEST_F(Cursor, AnAnnouncedChunkIsUsedOnlyIfItIsTheNextOne) {
   cursor_->announce(make_chunk(1, "b"), 0);
   cursor_->end_fetch({make_chunk(1, "b"), make_chunk(2, "c")}, 0);
   EXPECT_EQ(sent(), "b2 c3");
+}
+
+TEST_F(Cursor, ChunksThatAreAnnouncedOutOfOrderNeedNoFetch) {
+  resume({});
+  cursor_->announce(make_chunk(2, "c"), 0);
+  cursor_->announce(make_chunk(1, "b"), 0);
+  fetch({make_chunk(0, "a"), make_chunk(1, "b")});
+  EXPECT_EQ(sent(), "a1 b2 c3");
+  EXPECT_EQ(cursor_->begin_fetch(), std::nullopt);
+}
+
+TEST_F(Cursor, KeepsABoundedAmountOfAnnouncedChunks) {
+  resume({});
+  for (uint64_t first = 0; first < 200'000; first += 1000)
+    cursor_->announce(make_chunk(first, std::string(1000, 'a')), 0);
+  const size_t kept = cursor_->take_all().size();
+  EXPECT_GT(kept, 10'000u);
+  EXPECT_LT(kept, 100'000u);
+  EXPECT_EQ(cursor_->begin_fetch(), kept);
 }
 
 TEST_F(Cursor, AnEmptyFetchSkipsOnlyWhatWasKnownBeforeIt) {

@@ -135,6 +135,46 @@ class PostgreSQL:
             self.kill()
         self.script("failover")
 
+    def preallocate_wal(self, segments):
+        """Leaves every server with recycled WAL segments, as one has that has run for a while.
+
+        Creating a segment stalls all commits. Needs a small wal_keep_size and a large min_wal_size.
+        """
+        switch = "--command=SELECT pg_logical_emit_message(true, '', ''), pg_switch_wal()"
+        self.script("sql", *[switch] * segments)
+        self._await_standbys()  # before the checkpoint recycles what they still need
+        self.sql("CHECKPOINT")
+        self._await_standbys()
+        for port in self.standbys:
+            self.script("sql", "-p", port, "--command=CHECKPOINT")
+
+    def _await_standbys(self):
+        end = self.sql("SELECT pg_current_wal_flush_lsn()")
+        behind = f"SELECT count(*) FROM pg_stat_replication WHERE replay_lsn < '{end}'"
+        wait_until(lambda: self.sql(behind) == "0", 60, "the standbys have caught up")
+
+    def depose(self, keeping):
+        """Promotes a standby while the primary goes on serving the connections with this name."""
+        old, (new, other) = self.primary, self.standbys
+
+        def on(port, *statements):
+            return self.script("sql", "-p", port, *(f"--command={s}" for s in statements))
+
+        upstream = on(other, "SHOW primary_conninfo").replace("'", "''")
+        on(other, f"ALTER SYSTEM SET primary_conninfo = '{upstream} port={new}'")
+        on(other, "SELECT pg_reload_conf()")
+        follows = "SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming'"
+        wait_until(lambda: on(new, follows) == "1", 30, "the other standby follows the new primary")
+        on(new, "SELECT pg_promote()")
+        (self.folder / "primary").write_text(str(new))
+        on(
+            old,
+            "SET synchronous_commit = local",
+            "ALTER ROLE ALL SET default_transaction_read_only = on",  # new connections skip it
+            "SELECT pg_terminate_backend(pid) FROM pg_stat_activity"
+            f" WHERE application_name LIKE 'dunlin%' AND application_name <> '{keeping}'",
+        )
+
     def back_up(self):
         """Takes a physical backup of a server without standbys, which is down meanwhile."""
         self.stop()

@@ -234,14 +234,13 @@ int64_t tables::subscribe(const std::vector<inbox::subscription_change>& changes
     if (shared && !sessions_.contains(id)) {
       sessions_[id] = {.id = id, .queue = ++claims_, .stored = true, .is_group = true};
       subscriptions_[{postgresql::key_of(shared->filter), id}] = {
-          claims_, {{.qos = 2, .retain_as_published = true}}, c.filter, kind::group};
+          claims_, {{.qos = 2, .retain_as_published = true}}, c.filter, kind::group, id};
     }
     subscriptions_[{id, c.of.id}] = {c.of.queue, *c.wanted, c.filter,
                                      shared ? kind::member : kind::plain};
     if (!c.route) continue;
     const key route = inbox::route_key(*c.route);
     subscriptions_.at({id, c.of.id}).route = route;
-    if (shared) subscriptions_.at({postgresql::key_of(shared->filter), id}).route = route;
     if (routes_.try_emplace(route, next_version, *c.route).second) routes_version_ = next_version;
   }
   return routes_version_;
