@@ -287,7 +287,7 @@ void writer::flush() {
   while (!matcher_ && !unmatched_.empty() && !waits_for_more()) begin_match();
   const bool batch_is_near = matcher_ || !unmatched_.empty();  // it takes the progress along
   while (!appending_ &&
-         (!matched_.empty() || !await_progress_.empty() || (lazy_is_due_ && !batch_is_near)))
+         (!matched_.empty() || (!batch_is_near && (lazy_is_due_ || !await_progress_.empty()))))
     send_append();
 }
 
