@@ -12,11 +12,21 @@
 
 namespace dunlin::net {
 
-class byte_stream {
+// What the TLS handshake has established. The base class describes a connection without TLS.
+class tls_details {
+ public:
+  virtual ~tls_details() = default;
+
+  // The user name in the client's certificate, where the listener asks for that; else empty.
+  virtual std::string certificate_user() const { return {}; }
+  // Nothing unless the listener uses the certificate registry and the client has a certificate.
+  virtual std::optional<peer_certificate> registered_certificate() const { return {}; }
+  virtual std::string_view tls_version() const { return {}; }  // "TLSv1.3"; empty: no TLS
+};
+
+class byte_stream : public tls_details {
  public:
   static constexpr long would_block = -1, failed = -2;
-
-  virtual ~byte_stream() = default;
 
   // Both return the number of bytes moved, would_block or failed; read_some() returns 0 at the end
   // of the stream.
@@ -30,12 +40,6 @@ class byte_stream {
   // Ends the stream as its protocol demands, as far as the peer takes that at once. Returns the
   // socket, which the caller closes; -1 when the stream closes it itself.
   virtual int end() = 0;
-
-  // The user name in the client's certificate, where the listener asks for that; else empty.
-  virtual std::string certificate_user() const { return {}; }
-  // Nothing unless the listener uses the certificate registry and the client has a certificate.
-  virtual std::optional<peer_certificate> registered_certificate() const { return {}; }
-  virtual std::string_view tls_version() const { return {}; }  // "TLSv1.3"; empty: no TLS
 };
 
 }  // namespace dunlin::net

@@ -17,6 +17,10 @@ namespace {
 
 std::atomic<uint64_t> next_id{1};
 
+metrics::relaxed_counter& open_connections(reactor& r, peer_kind kind) {
+  return kind == peer_kind::client ? r.count().connections : r.count().peer_connections;
+}
+
 }  // namespace
 
 connection::connection(net::reactor& r, int fd, std::string peer,
@@ -29,7 +33,7 @@ connection::connection(net::reactor& r, int fd, std::string peer,
       layers_(std::move(layers)),
       fd_(fd),
       kind_(kind) {
-  open_now().add();
+  open_connections(*reactor_, kind_).add();
   if (kind_ == peer_kind::client) reactor_->count().connections_total.add();
   if (open_) open_->fetch_add(1, std::memory_order_relaxed);
   reactor_->sockets().watch(fd_, *this);
@@ -39,6 +43,11 @@ connection::~connection() {
   // Nobody took it: the session that it was on its way to has ended.
   if (!closed_ && net::reactor::current() == reactor_) release(ending::at_once);
   if (!layers_ && fd_ >= 0) ::close(fd_);
+}
+
+const tls_details& connection::tls() const {
+  static const tls_details none;
+  return layers_ ? *layers_ : none;
 }
 
 void connection::leave() {
@@ -247,7 +256,7 @@ void connection::release(ending how) {
   }
   output_.clear();
   input_.partial = {};
-  open_now().sub();
+  open_connections(*reactor_, kind_).sub();
   if (counted_in_) counted_in_->fetch_sub(1, std::memory_order_relaxed);
   if (open_) open_->fetch_sub(1, std::memory_order_relaxed);
 }

@@ -69,12 +69,7 @@ class connection : public connection_base, public pollable {
   // The peer has hung up after detach(), or before, and has left no input to consume. Any thread.
   bool is_abandoned() const { return input_.abandoned.load(std::memory_order_relaxed); }
 
-  // As byte_stream says; empty without TLS.
-  std::optional<peer_certificate> registered_certificate() const {
-    return layers_ ? layers_->registered_certificate() : std::nullopt;
-  }
-  std::string certificate_user() const { return layers_ ? layers_->certificate_user() : ""; }
-  std::string_view tls_version() const { return layers_ ? layers_->tls_version() : ""; }
+  const tls_details& tls() const;
 
   // From now on `c` gets the bytes, those that the former consumer did not take first.
   void set_consumer(consumer* c) { consumer_ = c; }
@@ -154,9 +149,6 @@ class connection : public connection_base, public pollable {
   metrics::relaxed_counter& count(metrics::relaxed_counter metrics::counters::*of_clients,
                                   metrics::relaxed_counter metrics::counters::*of_nodes) {
     return reactor_->count().*(kind_ == peer_kind::client ? of_clients : of_nodes);
-  }
-  metrics::relaxed_counter& open_now() {
-    return count(&metrics::counters::connections, &metrics::counters::peer_connections);
   }
 
   net::reactor* reactor_;

@@ -146,7 +146,7 @@ TEST_F(TransportOfNodes, ADiallingNodeAndAnAcceptingOneTalkOverTls) {
   settle();
   EXPECT_TRUE(b_.in.got == much) << b_.in.got.size();
   EXPECT_EQ(a_.in.got, "from b");
-  EXPECT_EQ(a_.c->tls_version(), "TLSv1.3");
+  EXPECT_EQ(a_.c->tls().tls_version(), "TLSv1.3");
   a_.c->close();
   settle();
   EXPECT_TRUE(b_.in.closed);
@@ -265,7 +265,7 @@ TEST_F(TransportWithPool, TheReactorDoesNotComputeTheHandshake) {
   settle_until([&] { return b_.in.got == "hello"; });
   b_.say("welcome");
   settle_until([&] { return a_.in.got == "welcome"; });
-  EXPECT_EQ(b_.c->tls_version(), "TLSv1.3");
+  EXPECT_EQ(b_.c->tls().tls_version(), "TLSv1.3");
 }
 
 TEST_F(TransportWithPool, AConnectionMayEndWhileItsHandshakeIsComputed) {

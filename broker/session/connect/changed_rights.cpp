@@ -144,7 +144,7 @@ std::optional<access::role_ptr> present_role(const client& c, std::string_view u
   if (!now.roles) return nullptr;
   const access::role_ptr role = now.roles->find(now.roles->role_of(user));
   const bool is_there = user.empty() || (now.users && now.users->has(user)) ||
-                        (s.connection() && !s.connection()->certificate_user().empty());
+                        (s.connection() && !s.connection()->tls().certificate_user().empty());
   if (now.roles->enforced() && (!role || !is_there)) return {};
   return role;
 }

@@ -181,12 +181,12 @@ class handshake final : public net::consumer {
     if (const auto fault = check(c); fault.code != reason::success)
       return refuse(c.ver, fault.code, fault.why, true);
     // A certificate that the listener takes the user name from has authenticated its client.
-    std::string certified = c.props.authentication_method ? "" : conn_->certificate_user();
+    std::string certified = c.props.authentication_method ? "" : conn_->tls().certificate_user();
     const std::string_view user = certified.empty() ? c.user_name.value_or("") : certified;
     if (const auto no = node_.guard.admit(listener_->guard, {c.client_id, user, conn_->peer()},
                                           conn_->reactor().now_ms()))
       return refuse(c.ver, no->code, no->why, true);
-    certificate_ = conn_->registered_certificate();
+    certificate_ = conn_->tls().registered_certificate();
     if (certificate_)
       if (const char* why =
               catalog::certificates::of_this_node().refusal(*certificate_, wall_clock_ms()))

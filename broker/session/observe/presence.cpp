@@ -9,7 +9,7 @@ namespace dunlin {
 
 rules::client_event presence_event(rules::client_event_kind kind, std::string_view client_id,
                                    const net::connection& c) {
-  const auto peer = c.registered_certificate();
+  const auto peer = c.tls().registered_certificate();
   return {kind,
           std::string(client_id),
           operate::channel_id(c.id()),
@@ -47,7 +47,7 @@ void log_connected(const connect_request& r, bool session_present, const net::co
                                  {"keep_alive_s", r.keep_alive_s},
                                  {"user_name", r.user_name},
                                  {"listener", r.listener ? r.listener->name : ""},
-                                 {"tls", c.tls_version()}});
+                                 {"tls", c.tls().tls_version()}});
 }
 
 void log_disconnected(std::string_view client_id, const net::connection& c, std::string_view by,
