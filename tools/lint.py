@@ -107,6 +107,29 @@ def new_lines() -> dict[str, list[list[int]]]:
     return found
 
 
+def write_unit(folder: Path, names: list[str]) -> str:
+    """One source file that includes all of these. As in the build, each test gets a namespace."""
+    for name in names:
+        if name.startswith("tests/") and name.endswith("_test.cpp"):
+            copy = folder / name
+            copy.parent.mkdir(parents=True, exist_ok=True)
+            text = (ROOT / name).read_text()
+            copy.write_text(text.replace("\nnamespace {", f"\nnamespace {copy.stem} {{"))
+    unit = folder / "unit.cpp"
+    unit.write_text("".join(f'#include "{name}"\n' for name in names))
+    return str(unit)
+
+
+def unit_of(name: str) -> str:
+    """Files with the same result are checked together."""
+    path = Path(name)
+    if path.parts[0] != "tests":
+        return "/".join(path.parent.parts[:2])
+    if re.search(r"\bint (main|LLVMFuzzerTestOneInput)\(", (ROOT / name).read_text()):
+        return name
+    return f"{path.parent} tests" if name.endswith("_test.cpp") else str(path.parent)
+
+
 def tidy_unit(changed: dict[str, list[list[int]]]) -> list[str]:
     """What clang-tidy finds in these lines of files that can be compiled as one."""
     flags = ["-std=c++20", "-w", "-ferror-limit=0"]
@@ -119,16 +142,17 @@ def tidy_unit(changed: dict[str, list[list[int]]]) -> list[str]:
     clean = TIDY_CLEAN / hashlib.sha256(repr(given).encode()).hexdigest()
     if clean.exists():
         return []
-    with tempfile.NamedTemporaryFile("w", suffix=".cpp") as unit:
-        unit.write("".join(f'#include "{name}"\n' for name in changed))
-        unit.flush()
-        command += [unit.name, "--", *flags]
+    with tempfile.TemporaryDirectory() as folder:
+        command += [write_unit(Path(folder), list(changed)), "--", *flags]
         done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True)
+        output = done.stdout.replace(f"{folder}/", "")
     if done.returncode < 0:
         raise RuntimeError(f"clang-tidy was killed while it checked {', '.join(changed)}")
     # Other errors are no findings: clang 14 does not know all of C++20, and g++ finds what is
     # wrong. But without a header, such as one that Bazel has yet to make, nothing was checked.
-    found = re.findall(r"^.*(?:: warning: .*|file not found )\[[a-z0-9,-]+\]$", done.stdout, re.M)
+    found = re.findall(r"^.*(?:: warning: .*|file not found )\[[a-z0-9,-]+\]$", output, re.M)
+    if len(changed) > 1 and "error: redefinition of" in output:  # which clang has not checked
+        found = [line for name, lines in changed.items() for line in tidy_unit({name: lines})]
     if not found:
         TIDY_CLEAN.mkdir(parents=True, exist_ok=True)
         clean.touch()
@@ -138,9 +162,7 @@ def tidy_unit(changed: dict[str, list[list[int]]]) -> list[str]:
 def clang_tidy() -> Findings:
     units: dict[str, dict[str, list[list[int]]]] = collections.defaultdict(dict)
     for name, lines in sorted(new_lines().items()):
-        # The files of a test may use the same private names.
-        library = "/".join(Path(name).parent.parts[:2])
-        units[name if name.startswith("tests/") else library][name] = lines
+        units[unit_of(name)][name] = lines
     with concurrent.futures.ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
         lines_found = [line for result in pool.map(tidy_unit, units.values()) for line in result]
     found: Findings = collections.defaultdict(list)
