@@ -3,6 +3,8 @@
 
 #include <string>
 
+#include "broker/routing/inbox_gate.hpp"
+#include "tests/sim/database.hpp"
 #include "tests/sim/nodes.hpp"
 
 namespace dunlin::sim {

@@ -103,8 +103,7 @@ TEST_F(Cursor, KeepsABoundedAmountOfAnnouncedChunks) {
   for (uint64_t first = 0; first < 200'000; first += 1000)
     cursor_->announce(make_chunk(first, std::string(1000, 'a')), 0);
   const size_t kept = cursor_->take_all().size();
-  EXPECT_GT(kept, 10'000u);
-  EXPECT_LT(kept, 100'000u);
+  EXPECT_NEAR(kept * make_chunk(0, "a").messages.size(), 1 << 20, 32 << 10);
   EXPECT_EQ(cursor_->begin_fetch(), kept);
 }
 
