@@ -35,7 +35,8 @@ class System:
 
 @contextlib.contextmanager
 def postgresql(standbys=2):
-    server = PostgreSQL(standbys, f"{POSTGRESQL_SETTINGS}\nmin_wal_size = 1GB\nwal_keep_size = 32MB")
+    recycling = "min_wal_size = 1GB\nwal_keep_size = 32MB"
+    server = PostgreSQL(standbys, f"{POSTGRESQL_SETTINGS}\n{recycling}")
     try:
         server.start().preallocate_wal(segments=20)
         os.sync()

@@ -5,7 +5,7 @@ import signal
 import pytest
 from kit.node import wait_until
 from kit.wire import Wire, ack, connect, publish, subscribe
-from test_postgresql import STORED, clean, offline, owners, stored, wipe
+from test_postgresql import STORED, clean, offline, stored, wipe
 
 pytestmark = pytest.mark.dunlin
 

@@ -20,7 +20,7 @@ def test_routes_that_no_subscription_uses_are_removed(database, make_cluster):
     assert new.subscribe(shapes[254], 1) == 0x97
     clean(n2, "hoarder").disconnect()
     routes = "SELECT count(*), count(nullif(group_filter, '')) FROM dunlin.route"
-    wait_until(lambda: database.sql(routes) == "2|1", 30, "the hoarder's routes are gone", every=0.5)
+    wait_until(lambda: database.sql(routes) == "2|1", 30, "its routes are gone", every=0.5)
     wait_until(lambda: new.subscribe(shapes[254], 1) == 1, 10, "its shapes are free")
     offline(n2, "again", shapes[0])
     for client_id, topic in [("plain", "é//x"), ("group", "jobs/1/2"), ("again", shapes[0])]:
