@@ -94,7 +94,10 @@ void session_link::write(session_write w, std::function<void(session_link&)> don
 bool session_link::admits(std::string_view filter, const core::subscription& wanted) {
   if (!stored_ || !needs_route(filter, wanted)) return true;
   const auto routes = session_.node().inboxes->routes.load();
-  if (!routes->admits(filter)) return false;
+  if (!routes->admits(filter)) {
+    post([](coordinator& co) { co.subscriptions().warn_of_route_limit(); });
+    return false;
+  }
   std::string shape = core::route_table::shape_of(filter);
   if (routes->has_shape(shape) || std::ranges::count(added_shapes_, shape) > 0) return true;
   if (added_shapes_.size() >= core::route_table::shapes_per_connection_max) return false;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/log.hpp"
 #include "broker/mqtt/topic.hpp"
 
 namespace dunlin::inbox {
@@ -48,6 +49,16 @@ void subscriptions::send_batch() {
     for (const auto& f : done.written) f();
   };
   co_.store().subscribe(std::move(batches_.front().changes), co_.reply<int64_t>(written));
+}
+
+void subscriptions::warn_of_route_limit() {
+  if (co_.home().now_ms() < next_warning_ms_) return;
+  next_warning_ms_ = co_.home().now_ms() + warning_interval_ms;
+  log::warn("route_limit_reached",
+            {{"routes", loaded_.size()},
+             {"hint",
+              "subscriptions that need a new route or shape are rejected; end the sessions that "
+              "hold the most, as docs/operate/database.md describes"}});
 }
 
 void subscriptions::version_exists(int64_t version) {

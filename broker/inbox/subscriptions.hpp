@@ -30,13 +30,14 @@ class subscriptions {
   // The same, and when messages of every node find them.
   void when_effective(std::function<void()> f);
 
+  void warn_of_route_limit();
   void version_exists(int64_t version);
   void tick();
   void flush();
 
  private:
   static constexpr size_t batch_max = 1000;
-  static constexpr uint64_t prune_interval_ms = 10'000;
+  static constexpr uint64_t prune_interval_ms = 10'000, warning_interval_ms = 60'000;
   struct batch {
     std::vector<subscription_change> changes = {};
     std::vector<std::function<void()>> written = {}, effective = {};
@@ -56,7 +57,7 @@ class subscriptions {
   core::route_table loaded_;
   core::route_table planned_;  // also has the routes that this node is writing
   int64_t loaded_version_ = -1, newest_version_ = 0;
-  uint64_t next_prune_ms_ = 0;
+  uint64_t next_prune_ms_ = 0, next_warning_ms_ = 0;
   bool writing_ = false, loading_ = false, pruning_ = false;
 };
 

@@ -163,3 +163,14 @@ def test_a_connect_that_was_abandoned_at_a_paused_node_takes_nothing_over(databa
     stored(n1, "later")
     current.expect_nothing()
     current.ping()
+
+
+def test_a_client_may_publish_and_close_without_waiting_for_connack(database, make_node):
+    node = make_node(database.config())
+    subscriber = stored(node, "s")
+    subscriber.subscribe("t", 1)
+    for n in range(10):
+        hasty = Wire(node.port, 5)
+        hasty.send(connect(f"hasty{n}", 5) + publish("t", str(n), 5, 1, 1))
+        hasty.close()
+        assert subscriber.take().payload == str(n).encode()

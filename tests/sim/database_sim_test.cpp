@@ -66,17 +66,6 @@ TEST_F(DatabaseClusterSim, AConnectAbandonedAtAPausedNodeTakesNothingOver) {
   EXPECT_TRUE(current.open()) << current.take();
 }
 
-TEST_F(DatabaseClusterSim, AClientMayPublishAndCloseWithoutWaitingForConnack) {
-  client& s = n_.connect(1, "s", persistent_);
-  subscribe(s, "t", 1);
-  client& hasty = n_.make_client("hasty");
-  n_.begin_connect(0, hasty);
-  hasty.publish("t", "x", 1);
-  hasty.lose();
-  n_.advance(2000);
-  EXPECT_EQ(s.payloads(), "x");
-}
-
 TEST_F(DatabaseClusterSim, ANodeGetsNoCopyOfWhatItsInboxesDeliver) {
   client& s = n_.connect(1, "s", persistent_);
   client& clean = n_.connect(1, "clean");
