@@ -23,6 +23,8 @@ for argument in "$@"; do
   esac
 done
 release=$(debian_release) || exit 1
+asan=asan # the configuration in .bazelrc
+[ "$release" = 12 ] || asan=asan13
 
 finish() { # [why it ends early]
   trap '' INT TERM
@@ -112,13 +114,13 @@ if [ -n "$sanitizer" ]; then
   load_tool=$(bazel_info bazel-bin)/load/dunlin-load
   case $sanitizer in
     # Not the load tool and the benchmarks; the tool loads a node that has the sanitizers.
-    asan) sanitized asan //tests/... -//tests/load/... -//tests/bench/... ;;
+    asan) sanitized $asan //tests/... -//tests/load/... -//tests/bench/... ;;
     # The tests of pure cores and the simulations have one thread.
     tsan) sanitized tsan //tests/e2e/... //tests/net/... //tests/rules/... //tests/runtime/... //tests/storage/... ;;
   esac
   finish
 fi
-bazel_test parsers-asan --config=asan -- "${parsers[@]}"
+bazel_test parsers-asan --config=$asan -- "${parsers[@]}"
 bazel_test unit //...
 stage "packages of other languages" 1200 fetch_patiently
 export DUNLIN_BIN=$(bazel_info bazel-bin)/broker/dunlin
