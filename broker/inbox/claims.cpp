@@ -226,8 +226,9 @@ void claims::installed(const key& id, const session_actor& who) {
 
 // -- release --------------------------------------------------------------------------------------
 
-void claims::release(release_request r) {
+void claims::release(release_request r, net::connection_ptr closing) {
   entry& e = entries_.at(r.of.id);
+  e.closing = std::move(closing);
   co_.reader().detach(r.of.queue);
   co_.groups().remove_member(r.of.queue);
   co_.writer().remove_publisher(e.client_id);
@@ -256,6 +257,7 @@ void claims::send_releases() {
     releasing_ = false;
     for (const key& id : ids) {
       entry& e = entries_.at(id);
+      drop_connect(std::exchange(e.closing, nullptr));
       e.held.reset();
       e.swept = false;
       advance(id);

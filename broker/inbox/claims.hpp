@@ -40,8 +40,8 @@ class claims {
   void connect(const std::shared_ptr<pending_connect>& c);
   // The registry has made the session.
   void installed(const key& id, const session_actor& who);
-  // All writes of the session have committed.
-  void release(release_request r);
+  // All writes of the session have committed. `closing` is closed when the release has too.
+  void release(release_request r, net::connection_ptr closing = nullptr);
   // Mail.
   void revoke(const grant& g);
   void freed(const key& id);
@@ -61,6 +61,7 @@ class claims {
     std::shared_ptr<pending_connect> admitted;  // is being claimed or loaded
     std::optional<grant> held;
     session_actor who;
+    net::connection_ptr closing;
     int32_t blocked_by = 0;     // the node that has to release it or be expelled
     int64_t revoked_claim = 0;  // mail may come before the response to that claim
     bool freed_early = false;   // the same

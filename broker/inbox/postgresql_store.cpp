@@ -25,6 +25,10 @@ constexpr int32_t member_option = 512;
 constexpr int32_t sweep_max = 1000, mail_max = 64, delayed_max = 64;
 constexpr int32_t retained_page_rows = 5000, retained_page_bytes = 4 << 20;
 
+int32_t encode_options(const mqtt::subscription_options& o) {
+  return o.qos | (o.no_local ? 4 : 0) | (o.retain_as_published ? 8 : 0) | o.retain_handling << 4;
+}
+
 // One array parameter from a member of each element. An empty `Optional` text becomes NULL.
 template <class T, bool Optional = false, class Range, class Get>
 array<T> column(const Range& all, const Get& get) {
@@ -441,10 +445,6 @@ parameters subscribe_parameters(const std::vector<subscription_change>& changes)
       column<bytea>(changes, &change::filter), std::move(group_keys), std::move(routes),
       column<bytea>(changes, [](const change& c) { return c.route ? c.route->pattern : ""; }),
       column<bytea>(changes, [](const change& c) { return c.route ? c.route->shape : ""; }));
-}
-
-int32_t encode_options(const mqtt::subscription_options& o) {
-  return o.qos | (o.no_local ? 4 : 0) | (o.retain_as_published ? 8 : 0) | o.retain_handling << 4;
 }
 
 core::subscription decode_subscription(int32_t options, int32_t identifier) {

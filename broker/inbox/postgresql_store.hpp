@@ -9,8 +9,7 @@ namespace dunlin::inbox {
 
 std::unique_ptr<shared_store> make_postgresql_store(postgresql::database& db);
 
-// The column subscription.options, without the bits for groups.
-int32_t encode_options(const mqtt::subscription_options& o);
+// From the columns of the table `subscription`.
 core::subscription decode_subscription(int32_t options, int32_t identifier);
 
 // For the SQL function subscribe(), after the node's ID.

@@ -48,7 +48,8 @@ void progress_buffer::move_to(append_builder& b, int64_t queue) {
   const auto found = entries_.find(queue);
   if (found == entries_.end()) return;
   b.set_progress(found->second.id, queue, found->second.done);
-  remove(queue);
+  due_.erase({found->second.due_ms, queue});
+  entries_.erase(found);
 }
 
 bool progress_buffer::move_to(append_builder& b, uint64_t now_ms, size_t rows_max) {

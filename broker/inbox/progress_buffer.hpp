@@ -1,7 +1,7 @@
 // Clients' acknowledgements that are not in the database yet, and when each is due. Pure.
 //
-// Storing an acknowledgement costs about as much as storing its message. So those of a session with
-// little traffic are deferred, and several share one update of its row.
+// Storing an acknowledgement updates the session's row, as its message did. So those of a session
+// with little traffic are deferred, and several share one update of its row.
 #pragma once
 
 #include <absl/container/btree_set.h>

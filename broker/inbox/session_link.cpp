@@ -82,7 +82,7 @@ void session_link::connected() {
 void session_link::write(session_write w, std::function<void(session_link&)> done) const {
   w.of = granted_;
   w.client_id = session_.status().client_id;
-  post([who = self(), w = std::move(w), done = std::move(done)](coordinator& co) mutable {
+  shared_.post([who = self(), w = std::move(w), done = std::move(done)](coordinator& co) mutable {
     co.writer().write(who, std::move(w), [who, done = std::move(done)] {
       if (done) to_session(who, done);
     });
@@ -95,7 +95,7 @@ bool session_link::admits(std::string_view filter, const core::subscription& wan
   if (!stored_ || !needs_route(filter, wanted)) return true;
   const auto routes = session_.node().inboxes->routes.load();
   if (!routes->admits(filter)) {
-    post([](coordinator& co) { co.subscriptions().warn_of_route_limit(); });
+    shared_.post([](coordinator& co) { co.subscriptions().warn_of_route_limit(); });
     return false;
   }
   std::string shape = core::route_table::shape_of(filter);
@@ -108,10 +108,9 @@ bool session_link::admits(std::string_view filter, const core::subscription& wan
 void session_link::join_group(std::string_view filter, const core::subscription& s) {
   const auto shared = mqtt::parse_shared(filter);
   was_member_ = true;
-  post([of = granted_, text = std::string(filter),
-        options = pack_member(s, core::share_of(shared->group, shared->filter))](coordinator& co) {
-    co.groups().join(of, text, options);
-  });
+  shared_.post([of = granted_, text = std::string(filter),
+                options = pack_member(s, core::share_of(shared->group, shared->filter))](
+                   coordinator& co) { co.groups().join(of, text, options); });
 }
 
 bool session_link::subscription_changed(std::string_view filter, const core::subscription* wanted,
@@ -120,7 +119,7 @@ bool session_link::subscription_changed(std::string_view filter, const core::sub
   if ((!stored_ && !is_shared) || phase_ > phase::connected) return false;
   subscription_change change{.of = granted_, .filter = std::string(filter)};
   if (wanted) change.wanted = *wanted;
-  post([change, is_shared, stored = stored_](coordinator& co) {
+  shared_.post([change, is_shared, stored = stored_](coordinator& co) {
     if (is_shared && !change.wanted) co.groups().leave(change.of.queue, change.filter);
     co.subscriptions().change(change, stored);
   });
@@ -131,7 +130,7 @@ bool session_link::subscription_changed(std::string_view filter, const core::sub
   if (is_shared || !with_retained) return false;
   // What is retained before the barrier has passed would otherwise be missed.
   ++retained_requests_;
-  post([who = self(), text = std::move(change.filter)](coordinator& co) {
+  shared_.post([who = self(), text = std::move(change.filter)](coordinator& co) {
     co.subscriptions().when_effective([who, text] {
       to_session(who, [text](session_link& s) {
         --s.retained_requests_;
@@ -143,7 +142,7 @@ bool session_link::subscription_changed(std::string_view filter, const core::sub
 }
 
 void session_link::when_subscribed(subscribed response) {
-  post([who = self(), response](coordinator& co) {
+  shared_.post([who = self(), response](coordinator& co) {
     co.subscriptions().when_effective([who, response] { caf::anon_send(who, response); });
   });
 }
@@ -197,7 +196,7 @@ void session_link::refill() {
   if (!c || !registered_ || awaits_lease_) return;
   if (cursor_.has_fetched() && !shared_.store->has_lease()) {
     awaits_lease_ = true;
-    return post([who = self()](coordinator& co) {
+    return shared_.post([who = self()](coordinator& co) {
       co.when_leased([who] {
         to_session(who, [](session_link& s) {
           s.awaits_lease_ = false;
@@ -226,7 +225,8 @@ void session_link::refill() {
     report();
   }
   if (const auto from = cursor_.begin_fetch())
-    post([queue = granted_.queue, from](coordinator& co) { co.reader().fetch(queue, *from); });
+    shared_.post(
+        [queue = granted_.queue, from](coordinator& co) { co.reader().fetch(queue, *from); });
 }
 
 void session_link::report() {
@@ -234,12 +234,11 @@ void session_link::report() {
   const auto due = cursor_.report(outgoing());
   if (!due) return;
   if (!due->urgent)
-    return post([of = granted_, done = due->done,
-                 caught_up = stored_ && due->done.acked == cursor_.next()](coordinator& co) {
-      co.writer().report(of, done, caught_up);
-    });
-  post([of = granted_, done = due->done, who = self()](coordinator& co) {
-    co.writer().report_now(
+    return shared_.post(
+        [of = granted_, done = due->done, caught_up = stored_ && due->done.acked == cursor_.next()](
+            coordinator& co) { co.writer().report(of, done, caught_up); });
+  shared_.post([of = granted_, done = due->done, who = self()](coordinator& co) {
+    co.writer().report_urgent(
         of, done, [who, done] { to_session(who, [done](session_link& s) { s.committed(done); }); });
   });
 }
@@ -267,7 +266,7 @@ void session_link::window_changed() {
   const size_t used = std::min(window, o.in_flight() + o.queued_messages());
   const uint64_t limit = cursor_.position() + window - used;
   if (std::exchange(offered_limit_, limit) != limit)
-    post([queue = granted_.queue, next = cursor_.next(), limit](coordinator& co) {
+    shared_.post([queue = granted_.queue, next = cursor_.next(), limit](coordinator& co) {
       co.groups().set_room(queue, next, limit);
     });
 }
@@ -330,6 +329,16 @@ void session_link::revoke() {
   release_if_done();
 }
 
+// Until the release commits, a failure of this node would publish the will. MQTT does not
+// acknowledge DISCONNECT, so the close is the only confirmation that a client can get.
+bool session_link::defers_close() {
+  if (!row_has_will_) return false;
+  closing_ = session_.connection();
+  closing_->detach();
+  closing_->changed();
+  return true;
+}
+
 void session_link::will_changed() {
   if (!session_.state().has_will()) row_has_will_ = false;
 }
@@ -348,7 +357,7 @@ void session_link::disconnected() {
 }
 
 void session_link::flush() {
-  post([who = self(), w = session_write{.of = granted_, .is_last = true}](coordinator& co) {
+  shared_.post([who = self(), w = session_write{.of = granted_, .is_last = true}](coordinator& co) {
     co.writer().write(who, w, [&co, who] {
       co.subscriptions().when_written([who] {
         to_session(who, [](session_link& s) {
@@ -387,7 +396,9 @@ void session_link::release_if_done() {
     session_.home().count().published.add(t.queued);
     session_.deliveries().count(t);
   }
-  post([r = std::move(r)](coordinator& co) mutable { co.claims().release(std::move(r)); });
+  shared_.post([r = std::move(r), c = std::move(closing_)](coordinator& co) mutable {
+    co.claims().release(std::move(r), std::move(c));
+  });
 }
 
 }  // namespace dunlin::inbox

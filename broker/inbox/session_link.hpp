@@ -66,6 +66,7 @@ class session_link final : public session_hook {
   bool has_receipt(uint16_t packet_id) const override;
   bool defers_pubcomp(uint16_t packet_id, bool known) override;
   bool reads_ahead(size_t bytes_read) override;
+  bool defers_close() override;
   int64_t claim_number() const override { return granted_.claim; }
 
  private:
@@ -81,7 +82,6 @@ class session_link final : public session_hook {
   static constexpr uint32_t group_window_max = 128;
 
   session_actor self() const { return caf::actor_cast<session_actor>(&session_); }
-  void post(std::function<void(coordinator&)> f) const { shared_.post(std::move(f)); }
   void write(session_write w, std::function<void(session_link&)> done) const;
   void resume(const session_row& row);
   void join_group(std::string_view filter, const core::subscription& s);
@@ -96,6 +96,7 @@ class session_link final : public session_hook {
   const grant granted_;
   const bool stored_, has_client_, resumed_;
   cursor cursor_;
+  net::connection_ptr closing_;            // see defers_close()
   std::vector<uint16_t> unrouted_;         // receipts that core::incoming does not have
   std::vector<std::string> added_shapes_;  // that the routes lacked when the client subscribed
   phase phase_ = phase::installed;

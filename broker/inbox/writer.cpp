@@ -79,7 +79,7 @@ void writer::report(const grant& of, const progress& done, bool caught_up) {
                  .queue_bytes_max = l.queue_bytes_max()});
 }
 
-void writer::report_now(const grant& of, const progress& done, std::function<void()> committed) {
+void writer::report_urgent(const grant& of, const progress& done, std::function<void()> committed) {
   progress_.add_urgent(of, done);
   await_progress_.push_back(std::move(committed));
 }

@@ -41,7 +41,7 @@ class writer {
   void write(const session_actor& from, session_write w, std::function<void()> done);
   // `caught_up`: the client has acknowledged its whole inbox, so the write may be deferred.
   void report(const grant& of, const progress& done, bool caught_up);
-  void report_now(const grant& of, const progress& done, std::function<void()> committed);
+  void report_urgent(const grant& of, const progress& done, std::function<void()> committed);
   void delete_mail(const std::vector<int64_t>& ids);
 
   // The messages with these receipts are not appended again.

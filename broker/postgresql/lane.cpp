@@ -22,7 +22,7 @@ lane::lane(options o)
       thread_([this] { run(); }) {}
 
 void lane::write(std::string_view function, parameters arguments, write_callback done) {
-  submit({true, std::string(function), std::move(arguments),
+  submit({kind::write, std::string(function), std::move(arguments),
           [done = std::move(done)](const absl::StatusOr<rows>& result) {
             if (!done) return;
             if (!result.ok()) return done(result.status());
@@ -31,11 +31,11 @@ void lane::write(std::string_view function, parameters arguments, write_callback
 }
 
 void lane::read(std::string_view function, parameters arguments, read_callback done) {
-  submit({false, std::string(function), std::move(arguments), std::move(done)});
+  submit({kind::read, std::string(function), std::move(arguments), std::move(done)});
 }
 
 void lane::read_unconfirmed(std::string_view function, parameters arguments, read_callback done) {
-  submit({false, std::string(function), std::move(arguments), std::move(done), false});
+  submit({kind::unconfirmed_read, std::string(function), std::move(arguments), std::move(done)});
 }
 
 void lane::submit(call c) {
@@ -105,14 +105,14 @@ bool lane::set_error(std::string why) {
 
 std::string lane::statement_of(const call& c) const {
   const std::string in = options_.schema + '.';
-  const size_t fence_arguments = c.writes ? 3 : 0;
-  std::string list = c.writes ? "$1" : "";
+  const size_t fence_arguments = c.writes() ? 3 : 0;
+  std::string list = c.writes() ? "$1" : "";
   for (size_t i = 1; i <= c.arguments.values().size(); ++i)
     list += (list.empty() ? "$" : ",$") + std::to_string(fence_arguments + i);
   const std::string function = in + c.function + '(' + list + ')';
-  if (!c.confirms) return "SELECT * FROM " + function;
+  if (c.is == kind::unconfirmed_read) return "SELECT * FROM " + function;
   // The subquery is evaluated once, also when there are no rows.
-  if (!c.writes) return "SELECT * FROM " + function + " WHERE (SELECT " + in + "confirm())";
+  if (!c.writes()) return "SELECT * FROM " + function + " WHERE (SELECT " + in + "confirm())";
   return "SELECT CASE WHEN " + in + "enter($1,$2,$3) THEN " + in + "finish($1,$2,$3," + function +
          ") ELSE " + in + "former_result($1,$2) END";
 }
@@ -139,7 +139,8 @@ absl::StatusOr<rows> lane::execute(call& c) {
   if (!await_beat(/*next=*/false)) return lane_stopped();
   const auto began = std::chrono::steady_clock::now();
   const std::string sql = statement_of(c);
-  parameters arguments = c.writes ? parameters(node_, options_.number, serial_ + 1) : parameters();
+  parameters arguments =
+      c.writes() ? parameters(node_, options_.number, serial_ + 1) : parameters();
   arguments.add(std::move(c.arguments));
   bool uncertain = false;
   auto result = repeat(sql, arguments, uncertain);
@@ -148,7 +149,7 @@ absl::StatusOr<rows> lane::execute(call& c) {
   if (absl::IsNotFound(status) && !(await_beat(/*next=*/true) && await_beat(/*next=*/true)))
     return lane_stopped();
   if (status.ok()) {
-    if (c.writes) ++serial_;
+    if (c.writes()) ++serial_;
     latency_.add(std::chrono::nanoseconds(std::chrono::steady_clock::now() - began).count());
   } else if (absl::IsFailedPrecondition(status) || absl::IsDataLoss(status)) {
     options_.on_fenced(status);
@@ -157,8 +158,8 @@ absl::StatusOr<rows> lane::execute(call& c) {
     log::error("database_call_failed",
                {{"function", c.function}, {"error", std::string(status.message())}});
     // An abandoned attempt may still commit, and must not pass for the next call.
-    call use_up_serial{true, "write_nothing", {}, {}};
-    if (c.writes && uncertain && c.function != use_up_serial.function)
+    call use_up_serial{kind::write, "write_nothing", {}, {}};
+    if (c.writes() && uncertain && c.function != use_up_serial.function)
       execute(use_up_serial).IgnoreError();
   }
   return result;

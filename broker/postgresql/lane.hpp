@@ -64,12 +64,13 @@ class lane {
   void stop();
 
  private:
+  enum class kind : uint8_t { write, read, unconfirmed_read };
   struct call {
-    bool writes = false;
+    bool writes() const { return is == kind::write; }
+    kind is;
     std::string function;
     parameters arguments;
     read_callback done;
-    bool confirms = true;
   };
   void submit(call c);
   void run();

@@ -58,12 +58,13 @@ void client::connect(const connect_request& r) {
   login_ = dunlin::login::of(session_, *this, r);
 }
 
-void client::disconnect(departure how) {
+void client::disconnect(departure how, reason code) {
   rate_.reset();
   output_.reset();
   if (how == departure::by_server || how == departure::taken_over)
     session_.connection()->close(net::connection::ending::lingering);
-  else
+  else if (how != departure::by_client || code != reason::success || !session_.hook() ||
+           !session_.hook()->defers_close())
     session_.connection()->close();
   promised_ = nullptr;
   waits_for_answers_ = false;

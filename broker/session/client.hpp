@@ -28,7 +28,7 @@ class client final : public net::consumer {
   // The client has connected. Nothing is read before start_reading().
   void connect(const connect_request& r);
   // Closes the connection and forgets all that belonged to it but the connection itself.
-  void disconnect(departure how);
+  void disconnect(departure how, mqtt::reason code);
   // What it has in common with the other parts of its session.
   session_base& owner() const { return session_; }
   // Null: nothing is known of its user, who may do everything.

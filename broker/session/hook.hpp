@@ -44,6 +44,8 @@ class session_hook {
   // -- the session's life --
   // Rises with each connection of the client, on whatever node; 0: there is no such number.
   virtual int64_t claim_number() const { return 0; }
+  // The client has sent a normal DISCONNECT. True: the hook closes the connection later.
+  virtual bool defers_close() { return false; }
   // Another node is handing the session over, or taking it over.
   virtual bool is_transferring() const { return false; }
   // The response of a shard or of the storage to a request of the hook.

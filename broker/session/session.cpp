@@ -285,7 +285,7 @@ void session::disconnect(departure how, reason code, std::string_view why) {
                          why);
   if (how == departure::by_client) report_presence(*this, rules::client_event_kind::disconnect);
   report_presence(*this, rules::client_event_kind::tcpclean);
-  client_.disconnect(how);
+  client_.disconnect(how, code);
   connection_ = nullptr;
   state_.disconnected(home().now_ms());
   status_.online.store(false);

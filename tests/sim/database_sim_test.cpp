@@ -66,6 +66,20 @@ TEST_F(DatabaseClusterSim, AConnectAbandonedAtAPausedNodeTakesNothingOver) {
   EXPECT_TRUE(current.open()) << current.take();
 }
 
+TEST_F(DatabaseClusterSim, ADisconnectClosesTheConnectionWhenItsWillIsDeleted) {
+  client& with_will = n_.connect(0, "a", {.will = mqtt::will_message{.topic = "gone"}});
+  client& without_will = n_.connect(0, "b");
+  n_.db().of(0).fault.holds_requests = true;
+  with_will.disconnect();
+  without_will.disconnect();
+  n_.advance(1000);
+  EXPECT_TRUE(with_will.open());
+  EXPECT_FALSE(without_will.open());
+  n_.db().of(0).fault.holds_requests = false;
+  n_.advance(1000);
+  EXPECT_FALSE(with_will.open());
+}
+
 TEST_F(DatabaseClusterSim, ANodeGetsNoCopyOfWhatItsInboxesDeliver) {
   client& s = n_.connect(1, "s", persistent_);
   client& clean = n_.connect(1, "clean");

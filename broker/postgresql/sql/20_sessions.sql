@@ -74,7 +74,7 @@ CREATE TABLE chunk(
   PRIMARY KEY (queue, last)
 ) WITH (autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 20000,
         toast.autovacuum_vacuum_scale_factor = 0, toast.autovacuum_vacuum_threshold = 20000);
--- The messages of a chunk repeat their topics. LZ4 costs less than the WAL that it saves; pglz does not.
+-- The messages of a chunk repeat their topics. LZ4 costs less than the WAL that it saves.
 DO $$ BEGIN
   ALTER TABLE chunk ALTER messages SET COMPRESSION lz4;
 EXCEPTION WHEN feature_not_supported THEN
