@@ -1,4 +1,4 @@
-load("//tools/bazel:cc.bzl", "dunlin_program")
+load("//tools/bazel:cc.bzl", "dunlin_program", "linked_first")
 
 # The services that a node wires together. They are compiled as a part of //broker/node, because each library of their own would
 # instantiate the same templates of CAF and Protobuf again.
@@ -21,7 +21,13 @@ SERVICES = [
 
 dunlin_program(
     name = "dunlin",
-    srcs = ["main.cpp"],
+    srcs = ["main.cpp"] + linked_first([
+        "protocol",
+        "sessions",
+        "foundation",
+        "transports",
+        "rules",
+    ]),
     visibility = ["//visibility:public"],
     deps = [
         "//broker/cli",

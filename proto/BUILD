@@ -1,4 +1,4 @@
-load("//tools/bazel:cc.bzl", "COLD", "RARE")
+load("//tools/bazel:cc.bzl", "RARE")
 load("//tools/bazel:cc_proto.bzl", "cc_proto")
 
 package(default_visibility = ["//visibility:private"])
@@ -13,7 +13,6 @@ exports_files(
 cc_proto(
     name = "rocketmq",
     src = "rocketmq.proto",
-    copts = COLD,
     grpc = True,
     visibility = [
         "//rules:__subpackages__",
@@ -44,7 +43,6 @@ cc_proto(
 cc_proto(
     name = "catalog",
     src = "catalog.proto",
-    copts = COLD,
     visibility = [
         "//broker:__subpackages__",
         "//tests:__subpackages__",
@@ -55,7 +53,6 @@ cc_proto(
 cc_proto(
     name = "api",
     src = "api.proto",
-    copts = RARE,
     visibility = [
         "//broker:__subpackages__",
         "//load:__pkg__",

@@ -1,4 +1,4 @@
-load("//tools/bazel:cc.bzl", "COLD", "dunlin_library")
+load("//tools/bazel:cc.bzl", "dunlin_library")
 
 package(default_visibility = ["//visibility:public"])
 
@@ -32,7 +32,6 @@ dunlin_library(
     name = "rules",
     srcs = ["rule_set.cpp"],
     hdrs = ["rule_set.hpp"],
-    copts = COLD,
     deps = [
         ":common",
         "//rules/inbound",

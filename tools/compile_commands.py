@@ -16,6 +16,7 @@ ROOT = Path(__file__).resolve().parent.parent
 GCC_ONLY = ("-fno-canonical-system-headers", "-Wno-subobject-linkage", "-Werror")
 # Outputs, and the precompiled header, which only the compiler that made it can read.
 DROPPED_WITH_VALUE = ("-o", "-MF", "-include")
+GENERATED = "kind(genrule, //...) - attr(tags, manual, //...)"
 
 
 def bazel(*arguments: str) -> str:
@@ -42,8 +43,8 @@ def main() -> None:
         print(__doc__)
         return
     options = [*sys.argv[1:], "--define=separate=all"]
-    bazel("build", *options, *bazel("query", "kind(genrule, //...)").split())
-    query = "mnemonic(CppCompile, //...)"
+    bazel("build", *options, *bazel("query", GENERATED).split())
+    query = "mnemonic(CppCompile, //... - //tools/bazel:*)"
     graph = bazel("aquery", *options, "--output=jsonproto", "--include_artifacts=false", query)
     entries = [entry(action["arguments"]) for action in json.loads(graph)["actions"]]
     (ROOT / "compile_commands.json").write_text(json.dumps(entries, indent=1) + "\n")

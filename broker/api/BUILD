@@ -1,10 +1,9 @@
-load("//tools/bazel:cc.bzl", "RARE", "dunlin_library")
+load("//tools/bazel:cc.bzl", "dunlin_library")
 
 dunlin_library(
     name = "api",
     srcs = glob(["*.cpp"]),
     hdrs = glob(["*.hpp"]),
-    copts = RARE,
     visibility = ["//visibility:public"],
     deps = [
         "//base",

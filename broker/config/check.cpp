@@ -76,7 +76,7 @@ void check_data_dir(const checker& k) {
   const std::string told = (there ? "" : "cannot be created: ") + at.string();
   if (!fs::is_directory(at, ec))
     return k.fault(key, told + " is not a directory", "give another directory");
-  if (access(at.c_str(), R_OK | W_OK | X_OK) != 0)
+  if (::access(at.c_str(), R_OK | W_OK | X_OK) != 0)
     k.fault(key, told + " cannot be read and written: " + std::strerror(errno),
             "give this user read and write permission, or choose another directory");
 }

@@ -4,7 +4,6 @@ dunlin_library(
     name = "mqtt",
     srcs = glob(["*.cpp"]),
     hdrs = glob(["*.hpp"]),
-    hot = True,
     visibility = ["//visibility:public"],
     deps = [
         "//base",

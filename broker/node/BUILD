@@ -1,10 +1,9 @@
-load("//tools/bazel:cc.bzl", "COLD", "dunlin_library")
+load("//tools/bazel:cc.bzl", "dunlin_library")
 
 dunlin_library(
     name = "node",
     srcs = glob(["*.cpp"]) + ["//broker:services.cpp"],
     hdrs = glob(["*.hpp"]) + ["//broker:services.hpp"],
-    copts = COLD,
     visibility = ["//visibility:public"],
     deps = [
         "//base",

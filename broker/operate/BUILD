@@ -1,10 +1,9 @@
-load("//tools/bazel:cc.bzl", "COLD", "dunlin_library")
+load("//tools/bazel:cc.bzl", "dunlin_library")
 
 dunlin_library(
     name = "operate",
     srcs = glob(["*.cpp"]),
     hdrs = glob(["*.hpp"]),
-    copts = COLD,
     visibility = ["//visibility:public"],
     deps = [
         "//base",

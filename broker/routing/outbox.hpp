@@ -127,8 +127,11 @@ class outbox {
       return;
     }
     t.last_plain = static_cast<uint32_t>(t.pending.size());
-    t.pending.push_back({msg, {}, qos, retain});
-    if (id) add_id(t.pending.back().subscription_ids, id);
+    core::delivery& added = t.pending.emplace_back();  // push_back() costs 30 instructions more
+    added.msg = msg;
+    added.qos = qos;
+    added.retain = retain;
+    if (id) add_id(added.subscription_ids, id);
     if (t.queue) [[unlikely]]
       to_store_.note(t, t.pending.size() - 1);
   }

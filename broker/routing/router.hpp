@@ -27,7 +27,8 @@ class router {
   // at once.
   bool repeats(std::string_view topic) const { return topic == last_topic_; }
   // A message that is not delayed and is routed by the topic that subscribers see.
-  void add(const node_topology& n, mqtt::message_ptr&& msg, uint32_t slot, bool repeats) {
+  [[gnu::always_inline]] void add(const node_topology& n, mqtt::message_ptr&& msg, uint32_t slot,
+                                  bool repeats) {
     const std::string_view topic = msg->topic();
     auto& items = repeats ? *last_ : batch(n, topic, false);
     last_topic_ = topic;

@@ -11,7 +11,7 @@ namespace dunlin {
 
 namespace {
 
-constexpr size_t page_messages = 256;
+constexpr size_t retained_page_messages = 256;
 constexpr size_t retained_page_bytes = 64 << 10;
 constexpr size_t turn_messages = 1024;
 constexpr size_t turn_topics = 4096;  // looked at, whether or not they match
@@ -34,7 +34,8 @@ void shard::tell_feeds(const publish_item& item, const core::publisher& from) {
 void shard::feed() {
   size_t messages = turn_messages, topics = turn_topics;
   while (feeds_.runnable() && messages > 0 && topics > 0) {
-    core::retained::budget b{std::min(page_messages, messages), retained_page_bytes, topics};
+    core::retained::budget b{std::min(retained_page_messages, messages), retained_page_bytes,
+                             topics};
     const size_t asked = b.messages;
     session_target* t = nullptr;
     const auto page = feeds_.next(

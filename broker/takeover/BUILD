@@ -1,4 +1,4 @@
-load("//tools/bazel:cc.bzl", "COLD", "dunlin_library")
+load("//tools/bazel:cc.bzl", "dunlin_library")
 
 # The protocol as pure state machines.
 PROTOCOL = [
@@ -25,7 +25,6 @@ dunlin_library(
         "steps.hpp",
         "will_frames.hpp",
     ],
-    copts = COLD,
     visibility = ["//tests:__subpackages__"],
     deps = [
         "//broker/core",
@@ -44,7 +43,6 @@ dunlin_library(
         ["*.hpp"],
         exclude = PROTOCOL,
     ),
-    copts = COLD,
     visibility = [
         "//broker/node:__pkg__",
         "//tests:__subpackages__",

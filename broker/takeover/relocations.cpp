@@ -13,7 +13,6 @@
 
 namespace dunlin {
 
-using moving::node;
 using moving::registry_side;
 
 // The fences and the wait for the other nodes end before the former node takes its offer back.
@@ -47,7 +46,7 @@ bool relocations::seek(open_session& o) {
 }
 
 void relocations::on(transfer& t) {
-  std::optional<node> from;
+  std::optional<moving::node> from;
   peers_.for_each([&](const peer_target& p) {
     if (p.who() != t.other) return;
     from = p.number();
@@ -99,7 +98,7 @@ void relocations::on(const hand_over_sessions& h) {
 }
 
 void relocations::push_all() {
-  const std::vector<node> takers = side_.takers();
+  const std::vector<moving::node> takers = side_.takers();
   for (const std::string& client_id : registry_.some_sessions(pushed_at_once, large_at_once)) {
     const registry_entry* e = registry_.find(client_id);
     if (!e || side_.leaves(client_id)) continue;
@@ -129,16 +128,17 @@ bool relocations::has_will(const std::string& client_id) const {
   return registry_.find(client_id)->has_will();
 }
 
-std::vector<node> relocations::who_has(const std::string& client_id, bool with_silent) const {
-  std::vector<node> all;
+std::vector<moving::node> relocations::who_has(const std::string& client_id,
+                                               bool with_silent) const {
+  std::vector<moving::node> all;
   peers_.find_receivers(client_key(client_id), [&](const peer_target& p) {
     if (with_silent || !p.is_silent()) all.push_back(p.number());
   });
   return all;
 }
 
-std::vector<node> relocations::reachable() const {
-  std::vector<node> all;
+std::vector<moving::node> relocations::reachable() const {
+  std::vector<moving::node> all;
   peers_.for_each([&](const peer_target& p) {
     if (!p.is_silent()) all.push_back(p.number());
   });
@@ -169,22 +169,22 @@ bool relocations::is_any_silent(uint32_t except) const {
 
 // -- what it does -------------------------------------------------------------
 
-transfer relocations::carry(node other, moving::step s) const {
+transfer relocations::carry(moving::node other, moving::step s) const {
   return {peers_.receiver(other), std::move(s.what), std::move(s.messages)};
 }
 
-void relocations::send(node to, moving::step s) {
+void relocations::send(moving::node to, moving::step s) {
   if (const auto who = peers_.receiver(to)) registry_.send(who, carry(to, std::move(s)));
 }
 
-void relocations::ask_fence(node of, const std::string& client_id, uint64_t number) {
+void relocations::ask_fence(moving::node of, const std::string& client_id, uint64_t number) {
   const auto passed = [this, client_id, number](registry&) {
     side_.answered(client_id, number, now_ms());
   };
   registry_.send(peers_.who(of), owner_.barrier({passed}));
 }
 
-void relocations::make_session(const std::string& client_id, node from,
+void relocations::make_session(const std::string& client_id, moving::node from,
                                std::vector<moving::step> offer) {
   const auto w = waiting_.find(client_id);
   const registry_entry& e = registry_.make(
@@ -197,11 +197,11 @@ void relocations::make_session(const std::string& client_id, node from,
   peers_.when_told(session_move::notifier(e.who, moving::joined_shards), true);
 }
 
-void relocations::give_session(const std::string& client_id, node other, moving::step s) {
+void relocations::give_session(const std::string& client_id, moving::node other, moving::step s) {
   registry_.send(registry_.find(client_id)->who, session_move::task(carry(other, std::move(s))));
 }
 
-void relocations::remove_session(const std::string& client_id, node to, moving::step s) {
+void relocations::remove_session(const std::string& client_id, moving::node to, moving::step s) {
   const registry_entry* e = registry_.find(client_id);
   const session_actor who = e->who;
   if (s.what->step() == proto::Transfer::CLAIM)
@@ -228,7 +228,7 @@ void relocations::admit(const std::string& client_id, registry_side::outcome how
   drop_connect(std::move(o.connection));
   // A node that has not read the TAKE yet must not publish a will for it.
   if (how != registry_side::outcome::ready)
-    for (const node n : who_has(client_id, true))
+    for (const moving::node n : who_has(client_id, true))
       send(n, moving::make_step(client_id, proto::Transfer::GONE));
   // The session has come without its former will, which may not have been due yet.
   const auto& will = o.request->last_will;

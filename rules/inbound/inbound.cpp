@@ -69,7 +69,7 @@ using inbound_impl =
     inbound_actor::extend<caf::reacts_to<inbound_progress>, caf::reacts_to<change_rule>>;
 
 constexpr uint32_t ack_attempts_max = 5;
-constexpr std::chrono::seconds log_interval{10};
+constexpr std::chrono::seconds inbound_log_interval{10};
 
 struct inbound_state {
   static inline const char* name = "inbound";
@@ -105,7 +105,7 @@ void set_state(self_ptr self, std::string state, const std::string& error) {
   auto now = self->clock().now();
   if (s.counters.state == s.logged || now < s.log_after) return;
   s.logged = s.counters.state;
-  s.log_after = now + log_interval;
+  s.log_after = now + inbound_log_interval;
   const bool healthy = s.logged == "running" || s.logged == "standby";
   log::write(healthy ? log::level::info : log::level::warn, "rule_state",
              {{"rule", s.counters.id}, {"state", s.logged}, {"error", error}});

@@ -24,9 +24,9 @@ using impl =
                                         caf::reacts_to<adopt_spool>,
                                         caf::reacts_to<hold_until_spooled>>;
 template <class Interface>
-using self_ptr = told<typename impl<Interface>::template stateful_base<rule_state>>*;
+using rule_ptr = told<typename impl<Interface>::template stateful_base<rule_state>>*;
 
-caf::typed_response_promise<stored> take(self_ptr<outbound_actor> self, store& s) {
+caf::typed_response_promise<stored> take(rule_ptr<outbound_actor> self, store& s) {
   auto promise = self->make_response_promise<stored>();
   auto count = s.count;
   self->state.run->store(std::move(s.records), count, [promise, count](ec result) mutable {
@@ -39,7 +39,7 @@ caf::typed_response_promise<stored> take(self_ptr<outbound_actor> self, store& s
   return promise;
 }
 
-void take(self_ptr<status_actor> self, const client_event& e) {
+void take(rule_ptr<status_actor> self, const client_event& e) {
   std::string record;
   append_status_record(e, record);
   self->state.run->store(std::move(record), 1, [](ec) {});
@@ -54,7 +54,7 @@ void quit_when_done(Self self) {
 
 // `Message` is what the rule takes: a reference, as the handler gets it.
 template <class Interface, class Message>
-typename impl<Interface>::behavior_type rule(self_ptr<Interface> self,
+typename impl<Interface>::behavior_type rule(rule_ptr<Interface> self,
                                              std::shared_ptr<driver_config> config) {
   self->state.adopted = std::make_unique<adopted_spools>(self, *config);
   self->state.run = std::make_unique<driver>(self, std::move(*config));

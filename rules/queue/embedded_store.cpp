@@ -19,7 +19,7 @@ enum : size_t {
 };
 
 constexpr size_t receive_bytes_max = 4 << 20;  // one receive() gives no more, but for one message
-constexpr std::chrono::hours log_interval{1};
+constexpr std::chrono::hours expiry_log_interval{1};
 
 // With an empty group: the topic's first message that is not removed.
 std::string group_key(std::string_view topic, std::string_view group) {
@@ -245,7 +245,7 @@ void embedded_store::clean_up(time_point now) {
              {"hint",
               "no backend has read them within embedded_queue.retention_s; GET /api/v1/queues "
               "shows which topics have no reader"}});
-  log_expired_after_ = now + log_interval;
+  log_expired_after_ = now + expiry_log_interval;
 }
 
 void embedded_store::drop_old(const std::string& topic, topic_state& t, int64_t oldest_ms) {

@@ -1,3 +1,4 @@
+load(":cc.bzl", "dunlin_groups")
 load(":precompiled_header.bzl", "precompiled_header")
 
 package(default_visibility = ["//visibility:public"])
@@ -6,6 +7,14 @@ config_setting(
     name = "optimized",
     values = {"compilation_mode": "opt"},
 )
+
+config_setting(
+    name = "grouped",
+    define_values = {"separate": "none"},
+    values = {"compilation_mode": "opt"},
+)
+
+dunlin_groups()
 
 COMMON_HEADERS = [
     "algorithm",
@@ -51,14 +60,6 @@ COMMON_HEADERS = [
 
 precompiled_header(
     name = "common",
-    headers = COMMON_HEADERS,
-)
-
-# In a file as large as a whole library, GCC stops inlining too early, which costs 8 % more instructions per message.
-# The parameter belongs here: GCC takes it from the precompiled header, and silently ignores it on the command line.
-precompiled_header(
-    name = "hot",
-    copts = ["--param=inline-unit-growth=200"],
     headers = COMMON_HEADERS,
 )
 

@@ -1,10 +1,13 @@
 """The project's C++ rules, with the compiler options in one place.
 
 Most of the time for one source file goes to the headers of CAF, Protobuf and GoogleTest and to their templates. So each folder is
-one library, the sources of a target are compiled as one file, and third-party headers are precompiled.
+one library, the sources of a target are compiled as one file, and third-party headers are precompiled. An optimized build goes
+further, and compiles the libraries of each group in groups.bzl as one file.
 `--define=separate=FOLDER` compiles the files of that folder one by one, so that an edit recompiles only the edited file.
 `--define=separate=all` does so for every folder.
 """
+
+load(":groups.bzl", "GROUPS")
 
 COPTS = [
     "-Wall",
@@ -27,19 +30,21 @@ RARE = _if_optimized(["-Og"])
 def _precompiled(name):
     return ["-include", "$(GENDIR)/tools/bazel/%s.hpp" % name]
 
-def _as_one(name, srcs, is_test = False):
-    sources = [s for s in srcs if s.endswith(".cpp")] if type(srcs) == "list" else []  # not a select()
-    if len(sources) < 2:
-        return srcs
-
-    # The files of a library must not use a name twice. Those of a test may: each gets a namespace of its own.
-    copy = """sed "s/^namespace {/namespace $$(basename $$f .cpp) {/" $$f""" if is_test else "cat $$f"
+def _join(name, sources, copy = "cat $$f"):
     native.genrule(
         name = name + "_sources",
         srcs = sources,
         outs = [name + ".all.cpp"],
         cmd = """for f in $(SRCS); do echo "#line 1 \\"$$f\\""; %s; done >$@""" % copy,
     )
+
+def _as_one(name, srcs, is_test = False):
+    sources = [s for s in srcs if s.endswith(".cpp")] if type(srcs) == "list" else []  # not a select()
+    if len(sources) < 2:
+        return srcs
+
+    # The files of a library must not use a name twice. Those of a test may: each gets a namespace of its own.
+    _join(name, sources, """sed "s/^namespace {/namespace $$(basename $$f .cpp) {/" $$f""" if is_test else "cat $$f")
     native.config_setting(name = name + "_separate", define_values = {"separate": native.package_name()})
     return select({
         name + "_separate": srcs,
@@ -47,17 +52,62 @@ def _as_one(name, srcs, is_test = False):
         "//conditions:default": [name + ".all.cpp"] + [s for s in srcs if s not in sources],
     })
 
-def dunlin_library(name, srcs = [], copts = [], deps = [], hot = False, **kwargs):
-    """A `hot` library is on the path of a message, and gets the inlining limits of //tools/bazel:hot."""
-    header = "hot" if hot else "common"
+def _full_label(label):
+    if label.startswith(":"):
+        return "//" + native.package_name() + label
+    return label if ":" in label else label + ":" + label.split("/")[-1]
+
+_GROUP_OF = {_full_label(member): name for name, group in GROUPS.items() for member in group.members}
+
+def _library(copts, deps, precompiled = True, **kwargs):
     native.cc_library(
-        name = name,
-        srcs = _as_one(name, srcs),
-        copts = COPTS + _if_optimized(_precompiled(header), _precompiled("common")) + copts,
-        deps = deps + _if_optimized(["//tools/bazel:" + header], ["//tools/bazel:common"]),
+        copts = COPTS + (_precompiled("common") if precompiled else []) + copts,
+        deps = deps + (["//tools/bazel:common"] if precompiled else []),
         linkstatic = True,  # otherwise `bazel build //...` also links a shared object, which nobody uses
         **kwargs
     )
+
+def dunlin_library(name, srcs = [], hdrs = [], copts = [], deps = [], visibility = None, **kwargs):
+    """A library. Where groups are in use, the name of a member stands for its whole group."""
+    group = _GROUP_OF.get(_full_label(":" + name))
+    if not group:
+        _library(name = name, srcs = _as_one(name, srcs), hdrs = hdrs, copts = copts, deps = deps, visibility = visibility, **kwargs)
+        return
+    if copts or kwargs:
+        fail("the options of %s are those of the group '%s' in tools/bazel/groups.bzl" % (name, group))
+    _library(name = name + "_alone", srcs = _as_one(name, srcs), hdrs = hdrs, copts = [], deps = deps, tags = ["manual"])
+    native.filegroup(name = name + "_files", srcs = srcs, visibility = ["//tools/bazel:__pkg__"])
+    native.cc_library(
+        name = name + "_headers",
+        hdrs = hdrs,
+        deps = [d for d in deps if _GROUP_OF.get(_full_label(d)) != group],
+        visibility = ["//tools/bazel:__pkg__"],
+    )
+    native.alias(
+        name = name,
+        actual = select({"//tools/bazel:grouped": "//tools/bazel:" + group, "//conditions:default": name + "_alone"}),
+        visibility = visibility,
+    )
+
+def dunlin_groups():
+    """One library for each group."""
+    for name, group in GROUPS.items():
+        members = [_full_label(member) for member in group.members]
+        _join(name, [member + "_files" for member in members])
+        _library(
+            name = name,
+            srcs = [name + ".all.cpp"],
+            copts = group.copts + ["--param=ggc-min-heapsize=1200000"],  # KiB; garbage collection would take a tenth of the time
+            deps = [member + "_headers" for member in members],
+            precompiled = group.precompiled,
+            tags = ["manual"],
+        )
+
+def linked_first(groups):
+    """For the `srcs` of a program. The linker keeps the first copy of each template instance, which should be the best optimized."""
+    for group in groups:
+        native.genrule(name = group + "_first", srcs = ["//tools/bazel:" + group], outs = [group + ".lo"], cmd = "cp $< $@", tags = ["manual"])
+    return select({"//tools/bazel:grouped": [group + ".lo" for group in groups], "//conditions:default": []})
 
 def dunlin_binary(name, copts = [], deps = [], **kwargs):
     native.cc_binary(name = name, copts = COPTS + _precompiled("common") + copts, deps = deps + ["//tools/bazel:common"], **kwargs)

@@ -1,5 +1,7 @@
 """cc_proto(name, src, grpc): C++ from one .proto by the system's protoc (and gRPC's plugin)."""
 
+load(":cc.bzl", "dunlin_library")
+
 def cc_proto(name, src, grpc = False, copts = [], visibility = ["//visibility:public"]):
     base = src[:-len(".proto")]
     outs = [base + ".pb.h", base + ".pb.cc"]
@@ -10,12 +12,11 @@ def cc_proto(name, src, grpc = False, copts = [], visibility = ["//visibility:pu
         cmd += " && protoc -I. --grpc_out=$(GENDIR) --plugin=protoc-gen-grpc=/usr/bin/grpc_cpp_plugin $<"
         deps = ["//third_party:grpc"]
     native.genrule(name = name + "_gen", srcs = [src], outs = outs, cmd = cmd)
-    native.cc_library(
+    dunlin_library(
         name = name,
         srcs = [o for o in outs if o.endswith(".cc")],
         hdrs = [o for o in outs if o.endswith(".h")],
-        copts = copts + ["-include", "$(GENDIR)/tools/bazel/common.hpp"],
-        linkstatic = True,
-        deps = deps + ["//tools/bazel:common"],
+        copts = copts,
+        deps = deps,
         visibility = visibility,
     )

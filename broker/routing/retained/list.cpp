@@ -11,7 +11,7 @@ namespace dunlin {
 namespace {
 
 constexpr size_t topics_per_turn = 4096;
-constexpr uint64_t search_ms_max = 1000;
+constexpr uint64_t shard_search_ms_max = 1000;
 
 // The pages of all shards; on the first reactor.
 struct retained_result {
@@ -29,8 +29,8 @@ struct retained_result {
 };
 
 // The search in one shard, on its reactor. The function that waits keeps it alive.
-struct search : std::enable_shared_from_this<search> {
-  search(node_topology& n, size_t which, std::shared_ptr<retained_result> a)
+struct shard_search : std::enable_shared_from_this<shard_search> {
+  shard_search(node_topology& n, size_t which, std::shared_ptr<retained_result> a)
       : node(n), reactor(*n.reactors[which]), index(which), to(std::move(a)), from(to->what.from) {}
 
   void go_on() {
@@ -38,7 +38,7 @@ struct search : std::enable_shared_from_this<search> {
   }
   void look() {
     const uint64_t now = reactor.now_ms();
-    if (until_ms == 0) until_ms = now + search_ms_max;
+    if (until_ms == 0) until_ms = now + shard_search_ms_max;
     auto* s = static_cast<shard*>(caf::actor_cast<caf::abstract_actor*>(node.shards[index]));
     core::retained::budget b{.messages = to->what.most - found.items.size(),
                              .topics = topics_per_turn};
@@ -69,7 +69,7 @@ void list_retained(node_topology& n, operate::retained_query what,
                    std::function<void(operate::retained_page)> done) {
   const auto a = std::make_shared<retained_result>(
       retained_result{std::move(what), std::move(done), n.shards.size()});
-  for (size_t i = 0; i < n.shards.size(); ++i) std::make_shared<search>(n, i, a)->go_on();
+  for (size_t i = 0; i < n.shards.size(); ++i) std::make_shared<shard_search>(n, i, a)->go_on();
 }
 
 void delete_retained(node_topology& n, const operate::retained_page& p) {

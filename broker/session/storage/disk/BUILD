@@ -4,7 +4,6 @@ dunlin_library(
     name = "disk",
     srcs = glob(["*.cpp"]),
     hdrs = glob(["*.hpp"]),
-    hot = True,
     visibility = ["//visibility:public"],
     deps = [
         "//broker/session",

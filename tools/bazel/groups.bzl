@@ -1,0 +1,56 @@
+"""Libraries that an optimized build compiles together, as one file.
+
+Libraries with the same headers instantiate the same templates, which is half of the compiler's front-end time. If one member of a
+group depends on another through a library outside the group, Bazel reports a cycle: add that library to the group.
+"""
+
+# The path of a message. In a large file GCC stops inlining too early, which costs 8 % more instructions per message.
+_HOT = ["--param=inline-unit-growth=200"]
+
+# Less optimization, and no line tables: profiles and stack traces show only the names of these functions.
+_COLD = ["-O1", "-fno-ipa-modref", "-fno-tree-pta", "-g0"]
+_RARE = ["-Og", "-g0"]
+
+def _group(members, copts = []):
+    # With a precompiled header, GCC silently ignores --param.
+    return struct(members = members, copts = copts, precompiled = copts != _HOT)
+
+GROUPS = {
+    "protocol": _group(["//base", "//broker/mqtt", "//broker/core"], _HOT),
+    "foundation": _group([
+        "//runtime",
+        "//net",
+        "//cluster",
+        "//storage",
+        "//broker/guard",
+        "//broker/access",
+        "//broker/store",
+        "//broker/postgresql",
+        "//proto:cluster",
+    ]),
+    "rules": _group([
+        "//net/http_client",
+        "//rules:common",
+        "//rules/queue",
+        "//rules/inbound",
+        "//rules/outbound",
+        "//rules/connector",
+        "//rules/kafka",
+        "//rules/webhook",
+        "//rules",
+        "//broker/bridge",
+    ]),
+    "rocketmq": _group(["//rules/rocketmq", "//proto:rocketmq"], _COLD),
+    "configuration": _group(["//broker/catalog", "//broker/metrics", "//broker/settings", "//broker/config", "//broker/operate", "//proto:catalog"], _COLD),
+    "sessions": _group(["//broker/routing", "//broker/session", "//broker/session/storage/disk"], _HOT),
+    "transports": _group(["//broker/peers", "//broker/inbox", "//broker/amqp"]),
+    "api": _group(["//console:pages", "//broker/http", "//broker/api", "//broker/product", "//proto:api"], _RARE),
+    "program": _group([
+        "//broker/takeover:protocol",
+        "//broker/takeover",
+        "//broker/spool",
+        "//broker/session/dry_run",
+        "//broker/node",
+        "//broker/cli",
+    ], _COLD),
+}
