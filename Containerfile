@@ -1,5 +1,5 @@
 # Builds the image on any system with Docker or Podman:  docker build --file Containerfile --tag dunlin .
-# On Debian, tools/image.sh makes the same image without a container engine.
+# The engine needs 4 GB of memory. On Debian, tools/image.sh makes the same image without a container engine.
 FROM docker.io/library/debian:12-slim AS build
 WORKDIR /source
 # The packages have a layer of their own, which a change of the sources keeps.

@@ -4,7 +4,7 @@ Most of the time for one source file goes to the headers of CAF, Protobuf and Go
 one library, the sources of a target are compiled as one file, and third-party headers are precompiled. An optimized build goes
 further, and compiles the libraries of each group in groups.bzl as one file.
 `--define=separate=FOLDER` compiles the files of that folder one by one, so that an edit recompiles only the edited file.
-`--define=separate=all` does so for every folder.
+`--define=separate=all` does so for every folder. Both turn off the groups and their options, so do not benchmark such a build.
 """
 
 load(":groups.bzl", "GROUPS")

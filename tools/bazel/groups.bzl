@@ -12,7 +12,7 @@ _COLD = ["-O1", "-fno-ipa-modref", "-fno-tree-pta", "-g0"]
 _RARE = ["-Og", "-g0"]
 
 def _group(members, copts = []):
-    # With a precompiled header, GCC silently ignores --param.
+    # With a precompiled header, GCC silently ignores optimization parameters.
     return struct(members = members, copts = copts, precompiled = copts != _HOT)
 
 GROUPS = {
