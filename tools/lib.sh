@@ -43,10 +43,10 @@ bazel_info() { # shellcheck disable=SC2086
 
 # Bazel never removes anything from its disk cache. This removes the files that Bazel has not
 # read for the longest time. Bazel reads a file each time it uses it, and Linux records at least one such time a day.
-# Files of over 24 MB go first: they are programs, which take nine tenths of the room and are linked again in seconds.
+# Files of over 16 MB go first: they are programs, which take nine tenths of the room and are linked again in seconds.
 # Not so those of over 150 MB, the precompiled headers: they are not reproducible, so without them everything is compiled again.
 trim_cache() { # [folder [GB that may stay]]
-  find "${1:-$DUNLIN_CACHE/bazel}" -type f \( -size +24M -size -150M -printf '0.%As %s %p\n' -o -printf '%A@ %s %p\n' \) 2>/dev/null | sort -rn |
+  find "${1:-$DUNLIN_CACHE/bazel}" -type f \( -size +16M -size -150M -printf '0.%As %s %p\n' -o -printf '%A@ %s %p\n' \) 2>/dev/null | sort -rn |
     awk -v left="${2:-$DUNLIN_CACHE_GB}" 'BEGIN { left *= 2 ^ 30 } (left -= $2) < 0 { sub(/^[^ ]+ [^ ]+ /, ""); print }' |
     xargs -r -d '\n' rm -f
 }
