@@ -53,6 +53,7 @@ bazel7() {
   [ -x "$home/bin/bazel" ] || micromamba create -qy -p "$home" -c conda-forge bazel=7.7.1 || return
   mkdir -p "$home/only" && ln -sf "$home/bin/bazel" "$home/only/" # not its compilers and libraries
   export JAVA_HOME=$home/lib/jvm PATH=$home/only:$PATH DUNLIN_BAZEL_STARTUP=--output_base=$home/output
+  rm -f "bazel-$(basename "$PWD")" # a link of Bazel 4, in which Bazel 7 would look for packages
   run_bazel test --symlink_prefix=/ //... && tools/compile_commands.py --symlink_prefix=/ &&
     grep -q '"file": "broker/session/client.cpp"' compile_commands.json
 }
