@@ -30,7 +30,9 @@ RARE = _if_optimized(["-Og"])
 def _precompiled(name):
     return ["-include", "$(GENDIR)/tools/bazel/%s.hpp" % name]
 
-def _join(name, sources, copy = "cat $$f"):
+def _join(name, sources, is_test = False):
+    # The files of a library must not use a name twice. Those of a test may: each gets a namespace of its own.
+    copy = """sed "s/^namespace {/namespace $$(basename $$f .cpp) {/" $$f""" if is_test else "cat $$f"
     native.genrule(
         name = name + "_sources",
         srcs = sources,
@@ -42,9 +44,7 @@ def _as_one(name, srcs, is_test = False):
     sources = [s for s in srcs if s.endswith(".cpp")] if type(srcs) == "list" else []  # not a select()
     if len(sources) < 2:
         return srcs
-
-    # The files of a library must not use a name twice. Those of a test may: each gets a namespace of its own.
-    _join(name, sources, """sed "s/^namespace {/namespace $$(basename $$f .cpp) {/" $$f""" if is_test else "cat $$f")
+    _join(name, sources, is_test)
     native.config_setting(name = name + "_separate", define_values = {"separate": native.package_name()})
     return select({
         name + "_separate": srcs,
