@@ -127,7 +127,7 @@ class outbox {
       return;
     }
     t.last_plain = static_cast<uint32_t>(t.pending.size());
-    core::delivery& added = t.pending.emplace_back();  // push_back() costs 30 instructions more
+    core::delivery& added = t.pending.emplace_back();  // cheaper than moving a temporary in
     added.msg = msg;
     added.qos = qos;
     added.retain = retain;
