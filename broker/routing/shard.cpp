@@ -203,7 +203,9 @@ void shard::publish(publish_batch& b, const caf::strong_actor_ptr& from) {
     if (!taken && last_.peers.empty()) meters.dropped(home().index(), last_.meters);
   }
   const bool for_all = item.msg->retain() && kept;
-  if (leaves && (!last_.peers.empty() || (for_all && !peers_->none()))) [[unlikely]] {
+  if (leaves && for_all && retained_.fence().withhold(item)) [[unlikely]] {
+    if (!taken && !peers_->none()) return;
+  } else if (leaves && (!last_.peers.empty() || (for_all && !peers_->none()))) [[unlikely]] {
     // What this node refuses to keep, no other one keeps.
     peers_->send(item.for_inboxes ? last_.direct_peers : last_.peers,
                  kept ? item : without_retain(item), !last_.entries.empty());

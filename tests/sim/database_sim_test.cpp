@@ -66,6 +66,37 @@ TEST_F(DatabaseClusterSim, AConnectAbandonedAtAPausedNodeTakesNothingOver) {
   EXPECT_TRUE(current.open()) << current.take();
 }
 
+TEST_F(DatabaseClusterSim, AnExpelledNodeCannotReplaceARetainedMessage) {
+  client& earlier = n_.connect(0, "d", persistent_);
+  n_.db().of(0).fault.holds_requests = true;
+  n_.pause(0);
+  earlier.publish("state", "old", 1, true);
+  n_.advance(8000);
+  n_.connect(1, "d", persistent_).publish("state", "new", 1, true);
+  n_.advance(1000);
+  n_.go_on(0);
+  n_.advance(20'000);
+  client& s = n_.connect(1, "s");
+  s.subscribe("state", 1);
+  n_.advance(1000);
+  EXPECT_EQ(s.payloads(), "new");
+}
+
+TEST_F(DatabaseClusterSim, RetainedMessagesReachOtherNodesAfterADatabaseOutage) {
+  client& s = n_.connect(1, "s");
+  client& p = n_.connect(0, "p");
+  subscribe(s, "state", 1);
+  for (const size_t i : {0, 1}) n_.db().of(i).fault.holds_requests = true;
+  n_.advance(4200);
+  p.publish("state", "1", 1, true);
+  p.publish("state", "2", 1, true);
+  n_.advance(200);
+  EXPECT_EQ(s.payloads(), "");
+  for (const size_t i : {0, 1}) n_.db().of(i).fault.holds_requests = false;
+  n_.advance(1000);
+  EXPECT_EQ(s.payloads(), "1 2");
+}
+
 TEST_F(DatabaseClusterSim, ADisconnectClosesTheConnectionWhenItsWillIsDeleted) {
   client& with_will = n_.connect(0, "a", {.will = mqtt::will_message{.topic = "gone"}});
   client& without_will = n_.connect(0, "b");

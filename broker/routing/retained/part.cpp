@@ -38,7 +38,8 @@ retained_part::retained_part(net::reactor& home, routing_context& n, outbox& o,
       disk_(home, n, o),
       messages_(limits()),
       next_copies_(home, [this] { send_copies(); }),
-      outdated_(home, std::move(r)) {}
+      outdated_(home, std::move(r)),
+      fence_(home, n, [this, &o](const auto& all) { forward_withheld(all, o); }) {}
 
 core::retained::limits retained_part::limits() const {
   const uint64_t parts = std::max<size_t>(1, node_.reactors.size());
@@ -187,7 +188,7 @@ bool retained_part::send_differences(const learn& l) {
 void retained_part::send_copies() {
   const auto c = std::find_if(copying_.begin(), copying_.end(),
                               [](const copying& i) { return i.unanswered == 0; });
-  if (c == copying_.end()) return;
+  if (c == copying_.end() || fence_.is_closed()) return;
   const peer_actor to = peers_->who(c->peer);
   forward page{home_.index(), {}, {}, {}};
   page.copies = true;
@@ -220,6 +221,15 @@ void retained_part::send_copies() {
   }
   if (!copying_.empty()) next_copies_.ask();
   count();
+}
+
+void retained_part::forward_withheld(const std::vector<publish_item>& all, outbox& o) {
+  for (const publish_item& item : all) {
+    peers_->send({}, item, false);
+    o.end_batch(nullptr, 0, {});  // one batch for all could exceed the size of a frame
+  }
+  o.flush();
+  next_copies_.ask();
 }
 
 void retained_part::taken(const forwarded& f) {

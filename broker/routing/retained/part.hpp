@@ -24,6 +24,7 @@
 #include "broker/routing/cluster/peer_routes.hpp"
 #include "broker/routing/kept_target.hpp"
 #include "broker/routing/node_context.hpp"
+#include "broker/routing/retained/lease_fence.hpp"
 #include "runtime/next_turn.hpp"
 
 namespace dunlin {
@@ -48,6 +49,7 @@ class retained_part {
 
   // -- in a cluster --
   void share(peer_routes& p);
+  lease_fence& fence() { return fence_; }
   void add_sums(proto::Interests& i);
   // Returns whether this node has all that the other one has told of.
   bool send_differences(const learn& l);
@@ -68,6 +70,7 @@ class retained_part {
   void write_down(const publish_item& item, bool awaited);
   void forget(const std::vector<std::string>& topics);  // on the disk
   void send_copies();
+  void forward_withheld(const std::vector<publish_item>& all, outbox& o);
 
   net::reactor& home_;
   routing_context& node_;
@@ -79,6 +82,7 @@ class retained_part {
   uint64_t last_page_ = 1ull << 63;  // other batches have smaller numbers
   next_turn next_copies_;
   outdated_topics outdated_;
+  lease_fence fence_;
   absl::flat_hash_set<uint32_t> given_up_;  // nodes that may live on
   uint64_t copied_by_ms_ = 0;               // what the last of them had when it came back
 };
