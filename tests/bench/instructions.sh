@@ -1,21 +1,23 @@
 #!/usr/bin/env bash
 # instructions.sh: counts the instructions that the node executes for each delivered message, and tells whether a change needs more.
 #
-#   tests/bench/instructions.sh [--against DUNLIN] [--roles] [--postgresql] [--scenarios "fanin0 fanin1 fanout0 pairs1"] [--tolerance 3] [--out DIR]
+#   tests/bench/instructions.sh [--against DUNLIN] [--roles] [--postgresql] [--scenarios "fanin0 fanin1 fanout0 pairs1"] [--tolerance 3]
+#                               [--repeats 1] [--out DIR]
 #
 # The node runs with one reactor under valgrind (callgrind), so other programs on the machine hardly change a figure. The script
 # measures a run of COUNT (100000) deliveries and a short run with the same clients, and divides the difference by the number of
 # further deliveries. Only instructions in user space count, not those of the kernel.
+# Batch sizes depend on timing. With --repeats the programs take turns, and the result is the median.
 # --against names an older program. The script measures both, and its exit code is 1 when a scenario needs over TOLERANCE percent
 # more. With --roles the newer program checks three ACL rules (access.roles) and the older one none; without --against both are the same
-# program, so the change is what ACL checks cost. DIR keeps callgrind.SIDE.SCENARIO for callgrind_annotate. Programs: DUNLIN_BIN, LOAD_BIN (built when not given).
+# program, so the change is what ACL checks cost. DIR keeps the profiles for callgrind_annotate. Programs: DUNLIN_BIN, LOAD_BIN (built when not given).
 # With --postgresql the newer program has its sessions in PostgreSQL, with one that subscribes to other topics than the load.
 # Only the reactor counts then, because opening a database connection costs as much as 30,000 messages.
 set -uo pipefail
 HERE=$(cd "$(dirname "$0")" && pwd)
 . "$HERE/brokers.sh"
 . "$HERE/scenarios.sh"
-SCENARIOS="fanin0 fanin1 fanout0 pairs1" AGAINST='' ROLES='' DATABASE='' TOLERANCE=3 COUNT=${COUNT:-100000} OUT='' PORT=${PORT:-21830}
+SCENARIOS="fanin0 fanin1 fanout0 pairs1" AGAINST='' ROLES='' DATABASE='' TOLERANCE=3 REPEATS=1 COUNT=${COUNT:-100000} OUT='' PORT=${PORT:-21830}
 while [ $# -gt 0 ]; do
   case $1 in
     --against) AGAINST=$2; shift 2 ;;
@@ -23,6 +25,7 @@ while [ $# -gt 0 ]; do
     --postgresql) DATABASE=/var/tmp/dunlin-instructions.$$; shift ;;
     --scenarios) SCENARIOS=${2//,/ }; shift 2 ;;
     --tolerance) TOLERANCE=$2; shift 2 ;;
+    --repeats) REPEATS=$2; shift 2 ;;
     --out) OUT=$2; shift 2 ;;
     -h | --help) sed -n '2,/^set/s/^# \{0,1\}//p' "$0"; exit 0 ;;
     *) echo "unknown option $1 (--help)" >&2; exit 1 ;;
@@ -69,17 +72,23 @@ measure() { # SIDE PROGRAM
     run "$1" "$scenario" $(scenario_arguments "$scenario") --count "$many" || return 1
   done
 }
+measure_newer() { # SIDE
+  [ -z "$ROLES" ] || local -x DUNLIN_ACCESS=$ROLES
+  [ -z "$DATABASE" ] || local -x DUNLIN_STORE="{sessions: postgresql, postgresql: {url: \"$url\"}}"
+  measure "$1" "$NOW_BIN"
+}
 for s in $SCENARIOS; do scenario_arguments "$s" >/dev/null || exit 1; done
-if [ -n "$AGAINST" ]; then measure before "$AGAINST" || exit 1; fi
-[ -z "$ROLES" ] || export DUNLIN_ACCESS=$ROLES
 if [ -n "$DATABASE" ]; then
   database start $((PORT + 1)) && url=$(database database dunlin) || exit 1
-  export DUNLIN_STORE="{sessions: postgresql, postgresql: {url: \"$url\"}}"
 fi
-measure now "$NOW_BIN" || exit 1
-python3 - "$OUT" "$TOLERANCE" "$SCENARIOS" <<'PY'
-import json, os, re, sys
+for repeat in '' $(seq 2 "$REPEATS"); do
+  if [ -n "$AGAINST" ]; then measure "before$repeat" "$AGAINST" || exit 1; fi
+  measure_newer "now$repeat" || exit 1
+done
+python3 - "$OUT" "$TOLERANCE" "$SCENARIOS" "$REPEATS" <<'PY'
+import json, os, re, statistics, sys
 out, tolerance, scenarios = sys.argv[1], float(sys.argv[2]), sys.argv[3].split()
+repeats = ["", *range(2, int(sys.argv[4]) + 1)]
 
 def instructions(side, name):
     text = open(f"{out}/callgrind.{side}.{name}").read()
@@ -93,14 +102,17 @@ def each(side, scenario):
     few, many = runs[f"{scenario}.few"]["expected"], runs[scenario]["expected"]
     return (instructions(side, scenario) - instructions(side, f"{scenario}.few")) / (many - few)
 
+def median(side, scenario):
+    return statistics.median(each(f"{side}{repeat}", scenario) for repeat in repeats)
+
 before = os.path.exists(f"{out}/callgrind.before.{scenarios[0]}")
 print("| scenario | instructions a message |" + (" before | change |" if before else ""))
 print("|---|---|" + ("---|---|" if before else ""))
 dearer = False
 for s in scenarios:
-    now = each("now", s)
+    now = median("now", s)
     if before:
-        old = each("before", s)
+        old = median("before", s)
         change = 100 * (now / old - 1)
         dearer = dearer or change > tolerance
         print(f"| {s} | {now:,.0f} | {old:,.0f} | {change:+.1f} %{' **DEARER**' if change > tolerance else ''} |")
