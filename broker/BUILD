@@ -27,6 +27,7 @@ dunlin_program(
         "foundation",
         "transports",
         "rules",
+        "rocketmq",
     ]),
     visibility = ["//visibility:public"],
     deps = [

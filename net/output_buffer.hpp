@@ -18,7 +18,7 @@ namespace dunlin::net {
 class output_buffer {
  public:
   // Append here. The memory comes from the pool and goes back when everything is sent.
-  std::string& bytes(buffer_pool& pool) {
+  [[gnu::flatten]] std::string& bytes(buffer_pool& pool) {
     if (bytes_.empty() && bytes_.capacity() <= small_string) bytes_ = pool.take();
     return bytes_;
   }
@@ -57,7 +57,8 @@ class output_buffer {
     }
     if (unsent() == 0) {
       pool.give_back(std::move(bytes_));
-      clear();
+      bytes_.clear();
+      sent_ = 0;
     } else if (sent_ > sent_kept_max) {
       bytes_.erase(0, sent_);
       sent_ = 0;

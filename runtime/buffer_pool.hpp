@@ -27,8 +27,8 @@ class buffer_pool {
     return b;
   }
   // Frees the buffer if it is very large or the pool is full.
-  void give_back(std::string b) {
-    if (b.capacity() > kept_bytes_max || output_.size() >= kept_max) return;
+  [[gnu::flatten]] void give_back(std::string&& b) {
+    if (b.capacity() > kept_bytes_max || output_.size() >= kept_max) return std::string().swap(b);
     b.clear();
     output_.push_back(std::move(b));
   }

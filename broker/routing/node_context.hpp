@@ -57,7 +57,7 @@ struct node_topology {
   }
 
   // The client ID in "{parent}/p2p/{clientId}"; empty when it is another kind of topic.
-  static std::string_view p2p_target(std::string_view topic) {
+  [[gnu::always_inline]] static std::string_view p2p_target(std::string_view topic) {
     const size_t slash = topic.find('/');
     // The letter behind the first slash rules out almost every other topic.
     if (slash == std::string_view::npos || slash + 1 == topic.size() || topic[slash + 1] != 'p' ||

@@ -117,8 +117,8 @@ class outbox {
   // Adds a message for a session. If another subscription has brought the same message, the two are
   // merged: the higher QoS and all subscription identifiers (MQTT 5.0 section 3.3.4). `expected`:
   // how many messages the batch may still bring.
-  [[gnu::always_inline]] void add(session_target& t, const mqtt::message_ptr& msg, uint8_t qos,
-                                  bool retain, uint32_t id, size_t expected) {
+  [[gnu::flatten]] void add(session_target& t, const mqtt::message_ptr& msg, uint8_t qos,
+                            bool retain, uint32_t id, size_t expected) {
     begin(t, expected);
     if (core::delivery* d = t.plain_delivery_of(msg)) {
       if (qos > d->qos) d->qos = qos;
@@ -212,7 +212,7 @@ class outbox {
                                                  : 2 * deliveries_max);
   }
   // Appends the subscription identifier as it stands in a packet.
-  static void add_id(core::shared_text& ids, uint32_t id);
+  [[gnu::noinline]] static void add_id(core::shared_text& ids, uint32_t id);
 
   void end_batch_of(session_target& t, batch_end& b);
   bool is_full_until_drained(const session_target& t);

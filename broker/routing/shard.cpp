@@ -250,8 +250,8 @@ void shard::nobody_subscribes(const publish_item& item, const core::publisher& f
           static_cast<rule_target&>(*e.to).to_bridge == from.client_id.empty());
 }
 
-inline void shard::route(const entry& e, const publish_item& item, const core::publisher& from,
-                         size_t expected) {
+[[gnu::always_inline]] inline void shard::route(const entry& e, const publish_item& item,
+                                                const core::publisher& from, size_t expected) {
   switch (e.to->what) {
     case destination::kind::session:
       return outbox_.add(static_cast<session_target&>(*e.to), item.msg,

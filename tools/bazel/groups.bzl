@@ -40,7 +40,7 @@ GROUPS = {
         "//rules",
         "//broker/bridge",
     ]),
-    "rocketmq": _group(["//rules/rocketmq", "//proto:rocketmq"], _COLD),
+    "rocketmq": _group(["//rules/rocketmq", "//proto:rocketmq"], ["-g0"]),
     "configuration": _group(["//broker/catalog", "//broker/metrics", "//broker/settings", "//broker/config", "//broker/operate", "//proto:catalog"], _COLD),
     "sessions": _group(["//broker/routing", "//broker/session", "//broker/session/storage/disk"], _HOT),
     "transports": _group(["//broker/peers", "//broker/inbox", "//broker/amqp"]),
