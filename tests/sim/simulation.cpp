@@ -113,13 +113,17 @@ class simulation {
     const auto calm_ms = [&] {
       return faults_.are_over() ? nodes_.now_ms() - std::max(begin_ms, faults_.calm_since_ms()) : 0;
     };
+    uint64_t will_pending_ms = 0;
     const auto is_quiet = [&] {
-      return devices_.are_quiet() && nodes_.now_ms() > log_.events.back().ms + 3000;
+      return devices_.are_quiet() &&
+             nodes_.now_ms() > std::max(log_.events.back().ms, will_pending_ms) + 3000;
     };
     while (calm_ms() < recovery_max_ms && (calm_ms() < recovery_ms || !is_quiet())) {
       if (calm_ms() > recovery_ms / 2) devices_.wind_down();
       // A step is also the network's latency, which must stay well below the cluster's timeouts.
       step(nodes_.has_database() ? 100 : is_quiet() ? 2 * step_ms : step_ms);
+      if (nodes_.has_database() && nodes_.db().tables().has_pending_wills())
+        will_pending_ms = nodes_.now_ms();
     }
     if (!(nodes_.has_database() ? devices_.are_quiet() : devices_.have_connections()))
       std::cerr << "a device still waits for its node\n";

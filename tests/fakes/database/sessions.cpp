@@ -220,6 +220,13 @@ inbox::sweep_result tables::sweep(int32_t n) {
   return result;
 }
 
+bool tables::has_pending_wills() const {
+  return std::ranges::any_of(sessions_, [this](const auto& entry) {
+    const session& s = entry.second;
+    return !s.will.empty() && (s.expires || is_expelled(s.node));
+  });
+}
+
 int64_t tables::subscribe(const std::vector<inbox::subscription_change>& changes) {
   const int64_t next_version = routes_version_ + 1;
   using kind = subscription::kind;

@@ -55,6 +55,8 @@ class tables {
 
   // Empty if each session's counters agree with its chunks, and every chunk has a session.
   std::string check_accounts() const;
+  // Whether a session without a client, or of an expelled node, still has a will to publish.
+  bool has_pending_wills() const;
 
  private:
   struct session {
