@@ -14,7 +14,11 @@ esac
 [ "$(id -u)" = 0 ] || fail "root is needed to change the root file system"
 tools/setup.sh package </dev/null
 root=$(mktemp -d /var/tmp/dunlin-debian.XXXXXX)
-trap 'rm -rf --one-file-system "$root"' EXIT
+clean_up() { # exit code
+  (($1 == 0)) || fail "the test has failed. Its logs are below $root/home/builder; delete $root when you have read them."
+  rm -rf --one-file-system "$root"
+}
+trap 'clean_up $?' EXIT
 chmod 755 "$root"
 source=/home/builder/dunlin
 
@@ -24,7 +28,7 @@ inside() { # user, line for the shell, options of unshare...
   unshare --mount --pid --fork --kill-child "${@:3}" sh -ec '
     mount --bind "$0" "$0"; mount -t proc proc "$0/proc"; mount --rbind /dev "$0/dev"; mount --rbind /sys "$0/sys"
     case $3 in *--net*) ip link set lo up ;; esac
-    exec chroot "$0" runuser --login "$1" --command "$2"' "$root" "$1" "cd $source && $2" "${*:3}" </dev/null
+    exec chroot "$0" runuser --login "$1" --command "$2"' "$root" "$1" "cd $source || exit; $2" "${*:3}" </dev/null
 }
 
 say "Bootstrapping Debian $1 in $root"
@@ -50,9 +54,14 @@ if [ $# -gt 1 ]; then
   exit
 fi
 
-# shellcheck disable=SC2016
-inside builder './run.sh >~/run.log 2>&1 &
-  until grep -q "Dunlin runs" ~/run.log; do kill -0 $! || { cat ~/run.log; exit 1; }; sleep 5; done
-  mosquitto_pub -t hello -q 1 -r -m world && [ "$(mosquitto_sub -t hello -C 1 -W 10)" = world ] && kill $! && wait $!' --net
+try_run() { # options of ./run.sh...
+  say "Trying ./run.sh $*"
+  # shellcheck disable=SC2016
+  inside builder ": >~/run.log; ./run.sh $*"' >~/run.log 2>&1 &
+    until grep -q "The console is at" ~/run.log; do kill -0 $! || { cat ~/run.log; exit 1; }; sleep 5; done
+    mosquitto_pub -t hello -q 1 -r -m world && [ "$(mosquitto_sub -t hello -C 1 -W 10)" = world ] && kill $! && wait $!' --net
+}
+try_run
 inside root "tools/setup.sh build test package"
+try_run --nodes 3 --postgresql
 inside builder ./test.sh
