@@ -152,11 +152,14 @@ def test_the_cluster_shrinks_to_one_node_and_grows_again(database, make_cluster,
     assert fleet.finish() == []
 
 
-def test_the_database_fails_over_and_is_paused(make_postgresql, make_cluster, make_fleet):
+def test_the_database_fails_over_restarts_and_pauses(make_postgresql, make_cluster, make_fleet):
     server = make_postgresql(standbys=2)
     nodes = make_cluster(3, server.database().config()).nodes
     fleet = make_fleet(nodes)
     server.failover()  # not recorded as a fault: no connection ends, so every will stays due
+    fleet.await_progress()
+    server.kill()
+    server.start()
     fleet.await_progress()
     losses = nodes[0].log().count("lease_lost")
     server.freeze()
