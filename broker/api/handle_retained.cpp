@@ -79,8 +79,7 @@ void add_retained(router& r, const std::shared_ptr<const retained_provider>& p) 
   // Answers with what it has deleted.
   r.add("DELETE", "/api/v1/retained", right::operate, [p](const request& q, respond done) {
     find(*p, q, done, true, [p, done](const auto& page) {
-      p->delete_retained(page);
-      done(shown(page));
+      p->delete_retained(page, [done, deleted = shown(page)] { done(deleted); });
     });
   });
 }

@@ -86,7 +86,7 @@ struct retained_provider {
   std::function<void(operate::retained_query,
                      std::function<void(std::optional<operate::retained_page>)>)>
       retained;
-  std::function<void(const operate::retained_page&)> delete_retained;
+  std::function<void(const operate::retained_page&, std::function<void()> done)> delete_retained;
 };
 
 struct trace_provider : virtual cluster_provider {

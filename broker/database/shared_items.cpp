@@ -7,6 +7,15 @@
 #include "broker/guard/ban_file.hpp"
 
 namespace dunlin {
+namespace {
+
+auto if_committed(std::function<void()> f) {
+  return [f = std::move(f)](const absl::StatusOr<std::string>& result) {
+    if (result.ok()) f();
+  };
+}
+
+}  // namespace
 
 shared_items::item to_shared_item(const guard::ban& b) {
   // A ban that has ended stays for a while, so that a node with an older copy learns of the end.
@@ -31,15 +40,12 @@ postgresql::parameters shared_items::to_parameters(family f, const std::vector<i
                                 std::move(expiries), std::move(values));
 }
 
-void shared_items::put(const std::vector<item>& all) {
-  db_.kept().write("put_items", to_parameters(family_, all), {});
+void shared_items::put(const std::vector<item>& all, std::function<void()> committed) {
+  db_.kept().write("put_items", to_parameters(family_, all), if_committed(std::move(committed)));
 }
 
 void shared_items::when_written(std::function<void()> done) {
-  db_.kept().write("write_nothing", {},
-                   [done = std::move(done)](const absl::StatusOr<std::string>& result) {
-                     if (result.ok()) done();
-                   });
+  db_.kept().write("write_nothing", {}, if_committed(std::move(done)));
 }
 
 void shared_items::refresh() {

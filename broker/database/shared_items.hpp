@@ -1,7 +1,7 @@
 // A family of items in the database: the catalog, or the bans. The node's own copy is a cache that
-// can be empty at a start. A change is written here before the API confirms it, and each node reads
-// the changes of all after every heartbeat. Of two changes of an item the later one wins
-// everywhere. Thread-safe.
+// is empty at each start. A change commits here before the API confirms it or a peer receives it,
+// and each node reads the changes of all after every heartbeat. Of two changes of an item the later
+// one wins everywhere. Thread-safe.
 #pragma once
 
 #include <atomic>
@@ -32,7 +32,7 @@ class shared_items {
 
   // The arguments of put_items() in sql/30_items.sql, after the node.
   static postgresql::parameters to_parameters(family f, const std::vector<item>& all);
-  void put(const std::vector<item>& all);
+  void put(const std::vector<item>& all, std::function<void()> committed);
   // Calls `done` when all items so far have committed.
   void when_written(std::function<void()> done);
   // Reads what is new, unless a read is under way.

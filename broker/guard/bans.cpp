@@ -168,8 +168,7 @@ std::optional<ban> bans::connected(std::string_view client_id, uint64_t now_ms) 
             {{"client_id", b.value}, {"banned_for_s", (b.until_ms - b.since_ms) / 1000}});
   if (writer_) writer_->write_soon();
   added(b);
-  if (on_change_) on_change_(b);
-  if (put_through_) put_through_(b);
+  share(b);
   return b;
 }
 
@@ -198,8 +197,7 @@ void bans::add(ban b, ban_writer::done done) {
   log::info("banned",
             {{"kind", to_string(b.kind)}, {"value", b.value}, {"reason", b.reason}, {"by", b.by}});
   added(b);
-  if (on_change_) on_change_(b);
-  if (put_through_) put_through_(b);
+  share(b);
   stored(std::move(done));
 }
 
@@ -219,16 +217,19 @@ void bans::remove(ban_kind k, const std::string& value, ban_writer::done done) {
     put(removed);
   }
   log::info("unbanned", {{"kind", to_string(k)}, {"value", value}});
-  if (on_change_) on_change_(removed);
-  if (put_through_) put_through_(removed);
+  share(removed);
   stored(std::move(done));
 }
 
+void bans::share(const ban& b) {
+  const auto with_peers = [this, b] {
+    if (on_change_) on_change_(b);
+  };
+  put_through_ ? put_through_(b, with_peers) : with_peers();
+}
+
 void bans::stored(ban_writer::done done) {
-  if (when_written_) {
-    if (writer_) writer_->write_soon();
-    return when_written_([done = std::move(done)] { done(absl::OkStatus()); });
-  }
+  if (when_written_) return when_written_([done = std::move(done)] { done(absl::OkStatus()); });
   if (writer_)
     writer_->write(std::move(done));
   else

@@ -57,8 +57,9 @@ class bans {
   // Sets a function to call for each ban that is made or removed here.
   void on_change(std::function<void(const ban&)> f) { on_change_ = std::move(f); }
   // Changes of this node also go to `put`, and count as stored when `when_written` calls back.
-  void write_through(std::function<void(const ban&)> put,
-                     std::function<void(std::function<void()>)> when_written) {
+  // They reach on_change() when they have committed.
+  using put_function = std::function<void(const ban&, std::function<void()> committed)>;
+  void write_through(put_function put, std::function<void(std::function<void()>)> when_written) {
     put_through_ = std::move(put);
     when_written_ = std::move(when_written);
   }
@@ -70,11 +71,13 @@ class bans {
   void added(const ban& b);
   int64_t changed_ms(const ban& b) const;
   void put(const ban& b);
+  void share(const ban& b);
   void stored(ban_writer::done done);
   std::string text() const;
 
   const clock now_;
-  std::function<void(const ban&)> on_ban_, on_change_, put_through_;
+  std::function<void(const ban&)> on_ban_, on_change_;
+  put_function put_through_;
   std::function<void(std::function<void()>)> when_written_;
   std::atomic<size_t> count_{0};
   std::atomic<uint64_t> flapping_banned_{0};

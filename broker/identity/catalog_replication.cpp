@@ -17,7 +17,8 @@ constexpr std::chrono::seconds catch_up_max{60};
 
 }  // namespace
 
-void catalog_replication::start(std::shared_ptr<const api::cluster_provider> p) {
+void catalog_replication::start(std::shared_ptr<const api::cluster_provider> p, bool compares) {
+  compares_ = compares;
   provider_ = std::move(p);
   if (provider_->cluster) tick();
 }
@@ -41,7 +42,7 @@ void catalog_replication::tick() {
   if (catalog::store* const items = opened_; items && !sharing_) {
     sharing_ = std::make_unique<catalog::sharing>(*items, calls_to_others());
     shared_ = sharing_.get();
-    keep_noting_run();
+    if (compares_) keep_noting_run();
   }
   compare_with_others([] {});
   provider_->after(compare_interval, [this] { tick(); });
@@ -59,7 +60,7 @@ void catalog_replication::compare_with_others(const std::function<void()>& begun
       const std::lock_guard lock(mutex_);
       alive = others_;
     }
-    if (catalog::sharing* const s = shared_)
+    if (catalog::sharing* const s = shared_; s && compares_)
       for (const auto& name : alive) s->compare(name);
     begun();
   });

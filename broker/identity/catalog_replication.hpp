@@ -20,7 +20,8 @@ class catalog_replication {
   catalog_replication(const std::atomic<catalog::store*>& opened, std::string path)
       : opened_(opened), path_(std::move(path)) {}
 
-  void start(std::shared_ptr<const api::cluster_provider> p);
+  // Without `compares`, it only sends changes: a database supplies those that a node has missed.
+  void start(std::shared_ptr<const api::cluster_provider> p, bool compares);
   // Blocks until this node has the items of the others, for at most a minute. Otherwise its first
   // clients would be refused, or their messages would miss a rule. False: nothing is replicated.
   bool catch_up();
@@ -39,6 +40,7 @@ class catalog_replication {
 
   const std::atomic<catalog::store*>& opened_;
   const std::string path_;
+  bool compares_ = true;
   std::shared_ptr<const api::cluster_provider> provider_;
   std::unique_ptr<catalog::sharing> sharing_;
   std::atomic<catalog::sharing*> shared_{nullptr};  // sharing_, for other threads

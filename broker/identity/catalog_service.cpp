@@ -82,10 +82,14 @@ absl::Status catalog_service::set_others(const proto::Access& a) {
 }
 
 absl::Status catalog_service::open_items(const proto::Config& c) {
-  const std::string path = data_dir_ + "/catalog";
-  std::error_code unknown;
-  if (items_ || (!needs_catalog(c) && !std::filesystem::exists(path, unknown)))
-    return absl::OkStatus();
+  if (items_) return absl::OkStatus();
+  // The cache of an earlier process can have changes that never committed.
+  const bool is_cache = c.store().sessions() == proto::Store::POSTGRESQL;
+  const std::string path = data_dir_ + (is_cache ? "/catalog_cache" : "/catalog");
+  std::error_code error;
+  if (is_cache) std::filesystem::remove_all(path, error);
+  if (error) return absl::UnavailableError("cannot delete " + path + ": " + error.message());
+  if (!needs_catalog(c) && !std::filesystem::exists(path, error)) return absl::OkStatus();
   auto opened = catalog::open({.path = path, .sync = c.store()});
   if (!opened.ok()) return opened.status();
   if (c.has_cluster() && (*opened)->sums().groups_size() > 0)
@@ -169,8 +173,10 @@ void catalog_service::on_change(const std::vector<catalog::changed>& all) {
       if (i.revoked()) check_tokens_soon();
     }
   }
-  if (!from_here.empty()) replication_.changed(from_here);
-  if (put_through_ && !from_here.empty()) put_through_(from_here);
+  if (!from_here.empty() && put_through_)
+    put_through_(from_here, [this, from_here] { replication_.changed(from_here); });
+  else if (!from_here.empty())
+    replication_.changed(from_here);
   std::ranges::sort(users);
   if (!users.empty()) disconnect_users(std::move(users), {});
 }
@@ -204,7 +210,7 @@ void catalog_service::disconnect_users(std::vector<std::string> names, operate::
 
 void catalog_service::share(std::shared_ptr<const api::cluster_provider> p) {
   provider_ = std::move(p);
-  replication_.start(provider_);
+  replication_.start(provider_, /*compares=*/!put_through_);
 }
 
 }  // namespace dunlin

@@ -38,8 +38,9 @@ class catalog_service {
   void on_changed_rules(std::function<void()> f) { rules_changed_ = std::move(f); }
   // Before share(). Changes of this node also go to `put`, and the API confirms them when
   // `when_written` calls back.
-  void write_through(std::function<void(const std::vector<std::string>&)> put,
-                     std::function<void(std::function<void()>)> when_written) {
+  using put_function =
+      std::function<void(const std::vector<std::string>&, std::function<void()> committed)>;
+  void write_through(put_function put, std::function<void(std::function<void()>)> when_written) {
     put_through_ = std::move(put);
     when_written_ = std::move(when_written);
   }
@@ -72,7 +73,7 @@ class catalog_service {
   std::shared_ptr<const api::cluster_provider> provider_;  // null: not shared yet
   catalog_replication replication_{opened_, data_dir_ + "/catalog"};
   std::function<void()> rules_changed_;
-  std::function<void(const std::vector<std::string>&)> put_through_;
+  put_function put_through_;
   std::function<void(std::function<void()>)> when_written_;
   std::atomic<bool> tokens_due_{false};  // the sessions will check their tokens soon
 };

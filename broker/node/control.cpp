@@ -147,7 +147,9 @@ void provide_control(api::provider& p, node& n) {
     list_retained(context, std::move(what),
                   first_answer<retained_page>(system, control_timeout, std::move(done), {}));
   };
-  p.delete_retained = [&context](const operate::retained_page& r) { delete_retained(context, r); };
+  p.delete_retained = [&context](const operate::retained_page& r, std::function<void()> done) {
+    delete_retained(context, r, std::move(done));
+  };
   p.disconnect_client = [&context](std::string id, std::string why) {
     caf::anon_send(context.registry_for(id),
                    disconnect_client{id, mqtt::reason::administrative_action, std::move(why)});

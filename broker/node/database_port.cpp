@@ -96,16 +96,18 @@ void database_port::stop() {
 
 void database_port::write_through() {
   catalog_.write_through(
-      [this](const std::vector<std::string>& changed) {
+      [this](const std::vector<std::string>& changed, std::function<void()> committed) {
         std::vector<shared_items::item> all;
         for (const std::string& bytes : changed)
           if (catalog::Item i; i.ParseFromString(bytes))
             all.push_back({i.key(), i.stamp(), 0, bytes});
-        catalog_items_.put(all);
+        catalog_items_.put(all, std::move(committed));
       },
       [this](std::function<void()> done) { catalog_items_.when_written(std::move(done)); });
   node_.guard().ban_list.write_through(
-      [this](const guard::ban& b) { bans_.put({to_shared_item(b)}); },
+      [this](const guard::ban& b, std::function<void()> committed) {
+        bans_.put({to_shared_item(b)}, std::move(committed));
+      },
       [this](std::function<void()> done) { bans_.when_written(std::move(done)); });
 }
 

@@ -181,7 +181,7 @@ absl::Status service::start() {
   const std::string& data_dir = config_.node().data_dir();
   if (auto s = prepare_data_dir(data_dir); !s.ok()) return s;
   configuration::note_run(data_dir, reloader_.now());
-  node_.guard().ban_list.open(data_dir);
+  if (config_.store().sessions() != proto::Store::POSTGRESQL) node_.guard().ban_list.open(data_dir);
   if (auto s = node_.open(); !s.ok()) return s;
   fit_write_buffers(node_.guard());
   if (auto s = open_store(); !s.ok()) return s;

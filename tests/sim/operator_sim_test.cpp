@@ -144,7 +144,7 @@ TEST_F(OperatorSim, RetainedMessagesAreListedByTopicOverAllShardsAndDeleted) {
   client& s = ready("s");
   subscribe(s, "a/2", 0);
   s.take();
-  delete_retained(w.dir(), retained({.filter = "a/#"}));
+  delete_retained(w.dir(), retained({.filter = "a/#"}), [] {});
   w.run();
   EXPECT_EQ(s.take(), "a/2= q0") << "subscribers learn of it";
   EXPECT_EQ(topics(retained({})), "b/2/x c/3 d");

@@ -63,6 +63,25 @@ struct shard_search : std::enable_shared_from_this<shard_search> {
   operate::retained_page found;
 };
 
+// Stands in for a publisher, and calls `done` when all its batches are accepted.
+class deletion : public pinned<publisher_actor::base> {
+ public:
+  deletion(caf::actor_config& c, size_t batches, std::function<void()> done)
+      : pinned(c), due_(batches), done_(std::move(done)) {}
+
+  behavior_type make_behavior() override {
+    return {[this](const accepted&) {
+      if (--due_ > 0) return;
+      done_();
+      quit();
+    }};
+  }
+
+ private:
+  size_t due_;
+  std::function<void()> done_;
+};
+
 }  // namespace
 
 void list_retained(node_topology& n, operate::retained_query what,
@@ -72,18 +91,23 @@ void list_retained(node_topology& n, operate::retained_query what,
   for (size_t i = 0; i < n.shards.size(); ++i) std::make_shared<shard_search>(n, i, a)->go_on();
 }
 
-void delete_retained(node_topology& n, const operate::retained_page& p) {
+void delete_retained(node_topology& n, const operate::retained_page& p,
+                     std::function<void()> done) {
   std::vector<publish_batch> batches(n.shards.size());
   for (const auto& m : p.items)
     batches[n.shard_of(m.topic)].items.push_back(
         {mqtt::message::make({.topic = m.topic, .payload = {}, .qos = 1, .retain = true}),
          core::incoming::no_slot,
          {}});
+  publisher_actor waiting;
+  if (n.inboxes)
+    waiting =
+        spawn_pinned<deletion>(n.shards[0].home_system(), *n.reactors[0], batches.size(), done);
   for (size_t i = 0; i < batches.size(); ++i) {
-    if (batches[i].items.empty()) continue;
     batches[i].from.what = core::publisher::kind::rule;  // it also goes to the other nodes
-    caf::anon_send(n.shards[i], std::move(batches[i]));
+    caf::send_as(waiting, n.shards[i], std::move(batches[i]));
   }
+  if (!waiting) done();
 }
 
 }  // namespace dunlin

@@ -1,7 +1,7 @@
 // Lists and deletes retained messages for operators.
 //
 //   list_retained(node, {.filter = "old/#", .most = 100}, [&](operate::retained_page p) {
-//     delete_retained(node, p);
+//     delete_retained(node, p, done);
 //   });
 //
 // Each shard looks at some topics in each turn, so a million of them hold up nobody. If the search
@@ -20,7 +20,8 @@ void list_retained(node_topology& n, operate::retained_query what,
                    std::function<void(operate::retained_page)> done);
 
 // Publishes an empty retained message to each of these topics, as MQTT clients delete them: on all
-// nodes of a cluster, and subscribers are told.
-void delete_retained(node_topology& n, const operate::retained_page& p);
+// nodes of a cluster, and subscribers are told. Calls `done` at once, but in the postgresql mode
+// after the commit.
+void delete_retained(node_topology& n, const operate::retained_page& p, std::function<void()> done);
 
 }  // namespace dunlin

@@ -39,7 +39,7 @@ retained_part::retained_part(net::reactor& home, routing_context& n, outbox& o,
       messages_(limits()),
       next_copies_(home, [this] { send_copies(); }),
       outdated_(home, std::move(r)),
-      fence_(home, n, [this, &o](const auto& all) { forward_withheld(all, o); }) {}
+      fence_(home, n, o, [this, &o](const auto& all) { forward_withheld(all, o); }) {}
 
 core::retained::limits retained_part::limits() const {
   const uint64_t parts = std::max<size_t>(1, node_.reactors.size());

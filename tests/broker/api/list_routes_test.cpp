@@ -114,7 +114,10 @@ TEST_F(ListRoutesTest, RetainedMessagesAreListedAndDeletedByFilter) {
     done(operate::retained_page{{{"a/1", 1, 5, 1500}}, "a/2"});
   };
   size_t deleted = 0;
-  provider_->delete_retained = [&](const auto& page) { deleted += page.items.size(); };
+  provider_->delete_retained = [&](const auto& page, const auto& done) {
+    deleted += page.items.size();
+    done();
+  };
   const std::string told =
       "{\"messages\":[{\"topic\":\"a/1\",\"qos\":1,\"bytes\":5,\"expiresS\":1.5}],"
       "\"next\":\"a/2\"}\n";
