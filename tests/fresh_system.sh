@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Tries this source tree in a fresh root file system of Debian: tests/fresh_system.sh 12|13 [COMMAND]
-# A user without root or sudo is told what to install, root installs it, and the user runs ./run.sh and ./test.sh.
-# COMMAND, a line for the shell, replaces these two; it gets only the packages of ./run.sh.
+# A user without root or sudo is told what to install, root installs it, and the user runs ./run.sh, tools/image.sh and ./test.sh.
+# COMMAND, a line for the shell, replaces these three; it gets only the packages of ./run.sh.
 # The script itself needs root, and about 15 GB in /var/tmp.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
@@ -62,6 +62,11 @@ try_run() { # options of ./run.sh...
     mosquitto_pub -t hello -q 1 -r -m world && [ "$(mosquitto_sub -t hello -C 1 -W 10)" = world ] && kill $! && wait $!' --net
 }
 try_run
+say "Trying the steps of the Containerfile"
+inside root "tools/setup.sh build package"
+inside builder "DUNLIN_BAZEL_STARTUP=--batch tools/image.sh --root ~/image" --net
+inside root "mkdir ~builder/image/proc && mount -t proc proc ~builder/image/proc &&
+  chroot --userspec=10001:10001 ~builder/image /usr/bin/dunlin version"
 inside root "tools/setup.sh build test package"
 try_run --nodes 3 --postgresql
 inside builder ./test.sh
