@@ -6,23 +6,21 @@
 // machine has set aside, which ends a process in a container that may not use them.
 #pragma once
 
+#include <mimalloc.h>
 #include <sys/mman.h>
 
 #include <cstddef>
 
-// From mimalloc, if the program is linked with it.
-extern "C" {
-int mi_reserve_os_memory_ex(size_t size, bool commit, bool allow_large, bool exclusive, int* arena)
-    __attribute__((weak));
-void* mi_arena_area(int arena, size_t* size) __attribute__((weak));
-}
+// Null in a program that is not linked with mimalloc.
+#pragma weak mi_reserve_os_memory_ex
+#pragma weak mi_arena_area
 
 namespace dunlin::guard {
 
 class large_pages {
  public:
   explicit large_pages(size_t bytes) {
-    int arena = 0;
+    mi_arena_id_t arena{};
     if (bytes < bytes_min || !mi_reserve_os_memory_ex || !mi_arena_area) return;
     if (mi_reserve_os_memory_ex(bytes, false, false, false, &arena) != 0) return;
     begin_ = mi_arena_area(arena, &bytes_);

@@ -1,6 +1,7 @@
 #include "broker/guard/memory.hpp"
 
 #include <fcntl.h>
+#include <mimalloc.h>
 #include <unistd.h>
 
 #include <charconv>
@@ -10,8 +11,8 @@
 
 #include "base/control_groups.hpp"
 
-// From mimalloc, if the program is linked with it.
-extern "C" void mi_collect(bool force) __attribute__((weak));
+// Null in a program that is not linked with mimalloc.
+#pragma weak mi_collect
 
 namespace dunlin::guard {
 namespace {

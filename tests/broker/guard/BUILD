@@ -11,5 +11,6 @@ dunlin_test(
         "//broker/guard",
         "//broker/peers",
         "//tests/fakes:random",
+        "//third_party:mimalloc",
     ],
 )
