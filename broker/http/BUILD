@@ -8,6 +8,7 @@ dunlin_library(
     deps = [
         "//base",
         "//broker/config",
+        "//broker/guard",
         "//net",
         "//proto:api",
         "//proto:config",

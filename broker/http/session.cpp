@@ -18,6 +18,7 @@
 #include <cerrno>
 
 #include "base/log.hpp"
+#include "broker/guard/memory.hpp"
 #include "broker/http/cross_site.hpp"
 #include "broker/http/proto_json.hpp"
 
@@ -188,7 +189,11 @@ bool http_session::reserve_body() {
   const uint64_t bytes = parser_->content_length().value_or(host_->limits().body_bytes_max());
   if (bytes <= unreserved_bytes_max) return true;
   body_reservation_ = host_->reserve_body(bytes);
-  return body_reservation_ != nullptr;
+  if (!body_reservation_) return false;
+  // Other threads have freed earlier bodies, which stay in this thread's heap until it collects.
+  constexpr uint64_t collect_bytes_min = 512 << 10;
+  if (bytes >= collect_bytes_min) guard::give_memory_back();
+  return true;
 }
 
 void http_session::read_body() {
