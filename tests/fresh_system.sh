@@ -23,12 +23,13 @@ chmod 755 "$root"
 source=/home/builder/dunlin
 
 # The mounts and the processes end with the command. The network is this machine's, for the downloads.
+# The outer shell stays process 1, because it reaps orphans and runuser does not.
 inside() { # user, line for the shell, options of unshare...
   # shellcheck disable=SC2016
   unshare --mount --pid --fork --kill-child "${@:3}" sh -ec '
     mount --bind "$0" "$0"; mount -t proc proc "$0/proc"; mount --rbind /dev "$0/dev"; mount --rbind /sys "$0/sys"
     case $3 in *--net*) ip link set lo up ;; esac
-    exec chroot "$0" runuser --login "$1" --command "$2"' "$root" "$1" "cd $source || exit; $2" "${*:3}" </dev/null
+    chroot "$0" runuser --login "$1" --command "$2"; exit' "$root" "$1" "cd $source || exit; $2" "${*:3}" </dev/null
 }
 
 say "Bootstrapping Debian $1 in $root"

@@ -25,7 +25,7 @@ TEST=(postgresql clang-format shellcheck yamllint mosquitto libmosquitto-dev ope
   python-is-python3) # Bazel 4 starts tests with `python`
 # The tools that build and run the real clients of the end-to-end tests: the command, the oldest version that works, and Debian's
 # package, which is installed when the PATH has no such command.
-TEST_TOOLS=("node 18 nodejs" "npm 8 npm" "go 1.19 golang-go" "chromium 100 chromium")
+TEST_TOOLS=("node 18 nodejs" "npm 8 npm" "go 1.19 golang-go" "chromium 100 chromium" "chromium 100 chromium-sandbox")
 DEV=(clang-19 lld-19)
 PACKAGE=(binutils ca-certificates dpkg-dev mmdebstrap skopeo)
 KUBERNETES=(runc containerd containernetworking-plugins iptables nftables openssl curl gcc libc6-dev)

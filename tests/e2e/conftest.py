@@ -27,6 +27,7 @@ STRICT = os.environ.get("E2E_STRICT") == "1"
 BINARY = os.environ.get("DUNLIN_BIN")
 os.environ["E2E_BINARY"] = BINARY or ""  # kit/checker.py finds its programs beside it
 BAZEL_STARTUP = os.environ.get("DUNLIN_BAZEL_STARTUP", "").split()
+os.environ["PATH"] += ":/usr/sbin"  # Mosquitto is there, and only root has it in the PATH
 numbers = itertools.count(1)
 for _name in [n for n in os.environ if n.startswith("DUNLIN_")]:
     del os.environ[_name]  # Dunlin takes DUNLIN_... for its configuration

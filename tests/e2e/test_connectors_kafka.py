@@ -295,7 +295,7 @@ def test_check_names_the_wrong_key(dunlin_bin, tmp_path, section, rule, key):
     )
 
 
-def test_check_warns_of_scram_with_debians_librdkafka(dunlin_bin, tmp_path):
+def test_check_warns_of_scram_with_an_old_librdkafka(dunlin_bin, tmp_path):
     sasl = {"mechanism": "scram_sha_256", "username": "u", "password": "p"}
     done = check(
         dunlin_bin,
@@ -306,4 +306,5 @@ def test_check_warns_of_scram_with_debians_librdkafka(dunlin_bin, tmp_path):
             ]
         },
     )
-    assert done.returncode == 0 and "2.6.1" in done.stdout + done.stderr, done
+    is_old = ctypes.CDLL("librdkafka.so.1").rd_kafka_version() < 0x02060100
+    assert done.returncode == 0 and ("2.6.1" in done.stdout + done.stderr) == is_old, done

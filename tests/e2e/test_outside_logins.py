@@ -47,7 +47,7 @@ def test_the_keys_of_web_tokens_are_found_beside_the_configuration(make_node):
     (node.folder / "keys.json").write_text(json.dumps(keys))
     file = node.folder / "tokens.yaml"
     file.write_text("access: {jwt: {keys_file: keys.json}}\n")
-    subprocess.run([node.binary, "check", "--config", file], cwd="/", check=True)
+    subprocess.run([node.binary, "check", "--config", file], cwd=node.folder.parent, check=True)
 
 
 def test_web_tokens(make_node, tmp_path):

@@ -1,6 +1,7 @@
 """Rules on the embedded queue, over HTTP: mapping both ways, status, what holds when the node is killed."""
 import contextlib
 import json
+import os
 import subprocess
 import threading
 import time
@@ -197,6 +198,7 @@ def test_inbound_comes_again_when_the_node_dies_in_between(make_node, uid):
     assert len(every) > 1000
 
 
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs root to mount a file system")
 def test_a_node_whose_disk_is_full_starts_when_there_is_room(make_node, tmp_path):
     disk = tmp_path / "disk"
     disk.mkdir()

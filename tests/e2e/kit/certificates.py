@@ -36,6 +36,7 @@ class Authority:
         self.certificate, self.key, self.crl = (self.folder / f for f in ("ca.pem", "ca.key", "crl.pem"))
         openssl("req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-days", 30,
                 "-subj", f"/CN=Test {name}", "-keyout", self.key, "-out", self.certificate,
+                "-addext", "keyUsage = critical, keyCertSign, cRLSign, digitalSignature",
                 *(["-set_serial", serial] if serial else []))
         (self.folder / "index.txt").write_text("")
         (self.folder / "crlnumber").write_text("01\n")
