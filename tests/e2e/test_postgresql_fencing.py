@@ -21,7 +21,8 @@ def test_users_and_bans_of_a_node_without_the_database(database, make_cluster):
     config = BASE | database.config() | {"access": {"anonymous": True, "roles": roles}}
     nodes = isolated, other = make_cluster(2, config).nodes
     isolated.api.key = other.api.key = ADMIN
-    for path, body in [("users", {"name": "ann", "secret": "of-ann"}), ("bans", {"userName": "eve"})]:
+    records = {"users": {"name": "ann", "secret": "of-ann"}, "bans": {"userName": "eve"}}
+    for path, body in records.items():
         assert other.api.call("POST", f"/api/v1/{path}", body)[0] < 300
     with contextlib.closing(database.link()) as link:
         isolated.stop()
