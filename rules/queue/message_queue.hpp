@@ -78,8 +78,8 @@ struct queue_result {
 struct received {
   queue_result result;
   std::vector<queue_message> messages;
-  // Not 0: the topic is in so many places that must be asked at the same time. The caller should
-  // run as many calls from now on.
+  // Not 0: the topic is in several places that must be asked at the same time. The caller should
+  // run this many calls from now on.
   size_t calls = 0;
   bool standby = false;  // other nodes have all partitions, or run the bridge
 };

@@ -165,7 +165,10 @@ void rocketmq_queue::start_receive(const receive_request& what,
                                    std::function<void(received)> done) {
   routes_.find(what.topic, [this, what, done = std::move(done)](const auto& servers) {
     if (client_.loop().closing()) return done({closed(), {}});
-    if (what.calls > 0 && what.calls < servers.size()) return done({{}, {}, servers.size()});
+    // RocketMQ does not wake a long poll for a message that arrives while the poll is starting.
+    // A second poll at the same broker takes that message.
+    const size_t needed = servers.size() > 1 ? 2 * servers.size() : 1;
+    if (what.calls > 0 && what.calls < needed) return done({{}, {}, needed});
     rocketmq_server* server = *std::ranges::min_element(
         servers, {}, [&](auto* s) { return consumer_of(*s, what.group).load(what.topic); });
     consumer_of(*server, what.group).receive(what, [server, done](received r) {

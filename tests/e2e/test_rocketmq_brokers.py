@@ -26,9 +26,6 @@ def brokers(java_tools):
 def test_messages_of_all_brokers_arrive(brokers, make_node, uid):
     down, up = f"down_{uid}", f"up_{uid}"
     brokers[0].topics(down, up, groups=["DUNLIN_command", "E2E"])
-    # A rule that gets no route for a new topic spends its first long poll at one broker.
-    with brokers[0].consume_when_there(down, "E2E"):
-        pass
     # in_flight_max 4: the rule would ask one broker at a time if nobody told it that there are two.
     node = make_node(
         {
