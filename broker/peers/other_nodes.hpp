@@ -109,7 +109,8 @@ class other_nodes {
     bool caught_up = false;     // that has come
     bool may_be_alive = false;  // alive or suspected
 
-    bool is_heard() const { return alive && reachable; }
+    // A starting node also waits for a suspected one, which may still refute the suspicion.
+    bool is_heard() const { return may_be_alive && reachable; }
   };
 
   void tick();

@@ -45,21 +45,27 @@ TEST_F(AwaySim, MessagesOfANodeThatStoodStillFollowASessionWhoseFormerNodeHasRes
 }
 
 TEST_F(AwaySim, MessagesOfANodeThatWasCutOffWaitUntilTheFormerNodeKnowsWhereTheSessionIs) {
-  nodes& n = begin();
-  wait(10'000);
-  n.cut(1, 0), n.cut(1, 2);
-  p->publish("t", "1", 1);
-  leave_unheard();
-  EXPECT_EQ(publish("2"), 0);
-  n.heal(1, 0), n.heal(1, 2);
-  wait(minute);
-  n.pause(2);
-  n.start(0);
-  wait(1000);
-  n.go_on(2);
-  wait(8000);
-  EXPECT_EQ(s->payloads(), "1 2");
-  EXPECT_EQ(lost(), 0u);
+  // With the fixed seeds, node 2 answers node 0 while node 0 still suspects it.
+  for (const uint64_t seed : {random_.seed(), uint64_t{1545125189}, uint64_t{3976172850}}) {
+    SCOPED_TRACE(seed);
+    nodes_.reset();
+    random_ = fakes::seeded_random(seed);
+    nodes& n = begin();
+    wait(10'000);
+    n.cut(1, 0), n.cut(1, 2);
+    p->publish("t", "1", 1);
+    leave_unheard();
+    EXPECT_EQ(publish("2"), 0);
+    n.heal(1, 0), n.heal(1, 2);
+    wait(minute);
+    n.pause(2);
+    n.start(0);
+    wait(1000);
+    n.go_on(2);
+    wait(8000);
+    EXPECT_EQ(s->payloads(), "1 2");
+    EXPECT_EQ(lost(), 0U);
+  }
 }
 
 TEST_F(AwaySim, AMessageForSeveralClientsReachesOneThatHasMovedOnTheOtherSideOfASplit) {
