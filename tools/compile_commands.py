@@ -16,7 +16,9 @@ ROOT = Path(__file__).resolve().parent.parent
 GCC_ONLY = ("-fno-canonical-system-headers", "-Wno-subobject-linkage", "-Werror")
 # Outputs, and the precompiled header, which only the compiler that made it can read.
 DROPPED_WITH_VALUE = ("-o", "-MF", "-include")
-GENERATED = "kind(genrule, //...) - attr(tags, manual, //...)"
+# The queries have no spaces, because conda-forge's Bazel launcher splits arguments at them.
+GENERATED = "kind(genrule,//...)except(attr(tags,manual,//...))"
+COMPILED = "mnemonic(CppCompile,(//...)except(//tools/bazel:*))"
 
 
 def bazel(*arguments: str) -> str:
@@ -44,8 +46,7 @@ def main() -> None:
         return
     options = [*sys.argv[1:], "--define=separate=all"]
     bazel("build", *options, *bazel("query", GENERATED).split())
-    query = "mnemonic(CppCompile, //... - //tools/bazel:*)"
-    graph = bazel("aquery", *options, "--output=jsonproto", "--include_artifacts=false", query)
+    graph = bazel("aquery", *options, "--output=jsonproto", "--include_artifacts=false", COMPILED)
     entries = [entry(action["arguments"]) for action in json.loads(graph)["actions"]]
     (ROOT / "compile_commands.json").write_text(json.dumps(entries, indent=1) + "\n")
     print(f"compile_commands.json: {len(entries)} commands")
