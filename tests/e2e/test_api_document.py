@@ -17,6 +17,7 @@ CHECKS = [
 ]
 
 
+@pytest.mark.timeout(330)  # longer than the timeout of Schemathesis below
 def test_every_answer_is_as_the_document_says(make_node):
     node = make_node(
         {
