@@ -112,7 +112,10 @@ peer_events other_nodes::make_events() {
 // sessions, and no new client shall get it. Some may have left this node, so a node that starts
 // hears first where they are (takeover/peer_outage.hpp).
 void other_nodes::ask_for_backlogs() {
-  const auto is_unheard = [](const auto& o) { return o.second.is_heard() && !o.second.told; };
+  // A suspected node counts, because it may still refute the suspicion.
+  const auto is_unheard = [](const auto& o) {
+    return o.second.may_be_alive && o.second.reachable && !o.second.told;
+  };
   if (!is_ready() && (!has_asked_seeds() || std::ranges::any_of(others_, is_unheard))) return;
   for (auto& [name, other] : others_) {
     const bool hears = other.is_heard() && other.reached;

@@ -109,8 +109,7 @@ class other_nodes {
     bool caught_up = false;     // that has come
     bool may_be_alive = false;  // alive or suspected
 
-    // A starting node also waits for a suspected one, which may still refute the suspicion.
-    bool is_heard() const { return may_be_alive && reachable; }
+    bool is_heard() const { return alive && reachable; }
   };
 
   void tick();

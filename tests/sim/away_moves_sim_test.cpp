@@ -46,7 +46,7 @@ TEST_F(AwaySim, MessagesOfANodeThatStoodStillFollowASessionWhoseFormerNodeHasRes
 
 TEST_F(AwaySim, MessagesOfANodeThatWasCutOffWaitUntilTheFormerNodeKnowsWhereTheSessionIs) {
   // With the fixed seeds, node 2 answers node 0 while node 0 still suspects it.
-  for (const uint64_t seed : {random_.seed(), uint64_t{1545125189}, uint64_t{3976172850}}) {
+  for (const uint64_t seed : {uint64_t{1545125189}, uint64_t{3976172850}, random_.seed()}) {
     SCOPED_TRACE(seed);
     nodes_.reset();
     random_ = fakes::seeded_random(seed);
