@@ -82,7 +82,8 @@ class kafka_consumer final : public windowed_source {
   void store_offsets();
   void set_paused(bool paused);
   void assign(rd_kafka_topic_partition_list_t* partitions);
-  void revoke(rd_kafka_topic_partition_list_t* partitions);
+  void revoke();
+  void forget_partitions();
   rd_kafka_resp_err_t commit_start_positions(rd_kafka_topic_partition_list_t* partitions);
   rd_kafka_resp_err_t read_committed(rd_kafka_topic_partition_list_t* list);
   void retry_start();
@@ -102,13 +103,16 @@ class kafka_consumer final : public windowed_source {
 void kafka_consumer::on_rebalance(rd_kafka_t*, rd_kafka_resp_err_t what,
                                   rd_kafka_topic_partition_list_t* partitions, void* client) {
   auto& self = static_cast<own_client*>(static_cast<kafka_client*>(client))->consumer;
-  what == RD_KAFKA_RESP_ERR__ASSIGN_PARTITIONS ? self.assign(partitions) : self.revoke(partitions);
+  what == RD_KAFKA_RESP_ERR__ASSIGN_PARTITIONS ? self.assign(partitions) : self.revoke();
 }
 
+// Not cooperative-sticky: with it, librdkafka before 2.3 aborts the process if a consumer is closed
+// between joining and its first assignment. All members need the same strategy, whatever their
+// version of the library.
 bool kafka_consumer::connect() {
   const std::vector<property> own{{"group.id", group_},
                                   {"enable.auto.offset.store", "false"},
-                                  {"partition.assignment.strategy", "cooperative-sticky"}};
+                                  {"partition.assignment.strategy", "range"}};
   report(client_.open(RD_KAFKA_CONSUMER, own, [](rd_kafka_conf_t* conf) {
     rd_kafka_conf_set_rebalance_cb(conf, on_rebalance);
   }));
@@ -128,7 +132,7 @@ void kafka_consumer::disconnect() {
   store_offsets();
   rd_kafka_consumer_close(client_.get());  // commits, and leaves the group
   client_.close();
-  for (const int32_t partition : std::exchange(assigned_, {})) window().forget(partition);
+  forget_partitions();
   group_error_ = {};
   start_error_ = RD_KAFKA_RESP_ERR_NO_ERROR;
   paused_ = false;
@@ -246,9 +250,9 @@ rd_kafka_resp_err_t kafka_consumer::read_committed(rd_kafka_topic_partition_list
 void kafka_consumer::assign(rd_kafka_topic_partition_list_t* partitions) {
   if (partitions->cnt > 0 && starts_at_end_ && !start_error_)
     start_error_ = commit_start_positions(partitions);
-  if (rd_kafka_error_t* error = rd_kafka_incremental_assign(client_.get(), partitions)) {
-    group_error_ = client_.judge(rd_kafka_error_code(error), topic_);
-    return rd_kafka_error_destroy(error);
+  if (const auto error = rd_kafka_assign(client_.get(), partitions)) {
+    group_error_ = client_.judge(error, topic_);
+    return;
   }
   for (const auto& p : entries_of(partitions)) assigned_.insert(p.partition);
   group_error_ = {};
@@ -266,14 +270,15 @@ void kafka_consumer::retry_start() {
   report(group_error_);
 }
 
+// Every rebalance revokes all partitions, which commits their stored offsets.
+void kafka_consumer::revoke() {
+  forget_partitions();
+  rd_kafka_assign(client_.get(), nullptr);
+}
+
 // What the devices have not acknowledged yet goes to the next owner again.
-void kafka_consumer::revoke(rd_kafka_topic_partition_list_t* partitions) {
-  for (const auto& p : entries_of(partitions)) {
-    assigned_.erase(p.partition);
-    window().forget(p.partition);
-  }
-  if (rd_kafka_error_t* error = rd_kafka_incremental_unassign(client_.get(), partitions))
-    rd_kafka_error_destroy(error);
+void kafka_consumer::forget_partitions() {
+  for (const int32_t partition : std::exchange(assigned_, {})) window().forget(partition);
 }
 
 }  // namespace

@@ -270,6 +270,17 @@ def test_a_failure_to_set_the_start_offsets_is_reported_and_retried(make_node, m
     await_rule(node, "down", state="running")
 
 
+def test_a_node_stops_between_joining_the_group_and_its_first_assignment(make_node, mock_kafka):
+    address, fail_once = mock_kafka
+    for _ in range(100):
+        fail_once(14, 27)  # SyncGroup: REBALANCE_IN_PROGRESS
+    section = {"bootstrap_servers": address, "properties": ["debug=protocol"]}
+    connector = {"name": "remote", "kafka": section}
+    node = make_node({"log": {"level": "debug"}, "connectors": [connector], "rules": [down("t")]})
+    wait_until(lambda: "SyncGroupResponse" in node.log(), 30, "a failed assignment")
+    assert node.terminate() == 0
+
+
 @pytest.mark.parametrize(
     "section, rule, key",
     [
