@@ -128,7 +128,7 @@ rounds=(devices rocketmq_rules rocketmq_rest programs postgresql conformance cra
 ((quick)) && rounds=(devices programs postgresql conformance crashes)
 for name in "${rounds[@]}"; do report "$STAGE_LOGS/$name.xml"; done
 rm -f "$STAGE_LOGS/linters.passed"
-STAGE_TAIL=200 stage "end to end, linters" 2700 at_once "${rounds[@]}" linters
+STAGE_TAIL=200 stage "end to end, linters" 2700 at_once linters "${rounds[@]}"
 [ -e "$STAGE_LOGS/linters.passed" ] || reports+=("linters")
 report "$STAGE_LOGS/alone.xml"
 stage "end to end, what measures waiting" 600 end_to_end alone -m alone
