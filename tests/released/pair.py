@@ -6,6 +6,7 @@ n2 has died. Since then n1 has got a backlog for it, and a catalog: what is made
 import base64
 import hmac
 import os
+import time
 
 import kit
 from kit import Client, Node, Refused, base_config
@@ -14,6 +15,7 @@ from sessions import FOREVER, NEVER_EXPIRES
 FOLDER = "pair"
 KEY = "the-key-of-an-administrator"
 N2 = 20  # its ports are so much above those of n1
+EPOCH_S = 0.1  # the resolution at which nodes order the CONNECTs of a client
 ROLES = [
     {"name": "anonymous", "client_id": "any", "topics": [{"filter": "#"}]},
     {"name": "default", "topics": [{"filter": "home/%u/#"}]},
@@ -65,6 +67,7 @@ def fill_pair(program, folder, expected, end):
         p = Client("publisher", 5)
         assert p.publish("home/lamp", "before", 1) == 0
         n2.kill()
+        time.sleep(EPOCH_S)  # so that the clean start below counts as the later CONNECT
         backlog = [f"{n} für Zoë" for n in range(100)]
         for n, text in enumerate(backlog):
             assert p.publish("home/lamp", text, 1 + n % 2) == 0
