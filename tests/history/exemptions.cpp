@@ -9,6 +9,14 @@ using enum violation;
 
 bool evicts(const fault& x) { return x.end_ms - x.begin_ms >= eviction_ms; }
 
+// Whether some client of that node received the message before that moment.
+bool delivered_on(const facts& f, const message& m, const std::string& node, moment before) {
+  for (const auto& [id, c] : f.clients)
+    for (const delivery& d : c.deliveries)
+      if (d.what == &m && d.on->node == node && d.at < before) return true;
+  return false;
+}
+
 // From the CONNACK before the connection of the breach to its own.
 period since_former(const incident& i) {
   moment former = 0;
@@ -202,6 +210,18 @@ bool move_in_two_failures(const incident& i) {
          });
 }
 
+bool move_after_partial_delivery(const incident& i) {
+  return i.is(lost_message) && i.has_moved() && any_failure(i.f, i.sending, [&](const fault& x) {
+           const uint64_t sent_ms = i.sending.from_ms;
+           return is_network(x) && separates(x, i.sources, i.targets) && sent_ms <= x.begin_ms &&
+                  x.begin_ms <= sent_ms + in_flight_ms &&
+                  std::ranges::any_of(i.receiver->connections, [&](const connection& c) {
+                    return i.f.ms(c.connect) >= sent_ms && i.targets.contains(c.node) &&
+                           delivered_on(i.f, *i.b.what, c.node, c.connack);
+                  });
+         });
+}
+
 bool stale_packet_identifier(const incident& i) {
   if (!i.is(lost_message, wrong_retained)) return false;
   const message* m = i.is(lost_message) ? i.b.what : i.b.newer;
@@ -221,6 +241,29 @@ bool publisher_repeats(const incident& i) {
   if (!i.is_repeat() || i.b.what->transmissions < 2) return false;
   return crashed(i.f, i.sending, i.sources) ||
          (i.sources.size() > 1 && is_cut_off(i.f, i.sending, i.sources));
+}
+
+bool repeat_in_second_session(const incident& i) {
+  if (!i.is_repeat() || i.b.what->transmissions < 2) return false;
+  const message& m = *i.b.what;
+  return std::ranges::any_of(m.from->owner->connections, [&](const connection& c) {
+    return m.sent < c.connect && c.connect < m.last_sent && is_failed_takeover(i.f, c);
+  });
+}
+
+// The forwarded copy is the repetition, or the newer message that came first.
+bool forwarded_after_restart(const incident& i) {
+  if (i.in_memory || !i.b.receiver) return false;
+  const bool overtakes = i.is(out_of_order) && i.is_delayed();
+  if (!overtakes && !(i.is_repeat() && i.has_moved())) return false;
+  const message& copy = overtakes ? *i.b.newer : *i.b.what;
+  const uint64_t arrived_ms = i.f.ms(overtakes ? i.receiver->arrived.at(&copy) : i.b.at);
+  const period sending = sending_of(i.f, copy);
+  return any_failure(i.f, sending, [&](const fault& x) {
+    return is_crash(x) && !copy.nodes.contains(x.node) && sending.from_ms <= x.end_ms &&
+           x.end_ms <= arrived_ms && arrived_ms <= extent(x).to_ms &&
+           !nodes_of(i.f, *i.receiver, {arrived_ms, arrived_ms}).contains(x.node);
+  });
 }
 
 bool redelivery_after_crash(const incident& i) {
@@ -280,6 +323,25 @@ bool will_after_eviction(const incident& i) {
   return any_failure(i.f, {i.sending.from_ms, at_ms}, [&](const fault& x) {
     return evicts(x) && at_ms >= x.begin_ms + eviction_ms &&
            separates(x, i.b.what->nodes, all_nodes(i.f));
+  });
+}
+
+bool earlier_will_after_eviction(const incident& i) {
+  if (!i.is(missing_will) || i.is_loss()) return false;
+  const connection& c = *i.b.what->from;
+  return any_failure(i.f, i.sending, [&](const fault& x) {
+    const auto came_from_replica = [&](const connection& earlier) {
+      return earlier.connect < c.connect && earlier.will &&
+             std::ranges::any_of(i.f.clients, [&](const auto& other) {
+               const auto got = other.second.arrived.find(earlier.will);
+               return got != other.second.arrived.end() &&
+                      i.f.ms(got->second) >= x.begin_ms + eviction_ms &&
+                      i.f.ms(got->second) <= extent(x).to_ms;
+             });
+    };
+    return is_network(x) && evicts(x) && separates(x, {c.node}, all_nodes(i.f)) &&
+           i.sending.to_ms >= x.end_ms &&
+           std::ranges::any_of(c.owner->connections, came_from_replica);
   });
 }
 
@@ -399,6 +461,10 @@ constexpr exemption exemptions[] = {
     {"retained_correction", retained_correction},
     {"outdated_subscription", outdated_subscription},
     {"will_in_two_failures", will_in_two_failures},
+    {"move_after_partial_delivery", move_after_partial_delivery},
+    {"repeat_in_second_session", repeat_in_second_session},
+    {"forwarded_after_restart", forwarded_after_restart},
+    {"earlier_will_after_eviction", earlier_will_after_eviction},
 };
 
 }  // namespace

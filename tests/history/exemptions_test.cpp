@@ -87,6 +87,10 @@ const std::vector<example> losses{
      failure("partition", "n2")},
     {"move_in_two_failures", failure("partition", "n2") + moves(21, "s", "n3") + sends(22, a),
      failure("kill", "n3", 29, 31), failure("kill", "n3", 40, 42)},
+    {"move_after_partial_delivery",
+     joins(2, "c#1", "n3") + subscribes(2, "c#1") + sends(19.9, a) + failure("partition", "n2") +
+         moves(21, "s", "n3"),
+     receives(19.9, a, "c#1"), receives(31, a, "c#1")},
     {"stale_packet_identifier",
      failure("partition", "n2") + moves(21, "p", "n1", "") + at(22, "close p#2") +
          joins(22, "p#3", "n2", "present"),
@@ -111,6 +115,16 @@ const std::vector<example> deliveries{
      at(19, "publish p#1 " + a) + moves(21, "p", "n3") + sends(21, a, "p#2") + receives(19, a) +
          receives(22, a),
      failure("kill", "n2"), failure("kill", "n2", 5, 6)},
+    {"repeat_in_second_session",
+     at(19, "publish p#1 " + a) + receives(19, a) + failure("pause", "n2") + at(21, "close p#1") +
+         joins(31, "p#3", "n2", "present") + sends(31, a, "p#3") + receives(32, a),
+     at(21, "connect p#2 node=n3 expiry=3600") + at(22, "close p#2"), ""},
+    {"forwarded_after_restart",
+     sends(21, a) + receives(21, a) + moves(22, "s", "n2") + receives(31, a, "s#2"),
+     failure("kill", "n3"), failure("kill", "n3", 20, 40)},
+    {"forwarded_after_restart",
+     failure("cut", "n1+n2") + sends(21, a) + sends(23, b) + receives(26, b) + receives(31, a),
+     failure("kill", "n3", 22, 25), failure("kill", "n3", 22, 28)},
     {"redelivery_after_crash",
      sends(19, a) + receives(19.9, a) + moves(31, "s", "n1") + receives(31, a, "s#2"),
      failure("kill", "n1"), failure("kill", "n2")},
@@ -139,6 +153,10 @@ const std::vector<example> deliveries{
 const std::vector<example> wills{
     {"will_after_eviction", device + failure("partition", "n3", 20, 90), receives(85, will),
      receives(70, will)},
+    {"earlier_will_after_eviction",
+     device + failure("partition", "n3", 20, 90) +
+         moves(21, "d", "n3 message=x topic=t qos=2 delay=2") + at(89, "close d#2"),
+     receives(85, will), receives(21, will)},
     {"will_at_crash", device + failure("kill", "n3"), at(19.9, "close d#1"), at(20, "closed d#1")},
     {"will_without_replica", device + failure("kill", "n3") + at(20, "closed d#1"),
      failure("kill", "n2", 22), failure("kill", "n2", 20)},
