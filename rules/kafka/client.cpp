@@ -213,6 +213,9 @@ void kafka_client::on_error(rd_kafka_t*, int error, const char* text, void* self
   // It follows the error of each single broker, which says more.
   if (error == RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN && client.connection_error.what != outcome::ok)
     return;
+  // librdkafka sometimes reports this with the code of a lost connection.
+  if (std::string_view(text).find("certificate verify failed") != std::string_view::npos)
+    error = RD_KAFKA_RESP_ERR__SSL;
   client.connection_error = client.judge(static_cast<rd_kafka_resp_err_t>(error), {}, text);
 }
 
