@@ -390,8 +390,9 @@ void shard::announce(const core::filter_ptr& filter, const entry& e, bool wanted
 // The other nodes choose among all members, and prefer those that can take messages now.
 void shard::announce_member(group& g, group::member& m) {
   const core::readiness now = m.readiness();
+  if (announces(g.filter)) peers_->own().remove_text(g.text_of(m).to_text());
+  m.uses_inbox = m.to->has_inbox && m.options.qos > 0;
   if (announces(g.filter)) {
-    peers_->own().remove_text(g.text_of(m).to_text());
     m.told = now;
     peers_->own().add_text(g.text_of(m).to_text());
     const bool busy = now != core::readiness::offline && now != core::readiness::ready;
@@ -421,7 +422,7 @@ void shard::learn_text(const std::string& text, peer_target& p, bool wanted) {
     if (m->state != core::readiness::offline) release_kept_messages(g, nullptr);
   } else if (group* g = groups_.find(m->group, m->filter)) {
     const group::member* known = g->find(m->client_hash, &p);
-    if (known && known->told == m->state) leave(*g, *known);
+    if (known && known->told == m->state && known->uses_inbox == m->uses_inbox) leave(*g, *known);
   }
 }
 

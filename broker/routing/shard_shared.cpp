@@ -34,6 +34,13 @@ void shard::route_to_group(group& g, const publish_item& item, const core::publi
   if (auto& all = g.of.members(); !is_here(*m)) [[unlikely]]
     if (const auto other = std::find_if(all.begin(), all.end(), is_here); other != all.end())
       m = &*other;
+  // Only the inbox delivers exactly once. Its route was missing, so this member had no SUBACK yet.
+  if (m->uses_inbox && item.msg->qos() == 2 && !again) [[unlikely]] {
+    auto& all = g.of.members();
+    const auto other = std::ranges::find(all, false, &group::member::uses_inbox);
+    if (other == all.end()) return nobody_subscribes(item, from);
+    m = &*other;
+  }
   give(g, *m, item, expected, again);
 }
 

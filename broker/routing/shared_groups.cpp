@@ -21,6 +21,7 @@ std::string member_text::to_text() const {
   std::string text = "$share/";
   text.append(group.view()).append("/").append(filter.view()).push_back('\0');
   text.append(reinterpret_cast<const char*>(&client_hash), sizeof client_hash);
+  if (uses_inbox) text.push_back('i');
   text.push_back(static_cast<char>('0' + static_cast<int>(state)));
   return text;
 }
@@ -29,7 +30,10 @@ std::optional<member_text> member_text::parse(std::string_view text) {
   const size_t end = text.find('\0');
   const auto shared = mqtt::parse_shared(text.substr(0, end));
   member_text m;
-  if (end == text.npos || !shared || text.size() != end + 1 + sizeof m.client_hash + 1) return {};
+  if (end == text.npos || !shared) return {};
+  const size_t after_hash = end + 1 + sizeof m.client_hash;
+  m.uses_inbox = text.size() > after_hash && text[after_hash] == 'i';
+  if (text.size() != after_hash + (m.uses_inbox ? 2 : 1)) return {};
   m.filter = core::filter_ptr(shared->filter);
   m.group = core::shared_text(shared->group);
   std::memcpy(&m.client_hash, text.data() + end + 1, sizeof m.client_hash);
@@ -108,6 +112,7 @@ group& shared_groups::join(const member_text& m, peer_target& node, bool& create
   if (!known) known = &g->of.add({});
   known->client_hash = m.client_hash;
   known->node = &node;
+  known->uses_inbox = m.uses_inbox;
   g->set_told(*known, m.state);
   return *g;
 }

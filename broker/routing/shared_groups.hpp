@@ -20,12 +20,13 @@
 namespace dunlin {
 
 // A member as the nodes tell each other of it: "$share/group/filter", a zero byte, the hash of its
-// client ID, and a digit for its readiness.
+// client ID, an 'i' if it uses the group's inbox (postgresql mode), and a digit for its readiness.
 struct member_text {
   core::filter_ptr filter;
   core::shared_text group;
   uint64_t client_hash = 0;
   core::readiness state = core::readiness::offline;
+  bool uses_inbox = false;
 
   std::string to_text() const;
   static std::optional<member_text> parse(std::string_view text);
@@ -41,6 +42,7 @@ struct group final : destination {
     bool watched = false;         // see shard::busy_
     peer_target* node = nullptr;  // where it is; null: here
     core::readiness told = core::readiness::offline;  // as other nodes are told, or have told
+    bool uses_inbox = false;                          // persistent, at QoS 1 or 2
 
     core::readiness readiness() const;
     uint64_t outstanding() const;
@@ -51,7 +53,9 @@ struct group final : destination {
   void set_told(member& m, core::readiness r);  // `m` and others move
   member* find(const receiver_status* s);
   member* find(uint64_t client_hash, const peer_target* node);
-  member_text text_of(const member& m) const { return {filter, name, m.client_hash, m.told}; }
+  member_text text_of(const member& m) const {
+    return {filter, name, m.client_hash, m.told, m.uses_inbox};
+  }
 
   const core::filter_ptr filter;  // without "$share/group/"
   const core::shared_text name;

@@ -147,6 +147,27 @@ TEST_F(DatabaseClusterSim, ASubscriptionRestoresARouteWhoseRemovalItsNodeHasNotS
   EXPECT_EQ(s.payloads(), "x");
 }
 
+TEST_F(DatabaseClusterSim, APersistentMemberGetsQos2OnlyThroughTheInboxOfItsGroup) {
+  client& s = n_.connect(1, "s", persistent_);
+  client& clean = n_.connect(1, "clean");
+  client& remote = n_.connect(0, "remote");
+  client& local = n_.connect(1, "local");
+  subscribe(clean, "$share/g/t", 2);
+  n_.db().of(1).fault.holds_requests = true;  // so the group gets no route yet
+  s.subscribe("$share/g/t", 2);
+  n_.advance(200);
+  for (client* p : {&remote, &remote, &local, &local}) p->publish("t", "x", 2);
+  n_.advance(200);
+  n_.db().of(1).fault.holds_requests = false;
+  n_.advance(2000);
+  EXPECT_EQ(clean.payloads(), "x x x x");
+  EXPECT_EQ(s.payloads(), "");
+  clean.unsubscribe("$share/g/t");
+  n_.advance(500);
+  publish(remote, "t", 2);
+  EXPECT_EQ(s.payloads(), "x");
+}
+
 TEST_F(DatabaseClusterSim, AGroupKeepsItsRouteUntilItsLastMemberLeaves) {
   client& s = n_.connect(1, "s", persistent_);
   client& clean = n_.connect(1, "clean");
