@@ -14,6 +14,12 @@ for _name in [n for n in os.environ if n.startswith("DUNLIN_")]:
     del os.environ[_name]  # Dunlin takes DUNLIN_... for its configuration
 
 
+def pytest_sessionstart():
+    from kit.interruption import tear_down_on_sigterm
+
+    tear_down_on_sigterm()
+
+
 @pytest.fixture
 def make_nodes(tmp_path):
     """make_nodes(config) -> three ready nodes. A test names its database before this fixture."""

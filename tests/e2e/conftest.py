@@ -15,6 +15,7 @@ import pytest
 
 from kit.certificates import Authority
 from kit.cluster import Cluster
+from kit.interruption import tear_down_on_sigterm
 from kit.kafka import Kafka
 from kit.node import Dunlin, Mosquitto
 from kit.postgresql import PostgreSQL, drop_databases_below, shared_server
@@ -31,6 +32,10 @@ os.environ["PATH"] += ":/usr/sbin"  # Mosquitto is there, and only root has it i
 numbers = itertools.count(1)
 for _name in [n for n in os.environ if n.startswith("DUNLIN_")]:
     del os.environ[_name]  # Dunlin takes DUNLIN_... for its configuration
+
+
+def pytest_sessionstart():
+    tear_down_on_sigterm()
 
 
 def pytest_collection_modifyitems(items):
