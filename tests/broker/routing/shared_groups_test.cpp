@@ -22,6 +22,17 @@ TEST(MemberText, AnotherNodeReadsWhatThisOneWrites) {
   EXPECT_EQ(read->state, core::readiness::waiting);
 }
 
+TEST(MemberText, CarriesWhetherTheMemberUsesTheInbox) {
+  for (const bool uses_inbox : {false, true}) {
+    member_text member = some_member();
+    member.uses_inbox = uses_inbox;
+    const auto read = member_text::parse(member.to_text());
+    ASSERT_TRUE(read);
+    EXPECT_EQ(read->uses_inbox, uses_inbox);
+    EXPECT_EQ(read->state, member.state);
+  }
+}
+
 TEST(MemberText, ADamagedTextIsNoMember) {
   const std::string good = some_member().to_text();
   for (size_t n = 0; n < good.size(); ++n)
