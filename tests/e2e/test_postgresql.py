@@ -103,6 +103,26 @@ def test_only_clients_that_do_not_return_from_a_dead_node_have_a_will(database, 
     watcher.expect_nothing(1.5)
 
 
+def test_a_returning_client_cannot_cancel_a_partly_published_will(database, make_cluster):
+    n1, n2 = make_cluster(2, database.config()).nodes
+    watchers = {name: stored(n2, name) for name in ("a", "b")}
+    for watcher in watchers.values():
+        watcher.subscribe("will", 2)
+    by_id = database.sql("SELECT encode(client_id, 'escape') FROM dunlin.session ORDER BY id")
+    served, waiting = by_id.split()
+    clients = [stored(n1, "device", will={"topic": "will", "payload": "gone", "qos": 2})]
+    wipe(n1)
+    database.sql(  # the receipt of a node that failed between two inboxes
+        "INSERT INTO dunlin.received SELECT d.queue, 0, w.id"
+        " FROM dunlin.session d, dunlin.session w"
+        f" WHERE d.client_id = 'device' AND w.client_id = '{served}'"
+    )
+    clients.append(stored(n2, "device"))
+    assert clients[-1].connack.session_present
+    assert watchers[waiting].take().payload == b"gone"
+    watchers[served].expect_nothing()
+
+
 def test_a_group_keeps_messages_for_the_first_member_that_returns(database, make_cluster):
     n1, n2 = make_cluster(2, database.config()).nodes
     for member in ("a", "b"):

@@ -230,7 +230,7 @@ LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off
 SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
   gone int[] := ARRAY(SELECT id FROM node WHERE expelled);
-  c record; s session; number bigint; keeps bool; outcome int; cancelled bytea;
+  c record; s session; number bigint; keeps bool; outcome int; cancelled bytea; begun bool;
   results bytea[] := '{}';
 BEGIN
   PERFORM lock_with_groups(ids);
@@ -265,22 +265,27 @@ BEGIN
       END IF;
     ELSIF outcome IS NULL THEN
       cancelled := s.will;
+      -- A will that is in some inboxes cannot be cancelled: its publication is completed first.
+      begun := false;
+      IF s.will IS NOT NULL THEN
+        begun := EXISTS (SELECT FROM received WHERE queue = s.queue AND packet = 0);
+      END IF;
       -- A client that returns before the sweep has published its will has none.
-      IF s.expires IS NULL THEN s.will := NULL; END IF;
+      IF s.expires IS NULL AND NOT begun THEN s.will := NULL; END IF;
       IF s.node IS NOT NULL THEN s := orphaned(s); END IF;
       keeps := s.stored AND NOT c.clean AND s.expires > now()
         AND NOT (c.same_user_only AND s.user_name <> '' AND s.user_name <> c.user_name);
-      IF s.will IS NOT NULL AND s.flags & 8 = 0 AND (NOT keeps OR s.will_due <= now()) THEN
+      IF begun OR (s.will IS NOT NULL AND s.flags & 8 = 0 AND (NOT keeps OR s.will_due <= now())) THEN
         outcome := 3;
-        UPDATE session SET node = n, claim = number, due = NULL WHERE id = s.id;
+        UPDATE session SET node = n, claim = number, due = NULL, sent = s.sent, flags = s.flags,
+            expires = s.expires, will_due = s.will_due, presence = NULL
+          WHERE id = s.id;
       ELSE
         outcome := CASE WHEN keeps THEN 2 ELSE 0 END;
         IF NOT keeps THEN
           PERFORM drop_queue(s);
           s.queue := number; s.stored := c.expiry_s > 0; s.flags := 0; s.messages := 0; s.bytes := 0;
           s.next := 0; s.acked := 0; s.released := 0; s.sent := 0;
-        ELSIF s.node IS NOT NULL THEN
-          DELETE FROM received WHERE queue = s.queue AND packet = 0;
         END IF;
         UPDATE session SET node = n, claim = number, queue = s.queue, stored = s.stored,
             flags = s.flags & ~8, next = s.next, acked = s.acked, released = s.released,

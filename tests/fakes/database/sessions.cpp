@@ -96,6 +96,10 @@ void tables::park(session& s) {
 
 // For a session that no live node owns.
 claim_outcome tables::take_over(session& s, const inbox::claim_request& c, int64_t number) {
+  if (!s.will.empty() && received_[s.queue].contains(0)) {
+    if (s.node != 0) orphaned(s);
+    return claim_outcome::will_first;
+  }
   session next = s;
   if (!next.expires) next.will.clear();
   if (next.node != 0) orphaned(next);
@@ -111,8 +115,6 @@ claim_outcome tables::take_over(session& s, const inbox::claim_request& c, int64
   if (!keeps) {
     drop_queue(s);
     s = {.id = s.id, .queue = number, .stored = c.expiry_s > 0};
-  } else if (s.node != 0) {
-    received_[s.queue].erase(0);
   }
   s.flags &= ~inbox::will_is_soft;
   s.expires.reset();
