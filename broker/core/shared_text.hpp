@@ -61,7 +61,7 @@ class shared_text {
     block_->capacity = static_cast<uint32_t>(capacity);
   }
   void put(std::string_view s) {
-    std::memcpy(reinterpret_cast<char*>(block_ + 1) + block_->size, s.data(), s.size());
+    s.copy(reinterpret_cast<char*>(block_ + 1) + block_->size, s.size());
     block_->size += static_cast<uint32_t>(s.size());
   }
   block* block_ = nullptr;

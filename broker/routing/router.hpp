@@ -101,8 +101,10 @@ class router {
     // A delayed message waits in the shard of its topic, also when it is for one client.
     const auto client = delayed ? std::string_view() : node_topology::p2p_target(topic);
     const size_t to = client.empty() ? n.shard_of(topic) : shards + n.registry_of(client);
-    if (to >= batches_.size()) [[unlikely]]  // the first batch on this thread
+    if (to >= batches_.size()) [[unlikely]] {  // once, unless simulated nodes share the thread
       batches_.resize(shards + n.registries.size());
+      last_topic_ = {};  // its batch has moved
+    }
     auto& items = batches_[to];
     if (items.empty()) touched_.push_back(to);
     return items;
