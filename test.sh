@@ -87,21 +87,29 @@ at_once() { # functions..., three at a time: one test waits where another comput
 }
 
 export ASAN_OPTIONS=detect_leaks=1:detect_stack_use_after_return=1:abort_on_error=1 UBSAN_OPTIONS=print_stacktrace=1
+[ -z "$sanitizer" ] || UBSAN_OPTIONS+=:suppressions=$PWD/tests/ubsan.supp
 export TSAN_OPTIONS=halt_on_error=1:second_deadlock_stack=1:suppressions=$PWD/tests/tsan.supp
 # What reads the bytes of clients that have not logged in: always tested with sanitizers, too.
 parsers=(//tests/broker/mqtt/... //tests/fuzz:{decode_v31,decode_v311,decode_v5,topic,scram,proxy,websocket}_fuzz_test)
 
 sanitized() { # asan or tsan, targets...
   bazel_test "unit-$1" --config="$1" -- "${@:2}"
-  stage "the node, $1" 1800 run_bazel build --config="$1" //broker:dunlin //tests/{history:check,broker/inbox:contract} ||
+  stage "the node, $1" 1800 run_bazel build --config="$1" //broker:dunlin //load:dunlin-load //tests/{history:check,broker/inbox:contract} ||
     { reports+=("the node, $1"); return; }
   export DUNLIN_BIN=$(bazel_info --config="$1" bazel-bin)/broker/dunlin
   stage "every load scenario, $1" 600 tests/bench/smoke.sh "$DUNLIN_BIN" "$load_tool" || reports+=("every load scenario, $1")
-  report "$STAGE_LOGS/devices-$1.xml"
-  # Neither programs in other languages nor the tests that measure time on the machine.
-  E2E_SLOW=4 stage "end to end, $1" 1500 end_to_end "devices-$1" -m "not rocketmq" \
-    $(printf -- '--ignore=tests/e2e/test_%s.py ' real_clients guides monitoring slowloris hostile cluster_faults)
+  local name rounds=(sanitized_{devices,cluster,postgresql})
+  for name in "${rounds[@]}"; do report "$STAGE_LOGS/$name.xml"; done
+  E2E_SLOW=4 stage "end to end, $1" 3600 at_once "${rounds[@]}"
 }
+# Neither programs in other languages nor the tests that measure time on the machine.
+sanitized_round() { # name, selection
+  end_to_end "$1" -m "not rocketmq" -k "$2" \
+    --ignore=tests/e2e/test_{real_clients,guides,monitoring,slowloris,hostile,cluster_faults}.py
+}
+sanitized_devices() { sanitized_round sanitized_devices "not (test_cluster or test_connectors or test_postgresql)"; }
+sanitized_cluster() { sanitized_round sanitized_cluster "test_cluster or test_connectors"; }
+sanitized_postgresql() { sanitized_round sanitized_postgresql test_postgresql; }
 
 say "Testing Dunlin on $(nproc) cores; logs in $STAGE_LOGS"
 [ "$release" = 12 ] || say "Skipped: the linters and the format check, whose findings are those of Debian 12's versions."
