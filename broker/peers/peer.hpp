@@ -23,8 +23,6 @@ class peer : public pinned<peer_actor::base>, private node_link::user {
   const char* name() const override { return "peer"; }
   behavior_type make_behavior() override;
   caf::invoke_message_result consume(caf::mailbox_element& m) override;
-  // Breaks a reference cycle: waiting callbacks hold registries, which hold this actor.
-  void on_exit() override { fences_.take_all(); }
 
  private:
   // -- from the link --

@@ -103,8 +103,9 @@ void peer_registry::handle(const peer_left& p) {
 }
 
 want_fence peer_registry::barrier(registry_task passed) const {
-  return {[who = caf::actor_cast<registry_actor>(&registry_), passed = std::move(passed)] {
-    caf::anon_send(who, passed);
+  // A weak reference, because the registry holds the peer that keeps this callback.
+  return {[address = registry_.address(), passed = std::move(passed)] {
+    if (const auto who = caf::actor_cast<registry_actor>(address)) caf::anon_send(who, passed);
   }};
 }
 
