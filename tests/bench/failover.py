@@ -87,6 +87,9 @@ def run(cluster: Cluster, database: Database, clients: int) -> bool:
 
 
 def main() -> int:
+    if not sys.argv[1:] or not Path(sys.argv[1]).is_file():
+        print(__doc__, file=sys.stderr)
+        return 2
     clients = int(sys.argv[2]) if len(sys.argv) > 2 else 10_000
     server = ThreadingHTTPServer(("127.0.0.1", 0), Receiver)
     threading.Thread(target=server.serve_forever, daemon=True).start()
