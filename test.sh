@@ -123,8 +123,8 @@ if [ -n "$sanitizer" ]; then
   case $sanitizer in
     # Not the load tool and the benchmarks; the tool loads a node that has the sanitizers.
     asan) sanitized $asan //tests/... -//tests/load/... -//tests/bench/... ;;
-    # The tests of pure cores and the simulations have one thread.
-    tsan) sanitized tsan //tests/e2e/... //tests/net/... //tests/rules/... //tests/runtime/... //tests/storage/... ;;
+    # The tests of pure cores and the simulations have one thread. The RocketMQ client runs on gRPC, which is not instrumented.
+    tsan) sanitized tsan //tests/{e2e,net,rules,runtime,storage}/... -//tests/rules/rocketmq/... ;;
   esac
   finish
 fi

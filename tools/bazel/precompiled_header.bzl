@@ -4,6 +4,13 @@ A target uses it by depending on it and passing `-include $(GENDIR)/PACKAGE/NAME
 NAME.hpp.gch first. The header is compiled with the toolchain and the options of the current configuration.
 """
 
+# Protobuf adds members to its map fields when it sees the thread sanitizer, but they must keep the layout of Debian's library.
+_PROTOBUF_LAYOUT = """#include <memory>
+#undef __SANITIZE_THREAD__
+#include <google/protobuf/map_field.h>
+#define __SANITIZE_THREAD__ 1
+"""
+
 def _include(name):
     line = "#include <%s>\n" % name
 
@@ -30,7 +37,9 @@ def _precompiled_header(ctx):
     )
     header = ctx.actions.declare_file(ctx.label.name + ".hpp")
     compiled = ctx.actions.declare_file(ctx.label.name + ".hpp.gch")
-    ctx.actions.write(header, "".join([_include(name) for name in ctx.attr.headers]))
+    prelude = _PROTOBUF_LAYOUT if "-fsanitize=thread" in flags else ""
+    text = prelude + "".join([_include(name) for name in ctx.attr.headers])
+    ctx.actions.write(header, text)
 
     # Clang records the path and the time of its input file, which would tie the result to one checkout.
     source = [header.path]
@@ -47,7 +56,11 @@ def _precompiled_header(ctx):
         progress_message = "Precompiling " + header.short_path,
     )
     files = depset([header, compiled])
-    return [DefaultInfo(files = files), CcInfo(compilation_context = cc_common.create_compilation_context(headers = files))]
+
+    # GCC omits a precompiled header from the dependency file. This macro makes Bazel recompile its users when it changes.
+    version = "DUNLIN_PCH_%s=%d" % (ctx.label.name.upper(), hash(text + str(ctx.attr.copts)))
+    context = cc_common.create_compilation_context(headers = files, defines = depset([version]))
+    return [DefaultInfo(files = files), CcInfo(compilation_context = context)]
 
 precompiled_header = rule(
     implementation = _precompiled_header,
