@@ -26,7 +26,10 @@ class pinned : public told<Base> {
   net::reactor& home() const { return home_; }
 
   // CAF runs an actor on the execution unit that it is given here.
-  void enqueue(caf::mailbox_element_ptr p, caf::execution_unit*) override {
+  void enqueue(caf::mailbox_element_ptr p, caf::execution_unit* where) override {
+    if (!where) {  // CAF's clock, for example; see told::enqueue
+      DUNLIN_TSAN_ACQUIRE(this);
+    }
     told<Base>::enqueue(std::move(p), &home_);
   }
   void enqueue(caf::strong_actor_ptr from, caf::message_id id, caf::message m,
