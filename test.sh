@@ -104,7 +104,10 @@ sanitized() { # asan or tsan, targets...
 }
 # Neither programs in other languages nor the tests that measure time on the machine.
 sanitized_round() { # name, selection
-  end_to_end "$1" -m "not rocketmq" -k "$2" \
+  local selection=$2
+  # The thread sanitizer crashes on librdkafka's C11 threads.
+  [ "$sanitizer" != tsan ] || selection="($2) and not (kafka or test_rules_with_connectors)"
+  end_to_end "$1" -m "not rocketmq" -k "$selection" \
     --ignore=tests/e2e/test_{real_clients,guides,monitoring,slowloris,hostile,cluster_faults}.py
 }
 sanitized_devices() { sanitized_round sanitized_devices "not (test_cluster or test_connectors or test_postgresql)"; }
