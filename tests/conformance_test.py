@@ -1,3 +1,4 @@
+#!/usr/bin/env python3
 """Checks docs/internals/conformance.md: it has one row for every statement of tests/conformance_numbers.txt, and every test that it names exists."""
 import functools
 import re

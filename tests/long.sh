@@ -21,12 +21,13 @@
 #   released     version 0.3, built from its commit, opens what this one stores and forms a cluster with it
 #   keycloak     logins with the tokens of a real Keycloak
 #   bazel7       the build, the unit tests and tools/compile_commands.py with Bazel 7; needs micromamba
+#   bazel8       the same with Bazel 8
 #   fuzz         every fuzzer for 10 minutes
 # Without a name, all of them: about nine hours on two cores. The last line is "N passed, N failed"; logs are in .run/logs.
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit 1
 . tools/lib.sh
-all=(model node cluster history contract membership faults crash damage rocketmq queue connectors kubernetes patroni isolation soak debian12 debian13 released keycloak bazel7 fuzz)
+all=(model node cluster history contract membership faults crash damage rocketmq queue connectors kubernetes patroni isolation soak debian12 debian13 released keycloak bazel7 bazel8 fuzz)
 [ $# -gt 0 ] || set -- "${all[@]}"
 for name in "$@"; do
   [[ " ${all[*]} " = *" $name "* ]] || { sed -n '2,/^set /s/^# //p' "$0"; exit 2; }
@@ -50,10 +51,26 @@ released() {
 }
 bazel7() {
   local home=$DUNLIN_CACHE/bazel-7.7.1
-  [ -x "$home/bin/bazel" ] || micromamba create -qy -p "$home" -c conda-forge bazel=7.7.1 || return
-  mkdir -p "$home/only" && ln -sf "$home/bin/bazel" "$home/only/" # not its compilers and libraries
-  export JAVA_HOME=$home/lib/jvm PATH=$home/only:$PATH DUNLIN_BAZEL_STARTUP=--output_base=$home/output
-  rm -f "bazel-$(basename "$PWD")" # a link of Bazel 4, in which Bazel 7 would look for packages
+  [ -x "$home/bin/bazel" ] || micromamba create -y -p "$home" -c conda-forge bazel=7.7.1 || return
+  test_with_bazel "$home" ""
+}
+bazel8() {
+  local home=$DUNLIN_CACHE/bazel-8.7.0 package
+  if [ ! -x "$home/bin/bazel" ]; then # by its file, which leaves out the tools for building Java
+    micromamba create -y -p "$home" -c conda-forge libgrpc=1.78 libprotobuf=6.33.5 openjdk=21 &&
+      package=$(micromamba search --json -c conda-forge bazel=8.7.0 |
+        python3 -c 'import json, sys; print(json.load(sys.stdin)["result"]["pkgs"][0]["url"])') &&
+      micromamba install -y -p "$home" "$package" || return
+  fi
+  test_with_bazel "$home" "common --config=bazel8"
+}
+test_with_bazel() { # conda environment, line for a bazelrc file
+  local home=$1
+  mkdir -p "$home/only" && ln -sf "$home/bin/bazel-real" "$home/only/bazel" # not its compilers and libraries
+  echo "$2" >"$home/bazelrc"
+  export JAVA_HOME=$home/lib/jvm PATH=$home/only:$PATH
+  export DUNLIN_BAZEL_STARTUP="--batch --output_user_root=$home/share/bazel --output_base=$home/output --bazelrc=$home/bazelrc"
+  rm -f "bazel-$(basename "$PWD")" # a link of Bazel 4, in which later versions would look for packages
   run_bazel test --symlink_prefix=/ //... && tools/compile_commands.py --symlink_prefix=/ &&
     grep -q '"file": "broker/session/client.cpp"' compile_commands.json
 }
@@ -88,7 +105,7 @@ long_round() { # name
     debian12 | debian13) tests/fresh_system.sh "${1#debian}" ;;
     released) released ;;
     keycloak) tests/keycloak/run.sh "$bin/../broker/dunlin" ;;
-    bazel7) bazel7 ;;
+    bazel7 | bazel8) $1 ;;
     fuzz) tests/fuzz/long.sh 600 ;;
   esac
 }

@@ -5,27 +5,19 @@ exports_files(
 
 # It reads every file of the source tree, which a rule cannot name as its data. So it looks for the real tree, and
 # "external" makes Bazel run it each time.
-py_test(
+sh_test(
     name = "tidy_test",
     size = "small",
-    srcs = [
-        "class_sizes.py",
-        "tidy.py",
-    ],
-    imports = ["."],  # Bazel 7 leaves the script's folder out of the module path
-    main = "tidy.py",
+    srcs = ["tidy.py"],
+    data = ["class_sizes.py"],
     tags = ["external"],
 )
 
-py_test(
+sh_test(
     name = "class_sizes_test",
     size = "small",
-    srcs = [
-        "class_sizes.py",
-        "class_sizes_selftest.py",
-    ],
-    imports = ["."],
-    main = "class_sizes_selftest.py",
+    srcs = ["class_sizes_selftest.py"],
+    data = ["class_sizes.py"],
 )
 
 sh_test(

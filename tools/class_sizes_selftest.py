@@ -1,3 +1,4 @@
+#!/usr/bin/env python3
 """Tests class_sizes.py on one class that has each kind of member."""
 
 from class_sizes import classes

@@ -157,5 +157,5 @@ def dunlin_fuzz(name, srcs = None, deps = [], copts = [], **kwargs):
         size = "medium",
         srcs = ["fuzz.sh"],
         args = [name, "$(location :" + name + ")"],
-        data = [name, "//proto:config.proto"] + native.glob(["corpus/" + corpus + "/*", "dictionaries/" + corpus + ".dict"]),
+        data = [name, "//proto:config.proto"] + native.glob(["corpus/" + corpus + "/*", "dictionaries/" + corpus + ".dict"], allow_empty = True),
     )

@@ -1,0 +1,5 @@
+"""A script as a test, for Bazel 8."""
+
+load(":sh_binary.bzl", "ATTRIBUTES", "link_script")
+
+sh_test = rule(implementation = link_script, attrs = ATTRIBUTES, test = True)
