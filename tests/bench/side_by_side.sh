@@ -8,7 +8,7 @@ set -euo pipefail
 HERE=$(cd "$(dirname "$0")" && pwd)
 . "$HERE/brokers.sh"
 . "$HERE/scenarios.sh"
-[ -x "${1-}" ] && [ -x "${2-}" ] || { sed -n '2,/^set/s/^# \{0,1\}//p' "$0" >&2; exit 2; }
+[[ -x ${1-} && -x ${2-} ]] || { sed -n '2,/^set/s/^# \{0,1\}//p' "$0" >&2; exit 2; }
 programs=("$(realpath "$1")" "$(realpath "$2")")
 shift 2
 [ $# -gt 0 ] || set -- fanin0 fanin1 fanout0 pairs1
