@@ -94,7 +94,7 @@ parsers=(//tests/broker/mqtt/... //tests/fuzz:{decode_v31,decode_v311,decode_v5,
 
 sanitized() { # asan or tsan, targets...
   bazel_test "unit-$1" --config="$1" -- "${@:2}"
-  stage "the node, $1" 1800 run_bazel build --config="$1" //broker:dunlin //load:dunlin-load //tests/{history:check,broker/inbox:contract} ||
+  stage "the node, $1" 1800 run_bazel build --config="$1" //broker:dunlin //load:dunlin-load //tests/{history:check,broker/modes/postgresql/inbox:contract} ||
     { reports+=("the node, $1"); return; }
   export DUNLIN_BIN=$(bazel_info --config="$1" bazel-bin)/broker/dunlin
   stage "every load scenario, $1" 600 tests/bench/smoke.sh "$DUNLIN_BIN" "$load_tool" || reports+=("every load scenario, $1")

@@ -1,7 +1,7 @@
 // The rules of a node: their spool, and an actor for each rule. A reload adds, changes and removes
 // rules while the others go on.
 //
-// Used by the node (broker/backends/backend.cpp) and by tests.
+// Used by the node (broker/node/backends/backend.cpp) and by tests.
 //
 //   rule_set rules(system, {.data_dir = "data"}, ingress);
 //   if (auto s = rules.prepare(config.rules()); !s.ok()) return s;

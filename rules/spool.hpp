@@ -1,5 +1,6 @@
 // The spool: the messages that a node's rules have taken and not yet sent, and their dead letters.
-// spool.cpp keeps them on the local disk, broker/spool in the database that all nodes share.
+// spool.cpp keeps them on the local disk, broker/modes/postgresql/spool in the database that all
+// nodes share.
 //
 // Used by outbound and status rules, and by inbound rules for dead letters. All rules of a node
 // share one database. attach() and list_dead_letters() may block. The other functions return at

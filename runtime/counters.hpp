@@ -1,8 +1,8 @@
 // The counters of the hot path. Each reactor has one block, which only its own thread writes; a
 // reader adds up the blocks of all reactors.
 //
-// Connections, sessions and shards count here, and broker/metrics shows the sums. An add is a plain
-// load and store, no locked instruction:
+// Connections, sessions and shards count here, and broker/operate/metrics shows the sums. An add is
+// a plain load and store, no locked instruction:
 //   home().count().packets_received[mqtt::packet_type::publish].add();
 //
 // Every message copy is counted so that, over the whole node and at rest,

@@ -112,7 +112,7 @@ long_round() { # name
 
 trap 'end_stage; exit 130' INT TERM
 tools/setup.sh build test fuzz </dev/null || fail "set-up"
-stage build 3600 run_bazel build //broker:dunlin //load:dunlin-load //tests/{model:model_test,sim:random_sim_test,sim:random_history_sim_test,history:check,broker/inbox:contract,cluster:membership_sim_test} ||
+stage build 3600 run_bazel build //broker:dunlin //load:dunlin-load //tests/{model:model_test,sim:random_sim_test,sim:random_history_sim_test,history:check,broker/modes/postgresql/inbox:contract,cluster:membership_sim_test} ||
   fail "the build"
 bin=$(bazel_info bazel-bin)/tests
 passed=0 failed=0

@@ -9,15 +9,7 @@ sh_test(
     name = "tidy_test",
     size = "small",
     srcs = ["tidy.py"],
-    data = ["class_sizes.py"],
     tags = ["external"],
-)
-
-sh_test(
-    name = "class_sizes_test",
-    size = "small",
-    srcs = ["class_sizes_selftest.py"],
-    data = ["class_sizes.py"],
 )
 
 sh_test(

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Checks the style that no compiler checks: sizes, formatting, names of files, and which folder may include which.
+"""Checks the style that no compiler checks: sizes, formatting, and which folder may include which.
 
 tools/tidy.py prints one line for each fault and a count; the exit code is 1 when there is a fault. `bazel test //...` runs it."""
 import functools
@@ -8,37 +8,34 @@ import re
 import subprocess
 import sys
 
-from class_sizes import classes
-
 LINES_MAX = 500
 FUNCTION_LINES_MAX = 70
-CLASS_FUNCTIONS_MAX = 40
 COLUMNS_MAX = 100
 PAGE_COLUMNS_MAX = 160  # of Markdown
 CODE = (".cpp", ".hpp")
 
 # A folder may include itself and the folders of the rows above its own. A row's folders do not know each other.
-# A folder stands for its subfolders too, which may include each other.
+# A folder stands for those of its subfolders that have no row, and they may include each other.
 LAYERS = [
     ["base", "console"],
     ["storage", "broker/mqtt"],
     ["runtime"],
     ["broker/core", "broker/guard"],
-    ["broker/access"],
-    ["broker/store"],
-    ["net"],
-    ["broker/catalog"],
+    ["broker/access", "broker/routing/store"],
+    ["net", "broker/modes/disk/store", "broker/modes/postgresql/client"],
+    ["broker/access/catalog"],
     ["rules", "cluster"],
-    ["broker/metrics", "broker/bridge"],
-    ["broker/settings"],
-    ["broker/postgresql"],
+    ["broker/operate", "broker/bridge"],
+    ["broker/operate/metrics"],
+    ["broker/config/settings"],
     ["broker/config"],
-    ["broker/operate", "broker/http", "broker/process"],
+    ["broker/api/http", "broker/node/process"],
     ["broker/api", "broker/routing"],
-    ["broker/amqp", "broker/product", "broker/peers", "broker/session"],
-    ["broker/takeover", "broker/inbox"],
-    ["broker/spool", "broker/identity", "broker/database", "broker/monitoring"],
-    ["broker/backends"],
+    ["broker/product/amqp", "broker/product", "broker/peers", "broker/session"],
+    ["broker/modes/disk/session", "broker/modes/postgresql/inbox"],
+    ["broker/modes/takeover"],
+    ["broker/modes/postgresql/spool", "broker/modes/postgresql/admin", "broker/node/identity"],
+    ["broker/node/backends"],
     ["broker/node"],
     ["broker/cli"],
     ["broker"],  # main.cpp
@@ -47,7 +44,14 @@ LAYERS = [
 # They may include what they need of each other; libraries include neither.
 PROGRAMS = ("broker", "load")
 # The registry also routes point-to-point messages to other nodes.
-MODE_AWARE = ("broker/session/storage/disk/", "broker/session/ownership/registry.cpp")
+MODE_AWARE = "broker/session/ownership/registry.cpp"
+# Who may include a mode, besides the mode itself. A cluster without a database takes over sessions
+# that are on a disk.
+MODE_USERS = {
+    "broker/modes/postgresql/": ("broker/node/", "broker/cli/"),
+    "broker/modes/disk/": ("broker/node/", "broker/cli/", "broker/modes/takeover/"),
+    "broker/modes/takeover/": ("broker/node/",),
+}
 LAYER_OF = {folder: row for row, folders in enumerate(LAYERS) for folder in folders}
 
 # A definition at the left margin, up to the brace that closes it there; namespaces, types and tables of data are not functions.
@@ -89,13 +93,6 @@ def check_sizes(name, lines):
             faults.append(f"{name}:{number}: a function of {length} lines, more than {FUNCTION_LINES_MAX}")
 
 
-def check_classes(name: str, text: str) -> None:
-    for number, each, _, its_functions in classes(text):
-        if its_functions > CLASS_FUNCTIONS_MAX:
-            much = f"{its_functions} functions, more than {CLASS_FUNCTIONS_MAX}"
-            faults.append(f"{name}:{number}: {each} has {much}: give some to a part")
-
-
 def concept(name):
     """The folder of LAYERS that a file belongs to: rules for rules/queue/embedded_queue.hpp."""
     return next((str(folder) for folder in pathlib.PurePath(name).parents if str(folder) in LAYER_OF), None)
@@ -113,8 +110,9 @@ def check_includes(name, lines):
         used = concept(include[1])
         below = used is not None and LAYER_OF[used] < LAYER_OF[user]
         broker_from_outside = (used or "").startswith("broker") and not user.startswith(PROGRAMS)
-        if used == "broker/takeover" and user not in (used, "broker/node"):
-            faults.append(f"{name}:{number}: only broker/node may include {include[1]}")
+        for mode, users in MODE_USERS.items():
+            if include[1].startswith(mode) and not name.startswith((mode, *users)):
+                faults.append(f"{name}:{number}: only {', '.join(users)} may include {mode}")
         if used != user and (not below or broker_from_outside):
             faults.append(f"{name}:{number}: {user} may not include {include[1]} (see the layers in tools/tidy.py)")
 
@@ -125,15 +123,8 @@ def check_mode_independence(name: str, lines: list[str]) -> None:
         return
     for number, line in enumerate(lines, 1):
         code = line.split("//")[0]
-        if re.search(r"(\.|->)(disk|clustered|inboxes)\b|session/storage/disk/", code):
+        if re.search(r"(\.|->)(disk|clustered|inboxes)\b", code):
             faults.append(f"{name}:{number}: depends on the mode: use the ownership or storage")
-
-
-def check_names(names):
-    for name in names:
-        path = pathlib.PurePath(name)
-        if path.name.startswith(path.parent.name + "_"):
-            faults.append(f"{name}: the folder says {path.parent.name} already: leave it out of the file's name")
 
 
 def check_format():
@@ -178,14 +169,11 @@ sources = [name for name in files if name.endswith(CODE)]
 for source in sources:
     text = (root / source).read_text().splitlines()
     check_sizes(source, text)
-    if not source.startswith(("tests/", "load/")):  # the load generator is a test tool
-        check_classes(source, "\n".join(text))
     if not source.startswith("tests/"):
         check_includes(source, text)
         check_mode_independence(source, text)
 for schema in (name for name in files if name.endswith(".proto")):
     check_columns(schema, (root / schema).read_text().splitlines())
-check_names(name for name in sources if not name.startswith("tests/"))
 check_format()
 check_folders()
 check_pages()

@@ -9,7 +9,7 @@
 
 #include "base/json_limits.hpp"
 #include "base/log.hpp"
-#include "broker/http/proto_json.hpp"
+#include "broker/api/http/proto_json.hpp"
 
 namespace dunlin::api {
 

@@ -13,7 +13,7 @@
 #include <mutex>
 #include <string>
 
-#include "broker/http/message.hpp"
+#include "broker/api/http/message.hpp"
 #include "proto/api.pb.h"
 
 namespace dunlin::api {

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "broker/http/proto_json.hpp"
+#include "broker/api/http/proto_json.hpp"
 
 namespace dunlin::api {
 namespace {

@@ -6,7 +6,7 @@
 
 #include "broker/api/ask_all.hpp"
 #include "broker/api/history.hpp"
-#include "broker/http/proto_json.hpp"
+#include "broker/api/http/proto_json.hpp"
 
 namespace dunlin::api {
 namespace {

@@ -3,8 +3,8 @@
 
 #include <memory>
 
+#include "broker/api/http/route_table.hpp"
 #include "broker/api/provider.hpp"
-#include "broker/http/route_table.hpp"
 #include "proto/api.pb.h"
 
 namespace dunlin::api {

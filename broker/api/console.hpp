@@ -7,8 +7,8 @@
 
 #include <memory>
 
+#include "broker/api/http/route_table.hpp"
 #include "broker/api/provider.hpp"
-#include "broker/http/route_table.hpp"
 
 namespace dunlin::api {
 

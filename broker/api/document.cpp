@@ -10,8 +10,8 @@
 #include <utility>
 
 #include "base/version.hpp"
+#include "broker/api/http/proto_json.hpp"
 #include "broker/config/commented_schemas.hpp"
-#include "broker/http/proto_json.hpp"
 #include "proto/api.pb.h"
 #include "proto/catalog.pb.h"
 #include "proto/config.pb.h"

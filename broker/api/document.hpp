@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "broker/http/route_table.hpp"
+#include "broker/api/http/route_table.hpp"
 
 namespace dunlin::api {
 

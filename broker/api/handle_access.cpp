@@ -1,7 +1,7 @@
 // Whether a client would be allowed an operation, by the roles and users in force.
 #include "broker/api/handle_catalog.hpp"
+#include "broker/api/http/proto_json.hpp"
 #include "broker/api/parameters.hpp"
-#include "broker/http/proto_json.hpp"
 #include "proto/api.pb.h"
 
 namespace dunlin::api {

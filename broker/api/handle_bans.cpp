@@ -2,8 +2,8 @@
 #include <algorithm>
 #include <cmath>
 
+#include "broker/api/http/proto_json.hpp"
 #include "broker/api/routes.hpp"
-#include "broker/http/proto_json.hpp"
 #include "proto/api.pb.h"
 
 namespace dunlin::api {

@@ -7,11 +7,11 @@
 
 #include "base/crypto.hpp"
 #include "base/wall_clock.hpp"
+#include "broker/access/catalog/accounts.hpp"
+#include "broker/access/catalog/sharing.hpp"
 #include "broker/access/password_hash.hpp"
+#include "broker/api/http/proto_json.hpp"
 #include "broker/api/parameters.hpp"
-#include "broker/catalog/accounts.hpp"
-#include "broker/catalog/sharing.hpp"
-#include "broker/http/proto_json.hpp"
 #include "proto/api.pb.h"
 
 namespace dunlin::api {

@@ -6,11 +6,11 @@
 #include <functional>
 #include <memory>
 
+#include "broker/access/catalog/catalog.hpp"
 #include "broker/access/product_keys.hpp"
 #include "broker/access/roles.hpp"
+#include "broker/api/http/route_table.hpp"
 #include "broker/api/provider.hpp"
-#include "broker/catalog/catalog.hpp"
-#include "broker/http/route_table.hpp"
 #include "proto/api.pb.h"
 
 namespace dunlin::api {

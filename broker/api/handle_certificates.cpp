@@ -5,10 +5,10 @@
 
 #include "base/crypto.hpp"
 #include "base/wall_clock.hpp"
+#include "broker/access/catalog/certificates.hpp"
 #include "broker/api/handle_catalog.hpp"
+#include "broker/api/http/proto_json.hpp"
 #include "broker/api/parameters.hpp"
-#include "broker/catalog/certificates.hpp"
-#include "broker/http/proto_json.hpp"
 #include "proto/api.pb.h"
 
 namespace dunlin::api {

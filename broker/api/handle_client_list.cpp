@@ -3,10 +3,10 @@
 
 #include "broker/api/ask_all.hpp"
 #include "broker/api/client_messages.hpp"
+#include "broker/api/http/proto_json.hpp"
 #include "broker/api/offline_clients.hpp"
 #include "broker/api/parameters.hpp"
 #include "broker/api/routes.hpp"
-#include "broker/http/proto_json.hpp"
 #include "broker/mqtt/topic.hpp"
 #include "proto/api.pb.h"
 

@@ -1,9 +1,9 @@
 // One client, and those that are behind.
 #include "broker/api/client_messages.hpp"
+#include "broker/api/http/proto_json.hpp"
 #include "broker/api/offline_clients.hpp"
 #include "broker/api/parameters.hpp"
 #include "broker/api/routes.hpp"
-#include "broker/http/proto_json.hpp"
 #include "proto/api.pb.h"
 
 namespace dunlin::api {

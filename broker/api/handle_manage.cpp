@@ -4,10 +4,10 @@
 #include <algorithm>
 
 #include "broker/api/describe.hpp"
+#include "broker/api/http/proto_json.hpp"
 #include "broker/api/routes.hpp"
 #include "broker/api/troubles.hpp"
 #include "broker/config/show.hpp"
-#include "broker/http/proto_json.hpp"
 
 namespace dunlin::api {
 

@@ -4,9 +4,9 @@
 #include "base/version.hpp"
 #include "broker/api/cluster_totals.hpp"
 #include "broker/api/describe.hpp"
+#include "broker/api/http/proto_json.hpp"
 #include "broker/api/routes.hpp"
-#include "broker/http/proto_json.hpp"
-#include "broker/metrics/queue_metrics.hpp"
+#include "broker/operate/metrics/queue_metrics.hpp"
 #include "proto/api.pb.h"
 
 namespace dunlin::api {

@@ -2,9 +2,9 @@
 #include <algorithm>
 #include <mutex>
 
+#include "broker/api/http/proto_json.hpp"
 #include "broker/api/parameters.hpp"
 #include "broker/api/routes.hpp"
-#include "broker/http/proto_json.hpp"
 #include "proto/api.pb.h"
 
 namespace dunlin::api {

@@ -1,9 +1,9 @@
 // Retained messages: which there are, and deleting them.
 #include <utility>
 
+#include "broker/api/http/proto_json.hpp"
 #include "broker/api/parameters.hpp"
 #include "broker/api/routes.hpp"
-#include "broker/http/proto_json.hpp"
 #include "broker/mqtt/topic.hpp"
 #include "proto/api.pb.h"
 

@@ -1,5 +1,5 @@
 // Makes, changes, pauses and removes rules. They are items of the catalog, so they stay after a
-// restart and every node runs them (broker/backends/catalog_rules.hpp).
+// restart and every node runs them (broker/node/backends/catalog_rules.hpp).
 #include <optional>
 
 #include "broker/api/handle_catalog.hpp"

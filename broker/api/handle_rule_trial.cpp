@@ -3,9 +3,9 @@
 
 #include "base/wall_clock.hpp"
 #include "broker/api/handle_catalog.hpp"
+#include "broker/api/http/proto_json.hpp"
 #include "broker/config/connectors.hpp"
 #include "broker/config/rule_json.hpp"
-#include "broker/http/proto_json.hpp"
 #include "broker/mqtt/topic.hpp"
 #include "proto/api.pb.h"
 #include "rules/definition.hpp"

@@ -2,9 +2,9 @@
 #include "broker/api/ask_all.hpp"
 #include "broker/api/cluster_rules.hpp"
 #include "broker/api/describe.hpp"
+#include "broker/api/http/proto_json.hpp"
 #include "broker/api/parameters.hpp"
 #include "broker/api/routes.hpp"
-#include "broker/http/proto_json.hpp"
 #include "proto/api.pb.h"
 #include "rules/record.hpp"
 

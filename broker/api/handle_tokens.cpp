@@ -3,9 +3,9 @@
 #include <algorithm>
 
 #include "base/wall_clock.hpp"
+#include "broker/access/catalog/revocations.hpp"
 #include "broker/api/handle_catalog.hpp"
-#include "broker/catalog/revocations.hpp"
-#include "broker/http/proto_json.hpp"
+#include "broker/api/http/proto_json.hpp"
 #include "broker/mqtt/topic.hpp"
 #include "proto/api.pb.h"
 

@@ -2,10 +2,10 @@
 #include <charconv>
 
 #include "base/utf8.hpp"
+#include "broker/api/http/proto_json.hpp"
 #include "broker/api/parameters.hpp"
 #include "broker/api/routes.hpp"
 #include "broker/api/trace_elsewhere.hpp"
-#include "broker/http/proto_json.hpp"
 #include "proto/api.pb.h"
 
 namespace dunlin::api {

@@ -4,11 +4,11 @@
 
 #include "base/control_characters.hpp"
 #include "base/wall_clock.hpp"
+#include "broker/access/catalog/accounts.hpp"
 #include "broker/access/password_hash.hpp"
 #include "broker/api/handle_catalog.hpp"
+#include "broker/api/http/proto_json.hpp"
 #include "broker/api/parameters.hpp"
-#include "broker/catalog/accounts.hpp"
-#include "broker/http/proto_json.hpp"
 
 namespace dunlin::api {
 namespace {

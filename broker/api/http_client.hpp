@@ -12,7 +12,7 @@
 #include <chrono>
 #include <string>
 
-#include "broker/http/message.hpp"
+#include "broker/api/http/message.hpp"
 
 namespace dunlin::api {
 

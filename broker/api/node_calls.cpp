@@ -1,6 +1,6 @@
 #include "broker/api/node_calls.hpp"
 
-#include "broker/http/proto_json.hpp"
+#include "broker/api/http/proto_json.hpp"
 
 namespace dunlin::api {
 

@@ -8,7 +8,7 @@
 
 #include <string>
 
-#include "broker/http/message.hpp"
+#include "broker/api/http/message.hpp"
 #include "proto/cluster.pb.h"
 
 namespace dunlin::api {

@@ -7,7 +7,7 @@
 
 #include "base/hex.hpp"
 #include "broker/api/client_messages.hpp"
-#include "broker/http/proto_json.hpp"
+#include "broker/api/http/proto_json.hpp"
 
 namespace dunlin::api {
 namespace {

@@ -11,7 +11,7 @@
 #include <set>
 #include <string>
 
-#include "broker/http/message.hpp"
+#include "broker/api/http/message.hpp"
 
 namespace dunlin::api {
 

@@ -5,7 +5,7 @@
 #include <mutex>
 #include <set>
 
-#include "broker/http/proto_json.hpp"
+#include "broker/api/http/proto_json.hpp"
 #include "proto/api.pb.h"
 
 namespace dunlin::api {

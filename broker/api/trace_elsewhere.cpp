@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "broker/http/proto_json.hpp"
+#include "broker/api/http/proto_json.hpp"
 #include "proto/api.pb.h"
 
 namespace dunlin::api {

@@ -10,9 +10,9 @@
 #include <string>
 #include <vector>
 
+#include "broker/api/http/proto_json.hpp"
 #include "broker/api/http_client.hpp"
 #include "broker/cli/text.hpp"
-#include "broker/http/proto_json.hpp"
 #include "proto/api.pb.h"
 
 namespace dunlin::commands {

@@ -7,8 +7,8 @@
 #include <string>
 
 #include "base/wall_clock.hpp"
-#include "broker/catalog/accounts.hpp"
-#include "broker/catalog/item_stamps.hpp"
+#include "broker/access/catalog/accounts.hpp"
+#include "broker/access/catalog/item_stamps.hpp"
 #include "broker/cli/password_file.hpp"
 #include "broker/guard/ban_writer.hpp"
 #include "proto/catalog.pb.h"

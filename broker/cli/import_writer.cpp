@@ -6,11 +6,11 @@
 #include <utility>
 
 #include "base/wall_clock.hpp"
-#include "broker/inbox/pack.hpp"
-#include "broker/inbox/postgresql_store.hpp"
-#include "broker/inbox/subscriptions.hpp"
+#include "broker/modes/disk/store/checkpoint.hpp"
+#include "broker/modes/postgresql/inbox/pack.hpp"
+#include "broker/modes/postgresql/inbox/postgresql_store.hpp"
+#include "broker/modes/postgresql/inbox/subscriptions.hpp"
 #include "broker/mqtt/topic.hpp"
-#include "broker/store/checkpoint.hpp"
 
 namespace dunlin::commands {
 namespace {

@@ -1,5 +1,6 @@
-// Writes what a disk-mode node has stored into PostgreSQL (broker/postgresql/sql/41_import.sql), in
-// transactions that each hold whole sessions. After an error it writes nothing more.
+// Writes what a disk-mode node has stored into PostgreSQL
+// (broker/modes/postgresql/sql/41_import.sql), in transactions that each hold whole sessions. After
+// an error it writes nothing more.
 //
 //   import_writer w(config);
 //   w.begin();  w.add_store(*inspection);  if (!w.status().ok()) ...
@@ -13,10 +14,10 @@
 #include <vector>
 
 #include "broker/core/route_table.hpp"
-#include "broker/database/shared_items.hpp"
-#include "broker/inbox/store.hpp"
-#include "broker/postgresql/connection.hpp"
-#include "broker/store/inspection.hpp"
+#include "broker/modes/disk/store/inspection.hpp"
+#include "broker/modes/postgresql/admin/shared_items.hpp"
+#include "broker/modes/postgresql/client/connection.hpp"
+#include "broker/modes/postgresql/inbox/store.hpp"
 #include "proto/config.pb.h"
 
 namespace dunlin::commands {

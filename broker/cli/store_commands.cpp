@@ -14,7 +14,7 @@
 #include "broker/cli/store_import.hpp"
 #include "broker/cli/store_repair.hpp"
 #include "broker/cli/text.hpp"
-#include "broker/store/inspection.hpp"
+#include "broker/modes/disk/store/inspection.hpp"
 #include "storage/copy_database.hpp"
 #include "storage/data_format.hpp"
 

@@ -9,7 +9,7 @@
 #include <iostream>
 #include <sstream>
 
-#include "broker/catalog/catalog.hpp"
+#include "broker/access/catalog/catalog.hpp"
 #include "broker/cli/ask.hpp"
 #include "broker/cli/import_writer.hpp"
 #include "broker/cli/json_object.hpp"

@@ -11,7 +11,7 @@
 
 #include "broker/cli/command_line.hpp"
 #include "broker/cli/json_object.hpp"
-#include "broker/store/inspection.hpp"
+#include "broker/modes/disk/store/inspection.hpp"
 #include "storage/copy_database.hpp"
 #include "storage/database.hpp"
 #include "storage/repair.hpp"

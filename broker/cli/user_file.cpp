@@ -10,11 +10,11 @@
 
 #include "base/control_characters.hpp"
 #include "base/utf8.hpp"
+#include "broker/access/catalog/accounts.hpp"
 #include "broker/access/password_hash.hpp"
-#include "broker/catalog/accounts.hpp"
+#include "broker/api/http/proto_json.hpp"
 #include "broker/cli/csv.hpp"
 #include "broker/cli/text.hpp"
-#include "broker/http/proto_json.hpp"
 
 namespace dunlin::commands {
 namespace {

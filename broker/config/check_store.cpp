@@ -1,8 +1,41 @@
+#include <absl/strings/ascii.h>
+#include <postgresql/libpq-fe.h>
+
+#include <memory>
+
 #include "broker/config/check.hpp"
 #include "broker/config/http_keys.hpp"
-#include "broker/postgresql/connection.hpp"
 
 namespace dunlin::configuration {
+namespace {
+
+// Whether libpq accepts the connection string. The message quotes no part of it.
+absl::Status check_url(const std::string& url) {
+  char* error = nullptr;
+  const std::unique_ptr<PQconninfoOption, void (*)(PQconninfoOption*)> options(
+      PQconninfoParse(url.c_str(), &error), PQconninfoFree);
+  if (!options) {
+    std::string why(absl::StripAsciiWhitespace(error != nullptr ? error : ""));
+    PQfreemem(error);
+    if (why.starts_with("missing \"=\"")) why = "it is neither a URI nor a list of key=value";
+    why.erase(std::min(why.find('"'), why.size()));
+    why.erase(why.find_last_not_of(": ") + 1);
+    return absl::InvalidArgumentError("not a valid connection string: " + why);
+  }
+  // An unescaped @ or / in a password moves a part of it into a field that errors would show.
+  const bool is_uri = url.starts_with("postgresql://") || url.starts_with("postgres://");
+  for (const PQconninfoOption* o = options.get(); o->keyword != nullptr; ++o) {
+    const std::string_view name = o->keyword, value = o->val != nullptr ? o->val : "";
+    if (name == "port" && value.find_first_not_of("0123456789,") != std::string_view::npos)
+      return absl::InvalidArgumentError("not a valid connection string: a port is not a number");
+    if (is_uri && (name == "host" || name == "dbname") && value.find('@') != std::string_view::npos)
+      return absl::InvalidArgumentError(
+          "not a valid connection string: there is an @ in the host or database name");
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace
 
 void check_store(const checker& k) {
   const proto::Postgresql& database = k.config.store().postgresql();
@@ -14,7 +47,7 @@ void check_store(const checker& k) {
   if (database.url().empty())
     k.fault("store.postgresql.url", "is required with `store.sessions: postgresql`",
             "for example \"postgresql://dunlin@db1,db2,db3/dunlin\"");
-  else if (const auto valid = postgresql::check_url(database.url()); !valid.ok())
+  else if (const auto valid = check_url(database.url()); !valid.ok())
     k.fault("store.postgresql.url", std::string(valid.message()),
             "write \"postgresql://USER@HOST:PORT/DATABASE\"; percent-encode special characters, or "
             "put the password into store.postgresql.password_file");

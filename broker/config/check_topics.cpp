@@ -3,8 +3,8 @@
 #include "broker/config/check.hpp"
 #include "broker/core/topic_pattern.hpp"
 #include "broker/core/topic_rewrite.hpp"
-#include "broker/metrics/topic_meters.hpp"
 #include "broker/mqtt/topic.hpp"
+#include "broker/operate/metrics/topic_meters.hpp"
 
 namespace dunlin::configuration {
 

@@ -5,7 +5,7 @@
 #pragma once
 
 #include "broker/config/config.hpp"
-#include "broker/settings/settings.hpp"
+#include "broker/config/settings/settings.hpp"
 
 namespace dunlin {
 

@@ -8,7 +8,7 @@
 #include <random>
 #include <utility>
 
-#include "broker/process/incarnation.hpp"
+#include "broker/node/process/incarnation.hpp"
 #include "net/dial.hpp"
 #include "net/first_byte.hpp"
 

@@ -10,9 +10,9 @@
 
 #include "base/log.hpp"
 #include "broker/guard/ban_file.hpp"
-#include "broker/inbox/mode.hpp"
-#include "broker/inbox/postgresql_store.hpp"
-#include "broker/process/signals.hpp"
+#include "broker/modes/postgresql/inbox/mode.hpp"
+#include "broker/modes/postgresql/inbox/postgresql_store.hpp"
+#include "broker/node/process/signals.hpp"
 
 namespace dunlin {
 namespace {

@@ -10,12 +10,12 @@
 #include <string>
 #include <vector>
 
-#include "broker/database/shared_items.hpp"
-#include "broker/database/status.hpp"
-#include "broker/identity/catalog_service.hpp"
+#include "broker/modes/postgresql/admin/shared_items.hpp"
+#include "broker/modes/postgresql/admin/status.hpp"
+#include "broker/modes/postgresql/client/database.hpp"
+#include "broker/modes/postgresql/spool/takeover.hpp"
+#include "broker/node/identity/catalog_service.hpp"
 #include "broker/node/node.hpp"
-#include "broker/postgresql/database.hpp"
-#include "broker/spool/takeover.hpp"
 
 namespace dunlin {
 

@@ -9,9 +9,9 @@
 #include <utility>
 
 #include "base/log.hpp"
+#include "broker/modes/disk/session/orderly_stop.hpp"
 #include "broker/routing/inbox_gate.hpp"
 #include "broker/session/ownership/registry.hpp"
-#include "broker/session/storage/disk/orderly_stop.hpp"
 
 namespace dunlin {
 namespace {

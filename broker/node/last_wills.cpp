@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "broker/session/storage/disk/stored_wills.hpp"
+#include "broker/modes/disk/session/stored_wills.hpp"
 
 namespace dunlin {
 

@@ -17,9 +17,9 @@
 #include <string>
 #include <vector>
 
-#include "broker/metrics/listener_numbers.hpp"
+#include "broker/config/settings/listener_profile.hpp"
+#include "broker/operate/metrics/listener_numbers.hpp"
 #include "broker/routing/node_context.hpp"
-#include "broker/settings/listener_profile.hpp"
 #include "net/certificate_watcher.hpp"
 #include "net/tcp.hpp"
 #include "net/transport.hpp"

@@ -1,10 +1,10 @@
 #include "broker/node/manage.hpp"
 
 #include <caf/all.hpp>
-#include "broker/backends/connector_probe.hpp"
+#include "broker/node/backends/connector_probe.hpp"
 
-#include "broker/metrics/metrics.hpp"
 #include "broker/node/control.hpp"
+#include "broker/operate/metrics/metrics.hpp"
 #include "runtime/spawn_function.hpp"
 
 namespace dunlin {

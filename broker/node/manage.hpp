@@ -5,7 +5,7 @@
 #pragma once
 
 #include "broker/api/provider.hpp"
-#include "broker/backends/backend.hpp"
+#include "broker/node/backends/backend.hpp"
 #include "broker/node/node.hpp"
 
 namespace dunlin {

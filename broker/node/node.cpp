@@ -7,13 +7,13 @@
 
 #include "base/log.hpp"
 #include "broker/guard/memory.hpp"
+#include "broker/modes/disk/session/stored_sessions.hpp"
 #include "broker/node/guard_hooks.hpp"
 #include "broker/node/session_mode.hpp"
 #include "broker/routing/ingress.hpp"
 #include "broker/routing/shard.hpp"
 #include "broker/routing/stored_messages.hpp"
 #include "broker/session/ownership/registry.hpp"
-#include "broker/session/storage/disk/stored_sessions.hpp"
 #include "rules/definition.hpp"
 #include "runtime/cpu_limit.hpp"
 

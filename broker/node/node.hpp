@@ -19,11 +19,11 @@
 #include <string>
 #include <vector>
 
-#include "broker/monitoring/sys_topics.hpp"
+#include "broker/config/settings/settings.hpp"
 #include "broker/node/cluster_port.hpp"
 #include "broker/node/listeners.hpp"
+#include "broker/node/sys_topics.hpp"
 #include "broker/routing/node_context.hpp"
-#include "broker/settings/settings.hpp"
 #include "rules/rule_set.hpp"
 
 namespace dunlin {

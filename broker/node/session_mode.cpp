@@ -2,9 +2,9 @@
 
 #include <memory>
 
-#include "broker/session/storage/disk/storage.hpp"
-#include "broker/takeover/peer_ownership.hpp"
-#include "broker/takeover/peer_protocol.hpp"
+#include "broker/modes/disk/session/storage.hpp"
+#include "broker/modes/takeover/peer_ownership.hpp"
+#include "broker/modes/takeover/peer_protocol.hpp"
 
 namespace dunlin {
 

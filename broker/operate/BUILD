@@ -7,12 +7,10 @@ dunlin_library(
     visibility = ["//visibility:public"],
     deps = [
         "//base",
-        "//broker/config",
         "//broker/core",
         "//broker/guard",
         "//broker/mqtt",
         "//proto:config",
         "//third_party:absl_status",
-        "//third_party:protobuf",
     ],
 )

@@ -110,7 +110,7 @@ peer_events other_nodes::make_events() {
 
 // What has waited for this node on another one's disk comes before a fence. It is for the stored
 // sessions, and no new client shall get it. Some may have left this node, so a node that starts
-// hears first where they are (takeover/peer_outage.hpp).
+// hears first where they are (modes/takeover/peer_outage.hpp).
 void other_nodes::ask_for_backlogs() {
   // A suspected node counts, because it may still refute the suspicion.
   const auto is_unheard = [](const auto& o) {

@@ -32,7 +32,7 @@ class peer_disk {
   virtual void read(uint64_t from, uint64_t to, size_t bytes_max, found f) = 0;
 };
 
-// What this node keeps for each one that is away (takeover/peer_outage.hpp).
+// What this node keeps for each one that is away (modes/takeover/peer_outage.hpp).
 struct away_options {
   // Empty: this node stores no sessions.
   std::function<std::unique_ptr<peer_disk>(const std::string& node, net::reactor& home)> disks = {};

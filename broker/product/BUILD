@@ -9,7 +9,7 @@ dunlin_library(
         "//base",
         "//broker/access",
         "//broker/api",
-        "//broker/catalog",
+        "//broker/access/catalog",
         "//broker/config",
         "//broker/mqtt",
         "//proto:api",

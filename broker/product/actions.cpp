@@ -2,7 +2,7 @@
 
 #include <google/protobuf/descriptor.h>
 
-#include "broker/http/proto_json.hpp"
+#include "broker/api/http/proto_json.hpp"
 #include "proto/api.pb.h"
 #include "proto/product.pb.h"
 

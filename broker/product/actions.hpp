@@ -15,8 +15,8 @@
 #include <vector>
 
 #include "broker/access/product_keys.hpp"
-#include "broker/http/message.hpp"
-#include "broker/http/proto_json.hpp"
+#include "broker/api/http/message.hpp"
+#include "broker/api/http/proto_json.hpp"
 #include "broker/product/signed_call.hpp"
 #include "proto/config.pb.h"
 

@@ -3,7 +3,7 @@
 
 #include <algorithm>
 
-#include "broker/http/proto_json.hpp"
+#include "broker/api/http/proto_json.hpp"
 #include "broker/product/actions.hpp"
 #include "proto/api.pb.h"
 #include "proto/product.pb.h"

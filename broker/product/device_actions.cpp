@@ -3,8 +3,8 @@
 
 #include <memory>
 
-#include "broker/catalog/catalog.hpp"
-#include "broker/http/proto_json.hpp"
+#include "broker/access/catalog/catalog.hpp"
+#include "broker/api/http/proto_json.hpp"
 #include "broker/product/actions.hpp"
 #include "proto/catalog.pb.h"
 #include "proto/product.pb.h"

@@ -10,7 +10,7 @@
 #include <algorithm>
 #include <functional>
 
-#include "broker/catalog/catalog.hpp"
+#include "broker/access/catalog/catalog.hpp"
 #include "broker/product/actions.hpp"
 #include "proto/catalog.pb.h"
 #include "proto/product.pb.h"

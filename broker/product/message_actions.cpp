@@ -1,6 +1,6 @@
 // Messages to devices, and who is online.
 #include "broker/access/rights.hpp"
-#include "broker/http/proto_json.hpp"
+#include "broker/api/http/proto_json.hpp"
 #include "broker/mqtt/topic.hpp"
 #include "broker/product/actions.hpp"
 #include "proto/api.pb.h"

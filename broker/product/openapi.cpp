@@ -5,8 +5,8 @@
 #include <mutex>
 
 #include "base/log.hpp"
+#include "broker/api/http/proto_json.hpp"
 #include "broker/config/tree.hpp"
-#include "broker/http/proto_json.hpp"
 #include "broker/product/nonces.hpp"
 #include "proto/api.pb.h"
 

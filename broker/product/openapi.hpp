@@ -4,7 +4,7 @@
 //   http_server::start(to_http(config), make_openapi(node), in_form_of_the_product);
 #pragma once
 
-#include "broker/http/route_table.hpp"
+#include "broker/api/http/route_table.hpp"
 #include "broker/product/actions.hpp"
 
 namespace dunlin::product {

@@ -14,7 +14,7 @@
 #include <utility>
 #include <vector>
 
-#include "broker/http/message.hpp"
+#include "broker/api/http/message.hpp"
 
 namespace dunlin::product {
 

@@ -6,7 +6,7 @@
 #include <cstdio>
 #include <ctime>
 
-#include "broker/http/proto_json.hpp"
+#include "broker/api/http/proto_json.hpp"
 #include "broker/product/actions.hpp"
 #include "proto/api.pb.h"
 #include "proto/product.pb.h"

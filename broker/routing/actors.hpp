@@ -23,6 +23,7 @@
 #include <vector>
 
 #include "broker/access/rights.hpp"
+#include "broker/config/settings/listener_profile.hpp"
 #include "broker/core/delivery.hpp"
 #include "broker/core/filter.hpp"
 #include "broker/core/incoming.hpp"
@@ -33,7 +34,6 @@
 #include "broker/operate/trace.hpp"
 #include "broker/routing/cluster/peer_messages.hpp"
 #include "broker/routing/receiver_status.hpp"
-#include "broker/settings/listener_profile.hpp"
 #include "net/connection.hpp"
 #include "rules/interfaces.hpp"
 #include "runtime/local_message.hpp"

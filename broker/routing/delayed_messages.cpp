@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "broker/store/kept_records.hpp"
+#include "broker/routing/store/kept_records.hpp"
 #include "runtime/counters.hpp"
 
 namespace dunlin {

@@ -1,5 +1,5 @@
-// What routers need to send messages to the inboxes in the database (broker/inbox/). A node has one
-// in the postgresql mode only.
+// What routers need to send messages to the inboxes in the database
+// (broker/modes/postgresql/inbox/). A node has one in the postgresql mode only.
 #pragma once
 
 #include <atomic>

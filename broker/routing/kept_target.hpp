@@ -15,7 +15,7 @@
 #include "broker/routing/inbox_gate.hpp"
 #include "broker/routing/node_context.hpp"
 #include "broker/routing/outbox.hpp"
-#include "broker/store/node_store.hpp"
+#include "broker/routing/store/node_store.hpp"
 
 namespace dunlin {
 
@@ -25,7 +25,7 @@ class kept_target final : public relay {
       : relay(kind::rule), home_(home), node_(n), outbox_(o) {}  // no subscription leads here
 
   bool is_there() const { return node_.disk != nullptr; }
-  // As in store/records.hpp.
+  // As in broker/routing/store/records.hpp.
   int64_t clock_ms() const { return node_.disk->clock_ms(); }
   uint64_t new_number() const { return node_.disk->new_queue(); }
 

@@ -16,14 +16,14 @@
 
 #include "base/stable_hash.hpp"
 #include "broker/access/login_changes.hpp"
+#include "broker/config/settings/present_settings.hpp"
 #include "broker/guard/node_guard.hpp"
 #include "broker/guard/reactor_watch.hpp"
 #include "broker/mqtt/topic.hpp"
 #include "broker/operate/client_events.hpp"
 #include "broker/operate/traces.hpp"
 #include "broker/routing/actors.hpp"
-#include "broker/settings/present_settings.hpp"
-#include "broker/store/node_store.hpp"
+#include "broker/routing/store/node_store.hpp"
 #include "rules/status_routes.hpp"
 #include "runtime/work_pool.hpp"
 

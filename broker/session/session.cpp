@@ -1,5 +1,5 @@
 #include "broker/session/session.hpp"
-#include "broker/catalog/certificates.hpp"
+#include "broker/access/catalog/certificates.hpp"
 
 #include <algorithm>
 #include <utility>

@@ -5,9 +5,9 @@
 #include <string>
 #include <string_view>
 
+#include "broker/config/settings/settings.hpp"
 #include "broker/core/topic_rewrite.hpp"
 #include "broker/mqtt/reason.hpp"
-#include "broker/settings/settings.hpp"
 
 namespace dunlin {
 

@@ -13,7 +13,7 @@ dunlin_binary(
     testonly = True,
     srcs = ["fill_store.cpp"],
     deps = [
-        "//broker/store",
+        "//broker/modes/disk/store",
     ],
 )
 

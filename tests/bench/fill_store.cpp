@@ -11,8 +11,8 @@
 #include <utility>
 #include <vector>
 
-#include "broker/store/disk_store.hpp"
-#include "broker/store/records.hpp"
+#include "broker/modes/disk/store/disk_store.hpp"
+#include "broker/routing/store/records.hpp"
 
 using namespace dunlin;
 

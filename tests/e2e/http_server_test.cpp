@@ -1,5 +1,5 @@
 // The HTTP server and the HTTP client over loopback, each against raw bytes.
-#include "broker/http/server.hpp"
+#include "broker/api/http/server.hpp"
 
 #include <arpa/inet.h>
 #include <gtest/gtest.h>

@@ -12,7 +12,8 @@ pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(3600)]
 
 def test_the_fake_and_postgresql_return_the_same_for_random_calls(database):
     calls = int(os.environ.get("CONTRACT_CALLS", "1500"))
-    command = [built_program("tests/broker/inbox:contract"), database.url, str(calls)]
+    contract = built_program("tests/broker/modes/postgresql/inbox:contract")
+    command = [contract, database.url, str(calls)]
     done = subprocess.run(command, capture_output=True, text=True, timeout=60 + calls / 10)
     seed, *lines = done.stdout.splitlines() or [""]
     assert done.returncode == 0, "\n".join([seed, *lines[-30:], done.stderr])

@@ -1,4 +1,4 @@
-"""Nodes of two releases on one database (broker/postgresql/schema.hpp)."""
+"""Nodes of two releases on one database (broker/modes/postgresql/client/schema.hpp)."""
 
 from pathlib import Path
 

@@ -53,7 +53,7 @@ dunlin_library(
     hdrs = ["fake_store.hpp"],
     deps = [
         "//base",
-        "//broker/store",
+        "//broker/modes/disk/store",
     ],
 )
 

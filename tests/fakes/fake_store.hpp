@@ -14,8 +14,8 @@
 #include <vector>
 
 #include "base/bytes.hpp"
-#include "broker/store/ledger.hpp"
-#include "broker/store/pieces.hpp"
+#include "broker/modes/disk/store/ledger.hpp"
+#include "broker/modes/disk/store/pieces.hpp"
 
 namespace dunlin::fakes {
 

@@ -108,7 +108,7 @@ dunlin_fuzz(
     name = "catalog_fuzz",
     deps = [
         ":require",
-        "//broker/catalog",
+        "//broker/access/catalog",
         "//tests/rules:temp_dir",
     ],
 )
@@ -161,7 +161,7 @@ dunlin_fuzz(
     name = "amqp_fuzz",
     deps = [
         ":require",
-        "//broker/amqp",
+        "//broker/product/amqp",
     ],
 )
 
@@ -196,7 +196,7 @@ dunlin_fuzz(
     deps = [
         ":require",
         "//broker/access",
-        "//broker/catalog",
+        "//broker/access/catalog",
         "//broker/guard",
     ],
 )
@@ -207,9 +207,9 @@ dunlin_library(
     hdrs = ["record_kind.hpp"],
     deps = [
         "//broker/guard",
-        "//broker/inbox",
+        "//broker/modes/postgresql/inbox",
         "//broker/peers",
-        "//broker/store",
+        "//broker/modes/disk/store",
         "//rules:common",
         "//rules/queue",
     ],
@@ -237,7 +237,7 @@ dunlin_binary(
     deps = [
         ":connection_program",
         ":record_kind",
-        "//broker/amqp",
+        "//broker/product/amqp",
         "//broker/core",
         "//cluster",
         "//proto:cluster",

@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-#include "broker/amqp/protocol.hpp"
+#include "broker/product/amqp/protocol.hpp"
 #include "tests/fuzz/require.hpp"
 
 namespace dunlin::amqp {

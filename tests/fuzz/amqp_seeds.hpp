@@ -4,7 +4,7 @@
 #include <set>
 #include <string>
 
-#include "broker/amqp/codec.hpp"
+#include "broker/product/amqp/codec.hpp"
 
 namespace dunlin::fuzz {
 

@@ -5,8 +5,8 @@
 #include <future>
 #include <memory>
 
-#include "broker/catalog/accounts.hpp"
-#include "broker/catalog/sharing.hpp"
+#include "broker/access/catalog/accounts.hpp"
+#include "broker/access/catalog/sharing.hpp"
 #include "tests/fuzz/require.hpp"
 #include "tests/rules/temp_dir.hpp"
 

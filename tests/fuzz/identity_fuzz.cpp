@@ -4,9 +4,9 @@
 #include <cstdint>
 #include <string>
 
+#include "broker/access/catalog/x509.hpp"
 #include "broker/access/password_hash.hpp"
 #include "broker/access/product_keys.hpp"
-#include "broker/catalog/x509.hpp"
 #include "broker/guard/ban_list.hpp"
 #include "tests/fuzz/require.hpp"
 

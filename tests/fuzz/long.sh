@@ -22,14 +22,14 @@ files_of() { # target
     scram_*) ls broker/access/scram*.cpp broker/access/crypto*.cpp ;;
     token_*) ls broker/access/tokens.cpp ;;
     user_file_*) ls broker/cli/{csv,user_file,password_file}.cpp ;;
-    request_*) ls base/json_limits.cpp broker/http/{message,proto_json,json_errors}.cpp broker/product/signed_call.cpp ;;
+    request_*) ls base/json_limits.cpp broker/api/http/{message,proto_json,json_errors}.cpp broker/product/signed_call.cpp ;;
     jwt_*) ls broker/access/web_tokens.cpp ;;
     record_file_*) ls storage/record_file.cpp ;;
-    record_*) ls broker/store/{checkpoint,kept_records,pieces,records}.cpp broker/inbox/pack.cpp rules/record.cpp ;;
+    record_*) ls broker/modes/disk/store/{checkpoint,pieces}.cpp broker/routing/store/{kept_records,records}.cpp broker/modes/postgresql/inbox/pack.cpp rules/record.cpp ;;
     backend_*) ls rules/mapping.cpp rules/rocketmq/inflate.cpp ;;
     identity_*) ls broker/access/password_hash.cpp broker/guard/address.cpp ;;
-    amqp_*) ls broker/amqp/{codec,protocol}.cpp ;;
-    catalog_*) ls broker/catalog/{catalog,accounts}.cpp ;;
+    amqp_*) ls broker/product/amqp/{codec,protocol}.cpp ;;
+    catalog_*) ls broker/access/catalog/{catalog,accounts}.cpp ;;
     config_*) ls broker/config/*.cpp ;;
     proxy_*) ls net/proxy_protocol*.cpp ;;
     websocket_*) ls net/websocket*.cpp ;;

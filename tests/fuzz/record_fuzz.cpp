@@ -7,12 +7,12 @@
 #include <string_view>
 
 #include "broker/guard/ban_file.hpp"
-#include "broker/inbox/pack.hpp"
+#include "broker/modes/disk/store/checkpoint.hpp"
+#include "broker/modes/disk/store/ledger.hpp"
+#include "broker/modes/disk/store/pieces.hpp"
+#include "broker/modes/postgresql/inbox/pack.hpp"
 #include "broker/mqtt/properties.hpp"
 #include "broker/peers/kept_frame.hpp"
-#include "broker/store/checkpoint.hpp"
-#include "broker/store/ledger.hpp"
-#include "broker/store/pieces.hpp"
 #include "rules/queue/stored_message.hpp"
 #include "rules/record.hpp"
 #include "rules/spool_format.hpp"

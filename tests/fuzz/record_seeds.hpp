@@ -6,12 +6,12 @@
 #include <utility>
 
 #include "broker/guard/ban_file.hpp"
-#include "broker/inbox/pack.hpp"
+#include "broker/modes/disk/store/checkpoint.hpp"
+#include "broker/modes/disk/store/ledger.hpp"
+#include "broker/modes/postgresql/inbox/pack.hpp"
 #include "broker/peers/kept_frame.hpp"
-#include "broker/store/checkpoint.hpp"
-#include "broker/store/kept_records.hpp"
-#include "broker/store/ledger.hpp"
-#include "broker/store/records.hpp"
+#include "broker/routing/store/kept_records.hpp"
+#include "broker/routing/store/records.hpp"
 #include "rules/queue/stored_message.hpp"
 #include "rules/record.hpp"
 #include "rules/spool_format.hpp"

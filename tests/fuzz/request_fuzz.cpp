@@ -9,8 +9,8 @@
 #include <string>
 
 #include "base/json_limits.hpp"
-#include "broker/http/message.hpp"
-#include "broker/http/proto_json.hpp"
+#include "broker/api/http/message.hpp"
+#include "broker/api/http/proto_json.hpp"
 #include "broker/product/signed_call.hpp"
 #include "proto/catalog.pb.h"
 #include "tests/fuzz/require.hpp"

@@ -12,7 +12,7 @@
 #include <utility>
 #include <vector>
 
-#include "broker/session/storage/disk/stored_wills.hpp"
+#include "broker/modes/disk/session/stored_wills.hpp"
 #include "tests/sim/device.hpp"
 
 namespace dunlin::sim {

@@ -3,7 +3,7 @@
 //   begin();  client& c = ready("c", persistent());  ...  crash();  // a new node on the same disk
 #pragma once
 
-#include "broker/session/storage/disk/stored_wills.hpp"
+#include "broker/modes/disk/session/stored_wills.hpp"
 #include "tests/fakes/fake_store.hpp"
 #include "tests/sim/sim_test.hpp"
 

@@ -3,7 +3,8 @@
 #include <sstream>
 
 #include "base/log.hpp"
-#include "broker/inbox/mode.hpp"
+#include "broker/modes/disk/session/stored_sessions.hpp"
+#include "broker/modes/postgresql/inbox/mode.hpp"
 #include "broker/node/guard_hooks.hpp"
 #include "broker/node/session_mode.hpp"
 #include "broker/routing/ingress.hpp"
@@ -11,7 +12,6 @@
 #include "broker/routing/stored_messages.hpp"
 #include "broker/session/connect/handshake.hpp"
 #include "broker/session/ownership/registry.hpp"
-#include "broker/session/storage/disk/stored_sessions.hpp"
 #include "rules/errors.hpp"
 #include "rules/record.hpp"
 

@@ -1,5 +1,5 @@
-// The one place where the cluster protocol of the memory and disk modes (broker/takeover/) enters
-// shards and peers. A single node and the postgresql mode have no such hook.
+// The one place where the cluster protocol of the memory and disk modes (broker/modes/takeover/)
+// enters shards and peers. A single node and the postgresql mode have no such hook.
 #pragma once
 
 #include <cstdint>

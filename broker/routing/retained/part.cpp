@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "broker/core/forwarded.hpp"
-#include "broker/store/kept_records.hpp"
+#include "broker/routing/store/kept_records.hpp"
 
 namespace dunlin {
 

@@ -1,9 +1,9 @@
 #include "broker/session/connect/admission.hpp"
 
 #include "base/log.hpp"
-#include "broker/catalog/accounts.hpp"
-#include "broker/catalog/certificates.hpp"
-#include "broker/catalog/revocations.hpp"
+#include "broker/access/catalog/accounts.hpp"
+#include "broker/access/catalog/certificates.hpp"
+#include "broker/access/catalog/revocations.hpp"
 #include "broker/session/connect/will_author.hpp"
 #include "broker/session/topic_rules.hpp"
 

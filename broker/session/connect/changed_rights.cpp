@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "broker/catalog/accounts.hpp"
+#include "broker/access/catalog/accounts.hpp"
 #include "broker/mqtt/topic.hpp"
 #include "broker/session/client.hpp"
 #include "broker/session/connect/will_author.hpp"

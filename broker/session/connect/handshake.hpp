@@ -5,8 +5,8 @@
 // node's listeners.
 #pragma once
 
+#include "broker/config/settings/listener_profile.hpp"
 #include "broker/routing/node_context.hpp"
-#include "broker/settings/listener_profile.hpp"
 #include "net/connection.hpp"
 
 namespace dunlin {

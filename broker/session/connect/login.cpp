@@ -10,7 +10,7 @@
 #include "base/json_limits.hpp"
 #include "base/log.hpp"
 #include "base/wall_clock.hpp"
-#include "broker/catalog/revocations.hpp"
+#include "broker/access/catalog/revocations.hpp"
 #include "broker/mqtt/topic.hpp"
 #include "broker/session/client.hpp"
 

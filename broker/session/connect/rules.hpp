@@ -10,9 +10,9 @@
 #include <memory>
 #include <string>
 
+#include "broker/config/settings/settings.hpp"
 #include "broker/mqtt/decode.hpp"
 #include "broker/routing/actors.hpp"
-#include "broker/settings/settings.hpp"
 
 namespace dunlin {
 

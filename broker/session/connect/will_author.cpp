@@ -4,9 +4,9 @@
 #include <random>
 
 #include "base/wall_clock.hpp"
-#include "broker/catalog/accounts.hpp"
-#include "broker/catalog/certificates.hpp"
-#include "broker/catalog/revocations.hpp"
+#include "broker/access/catalog/accounts.hpp"
+#include "broker/access/catalog/certificates.hpp"
+#include "broker/access/catalog/revocations.hpp"
 #include "broker/mqtt/topic.hpp"
 #include "broker/session/topic_rules.hpp"
 

@@ -7,10 +7,10 @@ dunlin_library(
     visibility = ["//visibility:public"],
     deps = [
         "//broker/access",
-        "//broker/catalog",
+        "//broker/access/catalog",
         "//broker/mqtt",
         "//broker/session",
-        "//broker/settings",
+        "//broker/config/settings",
         "//proto:api",
     ],
 )

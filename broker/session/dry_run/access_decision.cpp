@@ -2,7 +2,7 @@
 
 #include <string>
 
-#include "broker/catalog/accounts.hpp"
+#include "broker/access/catalog/accounts.hpp"
 #include "broker/mqtt/topic.hpp"
 #include "broker/session/topic_rules.hpp"
 

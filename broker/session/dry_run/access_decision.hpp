@@ -4,8 +4,8 @@
 //   const api::AccessDecision d = decide_access(question, *settings, catalog);
 #pragma once
 
-#include "broker/catalog/catalog.hpp"
-#include "broker/settings/settings.hpp"
+#include "broker/access/catalog/catalog.hpp"
+#include "broker/config/settings/settings.hpp"
 #include "proto/api.pb.h"
 
 namespace dunlin {

@@ -2,7 +2,7 @@
 
 #include "base/log.hpp"
 #include "base/wall_clock.hpp"
-#include "broker/catalog/certificates.hpp"
+#include "broker/access/catalog/certificates.hpp"
 #include "broker/operate/client_events.hpp"
 
 namespace dunlin {

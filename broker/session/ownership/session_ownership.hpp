@@ -2,7 +2,7 @@
 // for each node, chosen at startup.
 //
 // The two classes here are those of a single node, which owns every session. The others are
-// peer_ownership (broker/takeover/) and leased_ownership (broker/inbox/).
+// peer_ownership (broker/modes/takeover/) and leased_ownership (broker/modes/postgresql/inbox/).
 #pragma once
 
 #include <cstdint>

@@ -1,7 +1,7 @@
 // Session storage: what of a session outlives the process. One for each node, chosen at startup.
 //
 // This class is the memory mode, in which nothing does. The others are disk_storage (disk/) and
-// inbox_storage (broker/inbox/). A session that the storage keeps is "stored"
+// inbox_storage (broker/modes/postgresql/inbox/). A session that the storage keeps is "stored"
 // (receiver_status::is_stored). All calls run on the reactor of the session.
 #pragma once
 

@@ -1,4 +1,4 @@
-#include "broker/http/gate.hpp"
+#include "broker/api/http/gate.hpp"
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
 // Which role of a key may use which route. A new route needs a line here.
-#include "broker/http/key_rights.hpp"
+#include "broker/api/http/key_rights.hpp"
 
 #include <gtest/gtest.h>
 
@@ -7,8 +7,8 @@
 #include <string>
 
 #include "broker/api/document.hpp"
+#include "broker/api/http/gate.hpp"
 #include "broker/api/routes.hpp"
-#include "broker/http/gate.hpp"
 
 namespace dunlin::api {
 namespace {

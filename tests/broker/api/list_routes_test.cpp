@@ -4,8 +4,8 @@
 #include <memory>
 #include <string>
 
+#include "broker/api/http/proto_json.hpp"
 #include "broker/api/routes.hpp"
-#include "broker/http/proto_json.hpp"
 #include "proto/api.pb.h"
 
 namespace dunlin::api {

@@ -4,8 +4,8 @@
 
 #include "broker/api/audit_log.hpp"
 #include "broker/api/history.hpp"
+#include "broker/api/http/cross_site.hpp"
 #include "broker/api/troubles.hpp"
-#include "broker/http/cross_site.hpp"
 
 namespace dunlin::api {
 namespace {

@@ -3,7 +3,7 @@
 
 #include <gtest/gtest.h>
 
-#include "broker/http/proto_json.hpp"
+#include "broker/api/http/proto_json.hpp"
 #include "proto/api.pb.h"
 
 namespace dunlin::api {

@@ -1,4 +1,4 @@
-#include "broker/http/route_table.hpp"
+#include "broker/api/http/route_table.hpp"
 
 #include <gtest/gtest.h>
 

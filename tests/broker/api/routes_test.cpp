@@ -5,7 +5,7 @@
 #include <deque>
 
 #include "base/version.hpp"
-#include "broker/http/proto_json.hpp"
+#include "broker/api/http/proto_json.hpp"
 #include "proto/api.pb.h"
 #include "rules/record.hpp"
 

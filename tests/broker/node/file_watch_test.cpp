@@ -1,4 +1,4 @@
-#include "broker/process/file_watch.hpp"
+#include "broker/node/process/file_watch.hpp"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "broker/process/incarnation.hpp"
+#include "broker/node/process/incarnation.hpp"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "broker/process/service_manager.hpp"
+#include "broker/node/process/service_manager.hpp"
 
 #include <gtest/gtest.h>
 #include <sys/socket.h>

@@ -6,8 +6,5 @@ dunlin_test(
     name = "operate_test",
     size = "medium",
     srcs = glob(["*_test.cpp"]),
-    deps = [
-        "//broker/config",
-        "//broker/operate",
-    ],
+    deps = ["//broker/operate"],
 )

@@ -7,9 +7,9 @@ dunlin_library(
     hdrs = glob(["*.hpp"]),
     visibility = ["//tests:__subpackages__"],
     deps = [
-        "//broker/inbox",
+        "//broker/modes/postgresql/inbox",
         "//broker/mqtt",
-        "//broker/postgresql",
+        "//broker/modes/postgresql/client",
         "//tests/fakes:random",
     ],
 )

@@ -19,7 +19,7 @@
 #include <utility>
 #include <vector>
 
-#include "broker/postgresql/lease.hpp"
+#include "broker/modes/postgresql/client/lease.hpp"
 #include "tests/fakes/database/tables.hpp"
 #include "tests/fakes/random.hpp"
 

@@ -1,5 +1,6 @@
-// The tables and functions of broker/postgresql/sql/, made of maps. Each member function is one
-// transaction of node `n`. tests/broker/inbox/contract.cpp compares them with PostgreSQL.
+// The tables and functions of broker/modes/postgresql/sql/, made of maps. Each member function is
+// one transaction of node `n`. tests/broker/modes/postgresql/inbox/contract.cpp compares them with
+// PostgreSQL.
 //
 //   tables t;  const int32_t n = t.join("n1");  t.pass(1000);  t.claim(n, requests);
 #pragma once
@@ -12,7 +13,7 @@
 #include <utility>
 #include <vector>
 
-#include "broker/inbox/store.hpp"
+#include "broker/modes/postgresql/inbox/store.hpp"
 
 namespace dunlin::fakes {
 

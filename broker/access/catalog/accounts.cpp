@@ -1,0 +1,282 @@
+#include "broker/access/catalog/accounts.hpp"
+
+#include <atomic>
+#include <mutex>
+#include <utility>
+
+#include "base/crypto.hpp"
+#include "base/log.hpp"
+#include "base/wall_clock.hpp"
+#include "broker/access/authenticate.hpp"
+#include "broker/access/password_hash.hpp"
+#include "broker/mqtt/topic.hpp"
+
+namespace dunlin::catalog {
+
+using mqtt::reason;
+
+namespace {
+
+std::mutex mutex;  // of this_node
+sources this_node;
+std::atomic<bool> any_sources{false};
+
+// A hash of nobody's password, in the form and with the rounds that mosquitto_passwd gives.
+const std::string& nobodys_hash() {
+  static const std::string hash = "$7$101$" + crypto::to_base64(crypto::random_bytes(12)) + "$" +
+                                  crypto::to_base64(crypto::random_bytes(64));
+  return hash;
+}
+
+bool is_right(const User& u, const login& l) {
+  const bool same = crypto::equal(u.secret(), l.password);
+  const bool is_signature = crypto::equal(access::sign(u.secret(), l.client_id), l.password);
+  const bool right =
+      (same && u.sign_mode() != "signed") || (is_signature && u.sign_mode() != "origin");
+  if (!u.secret().empty() && right) return true;
+  return access::verify_hash(u.hash().empty() ? nobodys_hash() : u.hash(), l.password);
+}
+
+// "all", "publish" or "subscribe"; empty: all.
+bool is_act(std::string_view text) {
+  return text.empty() || text == "all" || text == "publish" || text == "subscribe";
+}
+
+access::role_ptr role_of(const User& u, bool enforced) {
+  access::role_lines lines{
+      .name = own_role(u.name()), .any_client_id = u.any_client_id(), .enforced = enforced};
+  for (const Right& r : u.topics()) {
+    const std::string& act = r.deny().empty() ? r.allow() : r.deny();
+    lines.rights.push_back({.filter = r.filter(),
+                            .allows = r.deny().empty(),
+                            .publish = act != "subscribe",
+                            .subscribe = act != "publish"});
+  }
+  return std::make_shared<const access::role>(std::move(lines));
+}
+
+// Whoever the client says it is, this takes as long as for a user whose password is wrong.
+verdict refuse(const login& l, bool is_configured, bool is_known = false) {
+  if (l.users && !is_configured) l.users->check_password(l.user_name, l.password);
+  return {.code = reason::bad_user_name_or_password,
+          .why = std::string(access::wrong_password),
+          .cause = is_configured || is_known ? access::cause_wrong_password
+                                             : access::cause_unknown_user};
+}
+
+verdict refuse_for_fault(const absl::Status& s) {
+  log::error("catalog_not_read", {{"error", std::string(s.message())}});
+  return {reason::server_unavailable, "the node cannot read its catalog"};
+}
+
+verdict check_device(const login& l, const access::product_login& form, const store& items) {
+  const auto found = items.find("device/" + l.client_id);
+  if (!found.ok()) return refuse_for_fault(found.status());
+  const Device device = *found ? (*found)->device() : Device();
+  const bool right = crypto::equal(access::sign(device.secret(), l.client_id), l.password);
+  if (!right || device.secret().empty() || device.key() != form.key || !l.product)
+    return {reason::bad_user_name_or_password, std::string(access::wrong_password)};
+  return {.user = device.key(),
+          .is_checked = true,
+          .is_elsewhere = true,
+          .role = l.product->role(),
+          .in_catalog = true};
+}
+
+// The user of the login, with what the catalog has for its client ID. It has no name if nobody
+// knows it.
+absl::StatusOr<User> find_user(const login& l, const store& items) {
+  const auto by_name = items.find("user/" + l.user_name);
+  if (!by_name.ok()) return by_name.status();
+  const auto by_id = items.find("client/" + l.client_id);
+  if (!by_id.ok()) return by_id.status();
+  User user = by_name->value_or(Item()).user();
+  if (!user.name().empty() && user.sign_mode().empty()) return user;  // it is not a custom identity
+  const User client = by_id->value_or(Item()).user();
+  if (!client.secret().empty() && client.name() == l.user_name) {
+    user.set_name(client.name());
+    user.set_secret(client.secret());
+    user.set_sign_mode(client.sign_mode());
+    user.set_any_client_id(true);
+  }
+  user.mutable_topics()->MergeFrom(client.topics());
+  return user;
+}
+
+// The certificate has authenticated the user, so only its role is looked up. A custom identity does
+// not count, since any product key can create one.
+verdict check_certified(const login& l, const store* items) {
+  if (items) {
+    const auto found = items->find("user/" + l.user_name);
+    if (!found.ok()) return refuse_for_fault(found.status());
+    if (const User u = found->value_or(Item()).user(); !u.name().empty() && u.sign_mode().empty()) {
+      verdict v = let_in(u, l);
+      v.in_catalog = true;
+      return v;
+    }
+  }
+  return {.user = l.user_name, .is_checked = true};
+}
+
+}  // namespace
+
+verdict let_in(const User& u, const login& l) {
+  verdict v{.user = u.name(), .is_checked = true, .is_elsewhere = true};
+  if (l.product && !u.sign_mode().empty()) {  // a custom identity
+    v.role = l.roles && l.roles->enforced() ? l.product->confine(*role_of(u, true))
+                                            : l.product->role_of_unchecked_identity();
+    return v;
+  }
+  if (!l.roles) return v;  // everybody may do everything
+  const std::string name = u.role().empty() ? std::string(access::default_role) : u.role();
+  const bool has_own = u.topics_size() > 0 || !u.sign_mode().empty();
+  v.role = has_own ? role_of(u, l.roles->enforced()) : l.roles->find(name);
+  if (!v.role && l.roles->enforced())
+    return {reason::not_authorized, "there is no role \"" + name + "\" in access.roles"};
+  return v;
+}
+
+verdict find_present_role(const login& l, const store& items, bool is_device) {
+  if (is_device) {
+    const auto found = items.find("device/" + l.client_id);
+    if (!found.ok()) return refuse_for_fault(found.status());
+    if (!l.product || found->value_or(Item()).device().key() != l.user_name)
+      return {reason::not_authorized, "its device credential was removed"};
+    return {.role = l.product->role()};
+  }
+  const auto user = find_user(l, items);
+  if (!user.ok()) return refuse_for_fault(user.status());
+  if (user->name().empty()) return {reason::not_authorized, "its user was removed"};
+  return let_in(*user, l);
+}
+
+verdict check_id_is_free(std::string_view owner_of_id, const store& items) {
+  const auto found = items.find("user/" + std::string(owner_of_id));
+  if (!found.ok()) return refuse_for_fault(found.status());
+  const User user = found->value_or(Item()).user();
+  if (user.name().empty() || !user.sign_mode().empty()) return {};
+  return {reason::not_authorized, std::string(id_of_a_user)};
+}
+
+bool has_sources() { return any_sources.load(std::memory_order_relaxed); }
+sources sources_of_this_node() {
+  const std::lock_guard lock(mutex);
+  return this_node;
+}
+bool service_fails() {
+  const auto service = sources_of_this_node().service;
+  return service && service->fails();
+}
+void set_items_of_this_node(const store* items) {
+  const std::lock_guard lock(mutex);
+  this_node.items = items;
+  any_sources = this_node.any();
+}
+void set_others_of_this_node(std::shared_ptr<key_source> tokens, std::shared_ptr<service> service) {
+  const std::lock_guard lock(mutex);
+  this_node.tokens.swap(tokens);
+  this_node.service.swap(service);
+  any_sources = this_node.any();
+}
+
+verdict check_token(const login& l, const access::web_tokens* keys) {
+  const auto holder = keys ? keys->read(l.password, wall_clock_ms() / 1000)
+                           : access::web_tokens::holder{.fault = "no verification key is available",
+                                                        .key_is_unknown = true};
+  if (!holder.fault.empty())
+    return {.code = reason::bad_user_name_or_password,
+            .why = "the token is refused: " + holder.fault,
+            .ask_keys = holder.key_is_unknown};
+  if (!l.user_name.empty() && l.user_name != holder.user)
+    return {reason::bad_user_name_or_password, "the token belongs to another user"};
+  // A client that sends no user name must not bypass the precedence of access.users.
+  if (l.users && l.users->has(holder.user))
+    return {reason::bad_user_name_or_password, "the token names a user of access.users"};
+  User u;
+  u.set_name(holder.user);
+  for (const std::string& name : holder.roles)
+    if (u.role().empty() && (!holder.roles_are_list || (l.roles && l.roles->find(name))))
+      u.set_role(name);
+  verdict v = let_in(u, l);
+  v.disconnect_ms = holder.disconnect_ms;
+  return v;
+}
+
+verdict check(const login& l, const sources& s) {
+  const bool is_configured = l.users && l.users->has(l.user_name);
+  if (l.by_certificate) return check_certified(l, is_configured ? nullptr : s.items);
+  if (is_configured && l.users->check_password(l.user_name, l.password))
+    return {.user = l.user_name, .is_checked = true};
+  if (s.tokens && !is_configured && access::web_tokens::is_one(l.password))
+    return check_token(l, s.tokens->current().get());
+  if (const auto form = access::parse_product_login(l.user_name); form && l.product)
+    return s.items ? check_device(l, *form, *s.items) : refuse(l, is_configured);
+  User user;
+  if (s.items) {
+    auto found = find_user(l, *s.items);
+    if (!found.ok()) return refuse_for_fault(found.status());
+    user = std::move(*found);
+    if (is_right(user, l) && !is_configured) {
+      verdict v = let_in(user, l);
+      v.in_catalog = true;
+      return v;
+    }
+  }
+  const bool is_unknown = user.name().empty() && !is_configured;
+  const bool is_nameless = l.user_name.empty();
+  // A custom identity, which any product key can create, must not hide a user of the service.
+  const bool is_identity = !user.sign_mode().empty() && !is_configured;
+  if (s.service && (is_unknown || is_identity) && !is_nameless) return {.ask_service = true};
+  const bool may_be_anybody = is_nameless || !l.users || l.users->empty();
+  if (is_unknown && may_be_anybody && l.anonymous) return {.user = l.user_name};
+  return refuse(l, is_configured, !is_unknown);
+}
+
+// -- what may stand in the catalog ------------------------------------------------
+
+std::string own_role(std::string_view user_name) { return "user/" + std::string(user_name); }
+
+std::string fault_of_rights(const User& u) {
+  if (!u.role().empty() && u.topics_size() > 0)
+    return "a user can have a role or topics, but not both";
+  for (const Right& r : u.topics()) {
+    if (!mqtt::valid_topic_filter(r.filter())) return '"' + r.filter() + "\" is not a topic filter";
+    if (!is_act(r.allow()) || !is_act(r.deny()) || (!r.allow().empty() && !r.deny().empty()))
+      return "allow or deny must be all, publish or subscribe";
+    if (!r.deny().empty() && core::topic_pattern(r.filter(), 0).has_placeholder())
+      return "a deny rule cannot contain a placeholder, because it would not apply to all clients";
+  }
+  return {};
+}
+
+std::string fault_of(const User& u) {
+  const bool has_login = !(u.name() + u.secret() + u.hash() + u.role()).empty();
+  if (!u.client_id().empty() && !has_login) return fault_of_rights(u);
+  if (!u.client_id().empty() || !u.sign_mode().empty()) {
+    if (u.sign_mode() != "origin" && u.sign_mode() != "signed")
+      return "signMode must be origin or signed";
+    if (!u.role().empty() || !u.hash().empty())
+      return "a custom identity cannot have a role or a hash";
+  }
+  if (u.name().empty() || u.name().size() > 65'535)
+    return "a user needs a name of 1 to 65535 bytes";
+  if (access::parse_product_login(u.name()))
+    return "the name has the format of another kind of login";
+  if (u.secret().empty() == u.hash().empty()) return "a user needs exactly one of secret and hash";
+  if (!u.hash().empty() && !access::is_catalog_hash(u.hash()))
+    return "the hash is neither a mosquitto_passwd hash nor bcrypt with a cost of at most 14. "
+           "Hint: mosquitto_passwd -U hashes plain passwords, and access.users also accepts "
+           "yescrypt";
+  return fault_of_rights(u);
+}
+
+std::string fault_of(const Device& d) {
+  if (d.client_id().empty() || d.client_id().size() > 65'535)
+    return "a device needs a client ID of 1 to 65535 bytes";
+  if (d.key().empty() || d.key().find('|') != std::string::npos)
+    return "a key must not be empty or contain |";
+  if (d.secret().empty()) return "a device needs a secret";
+  return {};
+}
+
+}  // namespace dunlin::catalog

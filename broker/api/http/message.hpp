@@ -1,0 +1,82 @@
+// A request and a response as handlers see them, and what a handler is. No network in here.
+//
+//   void show_time(const request& r, respond done) { done(text_response(200, "noon")); }
+// A handler calls `done` once, at once or later, from any thread. When it drops `done` instead, the
+// server responds 500. A handler that responds later can learn that its client has gone meanwhile:
+//   *r.on_hang_up = [] { stop_waiting(); };
+#pragma once
+
+#include <google/protobuf/message.h>
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "broker/api/http/key_rights.hpp"
+
+namespace dunlin::api {
+
+// Who sent a request. The gate has found that it may use the route.
+struct identity {
+  std::string key = {};  // the name of its key; empty: a caller on the node's machine
+  role is = role::operator_;
+  std::string address = {};  // from where the request came
+};
+
+struct request {
+  std::string method;
+  std::string path;                                 // as it came, without the query
+  std::string raw_query = {};                       // as it came
+  std::map<std::string, std::string> query = {};    // decoded; the last of equal names
+  std::map<std::string, std::string> headers = {};  // names in lower case; the last of equal ones
+  std::map<std::string, std::string> parameters = {};  // {name} parts of the route, decoded
+  std::string body = {};
+  identity by = {};
+  bool from_node = false;  // another node has passed it on, and it is answered here
+  // Nodes and commands of version 0.2 refuse a response with a field that they do not know.
+  bool takes_new_fields = true;
+  // The handler may set the function before it returns. The server calls it once if the client
+  // closes the connection before the response.
+  std::shared_ptr<std::function<void()>> on_hang_up = std::make_shared<std::function<void()>>();
+};
+
+struct response {
+  int status = 200;
+  std::string content_type = "application/json";
+  std::string body;
+  std::vector<std::pair<std::string, std::string>> headers = {};
+  // The server calls it when the client has gone and cannot get the response.
+  std::function<void()> undelivered = {};
+  const google::protobuf::Descriptor* type = nullptr;  // of the message in the body, if it has one
+};
+
+using respond = std::function<void(response)>;
+using handler = std::function<void(const request&, respond)>;
+
+// Makes text safe as one part of a path or as a query's value: "a/b" becomes "a%2Fb".
+std::string percent_encode(std::string_view text);
+// Turns %41 into A and, in a query, + into a space. Nothing when a % is not followed by two hex
+// digits.
+std::optional<std::string> percent_decode(std::string_view s, bool plus_is_space);
+// The fields of a query such as "group=g&max=5". Nothing when a value cannot be decoded.
+std::optional<std::map<std::string, std::string>> parse_query(std::string_view s);
+
+response text_response(int status, std::string body);
+// A message of proto/api.proto as JSON.
+response json_response(const google::protobuf::Message& m, int status = 200);
+// {"error": ..., "hint": ...}: what is wrong, and what to do.
+response error_response(int status, std::string_view error, std::string_view hint = {});
+
+// For error texts, which may quote a request: cuts the text after 16 KiB, and adds its size.
+std::string shortened(std::string_view text);
+
+// Of a query or a form. Check it before parsing: each field costs about 100 bytes of memory.
+inline constexpr size_t form_fields_max = 1000;
+bool has_too_many_fields(std::string_view form);
+
+}  // namespace dunlin::api

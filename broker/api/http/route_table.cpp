@@ -1,0 +1,126 @@
+#include "broker/api/http/route_table.hpp"
+
+#include <exception>
+
+#include "base/log.hpp"
+
+namespace dunlin::api {
+
+namespace {
+
+std::vector<std::string_view> split(std::string_view path) {
+  std::vector<std::string_view> out;
+  if (path.starts_with('/')) path.remove_prefix(1);
+  for (;;) {
+    const size_t n = path.find('/');
+    out.push_back(path.substr(0, n));
+    if (n == std::string_view::npos) return out;
+    path.remove_prefix(n + 1);
+  }
+}
+
+response not_allowed(const request& asked, const std::set<std::string>& methods) {
+  std::string allow;
+  for (const auto& m : methods) allow += (allow.empty() ? "" : ", ") + m;
+  const bool is_sdk = asked.method == "POST" && asked.path == "/";
+  auto r =
+      error_response(405, "this method is not allowed for this path",
+                     is_sdk ? "an Alibaba Cloud OpenAPI SDK must use the port of product.address"
+                            : "allowed methods: " + allow);
+  r.headers.emplace_back("Allow", allow);
+  return r;
+}
+
+// For the console: a browser logs every 404 as an error, even one that the page expects.
+bool prefers_null(const request& r) {
+  const auto header = r.headers.find("prefer");
+  return header != r.headers.end() && header->second == "not-found=null";
+}
+
+}  // namespace
+
+void router::add(std::string method, const std::string& pattern, right needs, handler h) {
+  route r{{std::move(method), pattern, needs}, {}, std::move(h)};
+  for (const auto p : split(pattern)) {
+    const bool parameter = p.starts_with('{') && p.ends_with('}');
+    r.parts.push_back({parameter, std::string(parameter ? p.substr(1, p.size() - 2) : p)});
+  }
+  routes_.push_back(std::move(r));
+}
+
+std::vector<router::route_info> router::routes() const { return {routes_.begin(), routes_.end()}; }
+
+std::optional<size_t> router::match(const route& r, const std::vector<std::string_view>& path) {
+  if (r.parts.size() != path.size()) return {};
+  size_t literal = 0;
+  for (size_t i = 0; i < path.size(); ++i) {
+    if (r.parts[i].parameter ? path[i].empty() : r.parts[i].text != path[i]) return {};
+    literal += !r.parts[i].parameter;
+  }
+  return literal;
+}
+
+const router::route* router::find(const request& r, std::set<std::string>& methods) const {
+  const auto path = split(r.path);
+  const std::string method = r.method == "HEAD" ? "GET" : r.method;
+  const route* best = nullptr;
+  size_t best_literal = 0;
+  for (const auto& candidate : routes_) {
+    const auto literal = match(candidate, path);
+    if (!literal) continue;
+    methods.insert(candidate.method);
+    // A GET that takes messages from a queue has an effect, which HEAD may not have.
+    if (r.method == "HEAD" && candidate.needs > right::read) continue;
+    if (candidate.method != method || (best != nullptr && *literal <= best_literal)) continue;
+    best = &candidate;
+    best_literal = *literal;
+  }
+  return best;
+}
+
+demand router::needs(const request& r) const {
+  std::set<std::string> methods;
+  const route* found = find(r, methods);
+  if (found == nullptr) return {};
+  demand all{found->needs};
+  const auto path = split(r.path);
+  for (size_t i = 0; i < path.size(); ++i)
+    if (found->parts[i].parameter && found->parts[i].text == "topic" && i > 0 &&
+        path[i - 1] == "queues")
+      all.queue = percent_decode(path[i], false).value_or("");
+  return all;
+}
+
+void router::dispatch(request r, respond done) const {
+  std::set<std::string> methods;
+  const route* best = find(r, methods);
+  if (best == nullptr) {
+    if (!methods.empty()) return done(not_allowed(r, methods));
+    return done(error_response(404, "there is no route " + r.path, "GET /api/v1 lists the routes"));
+  }
+  const auto path = split(r.path);
+  for (size_t i = 0; i < path.size(); ++i) {
+    if (!best->parts[i].parameter) continue;
+    auto value = percent_decode(path[i], false);
+    if (!value)
+      return done(error_response(400, "a % in the path is not followed by two hex digits"));
+    r.parameters[best->parts[i].text] = std::move(*value);
+  }
+  if (prefers_null(r) && !r.from_node)  // the audit log below still gets the 404
+    done = [done = std::move(done)](response answer) {
+      done(answer.status == 404 ? response{200, "application/json", "null\n"} : std::move(answer));
+    };
+  if (changed_ && best->needs >= right::operate && !r.from_node)
+    done = [f = changed_, r, done = std::move(done)](response answer) {
+      f(r, answer.status);
+      done(std::move(answer));
+    };
+  try {
+    best->run(r, done);
+  } catch (const std::exception& e) {
+    log::error("api_handler_failed", {{"path", r.path}, {"error", e.what()}});
+    done(error_response(500, "the request failed with an internal error"));
+  }
+}
+
+}  // namespace dunlin::api

@@ -1,0 +1,62 @@
+// Finds the handler for a method and a path. Pure: no network, no threads.
+//
+//   router r;
+//   r.add("GET", "/api/v1/rules/{id}", right::read, show_rule);  // {id}: request.parameters["id"]
+//   r.dispatch(request, done);
+// A literal part wins over a {parameter}. An unknown path is answered with 404, a path that has
+// other methods only with 405 and Allow. HEAD is answered as GET where the caller needs no right
+// but to read.
+#pragma once
+
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "broker/api/http/message.hpp"
+
+namespace dunlin::api {
+
+// What the caller of a request needs.
+struct demand {
+  right needs = right::none;
+  std::optional<std::string> queue = {};  // that the route is about
+};
+
+class router {
+ public:
+  struct route_info {
+    std::string method, pattern;  // "GET", "/api/v1/rules/{id}"
+    right needs;
+  };
+
+  void add(std::string method, const std::string& pattern, right needs, handler h);
+  std::vector<route_info> routes() const;
+  // What the route of this request needs. Anybody may learn that there is none.
+  demand needs(const request& r) const;
+  // Gets each request that needs the right to operate or more, with the status of its answer; but
+  // not those of other nodes, which have told it themselves.
+  void on_change(std::function<void(const request&, int status)> f) { changed_ = std::move(f); }
+  // Fills in the parameters and calls the handler. When the handler throws, the response is 500.
+  void dispatch(request r, respond done) const;
+
+ private:
+  struct part {
+    bool parameter;
+    std::string text;
+  };
+  struct route : route_info {
+    std::vector<part> parts;
+    handler run;
+  };
+  // The number of literal parts that match, or nothing.
+  static std::optional<size_t> match(const route& r, const std::vector<std::string_view>& path);
+  // The route of a request, or null. `methods` gets all methods that its path takes.
+  const route* find(const request& r, std::set<std::string>& methods) const;
+
+  std::vector<route> routes_;
+  std::function<void(const request&, int status)> changed_;
+};
+
+}  // namespace dunlin::api

@@ -1,0 +1,60 @@
+// Everything that may change while the node runs, as one immutable snapshot.
+//
+// Made from the configuration (to_settings() in broker/config) and put in force by
+// node_context::put(). Every reactor reads it through present_settings::in_force(). A snapshot
+// lives until the last one who uses it lets go.
+#pragma once
+
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "broker/access/product_keys.hpp"
+#include "broker/access/roles.hpp"
+#include "broker/access/users.hpp"
+#include "broker/config/settings/topic_settings.hpp"
+#include "broker/core/outgoing.hpp"
+#include "broker/guard/limits.hpp"
+#include "broker/mqtt/reason.hpp"
+#include "proto/config.pb.h"
+
+namespace dunlin {
+
+struct settings {
+  proto::Limits limits = {};
+  proto::Mqtt mqtt = {};
+  proto::Trace trace = {};
+  bool anonymous = true;                          // clients without credentials are let in
+  std::map<std::string, bool> anonymous_at = {};  // the same for one listener, where it differs
+  std::shared_ptr<const access::user_table> users = {};      // null: none
+  std::shared_ptr<const access::role_table> roles = {};      // null: everybody may do everything
+  std::shared_ptr<const access::product_keys> product = {};  // null: none
+  guard::policy guard = {};                                  // bans, rates, overload
+  topic_settings topics = {};
+
+  bool lets_anonymous_in(const std::string& listener) const {
+    const auto it = anonymous_at.find(listener);
+    return it == anonymous_at.end() ? anonymous : it->second;
+  }
+  core::outgoing::limits queue() const {
+    return {limits.queue_messages_max(), limits.queue_bytes_max(), limits.queue_qos0()};
+  }
+  // The reason for a client that has to go because this node drains: it is sent to another server
+  // when mqtt.server_reference names one.
+  mqtt::reason leave_code(mqtt::reason without_reference) const {
+    if (mqtt.server_reference().empty()) return without_reference;
+    return mqtt.server_moved() ? mqtt::reason::server_moved : mqtt::reason::use_another_server;
+  }
+  // Empty when the node gives none.
+  std::string response_information(std::string_view client_id) const {
+    std::string s = mqtt.response_topic_prefix();
+    for (size_t at = s.find("%c"); at != std::string::npos;
+         at = s.find("%c", at + client_id.size()))
+      s.replace(at, 2, client_id);
+    return s;
+  }
+};
+using settings_ptr = std::shared_ptr<const settings>;
+
+}  // namespace dunlin

@@ -1,0 +1,279 @@
+#include "broker/modes/disk/session/queue.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/log.hpp"
+#include "broker/routing/store/records.hpp"
+#include "broker/session/base.hpp"
+#include "broker/session/deliveries.hpp"
+
+namespace dunlin {
+namespace {
+
+constexpr size_t page_messages = 500;
+// core::outgoing gets the next page when it has fewer messages than this.
+constexpr size_t few = 250;
+// While the client is connected, it mostly takes the newest messages soon.
+constexpr size_t in_memory_connected = 5000, in_memory_offline = 50;
+constexpr uint64_t large_bytes = 256 << 10;  // see receiver_status::large_queue
+
+store::node_store::queues& queues_of(session_base& s) {
+  return s.node().disk->long_queues(s.home().index());
+}
+
+struct room {
+  size_t messages = 0;
+  uint64_t bytes = 0;
+};
+// What expired messages in front take. They go when the client is back.
+room taken_by_expired(const core::outgoing& o, uint64_t now_ms) {
+  room r;
+  o.for_each_from(o.end_sequence() - o.first_sequence(), [&](const core::delivery& d, auto, bool) {
+    if (!d.msg->expired(now_ms)) return false;
+    ++r.messages;
+    r.bytes += d.msg->footprint();
+    return true;
+  });
+  return r;
+}
+
+}  // namespace
+
+disk_queue::disk_queue(session_base& s, deliveries& d) : session_(s), deliveries_(d) {
+  if (!s.status().is_stored()) return;
+  auto& all = queues_of(s);
+  if (const auto it = all.find(s.status().queue); it != all.end()) rest_ = it->second.get();
+}
+
+template <class Answer, class F>
+std::function<void(Answer)> disk_queue::later(F f) {
+  return [f, &s = session_, &d = deliveries_, who = caf::actor_cast<session_actor>(&session_),
+          there = rest_->waiting.handle()](Answer a) {
+    s.home().post([f, &s, &d, who, there, a = std::move(a)]() mutable {
+      if (!there.lock()) return;
+      disk_queue q(s, d);
+      if (q.rest_) f(q, std::move(a));
+    });
+  };
+}
+
+void disk_queue::begin() {
+  auto& made = queues_of(session_)[session_.status().queue];
+  made = std::make_unique<store::long_queue>();
+  rest_ = made.get();
+}
+
+void disk_queue::end() {
+  const auto when_empty = std::move(rest_->when_empty);
+  queues_of(session_).erase(session_.status().queue);
+  rest_ = nullptr;
+  // One that moves is all in memory now, and counts as large until it has gone.
+  if (when_empty.empty()) session_.status().large_queue.store(false, std::memory_order_relaxed);
+  for (const auto& f : when_empty) f();
+}
+
+void disk_queue::end_if_empty() {
+  if (rest_ && rest_->waiting.empty()) end();
+}
+
+void disk_queue::restore(std::span<core::long_queue::stored> all, size_t sent) {
+  if (all.empty()) return;
+  begin();
+  rest_->sent = std::min(sent, all.size());
+  for (core::long_queue::stored& s : all) rest_->waiting.add(std::move(s));
+  note_size();
+}
+
+void disk_queue::note_size() {
+  if (bytes() > large_bytes) session_.status().large_queue.store(true, std::memory_order_relaxed);
+}
+
+// -- new messages -------------------------------------------------------------
+
+// None when the node is short of memory.
+size_t disk_queue::in_memory_max() const {
+  return session_.node().guard.kept.is_short() ? 0 : page_messages;
+}
+
+bool disk_queue::take(core::delivery& d, const core::outgoing::limits& l, uint64_t now_ms,
+                      core::tally& t) {
+  const core::outgoing& first = session_.state().to_client;
+  if (!d.stored || d.share) return false;
+  const size_t size = d.msg->footprint();
+  if (!rest_ && first.queued_messages() < in_memory_max() &&
+      first.queued_bytes() + size <= l.memory_max)
+    return false;
+  ++t.queued;
+  const auto is_full = [&](const room& gone) {
+    return first.queued_messages() + messages() - gone.messages >= l.messages_max ||
+           first.queued_bytes() + bytes() + size - gone.bytes > l.bytes_max;
+  };
+  if (rest_ && is_full({})) drop_expired(t);
+  const bool full = is_full({}) && is_full(taken_by_expired(first, now_ms));
+  // Otherwise the message leaves the memory before its publisher hears of it.
+  const bool no_memory = rest_ && rest_->waiting.bytes_in_memory() + size > l.memory_max &&
+                         session_.node().disk->count().refuses;
+  uint64_t core::tally::*end = nullptr;
+  if (d.msg->expired(now_ms))
+    end = &core::tally::expired;
+  else if (!d.exempt && (full || no_memory))
+    end = full ? &core::tally::queue_full : &core::tally::memory_full;
+  if (end) {
+    t.*end += 1;
+    t.finished.push_back({std::move(d.msg), d.share});
+    return true;
+  }
+  if (!rest_) begin();
+  rest_->waiting.add(std::move(d));
+  return true;
+}
+
+void disk_queue::drop_expired(core::tally& t) {
+  const store::node_store& disk = *session_.node().disk;
+  remove(
+      rest_->waiting.drop_expired(static_cast<int64_t>(session_.home().now_ms()) + disk.clock_ms()),
+      t.expired);
+}
+
+void disk_queue::drop_oldest(core::tally& t) {
+  const size_t before = messages();
+  drop_expired(t);
+  if (messages() < before) return end_if_empty();
+  if (const uint64_t number = rest_->waiting.drop_oldest()) {
+    remove({number}, t.queue_full);
+  } else {
+    core::delivery d = std::move(rest_->waiting.take_recent(1).front());
+    pass(1);
+    ++(d.msg->expired(session_.home().now_ms()) ? t.expired : t.queue_full);
+    t.finished.push_back({std::move(d.msg), d.share});
+  }
+  end_if_empty();
+}
+
+core::long_queue::amount disk_queue::expired() const {
+  if (!rest_) return {};
+  return rest_->waiting.expired(session_.home().now_ms(), session_.node().disk->clock_ms());
+}
+
+void disk_queue::remove(const std::vector<uint64_t>& numbers, uint64_t& counted) {
+  if (numbers.empty()) return;
+  pass(numbers.size());
+  counted += numbers.size();
+  store::request r;
+  for (const uint64_t number : numbers)
+    r.changes.push_back(store::remove_unread(session_.status().queue, number));
+  session_.node().disk->write(std::move(r));
+}
+
+void disk_queue::let_go() {
+  if (!rest_) return;
+  note_size();
+  const bool connected = session_.connection() != nullptr;
+  const guard::kept_memory& kept = session_.node().guard.kept;
+  const bool at_once =
+      kept.is_short() || rest_->waiting.bytes_in_memory() > kept.queue_max(connected);
+  auto all = rest_->waiting.to_let_go(at_once     ? 1
+                                      : connected ? in_memory_connected
+                                                  : in_memory_offline);
+  if (all.empty()) return;
+  // The store has got the messages before, so they have their numbers when it answers.
+  const auto tell = later<std::vector<uint64_t>>(
+      [](disk_queue& q, const std::vector<uint64_t>& numbers) { q.numbered(numbers); });
+  session_.node().disk->write({}, [all = std::move(all), tell](bool stored) {
+    std::vector<uint64_t> numbers;
+    for (const auto& m : all)
+      if (stored) numbers.push_back(m->number());
+    tell(std::move(numbers));
+  });
+}
+
+void disk_queue::numbered(const std::vector<uint64_t>& numbers) {
+  core::tally t{.refused = rest_->waiting.let_go(numbers, session_.node().disk->clock_ms())};
+  deliveries_.count(t);
+  end_if_empty();
+  if (!numbers.empty()) let_go();  // more may have come meanwhile
+}
+
+// -- messages for the client --------------------------------------------------
+
+void disk_queue::refill() {
+  if (!rest_ || (rest_->when_empty.empty() && session_.state().to_client.queued_messages() >= few))
+    return;
+  if (auto numbers = rest_->waiting.to_read(page_messages); !numbers.empty())
+    session_.node().disk->read(
+        std::move(numbers),
+        later<std::vector<mqtt::message_ptr>>(
+            [](disk_queue& q, std::vector<mqtt::message_ptr> found) { q.came(std::move(found)); }));
+  give(rest_->waiting.take_recent(rest_->when_empty.empty() ? page_messages : ~size_t{0}));
+  end_if_empty();
+}
+
+void disk_queue::pass(size_t n) {
+  rest_->sent -= std::min(rest_->sent, n);
+  for (auto& f : rest_->filters) f.left -= std::min(f.left, n);
+}
+
+void disk_queue::give(std::vector<core::delivery> all) {
+  core::outgoing& to = session_.state().to_client;
+  core::tally t;
+  for (core::delivery& d : all) {
+    // Whether the client may have got it before the node started.
+    const bool again = rest_->sent > 0 && to.queued_messages() == 0;
+    const bool wanted = std::ranges::all_of(
+        rest_->filters, [&](const auto& f) { return f.left == 0 || f.wants(d.msg->topic()); });
+    const bool expired = d.msg->expired(session_.home().now_ms());
+    pass(1);
+    if (wanted && !expired) {
+      to.restore(std::move(d), core::outgoing::stage::published, again);
+      continue;
+    }
+    ++(expired ? t.expired : t.refused);
+    t.finished.push_back({std::move(d.msg), d.share});
+  }
+  if (!t.finished.empty()) deliveries_.count(t);
+}
+
+void disk_queue::keep_only(std::function<bool(std::string_view topic)> f) {
+  if (rest_) rest_->filters.push_back({rest_->waiting.size(), std::move(f)});
+}
+
+void disk_queue::came(std::vector<mqtt::message_ptr> found) {
+  std::vector<uint64_t> lost;
+  give(rest_->waiting.take_read(std::move(found), lost));
+  if (!lost.empty()) {
+    log::error("messages_unreadable",
+               {{"client_id", session_.client_id()}, {"messages", lost.size()}});
+    core::tally t;
+    remove(lost, t.session_ended);
+    deliveries_.count(t);
+  }
+  refill();
+  deliveries_.pump();
+  deliveries_.update_flow();
+  session_.end_call();
+}
+
+bool disk_queue::when_all_is_in_memory(std::function<void()> f) {
+  if (!rest_) return false;
+  rest_->when_empty.push_back([] {});  // makes refill() take everything
+  refill();
+  if (rest_) rest_->when_empty.back() = std::move(f);
+  return rest_ != nullptr;
+}
+
+void disk_queue::clear(core::tally& t, bool stays_on_disk) {
+  if (!rest_) return;
+  t.session_ended += rest_->waiting.size();
+  if (stays_on_disk) return end();
+  store::request r{.queue = session_.status().queue};
+  rest_->waiting.for_each(
+      [&](uint64_t number) { r.changes.push_back(store::remove_unread(r.queue, number)); },
+      [&](const core::delivery& d) {
+        r.finished.push_back({d.msg, d.share});
+      });
+  session_.node().disk->write(std::move(r));
+  end();
+}
+
+}  // namespace dunlin

@@ -1,0 +1,117 @@
+#include "broker/modes/disk/session/storage.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "broker/modes/disk/session/copy.hpp"
+#include "broker/modes/disk/session/orderly_stop.hpp"
+#include "broker/modes/disk/session/queue.hpp"
+#include "broker/modes/disk/session/stored_wills.hpp"
+#include "broker/routing/store/kept_records.hpp"
+#include "broker/session/client_host.hpp"
+
+namespace dunlin {
+namespace {
+
+disk_queue backlog_of(client_host& s) { return {s, s.deliveries()}; }
+
+}  // namespace
+
+void disk_storage::head_changed(session_base& s) { store_head(s); }
+
+bool disk_storage::subscription_changed(session_base& s, std::string_view filter,
+                                        const core::subscription* wanted, bool) {
+  store_subscription(s, filter, wanted);
+  return false;
+}
+
+bool disk_storage::stores_subscriptions(session_base& s) { return s.status().is_stored(); }
+
+void disk_storage::awaits_retained(session_base& s, bool awaits) {
+  store_awaits_retained(s, awaits);
+}
+
+bool disk_storage::import(session_base& s, core::session_copy& c) { return store_copy(s, c); }
+
+void disk_storage::will_changed(std::string_view client_id, const core::will* will) {
+  node_.disk->write({.changes = {will ? store::put_will(client_id, *will, node_.disk->clock_ms())
+                                      : store::remove_will(client_id)}});
+}
+
+void disk_storage::when_stored(session_base& s, subscribed response) {
+  dunlin::when_stored(s, response);
+}
+
+void disk_storage::when_stored(session_base& s, attach_connection&& response) {
+  dunlin::when_stored(s, std::move(response));
+}
+
+void disk_storage::erase(client_host& s, core::tally& t) {
+  backlog_of(s).clear(t);
+  end_storing(s);
+}
+
+void disk_storage::unload(client_host& s, core::tally& t) {
+  if (!s.hook() || !s.hook()->is_transferring()) {
+    const std::lock_guard lock(unloaded_mutex_);
+    unloaded_.emplace_back(s.status().queue.load(), take_checkpoint(s, false));
+  }
+  backlog_of(s).clear(t, true);
+}
+
+disk_storage::checkpoints disk_storage::take_unloaded() {
+  const std::lock_guard lock(unloaded_mutex_);
+  return std::exchange(unloaded_, {});
+}
+
+void disk_storage::client_connects(registry& r, std::string_view client_id, bool clean_start) {
+  if (stored_wills* w = wills_.load()) w->client_connects(r, client_id, clean_start);
+}
+
+void disk_storage::session_evicted(registry& r, std::string_view client_id) {
+  if (stored_wills* w = wills_.load()) w->session_evicted(r, client_id);
+}
+
+session_storage::amount disk_storage::backlog(session_base& s) {
+  const auto& all = node_.disk->long_queues(s.home().index());
+  const auto found = all.find(s.status().queue);
+  if (found == all.end()) return {};
+  return {found->second->waiting.size(), found->second->waiting.bytes()};
+}
+
+session_storage::amount disk_storage::expired_backlog(client_host& s) {
+  const auto expired = backlog_of(s).expired();
+  return {expired.messages, expired.bytes};
+}
+
+void disk_storage::arrived(session_base& s, deliver& d, core::outgoing::limits& l) {
+  if (!d.page) store_messages(s, d.items);
+  l.bytes_max = std::min(l.bytes_max, node_.disk->queue_bytes_max());
+}
+
+void disk_storage::enqueue(client_host& s, std::vector<core::delivery>& all,
+                           const core::outgoing::limits& l, core::tally& t) {
+  disk_queue backlog = backlog_of(s);
+  const uint64_t now_ms = s.home().now_ms();
+  std::erase_if(all, [&](core::delivery& d) { return backlog.take(d, l, now_ms, t); });
+  backlog.let_go();
+}
+
+bool disk_storage::enqueue_one(client_host& s, core::delivery& d, const core::outgoing::limits& l,
+                               core::tally& t) {
+  return backlog_of(s).take(d, l, s.home().now_ms(), t);
+}
+
+void disk_storage::end_enqueue(client_host& s) { backlog_of(s).let_go(); }
+
+void disk_storage::drop_oldest(client_host& s, core::tally& t) { backlog_of(s).drop_oldest(t); }
+
+void disk_storage::refill(client_host& s) { backlog_of(s).refill(); }
+
+void disk_storage::keep_only(client_host& s, topic_filter f) {
+  backlog_of(s).keep_only(std::move(f));
+}
+
+void disk_storage::progress(session_base& s, core::tally& t) { store_progress(s, t); }
+
+}  // namespace dunlin

@@ -1,0 +1,188 @@
+#include "broker/modes/disk/session/stored_sessions.hpp"
+
+#include <algorithm>
+#include <atomic>
+#include <memory>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "broker/guard/large_pages.hpp"
+#include "broker/modes/disk/session/orderly_stop.hpp"
+#include "broker/modes/disk/session/queue.hpp"
+#include "broker/routing/store/records.hpp"
+#include "broker/session/ownership/registry.hpp"
+
+namespace dunlin {
+namespace {
+
+constexpr size_t session_bytes = 2000, message_bytes = 50;  // of memory, about
+
+template <class Actor, class Handle>
+Actor& actor_of(const Handle& h) {
+  return *static_cast<Actor*>(caf::actor_cast<caf::abstract_actor*>(h));
+}
+
+// After a crash, the client does not know whether it has a QoS 2 message that was under way. So its
+// next CONNACK says that there is no session; the subscriptions and the queue stay.
+bool may_have_qos2(const store::stored_session& s) {
+  return std::any_of(s.subscriptions.begin(), s.subscriptions.end(),
+                     [](const auto& i) { return i.second.options.qos == 2; }) ||
+         std::any_of(s.messages.begin(), s.messages.end(),
+                     [](const core::delivery& d) { return d.qos == 2; }) ||
+         std::any_of(s.waiting.begin(), s.waiting.end(),
+                     [](const core::long_queue::stored& m) { return m.qos == 2; });
+}
+
+// All messages here are of shared subscriptions.
+core::session_copy copy_of(store::stored_session&& s, const node_context& n, uint64_t now_ms) {
+  core::session_copy c{.epoch = s.head.epoch,
+                       .expiry_s = s.head.expiry_s,
+                       .first_sequence = s.head.sequence_reserved,
+                       .user_name = s.head.user_name};
+  if (s.head.offline_since_ms)
+    c.offline_ms = static_cast<uint64_t>(std::max<int64_t>(
+        static_cast<int64_t>(now_ms) + n.disk->clock_ms() - s.head.offline_since_ms, 0));
+  for (const auto& [filter, subscription] : s.subscriptions)
+    c.subscriptions.emplace_back(core::filter_ptr(filter), subscription);
+  for (core::delivery& d : s.messages) c.messages.push_back({std::move(d)});
+  return c;
+}
+
+session& restore(registry& r, store::stored_session s) {
+  // It had left for another node, and was back before the former copy could be deleted.
+  if (const registry_entry* former = r.find(s.head.client_id)) r.end(*former, end_reason::expired);
+  const registry_entry& e = r.make(s.head.client_id, r.home());
+  e.epoch = s.head.epoch;
+  e.will_keeper = registry_entry::no_client;
+  session& made = *session_of(e.who);
+  made.status().queue = s.queue;
+  made.state().connected(s.head.expiry_s, s.head.user_name, nullptr);
+  if (s.awaits_retained) made.deliveries().note_lost_retained();
+  if (s.head.offline_since_ms == 0) {
+    // Its expiry counts from now, also after further restarts.
+    s.head.offline_since_ms = static_cast<int64_t>(r.home().now_ms()) + r.node().disk->clock_ms();
+    r.node().disk->write({.changes = {store::put_head(s.queue, s.head)}});
+  }
+  store::checkpoint known;
+  if (s.exchanges) {
+    claim_checkpointed(s);
+    known = std::move(*s.exchanges);
+  } else if (!s.stopped_in_order) {
+    known.out_of_step = may_have_qos2(s);
+    // The first messages may have been sent, and are sent again as such.
+    known.maybe_sent = known.out_of_step ? 0 : r.node().limits().inflight_max();
+  }
+  const auto messages = s.waiting;
+  core::session_copy c = copy_of(std::move(s), r.node(), r.home().now_ms());
+  c.out_of_step = known.out_of_step;
+  c.qos2 = std::move(known.qos2);
+  if (!known.items.empty()) c.first_sequence = known.first_sequence;
+  made.begin_with(c, {});
+  resume_messages(made, known);
+  r.home().count().published.add(messages.size());
+  r.home().count().queued.add(messages.size());
+  disk_queue(made, made.deliveries()).restore(messages, known.maybe_sent);
+  return made;
+}
+
+// Makes the sessions of one registry on its reactor, some in each turn. So the shards keep up with
+// their subscriptions, and the node does not take the reactor for overloaded.
+class restorer : public std::enable_shared_from_this<restorer> {
+ public:
+  // What all restorers share. Each takes only its own sessions and their messages.
+  struct common {
+    std::vector<store::stored_session> sessions;
+    std::vector<core::long_queue::stored> messages;
+    std::vector<std::shared_ptr<restorer>> by_registry;  // until all sessions are made
+    std::function<void()> done;
+    std::optional<guard::large_pages> memory;
+    std::atomic<size_t> making, subscribing;  // restorers
+  };
+
+  restorer(node_context& n, size_t index, std::shared_ptr<common> all)
+      : node_(n), index_(index), all_(std::move(all)) {}
+
+  void add(store::stored_session& s) { own_.push_back(&s); }
+  void begin() { when_shard_has_less(2 * per_turn, &restorer::make_some); }
+
+ private:
+  static constexpr size_t per_turn = 128;
+
+  // Than so many messages, or is idle.
+  void when_shard_has_less(size_t messages, void (restorer::*step)()) {
+    node_.reactors[index_]->post([self = shared_from_this(), this, messages, step] {
+      auto& mailbox = actor_of<caf::scheduled_actor>(node_.shards[index_]).mailbox();
+      if (mailbox.blocked() || mailbox.size() < messages)
+        (this->*step)();
+      else
+        when_shard_has_less(messages, step);
+    });
+  }
+  void make_some() {
+    auto& r = actor_of<registry>(node_.registries[index_]);
+    if (next_ == 0) {
+      r.expect(own_.size());
+      node_.disk->long_queues(index_).reserve(std::min(own_.size(), all_->messages.size()));
+    }
+    for (const size_t end = std::min(next_ + per_turn, own_.size()); next_ < end; ++next_) {
+      session& made = restore(r, std::move(*own_[next_]));
+      if (made.state().expires_at_ms() <= made.home().now_ms()) {
+        expired_.push_back(caf::actor_cast<session_actor>(&made));
+        continue;
+      }
+      made.wait_for_client();
+      if (made.state().shares()) members_.push_back(caf::actor_cast<session_actor>(&made));
+    }
+    if (next_ < own_.size()) return begin();
+    if (--all_->making > 0) return;
+    // Sessions subscribe in the shards of other reactors, too.
+    all_->sessions = std::vector<store::stored_session>();
+    all_->messages = std::vector<core::long_queue::stored>();
+    for (const auto& r : std::exchange(all_->by_registry, {}))
+      r->when_shard_has_less(0, &restorer::end);
+  }
+  // Now that all members of shared subscriptions are there, they get what others give back: those
+  // that have expired, and those that are offline.
+  void end() {
+    auto& r = actor_of<registry>(node_.registries[index_]);
+    for (const session_actor& who : expired_)
+      if (const registry_entry* e = r.find(session_of(who)->client_id()); e && e->who == who)
+        r.end(*e, end_reason::expired);
+    for (const session_actor& who : members_)
+      for (const core::filter_parts& p : session_of(who)->state().shared_subscriptions())
+        caf::anon_send(who, return_unsent{p.filter, p.group});
+    if (--all_->subscribing == 0) all_->done();
+  }
+
+  node_context& node_;
+  const size_t index_;
+  const std::shared_ptr<common> all_;
+  std::vector<store::stored_session*> own_;
+  size_t next_ = 0;                     // of own_
+  std::vector<session_actor> expired_;  // with the node, or while it was down
+  std::vector<session_actor> members_;  // of shared subscriptions
+};
+
+}  // namespace
+
+void restore_sessions(node_context& n, const std::function<void()>& done) {
+  const auto all = std::make_shared<restorer::common>();
+  all->sessions = n.disk->load();
+  all->messages = std::exchange(n.disk->kept().waiting, {});
+  all->memory.emplace(all->sessions.size() * session_bytes + all->messages.size() * message_bytes);
+  all->done = done;
+  // No client may change what the checkpoint says until the disk has deleted it.
+  if (std::ranges::any_of(all->sessions, &store::stored_session::stopped_in_order))
+    all->done = [&n, done] { n.disk->write({}, [&n, done](bool) { n.reactors[0]->post(done); }); };
+  all->making = all->subscribing = n.registries.size();
+  std::vector<std::shared_ptr<restorer>> by_registry(n.registries.size());
+  for (size_t i = 0; i < by_registry.size(); ++i)
+    by_registry[i] = std::make_shared<restorer>(n, i, all);
+  for (store::stored_session& s : all->sessions)
+    by_registry[n.registry_of(s.head.client_id)]->add(s);
+  all->by_registry = by_registry;
+  for (const auto& r : by_registry) r->begin();
+}
+
+}  // namespace dunlin

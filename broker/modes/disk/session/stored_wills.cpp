@@ -1,0 +1,111 @@
+#include "broker/modes/disk/session/stored_wills.hpp"
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include "broker/modes/disk/session/storage.hpp"
+#include "broker/routing/store/kept_records.hpp"
+#include "broker/session/ownership/registry.hpp"
+#include "broker/session/ownership/wills.hpp"
+
+namespace dunlin {
+namespace {
+
+constexpr uint64_t patience_ms = 5000;  // as for clients of a node that has died
+
+publish_orphan to_orphan(const store::kept_will& w) {
+  return {w.client_id, std::make_shared<const core::will>(w.what)};
+}
+
+}  // namespace
+
+stored_wills::~stored_wills() { disk_storage::of(node_).set_wills(nullptr); }
+
+void stored_wills::begin() {
+  store::node_store& disk = *node_.disk;
+  store::request r;
+  for (store::kept_will& w : std::exchange(disk.kept().wills, {})) {
+    store::make_orphan(disk.new_queue(), w, disk.clock_ms(), r.changes);
+    std::string client_id = w.client_id;
+    wills_.emplace(std::move(client_id), std::move(w));
+  }
+  if (!r.changes.empty()) disk.write(std::move(r));
+  count_ = wills_.size();
+  disk_storage::of(node_).set_wills(this);
+  node_.reactors[0]->post([this] { schedule(); });
+}
+
+// The delay of a client that was connected counts from the first start at which it could return.
+void stored_wills::schedule() {
+  const uint64_t now_ms = node_.reactors[0]->now_ms();
+  const int64_t clock_ms = node_.disk->clock_ms();
+  const std::lock_guard lock(mutex_);
+  store::request r;
+  for (auto& [client_id, w] : wills_) {
+    if (w.due_ms == 0) {
+      w.due_ms = clock_ms + static_cast<int64_t>(now_ms) + w.what.delay_s * int64_t{1000};
+      r.changes.push_back(store::put_orphan(w, clock_ms));
+    }
+    // In a cluster the client may be at another node, or that node may have published the will.
+    const uint64_t earliest_ms = now_ms + (w.was_lost && !node_.clustered ? 0 : patience_ms);
+    const auto due_ms = static_cast<uint64_t>(std::max<int64_t>(w.due_ms - clock_ms, 0));
+    due_.emplace(std::max(due_ms, earliest_ms), std::pair(client_id, w.key));
+  }
+  if (!r.changes.empty()) node_.disk->write(std::move(r));
+  if (!due_.empty()) node_.reactors[0]->timers().set(timer_, due_.begin()->first);
+}
+
+stored_wills::by_client::iterator stored_wills::remove(by_client::iterator w, store::request& r) {
+  r.changes.push_back(store::remove_orphan(w->second));
+  --count_;
+  return wills_.erase(w);
+}
+
+// The registry of the client knows whether it has come back at another node.
+void stored_wills::publish_due() {
+  const std::lock_guard lock(mutex_);
+  store::request r;
+  const auto end = due_.upper_bound(node_.reactors[0]->now_ms());
+  for (auto d = due_.begin(); d != end; d = due_.erase(d)) {
+    const auto [first, last] = wills_.equal_range(d->second.first);
+    const auto w =
+        std::find_if(first, last, [&](const auto& i) { return i.second.key == d->second.second; });
+    if (w == last) continue;
+    caf::anon_send(node_.registry_for(w->first), to_orphan(w->second));
+    remove(w, r);
+  }
+  if (!r.changes.empty()) node_.disk->write(std::move(r));
+  if (!due_.empty()) node_.reactors[0]->timers().set(timer_, due_.begin()->first);
+}
+
+void stored_wills::settle(registry& r, std::string_view client_id,
+                          const std::function<bool(const store::kept_will&)>& publishes) {
+  if (count_.load() == 0) return;
+  const std::lock_guard lock(mutex_);
+  store::request removals;
+  for (auto [w, last] = wills_.equal_range(client_id); w != last; w = remove(w, removals))
+    if (publishes(w->second)) publish_recovered_will(r, to_orphan(w->second));
+  if (!removals.changes.empty()) node_.disk->write(std::move(removals));
+}
+
+void stored_wills::client_connects(registry& r, std::string_view client_id, bool clean_start) {
+  const int64_t now_ms = node_.disk->clock_ms() + static_cast<int64_t>(r.home().now_ms());
+  settle(r, client_id, [clean_start, now_ms](const store::kept_will& w) {
+    return w.was_lost && (clean_start || w.due_ms <= now_ms);
+  });
+}
+
+void stored_wills::session_evicted(registry& r, std::string_view client_id) {
+  settle(r, client_id, [](const store::kept_will&) { return true; });
+}
+
+void stored_wills::forget() {
+  const std::lock_guard lock(mutex_);
+  store::request r;
+  for (auto w = wills_.begin(); w != wills_.end();) w = remove(w, r);
+  due_.clear();
+  if (!r.changes.empty()) node_.disk->write(std::move(r));
+}
+
+}  // namespace dunlin

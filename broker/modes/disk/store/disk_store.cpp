@@ -1,0 +1,321 @@
+#include "broker/modes/disk/store/disk_store.hpp"
+
+#include <sched.h>
+
+#include <algorithm>
+#include <chrono>
+#include <cstdlib>
+#include <deque>
+#include <filesystem>
+#include <future>
+#include <iterator>
+#include <optional>
+#include <system_error>
+#include <utility>
+
+#include "base/kept_bytes.hpp"
+#include "base/log.hpp"
+#include "base/wall_clock.hpp"
+#include "broker/guard/memory.hpp"
+#include "broker/modes/disk/store/database_files.hpp"
+#include "broker/modes/disk/store/ledger.hpp"
+#include "storage/group_commit.hpp"
+#include "storage/volume.hpp"
+
+namespace dunlin::store {
+namespace {
+
+using clock = std::chrono::steady_clock;
+
+constexpr std::chrono::milliseconds retry_interval{500};
+constexpr std::chrono::seconds room_interval{1};
+constexpr int64_t alive_interval_ms = 60'000;
+// One write has about so many bytes: what comes meanwhile waits for it.
+constexpr size_t batch_bytes_max = 16 << 20;
+
+int64_t broker_ms() {
+  return std::chrono::duration_cast<std::chrono::milliseconds>(clock::now().time_since_epoch())
+      .count();
+}
+
+// The thread does not take a core from the reactor that wakes it. Where cores are few, its groups
+// are larger then, and more messages are acknowledged before they have to be written.
+void let_others_finish() {
+  static thread_local const int once = [] {
+    const sched_param none{};
+    return ::sched_setscheduler(0, SCHED_BATCH, &none);
+  }();
+  (void)once;
+}
+
+class disk_store final : public node_store {
+ public:
+  explicit disk_store(disk_options o)
+      : path_(o.path),
+        limits_(o.sync),
+        wall_ms_(o.wall_ms ? std::move(o.wall_ms) : wall_clock_ms),
+        db_(files_at(std::move(o.path), std::move(o.sync), o.env)) {}
+
+  absl::Status open();
+  absl::Status repair(const absl::Status& damage) {
+    db_.check(damage);
+    return db_.recover();
+  }
+  std::vector<stored_session> load() override { return std::exchange(loaded_, {}); }
+  kept_messages& kept() override { return ledger_->kept(); }
+  uint64_t new_queue() override { return ledger_->new_queue(); }
+  int64_t clock_ms() const override { return ledger_->clock_ms(); }
+  void write(request r, answer done) override {
+    const bool may_wait = r.add.empty() && r.changes.empty() && !done;
+    count_.requests.fetch_add(1, std::memory_order_relaxed);
+    item i{std::move(r), std::move(done)};
+    for (const change& c : i.what.changes) i.change_bytes += c.key.size() + c.value.size();
+    kept_bytes::add(i.change_bytes);
+    may_wait ? writer_->push_lazy(std::move(i)) : writer_->push(std::move(i));
+  }
+  void read(std::vector<uint64_t> numbers, found f) override {
+    reader_->push({std::move(numbers), std::move(f)});
+  }
+
+ private:
+  struct item {
+    request what = {};
+    answer done = {};
+    absl::Status damage = {};  // that the reader has found
+    // Records are copies, which pile up behind a slow disk. So they count toward the memory limit.
+    size_t change_bytes = 0;
+  };
+  struct question {
+    std::vector<uint64_t> numbers;
+    found f;
+  };
+
+  absl::Status load(family f);
+  clock::time_point answer_all(std::vector<question>& asked);
+  clock::time_point handle(std::vector<item>& items);
+  bool remove_new(request& r);
+  void look_at_room();
+  void note_numbers();
+  bool commit();
+  bool write_batch();
+  void refuse(std::vector<item>& items);
+
+  const std::string path_;
+  const proto::Store limits_;
+  const std::function<int64_t()> wall_ms_;
+  storage::database db_;
+  rocksdb::Status last_read_;     // of the ledger
+  std::optional<ledger> ledger_;  // from open() on
+  std::vector<stored_session> loaded_;
+  int64_t alive_ms_ = 0;       // wall clock: when the store has noted the time
+  clock::time_point room_at_;  // when it looks at the disk again
+  bool has_room_ = true;
+  // What is being written. After a fault it is written again before anything else, because it may
+  // be on the disk already.
+  ledger::batch batch_;
+  std::vector<answer> waiting_;  // for it
+  std::unique_ptr<storage::group_commit<item>> writer_;
+  std::deque<question> asked_;                               // the reader's
+  std::unique_ptr<storage::group_commit<question>> reader_;  // ends first
+};
+
+// -- reading ------------------------------------------------------------------
+
+absl::Status disk_store::load(family f) {
+  const std::unique_ptr<rocksdb::Iterator> at(
+      db_->NewIterator({}, db_.family(static_cast<size_t>(f))));
+  change c{f, {}};
+  for (at->SeekToFirst(); at->Valid(); at->Next()) {
+    c.key = at->key().ToStringView();
+    c.value = at->value().ToStringView();
+    if (!ledger_->load(c))
+      return db_.error("cannot be read", rocksdb::Status::NotSupported(
+                                             "unknown value format: another version of dunlin has "
+                                             "written it. Use that version again"));
+  }
+  return at->status().ok() ? absl::OkStatus() : db_.error("cannot be read", at->status());
+}
+
+absl::Status disk_store::open() {
+  if (auto s = db_.open(); !s.ok()) return s;
+  std::string alive;
+  const auto read = db_->Get({}, ledger::alive_key, &alive);
+  if (!read.ok() && !read.IsNotFound()) return db_.error("cannot be read", read);
+  ledger_.emplace(
+      ledger::time_at_start(alive, wall_ms_()) - broker_ms(),
+      [this](const auto& n) {
+        found_messages all = find_messages(db_, n, clock_ms());
+        last_read_ = all.status;
+        return std::move(all.messages);
+      },
+      storage::share_of_volume(path_, 32, groups::waste_bytes_max));
+  if (auto s = load(family::meta); !s.ok()) return s;
+  auto queues = std::async(std::launch::async, [this] { return load(family::groups); });
+  for (const family f : {family::sessions, kept_family})
+    if (auto s = load(f); !s.ok()) return s;
+  if (auto s = queues.get(); !s.ok()) return s;
+  loaded_ = ledger_->start();
+  if (!last_read_.ok()) return db_.error("cannot be read", last_read_);
+  note_numbers();
+  look_at_room();
+  count_.refuses = !has_room_;
+  writer_ = std::make_unique<storage::group_commit<item>>([this](std::vector<item>& items) {
+    let_others_finish();
+    const auto requests = std::ranges::count_if(items, [](const item& i) { return i.damage.ok(); });
+    // A second without work. The allocator keeps the buffers of a burst in this thread's heap,
+    // where they would count as overload for as long as the node is idle.
+    if (items.empty()) guard::give_memory_back();
+    size_t change_bytes = 0;
+    for (const item& i : items) change_bytes += i.change_bytes;
+    const clock::time_point wake = handle(items);
+    kept_bytes::remove(change_bytes);
+    count_.requests -= static_cast<uint64_t>(requests);
+    count_.refuses = !has_room_ || !db_.fault().ok();
+    return wake;
+  });
+  if (!has_room_) write({}, {});  // the writer then looks at the disk every second
+  reader_ = std::make_unique<storage::group_commit<question>>(
+      [this](std::vector<question>& asked) { return answer_all(asked); });
+  return absl::OkStatus();
+}
+
+// While the disk fails, or is repaired, the questions wait.
+clock::time_point disk_store::answer_all(std::vector<question>& asked) {
+  std::move(asked.begin(), asked.end(), std::back_inserter(asked_));
+  for (; !asked_.empty(); asked_.pop_front()) {
+    const auto open = db_.lock_for_reading();
+    if (!open.ok()) return clock::now() + retry_interval;
+    found_messages all = find_messages(db_, asked_.front().numbers, clock_ms());
+    if (!all.status.ok()) {
+      writer_->push({.damage = db_.error("cannot be read", all.status)});
+      return clock::now() + retry_interval;
+    }
+    asked_.front().f(std::move(all.messages));
+  }
+  return storage::group_commit<question>::no_wake;
+}
+
+// -- writing ------------------------------------------------------------------
+
+// Takes out what would need more room. Returns whether there was any.
+bool disk_store::remove_new(request& r) {
+  const auto is_new = [](const change& c) { return c.in == kept_family && !c.removes; };
+  const size_t refused = r.refuse();
+  count_.refused += refused;
+  return refused + std::erase_if(r.changes, is_new) > 0;
+}
+
+// Deletes need some room, too, and so does the next start.
+void disk_store::look_at_room() {
+  const bool has_room = db_.has_room();
+  if (clock::now() < room_at_ && has_room == has_room_) return;
+  room_at_ = clock::now() + room_interval;
+  std::error_code fault;
+  const auto disk = std::filesystem::space(path_, fault);
+  if (fault) return;
+  const uint64_t reserve = std::min<uint64_t>(limits_.reserve_bytes(), disk.capacity / 10);
+  const uint64_t most = limits_.bytes_max() ? limits_.bytes_max() : disk.capacity / 2;
+  queue_bytes_max_ = (most - std::min<uint64_t>(most, count_.disk_bytes)) / 4;
+  if (has_room_ && !has_room)
+    log::error("store_full", {{"free_bytes", disk.available},
+                              {"reserve_bytes", reserve},
+                              {"hint",
+                               "the node rejects messages that it would have to store. Free some "
+                               "space on this disk, or see store.reserve_bytes"}});
+  has_room_ = has_room;
+}
+
+clock::time_point disk_store::handle(std::vector<item>& items) {
+  for (const item& i : items) db_.check(i.damage);
+  if (!db_.fault().ok()) {
+    if (!db_.recover().ok() || !write_batch()) {
+      refuse(items);
+      return clock::now() + retry_interval;
+    }
+    if (items.empty()) items.emplace_back();  // writes what the ledger has taken meanwhile
+  }
+  // By the wall clock, so that a jump of it is noted at once.
+  if (std::abs(wall_ms_() - alive_ms_) >= alive_interval_ms) {
+    alive_ms_ = wall_ms_();
+    ledger_->note_time(alive_ms_, broker_ms());
+    if (items.empty()) items.emplace_back();
+  }
+  size_t bytes = 0;
+  for (size_t i = 0; i < items.size(); ++i) {
+    if (!has_room_ && remove_new(items[i].what) && items[i].done)
+      std::exchange(items[i].done, nullptr)(false);
+    for (const entry& e : items[i].what.add) bytes += e.what.msg->footprint();
+    bytes += items[i].change_bytes;
+    ledger_->take(std::move(items[i].what));
+    if (items[i].done) waiting_.push_back(std::move(items[i].done));
+    if (i + 1 < items.size() && bytes < batch_bytes_max) continue;
+    bytes = 0;
+    if (commit()) continue;
+    items.erase(items.begin(), items.begin() + static_cast<std::ptrdiff_t>(i + 1));
+    refuse(items);
+    return clock::now() + retry_interval;
+  }
+  look_at_room();  // last, so that the node knows of a full disk before anything is refused
+  return std::min(db_.sync_when_due(), room_at_);
+}
+
+void disk_store::note_numbers() {
+  const groups& g = ledger_->groups();
+  count_.taken = g.taken();
+  count_.written = g.written();
+  count_.waiting = g.waiting();
+  count_.disk_bytes = g.disk_bytes();
+}
+
+bool disk_store::commit() {
+  batch_ = ledger_->next();
+  note_numbers();
+  if (write_batch()) return true;
+  log::error("sessions_not_stored",
+             {{"error", std::string(db_.fault().message())},
+              {"hint", "messages for stored sessions are refused until the disk works again"}});
+  // Otherwise their publishers would wait until then, also for what needs no disk.
+  for (const answer& done : std::exchange(waiting_, {})) done(false);
+  return false;
+}
+
+// Answers who waits for it when it has been written.
+bool disk_store::write_batch() {
+  size_t bytes = 0;
+  for (const change& c : batch_.changes) bytes += c.key.size() + c.value.size() + 16;
+  rocksdb::WriteBatch b(bytes);
+  for (const change& c : batch_.changes) {
+    auto* const family = db_.family(static_cast<size_t>(c.in));
+    c.removes ? b.Delete(family, c.key) : b.Put(family, c.key, c.value);
+  }
+  if (!batch_.changes.empty())
+    if (!db_.write(b, batch_.durable).ok()) return false;
+  batch_ = {};
+  for (const answer& done : std::exchange(waiting_, {})) done(true);
+  return true;
+}
+
+void disk_store::refuse(std::vector<item>& items) {
+  for (item& i : items) {
+    count_.refused += i.what.refuse();
+    ledger_->take(std::move(i.what));
+    if (i.done) i.done(false);
+  }
+}
+
+}  // namespace
+
+absl::StatusOr<std::unique_ptr<node_store>> open_on_disk(disk_options options) {
+  auto opened = std::make_unique<disk_store>(options);
+  absl::Status s = opened->open();
+  if (absl::IsDataLoss(s)) {  // a read has found a damaged block
+    if (auto repaired = opened->repair(s); !repaired.ok()) return repaired;
+    opened.reset();
+    opened = std::make_unique<disk_store>(std::move(options));
+    s = opened->open();
+  }
+  if (!s.ok()) return s;
+  return opened;
+}
+
+}  // namespace dunlin::store

@@ -1,0 +1,231 @@
+#include "broker/modes/disk/store/ledger.hpp"
+
+#include <absl/container/flat_hash_map.h>
+
+#include <algorithm>
+#include <memory>
+#include <numeric>
+#include <utility>
+
+#include "broker/modes/disk/store/checkpoint.hpp"
+#include "broker/routing/store/kept_records.hpp"
+#include "broker/routing/store/records.hpp"
+
+namespace dunlin::store {
+namespace {
+
+// Of all that is in the store. A program that knows only older forms must not open it.
+constexpr uint32_t format = 2;
+constexpr const char *format_key = "format", *numbers_key = "numbers";
+constexpr uint64_t numbers_at_once = 1ull << 32;
+
+template <class Number>
+change put_meta(const char* key, Number value) {
+  change c{family::meta, key};
+  put_number(c.value, value);
+  return c;
+}
+
+// Finds sessions in a list that is sorted by queue. Most queues follow each other without a gap, so
+// this takes less time than a hash table, which would miss the cache for each message.
+class places {
+ public:
+  explicit places(const std::vector<stored_session>& all)
+      : none_(static_cast<uint32_t>(all.size())) {
+    for (uint32_t i = 0; i < none_; ++i) {
+      if (runs_.empty() || all[i].queue != all[i - 1].queue + 1)
+        runs_.push_back({all[i].queue, i, 0});
+      ++runs_.back().size;
+    }
+  }
+  // The size of the list: no session has this queue.
+  uint32_t operator()(uint64_t queue) const {
+    auto r = std::ranges::upper_bound(runs_, queue, {}, &run::queue);
+    if (r == runs_.begin()) return none_;
+    --r;
+    return queue - r->queue < r->size ? r->place + static_cast<uint32_t>(queue - r->queue) : none_;
+  }
+
+ private:
+  struct run {
+    uint64_t queue;
+    uint32_t place, size;
+  };
+  std::vector<run> runs_;
+  uint32_t none_;
+};
+
+}  // namespace
+
+int64_t ledger::time_at_start(std::string_view alive, int64_t wall_ms) {
+  byte_reader in{alive};
+  const auto wall_then_ms = in.number<int64_t>();
+  const auto own_then_ms = in.number<int64_t>();
+  return in.whole() ? own_then_ms + std::max<int64_t>(wall_ms - wall_then_ms, 0) : wall_ms;
+}
+
+void ledger::note_time(int64_t wall_ms, int64_t broker_ms) {
+  alive_.clear();
+  put_number(alive_, wall_ms);
+  put_number(alive_, clock_ms_ + broker_ms);
+}
+
+bool ledger::load(const change& c) {
+  if (c.in == family::sessions)
+    return c.key.size() > 8 && read_session_part(c.key, c.value, session_of(queue_of(c.key)));
+  if (c.in == family::groups) return c.key.size() == 8 && groups_.load(key_number(c.key), c.value);
+  if (c.in == kept_family) return read_kept(c.key, c.value, clock_ms_, kept_);
+  if (is_checkpoint(c)) checkpoint_.push_back(c);
+  byte_reader in{c.value};
+  if (c.key == format_key) return in.number<uint32_t>() == format;
+  if (c.key == numbers_key) bound_ = in.number<uint64_t>();
+  if (c.key == alive_key) kept_.alive_ms = in.number<int64_t>();
+  return in.whole();
+}
+
+std::vector<stored_session> ledger::start() {
+  groups_.number_from(bound_);
+  next_queue_ = bound_;
+  // The head of a session that had just begun may be missing.
+  std::erase_if(loaded_, [](const stored_session& s) { return s.head.client_id.empty(); });
+  live_.reserve(loaded_.size());
+  for (const stored_session& s : loaded_) live_.insert(s.queue);
+  places place_of(loaded_);
+  // Of each session: first how many messages it has, then where the next one goes.
+  std::vector<size_t> next(loaded_.size() + 1);
+  std::vector<uint32_t> entry_places;
+  entry_places.reserve(groups_.waiting());
+  groups_.for_each([&](uint64_t queue, uint32_t share, core::long_queue::stored&&) {
+    next[entry_places.emplace_back(place_of(queue))] += share == 0;
+  });
+  kept_.waiting.resize(std::accumulate(next.begin(), next.end() - 1, size_t{0}));
+  for (size_t i = 0, first = 0; i < loaded_.size(); first += loaded_[i++].waiting.size())
+    loaded_[i].waiting = std::span(kept_.waiting).subspan(first, std::exchange(next[i], first));
+  // What another member of a shared subscription may get has to be in memory.
+  struct of_group {
+    uint64_t queue;
+    uint32_t share;
+    core::long_queue::stored what;
+  };
+  std::vector<of_group> shared, of_nobody;
+  auto next_place = entry_places.begin();
+  groups_.for_each([&](uint64_t queue, uint32_t share, core::long_queue::stored&& s) {
+    const uint32_t place = *next_place++;
+    if (place == loaded_.size())
+      of_nobody.push_back({queue, share, std::move(s)});
+    else if (share)
+      shared.push_back({queue, share, std::move(s)});
+    else
+      kept_.waiting[next[place]++] = std::move(s);
+  });
+  for (const of_group& i : of_nobody) groups_.finish(i.queue, i.what.number, i.share);
+  std::vector<uint64_t> numbers;
+  numbers.reserve(shared.size());
+  for (const of_group& i : shared) numbers.push_back(i.what.number);
+  auto found = read_(numbers);
+  for (size_t i = 0; i < shared.size(); ++i) {
+    auto& [queue, share, s] = shared[i];
+    if (found[i])
+      session_of(queue).messages.push_back({.msg = std::move(found[i]),
+                                            .subscription_ids = std::move(s.subscription_ids),
+                                            .qos = static_cast<uint8_t>(s.qos),
+                                            .retain = s.retain != 0,
+                                            .stored = true,
+                                            .share = share});
+    else
+      groups_.finish(queue, s.number, share);
+  }
+  apply_checkpoint();
+  set_will_deadlines();
+  return std::exchange(loaded_, {});
+}
+
+void ledger::apply_checkpoint() {
+  if (checkpoint_.empty()) return;
+  const places place_of(loaded_);
+  std::vector<checkpoint::item*> stored;
+  for (const change& record : std::exchange(checkpoint_, {})) {
+    changes_.insert_or_assign({record.in, record.key}, change{record.in, record.key, {}, true});
+    read_checkpoint(record.value, bound_, clock_ms_, [&](uint64_t queue, checkpoint&& c) {
+      const uint32_t place = place_of(queue);
+      if (place == loaded_.size() || std::exchange(loaded_[place].stopped_in_order, true)) return;
+      if (c.is_idle()) return;
+      loaded_[place].exchanges = std::make_shared<checkpoint>(std::move(c));
+      for (checkpoint::item& i : loaded_[place].exchanges->items)
+        if (i.number != 0) stored.push_back(&i);
+    });
+  }
+  // Sessions share a message in memory, as they did before the stop.
+  std::vector<uint64_t> numbers;
+  numbers.reserve(stored.size());
+  for (const checkpoint::item* i : stored) numbers.push_back(i->number);
+  std::ranges::sort(numbers);
+  numbers.erase(std::unique(numbers.begin(), numbers.end()), numbers.end());
+  const auto found = read_(numbers);
+  for (checkpoint::item* i : stored)
+    i->message.d.msg =
+        found[static_cast<size_t>(std::ranges::lower_bound(numbers, i->number) - numbers.begin())];
+}
+
+// The record of a will is written at CONNECT. The head knows when that connection was lost.
+void ledger::set_will_deadlines() {
+  absl::flat_hash_map<std::string_view, int64_t> lost_ms;
+  for (const stored_session& s : loaded_)
+    if (s.head.will_waits) lost_ms[s.head.client_id] = s.head.offline_since_ms;
+  for (kept_will& w : kept_.wills) {
+    const auto lost = lost_ms.find(w.client_id);
+    if (lost == lost_ms.end() || is_orphan(w)) continue;
+    w.due_ms = lost->second + w.what.delay_s * int64_t{1000};
+    w.was_lost = true;
+  }
+}
+
+// They are sorted by their queues, as their keys are.
+stored_session& ledger::session_of(uint64_t queue) {
+  const bool at_end = !loaded_.empty() && loaded_.back().queue <= queue;
+  const auto s = std::ranges::lower_bound(at_end ? loaded_.end() - 1 : loaded_.begin(),
+                                          loaded_.end(), queue, {}, &stored_session::queue);
+  if (s != loaded_.end() && s->queue == queue) return *s;
+  stored_session made;
+  made.queue = queue;
+  return *loaded_.insert(s, std::move(made));
+}
+
+void ledger::take(request&& r) {
+  if (!r.add.empty()) groups_.add(std::move(r.add));
+  for (const core::finished& f : r.finished) groups_.finish(r.queue, f.msg->number(), f.share);
+  for (change& c : r.changes) {
+    if (c.in == family::groups) {  // remove_unread()
+      groups_.finish(queue_of(c.key), key_number(c.key), 0);
+      continue;
+    }
+    if (c.in == family::sessions && is_head(c.key)) {
+      if (c.removes)
+        live_.erase(queue_of(c.key));
+      else
+        live_.insert(queue_of(c.key));
+    }
+    std::pair key(c.in, c.key);
+    changes_.insert_or_assign(std::move(key), std::move(c));
+  }
+}
+
+ledger::batch ledger::next() {
+  batch b;
+  b.durable = !changes_.empty();
+  for (auto& [key, c] : std::exchange(changes_, {})) b.changes.push_back(std::move(c));
+  const auto lives = [this](uint64_t queue) { return live_.contains(queue); };
+  if (groups_.write(lives, b.changes)) b.durable = true;
+  if (!alive_.empty()) b.changes.push_back({family::meta, alive_key, std::exchange(alive_, {})});
+  const uint64_t used = std::max(groups_.next_number(), next_queue_.load());
+  if (!b.changes.empty() && used > bound_) {
+    bound_ = used + numbers_at_once;
+    b.changes.push_back(put_meta(format_key, format));
+    b.changes.push_back(put_meta(numbers_key, bound_));
+  }
+  for (change& c : b.changes)
+    if (is_checkpoint(c) && !c.removes) put_number(c.value, bound_);
+  return b;
+}
+
+}  // namespace dunlin::store

@@ -1,0 +1,83 @@
+// All that the store does but for its disk and its threads: turns requests into changes of keys,
+// and keys back into sessions and messages.
+//
+// Pure. The store on the disk (disk_store.cpp) and the one of the tests both own one.
+//
+//   ledger l(clock_ms, read);
+//   for (each key and value on the disk) l.load({family, key, value});
+//   for (stored_session& s : l.start()) ...
+//   l.take(std::move(request));
+//   ledger::batch b = l.next();  // written as a whole, and before the next one
+#pragma once
+
+#include <absl/container/flat_hash_set.h>
+
+#include <atomic>
+#include <cstdint>
+#include <map>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "broker/modes/disk/store/groups.hpp"
+#include "broker/routing/store/node_store.hpp"
+
+namespace dunlin::store {
+
+class ledger {
+ public:
+  struct batch {
+    std::vector<change> changes = {};
+    // It must be on the disk before the requests are answered.
+    bool durable = false;
+  };
+
+  // `clock_ms`: as in records.hpp. `read`: finds messages on the disk.
+  ledger(int64_t clock_ms, const groups::reader& read, uint64_t waste_max = groups::waste_bytes_max)
+      : clock_ms_(clock_ms), read_(read), groups_(clock_ms, read, waste_max) {}
+
+  int64_t clock_ms() const { return clock_ms_; }
+
+  // -- when the node starts --
+  // What the store's clock shows: as much more than at the last note_time() as the wall clock does.
+  // `alive`: the value of alive_key, or nothing.
+  static int64_t time_at_start(std::string_view alive, int64_t wall_ms);
+  static constexpr const char* alive_key = "alive";
+  // The keys of each family come in order, without those of messages_family; those of groups may
+  // come on a thread of their own. False: the value is damaged or of another version.
+  bool load(const change& c);
+  // Everything has been loaded.
+  std::vector<stored_session> start();
+  kept_messages& kept() { return kept_; }
+
+  // -- while it runs --
+  uint64_t new_queue() { return next_queue_.fetch_add(1); }  // from any thread
+  void take(request&& r);
+  // The next batch says that the node is alive at this time.
+  void note_time(int64_t wall_ms, int64_t broker_ms);
+  batch next();
+
+  const store::groups& groups() const { return groups_; }
+
+ private:
+  stored_session& session_of(uint64_t queue);  // of loaded_
+  void apply_checkpoint();
+  void set_will_deadlines();
+
+  const int64_t clock_ms_;
+  const groups::reader read_;
+  store::groups groups_;
+  // Of sessions and kept messages; the last one of a key counts.
+  std::map<std::pair<family, std::string>, change> changes_;
+  absl::flat_hash_set<uint64_t> live_;  // queues of sessions that have not ended
+  // Numbers of messages and queues begin here after a restart, so that none comes again.
+  uint64_t bound_ = 1;
+  std::atomic<uint64_t> next_queue_{1};
+  std::string alive_;                   // to be written
+  std::vector<stored_session> loaded_;  // until start()
+  std::vector<change> checkpoint_;      // until start()
+  kept_messages kept_;
+};
+
+}  // namespace dunlin::store

@@ -1,0 +1,21 @@
+load("//tools/bazel:cc.bzl", "dunlin_library")
+
+dunlin_library(
+    name = "admin",
+    srcs = glob(["*.cpp"]),
+    hdrs = glob(["*.hpp"]),
+    visibility = ["//visibility:public"],
+    deps = [
+        "//base",
+        "//broker/api",
+        "//broker/api/http",
+        "//broker/guard",
+        "//broker/modes/postgresql/client",
+        "//broker/modes/postgresql/inbox",
+        "//broker/operate",
+        "//broker/operate/metrics",
+        "//broker/routing",
+        "//broker/session",
+        "//proto:api",
+    ],
+)

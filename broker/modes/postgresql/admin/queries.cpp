@@ -1,0 +1,199 @@
+#include "broker/modes/postgresql/admin/queries.hpp"
+
+#include <absl/strings/str_split.h>
+#include <pthread.h>
+
+#include <algorithm>
+#include <cstring>
+#include <utility>
+
+#include "broker/modes/postgresql/inbox/postgresql_store.hpp"
+
+namespace dunlin {
+namespace {
+
+constexpr size_t waiting_queries_max = 1024;
+constexpr std::chrono::milliseconds offline_search_max{300};
+// Rows for each statement. A search by topic reads so many for each filter.
+constexpr int32_t scan_rows_max = 10'000, scan_subscribers_max = 2'000;
+
+uint64_t count_in(const postgresql::field& f) {
+  return static_cast<uint64_t>(std::max<int64_t>(f.int64(), 0));
+}
+
+// A row of the type session_summary.
+operate::stored_client to_stored_client(const postgresql::row& r) {
+  operate::stored_client c;
+  c.found = true;
+  c.client_id = r[1].bytes();
+  c.user = r[2].bytes();
+  c.session_expiry_s = count_in(r[3]);
+  c.subscriptions = count_in(r[4]);
+  c.queued_messages = count_in(r[5]);
+  c.queued_bytes = count_in(r[6]);
+  c.in_flight = count_in(r[7]);
+  const auto filters = r[8].elements(), options = r[9].elements(), ids = r[10].elements();
+  for (size_t i = 0; i < filters.size(); ++i) {
+    const core::subscription s = inbox::decode_subscription(options[i].int32(), ids[i].int32());
+    c.filters.push_back({std::string(filters[i].bytes()), s.options, s.id});
+  }
+  c.queue = r[11].int64();
+  c.node = r[12].bytes();
+  return c;
+}
+
+// A place is the session's id, then the beginning of its client ID.
+postgresql::parameters list_parameters(const operate::client_query& what,
+                                       const postgresql::array<postgresql::key>& filters,
+                                       std::string place, size_t most) {
+  using postgresql::bytea;
+  postgresql::key id{};
+  place.resize(std::max(place.size(), id.size()));
+  std::memcpy(id.data(), place.data(), id.size());
+  return postgresql::parameters(id, bytea{std::string_view(place).substr(id.size())},
+                                bytea{what.prefix}, bytea{what.contains}, bytea{what.user}, filters,
+                                static_cast<int32_t>(most),
+                                filters.empty() ? scan_rows_max : scan_subscribers_max);
+}
+
+}  // namespace
+
+database_queries::database_queries(postgresql::database& db, postgresql::server to)
+    : db_(db), connection_(std::move(to), "dunlin operator"), thread_([this] { work(); }) {}
+
+void database_queries::find(const std::string& client_id,
+                            reply<std::optional<operate::stored_client>> done) {
+  const auto run = [this, id = postgresql::key_of(client_id), done] {
+    const auto found = call("find_session", postgresql::parameters(id));
+    if (!found.ok()) return found.status();
+    std::optional<operate::stored_client> client;
+    if (!found->empty()) client = to_stored_client((*found)[0]);
+    done(std::move(client));
+    return absl::OkStatus();
+  };
+  submit({run, std::move(done)});
+}
+
+void database_queries::list(operate::client_query what, std::vector<std::string> filters,
+                            std::string from, reply<operate::offline_page> done) {
+  auto run = [this, what = std::move(what), filters = std::move(filters), from = std::move(from),
+              done] {
+    postgresql::array<postgresql::key> keys;
+    for (const std::string& filter : filters) keys.push_back(postgresql::key_of(filter));
+    const auto until = clock::now() + offline_search_max;
+    operate::offline_page page{.next = from};
+    do {
+      const auto found = call(
+          "list_sessions", list_parameters(what, keys, *page.next, what.most - page.items.size()));
+      if (!found.ok()) return found.status();
+      page.next.reset();
+      for (const postgresql::row r : *found)
+        if (r[0].is_null())
+          page.items.push_back(to_stored_client(r));
+        else
+          page.next = r[0].bytes();
+    } while (page.next && page.items.size() < what.most && clock::now() < until);
+    done(std::move(page));
+    return absl::OkStatus();
+  };
+  submit({std::move(run), std::move(done)});
+}
+
+void database_queries::take_census(bool volunteers, uint32_t window_max, reply<census> done) {
+  const auto run = [this, volunteers, window_max, done] {
+    const auto result =
+        call("take_census", postgresql::parameters(db_.node_id(), volunteers, int64_t{window_max}));
+    if (!result.ok()) return result.status();
+    const postgresql::row r = (*result)[0];
+    census c{.is_reporter = r[0].boolean()};
+    if (!r[2].is_null()) {
+      const auto n = r[2].elements();
+      c.totals = {r[1].int64(),   count_in(n[0]), count_in(n[1]), count_in(n[2]),
+                  count_in(n[3]), count_in(n[4]), count_in(n[5])};
+    }
+    done(c);
+    return absl::OkStatus();
+  };
+  submit({run, std::move(done)});
+}
+
+absl::StatusOr<postgresql::rows> database_queries::call(const char* function,
+                                                        const postgresql::parameters& p) {
+  std::string sql = "SELECT * FROM " + schema_ + '.' + function + '(';
+  for (size_t i = 1; i <= p.values().size(); ++i) sql += (i > 1 ? ",$" : "$") + std::to_string(i);
+  sql += ')';
+  auto result = connection_.execute(sql, p);
+  // The server may have closed the idle connection. All of these calls can be repeated.
+  if (absl::IsUnavailable(result.status()) && !connection_.timed_out())
+    result = connection_.execute(sql, p);
+  return result;
+}
+
+void database_queries::submit(job j) {
+  j.deadline = clock::now() + postgresql::call_timeout;
+  if (absl::Status s = why_not(j); !s.ok()) return j.failed(std::move(s));
+  std::unique_lock lock(mutex_);
+  if (stopping_ || jobs_.size() >= waiting_queries_max) {
+    const char* const why = stopping_ ? "the node is stopping" : "too many queries are waiting";
+    lock.unlock();
+    return j.failed(absl::UnavailableError(why));
+  }
+  jobs_.push_back(std::move(j));
+  changed_.notify_one();
+}
+
+absl::Status database_queries::why_not(const job& j) const {
+  if (db_.has_lease())
+    return clock::now() < j.deadline ? absl::OkStatus()
+                                     : absl::UnavailableError("timeout: earlier queries are slow");
+  const std::string error = db_.health().error;
+  return absl::UnavailableError(error.empty() ? "PostgreSQL has not responded yet" : error);
+}
+
+void database_queries::work() {
+  ::pthread_setname_np(::pthread_self(), "pg-operator");
+  for (;;) {
+    std::unique_lock lock(mutex_);
+    changed_.wait(lock, [this] { return stopping_ || !jobs_.empty(); });
+    if (jobs_.empty()) return;
+    const job next = std::move(jobs_.front());
+    jobs_.pop_front();
+    lock.unlock();
+    absl::Status s = why_not(next);
+    if (s.ok()) s = next.run();
+    if (!s.ok()) next.failed(std::move(s));
+  }
+}
+
+void database_queries::stop() {
+  {
+    const std::lock_guard lock(mutex_);
+    stopping_ = true;
+  }
+  changed_.notify_one();
+  connection_.interrupt();
+  if (thread_.joinable()) thread_.join();
+}
+
+std::optional<std::vector<std::string>> filters_matching(std::string_view topic) {
+  constexpr size_t levels_max = 8;  // 767 filters
+  const std::vector<std::string> levels = absl::StrSplit(std::string(topic), '/');
+  if (levels.size() > levels_max) return std::nullopt;
+  std::vector<std::string> all, stems{""};
+  for (const std::string& level : levels) {
+    const bool wildcards = &level != levels.data() || !level.starts_with('$');  // [MQTT-4.7.2-1]
+    for (const std::string& stem : std::exchange(stems, {})) {
+      stems.push_back(stem + level + '/');
+      if (!wildcards) continue;
+      stems.push_back(stem + "+/");
+      all.push_back(stem + '#');
+    }
+  }
+  for (const std::string& stem : stems) {
+    all.push_back(stem + '#');
+    all.push_back(stem.substr(0, stem.size() - 1));
+  }
+  return all;
+}
+
+}  // namespace dunlin

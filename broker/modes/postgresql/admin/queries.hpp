@@ -1,0 +1,73 @@
+// Operators' queries of the database (broker/modes/postgresql/sql/40_operator.sql). They have a
+// connection and a thread of their own, so that they delay no message. Unlike the calls of a lane
+// they are not repeated: during an outage they fail with the reason. Thread-safe.
+//
+//   queries.find("lamp", [](absl::StatusOr<std::optional<operate::stored_client>> found) { ... });
+#pragma once
+
+#include <absl/status/statusor.h>
+
+#include <chrono>
+#include <condition_variable>
+#include <deque>
+#include <functional>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <thread>
+#include <vector>
+
+#include "broker/modes/postgresql/client/database.hpp"
+#include "broker/operate/database_facts.hpp"
+
+namespace dunlin {
+
+class database_queries {
+ public:
+  // Called once, on any thread.
+  template <class T>
+  using reply = std::function<void(absl::StatusOr<T>)>;
+
+  database_queries(postgresql::database& db, postgresql::server to);
+  ~database_queries() { stop(); }
+
+  void find(const std::string& client_id, reply<std::optional<operate::stored_client>> done);
+  // Uses prefix, contains, user and most of the query. With `filters`, lists only their
+  // subscribers. If the search takes long, the page has what was found by then.
+  void list(operate::client_query what, std::vector<std::string> filters, std::string from,
+            reply<operate::offline_page> done);
+
+  struct census {
+    operate::database_totals totals = {};
+    bool is_reporter = false;  // exactly one node counts, and adds the totals to its own gauges
+  };
+  void take_census(bool volunteers, uint32_t window_max, reply<census> done);
+
+  void stop();
+
+ private:
+  using clock = std::chrono::steady_clock;
+  struct job {
+    std::function<absl::Status()> run;
+    std::function<void(absl::Status)> failed;
+    clock::time_point deadline = {};
+  };
+  void submit(job j);
+  void work();
+  absl::Status why_not(const job& j) const;
+  absl::StatusOr<postgresql::rows> call(const char* function, const postgresql::parameters& p);
+
+  postgresql::database& db_;
+  const std::string schema_ = postgresql::function_schema();
+  postgresql::connection connection_;
+  std::mutex mutex_;
+  std::condition_variable changed_;
+  std::deque<job> jobs_;
+  bool stopping_ = false;
+  std::thread thread_;
+};
+
+// The topic filters that match the topic. None if it has too many levels to enumerate them.
+std::optional<std::vector<std::string>> filters_matching(std::string_view topic);
+
+}  // namespace dunlin

@@ -1,0 +1,54 @@
+// A family of items in the database: the catalog, or the bans. The node's own copy is a cache that
+// is empty at each start. A change commits here before the API confirms it or a peer receives it,
+// and each node reads the changes of all after every heartbeat. Of two changes of an item the later
+// one wins everywhere. Thread-safe.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <string>
+#include <vector>
+
+#include "broker/guard/ban.hpp"
+#include "broker/modes/postgresql/client/database.hpp"
+
+namespace dunlin {
+
+class shared_items {
+ public:
+  enum class family : uint8_t { catalog = 1, bans = 2 };
+  struct item {
+    std::string name;
+    uint64_t stamp = 0;
+    int64_t expires_ms = 0;  // Unix time at which the database may forget it; 0: never
+    std::string value;
+  };
+  // Gives items to the cache, and calls back from any thread with whether the cache has them.
+  using apply = std::function<void(std::vector<std::string> values, std::function<void(bool)>)>;
+
+  shared_items(postgresql::database& db, family f, apply a)
+      : db_(db), family_(f), apply_(std::move(a)) {}
+
+  // The arguments of put_items() in sql/30_items.sql, after the node.
+  static postgresql::parameters to_parameters(family f, const std::vector<item>& all);
+  void put(const std::vector<item>& all, std::function<void()> committed);
+  // Calls `done` when all items so far have committed.
+  void when_written(std::function<void()> done);
+  // Reads what is new, unless a read is under way.
+  void refresh();
+  bool is_loaded() const { return is_loaded_; }
+
+ private:
+  void read_page();
+
+  postgresql::database& db_;
+  const family family_;
+  const apply apply_;
+  std::atomic<bool> reading_{false}, is_loaded_{false};
+  int64_t version_ = 0;  // belongs to the read that is under way
+};
+
+shared_items::item to_shared_item(const guard::ban& b);
+
+}  // namespace dunlin

@@ -1,0 +1,55 @@
+// The database as operators see it: the API's view of offline sessions, totals, metrics, and
+// whether a node without a lease is still ready. Thread-safe.
+#pragma once
+
+#include <atomic>
+#include <memory>
+#include <mutex>
+#include <string>
+
+#include "broker/api/provider.hpp"
+#include "broker/modes/postgresql/admin/queries.hpp"
+#include "broker/routing/node_context.hpp"
+
+namespace dunlin {
+
+class database_status {
+ public:
+  // `gauges` get the totals of the database, on one node of the cluster.
+  database_status(node_context& n, metrics::counters& gauges, postgresql::database& db,
+                  const proto::Postgresql& c);
+
+  // Adds its functions to the provider, which has all others, and starts its timer.
+  void provide(const std::shared_ptr<api::client_provider>& p);
+  // This node has no lease, but another one has: clients are better off there.
+  bool is_cut_off() const;
+  // It has had neither the database nor a majority of the nodes for a minute.
+  bool is_isolated() const { return is_isolated_ && !db_.has_lease(); }
+  std::string error() const { return facts().error; }
+  std::string metrics() const;  // Prometheus text
+  void stop() { queries_.stop(); }
+
+ private:
+  operate::database_facts facts() const;
+  void list_offline(const operate::client_query& what, const std::string& from,
+                    const database_queries::reply<operate::offline_page>& done);
+  void tick();
+  void count();
+  void report(const operate::database_totals& t);
+  void ask_for_leases();
+  void check_isolation(const operate::cluster_facts& c);
+  void disconnect_clients(operate::client_place from);
+
+  node_context& node_;
+  metrics::counters& gauges_;
+  postgresql::database& db_;
+  const uint64_t bytes_max_;
+  std::shared_ptr<const api::cluster_provider> provider_;
+  std::atomic<bool> counting_{false}, is_isolated_{false};
+  std::atomic<uint64_t> peer_heartbeat_ms_{0};  // the latest that is known, by boot_clock_ms()
+  mutable std::mutex mutex_;
+  operate::database_totals totals_;
+  database_queries queries_;
+};
+
+}  // namespace dunlin

@@ -1,0 +1,79 @@
+// One blocking connection to PostgreSQL, for one thread. It connects when it is first used, and
+// again after a failure. It retries nothing: `lane` does.
+//
+//   connection c({.url = "postgresql://dunlin@db/dunlin"});
+//   const auto result = c.execute("SELECT $1 + 1", parameters(int32_t{1}));
+//
+// | status code        | meaning                                                              |
+// | Unavailable        | outage, timeout, full disk, read-only server, login or privilege:    |
+// |                    | the outcome is unknown, and a later attempt may succeed              |
+// | Aborted            | deadlock or lock timeout: rolled back, and may be repeated at once   |
+// | FailedPrecondition | the node was expelled                                                |
+// | DataLoss           | the database has lost commits                                        |
+// | NotFound           | a schema, table or function does not exist                           |
+// | Cancelled          | interrupt() was called                                               |
+// | Internal           | any other SQL error                                                  |
+//
+// Messages say what to do, and never contain the password.
+#pragma once
+
+#include <absl/status/statusor.h>
+
+#include <atomic>
+#include <chrono>
+#include <string>
+
+#include "broker/modes/postgresql/client/parameters.hpp"
+#include "broker/modes/postgresql/client/rows.hpp"
+
+struct pg_conn;
+
+namespace dunlin::postgresql {
+
+struct server {
+  std::string url{};
+  std::string password_file{};  // optional; read for each new connection
+};
+
+inline constexpr std::chrono::milliseconds call_timeout{5'000};
+
+class connection {
+ public:
+  // `name` is shown in pg_stat_activity.
+  explicit connection(server to, std::string name = "dunlin");
+  connection(const connection&) = delete;
+  connection& operator=(const connection&) = delete;
+  ~connection();
+
+  // One statement, in one round trip. On a timeout the connection is closed and the statement is
+  // not cancelled, because a cancelled COMMIT reports success without a standby.
+  absl::StatusOr<rows> execute(const std::string& sql, const parameters& arguments = {},
+                               std::chrono::milliseconds timeout = call_timeout);
+  // Several statements without parameters, in one transaction.
+  absl::Status execute_script(const std::string& sql, std::chrono::milliseconds timeout);
+
+  // This machine's address on the open connection, as in "10.0.0.1" or "[fd00::1]".
+  std::string local_host() const;
+
+  void close();                                  // the next statement connects again
+  bool timed_out() const { return timed_out_; }  // the last statement
+  // From any thread: the running statement and all later ones return Cancelled.
+  void interrupt();
+
+ private:
+  using deadline = std::chrono::steady_clock::time_point;
+  absl::Status open();
+  absl::Status broken();
+  absl::Status await(deadline until);
+  absl::StatusOr<rows> collect(std::chrono::milliseconds timeout);
+
+  const server server_;
+  const std::string name_;
+  pg_conn* connection_ = nullptr;
+  const int interruption_;  // an eventfd
+  std::atomic<bool> interrupted_{false};
+  bool timed_out_ = false;
+  bool unreplicated_ = false;  // the server has stopped waiting for a standby
+};
+
+}  // namespace dunlin::postgresql

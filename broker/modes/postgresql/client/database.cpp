@@ -1,0 +1,343 @@
+#include "broker/modes/postgresql/client/database.hpp"
+
+#include <pthread.h>
+
+#include <cstdlib>
+#include <ctime>
+
+#include "base/crypto.hpp"
+#include "base/log.hpp"
+#include "base/log_writer.hpp"
+
+namespace dunlin::postgresql {
+namespace {
+
+constexpr uint64_t inspect_every_ms = 5'000;
+constexpr int expel_attempts = 3;  // the first one may only end a backend that is in the way
+
+// Random, so that a node cannot write through the lanes of another process that got the same id
+// from a restored backup.
+int64_t first_serial_of(const key& process) {
+  uint64_t bits = 0;
+  std::memcpy(&bits, process.data(), sizeof bits);
+  return static_cast<int64_t>(bits >> 2);
+}
+
+bool returned_true(const absl::StatusOr<rows>& result) {
+  return result.ok() && (*result)[0][0].boolean();
+}
+
+}  // namespace
+
+uint64_t boot_clock_ms() {
+  timespec now{};
+  ::clock_gettime(CLOCK_BOOTTIME, &now);
+  return static_cast<uint64_t>(now.tv_sec) * 1000 + static_cast<uint64_t>(now.tv_nsec) / 1'000'000;
+}
+
+database::database(options o)
+    : options_(std::move(o)),
+      schema_(function_schema(options_.files)),
+      process_(key_of(crypto::random_bytes(16))),
+      connection_(options_.to, "dunlin beat"),
+      lease_(options_.times) {
+  for (const char* name : {"messages", "sessions", "kept", "reader0", "reader1"})
+    lanes_.push_back(std::make_unique<lane>(
+        lane::options{options_.to, name, static_cast<int32_t>(lanes_.size()), schema_,
+                      [this](const absl::Status& why) { fence(why); }}));
+}
+
+void database::start() {
+  beating_ = std::thread([this] { keep_lease(); });
+  notifying_ = std::thread([this] { notify_observers(); });
+}
+
+void database::stop() {
+  {
+    const std::lock_guard lock(mutex_);
+    if (std::exchange(stopping_, true)) return;
+    deadline_ms_ = 0;
+  }
+  wake_beat_.notify_all();
+  state_changed_.notify_all();
+  connection_.interrupt();
+  for (const auto& l : lanes_) l->stop();
+  if (beating_.joinable()) beating_.join();
+  if (notifying_.joinable()) notifying_.join();
+  if (node_id_ != 0 && fenced_.ok()) leave();
+}
+
+void database::leave() {
+  constexpr std::chrono::milliseconds timeout{2'000};
+  connection last(options_.to, "dunlin beat");
+  for (int attempt = 0; attempt < expel_attempts; ++attempt) {
+    // By `process`, because the id may be another node's if the database was restored.
+    const auto left =
+        last.execute("SELECT coalesce((SELECT expelled OR " + schema_ +
+                         ".expel(id, NULL) FROM dunlin.node WHERE process = $1), true)",
+                     parameters(process_), timeout);
+    if (returned_true(left)) return;
+    if (!left.ok()) break;
+  }
+  log::warn("database_not_left",
+            {{"hint", "this node's sessions are taken over when another node has expelled it"}});
+}
+
+// -- the thread that beats ----------------------------------------------------
+
+void database::keep_lease() {
+  ::pthread_setname_np(::pthread_self(), "pg-beat");
+  std::unique_lock lock(mutex_);
+  while (!stopping_ && fenced_.ok()) {
+    beat_wanted_ = false;
+    lock.unlock();
+    const auto next =
+        std::chrono::steady_clock::now() + std::chrono::milliseconds(options_.times.beat_ms);
+    absl::Status status = node_id_ == 0 ? join() : absl::OkStatus();
+    if (status.ok()) status = beat();
+    if (status.ok()) {
+      expel_silent_nodes();
+      inspect_server();
+    } else {
+      report_failure(status);
+    }
+    lock.lock();
+    wake_beat_.wait_until(
+        lock, next, [&] { return stopping_ || !fenced_.ok() || (beat_wanted_ && status.ok()); });
+  }
+  const absl::Status why = fenced_;
+  lock.unlock();
+  if (!why.ok()) end(why);
+}
+
+absl::Status database::join() {
+  if (absl::Status installed = install_schema(connection_, options_.files); !installed.ok())
+    return installed;
+  if (!options_.cluster_name.empty())
+    if (const auto own = connection_.execute("SELECT " + schema_ + ".check_cluster_name($1)",
+                                             parameters(text{options_.cluster_name}));
+        !own.ok())
+      return own.status();
+  const auto joined = connection_.execute(
+      "SELECT * FROM " + schema_ + ".join_cluster($1,$2,$3,$4)",
+      parameters(process_, text{options_.node_name}, static_cast<int32_t>(lanes_.size()),
+                 first_serial_of(process_)));
+  if (!joined.ok()) return joined.status();
+  const std::lock_guard lock(mutex_);
+  cluster_id_ = (*joined)[0][1].uuid();
+  node_id_ = (*joined)[0][0].int32();
+  log::info("database_joined", {{"node_id", node_id_.load()}, {"schema", schema_}});
+  return absl::OkStatus();
+}
+
+absl::Status database::beat() {
+  std::unique_lock lock(mutex_);
+  if (address_.starts_with(':')) address_.insert(0, connection_.local_host());
+  const parameters arguments(process_, confirmed_beat_, routes_seen_, text{address_});
+  lock.unlock();
+  const auto began = std::chrono::steady_clock::now();
+  const uint64_t sent_ms = boot_clock_ms();
+  const auto result =
+      connection_.execute("SELECT * FROM " + schema_ + ".beat($1,$2,$3,$4)", arguments);
+  if (absl::IsNotFound(result.status()))
+    return absl::DataLossError("the database has lost Dunlin's schema");
+  if (!result.ok()) return result.status();
+  cluster_view seen{node_id_, {}, (*result)[0][6].int64()};
+  for (const row r : *result) {
+    seen.nodes.push_back({r[0].int32(), std::string(r[1].bytes()), std::string(r[2].bytes()),
+                          r[3].int64(), r[4].int64(), r[5].boolean()});
+    if (seen.nodes.back().id == seen.self) confirmed_beat_ = seen.nodes.back().beat;
+  }
+  lease_.confirmed(seen.self, sent_ms, boot_clock_ms(), seen.nodes);
+  const auto bytes = static_cast<uint64_t>(std::max<int64_t>((*result)[0][7].int64(), 0));
+  const bool full = options_.bytes_max != 0 && bytes >= options_.bytes_max;
+  if (!is_full_.exchange(full) && full)
+    log::warn("database_full",
+              {{"queued_bytes", bytes},
+               {"hint",
+                "messages for persistent sessions are rejected; drain or end sessions with long "
+                "queues, or raise store.postgresql.bytes_max"}});
+
+  lock.lock();
+  if (!stopping_ && fenced_.ok()) deadline_ms_ = lease_.deadline_ms();
+  view_ = std::move(seen);
+  ++beats_;
+  health_.queued_bytes = bytes;
+  health_.beat_us = (std::chrono::steady_clock::now() - began) / std::chrono::microseconds(1);
+  if (!std::exchange(health_.error, {}).empty()) log::info("database_available");
+  lock.unlock();
+  state_changed_.notify_all();
+  for (const auto& l : lanes_)
+    l->beat_succeeded(node_id_, first_serial_of(process_), (*result)[0][8].int64());
+  return absl::OkStatus();
+}
+
+void database::report_failure(const absl::Status& why) {
+  lease_.failed();
+  inspected_ms_ = 0;  // the next server may be another one
+  if (absl::IsCancelled(why)) return;
+  if (absl::IsFailedPrecondition(why) || absl::IsDataLoss(why)) return fence(why);
+  std::string error(why.message());
+  if (absl::IsAborted(why))
+    error += "; an earlier commit is still waiting: check that a synchronous standby is connected";
+  const std::lock_guard lock(mutex_);
+  if (std::exchange(health_.error, error) != error)
+    log::error("database_unavailable", {{"error", error}});
+}
+
+// One for each beat, because an attempt can take a second.
+void database::expel_silent_nodes() {
+  std::unique_lock lock(mutex_);
+  const auto silent = lease_.to_expel(reachable_);
+  lock.unlock();
+  if (silent.empty()) return;
+  const auto [id, seen] = silent[static_cast<size_t>(confirmed_beat_) % silent.size()];
+  if (!returned_true(
+          connection_.execute("SELECT " + schema_ + ".expel($1,$2)", parameters(id, seen))))
+    return;
+  lock.lock();
+  ++health_.expulsions;
+  beat_wanted_ = true;
+  for (const node_row& n : view_.nodes)
+    if (n.id == id) log::warn("node_expelled", {{"node", n.name}, {"node_id", id}});
+}
+
+void database::inspect_server() {
+  if (inspected_ms_ != 0 && boot_clock_ms() < inspected_ms_ + inspect_every_ms) return;
+  inspected_ms_ = boot_clock_ms();
+  const auto result = connection_.execute("SELECT * FROM " + schema_ + ".inspect_server($1)",
+                                          parameters(node_id_.load()));
+  if (!result.ok()) return;
+  const row r = (*result)[0];
+  const std::lock_guard lock(mutex_);
+  if (!r[0].boolean() && health_.synchronous_standby.value_or(true))
+    log::warn("database_without_standby",
+              {{"hint",
+                "acknowledged messages are on one disk only, and a failover can lose them; set "
+                "synchronous_standby_names"}});
+  health_.synchronous_standby = r[0].boolean();
+  health_.oldest_snapshot_transactions = static_cast<uint64_t>(r[1].int64());
+  health_.oldest_snapshot_s = static_cast<uint64_t>(r[2].int64());
+}
+
+void database::fence(const absl::Status& why) {
+  const std::lock_guard lock(mutex_);
+  fenced_.Update(why);
+  deadline_ms_ = std::min(deadline_ms_.load(), boot_clock_ms());
+  // A beat may be waiting for a database that this node cannot reach.
+  if (absl::IsFailedPrecondition(fenced_)) connection_.interrupt();
+  wake_beat_.notify_all();
+  state_changed_.notify_all();
+}
+
+void database::end(const absl::Status& why) {
+  if (absl::IsDataLoss(why)) {
+    log::error("database_lost_commits",
+               {{"error", std::string(why.message())},
+                {"hint",
+                 "a backup was restored, or an asynchronous standby was promoted; all nodes exit "
+                 "and must be restarted"}});
+    for (int attempt = 0; attempt < expel_attempts; ++attempt)
+      if (returned_true(connection_.execute("SELECT " + schema_ + ".expel_all()"))) break;
+  } else {
+    log::error("expelled", {{"node_id", node_id_.load()},
+                            {"hint",
+                             "this node was paused or partitioned from the database and other "
+                             "nodes have its sessions, or a backup was restored; it exits and "
+                             "must be restarted"}});
+  }
+  log::flush();
+  std::quick_exit(1);
+}
+
+// -- the thread that calls the observers --------------------------------------
+
+void database::notify_observers() {
+  ::pthread_setname_np(::pthread_self(), "pg-observers");
+  std::vector<observer> observers;
+  uint64_t told_beats = 0;
+  bool told_held = false;
+  std::unique_lock lock(mutex_);
+  while (!stopping_) {
+    const uint64_t now_ms = boot_clock_ms(), deadline_ms = deadline_ms_;
+    const bool held = now_ms < deadline_ms;
+    if (told_beats == beats_ && told_held == held && new_observers_.empty()) {
+      state_changed_.wait_for(
+          lock, std::chrono::milliseconds(held ? deadline_ms - now_ms : options_.times.lease_ms));
+      continue;
+    }
+    const size_t known = observers.size();
+    for (observer& o : std::exchange(new_observers_, {})) observers.push_back(std::move(o));
+    const bool new_view = std::exchange(told_beats, beats_) != beats_;
+    const bool lease_changed = std::exchange(told_held, held) != held;
+    if (lease_changed && !held) ++health_.leases_lost;
+    if (lease_changed && held && health_.leases_lost > 0) log::info("lease_regained");
+    if (lease_changed && !held)
+      log::warn("lease_lost", {{"effect", "CONNECTs and acknowledgements wait for the database"}});
+    const cluster_view seen = view_;
+    lock.unlock();
+    for (size_t i = 0; i < observers.size(); ++i)
+      if (i < known ? new_view : told_beats > 0) observers[i](seen);
+    lock.lock();
+  }
+}
+
+// -- any thread ---------------------------------------------------------------
+
+void database::observe(observer o) {
+  const std::lock_guard lock(mutex_);
+  new_observers_.push_back(std::move(o));
+  state_changed_.notify_all();
+}
+
+bool database::wait_for_lease(std::chrono::milliseconds at_most) {
+  std::unique_lock lock(mutex_);
+  return state_changed_.wait_for(lock, at_most, [&] { return has_lease(); });
+}
+
+key database::cluster_id() const {
+  const std::lock_guard lock(mutex_);
+  return cluster_id_;
+}
+
+cluster_view database::view() const {
+  const std::lock_guard lock(mutex_);
+  return view_;
+}
+
+database_health database::health() const {
+  const std::lock_guard lock(mutex_);
+  database_health h = health_;
+  h.has_lease = has_lease();
+  return h;
+}
+
+void database::beat_now() {
+  const std::lock_guard lock(mutex_);
+  beat_wanted_ = true;
+  wake_beat_.notify_all();
+}
+
+void database::set_routes_seen(int64_t version) {
+  {
+    const std::lock_guard lock(mutex_);
+    if (version <= routes_seen_) return;
+    routes_seen_ = version;
+  }
+  beat_now();
+}
+
+void database::set_address(std::string address) {
+  {
+    const std::lock_guard lock(mutex_);
+    address_ = std::move(address);
+  }
+  beat_now();
+}
+
+void database::set_reachable(std::set<int32_t> nodes) {
+  const std::lock_guard lock(mutex_);
+  reachable_ = std::move(nodes);
+}
+
+}  // namespace dunlin::postgresql

@@ -1,0 +1,89 @@
+#include "broker/modes/postgresql/client/schema.hpp"
+
+#include <algorithm>
+#include <cctype>
+
+namespace dunlin::postgresql {
+namespace {
+
+constexpr std::chrono::milliseconds install_timeout{60'000};
+
+std::string_view migration_of(const sql_file& file) {
+  if (file.text.starts_with("CREATE FUNCTION")) return {};
+  return file.text.substr(0, file.text.find("\nCREATE FUNCTION"));
+}
+
+std::string_view functions_of(const sql_file& file) {
+  return file.text.substr(migration_of(file).size());
+}
+
+// Comments and layout do not count.
+std::string digest_of(std::string_view sql) {
+  std::string code;
+  for (size_t i = 0; i < sql.size(); ++i)
+    if (sql.substr(i).starts_with("--"))
+      i = std::min(sql.find('\n', i), sql.size());
+    else if (std::isspace(static_cast<unsigned char>(sql[i])) == 0)
+      code += sql[i];
+  const key hash = key_of(code);
+  std::string hex;
+  for (const uint8_t byte : std::span(hash).first(6))
+    hex += {"0123456789abcdef"[byte >> 4], "0123456789abcdef"[byte & 15]};
+  return hex;
+}
+
+std::string execute_statement(std::string_view sql) {
+  return "EXECUTE $file$" + std::string(sql) + "\n$file$;\n";
+}
+
+// The lock timeout keeps backends from piling up behind a commit that waits for a standby.
+constexpr std::string_view install_prologue = R"(
+SET LOCAL lock_timeout = '3s';
+SELECT pg_advisory_xact_lock(1685417580, 0);
+DO $install$
+DECLARE applied text; f regprocedure;
+BEGIN
+IF to_regnamespace('dunlin') IS NULL THEN CREATE SCHEMA dunlin; END IF;
+SET LOCAL search_path = dunlin;
+IF to_regclass('dunlin.migration') IS NULL THEN
+  CREATE TABLE migration(name text PRIMARY KEY, digest text NOT NULL);
+END IF;
+)";
+
+std::string migration_step(const sql_file& file) {
+  const std::string name(file.name), digest = digest_of(migration_of(file));
+  return "SELECT digest INTO applied FROM migration WHERE name = '" + name + "';\n" +
+         "IF NOT FOUND THEN\n" + execute_statement(migration_of(file)) +
+         "INSERT INTO migration VALUES ('" + name + "', '" + digest + "');\n" +
+         "ELSIF applied <> '" + digest + "' THEN RAISE 'the tables of " + name +
+         " were created by an incompatible build of Dunlin; run that build, or use an empty "
+         "database' USING ERRCODE = 'DN003'; END IF;\n";
+}
+
+}  // namespace
+
+std::string function_schema(std::span<const sql_file> files) {
+  std::string all;
+  for (const sql_file& file : files) all += functions_of(file);
+  return "dunlin_v" + std::to_string(schema_version) + "_" + digest_of(all);
+}
+
+absl::Status install_schema(connection& c, std::span<const sql_file> files) {
+  const std::string schema = function_schema(files);
+  std::string script(install_prologue);
+  for (const sql_file& file : files) script += migration_step(file);
+  script += "IF (SELECT oldest_reader FROM cluster) > " + std::to_string(schema_version) +
+            " THEN RAISE 'a newer release of Dunlin has upgraded the schema; upgrade this node' "
+            "USING ERRCODE = 'DN003'; END IF;\n";
+  script += "IF to_regnamespace('" + schema + "') IS NOT NULL THEN RETURN; END IF;\n";
+  script += "CREATE SCHEMA " + schema + "; SET LOCAL search_path = " + schema + ", dunlin;\n";
+  for (const sql_file& file : files) script += execute_statement(functions_of(file));
+  // A plan that cannot avoid a disabled scan type looks costly enough to be compiled each time.
+  script += "FOR f IN SELECT oid FROM pg_proc WHERE pronamespace = '" + schema +
+            "'::regnamespace AND obj_description(oid, 'pg_proc') IS DISTINCT FROM 'inherits' "
+            "LOOP EXECUTE format('ALTER FUNCTION %s SET search_path = " +
+            schema + ", dunlin SET jit = off', f); END LOOP;\nEND $install$";
+  return c.execute_script(script, install_timeout);
+}
+
+}  // namespace dunlin::postgresql

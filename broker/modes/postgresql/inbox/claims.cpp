@@ -1,0 +1,334 @@
+#include "broker/modes/postgresql/inbox/claims.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/invariant.hpp"
+#include "broker/modes/postgresql/inbox/groups.hpp"
+#include "broker/modes/postgresql/inbox/pack.hpp"
+#include "broker/modes/postgresql/inbox/reader.hpp"
+#include "broker/modes/postgresql/inbox/session_link.hpp"
+#include "broker/modes/postgresql/inbox/writer.hpp"
+#include "broker/session/connect/handshake.hpp"
+#include "broker/session/observe/presence.hpp"
+#include "broker/session/ownership/registry.hpp"
+#include "rules/spool_messages.hpp"
+
+namespace dunlin::inbox {
+namespace {
+
+// A client may send its packets and close without waiting for CONNACK. One that has closed after
+// waiting this long has given up, and may be connected elsewhere.
+constexpr uint64_t impatient_after_ms = 1000;
+
+claim_request to_request(const key& id, const pending_connect& c, int64_t known_claim) {
+  const connect_request& r = *c.what.request;
+  return {.id = id,
+          .client_id = r.client_id,
+          .user_name = r.user_name,
+          .clean_start = r.clean_start || c.ends_session,
+          .same_user_only = r.role && r.role->enforced(),
+          .expiry_s = r.session_expiry_s,
+          .will = r.last_will ? pack_will(*r.last_will) : "",
+          .presence = c.presence,
+          .will_delay_s = r.last_will ? r.last_will->delay_s : 0,
+          .known_claim = known_claim};
+}
+
+void supersede(pending_connect& earlier, pending_connect& later) {
+  later.ends_session |= earlier.ends_session;
+  drop_connect(std::move(earlier.what.connection));
+}
+
+// Calls `done`, on any thread, when the status rules have spooled the client's events so far.
+void when_events_are_spooled(const node_context& node, std::string_view client_id,
+                             std::function<void()> done) {
+  const rules::hold_until_spooled request{{nullptr, [done = std::move(done)](void*) { done(); }}};
+  node.status_rules.for_each(client_id, [&](const rules::status_actor& rule) {
+    caf::anon_send(caf::actor_cast<caf::actor>(rule), request);
+  });
+}
+
+template <class T>
+std::vector<T> take_front(std::vector<T>& all, size_t most) {
+  if (all.size() <= most) return std::exchange(all, {});
+  const auto end = all.begin() + static_cast<std::ptrdiff_t>(most);
+  std::vector<T> front(std::make_move_iterator(all.begin()), std::make_move_iterator(end));
+  all.erase(all.begin(), end);
+  return front;
+}
+
+}  // namespace
+
+// -- CONNECT --------------------------------------------------------------------------------------
+
+void claims::connect(const std::shared_ptr<pending_connect>& c) {
+  c->since_ms = co_.home().now_ms();
+  if (is_abandoned(*c)) return drop_connect(std::move(c->what.connection));
+  if (waiting_connects_ >= waiting_connects_max && c->what.connection)
+    return refuse_connect(std::move(c->what.connection), co_.node(), c->what.request,
+                          {mqtt::reason::server_busy, "too many CONNECTs wait for the database"});
+  const key id = postgresql::key_of(c->what.request->client_id);
+  entry& e = entries_[id];
+  e.client_id = c->what.request->client_id;
+  if (e.waiting)
+    supersede(*e.waiting, *c);
+  else
+    ++waiting_connects_;
+  e.waiting = c;
+  advance(id);
+}
+
+// It waits again, unless a later CONNECT has come.
+void claims::requeue(entry& e, std::shared_ptr<pending_connect> c) {
+  if (e.waiting) return supersede(*c, *e.waiting);
+  e.waiting = std::move(c);
+  ++waiting_connects_;
+}
+
+bool claims::is_abandoned(const pending_connect& c) const {
+  const auto& connection = c.what.connection;
+  if (!connection || c.ends_session) return false;
+  return co_.node().draining || connection->is_abandoned() ||
+         (connection->has_hung_up() && co_.home().now_ms() >= c.since_ms + impatient_after_ms);
+}
+
+// Does what is next for this client ID.
+void claims::advance(const key& id) {
+  const auto found = entries_.find(id);
+  entry& e = found->second;
+  if (e.waiting && is_abandoned(*e.waiting)) {
+    drop_connect(std::move(std::exchange(e.waiting, nullptr)->what.connection));
+    --waiting_connects_;
+  }
+  if (e.held) {
+    if (e.who && (e.waiting || e.revoked_claim == e.held->claim))
+      to_session(e.who, [](session_link& s) { s.revoke(); });
+  } else if (e.waiting) {
+    if (!e.admitted && e.blocked_by == 0) to_claim_.insert(id);
+  } else if (!e.admitted) {
+    to_claim_.erase(id);
+    blocked_.erase(id);
+    entries_.erase(found);
+  }
+}
+
+void claims::send_claims() {
+  std::vector<claim_request> requests;
+  while (!to_claim_.empty() && requests.size() < batch_max) {
+    const key id = to_claim_.extract(to_claim_.begin()).value();
+    entry& e = entries_.at(id);
+    if (e.held || !e.waiting) continue;  // the sweep has claimed it meanwhile
+    if (is_abandoned(*e.waiting)) {
+      advance(id);
+      continue;
+    }
+    e.admitted = std::exchange(e.waiting, nullptr);
+    e.freed_early = false;
+    --waiting_connects_;
+    requests.push_back(to_request(id, *e.admitted, known_claim_));
+  }
+  if (requests.empty()) return;
+  claiming_ = true;
+  co_.store().claim(std::move(requests),
+                    co_.reply<std::vector<claim_result>>([this](const auto& results) {
+                      claiming_ = false;
+                      for (const claim_result& r : results) claimed(r);
+                      co_.reader().forget_early();
+                    }));
+}
+
+void claims::claimed(const claim_result& r) {
+  const key id = r.granted.id;
+  entry& e = entries_.at(id);
+  known_claim_ = std::max(known_claim_, r.granted.claim);
+  if (r.outcome == claim_outcome::busy || r.outcome == claim_outcome::outdated) {
+    requeue(e, std::exchange(e.admitted, nullptr));
+    if (r.outcome == claim_outcome::busy && r.owner != co_.view().self && !e.freed_early) {
+      e.blocked_by = r.owner;
+      blocked_.insert(id);
+      co_.poke(r.owner);
+    }
+    return advance(id);
+  }
+  hold(e, r.granted);
+  e.resumed = r.outcome == claim_outcome::resumed;
+  if (r.outcome == claim_outcome::will_first) requeue(e, std::exchange(e.admitted, nullptr));
+  if (r.outcome == claim_outcome::created)
+    loaded({.id = id, .client_id = e.client_id});
+  else
+    to_load_.push_back(id);
+}
+
+void claims::hold(entry& e, const grant& g) {
+  DUNLIN_INVARIANT(!e.held);
+  e.held = g;
+  e.blocked_by = 0;
+  blocked_.erase(g.id);
+  ++co_.node().inboxes->unfinished;
+  co_.reader().expect(g);
+}
+
+void claims::send_loads() {
+  loading_ = true;
+  co_.store().load(take_front(to_load_, batch_max),
+                   co_.reply<std::vector<session_row>>([this](std::vector<session_row> rows) {
+                     loading_ = false;
+                     for (session_row& row : rows) loaded(std::move(row));
+                   }));
+}
+
+void claims::loaded(session_row row) {
+  entries_.at(row.id).client_id = row.client_id;
+  co_.when_leased(
+      [this, row = std::make_shared<const session_row>(std::move(row))] { open(row->id, row); });
+}
+
+void claims::open(const key& id, const std::shared_ptr<const session_row>& row) {
+  entry& e = entries_.at(id);
+  // A CONNECT that was being claimed when the sweep took the session is not for this grant.
+  const bool for_client = e.admitted && !e.swept;
+  const auto c = for_client ? std::exchange(e.admitted, nullptr) : nullptr;
+  session_link::setup setup{.granted = *e.held, .row = row, .resumed = e.resumed};
+  if (c && is_abandoned(*c)) {
+    drop_connect(std::move(c->what.connection));
+    return release({.of = setup.granted});
+  }
+  if (c && !c->what.connection) return release({.of = setup.granted, .had_client = true});
+  setup.has_client = c != nullptr;
+  setup.stored = c && (e.resumed || c->what.request->session_expiry_s > 0);
+  co_.writer().add_publisher(e.client_id, setup.granted.queue, row->receipts);
+  const auto make = [c, setup, &shared = co_.shared()](registry& r) {
+    DUNLIN_INVARIANT(!r.find(setup.row->client_id));
+    const registry_entry& made =
+        r.make(setup.row->client_id, c ? c->what.connection->reactor() : r.home());
+    r.send(made.who,
+           session_task{[setup, &shared](session& s) { session_link::install(s, shared, setup); }});
+    shared.post([id = setup.granted.id, who = made.who](coordinator& co) {
+      co.claims().installed(id, who);
+    });
+    if (!c) return;
+    auto prepared = r.prepare(c->what);
+    prepared.attach.existed = setup.resumed;
+    r.attach_when_announced(prepared.entry, std::move(prepared.attach));
+  };
+  caf::anon_send(co_.node().registry_for(e.client_id), registry_task{make});
+}
+
+void claims::installed(const key& id, const session_actor& who) {
+  entry& e = entries_.at(id);
+  e.who = who;
+  co_.reader().attach(e.held->queue, who);
+  // Only now, so that its release cannot come before this call.
+  to_session(who, [](session_link& s) { s.registered(); });
+  advance(id);
+}
+
+// -- release --------------------------------------------------------------------------------------
+
+void claims::release(release_request r, net::connection_ptr closing) {
+  entry& e = entries_.at(r.of.id);
+  e.closing = std::move(closing);
+  co_.reader().detach(r.of.queue);
+  co_.groups().remove_member(r.of.queue);
+  co_.writer().remove_publisher(e.client_id);
+  if (std::exchange(e.who, session_actor()))
+    caf::anon_send(co_.node().registry_for(e.client_id),
+                   registry_task{[client_id = e.client_id](registry& reg) {
+                     reg.end(*reg.find(client_id), end_reason::stays_on_disk);
+                   }});
+  if (!has_status_rule(co_.node(), e.client_id)) return to_release_.push_back(std::move(r));
+  // The release forgets the connection. Until its tcpclean is in the spool, the session's row is
+  // what reports it if this node dies.
+  when_events_are_spooled(co_.node(), e.client_id,
+                          [&shared = co_.shared(), this, r = std::move(r)] {
+                            shared.post([this, r](coordinator&) { to_release_.push_back(r); });
+                          });
+}
+
+void claims::send_releases() {
+  auto requests = take_front(to_release_, batch_max);
+  std::ranges::sort(requests, {}, [](const release_request& r) { return r.of.id; });
+  std::vector<key> ids;
+  ids.reserve(requests.size());
+  for (const release_request& r : requests) ids.push_back(r.of.id);
+  releasing_ = true;
+  const auto released = [this, ids = std::move(ids)](const std::vector<int32_t>& waiting_nodes) {
+    releasing_ = false;
+    for (const key& id : ids) {
+      entry& e = entries_.at(id);
+      drop_connect(std::exchange(e.closing, nullptr));
+      e.held.reset();
+      e.swept = false;
+      advance(id);
+    }
+    co_.node().inboxes->unfinished -= ids.size();
+    for (const int32_t node : waiting_nodes) co_.poke(node);
+  };
+  co_.store().release(std::move(requests), co_.reply<std::vector<int32_t>>(released));
+}
+
+void claims::revoke(const grant& g) {
+  const auto found = entries_.find(g.id);
+  if (found == entries_.end()) return;
+  found->second.revoked_claim = std::max(found->second.revoked_claim, g.claim);
+  advance(g.id);
+}
+
+void claims::freed(const key& id) {
+  const auto found = entries_.find(id);
+  if (found == entries_.end()) return;
+  found->second.freed_early = true;
+  found->second.blocked_by = 0;
+  blocked_.erase(id);
+  advance(id);
+}
+
+// -- time -----------------------------------------------------------------------------------------
+
+void claims::on_beat() {
+  const auto is_live = [this](int32_t node) {
+    return std::ranges::any_of(co_.view().nodes,
+                               [&](const auto& row) { return row.id == node && !row.expelled; });
+  };
+  std::vector<key> unblocked;
+  for (const key& id : blocked_)
+    if (!is_live(entries_.at(id).blocked_by)) unblocked.push_back(id);
+  for (const key& id : unblocked) freed(id);
+}
+
+void claims::tick() {
+  if (co_.home().now_ms() < next_sweep_ms_) return;
+  next_sweep_ms_ = co_.home().now_ms() + sweep_interval_ms;
+  // Drops the CONNECTs whose clients have given up.
+  std::vector<key> waiting(blocked_.begin(), blocked_.end());
+  waiting.insert(waiting.end(), to_claim_.begin(), to_claim_.end());
+  for (const key& id : waiting)
+    if (entries_.contains(id)) advance(id);
+  send_sweep();
+}
+
+void claims::send_sweep() {
+  // A will must find the subscribers on all nodes.
+  if (sweeping_ || co_.node().starting || co_.node().draining || !co_.store().has_lease()) return;
+  sweeping_ = true;
+  co_.store().sweep(co_.reply<sweep_result>([this](const sweep_result& result) {
+    sweeping_ = false;
+    for (const grant& g : result.claimed) {
+      entry& e = entries_[g.id];
+      hold(e, g);
+      e.swept = true;
+      e.resumed = false;
+      to_load_.push_back(g.id);
+    }
+    if (result.more) next_sweep_ms_ = 0;
+  }));
+}
+
+void claims::flush() {
+  if (!releasing_ && !to_release_.empty()) send_releases();
+  if (!claiming_ && !to_claim_.empty() && co_.store().has_lease()) send_claims();
+  if (!loading_ && !to_load_.empty()) send_loads();
+}
+
+}  // namespace dunlin::inbox

@@ -1,0 +1,96 @@
+// The sessions that this node owns, and the CONNECTs that wait for theirs. A part of the
+// coordinator.
+//
+// A session changes hands only when its owner releases it or is expelled, also between two
+// connections at the same node. So the connections of a client ID never overlap, and one session
+// actor serves one claim.
+//
+//   CONNECT -> claim -> load -> the registry makes the session -> ... -> release
+//                `-> busy: the owner gets mail, releases, and this node gets mail -> claim
+#pragma once
+
+#include <absl/container/btree_set.h>
+#include <absl/container/flat_hash_set.h>
+#include <absl/container/node_hash_map.h>
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "broker/modes/postgresql/inbox/coordinator.hpp"
+
+namespace dunlin::inbox {
+
+// A CONNECT. Without a connection, an operator ends the session.
+struct pending_connect {
+  open_session what = {};
+  std::string presence = {};  // as in claim_request
+  uint64_t since_ms = 0;
+  bool ends_session = false;  // an operator's request, or a CONNECT that has replaced one
+};
+
+class claims {
+ public:
+  // Beyond it a CONNECT is refused with 0x89 (server busy).
+  static constexpr size_t waiting_connects_max = 100'000;
+
+  explicit claims(coordinator& c) : co_(c) {}
+
+  void connect(const std::shared_ptr<pending_connect>& c);
+  // The registry has made the session.
+  void installed(const key& id, const session_actor& who);
+  // All writes of the session have committed. `closing` is closed when the release has too.
+  void release(release_request r, net::connection_ptr closing = nullptr);
+  // Mail.
+  void revoke(const grant& g);
+  void freed(const key& id);
+
+  bool is_claiming() const { return claiming_; }
+  void on_beat();
+  void tick();
+  void flush();
+
+ private:
+  static constexpr size_t batch_max = 1000;
+  static constexpr uint64_t sweep_interval_ms = 1000;
+
+  struct entry {
+    std::string client_id;
+    std::shared_ptr<pending_connect> waiting;   // for its turn to be claimed
+    std::shared_ptr<pending_connect> admitted;  // is being claimed or loaded
+    std::optional<grant> held;
+    session_actor who;
+    net::connection_ptr closing;
+    int32_t blocked_by = 0;     // the node that has to release it or be expelled
+    int64_t revoked_claim = 0;  // mail may come before the response to that claim
+    bool freed_early = false;   // the same
+    bool resumed = false;
+    bool swept = false;  // the sweep has claimed it
+  };
+
+  void advance(const key& id);
+  void requeue(entry& e, std::shared_ptr<pending_connect> c);
+  bool is_abandoned(const pending_connect& c) const;
+  void send_claims();
+  void claimed(const claim_result& r);
+  void hold(entry& e, const grant& g);
+  void send_loads();
+  void loaded(session_row row);
+  void open(const key& id, const std::shared_ptr<const session_row>& row);
+  void send_releases();
+  void send_sweep();
+
+  coordinator& co_;
+  absl::node_hash_map<key, entry> entries_;
+  absl::btree_set<key> to_claim_;
+  absl::flat_hash_set<key> blocked_;
+  std::vector<key> to_load_;
+  std::vector<release_request> to_release_;
+  size_t waiting_connects_ = 0;
+  int64_t known_claim_ = 0;  // the highest one in any result
+  bool claiming_ = false, loading_ = false, releasing_ = false, sweeping_ = false;
+  uint64_t next_sweep_ms_ = 0;
+};
+
+}  // namespace dunlin::inbox

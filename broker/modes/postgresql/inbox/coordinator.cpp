@@ -1,0 +1,96 @@
+#include "broker/modes/postgresql/inbox/coordinator.hpp"
+
+#include "broker/modes/postgresql/inbox/claims.hpp"
+#include "broker/modes/postgresql/inbox/groups.hpp"
+#include "broker/modes/postgresql/inbox/kept_messages.hpp"
+#include "broker/modes/postgresql/inbox/reader.hpp"
+#include "broker/modes/postgresql/inbox/session_link.hpp"
+#include "broker/modes/postgresql/inbox/subscriptions.hpp"
+#include "broker/modes/postgresql/inbox/writer.hpp"
+#include "runtime/carried.hpp"
+
+namespace dunlin::inbox {
+
+void to_session(const session_actor& who, std::function<void(session_link&)> f) {
+  caf::anon_send(who, session_task{[f = std::move(f)](session& s) {
+                   if (session_link* link = session_link::of(s)) f(*link);
+                 }});
+}
+
+coordinator::coordinator(caf::actor_config& c, node_context& n, service& s)
+    : pinned(c),
+      node_(n),
+      service_(s),
+      claims_(std::make_unique<inbox::claims>(*this)),
+      subscriptions_(std::make_unique<inbox::subscriptions>(*this)),
+      writer_(std::make_unique<inbox::writer>(*this)),
+      reader_(std::make_unique<inbox::reader>(*this)),
+      groups_(std::make_unique<inbox::groups>(*this)),
+      kept_(std::make_unique<kept_messages>(*this)) {}
+
+coordinator::~coordinator() = default;
+
+coordinator::behavior_type coordinator::make_behavior() {
+  return {[this](publish_batch& b) { writer_->publish(std::move(b), current_sender()); },
+          [this](const coordinator_task& t) { t.run(*this); },
+          [this](const accepted&) { kept_->accepted_by_receiver(); }};
+}
+
+caf::invoke_message_result coordinator::consume(caf::mailbox_element& m) {
+  DUNLIN_TSAN_ACQUIRE(this);
+  current_element_ = &m;
+  if (auto* b = carried<publish_batch>(m))
+    writer_->publish(std::move(*b), current_sender());
+  else if (const auto* t = carried<coordinator_task>(m))
+    t->run(*this);
+  else
+    return pinned::consume(m);
+  return caf::invoke_message_result::consumed;
+}
+
+void coordinator::on_beat(cluster_view v) {
+  view_ = std::move(v);
+  if (store().has_lease())
+    for (const auto& f : std::exchange(awaiting_lease_, {})) f();
+  subscriptions_->version_exists(view_.routes_version);
+  claims_->on_beat();
+  if (!timer_.armed()) tick();
+}
+
+void coordinator::when_leased(std::function<void()> f) {
+  if (awaiting_lease_.empty() && store().has_lease()) return f();
+  awaiting_lease_.push_back(std::move(f));
+}
+
+void coordinator::poke(int32_t node, std::string appended) const {
+  for (const auto& row : view_.nodes)
+    if (row.id == node && !row.expelled) return service_.poke(row.name, std::move(appended));
+}
+
+void coordinator::after(uint64_t delay_ms, std::function<void()> f) {
+  delayed_anon_send(service_.actor, std::chrono::milliseconds(delay_ms),
+                    coordinator_task{[f = std::move(f)](coordinator&) { f(); }});
+}
+
+// What has collected leaves when the mailbox is empty.
+void coordinator::handled() {
+  if (view_.self == 0) return;  // the node has not joined yet
+  subscriptions_->flush();
+  claims_->flush();
+  writer_->flush();
+  kept_->flush();
+  groups_->flush();
+  reader_->flush();
+}
+
+void coordinator::tick() {
+  home().timers().set(timer_, home().now_ms() + 1);  // the next tick of the wheel
+  subscriptions_->tick();
+  claims_->tick();
+  kept_->tick();
+  writer_->tick();
+  reader_->poll_soon();
+  handled();
+}
+
+}  // namespace dunlin::inbox

@@ -1,0 +1,120 @@
+// The node's side of the sessions in the database. One actor, on the first reactor, with these
+// parts:
+//   claims.hpp         which sessions this node owns: claim, takeover, release, sweep
+//   subscriptions.hpp  stored subscriptions, the routes, and the barrier before SUBACK
+//   writer.hpp         published messages into inboxes
+//   reader.hpp         mail, and chunks out of inboxes
+//   groups.hpp         messages of shared subscriptions to members that have room
+//   kept_messages.hpp  retained and delayed messages
+//
+// Each part has one call of a kind under way while the next batch collects. Sessions and the
+// store reach the parts through the mailbox, so everything from one sender keeps its order.
+#pragma once
+
+#include <atomic>
+#include <functional>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "broker/modes/postgresql/inbox/store.hpp"
+#include "broker/routing/inbox_gate.hpp"
+#include "broker/routing/node_context.hpp"
+#include "runtime/local_message.hpp"
+#include "runtime/pinned.hpp"
+
+namespace dunlin::inbox {
+
+class claims;
+class coordinator;
+class groups;
+class kept_messages;
+class reader;
+class session_link;
+class subscriptions;
+class writer;
+
+struct coordinator_task {
+  std::function<void(coordinator&)> run;
+};
+using coordinator_actor =
+    caf::typed_actor<caf::reacts_to<publish_batch>, caf::reacts_to<coordinator_task>,
+                     caf::reacts_to<accepted>>;
+
+// Tells the node with this name, or with an empty one all nodes, to poll now. With `appended`
+// (pack.hpp) it need not. Polling alone is correct, only slower.
+using poke_function = std::function<void(const std::string& node, std::string appended)>;
+
+// What every thread may use.
+struct service {
+  std::unique_ptr<shared_store> store;
+  poke_function poke;
+  coordinator_actor actor = {};
+  // Of store.postgresql; set before the first beat.
+  uint32_t batch_interval_ms = 0, ack_interval_ms = 0;
+
+  void post(std::function<void(coordinator&)> f) const {
+    caf::anon_send(actor, coordinator_task{std::move(f)});
+  }
+};
+
+// Runs `f` on the session's reactor, unless the session has ended.
+void to_session(const session_actor& who, std::function<void(session_link&)> f);
+
+class coordinator final : public pinned<coordinator_actor::base> {
+ public:
+  coordinator(caf::actor_config& c, node_context& n, service& s);
+  ~coordinator() override;
+  const char* name() const override { return "inbox_coordinator"; }
+  behavior_type make_behavior() override;
+  caf::invoke_message_result consume(caf::mailbox_element& m) override;
+
+  node_context& node() const { return node_; }
+  service& shared() const { return service_; }
+  shared_store& store() const { return *service_.store; }
+  inbox::claims& claims() const { return *claims_; }
+  inbox::subscriptions& subscriptions() const { return *subscriptions_; }
+  inbox::writer& writer() const { return *writer_; }
+  inbox::reader& reader() const { return *reader_; }
+  inbox::groups& groups() const { return *groups_; }
+  kept_messages& kept() const { return *kept_; }
+  const cluster_view& view() const { return view_; }
+
+  void on_beat(cluster_view v);
+  // Runs `f` now, or when the node has a lease again. Keeps the order of its calls.
+  void when_leased(std::function<void()> f);
+  void poke(int32_t node, std::string appended = {}) const;
+  // Runs `f` in this actor later, with a finer resolution than the timer wheel has.
+  void after(uint64_t delay_ms, std::function<void()> f);
+
+  // A callback for the store that runs `f` in this actor.
+  template <class T, class F>
+  shared_store::reply<T> reply(F f) const {
+    return [&s = service_, f = std::move(f)](T result) mutable {
+      s.post([f = std::move(f), result = std::move(result)](coordinator&) mutable {
+        f(std::move(result));
+      });
+    };
+  }
+
+ private:
+  void handled() override;
+  void tick();
+
+  node_context& node_;
+  service& service_;
+  cluster_view view_;
+  std::vector<std::function<void()>> awaiting_lease_;
+  std::unique_ptr<inbox::claims> claims_;
+  std::unique_ptr<inbox::subscriptions> subscriptions_;
+  std::unique_ptr<inbox::writer> writer_;
+  std::unique_ptr<inbox::reader> reader_;
+  std::unique_ptr<inbox::groups> groups_;
+  std::unique_ptr<kept_messages> kept_;
+  net::member_timer<&coordinator::tick> timer_{*this};
+};
+
+}  // namespace dunlin::inbox
+
+DUNLIN_LOCAL_MESSAGE(dunlin::inbox::coordinator_task)

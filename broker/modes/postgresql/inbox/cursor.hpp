@@ -1,0 +1,113 @@
+// A session's place in its inbox: what has been fetched, sent and acknowledged. Pure.
+//
+// The position of a message is its sequence number in core::outgoing. So every node derives the
+// same packet identifier, and nothing is written before a PUBLISH leaves.
+//
+//   cursor c(row.at, false);
+//   if (const auto from = c.begin_fetch()) ...;  c.end_fetch(chunks, offset_ms);
+//   c.send(to_client, policy, out, tally);
+//   if (const auto r = c.report(to_client)) ...;  // when it has committed: c.committed(...)
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "broker/core/outgoing.hpp"
+#include "broker/core/ring.hpp"
+#include "broker/modes/postgresql/inbox/store.hpp"
+
+namespace dunlin::inbox {
+
+class cursor {
+ public:
+  cursor(const positions& at, bool sent_is_estimate);
+
+  // -- from the database --
+  // A chunk that was just appended. If there is room it is kept, which saves fetching it.
+  void announce(const chunk& c, int64_t offset_ms);
+  // The position to fetch from, if a fetch is needed and none is under way.
+  std::optional<uint64_t> begin_fetch();
+  void end_fetch(const std::vector<chunk>& found, int64_t offset_ms);
+
+  // -- to the client --
+  struct policy {
+    uint64_t now_ms = 0;
+    size_t out_bytes_max = 0;
+    uint64_t backlog_max = ~0ull;  // beyond it the oldest messages are dropped
+  };
+  // Sends what the client's window allows.
+  void send(core::outgoing& to_client, const policy& p, std::string& out, core::tally& t);
+  // For a session that is not stored: removes what is fetched, which is finished from then on.
+  std::vector<core::delivery> take_all();
+  // Of the messages in the inbox now, only those pass that have such a topic.
+  void keep_only(std::function<bool(std::string_view topic)> filter);
+  // A PUBREC has come. Its PUBREL follows from committed().
+  void note_pubrec() { has_pubrec_ = true; }
+
+  // -- to the database --
+  struct report_due {
+    progress done = {};
+    bool urgent = false;  // something waits for committed()
+  };
+  // `to_client` is null for a session that is not stored, also below.
+  std::optional<report_due> report(const core::outgoing* to_client);
+  // Returns the number of PUBRELs that it has appended.
+  size_t committed(const progress& done, const core::outgoing& to_client, std::string& out);
+  positions at_release(const core::outgoing* to_client) const;
+  // Messages that a former connection may have received are still to be sent again.
+  bool has_retransmissions() const { return position() < loaded_.sent; }
+  bool sent_is_estimate() const { return sent_is_estimate_ && has_retransmissions(); }
+
+  uint64_t position() const { return buffer_.empty() ? fetched_ : buffer_[0].position; }
+  uint64_t next() const { return next_; }
+  bool has_fetched() const { return !buffer_.empty(); }
+
+ private:
+  struct entry {
+    uint64_t position = 0;
+    core::delivery what = {};  // without a message: it was damaged
+  };
+  struct extent {  // of a chunk that is not freed yet
+    uint64_t last = 0;
+    uint32_t count = 0, bytes = 0;
+  };
+  static constexpr uint64_t packet_ids = 65'535;
+  static constexpr size_t copies_bytes_max = 1 << 20;
+
+  void add(const chunk& c, int64_t offset_ms);
+  bool has_room() const;
+  void unpack_copies();
+  entry pop();
+  uint64_t core::tally::*why_dropped(const entry& e, const policy& p) const;
+  void send_one(entry e, core::outgoing& to_client, const policy& p, std::string& out,
+                core::tally& t);
+  uint64_t released_mark(const core::outgoing& to_client);
+  uint64_t finished(const core::outgoing* to_client) const;
+
+  const positions loaded_;
+  const bool sent_is_estimate_;
+  uint64_t next_;                          // as far as this node knows
+  uint64_t fetched_;                       // the end of buffer_
+  std::optional<uint64_t> next_at_fetch_;  // while one is under way
+  core::ring<entry> buffer_;
+  size_t buffer_bytes_ = 0;
+  // Announced chunks beyond buffer_, with their offset_ms, by first position. Without them, a
+  // session that has fallen behind once would have to fetch every later chunk.
+  std::map<uint64_t, std::pair<chunk, int64_t>> copies_;
+  size_t copies_bytes_ = 0;
+  core::ring<extent> extents_;
+  progress reported_;
+  uint64_t urgent_acked_;  // the last one that was reported as urgent
+  progress committed_;
+  bool has_pubrec_ = false;
+  std::function<bool(std::string_view)> filter_;
+  uint64_t filter_end_ = 0;
+};
+
+}  // namespace dunlin::inbox

@@ -1,0 +1,159 @@
+#include "broker/modes/postgresql/inbox/kept_messages.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "broker/modes/postgresql/inbox/pack.hpp"
+#include "broker/routing/router.hpp"
+
+namespace dunlin::inbox {
+namespace {
+
+// A removal stays this long, so that a node with an older value learns of it.
+constexpr int64_t removal_kept_ms = int64_t{24} * 3'600'000;
+
+bool is_at_delayed_limit(const node_context& n) {
+  return n.inboxes->delayed_messages >= n.limits().delayed_messages_max() ||
+         n.inboxes->delayed_bytes >= n.limits().delayed_bytes_max();
+}
+
+}  // namespace
+
+void kept_messages::keep(const std::vector<kept_message>& all, std::function<void(bool)> done) {
+  const bool has_delayed = std::ranges::any_of(all, [](const auto& m) { return m.delay_s != 0; });
+  const bool refuses =
+      done && has_delayed && (co_.store().is_full() || is_at_delayed_limit(co_.node()));
+  if (batches_.empty() || batches_.back().bytes >= batch_bytes_max) batches_.emplace_back();
+  batch& b = batches_.back();
+  const int64_t offset_ms = co_.store().wall_clock_offset_ms();
+  for (const kept_message& m : all) {
+    if (m.delay_s != 0 && refuses) {
+      co_.home().count().published.add();
+      co_.home().count().refused.add();
+      continue;
+    }
+    std::string packed = pack_published(m.msg, m.from, offset_ms);
+    b.bytes += packed.size();
+    if (m.delay_s != 0) {
+      b.delayed.push_back({m.delay_s, std::move(packed)});
+      continue;
+    }
+    const key id = postgresql::key_of(m.msg->topic());
+    const int64_t now_ms = static_cast<int64_t>(co_.home().now_ms()) + offset_ms;
+    b.retained[id] = {
+        id, m.msg->stamp(),
+        m.msg->payload().empty() ? now_ms + removal_kept_ms : expiry_of(*m.msg, offset_ms),
+        std::move(packed)};
+  }
+  if (done) b.done.emplace_back([done = std::move(done), refuses](bool) { done(!refuses); });
+}
+
+void kept_messages::send_batch() {
+  batch b = std::move(batches_.front());
+  batches_.pop_front();
+  std::vector<retained_row> retained;
+  retained.reserve(b.retained.size());
+  for (auto& [id, row] : b.retained) retained.push_back(std::move(row));
+  writing_ = true;
+  ++co_.node().inboxes->unfinished;
+  co_.store().keep(std::move(retained), std::move(b.delayed),
+                   co_.reply<bool>([this, done = std::move(b.done)](bool) {
+                     writing_ = false;
+                     --co_.node().inboxes->unfinished;
+                     for (const auto& f : done) f(true);
+                   }));
+}
+
+// -- retained messages of other nodes -------------------------------------------------------------
+
+void kept_messages::load_retained() {
+  loading_ = true;
+  co_.store().load_retained(
+      retained_version_, co_.reply<retained_page>([this](const retained_page& p) {
+        give_to_shards(p.rows);
+        loading_ = false;
+        const bool is_complete = std::exchange(retained_version_, p.version) == p.version;
+        if (is_complete) co_.node().inboxes->has_retained = true;
+        if (!is_complete && (!p.rows.empty() || !co_.node().inboxes->has_retained)) load_retained();
+      }));
+}
+
+void kept_messages::give_to_shards(const std::vector<retained_row>& rows) {
+  const node_context& node = co_.node();
+  const int64_t offset_ms = co_.store().wall_clock_offset_ms();
+  std::vector<publish_batch> batches(node.shards.size());
+  for (const retained_row& row : rows) {
+    core::publisher from;
+    mqtt::message_ptr msg = unpack_published(row.message, offset_ms, from);
+    if (!msg) continue;
+    msg->set_stamp(row.stamp);
+    const size_t shard = node.shard_of(msg->topic());
+    batches[shard].items.push_back({std::move(msg)});
+  }
+  for (size_t i = 0; i < batches.size(); ++i) {
+    batches[i].from.what = core::publisher::kind::copy;
+    if (!batches[i].items.empty()) caf::anon_send(node.shards[i], std::move(batches[i]));
+  }
+}
+
+// -- delayed messages that are due ----------------------------------------------------------------
+
+void kept_messages::claim_delayed() {
+  // They must find the subscribers on all nodes.
+  const bool wants_more = !co_.node().starting && !co_.node().draining;
+  if (!wants_more && claimed_.empty()) return;
+  publishing_ = true;
+  ++co_.node().inboxes->unfinished;
+  const auto claimed = [this](std::vector<int64_t> ids) {
+    claimed_ = std::move(ids);
+    if (claimed_.empty()) {
+      publishing_ = false;
+      --co_.node().inboxes->unfinished;
+      return;
+    }
+    co_.store().load_delayed(
+        claimed_, co_.reply<std::vector<std::string>>([this](const auto& all) { publish(all); }));
+  };
+  co_.store().claim_delayed(std::exchange(claimed_, {}), wants_more,
+                            co_.reply<std::vector<int64_t>>(claimed));
+}
+
+void kept_messages::publish(const std::vector<std::string>& messages) {
+  router& r = router::of_this_thread();
+  auto& counters = co_.home().count();
+  responses_due_ = 1;
+  for (const std::string& packed : messages) {
+    core::publisher from;
+    mqtt::message_ptr msg = unpack_published(packed, co_.store().wall_clock_offset_ms(), from);
+    counters.delayed_published.add();
+    if (!msg || msg->expired(co_.home().now_ms())) {
+      counters.published.add();
+      counters.expired.add();
+      continue;
+    }
+    r.add(co_.node(), {std::move(msg)});
+    responses_due_ += r.send_all(co_, co_.node(), 0, from);
+  }
+  accepted_by_receiver();
+}
+
+void kept_messages::accepted_by_receiver() {
+  if (--responses_due_ > 0) return;
+  claim_delayed();
+  --co_.node().inboxes->unfinished;
+}
+
+// -- time -----------------------------------------------------------------------------------------
+
+void kept_messages::tick() {
+  if (co_.home().now_ms() < next_poll_ms_ || !co_.store().has_lease()) return;
+  next_poll_ms_ = co_.home().now_ms() + poll_interval_ms;
+  if (!loading_) load_retained();
+  if (!publishing_) claim_delayed();
+}
+
+void kept_messages::flush() {
+  if (!writing_ && !batches_.empty()) send_batch();
+}
+
+}  // namespace dunlin::inbox

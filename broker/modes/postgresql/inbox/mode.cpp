@@ -1,0 +1,133 @@
+#include "broker/modes/postgresql/inbox/mode.hpp"
+
+#include <utility>
+
+#include "broker/modes/postgresql/inbox/claims.hpp"
+#include "broker/modes/postgresql/inbox/kept_messages.hpp"
+#include "broker/modes/postgresql/inbox/pack.hpp"
+#include "broker/modes/postgresql/inbox/reader.hpp"
+#include "broker/modes/postgresql/inbox/session_link.hpp"
+#include "broker/session/observe/presence.hpp"
+#include "broker/session/ownership/registry.hpp"
+
+namespace dunlin::inbox {
+namespace {
+
+class leased_registry final : public registry_ownership {
+ public:
+  leased_registry(registry& r, const service& shared) : registry_ownership(r), shared_(shared) {}
+
+  void acquire(open_session& o) override {
+    const std::string& client_id = o.request->client_id;
+    std::string packed;
+    if (has_status_rule(registry_.node(), client_id)) {
+      const auto e = presence_event(rules::client_event_kind::tcpclean, client_id, *o.connection);
+      packed = pack_presence({e.channel_id, e.client_ip});
+    }
+    claim({std::move(o), std::move(packed)});
+  }
+
+  // As a clean start without a client, so it works wherever the session is.
+  void evict(const std::string& client_id) override {
+    if (const registry_entry* e = registry_.find(client_id))
+      registry_.send(e->who, disconnect_client{client_id, mqtt::reason::administrative_action,
+                                               "an operator has ended its session"});
+    auto request = std::make_shared<connect_request>();
+    request->client_id = client_id;
+    claim({.what = {nullptr, std::move(request)}, .ends_session = true});
+  }
+
+ private:
+  void claim(pending_connect c) {
+    shared_.post([c = std::make_shared<pending_connect>(std::move(c))](coordinator& co) {
+      co.claims().connect(c);
+    });
+  }
+
+  const service& shared_;
+};
+
+class leased_ownership final : public session_ownership {
+ public:
+  explicit leased_ownership(const service& shared) : shared_(shared) {}
+
+  std::unique_ptr<registry_ownership> for_registry(registry& r) override {
+    return std::make_unique<leased_registry>(r, shared_);
+  }
+  void connecting(session& s, const attach_connection& a) override {
+    session_link::of(s)->connecting(a);
+  }
+  void disconnected(session& s, bool) override { session_link::of(s)->disconnected(); }
+  void will_is_due(session_base& s, will_cause) override { session_link::of(s)->will_is_due(); }
+  void will_changed(session_base& s) override { session_link::of(s)->will_changed(); }
+
+ private:
+  const service& shared_;
+};
+
+class inbox_storage final : public session_storage {
+ public:
+  bool is_durable() const override { return true; }
+  void head_changed(session_base& s) override { session_link::of(s)->connected(); }
+
+  bool admits(session_base& s, std::string_view filter, const core::subscription& wanted) override {
+    return session_link::of(s)->admits(filter, wanted);
+  }
+  bool subscription_changed(session_base& s, std::string_view filter,
+                            const core::subscription* wanted, bool with_retained) override {
+    return session_link::of(s)->subscription_changed(filter, wanted, with_retained);
+  }
+  bool stores_subscriptions(session_base& s) override {
+    return session_link::of(s)->stores_subscriptions();
+  }
+  using session_storage::when_stored;
+  void when_stored(session_base& s, subscribed response) override {
+    session_link::of(s)->when_subscribed(response);
+  }
+
+  // Messages in flight stay in the inbox, and count again at the node that resends them.
+  void unload(client_host& s, core::tally&) override {
+    if (!s.status().is_stored() || s.state().expiry_s() == 0) return;
+    core::tally in_flight;
+    s.state().to_client.clear(in_flight);
+    s.home().count().published.sub(in_flight.session_ended);
+    s.home().count().queued.sub(in_flight.session_ended);
+  }
+
+  amount backlog(session_base& s) override { return {.messages = session_link::of(s)->backlog()}; }
+  void refill(client_host& s) override { session_link::of(s)->refill(); }
+  void keep_only(client_host& s, topic_filter f) override {
+    session_link::of(s)->keep_only(std::move(f));
+  }
+  void progress(session_base& s, core::tally&) override { session_link::of(s)->report(); }
+};
+
+}  // namespace
+
+std::unique_ptr<service> start(caf::actor_system& system, node_context& n,
+                               std::unique_ptr<shared_store> store, poke_function poke) {
+  auto made = std::make_unique<service>(service{std::move(store), std::move(poke)});
+  service& shared = *made;
+  n.inboxes = std::make_shared<inbox_gate>();
+  shared.actor = spawn_pinned<coordinator>(system, *n.reactors[0], n, shared);
+  inbox_gate& gate = *n.inboxes;
+  gate.writer = caf::actor_cast<inbox_writer_actor>(shared.actor);
+  gate.has_lease = [&shared, &gate] { return gate.has_routes && shared.store->has_lease(); };
+  gate.on_poke = [&shared] { shared.post([](coordinator& co) { co.reader().poll_soon(); }); };
+  gate.on_append = [&shared](std::string appended) {
+    shared.post([appended = std::move(appended)](coordinator& co) { co.reader().take(appended); });
+  };
+  gate.keep = [&shared](std::vector<kept_message> all, std::function<void(bool)> done) {
+    shared.post([all = std::move(all), done = std::move(done)](coordinator& co) {
+      co.kept().keep(all, done);
+    });
+  };
+  n.ownership = std::make_shared<leased_ownership>(shared);
+  n.storage = std::make_shared<inbox_storage>();
+  shared.store->observe([&shared](cluster_view v) {
+    shared.post([v = std::move(v)](coordinator& co) { co.on_beat(v); });
+  });
+  return made;
+}
+
+}  // namespace dunlin::inbox

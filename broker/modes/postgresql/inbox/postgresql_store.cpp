@@ -1,0 +1,458 @@
+#include "broker/modes/postgresql/inbox/postgresql_store.hpp"
+
+#include <algorithm>
+#include <chrono>
+#include <cstdlib>
+#include <cstring>
+
+#include "base/bytes.hpp"
+#include "base/log.hpp"
+#include "base/log_writer.hpp"
+#include "base/wall_clock.hpp"
+#include "broker/mqtt/topic.hpp"
+
+namespace dunlin::inbox {
+namespace {
+
+using postgresql::array;
+using postgresql::bytea;
+using postgresql::field;
+using postgresql::parameters;
+using postgresql::row;
+using postgresql::rows;
+
+constexpr int32_t member_option = 512;
+constexpr int32_t sweep_max = 1000, mail_max = 64, delayed_max = 64;
+constexpr int32_t retained_page_rows = 5000, retained_page_bytes = 4 << 20;
+
+int32_t encode_options(const mqtt::subscription_options& o) {
+  return o.qos | (o.no_local ? 4 : 0) | (o.retain_as_published ? 8 : 0) | o.retain_handling << 4;
+}
+
+// One array parameter from a member of each element. An empty `Optional` text becomes NULL.
+template <class T, bool Optional = false, class Range, class Get>
+array<T> column(const Range& all, const Get& get) {
+  array<T> values;
+  for (const auto& element : all) {
+    decltype(auto) value = std::invoke(get, element);
+    if constexpr (!std::is_same_v<T, bytea>)
+      values.push_back(static_cast<T>(value));
+    else if (Optional && value.empty())
+      values.push_null();
+    else
+      values.push_back(std::string_view(value));
+  }
+  return values;
+}
+
+template <class T>
+array<T> column(const std::vector<T>& all) {
+  return column<T>(all, std::identity());
+}
+
+template <class T, class Element>
+array<T> nullable_column(const std::vector<Element>& all, std::optional<T> Element::*member) {
+  array<T> values;
+  for (const Element& e : all) e.*member ? values.push_back(*(e.*member)) : values.push_null();
+  return values;
+}
+
+// The result of a write: big-endian numbers, one after the other.
+class result_reader {
+ public:
+  explicit result_reader(std::string_view bytes) : in_(bytes) {}
+  bool at_end() const { return in_.rest().empty() || !in_.whole(); }
+  int32_t int32() { return static_cast<int32_t>(__builtin_bswap32(in_.number<uint32_t>())); }
+  int64_t int64() { return static_cast<int64_t>(__builtin_bswap64(in_.number<uint64_t>())); }
+  key uuid() { return in_.number<key>(); }
+
+ private:
+  byte_reader in_;
+};
+
+// A lane fails only when the node stops, or for a bug in the SQL. After such a bug the node's
+// memory no longer agrees with the database, which has everything that was acknowledged.
+bool succeeded(const absl::Status& s) {
+  if (s.ok() || absl::IsCancelled(s)) return s.ok();
+  log::error("session_call_failed", {{"why", std::string(s.message())},
+                                     {"hint", "the node exits; please report this bug"}});
+  log::flush();
+  std::quick_exit(1);
+}
+
+template <class T, class Decode>
+postgresql::lane::write_callback decoded_write(shared_store::reply<T> done, Decode decode) {
+  return [done = std::move(done), decode](const absl::StatusOr<std::string>& result) {
+    if (!succeeded(result.status())) return;
+    result_reader in(*result);
+    done(decode(in));
+  };
+}
+
+template <class T, class Decode>
+postgresql::lane::read_callback decoded_read(shared_store::reply<T> done, Decode decode) {
+  return [done = std::move(done), decode](const absl::StatusOr<rows>& result) {
+    if (succeeded(result.status())) done(decode(*result));
+  };
+}
+
+uint64_t unsigned_of(const field& f) { return static_cast<uint64_t>(f.int64()); }
+
+session_row to_session(const row& r) {
+  session_row s{.id = r[0].uuid(),
+                .client_id = std::string(r[1].bytes()),
+                .user_name = std::string(r[2].bytes()),
+                .expiry_s = static_cast<uint32_t>(r[3].int64()),
+                .flags = r[4].int32(),
+                .at = {unsigned_of(r[5]), unsigned_of(r[6]), unsigned_of(r[7]), unsigned_of(r[8])},
+                .will = std::string(r[9].bytes())};
+  const auto filters = r[10].elements(), options = r[11].elements(), ids = r[12].elements();
+  for (size_t i = 0; i < filters.size(); ++i)
+    s.subscriptions.emplace_back(filters[i].bytes(),
+                                 decode_subscription(options[i].int32(), ids[i].int32()));
+  const auto packets = r[13].elements(), through = r[14].elements(), routed = r[15].elements();
+  for (size_t i = 0; i < packets.size(); ++i)
+    s.receipts.push_back(
+        {static_cast<uint16_t>(packets[i].int32()), through[i].uuid(), routed[i].boolean()});
+  return s;
+}
+
+poll_result to_poll_result(const rows& all) {
+  poll_result p;
+  for (const row r : all) {
+    const int32_t kind = r[0].int32();
+    if (const int64_t id = r[1].int64(); id != 0 && (p.mail.empty() || p.mail.back() != id))
+      p.mail.push_back(id);
+    if (kind == 'w' || kind == 'c')
+      (kind == 'w' ? p.announced : p.fetched)
+          .push_back({r[3].int64(), unsigned_of(r[4]), static_cast<uint32_t>(r[5].int32()),
+                      std::string(r[6].bytes()), std::string(r[7].bytes())});
+    else if (kind == 'r')
+      p.revoked.push_back({.id = r[2].uuid(), .claim = r[3].int64()});
+    else if (kind == 'f')
+      p.freed.push_back(r[2].uuid());
+    else if (kind == 'g')
+      p.groups.emplace_back(r[2].uuid(), unsigned_of(r[3]));
+    else
+      p.routes_version = r[3].int64();
+  }
+  p.more_mail = p.mail.size() >= mail_max;
+  return p;
+}
+
+append_result to_append_result(result_reader& in) {
+  append_result r;
+  r.expired = static_cast<uint64_t>(in.int64());
+  r.dropped = static_cast<uint64_t>(in.int64());
+  for (int32_t left = in.int32(); left > 0; --left) r.crowded.push_back(in.int64());
+  for (int32_t left = in.int32(); left > 0; --left) {
+    const int32_t owner = in.int32();
+    r.mail.emplace_back(owner, in.int64());
+  }
+  while (!in.at_end())
+    r.owned.push_back({static_cast<size_t>(in.int32() - 1), static_cast<uint32_t>(in.int32()),
+                       static_cast<uint64_t>(in.int64()), in.int32(), in.int64()});
+  return r;
+}
+
+// Large limits mean "none", and must leave room for the sums in the SQL.
+int64_t as_limit(uint64_t limit) {
+  return static_cast<int64_t>(std::min<uint64_t>(limit, uint64_t{1} << 60));
+}
+
+class postgresql_store final : public shared_store {
+ public:
+  explicit postgresql_store(postgresql::database& db) : db_(db) {}
+
+  bool has_lease() const override { return db_.has_lease(); }
+  bool is_full() const override { return db_.is_full(); }
+  int64_t wall_clock_offset_ms() const override {
+    const auto now = std::chrono::steady_clock::now().time_since_epoch();
+    return wall_clock_ms() - std::chrono::duration_cast<std::chrono::milliseconds>(now).count();
+  }
+  void observe(reply<cluster_view> on_beat) override { db_.observe(std::move(on_beat)); }
+  void beat_now() override { db_.beat_now(); }
+  void set_routes_seen(int64_t version) override { db_.set_routes_seen(version); }
+
+  void claim(std::vector<claim_request> all, reply<std::vector<claim_result>> done) override;
+  void load(std::vector<key> ids, reply<std::vector<session_row>> done) override;
+  void release(std::vector<release_request> all, reply<std::vector<int32_t>> done) override;
+  void sweep(reply<sweep_result> done) override;
+  void subscribe(std::vector<subscription_change> changes, reply<int64_t> done) override;
+  void prune_routes(reply<int64_t> done) override;
+  void load_routes(int64_t after_version, reply<route_update> done) override;
+  void match(match_request r, reply<match_result> done) override;
+  void append(std::shared_ptr<const append_request> r, reply<append_result> done) override;
+  void poll(poll_request r, reply<poll_result> done) override;
+  void take(std::vector<take_request> all, reply<std::vector<take_result>> done) override;
+  void keep(std::vector<retained_row> retained, std::vector<delayed_row> delayed,
+            reply<bool> done) override;
+  void load_retained(int64_t after_version, reply<retained_page> done) override;
+  void claim_delayed(std::vector<int64_t> published, bool more,
+                     reply<std::vector<int64_t>> done) override;
+  void load_delayed(std::vector<int64_t> ids, reply<std::vector<std::string>> done) override;
+
+ private:
+  postgresql::lane& match_reader() { return db_.reader(0); }
+  postgresql::lane& session_reader() { return db_.reader(1); }
+
+  postgresql::database& db_;
+  // Of the last load_routes(). The lane may outlive the store.
+  struct loaded_routes {
+    std::atomic<int64_t> version{-1}, server{0};
+  };
+  const std::shared_ptr<loaded_routes> loaded_ = std::make_shared<loaded_routes>();
+};
+
+void postgresql_store::claim(std::vector<claim_request> all,
+                             reply<std::vector<claim_result>> done) {
+  using request = claim_request;
+  parameters p(
+      column<key>(all, &request::id), column<bytea>(all, &request::client_id),
+      column<bytea>(all, &request::user_name), column<bool>(all, &request::clean_start),
+      column<bool>(all, &request::same_user_only), column<int64_t>(all, &request::expiry_s),
+      column<bytea, true>(all, &request::will), column<int64_t>(all, &request::will_delay_s),
+      column<bytea, true>(all, &request::presence), column<int64_t>(all, &request::known_claim));
+  std::vector<key> ids;
+  ids.reserve(all.size());
+  for (const request& r : all) ids.push_back(r.id);
+  const auto decode = [ids = std::move(ids)](result_reader& in) {
+    std::vector<claim_result> results;
+    results.reserve(ids.size());
+    for (const key& id : ids)
+      results.push_back(
+          {static_cast<claim_outcome>(in.int32()), in.int32(), {id, in.int64(), in.int64()}});
+    return results;
+  };
+  db_.sessions().write("claim", std::move(p), decoded_write(std::move(done), decode));
+}
+
+void postgresql_store::load(std::vector<key> ids, reply<std::vector<session_row>> done) {
+  const auto decode = [](const rows& all) {
+    std::vector<session_row> sessions;
+    for (const row r : all) sessions.push_back(to_session(r));
+    return sessions;
+  };
+  session_reader().read("load_sessions", parameters(column(ids)),
+                        decoded_read(std::move(done), decode));
+}
+
+void postgresql_store::release(std::vector<release_request> all, reply<std::vector<int32_t>> done) {
+  using request = release_request;
+  array<int64_t> routed_queues;
+  array<int32_t> routed_packets;
+  for (const request& r : all)
+    for (const uint16_t id : r.routed) {
+      routed_queues.push_back(r.of.queue);
+      routed_packets.push_back(id);
+    }
+  parameters p(column<key>(all, [](const request& r) { return r.of.id; }),
+               column<int64_t>(all, [](const request& r) { return r.of.claim; }),
+               column<bool>(all, &request::had_client), column<bool>(all, &request::keeps_will),
+               column<int64_t>(all, &request::expiry_s), column<int32_t>(all, &request::flags),
+               column<int64_t>(all, [](const request& r) { return r.at.acked; }),
+               column<int64_t>(all, [](const request& r) { return r.at.released; }),
+               column<int64_t>(all, [](const request& r) { return r.at.sent; }),
+               std::move(routed_queues), std::move(routed_packets), will_grace_s);
+  const auto decode = [](result_reader& in) {
+    std::vector<int32_t> nodes;
+    while (!in.at_end()) nodes.push_back(in.int32());
+    return nodes;
+  };
+  db_.sessions().write("release", std::move(p), decoded_write(std::move(done), decode));
+}
+
+void postgresql_store::sweep(reply<sweep_result> done) {
+  const auto decode = [](result_reader& in) {
+    sweep_result r{.more = in.int32() >= sweep_max};
+    while (!in.at_end()) r.claimed.push_back({in.uuid(), in.int64(), in.int64()});
+    return r;
+  };
+  db_.sessions().write("sweep", parameters(will_grace_s, sweep_max),
+                       decoded_write(std::move(done), decode));
+}
+
+void postgresql_store::subscribe(std::vector<subscription_change> changes, reply<int64_t> done) {
+  db_.sessions().write("subscribe", subscribe_parameters(changes),
+                       decoded_write(std::move(done), std::mem_fn(&result_reader::int64)));
+}
+
+void postgresql_store::prune_routes(reply<int64_t> done) {
+  db_.sessions().write("prune_routes", {},
+                       decoded_write(std::move(done), std::mem_fn(&result_reader::int64)));
+}
+
+void postgresql_store::load_routes(int64_t after_version, reply<route_update> done) {
+  const auto decode = [loaded = loaded_](const rows& all) {
+    route_update u{.version = all[0][0].int64(), .replaces = all[0][4].boolean()};
+    loaded->version = u.version;
+    loaded->server = all[0][5].int64();
+    for (const row r : all) {
+      if (!r[1].is_null())
+        u.added.push_back(
+            {std::string(r[1].bytes()), std::string(r[2].bytes()), std::string(r[3].bytes())});
+    }
+    return u;
+  };
+  session_reader().read("load_routes", parameters(after_version),
+                        decoded_read(std::move(done), decode));
+}
+
+void postgresql_store::match(match_request r, reply<match_result> done) {
+  using filter = std::pair<key, key>;
+  const auto decode = [filters = r.filters.size(), clients = r.clients.size()](const rows& all) {
+    match_result result(filters + clients);
+    for (const row found : all) {
+      const int32_t at = found[0].int32();
+      const size_t index = static_cast<size_t>(std::abs(at) - 1) + (at < 0 ? filters : 0);
+      result[index].push_back({found[1].uuid(), found[2].int64(),
+                               decode_subscription(found[3].int32(), found[4].int32()),
+                               std::string(found[5].bytes())});
+    }
+    return result;
+  };
+  match_reader().read_unconfirmed(
+      "match_subscriptions",
+      parameters(column<key>(r.filters, &filter::first), column<key>(r.filters, &filter::second),
+                 static_cast<int32_t>(r.page), column(r.clients), loaded_->server.load()),
+      decoded_read(std::move(done), decode));
+}
+
+void postgresql_store::append(std::shared_ptr<const append_request> r, reply<append_result> done) {
+  using change = queue_change;
+  const auto of_progress = [&](uint64_t progress::*member) {
+    return column<int64_t>(r->queues, [member](const change& c) { return c.done.*member; });
+  };
+  const auto size_of = [&](const change& c) {
+    return c.pack.size() + (c.body != 0 ? r->bodies[c.body - 1].size() : 0);
+  };
+  parameters p(
+      column<key>(r->queues, &change::id), column<int64_t>(r->queues, &change::queue),
+      column<int32_t>(r->queues, &change::count), column<int32_t>(r->queues, &change::exempt),
+      column<bytea>(r->queues, &change::pack), column<int32_t>(r->queues, size_of),
+      column<int32_t>(r->queues, &change::body), column<bytea>(r->bodies, std::identity()),
+      column<int64_t>(r->queues, &change::expires_ms), of_progress(&progress::acked_from),
+      of_progress(&progress::acked), of_progress(&progress::released),
+      of_progress(&progress::freed_messages), of_progress(&progress::freed_bytes),
+      column<key>(r->groups, &change::id), column<int64_t>(r->groups, &change::queue),
+      column<bytea>(r->groups, &change::pack), column<int64_t>(r->groups, &change::expires_ms),
+      nullable_column(r->groups, &change::affinity),
+      column<int64_t>(r->receipts, &receipt_change::queue),
+      column<int32_t>(r->receipts, &receipt_change::packet_id),
+      nullable_column(r->receipts, &receipt_change::through), column(r->read_mail),
+      as_limit(r->limits.messages_max), as_limit(r->limits.window_max),
+      as_limit(r->limits.bytes_max), r->limits.drops_oldest, int64_t{r->limits.grace_ms});
+  db_.messages().write("append", std::move(p), decoded_write(std::move(done), to_append_result));
+}
+
+void postgresql_store::poll(poll_request r, reply<poll_result> done) {
+  using fetch = std::pair<int64_t, uint64_t>;
+  session_reader().read_unconfirmed(
+      "poll",
+      parameters(db_.node_id(), column(r.read_mail), r.with_mail ? mail_max : 0,
+                 column<int64_t>(r.fetches, &fetch::first),
+                 column<int64_t>(r.fetches, &fetch::second), page_messages, page_bytes, poll_bytes,
+                 column(r.groups), loaded_->version.load(), loaded_->server.load()),
+      decoded_read(std::move(done), to_poll_result));
+}
+
+void postgresql_store::take(std::vector<take_request> all, reply<std::vector<take_result>> done) {
+  using request = take_request;
+  parameters p(column<key>(all, &request::group),
+               column<key>(all, [](const request& r) { return r.member.id; }),
+               column<int64_t>(all, [](const request& r) { return r.member.claim; }),
+               column<int32_t>(all, &request::count), column<bytea>(all, &request::options));
+  const auto decode = [](result_reader& in) {
+    std::vector<take_result> results;
+    while (!in.at_end())
+      results.push_back(
+          {static_cast<uint32_t>(in.int32()), static_cast<uint64_t>(in.int64()), in.int32() != 0});
+    return results;
+  };
+  db_.sessions().write("take", std::move(p), decoded_write(std::move(done), decode));
+}
+
+void postgresql_store::keep(std::vector<retained_row> retained, std::vector<delayed_row> delayed,
+                            reply<bool> done) {
+  parameters p(column<key>(retained, &retained_row::id),
+               column<int64_t>(retained, &retained_row::stamp),
+               column<int64_t>(retained, &retained_row::expires_ms),
+               column<bytea>(retained, &retained_row::message),
+               column<int64_t>(delayed, &delayed_row::delay_s),
+               column<bytea>(delayed, &delayed_row::message));
+  db_.kept().write("keep_messages", std::move(p),
+                   decoded_write(std::move(done), [](result_reader&) { return true; }));
+}
+
+void postgresql_store::load_retained(int64_t after_version, reply<retained_page> done) {
+  const auto decode = [](const rows& all) {
+    retained_page page;
+    for (const row r : all) {
+      page.version = r[0].int64();
+      if (!r[2].is_null())
+        page.rows.push_back({.stamp = unsigned_of(r[1]), .message = std::string(r[2].bytes())});
+    }
+    return page;
+  };
+  db_.kept().read("load_retained",
+                  parameters(db_.node_id(), after_version, retained_page_rows, retained_page_bytes),
+                  decoded_read(std::move(done), decode));
+}
+
+void postgresql_store::claim_delayed(std::vector<int64_t> published, bool more,
+                                     reply<std::vector<int64_t>> done) {
+  const auto decode = [](result_reader& in) {
+    std::vector<int64_t> ids;
+    while (!in.at_end()) ids.push_back(in.int64());
+    return ids;
+  };
+  db_.kept().write("claim_delayed", parameters(column(published), more ? delayed_max : 0),
+                   decoded_write(std::move(done), decode));
+}
+
+void postgresql_store::load_delayed(std::vector<int64_t> ids,
+                                    reply<std::vector<std::string>> done) {
+  const auto decode = [](const rows& all) {
+    std::vector<std::string> messages;
+    for (const row r : all) messages.emplace_back(r[0].bytes());
+    return messages;
+  };
+  db_.kept().read("load_delayed", parameters(column(ids)), decoded_read(std::move(done), decode));
+}
+
+}  // namespace
+
+std::unique_ptr<shared_store> make_postgresql_store(postgresql::database& db) {
+  return std::make_unique<postgresql_store>(db);
+}
+
+parameters subscribe_parameters(const std::vector<subscription_change>& changes) {
+  using change = subscription_change;
+  array<key> keys, group_keys, routes;
+  array<int32_t> options;
+  for (const change& c : changes) {
+    const auto shared = mqtt::parse_shared(c.filter);
+    keys.push_back(shared ? group_key(c.filter) : postgresql::key_of(c.filter));
+    shared ? group_keys.push_back(postgresql::key_of(shared->filter)) : group_keys.push_null();
+    c.route ? routes.push_back(route_key(*c.route)) : routes.push_null();
+    options.push_back(c.wanted ? encode_options(c.wanted->options) | (shared ? member_option : 0)
+                               : -1);
+  }
+  return parameters(
+      std::move(keys), column<key>(changes, [](const change& c) { return c.of.id; }),
+      column<int64_t>(changes, [](const change& c) { return c.of.queue; }), std::move(options),
+      column<int32_t>(changes, [](const change& c) { return c.wanted ? c.wanted->id : 0; }),
+      column<bytea>(changes, &change::filter), std::move(group_keys), std::move(routes),
+      column<bytea>(changes, [](const change& c) { return c.route ? c.route->pattern : ""; }),
+      column<bytea>(changes, [](const change& c) { return c.route ? c.route->shape : ""; }));
+}
+
+core::subscription decode_subscription(int32_t options, int32_t identifier) {
+  return {{.qos = static_cast<uint8_t>(options & 3),
+           .no_local = (options & 4) != 0,
+           .retain_as_published = (options & 8) != 0,
+           .retain_handling = static_cast<uint8_t>(options >> 4 & 3)},
+          static_cast<uint32_t>(identifier)};
+}
+
+}  // namespace dunlin::inbox

@@ -1,0 +1,18 @@
+// The calls of store.hpp on PostgreSQL: their parameters and results.
+#pragma once
+
+#include <memory>
+
+#include "broker/modes/postgresql/inbox/store.hpp"
+
+namespace dunlin::inbox {
+
+std::unique_ptr<shared_store> make_postgresql_store(postgresql::database& db);
+
+// From the columns of the table `subscription`.
+core::subscription decode_subscription(int32_t options, int32_t identifier);
+
+// For the SQL function subscribe(), after the node's ID.
+postgresql::parameters subscribe_parameters(const std::vector<subscription_change>& changes);
+
+}  // namespace dunlin::inbox

@@ -1,0 +1,309 @@
+// The database's calls for sessions, as plain values and callbacks. postgresql_store.hpp implements
+// it with broker/modes/postgresql/sql/2*.sql.
+//
+// Each call is one transaction, happens exactly once, and is repeated through outages, so there are
+// no errors here. A callback runs on any thread, or never if the node stops. These calls commit in
+// the order of their submission: claim, release, sweep, subscribe and take; append.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <limits>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "broker/core/route_table.hpp"
+#include "broker/core/session_state.hpp"
+#include "broker/modes/postgresql/client/database.hpp"
+
+namespace dunlin::inbox {
+
+using postgresql::cluster_view;
+using postgresql::key;  // of a client ID, a filter or a group
+inline constexpr key last_key = [] {
+  key k{};
+  k.fill(0xFF);
+  return k;
+}();
+// `text` is "$share/name/filter". No client ID or filter has a zero byte.
+inline key group_key(std::string_view text) {
+  return postgresql::key_of(std::string(1, '\0').append(text));
+}
+
+// -- ownership ------------------------------------------------------------------------------------
+
+// What a node holds while it owns a session.
+struct grant {
+  key id{};
+  int64_t queue = 0;  // names the inbox; new after each clean start
+  int64_t claim = 0;  // rises with each claim
+};
+
+struct claim_request {
+  key id{};
+  std::string client_id = {}, user_name = {};
+  bool clean_start = true;
+  bool same_user_only = false;  // another user's session is not resumed
+  uint32_t expiry_s = 0;
+  std::string will = {};  // pack.hpp, as the next one; empty: none
+  std::string presence = {};
+  uint32_t will_delay_s = 0;
+  // The highest claim that the node knew of when it last saw the client waiting. A call can be
+  // delayed for any time, and must not undo a connection that the client has made since.
+  int64_t known_claim = std::numeric_limits<int64_t>::max();
+};
+enum class claim_outcome : uint8_t {
+  created,
+  outdated,  // the session has a claim above known_claim; grant::claim is a newer number
+  resumed,
+  will_first,  // granted, but only to publish the former will and release the session
+  busy,        // `owner` is asked to release it, and this node gets mail when it has
+};
+struct claim_result {
+  claim_outcome outcome = claim_outcome::created;
+  int32_t owner = 0;
+  grant granted = {};
+};
+
+enum session_flags : int32_t {
+  out_of_step = 1,       // core/connect_history.hpp
+  awaits_retained = 2,   // retained messages were on their way to the client
+  sent_is_estimate = 4,  // its owner was expelled
+  will_is_soft = 8,      // its node shut down, so any CONNECT cancels the will
+};
+struct positions {
+  uint64_t next = 0, acked = 0, released = 0, sent = 0;
+};
+// A QoS 2 message from the client, or with identifier 0 its will.
+struct receipt {
+  uint16_t packet_id = 0;
+  key through{};        // the inboxes up to this session have it
+  bool routed = false;  // so have clean subscribers and rules
+};
+struct session_row {
+  key id{};
+  std::string client_id = {}, user_name = {};
+  uint32_t expiry_s = 0;
+  int32_t flags = 0;
+  positions at = {};
+  std::string will = {};
+  std::vector<std::pair<std::string, core::subscription>> subscriptions = {};
+  std::vector<receipt> receipts = {};
+};
+
+struct release_request {
+  grant of = {};
+  bool keeps_will = false;
+  // Without a client the rest is ignored. If the claim was for a CONNECT, the will that it has
+  // cancelled waits again.
+  bool had_client = false;
+  uint32_t expiry_s = 0;
+  int32_t flags = 0;
+  positions at = {};
+  std::vector<uint16_t> routed = {};  // receipts
+};
+
+struct sweep_result {
+  bool more = false;
+  std::vector<grant> claimed = {};  // their wills are due
+};
+
+// -- subscriptions --------------------------------------------------------------------------------
+
+struct subscription_change {
+  grant of = {};
+  std::string filter = {};                        // as the client wrote it
+  std::optional<core::subscription> wanted = {};  // none: it has ended
+  std::optional<core::route> route = {};          // that covers it, if it needs one
+};
+struct route_update {
+  int64_t version = 0;
+  std::vector<core::route> added = {};
+  bool replaces = false;  // routes were removed, so `added` has all that are left
+};
+// A group has one route, whichever pattern its first member's node has chosen.
+inline key route_key(const core::route& r) {
+  return r.group.empty() ? postgresql::key_of(r.pattern + '\0' + r.shape) : group_key(r.group);
+}
+
+// -- messages -------------------------------------------------------------------------------------
+
+struct match_request {
+  std::vector<std::pair<key, key>> filters = {};  // and the session after which the page begins
+  size_t page = 0;                                // subscribers of each filter
+  std::vector<key> clients = {};                  // of p2p messages
+};
+struct subscriber {
+  key id{};
+  int64_t queue = 0;
+  core::subscription wants = {};
+  std::string group = {};  // "$share/name/filter" if it is a group
+};
+// For each filter, then for each client; sorted by id.
+using match_result = std::vector<std::vector<subscriber>>;
+
+inline constexpr int64_t never_ms = std::numeric_limits<int64_t>::max();
+// What the owner of a queue has finished since its last report.
+struct progress {
+  uint64_t acked_from = 0, acked = 0, released = 0;
+  uint64_t freed_messages = 0, freed_bytes = 0;  // of the chunks that end in between
+};
+struct queue_change {
+  key id{};
+  int64_t queue = 0;
+  std::string pack = {};
+  uint32_t count = 0;
+  uint32_t exempt = 0;     // so many of them may exceed the limits
+  int64_t expires_ms = 0;  // of the last one to expire
+  progress done = {};
+  uint32_t body = 0;  // `pack` goes on with append_request::bodies[body - 1]; 0: with nothing
+  // Of a group's message: equal values go to the same member. None: to whichever has room.
+  std::optional<int64_t> affinity = {};
+};
+// The affinity that selects the member that has been connected longest.
+inline constexpr int64_t oldest_member = -1;
+struct receipt_change {
+  int64_t queue = 0;
+  uint16_t packet_id = 0;
+  std::optional<key> through = {};  // none: it is deleted
+};
+struct queue_limits {
+  uint64_t messages_max = 0, bytes_max = 0;
+  uint64_t window_max = 0;  // a connected session may have so many more
+  bool drops_oldest = false;
+  uint32_t grace_ms = 0;  // see append_result::crowded
+};
+struct append_request {
+  std::vector<queue_change> queues = {};  // sorted by id
+  std::vector<queue_change> groups = {};  // one message each
+  std::vector<std::string> bodies = {};   // messages with many receivers, stored once
+  std::vector<receipt_change> receipts = {};
+  std::vector<int64_t> read_mail = {};  // is deleted
+  queue_limits limits = {};
+};
+struct append_result {
+  struct appended {
+    size_t index = 0;  // in `queues`
+    uint32_t count = 0;
+    uint64_t next = 0;
+    int32_t owner = 0;  // has mail, unless it is this node
+    int64_t claim = 0;
+  };
+  std::vector<appended> owned = {};  // to sessions that have an owner
+  uint64_t expired = 0, dropped = 0;
+  // Queues that have taken messages and are over half of a limit, while their clients have
+  // acknowledged something within queue_limits::grace_ms.
+  std::vector<int64_t> crowded = {};
+  // Owners, and the IDs of mails to them that say no more than `owned` does.
+  std::vector<std::pair<int32_t, int64_t>> mail = {};
+};
+
+// The messages at the positions from last - count up to last.
+struct chunk {
+  int64_t queue = 0;
+  uint64_t last = 0;
+  uint32_t count = 0;       // 0: only `last` is known
+  std::string member = {};  // pack.hpp; empty unless it was taken from a group
+  std::string messages = {};
+};
+struct poll_request {
+  bool with_mail = true;
+  std::vector<int64_t> read_mail = {};                     // is left out
+  std::vector<std::pair<int64_t, uint64_t>> fetches = {};  // queue, and the first position wanted
+  std::vector<key> groups = {};
+};
+struct poll_result {
+  std::vector<int64_t> mail = {};
+  bool more_mail = false;
+  std::vector<chunk> announced = {};  // by mail, without their messages
+  std::vector<chunk> fetched = {};
+  std::vector<grant> revoked = {};  // without the queue
+  std::vector<key> freed = {};
+  std::vector<std::pair<key, uint64_t>> groups = {};  // those that have messages, and how many
+  int64_t routes_version = 0;
+};
+
+struct take_request {
+  key group{};
+  grant member = {};
+  uint32_t count = 0;
+  std::string options = {};  // becomes chunk::member
+};
+struct take_result {
+  uint32_t count = 0;
+  uint64_t next = 0;  // of the member
+  // Messages with an affinity were moved to their members instead, whose nodes have mail.
+  bool dealt = false;
+};
+
+// -- retained and delayed messages ----------------------------------------------------------------
+
+struct retained_row {
+  key id{};
+  uint64_t stamp = 0;  // the higher one wins; 0: the later write does
+  int64_t expires_ms = never_ms;
+  std::string message = {};
+};
+struct retained_page {
+  int64_t version = 0;  // the next cursor
+  std::vector<retained_row> rows = {};
+};
+struct delayed_row {
+  uint32_t delay_s = 0;
+  std::string message = {};
+};
+
+class shared_store {
+ public:
+  template <class T>
+  using reply = std::function<void(T)>;
+  // A will waits so long for the client of an expelled node, or of one that has shut down.
+  static constexpr int32_t will_grace_s = 5;
+  // Of a fetch, which may exceed them by one chunk.
+  static constexpr int32_t page_messages = 256, page_bytes = 128 << 10;
+  // Of all fetches of a poll, likewise. The chunks beyond it come without their messages.
+  static constexpr int32_t poll_bytes = 16 << 20;
+
+  virtual ~shared_store() = default;
+
+  // From any thread.
+  virtual bool has_lease() const = 0;
+  virtual bool is_full() const = 0;                  // store.postgresql.bytes_max is reached
+  virtual int64_t wall_clock_offset_ms() const = 0;  // Unix time when the reactors' clock shows 0
+
+  virtual void observe(reply<cluster_view> on_beat) = 0;
+  virtual void beat_now() = 0;
+  virtual void set_routes_seen(int64_t version) = 0;
+
+  // Requests about sessions are sorted by id.
+  virtual void claim(std::vector<claim_request> all, reply<std::vector<claim_result>> done) = 0;
+  virtual void load(std::vector<key> ids, reply<std::vector<session_row>> done) = 0;
+  // Replies with the nodes that were waiting for these sessions.
+  virtual void release(std::vector<release_request> all, reply<std::vector<int32_t>> done) = 0;
+  virtual void sweep(reply<sweep_result> done) = 0;
+
+  // Replies with a version of the routes that includes those of the changes.
+  virtual void subscribe(std::vector<subscription_change> changes, reply<int64_t> done) = 0;
+  // Removes the routes that no subscription uses, and replies with the version.
+  virtual void prune_routes(reply<int64_t> done) = 0;
+  virtual void load_routes(int64_t after_version, reply<route_update> done) = 0;
+
+  virtual void match(match_request r, reply<match_result> done) = 0;
+  virtual void append(std::shared_ptr<const append_request> r, reply<append_result> done) = 0;
+  virtual void poll(poll_request r, reply<poll_result> done) = 0;
+  virtual void take(std::vector<take_request> all, reply<std::vector<take_result>> done) = 0;
+
+  virtual void keep(std::vector<retained_row> retained, std::vector<delayed_row> delayed,
+                    reply<bool> done) = 0;
+  // What other nodes have written since.
+  virtual void load_retained(int64_t after_version, reply<retained_page> done) = 0;
+  // Deletes the `published` ones, and with `more` claims some that are due.
+  virtual void claim_delayed(std::vector<int64_t> published, bool more,
+                             reply<std::vector<int64_t>> done) = 0;
+  virtual void load_delayed(std::vector<int64_t> ids, reply<std::vector<std::string>> done) = 0;
+};
+
+}  // namespace dunlin::inbox

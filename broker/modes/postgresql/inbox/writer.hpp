@@ -1,0 +1,108 @@
+// Puts published messages into the inboxes of stored sessions: match, then append, then `accepted`.
+// A part of the coordinator.
+//
+// Everything else that has to commit in the order of a session's messages goes the same way. A
+// message with many receivers is written in slices: other publishers pass it, its own do not.
+//
+// A call costs the database far more than a message does, so while several clients publish, batches
+// begin at most once in store.postgresql.batch_interval_ms.
+#pragma once
+
+#include <absl/container/flat_hash_map.h>
+
+#include <deque>
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "broker/modes/postgresql/inbox/append_builder.hpp"
+#include "broker/modes/postgresql/inbox/coordinator.hpp"
+#include "broker/modes/postgresql/inbox/matcher.hpp"
+#include "broker/modes/postgresql/inbox/progress_buffer.hpp"
+
+namespace dunlin::inbox {
+
+// What a session writes beside its client's messages.
+struct session_write {
+  grant of = {};
+  core::shared_text client_id = {};
+  std::vector<uint16_t> forget = {};     // receipts
+  std::vector<core::delivery> own = {};  // for its own inbox
+  bool is_last = false;                  // its release has the progress that is not written yet
+};
+
+class writer {
+ public:
+  explicit writer(coordinator& c) : co_(c) {}
+
+  void publish(publish_batch b, const caf::strong_actor_ptr& from);
+  // Runs `done` when this and all earlier batches of the session have committed.
+  void write(const session_actor& from, session_write w, std::function<void()> done);
+  // `caught_up`: the client has acknowledged its whole inbox, so the write may be deferred.
+  void report(const grant& of, const progress& done, bool caught_up);
+  void report_urgent(const grant& of, const progress& done, std::function<void()> committed);
+  void delete_mail(const std::vector<int64_t>& ids);
+
+  // The messages with these receipts are not appended again.
+  void add_publisher(const std::string& client_id, int64_t queue, const std::vector<receipt>& all);
+  void remove_publisher(const std::string& client_id) { publishers_.erase(client_id); }
+
+  void tick() { lazy_is_due_ = true; }
+  void flush();
+
+ private:
+  // For one call; one job adds at most half of it.
+  static constexpr size_t rows_max = 2000, bytes_max = 4 << 20, lookups_max = 4000;
+  // So many cost the database about as much as their call does, and do not wait for more.
+  static constexpr size_t worthwhile_messages = 500;
+
+  struct job {
+    caf::strong_actor_ptr from = {};
+    publish_batch batch = {};
+    std::vector<subscribers_ptr> to = {};  // for each item
+    size_t item = 0, subscriber = 0;       // where the next slice begins
+    accepted response = {};
+    session_write extra = {};
+    std::function<void()> done = {};
+  };
+  struct publisher {
+    int64_t queue = 0;
+    absl::flat_hash_map<uint16_t, key> inherited = {};  // receipt::through, from a former owner
+  };
+  struct slice_end {
+    size_t rows = 0, bytes = 0;
+    bool is_reached(const append_builder& b) const {
+      return b.rows() >= rows || b.bytes() >= bytes;
+    }
+  };
+
+  void add_unmatched(job j);
+  bool waits_for_more();
+  void begin_match();
+  void continue_match();
+  bool add_job(job& j, append_builder& b);
+  bool add_item(job& j, append_builder& b, const slice_end& end);
+  void send_append();
+  void appended(const append_request& request, const append_result& result);
+  void throttle(std::vector<job>& jobs, const std::vector<int64_t>& crowded);
+  void finish(std::vector<job> jobs);
+
+  coordinator& co_;
+  std::deque<job> unmatched_, matched_;
+  std::vector<job> matching_;
+  std::unique_ptr<matcher> matcher_;  // while a match is under way
+  bool appending_ = false, lazy_is_due_ = false;
+  size_t unmatched_messages_ = 0;
+  const void* last_sender_ = nullptr;  // only compared
+  bool several_senders_ = false;       // since the last job of the previous batch
+  bool awaits_batch_time_ = false;
+  uint64_t next_batch_ms_ = 0;
+  absl::flat_hash_map<std::string, publisher, core::text_hash, core::text_equal> publishers_;
+  progress_buffer progress_;
+  std::vector<std::function<void()>> await_progress_;
+  std::vector<int64_t> read_mail_;
+  uint64_t drops_logged_ms_ = 0;
+};
+
+}  // namespace dunlin::inbox

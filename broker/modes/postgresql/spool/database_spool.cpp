@@ -1,0 +1,300 @@
+#include "broker/modes/postgresql/spool/database_spool.hpp"
+
+#include <absl/strings/str_cat.h>
+
+#include <algorithm>
+#include <charconv>
+#include <future>
+#include <utility>
+
+#include "base/crypto.hpp"
+
+namespace dunlin::spool {
+namespace {
+
+using postgresql::array;
+using postgresql::bytea;
+using postgresql::parameters;
+using postgresql::text;
+
+// A call ends with the entry or the dead letter that reaches it.
+constexpr size_t call_bytes_max = size_t{4} << 20;
+constexpr int64_t listed_bytes_max = int64_t{16} << 20;  // of dead letters, in the same way
+constexpr std::chrono::seconds request_timeout{5};       // of operators' requests, and of flush()
+
+absl::Status database_is_unavailable() {
+  return absl::UnavailableError("the database is unavailable: see `dunlin status`");
+}
+
+// Blocks until `begin(answer)` has answered. Unlike a lane, it gives up when the database is down.
+template <class T, class Begin>
+absl::StatusOr<T> await_database(const postgresql::database& db, const Begin& begin) {
+  if (!db.has_lease()) return database_is_unavailable();
+  const auto promise = std::make_shared<std::promise<absl::StatusOr<T>>>();
+  auto result = promise->get_future();
+  begin([promise](absl::StatusOr<T> r) { promise->set_value(std::move(r)); });
+  if (result.wait_for(request_timeout) != std::future_status::ready)
+    return database_is_unavailable();
+  return result.get();
+}
+
+template <class T, class Size>
+std::vector<T> take_batch(std::deque<T>& all, const Size& size_of) {
+  std::vector<T> batch;
+  for (size_t bytes = 0; !all.empty() && bytes < call_bytes_max; all.pop_front()) {
+    bytes += size_of(all.front());
+    batch.push_back(std::move(all.front()));
+  }
+  return batch;
+}
+
+uint64_t unsigned_of(const postgresql::field& f) { return static_cast<uint64_t>(f.int64()); }
+
+}  // namespace
+
+int64_t random_source() { return postgresql::field(crypto::random_bytes(8)).int64(); }
+
+std::string source_text(int64_t source) {
+  return absl::StrCat(absl::Hex(static_cast<uint64_t>(source), absl::kZeroPad16));
+}
+
+// -- entries --------------------------------------------------------------------------------------
+
+absl::StatusOr<std::vector<std::string>> database_spool::rules() const {
+  const std::lock_guard lock(mutex_);
+  std::vector<std::string> all;
+  all.reserve(sources_.size());
+  for (const auto& [rule, source] : sources_) all.push_back(rule);
+  return all;
+}
+
+absl::StatusOr<rules::spool_state> database_spool::attach(const std::string& rule) {
+  const std::lock_guard lock(mutex_);
+  return rules::spool_state{.source = source_text(sources_[rule] = random_source())};
+}
+
+// The caller holds the mutex.
+int64_t database_spool::source_of(const std::string& rule_or_source) const {
+  if (const auto own = sources_.find(rule_or_source); own != sources_.end()) return own->second;
+  uint64_t adopted = 0;
+  std::from_chars(rule_or_source.data(), rule_or_source.data() + rule_or_source.size(), adopted,
+                  16);
+  return static_cast<int64_t>(adopted);
+}
+
+void database_spool::append(const std::string& rule, rules::spool_entry entry, bool, done answer) {
+  {
+    const std::lock_guard lock(mutex_);
+    entries_.push_back({rule, std::move(entry), std::move(answer)});
+  }
+  send_entries();
+}
+
+void database_spool::remove(const std::string& rule, uint64_t before, uint64_t) {
+  const std::lock_guard lock(mutex_);
+  removals_[source_of(rule)] = before;
+}
+
+// The arguments of write_spools, with the removals so far.
+parameters database_spool::encode_write(const std::vector<pending_entry>& batch) {
+  array<int64_t> sources, sequences, first_messages, times, sent_sources, befores;
+  array<text> rule_ids;
+  array<int32_t> counts;
+  array<bytea> records;
+  for (const pending_entry& p : batch) {
+    rule_ids.push_back(std::string_view(p.rule));
+    sequences.push_back(static_cast<int64_t>(p.entry.sequence));
+    first_messages.push_back(static_cast<int64_t>(p.entry.first_message));
+    times.push_back(p.entry.stored_ms);
+    counts.push_back(static_cast<int32_t>(p.entry.count));
+    records.push_back(std::string_view(*p.entry.records));
+  }
+  const std::lock_guard lock(mutex_);
+  for (const pending_entry& p : batch) sources.push_back(source_of(p.rule));
+  for (const auto& [source, before] : std::exchange(removals_, {})) {
+    sent_sources.push_back(source);
+    befores.push_back(static_cast<int64_t>(before));
+  }
+  return parameters(std::move(sources), std::move(rule_ids), std::move(sequences),
+                    std::move(first_messages), std::move(times), std::move(counts),
+                    std::move(records), std::move(sent_sources), std::move(befores));
+}
+
+void database_spool::send_entries() {
+  std::unique_lock lock(mutex_);
+  if (writes_entries_ || (entries_.empty() && removals_.empty())) return;
+  writes_entries_ = true;
+  auto batch = take_batch(entries_, [](const pending_entry& p) { return p.entry.records->size(); });
+  lock.unlock();
+  // Removals go on, because they make room.
+  const bool is_full = db_.is_full();
+  parameters arguments = is_full ? encode_write({}) : encode_write(batch);
+  auto written = [this, is_full, batch = std::move(batch)](const absl::StatusOr<std::string>& r) {
+    const absl::Status result =
+        is_full
+            ? absl::ResourceExhaustedError("the database has reached store.postgresql.bytes_max")
+            : r.status();
+    for (const pending_entry& p : batch) p.answer(result);
+    std::unique_lock again(mutex_);
+    writes_entries_ = false;
+    const bool has_more = !entries_.empty();
+    again.unlock();
+    if (has_more) send_entries();
+  };
+  db_.kept().write("write_spools", std::move(arguments), std::move(written));
+}
+
+void database_spool::flush() {
+  // The lane keeps the order, so this also waits for a call that is in flight.
+  await_database<std::string>(db_, [this](auto answer) {
+    db_.kept().write("write_spools", encode_write({}), std::move(answer));
+  }).IgnoreError();
+}
+
+void database_spool::read(const std::string& rule, uint64_t from, uint64_t to, size_t bytes_max,
+                          std::function<void(entries)> answer) {
+  std::unique_lock lock(mutex_);
+  parameters arguments(source_of(rule), static_cast<int64_t>(from), static_cast<int64_t>(to),
+                       static_cast<int64_t>(std::min(bytes_max, call_bytes_max)));
+  lock.unlock();
+  auto decode = [answer = std::move(answer)](const absl::StatusOr<postgresql::rows>& rows) {
+    if (!rows.ok()) return answer(rows.status());
+    std::vector<rules::spool_entry> found;
+    for (const postgresql::row r : *rows)
+      found.push_back({unsigned_of(r[1]), unsigned_of(r[2]), static_cast<uint32_t>(r[4].int32()),
+                       r[3].int64(), std::make_shared<const std::string>(r[5].bytes())});
+    answer(std::move(found));
+  };
+  db_.kept().read("read_spool", std::move(arguments), std::move(decode));
+}
+
+// -- what all nodes share -------------------------------------------------------------------------
+
+void database_spool::survey(std::function<void(absl::StatusOr<totals>)> answer) {
+  auto decode = [this, answer = std::move(answer)](const absl::StatusOr<postgresql::rows>& rows) {
+    if (!rows.ok()) return answer(rows.status());
+    totals unsent;
+    std::unique_lock lock(mutex_);
+    for (const postgresql::row r : *rows) {
+      const std::string rule(r[0].bytes());
+      letter_counts_[rule] = {unsigned_of(r[1]), unsigned_of(r[2]), unsigned_of(r[3]),
+                              unsigned_of(r[4])};
+      if (r[5].is_null()) continue;
+      rules::spool_state& s = unsent[rule];
+      s.messages = unsigned_of(r[5]);
+      s.bytes = unsigned_of(r[6]);
+      s.oldest_ms = r[7].int64();
+    }
+    lock.unlock();
+    answer(std::move(unsent));
+  };
+  db_.kept().read("survey_spools", {}, std::move(decode));
+}
+
+database_spool::totals database_spool::abandoned() const {
+  const std::lock_guard lock(mutex_);
+  return abandoned_;
+}
+
+void database_spool::set_abandoned(totals without_rule) {
+  const std::lock_guard lock(mutex_);
+  abandoned_ = std::move(without_rule);
+}
+
+// -- dead letters ---------------------------------------------------------------------------------
+
+// Answers when count_dead_letters() shows the change.
+void database_spool::change_letters(std::string_view function, parameters arguments, done answer) {
+  db_.kept().write(function, std::move(arguments),
+                   [this, answer = std::move(answer)](const absl::StatusOr<std::string>& r) {
+                     if (!r.ok()) return answer(r.status());
+                     survey([answer](const auto&) { answer(absl::OkStatus()); });
+                   });
+}
+
+void database_spool::add_dead_letters(const std::string& rule,
+                                      std::vector<rules::dead_letter> letters, done answer) {
+  {
+    const std::lock_guard lock(mutex_);
+    letters_.push_back({rule, std::move(letters), std::move(answer)});
+  }
+  send_letters();
+}
+
+void database_spool::send_letters() {
+  std::unique_lock lock(mutex_);
+  if (writes_letters_ || letters_.empty()) return;
+  writes_letters_ = true;
+  auto batch = take_batch(letters_, [](const pending_letters& p) {
+    size_t bytes = 0;
+    for (const rules::dead_letter& l : p.letters) bytes += l.reason.size() + l.record.size();
+    return bytes;
+  });
+  lock.unlock();
+  array<text> rule_ids;
+  array<int64_t> times;
+  array<int32_t> codes;
+  array<bytea> reasons, records;
+  std::vector<done> answers;
+  for (pending_letters& p : batch) {
+    answers.push_back(std::move(p.answer));
+    for (const rules::dead_letter& l : p.letters) {
+      rule_ids.push_back(std::string_view(p.rule));
+      times.push_back(l.time_ms);
+      codes.push_back(l.code);
+      reasons.push_back(std::string_view(l.reason));
+      records.push_back(std::string_view(l.record));
+    }
+  }
+  const rules::spool_options limits{};
+  change_letters(
+      "add_dead_letters",
+      parameters(std::move(rule_ids), std::move(times), std::move(codes), std::move(reasons),
+                 std::move(records), static_cast<int64_t>(limits.dead_letters_max),
+                 static_cast<int64_t>(limits.dead_letter_bytes_max)),
+      [this, answers = std::move(answers)](const absl::Status& result) {
+        for (const done& answer : answers) answer(result);
+        std::unique_lock again(mutex_);
+        writes_letters_ = false;
+        again.unlock();
+        send_letters();
+      });
+}
+
+void database_spool::remove_dead_letters(const std::string& rule, uint64_t n,
+                                         const rules::dead_letter_count& counted, done answer) {
+  if (!db_.has_lease()) return answer(database_is_unavailable());
+  change_letters("remove_dead_letters",
+                 parameters(text{rule}, static_cast<int64_t>(counted.first + n)),
+                 std::move(answer));
+}
+
+rules::dead_letter_count database_spool::count_dead_letters(const std::string& rule) const {
+  const std::lock_guard lock(mutex_);
+  const auto found = letter_counts_.find(rule);
+  return found == letter_counts_.end() ? rules::dead_letter_count{} : found->second;
+}
+
+absl::StatusOr<rules::dead_letter_count> database_spool::recount_dead_letters(
+    const std::string& rule) {
+  const auto read = await_database<totals>(db_, [this](auto answer) { survey(std::move(answer)); });
+  if (!read.ok()) return read.status();
+  return count_dead_letters(rule);
+}
+
+absl::StatusOr<std::vector<rules::dead_letter>> database_spool::list_dead_letters(
+    const std::string& rule, size_t max) const {
+  const auto rows = await_database<postgresql::rows>(db_, [&](auto answer) {
+    db_.kept().read("list_dead_letters",
+                    parameters(text{rule}, static_cast<int64_t>(max), listed_bytes_max),
+                    std::move(answer));
+  });
+  if (!rows.ok()) return rows.status();
+  std::vector<rules::dead_letter> letters;
+  for (const postgresql::row r : *rows)
+    letters.push_back(
+        {r[2].int64(), r[3].int32(), std::string(r[4].bytes()), std::string(r[5].bytes())});
+  return letters;
+}
+
+}  // namespace dunlin::spool

@@ -1,0 +1,93 @@
+// The spool of store.sessions: postgresql (sql/50_spools.sql). Thread-safe.
+//
+// Each process begins with an empty spool and a new source for each rule. What it leaves behind is
+// adopted by another one (takeover.hpp). The dead letters of a rule are one list for all nodes.
+//
+//   auto s = std::make_shared<database_spool>(db);  // then as any rules::spool
+//   s->send_removals();                             // after each beat
+//   s->flush();                                     // before db.stop()
+//
+// One call with entries and one with dead letters are in flight while the next ones collect. While
+// the database is down they wait, so the rule's limit on unwritten bytes applies.
+#pragma once
+
+#include <deque>
+#include <map>
+#include <mutex>
+#include <string>
+#include <vector>
+
+#include "broker/modes/postgresql/client/database.hpp"
+#include "rules/spool.hpp"
+
+namespace dunlin::spool {
+
+// A source is a random number in the database, and 16 hexadecimal digits in message IDs.
+int64_t random_source();
+std::string source_text(int64_t source);
+
+class database_spool final : public rules::spool {
+ public:
+  using totals = std::map<std::string, rules::spool_state>;  // by rule
+
+  explicit database_spool(postgresql::database& db) : db_(db) {}
+
+  absl::StatusOr<std::vector<std::string>> rules() const override;
+  absl::StatusOr<rules::spool_state> attach(const std::string& rule) override;
+  totals abandoned() const override;
+  // Always durable. Refused while the database has store.postgresql.bytes_max.
+  void append(const std::string& rule, rules::spool_entry entry, bool durable,
+              done answer) override;
+  void remove(const std::string& rule, uint64_t before, uint64_t next_message) override;
+  void read(const std::string& rule, uint64_t from, uint64_t to, size_t bytes_max,
+            std::function<void(entries)> answer) override;
+
+  void add_dead_letters(const std::string& rule, std::vector<rules::dead_letter> letters,
+                        done answer) override;
+  void remove_dead_letters(const std::string& rule, uint64_t n,
+                           const rules::dead_letter_count& counted, done answer) override;
+  rules::dead_letter_count count_dead_letters(const std::string& rule) const override;
+  absl::StatusOr<rules::dead_letter_count> recount_dead_letters(const std::string& rule) override;
+  absl::StatusOr<std::vector<rules::dead_letter>> list_dead_letters(const std::string& rule,
+                                                                    size_t max) const override;
+
+  // Updates the counts of dead letters, and reports what no live node sends.
+  void survey(std::function<void(absl::StatusOr<totals>)> answer);
+  // What abandoned() shows from now on.
+  void set_abandoned(totals without_rule);
+  // Removals otherwise wait for the next append.
+  void send_removals() { send_entries(); }
+  // Waits a short time for the removals, so that no other node sends those messages again.
+  void flush();
+
+ private:
+  struct pending_entry {
+    std::string rule;
+    rules::spool_entry entry;
+    done answer;
+  };
+  struct pending_letters {
+    std::string rule;
+    std::vector<rules::dead_letter> letters;
+    done answer;
+  };
+
+  int64_t source_of(const std::string& rule_or_source) const;
+  void send_entries();
+  postgresql::parameters encode_write(const std::vector<pending_entry>& batch);
+  void send_letters();
+  void change_letters(std::string_view function, postgresql::parameters arguments, done answer);
+
+  postgresql::database& db_;
+
+  mutable std::mutex mutex_;
+  std::map<std::string, int64_t> sources_;  // of this process, by rule
+  std::deque<pending_entry> entries_;
+  std::map<int64_t, uint64_t> removals_;  // by source
+  std::deque<pending_letters> letters_;
+  bool writes_entries_ = false, writes_letters_ = false;
+  std::map<std::string, rules::dead_letter_count> letter_counts_;
+  totals abandoned_;
+};
+
+}  // namespace dunlin::spool

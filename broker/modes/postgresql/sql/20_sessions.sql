@@ -1,0 +1,422 @@
+-- Sessions: their tables, and who owns them. broker/modes/postgresql/inbox/store.hpp describes each call.
+-- Arrays of sessions arrive sorted by id, which is the lock order.
+
+-- Numbers each claim. A queue is named by the claim that created it, so a late append misses.
+CREATE SEQUENCE claim_number;
+
+-- One row for each client ID that is connected or has a session, and for each shared subscription.
+-- Positions count the messages of a queue from 0: acked <= sent <= next.
+CREATE TABLE session(
+  id uuid PRIMARY KEY,                  -- of the client ID
+  queue bigint NOT NULL,
+  claim bigint NOT NULL DEFAULT 0,
+  next bigint NOT NULL DEFAULT 0,
+  acked bigint NOT NULL DEFAULT 0,      -- all below are finished
+  released bigint NOT NULL DEFAULT 0,   -- QoS 2 messages below have had their PUBREC
+  sent bigint NOT NULL DEFAULT 0,       -- while offline: none from here on was sent
+  messages bigint NOT NULL DEFAULT 0,   -- in its chunks
+  bytes bigint NOT NULL DEFAULT 0,
+  expiry_s bigint NOT NULL DEFAULT 0,
+  will_delay_s bigint NOT NULL DEFAULT 0,
+  expires timestamptz,                  -- while offline, as the next two
+  will_due timestamptz,
+  due timestamptz,                      -- when the sweep looks at it
+  acked_at timestamptz,                 -- when its owner last reported progress
+  node int,                             -- its owner; NULL: offline
+  flags int NOT NULL DEFAULT 0,         -- session_flags in broker/modes/postgresql/inbox/store.hpp
+  stored bool NOT NULL,                 -- it has an inbox
+  fits bool NOT NULL DEFAULT true,      -- the last append did; RETURNING cannot see old values
+  waiting int[],                        -- nodes to notify when it is released
+  client_id bytea,                      -- NULL: a shared subscription
+  user_name bytea,
+  will bytea,
+  former_will bytea,                    -- that the claim has cancelled; it had `will_due`
+  presence bytea                        -- of the connection, if a status rule reports it
+) WITH (fillfactor = 70, autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 100000);
+CREATE INDEX ON session(node) WHERE node IS NOT NULL;
+CREATE INDEX ON session(due) WHERE due IS NOT NULL;
+
+-- `key` is that of the filter. For a member of a shared subscription it is the group's id, and the
+-- group has a row with the filter.
+CREATE TABLE subscription(
+  key uuid,
+  session uuid,
+  queue bigint NOT NULL,
+  options int NOT NULL,                 -- as in SUBSCRIBE; 256: a group, 512: a member
+  identifier int NOT NULL,
+  filter bytea NOT NULL,
+  route uuid,                           -- that covers it; NULL: it needs none
+  PRIMARY KEY (key, session)
+) WITH (autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 100000);
+CREATE INDEX ON subscription(queue);
+CREATE INDEX ON subscription(route) WHERE route IS NOT NULL;
+
+-- broker/core/route_table.hpp
+CREATE TABLE route(
+  key uuid PRIMARY KEY,
+  version bigint NOT NULL,
+  pattern bytea NOT NULL,
+  shape bytea NOT NULL,
+  group_filter bytea NOT NULL);
+
+-- The messages at the positions from last - count up to last, packed (broker/modes/postgresql/inbox/pack.hpp).
+CREATE TABLE chunk(
+  queue bigint,
+  last bigint,
+  expires_ms bigint NOT NULL,           -- when the last of them expires, as Unix time
+  count int NOT NULL,
+  size int NOT NULL,
+  origin uuid,                          -- the group that it was taken from
+  member bytea,                         -- the options of that subscription; the QoS comes first
+  messages bytea NOT NULL,
+  body bigint,                          -- `messages` goes on with it; `size` includes it
+  affinity bigint,                      -- in a group: queue_change::affinity
+  PRIMARY KEY (queue, last)
+) WITH (autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 20000,
+        toast.autovacuum_vacuum_scale_factor = 0, toast.autovacuum_vacuum_threshold = 20000);
+-- The messages of a chunk repeat their topics. LZ4 costs less than the WAL that it saves.
+DO $$ BEGIN
+  ALTER TABLE chunk ALTER messages SET COMPRESSION lz4;
+EXCEPTION WHEN feature_not_supported THEN
+  ALTER TABLE chunk ALTER messages SET STORAGE EXTERNAL;
+END $$;
+CREATE INDEX ON chunk(body) WHERE body IS NOT NULL;
+
+-- A message with many receivers. The sweep deletes it when no chunk refers to it.
+CREATE SEQUENCE body_number;
+CREATE TABLE body(
+  id bigint PRIMARY KEY,
+  message bytea NOT NULL,
+  due timestamptz NOT NULL DEFAULT now()  -- when the sweep looks at it
+) WITH (autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 1000,
+        toast.autovacuum_vacuum_scale_factor = 0, toast.autovacuum_vacuum_threshold = 20000);
+ALTER TABLE body ALTER message SET STORAGE EXTERNAL;
+CREATE INDEX ON body(due);
+
+-- QoS 2 packet identifiers that await their PUBREL. Identifier 0 is the session's will.
+CREATE TABLE received(
+  queue bigint,
+  packet int,
+  through uuid NOT NULL,                -- the inboxes up to this session have the message
+  routed bool NOT NULL DEFAULT false,   -- so have clean subscribers and rules
+  PRIMARY KEY (queue, packet)
+) WITH (autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 20000);
+
+-- For a node. 'w': chunks were appended. 'r': release these claims. 'f': these sessions are free.
+CREATE TABLE mail(
+  node int,
+  id bigint GENERATED ALWAYS AS IDENTITY,
+  kind int NOT NULL,
+  sessions uuid[],
+  numbers bigint[],                     -- queues or claims
+  lasts bigint[],
+  PRIMARY KEY (node, id)
+) WITH (autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 5000,
+        toast.autovacuum_vacuum_scale_factor = 0, toast.autovacuum_vacuum_threshold = 5000);
+ALTER TABLE mail ALTER numbers SET STORAGE EXTERNAL, ALTER lasts SET STORAGE EXTERNAL;
+
+-- The plans of these functions are cached while the tables may still be empty. Hence the settings,
+-- which leave the planner only index scans. And hence joins by `key = ANY(ARRAY[value])`: with a
+-- plain `=`, it may scan a whole index as the outer side, if it takes the table for tiny.
+
+-- Moves the chunks that the session has taken from groups back to them: those that were never sent,
+-- and with `ends` also unacknowledged ones below QoS 2 (MQTT 5.0 section 4.8.2).
+CREATE FUNCTION give_back(s session, ends bool) RETURNS session LANGUAGE plpgsql AS $$
+DECLARE k chunk; g record;
+BEGIN
+  IF NOT EXISTS (SELECT FROM subscription WHERE queue = s.queue AND options & 512 <> 0) THEN
+    RETURN s;
+  END IF;
+  FOR k IN SELECT * FROM chunk
+      WHERE queue = s.queue AND last > CASE WHEN ends THEN s.acked ELSE s.sent END
+        AND origin IS NOT NULL
+        AND (last > s.sent OR least(get_byte(member, 0), get_byte(messages, 0) & 3) < 2)
+      ORDER BY last LOOP
+    UPDATE session SET next = next + 1, messages = messages + 1, bytes = bytes + k.size
+      WHERE id = k.origin RETURNING queue, next INTO g;
+    CONTINUE WHEN NOT FOUND;
+    UPDATE chunk SET queue = g.queue, last = g.next, origin = NULL, member = NULL
+      WHERE queue = k.queue AND last = k.last;
+    s.messages := s.messages - 1;
+    s.bytes := s.bytes - k.size;
+  END LOOP;
+  RETURN s;
+END $$;
+
+CREATE FUNCTION drop_group_if_unused(g uuid) RETURNS void LANGUAGE plpgsql AS $$
+DECLARE s session;
+BEGIN
+  SELECT * INTO s FROM session WHERE id = g FOR UPDATE;
+  IF NOT FOUND OR EXISTS (SELECT FROM subscription WHERE key = g) THEN RETURN; END IF;
+  PERFORM drop_queue(s);
+  DELETE FROM session WHERE id = g;
+END $$;
+
+-- A claim or release may change the groups of its sessions, which append() and take() lock by id
+-- among the sessions. Locking a group after its member would deadlock with them.
+CREATE FUNCTION lock_with_groups(ids uuid[]) RETURNS void LANGUAGE plpgsql AS $$
+DECLARE groups uuid[];
+BEGIN
+  IF NOT EXISTS (SELECT FROM subscription WHERE options & 256 <> 0) THEN RETURN; END IF;
+  groups := ARRAY(SELECT unnest(ARRAY(SELECT b.key FROM subscription b
+                                      WHERE b.queue = s.queue AND b.options & 512 <> 0))
+                  FROM session s WHERE s.id = ANY(ids));
+  IF cardinality(groups) > 0 THEN
+    PERFORM FROM session WHERE id = ANY(ids || groups) ORDER BY id FOR UPDATE;
+  END IF;
+END $$;
+
+-- Deletes everything of a locked session but its row.
+CREATE FUNCTION drop_queue(s session) RETURNS void LANGUAGE plpgsql AS $$
+DECLARE groups uuid[];
+BEGIN
+  IF s.next > s.acked THEN s := give_back(s, true); END IF;
+  WITH gone AS (DELETE FROM subscription WHERE queue = s.queue RETURNING key, options)
+    SELECT array_agg(key ORDER BY key) INTO groups FROM gone WHERE options & 512 <> 0;
+  IF s.next > s.acked THEN
+    DELETE FROM chunk WHERE queue = s.queue AND last > s.acked;
+    PERFORM count_bytes(-s.bytes);
+  END IF;
+  DELETE FROM received WHERE queue = s.queue;
+  IF groups IS NOT NULL THEN PERFORM drop_group_if_unused(g) FROM unnest(groups) g; END IF;
+END $$;
+
+-- The session's client is gone from now on.
+CREATE FUNCTION disconnected(s session) RETURNS session LANGUAGE plpgsql AS $$
+BEGIN
+  s.expires := CASE WHEN s.expiry_s = 4294967295 THEN 'infinity'
+                    ELSE now() + s.expiry_s * interval '1 s' END;
+  s.will_due := least(now() + s.will_delay_s * interval '1 s', s.expires);
+  s.presence := NULL;
+  RETURN s;
+END $$;
+
+-- The session's owner was expelled, so nobody knows what it has sent.
+CREATE FUNCTION orphaned(s session) RETURNS session LANGUAGE plpgsql AS $$
+BEGIN
+  IF s.expires IS NOT NULL THEN RETURN s; END IF;  -- that owner had no client for it
+  s.sent := s.next;
+  s.flags := s.flags | 4;
+  IF s.presence IS NOT NULL THEN PERFORM note_lost_connection(s); END IF;
+  RETURN disconnected(s);
+END $$;
+
+-- Writes a locked session as offline, or deletes it if nothing is left of it.
+CREATE FUNCTION park(s session) RETURNS void LANGUAGE plpgsql AS $$
+BEGIN
+  IF s.waiting IS NOT NULL THEN
+    INSERT INTO mail(node, kind, sessions) SELECT w, ascii('f'), ARRAY[s.id] FROM unnest(s.waiting) w;
+  END IF;
+  IF s.expires <= now() THEN
+    PERFORM drop_queue(s);
+    IF s.will IS NULL THEN DELETE FROM session WHERE id = s.id; RETURN; END IF;
+    s.stored := false; s.acked := s.next; s.messages := 0; s.bytes := 0;
+  ELSIF s.next > s.sent THEN
+    s := give_back(s, false);
+  END IF;
+  UPDATE session SET node = NULL, waiting = NULL, presence = NULL,
+      acked = s.acked, released = s.released, sent = s.sent, messages = s.messages, bytes = s.bytes,
+      flags = s.flags, stored = s.stored, expiry_s = s.expiry_s, expires = s.expires,
+      will = s.will, former_will = NULL, will_due = s.will_due,
+      due = nullif(CASE WHEN s.will IS NULL THEN s.expires ELSE s.will_due END, 'infinity')
+    WHERE id = s.id;
+END $$;
+
+-- For each session: outcome (claim_outcome in broker/modes/postgresql/inbox/store.hpp), owner, queue and claim.
+CREATE FUNCTION claim(n int, ids uuid[], client_ids bytea[], users bytea[], clean bool[],
+                      same_user_only bool[], expiries bigint[], wills bytea[], will_delays bigint[],
+                      presences bytea[], known_claims bigint[]) RETURNS bytea
+LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off
+SET plan_cache_mode = force_generic_plan AS $$
+DECLARE
+  gone int[] := ARRAY(SELECT id FROM node WHERE expelled);
+  c record; s session; number bigint; keeps bool; outcome int; cancelled bytea; begun bool;
+  results bytea[] := '{}';
+BEGIN
+  PERFORM lock_with_groups(ids);
+  FOR c IN SELECT * FROM unnest(ids, client_ids, users, clean, same_user_only, expiries, wills,
+      will_delays, presences, known_claims) u(id, client_id, user_name, clean, same_user_only,
+      expiry_s, will, will_delay_s, presence, known_claim) LOOP
+    LOOP
+      SELECT * INTO s FROM session WHERE id = c.id FOR UPDATE;
+      number := nextval('claim_number');
+      outcome := NULL;
+      EXIT WHEN FOUND;
+      INSERT INTO session(id, queue, claim, node, stored, expiry_s, will_delay_s, client_id,
+                          user_name, will, presence)
+        VALUES (c.id, number, number, n, c.expiry_s > 0, c.expiry_s, c.will_delay_s, c.client_id,
+                c.user_name, c.will, c.presence) ON CONFLICT DO NOTHING;
+      outcome := 0; s.queue := number;
+      EXIT WHEN FOUND;
+    END LOOP;
+    -- No lock covered the number of a new row, so a whole connection with a higher one may have come
+    -- and gone since. Status events need it to rise.
+    IF outcome = 0 AND c.presence IS NOT NULL AND pg_sequence_last_value('claim_number') <> number THEN
+      UPDATE session SET claim = nextval('claim_number') WHERE id = c.id RETURNING claim INTO number;
+    END IF;
+    IF outcome IS NULL AND s.claim > c.known_claim THEN
+      outcome := 1;
+    ELSIF outcome IS NULL AND s.node IS NOT NULL AND s.node <> ALL(gone) THEN
+      outcome := 4;
+      IF s.node <> n THEN
+        UPDATE session SET waiting = array_remove(waiting, n) || n WHERE id = s.id;
+        INSERT INTO mail(node, kind, sessions, numbers)
+          VALUES (s.node, ascii('r'), ARRAY[s.id], ARRAY[s.claim]);
+      END IF;
+    ELSIF outcome IS NULL THEN
+      cancelled := s.will;
+      -- A will that is in some inboxes cannot be cancelled: its publication is completed first.
+      begun := false;
+      IF s.will IS NOT NULL THEN
+        begun := EXISTS (SELECT FROM received WHERE queue = s.queue AND packet = 0);
+      END IF;
+      -- A client that returns before the sweep has published its will has none.
+      IF s.expires IS NULL AND NOT begun THEN s.will := NULL; END IF;
+      IF s.node IS NOT NULL THEN s := orphaned(s); END IF;
+      keeps := s.stored AND NOT c.clean AND s.expires > now()
+        AND NOT (c.same_user_only AND s.user_name <> '' AND s.user_name <> c.user_name);
+      IF begun OR (s.will IS NOT NULL AND s.flags & 8 = 0 AND (NOT keeps OR s.will_due <= now())) THEN
+        outcome := 3;
+        UPDATE session SET node = n, claim = number, due = NULL, sent = s.sent, flags = s.flags,
+            expires = s.expires, will_due = s.will_due, presence = NULL
+          WHERE id = s.id;
+      ELSE
+        outcome := CASE WHEN keeps THEN 2 ELSE 0 END;
+        IF NOT keeps THEN
+          PERFORM drop_queue(s);
+          s.queue := number; s.stored := c.expiry_s > 0; s.flags := 0; s.messages := 0; s.bytes := 0;
+          s.next := 0; s.acked := 0; s.released := 0; s.sent := 0;
+        END IF;
+        UPDATE session SET node = n, claim = number, queue = s.queue, stored = s.stored,
+            flags = s.flags & ~8, next = s.next, acked = s.acked, released = s.released,
+            sent = s.sent, messages = s.messages, bytes = s.bytes, expires = NULL,
+            former_will = cancelled, will_due = s.will_due,
+            due = NULL, waiting = NULL, expiry_s = c.expiry_s, user_name = c.user_name,
+            will = c.will, will_delay_s = c.will_delay_s, presence = c.presence
+          WHERE id = s.id;
+      END IF;
+    END IF;
+    results := results || (int4send(outcome) || int4send(coalesce(s.node, 0)) || int8send(s.queue)
+                           || int8send(number));
+  END LOOP;
+  RETURN (SELECT string_agg(r, '') FROM unnest(results) r);
+END $$;
+
+CREATE FUNCTION load_sessions(ids uuid[])
+RETURNS TABLE(id uuid, client_id bytea, user_name bytea, expiry_s bigint, flags int, next bigint,
+              acked bigint, released bigint, sent bigint, will bytea, filters bytea[],
+              options int[], identifiers int[], packets int[], throughs uuid[], routed bool[])
+LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET enable_hashjoin = off
+SET enable_mergejoin = off SET plan_cache_mode = force_generic_plan AS $$
+BEGIN
+  RETURN QUERY SELECT s.id, s.client_id, s.user_name, s.expiry_s, s.flags, s.next, s.acked,
+      s.released, s.sent, s.will, f.filters, f.options, f.identifiers, r.packets,
+      r.throughs, r.routed
+    FROM unnest(ids) u(id) JOIN session s ON s.id = ANY(ARRAY[u.id]),
+      LATERAL (SELECT array_agg(b.filter) filters, array_agg(b.options) options,
+                      array_agg(b.identifier) identifiers
+               FROM subscription b WHERE b.queue = s.queue) f,
+      LATERAL (SELECT array_agg(p.packet) packets, array_agg(p.through) throughs,
+                      array_agg(p.routed) routed
+               FROM received p WHERE p.queue = s.queue) r;
+END $$;
+
+-- `will_grace_s`: with flag 8, the will waits at least this long for its client to return.
+CREATE FUNCTION release(n int, ids uuid[], claims bigint[], had_client bool[], keeps_will bool[],
+                        expiries bigint[], flag_sets int[], acks bigint[], releases bigint[],
+                        sents bigint[], routed_queues bigint[], routed_packets int[],
+                        will_grace_s int) RETURNS bytea
+LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET enable_hashjoin = off
+SET enable_mergejoin = off SET plan_cache_mode = force_generic_plan AS $$
+DECLARE
+  c record; s session; freed record; waiters int[] := '{}'; former_due timestamptz;
+  after_grace timestamptz := now() + will_grace_s * interval '1 s';
+BEGIN
+  PERFORM lock_with_groups(ids);
+  FOR c IN SELECT * FROM unnest(ids, claims, had_client, keeps_will, expiries, flag_sets, acks,
+      releases, sents) u(id, claim, had_client, keeps_will, expiry_s, flags, acked, released, sent)
+  LOOP
+    SELECT * INTO s FROM session WHERE id = c.id FOR UPDATE;
+    CONTINUE WHEN NOT FOUND OR s.claim <> c.claim OR s.node IS DISTINCT FROM n;
+    IF s.will IS NOT NULL THEN DELETE FROM received WHERE queue = s.queue AND packet = 0; END IF;
+    IF NOT c.keeps_will THEN s.will := NULL; END IF;
+    IF c.had_client THEN
+      IF c.acked > s.acked THEN
+        WITH gone AS (DELETE FROM chunk WHERE queue = s.queue AND last > s.acked AND last <= c.acked
+                      RETURNING count, size)
+          SELECT coalesce(sum(count), 0) AS messages, coalesce(sum(size), 0) AS bytes
+            INTO freed FROM gone;
+        s.messages := s.messages - freed.messages;
+        s.bytes := s.bytes - freed.bytes;
+        s.acked := c.acked;
+        PERFORM count_bytes(-freed.bytes);
+      END IF;
+      s.released := greatest(s.released, c.released);
+      s.sent := c.sent; s.flags := c.flags; s.expiry_s := c.expiry_s;
+      s := disconnected(s);
+      IF s.flags & 8 <> 0 THEN s.will_due := greatest(s.will_due, after_grace); END IF;
+    ELSIF s.expires IS NULL THEN  -- the client had given up, so it has not returned
+      former_due := s.will_due;
+      s := disconnected(s);
+      s.will := s.former_will;
+      s.will_due := greatest(least(former_due, s.expires), after_grace);
+      IF s.will IS NOT NULL THEN s.flags := s.flags | 8; END IF;
+    END IF;
+    waiters := waiters || s.waiting;
+    PERFORM park(s);
+  END LOOP;
+  UPDATE received r SET routed = true FROM unnest(routed_queues, routed_packets) u(queue, packet)
+    WHERE r.queue = ANY(ARRAY[u.queue]) AND r.packet = ANY(ARRAY[u.packet]);
+  RETURN (SELECT string_agg(DISTINCT int4send(w), '') FROM unnest(waiters) w);
+END $$;
+
+CREATE FUNCTION sweep_bodies(most int) RETURNS void LANGUAGE plpgsql AS $$
+DECLARE b bigint;
+BEGIN
+  FOR b IN SELECT id FROM body WHERE due <= now() ORDER BY due LIMIT most FOR UPDATE SKIP LOCKED LOOP
+    UPDATE body SET due = now() + interval '1 min'
+      WHERE id = b AND EXISTS (SELECT FROM chunk k WHERE k.body = b);
+    IF NOT FOUND THEN DELETE FROM body WHERE id = b; END IF;
+  END LOOP;
+END $$;
+
+-- Ends expired sessions, and takes those of nodes that were expelled `grace_s` ago offline. Claims
+-- the ones with a due will. Returns how many it has looked at, then id, queue and number of each claim.
+CREATE FUNCTION sweep(n int, grace_s int, most int) RETURNS bytea
+LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off
+SET plan_cache_mode = force_generic_plan AS $$
+DECLARE
+  gone int[] := ARRAY(SELECT id FROM node WHERE expelled_at <= now() - grace_s * interval '1 s');
+  s session; number bigint; looked int := 0; result bytea := '';
+BEGIN
+  FOR s IN
+    SELECT * FROM (SELECT * FROM session WHERE node = ANY(gone) LIMIT most FOR UPDATE SKIP LOCKED) a
+    UNION ALL
+    SELECT * FROM (SELECT * FROM session WHERE due <= now() LIMIT most FOR UPDATE SKIP LOCKED) b
+  LOOP
+    looked := looked + 1;
+    IF s.node IS NOT NULL THEN s := orphaned(s); END IF;
+    IF s.will IS NULL OR s.will_due > now() THEN PERFORM park(s); CONTINUE; END IF;
+    number := nextval('claim_number');
+    UPDATE session SET node = n, claim = number, due = NULL, sent = s.sent, flags = s.flags,
+        expires = s.expires, will_due = s.will_due, presence = NULL
+      WHERE id = s.id;
+    result := result || uuid_send(s.id) || int8send(s.queue) || int8send(number);
+  END LOOP;
+  PERFORM sweep_bodies(most);
+  DELETE FROM mail WHERE node = ANY(gone);
+  DELETE FROM node WHERE id = ANY(ARRAY(
+    SELECT x.id FROM node x WHERE x.expelled_at <= now() - interval '1 hour'
+      AND NOT EXISTS (SELECT FROM session t WHERE t.node = x.id)
+      AND NOT EXISTS (SELECT FROM delayed d WHERE d.due <= now() AND d.node = x.id)
+    FOR UPDATE SKIP LOCKED));
+  PERFORM current_routes_version();  -- so that reads become cheap again after a failover
+  RETURN int4send(looked) || result;
+END $$;
+
+COMMENT ON FUNCTION give_back IS 'inherits';
+COMMENT ON FUNCTION lock_with_groups IS 'inherits';
+COMMENT ON FUNCTION drop_queue IS 'inherits';
+COMMENT ON FUNCTION disconnected IS 'inherits';
+COMMENT ON FUNCTION orphaned IS 'inherits';
+COMMENT ON FUNCTION park IS 'inherits';

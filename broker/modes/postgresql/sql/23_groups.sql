@@ -1,0 +1,130 @@
+-- Shared subscriptions with an inbox of their own (broker/modes/postgresql/inbox/groups.hpp).
+
+-- A part of append(), which has locked the groups. Each message becomes a chunk.
+CREATE FUNCTION append_to_groups(ids uuid[], queues bigint[], packs bytea[], expiries bigint[],
+                                 affinities bigint[], messages_max bigint, bytes_max bigint,
+                                 drops_oldest bool, OUT expired bigint, OUT dropped bigint)
+LANGUAGE plpgsql AS $$
+DECLARE g record; r record; base bigint;
+BEGIN
+  expired := 0; dropped := 0;
+  FOR g IN SELECT u.id, u.queue, array_agg(u.pack ORDER BY u.at) AS packs,
+      array_agg(u.expires_ms ORDER BY u.at) AS expiries,
+      array_agg(u.affinity ORDER BY u.at) AS affinities, count(*) AS count, sum(length(u.pack)) AS size
+    FROM unnest(ids, queues, packs, expiries, affinities) WITH ORDINALITY
+      u(id, queue, pack, expires_ms, affinity, at) GROUP BY u.id, u.queue LOOP
+    UPDATE session SET next = next + g.count, messages = messages + g.count, bytes = bytes + g.size
+      WHERE id = g.id AND queue = g.queue AND messages + g.count <= messages_max
+        AND bytes + g.size <= bytes_max RETURNING next - g.count INTO base;
+    IF FOUND THEN
+      INSERT INTO chunk(queue, last, expires_ms, count, size, messages, affinity)
+        SELECT g.queue, base + u.at, u.expires_ms, 1, length(u.pack), u.pack, u.affinity
+        FROM unnest(g.packs, g.expiries, g.affinities) WITH ORDINALITY u(pack, expires_ms, affinity, at);
+      PERFORM count_bytes(g.size);
+    ELSIF EXISTS (SELECT FROM session WHERE id = g.id AND queue = g.queue) THEN
+      FOR i IN 1 .. g.count LOOP
+        r := append_to_full(g.id, 1, g.packs[i], g.expiries[i], messages_max, bytes_max, drops_oldest,
+                            g.affinities[i]);
+        expired := expired + r.expired;
+        dropped := dropped + r.dropped + 1 - r.taken;
+      END LOOP;
+    END IF;
+  END LOOP;
+END $$;
+
+-- Whether the first message of a group has one.
+CREATE FUNCTION has_affinity(group_queue bigint, acked bigint) RETURNS bool LANGUAGE plpgsql AS $$
+BEGIN
+  RETURN (SELECT affinity FROM chunk WHERE queue = group_queue AND last > acked ORDER BY last LIMIT 1)
+    IS NOT NULL;
+END $$;
+
+-- Moves the first messages of a locked group to the connected members that their affinities select,
+-- by rendezvous hashing. To keep the order it stops at one whose member has 4,096 queued. `share` is
+-- the end of pack_member(). Returns how many it has moved.
+CREATE FUNCTION deal(group_id uuid, locked uuid[], share bytea) RETURNS int LANGUAGE plpgsql AS $$
+DECLARE g session; m record; dealt int := 0; dealt_bytes bigint := 0; through bigint := 0;
+BEGIN
+  SELECT * INTO g FROM session WHERE id = group_id;
+  FOR m IN
+    WITH member AS MATERIALIZED (
+      SELECT s.id, s.queue, s.next, s.node, s.claim, s.messages,
+          substr(int4send(((b.options & 3) << 8) | ((b.options >> 3) & 1)), 3) || int4send(b.identifier)
+            || share AS options
+        FROM subscription b JOIN session s ON s.id = ANY(ARRAY[b.session])
+          JOIN node o ON o.id = s.node
+        WHERE b.key = group_id AND NOT o.expelled AND s.expires IS NULL
+          AND array_position(locked, b.session) IS NOT NULL),
+    chosen AS (
+      SELECT k.last, k.size, t.*, row_number() OVER (PARTITION BY t.id ORDER BY k.last) AS at
+        FROM (SELECT last, size, affinity FROM chunk WHERE queue = g.queue AND last > g.acked
+              ORDER BY last LIMIT 1000) k,
+          LATERAL (SELECT * FROM member x ORDER BY CASE WHEN k.affinity = -1 THEN x.claim
+            ELSE uuid_hash_extended(x.id, coalesce(k.affinity, k.last)) END LIMIT 1) t)
+    SELECT id, queue, next, node, options, array_agg(last ORDER BY last) AS lasts,
+        count(*) AS count, sum(size) AS size
+      FROM chosen WHERE last < ALL(SELECT last FROM chosen WHERE messages + at > 4096)
+      GROUP BY id, queue, next, node, options
+  LOOP
+    UPDATE chunk k SET queue = m.queue, last = m.next + u.at, origin = group_id, member = m.options
+      FROM unnest(m.lasts) WITH ORDINALITY u(last, at) WHERE k.queue = g.queue AND k.last = u.last;
+    UPDATE session SET next = next + m.count, messages = messages + m.count, bytes = bytes + m.size
+      WHERE id = m.id;
+    INSERT INTO mail(node, kind, numbers, lasts)
+      VALUES (m.node, ascii('w'), ARRAY[m.queue], ARRAY[m.next + m.count]);
+    dealt := dealt + m.count; dealt_bytes := dealt_bytes + m.size;
+    through := greatest(through, m.lasts[m.count]);
+  END LOOP;
+  UPDATE session SET acked = through, sent = through, messages = messages - dealt,
+    bytes = bytes - dealt_bytes WHERE id = group_id AND dealt > 0;
+  RETURN dealt;
+END $$;
+
+-- Moves messages from groups into the queues of members. Returns for each: how many, `next`, and
+-- whether deal() has moved any instead.
+CREATE FUNCTION take(n int, groups uuid[], members uuid[], claims bigint[], counts int[],
+                     member_options bytea[]) RETURNS bytea
+LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET enable_hashjoin = off
+SET enable_mergejoin = off SET plan_cache_mode = force_generic_plan AS $$
+DECLARE c record; g record; m record; moved record; dealt int; result bytea := '';
+  dealing uuid[]; locked uuid[];
+BEGIN
+  -- deal() writes to all members of its group, and locking them later would deadlock.
+  dealing := ARRAY(SELECT s.id FROM session s WHERE s.id = ANY(groups) AND has_affinity(s.queue, s.acked));
+  locked := groups || members || ARRAY(
+    SELECT unnest(ARRAY(SELECT b.session FROM subscription b WHERE b.key = d)) FROM unnest(dealing) d);
+  PERFORM FROM session WHERE id = ANY(locked) ORDER BY id FOR UPDATE;
+  FOR c IN SELECT * FROM unnest(groups, members, claims, counts, member_options)
+      u(group_id, member, claim, count, options) LOOP
+    SELECT queue, acked INTO g FROM session WHERE id = c.group_id;
+    SELECT queue, next INTO m FROM session WHERE id = c.member AND claim = c.claim AND node + 0 = n;
+    IF NOT FOUND THEN
+      result := result || int4send(0) || int8send(0) || int4send(0);
+      CONTINUE;
+    END IF;
+    IF has_affinity(g.queue, g.acked) THEN
+      dealt := CASE WHEN c.group_id = ANY(dealing) THEN deal(c.group_id, locked, substr(c.options, 7))
+                    ELSE 0 END;
+      result := result || int4send(0) || (SELECT int8send(next) FROM session WHERE id = c.member)
+        || int4send(dealt);
+      CONTINUE;
+    END IF;
+    WITH first AS (
+      SELECT last, row_number() OVER (ORDER BY last) AS at FROM chunk
+        WHERE queue = g.queue AND last > g.acked ORDER BY last LIMIT c.count),
+    changed AS (
+      UPDATE chunk k SET queue = m.queue, last = m.next + f.at, origin = c.group_id, member = c.options
+        FROM first f WHERE k.queue = g.queue AND k.last = f.last RETURNING f.last, k.size)
+    SELECT count(*)::int AS count, sum(size) AS size, max(last) AS last INTO moved FROM changed;
+    IF moved.count > 0 THEN
+      UPDATE session SET acked = moved.last, sent = moved.last, messages = messages - moved.count,
+        bytes = bytes - moved.size WHERE id = c.group_id;
+      UPDATE session SET next = next + moved.count, messages = messages + moved.count,
+        bytes = bytes + moved.size WHERE id = c.member;
+    END IF;
+    result := result || int4send(moved.count) || int8send(m.next + moved.count) || int4send(0);
+  END LOOP;
+  RETURN result;
+END $$;
+
+COMMENT ON FUNCTION has_affinity IS 'inherits';

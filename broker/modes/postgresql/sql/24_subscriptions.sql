@@ -1,0 +1,91 @@
+-- Subscriptions and their routes (broker/modes/postgresql/inbox/subscriptions.hpp). The tables are in 20_sessions.sql.
+--
+-- SUBACK waits until every node has loaded the version of the routes that subscribe() has returned.
+-- The version rises when routes are added or removed, and when another server has become the primary.
+-- So a server from which a node has loaded its routes has every subscription that was acknowledged,
+-- even if it has been deposed since, and match_subscriptions() needs no confirm() there.
+
+-- `server` is what load_routes() has returned, in its binary form.
+CREATE FUNCTION is_server(server bigint) RETURNS bool LANGUAGE sql STABLE
+  AS $$ SELECT int8send(server) = timestamptz_send(pg_postmaster_start_time()) $$;
+
+CREATE FUNCTION current_routes_version() RETURNS bigint LANGUAGE plpgsql AS $$
+BEGIN
+  UPDATE routes_version SET version = version + 1, server = pg_postmaster_start_time()
+    WHERE server <> pg_postmaster_start_time();
+  RETURN (SELECT version FROM routes_version);
+END $$;
+
+-- Negative options remove a subscription. `group_keys` has the key of a group's filter, and NULL for
+-- other subscriptions. `routes` has NULL for those that need none. Returns the version of the routes.
+CREATE FUNCTION subscribe(n int, keys uuid[], sessions uuid[], queues bigint[], option_sets int[],
+                          identifiers int[], filters bytea[], group_keys uuid[], routes uuid[],
+                          patterns bytea[], shapes bytea[]) RETURNS bytea
+LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off
+SET plan_cache_mode = force_generic_plan AS $$
+DECLARE c record; group_queue bigint; v bigint;
+BEGIN
+  PERFORM pg_advisory_xact_lock_shared(1685417580, -1);  -- excludes prune_routes()
+  PERFORM FROM session WHERE id = ANY(ARRAY(SELECT u.key FROM unnest(keys, group_keys) u(key, group_key)
+                                            WHERE u.group_key IS NOT NULL)) ORDER BY id FOR UPDATE;
+  FOR c IN SELECT * FROM unnest(keys, sessions, queues, option_sets, identifiers, filters, group_keys,
+      routes) u(key, session, queue, options, identifier, filter, group_key, route) LOOP
+    IF c.options < 0 THEN
+      DELETE FROM subscription WHERE key = c.key AND session = c.session;
+      IF c.group_key IS NOT NULL THEN PERFORM drop_group_if_unused(c.key); END IF;
+      CONTINUE;
+    END IF;
+    IF c.group_key IS NOT NULL THEN
+      INSERT INTO session(id, queue, stored) VALUES (c.key, nextval('claim_number'), true)
+        ON CONFLICT (id) DO UPDATE SET stored = true RETURNING queue INTO group_queue;
+      -- Its route has its id as the key. If the route exists, the inbox may have messages, so any
+      -- member keeps it, also one that needs none.
+      INSERT INTO subscription VALUES (c.group_key, c.key, group_queue, 256 | 8 | 2, 0, c.filter, c.key)
+        ON CONFLICT DO NOTHING;
+    END IF;
+    INSERT INTO subscription AS b
+      VALUES (c.key, c.session, c.queue, c.options, c.identifier, c.filter, c.route)
+      ON CONFLICT (key, session)
+      DO UPDATE SET options = c.options, identifier = c.identifier, route = c.route
+      WHERE (b.options, b.identifier, b.route) IS DISTINCT FROM (c.options, c.identifier, c.route);
+  END LOOP;
+  IF NOT array_remove(routes, NULL) <@ ARRAY(SELECT key FROM route WHERE key = ANY(routes)) THEN
+    UPDATE routes_version SET version = version + 1 RETURNING version INTO v;
+    INSERT INTO route SELECT k, v, p, s, CASE WHEN g IS NULL THEN '' ELSE f END
+      FROM unnest(routes, patterns, shapes, group_keys, filters) u(k, p, s, g, f)
+      WHERE k IS NOT NULL ON CONFLICT DO NOTHING;
+  END IF;
+  RETURN int8send(current_routes_version());
+END $$;
+
+-- Removes the routes that no subscription uses. Returns the version of the routes. It gives up if a
+-- subscribe() is slow, because all later ones wait behind its lock request.
+CREATE FUNCTION prune_routes(n int) RETURNS bytea
+LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET lock_timeout = '100ms' AS $$
+DECLARE
+  unused uuid[] := ARRAY(SELECT r.key FROM route r
+    WHERE (SELECT true FROM subscription b WHERE b.route = r.key LIMIT 1) IS NULL);
+BEGIN
+  IF cardinality(unused) > 0 THEN
+    PERFORM pg_advisory_xact_lock(1685417580, -1);
+    DELETE FROM route r WHERE r.key = ANY(unused)
+      AND (SELECT true FROM subscription b WHERE b.route = r.key LIMIT 1) IS NULL;
+    IF FOUND THEN UPDATE routes_version SET version = version + 1, pruned = version + 1; END IF;
+  END IF;
+  RETURN int8send(current_routes_version());
+EXCEPTION WHEN lock_not_available THEN
+  RETURN (SELECT int8send(version) FROM routes_version);
+END $$;
+
+-- The routes that were added since version `after`, or all if any were removed. At least one row.
+CREATE FUNCTION load_routes(after bigint)
+RETURNS TABLE(version bigint, pattern bytea, shape bytea, group_filter bytea, replaces bool,
+              server timestamptz) LANGUAGE plpgsql AS $$
+BEGIN
+  RETURN QUERY SELECT v.version, r.pattern, r.shape, r.group_filter, v.pruned > after,
+      pg_postmaster_start_time()
+    FROM routes_version v LEFT JOIN route r ON r.version > after OR v.pruned > after;
+END $$;
+
+COMMENT ON FUNCTION current_routes_version IS 'inherits';
+COMMENT ON FUNCTION is_server IS 'inherits';

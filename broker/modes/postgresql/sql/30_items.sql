@@ -1,0 +1,42 @@
+-- The catalog and the bans. broker/modes/postgresql/admin/shared_items.hpp says how nodes use them.
+
+-- One row. Its lock makes versions visible in their order, so a reader needs only a cursor.
+CREATE TABLE item_version(version bigint NOT NULL)
+  WITH (fillfactor = 10, autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 1000);
+INSERT INTO item_version VALUES (0);
+
+CREATE TABLE item(
+  family int,
+  key uuid,
+  version bigint NOT NULL,
+  stamp bigint NOT NULL,                -- the higher one wins, unsigned
+  expires_ms bigint,                    -- Unix time at which the row may go
+  value bytea NOT NULL,
+  PRIMARY KEY (family, key));
+CREATE INDEX ON item(family, version);
+CREATE INDEX ON item(expires_ms) WHERE expires_ms IS NOT NULL;
+
+-- An expiry of 0 is none.
+CREATE FUNCTION put_items(n int, f int, keys uuid[], stamps bigint[], expiries bigint[],
+                          item_values bytea[]) RETURNS bytea LANGUAGE plpgsql AS $$
+DECLARE base bigint; sign_bit bigint := 1::bigint << 63;
+BEGIN
+  UPDATE item_version SET version = version + cardinality(keys)
+    RETURNING version - cardinality(keys) INTO base;
+  DELETE FROM item WHERE expires_ms <= (extract(epoch FROM now()) * 1000)::bigint;
+  INSERT INTO item AS i
+    SELECT DISTINCT ON (u.key) f, u.key, base + u.at, u.stamp, nullif(u.expires_ms, 0), u.value
+      FROM unnest(keys, stamps, expiries, item_values) WITH ORDINALITY u(key, stamp, expires_ms, value, at)
+      ORDER BY u.key, u.at DESC
+    ON CONFLICT (family, key) DO UPDATE SET version = excluded.version, stamp = excluded.stamp,
+        expires_ms = excluded.expires_ms, value = excluded.value
+      WHERE excluded.stamp # sign_bit >= i.stamp # sign_bit;
+  RETURN NULL;
+END $$;
+
+CREATE FUNCTION load_items(f int, after bigint, page int) RETURNS TABLE(version bigint, value bytea)
+LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off AS $$
+BEGIN
+  RETURN QUERY SELECT i.version, i.value FROM item i WHERE i.family = f AND i.version > after
+    ORDER BY i.version LIMIT page;
+END $$;

@@ -1,0 +1,184 @@
+-- What operators ask: offline sessions, and totals. broker/modes/postgresql/admin/queries.hpp calls these.
+
+-- One row, written by the first node.
+CREATE TABLE cluster_name(name text NOT NULL, singleton bool PRIMARY KEY DEFAULT true);
+
+-- Only offline sessions are in these two, so a CONNECT adds no entry. Keys are truncated because a
+-- name may have 64 KiB.
+CREATE INDEX session_by_client ON session(substr(client_id, 1, 128), id)
+  WHERE node IS NULL AND stored AND client_id IS NOT NULL;
+CREATE INDEX session_by_user ON session(substr(user_name, 1, 128), substr(client_id, 1, 128), id)
+  WHERE node IS NULL AND stored AND user_name <> '';
+CREATE INDEX subscription_of_group ON subscription(key) WHERE options & 256 <> 0;
+
+-- One row. Counters would slow every append, so one node scans the tables instead, slice by slice.
+CREATE TABLE census(
+  reporter int,                         -- that node
+  due timestamptz NOT NULL DEFAULT now(),
+  page bigint NOT NULL DEFAULT 0,       -- where the next slice begins
+  partial bigint[],                     -- count_slice() of the pages before it
+  totals bigint[],                      -- of the last complete scan
+  finished timestamptz
+) WITH (fillfactor = 10, autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 1000);
+INSERT INTO census DEFAULT VALUES;
+
+CREATE FUNCTION check_cluster_name(wanted text) RETURNS void LANGUAGE plpgsql
+SET lock_timeout = '1s' AS $$
+DECLARE owner text;
+BEGIN
+  INSERT INTO cluster_name(name) VALUES (wanted) ON CONFLICT DO NOTHING;
+  SELECT name INTO owner FROM cluster_name;
+  IF owner <> wanted THEN
+    RAISE 'the database belongs to the cluster "%", but cluster.name is "%"; give each cluster its own database, or correct cluster.name',
+      owner, wanted USING ERRCODE = 'DN003';
+  END IF;
+END $$;
+
+-- Offline sessions ----------------------------------------------------------------------------------
+
+CREATE TYPE session_summary AS (
+  place bytea, client_id bytea, user_name bytea, expiry_s bigint, subscriptions bigint,
+  messages bigint, bytes bigint, in_flight bigint, filters bytea[], options int[], identifiers int[],
+  queue bigint, owner text);
+
+-- With the subscriptions that have one of the keys, or with NULL all. Expired messages are left out
+-- of the counts as far as they are in the first `chunks_max` chunks.
+CREATE FUNCTION summarize(s session, keys uuid[], chunks_max int) RETURNS session_summary
+LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off AS $$
+DECLARE
+  r session_summary; expired record; now_ms bigint := extract(epoch FROM now()) * 1000;
+  sent bigint := CASE WHEN s.flags & 4 = 0 THEN greatest(s.sent, s.acked) ELSE s.acked END;
+BEGIN
+  r.client_id := s.client_id; r.user_name := s.user_name; r.expiry_s := s.expiry_s;
+  r.queue := s.queue; r.in_flight := sent - s.acked;
+  SELECT count(*), array_agg(b.filter) FILTER (WHERE b.wanted),
+      array_agg(b.options) FILTER (WHERE b.wanted), array_agg(b.identifier) FILTER (WHERE b.wanted)
+    INTO r.subscriptions, r.filters, r.options, r.identifiers
+    FROM (SELECT x.*, keys IS NULL OR x.key = ANY(keys) AS wanted FROM subscription x
+          WHERE x.queue = s.queue) b;
+  IF s.messages = 0 THEN RETURN r; END IF;
+  SELECT coalesce(sum(least(k.count, k.last - sent)), 0) AS count, coalesce(sum(k.size), 0) AS size
+    INTO expired
+    FROM (SELECT c.last, c.count, c.size, c.expires_ms FROM chunk c
+          WHERE c.queue = s.queue AND c.last > sent ORDER BY c.last LIMIT chunks_max) k
+    WHERE k.expires_ms <= now_ms;
+  r.messages := greatest(least(s.messages, s.next - s.acked) - r.in_flight - expired.count, 0);
+  r.bytes := CASE WHEN r.messages > 0 THEN s.bytes - expired.size END;
+  RETURN r;
+END $$;
+
+-- No row if the client has no persistent session. `owner` is the live node that has it, if any.
+CREATE FUNCTION find_session(session_id uuid) RETURNS SETOF session_summary
+LANGUAGE plpgsql SET enable_seqscan = off AS $$
+DECLARE s session; r session_summary;
+BEGIN
+  SELECT * INTO s FROM session WHERE id = session_id;
+  IF NOT FOUND OR NOT s.stored OR s.client_id IS NULL OR s.expires <= now() THEN RETURN; END IF;
+  r := summarize(s, NULL, 10000);
+  r.owner := (SELECT name FROM node WHERE id = s.node AND NOT expelled);
+  RETURN NEXT r;
+END $$;
+
+-- The offline sessions after a place, by client ID; with `keys` the subscribers of these filters, by
+-- id. Reads at most `scan_max` rows. Unless the list ends, the last row has only the next place.
+CREATE FUNCTION list_sessions(after_id uuid, after_name bytea, prefix bytea, part bytea,
+                              of_user bytea, keys uuid[], most int, scan_max int)
+RETURNS SETOF session_summary LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off
+SET enable_hashjoin = off SET enable_mergejoin = off AS $$
+DECLARE
+  short_prefix bytea := substr(prefix, 1, 128); by_name bool := cardinality(keys) = 0;
+  candidates refcursor; s session; last_id uuid; last_name bytea; r session_summary;
+  scanned int := 0; listed int := 0;
+BEGIN
+  IF after_name < short_prefix AND by_name THEN
+    after_name := short_prefix; after_id := '00000000-0000-0000-0000-000000000000';
+  END IF;
+  IF NOT by_name THEN
+    keys := keys || ARRAY(SELECT g.session FROM subscription g
+                          WHERE g.key = ANY(keys) AND g.options & 256 <> 0);
+    OPEN candidates FOR SELECT t.* FROM (
+        SELECT DISTINCT b.session FROM unnest(keys) u(key),
+          LATERAL (SELECT x.session FROM subscription x WHERE x.key = u.key AND x.session > after_id
+                   ORDER BY x.session LIMIT scan_max) b
+        ORDER BY b.session LIMIT scan_max) m JOIN session t ON t.id = m.session ORDER BY m.session;
+  ELSIF of_user <> '' THEN
+    OPEN candidates FOR SELECT * FROM session t
+      WHERE t.node IS NULL AND t.stored AND t.user_name <> ''
+        AND (substr(t.user_name, 1, 128), substr(t.client_id, 1, 128), t.id)
+          > (substr(of_user, 1, 128), after_name, after_id)
+      ORDER BY substr(t.user_name, 1, 128), substr(t.client_id, 1, 128), t.id LIMIT scan_max;
+  ELSE
+    OPEN candidates FOR SELECT * FROM session t
+      WHERE t.node IS NULL AND t.stored AND t.client_id IS NOT NULL
+        AND (substr(t.client_id, 1, 128), t.id) > (after_name, after_id)
+      ORDER BY substr(t.client_id, 1, 128), t.id LIMIT scan_max;
+  END IF;
+  LOOP
+    FETCH candidates INTO s;
+    IF NOT FOUND OR by_name AND (substr(s.client_id, 1, length(short_prefix)) <> short_prefix
+        OR of_user <> '' AND substr(s.user_name, 1, 128) <> substr(of_user, 1, 128)) THEN
+      RETURN;
+    END IF;
+    IF position(part IN s.client_id) > 0 AND s.node IS NULL AND s.stored AND s.expires > now()
+        AND substr(s.client_id, 1, length(prefix)) = prefix
+        AND (of_user = '' OR s.user_name = of_user) THEN
+      EXIT WHEN listed = most;
+      listed := listed + 1;
+      RETURN NEXT summarize(s, keys, 32);
+    END IF;
+    last_id := s.id; last_name := s.client_id; scanned := scanned + 1;
+    EXIT WHEN scanned = scan_max;
+  END LOOP;
+  r.place := uuid_send(last_id) || coalesce(substr(last_name, 1, 128), '');
+  RETURN NEXT r;
+END $$;
+
+-- Totals --------------------------------------------------------------------------------------------
+
+-- Of the rows in these pages: offline sessions; their subscriptions; queued messages; those of them
+-- that no node has in flight; delayed messages; their bytes.
+CREATE FUNCTION count_slice(first_page bigint, end_page bigint, window_max bigint) RETURNS bigint[]
+LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off AS $$
+DECLARE low tid := format('(%s,0)', first_page); high tid := format('(%s,0)', end_page);
+BEGIN
+  RETURN (SELECT ARRAY[s.offline, b.count - s.subscriptions, s.queued, s.waiting, d.count, d.bytes] FROM
+    (SELECT count(*) FILTER (WHERE node IS NULL AND stored AND client_id IS NOT NULL) AS offline,
+        coalesce(sum((SELECT count(*)::int FROM subscription x WHERE x.queue = t.queue))
+                 FILTER (WHERE node IS NOT NULL), 0) AS subscriptions,
+        coalesce(sum(least(messages, next - acked)) FILTER (WHERE messages > 0), 0) AS queued,
+        coalesce(sum(greatest(least(messages, next - acked)
+                              - CASE WHEN node IS NULL THEN 0 ELSE window_max END, 0))
+                 FILTER (WHERE messages > 0), 0) AS waiting
+      FROM session t WHERE ctid >= low AND ctid < high) s,
+    (SELECT count(*) FROM subscription WHERE ctid >= low AND ctid < high AND options & 256 = 0) b,
+    (SELECT count(*), coalesce(sum(length(message)), 0) AS bytes FROM delayed
+      WHERE ctid >= low AND ctid < high) d);
+END $$;
+
+-- Every node calls this once a second. The first one that `volunteers` becomes the reporter, and
+-- counts a slice whenever one is due: after a pause of 100 times the last slice's duration.
+CREATE FUNCTION take_census(n int, volunteers bool, window_max bigint)
+RETURNS TABLE(is_reporter bool, finished_ms bigint, counts bigint[]) LANGUAGE plpgsql AS $$
+DECLARE c census; slice_pages constant bigint := 2048; vacant bool;
+BEGIN
+  SELECT * INTO c FROM census;
+  vacant := NOT EXISTS (SELECT FROM node WHERE id = c.reporter AND NOT expelled);
+  IF vacant AND volunteers OR c.reporter = n AND (c.due <= now() OR NOT volunteers) THEN
+    PERFORM set_config('synchronous_commit', 'off', true);  -- a lost count is repeated
+    PERFORM FROM census WHERE reporter IS NOT DISTINCT FROM c.reporter AND due = c.due
+      FOR UPDATE SKIP LOCKED;
+    IF FOUND THEN
+      c.reporter := CASE WHEN volunteers THEN n END;
+      c.partial := ARRAY(SELECT coalesce(a, 0) + b FROM
+        unnest(c.partial, count_slice(c.page, c.page + slice_pages, window_max)) u(a, b));
+      c.page := c.page + slice_pages;
+      IF c.page * current_setting('block_size')::bigint >= greatest(pg_relation_size('session'),
+          pg_relation_size('subscription'), pg_relation_size('delayed')) THEN
+        c.totals := c.partial; c.finished := now(); c.partial := NULL; c.page := 0;
+      END IF;
+      UPDATE census SET reporter = c.reporter, page = c.page, partial = c.partial, totals = c.totals,
+        finished = c.finished, due = now() + least((clock_timestamp() - now()) * 100, interval '10 s');
+    END IF;
+  END IF;
+  RETURN QUERY SELECT c.reporter = n, (extract(epoch FROM c.finished) * 1000)::bigint, c.totals;
+END $$;

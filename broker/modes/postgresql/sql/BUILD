@@ -1,0 +1,5 @@
+filegroup(
+    name = "sql",
+    srcs = glob(["*.sql"]),
+    visibility = ["//broker/modes/postgresql/client:__pkg__"],
+)

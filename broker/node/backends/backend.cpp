@@ -1,0 +1,248 @@
+#include "broker/node/backends/backend.hpp"
+
+#include <absl/strings/str_cat.h>
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <caf/all.hpp>
+#include <cerrno>
+#include <cstring>
+#include <filesystem>
+#include <future>
+#include <thread>
+#include <utility>
+
+#include "base/log.hpp"
+#include "broker/node/backends/bridge_owner.hpp"
+#include "rules/definition.hpp"
+#include "rules/rocketmq/queue.hpp"
+#include "runtime/spawn_function.hpp"
+
+namespace dunlin {
+namespace {
+
+struct collector {
+  std::vector<rules::rule_status> statuses;
+  size_t due = 0;
+  std::function<void(std::vector<rules::rule_status>)> done;
+
+  void answered(size_t i, rules::rule_status s) {
+    statuses[i] = std::move(s);
+    if (--due == 0) done(std::move(statuses));
+  }
+};
+
+rules::rule_status unresponsive(const proto::Rule& r) {
+  rules::rule_status s;
+  rules::show_definition(r, s);
+  s.type = r.type() == proto::Rule::OUTBOUND  ? "outbound"
+           : r.type() == proto::Rule::INBOUND ? "inbound"
+                                              : "status";
+  s.state = "unresponsive";
+  return s;
+}
+
+template <class Actor>
+void ask(caf::event_based_actor* self, const Actor& rule, const proto::Rule& config,
+         std::shared_ptr<collector> c, size_t i) {
+  self->request(rule, backend::describe_timeout, rules::describe{})
+      .then([c, i](const rules::rule_status& s) { c->answered(i, s); },
+            [c, i, config](const caf::error&) { c->answered(i, unresponsive(config)); });
+}
+
+// False: not all of them have ended in that time.
+bool wait_for_end(caf::actor_system& system, std::vector<caf::actor> all,
+                  std::chrono::milliseconds at_most) {
+  auto ended = std::make_shared<std::promise<void>>();
+  auto over = ended->get_future();
+  // Held here: what it monitors does not keep the actor that waits alive.
+  auto waits =
+      spawn_function(system, [all = std::move(all), ended](function_actor* self) -> caf::behavior {
+        self->set_down_handler(
+            [self, ended, due = std::make_shared<size_t>(all.size())](const caf::down_msg&) {
+              if (--*due > 0) return;
+              ended->set_value();
+              self->quit();
+            });
+        for (const auto& a : all) self->monitor(a);
+        return {[](const rules::stop&) {}};
+      });
+  return over.wait_for(at_most) == std::future_status::ready;
+}
+
+}  // namespace
+
+absl::Status prepare_data_dir(const std::string& path) {
+  std::error_code e;
+  std::filesystem::create_directories(path, e);
+  const std::string probe = path + "/.writable";
+  const int fd = e ? -1 : ::open(probe.c_str(), O_CREAT | O_WRONLY | O_CLOEXEC, 0600);
+  if (fd < 0)
+    return absl::PermissionDeniedError(
+        absl::StrCat("node.data_dir: ", path, ": ", e ? e.message() : std::strerror(errno),
+                     ". Hint: choose a directory that this user may write, or change its owner"));
+  ::close(fd);
+  ::unlink(probe.c_str());
+  return absl::OkStatus();
+}
+
+backend::backend(const config& started, node_context& n, caf::actor_system& system,
+                 rules::ingress_actor ingress, std::shared_ptr<rules::spool> shared_spool)
+    : started_(started),
+      system_(system),
+      amqp_(n, system, ingress),
+      rules_(system, {started.node().data_dir(), started.store(), std::move(shared_spool)},
+             std::move(ingress)) {}
+
+backend::connection backend::connection_of(const config& c) {
+  return {c.rocketmq().SerializeAsString(), rules::read_tls_files(c.rocketmq().tls())};
+}
+
+absl::Status backend::prepare_embedded_queue() {
+  if (!embedded_ && queue_)
+    return absl::FailedPreconditionError(
+        "rocketmq.endpoint: the node was started with RocketMQ and has no embedded queue. Hint: "
+        "restart it without an endpoint");
+  next_connection_ = {};
+  next_queue_ = embedded_;
+  if (embedded_) return absl::OkStatus();
+  auto opened = rules::open_embedded_queue({.path = started_.node().data_dir() + "/queue",
+                                            .limits = started_.embedded_queue(),
+                                            .sync = started_.store()});
+  if (!opened.ok()) return opened.status();
+  next_queue_ = embedded_ = *opened;
+  return absl::OkStatus();
+}
+
+absl::Status backend::prepare(const config& wanted) {
+  if (auto s = rules_.prepare(wanted.rules()); !s.ok()) return s;
+  auto connectors = connectors_.changed_to(wanted);
+  if (!connectors.ok()) return connectors.status();
+  next_connectors_ = std::move(*connectors);
+  amqp_.listen(wanted.listeners());  // before the listeners change
+  if (wanted.rocketmq().endpoint().empty()) return prepare_embedded_queue();
+  next_connection_ = connection_of(wanted);
+  next_queue_ = next_connection_ == connection_
+                    ? queue_
+                    : closed_aside(rules::make_rocketmq_queue(wanted.rocketmq()));
+  return absl::OkStatus();
+}
+
+void backend::put_in_force(const config& wanted) {
+  queue_ = std::exchange(next_queue_, nullptr);
+  connectors_ = std::exchange(next_connectors_, {});
+  connection_ = std::move(next_connection_);
+  const connector_set::host host{
+      started_.node().name(), started_.node().data_dir(),
+      [this](const auto& rule, auto done) { ask_bridge_owner(others_, rule, std::move(done)); }};
+  rules_.put_in_force(wanted.rules(), [&](const proto::Rule& r) {
+    return r.connector().empty() ? queue_ : connectors_.queue_for(r, host);
+  });
+  rules::rule_list of_default_queue;
+  for (const auto& r : wanted.rules())
+    if (r.connector().empty()) *of_default_queue.Add() = r;
+  amqp_.use(std::move(of_default_queue), queue_);
+}
+
+bool backend::certificates_changed(const config& now) const {
+  if (connectors_.files_changed(now)) return true;
+  return !now.rocketmq().endpoint().empty() && !(connection_of(now) == connection_);
+}
+
+void backend::describe_rules(std::function<void(std::vector<rules::rule_status>)> done) const {
+  const auto rules = rules_.all();
+  auto c = std::make_shared<collector>();
+  c->statuses.resize(rules.size());
+  c->due = rules.size();
+  c->done = [done = std::move(done), left = rules_.left_on_disk(), rules](auto all) {
+    for (size_t i = 0; i < all.size(); ++i)
+      if (rules[i].store)
+        all[i].dead_letters_kept = rules[i].store->count_dead_letters(all[i].id).messages;
+    std::erase_if(all, [](const auto& s) { return s.state == "removed"; });
+    all.insert(all.end(), left.begin(), left.end());
+    done(std::move(all));
+  };
+  if (rules.empty()) return c->done({});
+  spawn_function(system_, [rules, c](function_actor* self) {
+    for (size_t i = 0; i < rules.size(); ++i) {
+      const auto& r = rules[i];
+      if (r.outbound) ask(self, r.outbound, r.config, c, i);
+      if (r.inbound) ask(self, r.inbound, r.config, c, i);
+      if (r.status) ask(self, r.status, r.config, c, i);
+    }
+  });
+}
+
+absl::StatusOr<rules::running_rule> backend::find_rule(const std::string& id) const {
+  for (auto& r : rules_.all())
+    if (r.config.id() == id) return r;
+  return absl::NotFoundError("there is no rule \"" + id + "\"");
+}
+
+void backend::list_dead_letters(
+    const std::string& id, size_t max,
+    std::function<void(absl::StatusOr<std::vector<rules::dead_letter>>)> done) const {
+  const auto rule = find_rule(id);
+  if (!rule.ok()) return done(rule.status());
+  spawn_function<caf::detached>(system_, [r = *rule, max, done = std::move(done)](function_actor*) {
+    done(rules::list_dead_letters(r, max));
+  });
+}
+
+void backend::retry_dead_letters(const std::string& id, size_t max, letters_done done) const {
+  const auto rule = find_rule(id);
+  if (!rule.ok()) return done(rule.status());
+  retry_letters(system_, *rule, rule->queue, max, std::move(done));
+}
+
+void backend::delete_dead_letters(const std::string& id, const letters_done& done) const {
+  const auto rule = find_rule(id);
+  if (!rule.ok()) return done(rule.status());
+  delete_letters(*rule, done);
+}
+
+void backend::end_commands(std::chrono::steady_clock::time_point until) {
+  rules_.serve(false);
+  wait_while_any([](const auto& r) { return r.type == "inbound" && r.lag > 0; }, until);
+}
+
+void backend::empty_spools(std::chrono::steady_clock::time_point until) const {
+  wait_while_any(
+      [](const auto& r) { return r.type != "inbound" && r.state == "running" && r.lag > 0; },
+      until);
+}
+
+void backend::wait_while_any(is_busy busy, std::chrono::steady_clock::time_point until) const {
+  constexpr std::chrono::milliseconds ask_every{50};
+  for (bool any = !rules().empty(); any && std::chrono::steady_clock::now() < until;) {
+    const auto answer = std::make_shared<std::promise<std::vector<rules::rule_status>>>();
+    describe_rules([answer](auto all) { answer->set_value(std::move(all)); });
+    const auto all = answer->get_future().get();
+    any = std::ranges::any_of(all, busy);
+    if (any) std::this_thread::sleep_for(ask_every);
+  }
+}
+
+void backend::stop(std::chrono::milliseconds at_most) {
+  amqp_.stop(queue_ != embedded_);
+  std::vector<caf::actor> waiting;
+  auto stop = [&](const auto& rule) {
+    if (!rule) return;
+    waiting.push_back(caf::actor_cast<caf::actor>(rule));
+    caf::anon_send(rule, rules::stop{});
+  };
+  for (const auto& r : rules_.all()) {
+    stop(r.outbound);
+    stop(r.inbound);
+    stop(r.status);
+  }
+  if (!waiting.empty() && !wait_for_end(system_, std::move(waiting), at_most))
+    log::warn("rules_still_busy", {{"hint", "their unsent messages remain in their spools"}});
+  rules_.close();
+  connectors_.close();
+  if (queue_) queue_->close();
+  if (embedded_ && embedded_ != queue_) embedded_->close();
+}
+
+}  // namespace dunlin

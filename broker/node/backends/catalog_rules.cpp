@@ -1,0 +1,107 @@
+#include "broker/node/backends/catalog_rules.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/log.hpp"
+#include "base/wall_clock.hpp"
+#include "broker/config/rule_json.hpp"
+#include "broker/node/process/signals.hpp"
+
+namespace dunlin {
+namespace {
+
+constexpr std::string_view kind = "rule/";
+
+bool has_rule(const config& c, const std::string& id) {
+  return std::ranges::any_of(c.rules(), [&](const proto::Rule& r) { return r.id() == id; });
+}
+
+}  // namespace
+
+catalog_rules::catalog_rules(backend& b, catalog_service& c, std::function<void()> bind)
+    : bind_(std::move(bind)), backend_(b), catalog_(c) {
+  c.on_changed_rules([this] { on_main_thread([this] { refresh().IgnoreError(); }); });
+}
+
+absl::Status catalog_rules::check(const proto::Rule& r, const plan& beside) const {
+  if (auto s = configuration::check_beside(r, beside.all); !s.ok()) return s;
+  if (beside.all.rules_size() - beside.of_file >= rules_max && !has_rule(beside.all, r.id()))
+    return absl::ResourceExhaustedError(
+        "the API has created " + std::to_string(rules_max) +
+        " rules. Hint: define further ones in the configuration file");
+  for (const auto& running : backend_.rules())
+    if (running.config.id() == r.id() && running.config.type() != r.type())
+      return absl::FailedPreconditionError(
+          "the rule \"" + r.id() +
+          "\" has run with another type. Hint: give the new rule an id of its own");
+  return absl::OkStatus();
+}
+
+void catalog_rules::add(const catalog::Item& item, plan& to) const {
+  const std::string id = item.key().substr(kind.size());
+  if (has_rule(to.all, id)) return;
+  auto rule = configuration::read_rule(item.rule());
+  if (rule.ok()) rule->set_id(id);
+  const absl::Status fits = rule.ok() ? check(*rule, to) : rule.status();
+  if (fits.ok()) {
+    *to.all.add_rules() = std::move(*rule);
+    return;
+  }
+  rules::rule_status& shown = to.left_out.emplace_back();
+  shown.id = id;
+  shown.state = "misconfigured";
+  shown.last_error = std::string(fits.message());
+  shown.last_error_ms = wall_clock_ms();
+  log::error("rule_left_out", {{"rule", id}, {"why", shown.last_error}});
+}
+
+absl::Status catalog_rules::prepare(const config& file) {
+  auto next = std::make_shared<plan>(plan{file, file.rules_size()});
+  if (const catalog::store* items = catalog_.items()) {
+    auto s = catalog::for_each(*items, kind, [&](const catalog::Item& i) { add(i, *next); });
+    if (!s.ok()) return s;
+  }
+  prepared_ = std::move(next);
+  return backend_.prepare(prepared_->all);
+}
+
+void catalog_rules::put_in_force() {
+  backend_.put_in_force(prepared_->all);
+  bind_();
+  in_force_ = prepared_;
+}
+
+absl::Status catalog_rules::refresh() {
+  const auto now = in_force_.load();
+  config file = now->all;
+  file.mutable_rules()->DeleteSubrange(now->of_file, file.rules_size() - now->of_file);
+  absl::Status s = prepare(file);
+  if (s.ok())
+    put_in_force();
+  else
+    log::error("rules_not_changed", {{"why", std::string(s.message())}});
+  return s;
+}
+
+void catalog_rules::provide(api::rule_provider& p, api::catalog_calls& c) {
+  c.rules = [this] {
+    const auto now = in_force_.load();
+    return std::vector<proto::Rule>(now->all.rules().begin(), now->all.rules().end());
+  };
+  c.check_rule = [this](const proto::Rule& r) { return check(r, *in_force_.load()); };
+  c.when_in_force = [this](const catalog::store::done& done) {
+    on_main_thread([this, done] { done(refresh()); });
+  };
+  p.rule_statuses = [this, of_running = p.rule_statuses](const auto& done) {
+    of_running([now = in_force_.load(), done](std::vector<rules::rule_status> all) {
+      for (const auto& one : now->left_out) {
+        std::erase_if(all, [&](const rules::rule_status& s) { return s.id == one.id; });
+        all.push_back(one);
+      }
+      done(std::move(all));
+    });
+  };
+}
+
+}  // namespace dunlin

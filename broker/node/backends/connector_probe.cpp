@@ -1,0 +1,70 @@
+#include "broker/node/backends/connector_probe.hpp"
+
+#include <algorithm>
+#include <atomic>
+#include <future>
+#include <set>
+#include <thread>
+#include <utility>
+
+#include "base/wall_clock.hpp"
+#include "broker/config/connectors.hpp"
+#include "rules/rocketmq/queue.hpp"
+
+namespace dunlin {
+namespace {
+
+constexpr int connector_tests_max = 4;  // at the same time
+constexpr std::chrono::milliseconds connector_test_timeout_max{5000};
+std::atomic<int> connector_tests{0};
+
+std::string test_webhook(rules::webhook_settings settings) {
+  settings.timeout = std::min(settings.timeout, connector_test_timeout_max);
+  std::promise<rules::queue_result> answer;
+  rules::webhook_endpoint endpoint(std::move(settings));
+  endpoint.post("test_" + std::to_string(wall_clock_ms()), R"({"rule":"","messages":[]})",
+                [&](rules::queue_result r) { answer.set_value(std::move(r)); });
+  return answer.get_future().get().error;
+}
+
+std::string run_connector_test(proto::Connector c, const std::vector<std::string>& topics,
+                               const std::string& node) {
+  if (c.has_rocketmq()) {
+    c.mutable_rocketmq()->set_request_timeout_ms(
+        std::min<uint32_t>(c.rocketmq().request_timeout_ms(), connector_test_timeout_max.count()));
+    return rules::test_rocketmq(c.rocketmq(), topics);
+  }
+  const auto with = [](auto settings, const auto& test) -> std::string {
+    return settings.ok() ? test(std::move(*settings)) : std::string(settings.status().message());
+  };
+  if (c.has_kafka())
+    return with(configuration::kafka_settings_of(c),
+                [&](const auto& s) { return rules::test_kafka(s, topics); });
+  if (c.has_mqtt())
+    return with(configuration::bridge_settings_of(c),
+                [&](const auto& s) { return bridge::test(s, node); });
+  return with(configuration::webhook_settings_of(c), test_webhook);
+}
+
+}  // namespace
+
+void test_connector(const proto::Config& config, const std::vector<rules::running_rule>& rules,
+                    const std::string& name,
+                    std::function<void(absl::StatusOr<std::string>)> done) {
+  const proto::Connector* c = configuration::find_connector(config, name);
+  if (c == nullptr) return done(absl::NotFoundError("there is no connector \"" + name + '"'));
+  std::set<std::string> topics;
+  for (const auto& r : rules)
+    if (!r.removed && r.config.connector() == name) topics.insert(r.config.queue());
+  if (++connector_tests > connector_tests_max) {
+    --connector_tests;
+    return done(absl::UnavailableError("4 connector tests are running already"));
+  }
+  std::thread([c = *c, topics, node = config.node().name(), done = std::move(done)] {
+    std::string error = run_connector_test(c, {topics.begin(), topics.end()}, node);
+    --connector_tests;
+    done(std::move(error));
+  }).detach();
+}
+
+}  // namespace dunlin

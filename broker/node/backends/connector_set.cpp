@@ -1,0 +1,113 @@
+#include "broker/node/backends/connector_set.hpp"
+
+#include <algorithm>
+#include <fstream>
+#include <sstream>
+
+#include "base/crypto.hpp"
+#include "broker/config/connectors.hpp"
+#include "rules/rocketmq/queue.hpp"
+
+namespace dunlin {
+namespace {
+
+std::string connector_fingerprint(const proto::Connector& c) {
+  std::string hashes = crypto::sha256(c.SerializeAsString());
+  const auto& w = c.webhook();
+  std::vector<std::string> files{w.url_file(), w.secret_file(), w.headers_file(),
+                                 c.kafka().sasl().password_file(), c.mqtt().password_file()};
+  const auto add = [&](const auto& tls) {
+    files.insert(files.end(), {tls.ca(), tls.certificate(), tls.key()});
+  };
+  add(w.tls());
+  add(c.rocketmq().tls());
+  add(c.kafka().tls());
+  add(c.mqtt().tls());
+  for (const std::string& file : files) {
+    if (file.empty()) continue;
+    std::ostringstream content;
+    content << std::ifstream(file, std::ios::binary).rdbuf();
+    hashes += crypto::sha256(content.str());
+  }
+  return hashes;
+}
+
+}  // namespace
+
+absl::Status connector_set::connect(const proto::Connector& c, connector& made) {
+  if (c.has_rocketmq()) {
+    made.rocketmq = closed_aside(rules::make_rocketmq_queue(c.rocketmq()));
+  } else if (c.has_kafka()) {
+    auto settings = configuration::kafka_settings_of(c);
+    if (!settings.ok()) return settings.status();
+    made.kafka.emplace(std::move(*settings));
+  } else if (c.has_mqtt()) {
+    auto settings = configuration::bridge_settings_of(c);
+    if (!settings.ok()) return settings.status();
+    made.mqtt = std::move(*settings);
+  } else {
+    auto settings = configuration::webhook_settings_of(c);
+    if (!settings.ok()) return settings.status();
+    made.webhook = closed_aside(std::make_shared<rules::webhook_endpoint>(std::move(*settings)));
+  }
+  return absl::OkStatus();
+}
+
+absl::StatusOr<connector_set> connector_set::changed_to(const proto::Config& wanted) const {
+  connector_set next;
+  for (const auto& c : wanted.connectors()) {
+    connector& made = next.by_name_[c.name()];
+    made.fingerprint = connector_fingerprint(c);
+    const auto known = by_name_.find(c.name());
+    if (known != by_name_.end() && known->second.fingerprint == made.fingerprint) {
+      made = known->second;
+    } else if (const auto s = connect(c, made); !s.ok()) {
+      return absl::InvalidArgumentError("connectors." + c.name() +
+                                        (c.has_kafka()  ? ".kafka."
+                                         : c.has_mqtt() ? ".mqtt."
+                                                        : ".webhook.") +
+                                        std::string(s.message()));
+    }
+  }
+  return next;
+}
+
+bool connector_set::files_changed(const proto::Config& now) const {
+  return std::ranges::any_of(now.connectors(), [this](const proto::Connector& c) {
+    const auto known = by_name_.find(c.name());
+    return known != by_name_.end() && known->second.fingerprint != connector_fingerprint(c);
+  });
+}
+
+std::shared_ptr<rules::message_queue> connector_set::make_queue(const connector& c,
+                                                                const proto::Rule& r,
+                                                                const host& h) {
+  const bool inbound = r.type() == proto::Rule::INBOUND, events = r.type() == proto::Rule::STATUS;
+  if (c.kafka) return inbound ? c.kafka->receiver(r.queue(), r.group()) : c.kafka->sender(events);
+  if (!c.mqtt) return rules::webhook_queue(c.webhook, r.id(), events);
+  return inbound ? bridge::inbound(*c.mqtt, r, h.data_dir + "/bridges", h.is_owner)
+                 : bridge::outbound(*c.mqtt, r, h.node);
+}
+
+std::shared_ptr<rules::message_queue> connector_set::queue_for(const proto::Rule& r,
+                                                               const host& h) {
+  const auto at = by_name_.find(r.connector());
+  if (at == by_name_.end()) return nullptr;
+  connector& c = at->second;
+  if (c.rocketmq) return c.rocketmq;
+  proto::Rule keys = r;
+  keys.clear_paused();
+  rule_queue& known = c.queues[r.id()];
+  if (std::string made_for = keys.SerializeAsString(); made_for != known.made_for)
+    known = {std::move(made_for), make_queue(c, r, h)};
+  return known.queue;
+}
+
+void connector_set::close() {
+  for (const auto& [name, c] : by_name_) {
+    if (c.rocketmq) c.rocketmq->close();
+    for (const auto& [rule, one] : c.queues) one.queue->close();
+  }
+}
+
+}  // namespace dunlin

@@ -1,0 +1,216 @@
+#include "broker/node/identity/catalog_service.hpp"
+
+#include <algorithm>
+#include <chrono>
+#include <filesystem>
+#include <thread>
+#include <utility>
+
+#include "base/log.hpp"
+#include "broker/access/catalog/certificates.hpp"
+#include "broker/access/catalog/outdated.hpp"
+#include "broker/access/catalog/revocations.hpp"
+#include "broker/config/check_logins.hpp"
+#include "broker/node/identity/login_service.hpp"
+#include "broker/node/identity/token_keys.hpp"
+#include "broker/session/dry_run/access_decision.hpp"
+#include "broker/session/observe/client_list.hpp"
+
+namespace dunlin {
+
+namespace {
+
+using catalog::revocations;
+
+// Rules may come from an administrator of this node, or of another one.
+bool needs_catalog(const proto::Config& c) {
+  const auto is_admin = [](const proto::HttpKey& k) { return k.role() == proto::HttpKey::ADMIN; };
+  const auto has_registry = [](const proto::Listener& l) { return l.tls().registry(); };
+  return std::ranges::any_of(c.listeners(), has_registry) || c.access().roles_size() > 0 ||
+         c.product().topics_size() > 0 || std::ranges::any_of(c.http().keys(), is_admin) ||
+         (c.has_cluster() && (!c.rocketmq().endpoint().empty() || c.connectors_size() > 0));
+}
+
+bool is_for_logins(const std::string& key) {
+  return key.starts_with("user/") || key.starts_with("device/") || key.starts_with("client/");
+}
+
+std::string name_of(const std::string& key) { return key.substr(key.find('/') + 1); }
+
+}  // namespace
+
+absl::Status catalog_service::open(const proto::Config& c) {
+  catalog::certificates::of_this_node().configure(c.access().certificates());
+  hash_passwords_ = c.access().hash_passwords();
+  users_by_certificate_ = std::ranges::any_of(c.listeners(), [](const proto::Listener& l) {
+    return l.tls().user_name_from() != proto::UserName::NONE;
+  });
+  if (auto s = set_others(c.access()); !s.ok()) return s;
+  if (auto s = open_items(c); !s.ok() || !items_) return s;
+  const catalog::Sums sums = items_->sums();
+  if (std::ranges::any_of(sums.groups(), is_for_logins, &catalog::Sum::group)) offer_to_logins();
+  return absl::OkStatus();
+}
+
+absl::Status catalog_service::set_others(const proto::Access& a) {
+  // A reload reads keys_file at once. Keys of a URL stay while its options do.
+  const std::string jwt = a.jwt().SerializeAsString();
+  if (!a.has_jwt()) {
+    keys_ = nullptr;
+  } else if (jwt != keys_options_ || !a.jwt().has_keys_url()) {
+    auto made = token_keys::start(a.jwt(), data_dir_ + "/jwt_keys");
+    if (!made.ok())
+      return absl::InvalidArgumentError("access.jwt.keys_file: " +
+                                        std::string(made.status().message()));
+    keys_ = std::move(*made);
+  }
+  keys_options_ = jwt;
+  auto headers = configuration::login_headers(a.http());
+  if (!headers.ok())
+    return absl::InvalidArgumentError("access.http.headers_file: " +
+                                      std::string(headers.status().message()));
+  // What it remembers stays while its options do.
+  std::string options = a.http().SerializeAsString();
+  for (const auto& [name, value] : *headers) options.append(name).append(value);
+  if (options != service_options_) {
+    service_ = a.http().has_url() ? std::make_shared<login_service>(a.http(), std::move(*headers))
+                                  : nullptr;
+    service_options_ = options;
+  }
+  catalog::set_others_of_this_node(keys_, service_);
+  return absl::OkStatus();
+}
+
+absl::Status catalog_service::open_items(const proto::Config& c) {
+  if (items_) return absl::OkStatus();
+  // The cache of an earlier process can have changes that never committed.
+  const bool is_cache = c.store().sessions() == proto::Store::POSTGRESQL;
+  const std::string path = data_dir_ + (is_cache ? "/catalog_cache" : "/catalog");
+  std::error_code error;
+  if (is_cache) std::filesystem::remove_all(path, error);
+  if (error) return absl::UnavailableError("cannot delete " + path + ": " + error.message());
+  if (!needs_catalog(c) && !std::filesystem::exists(path, error)) return absl::OkStatus();
+  auto opened = catalog::open({.path = path, .sync = c.store()});
+  if (!opened.ok()) return opened.status();
+  if (c.has_cluster() && (*opened)->sums().groups_size() > 0)
+    if (auto s = catalog::check_last_run(path); !s.ok()) return s;
+  const auto remember = [](const catalog::Item& i) {
+    revocations::of_this_node().set(i.key(), true);
+  };
+  if (auto s = catalog::for_each(**opened, revocations::kind, remember); !s.ok()) return s;
+  const auto end_connection = [this](const std::string& client_id) {
+    caf::anon_send(node_.registry_for(client_id), check_bans{client_id});
+  };
+  if (auto s = catalog::certificates::of_this_node().load(**opened, end_connection); !s.ok())
+    return s;
+  items_ = std::move(*opened);
+  items_->on_change([this](const std::vector<catalog::changed>& all) { on_change(all); });
+  opened_ = items_.get();
+  return absl::OkStatus();
+}
+
+// Logins go to a worker and to the disk only when they could find something there.
+void catalog_service::offer_to_logins() {
+  const auto now = node_.shared_settings();
+  if (now->roles || now->product) catalog::set_items_of_this_node(items_.get());
+}
+
+std::shared_ptr<api::catalog_calls> catalog_service::calls() {
+  auto c = std::make_shared<api::catalog_calls>();
+  c->items = [this] { return opened_.load(); };
+  c->roles = [this] { return node_.shared_settings()->roles; };
+  c->product = [this] { return node_.shared_settings()->product; };
+  c->is_configured_user = [this](std::string_view name) {
+    const auto users = node_.shared_settings()->users;
+    return users && users->has(name);
+  };
+  c->hashes_passwords = [this] { return hash_passwords_.load(); };
+  c->decide_access = [this](const api::AccessQuestion& q) {
+    return decide_access(q, *node_.shared_settings(), opened_.load());
+  };
+  c->on_worker = [this](std::function<void()> f) {
+    // First, so that a node that has just joined gets a change at once, too.
+    replication_.find_others(
+        [this, f = std::move(f)] { node_.workers.run(*node_.reactors[0], f, [] {}); });
+  };
+  c->when_shared = [this](std::function<void()> done) {
+    replication_.when_replicated(std::move(done));
+  };
+  if (when_written_)
+    c->when_shared = [this, with_peers = c->when_shared](std::function<void()> done) {
+      when_written_([with_peers, done = std::move(done)] { with_peers(done); });
+    };
+  return c;
+}
+
+// On the catalog's thread.
+void catalog_service::on_change(const std::vector<catalog::changed>& all) {
+  const auto has = [&](const auto& is_of_kind) {
+    return std::ranges::any_of(all, is_of_kind, &catalog::changed::key);
+  };
+  if (has(is_for_logins)) offer_to_logins();
+  if (has([](const std::string& key) { return key.starts_with("rule/"); })) rules_changed_();
+  std::vector<std::string> from_here, users;
+  for (const catalog::changed& c : all) {
+    if (c.from_here) from_here.push_back(c.bytes);
+    const std::string name = name_of(c.key);
+    if (catalog::Item i; catalog::certificates::is_own(c.key)) {
+      if (!i.ParseFromString(c.bytes) || i.key().empty()) i.set_key(c.key);
+      catalog::certificates::of_this_node().apply(i);
+    }
+    // A client with a certificate may have connected before its user was added.
+    const bool of_user = c.key.starts_with("user/") && (c.replaces || users_by_certificate_);
+    const bool of_client =
+        (c.key.starts_with("device/") && c.replaces) || c.key.starts_with("client/");
+    if (of_user || of_client) node_.login_changes.note(name);
+    if (of_user) users.push_back(name);
+    if (of_client)
+      caf::anon_send(node_.registry_for(name),
+                     disconnect_client{name, mqtt::reason::not_authorized,
+                                       "its credential or its permissions have changed"});
+    if (catalog::Item i; c.key.starts_with(revocations::kind) && i.ParseFromString(c.bytes)) {
+      revocations::of_this_node().set(c.key, i.revoked());
+      if (i.revoked()) check_tokens_soon();
+    }
+  }
+  if (!from_here.empty() && put_through_)
+    put_through_(from_here, [this, from_here] { replication_.changed(from_here); });
+  else if (!from_here.empty())
+    replication_.changed(from_here);
+  std::ranges::sort(users);
+  if (!users.empty()) disconnect_users(std::move(users), {});
+}
+
+// Nobody knows which clients have a token, so all sessions look, once for many revocations.
+void catalog_service::check_tokens_soon() {
+  constexpr std::chrono::milliseconds collect{500};
+  if (tokens_due_.exchange(true)) return;
+  provider_->after(collect, [this] {
+    tokens_due_ = false;
+    recheck_();
+  });
+}
+
+// They connect again, and then they have their new permissions. Those that are offline lose their
+// wills.
+void catalog_service::disconnect_users(std::vector<std::string> names, operate::client_place from) {
+  constexpr size_t most = 1'000;
+  operate::client_query q{.from = std::move(from), .most = most};
+  if (names.size() == 1) q.user = names[0];
+  list_clients(node_, std::move(q), [this, names](const operate::client_page& page) {
+    const auto users = node_.shared_settings()->users;
+    for (const auto& c : page.items)
+      if (std::ranges::binary_search(names, c.user) && !(users && users->has(c.user)))
+        caf::anon_send(node_.registry_for(c.client_id),
+                       disconnect_client{c.client_id, mqtt::reason::not_authorized,
+                                         "its user was changed or removed"});
+    if (page.next) disconnect_users(names, *page.next);
+  });
+}
+
+void catalog_service::share(std::shared_ptr<const api::cluster_provider> p) {
+  provider_ = std::move(p);
+  replication_.start(provider_, /*compares=*/!put_through_);
+}
+
+}  // namespace dunlin

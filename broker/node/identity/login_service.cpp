@@ -1,0 +1,192 @@
+#include "broker/node/identity/login_service.hpp"
+
+#include <google/protobuf/struct.pb.h>
+
+#include <chrono>
+#include <iterator>
+#include <optional>
+#include <utility>
+
+#include "base/crypto.hpp"
+#include "base/json_string.hpp"
+#include "base/log.hpp"
+#include "broker/access/catalog/simple_admission.hpp"
+#include "broker/api/http/proto_json.hpp"
+#include "broker/api/http_client.hpp"
+
+namespace dunlin {
+
+using mqtt::reason;
+
+namespace {
+
+uint64_t now_ms() {
+  using namespace std::chrono;
+  return static_cast<uint64_t>(
+      duration_cast<milliseconds>(steady_clock::now().time_since_epoch()).count());
+}
+
+catalog::User to_user(const catalog::LoginAnswer& a, const std::string& name) {
+  catalog::User u;
+  u.set_name(name);
+  u.set_role(a.role());
+  *u.mutable_topics() = a.topics();
+  return u;
+}
+
+catalog::verdict to_verdict(const catalog::LoginAnswer& a, const catalog::login& l) {
+  if (a.allow()) return let_in(to_user(a, l.user_name), l);
+  return {reason::bad_user_name_or_password,
+          "the authentication service (access.http) denied the login"};
+}
+
+struct service_reply {
+  enum kind_t : uint8_t {
+    decision,  // `answer` admits or refuses the client
+    invalid,   // admits the client, but with permissions that the node cannot apply
+    outage,    // says nothing about the client
+  };
+  kind_t kind = decision;
+  catalog::LoginAnswer answer = {};
+  std::string error = {};  // never quotes the body, which may contain secrets
+};
+
+service_reply read_admission(google::protobuf::Struct given) {
+  // Unknown fields are ignored, except inside `topics`: a rule whose misspelled "deny" were
+  // skipped would allow what it was meant to forbid.
+  const auto& type = *catalog::LoginAnswer::descriptor();
+  auto& fields = *given.mutable_fields();
+  for (auto it = fields.begin(); it != fields.end();) {
+    const bool known = type.FindFieldByName(it->first) || type.FindFieldByCamelcaseName(it->first);
+    const bool is_null = it->second.has_null_value();  // means absent
+    it = known && !is_null ? std::next(it) : fields.erase(it);
+  }
+  service_reply r;
+  if (api::from_json(api::to_json(given), r.answer))
+    return {service_reply::invalid, {}, "role, topics or cacheS in the response is not valid"};
+  if (fields.contains("topics") && r.answer.topics().empty() && r.answer.role().empty()) {
+    catalog::Right& nothing = *r.answer.add_topics();  // an empty list is not the role "default"
+    nothing.set_filter("#");
+    nothing.set_deny("all");
+  }
+  r.error = fault_of_rights(to_user(r.answer, {}));
+  if (!r.error.empty()) r.kind = service_reply::invalid;
+  return r;
+}
+
+// Status 401 or 403 refuses the client whatever the body is, and so does "allow": false whatever
+// the status is. Only a response that says nothing about the client is an outage.
+service_reply read_reply(int status, const std::string& body) {
+  if (status == 200)
+    if (auto simple = catalog::read_simple_admission(body)) return {.answer = std::move(*simple)};
+  google::protobuf::Struct given;
+  std::optional<bool> allow;
+  if (!api::from_json(body, given) && given.fields().contains("allow")) {
+    const auto& value = given.fields().at("allow");
+    if (value.has_bool_value()) allow = value.bool_value();
+    if (value.string_value() == "true" || value.string_value() == "false")
+      allow = value.string_value() == "true";
+  }
+  if (status == 401 || status == 403 || allow == false) return {};
+  if (status != 200) return {service_reply::outage, {}, "status " + std::to_string(status)};
+  if (!allow) return {service_reply::outage, {}, "the response is not a JSON object with allow"};
+  return read_admission(std::move(given));
+}
+
+// A catalog::LoginQuestion, without the cost of protobuf's JSON printer.
+std::string to_json(const catalog::login& l) {
+  std::string out;
+  const auto add = [&out](std::string_view name, std::string_view text) {
+    out.append(out.empty() ? "{\"" : ",\"").append(name).append("\":");
+    append_json_string(out, text);
+  };
+  add("clientId", l.client_id);
+  add("userName", l.user_name);
+  add("password", api::clean(l.password));
+  add("address", l.address);
+  add("listener", l.listener);
+  add("passwordBase64", crypto::to_base64(l.password));
+  return out + "}\n";
+}
+
+// Everything that the service is asked about, except the port. Only the password can contain NUL.
+std::string cache_key(const catalog::login& l) {
+  const std::string host = l.address.substr(0, l.address.rfind(':'));
+  return l.listener + '\0' + host + '\0' + l.client_id + '\0' + l.user_name + '\0' + l.password;
+}
+
+}  // namespace
+
+login_service::login_service(proto::LoginService options, std::vector<http_client::header> headers)
+    : options_(std::move(options)),
+      secret_(crypto::random_bytes(32)),
+      headers_(std::move(headers)),
+      client_({.ca_file = api::ca_file_or_default(options_.ca()),
+               .certificate_file = options_.certificate(),
+               .key_file = options_.key(),
+               .connections_max = options_.connections_max(),
+               .waiting_max = waiting_max}) {
+  headers_.emplace_back("Content-Type", "application/json");
+}
+
+void login_service::ask(const catalog::login& l, std::function<void(catalog::verdict)> done) {
+  question q{crypto::hmac_sha256(secret_, cache_key(l)), l, std::move(done)};
+  std::unique_lock lock(mutex_);
+  std::optional<catalog::verdict> now;
+  if (const auto* known = remembered_.fresh(q.key, now_ms()))
+    now = to_verdict(*known, l);
+  else if (!remembered_.may_ask(now_ms()))
+    now = without_service(q);
+  lock.unlock();
+  if (now) return q.done(std::move(*now));
+  client_.send({.method = "POST",
+                .url = options_.url(),
+                .headers = headers_,
+                .body = to_json(l),
+                .timeout = std::chrono::milliseconds(options_.timeout_ms())},
+               [this, q = std::move(q)](const http_client::response& r) { q.done(answer(q, r)); });
+}
+
+bool login_service::fails() {
+  const std::lock_guard lock(mutex_);
+  return remembered_.fails();
+}
+
+// With the lock.
+catalog::verdict login_service::without_service(const question& q) {
+  if (const auto* known = remembered_.known(q.key, now_ms())) return to_verdict(*known, q.who);
+  return {reason::server_unavailable, "the authentication service (access.http) does not respond"};
+}
+
+catalog::verdict login_service::answer(const question& q, const http_client::response& reply) {
+  using http_client::failure;
+  if (reply.failed == failure::busy ||
+      reply.failed == failure::closed) {  // not the service's fault
+    const std::lock_guard lock(mutex_);
+    return without_service(q);
+  }
+  const bool has_status =
+      reply.failed == failure::none || reply.status == 401 || reply.status == 403;
+  const service_reply r = has_status ? read_reply(reply.status, reply.body)
+                                     : service_reply{service_reply::outage, {}, reply.error};
+  if (r.kind != service_reply::decision) {
+    const std::string scheme = options_.url().substr(0, options_.url().find(':'));
+    log::warn("login_service_failed",
+              {{"url", scheme + "://" + http_client::host_of(options_.url()).value_or("")},
+               {"why", r.error}});
+  }
+  const std::lock_guard lock(mutex_);
+  if (r.kind == service_reply::decision) {
+    remembered_.answered(q.key, r.answer, now_ms());
+    return to_verdict(r.answer, q.who);
+  }
+  if (r.kind == service_reply::invalid) {
+    remembered_.forget(q.key);  // the cached permissions are no longer what the service grants
+    return {reason::server_unavailable,
+            "the authentication service (access.http) returned invalid permissions"};
+  }
+  remembered_.failed(now_ms());
+  return without_service(q);
+}
+
+}  // namespace dunlin

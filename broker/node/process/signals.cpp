@@ -1,0 +1,67 @@
+#include "broker/node/process/signals.hpp"
+
+#include <unistd.h>
+
+#include <csignal>
+#include <mutex>
+#include <utility>
+#include <vector>
+
+namespace dunlin {
+namespace {
+
+constexpr int work_waits = SIGUSR1;
+
+std::mutex mutex;  // of waiting_work
+std::vector<std::function<void()>> waiting_work;
+
+std::vector<std::function<void()>> take_work() {
+  const std::lock_guard lock(mutex);
+  return std::exchange(waiting_work, {});
+}
+
+sigset_t awaited_signals() {
+  sigset_t s;
+  ::sigemptyset(&s);
+  for (const int one : {SIGTERM, SIGINT, SIGHUP, work_waits}) ::sigaddset(&s, one);
+  return s;
+}
+
+}  // namespace
+
+void block_signals() {
+  const sigset_t signals = awaited_signals();
+  ::pthread_sigmask(SIG_BLOCK, &signals, nullptr);
+  std::signal(SIGPIPE, SIG_IGN);
+}
+
+int next_signal(std::optional<file_watch>& file) {
+  constexpr timespec between_looks{.tv_sec = 1, .tv_nsec = 0};
+  const sigset_t signals = awaited_signals();
+  for (;;) {
+    const int got =
+        file ? ::sigtimedwait(&signals, nullptr, &between_looks) : ::sigwaitinfo(&signals, nullptr);
+    if (got == work_waits) {
+      for (const auto& work : take_work()) work();
+      continue;
+    }
+    if (got > 0) return got;
+    if (file && file->changed()) return SIGHUP;
+  }
+}
+
+bool must_stop() {
+  sigset_t waiting;
+  ::sigpending(&waiting);
+  return ::sigismember(&waiting, SIGTERM) || ::sigismember(&waiting, SIGINT);
+}
+
+void on_main_thread(std::function<void()> work) {
+  {
+    const std::lock_guard lock(mutex);
+    waiting_work.push_back(std::move(work));
+  }
+  ::kill(::getpid(), work_waits);
+}
+
+}  // namespace dunlin

@@ -1,0 +1,88 @@
+// Everything that a node's store has beside the sessions: retained and delayed messages and wills,
+// and the messages that wait on the disk alone.
+//
+//   for (auto& m : node.disk->kept().retained) ...
+#pragma once
+
+#include <absl/container/flat_hash_map.h>
+
+#include <array>
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "broker/core/long_queue.hpp"
+#include "broker/core/publisher.hpp"
+#include "broker/routing/store/session_store.hpp"
+
+namespace dunlin::store {
+
+inline constexpr const char* folder_name = "sessions";  // in node.data_dir
+
+// More families of the database.
+inline constexpr family messages_family{3}, kept_family{4};
+
+struct delayed_message {
+  uint64_t number = 0;  // of its record
+  int64_t due_ms = 0;   // wall clock
+  core::publisher from = {};
+  mqtt::message_ptr msg = {};
+};
+struct kept_will {
+  std::string client_id;
+  core::will what;
+  std::string key;        // of its record
+  int64_t due_ms = 0;     // wall clock; 0: its delay has not begun
+  bool was_lost = false;  // its connection had ended before the node did
+};
+// What was stored when the process began. Whoever goes on with a list takes it.
+struct kept_messages {
+  std::vector<core::long_queue::stored> waiting;  // each stored_session points to its part
+  std::vector<mqtt::message_ptr> retained;        // without a payload: it was removed
+  std::vector<delayed_message> delayed;
+  std::vector<kept_will> wills;
+  int64_t alive_ms = 0;  // wall clock: the node was alive then, and at most a minute longer
+};
+
+// The rest of a session's queue, and what the session knows of it (session/disk_queue.hpp).
+struct long_queue {
+  core::long_queue waiting = {};
+  size_t sent = 0;  // the client may have got so many of the first ones
+  // Of the first ones the client gets only these topics, because others are forbidden now.
+  struct filter {
+    size_t left = 0;
+    std::function<bool(std::string_view topic)> wants = {};
+  };
+  std::vector<filter> filters = {};
+  std::vector<std::function<void()>> when_empty = {};
+};
+
+class node_store : public session_store {
+ public:
+  static constexpr size_t reactors_max = 256;  // as in the configuration
+
+  virtual kept_messages& kept() = 0;
+  // Reads messages, in this order, and calls back on a thread of the store. Null: the message is
+  // not there any more, or damaged. While the disk fails, the answer waits.
+  using found = std::function<void(std::vector<mqtt::message_ptr>)>;
+  virtual void read(std::vector<uint64_t> numbers, found f) = 0;
+  // So much may wait for one session: a quarter of what store.bytes_max leaves. So the longest
+  // queues stop growing first, and there is always room for short ones. Any thread.
+  uint64_t queue_bytes_max() const { return queue_bytes_max_.load(std::memory_order_relaxed); }
+
+  // Those of the sessions on one reactor, whose thread alone uses them; by queue.
+  using queues = absl::flat_hash_map<uint64_t, std::unique_ptr<long_queue>>;
+  queues& long_queues(size_t reactor) { return long_queues_[reactor]; }
+
+ protected:
+  std::atomic<uint64_t> queue_bytes_max_{~0ull};
+
+ private:
+  std::array<queues, reactors_max> long_queues_;
+};
+
+}  // namespace dunlin::store

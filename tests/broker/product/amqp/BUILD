@@ -1,0 +1,13 @@
+load("//tools/bazel:cc.bzl", "dunlin_test")
+
+package(default_visibility = ["//tests:__subpackages__"])
+
+dunlin_test(
+    name = "amqp_test",
+    size = "medium",
+    srcs = glob(["*_test.cpp"]),
+    deps = [
+        "//broker/product/amqp",
+        "//tests/fakes:fake_queue",
+    ],
+)
