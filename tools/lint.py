@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs the linters over all files: tools/lint.py [--shrink] [LINTER...]
+"""Runs the linters over all files: tools/lint.py [--shrink | --record | --afresh] [LINTER...]
 
     ruff   Python (ruff.toml)                    shellcheck   shell (.shellcheckrc)
     mypy   the types of Python, without tests    yamllint     YAML (.yamllint)
@@ -10,8 +10,9 @@ New code has no findings. Older files may keep those that they had when the lint
 nobody needs any more is a fault, and --shrink removes it and lowers the others.
 
 clang-tidy spends most of its time on headers. So it checks the changed files of a folder as one
-file, and only their new lines. It remembers each result without findings by the files' content, in
-~/.cache/dunlin/clang-tidy. It needs the generated headers of `bazel build //...`.
+file, and only their new lines. It needs the generated headers in bazel-bin. A file that has passed
+is not checked again until it changes: its digest is in ~/.cache/dunlin/clang-tidy, and --record
+copies the digests to tools/clang_tidy_passed.txt for fresh clones. --afresh ignores both.
 """
 
 import collections
@@ -28,9 +29,12 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parent.parent
 BASELINE = ROOT / "tools/lint_baseline.txt"
 
-TIDY_SINCE = "0beeaa7"  # version 0.3
+TIDY = "clang-tidy-19"
+TIDY_SINCE = "77f10769"  # version 0.4
+TIDY_RECORD = ROOT / "tools/clang_tidy_passed.txt"
 TIDY_CLEAN = Path(os.environ.get("DUNLIN_CACHE", Path.home() / ".cache/dunlin")) / "clang-tidy"
 
+Changes = dict[str, list[list[int]]]  # the first and last lines of each change, by file
 Key = tuple[str, str]  # file and check
 Findings = dict[Key, list[str]]  # with the lines for people
 
@@ -87,8 +91,8 @@ def mypy() -> Findings:
     )
 
 
-def new_lines() -> dict[str, list[list[int]]]:
-    """The first and last lines of the changes to C++ that have code, by file."""
+def new_lines() -> Changes:
+    """The changes to C++ that have code."""
     known = subprocess.run(["git", "cat-file", "-e", TIDY_SINCE], cwd=ROOT, capture_output=True)
     if known.returncode:
         sys.exit(f"clang-tidy needs the commit {TIDY_SINCE}: run git fetch --unshallow")
@@ -96,7 +100,7 @@ def new_lines() -> dict[str, list[list[int]]]:
     untracked = git("ls-files", "-o", "--exclude-standard", *sources)
     found = {name: [[1, len((ROOT / name).read_bytes().splitlines())]] for name in untracked}
     name, span = "", None
-    for line in git("diff", "-M", "-U0", TIDY_SINCE, *sources):
+    for line in git("diff", "-M", "-l0", "-U0", TIDY_SINCE, *sources):
         if file := re.match(r"\+\+\+ b/(.*)", line):
             name = file[1]
         elif hunk := re.match(r"@@ -\S+ \+(\d+)(?:,(\d+))? @@", line):
@@ -124,47 +128,55 @@ def unit_of(name: str) -> str:
     """Files with the same result are checked together."""
     path = Path(name)
     if path.parts[0] != "tests":
-        return "/".join(path.parent.parts[:2])
+        return "/".join(path.parent.parts[: 3 if "modes" in path.parts else 2])
     if re.search(r"\bint (main|LLVMFuzzerTestOneInput)\(", (ROOT / name).read_text()):
         return name
     return f"{path.parent} tests" if name.endswith("_test.cpp") else str(path.parent)
 
 
-def tidy_unit(changed: dict[str, list[list[int]]]) -> list[str]:
+def digest(name: str, lines: list[list[int]]) -> str:
+    given = TIDY, name, lines, [(ROOT / each).read_bytes() for each in (".clang-tidy", name)]
+    return hashlib.sha256(repr(given).encode()).hexdigest()[:16]
+
+
+def tidy_unit(changed: Changes) -> list[str]:
     """What clang-tidy finds in these lines of files that can be compiled as one."""
-    flags = ["-std=c++20", "-w", "-ferror-limit=0"]
-    flags += ["-iquote", ".", "-iquote", "bazel-out/k8-opt/bin"]
+    flags = ["-std=c++20", "-w", "-ferror-limit=0", "-iquote", ".", "-iquote", "bazel-bin"]
     flags += ["-DBOOST_ASIO_NO_DEPRECATED", "-DBOOST_ASIO_DISABLE_CONCEPTS"]
     only = json.dumps([{"name": name, "lines": lines} for name, lines in changed.items()])
-    command = ["clang-tidy-14", "--quiet", "--config-file=.clang-tidy", "--header-filter=.*"]
+    command = [TIDY, "--quiet", "--config-file=.clang-tidy", "--header-filter=.*"]
     command += [f"--line-filter={only}"]
-    given = command, flags, [(ROOT / name).read_bytes() for name in [".clang-tidy", *changed]]
-    clean = TIDY_CLEAN / hashlib.sha256(repr(given).encode()).hexdigest()
-    if clean.exists():
-        return []
     with tempfile.TemporaryDirectory() as folder:
         command += [write_unit(Path(folder), list(changed)), "--", *flags]
         done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True)
         output = done.stdout.replace(f"{folder}/", "")
-    if done.returncode < 0:
-        raise RuntimeError(f"clang-tidy was killed while it checked {', '.join(changed)}")
-    # Other errors are no findings: clang 14 does not know all of C++20, and g++ finds what is
-    # wrong. But without a header, such as one that Bazel has yet to make, nothing was checked.
-    found = re.findall(r"^.*(?:: warning: .*|file not found )\[[a-z0-9,-]+\]$", output, re.M)
-    if len(changed) > 1 and "error: redefinition of" in output:  # which clang has not checked
-        found = [line for name, lines in changed.items() for line in tidy_unit({name: lines})]
-    if not found:
-        TIDY_CLEAN.mkdir(parents=True, exist_ok=True)
-        clean.touch()
+    if len(changed) > 1 and "error: redefinition of" in output:
+        return [line for name, lines in changed.items() for line in tidy_unit({name: lines})]
+    # Code that does not parse was not checked, so an error is a finding too.
+    found = re.findall(r"^.*: (?:warning|error): .*\[[\w.,-]+\]$", output, re.M)
+    if done.returncode and not found:
+        raise RuntimeError(f"clang-tidy failed on {', '.join(changed)}:\n{done.stderr[-2000:]}")
+    print(f"clang-tidy: {len(found)} findings in {unit_of(next(iter(changed)))}", flush=True)
+    TIDY_CLEAN.mkdir(parents=True, exist_ok=True)
+    if "clang-diagnostic-error" not in output:
+        for name, lines in changed.items():
+            if not any(f"{name}:" in line for line in found):
+                (TIDY_CLEAN / digest(name, lines)).touch()
     return found
 
 
 def clang_tidy() -> Findings:
-    units: dict[str, dict[str, list[list[int]]]] = collections.defaultdict(dict)
-    for name, lines in sorted(new_lines().items()):
-        units[unit_of(name)][name] = lines
+    changes = new_lines()
+    digests = {name: digest(name, lines) for name, lines in changes.items()}
+    passed = {*TIDY_RECORD.read_text().split(), *(path.name for path in TIDY_CLEAN.glob("*"))}
+    units: dict[str, Changes] = collections.defaultdict(dict)
+    for name, lines in sorted(changes.items()):
+        if "--afresh" in sys.argv or digests[name] not in passed:
+            units[unit_of(name)][name] = lines
     with concurrent.futures.ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
         lines_found = [line for result in pool.map(tidy_unit, units.values()) for line in result]
+    if "--record" in sys.argv and not lines_found:
+        TIDY_RECORD.write_text("".join(f"{each}\n" for each in sorted(digests.values())))
     found: Findings = collections.defaultdict(list)
     for line in lines_found:
         file = os.path.relpath(ROOT / line.split(":")[0], ROOT)
@@ -203,7 +215,8 @@ def find(names: list[str]) -> Findings:
 
 
 def main() -> int:
-    names = [word for word in sys.argv[1:] if word != "--shrink"] or list(LINTERS)
+    options = "--shrink", "--record", "--afresh"
+    names = [word for word in sys.argv[1:] if word not in options] or list(LINTERS)
     if not set(names) <= LINTERS.keys():
         print(__doc__)
         return 2

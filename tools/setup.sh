@@ -31,7 +31,7 @@ PACKAGE=(binutils ca-certificates dpkg-dev mmdebstrap skopeo)
 KUBERNETES=(runc containerd containernetworking-plugins iptables nftables openssl curl gcc libc6-dev)
 if [ "$release" = 12 ]; then
   BUILD+=(libboost1.81-dev)
-  TEST+=(clang-tidy-14)
+  TEST+=(clang-tidy-19)
   TEST_TOOLS+=("cargo 1.85 cargo-web" "rustc 1.85 rustc-web") # cargo and rustc are too old for the crates
   FUZZ=(clang-14 libclang-rt-14-dev llvm-14)
 else
