@@ -13,7 +13,11 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <map>
+#include <memory>
+#include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -35,6 +39,7 @@ struct queue_message {
   uint32_t attempt = 0;    // 1 the first time
   std::string unreadable;  // why the body is not the one that was sent; empty: it is
   bool retained = false;   // the inbound rule publishes it with the retain flag
+  bool is_letter = false;  // a dead letter that is being retried, and is still in the list
 };
 
 // The result of a call, by what the caller should do.
@@ -70,9 +75,52 @@ struct queue_result {
   std::string receipt = {};
   // With outcome::retry: the server asks for no request before this time has passed.
   std::chrono::milliseconds retry_after{0};
-  // send(), with outcome::ok: the messages that become dead letters, each once. The backend has
-  // the others.
+  // send(): the messages that become dead letters, each once, and those that have expired before
+  // they were sent, by their index. With outcome::ok the backend has the others.
   std::vector<rejection> rejected = {};
+  std::vector<size_t> expired = {};
+  // send(), with outcome::retry or misconfigured: the messages that the backend has nevertheless.
+  // The rule repeats only those that are in none of the three lists.
+  std::vector<size_t> delivered = {};
+  // send(), with outcome::retry: a smaller batch might have been answered in time.
+  bool timed_out = false;
+  // send(), with outcome::retry: a message of the batch may be the cause, as with HTTP 500.
+  bool suspect = false;
+  // With `suspect`: how many requests of all rules the endpoint had accepted when this one was
+  // sent, and when it failed.
+  uint64_t accepted_at_start = 0, accepted_at_end = 0;
+  // With any outcome: something that the operator should know, such as skipped messages. The rule
+  // logs it, and shows it as its last error.
+  std::string warning = {};
+};
+
+// Whether an error of OpenSSL says that the server has rejected the client's certificate, or
+// misses one. With TLS 1.3 that error comes only after the handshake.
+inline bool is_certificate_alert(std::string_view error) {
+  for (const std::string_view alert :
+       {"alert certificate", "alert bad certificate", "alert unknown ca",
+        "alert unsupported certificate", "alert handshake failure", "alert decrypt error"})
+    if (error.find(alert) != std::string_view::npos) return true;
+  return false;
+}
+
+// The last message that a consumer has committed in one partition or queue.
+struct commit_mark {
+  int64_t time_ms = 0;    // its timestamp at the backend; before the first one, the time of start
+  int64_t position = -1;  // its offset; -1: there was none yet
+  bool operator==(const commit_mark&) const = default;
+};
+using commit_marks = std::map<std::string, commit_mark>;  // by the consumer's name of a partition
+
+// Keeps the commit marks of one rule, topic and group beside the rule's spool. If the backend has
+// lost the group's offsets, the consumer resumes at these times, and warns. Thread-safe.
+class commit_log {
+ public:
+  virtual ~commit_log() = default;
+  // Blocks for up to some seconds. Empty: the rule has never run. Nothing: try again later.
+  virtual std::optional<commit_marks> load() = 0;
+  // Replaces the marks of these partitions. Returns at once; call it about once a second.
+  virtual void save(commit_marks changed) = 0;
 };
 
 struct received {
@@ -97,6 +145,8 @@ struct receive_request {
   // After so many deliveries the queue puts a message into the queue "%DLQ%GROUP" instead. 0: as
   // the queue is configured.
   uint32_t attempts_max = 0;
+  std::shared_ptr<commit_log> commits = {};  // null: the caller is no rule
+  bool letters_only = false;                 // see message_queue::returns_letters()
 };
 
 class message_queue {
@@ -120,13 +170,16 @@ class message_queue {
     bool empty_bodies = false;  // RocketMQ takes none
     bool records = false;       // each body is a whole message in the format of rules/record.hpp
     ordering order = ordering::message_groups;
-    // After so many refused messages without an accepted one, the rule is misconfigured and keeps
-    // further ones in its spool. 0: no limit.
+    // After so many refused messages without an accepted one, the rule reports `misconfigured`.
+    // 0: never.
     uint32_t refusals_max = 0;
   };
   virtual send_limits limits() const = 0;
   // Of a bridge to another MQTT broker: its client ID there. Otherwise empty.
   virtual std::string bridge() const { return {}; }
+
+  // Whether send() hands a dead letter of an inbound rule to receive() instead of the backend.
+  virtual bool returns_letters() const { return false; }
 
   // With outcome::ok all messages are stored; otherwise send all of them again. The batch must keep
   // the limits, and a message with a message_group must be alone.
