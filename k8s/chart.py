@@ -4,8 +4,8 @@
     $(tests/e2e/venv.sh) k8s/chart.py > k8s/chart/templates/dunlin.yaml
 
 kubectl builds the base, and then each component on top of it. What a component adds or removes
-stands in the template between `if` and `end`. chart/templates/_helpers.tpl then merges the user's
-pod settings, mounts and ports into these objects. The script needs kubectl and PyYAML."""
+stands in the template between `if` and `end`. chart/templates/_helpers.tpl then applies the user's
+values to these objects. The script needs kubectl and PyYAML."""
 
 import hashlib
 import json
@@ -23,6 +23,8 @@ NEEDS = {
     "autoscaler": ["cluster"],
     "client-address": ["cluster"],
     "postgresql": ["cluster"],
+    "postgresql-password": ["cluster", "postgresql"],
+    "postgresql-tls": ["cluster", "postgresql"],
     "proxy-protocol": ["tls"],
     "tls-only": ["tls"],
 }
@@ -34,24 +36,41 @@ Place = tuple[Any, ...]  # the keys that lead to a value, from its object on
 Changes = list[tuple[str, Any, Any]]  # (component, value before, value after)
 
 # Values of the chart, by their places in the manifests. WRITTEN is what stands there.
-CONTAINER = ("StatefulSet dunlin", "spec", "template", "spec", "containers", "dunlin")
+POD = ("StatefulSet dunlin", "spec", "template", "spec")
+CONTAINER = (*POD, "containers", "dunlin")
 VOLUME = ("StatefulSet dunlin", "spec", "volumeClaimTemplates", 0, "spec")
 URL_SECRET = (*CONTAINER, "env", "DUNLIN_STORE_POSTGRESQL_URL", "valueFrom", "secretKeyRef")
+PASSWORD_SECRET = (*POD, "volumes", "postgresql-password", "secret")
+CA_SECRET = (*POD, "volumes", "postgresql-ca", "secret")
+URL_SECRET_NAME = '(.Values.postgresql).secretName | default (print $name "-postgresql")'
 CONFIGURATION = "mustMergeOverwrite (fromYaml WRITTEN) .Values.configuration"
 VALUES = {
     ("StatefulSet dunlin", "spec", "replicas"): '{{ include "dunlin.replicas" . }}',
-    (*CONTAINER, "image"): "{{ .Values.image | default WRITTEN }}",
+    (*CONTAINER, "image"): '{{ include "dunlin.image" (list .Values.image WRITTEN) | quote }}',
+    (*CONTAINER, "name"): "WRITTEN",  # in quotes, so that it is not renamed with the objects
     (*CONTAINER, "resources"): "{{ .Values.resources | default (fromYaml WRITTEN) | toJson }}",
     (*VOLUME, "resources", "requests", "storage"): "{{ .Values.storage | default WRITTEN }}",
-    (*URL_SECRET, "name"): "{{ (.Values.postgresql).secretName | default WRITTEN | quote }}",
+    (*URL_SECRET, "name"): f"{{{{ {URL_SECRET_NAME} | quote }}}}",
     (*URL_SECRET, "key"): "{{ (.Values.postgresql).secretKey | default WRITTEN | quote }}",
+    (*PASSWORD_SECRET, "secretName"): (
+        f"{{{{ (.Values.postgresql).passwordSecretName | default ({URL_SECRET_NAME}) | quote }}}}"
+    ),
+    (*PASSWORD_SECRET, "items", 0, "key"): (
+        "{{ (.Values.postgresql).passwordKey | default WRITTEN | quote }}"
+    ),
+    (*CA_SECRET, "secretName"): (
+        '{{ (.Values.postgresql).caSecretName | default (print $name "-postgresql-ca") | quote }}'
+    ),
+    (*CA_SECRET, "items", 0, "key"): "{{ (.Values.postgresql).caKey | default WRITTEN | quote }}",
+    (*CONTAINER, "env", "PGSSLMODE", "value"): (
+        "{{ (.Values.postgresql).sslmode | default WRITTEN }}"
+    ),
     ("ConfigMap dunlin", "data", "dunlin.yaml"): f"{{{{ {CONFIGURATION} | toYaml | toJson }}}}",
 }
 # What users of the chart may add, after the key at this place.
-MORE = {
-    (*CONTAINER, "env"): "environment",
-    ("Service dunlin", "metadata", "name"): "serviceMetadata",
-}
+MORE: dict[Place, str] = {(*CONTAINER, "env"): "environment"}
+# The name "dunlin" of an object or a label, or at the start of one. fullnameOverride replaces it.
+NAME = re.compile(r"(?<=[ .])dunlin(?=$|-[a-z]|\.\{\{)", re.M)
 
 
 def build(components: list[str]) -> dict[str, Any]:
@@ -169,12 +188,14 @@ def main() -> None:
         template.write((name,), get(base, name), of_object, "", "---")
     text = re.sub(r"^( *)-\n +(?=\w)", r"\1- ", "\n".join(template.lines), flags=re.M)
     text = text.replace("dunlin.dunlin.svc", "dunlin.{{ .Release.Namespace }}.svc")
+    text = NAME.sub("{{ $name }}", text)
     print(f"# Made by k8s/chart.py from the manifests in k8s, whose sum is {sum_of_manifests()}.")
     for component, needs in NEEDS.items():
         for need in needs:
             print(f'{{{{- include "dunlin.require" (list .Values "{component}" "{need}") }}}}')
     print('{{- include "dunlin.objects" . }}')
-    print('{{- define "dunlin.manifests" }}', text, "{{- end }}", sep="\n")
+    print('{{- define "dunlin.manifests" }}')
+    print('{{- $name := include "dunlin.name" . }}', text, "{{- end }}", sep="\n")
 
 
 if __name__ == "__main__":

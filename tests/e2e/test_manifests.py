@@ -32,10 +32,12 @@ def test_the_program_accepts_every_variable_and_file_of_the_manifests(dunlin_bin
         "ca.crt": pair.certificate,
     }.items():
         (tmp_path / name).symlink_to(file)
+    (tmp_path / "password").write_text("secret")
     text = "".join(
         p.read_text() for part in ("base", "components") for p in (FOLDER / part).rglob("*.yaml")
     )
     text = text.replace("/etc/dunlin-tls", str(tmp_path)).replace("$(POD_IP)", "10.0.0.1")
+    text = text.replace("/etc/dunlin-postgresql/", f"{tmp_path}/")
     given = dict(re.findall(r'name: (DUNLIN_\w+), value: "?([^"}]+)', text))
     assert set(re.findall(r"DUNLIN_[A-Z]\w+", text)) == {*given, *SECRETS, "DUNLIN_PORT"}
     config = (

@@ -4,16 +4,12 @@ import json
 import re
 import shutil
 import subprocess
-import sys
 
 import pytest
 import yaml
 
 from kubernetes import ROOT, kubectl
 
-OVERLAYS = [folder.name for folder in sorted((ROOT / "k8s/overlays").iterdir())]
-OVERLAYS.remove("cloudnative-pg")  # the chart installs no database
-needs_helm = pytest.mark.skipif(shutil.which("helm") is None, reason="Helm is not installed")
 SMALL = {"requests": {"cpu": "100m", "memory": "64Mi"}, "limits": {"memory": "512Mi"}}
 
 
@@ -60,77 +56,6 @@ def test_the_commands_of_the_manual_start_a_cluster_and_load_it(place, tmp_path)
     assert (
         "connected      160 of 160" in told and "0 lost" in told and "verdict        ok" in told
     ), told
-
-
-def objects(text):
-    """By kind and name, without what the order of lists and the namespace make different."""
-
-    def plain(value):
-        if isinstance(value, dict):
-            return {
-                k: yaml.safe_load(v) if k == "dunlin.yaml" else plain(v)
-                for k, v in value.items()
-                if k != "namespace"
-            }
-        return sorted(map(plain, value), key=json.dumps) if isinstance(value, list) else value
-
-    return {f"{o['kind']} {o['metadata']['name']}": plain(o) for o in yaml.safe_load_all(text) if o}
-
-
-def test_the_chart_is_what_its_script_writes():
-    assert (
-        run(sys.executable, ROOT / "k8s/chart.py")
-        == (ROOT / "k8s/chart/templates/dunlin.yaml").read_text()
-    ), "run $(tests/e2e/venv.sh) k8s/chart.py > k8s/chart/templates/dunlin.yaml"
-
-
-@needs_helm
-@pytest.mark.parametrize("components", [*OVERLAYS, None])
-def test_the_chart_has_what_the_manifests_have(components, tmp_path):
-    """For each overlay, and for all components at once."""
-    if components:
-        folder = ROOT / "k8s/overlays" / components
-        names = [
-            c.split("/")[-1]
-            for c in yaml.safe_load((folder / "kustomization.yaml").read_text()).get(
-                "components", []
-            )
-        ]
-    else:
-        names = [folder.name for folder in sorted((ROOT / "k8s/components").iterdir())]
-        folder = tmp_path
-        shutil.copytree(ROOT / "k8s", tmp_path / "k8s")
-        (tmp_path / "kustomization.yaml").write_text(
-            yaml.safe_dump(
-                {
-                    "resources": ["k8s/base"],
-                    "components": [f"k8s/components/{name}" for name in names],
-                }
-            )
-        )
-    wanted = objects(kubectl("kustomize", str(folder)))
-    made = objects(
-        run(
-            "helm",
-            "template",
-            "dunlin",
-            ROOT / "k8s/chart",
-            "--namespace",
-            "dunlin",
-            "--kube-version",
-            "1.34",
-            "--set",
-            f"components={{{','.join(names)}}}",
-        )
-    )
-    assert ("cluster" in names) == (made.pop("Secret dunlin-cluster", None) is not None)
-    if (
-        "autoscaler" in names
-    ):  # a new cluster has three at first; kubectl leaves it to the autoscaler
-        workload = "Deployment dunlin" if "postgresql" in names else "StatefulSet dunlin"
-        assert made[workload]["spec"].pop("replicas") == 3
-        wanted[workload]["spec"].pop("replicas", None)
-    assert made == wanted
 
 
 @pytest.mark.local

@@ -1,7 +1,37 @@
+{{- /* `helm upgrade --reuse-values` does not load new defaults, so every template must work without them. */}}
+
+{{- define "dunlin.name" }}
+{{- $name := tpl (.Values.fullnameOverride | default "dunlin") . }}
+{{- if not (regexMatch "^[a-z]([-a-z0-9]{0,38}[a-z0-9])?$" $name) }}
+{{- fail (printf "fullnameOverride: %q is not valid; use up to 40 lowercase letters, digits and hyphens" $name) }}
+{{- end }}
+{{- $name }}
+{{- end }}
+
+{{- /* The labels of every object, as JSON. Selectors use only app.kubernetes.io/name. */}}
+{{- define "dunlin.labels" }}
+{{- $labels := dict "app.kubernetes.io/name" (include "dunlin.name" .) "app.kubernetes.io/instance" .Release.Name }}
+{{- $_ := set $labels "app.kubernetes.io/managed-by" .Release.Service }}
+{{- $_ := set $labels "helm.sh/chart" (printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" | trunc 63) }}
+{{- merge $labels (.Values.commonLabels | default dict) | toJson }}
+{{- end }}
+
+{{- /* Takes (list IMAGE DEFAULT). IMAGE is a whole reference, or {repository, tag, digest}. */}}
+{{- define "dunlin.image" }}
+{{- $image := first . }}
+{{- if kindIs "map" $image }}
+{{- $default := splitList ":" (last .) }}
+{{- $tag := $image.tag | default (last $default) }}
+{{- $image.repository | default (initial $default | join ":") }}:{{ kindIs "string" $tag | ternary $tag (int64 $tag) }}
+{{- with $image.digest }}@{{ . }}{{ end }}
+{{- else }}{{ $image | default (last .) }}
+{{- end }}
+{{- end }}
+
 {{- /* How many pods: with the autoscaler, as many as there are. */}}
 {{- define "dunlin.replicas" }}
 {{- $kind := ternary "Deployment" "StatefulSet" (has "postgresql" .Values.components) }}
-{{- $now := lookup "apps/v1" $kind .Release.Namespace "dunlin" }}
+{{- $now := lookup "apps/v1" $kind .Release.Namespace (include "dunlin.name" .) }}
 {{- if and $now (has "autoscaler" .Values.components) }}{{ $now.spec.replicas }}
 {{- else if has "cluster" .Values.components }}{{ .Values.replicas }}
 {{- else }}1{{ end }}
@@ -15,31 +45,6 @@
 {{- end }}
 {{- end }}
 
-{{- /* The ports that the values add, as {ports: [{name, port}]}. */}}
-{{- define "dunlin.ports" }}
-{{- $servers := list }}
-{{- range (.Values.configuration | default dict).listeners }}
-{{- $name := get (dict "amqp" "amqp" "amqp_tls" "amqps") (lower (.transport | default "")) }}
-{{- if $name }}{{ $servers = append $servers (dict "name" $name "address" .address) }}{{ end }}
-{{- end }}
-{{- with (.Values.configuration | default dict).product }}
-{{- $servers = append $servers (dict "name" "openapi" "address" .address) }}
-{{- end }}
-{{- $ports := .Values.ports | default list }}
-{{- range $servers }}
-{{- $address := .address | default "" }}
-{{- $port := regexFind "[0-9]+$" $address | int }}
-{{- $name := .name }}
-{{- $wanted := and $port (not (regexMatch `^(127\.|localhost:|\[::1\]:)` $address)) }}
-{{- range $ports }}
-{{- if eq (int .port) $port }}{{ $wanted = false }}{{ end }}
-{{- if eq .name $name }}{{ $name = printf "%s-%d" $name $port }}{{ end }}
-{{- end }}
-{{- if $wanted }}{{ $ports = append $ports (dict "name" $name "port" $port) }}{{ end }}
-{{- end }}
-{{- toJson (dict "ports" $ports) }}
-{{- end }}
-
 {{- /* Takes (list TARGET SOURCE), and merges maps recursively. Unlike mergeOverwrite, null removes a key. */}}
 {{- define "dunlin.merge" }}
 {{- $target := first . }}
@@ -51,43 +56,67 @@
 {{- end }}
 {{- end }}
 
-{{- /* Takes (list WORKLOAD VALUES PORTS), and changes the StatefulSet or Deployment in place. */}}
-{{- define "dunlin.customizeWorkload" }}
-{{- $spec := (first .).spec }}
-{{- $values := index . 1 }}
-{{- $pod := $spec.template.spec }}
-{{- $container := first $pod.containers }}
-{{- range last . }}
-{{- $_ := set $container "ports" (append $container.ports (dict "name" .name "containerPort" .port)) }}
+{{- /* Fails for values that would have no effect, or an unsafe one. */}}
+{{- define "dunlin.validate" }}
+{{- $values := .Values }}
+{{- $needs := dict "ingress.enabled" "websocket" "tls.dnsNames" "cert-manager" "tls.issuerRef" "cert-manager" "tls.devicesSecretName" "tls" }}
+{{- $_ := set $needs "postgresql.url" "postgresql" }}
+{{- range list "passwordSecretName" "passwordKey" }}{{ $_ := set $needs (print "postgresql." .) "postgresql-password" }}{{ end }}
+{{- range list "caSecretName" "caKey" "sslmode" }}{{ $_ := set $needs (print "postgresql." .) "postgresql-tls" }}{{ end }}
+{{- range list "minReplicas" "maxReplicas" "targetCPUUtilizationPercentage" "connectionsPerPod" }}
+{{- $_ := set $needs (print "autoscaling." .) "autoscaler" }}
 {{- end }}
-{{- $_ := set $container "volumeMounts" (concat $container.volumeMounts ($values.volumeMounts | default list)) }}
-{{- $given := $values.pod | default dict }}
-{{- include "dunlin.merge" (list $pod (omit $given "volumes" "containers")) }}
-{{- range $key := list "volumes" "containers" }}
-{{- $_ := set $pod $key (concat (get $pod $key) (get $given $key | default list)) }}
+{{- range $key, $component := $needs }}
+{{- $path := splitList "." $key }}
+{{- if and (get (get $values (first $path) | default dict) (last $path)) (not (has $component $values.components)) }}
+{{- fail (printf "%s requires the component %s; add it to components" $key $component) }}
 {{- end }}
-{{- range $claim := $spec.volumeClaimTemplates }}
-{{- with $values.storageClassName }}{{ $_ := set $claim.spec "storageClassName" . }}{{ end }}
+{{- end }}
+{{- if ($values.tls).issuerRef }}
+{{- if not $values.tls.dnsNames }}{{ fail "tls.issuerRef requires tls.dnsNames, the host names that devices use" }}{{ end }}
+{{- if not (has "tls" $values.components) }}{{ fail "tls.issuerRef requires the component tls; add it to components" }}{{ end }}
+{{- end }}
+{{- if regexMatch `^[^/]*//[^/@]*:[^/@]*@|(^|[?& ])password *=` (($values.postgresql).url | default "") }}
+{{- fail "postgresql.url has a password; put it in a Secret, and add the component postgresql-password" }}
+{{- end }}
+{{- if and (($values.api).ingress).enabled (not $values.api.enabled) }}{{ fail "api.ingress.enabled requires api.enabled" }}{{ end }}
+{{- if ($values.api).enabled }}
+{{- $keys := (($values.configuration).http).keys }}
+{{- range $values.environment }}{{ if hasPrefix "DUNLIN_HTTP_KEYS" .name }}{{ $keys = true }}{{ end }}{{ end }}
+{{- if not $keys }}{{ fail "api.enabled requires API keys; set configuration.http.keys (see the chart's README.md)" }}{{ end }}
 {{- end }}
 {{- end }}
 
-{{- /* The objects of "dunlin.manifests" with the user's values merged in. */}}
+{{- /* The objects of "dunlin.manifests" with the user's values applied. */}}
 {{- define "dunlin.objects" }}
-{{- $ports := (include "dunlin.ports" . | fromJson).ports }}
+{{- include "dunlin.validate" . }}
+{{- $name := include "dunlin.name" . }}
 {{- range rest (splitList "\n---\n" (include "dunlin.manifests" .)) }}
 {{- $object := fromYaml . }}
 {{- with $object.Error }}{{ fail . }}{{ end }}
-{{- $id := printf "%s %s" $object.kind $object.metadata.name }}
-{{- if eq $id "StatefulSet dunlin" "Deployment dunlin" }}{{ include "dunlin.customizeWorkload" (list $object $.Values $ports) }}{{ end }}
-{{- range $ports }}
-{{- if eq $id "Service dunlin" }}
-{{- $_ := set $object.spec "ports" (append $object.spec.ports (dict "name" .name "port" .port "targetPort" .name)) }}
-{{- else if eq $id "NetworkPolicy dunlin" }}
-{{- $clients := first $object.spec.ingress }}
-{{- $_ := set $clients "ports" (append $clients.ports (dict "port" .name)) }}
+{{- $arguments := list $object $ }}
+{{- $_ := set $object.metadata "labels" (include "dunlin.labels" $ | fromJson) }}
+{{- $kind := eq $object.metadata.name $name | ternary $object.kind "" }}
+{{- $enabled := true }}
+{{- if eq $kind "StatefulSet" "Deployment" }}{{ include "dunlin.customizeWorkload" $arguments }}
+{{- else if eq $kind "HorizontalPodAutoscaler" }}{{ include "dunlin.customizeAutoscaler" $arguments }}
+{{- else if eq $kind "Service" }}{{ include "dunlin.customizeService" $arguments }}
+{{- else if eq $object.metadata.name (print $name "-balancer") }}{{ include "dunlin.customizeBalancer" $arguments }}
+{{- else if eq $kind "NetworkPolicy" }}
+{{- include "dunlin.customizeNetworkPolicy" $arguments }}
+{{- $enabled = dig "enabled" true ($.Values.networkPolicy | default dict) }}
+{{- else if eq $kind "PodDisruptionBudget" }}
+{{- $given := $.Values.podDisruptionBudget | default dict }}
+{{- include "dunlin.merge" (list $object.spec (pick $given "maxUnavailable")) }}
+{{- $enabled = dig "enabled" true $given }}
+{{- else if eq $kind "Certificate" }}
+{{- $more := ($.Values.tls).dnsNames | default list }}
+{{- if ($.Values.api).enabled }}{{ $more = concat $more (list (print $name "-api") (printf "%s-api.%s.svc" $name $.Release.Namespace)) }}{{ end }}
+{{- $_ := set $object.spec "dnsNames" (concat $object.spec.dnsNames $more | uniq) }}
 {{- end }}
-{{- end }}
+{{- if $enabled }}
 ---
 {{ toYaml $object }}
+{{- end }}
 {{- end }}
 {{- end }}

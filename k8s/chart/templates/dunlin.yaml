@@ -1,24 +1,28 @@
-# Made by k8s/chart.py from the manifests in k8s, whose sum is b692863dacf96bb5.
+# Made by k8s/chart.py from the manifests in k8s, whose sum is 6552f1e5460a0c0f.
 {{- include "dunlin.require" (list .Values "autoscaler" "cluster") }}
 {{- include "dunlin.require" (list .Values "client-address" "cluster") }}
 {{- include "dunlin.require" (list .Values "postgresql" "cluster") }}
+{{- include "dunlin.require" (list .Values "postgresql-password" "cluster") }}
+{{- include "dunlin.require" (list .Values "postgresql-password" "postgresql") }}
+{{- include "dunlin.require" (list .Values "postgresql-tls" "cluster") }}
+{{- include "dunlin.require" (list .Values "postgresql-tls" "postgresql") }}
 {{- include "dunlin.require" (list .Values "proxy-protocol" "tls") }}
 {{- include "dunlin.require" (list .Values "tls-only" "tls") }}
 {{- include "dunlin.objects" . }}
 {{- define "dunlin.manifests" }}
+{{- $name := include "dunlin.name" . }}
 ---
 apiVersion: v1
 data:
   dunlin.yaml: {{ mustMergeOverwrite (fromYaml "# The configuration of every node. The nodes read it again when it changes, about a minute after `kubectl apply`.\n# tools/dunlin.sample.yaml explains all keys. The manifests set some more in the environment (DUNLIN_...), which wins.\nnode: {data_dir: /var/lib/dunlin}\nlisteners:\n- {name: tcp, transport: tcp, address: \"0.0.0.0:1883\"}\nhttp:\n  address: \"127.0.0.1:8080\"           # the API is for commands in the pod\n  health_address: \"0.0.0.0:8081\"      # for probes and Prometheus\nlog: {format: json}\n") .Values.configuration | toYaml | toJson }}
 kind: ConfigMap
 metadata:
-  name: dunlin
+  name: {{ $name }}
 ---
 apiVersion: v1
 kind: Service
 metadata:
-  name: dunlin
-  {{- with .Values.serviceMetadata }}{{ toYaml . | nindent 2 }}{{- end }}
+  name: {{ $name }}
 spec:
   ports:
   {{- if not (has "tls-only" .Values.components) }}
@@ -37,7 +41,7 @@ spec:
     targetPort: websocket
   {{- end }}
   selector:
-    app.kubernetes.io/name: dunlin
+    app.kubernetes.io/name: {{ $name }}
   {{- if has "load-balancer" .Values.components }}
   externalTrafficPolicy: Local
   type: LoadBalancer
@@ -46,7 +50,7 @@ spec:
 apiVersion: v1
 kind: Service
 metadata:
-  name: dunlin-nodes
+  name: {{ $name }}-nodes
 spec:
   clusterIP: None
   ports:
@@ -56,12 +60,12 @@ spec:
     port: 8081
   publishNotReadyAddresses: true
   selector:
-    app.kubernetes.io/name: dunlin
+    app.kubernetes.io/name: {{ $name }}
 ---
 apiVersion: apps/v1
 kind: {{ if has "postgresql" .Values.components }}Deployment{{ else }}StatefulSet{{ end }}
 metadata:
-  name: dunlin
+  name: {{ $name }}
 spec:
   {{- if not (has "postgresql" .Values.components) }}
   podManagementPolicy: Parallel
@@ -69,14 +73,14 @@ spec:
   replicas: {{ include "dunlin.replicas" . }}
   selector:
     matchLabels:
-      app.kubernetes.io/name: dunlin
+      app.kubernetes.io/name: {{ $name }}
   {{- if not (has "postgresql" .Values.components) }}
-  serviceName: dunlin-nodes
+  serviceName: {{ $name }}-nodes
   {{- end }}
   template:
     metadata:
       labels:
-        app.kubernetes.io/name: dunlin
+        app.kubernetes.io/name: {{ $name }}
     spec:
       automountServiceAccountToken: false
       containers:
@@ -99,23 +103,23 @@ spec:
           valueFrom:
             secretKeyRef:
               key: access.yaml
-              name: dunlin-access
+              name: {{ $name }}-access
         {{- end }}
         {{- if has "cluster" .Values.components }}
         - name: DUNLIN_CLUSTER_LISTEN
           value: 0.0.0.0:7946
         - name: DUNLIN_CLUSTER_SEEDS_0
-          value: dunlin-nodes:7946
+          value: {{ $name }}-nodes:7946
         - name: DUNLIN_CLUSTER_SECRET
           valueFrom:
             secretKeyRef:
               key: secret
-              name: dunlin-cluster
+              name: {{ $name }}-cluster
         - name: DUNLIN_CLUSTER_ACCEPTED_SECRET
           valueFrom:
             secretKeyRef:
               key: accepted-secret
-              name: dunlin-cluster
+              name: {{ $name }}-cluster
               optional: true
         {{- end }}
         {{- if has "client-address" .Values.components }}
@@ -133,7 +137,17 @@ spec:
           valueFrom:
             secretKeyRef:
               key: {{ (.Values.postgresql).secretKey | default "url" | quote }}
-              name: {{ (.Values.postgresql).secretName | default "dunlin-postgresql" | quote }}
+              name: {{ (.Values.postgresql).secretName | default (print $name "-postgresql") | quote }}
+        {{- end }}
+        {{- if has "postgresql-password" .Values.components }}
+        - name: DUNLIN_STORE_POSTGRESQL_PASSWORD_FILE
+          value: /etc/dunlin-postgresql/password
+        {{- end }}
+        {{- if has "postgresql-tls" .Values.components }}
+        - name: PGSSLMODE
+          value: {{ (.Values.postgresql).sslmode | default "verify-full" }}
+        - name: PGSSLROOTCERT
+          value: /etc/dunlin-postgresql-ca/ca.crt
         {{- end }}
         {{- if has "proxy-protocol" .Values.components }}
         - name: DUNLIN_LISTENERS_BALANCER_TRANSPORT
@@ -182,7 +196,7 @@ spec:
           value: 0.0.0.0:8083
         {{- end }}
         {{- with .Values.environment }}{{ toYaml . | nindent 8 }}{{- end }}
-        image: {{ .Values.image | default "dunlin:0.4.0" }}
+        image: {{ include "dunlin.image" (list .Values.image "dunlin:0.4.0") | quote }}
         lifecycle:
           preStop:
             sleep:
@@ -194,7 +208,7 @@ spec:
             port: health
           periodSeconds: 10
           timeoutSeconds: 5
-        name: dunlin
+        name: "dunlin"
         ports:
         - containerPort: 1883
           name: mqtt
@@ -241,6 +255,14 @@ spec:
           name: config
         - mountPath: /var/lib/dunlin
           name: data
+        {{- if has "postgresql-password" .Values.components }}
+        - mountPath: /etc/dunlin-postgresql
+          name: postgresql-password
+        {{- end }}
+        {{- if has "postgresql-tls" .Values.components }}
+        - mountPath: /etc/dunlin-postgresql-ca
+          name: postgresql-ca
+        {{- end }}
         {{- if has "tls" .Values.components }}
         - mountPath: /etc/dunlin-tls
           name: tls
@@ -256,28 +278,44 @@ spec:
       terminationGracePeriodSeconds: 45
       volumes:
       - configMap:
-          name: dunlin
+          name: {{ $name }}
         name: config
       {{- if has "postgresql" .Values.components }}
       - emptyDir: {}
         name: data
       {{- end }}
+      {{- if has "postgresql-password" .Values.components }}
+      - name: postgresql-password
+        secret:
+          items:
+          - key: {{ (.Values.postgresql).passwordKey | default "password" | quote }}
+            path: password
+          secretName: {{ (.Values.postgresql).passwordSecretName | default ((.Values.postgresql).secretName | default (print $name "-postgresql")) | quote }}
+      {{- end }}
+      {{- if has "postgresql-tls" .Values.components }}
+      - name: postgresql-ca
+        secret:
+          items:
+          - key: {{ (.Values.postgresql).caKey | default "ca.crt" | quote }}
+            path: ca.crt
+          secretName: {{ (.Values.postgresql).caSecretName | default (print $name "-postgresql-ca") | quote }}
+      {{- end }}
       {{- if has "tls" .Values.components }}
       - name: tls
         secret:
-          secretName: dunlin-tls
+          secretName: {{ $name }}-tls
       {{- end }}
       {{- if has "cluster" .Values.components }}
       topologySpreadConstraints:
       - labelSelector:
           matchLabels:
-            app.kubernetes.io/name: dunlin
+            app.kubernetes.io/name: {{ $name }}
         maxSkew: 1
         topologyKey: kubernetes.io/hostname
         whenUnsatisfiable: ScheduleAnyway
       - labelSelector:
           matchLabels:
-            app.kubernetes.io/name: dunlin
+            app.kubernetes.io/name: {{ $name }}
         maxSkew: 1
         topologyKey: topology.kubernetes.io/zone
         whenUnsatisfiable: ScheduleAnyway
@@ -304,7 +342,7 @@ spec:
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
-  name: dunlin
+  name: {{ $name }}
 spec:
   ingress:
   - ports:
@@ -321,7 +359,7 @@ spec:
   - from:
     - podSelector:
         matchLabels:
-          app.kubernetes.io/name: dunlin
+          app.kubernetes.io/name: {{ $name }}
   - from:
     - namespaceSelector:
         matchLabels:
@@ -330,7 +368,7 @@ spec:
     - port: health
   podSelector:
     matchLabels:
-      app.kubernetes.io/name: dunlin
+      app.kubernetes.io/name: {{ $name }}
   policyTypes:
   - Ingress
 {{- if has "cluster" .Values.components }}
@@ -338,19 +376,19 @@ spec:
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: dunlin
+  name: {{ $name }}
 spec:
   maxUnavailable: 1
   selector:
     matchLabels:
-      app.kubernetes.io/name: dunlin
+      app.kubernetes.io/name: {{ $name }}
 {{- end }}
 {{- if has "autoscaler" .Values.components }}
 ---
 apiVersion: autoscaling/v2
 kind: HorizontalPodAutoscaler
 metadata:
-  name: dunlin
+  name: {{ $name }}
 spec:
   behavior:
     scaleDown:
@@ -376,34 +414,34 @@ spec:
       metric:
         name: dunlin_connections
       target:
-        averageValue: 200k
+        averageValue: 14k
         type: AverageValue
     type: Pods
   minReplicas: 3
   scaleTargetRef:
     apiVersion: apps/v1
     kind: {{ if has "postgresql" .Values.components }}Deployment{{ else }}StatefulSet{{ end }}
-    name: dunlin
+    name: {{ $name }}
 {{- end }}
 {{- if has "cert-manager" .Values.components }}
 ---
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:
-  name: dunlin
+  name: {{ $name }}
 spec:
   dnsNames:
-  - dunlin
-  - dunlin.{{ .Release.Namespace }}.svc
-  - '*.dunlin-nodes'
+  - {{ $name }}
+  - {{ $name }}.{{ .Release.Namespace }}.svc
+  - '*.{{ $name }}-nodes'
   duration: 2160h
   issuerRef:
-    name: dunlin-authority
+    name: {{ $name }}-authority
   privateKey:
     algorithm: ECDSA
     rotationPolicy: Always
     size: 256
-  secretName: dunlin-tls
+  secretName: {{ $name }}-tls
   usages:
   - server auth
   - client auth
@@ -411,30 +449,30 @@ spec:
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:
-  name: dunlin-authority
+  name: {{ $name }}-authority
 spec:
-  commonName: dunlin-authority
+  commonName: {{ $name }}-authority
   duration: 87600h
   isCA: true
   issuerRef:
-    name: dunlin-self-signed
+    name: {{ $name }}-self-signed
   privateKey:
     algorithm: ECDSA
     size: 256
-  secretName: dunlin-authority
+  secretName: {{ $name }}-authority
 ---
 apiVersion: cert-manager.io/v1
 kind: Issuer
 metadata:
-  name: dunlin-authority
+  name: {{ $name }}-authority
 spec:
   ca:
-    secretName: dunlin-authority
+    secretName: {{ $name }}-authority
 ---
 apiVersion: cert-manager.io/v1
 kind: Issuer
 metadata:
-  name: dunlin-self-signed
+  name: {{ $name }}-self-signed
 spec:
   selfSigned: {}
 {{- end }}
@@ -443,14 +481,14 @@ spec:
 apiVersion: v1
 kind: Service
 metadata:
-  name: dunlin-balancer
+  name: {{ $name }}-balancer
 spec:
   ports:
   - name: mqtts
     port: 8883
     targetPort: balancer
   selector:
-    app.kubernetes.io/name: dunlin
+    app.kubernetes.io/name: {{ $name }}
   type: LoadBalancer
 {{- end }}
 {{- if has "rocketmq" .Values.components }}

@@ -14,7 +14,8 @@ spec:
   - type: Pods                # needs prometheus-adapter
     pods:
       metric: {name: dunlin_connections}
-      target: {type: AverageValue, averageValue: 200k}
+      # A third of the 1 GiB memory limit, at 25 KB for each TLS connection and its session. Without TLS: 89k for each GiB.
+      target: {type: AverageValue, averageValue: 14k}
   behavior:
     scaleDown:                # a node must first hand over its sessions: `dunlin cluster remove`
       selectPolicy: Disabled

@@ -1,0 +1,78 @@
+{{- /* The Secret with the certificate for devices, if it is not the one of the cluster links. */}}
+{{- define "dunlin.devicesSecret" }}
+{{- with .Values.tls }}
+{{- .devicesSecretName | default (empty .issuerRef | ternary "" (print (include "dunlin.name" $) "-devices-tls")) }}
+{{- end }}
+{{- end }}
+
+{{- /* Takes (list POD-SPEC VOLUME SECRET), and mounts the Secret at /etc/dunlin-VOLUME. */}}
+{{- define "dunlin.mountSecret" }}
+{{- $pod := first . }}
+{{- $volume := index . 1 }}
+{{- $container := first $pod.containers }}
+{{- $_ := set $pod "volumes" (append $pod.volumes (dict "name" $volume "secret" (dict "secretName" (last .)))) }}
+{{- $_ := set $container "volumeMounts" (append $container.volumeMounts (dict "name" $volume "mountPath" (print "/etc/dunlin-" $volume))) }}
+{{- end }}
+
+{{- /* Takes (list POD-SPEC ROOT), and changes the node's container in place. */}}
+{{- define "dunlin.customizeContainer" }}
+{{- $pod := first . }}
+{{- $root := last . }}
+{{- $values := $root.Values }}
+{{- $container := first $pod.containers }}
+{{- $apiPort := include "dunlin.apiPort" $root | int }}
+{{- $apiListed := false }}
+{{- range (include "dunlin.ports" $root | fromJson).ports }}
+{{- $_ := set $container "ports" (append $container.ports (dict "name" .name "containerPort" .port)) }}
+{{- if eq (int .port) $apiPort }}{{ $apiListed = true }}{{ end }}
+{{- end }}
+{{- if ($values.api).enabled }}
+{{- if not $apiListed }}{{ $_ := set $container "ports" (append $container.ports (dict "name" "http-api" "containerPort" $apiPort)) }}{{ end }}
+{{- /* A variable rolls the pods, which a new address needs. */}}
+{{- $address := (($values.configuration).http).address | default "" }}
+{{- if not (include "dunlin.reachable" $address) }}{{ $address = print "0.0.0.0:" $apiPort }}{{ end }}
+{{- range $values.environment }}{{ if eq .name "DUNLIN_HTTP_ADDRESS" }}{{ $address = "" }}{{ end }}{{ end }}
+{{- with $address }}{{ $_ := set $container "env" (append $container.env (dict "name" "DUNLIN_HTTP_ADDRESS" "value" .)) }}{{ end }}
+{{- end }}
+{{- with ($values.api).keysSecretName }}{{ include "dunlin.mountSecret" (list $pod "api-keys" .) }}{{ end }}
+{{- $devices := include "dunlin.devicesSecret" $root }}
+{{- with $devices }}{{ include "dunlin.mountSecret" (list $pod "devices-tls" .) }}{{ end }}
+{{- range $container.env }}
+{{- if and $devices .value (regexMatch "^DUNLIN_LISTENERS_(TLS|BALANCER)_TLS_(CERTIFICATE|KEY)$" .name) }}
+{{- $_ := set . "value" (replace "/etc/dunlin-tls/" "/etc/dunlin-devices-tls/" .value) }}
+{{- else if and (eq .name "DUNLIN_STORE_POSTGRESQL_URL") ($values.postgresql).url }}
+{{- $_ := set (unset . "valueFrom") "value" $values.postgresql.url }}
+{{- end }}
+{{- end }}
+{{- if kindIs "map" $values.image }}{{ with $values.image.pullPolicy }}{{ $_ := set $container "imagePullPolicy" . }}{{ end }}{{ end }}
+{{- $_ := set $container "volumeMounts" (concat $container.volumeMounts ($values.volumeMounts | default list)) }}
+{{- include "dunlin.merge" (list $container ($values.container | default dict)) }}
+{{- end }}
+
+{{- /* Takes (list WORKLOAD ROOT), and changes the StatefulSet or Deployment in place. */}}
+{{- define "dunlin.customizeWorkload" }}
+{{- $spec := (first .).spec }}
+{{- $root := last . }}
+{{- $values := $root.Values }}
+{{- $metadata := $spec.template.metadata }}
+{{- $_ := merge $metadata.labels ($values.podLabels | default dict) ($values.commonLabels | default dict) }}
+{{- $annotations := deepCopy ($values.podAnnotations | default dict) }}
+{{- if $values.restartOnConfigChange }}{{ $_ := set $annotations "checksum/config" (toJson $values.configuration | sha256sum) }}{{ end }}
+{{- with $annotations }}{{ $_ := set $metadata "annotations" . }}{{ end }}
+{{- $pod := $spec.template.spec }}
+{{- include "dunlin.customizeContainer" (list $pod $root) }}
+{{- range $key := list "imagePullSecrets" "nodeSelector" "tolerations" "affinity" "topologySpreadConstraints" "priorityClassName" }}
+{{- with get $values $key }}{{ $_ := set $pod $key (deepCopy .) }}{{ end }}
+{{- end }}
+{{- with $values.serviceAccount }}
+{{- if or .create .name }}{{ $_ := set $pod "serviceAccountName" (.name | default (include "dunlin.name" $root)) }}{{ end }}
+{{- end }}
+{{- $given := $values.pod | default dict }}
+{{- include "dunlin.merge" (list $pod (omit $given "volumes" "containers")) }}
+{{- range $key := list "volumes" "containers" }}
+{{- $_ := set $pod $key (concat (get $pod $key) (get $given $key | default list)) }}
+{{- end }}
+{{- range $claim := $spec.volumeClaimTemplates }}
+{{- with $values.storageClassName }}{{ $_ := set $claim.spec "storageClassName" . }}{{ end }}
+{{- end }}
+{{- end }}

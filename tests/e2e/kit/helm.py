@@ -1,0 +1,71 @@
+"""Helm, kubectl and Docker Compose, for tests that need no cluster and no container engine."""
+
+import functools
+import json
+import re
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+import yaml
+
+ROOT = Path(__file__).resolve().parents[3]
+CHART = ROOT / "k8s/chart"
+RELEASED_CHART = ROOT / "tests/k8s/chart-0.4.0.tgz"
+WITHOUT_MICROMAMBA = 3
+# The values in the README.
+PRODUCTION = yaml.safe_load(
+    re.search(r"```yaml(.*?)```", (CHART / "README.md").read_text(), re.S)[1]
+)
+
+
+@functools.cache
+def program(name):
+    """The pinned version, or else the one in the PATH. Debian has no Helm, so a test may skip."""
+    done = subprocess.run([ROOT / "tests/k8s/programs.sh"], capture_output=True, text=True)
+    if done.returncode == WITHOUT_MICROMAMBA:
+        return shutil.which(name) or pytest.skip(f"neither {name} nor micromamba is installed")
+    assert done.returncode == 0, done.stderr
+    return f"{done.stdout.strip()}/{name}"
+
+
+class UniqueKeys(yaml.CSafeLoader):
+    def construct_mapping(self, node, deep=False):
+        keys = [key.value for key, _ in node.value]
+        assert len(keys) == len(set(keys)), f"duplicate key in {keys}"
+        return super().construct_mapping(node, deep)
+
+
+def by_name(text):
+    objects = [o for o in yaml.load_all(text, UniqueKeys) if o]
+    found = {f"{o['kind']} {o['metadata']['name']}": o for o in objects}
+    assert len(found) == len(objects), "two objects have the same name"
+    return found
+
+
+def template(values, chart=CHART):
+    options = ["--namespace", "dunlin", "--kube-version", "1.34", "--values", "-"]
+    command = [program("helm"), "template", "fleet", chart, *options]
+    return subprocess.run(command, input=json.dumps(values), capture_output=True, text=True)
+
+
+def render(chart=CHART, **values):
+    """The chart's objects, by kind and name."""
+    done = template(values, chart)
+    assert done.returncode == 0 and "warning" not in done.stderr, done.stderr
+    return by_name(done.stdout)
+
+
+def kustomize(folder):
+    command = [program("kubectl"), "kustomize", folder]
+    return by_name(subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout)
+
+
+def pod_of(made, name="dunlin"):
+    workload = made.get(f"StatefulSet {name}") or made[f"Deployment {name}"]
+    return workload["spec"]["template"]["spec"]
+
+
+def variables_of(made):
+    return {v["name"]: v.get("value") for v in pod_of(made)["containers"][0]["env"]}
