@@ -24,7 +24,7 @@ configuration() { # data folder
 # What the README and the configuration refer to.
 documents() { # folder
   mkdir -p "$1/proto"
-  cp -r ./*.md docs k8s "$1/"
+  cp -r ./*.md docs examples k8s "$1/"
   cp proto/*.proto "$1/proto/"
 }
 man_page() { # program, its argument for help

@@ -1,0 +1,106 @@
+#!/usr/bin/env bash
+# Runs an example: examples/run.sh chat|control|reports [--connect HOST:PORT[,HOST:PORT...]]
+# Without --connect, it starts a node with the example's dunlin.yaml, and a local RocketMQ if the example needs one.
+# With it, the programs use nodes that already have that configuration. Ctrl-C stops everything that this script started.
+#   PROGRAM   the node; default: dunlin in the PATH, or else the one that Bazel built
+#   PYTHON    an interpreter that has the example's requirements.txt; default: a virtual environment in ~/.cache/dunlin/examples
+#   ROCKETMQ  a RocketMQ 5 proxy that has the example's topic and group; default: 127.0.0.1:8081
+#   WEB_PORT  the port of the chat's page; default: 8000
+set -euo pipefail
+cd "$(dirname "${BASH_SOURCE[0]}")/.."
+. tools/lib.sh
+case "$#:${1-}:${2-}" in
+  1:chat: | 1:control: | 1:reports: | 3:chat:--connect | 3:control:--connect | 3:reports:--connect) ;;
+  *) sed -n '2,8s/^# //p' examples/run.sh >&2; exit 2 ;;
+esac
+example=$1 connect=${3-} folder=examples/$1 cache=$DUNLIN_CACHE/examples
+unset DUNLIN_CACHE # a node takes DUNLIN_... for its configuration
+addresses=${connect:-${DUNLIN_LISTENERS_TCP_ADDRESS:-127.0.0.1:1883}}
+first=${addresses%%,*} last=${addresses##*,}
+export PYTHONUNBUFFERED=1 PYTHONDONTWRITEBYTECODE=1
+
+work=$(mktemp -d) started=() own_rocketmq=0
+stop() {
+  local i
+  for ((i = ${#started[@]} - 1; i >= 0; --i)); do
+    if kill "${started[i]}" 2>/dev/null; then wait "${started[i]}" || true; fi
+  done
+  ((!own_rocketmq)) || tools/rocketmq/stop.sh
+  rm -rf "$work"
+}
+trap stop EXIT
+trap 'exit 0' INT TERM
+start() { "$@" & started+=($!); }
+
+start_node() {
+  [ -z "$connect" ] || return 0
+  local program=${PROGRAM:-$(command -v dunlin || echo bazel-bin/broker/dunlin)}
+  [ -x "$program" ] || fail "dunlin is not installed; build it with: bazel build //broker:dunlin"
+  cp "$folder/dunlin.yaml" "$work/"
+  start "$program" serve --config "$work/dunlin.yaml" --set "node.data_dir=$work/data" "$@" >"$work/log" 2>&1
+  until grep -qw ready "$work/log"; do
+    kill -0 $! 2>/dev/null || fail "the node did not start: $(cat "$work/log")"
+    sleep 0.2
+  done
+}
+
+start_rocketmq() {
+  [ -z "${ROCKETMQ-}$connect" ] || return 0
+  local port=$((8081 + ${RMQ_PORT_OFFSET:-0}))
+  tools/setup.sh rocketmq
+  port_open "$port" || own_rocketmq=1
+  tools/rocketmq/start.sh
+  tools/rocketmq/topics.sh --topic meter_readings --group meter_backend
+  ROCKETMQ=127.0.0.1:$port
+}
+
+install_python() {
+  [ -z "${PYTHON-}" ] || return 0
+  PYTHON=$cache/$example/bin/python
+  [ -x "$PYTHON" ] || python3 -m venv "$cache/$example"
+  "$PYTHON" -m pip install --quiet --disable-pip-version-check -r "$folder/requirements.txt" -c tests/e2e/requirements.txt
+}
+
+run_chat() {
+  local version=5.14.1 port=${WEB_PORT:-8000}
+  if [ ! -e "$cache/mqtt-$version.tgz" ]; then
+    mkdir -p "$cache"
+    npm pack --silent --pack-destination "$work" "mqtt@$version" >/dev/null
+    mv "$work/mqtt-$version.tgz" "$cache/"
+  fi
+  mkdir "$work/site"
+  tar -xzOf "$cache/mqtt-$version.tgz" package/dist/mqtt.min.js >"$work/site/mqtt.min.js"
+  ln -s "$PWD/$folder"/{index.html,chat.js} "$work/site/"
+  start_node
+  say "Open http://127.0.0.1:$port/ in two windows. Sign in as ann with ann-demo, and as bob with bob-demo."
+  start python3 -m http.server --bind 127.0.0.1 --directory "$work/site" "$port" >/dev/null
+  wait $!
+}
+
+run_control() {
+  install_python
+  start_node
+  start env MQTT_PASSWORD=lamp1-demo "$PYTHON" "$folder/lamp.py" "$first" lamp1
+  for brightness in 80 0; do
+    MQTT_PASSWORD=ann-demo "$PYTHON" "$folder/app.py" "$last" ann lamp1 "$brightness"
+  done
+}
+
+run_reports() {
+  install_python
+  start_rocketmq
+  local endpoint=${ROCKETMQ:-127.0.0.1:8081} backend
+  start_node --set "rocketmq.endpoint=$endpoint"
+  "$PYTHON" -m grpc_tools.protoc -I proto --python_out="$work" envelope.proto
+  start env PYTHONPATH="$work" "$PYTHON" "$folder/backend.py" "$endpoint" "$work/readings.db" > >(tee "$work/backend")
+  backend=$!
+  until grep -qs 'waiting for readings' "$work/backend"; do # a new consumer group skips older messages
+    kill -0 "$backend" 2>/dev/null || fail "the backend did not start"
+    sleep 0.2
+  done
+  start env MQTT_PASSWORD=meter1-demo "$PYTHON" "$folder/meter.py" "$first" meter1
+  start env MQTT_PASSWORD=meter2-demo "$PYTHON" "$folder/meter.py" "$last" meter2
+  wait "$backend"
+}
+
+"run_$example"

@@ -1,0 +1,249 @@
+"""The applications of examples/ run by their one command, on one node and on a cluster."""
+
+import contextlib
+import json
+import os
+import re
+import shutil
+import signal
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+import yaml
+
+from conftest import missing
+from kit.browser import Browser
+from kit.cluster import Cluster
+from kit.helm import program
+from kit.node import Process, free_ports, port_open, wait_until
+from kit.wire import Wire
+
+pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(240)]
+ROOT = Path(__file__).resolve().parents[2]
+EXAMPLES = ROOT / "examples"
+NAMES = sorted(path.parent.name for path in EXAMPLES.glob("*/dunlin.yaml"))
+DENIED = 0x87
+
+
+def configuration_of(name):
+    return yaml.safe_load((EXAMPLES / name / "dunlin.yaml").read_text())
+
+
+def client(port, user):
+    return Wire.open(port, f"test@@@{user}", 5, user=user, password=f"{user}-demo")
+
+
+class Example(Process):
+    """examples/run.sh. `ports` and `web_ports` are those of the nodes that it uses."""
+
+    def __init__(self, binary, folder, database):
+        super().__init__(folder, "example")
+        self.binary, self.database, self.cluster = binary, database, None
+
+    def start(self, name, **variables):
+        variables |= {"PROGRAM": self.binary, "PYTHON": sys.executable}
+        command = [EXAMPLES / "run.sh", name]
+        if self.database:
+            self.start_cluster(name, variables.get("ROCKETMQ"))
+            command += ["--connect", ",".join(f"127.0.0.1:{port}" for port in self.ports)]
+        else:  # the script starts the node
+            port, web_port, http_port = free_ports(3)
+            self.ports, self.web_ports = [port], [web_port]
+            variables |= {
+                "DUNLIN_NODE_REACTORS": "1",
+                "DUNLIN_HTTP_ADDRESS": f"127.0.0.1:{http_port}",
+                "DUNLIN_LISTENERS_TCP_ADDRESS": f"127.0.0.1:{port}",
+            }
+            if name == "chat":
+                variables["DUNLIN_LISTENERS_WEBSOCKET_ADDRESS"] = f"127.0.0.1:{web_port}"
+        self.launch(command, env=os.environ | variables, start_new_session=True)
+
+    def start_cluster(self, name, rocketmq):
+        config = configuration_of(name)
+        del config["listeners"]
+        config |= self.database.config() | {"node": {"reactors": 1}}
+        if rocketmq:
+            config["rocketmq"] = {"endpoint": rocketmq}
+        self.cluster = Cluster(self.binary, self.folder, 3, config)
+        nodes = self.cluster.nodes
+        for node in nodes:
+            node.add_websocket().launch_only()
+        for node in nodes:
+            node.await_ready()
+
+        def alive(node):
+            others = json.loads(node.api.get("/api/v1/cluster")[1])["others"]
+            return sum(other["standing"] == "alive" for other in others)
+
+        wait_until(lambda: all(alive(node) == 2 for node in nodes), 30, "a cluster of three")
+        self.ports, self.web_ports = [n.port for n in nodes], [n.web_port for n in nodes]
+
+    def wait(self, condition, seconds):
+        def holds():
+            assert self.running(), self.log_tail()
+            return condition()
+
+        return wait_until(holds, seconds, self.log_tail, every=0.2)
+
+    def end(self):
+        try:
+            if self.running():
+                assert self.terminate() == 0, self.log_tail()
+            if self.process and not self.cluster:
+                assert not port_open(self.ports[0]), "the script left its node running"
+        finally:
+            if self.process:
+                with contextlib.suppress(ProcessLookupError):
+                    os.killpg(self.process.pid, signal.SIGKILL)
+            faults = self.cluster.end() if self.cluster else []
+        assert not faults
+
+
+@pytest.fixture(params=["one node", "postgresql cluster"])
+def example(request, dunlin_bin, tmp_path):
+    database = request.getfixturevalue("database") if request.param != "one node" else None
+    made = Example(dunlin_bin, tmp_path, database)
+    yield made
+    made.end()
+
+
+def test_chat(example, tmp_path):
+    if not (chromium := shutil.which("chromium")):
+        missing("chromium is not installed: tools/setup.sh test")
+    (port,) = free_ports(1)
+    example.start("chat", WEB_PORT=str(port))
+    example.wait(lambda: port_open(port), 90)
+
+    def sign_in(user, node, password=None):
+        page.open("about:blank")
+        page.wait("location.protocol == 'about:'", "an empty page")
+        page.open(f"http://127.0.0.1:{port}/")
+        page.wait("!!document.getElementById('login')?.onsubmit", "the page")
+        page.write("Broker", f"ws://127.0.0.1:{example.web_ports[node]}/mqtt")
+        page.write("User", user)
+        page.write("Password", password or f"{user}-demo")
+        page.press("Enter")
+        page.see("Connection refused" if password else f"Signed in as {user}.")
+
+    def send(to, text):
+        page.write("To", to)
+        page.write("Message", text)
+        page.press("Enter")
+        page.see(f"to {to}: {text}")
+
+    def messages():
+        return page.run("[...document.querySelectorAll('li')].map((item) => item.textContent)")
+
+    with Browser(chromium, tmp_path / "profile") as page:
+        sign_in("bob", 0, password="wrong")
+        sign_in("bob", 0)
+        sign_in("ann", 0)  # bob is offline from here on
+        send("bob", "<b>lunch?</b>")
+        sign_in("bob", -1)
+        page.see("ann to bob: <b>lunch?</b>")
+
+        eve = client(example.ports[0], "eve")
+        assert eve.publish_acked("chat/bob/ann", "forged") == DENIED
+        assert eve.publish_acked("chat/p2p/eve", "direct") == DENIED
+        assert eve.subscribe("chat/bob/+", 1) == DENIED
+        twice = json.dumps({"id": "1", "text": "hello", "from": "ann"})
+        for payload in ("not JSON", "null", twice, twice, json.dumps({"id": "2", "text": "bye"})):
+            eve.publish_acked("chat/bob/eve", payload)
+        eve.close()
+        page.see("eve to bob: bye")
+        assert messages() == ["ann to bob: <b>lunch?</b>", "eve to bob: hello", "eve to bob: bye"]
+        assert not page.faults
+
+
+def test_control(example):
+    example.start("control")
+    assert example.process.wait(120) == 0, example.log_tail()
+    shown = (EXAMPLES / "control/README.md").read_text().split("```")[3]
+    assert example.log().strip() == shown.strip()
+
+
+def test_the_app_reports_errors_and_the_acl_confines_it(make_node, tmp_path):
+    node = make_node({"access": configuration_of("control")["access"]})
+    address = f"127.0.0.1:{node.port}"
+
+    def app(lamp, brightness):
+        command = [sys.executable, EXAMPLES / "control/app.py", address, "ann", lamp, brightness]
+        login = os.environ | {"MQTT_PASSWORD": "ann-demo"}
+        done = subprocess.run(command, env=login, capture_output=True, text=True, timeout=60)
+        assert done.returncode == 1, done
+        return done.stderr
+
+    lamp = Process(tmp_path, "lamp")
+    command = [sys.executable, EXAMPLES / "control/lamp.py", address, "lamp1"]
+    lamp.launch(command, env=os.environ | {"MQTT_PASSWORD": "lamp1-demo"})
+    try:
+        assert "brightness must be an integer from 0 to 100" in app("lamp1", "101")
+        assert "ann may not control this lamp" in app("lamp2", "1")
+        ann, other = client(node.port, "ann"), client(node.port, "lamp2")
+        assert ann.publish_acked("lamps/lamp1/state", "{}") == DENIED
+        assert other.publish_acked("lamps/lamp1/set/lamp2", "{}") == DENIED
+        ann.subscribe("lamps/lamp1/state", 1)
+        assert json.loads(ann.take().payload) == {"online": True, "brightness": 0}
+    finally:
+        lamp.kill9()
+    assert json.loads(ann.take().payload) == {"online": False}
+
+
+@pytest.mark.timeout(600)  # with the start of RocketMQ
+def test_reports(rocketmq, example):
+    rocketmq.topics("meter_readings", groups=["meter_backend"])
+    example.start("reports", ROCKETMQ=rocketmq.endpoint)
+
+    def batches():
+        found = re.findall(r"a batch of (\d+); stored so far: (.*)\n", example.log())
+        return [(int(size), json.loads(totals)) for size, totals in found]
+
+    example.wait(lambda: "waiting for readings" in example.log(), 120)
+    meter = client(example.ports[0], "meter1")
+    assert meter.publish_acked("meters/meter2/reading", "{}") == DENIED
+    meter.publish_acked("meters/meter1/reading", '{"time_ms": 1e99, "watts": 1}')
+    meter.close()
+    example.wait(lambda: "skipped a malformed reading of meter1" in example.log(), 90)
+
+    def stored_of_both():
+        totals = batches()[-1][1] if batches() else {}
+        return len(totals) == 2 and min(totals.values()) >= 20
+
+    example.wait(stored_of_both, 90)
+    assert max(size for size, _ in batches()) >= 5
+
+
+def test_the_examples_pin_the_libraries_that_the_tests_use():
+    tested = (ROOT / "tests/e2e/requirements.txt").read_text().split()
+    pinned = [line for f in EXAMPLES.glob("*/requirements.txt") for line in f.read_text().split()]
+    assert pinned and set(pinned) <= set(tested)
+
+
+@pytest.mark.parametrize("name", NAMES)
+def test_compose_accepts_its_file_and_the_nodes_their_configuration(name, dunlin_bin, tmp_path):
+    command = [
+        program("docker-compose"),
+        "-f",
+        EXAMPLES / "compose.yaml",
+        "config",
+        "--format=json",
+    ]
+    project = json.loads(subprocess.check_output(command, env=os.environ | {"EXAMPLE": name}))
+    services = project["services"]
+    for service in services.values():
+        assert all(port["host_ip"] == "127.0.0.1" for port in service.get("ports", []))
+        mounts = [v["source"] for v in service.get("volumes", []) if v["type"] == "bind"]
+        assert all(map(os.path.exists, mounts))
+    nodes = [service for service in services.values() if "build" in service]
+    assert len({node["environment"]["DUNLIN_NODE_NAME"] for node in nodes}) == 3
+    for node in nodes:
+        assert Path(node["build"]["context"], node["build"]["dockerfile"]).exists()
+        config = shutil.copy(node["volumes"][0]["source"], tmp_path)
+        variables = node["environment"] | {"DUNLIN_NODE_DATA_DIR": str(tmp_path / "data")}
+        check = [dunlin_bin, "check", "--config", config]
+        done = subprocess.run(check, env=os.environ | variables, capture_output=True, text=True)
+        assert done.returncode == 0, done
+    for rule in configuration_of(name).get("rules", []):
+        assert f"-t {rule['queue']} " in services["rocketmq-topics"]["command"][-1]
