@@ -6,6 +6,7 @@
 #   --sanitize          instead: `bazel test` and the device side of the end-to-end tests with the address and
 #                       undefined-behaviour sanitizers. This takes an hour on two cores, so do it before a release.
 #   --sanitize-threads  instead: the same for what has threads, with the thread sanitizer
+# TEST_WORKERS end-to-end tests run at once (default 6).
 # The last line is "N passed, N failed"; the exit code is 1 when anything failed. Reports and logs: .run/logs.
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")" || exit 1
@@ -18,7 +19,7 @@ for argument in "$@"; do
     --quick) quick=1 ;;
     --sanitize) sanitizer=asan ;;
     --sanitize-threads) sanitizer=tsan ;;
-    -h | --help) sed -n '2,10s/^# //p' "$0"; exit 0 ;;
+    -h | --help) sed -n '2,/^set /s/^# //p' "$0"; exit 0 ;;
     *) fail "unknown argument '$argument' (--quick, --sanitize, --sanitize-threads, --long)" ;;
   esac
 done
@@ -26,14 +27,18 @@ release=$(debian_release) || exit 1
 asan=asan # the configuration in .bazelrc
 [ "$release" = 12 ] || asan=asan13
 
+downloads=
 finish() { # [why it ends early]
   trap '' INT TERM
   end_stage
-  say "All of it took $(elapsed $SECONDS)."
+  [ -z "$downloads" ] || kill -TERM -- "-$downloads" 2>/dev/null
+  say "All of it took $(elapsed $SECONDS) (CPU time $(elapsed $(($(cpu_seconds) - cpu_at_start))))."
   python3 tools/count_tests.py "${reports[@]}" "$@"
   exit
 }
+cpu_at_start=$(cpu_seconds)
 trap 'finish interrupted' INT TERM
+stall=1200 # seconds without output that end a stage
 
 report() { # file: the next stage writes it, and the end counts it; one that is missing then is a failure
   rm -f "$1"
@@ -41,7 +46,7 @@ report() { # file: the next stage writes it, and the end counts it; one that is 
 }
 bazel_test() { # name, options and targets...
   report "$STAGE_LOGS/$1.json"
-  stage "bazel test: $1" 4200 run_bazel test --keep_going --build_event_json_file="$STAGE_LOGS/$1.json" "${@:2}"
+  stage "bazel test: $1" $stall run_bazel test --keep_going --build_event_json_file="$STAGE_LOGS/$1.json" "${@:2}"
 }
 
 # Packages of Python, Node, Go, Rust and Java for the end-to-end tests. The network may need a second try.
@@ -54,74 +59,73 @@ fetch() {
   (. tools/rocketmq/env.sh && rmq_fetch tools/rocketmq/pom.xml "$RMQ_LIB" -Drocketmq.version="$RMQ_VERSION") &&
     tests/e2e/java/run.sh --fetch
 }
-fetch_patiently() { fetch || { sleep 5; fetch; } || { sleep 20; fetch; }; }
+start_downloads() { # while the compiler runs
+  set -m
+  fetch >"$STAGE_LOGS/downloads-first-try.log" 2>&1 </dev/null &
+  downloads=$!
+  set +m
+}
+finish_downloads() {
+  tail -n 1 -f --pid="$downloads" "$STAGE_LOGS/downloads-first-try.log"
+  fetch || { sleep 20; fetch; }
+}
 
 end_to_end() { # name, options of pytest...
-  E2E_STRICT=1 "$(tests/e2e/venv.sh)" -m pytest tests/e2e -q --junitxml="$STAGE_LOGS/$1.xml" -p no:cacheprovider --durations=8 \
-    -o timeout=$((60 * ${E2E_SLOW:-1})) "${@:2}"
+  E2E_STRICT=1 "$(tests/e2e/venv.sh)" -m pytest -c tests/e2e/pytest.ini --rootdir=tests -v -o console_output_style=count \
+    --junitxml="$STAGE_LOGS/$1.xml" -p no:cacheprovider --durations=8 -o timeout=$((180 * ${E2E_SLOW:-1})) "${@:2}"
 }
-programs="test_real_clients or test_guides or test_server_sdk or test_packages or test_conformance"
-devices() { end_to_end devices -m "not rocketmq and not alone" -k "not ($programs or test_postgresql)"; }
-postgresql() { end_to_end postgresql -k test_postgresql; }
-# The tests of MQTT again, with the sessions in PostgreSQL.
-mqtt="(test_conformance or test_basic.py or test_mqtt5.py or test_session.py or test_routing.py or test_topics.py)"
-mqtt+=" and not test_the_bounds_of_delayed_messages" # which this mode applies with a delay
-conformance() { E2E_SESSIONS=postgresql end_to_end conformance -m "not rocketmq and not alone" -k "$mqtt"; }
-programs() { end_to_end programs -m "not rocketmq and not alone" -k "$programs"; }
-rocketmq_rules() { end_to_end rocketmq_rules -m rocketmq -k test_rules_rocketmq; }
-# With ports of its own, since it runs beside the one above.
-rocketmq_rest() { E2E_RMQ_OFFSET=20400 end_to_end rocketmq_rest -m rocketmq -k "not test_rules_rocketmq"; }
-# Its node is killed under load some ten times.
-crashes() { "$(tests/e2e/venv.sh)" -m pytest tests/crash -q --junitxml="$STAGE_LOGS/crashes.xml" -p no:cacheprovider; }
-linters() { { [ "$release" != 12 ] || tools/lint.py; } && touch "$STAGE_LOGS/linters.passed"; }
-
-at_once() { # functions..., three at a time: one test waits where another computes
-  local name failed=$STAGE_LOGS/at_once.failed # a file, because Bash may forget the status of a job that has ended
-  rm -f "$failed"
-  for name in "$@"; do
-    while (($(jobs -rp | wc -l) >= 3)); do sleep 1; done
-    { $name >"$STAGE_LOGS/$name.log" 2>&1 || { echo "== $name"; tail -n 100 "$STAGE_LOGS/$name.log"; touch "$failed"; }; } &
+# The tests of MQTT again, with the sessions in PostgreSQL. That setting holds for a whole process.
+conformance() {
+  # This mode applies the bounds of delayed messages with a delay.
+  E2E_SESSIONS=postgresql end_to_end conformance -m "not rocketmq and not alone" -k "not test_the_bounds_of_delayed_messages" \
+    tests/e2e/test_{conformance_*,basic,mqtt5,session,routing,topics}.py
+}
+linters() { { [ "$release" != 12 ] || nice tools/lint.py; } && touch "$STAGE_LOGS/linters.passed"; }
+beside() { "$1" >"$STAGE_LOGS/$1.log" 2>&1 || { echo "== $1"; tail -n 100 "$STAGE_LOGS/$1.log"; return 1; }; } # function
+# Most tests wait, so there are more workers than cores. tests/e2e/kit/pool.py divides the tests.
+workers=${TEST_WORKERS:-6}
+pool() {
+  local selection="not alone" failed=0 jobs=() job
+  ((quick)) && selection+=" and not rocketmq"
+  for job in linters conformance; do
+    beside "$job" >"$STAGE_LOGS/$job.summary" &
+    jobs+=($!)
   done
-  wait
-  [ ! -e "$failed" ]
+  # The last folder's conftest.py is the one that tests import.
+  end_to_end end_to_end -n "$workers" -m "$selection" tests/crash tests/e2e || failed=1
+  for job in "${jobs[@]}"; do wait "$job" || failed=1; done
+  cat "$STAGE_LOGS"/{linters,conformance}.summary
+  return "$failed"
 }
 
 export ASAN_OPTIONS=detect_leaks=1:detect_stack_use_after_return=1:abort_on_error=1 UBSAN_OPTIONS=print_stacktrace=1
 [ -z "$sanitizer" ] || UBSAN_OPTIONS+=:suppressions=$PWD/tests/ubsan.supp
 export TSAN_OPTIONS=halt_on_error=1:second_deadlock_stack=1:suppressions=$PWD/tests/tsan.supp
-# What reads the bytes of clients that have not logged in: always tested with sanitizers, too.
-parsers=(//tests/broker/mqtt/... //tests/fuzz:{decode_v31,decode_v311,decode_v5,topic,scram,proxy,websocket}_fuzz_test)
 
 sanitized() { # asan or tsan, targets...
   bazel_test "unit-$1" --config="$1" -- "${@:2}"
-  stage "the node, $1" 1800 run_bazel build --config="$1" //broker:dunlin //load:dunlin-load //tests/{history:check,broker/modes/postgresql/inbox:contract} ||
+  stage "the node, $1" $stall run_bazel build --config="$1" //broker:dunlin //load:dunlin-load //tests/{history:check,broker/modes/postgresql/inbox:contract} ||
     { reports+=("the node, $1"); return; }
   export DUNLIN_BIN=$(bazel_info --config="$1" bazel-bin)/broker/dunlin
-  stage "every load scenario, $1" 600 tests/bench/smoke.sh "$DUNLIN_BIN" "$load_tool" || reports+=("every load scenario, $1")
-  local name rounds=(sanitized_{devices,cluster,postgresql})
-  for name in "${rounds[@]}"; do report "$STAGE_LOGS/$name.xml"; done
-  E2E_SLOW=4 stage "end to end, $1" 3600 at_once "${rounds[@]}"
+  stage "every load scenario, $1" $stall tests/bench/smoke.sh "$DUNLIN_BIN" "$load_tool" || reports+=("every load scenario, $1")
+  stage downloads $stall finish_downloads
+  downloads=
+  # Neither programs in other languages nor the tests that measure time on the machine.
+  local selection=(-m "not rocketmq" --ignore=tests/e2e/test_{real_clients,guides,monitoring,slowloris,hostile,cluster_faults}.py)
+  # The thread sanitizer crashes on librdkafka's C11 threads, which a connector also starts without a server.
+  [ "$sanitizer" != tsan ] || selection+=(-k "not (kafka or test_rules_with_connectors)")
+  report "$STAGE_LOGS/sanitized.xml"
+  E2E_SLOW=4 stage "end to end, $1" $((4 * stall)) end_to_end sanitized -n 3 "${selection[@]}" tests/e2e
 }
-# Neither programs in other languages nor the tests that measure time on the machine.
-sanitized_round() { # name, selection
-  local selection=$2
-  # The thread sanitizer crashes on librdkafka's C11 threads.
-  [ "$sanitizer" != tsan ] || selection="($2) and not (kafka or test_rules_with_connectors)"
-  end_to_end "$1" -m "not rocketmq" -k "$selection" \
-    --ignore=tests/e2e/test_{real_clients,guides,monitoring,slowloris,hostile,cluster_faults}.py
-}
-sanitized_devices() { sanitized_round sanitized_devices "not (test_cluster or test_connectors or test_postgresql)"; }
-sanitized_cluster() { sanitized_round sanitized_cluster "test_cluster or test_connectors"; }
-sanitized_postgresql() { sanitized_round sanitized_postgresql test_postgresql; }
 
 say "Testing Dunlin on $(nproc) cores; logs in $STAGE_LOGS"
 [ "$release" = 12 ] || say "Skipped: the linters and the format check, whose findings are those of Debian 12's versions."
 mkdir -p "$STAGE_LOGS"
 tools/setup.sh build test package </dev/null || finish set-up
 trim_cache
+start_downloads
 if [ -n "$sanitizer" ]; then
-  stage "packages of Python" 600 fetch_patiently
-  stage "the load tool" 1800 run_bazel build //load:dunlin-load || finish "the load tool"
+  stage "the load tool" $stall run_bazel build //load:dunlin-load || finish "the load tool"
   load_tool=$(bazel_info bazel-bin)/load/dunlin-load
   case $sanitizer in
     # Not the load tool and the benchmarks; the tool loads a node that has the sanitizers.
@@ -131,16 +135,14 @@ if [ -n "$sanitizer" ]; then
   esac
   finish
 fi
-bazel_test parsers-asan --config=$asan -- "${parsers[@]}"
+bazel_test fuzzers-asan --config=dev-asan //tests/broker/mqtt/... //tests/fuzz/...
 bazel_test unit //...
-stage "packages of other languages" 1200 fetch_patiently
+stage downloads $stall finish_downloads
+downloads=
 export DUNLIN_BIN=$(bazel_info bazel-bin)/broker/dunlin
-rounds=(devices rocketmq_rules rocketmq_rest programs postgresql conformance crashes) # the longest first
-((quick)) && rounds=(devices programs postgresql conformance crashes)
-for name in "${rounds[@]}"; do report "$STAGE_LOGS/$name.xml"; done
+for name in end_to_end conformance alone; do report "$STAGE_LOGS/$name.xml"; done
 rm -f "$STAGE_LOGS/linters.passed"
-STAGE_TAIL=200 stage "end to end, linters" 2700 at_once linters "${rounds[@]}"
+STAGE_TAIL=200 stage "end to end, linters" $stall pool
 [ -e "$STAGE_LOGS/linters.passed" ] || reports+=("linters")
-report "$STAGE_LOGS/alone.xml"
-stage "end to end, what measures waiting" 600 end_to_end alone -m alone
+stage "end to end, latency" $stall end_to_end alone -m alone tests/e2e
 finish

@@ -1,5 +1,8 @@
 #!/usr/bin/env bash
 # Long rounds of what ./test.sh tests in a short form: ./test.sh --long [NAME...]
+#   seeds        the unit tests and the random end-to-end tests, with a new seed
+#   separate     compiles every file by itself, which proves that it includes what it uses
+#   newest       the tests of the postgresql mode on the newest PostgreSQL of conda-forge; needs micromamba
 #   model        random clients of one node and of a cluster, against a reference model of MQTT
 #   node         a simulated node with three reactors
 #   cluster      2,100 simulated runs of the memory and disk modes under the history checker
@@ -27,7 +30,7 @@
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit 1
 . tools/lib.sh
-all=(model node cluster history contract membership faults crash damage rocketmq queue connectors kubernetes patroni isolation soak debian12 debian13 released keycloak bazel7 bazel8 fuzz)
+all=(seeds separate newest model node cluster history contract membership faults crash damage rocketmq queue connectors kubernetes patroni isolation soak debian12 debian13 released keycloak bazel7 bazel8 fuzz)
 [ $# -gt 0 ] || set -- "${all[@]}"
 for name in "$@"; do
   [[ " ${all[*]} " = *" $name "* ]] || { sed -n '2,/^set /s/^# //p' "$0"; exit 2; }
@@ -39,6 +42,17 @@ seeds() { # count, command...: each time with other random numbers; the test pri
     DUNLIN_SEED=$((RANDOM * 32768 + RANDOM)) "${@:2}" --gtest_brief=1 || return
     echo "$n of $1"
   done
+}
+new_seed() {
+  local files
+  mapfile -t files < <(git grep -l kit.seed -- 'tests/crash/test_*' 'tests/e2e/test_*')
+  run_bazel test --test_env=DUNLIN_SEED="$E2E_SEED" //tests/... &&
+    DUNLIN_BIN=$bin/../broker/dunlin E2E_STRICT=1 "$(tests/e2e/venv.sh)" -m pytest -c tests/e2e/pytest.ini --rootdir=tests -q "${files[@]}"
+}
+newest_postgresql() {
+  local home=/var/tmp/dunlin-postgresql-newest # where the user postgres can reach it
+  micromamba create -y -p "$home" -c conda-forge postgresql && "$home/bin/postgres" --version &&
+    POSTGRESQL_BIN=$home/bin DUNLIN_BIN=$bin/../broker/dunlin E2E_STRICT=1 "$(tests/e2e/venv.sh)" -m pytest -q -n 4 tests/e2e/test_postgresql*.py
 }
 released() {
   local commit=0beeaa7 kept
@@ -77,7 +91,7 @@ test_with_bazel() { # conda environment, line for a bazelrc file
 availability() { # file
   DUNLIN_BIN=$bin/../broker/dunlin "$(tests/e2e/venv.sh)" -m pytest "tests/availability/$1" -q -s
 }
-limit_of() { # name -> seconds
+limit_of() { # name -> seconds without output
   case $1 in
     soak) echo $((${SOAK_SECONDS:-10800} + 1800)) ;;
     debian*) echo 10800 ;;
@@ -86,12 +100,15 @@ limit_of() { # name -> seconds
 }
 long_round() { # name
   case $1 in
+    seeds) new_seed ;;
+    separate) run_bazel build --config=dev --define=separate=all --symlink_prefix=/ --keep_going //... ;;
+    newest) newest_postgresql ;;
     model) seeds 200 "$bin/model/model_test" --gtest_filter='*AnotherSeed' ;;
     node) seeds 200 "$bin/sim/random_sim_test" ;;
-    cluster) SIM_SEEDS=300 "$bin/sim/random_history_sim_test" --gtest_filter='*.Disk*:*.Memory*' ;;
-    history) DUNLIN_SEED=$((RANDOM * 32768)) SIM_SEEDS=5000 "$bin/sim/random_history_sim_test" --gtest_filter='*.Postgresql' ;;
+    cluster) DUNLIN_SEED=$E2E_SEED SIM_SEEDS=300 "$bin/sim/random_history_sim_test" --gtest_filter='*.Disk*:*.Memory*' ;;
+    history) DUNLIN_SEED=$E2E_SEED SIM_SEEDS=5000 "$bin/sim/random_history_sim_test" --gtest_filter='*.Postgresql' ;;
     contract) DUNLIN_BIN=$bin/../broker/dunlin CONTRACT_CALLS=50000 "$(tests/e2e/venv.sh)" -m pytest tests/e2e/test_postgresql_contract.py -q ;;
-    membership) MEMBERSHIP_RUNS=1000 "$bin/cluster/membership_sim_test" --gtest_filter='*200*' ;;
+    membership) DUNLIN_SEED=$E2E_SEED MEMBERSHIP_RUNS=1000 "$bin/cluster/membership_sim_test" --gtest_filter='*200*' ;;
     faults) tests/e2e/cluster_night.sh 30 ;;
     crash) DUNLIN_BIN=$bin/../broker/dunlin CRASH_ROUNDS=200 "$(tests/e2e/venv.sh)" -m pytest tests/crash -q -k acknowledged ;;
     damage) DUNLIN_BIN=$bin/../broker/dunlin DAMAGE_EVERY_FILE=1 "$(tests/e2e/venv.sh)" -m pytest tests/crash/test_damage.py -q ;;
@@ -111,6 +128,8 @@ long_round() { # name
 }
 
 trap 'end_stage; exit 130' INT TERM
+export E2E_SEED=${E2E_SEED:-$((RANDOM * 32768 + RANDOM))}
+say "E2E_SEED=$E2E_SEED"
 tools/setup.sh build test fuzz </dev/null || fail "set-up"
 stage build 3600 run_bazel build //broker:dunlin //load:dunlin-load //tests/{model:model_test,sim:random_sim_test,sim:random_history_sim_test,history:check,broker/modes/postgresql/inbox:contract,cluster:membership_sim_test} ||
   fail "the build"

@@ -25,3 +25,10 @@ sh_test(
     srcs = ["trim_cache_selftest.sh"],
     data = ["lib.sh"],
 )
+
+sh_test(
+    name = "stage_test",
+    size = "small",
+    srcs = ["stage_selftest.sh"],
+    data = ["lib.sh"],
+)

@@ -51,26 +51,36 @@ trim_cache() { # [folder [GB that may stay]]
     xargs -r -d '\n' rm -f
 }
 
-last_line() { # of a log, short enough for one terminal line
-  tail -c 2000 "$1" 2>/dev/null | tr '\r' '\n' | grep -v '^[[:space:]]*$' | tail -n 1 | cut -c1-90
+last_line() { # of a log, short enough for one terminal line. A recent one with "[done / all]" is preferred.
+  tail -c 2000 "$1" 2>/dev/null | tr '\r' '\n' |
+    awk '/[^[:space:]]/ { last = $0 } /\[ *[0-9,]+ *\/ *[0-9,]+\]/ { count = $0 } END { print substr(count ? count : last, 1, 90) }'
 }
 
-# Runs a command or function and returns its exit code, or 124 when it took longer than the limit. Its output goes to a log file.
-# Meanwhile the last line of the log is shown now and then, and the end of the log is shown when the command has failed.
+# Of the whole machine, because Bazel's server and the tests' servers are not children of a stage.
+cpu_seconds() { awk -v hz="$(getconf CLK_TCK)" '/^cpu / { print int(($2 + $3 + $4 + $7 + $8) / hz) }' /proc/stat; }
+
+# Runs a command or function and returns its exit code, or 124 when it has stalled: it has printed nothing for as long as the limit.
+# Its output goes to a log file. Meanwhile the last line of the log is shown now and then, and the end of the log when the command has failed.
 stage() { # name, limit in seconds, command...
-  local name=$1 limit=$2 begin=$SECONDS rc=0 next=$SECONDS_BETWEEN_PROGRESS now
+  local name=$1 limit=$2 begin=$SECONDS rc=0 next=$SECONDS_BETWEEN_PROGRESS now=0 checked=0 active=0 size=0 new_size cpu
   local log="$STAGE_LOGS/${name//[^a-zA-Z0-9_.-]/_}.log"
   shift 2
   mkdir -p "$STAGE_LOGS"
   say "-- $name ..."
+  cpu=$(cpu_seconds)
+  : >"$log"
   # The command gets a process group of its own, so that end_stage ends its children too.
   set -m
-  ("$@") >"$log" 2>&1 </dev/null &
+  ("$@") >>"$log" 2>&1 </dev/null &
   STAGE_PID=$!
   set +m
   while now=$((SECONDS - begin)) && kill -0 "$STAGE_PID" 2>/dev/null; do
-    if ((now >= limit)); then
-      echo "timed out after $(elapsed "$limit")" >>"$log"
+    if ((now > checked)); then
+      checked=$now new_size=$(stat -c %s "$log")
+      ((new_size == size)) || size=$new_size active=$now
+    fi
+    if ((now - active >= limit)); then
+      echo "stalled: no output for $(elapsed "$limit")" >>"$log"
       end_stage
       rc=124
     elif ((now >= next)); then
@@ -82,9 +92,9 @@ stage() { # name, limit in seconds, command...
   wait "$STAGE_PID" 2>/dev/null || rc=$((rc ? rc : $?))
   STAGE_PID=
   if ((rc == 0)); then
-    say "-- $name: done in $(elapsed "$now")"
+    say "-- $name: done in $(elapsed "$now") (CPU time $(elapsed $(($(cpu_seconds) - cpu))))"
   else
-    say "-- $name: FAILED after $(elapsed "$now") (exit $rc); the end of $log:"
+    say "-- $name: FAILED after $(elapsed "$now") (CPU time $(elapsed $(($(cpu_seconds) - cpu))), exit $rc); the end of $log:"
     tail -n "${STAGE_TAIL:-60}" "$log" | sed 's/^/   | /'
   fi
   return "$rc"

@@ -8,7 +8,7 @@
 #   fuzz      clang with its fuzzing runtime
 #   package   what makes and tests the image and the packages
 #   kubernetes  what a Kubernetes needs that runs on this machine (tests/k8s)
-# You may run it again: it installs only what dpkg does not list. An installation may take SETUP_TIMEOUT seconds (default 1200).
+# You may run it again: it installs only what dpkg does not list. An installation may stall for SETUP_TIMEOUT seconds (default 1200).
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 . tools/lib.sh
@@ -21,7 +21,7 @@ BUILD=(git ca-certificates g++ pkg-config bazel-bootstrap bazel-rules-java bazel
   libpq-dev libcurl4-openssl-dev librdkafka-dev)
 RUN=(mosquitto-clients curl iproute2)
 ROCKETMQ=(default-jdk-headless maven gcc libc6-dev curl iproute2 procps)
-TEST=(postgresql clang-format shellcheck yamllint mosquitto libmosquitto-dev openssl prometheus python3 python3-venv
+TEST=(postgresql clang-19 lld-19 libclang-rt-19-dev clang-format shellcheck yamllint mosquitto libmosquitto-dev openssl prometheus python3 python3-venv
   python-is-python3) # Bazel 4 starts tests with `python`
 # The tools that build and run the real clients of the end-to-end tests: the command, the oldest version that works, and Debian's
 # package, which is installed when the PATH has no such command.

@@ -10,7 +10,8 @@ import pytest
 
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "tests/e2e"))
-BINARY = os.environ.get("DUNLIN_BIN", str(ROOT / "bazel-bin/broker/dunlin"))
+GIVEN = os.environ.get("DUNLIN_BIN") or os.environ.get("E2E_BINARY")  # the latter in a worker
+BINARY = GIVEN or str(ROOT / "bazel-bin/broker/dunlin")
 os.environ["E2E_BINARY"] = BINARY  # kit/checker.py finds its programs beside it
 for _name in [n for n in os.environ if n.startswith("DUNLIN_")]:
     del os.environ[_name]  # Dunlin takes DUNLIN_... for its configuration

@@ -6,8 +6,8 @@ import os
 import random
 
 import pytest
-from conftest import BINARY
 from kit.cluster import Cluster
+from kit.seed import SEED
 from kit.workload import Workload
 
 ROUNDS = int(os.environ.get("CRASH_ROUNDS", "10")) // 2
@@ -15,10 +15,10 @@ ROUNDS = int(os.environ.get("CRASH_ROUNDS", "10")) // 2
 
 @pytest.mark.timeout(120 + 20 * ROUNDS)
 def test_what_a_cluster_has_acknowledged_arrives_after_crashes(tmp_path):
-    seed = int(os.environ.get("CRASH_SEED", random.randrange(1 << 32)))
+    seed = int(os.environ.get("CRASH_SEED", SEED))
     print(f"CRASH_SEED={seed}")
     moments = random.Random(seed)
-    cluster = Cluster(BINARY, tmp_path, 3)
+    cluster = Cluster(os.environ["E2E_BINARY"], tmp_path, 3)
     try:
         with Workload([n.port for n in cluster.start().nodes], seed) as load:
             for _ in range(ROUNDS):

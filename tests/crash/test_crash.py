@@ -7,13 +7,14 @@ import os
 import random
 
 import pytest
+from kit.seed import SEED
 from kit.workload import Workload
 
 ROUNDS = int(os.environ.get("CRASH_ROUNDS", "10"))
 
 
 def crash(node, rounds, then=lambda: None):
-    seed = int(os.environ.get("CRASH_SEED", random.randrange(1 << 32)))
+    seed = int(os.environ.get("CRASH_SEED", SEED))
     print(f"CRASH_SEED={seed}")
     moments = random.Random(seed)
     with Workload([node.port], seed) as load:

@@ -18,6 +18,7 @@ from kit.cluster import Cluster
 from kit.interruption import tear_down_on_sigterm
 from kit.kafka import Kafka
 from kit.node import Dunlin, Mosquitto
+from kit.pool import assign_groups
 from kit.postgresql import PostgreSQL, drop_databases_below, shared_server
 from kit.remote_broker import RemoteBroker
 from kit.rocketmq import RocketMQ
@@ -25,7 +26,7 @@ from kit.rocketmq import RocketMQ
 ROOT = Path(__file__).resolve().parents[2]
 STAND_IN = os.environ.get("E2E_BROKER", "dunlin") == "mosquitto"
 STRICT = os.environ.get("E2E_STRICT") == "1"
-BINARY = os.environ.get("DUNLIN_BIN")
+BINARY = os.environ.get("DUNLIN_BIN") or os.environ.get("E2E_BINARY")  # the latter in a worker
 os.environ["E2E_BINARY"] = BINARY or ""  # kit/checker.py finds its programs beside it
 BAZEL_STARTUP = os.environ.get("DUNLIN_BAZEL_STARTUP", "").split()
 os.environ["PATH"] += ":/usr/sbin"  # Mosquitto is there, and only root has it in the PATH
@@ -38,10 +39,10 @@ def pytest_sessionstart():
     tear_down_on_sigterm()
 
 
+@pytest.hookimpl(tryfirst=True)  # before -m and pytest-xdist read the markers
 def pytest_collection_modifyitems(items):
+    assign_groups(items)
     for item in items:
-        if "rocketmq" in item.fixturenames:
-            item.add_marker(pytest.mark.rocketmq)
         if STAND_IN and (item.get_closest_marker("dunlin") or item.get_closest_marker("rocketmq")):
             item.add_marker(pytest.mark.skip(reason="about Dunlin alone"))
 

@@ -7,6 +7,7 @@ import pytest
 
 from kit import wire
 from kit.load import Pair
+from kit.seed import SEED
 from kit.wire import Closed, Nothing, Wire
 
 pytestmark = pytest.mark.dunlin
@@ -121,7 +122,7 @@ def test_a_half_packet_costs_its_sender_alone(broker, uid):
 
 
 def test_random_bytes_hurt_nobody(broker, uid):
-    seed = int(time.time())
+    seed = SEED
     print(f"seed {seed}")  # shown when the test fails
     rng, pair = random.Random(seed), Pair(broker.port, uid)
     for n in range(300):
@@ -140,7 +141,7 @@ def test_random_bytes_hurt_nobody(broker, uid):
 
 
 def test_mutated_packets_hurt_nobody(broker, uid):
-    seed = int(time.time())
+    seed = SEED
     print(f"seed {seed}")
     rng = random.Random(seed)
     props = {"message_expiry": 5, "user": [("a", "b")], "content_type": "c"}

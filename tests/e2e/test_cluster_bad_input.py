@@ -9,6 +9,7 @@ import pytest
 
 from kit.cluster import Cluster
 from kit.node import wait_until
+from kit.seed import SEED
 from kit.slow import SLOW
 from kit.stranger import CLUSTER, INTRODUCTION, NODE, PROOF, PROTOCOL, REFUSAL, STARTED, Stranger, encode, frame
 from kit.traffic import Traffic
@@ -200,7 +201,7 @@ def random_header(rng):
 
 def test_damaged_frames_end_their_connection_alone(make_cluster):
     nodes = make_cluster(2, {"cluster": {"secret": SECRET}}).nodes
-    seed = int(time.time())
+    seed = SEED
     print(f"seed {seed}")
     rng = random.Random(seed)
     with Traffic(nodes) as t:

@@ -3,7 +3,6 @@ twice, and only those wait who have to do with the fault."""
 import itertools
 import json
 import random
-import shutil
 import subprocess
 import time
 
@@ -11,25 +10,21 @@ import pytest
 
 from kit.network import Network, RemoteCluster
 from kit.node import wait_until
+from kit.seed import SEED
 from kit.slow import SLOW
 from kit.traffic import Traffic
 from kit.wire import Wire, connect
 from kit.workload import Workload
 
-pytestmark = [pytest.mark.dunlin, pytest.mark.alone]
+pytestmark = pytest.mark.dunlin
 PAUSE = 0.2 * SLOW  # of those who have nothing to do with the fault
 GIVEN_UP = 4 * SLOW  # a silent node is given up after about 3 s
 
 
 @pytest.fixture(scope="module")
 def network():
-    if shutil.which("ip") is None:
-        pytest.skip("the command ip is missing: tools/setup.sh run")
-    try:
-        with Network(3) as n:
-            yield n
-    except AssertionError as e:
-        pytest.skip(f"no network namespaces here: {e}")
+    with Network(3) as n:
+        yield n
 
 
 @pytest.fixture(scope="module")
@@ -77,6 +72,7 @@ def among(traffic, *names):
 
 
 @pytest.mark.parametrize("seconds", [5, 20])
+@pytest.mark.alone
 def test_a_node_that_is_cut_off_gets_later_what_it_missed(cluster, network, seconds):
     """Both sides go on. Who sends across the cut waits until the other side is given up."""
     with Traffic(cluster.nodes) as t:
@@ -90,6 +86,7 @@ def test_a_node_that_is_cut_off_gets_later_what_it_missed(cluster, network, seco
     await_in_step(cluster)
 
 
+@pytest.mark.alone
 def test_nodes_that_only_a_third_one_hears_do_not_hold_their_publishers(cluster, network):
     with Traffic(cluster.nodes) as t:
         time.sleep(1)
@@ -103,6 +100,7 @@ def test_nodes_that_only_a_third_one_hears_do_not_hold_their_publishers(cluster,
     await_in_step(cluster)
 
 
+@pytest.mark.alone
 def test_a_node_that_stands_still_goes_on_where_it_was(cluster):
     with Traffic(cluster.nodes) as t:
         time.sleep(1)
@@ -126,6 +124,7 @@ def hoard(cluster):
     return numbers
 
 
+@pytest.mark.alone
 def test_a_long_queue_moves_to_another_node_while_all_are_served(cluster):
     n2, numbers = cluster.nodes[1], hoard(cluster)
     with Traffic(cluster.nodes) as t:
@@ -222,7 +221,7 @@ def test_clients_that_keep_changing_nodes_during_a_partition_lose_nothing(cluste
 
 def test_short_faults_at_random_lose_nothing(cluster, network, fault_seconds):
     """tests/e2e/cluster_night.sh runs it for longer."""
-    seed = int(time.time())
+    seed = SEED
     print(f"seed {seed}")
     rng = random.Random(seed)
     end = time.monotonic() + fault_seconds
@@ -243,6 +242,7 @@ def test_short_faults_at_random_lose_nothing(cluster, network, fault_seconds):
     await_in_step(cluster)
 
 
+@pytest.mark.alone
 def test_a_killed_node_holds_up_nobody_and_takes_part_again(cluster):
     n3 = cluster.nodes[2]
     with Traffic(cluster.nodes) as t:

@@ -1,5 +1,6 @@
 """Bans, rates and overload protection, over real sockets."""
 import json
+import select
 import signal
 import socket
 import threading
@@ -163,11 +164,11 @@ def test_wrong_logins_are_slowed_down_and_right_ones_are_not(make_node):
     node = make_node({"access": {"anonymous": False, "users": users},
                       "limits": {"address_failures_per_s": 1}}, start=False)
     listener(node, proxy_protocol="on")
+    header = b"PROXY TCP4 192.0.2.30 198.51.100.1 4711 1883\r\n"
 
     def log_in(password):
         """-> CONNACK's code, and the seconds that it took"""
         c, began = Wire(node.port, 5), time.monotonic()
-        header = b"PROXY TCP4 192.0.2.30 198.51.100.1 4711 1883\r\n"
         c.send(header + connect("c", 5, user="ann", password=password))
         code = c.expect("connack").reason
         c.close()
@@ -176,8 +177,12 @@ def test_wrong_logins_are_slowed_down_and_right_ones_are_not(make_node):
     wrong = [log_in("wrong") for _ in range(12)]
     assert {code for code, _ in wrong} == {0x86}
     assert wrong[-1][1] > 0.8, wrong
-    code, took = log_in("secret")
-    assert code == 0 and took < 0.8 * SLOW
+    # Wrong logins that began earlier are answered later.
+    delayed = [Wire(node.port, 5) for _ in range(5)]
+    for c in delayed:
+        c.send(header + connect("c", 5, user="ann", password="wrong"))
+    assert log_in("secret")[0] == 0
+    assert len(select.select([c.socket for c in delayed], [], [], 0)[0]) < len(delayed)
     node.await_log("failed_logins_slowed")
 
 
@@ -294,9 +299,7 @@ def test_a_rate_is_kept(make_node, limits, clients, expected):
     assert rate_of(node, 2) == pytest.approx(expected, rel=0.15)
     # Those that are slowed hold up nobody else, and their keep-alive of 2 s does not end them.
     calm = Wire.open(node.port, "calm", 5)
-    began = time.monotonic()
-    calm.ping()
-    assert time.monotonic() - began < 1
+    calm.ping_unhindered()
     time.sleep(2)
     assert all(f.ended is None for f in floods)
     assert total(node, "dunlin_rate_holds_total") > 10
@@ -369,9 +372,7 @@ def test_short_of_memory_it_refuses_holds_and_recovers(make_node):
         if total(node, "dunlin_overload_holds_total") > 1:
             break
     assert total(node, "dunlin_overload_holds_total") > 0
-    began = time.monotonic()
-    there.ping()
-    assert time.monotonic() - began < 0.9
+    there.ping_unhindered()
     assert total(node, "dunlin_overload_refused_total") >= 2
     for batch in range(80):
         filler.send(unsubscribe(filler.next_pid(), deep_filters(batch), 5))

@@ -65,9 +65,7 @@ def test_a_rate_is_kept_over(make_node, ca, transport, limits, clients):
     time.sleep(0.5)
     assert rate_of(node, 2) == pytest.approx(1000, rel=0.15)
     calm = carrier.open(node, "calm")
-    began = time.monotonic()
-    calm.ping()
-    assert time.monotonic() - began < 1
+    calm.ping_unhindered()
     assert all(f.ended is None for f in floods)
     assert total(node, "dunlin_rate_holds_total") > 5
     for f in floods:

@@ -138,9 +138,9 @@ def test_the_login_service(make_node):
         assert log_in(node, "carl", "pw")[1] == 0x88
         assert log_in(node, "carl", "pw", 4)[1] == 3
         assert log_in(node, "bob", "pw", client_id="bob")[1] == 0
-    began = time.monotonic()
+    requests = len(service.asked)
     assert log_in(node, "carl", "pw")[1] == 0x88  # after so many faults the node does not ask
-    assert time.monotonic() - began < 0.4
+    assert len(service.asked) == requests
     assert "authentication service" in node.api.get("/api/v1/troubles")[1]
     assert node.api.metrics()["dunlin_login_service_fails", ()] == 1
     assert "pw" not in [word.strip('",') for word in node.log().split()]

@@ -75,13 +75,11 @@ def serves(machine, program):
 
 def test_the_archive_needs_nothing_but_glibc(packages, tmp_path):
     root = tmp_path / "root"
-    (root / "lib64").mkdir(parents=True)
-    (root / "tmp").mkdir()
-    shutil.copy("/lib64/ld-linux-x86-64.so.2", root / "lib64")
-    libraries = root / "lib/x86_64-linux-gnu"
-    libraries.mkdir(parents=True)
-    for name in ("libc.so.6", "libm.so.6", "libdl.so.2", "librt.so.1", "libpthread.so.0", "libresolv.so.2"):
-        shutil.copy(f"/lib/x86_64-linux-gnu/{name}", libraries)
+    (root / "tmp").mkdir(parents=True)
+    loader = re.search(r"interpreter: (\S+)\]", run("readelf", "--program-headers", "/bin/sh"))[1]
+    libraries = f"/lib/{run('gcc', '-print-multiarch').strip()}"
+    names = "libc.so.6 libm.so.6 libdl.so.2 librt.so.1 libpthread.so.0 libresolv.so.2".split()
+    run("cp", "--parents", "--dereference", loader, *(f"{libraries}/{n}" for n in names), root)
     run("tar", "--extract", "--file", next(packages.glob("*.tar.gz")), "--directory", root)
     folder = "/" + next(root.glob("dunlin-*")).name
     with open(tmp_path / "log", "w") as log, \

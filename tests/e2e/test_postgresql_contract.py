@@ -6,6 +6,7 @@ import subprocess
 import pytest
 
 from kit.checker import built_program
+from kit.seed import SEED
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(3600)]
 
@@ -14,7 +15,8 @@ def test_the_fake_and_postgresql_return_the_same_for_random_calls(database):
     calls = int(os.environ.get("CONTRACT_CALLS", "1500"))
     contract = built_program("tests/broker/modes/postgresql/inbox:contract")
     command = [contract, database.url, str(calls)]
-    done = subprocess.run(command, capture_output=True, text=True, timeout=60 + calls / 10)
+    env = os.environ | {"DUNLIN_SEED": str(SEED)}
+    done = subprocess.run(command, env=env, capture_output=True, text=True, timeout=60 + calls / 10)
     seed, *lines = done.stdout.splitlines() or [""]
     assert done.returncode == 0, "\n".join([seed, *lines[-30:], done.stderr])
     assert len(lines) == calls

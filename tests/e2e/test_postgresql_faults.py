@@ -28,11 +28,7 @@ def make_fleet():
 
 @pytest.fixture
 def network():
-    with contextlib.ExitStack() as stack:
-        try:
-            made = stack.enter_context(Network(3))
-        except (AssertionError, FileNotFoundError) as e:
-            pytest.skip(f"no network namespaces here: {e}")
+    with Network(3) as made:
         yield made
 
 

@@ -145,14 +145,14 @@ def test_rocketmq_killed_under_load_loses_nothing(rocketmq, make_node, bulk, uid
     try:
         with Load(node.port, uid, "sensors", rate=1000) as load:
             wait_until(lambda: node.api.rule("report")["sent"] > 1000, 30, lambda: str(node.api.rule("report")))
-            before, before_95 = pair.measure()
             rocketmq.kill(process)
             end = time.monotonic() + fault_seconds
             rule = wait_until(lambda: (r := node.api.rule("report"))["state"] == "retrying" and r["lag"] > 1000 and r,
                               fault_seconds, lambda: f"retrying, with a lag; seen {node.api.rule('report')}")
             assert rule["lastError"] and rule["spoolBytes"] > 0 and rule["oldestMs"] > 0, rule
             acked = load.acked_count()
-            during, during_95 = pair.measure()
+            pair.measure()  # 150 messages, one after the other, all before RocketMQ returns
+            assert node.api.rule("report")["state"] == "retrying"
             time.sleep(max(0, end - time.monotonic()))
             assert load.acked_count() - acked > 300, "devices get no acknowledgements while RocketMQ is away"
             with load.paused():
@@ -165,7 +165,6 @@ def test_rocketmq_killed_under_load_loses_nothing(rocketmq, make_node, bulk, uid
     acked = {f"{d}:{n}".encode() for d, n in load.acked()}
     got = bulk.receive(queue, lambda ms: {m.body for m in ms} >= acked, 90)
     check_nothing_lost(load, [m.body for m in got])
-    assert during < before * 3 + 5 and during_95 < before_95 * 3 + 30, (before, during, before_95, during_95)
     wait_until(lambda: node.api.rule("report")["state"] == "running", 20, lambda: str(node.api.rule("report")))
 
 

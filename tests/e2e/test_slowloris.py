@@ -5,7 +5,7 @@ import slowloris
 from kit.slow import SLOW
 from kit.wire import Wire
 
-pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(120)]
+pytestmark = [pytest.mark.dunlin, pytest.mark.alone, pytest.mark.timeout(120)]
 
 
 def test_trickling_and_deaf_connections(make_node, uid):

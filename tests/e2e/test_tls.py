@@ -98,7 +98,7 @@ def test_every_qos_both_ways_over_wss(node, ca, uid, size):
     exchange(b, a, f"{uid}y", os.urandom(size))
 
 
-@pytest.mark.parametrize("transport,port", [("tcp", TLS), ("websockets", WSS)])
+@pytest.mark.parametrize("transport,port", [("tcp", TLS), ("websockets", WSS)], ids=["tls", "wss"])
 def test_paho(node, ca, uid, transport, port):
     with Paho(port, f"{uid}a", 5, transport=transport, tls=ca.client_context()) as c:
         c.subscribe(f"{uid}/#", 2)

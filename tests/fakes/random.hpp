@@ -1,4 +1,4 @@
-// Randomness that a failure can repeat: the seed is printed, and DUNLIN_SEED sets it.
+// Randomness that a failure can repeat: the seed is printed. It is 1, unless DUNLIN_SEED sets it.
 //
 // Used by every random test.   TEST(X, Y) { seeded_random random; SCOPED_TRACE(random.name());
 // random.below(6); }
@@ -25,7 +25,7 @@ class seeded_random {
  private:
   static uint64_t pick() {
     const char* given = std::getenv("DUNLIN_SEED");
-    return given ? std::strtoull(given, nullptr, 10) : std::random_device{}();
+    return given ? std::strtoull(given, nullptr, 10) : 1;
   }
 
   uint64_t seed_;

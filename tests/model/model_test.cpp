@@ -64,7 +64,7 @@ TEST_P(ModelRun, TheNodeCrashesAndStartsAgain) {
   EXPECT_GT(d.restarts(), steps() / 500);
 }
 
-// A new seed each time; DUNLIN_SEED repeats a run.
+// DUNLIN_SEED sets the seed.
 TEST(Model, AnotherSeed) {
   fakes::seeded_random random;
   const char* given = std::getenv("DUNLIN_SEED");

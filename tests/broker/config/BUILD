@@ -22,6 +22,7 @@ dunlin_test(
         ":whole_sample",
         "//broker/config",
         "//tests/fakes:authority",
+        "//tests/fakes:random",
         "//tests/rules:temp_dir",
     ],
 )

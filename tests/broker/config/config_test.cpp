@@ -9,6 +9,7 @@
 #include <sstream>
 
 #include "broker/config/value.hpp"
+#include "tests/fakes/random.hpp"
 
 namespace dunlin {
 namespace {
@@ -184,7 +185,7 @@ TEST(ConfigFault, EveryOneIsToldOnALineOfItsOwn) {
   EXPECT_EQ(all.substr(all.find("store")), fault("\n\nstore: {sync: no}\n").substr(13));
 }
 TEST(ConfigFault, AlteredFilesAreReadOrRefusedWithTheirPlace) {
-  const uint32_t seed = std::random_device{}();
+  const uint64_t seed = fakes::seeded_random().seed();
   SCOPED_TRACE("seed " + std::to_string(seed));
   std::mt19937 random(seed);
   std::stringstream sample;

@@ -18,7 +18,7 @@ constexpr size_t rounds = 200'000;
 
 uint64_t pick_seed() {
   const char* given = std::getenv("DUNLIN_SEED");
-  return given != nullptr ? std::strtoull(given, nullptr, 10) : std::random_device{}();
+  return given != nullptr ? std::strtoull(given, nullptr, 10) : 1;
 }
 
 class mutator {

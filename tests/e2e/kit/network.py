@@ -12,6 +12,8 @@ import itertools
 import os
 import subprocess
 
+import pytest
+
 from kit.cluster import Cluster, Node
 from kit.node import merge
 
@@ -33,6 +35,8 @@ class Network:
         self.lost = set()  # (from, to)
 
     def __enter__(self):
+        if os.geteuid() != 0:
+            pytest.skip("network namespaces need root")
         try:
             ip("link", "add", self.name, "type", "bridge")
             ip("addr", "add", f"{self.gateway}/24", "dev", self.name)

@@ -429,6 +429,13 @@ class Wire:
         self.ack("pubcomp", p.pid)
         return True
 
+    def ping_unhindered(self):
+        """Fails if the broker delays each response, but not for one stall of a busy machine."""
+        began = time.monotonic()
+        for _ in range(20):
+            self.ping()
+        assert time.monotonic() - began < 10 * SLOW
+
     def ping(self):
         self.send(packet("pingreq", 0, b""))
         while self._release(p := self.recv()):

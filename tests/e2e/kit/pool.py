@@ -1,0 +1,42 @@
+"""Divides the tests among the workers of `pytest -n 6`.
+
+The tests of a group run in one worker, in the order of their files. A group is a file, or all the
+tests that use one of the Java servers, which then starts only once.
+"""
+
+import pytest
+
+# Fixtures for a whole run. A test names one as an argument, or as the value of a parameter.
+SERVERS = ("rocketmq4", "rocketmq", "kafka")
+# The groups that take longest start first, so that all workers end at about the same time.
+LONGEST = (
+    "rocketmq",
+    "separate-rocketmq",
+    "rocketmq4",
+    "kafka",
+)
+
+
+def servers_of(item: pytest.Item) -> list[str]:
+    values = item.callspec.params.values() if hasattr(item, "callspec") else ()
+    return [name for name in SERVERS if name in item.fixturenames or name in values]
+
+
+def assign_groups(items: list[pytest.Item]) -> None:
+    """Marks each test with its group and its servers, and sorts the tests by group."""
+    groups = {}
+    for item in items:
+        servers = servers_of(item)
+        if "rocketmq" in servers:  # its ports are fixed, so it must not run in two workers
+            groups[item] = "rocketmq"
+        elif servers:
+            groups[item] = servers[0]
+        elif item.get_closest_marker("rocketmq"):  # they start servers with other settings
+            groups[item] = "separate-rocketmq"
+        else:
+            groups[item] = item.path.stem
+        item.add_marker(pytest.mark.xdist_group(groups[item]))
+        for name in servers:
+            item.add_marker("kafka" if name == "kafka" else "rocketmq")
+    order = {name: n for n, name in enumerate(dict.fromkeys([*LONGEST, *groups.values()]))}
+    items.sort(key=lambda item: order[groups[item]])
