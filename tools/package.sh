@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Makes the packages: tools/package.sh [FOLDER]   (default: packages)
-#   dunlin_VERSION_ARCH.deb            for Debian 12 and newer, and Ubuntu 24.04 and newer, with a service for systemd
+#   dunlin_VERSION_ARCH.deb            for Debian 12 and newer, with a service for systemd
 #   dunlin-VERSION-linux-ARCH.tar.gz   for any Linux with glibc 2.36 or newer; runs where it is unpacked
 set -euo pipefail
 case ${1-} in -*) sed -n '2,4s/^# //p' "$0"; [[ $1 = -h || $1 = --help ]]; exit ;; esac

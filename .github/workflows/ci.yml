@@ -1,0 +1,70 @@
+# Every job calls a script that also runs on a developer's machine.
+name: CI
+
+"on":
+  pull_request:
+  push:
+    branches: [main]
+    tags: ["v*"]
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ${{ github.event_name }}-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+jobs:
+  test:
+    if: github.event_name == 'pull_request' || github.event_name == 'push'
+    uses: ./.github/workflows/script.yml
+    with:
+      name: test
+      command: ./test.sh
+      cache: true
+
+  nightly:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - {name: address-sanitizer, command: ./test.sh --sanitize}
+          - {name: thread-sanitizer, command: ./test.sh --sanitize-threads}
+          - {name: new-seeds, command: ./test.sh --long seeds model node history contract}
+          - {name: separate-files, command: ./test.sh --long separate && tools/lint.py --afresh}
+          - {name: newest-postgresql, command: ./test.sh --long newest, micromamba: true}
+          - {name: debian-13, command: ./test.sh, debian: "13"}
+          - {name: arm64, command: ./test.sh, runner: ubuntu-24.04-arm}
+    uses: ./.github/workflows/script.yml
+    with:
+      name: ${{ matrix.name }}
+      command: ${{ matrix.command }}
+      debian: ${{ matrix.debian || '12' }}
+      runner: ${{ matrix.runner || 'ubuntu-24.04' }}
+      micromamba: ${{ matrix.micromamba || false }}
+
+  packages:
+    if: startsWith(github.ref, 'refs/tags/')
+    needs: test
+    uses: ./.github/workflows/script.yml
+    with:
+      name: packages
+      command: tools/package.sh packages && tools/image.sh --to packages/dunlin-image.tar
+
+  release:
+    needs: packages
+    runs-on: ubuntu-24.04
+    permissions:
+      contents: write
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/download-artifact@v4
+        with: {name: packages, path: packages}
+      - run: helm package k8s/chart --destination packages
+      - run: gh release create "$GITHUB_REF_NAME" --draft --notes "See CHANGELOG.md." packages/*
+        env:
+          GH_TOKEN: ${{ github.token }}
