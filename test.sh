@@ -27,10 +27,11 @@ release=$(debian_release) || exit 1
 asan=asan # the configuration in .bazelrc
 [ "$release" = 12 ] || asan=asan13
 
-downloads=
+downloads= mark=E2E_RUN=$$-$RANDOM
 finish() { # [why it ends early]
   trap '' INT TERM
   end_stage
+  kill_marked "$mark" # an interrupted pool does not wait for its workers to stop their servers
   [ -z "$downloads" ] || kill -TERM -- "-$downloads" 2>/dev/null
   say "All of it took $(elapsed $SECONDS) (CPU time $(elapsed $(($(cpu_seconds) - cpu_at_start))))."
   python3 tools/count_tests.py "${reports[@]}" "$@"
@@ -71,7 +72,7 @@ finish_downloads() {
 }
 
 end_to_end() { # name, options of pytest...
-  E2E_STRICT=1 "$(tests/e2e/venv.sh)" -m pytest -c tests/e2e/pytest.ini --rootdir=tests -v -o console_output_style=count \
+  env "$mark" E2E_STRICT=1 "$(tests/e2e/venv.sh)" -m pytest -c tests/e2e/pytest.ini --rootdir=tests -v -o console_output_style=count \
     --junitxml="$STAGE_LOGS/$1.xml" -p no:cacheprovider --durations=8 -o timeout=$((180 * ${E2E_SLOW:-1})) "${@:2}"
 }
 # The tests of MQTT again, with the sessions in PostgreSQL. That setting holds for a whole process.

@@ -111,6 +111,11 @@ end_stage() {
   kill -KILL -- "-$STAGE_PID" 2>/dev/null || true
 }
 
+# Kills the processes that were started with this variable, including those that have left their process group.
+kill_marked() { # NAME=value
+  grep -lzxF "$1" /proc/[0-9]*/environ 2>/dev/null | cut -d/ -f3 | xargs -r kill -KILL 2>/dev/null
+}
+
 port_open() { (exec 3<>"/dev/tcp/127.0.0.1/$1") 2>/dev/null; } # port
 
 port_owner() { # port -> "java (pid 12)" where it can be told

@@ -87,7 +87,8 @@ def test_a_node_that_others_cannot_reach_serves_nobody_and_says_why(make_cluster
     n1, lost = make_cluster(2).nodes
     lost.stop()
     before = len(n1.log())
-    lost.config["cluster"]["advertise"] = f"127.0.0.1:{free_ports(1)[0]}"
+    for key in ("listen", "advertise"):  # n1 may still be dialing the former address
+        lost.config["cluster"][key] = f"127.0.0.1:{free_ports(1)[0]}"
     lost.launch_only()
     wait_until(lambda: "node_waits for=n1" in lost.log(), 20, lost.log_tail)
     assert lost.api.get("/readyz")[0] == 503
