@@ -136,7 +136,9 @@ if [ -n "$sanitizer" ]; then
   esac
   finish
 fi
-bazel_test fuzzers-asan --config=dev-asan //tests/broker/mqtt/... //tests/fuzz/...
+# Clang rejects a cached precompiled header after a library's upgrade, which Bazel does not notice.
+libraries=$(dpkg-query -W 'lib*-dev' | cksum | cut -d' ' -f1)
+bazel_test fuzzers-asan --config=dev-asan --copt=-DDUNLIN_LIBRARIES="$libraries" //tests/broker/mqtt/... //tests/fuzz/...
 bazel_test unit //...
 stage downloads $stall finish_downloads
 downloads=

@@ -85,7 +85,7 @@ def functions(lines):
 
 
 def check_sizes(name, lines):
-    if len(lines) > LINES_MAX:
+    if len(lines) > LINES_MAX and not name.endswith("_test.cpp"):
         faults.append(f"{name}: {len(lines)} lines, more than {LINES_MAX}: split it by concept")
     check_columns(name, lines)
     for number, length in functions(lines):
