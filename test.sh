@@ -13,7 +13,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")" || exit 1
 . tools/lib.sh
 
 [ "${1-}" != --long ] || exec tests/long.sh "${@:2}"
-quick=0 sanitizer= reports=()
+quick=0 sanitizer='' reports=()
 for argument in "$@"; do
   case $argument in
     --quick) quick=1 ;;
@@ -27,7 +27,7 @@ release=$(debian_release) || exit 1
 asan=asan # the configuration in .bazelrc
 [ "$release" = 12 ] || asan=asan13
 
-downloads= mark=E2E_RUN=$$-$RANDOM
+downloads='' mark=E2E_RUN=$$-$RANDOM
 finish() { # [why it ends early]
   trap '' INT TERM
   end_stage
