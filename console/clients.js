@@ -27,8 +27,10 @@ export async function find_clients(query, most) {
   return found;
 }
 
-export const missing_nodes = (found) => found.notHeard.size > 0
-  && el('p.bad', 'Clients may be missing: no response from ', text([...found.notHeard].join(', ')), '.');
+export const no_response = (what, nodes = []) => nodes.length > 0
+  && el('p.bad', `${what} may be missing: no response from `, text(nodes.join(', ')), '.');
+
+export const missing_nodes = (found) => no_response('Clients', [...found.notHeard]);
 
 const collator = new Intl.Collator('en', {numeric: true});
 const by_text = (name) => (a, b) => collator.compare(a[name] ?? '', b[name] ?? '');
@@ -103,7 +105,7 @@ const why = (reason) => (reason === 'success' ? '' : (reason ?? '').replaceAll('
 function draw_events(place, said) {
   if (!said) return;
   const events = (said.events ?? []).toReversed();
-  fill(place, el('h2', 'Events'), events.length
+  fill(place, el('h2', 'Events'), no_response('Events', said.notHeard), events.length
     ? table('', ['Time', 'Event', 'Details', 'Node'], events.map((e) => [time(e.atMs),
       el(/drop|refused/.test(e.what) ? 'span.bad' : 'span', e.what === 'messages_dropped'
         ? `${count(e.count, 'message')} dropped` : happened[e.what] ?? e.what),
@@ -112,7 +114,10 @@ function draw_events(place, said) {
 }
 
 function verdict(c) {
-  if (c.dropped > 0) return el('p.verdict.bad', `${count(c.dropped, 'message')} dropped. The events below give the reason.`);
+  if (c.dropped > 0) {
+    return el('p.verdict.bad', `${count(c.dropped, 'message')} dropped. `, c.lastDropReason
+      ? ['Last: ', text(why(c.lastDropReason)), `, ${time(c.lastDropAtMs)}.`] : 'The events below give the reason.');
+  }
   if (!c.connected && c.queuedMessages > 0)
     return el('p.verdict', `Offline, with ${count(c.queuedMessages, 'queued message')}.`);
   if (!c.connected) return el('p.verdict', 'Offline, with no queued messages.');

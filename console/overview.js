@@ -2,7 +2,7 @@
 
 import {get, has} from './api.js';
 import {charts} from './chart.js';
-import {client_link} from './clients.js';
+import {client_link, no_response} from './clients.js';
 import {el, facts, fill, table, text} from './dom.js';
 import {bytes, count, duration, number, rate} from './format.js';
 import {accumulates, queue_link} from './queues.js';
@@ -15,15 +15,18 @@ function to_alerts(troubles) {
     const rule = /^rule (.+)$/.exec(t.subject ?? '')?.[1];
     const cause = rule && t.what.startsWith(`${t.subject} is `) && t.what.slice(`${t.subject} is `.length);
     const key = cause ? cause.replace(/ after \d+ (ms|milliseconds)/, '') : t.what;  // of one attempt
-    if (!alerts.has(key)) alerts.set(key, {...t, cause, rules: []});
-    if (rule) alerts.get(key).rules.push(rule);
+    if (!alerts.has(key)) alerts.set(key, {...t, cause, rules: [], nodes: new Set()});
+    const alert = alerts.get(key);
+    if (rule && !alert.rules.includes(rule)) alert.rules.push(rule);
+    (t.nodes ?? []).forEach((node) => alert.nodes.add(node));
   }
   return [...alerts.values()];
 }
 
 const alert_item = (a) => el('li',
   el('p', text(a.rules.length > 1 ? `${a.rules.length} rules are ${a.cause}` : a.what)),
-  el('p.hint', a.hint && [a.hint.split('`').map((part, i) => (i % 2 ? el('code', part) : part)), ' '],
+  el('p.hint', has('cluster') && a.nodes.size > 0 && ['Reported by ', text([...a.nodes].sort().join(', ')), '. '],
+    a.hint && [a.hint.split('`').map((part, i) => (i % 2 ? el('code', part) : part)), ' '],
     a.rules.length > 0 && el('span.links', 'Open:', a.rules.map(rule_link))));
 
 const links_max = 10;
@@ -34,11 +37,12 @@ const queues_alert = (all) => el('li',
     el('span.links', 'Open:', all.slice(0, links_max).map((q) => queue_link(q.topic)),
       all.length > links_max && el('a', {href: '#/rules'}, 'all queues'))));
 
-function draw_alerts(place, troubles, queues) {
+function draw_alerts(place, {troubles = [], notHeard}, queues) {
   const unread = queues.filter(accumulates);
   const all = [...to_alerts(troubles).map(alert_item), ...(unread.length ? [queues_alert(unread)] : [])];
   fill(place, el('div.title', el('h1', 'Overview'),
     el(all.length ? 'span.state.bad' : 'span.state.good', all.length ? count(all.length, 'alert') : 'No alerts')),
+  no_response('Alerts', notHeard),
   all.length > 0 && el('ul.alerts', {tabindex: 0, 'aria-label': 'Alerts'}, all));
 }
 
@@ -87,8 +91,9 @@ function draw_database(place, d) {
   ])]);
 }
 
-function draw_slow(place, all) {
-  fill(place, all.length > 0 && [el('h2', 'Slow subscribers and dropped messages'),
+function draw_slow(place, {subscribers = [], notHeard}) {
+  const all = subscribers.filter((s) => s.slow || s.dropped);
+  fill(place, all.length > 0 && [el('h2', 'Slow subscribers and dropped messages'), no_response('Clients', notHeard),
     table('', ['Client', 'Dropped', 'Queued', 'Lagging for'], all.map((s) => [
       client_link(s.clientId), number(s.dropped), count(s.queuedMessages ?? 0, 'message'),
       s.behindMs ? duration(s.behindMs / 1000) : '–']))]);
@@ -113,13 +118,13 @@ export async function overview(page) {
       get('/api/v1/node', {cluster: true}), has('cluster') && get('/api/v1/cluster'),
       get('/api/v1/history'), get('/api/v1/slow-subscribers', {by: 'dropped', max: 10}),
       has('embedded_queue') && get('/api/v1/queues')]);
-    draw_alerts(alerts, wrong.troubles ?? [], stored.queues ?? []);
+    draw_alerts(alerts, wrong, stored.queues ?? []);
     draw_totals(totals, self, history.samples?.at(-1));
     draw_nodes(nodes, self, cluster);
     draw_database(database, self.database);
     fill(title, 'Last hour', cluster && [' on node ', text(self.name)]);
     hour.draw(history);
-    draw_slow(slow, (late.subscribers ?? []).filter((s) => s.slow || s.dropped));
+    draw_slow(slow, late);
     if (!page.place.firstChild)
       fill(page.place, alerts, totals, nodes, self.database && database, el('section', title, hour.place), slow);
   });

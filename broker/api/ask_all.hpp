@@ -15,7 +15,9 @@ namespace dunlin::api {
 
 struct others_answers {
   std::vector<response> answers;       // of status 200, in any order
+  std::vector<std::string> heard;      // the node of each
   std::vector<std::string> not_heard;  // the nodes that gave no such answer
+  std::vector<std::string> dead;       // the nodes that have failed, and were not asked
 };
 // Calls `then` once, when every node that is alive has answered or its time is over. There are no
 // answers when the node is alone, or when another node has passed the request on. `done` gets an

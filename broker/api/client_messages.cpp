@@ -32,7 +32,11 @@ void fill(const operate::client_facts& from, const std::string& node, Client& to
   to.set_queued_bytes(static_cast<double>(from.queued_bytes));
   to.set_in_flight(static_cast<double>(from.in_flight));
   to.set_unsent_bytes(static_cast<double>(from.unsent_bytes));
-  to.set_dropped(static_cast<double>(from.dropped));
+  to.set_dropped(static_cast<double>(from.drops.count));
+  if (from.drops.count > 0) {
+    to.set_last_drop_reason(from.drops.last_reason);
+    to.set_last_drop_at_ms(static_cast<double>(from.drops.last_at_ms));
+  }
   to.set_held(from.held);
   to.set_holds_publishers(from.holds_publishers);
   to.set_slow(from.slow);

@@ -27,6 +27,45 @@ ClientEvents read(const client_provider& p, const std::string& client_id, size_t
   return out;
 }
 
+void add_drops(const operate::drop_summary& drops, ClientEvents& to) {
+  if (drops.count == 0) return;
+  to.set_dropped(static_cast<double>(drops.count));
+  to.set_last_drop_reason(drops.last_reason);
+  to.set_last_drop_at_ms(static_cast<double>(drops.last_at_ms));
+}
+
+// No node has an event for what the database has dropped.
+void add_stored_drops(const operate::stored_client& c, ClientEvents& to) {
+  for (const auto& [reason, drops] :
+       {std::pair("queue_full", c.overflowed), std::pair("expired", c.expired)}) {
+    if (drops.count == 0) continue;
+    ClientEvent& e = *to.add_events();
+    e.set_at_ms(static_cast<double>(drops.last_at_ms));
+    e.set_what("messages_dropped");
+    e.set_reason(reason);
+    e.set_detail(std::string(operate::stored_drops::detail));
+    e.set_count(static_cast<double>(drops.count));
+  }
+  add_drops(c.drops, to);
+}
+
+// Adds what the client's session knows. In the postgresql mode the first node reads its row.
+void with_drops(const std::shared_ptr<const client_provider>& p, const request& r, ClientEvents all,
+                const std::function<void(ClientEvents)>& then) {
+  const std::string& id = r.parameters.at("id");
+  if (p->stored_client && !r.from_node)
+    return p->stored_client(id, [all, then](const auto& row) mutable {
+      if (!row.ok()) all.add_not_heard("(database)");
+      if (row.ok() && *row) add_stored_drops(**row, all);
+      then(std::move(all));
+    });
+  if (!p->client) return then(std::move(all));
+  p->client(id, [all, then](const std::optional<operate::session_facts>& f) mutable {
+    if (f) add_drops(f->drops, all);
+    then(std::move(all));
+  });
+}
+
 // The last `most` of all.
 void cut(ClientEvents& all, size_t most) {
   auto& events = *all.mutable_events();
@@ -48,8 +87,11 @@ void list(const std::shared_ptr<const client_provider>& p, const request& r, con
     for (const response& a : others.answers)
       if (ClientEvents there; !from_answer(a.body, there)) all.MergeFrom(there);
     for (const auto& node : others.not_heard) all.add_not_heard(clean(node));
-    cut(all, most);
-    done(json_response(all));
+    for (const auto& node : others.dead) all.add_not_heard(clean(node));
+    with_drops(p, r, std::move(all), [done, most](ClientEvents whole) {
+      cut(whole, most);
+      done(json_response(whole));
+    });
   });
 }
 

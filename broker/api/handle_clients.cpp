@@ -1,4 +1,8 @@
 // One client, and those that are behind.
+#include <algorithm>
+#include <set>
+
+#include "broker/api/ask_all.hpp"
 #include "broker/api/client_messages.hpp"
 #include "broker/api/http/proto_json.hpp"
 #include "broker/api/offline_clients.hpp"
@@ -30,7 +34,53 @@ constexpr std::pair<const char*, operate::rank> ranks[] = {
     {"latency", operate::rank::latency}, {"behind", operate::rank::behind},
     {"held", operate::rank::held},       {"dropped", operate::rank::dropped}};
 
-void slow(const client_provider& p, const request& r, const respond& done) {
+double score_of(const SlowSubscriber& s, operate::rank by) {
+  switch (by) {
+    case operate::rank::bytes:
+      return s.unsent_bytes() + s.queued_bytes();
+    case operate::rank::messages:
+      return s.queued_messages() + s.in_flight();
+    case operate::rank::latency:
+      return s.latency_ms();
+    case operate::rank::behind:
+      return s.behind_ms();
+    case operate::rank::held:
+      return s.held();
+    case operate::rank::dropped:
+      return s.dropped();
+  }
+  return 0;
+}
+
+// Every node lists the offline sessions in the database, so each client is kept only once.
+SlowSubscribers join_rankings(SlowSubscribers own, const others_answers& others, operate::rank by,
+                              size_t most) {
+  std::vector<SlowSubscriber> all(own.subscribers().begin(), own.subscribers().end());
+  for (size_t i = 0; i < others.answers.size(); ++i) {
+    SlowSubscribers there;
+    if (from_answer(others.answers[i].body, there)) own.add_not_heard(clean(others.heard[i]));
+    for (SlowSubscriber& s : *there.mutable_subscribers()) {
+      s.set_client(s.client_id());
+      // Version 0.4 does not name the node.
+      if (s.node().empty() && !s.address().empty()) s.set_node(clean(others.heard[i]));
+      all.push_back(std::move(s));
+    }
+  }
+  for (const auto* names : {&others.not_heard, &others.dead})
+    for (const std::string& node : *names) own.add_not_heard(clean(node));
+  std::ranges::stable_sort(all, [by](const SlowSubscriber& a, const SlowSubscriber& b) {
+    const double x = score_of(a, by), y = score_of(b, by);
+    return x != y ? x > y : a.client_id() < b.client_id();
+  });
+  own.clear_subscribers();
+  std::set<std::string> listed;
+  for (SlowSubscriber& s : all)
+    if (listed.size() < most && listed.insert(s.client_id()).second)
+      *own.add_subscribers() = std::move(s);
+  return own;
+}
+
+void slow(const std::shared_ptr<const client_provider>& p, const request& r, const respond& done) {
   request rest = r;  // `by` is a word, and parameters reads only numbers and names
   const auto given = rest.query.extract("by");
   const std::string by = given.empty() ? "bytes" : given.mapped();
@@ -40,11 +90,18 @@ void slow(const client_provider& p, const request& r, const respond& done) {
   if (q.wrong()) return done(error_response(400, *q.wrong()));
   for (const auto& [name, rank] : ranks) {
     if (by != name) continue;
-    return p.slow_subscribers(rank, most, [done, by](const auto& worst) {
-      SlowSubscribers out;
-      out.set_by(by);
-      for (const auto& s : worst) fill(s, *out.add_subscribers());
-      done(json_response(out));
+    return p->slow_subscribers(rank, most, [p, r, done, by, order = rank, most](const auto& worst) {
+      SlowSubscribers own;
+      own.set_by(by);
+      const std::string node = clean(p->node().name);
+      for (const operate::slow_subscriber& s : worst) {
+        SlowSubscriber& to = *own.add_subscribers();
+        fill(s, to);
+        if (s.has_owner) to.set_node(node);
+      }
+      ask_others(p, r, done, [own, done, order, most](const others_answers& others) {
+        done(json_response(join_rankings(own, others, order, most)));
+      });
     });
   }
   done(error_response(400, "cannot sort by " + by,
@@ -70,7 +127,7 @@ void with_client(const std::shared_ptr<const client_provider>& p, const request&
 
 void add_clients(router& r, const std::shared_ptr<const client_provider>& p) {
   r.add("GET", "/api/v1/slow-subscribers", right::read,
-        [p](const request& q, respond done) { slow(*p, q, done); });
+        [p](const request& q, respond done) { slow(p, q, done); });
   r.add("GET", "/api/v1/clients/{id}", right::read, [p](const request& q, respond done) {
     with_client(p, q, done, [p, done](const operate::client_facts& f) {
       const auto answer = [done, f](auto filters, const std::string& node) {

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "broker/api/ask_all.hpp"
 #include "broker/api/describe.hpp"
 #include "broker/api/http/proto_json.hpp"
 #include "broker/api/routes.hpp"
@@ -13,14 +14,34 @@ namespace dunlin::api {
 
 namespace {
 
-void troubles(const std::shared_ptr<const node_provider>& p, const respond& done) {
-  p->rule_statuses([p, done](const std::vector<rules::rule_status>& all) {
-    const auto answer =
-        [p, done, rules = describe_rules(all)](const std::optional<operate::cluster_facts>& facts) {
-          Cluster cluster;
-          if (facts) cluster = describe_cluster(*facts, p->now_ms());
-          done(json_response(find_troubles(describe_node(*p), rules, facts ? &cluster : nullptr)));
-        };
+void add_others_troubles(const std::shared_ptr<const node_provider>& p, const request& r,
+                         const Troubles& own, const respond& done) {
+  ask_others(p, r, done, [p, own, done](const others_answers& others) {
+    Troubles all = own;
+    for (Trouble& t : *all.mutable_troubles()) t.add_nodes(clean(p->node().name));
+    for (size_t i = 0; i < others.answers.size(); ++i) {
+      const std::string node = clean(others.heard[i]);
+      if (Troubles there; !from_answer(others.answers[i].body, there))
+        add_troubles_of(node, there, all);
+      else
+        add_silent_node(node, all);
+    }
+    for (const auto* names : {&others.not_heard, &others.dead})
+      for (const std::string& node : *names) add_silent_node(clean(node), all);
+    done(json_response(all));
+  });
+}
+
+void troubles(const std::shared_ptr<const node_provider>& p, const request& r,
+              const respond& done) {
+  p->rule_statuses([p, r, done](const std::vector<rules::rule_status>& all) {
+    const auto answer = [p, r, done, rules = describe_rules(all)](
+                            const std::optional<operate::cluster_facts>& facts) {
+      Cluster cluster;
+      if (facts) cluster = describe_cluster(*facts, p->now_ms());
+      add_others_troubles(p, r, find_troubles(describe_node(*p), rules, facts ? &cluster : nullptr),
+                          done);
+    };
     if (!p->cluster) return answer({});
     p->cluster(answer);
   });
@@ -107,7 +128,7 @@ void keep_history(const std::shared_ptr<const node_provider>& p) {
 
 void add_manage(router& r, const std::shared_ptr<const node_provider>& p) {
   r.add("GET", "/api/v1/troubles", right::read,
-        [p](const request&, respond done) { troubles(p, done); });
+        [p](const request& q, respond done) { troubles(p, q, done); });
   r.add("GET", "/api/v1/history", right::read,
         [p](const request&, respond done) { done(json_response(p->last_hour->show())); });
   r.add("GET", "/api/v1/listeners", right::read,

@@ -1,5 +1,8 @@
 #include "broker/api/troubles.hpp"
 
+#include <absl/strings/str_replace.h>
+
+#include <algorithm>
 #include <string>
 
 namespace dunlin::api {
@@ -50,6 +53,9 @@ void look_at(const Database& d, Troubles& to) {
   if (d.bytes_max() > 0 && d.queued_bytes() >= d.bytes_max())
     add(to, "database", "the database is full: messages for persistent sessions are rejected",
         "drain or end sessions with long queues, or raise store.postgresql.bytes_max");
+  else if (d.bytes_max() > 0 && d.queued_bytes() >= d.bytes_max() * 3 / 4)
+    add(to, "database", "the database is nearly full: the longest queues get no more messages",
+        "drain or end sessions with long queues, or raise store.postgresql.bytes_max");
   if (d.has_synchronous_standby() && !d.synchronous_standby())
     add(to, "database",
         "the database has no synchronous standby: acknowledged messages are on one disk only",
@@ -94,6 +100,28 @@ Troubles find_troubles(const Node& node, const Rules& rules, const Cluster* clus
   for (const auto& r : rules.rules()) look_at(r, all);
   if (cluster != nullptr) look_at(*cluster, all);
   return all;
+}
+
+void add_troubles_of(const std::string& node, const Troubles& found, Troubles& to) {
+  const std::string name = "node " + node;
+  for (Trouble t : found.troubles()) {
+    if (t.subject() == "node") t.set_subject(name);
+    t.set_what(absl::StrReplaceAll(t.what(), {{"the node ", name + ' '}, {"this node", name}}));
+    auto& all = *to.mutable_troubles();
+    const auto same = std::find_if(all.begin(), all.end(), [&](const Trouble& known) {
+      return known.subject() == t.subject() && known.what() == t.what();
+    });
+    t.clear_nodes();
+    (same != all.end() ? *same : *to.add_troubles() = std::move(t)).add_nodes(node);
+  }
+}
+
+void add_silent_node(const std::string& node, Troubles& to) {
+  to.add_not_heard(node);
+  const std::string name = "node " + node;
+  if (std::ranges::find(to.troubles(), name, &Trouble::subject) == to.troubles().end())
+    add(to, name, name + " did not respond, so its problems are unknown",
+        "see `dunlin cluster status`");
 }
 
 }  // namespace dunlin::api

@@ -5,11 +5,18 @@
 //   t.troubles(0).what();   // "rule report is retrying: connection refused"
 #pragma once
 
+#include <string>
+
 #include "proto/api.pb.h"
 
 namespace dunlin::api {
 
 // `cluster`: null when the node is alone.
 Troubles find_troubles(const Node& node, const Rules& rules, const Cluster* cluster);
+
+// Adds what another node has found. A problem that several nodes report is listed once.
+void add_troubles_of(const std::string& node, const Troubles& found, Troubles& to);
+// A node that did not respond is a problem too, so that an empty list means a healthy cluster.
+void add_silent_node(const std::string& node, Troubles& to);
 
 }  // namespace dunlin::api

@@ -17,6 +17,14 @@ std::string expiry(double s) {
                 : "ends " + duration(s * 1000) + " after its connection";
 }
 
+// Of a Client or ClientEvents. Version 0.4 sends only the number.
+template <class Message>
+std::string drops_text(const Message& m) {
+  const std::string count = number(m.dropped()) + " messages";
+  if (!m.has_last_drop_reason()) return count;
+  return count + ", last: " + printable(m.last_drop_reason()) + " at " + utc(m.last_drop_at_ms());
+}
+
 std::string options(const api::Subscription& s) {
   std::string out;
   const auto add = [&](const std::string& what) { out += (out.empty() ? "" : ", ") + what; };
@@ -64,8 +72,7 @@ std::string client_text(const api::Client& c) {
   add("in flight", number(c.in_flight()) + " messages");
   add("unsent", bytes(c.unsent_bytes()));
   if (c.dropped() > 0)
-    add("dropped",
-        number(c.dropped()) + " messages (dunlin clients events " + printable(c.client_id()) + ")");
+    add("dropped", drops_text(c) + " (dunlin clients events " + printable(c.client_id()) + ")");
   add("subscriptions", number(c.subscriptions()));
   if (c.filters().empty()) return table(rows);
   std::vector<row> filters;
@@ -80,13 +87,15 @@ std::string events_text(const api::ClientEvents& all) {
   std::string missing;
   for (const auto& node : all.not_heard())
     missing += "node " + printable(node) + " did not respond: its events are missing\n";
-  if (all.events().empty()) return missing + "no node has events for this client\n";
+  const std::string drops =
+      all.dropped() > 0 ? "\nthe session has lost " + drops_text(all) + '\n' : "";
+  if (all.events().empty()) return missing + "no node has events for this client\n" + drops;
   std::vector<row> rows{{"time", "node", "event", "reason", "detail"}};
   for (const auto& e : all.events())
     rows.push_back({utc(e.at_ms()), or_none(e.node()),
                     e.has_count() ? number(e.count()) + " messages dropped" : e.what(),
                     or_none(e.reason()), printable(e.detail())});
-  return missing + table(rows);
+  return missing + table(rows) + drops;
 }
 
 std::string clients_text(std::vector<api::Client> all) {

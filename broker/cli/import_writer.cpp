@@ -18,7 +18,8 @@ namespace {
 namespace pg = postgresql;
 
 constexpr std::chrono::milliseconds import_call_timeout{300'000};
-constexpr size_t import_batch_rows = 1000, import_batch_bytes = 8 << 20;
+constexpr size_t import_batch_rows = 1000, import_batch_bytes = 8 << 20,
+                 import_batch_chunks = 20'000;
 constexpr size_t import_chunk_messages = 64, import_chunk_bytes = 64 << 10;
 
 bool may_have_exchanges(const store::stored_session& s) {
@@ -49,8 +50,8 @@ pg::key import_mark(char kind, uint64_t number, std::string_view content) {
 
 struct import_writer::chunk_batch {
   pg::array<pg::key> ids;
-  pg::array<int64_t> queues, lasts, sents, expiries;
-  pg::array<int32_t> counts;
+  pg::array<int64_t> queues, lasts, sents, expiries, bodies;
+  pg::array<int32_t> counts, sizes;
   pg::array<pg::bytea> packs;
 };
 
@@ -117,10 +118,20 @@ void import_writer::add_store(store::inspection& from) {
   // Of two copies with one client ID the later one counts, which has the higher queue number.
   std::ranges::reverse(live);
   std::ranges::stable_sort(live, std::greater(), [](const auto* s) { return s->head.epoch; });
+  shared_.clear();
+  for (const store::stored_session* s : live)
+    for (size_t i = 0; i < s->messages.size() + s->waiting.size(); ++i)
+      ++shared_[name_of(*s, i)].sessions;
+  absl::erase_if(shared_, [](const auto& m) { return m.second.sessions < 2; });
   for (size_t at = 0; at < live.size() && status_.ok(); at += import_batch_rows)
     add_sessions(from, std::span(live).subspan(at, std::min(import_batch_rows, live.size() - at)));
   add_wills(from.kept());
   add_kept(from.kept());
+}
+
+uint64_t import_writer::queued_bytes() {
+  const pg::rows total = call("queued_bytes", {});
+  return total.empty() ? 0 : static_cast<uint64_t>(std::max<int64_t>(total[0][0].int64(), 0));
 }
 
 // -- sessions -----------------------------------------------------------------
@@ -174,6 +185,28 @@ void import_writer::add_subscriptions(const store::stored_session& s, int64_t qu
   }
 }
 
+import_writer::message_name import_writer::name_of(const store::stored_session& s, size_t index) {
+  if (index < s.messages.size()) return {s.messages[index].msg.get(), 0};
+  return {nullptr, s.waiting[index - s.messages.size()].number};
+}
+
+const import_writer::shared_message* import_writer::share(const message_name& name,
+                                                          const mqtt::message& m) {
+  constexpr size_t body_bytes_min = 512;  // a smaller copy costs less than a chunk of its own
+  const auto found = shared_.find(name);
+  if (found == shared_.end() || m.bytes().size() < body_bytes_min) return nullptr;
+  shared_message& shared = found->second;
+  if (shared.body == 0) {
+    std::string packed;
+    inbox::pack_message(m, 0, packed);
+    const pg::rows id = call("store_body", pg::parameters(pg::bytea{packed}));
+    if (id.empty()) return nullptr;
+    shared.body = id[0][0].int64();
+    shared.body_size = packed.size();
+  }
+  return &shared;
+}
+
 // The inspection's clock is Unix time, so the offset for packing is 0.
 void import_writer::add_queue(store::inspection& from, const store::stored_session& s,
                               int64_t queue, chunk_batch& to) {
@@ -183,7 +216,7 @@ void import_writer::add_queue(store::inspection& from, const store::stored_sessi
   const bool may_be_sent = may_have_exchanges(s) && !may_be_in_qos2(s);
   const int64_t sent = last + (may_be_sent ? config_.limits().inflight_max() : 0);
   inbox::queue_change chunk;
-  const auto end_chunk = [&] {
+  const auto end_chunk = [&](const shared_message* body) {
     to.ids.push_back(pg::key_of(s.head.client_id));
     to.queues.push_back(queue);
     to.lasts.push_back(last);
@@ -191,8 +224,10 @@ void import_writer::add_queue(store::inspection& from, const store::stored_sessi
     to.counts.push_back(static_cast<int32_t>(chunk.count));
     to.expiries.push_back(chunk.expires_ms);
     to.packs.push_back(std::string_view(chunk.pack));
+    body ? to.bodies.push_back(body->body) : to.bodies.push_null();
+    to.sizes.push_back(static_cast<int32_t>(chunk.pack.size() + (body ? body->body_size : 0)));
     chunk = {};
-    if (to.packs.bytes() >= import_batch_bytes) write(to);
+    if (to.packs.bytes() >= import_batch_bytes || to.ids.size() >= import_batch_chunks) write(to);
   };
   for (size_t i = 0; i < messages.size(); ++i) {
     if (!messages[i] || messages[i]->expired(static_cast<uint64_t>(now_ms_))) {
@@ -200,27 +235,29 @@ void import_writer::add_queue(store::inspection& from, const store::stored_sessi
       continue;
     }
     if (i < s.messages.size()) {
-      inbox::pack_delivery(s.messages[i], 0, chunk.pack);
+      inbox::pack_delivery_head(s.messages[i], chunk.pack);
     } else {
       const core::long_queue::stored& m = s.waiting[i - s.messages.size()];
-      inbox::pack_delivery(
-          {messages[i], m.subscription_ids, static_cast<uint8_t>(m.qos), m.retain != 0}, 0,
+      inbox::pack_delivery_head(
+          {messages[i], m.subscription_ids, static_cast<uint8_t>(m.qos), m.retain != 0},
           chunk.pack);
     }
+    const shared_message* body = share(name_of(s, i), *messages[i]);  // it ends its chunk
+    if (!body) inbox::pack_message(*messages[i], 0, chunk.pack);
     chunk.expires_ms = std::max(chunk.expires_ms, inbox::expiry_of(*messages[i], 0));
     ++chunk.count;
     ++counts_.messages;
-    if (++last == sent || chunk.count == import_chunk_messages ||
+    if (++last == sent || body || chunk.count == import_chunk_messages ||
         chunk.pack.size() >= import_chunk_bytes)
-      end_chunk();
+      end_chunk(body);
   }
-  if (chunk.count > 0) end_chunk();
+  if (chunk.count > 0) end_chunk(nullptr);
 }
 
 void import_writer::write(chunk_batch& b) {
   if (b.ids.empty()) return;
-  call("import_chunks",
-       pg::parameters(b.ids, b.queues, b.lasts, b.sents, b.counts, b.expiries, std::move(b.packs)));
+  call("import_chunks", pg::parameters(b.ids, b.queues, b.lasts, b.sents, b.counts, b.expiries,
+                                       std::move(b.packs), b.bodies, b.sizes));
   b = {};
 }
 

@@ -6,6 +6,7 @@
 //   w.begin();  w.add_store(*inspection);  if (!w.status().ok()) ...
 #pragma once
 
+#include <absl/container/flat_hash_map.h>
 #include <absl/status/status.h>
 
 #include <cstdint>
@@ -39,12 +40,25 @@ class import_writer {
   void add_store(store::inspection& from);
   void add_items(shared_items::family f, const std::vector<shared_items::item>& all);
 
+  // Of all messages in the database, as store.postgresql.bytes_max counts them.
+  uint64_t queued_bytes();
+
   const absl::Status& status() const { return status_; }
   import_counts take_counts() { return std::exchange(counts_, {}); }
 
  private:
   using subscription_batch = std::vector<inbox::subscription_change>;
   struct chunk_batch;
+  // A message of the present store: by its address if it is in memory, else by its number.
+  using message_name = std::pair<const mqtt::message*, uint64_t>;
+  struct shared_message {
+    size_t sessions = 0;
+    int64_t body = 0;  // 0: not stored yet
+    size_t body_size = 0;
+  };
+  static message_name name_of(const store::stored_session& s, size_t index);
+  // Null unless the message is worth storing once for all its sessions.
+  const shared_message* share(const message_name& name, const mqtt::message& m);
   postgresql::rows execute(const std::string& sql, const postgresql::parameters& p = {});
   postgresql::rows call(const char* function, const postgresql::parameters& p);
   void refuse_running_nodes();
@@ -63,6 +77,7 @@ class import_writer {
   postgresql::connection connection_;
   const int64_t now_ms_;
   core::route_table routes_;
+  absl::flat_hash_map<message_name, shared_message> shared_;
   import_counts counts_;
   absl::Status status_;
 };

@@ -114,6 +114,7 @@ int show_status(const node_command& c) {
   const auto cluster = ask(c, "GET", "/api/v1/cluster");
   if (!cluster) return failed;
   if (cluster->status != 404 && !understood(cluster, s.cluster.emplace())) return failed;
+  if (s.cluster && !understood(ask(c, "GET", "/api/v1/troubles"), s.of_all_nodes)) return failed;
   const auto before = ask(c, "GET", "/metrics");
   std::this_thread::sleep_for(std::chrono::seconds(1));
   const auto after = ask(c, "GET", "/metrics");

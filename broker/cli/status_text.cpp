@@ -1,5 +1,7 @@
 #include "broker/cli/status_text.hpp"
 
+#include <absl/strings/str_join.h>
+
 #include "broker/cli/rule_text.hpp"
 
 #include <algorithm>
@@ -68,9 +70,14 @@ void add_database(const api::Database& d, std::vector<row>& to) {
 std::string hints(const node_status& s) {
   std::string out;
   const auto all = api::find_troubles(s.node, s.rules, s.cluster ? &*s.cluster : nullptr);
-  for (const auto& t : all.troubles())
-    out += "Hint: " + printable(t.what()) + (t.hint().empty() ? "" : "; " + printable(t.hint())) +
-           '\n';
+  const auto add = [&out](const std::string& where, const api::Trouble& t) {
+    out += "Hint: " + where + printable(t.what()) +
+           (t.hint().empty() ? "" : "; " + printable(t.hint())) + '\n';
+  };
+  for (const auto& t : all.troubles()) add("", t);
+  for (const auto& t : s.of_all_nodes.troubles())
+    if (!t.nodes().empty() && t.nodes(0) != s.node.name())  // the asked node is named first
+      add("on " + printable(absl::StrJoin(t.nodes(), ", ")) + ": ", t);
   return out;
 }
 

@@ -14,6 +14,7 @@ struct node_status {
   double received = 0, sent = 0;  // messages a second, from and to clients
   api::Rules rules;
   std::optional<api::Cluster> cluster = {};  // none: the node is alone
+  api::Troubles of_all_nodes = {};
 };
 
 // The sum of a metric over its labels, in the text of GET /metrics.

@@ -167,6 +167,17 @@ void report_import(const std::string& folder, const import_counts& n,
   for (const std::string& e : errors) std::cerr << folder << ": not imported: " << e << '\n';
 }
 
+// An import drops nothing, so it may exceed the limit.
+void warn_if_full(uint64_t queued, uint64_t bytes_max) {
+  if (bytes_max == 0 || queued < bytes_max / 4 * 3) return;
+  std::cerr << "warning: the database has " << bytes(static_cast<double>(queued))
+            << " of messages, and store.postgresql.bytes_max is "
+            << bytes(static_cast<double>(bytes_max))
+            << "; raise it before you start the nodes, or they will "
+            << (queued >= bytes_max ? "reject messages for persistent sessions\n"
+                                    : "drop messages for the longest queues\n");
+}
+
 }  // namespace
 
 int import_folders(const proto::Config& c, const std::vector<std::string>& folders,
@@ -198,6 +209,7 @@ int import_folders(const proto::Config& c, const std::vector<std::string>& folde
     if (counts.unreadable > 0)
       errors.push_back(std::to_string(counts.unreadable) + " queued messages are damaged");
     report_import(folder, counts, errors, how.json);
+    warn_if_full(writer.queued_bytes(), c.store().postgresql().bytes_max());
     complete = complete && errors.empty();
   }
   return complete ? ok : failed;

@@ -112,19 +112,21 @@ int show_slow(const node_command& c, const std::string& by, uint32_t most) {
     std::cout << reply->body;
     return ok;
   }
+  for (const std::string& node : all.not_heard())
+    std::cout << "node " << printable(node) << " did not respond: its clients are missing\n";
   if (all.subscribers().empty()) {
     std::cout << "no subscriber is behind\n";
     return ok;
   }
   std::vector<row> rows{{"client", "address", "unsent", "queued", "in flight", "latency",
-                         "behind for", "held", "dropped", "slow"}};
+                         "behind for", "held", "dropped", "slow", "node"}};
   for (const auto& s : all.subscribers())
     rows.push_back({printable(s.client_id()), s.address().empty() ? "offline" : s.address(),
                     bytes(s.unsent_bytes()),
                     number(s.queued_messages()) + " (" + bytes(s.queued_bytes()) + ")",
                     number(s.in_flight()), number(s.latency_ms()) + " ms",
                     number(s.behind_ms()) + " ms", number(s.held()), number(s.dropped()),
-                    s.slow() ? "yes" : "no"});
+                    s.slow() ? "yes" : "no", s.node().empty() ? "-" : printable(s.node())});
   std::cout << table(rows);
   return ok;
 }

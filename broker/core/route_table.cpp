@@ -109,8 +109,14 @@ void route_table::add(const route& r) {
 
 bool route_table::admits(std::string_view filter) const {
   const route r = route_for(filter);
-  return contains(r) ||
-         (size_ < 2 * narrow_routes_max && (shapes_.size() < shapes_max || has_shape(r.shape)));
+  if (contains(r)) return true;
+  const bool is_wide = r.group.empty() && !r.pattern.starts_with('$');
+  return size_ < (is_wide ? 3 : 2) * narrow_routes_max &&
+         (shapes_.size() < shapes_max || has_shape(r.shape) || is_common(r.shape));
+}
+
+bool route_table::is_common(std::string_view shape) {
+  return shape.size() <= (shape.find_first_not_of('x') == std::string_view::npos ? 16u : 4u);
 }
 
 template <class F>

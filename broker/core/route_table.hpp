@@ -34,14 +34,16 @@ struct route {
 class route_table {
  public:
   static constexpr size_t siblings_max = 16;
-  // Beyond this a new route is as wide as possible; at twice as many, new routes are refused.
+  // Beyond this a new route is as wide as possible. At twice as many, new routes of groups and of
+  // "$" topics are refused, because these cannot be widened; at three times as many, all are.
   static constexpr size_t narrow_routes_max = 10'000;
-  static constexpr size_t shapes_max = 256;
-  static constexpr size_t shapes_per_connection_max = 16;  // that one connection may add
+  static constexpr size_t shapes_max = 256;  // beyond it only common ones are admitted
 
   // `filter` is as the client wrote it, with "$share/name/" if it is shared.
   route route_for(std::string_view filter) const;
   static std::string shape_of(std::string_view filter);
+  // Up to 4 levels, or 16 without wildcards. There are 57 such shapes, so they need no limit.
+  static bool is_common(std::string_view shape);
   bool contains(const route& r) const;
   void add(const route& r);
   // Whether the route of this filter exists or is within the limits.

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <string_view>
 
 #include "broker/operate/client_query.hpp"
 
@@ -29,9 +30,17 @@ struct database_facts {
   database_totals totals = {};
 };
 
+// Messages that the database has dropped for one reason.
+struct stored_drops {
+  static constexpr std::string_view detail = "in the database, up to this time";  // of their event
+  uint64_t count = 0;
+  int64_t last_at_ms = 0;
+};
+
 // A persistent session as the database has it. `node` is its owner, and empty while it is offline.
 struct stored_client : client_facts {
   int64_t queue = 0;  // another one after the session has ended
+  stored_drops overflowed = {}, expired = {};
 };
 
 // Its places are opaque bytes; the empty one is the beginning.

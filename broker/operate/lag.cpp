@@ -74,13 +74,25 @@ void lag::set_unsent(size_t bytes) {
   kept_bytes::add(bytes);
 }
 
-std::shared_ptr<const std::atomic<uint64_t>> lag::add_dropped(uint64_t n) {
-  if (dropped_) {
-    dropped_->fetch_add(n, std::memory_order_relaxed);
-    return nullptr;
-  }
-  dropped_ = std::make_shared<std::atomic<uint64_t>>(n);
-  return dropped_;
+std::shared_ptr<const std::atomic<uint64_t>> lag::add_dropped(uint64_t n, std::string_view reason,
+                                                              int64_t at_ms) {
+  if (!drops_) drops_ = std::make_unique<drop_counts>();
+  drops_->all.count += n;
+  drops_->all.last_reason = reason;
+  drops_->all.last_at_ms = at_ms;
+  for (const auto& [known, count] : drops_->by_reason)
+    if (known == reason) {
+      count->fetch_add(n, std::memory_order_relaxed);
+      return nullptr;
+    }
+  return drops_->by_reason.emplace_back(reason, std::make_shared<std::atomic<uint64_t>>(n)).second;
+}
+
+void lag::end_connection() {
+  set_unsent(0);
+  held = since_ms_ = probe_ = probe_since_ms_ = last_latency_ms_ = 0;
+  offline = true;
+  if (drops_) drops_->by_reason.clear();
 }
 
 uint64_t lag::latency_ms(uint64_t now_ms) const {

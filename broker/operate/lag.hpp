@@ -2,8 +2,8 @@
 // each is.
 //
 // A session that falls behind (unsent output, a queue, many messages without an acknowledgement)
-// makes a `lag`, which is listed on the lag_board of its thread until the connection ends. So does
-// a session that loses a message while it is offline. Sessions that keep up cost nothing.
+// makes a `lag`, which is listed on the lag_board of its thread until the connection ends. A
+// session that loses a message has one until it ends. Sessions that keep up cost nothing.
 // `dunlin slow` asks the board of each reactor:
 //   lag_board::of_this_thread()->worst(rank::bytes, 20, now_ms)
 #pragma once
@@ -12,7 +12,11 @@
 #include <cstdint>
 #include <memory>
 #include <string>
+#include <string_view>
+#include <utility>
 #include <vector>
+
+#include "broker/operate/session_facts.hpp"
 
 namespace dunlin::operate {
 
@@ -24,8 +28,10 @@ struct slow_subscriber {
   uint64_t latency_ms = 0;  // from sending to acknowledgement, of one sampled message at a time
   uint64_t behind_ms = 0;   // time since it last kept up; 0: it keeps up now
   uint64_t held = 0;        // how often it held back its publishers
-  uint64_t dropped = 0;     // messages, because it was slow or its queue was full
+  uint64_t dropped = 0;     // messages that its session has lost
   bool slow = false;
+  backlog_facts backlog = {};
+  bool has_owner = true;  // else it is only in the database
 };
 
 enum class rank { bytes, messages, latency, behind, held, dropped };
@@ -57,9 +63,14 @@ class lag {
 
   uint64_t held = 0;
   bool offline = false;  // the owner, which is only ranked by what it has lost
-  uint64_t dropped() const { return dropped_ ? dropped_->load(std::memory_order_relaxed) : 0; }
-  // Adds lost messages. Returns the count if these are the first.
-  std::shared_ptr<const std::atomic<uint64_t>> add_dropped(uint64_t n);
+  uint64_t dropped() const { return drops_ ? drops_->all.count : 0; }
+  drop_summary drops() const { return drops_ ? drops_->all : drop_summary{}; }
+  // Adds lost messages. If these are the first for their reason since a connection ended, returns a
+  // count that goes on until the next one ends. `reason` lives as long as the process.
+  std::shared_ptr<const std::atomic<uint64_t>> add_dropped(uint64_t n, std::string_view reason,
+                                                           int64_t at_ms);
+  // Forgets all but the sum of the drops.
+  void end_connection();
 
  private:
   friend class lag_board;
@@ -71,7 +82,11 @@ class lag {
   size_t unsent_ = 0;
   uint64_t probe_ = 0, probe_since_ms_ = 0;  // a message in flight, and when it was sent
   uint64_t last_latency_ms_ = 0;
-  std::shared_ptr<std::atomic<uint64_t>> dropped_;  // null: none
+  struct drop_counts {
+    drop_summary all;
+    std::vector<std::pair<std::string_view, std::shared_ptr<std::atomic<uint64_t>>>> by_reason;
+  };
+  std::unique_ptr<drop_counts> drops_;  // null: none
 };
 
 class lag_board {

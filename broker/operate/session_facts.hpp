@@ -6,6 +6,20 @@
 
 namespace dunlin::operate {
 
+// The messages that a session has lost.
+struct drop_summary {
+  uint64_t count = 0;
+  std::string last_reason = {};
+  int64_t last_at_ms = 0;  // since the epoch
+};
+
+// Where a connected session stands in its stored queue.
+struct backlog_facts {
+  uint64_t queue = 0;     // 0: the session is not stored
+  uint64_t sequence = 0;  // of the next message to be sent
+  uint64_t messages = 0;  // the part of queued_messages that is in the storage
+};
+
 struct session_facts {
   bool found = false;
   std::string node = {};  // of the cluster, that has the session; empty: this one, or none
@@ -21,7 +35,8 @@ struct session_facts {
   uint64_t queued_messages = 0, queued_bytes = 0;
   uint64_t in_flight = 0;  // sent and not acknowledged
   uint64_t unsent_bytes = 0;
-  uint64_t dropped = 0;           // messages, since its last connection ended
+  drop_summary drops = {};
+  backlog_facts backlog = {};
   bool held = false;              // not read until its messages are taken
   bool holds_publishers = false;  // since its output or its queue is full
   bool slow = false;              // for longer than limits.slow_grace_ms

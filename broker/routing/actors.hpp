@@ -169,6 +169,7 @@ enum class end_reason : uint8_t {
   expired,
   elsewhere,      // its client has begun a new session on another node
   stays_on_disk,  // only this process ends
+  deleted,        // by an operator
 };
 struct end_session {
   end_reason why = end_reason::expired;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/log.hpp"
+#include "base/wall_clock.hpp"
 #include "broker/session/client_host.hpp"
 #include "broker/session/observe/events.hpp"
 
@@ -52,7 +53,7 @@ void deliveries::disconnect() {
   session_.status().congested.store(false);
   session_.status().slow.store(false);
   grace_.reset();
-  lag_.reset();
+  lag_ && lag_->dropped() > 0 ? lag_->end_connection() : lag_.reset();
   session_.state().to_client.disconnect();
   release_publishers();
 }
@@ -203,7 +204,7 @@ void deliveries::count(core::tally& t) {
   }
   if (t.expired) c.expired.add(t.expired);
   if (t.refused) c.refused.add(t.refused);
-  if (!dropped) return;
+  if (!dropped && !t.expired) return;
   note_lost(t);
   c.dropped[drop_reason::queue_full].add(t.queue_full);
   c.dropped[drop_reason::memory_full].add(t.memory_full);
@@ -387,16 +388,24 @@ static void tell_full_window(const session_base& s) {
             {{"client_id", s.client_id()}, {"key", "limits.inflight_max"}});
 }
 
-// Messages that the client misses though it has subscribed and may come back. The first one since
-// its last connection ended is an event, which counts the others.
+// Messages that the client misses though it has subscribed and may come back. For each reason, the
+// first one since its last connection ended is an event, which counts the others.
 void deliveries::note_lost(const core::tally& t) {
-  const uint64_t lost = t.queue_full + t.memory_full + t.slow_subscriber + t.too_large;
-  if (lost == 0) return;
-  if (!lag_) {
-    lag_ = std::make_unique<operate::lag>(this, &deliveries::describe_lag);
-    lag_->offline = session_.connection() == nullptr;
+  const std::pair<std::string_view, uint64_t> all[] = {{"expired", t.expired},
+                                                       {"too_large", t.too_large},
+                                                       {"slow_subscriber", t.slow_subscriber},
+                                                       {"memory_full", t.memory_full},
+                                                       {"queue_full", t.queue_full}};
+  for (const auto& [reason, lost] : all) {
+    if (lost == 0) continue;
+    if (!lag_) {
+      lag_ = std::make_unique<operate::lag>(this, &deliveries::describe_lag);
+      lag_->offline = session_.connection() == nullptr;
+    }
+    if (auto count = lag_->add_dropped(lost, reason, wall_clock_ms()))
+      note_dropped(session_, reason, std::move(count));
+    if (session_.status().is_stored()) session_.storage().dropped(session_, reason, lost);
   }
-  if (auto count = lag_->add_dropped(lost)) note_dropped(session_, t, std::move(count));
 }
 
 void deliveries::update_lag(size_t unsent, size_t queued) {
@@ -432,7 +441,8 @@ operate::slow_subscriber deliveries::describe_lag(const void* owner, uint64_t no
   s.latency_ms = d.lag_->latency_ms(now_ms);
   s.behind_ms = d.lag_->behind_ms(now_ms);
   s.held = d.lag_->held;
-  s.dropped = f.dropped;
+  s.dropped = f.drops.count;
+  s.backlog = f.backlog;
   s.slow = f.slow;
   return s;
 }
@@ -455,9 +465,10 @@ void deliveries::describe(operate::session_facts& f) const {
     const session_storage::amount expired = session_.storage().expired_backlog(session_);
     f.queued_messages += backlog().messages - expired.messages;
     f.queued_bytes += backlog().bytes - expired.bytes;
+    f.backlog = {session_.status().queue, o.end_sequence(), backlog().messages - expired.messages};
   }
   f.in_flight = o.in_flight();
-  f.dropped = lag_ ? lag_->dropped() : 0;
+  if (lag_) f.drops = lag_->drops();
   const net::connection* c = session_.connection();
   if (!c) return;
   f.unsent_bytes = c->unsent();

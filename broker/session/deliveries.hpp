@@ -58,6 +58,8 @@ class deliveries {
   // Looks at a client that did not acknowledge anything for a keep-alive time.
   void look_at_silent_client();
   void describe(operate::session_facts& f) const;
+  // The session ends here, or begins anew.
+  void forget_drops() { lag_.reset(); }
 
  private:
   struct page_due {

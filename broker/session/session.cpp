@@ -58,6 +58,17 @@ void report_presence(session_base& s, rules::client_event_kind kind) {
                       s.hook() ? s.hook()->claim_number() : 0);
 }
 
+// The storage reports the end of a session that it keeps beyond this process.
+void report_end(session_base& s, end_reason why) {
+  const bool is_persistent = s.state().expiry_s() > 0;
+  if (why == end_reason::stays_on_disk && is_persistent) return;
+  const std::string_view cause = why == end_reason::elsewhere ? "clean_start"
+                                 : why == end_reason::deleted ? "deleted"
+                                                              : "expired";
+  if (s.trace()) s.trace()->note("session_ended", cause);
+  if (is_persistent || s.status().is_stored()) note_session_end(s, cause);
+}
+
 }  // namespace
 
 // This is the size of a block of the allocator. The next block is 256 bytes larger, for each idle
@@ -202,6 +213,10 @@ void session::begin(attach_connection& a) {
   const bool kept = a.existed && !anew && phase_ != phase::closing;
   // A new session keeps what has come for its client in place of another one.
   const bool discards = !kept && (a.existed || !a.has_another);
+  if (discards && a.existed && state_.expiry_s() > 0) {
+    note_session_end(*this, phase_ == phase::closing ? "expired" : "clean_start");
+    state_.set_expiry(0);  // this function may run again
+  }
   if (discards && status_.is_stored()) {
     // The client hears that it begins anew when the former session cannot come back after a crash.
     discard_state();
@@ -356,13 +371,13 @@ void session::end(end_reason why) {
   if (why == end_reason::elsewhere)
     disconnect(departure::taken_over, reason::session_taken_over,
                "the client has connected to another node");
-  const bool due = why == end_reason::elsewhere || phase_ == phase::closing;
+  const bool due =
+      why == end_reason::elsewhere || why == end_reason::deleted || phase_ == phase::closing;
   if (due && state_.has_will()) ownership().will_is_due(*this, will_cause::certain);
   // Its client may have come back at the same moment.
   disconnect(departure::by_server, reason::unspecified_error, "its session has just ended");
   enter(phase::forgotten);
-  if (trace_) trace_->note("session_ended", why == end_reason::expired ? "expired" : "");
-  if (state_.expiry_s() > 0 && why != end_reason::stays_on_disk) note_session_end(*this, why);
+  report_end(*this, why);
   timer_.cancel();
   if (hook_) hook_->session_ends();
   hook_.reset();
@@ -375,6 +390,7 @@ void session::moved_away() {
   enter(phase::forgotten);
   timer_.cancel();
   hook_.reset();
+  deliveries_.forget_drops();
   if (!past_.are_awaited()) quit();
 }
 
@@ -403,6 +419,7 @@ void session::discard_state() {
   storage().erase(*this, t);
   state_.clear(t);
   deliveries_.count(t);
+  deliveries_.forget_drops();
 }
 
 // -- for operators ------------------------------------------------------------

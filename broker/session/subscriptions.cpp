@@ -5,6 +5,7 @@
 #include "base/log.hpp"
 #include "broker/session/base.hpp"
 #include "broker/session/deliveries.hpp"
+#include "broker/session/observe/events.hpp"
 #include "broker/session/topic_rules.hpp"
 
 namespace dunlin {
@@ -36,17 +37,6 @@ uint32_t join_shards(session_base& s, const core::filter_parts& parts,
                         parts.filter.view());
 }
 
-// One line a second on each reactor: a packet may have thousands of filters over the limit.
-void tell_limit(const session_base& s) {
-  constexpr uint64_t told_every_ms = 1000;
-  static thread_local uint64_t told_ms = 0;
-  const uint64_t now_ms = s.home().now_ms();
-  if (told_ms != 0 && now_ms - told_ms < told_every_ms) return;
-  told_ms = now_ms;
-  log::warn("subscription_refused",
-            {{"client_id", s.client_id()}, {"key", "limits.subscriptions_per_client_max"}});
-}
-
 }  // namespace
 
 reason subscribe(session_base& s, const mqtt::subscribe_entry& e, uint32_t id, reply_to reply,
@@ -62,7 +52,7 @@ reason subscribe(session_base& s, const mqtt::subscribe_entry& e, uint32_t id, r
     return reason::shared_subscriptions_not_supported;
   const auto& all = s.state().subscriptions();
   if (all.size() >= limits.subscriptions_per_client_max() && !all.contains(e.filter)) {
-    tell_limit(s);
+    log_refused_subscription(s, "limits.subscriptions_per_client_max");
     return reason::quota_exceeded;
   }
   if (filter.size() > guard::kept_memory::small_bytes && s.node().guard.kept.is_short())

@@ -8,7 +8,8 @@ pytestmark = pytest.mark.dunlin
 
 
 def test_routes_that_no_subscription_uses_are_removed(database, make_cluster):
-    n1, n2 = make_cluster(2, database.config()).nodes
+    limits = {"shapes_per_session_max": 256}
+    n1, n2 = make_cluster(2, database.config() | {"limits": limits}).nodes
     offline(n2, "group", "$share/used/jobs/+/#")
     offline(n2, "hoarder", "$share/former/é//+")
     offline(n2, "plain", "é//+")  # which has the pattern of that group

@@ -23,7 +23,7 @@ class ClientEventsSim : public SimTest {
   uint64_t dropped(const std::string& id) {
     uint64_t n = ~0ull;
     list_clients(world_->dir(), {.prefix = id},
-                 [&](const operate::client_page& p) { n = p.items.at(0).dropped; });
+                 [&](const operate::client_page& p) { n = p.items.at(0).drops.count; });
     world_->run();
     return n;
   }
@@ -66,7 +66,7 @@ TEST_F(ClientEventsSim, TheFirstDroppedMessageOfAnOfflineClientIsAnEventThatCoun
   EXPECT_EQ(events("lamp"), missed + "connected/session present; ");
   lamp.lose();
   w.run();
-  EXPECT_EQ(dropped("lamp"), 0u);
+  EXPECT_EQ(dropped("lamp"), 5u) << "the number belongs to the session";
   publish(p, 3);
   EXPECT_EQ(events("lamp"), missed + "connected/session present; disconnected/; " +
                                 "messages_dropped/queue_full x1; ");

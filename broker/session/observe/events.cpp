@@ -13,12 +13,6 @@ using kind = operate::client_event::kind;
 
 namespace {
 
-std::string_view why_dropped(const core::tally& t) {
-  if (t.queue_full) return "queue_full";
-  if (t.memory_full) return "memory_full";
-  return t.slow_subscriber ? "slow_subscriber" : "too_large";
-}
-
 // In memory and in the storage.
 size_t waiting(session_base& s) {
   const size_t first = s.state().to_client.queued_messages();
@@ -63,21 +57,34 @@ void note_disconnected(operate::client_events& all, std::string_view client_id,
                       core::shared_text(detail), nullptr, c.id()});
 }
 
-void note_dropped(session_base& s, const core::tally& t,
+void note_dropped(session_base& s, std::string_view reason,
                   std::shared_ptr<const std::atomic<uint64_t>> count) {
-  const std::string_view reason = why_dropped(t);
   const std::string detail = std::string(s.connection() ? "connected" : "offline") + ", " +
                              std::to_string(waiting(s)) + " messages wait";
   s.node().events.add(s.client_id(), {wall_clock_ms(), kind::messages_dropped, reason,
                                       core::shared_text(detail), std::move(count)});
-  log_dropped(s, reason);
+  if (reason != "expired") log_dropped(s, reason);  // the publisher has asked for that
 }
 
-void note_session_end(session_base& s, end_reason why) {
-  const std::string detail = std::to_string(waiting(s)) + " messages were waiting";
-  s.node().events.add(s.client_id(),
-                      {wall_clock_ms(), kind::session_ended,
-                       why == end_reason::expired ? "expired" : "", core::shared_text(detail)});
+void note_session_end(session_base& s, std::string_view reason) {
+  note_session_end(s.node().events, s.client_id(), reason,
+                   waiting(s) + s.state().to_client.in_flight(), wall_clock_ms());
+}
+
+void note_session_end(operate::client_events& all, std::string_view client_id,
+                      std::string_view reason, uint64_t messages, int64_t at_ms) {
+  const std::string detail = std::to_string(messages) + " messages were waiting";
+  all.add(client_id, {at_ms, kind::session_ended, reason, core::shared_text(detail)});
+}
+
+// One line a second on each reactor: a packet may have thousands of filters over the limit.
+void log_refused_subscription(const session_base& s, const char* key) {
+  constexpr uint64_t told_every_ms = 1000;
+  static thread_local uint64_t told_ms = 0;
+  const uint64_t now_ms = s.home().now_ms();
+  if (told_ms != 0 && now_ms - told_ms < told_every_ms) return;
+  told_ms = now_ms;
+  log::warn("subscription_refused", {{"client_id", s.client_id()}, {"key", key}});
 }
 
 }  // namespace dunlin

@@ -21,10 +21,16 @@ void note_connected(operate::client_events& all, const net::connection& c, const
 void note_disconnected(operate::client_events& all, std::string_view client_id,
                        const net::connection& c, std::string_view by, mqtt::reason code,
                        std::string_view why);
-// The first messages that the client misses, also for the log. `count` goes on.
-void note_dropped(session_base& s, const core::tally& t,
+// The first messages that the client misses for this reason, also for the log. `count` goes on.
+// Reasons live as long as the process.
+void note_dropped(session_base& s, std::string_view reason,
                   std::shared_ptr<const std::atomic<uint64_t>> count);
-// A session has ended that would have outlived its connection.
-void note_session_end(session_base& s, end_reason why);
+// A session ends that would have outlived its connection. Its queue is still there.
+void note_session_end(session_base& s, std::string_view reason);
+// The same for a session that is not in memory.
+void note_session_end(operate::client_events& all, std::string_view client_id,
+                      std::string_view reason, uint64_t messages, int64_t at_ms);
+// A subscription is over the limit with this configuration key.
+void log_refused_subscription(const session_base& s, const char* key);
 
 }  // namespace dunlin

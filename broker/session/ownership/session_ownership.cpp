@@ -19,7 +19,7 @@ void registry_ownership::evict(const std::string& client_id) {
   if (!e) return;
   registry_.send(e->who, disconnect_client{client_id, mqtt::reason::administrative_action,
                                            "an operator has ended its session"});
-  registry_.end(*e, end_reason::elsewhere);  // as with a clean start: its will is published
+  registry_.end(*e, end_reason::deleted);  // as with a clean start: its will is published
 }
 
 void registry_ownership::recover_will(const publish_orphan& o) {

@@ -85,6 +85,8 @@ class session_storage {
   // Of the present backlog, the client gets only the topics that pass the filter.
   // NOLINTNEXTLINE(performance-unnecessary-value-param): overrides move from it
   virtual void keep_only(client_host&, topic_filter) {}
+  // The session has lost messages. `reason` lives as long as the process.
+  virtual void dropped(session_base&, std::string_view reason, uint64_t count) {}
   // Messages were sent, acknowledged or dropped.
   virtual void progress(session_base&, core::tally&) {}
 };

@@ -46,6 +46,33 @@ TEST(Troubles, EachHasASubjectAndASentence) {
   EXPECT_EQ(t.troubles(3).what(), "node n2 is dead");
 }
 
+TEST(Troubles, ThoseOfOtherNodesNameTheirNodeAndAreListedOnce) {
+  Node n;
+  n.add_reasons("starting");
+  Rules rules;
+  Rule& r = *rules.add_rules();
+  r.set_id("up");
+  r.set_state("retrying");
+  const Troubles found = find_troubles(n, rules, nullptr);
+  Troubles all;
+  add_troubles_of("n2", found, all);
+  add_troubles_of("n3", found, all);
+  add_silent_node("n4", all);
+  std::string text;
+  for (const Trouble& t : all.troubles()) {
+    text += t.subject() + ": " + t.what();
+    for (const std::string& node : t.nodes()) text += " @" + node;
+    text += '\n';
+  }
+  EXPECT_EQ(text,
+            "node n2: node n2 is not ready: starting @n2\n"
+            "rule up: rule up is retrying @n2 @n3\n"
+            "node n3: node n3 is not ready: starting @n3\n"
+            "node n4: node n4 did not respond, so its problems are unknown\n");
+  ASSERT_EQ(all.not_heard_size(), 1);
+  EXPECT_EQ(all.not_heard(0), "n4");
+}
+
 TEST(LastHour, CountersBecomeRates) {
   history h;
   h.add({.connections = 1, .received = 100}, 1'000);

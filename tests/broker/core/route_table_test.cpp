@@ -62,7 +62,7 @@ TEST(RouteTable, EachGroupHasARouteOfItsOwn) {
   EXPECT_EQ(t.candidates("work/1"), texts{"work/+"});
 }
 
-TEST(RouteTable, BeyondTheLimitOfShapesOnlyKnownOnesAreAdmitted) {
+TEST(RouteTable, BeyondTheLimitOfShapesOnlyKnownAndCommonOnesAreAdmitted) {
   route_table t;
   std::string filter = "a";
   for (size_t i = 0; i < route_table::shapes_max; ++i, filter += "/a") {
@@ -70,7 +70,8 @@ TEST(RouteTable, BeyondTheLimitOfShapesOnlyKnownOnesAreAdmitted) {
     subscribe(t, filter);
   }
   EXPECT_FALSE(t.admits(filter));
-  EXPECT_FALSE(t.admits("a/+"));
+  EXPECT_FALSE(t.admits("a/+/c/d/e"));
+  EXPECT_TRUE(t.admits("a/+/c/#"));
   EXPECT_TRUE(t.admits("b/c"));
 }
 
@@ -84,6 +85,10 @@ TEST(RouteTable, BeyondTheLimitOfRoutesNewOnesAreWideAndThenRefused) {
   subscribe(t, "a/b/c");
   add_groups_until(2 * route_table::narrow_routes_max);
   EXPECT_FALSE(t.admits("$share/new/a"));
+  EXPECT_FALSE(t.admits("$new/a"));
+  EXPECT_TRUE(t.admits("orders/new")) << "groups leave room for ordinary filters";
+  add_groups_until(3 * route_table::narrow_routes_max);
+  EXPECT_FALSE(t.admits("orders/new"));
   EXPECT_TRUE(t.admits("a/y/z"));
 }
 

@@ -44,14 +44,29 @@ TEST(Lag, WhoIsOfflineIsRankedByWhatItHasLostAlone) {
   const auto board = lag_board::of_this_thread();
   owner here("here", 5), away("away", 50), fine("fine", 1);
   away.behind->offline = true;
-  EXPECT_TRUE(away.behind->add_dropped(3)) << "the first ones";
-  EXPECT_FALSE(away.behind->add_dropped(4));
-  here.behind->add_dropped(1);
+  EXPECT_TRUE(away.behind->add_dropped(3, "queue_full", 10)) << "the first ones";
+  EXPECT_FALSE(away.behind->add_dropped(4, "queue_full", 20));
+  here.behind->add_dropped(1, "expired", 30);
   EXPECT_EQ(ids(board->worst(rank::bytes, 10, 0)), "here fine ");
   EXPECT_EQ(ids(board->worst(rank::dropped, 10, 0)), "away here ");
   EXPECT_EQ(ids(board->worst(rank::dropped, 1, 0)), "away ");
   away.behind->observe(false, 0, 0, 100);  // its client is back
   EXPECT_EQ(ids(board->worst(rank::bytes, 1, 0)), "away ");
+}
+
+TEST(Lag, DropsAreCountedByReasonUntilAConnectionEndsAndTheirSumStays) {
+  owner o("o", 1);
+  const auto full = o.behind->add_dropped(3, "queue_full", 10);
+  const auto expired = o.behind->add_dropped(1, "expired", 20);
+  EXPECT_FALSE(o.behind->add_dropped(2, "queue_full", 30));
+  o.behind->end_connection();
+  EXPECT_TRUE(o.behind->add_dropped(4, "expired", 40));
+  EXPECT_EQ(full->load(), 5u);
+  EXPECT_EQ(expired->load(), 1u);
+  const drop_summary all = o.behind->drops();
+  EXPECT_EQ(all.count, 10u);
+  EXPECT_EQ(all.last_reason, "expired");
+  EXPECT_EQ(all.last_at_ms, 40);
 }
 
 TEST(Lag, TheWorstOfManyAreFoundInBoundedMemory) {

@@ -70,6 +70,18 @@ class database_connection::store final : public inbox::shared_store {
       return results;
     });
   }
+  void settle_drops(std::vector<inbox::owner_drops>, bool sweeps,
+                    reply<inbox::settled_drops> done) override {
+    write(kept, std::move(done), [sweeps](tables& t, int32_t) {
+      return sweeps ? t.sweep_drops() : inbox::settled_drops{};
+    });
+  }
+  void note_deletion(const inbox::key& id) override {
+    write(sessions, reply<bool>([](bool) {}), [id](tables& t, int32_t) {
+      t.note_deletion(id);
+      return true;
+    });
+  }
   void keep(std::vector<inbox::retained_row> retained, std::vector<inbox::delayed_row> delayed,
             reply<bool> done) override {
     write(kept, std::move(done), [retained, delayed](tables& t, int32_t n) {

@@ -61,7 +61,8 @@ bool tables::append_if_it_fits(session& s, const inbox::queue_change& c,
   s.bytes -= c.done.freed_bytes;
   if (chunks& own = chunks_[s.queue]; c.done.freed_messages > 0)
     own.erase(own.upper_bound(c.done.acked_from), own.upper_bound(c.done.acked));
-  const bool fits = c.count == c.exempt || (s.bytes + c.pack.size() <= l.bytes_max &&
+  const uint64_t bytes_max = std::min(l.bytes_max, s.node ? room_.connected : room_.offline);
+  const bool fits = c.count == c.exempt || (s.bytes + c.pack.size() <= bytes_max &&
                                             s.messages + c.count - c.exempt <=
                                                 l.messages_max + (s.node ? l.window_max : 0));
   if (fits && c.count > 0) push(s, {c.count, c.expires_ms, c.pack});
@@ -72,13 +73,17 @@ bool tables::append_if_it_fits(session& s, const inbox::queue_change& c,
 uint32_t tables::append_to_full(session& s, const inbox::queue_change& c,
                                 const inbox::queue_limits& l, inbox::append_result& result) {
   const uint64_t messages_max = l.messages_max + c.exempt + (s.node ? l.window_max : 0);
+  uint64_t room = is_read(s) ? room_.connected : room_.offline;
+  if (l.drops_oldest && s.node == 0) room = std::max(room, s.bytes);
+  const uint64_t bytes_max = std::min(l.bytes_max, room);
+  const uint64_t expired_before = result.expired, dropped_before = result.dropped;
   for (const auto& [last, k] : s.node ? chunks() : chunks_of(s.queue)) {
     if (last - k.count < s.at.sent) continue;
     const bool is_in_the_way =
-        s.messages + c.count - k.count >= messages_max || s.bytes + c.pack.size() > l.bytes_max;
+        s.messages + c.count - k.count >= messages_max || s.bytes + c.pack.size() > bytes_max;
     if (k.expires_ms <= now_ms_)
       result.expired += k.count;
-    else if (l.drops_oldest && c.pack.size() <= l.bytes_max && is_in_the_way)
+    else if (l.drops_oldest && c.pack.size() <= bytes_max && is_in_the_way)
       result.dropped += k.count;
     else
       break;
@@ -89,12 +94,15 @@ uint32_t tables::append_to_full(session& s, const inbox::queue_change& c,
   }
   const uint64_t most = messages_max * (l.drops_oldest ? 2 : 1);
   uint32_t taken = c.count;
-  if (s.bytes >= l.bytes_max)
+  if (s.bytes >= l.bytes_max || (s.bytes > 0 && s.bytes >= room) ||
+      (room_.is_tight && !is_read(s) && s.bytes + c.pack.size() > room))
     taken = 0;
   else if (!l.drops_oldest || s.node != 0)
     taken = std::min<uint64_t>(taken, most - std::min(most, s.messages));
   if (taken > 0) push(s, {taken, c.expires_ms, c.pack});
   result.dropped += c.count - taken;
+  s.expired.count += result.expired - expired_before;
+  s.overflowed.count += result.dropped - dropped_before;
   return taken;
 }
 
@@ -105,8 +113,8 @@ void tables::append_to_groups(const inbox::append_request& r, inbox::append_resu
   for (const auto& [group, all] : by_group) {
     uint64_t bytes = group->bytes;
     for (const inbox::queue_change* c : all) bytes += c->pack.size();
-    const bool fits =
-        group->messages + all.size() <= r.limits.messages_max && bytes <= r.limits.bytes_max;
+    const bool fits = group->messages + all.size() <= r.limits.messages_max &&
+                      bytes <= std::min(r.limits.bytes_max, room_.offline);
     for (const inbox::queue_change* c : all) {
       if (fits)
         push(*group, {1, c->expires_ms, c->pack});
@@ -120,6 +128,7 @@ void tables::append_to_groups(const inbox::append_request& r, inbox::append_resu
 inbox::append_result tables::append(int32_t n, const inbox::append_request& r) {
   inbox::append_result result;
   std::map<int32_t, letter> letters;
+  room_ = room_of_queues(r.limits);
   for (size_t i = 0; i < r.queues.size(); ++i) {
     const inbox::queue_change& c = r.queues[i];
     session* s = find(c.id, c.queue);

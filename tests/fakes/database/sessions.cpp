@@ -50,6 +50,7 @@ void tables::drop_group_if_unused(const key& id) {
   const auto member = subscriptions_.lower_bound({id, key{}});
   if (group == sessions_.end() || (member != subscriptions_.end() && member->first.first == id))
     return;
+  note_session_end(group->second);
   std::erase_if(subscriptions_, [&](const auto& i) { return i.first.second == id; });
   chunks_.erase(group->second.queue);
   sessions_.erase(group);
@@ -57,6 +58,7 @@ void tables::drop_group_if_unused(const key& id) {
 
 void tables::drop_queue(session& s) {
   give_back(s, true);
+  note_session_end(s);
   std::vector<key> groups;
   std::erase_if(subscriptions_, [&](const auto& i) {
     if (i.second.queue != s.queue) return false;

@@ -47,6 +47,11 @@ class tables {
   inbox::poll_result poll(int32_t n, const inbox::poll_request& r) const;
   inbox::take_result take(int32_t n, const inbox::take_request& r);
 
+  // -- drops --
+  // The counts in the rows are left out, because no node reads them through the store.
+  inbox::settled_drops sweep_drops();
+  void note_deletion(const key& id);
+
   // -- retained and delayed messages --
   void keep(int32_t n, const std::vector<inbox::retained_row>& retained,
             const std::vector<inbox::delayed_row>& delayed);
@@ -72,6 +77,8 @@ class tables {
     bool stored = false, is_group = false;
     std::set<int32_t> waiting = {};
     std::string client_id = {}, user_name = {}, will = {}, former_will = {};
+    int64_t deleted_queue = 0;
+    inbox::ended_session::drops overflowed = {}, expired = {};
   };
   struct subscription {
     int64_t queue = 0;
@@ -105,6 +112,14 @@ class tables {
     std::string message = {};
   };
 
+  struct queue_room {
+    uint64_t connected = ~0ull, offline = ~0ull;
+    bool is_tight = false;
+  };
+
+  queue_room room_of_queues(const inbox::queue_limits& l) const;
+  bool is_read(const session& s) const;
+  void note_session_end(const session& s);
   void give_back(session& s, bool ends);
   void drop_group_if_unused(const key& id);
   void drop_queue(session& s);
@@ -132,6 +147,8 @@ class tables {
   std::map<int64_t, chunks> chunks_;                           // by queue
   std::map<int64_t, std::map<uint16_t, inbox::receipt>> received_;
   std::map<int64_t, letter> mail_;
+  std::map<int64_t, inbox::ended_session> ended_;  // by queue
+  queue_room room_;                                // during an append
   std::map<key, retained_message> retained_;
   std::map<int64_t, delayed_message> delayed_;
 };

@@ -39,6 +39,9 @@ operate::stored_client to_stored_client(const postgresql::row& r) {
   }
   c.queue = r[11].int64();
   c.node = r[12].bytes();
+  c.drops = {count_in(r[13]), std::string(r[14].bytes()), r[15].int64()};
+  c.overflowed = {count_in(r[16]), r[17].int64()};
+  c.expired = {count_in(r[18]), r[19].int64()};
   return c;
 }
 
@@ -94,6 +97,37 @@ void database_queries::list(operate::client_query what, std::vector<std::string>
           page.next = r[0].bytes();
     } while (page.next && page.items.size() < what.most && clock::now() < until);
     done(std::move(page));
+    return absl::OkStatus();
+  };
+  submit({std::move(run), std::move(done)});
+}
+
+void database_queries::summarize(
+    const std::vector<std::pair<std::string, operate::backlog_facts>>& connected,
+    reply<stored_clients> done) {
+  postgresql::array<postgresql::key> ids;
+  postgresql::array<int64_t> queues, sents;
+  for (const auto& [client_id, backlog] : connected) {
+    ids.push_back(postgresql::key_of(client_id));
+    queues.push_back(static_cast<int64_t>(backlog.queue));
+    sents.push_back(static_cast<int64_t>(backlog.sequence));
+  }
+  find_all("summarize_connected", postgresql::parameters(ids, queues, sents), std::move(done));
+}
+
+void database_queries::most_dropped(size_t most, reply<stored_clients> done) {
+  find_all("most_dropped", postgresql::parameters(db_.node_id(), static_cast<int32_t>(most)),
+           std::move(done));
+}
+
+void database_queries::find_all(const char* function, postgresql::parameters p,
+                                reply<stored_clients> done) {
+  auto run = [this, function, p = std::move(p), done] {
+    const auto found = call(function, p);
+    if (!found.ok()) return found.status();
+    stored_clients all;
+    for (const postgresql::row r : *found) all.push_back(to_stored_client(r));
+    done(std::move(all));
     return absl::OkStatus();
   };
   submit({std::move(run), std::move(done)});

@@ -37,6 +37,13 @@ class database_queries {
   void list(operate::client_query what, std::vector<std::string> filters, std::string from,
             reply<operate::offline_page> done);
 
+  using stored_clients = std::vector<operate::stored_client>;
+  // The queues and drops of these sessions of this node. One that has ended is left out.
+  void summarize(const std::vector<std::pair<std::string, operate::backlog_facts>>& connected,
+                 reply<stored_clients> done);
+  // Of the offline sessions and those of this node.
+  void most_dropped(size_t most, reply<stored_clients> done);
+
   struct census {
     operate::database_totals totals = {};
     bool is_reporter = false;  // exactly one node counts, and adds the totals to its own gauges
@@ -53,6 +60,7 @@ class database_queries {
     clock::time_point deadline = {};
   };
   void submit(job j);
+  void find_all(const char* function, postgresql::parameters p, reply<stored_clients> done);
   void work();
   absl::Status why_not(const job& j) const;
   absl::StatusOr<postgresql::rows> call(const char* function, const postgresql::parameters& p);

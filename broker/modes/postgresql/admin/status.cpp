@@ -5,6 +5,7 @@
 
 #include "base/log.hpp"
 #include "broker/api/http/proto_json.hpp"
+#include "broker/modes/postgresql/admin/stored_figures.hpp"
 #include "broker/operate/metrics/prometheus_text.hpp"
 #include "broker/routing/inbox_gate.hpp"
 #include "broker/session/observe/client_list.hpp"
@@ -56,6 +57,7 @@ void database_status::provide(const std::shared_ptr<api::client_provider>& p) {
   p->offline_clients = [this](const auto& what, const auto& from, const auto& done) {
     list_offline(what, from, done);
   };
+  add_stored_figures(*p, queries_);
   provider_ = p;
   tick();
 }

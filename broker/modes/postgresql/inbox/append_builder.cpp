@@ -54,6 +54,12 @@ void append_builder::add(const key& id, int64_t queue, const core::delivery& d, 
        size >= body_bytes_min && size * (receivers - 1) >= saved_bytes_min);
 }
 
+bool append_builder::ends_with_body(int64_t queue) const {
+  if (request_.bodies.empty()) return false;
+  const auto at = index_.find(queue);
+  return at != index_.end() && request_.queues[at->second].body != 0;
+}
+
 void append_builder::add_to_group(const key& id, int64_t queue, const core::delivery& d,
                                   std::optional<int64_t> affinity) {
   request_.groups.push_back({.id = id, .queue = queue, .affinity = affinity});

@@ -21,6 +21,8 @@ class append_builder {
 
   // With many `receivers`, a large message is stored once for all of them. It must outlive this.
   void add(const key& id, int64_t queue, const core::delivery& d, size_t receivers = 1);
+  // Only the last message of a chunk can be stored once. Adding another one would copy it.
+  bool ends_with_body(int64_t queue) const;
   void add_to_group(const key& id, int64_t queue, const core::delivery& d,
                     std::optional<int64_t> affinity);
   void set_progress(const key& id, int64_t queue, const progress& done);

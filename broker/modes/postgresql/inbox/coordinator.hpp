@@ -53,6 +53,7 @@ struct service {
   coordinator_actor actor = {};
   // Of store.postgresql; set before the first beat.
   uint32_t batch_interval_ms = 0, ack_interval_ms = 0;
+  uint64_t bytes_max = 0;
 
   void post(std::function<void(coordinator&)> f) const {
     caf::anon_send(actor, coordinator_task{std::move(f)});

@@ -7,6 +7,7 @@
 #include "broker/modes/postgresql/inbox/pack.hpp"
 #include "broker/modes/postgresql/inbox/reader.hpp"
 #include "broker/modes/postgresql/inbox/session_link.hpp"
+#include "broker/modes/postgresql/inbox/writer.hpp"
 #include "broker/session/observe/presence.hpp"
 #include "broker/session/ownership/registry.hpp"
 
@@ -32,6 +33,9 @@ class leased_registry final : public registry_ownership {
     if (const registry_entry* e = registry_.find(client_id))
       registry_.send(e->who, disconnect_client{client_id, mqtt::reason::administrative_action,
                                                "an operator has ended its session"});
+    shared_.post([id = postgresql::key_of(client_id)](coordinator& co) {
+      co.writer().drops().expect_deletion(id);
+    });
     auto request = std::make_shared<connect_request>();
     request->client_id = client_id;
     claim({.what = {nullptr, std::move(request)}, .ends_session = true});
@@ -67,6 +71,8 @@ class leased_ownership final : public session_ownership {
 
 class inbox_storage final : public session_storage {
  public:
+  explicit inbox_storage(const service& shared) : shared_(shared) {}
+
   bool is_durable() const override { return true; }
   void head_changed(session_base& s) override { session_link::of(s)->connected(); }
 
@@ -85,9 +91,10 @@ class inbox_storage final : public session_storage {
     session_link::of(s)->when_subscribed(response);
   }
 
-  // Messages in flight stay in the inbox, and count again at the node that resends them.
+  // Messages in flight stay in the inbox, and count again at the node that resends them, or when
+  // the database ends the session.
   void unload(client_host& s, core::tally&) override {
-    if (!s.status().is_stored() || s.state().expiry_s() == 0) return;
+    if (!s.status().is_stored()) return;
     core::tally in_flight;
     s.state().to_client.clear(in_flight);
     s.home().count().published.sub(in_flight.session_ended);
@@ -100,6 +107,14 @@ class inbox_storage final : public session_storage {
     session_link::of(s)->keep_only(std::move(f));
   }
   void progress(session_base& s, core::tally&) override { session_link::of(s)->report(); }
+  void dropped(session_base& s, std::string_view reason, uint64_t count) override {
+    const owner_drops d{postgresql::key_of(s.client_id()), static_cast<int64_t>(s.status().queue),
+                        count, reason};
+    shared_.post([d](coordinator& co) { co.writer().drops().add(d); });
+  }
+
+ private:
+  const service& shared_;
 };
 
 }  // namespace
@@ -123,7 +138,7 @@ std::unique_ptr<service> start(caf::actor_system& system, node_context& n,
     });
   };
   n.ownership = std::make_shared<leased_ownership>(shared);
-  n.storage = std::make_shared<inbox_storage>();
+  n.storage = std::make_shared<inbox_storage>(shared);
   shared.store->observe([&shared](cluster_view v) {
     shared.post([v = std::move(v)](coordinator& co) { co.on_beat(v); });
   });

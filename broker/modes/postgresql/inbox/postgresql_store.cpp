@@ -65,6 +65,11 @@ class result_reader {
   int32_t int32() { return static_cast<int32_t>(__builtin_bswap32(in_.number<uint32_t>())); }
   int64_t int64() { return static_cast<int64_t>(__builtin_bswap64(in_.number<uint64_t>())); }
   key uuid() { return in_.number<key>(); }
+  std::string text() {
+    std::string out;
+    for (int32_t left = int32(); left > 0 && !at_end(); --left) out += in_.number<char>();
+    return out;
+  }
 
  private:
   byte_reader in_;
@@ -144,6 +149,7 @@ append_result to_append_result(result_reader& in) {
   append_result r;
   r.expired = static_cast<uint64_t>(in.int64());
   r.dropped = static_cast<uint64_t>(in.int64());
+  r.losers = {static_cast<uint32_t>(in.int32()), in.int32() != 0, in.text()};
   for (int32_t left = in.int32(); left > 0; --left) r.crowded.push_back(in.int64());
   for (int32_t left = in.int32(); left > 0; --left) {
     const int32_t owner = in.int32();
@@ -152,6 +158,15 @@ append_result to_append_result(result_reader& in) {
   while (!in.at_end())
     r.owned.push_back({static_cast<size_t>(in.int32() - 1), static_cast<uint32_t>(in.int32()),
                        static_cast<uint64_t>(in.int64()), in.int32(), in.int64()});
+  return r;
+}
+
+settled_drops to_settled_drops(result_reader& in) {
+  const auto count = [&in] { return static_cast<uint64_t>(in.int64()); };
+  settled_drops r{in.int32() != 0, count()};
+  while (!in.at_end())
+    r.ended.push_back(
+        {in.text(), in.text(), count(), in.int64(), {count(), in.int64()}, {count(), in.int64()}});
   return r;
 }
 
@@ -185,6 +200,8 @@ class postgresql_store final : public shared_store {
   void append(std::shared_ptr<const append_request> r, reply<append_result> done) override;
   void poll(poll_request r, reply<poll_result> done) override;
   void take(std::vector<take_request> all, reply<std::vector<take_result>> done) override;
+  void settle_drops(std::vector<owner_drops> all, bool sweeps, reply<settled_drops> done) override;
+  void note_deletion(const key& id) override;
   void keep(std::vector<retained_row> retained, std::vector<delayed_row> delayed,
             reply<bool> done) override;
   void load_retained(int64_t after_version, reply<retained_page> done) override;
@@ -341,7 +358,8 @@ void postgresql_store::append(std::shared_ptr<const append_request> r, reply<app
       column<int32_t>(r->receipts, &receipt_change::packet_id),
       nullable_column(r->receipts, &receipt_change::through), column(r->read_mail),
       as_limit(r->limits.messages_max), as_limit(r->limits.window_max),
-      as_limit(r->limits.bytes_max), r->limits.drops_oldest, int64_t{r->limits.grace_ms});
+      as_limit(r->limits.bytes_max), r->limits.drops_oldest, int64_t{r->limits.grace_ms},
+      as_limit(r->limits.total_bytes_max), as_limit(r->limits.incoming_bytes));
   db_.messages().write("append", std::move(p), decoded_write(std::move(done), to_append_result));
 }
 
@@ -370,6 +388,21 @@ void postgresql_store::take(std::vector<take_request> all, reply<std::vector<tak
     return results;
   };
   db_.sessions().write("take", std::move(p), decoded_write(std::move(done), decode));
+}
+
+void postgresql_store::settle_drops(std::vector<owner_drops> all, bool sweeps,
+                                    reply<settled_drops> done) {
+  array<postgresql::text> reasons;
+  for (const owner_drops& d : all) reasons.push_back(d.last_reason);
+  parameters p(column<key>(all, &owner_drops::id), column<int64_t>(all, &owner_drops::queue),
+               column<int64_t>(all, &owner_drops::count), std::move(reasons),
+               sweeps ? sweep_max : 0);
+  db_.kept().write("settle_drops", std::move(p), decoded_write(std::move(done), to_settled_drops));
+}
+
+void postgresql_store::note_deletion(const key& id) {
+  db_.sessions().write("note_deletion", parameters(id),
+                       [](const absl::StatusOr<std::string>& r) { succeeded(r.status()); });
 }
 
 void postgresql_store::keep(std::vector<retained_row> retained, std::vector<delayed_row> delayed,

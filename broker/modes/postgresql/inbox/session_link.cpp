@@ -92,17 +92,7 @@ void session_link::write(session_write w, std::function<void(session_link&)> don
 // -- subscriptions --------------------------------------------------------------------------------
 
 bool session_link::admits(std::string_view filter, const core::subscription& wanted) {
-  if (!stored_ || !needs_route(filter, wanted)) return true;
-  const auto routes = session_.node().inboxes->routes.load();
-  if (!routes->admits(filter)) {
-    shared_.post([](coordinator& co) { co.subscriptions().warn_of_route_limit(); });
-    return false;
-  }
-  std::string shape = core::route_table::shape_of(filter);
-  if (routes->has_shape(shape) || std::ranges::count(added_shapes_, shape) > 0) return true;
-  if (added_shapes_.size() >= core::route_table::shapes_per_connection_max) return false;
-  added_shapes_.push_back(std::move(shape));
-  return true;
+  return quota_.admits(session_, shared_, stored_, filter, wanted);
 }
 
 void session_link::join_group(std::string_view filter, const core::subscription& s) {
@@ -117,6 +107,7 @@ bool session_link::subscription_changed(std::string_view filter, const core::sub
                                         bool with_retained) {
   const bool is_shared = mqtt::parse_shared(filter).has_value();
   if ((!stored_ && !is_shared) || phase_ > phase::connected) return false;
+  if (!wanted) quota_.remove(filter);
   subscription_change change{.of = granted_, .filter = std::string(filter)};
   if (wanted) change.wanted = *wanted;
   shared_.post([change, is_shared, stored = stored_](coordinator& co) {
@@ -389,13 +380,8 @@ void session_link::release_if_done() {
   // The limit stops growth. It ends no session that has been offline before or is changing nodes.
   const node_context& n = session_.node();
   if (r.expiry_s > 0 && !resumed_ && !revoked_ && !n.draining &&
-      n.inboxes->offline_sessions >= n.limits().offline_sessions_max()) {
+      n.inboxes->offline_sessions >= n.limits().offline_sessions_max())
     r.expiry_s = 0;
-    core::tally t;
-    t.queued = t.session_ended = r.at.next - r.at.acked;
-    session_.home().count().published.add(t.queued);
-    session_.deliveries().count(t);
-  }
   shared_.post([r = std::move(r), c = std::move(closing_)](coordinator& co) mutable {
     co.claims().release(std::move(r), std::move(c));
   });

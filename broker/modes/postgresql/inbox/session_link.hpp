@@ -13,6 +13,7 @@
 
 #include "broker/modes/postgresql/inbox/coordinator.hpp"
 #include "broker/modes/postgresql/inbox/cursor.hpp"
+#include "broker/modes/postgresql/inbox/session_quota.hpp"
 #include "broker/session/session.hpp"
 
 namespace dunlin::inbox {
@@ -45,7 +46,7 @@ class session_link final : public session_hook {
   void will_changed();
   void will_is_due();
   bool stores_subscriptions() const { return stored_ || was_member_; }
-  // Whether the subscription's route is within the limits.
+  // Whether the subscription is within the limits of the session and of the cluster.
   bool admits(std::string_view filter, const core::subscription& wanted);
   // True: it requests the retained messages when the subscription is effective.
   bool subscription_changed(std::string_view filter, const core::subscription* wanted,
@@ -96,9 +97,9 @@ class session_link final : public session_hook {
   const grant granted_;
   const bool stored_, has_client_, resumed_;
   cursor cursor_;
-  net::connection_ptr closing_;            // see defers_close()
-  std::vector<uint16_t> unrouted_;         // receipts that core::incoming does not have
-  std::vector<std::string> added_shapes_;  // that the routes lacked when the client subscribed
+  net::connection_ptr closing_;     // see defers_close()
+  std::vector<uint16_t> unrouted_;  // receipts that core::incoming does not have
+  session_quota quota_;
   phase phase_ = phase::installed;
   bool registered_ = false, revoked_ = false, awaits_lease_ = false, was_member_ = false;
   bool row_has_will_ = false, published_will_ = false, passes_response_ = false;

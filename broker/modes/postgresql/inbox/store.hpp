@@ -175,6 +175,9 @@ struct queue_limits {
   uint64_t window_max = 0;  // a connected session may have so many more
   bool drops_oldest = false;
   uint32_t grace_ms = 0;  // see append_result::crowded
+  // A queue also counts as full when it holds a quarter of what is left of this, after the
+  // `incoming_bytes` of the call. 0: no limit.
+  uint64_t total_bytes_max = 0, incoming_bytes = 0;
 };
 struct append_request {
   std::vector<queue_change> queues = {};  // sorted by id
@@ -194,6 +197,11 @@ struct append_result {
   };
   std::vector<appended> owned = {};  // to sessions that have an owner
   uint64_t expired = 0, dropped = 0;
+  struct dropped_for {  // for the log
+    uint32_t clients = 0;
+    bool connected = false;  // the last of them, as the next one
+    std::string client_id = {};
+  } losers = {};
   // Queues that have taken messages and are over half of a limit, while their clients have
   // acknowledged something within queue_limits::grace_ms.
   std::vector<int64_t> crowded = {};
@@ -237,6 +245,32 @@ struct take_result {
   uint64_t next = 0;  // of the member
   // Messages with an affinity were moved to their members instead, whose nodes have mail.
   bool dealt = false;
+};
+
+// -- drops ----------------------------------------------------------------------------------------
+
+// Messages that the owner of a session has dropped.
+struct owner_drops {
+  key id{};
+  int64_t queue = 0;
+  uint64_t count = 0;
+  std::string_view last_reason = {};
+};
+struct ended_session {
+  struct drops {
+    uint64_t count = 0;
+    int64_t last_at_ms = 0;
+  };
+  std::string client_id = {};  // empty: a group
+  std::string reason = {};     // expired, clean_start or deleted
+  uint64_t messages = 0;       // that were in its queue
+  int64_t at_ms = 0;
+  drops overflowed = {}, expired = {};  // by the database, while it existed
+};
+struct settled_drops {
+  bool more = false;
+  uint64_t expired = 0;                   // messages that the call has deleted
+  std::vector<ended_session> ended = {};  // each is returned to one node
 };
 
 // -- retained and delayed messages ----------------------------------------------------------------
@@ -295,6 +329,13 @@ class shared_store {
   virtual void append(std::shared_ptr<const append_request> r, reply<append_result> done) = 0;
   virtual void poll(poll_request r, reply<poll_result> done) = 0;
   virtual void take(std::vector<take_request> all, reply<std::vector<take_result>> done) = 0;
+
+  // Adds the drops to the rows. With `sweeps` it also deletes some expired messages of offline
+  // sessions and groups, and takes some ended sessions.
+  virtual void settle_drops(std::vector<owner_drops> all, bool sweeps,
+                            reply<settled_drops> done) = 0;
+  // The clean start that follows is an operator's. It commits before later claims.
+  virtual void note_deletion(const key& id) = 0;
 
   virtual void keep(std::vector<retained_row> retained, std::vector<delayed_row> delayed,
                     reply<bool> done) = 0;

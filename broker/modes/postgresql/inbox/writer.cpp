@@ -6,7 +6,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/log.hpp"
 #include "base/stable_hash.hpp"
 #include "broker/modes/postgresql/inbox/pack.hpp"
 #include "broker/modes/postgresql/inbox/reader.hpp"
@@ -14,8 +13,6 @@
 
 namespace dunlin::inbox {
 namespace {
-
-constexpr uint64_t drop_log_interval_ms = 1000;
 
 queue_limits limits_of(const node_context& n) {
   const proto::Limits& l = n.limits();
@@ -140,7 +137,7 @@ bool writer::add_item(job& j, append_builder& b, const slice_end& end) {
   static const std::vector<subscriber> nobody;
   const publish_item& item = j.batch.items[j.item];
   const std::vector<subscriber>& all = j.to[j.item] ? *j.to[j.item] : nobody;
-  if (j.subscriber == 0 && !all.empty() && item.is_awaited()) {
+  if (!std::exchange(j.is_admitted, true) && !all.empty() && item.is_awaited()) {
     const bool refused = co_.store().is_full();
     j.response.refusals.push_back(
         {item.slot, refused ? mqtt::reason::quota_exceeded : mqtt::reason::success});
@@ -161,6 +158,11 @@ bool writer::add_item(job& j, append_builder& b, const slice_end& end) {
   while (j.subscriber < all.size()) {
     const auto session = same_session(all, j.subscriber);
     const subscriber& s = session.front();
+    if (b.ends_with_body(s.queue)) {
+      if (from && j.subscriber > 0 && all[j.subscriber - 1].id > through)
+        b.set_receipt(from->queue, item.qos2_id, all[j.subscriber - 1].id);
+      return false;
+    }
     j.subscriber += session.size();
     if (s.id <= through) continue;
     const bool is_publisher =
@@ -185,7 +187,7 @@ bool writer::add_item(job& j, append_builder& b, const slice_end& end) {
 // False: a part of it is left for the next call.
 bool writer::add_job(job& j, append_builder& b) {
   const slice_end end{b.rows() + rows_max / 2, b.bytes() + bytes_max / 2};
-  for (; j.item < j.batch.items.size(); ++j.item, j.subscriber = 0)
+  for (; j.item < j.batch.items.size(); ++j.item, j.subscriber = 0, j.is_admitted = false)
     if (end.is_reached(b) || !add_item(j, b, end)) return false;
   const session_write& w = j.extra;
   for (const uint16_t packet_id : w.forget) b.set_receipt(w.of.queue, packet_id, std::nullopt);
@@ -212,9 +214,12 @@ void writer::send_append() {
   lazy_is_due_ = !progress_.move_to(b, co_.home().now_ms(), 2 * rows_max);
   for (auto& f : std::exchange(await_progress_, {})) complete.push_back({.done = std::move(f)});
   if (b.empty() && !mail_is_due) return finish(std::move(complete));
+  const size_t incoming_bytes = b.bytes();
   auto request = std::make_shared<append_request>(std::move(b).finish());
   request->read_mail = std::exchange(read_mail_, {});
   request->limits = limits_of(co_.node());
+  request->limits.total_bytes_max = co_.shared().bytes_max;
+  request->limits.incoming_bytes = incoming_bytes;
   appending_ = true;
   auto committed = [this, request, jobs = std::move(complete)](const append_result& r) mutable {
     appending_ = false;
@@ -246,14 +251,7 @@ void writer::appended(const append_request& request, const append_result& result
     co_.shared().poke({}, {});
   }
   co_.reader().mail_deleted(request.read_mail);
-  auto& counters = co_.home().count();
-  counters.published.add(result.expired + result.dropped);
-  counters.expired.add(result.expired);
-  counters.dropped[metrics::drop_reason::queue_full].add(result.dropped);
-  if (result.dropped > 0 && co_.home().now_ms() >= drops_logged_ms_ + drop_log_interval_ms) {
-    drops_logged_ms_ = co_.home().now_ms();
-    log::warn("messages_dropped", {{"reason", "queue_full"}, {"messages", result.dropped}});
-  }
+  drops_.count(result);
 }
 
 // Backpressure: takes out the jobs that filled a crowded queue, and responds to them later.
@@ -283,6 +281,7 @@ void writer::finish(std::vector<job> jobs) {
 }
 
 void writer::flush() {
+  drops_.flush();
   if (!co_.node().inboxes->has_routes) return;
   while (!matcher_ && !unmatched_.empty() && !waits_for_more()) begin_match();
   const bool batch_is_near = matcher_ || !unmatched_.empty();  // it takes the progress along

@@ -18,6 +18,7 @@
 
 #include "broker/modes/postgresql/inbox/append_builder.hpp"
 #include "broker/modes/postgresql/inbox/coordinator.hpp"
+#include "broker/modes/postgresql/inbox/drops.hpp"
 #include "broker/modes/postgresql/inbox/matcher.hpp"
 #include "broker/modes/postgresql/inbox/progress_buffer.hpp"
 
@@ -34,7 +35,9 @@ struct session_write {
 
 class writer {
  public:
-  explicit writer(coordinator& c) : co_(c) {}
+  explicit writer(coordinator& c) : co_(c), drops_(c) {}
+
+  inbox::drops& drops() { return drops_; }
 
   void publish(publish_batch b, const caf::strong_actor_ptr& from);
   // Runs `done` when this and all earlier batches of the session have committed.
@@ -62,6 +65,7 @@ class writer {
     publish_batch batch = {};
     std::vector<subscribers_ptr> to = {};  // for each item
     size_t item = 0, subscriber = 0;       // where the next slice begins
+    bool is_admitted = false;              // `item` was, in an earlier slice
     accepted response = {};
     session_write extra = {};
     std::function<void()> done = {};
@@ -89,6 +93,7 @@ class writer {
   void finish(std::vector<job> jobs);
 
   coordinator& co_;
+  inbox::drops drops_;
   std::deque<job> unmatched_, matched_;
   std::vector<job> matching_;
   std::unique_ptr<matcher> matcher_;  // while a match is under way
@@ -102,7 +107,6 @@ class writer {
   progress_buffer progress_;
   std::vector<std::function<void()>> await_progress_;
   std::vector<int64_t> read_mail_;
-  uint64_t drops_logged_ms_ = 0;
 };
 
 }  // namespace dunlin::inbox

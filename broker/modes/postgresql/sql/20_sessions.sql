@@ -171,6 +171,7 @@ CREATE FUNCTION drop_queue(s session) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE groups uuid[];
 BEGIN
   IF s.next > s.acked THEN s := give_back(s, true); END IF;
+  PERFORM note_session_end(s);
   WITH gone AS (DELETE FROM subscription WHERE queue = s.queue RETURNING key, options)
     SELECT array_agg(key ORDER BY key) INTO groups FROM gone WHERE options & 512 <> 0;
   IF s.next > s.acked THEN

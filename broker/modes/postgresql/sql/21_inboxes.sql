@@ -20,18 +20,43 @@ BEGIN
   IF cardinality(clients) > 0 OR NOT is_server(server) THEN PERFORM confirm(); END IF;
 END $$;
 
+-- How many bytes one queue may hold, given store.postgresql.bytes_max: a quarter of what is left.
+CREATE TYPE queue_room AS (
+  connected bigint,                     -- also a group with a connected member
+  offline bigint,                       -- these leave a sixteenth of the limit to the former
+  is_tight bool);                       -- half is used, so an offline queue cannot exceed its room
+
+-- `incoming` is the size of the present call. A `total_max` of 0 is no limit.
+CREATE FUNCTION room_of_queues(total_max bigint, incoming bigint) RETURNS queue_room
+LANGUAGE plpgsql AS $$
+DECLARE used bigint;
+BEGIN
+  IF total_max = 0 THEN RETURN ROW(1::bigint << 60, 1::bigint << 60, false); END IF;
+  used := queued_bytes();
+  RETURN ROW(greatest(total_max - used - incoming, 0) / 4,
+             greatest(total_max - total_max / 16 - used - incoming, 0) / 4, used >= total_max / 2);
+END $$;
+
 -- For a locked session whose queue is full. Removes expired chunks from the front, and with
 -- `drops_oldest` what else has to go, then appends as many of the messages as fit. Only the owner
 -- removes anything while there is one; it skips the oldest messages itself.
-CREATE FUNCTION append_to_full(session_id uuid, wanted int, pack bytea, pack_expires_ms bigint,
-                               messages_max bigint, bytes_max bigint, drops_oldest bool,
-                               pack_affinity bigint, OUT taken int, OUT expired bigint,
-                               OUT dropped bigint, OUT last bigint)
+CREATE FUNCTION append_to_full(session_id uuid, wanted int, pack bytea, pack_size int, pack_body bigint,
+                               pack_expires_ms bigint, messages_max bigint, bytes_max bigint,
+                               rooms queue_room, drops_oldest bool, pack_affinity bigint,
+                               OUT taken int, OUT expired bigint, OUT dropped bigint, OUT last bigint)
 LANGUAGE plpgsql AS $$
-DECLARE s session; k record; freed bigint := 0;
+DECLARE s session; k record; freed bigint := 0; is_read bool; room bigint;
   now_ms bigint := extract(epoch FROM now()) * 1000;
 BEGIN
   SELECT * INTO s FROM session WHERE id = session_id;
+  is_read := s.node IS NOT NULL;
+  IF s.client_id IS NULL AND rooms.offline < bytes_max THEN
+    is_read := EXISTS (SELECT FROM subscription b JOIN session m ON m.id = ANY(ARRAY[b.session])
+                       WHERE b.key = s.id AND m.node + 0 IS NOT NULL);
+  END IF;
+  room := CASE WHEN is_read THEN rooms.connected ELSE rooms.offline END;
+  -- A queue that is longer than its room keeps its size.
+  IF drops_oldest AND s.node IS NULL THEN room := greatest(room, s.bytes); END IF;
   expired := 0; dropped := 0;
   WHILE s.node IS NULL LOOP
     SELECT c.last, c.count, c.size, c.expires_ms INTO k FROM chunk c
@@ -40,8 +65,9 @@ BEGIN
     EXIT WHEN NOT FOUND;
     IF k.expires_ms <= now_ms THEN
       expired := expired + k.count;
-    ELSIF drops_oldest AND length(pack) <= bytes_max
-        AND (s.messages + wanted - k.count >= messages_max OR s.bytes + length(pack) > bytes_max) THEN
+    ELSIF drops_oldest AND pack_size <= least(bytes_max, room)
+        AND (s.messages + wanted - k.count >= messages_max
+             OR s.bytes + pack_size > least(bytes_max, room)) THEN
       dropped := dropped + k.count;
     ELSE
       EXIT;
@@ -54,28 +80,29 @@ BEGIN
     END IF;
     s.messages := s.messages - k.count; s.bytes := s.bytes - k.size; freed := freed + k.size;
   END LOOP;
-  taken := CASE WHEN s.bytes >= bytes_max THEN 0
+  taken := CASE WHEN s.bytes >= bytes_max OR s.bytes > 0 AND s.bytes >= room THEN 0
+                WHEN rooms.is_tight AND NOT is_read AND s.bytes + pack_size > room THEN 0
                 WHEN drops_oldest AND s.node IS NULL THEN wanted
                 ELSE least(wanted, greatest(
                   messages_max * CASE WHEN drops_oldest THEN 2 ELSE 1 END - s.messages, 0)) END;
+  dropped := dropped + wanted - taken;
   last := s.next + taken;
   IF taken > 0 THEN
-    INSERT INTO chunk VALUES (s.queue, last, pack_expires_ms, taken, length(pack), NULL, NULL, pack,
-                              NULL, pack_affinity);
-    s.bytes := s.bytes + length(pack); freed := freed - length(pack);
+    INSERT INTO chunk VALUES (s.queue, last, pack_expires_ms, taken, pack_size, NULL, NULL, pack,
+                              pack_body, pack_affinity);
+    s.next := last; s.messages := s.messages + taken; s.bytes := s.bytes + pack_size;
+    freed := freed - pack_size;
   END IF;
-  IF taken > 0 OR freed <> 0 THEN
-    UPDATE session SET next = s.next + taken, messages = s.messages + taken, bytes = s.bytes,
-      acked = s.acked, sent = s.sent WHERE id = s.id;
-    PERFORM count_bytes(-freed);
-  END IF;
+  PERFORM write_queue(add_drops(s, dropped, expired, 0, NULL));
+  PERFORM count_bytes(-freed);
 END $$;
 
 -- One element for each queue, with new messages or its owner's progress or both. A group has one
 -- element for each message, so that members can take them one by one. The row lock of a session is
 -- held until the commit, so its positions have no gaps and become visible in their order.
 --
--- Returns the expired and the dropped messages; the number of crowded queues, and these; the number of
+-- Returns the expired and the dropped messages; how many clients have lost some, and of the last one
+-- whether it is connected and its ID; the number of crowded queues, and these; the number of
 -- mails, and the node and id of each; then for each queue with an owner that has taken messages:
 -- element, how many, `next`, owner and claim.
 CREATE FUNCTION append(n int, ids uuid[], queues bigint[], counts int[], exempts int[],
@@ -85,7 +112,8 @@ CREATE FUNCTION append(n int, ids uuid[], queues bigint[], counts int[], exempts
                        group_queues bigint[], group_packs bytea[], group_expiries bigint[],
                        affinities bigint[], receipt_queues bigint[], receipt_packets int[],
                        receipt_throughs uuid[], read_mail bigint[], messages_max bigint,
-                       window_max bigint, bytes_max bigint, drops_oldest bool, grace_ms bigint)
+                       window_max bigint, bytes_max bigint, drops_oldest bool, grace_ms bigint,
+                       total_bytes_max bigint, incoming_bytes bigint)
 RETURNS bytea
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET enable_hashjoin = off
 SET enable_mergejoin = off SET plan_cache_mode = force_generic_plan AS $$
@@ -93,14 +121,17 @@ DECLARE
   counted text; owned bytea; overflows int[]; i int; o record; r record;
   expired bigint := 0; dropped bigint := 0; crowded bytea; mails bytea; body_ids bigint[];
   elements int[] := ARRAY(SELECT generate_series(1, cardinality(ids)));
+  rooms queue_room := room_of_queues(total_bytes_max, incoming_bytes);
+  connected_max bigint := least(bytes_max, rooms.connected);
+  offline_max bigint := least(bytes_max, rooms.offline);
+  losers int := 0; loser bytea := int4send(0) || int4send(0);
   recently timestamptz := now() - grace_ms * interval '1 ms';
 BEGIN
   IF cardinality(group_ids) > 0 THEN
     PERFORM FROM session WHERE id = ANY(ids || group_ids) ORDER BY id FOR UPDATE;
   END IF;
   IF cardinality(bodies) > 0 THEN
-    body_ids := ARRAY(SELECT nextval('body_number') FROM generate_series(1, cardinality(bodies)));
-    INSERT INTO body SELECT * FROM unnest(body_ids, bodies);
+    body_ids := ARRAY(SELECT store_body(b) FROM unnest(bodies) b);
   END IF;
   WITH changed AS (
     UPDATE session t SET acked = greatest(t.acked, u.acked), released = greatest(t.released, u.released),
@@ -109,7 +140,8 @@ BEGIN
         SELECT f.fits, t.next + CASE WHEN f.fits THEN u.count ELSE 0 END,
           t.messages - u.freed_messages + CASE WHEN f.fits THEN u.count ELSE 0 END,
           t.bytes - u.freed_bytes + CASE WHEN f.fits THEN u.size ELSE 0 END
-        FROM (SELECT u.count = u.exempt OR t.bytes - u.freed_bytes + u.size <= bytes_max
+        FROM (SELECT u.count = u.exempt OR t.bytes - u.freed_bytes + u.size
+                  <= CASE WHEN t.node IS NULL THEN offline_max ELSE connected_max END
                 AND t.messages - u.freed_messages + u.count - u.exempt
                   <= messages_max + CASE WHEN t.node IS NULL THEN 0 ELSE window_max END AS fits) f)
     -- In FROM, unnest() would copy each array into a tuple store of its own.
@@ -121,7 +153,8 @@ BEGIN
     WHERE t.id = ANY(ARRAY[u.id]) AND t.queue + 0 = u.queue AND (t.stored OR u.count = 0)
     RETURNING u.at::int, t.queue, t.next, t.node, t.claim, t.fits, u.count, u.pack, u.size, u.body,
       u.expires_ms, u.acked_from, u.acked, u.freed_messages, u.freed_bytes,
-      t.acked_at > recently AND (t.messages > messages_max / 2 OR t.bytes > bytes_max / 2) AS is_crowded),
+      t.acked_at > recently AND (t.messages > messages_max / 2 OR t.bytes > connected_max / 2)
+        AS is_crowded),
   inserted AS (
     INSERT INTO chunk SELECT c.queue, c.next, c.expires_ms, c.count, c.size, NULL, NULL, c.pack,
       body_ids[c.body] FROM changed c WHERE c.count > 0 AND c.fits),
@@ -142,13 +175,16 @@ BEGIN
     INTO counted, owned, crowded, overflows, mails FROM changed c;
 
   FOREACH i IN ARRAY coalesce(overflows, '{}') LOOP
-    SELECT node, claim INTO o FROM session WHERE id = ids[i];
-    r := append_to_full(ids[i], counts[i], packs[i] || coalesce(bodies[body_numbers[i]], ''),
-                        expiries[i],
+    SELECT node, claim, substr(client_id, 1, 256) AS client_id INTO o FROM session WHERE id = ids[i];
+    r := append_to_full(ids[i], counts[i], packs[i], sizes[i], body_ids[body_numbers[i]], expiries[i],
                         messages_max + exempts[i] + CASE WHEN o.node IS NULL THEN 0 ELSE window_max END,
-                        bytes_max, drops_oldest, NULL);
+                        bytes_max, rooms, drops_oldest, NULL);
     expired := expired + r.expired;
-    dropped := dropped + r.dropped + counts[i] - r.taken;
+    dropped := dropped + r.dropped;
+    IF r.dropped > 0 AND o.client_id IS NOT NULL THEN
+      losers := losers + 1;
+      loser := int4send((o.node IS NOT NULL)::int) || int4send(length(o.client_id)) || o.client_id;
+    END IF;
     CONTINUE WHEN r.taken = 0 OR o.node IS NULL;
     owned := coalesce(owned, '') || int4send(i) || int4send(r.taken) || int8send(r.last)
       || int4send(o.node) || int8send(o.claim);
@@ -160,7 +196,7 @@ BEGIN
 
   IF cardinality(group_ids) > 0 THEN
     r := append_to_groups(group_ids, group_queues, group_packs, group_expiries, affinities,
-                          messages_max, bytes_max, drops_oldest);
+                          messages_max, bytes_max, rooms, drops_oldest);
     expired := expired + r.expired;
     dropped := dropped + r.dropped;
   END IF;
@@ -174,7 +210,8 @@ BEGIN
       WHERE u.through IS NULL AND p.queue = ANY(ARRAY[u.queue]) AND p.packet = ANY(ARRAY[u.packet]);
   END IF;
   IF cardinality(read_mail) > 0 THEN DELETE FROM mail WHERE node = n AND id = ANY(read_mail); END IF;
-  RETURN int8send(expired) || int8send(dropped) || int4send(coalesce(length(crowded), 0) / 8)
+  RETURN int8send(expired) || int8send(dropped) || int4send(losers) || loser
+    || int4send(coalesce(length(crowded), 0) / 8)
     || coalesce(crowded, '') || int4send(coalesce(length(mails), 0) / 12) || coalesce(mails, '')
     || coalesce(owned, '');
 END $$;
@@ -218,3 +255,5 @@ BEGIN
   RETURN QUERY SELECT ascii('v'), 0::bigint, NULL::uuid, latest, 0::bigint, 0, NULL::bytea, NULL::bytea;
   IF has_news OR NOT is_server(server) THEN PERFORM confirm(); END IF;
 END $$;
+
+COMMENT ON FUNCTION room_of_queues IS 'inherits';

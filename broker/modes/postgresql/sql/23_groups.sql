@@ -3,7 +3,8 @@
 -- A part of append(), which has locked the groups. Each message becomes a chunk.
 CREATE FUNCTION append_to_groups(ids uuid[], queues bigint[], packs bytea[], expiries bigint[],
                                  affinities bigint[], messages_max bigint, bytes_max bigint,
-                                 drops_oldest bool, OUT expired bigint, OUT dropped bigint)
+                                 rooms queue_room, drops_oldest bool, OUT expired bigint,
+                                 OUT dropped bigint)
 LANGUAGE plpgsql AS $$
 DECLARE g record; r record; base bigint;
 BEGIN
@@ -15,7 +16,7 @@ BEGIN
       u(id, queue, pack, expires_ms, affinity, at) GROUP BY u.id, u.queue LOOP
     UPDATE session SET next = next + g.count, messages = messages + g.count, bytes = bytes + g.size
       WHERE id = g.id AND queue = g.queue AND messages + g.count <= messages_max
-        AND bytes + g.size <= bytes_max RETURNING next - g.count INTO base;
+        AND bytes + g.size <= least(bytes_max, rooms.offline) RETURNING next - g.count INTO base;
     IF FOUND THEN
       INSERT INTO chunk(queue, last, expires_ms, count, size, messages, affinity)
         SELECT g.queue, base + u.at, u.expires_ms, 1, length(u.pack), u.pack, u.affinity
@@ -23,10 +24,10 @@ BEGIN
       PERFORM count_bytes(g.size);
     ELSIF EXISTS (SELECT FROM session WHERE id = g.id AND queue = g.queue) THEN
       FOR i IN 1 .. g.count LOOP
-        r := append_to_full(g.id, 1, g.packs[i], g.expiries[i], messages_max, bytes_max, drops_oldest,
-                            g.affinities[i]);
+        r := append_to_full(g.id, 1, g.packs[i], length(g.packs[i]), NULL, g.expiries[i], messages_max,
+                            bytes_max, rooms, drops_oldest, g.affinities[i]);
         expired := expired + r.expired;
-        dropped := dropped + r.dropped + 1 - r.taken;
+        dropped := dropped + r.dropped;
       END LOOP;
     END IF;
   END LOOP;

@@ -39,31 +39,48 @@ END $$;
 CREATE TYPE session_summary AS (
   place bytea, client_id bytea, user_name bytea, expiry_s bigint, subscriptions bigint,
   messages bigint, bytes bigint, in_flight bigint, filters bytea[], options int[], identifiers int[],
-  queue bigint, owner text);
+  queue bigint, owner text, dropped bigint, drop_reason text, dropped_ms bigint, overflowed bigint,
+  overflowed_ms bigint, expired bigint, expired_ms bigint);
 
 -- With the subscriptions that have one of the keys, or with NULL all. Expired messages are left out
--- of the counts as far as they are in the first `chunks_max` chunks.
-CREATE FUNCTION summarize(s session, keys uuid[], chunks_max int) RETURNS session_summary
-LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off AS $$
+-- of the counts as far as they are in the first `chunks_max` chunks. Only the owner of a connected
+-- session knows how far it has sent: `owner_sent`.
+CREATE FUNCTION summarize(s session, keys uuid[], chunks_max int, owner_sent bigint DEFAULT NULL)
+RETURNS session_summary LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off AS $$
 DECLARE
-  r session_summary; expired record; now_ms bigint := extract(epoch FROM now()) * 1000;
-  sent bigint := CASE WHEN s.flags & 4 = 0 THEN greatest(s.sent, s.acked) ELSE s.acked END;
+  r session_summary; expired record; passed record; now_ms bigint := unix_ms(now());
+  sent bigint := greatest(s.acked, coalesce(owner_sent, CASE WHEN s.flags & 4 = 0 THEN s.sent END));
 BEGIN
   r.client_id := s.client_id; r.user_name := s.user_name; r.expiry_s := s.expiry_s;
-  r.queue := s.queue; r.in_flight := sent - s.acked;
+  r.queue := s.queue;
+  IF s.drops_queue = s.queue THEN
+    r.dropped := s.dropped; r.drop_reason := s.drop_reason; r.dropped_ms := unix_ms(s.dropped_at);
+    r.overflowed := s.overflowed; r.overflowed_ms := unix_ms(s.overflowed_at);
+    r.expired := s.expired; r.expired_ms := unix_ms(s.expired_at);
+  END IF;
   SELECT count(*), array_agg(b.filter) FILTER (WHERE b.wanted),
       array_agg(b.options) FILTER (WHERE b.wanted), array_agg(b.identifier) FILTER (WHERE b.wanted)
     INTO r.subscriptions, r.filters, r.options, r.identifiers
     FROM (SELECT x.*, keys IS NULL OR x.key = ANY(keys) AS wanted FROM subscription x
           WHERE x.queue = s.queue) b;
   IF s.messages = 0 THEN RETURN r; END IF;
-  SELECT coalesce(sum(least(k.count, k.last - sent)), 0) AS count, coalesce(sum(k.size), 0) AS size
+  -- A chunk that was sent in part counts in proportion.
+  SELECT coalesce(sum(k.part), 0) AS count, coalesce(sum(k.size * k.part / k.count), 0) AS size,
+      coalesce(sum(k.part - greatest(s.acked - (k.last - k.count), 0)), 0) AS unacknowledged
+    INTO passed
+    FROM (SELECT c.*, least(c.count, sent - (c.last - c.count)) AS part FROM (
+            SELECT last, count, size FROM chunk WHERE queue = s.queue AND last > s.acked AND last <= sent
+            UNION ALL (SELECT last, count, size FROM chunk WHERE queue = s.queue AND last > sent
+                       ORDER BY last LIMIT 1)) c) k
+    WHERE k.part > 0;
+  SELECT coalesce(sum(k.part), 0) AS count, coalesce(sum(k.size * k.part / k.count), 0) AS size
     INTO expired
-    FROM (SELECT c.last, c.count, c.size, c.expires_ms FROM chunk c
+    FROM (SELECT c.count, c.size, c.expires_ms, least(c.count, c.last - sent) AS part FROM chunk c
           WHERE c.queue = s.queue AND c.last > sent ORDER BY c.last LIMIT chunks_max) k
     WHERE k.expires_ms <= now_ms;
-  r.messages := greatest(least(s.messages, s.next - s.acked) - r.in_flight - expired.count, 0);
-  r.bytes := CASE WHEN r.messages > 0 THEN s.bytes - expired.size END;
+  r.in_flight := passed.unacknowledged;
+  r.messages := greatest(s.messages - passed.count - expired.count, 0);
+  r.bytes := CASE WHEN r.messages > 0 THEN s.bytes - passed.size - expired.size END;
   RETURN r;
 END $$;
 
@@ -77,6 +94,33 @@ BEGIN
   r := summarize(s, NULL, 10000);
   r.owner := (SELECT name FROM node WHERE id = s.node AND NOT expelled);
   RETURN NEXT r;
+END $$;
+
+-- Of connected sessions, which their owner has sent up to these positions.
+CREATE FUNCTION summarize_connected(ids uuid[], queues bigint[], sents bigint[])
+RETURNS SETOF session_summary LANGUAGE plpgsql SET enable_seqscan = off AS $$
+DECLARE c record; s session;
+BEGIN
+  FOR c IN SELECT * FROM unnest(ids, queues, sents) u(id, queue, sent) LOOP
+    SELECT * INTO s FROM session WHERE id = c.id;
+    CONTINUE WHEN s.queue IS DISTINCT FROM c.queue;
+    RETURN NEXT summarize(s, '{}', greatest(10000 / cardinality(ids), 32), c.sent);
+  END LOOP;
+END $$;
+
+-- The sessions with the most drops, among the offline ones and those of node `n`. It looks at the
+-- 10,000 rows with the most.
+CREATE FUNCTION most_dropped(n int, most int) RETURNS SETOF session_summary
+LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off AS $$
+DECLARE s session; r session_summary;
+BEGIN
+  FOR s IN SELECT * FROM (SELECT * FROM session WHERE dropped > 0 ORDER BY dropped DESC LIMIT 10000) t
+      WHERE t.drops_queue = t.queue AND t.stored AND t.client_id IS NOT NULL
+        AND (t.node = n OR t.node IS NULL AND t.expires > now()) LIMIT most LOOP
+    r := summarize(s, '{}', 32);
+    r.owner := (SELECT name FROM node WHERE id = s.node);
+    RETURN NEXT r;
+  END LOOP;
 END $$;
 
 -- The offline sessions after a place, by client ID; with `keys` the subscribers of these filters, by

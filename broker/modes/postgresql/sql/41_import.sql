@@ -41,6 +41,7 @@ BEGIN
     IF s.id IS NOT NULL THEN
       PERFORM drop_queue(s);
       DELETE FROM session WHERE id = s.id;
+      DELETE FROM ended_session WHERE queue = s.queue;  -- it is only replaced
     END IF;
     INSERT INTO imported VALUES (c.id, c.epoch, source)
       ON CONFLICT (id) DO UPDATE SET epoch = c.epoch, source_ms = source;
@@ -55,22 +56,23 @@ BEGIN
   PERFORM book_imported_bytes();
 END $$;
 
--- `sents`: the client may have received the messages below this position.
+-- `sents`: the client may have received the messages below this position. `bodies` has results of
+-- store_body() or NULL, and `sizes` includes these.
 CREATE FUNCTION import_chunks(ids uuid[], queues bigint[], lasts bigint[], sents bigint[],
-                              counts int[], expiries bigint[], packs bytea[]) RETURNS void
+                              counts int[], expiries bigint[], packs bytea[], bodies bigint[],
+                              sizes int[]) RETURNS void
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_hashjoin = off SET enable_mergejoin = off AS $$
 BEGIN
-  INSERT INTO chunk(queue, last, expires_ms, count, size, messages)
-    SELECT u.queue, u.last, u.expires_ms, u.count, length(u.pack), u.pack
-      FROM unnest(queues, lasts, expiries, counts, packs) u(queue, last, expires_ms, count, pack);
+  INSERT INTO chunk(queue, last, expires_ms, count, size, messages, body)
+    SELECT * FROM unnest(queues, lasts, expiries, counts, sizes, packs, bodies);
   UPDATE session s SET next = k.last, sent = k.sent, messages = s.messages + k.count,
       bytes = s.bytes + k.size
     FROM (SELECT u.id, max(u.last) AS last, max(u.sent) AS sent, sum(u.count) AS count,
-                 sum(length(u.pack)) AS size
-          FROM unnest(ids, lasts, sents, counts, packs) u(id, last, sent, count, pack)
+                 sum(u.size) AS size
+          FROM unnest(ids, lasts, sents, counts, sizes) u(id, last, sent, count, size)
           GROUP BY u.id) k
     WHERE s.id = k.id;
-  PERFORM count_bytes(sum(length(p))) FROM unnest(packs) p;
+  PERFORM count_bytes(sum(size)) FROM unnest(sizes) size;
   PERFORM book_imported_bytes();
 END $$;
 

@@ -47,7 +47,7 @@ class random_caller {
         &self::claim,     &self::claim,     &self::claim,  &self::release, &self::release,
         &self::subscribe, &self::subscribe, &self::append, &self::append,  &self::append,
         &self::append,    &self::poll,      &self::poll,   &self::take,    &self::take,
-        &self::sweep,     &self::keep};
+        &self::sweep,     &self::keep,      &self::settle};
     node_ = random_.below(subject::nodes);
     const std::string who = absl::StrCat("n", node_, " ");
     if (random_.one_in(100)) return who + restart();
@@ -207,6 +207,16 @@ class random_caller {
     return line;
   }
 
+  std::string settle() {
+    const auto r =
+        ask<settled_drops>(&shared_store::settle_drops, std::vector<owner_drops>(), true);
+    texts ended;
+    for (const ended_session& s : r.ended)
+      ended.insert(absl::StrCat(s.client_id, " ", s.reason, " with ", s.messages, " after ",
+                                s.overflowed.count, "+", s.expired.count));
+    return absl::StrCat("settle swept ", r.expired, " ended ", list(ended));
+  }
+
   std::string subscribe() {
     std::vector<subscription_change> changes;
     for (const auto& [id, g] : me().owned) {
@@ -266,6 +276,8 @@ class random_caller {
     const auto r = std::make_shared<append_request>();
     const std::string matched = match(*r);
     r->limits = {between(4, 12), one_of<uint64_t>({40, 1000}), 2, random_.one_in(2)};
+    r->limits.total_bytes_max = one_of<uint64_t>({0, 0, 100, 400});
+    r->limits.incoming_bytes = random_.below(10);
     r->read_mail = me().read_mail;
     for (const auto& [id, queue] : known_queues_) {
       if (random_.one_in(2)) continue;

@@ -1,0 +1,95 @@
+#include "broker/modes/postgresql/inbox/drops.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/log.hpp"
+#include "broker/operate/database_facts.hpp"
+#include "broker/session/observe/events.hpp"
+
+namespace dunlin::inbox {
+namespace {
+
+// An event does not own its reason.
+std::string_view lasting_reason(const std::string& reason) {
+  for (const std::string_view known : {"expired", "clean_start", "deleted"})
+    if (reason == known) return known;
+  return {};
+}
+
+}  // namespace
+
+void drops::add(const owner_drops& d) {
+  owner_drops& sum = unwritten_[d.id];
+  const uint64_t before = sum.queue == d.queue ? sum.count : 0;  // else that session has ended
+  sum = d;
+  sum.count += before;
+}
+
+void drops::count(const append_result& r) {
+  auto& counters = co_.home().count();
+  counters.published.add(r.expired + r.dropped);
+  counters.expired.add(r.expired);
+  counters.dropped[metrics::drop_reason::queue_full].add(r.dropped);
+  if (r.dropped == 0) return;
+  unlogged_clients_ += r.losers.clients;
+  if (co_.home().now_ms() < next_log_ms_) return;
+  next_log_ms_ = co_.home().now_ms() + log_interval_ms;
+  const uint64_t others = std::exchange(unlogged_clients_, 0) - std::min(r.losers.clients, 1u);
+  log::warn("messages_dropped", {{"client_id", r.losers.client_id},
+                                 {"reason", "queue_full"},
+                                 {"connected", r.losers.connected},
+                                 {"other_clients_before", others},
+                                 {"messages", r.dropped}});
+}
+
+void drops::flush() {
+  // A node that is about to stop would take the events of ended sessions with it.
+  const bool stops = co_.node().draining;
+  const bool is_due = stops ? !unwritten_.empty() : co_.home().now_ms() >= next_settle_ms_;
+  if (settling_ || !is_due || !co_.store().has_lease()) return;
+  next_settle_ms_ = co_.home().now_ms() + settle_interval_ms;
+  std::vector<owner_drops> batch;
+  auto at = unwritten_.lower_bound(resume_at_);
+  for (; at != unwritten_.end() && batch.size() < batch_max; at = unwritten_.erase(at))
+    batch.push_back(at->second);
+  resume_at_ = at == unwritten_.end() ? key{} : at->first;
+  if (!unwritten_.empty()) next_settle_ms_ = 0;
+  settling_ = true;
+  co_.store().settle_drops(std::move(batch), !stops,
+                           co_.reply<settled_drops>([this](const auto& r) { settled(r); }));
+}
+
+void drops::settled(const settled_drops& result) {
+  settling_ = false;
+  if (result.more) next_settle_ms_ = 0;
+  auto& counters = co_.home().count();
+  counters.published.add(result.expired);
+  counters.expired.add(result.expired);
+  for (const ended_session& s : result.ended) {
+    counters.published.add(s.messages);
+    counters.dropped[metrics::drop_reason::session_ended].add(s.messages);
+    if (!s.client_id.empty()) record(s);
+  }
+}
+
+// The drops were in the session's row, which is gone.
+void drops::record(const ended_session& s) {
+  node_context& n = co_.node();
+  for (const auto& [reason, lost] :
+       {std::pair("queue_full", s.overflowed), std::pair("expired", s.expired)})
+    if (lost.count > 0)
+      n.events.add(s.client_id, {lost.last_at_ms, operate::client_event::kind::messages_dropped,
+                                 reason, core::shared_text(operate::stored_drops::detail),
+                                 std::make_shared<std::atomic<uint64_t>>(lost.count)});
+  note_session_end(n.events, s.client_id, lasting_reason(s.reason), s.messages, s.at_ms);
+  if (const auto trace = n.traces.find(s.client_id, co_.home().now_ms())) {
+    operate::trace_event e;
+    e.at_ms = s.at_ms;
+    e.what = "session_ended";
+    e.reason = s.reason;
+    trace->record(std::move(e), co_.home().now_ms());
+  }
+}
+
+}  // namespace dunlin::inbox

@@ -1,0 +1,184 @@
+-- Messages that do not reach their session: the counts in its row, the sweep of expired messages,
+-- and the ends of sessions (broker/modes/postgresql/inbox/drops.hpp).
+
+-- These columns are valid only while `drops_queue` equals `queue`, because a clean start keeps the
+-- row, and version 0.4 does not reset them.
+ALTER TABLE session
+  ADD drops_queue bigint,
+  ADD dropped bigint,                   -- for all reasons
+  ADD drop_reason text,                 -- of the last one, as the next column
+  ADD dropped_at timestamptz,
+  ADD overflowed bigint,                -- of `dropped`, those that append() had no room for
+  ADD overflowed_at timestamptz,
+  ADD expired bigint,                   -- of `dropped`, those that expired while it was offline
+  ADD expired_at timestamptz,
+  ADD deleted_queue bigint;             -- if it equals `queue`, an operator is ending the session
+CREATE INDEX session_by_dropped ON session(dropped) WHERE dropped > 0;
+
+-- A session that has ended, until a node has counted its messages and recorded the event.
+CREATE TABLE ended_session(
+  queue bigint PRIMARY KEY,
+  client_id bytea,                      -- NULL: a shared subscription
+  reason text NOT NULL,
+  ended_at timestamptz NOT NULL DEFAULT now(),
+  messages bigint NOT NULL,             -- that were in its queue
+  overflowed bigint,                    -- these four are as in `session`
+  overflowed_at timestamptz,
+  expired bigint,
+  expired_at timestamptz
+) WITH (autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 5000);
+
+CREATE INDEX chunk_by_expiry ON chunk(expires_ms, queue, last) WHERE expires_ms < 9223372036854775807;
+CREATE INDEX session_by_queue ON session(queue) WHERE node IS NULL AND stored;
+
+-- One row: the entry of chunk_by_expiry after which sweep_expired() continues.
+CREATE TABLE expiry_sweep(
+  singleton bool PRIMARY KEY DEFAULT true CHECK (singleton),
+  expires_ms bigint NOT NULL DEFAULT 0,
+  queue bigint NOT NULL DEFAULT 0,
+  last bigint NOT NULL DEFAULT 0
+) WITH (fillfactor = 10, autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 1000);
+INSERT INTO expiry_sweep DEFAULT VALUES;
+
+CREATE FUNCTION unix_ms(t timestamptz) RETURNS bigint LANGUAGE sql STABLE
+  AS $$ SELECT (extract(epoch FROM t) * 1000)::bigint $$;
+
+-- Adds to the counts of a locked session, whose row the caller writes. `full_count` and
+-- `expired_count` were dropped in the database, and `others` by the session's owner for `reason`.
+CREATE FUNCTION add_drops(s session, full_count bigint, expired_count bigint, others bigint,
+                          reason text) RETURNS session LANGUAGE plpgsql AS $$
+BEGIN
+  IF full_count + expired_count + others = 0 THEN RETURN s; END IF;
+  IF s.drops_queue IS DISTINCT FROM s.queue THEN
+    s.drops_queue := s.queue; s.dropped := 0; s.overflowed := 0; s.expired := 0;
+  END IF;
+  s.dropped := s.dropped + full_count + expired_count + others;
+  s.dropped_at := now();
+  s.drop_reason := CASE WHEN others > 0 THEN reason WHEN full_count > 0 THEN 'queue_full'
+                        ELSE 'expired' END;
+  IF full_count > 0 THEN s.overflowed := s.overflowed + full_count; s.overflowed_at := now(); END IF;
+  IF expired_count > 0 THEN s.expired := s.expired + expired_count; s.expired_at := now(); END IF;
+  RETURN s;
+END $$;
+
+-- Writes the positions, sizes and drops of a locked session.
+CREATE FUNCTION write_queue(s session) RETURNS void LANGUAGE plpgsql AS $$
+BEGIN
+  UPDATE session SET next = s.next, acked = s.acked, sent = s.sent, messages = s.messages,
+      bytes = s.bytes, drops_queue = s.drops_queue, dropped = s.dropped, drop_reason = s.drop_reason,
+      dropped_at = s.dropped_at, overflowed = s.overflowed, overflowed_at = s.overflowed_at,
+      expired = s.expired, expired_at = s.expired_at
+    WHERE id = s.id;
+END $$;
+
+-- A part of drop_queue(), before the chunks are deleted.
+CREATE FUNCTION note_session_end(s session) RETURNS void LANGUAGE plpgsql AS $$
+DECLARE lost bigint := s.messages;
+BEGIN
+  IF lost > 0 THEN  -- the client may have acknowledged a part of the first chunk
+    lost := lost - coalesce((SELECT greatest(s.acked - (c.last - c.count), 0) FROM chunk c
+      WHERE c.queue = s.queue AND c.last > s.acked ORDER BY c.last LIMIT 1), 0);
+  END IF;
+  IF lost <= 0 AND NOT (s.stored AND s.client_id IS NOT NULL) THEN RETURN; END IF;
+  IF s.drops_queue IS DISTINCT FROM s.queue THEN s.overflowed := 0; s.expired := 0; END IF;
+  INSERT INTO ended_session VALUES (s.queue, s.client_id,
+      CASE WHEN s.expires <= now() THEN 'expired' WHEN s.deleted_queue = s.queue THEN 'deleted'
+           ELSE 'clean_start' END,
+      now(), greatest(lost, 0), s.overflowed, s.overflowed_at, s.expired, s.expired_at)
+    ON CONFLICT DO NOTHING;
+END $$;
+
+-- An operator ends a session with a claim that looks like a clean start. This call precedes it.
+CREATE FUNCTION note_deletion(n int, session_id uuid) RETURNS bytea
+LANGUAGE plpgsql SET enable_seqscan = off AS $$
+BEGIN
+  UPDATE session SET deleted_queue = queue WHERE id = session_id AND stored;
+  RETURN NULL;
+END $$;
+
+-- Looks at up to `most` expired chunks, and deletes those that offline sessions and groups have never
+-- sent. It waits for no lock. What it has to skip is seen again in the next pass over the index.
+CREATE FUNCTION sweep_expired(most int, OUT removed bigint, OUT more bool) LANGUAGE plpgsql AS $$
+DECLARE
+  place expiry_sweep; seen record; q record; s session; gone record; first_left bigint;
+  now_ms bigint := unix_ms(now());
+BEGIN
+  removed := 0; more := false;
+  SELECT * INTO place FROM expiry_sweep;
+  SELECT array_agg(k.expires_ms) AS expiries, array_agg(k.queue) AS queues, array_agg(k.last) AS lasts,
+      count(*)::int AS count INTO seen
+    FROM (SELECT c.expires_ms, c.queue, c.last FROM chunk c
+          WHERE c.expires_ms < 9223372036854775807 AND c.expires_ms <= now_ms
+            AND (c.expires_ms, c.queue, c.last) > (place.expires_ms, place.queue, place.last)
+          ORDER BY c.expires_ms, c.queue, c.last LIMIT most) k;
+  IF seen.count = 0 AND place.queue = 0 THEN RETURN; END IF;
+  PERFORM FROM expiry_sweep e WHERE (e.expires_ms, e.queue, e.last)
+    = (place.expires_ms, place.queue, place.last) FOR UPDATE SKIP LOCKED;
+  IF NOT FOUND THEN RETURN; END IF;  -- another node is sweeping
+
+  FOR q IN SELECT u.queue, array_agg(u.last) AS lasts
+      FROM unnest(seen.queues, seen.lasts) u(queue, last) GROUP BY u.queue LOOP
+    SELECT * INTO s FROM session t WHERE t.queue = q.queue AND t.node IS NULL AND t.stored
+      FOR UPDATE SKIP LOCKED;
+    CONTINUE WHEN NOT FOUND;
+    WITH deleted AS (
+      DELETE FROM chunk c WHERE c.queue = s.queue AND c.last = ANY(q.lasts)
+        AND c.last - c.count >= greatest(s.sent, s.acked) AND c.expires_ms <= now_ms
+        RETURNING c.count, c.size)
+    SELECT sum(d.count) AS count, sum(d.size) AS size INTO gone FROM deleted d;
+    CONTINUE WHEN gone.count IS NULL;
+    IF s.sent <= s.acked THEN
+      SELECT c.last - c.count INTO first_left FROM chunk c
+        WHERE c.queue = s.queue AND c.last > s.acked ORDER BY c.last LIMIT 1;
+      s.acked := greatest(s.acked, coalesce(first_left, s.next)); s.sent := s.acked;
+    END IF;
+    s.messages := s.messages - gone.count; s.bytes := s.bytes - gone.size;
+    PERFORM write_queue(add_drops(s, 0, gone.count, 0, NULL));
+    PERFORM count_bytes(-gone.size);
+    removed := removed + gone.count;
+  END LOOP;
+
+  IF seen.count = most THEN
+    UPDATE expiry_sweep SET expires_ms = seen.expiries[most], queue = seen.queues[most],
+      last = seen.lasts[most];
+    more := removed > 0;
+  ELSIF place.queue <> 0 THEN
+    UPDATE expiry_sweep SET expires_ms = 0, queue = 0, last = 0;
+  END IF;
+END $$;
+
+-- Adds the drops of connected sessions to their rows. Unless `most` is 0, it also sweeps expired
+-- messages and takes ended sessions. Returns whether work is left; the number of expired messages;
+-- then the columns of each ended session.
+CREATE FUNCTION settle_drops(n int, ids uuid[], queues bigint[], counts bigint[], reasons text[],
+                             most int) RETURNS bytea
+LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off
+SET plan_cache_mode = force_generic_plan AS $$
+DECLARE
+  result_bytes_max constant int := 65536;
+  c record; s session; e ended_session; swept record; result bytea := ''; taken bigint[] := '{}';
+BEGIN
+  FOR c IN SELECT * FROM unnest(ids, queues, counts, reasons) u(id, queue, count, reason) LOOP
+    SELECT * INTO s FROM session WHERE id = c.id FOR UPDATE;
+    IF s.queue = c.queue THEN PERFORM write_queue(add_drops(s, 0, 0, c.count, c.reason)); END IF;
+  END LOOP;
+  IF most = 0 THEN RETURN int4send(0) || int8send(0); END IF;
+  swept := sweep_expired(most);
+  FOR e IN SELECT * FROM ended_session ORDER BY queue LIMIT most FOR UPDATE SKIP LOCKED LOOP
+    taken := taken || e.queue;
+    result := result || (int4send(coalesce(length(e.client_id), 0)) || coalesce(e.client_id, '')
+      || int4send(length(e.reason)) || convert_to(e.reason, 'UTF8')
+      || int8send(e.messages) || int8send(unix_ms(e.ended_at))
+      || int8send(e.overflowed) || int8send(coalesce(unix_ms(e.overflowed_at), 0))
+      || int8send(e.expired) || int8send(coalesce(unix_ms(e.expired_at), 0)));
+    EXIT WHEN length(result) >= result_bytes_max;
+  END LOOP;
+  IF cardinality(taken) > 0 THEN DELETE FROM ended_session WHERE queue = ANY(taken); END IF;
+  RETURN int4send((swept.more OR cardinality(taken) = most OR length(result) >= result_bytes_max)::int)
+    || int8send(swept.removed) || result;
+END $$;
+
+COMMENT ON FUNCTION unix_ms IS 'inherits';
+COMMENT ON FUNCTION add_drops IS 'inherits';
+COMMENT ON FUNCTION write_queue IS 'inherits';
+COMMENT ON FUNCTION note_session_end IS 'inherits';
