@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
-# Installs what is missing, builds Dunlin and runs a node here: ./run.sh [--nodes N] [--postgresql] [--rocketmq] [--kafka] [--webhook] [--no-build] [-- dunlin's options]
+# Installs what is missing, builds Dunlin and runs a node here: ./run.sh [--nodes N] [--postgresql] [--rocketmq | --rocketmq4] [--kafka] [--webhook] [--no-build] [-- dunlin's options]
 #   --nodes N   runs a cluster of N nodes, each with its own ports, and with its data and its log below .run
 #   --postgresql  also starts a local PostgreSQL, and keeps the sessions there (store.sessions: postgresql)
 #   --rocketmq  also starts a real local RocketMQ, creates the topics of the configured rules, and connects the rules to it
+#   --rocketmq4 the same with RocketMQ 4, which has no proxy
 #   --kafka     also starts a real local Kafka, and adds the connector kafka with a rule in each direction
 #   --webhook   also starts an HTTP server that prints what it receives, and adds the connector webhook with a rule
 #   --no-build  runs the program of the last build
@@ -12,25 +13,28 @@ set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")" || exit 1
 . tools/lib.sh
 . tools/postgresql/run.sh
+. tools/rocketmq4/run.sh
 . tools/kafka/run.sh
 . tools/webhook/run.sh
 
-nodes=1 postgresql=0 rocketmq=0 kafka=0 webhook=0 build=1 options=()
+nodes=1 postgresql=0 rocketmq=0 rocketmq4=0 kafka=0 webhook=0 build=1 options=()
 while [ $# -gt 0 ]; do
   case $1 in
     --nodes) nodes=${2:-}; shift ;;
     --postgresql) postgresql=1 ;;
     --rocketmq) rocketmq=1 ;;
+    --rocketmq4) rocketmq4=1 ;;
     --kafka) kafka=1 ;;
     --webhook) webhook=1 ;;
     --no-build) build=0 ;;
-    -h | --help) sed -n '2,10s/^# //p' "$0"; exit 0 ;;
+    -h | --help) sed -n '2,11s/^# //p' "$0"; exit 0 ;;
     --) shift; options=("$@"); break ;;
-    *) fail "unknown argument '$1' (--nodes N, --postgresql, --rocketmq, --kafka, --webhook, --no-build, -- dunlin's options)" ;;
+    *) fail "unknown argument '$1' (--nodes N, --postgresql, --rocketmq, --rocketmq4, --kafka, --webhook, --no-build, -- dunlin's options)" ;;
   esac
   shift
 done
 [[ $nodes =~ ^[1-9]$ ]] || fail "--nodes takes a number from 1 to 9"
+((!rocketmq || !rocketmq4)) || fail "choose one of --rocketmq and --rocketmq4"
 ((!build)) || debian_release >/dev/null
 
 STATE=.run
@@ -64,6 +68,7 @@ stop_all() { # in order: the node drains into RocketMQ, then RocketMQ goes
   pids=()
   ((postgresql)) && stop_postgresql
   stop_kafka
+  stop_rocketmq4
   if ((rocketmq_started)); then
     say "Stopping RocketMQ ..."
     tools/rocketmq/stop.sh
@@ -85,9 +90,9 @@ one_at_a_time() {
 
 install_and_build() {
   local groups=(build run)
-  ((rocketmq || kafka)) && groups+=(rocketmq)
+  ((rocketmq || rocketmq4 || kafka)) && groups+=(rocketmq)
   ((postgresql)) && groups+=(postgresql)
-  ((build || rocketmq || kafka || postgresql)) && { tools/setup.sh "${groups[@]}" </dev/null 9>&- || exit 1; }
+  ((build || rocketmq || rocketmq4 || kafka || postgresql)) && { tools/setup.sh "${groups[@]}" </dev/null 9>&- || exit 1; }
   if ((build)); then
     trim_cache
     stage "build (the first one takes about 5 minutes on two cores)" 3600 run_bazel build //broker:dunlin 9>&- || exit 1
@@ -288,6 +293,8 @@ hints() {
     mosquitto_sub $at -t 'sensors/#' -v
     ${java}tests/e2e/java/run.sh GrpcSend --topic sensors_down --property mqttSecondTopic=/room1/set on
 H
+  elif ((rocketmq4)); then
+    rocketmq4_hints "$at"
   elif ((nodes > 1)); then
     ((kafka)) || echo "  device to backend and back: ./run.sh --nodes $nodes --rocketmq, or --kafka"
   else
@@ -301,7 +308,7 @@ H
 H
   fi
   if ((webhook)); then webhook_hints "$at"; else echo "  device to a webhook, with nothing to install: ./run.sh --webhook"; fi
-  ((nodes > 1 && !rocketmq && !kafka && !webhook)) || printf '  what the rules do\n    %s %s/api/v1/rules\n' "$curl" "$scheme://$http"
+  ((nodes > 1 && !rocketmq && !rocketmq4 && !kafka && !webhook)) || printf '  what the rules do\n    %s %s/api/v1/rules\n' "$curl" "$scheme://$http"
   printf '\nThe console is at %s/console/. Ctrl-C stops everything.\n\n' "$scheme://$http"
 }
 
@@ -314,8 +321,9 @@ http=$(setting 'http\.address' 127.0.0.1:8080)
 scheme=http$([ -z "$(setting 'http\.tls\.certificate' '')" ] || echo s)
 ((postgresql)) && start_postgresql
 ((rocketmq)) && start_rocketmq
+((rocketmq4)) && { start_rocketmq4 || { stop_all; exit 1; }; }
 # The configured rules of a cluster need RocketMQ, since each node has an embedded queue of its own.
-if ((nodes > 1)) && [ -z "$(setting 'rocketmq\.endpoint' '')" ]; then options+=(--set 'rules=[]'); fi
+if ((nodes > 1)) && [ -z "$(setting 'rocketmq\.endpoint' '')$(setting 'rocketmq\.name_servers[.0]*' '')" ]; then options+=(--set 'rules=[]'); fi
 ((kafka)) && { start_kafka || { stop_all; exit 1; }; }
 ((webhook)) && { start_webhook || { stop_all; exit 1; }; }
 start_nodes

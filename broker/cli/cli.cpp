@@ -16,6 +16,7 @@
 #include "broker/cli/rule_text.hpp"
 #include "broker/cli/store_commands.hpp"
 #include "broker/config/last_run.hpp"
+#include "rules/remoting/name_server.hpp"
 
 namespace dunlin {
 
@@ -26,15 +27,22 @@ namespace {
 // RocketMQ makes neither topics nor consumer groups by itself.
 void print_needs_of_rocketmq(const config& c) {
   constexpr const char* where = " -n NAMESERVER:9876 -c DefaultCluster ";
+  const bool proxy = !c.rocketmq().endpoint().empty();
+  const std::string prefix = proxy ? "" : rules::remoting::namespace_of(c.rocketmq());
+  const auto named = [&](const std::string& name) {
+    return rules::remoting::in_namespace(prefix, name);
+  };
   std::set<std::string> topics, groups;
   for (const auto& r : c.rules()) {
     if (!r.connector().empty()) continue;
-    topics.insert(r.queue() + (r.order() == proto::Rule::DEVICE ? " -a +message.type=FIFO" : ""));
+    topics.insert(named(r.queue()) +
+                  (proxy && r.order() == proto::Rule::DEVICE ? " -a +message.type=FIFO" : ""));
     if (r.type() == proto::Rule::INBOUND)
-      groups.insert(r.group().empty() ? "DUNLIN_" + r.id() : r.group());
+      groups.insert(named(r.group().empty() ? "DUNLIN_" + r.id() : r.group()));
   }
   for (const auto& l : c.listeners())
-    if (l.transport() == proto::Listener::AMQP || l.transport() == proto::Listener::AMQP_TLS)
+    if (proxy &&
+        (l.transport() == proto::Listener::AMQP || l.transport() == proto::Listener::AMQP_TLS))
       groups.insert("server-sdk");
   for (const auto& t : topics)
     std::cout << "  RocketMQ needs: mqadmin updateTopic" << where << "-t " << t << '\n';
@@ -57,10 +65,10 @@ void print_summary(const loaded_config& c) {
   else
     std::cout << "  access: " << v.access().roles_size() << " roles"
               << (v.access().enforce() ? "" : ", not enforced (access.enforce)") << '\n';
-  std::cout << "  queue: "
-            << (v.rocketmq().endpoint().empty() ? "embedded"
-                                                : "RocketMQ at " + v.rocketmq().endpoint())
-            << '\n';
+  std::string servers = v.rocketmq().endpoint();
+  for (const auto& one : v.rocketmq().name_servers())
+    servers += (servers.empty() ? "" : ", ") + one;
+  std::cout << "  queue: " << (servers.empty() ? "embedded" : "RocketMQ at " + servers) << '\n';
   for (const auto& r : v.rules()) {
     const std::string topic = rule_selection(r, r.type() == proto::Rule::STATUS);
     std::cout << "  rule: " << r.id() << ", "
@@ -68,7 +76,7 @@ void print_summary(const loaded_config& c) {
                                                    : topic + " to " + rule_backend(r))
               << '\n';
   }
-  if (!v.rocketmq().endpoint().empty()) print_needs_of_rocketmq(v);
+  if (!servers.empty()) print_needs_of_rocketmq(v);
 }
 
 std::string quoted(const std::string& s) {  // in YAML

@@ -19,6 +19,7 @@ dunlin_library(
         "//proto:commented",
         "//proto:config",
         "//rules/kafka",
+        "//rules/remoting:name_server",
         "//rules/webhook",
         "//rules:common",
         "//storage",

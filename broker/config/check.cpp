@@ -9,8 +9,10 @@
 #include <cstring>
 #include <filesystem>
 
+#include "broker/config/connectors.hpp"
 #include "broker/config/value.hpp"
 #include "net/tls_context.hpp"
+#include "rules/remoting/name_server.hpp"
 
 namespace dunlin::configuration {
 
@@ -81,6 +83,17 @@ void check_data_dir(const checker& k) {
             "give this user read and write permission, or choose another directory");
 }
 
+void check_amqp_queue(const checker& k) {
+  const auto is_amqp = [](const proto::Listener& l) {
+    return l.transport() == proto::Listener::AMQP || l.transport() == proto::Listener::AMQP_TLS;
+  };
+  if (k.config.rocketmq().name_servers_size() > 0 &&
+      std::ranges::any_of(k.config.listeners(), is_amqp))
+    k.warn("rocketmq.name_servers",
+           "AMQP backends can publish, but to consume they need rocketmq.endpoint or the embedded "
+           "queue");
+}
+
 }  // namespace
 
 void check_client_tls(const checker& k, const std::string& path, const std::string& ca,
@@ -103,9 +116,21 @@ void check_rocketmq(const checker& k, const std::string& path, const proto::Rock
   if (!r.endpoint().empty() && (!at || at->port == 0))
     k.fault(path + ".endpoint", '"' + r.endpoint() + "\" is not host:port",
             "the address of RocketMQ's gRPC proxy, for example \"127.0.0.1:8081\"");
-  if (r.access_key().empty() != r.secret_key().empty())
+  if (!r.endpoint().empty() && r.name_servers_size() > 0)
+    k.fault(path + ".name_servers", "cannot be combined with endpoint",
+            "use name_servers to connect without a proxy, or endpoint for RocketMQ 5's proxy");
+  for (int i = 0; i < r.name_servers_size(); ++i)
+    if (!rules::remoting::parse_name_server(r.name_servers(i)))
+      k.fault(path + ".name_servers." + std::to_string(i),
+              '"' + r.name_servers(i) + "\" is not host:port",
+              "one name server in each entry, for example [\"mq1:9876\", \"mq2:9876\"]");
+  if (const auto read = rocketmq_settings_of(r); !read.ok()) {
+    const std::string text(read.status().message());
+    k.fault(path + ".secret_key_file", text.substr(text.find(": ") + 2));
+  } else if (r.access_key().empty() != read->secret_key().empty()) {
     k.fault(r.access_key().empty() ? path + ".access_key" : path + ".secret_key",
             "access_key and secret_key must be set together", "set both or neither");
+  }
   // gRPC aborts the process on a header value that is not printable ASCII.
   if (std::ranges::any_of(r.namespace_(), [](unsigned char c) { return c <= ' ' || c > '~'; }))
     k.fault(path + ".namespace", "must be ASCII without spaces",
@@ -130,6 +155,7 @@ void check(const checker& k) {
   check_cluster(k);
   check_http(k);
   check_rocketmq(k, "rocketmq", k.config.rocketmq());
+  check_amqp_queue(k);
   check_connectors(k);
   check_rules(k);
   check_limits(k);

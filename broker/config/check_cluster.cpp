@@ -1,4 +1,5 @@
 #include "broker/config/check.hpp"
+#include "broker/config/connectors.hpp"
 #include "broker/config/listener_options.hpp"
 #include "broker/config/value.hpp"
 
@@ -64,13 +65,12 @@ void check_cluster(const checker& k) {
                         "write \"mqtt-1.example.org:1883\"");
   check_trust(k);
   const auto uses_default = [](const proto::Rule& r) { return r.connector().empty(); };
-  if (std::ranges::any_of(k.config.rules(), uses_default) && k.config.rocketmq().endpoint().empty())
+  if (std::ranges::any_of(k.config.rules(), uses_default) && !has_servers(k.config.rocketmq()))
     k.fault("rules",
             "need RocketMQ or a connector in a cluster: each node has an embedded queue of its "
             "own, so a backend "
             "would see only a part of the messages",
-            "set rocketmq.endpoint to the address of RocketMQ's gRPC proxy, or give each rule a "
-            "connector");
+            "set rocketmq.endpoint or rocketmq.name_servers, or give each rule a connector");
 }
 
 }  // namespace dunlin::configuration

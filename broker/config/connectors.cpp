@@ -141,6 +141,14 @@ absl::StatusOr<rules::kafka_settings> kafka_settings_of(const proto::Connector& 
   return out;
 }
 
+absl::StatusOr<proto::Rocketmq> rocketmq_settings_of(const proto::Rocketmq& r) {
+  proto::Rocketmq out = r;
+  const auto s =
+      read_value("secret_key", r.secret_key(), r.secret_key_file(), *out.mutable_secret_key());
+  if (!s.ok()) return s;
+  return out;
+}
+
 absl::StatusOr<bridge::settings> bridge_settings_of(const proto::Connector& c) {
   const auto& m = c.mqtt();
   if (!is_server(m.server())) return key_error("server", "must be host:port");
@@ -212,8 +220,9 @@ void check_connectors(const checker& k) {
       check_section(k, path + ".webhook", c.webhook().tls(), webhook_settings_of(c).status());
     else if (c.has_mqtt())
       check_section(k, path + ".mqtt", c.mqtt().tls(), bridge_settings_of(c).status());
-    else if (c.rocketmq().endpoint().empty())
-      k.fault(path + ".rocketmq.endpoint", "is missing", "host:port of RocketMQ's gRPC proxy");
+    else if (!has_servers(c.rocketmq()))
+      k.fault(path + ".rocketmq.endpoint", "is missing",
+              "host:port of RocketMQ's gRPC proxy; or set name_servers");
     else
       check_rocketmq(k, path + ".rocketmq", c.rocketmq());
   }

@@ -24,9 +24,9 @@ std::string in_quotes(std::string_view text) { return '"' + std::string(text) + 
 
 // Keys of these names hold paths of files, wherever they stand.
 bool is_path(const FieldDescriptor& f) {
-  constexpr std::string_view names[] = {"certificate",   "key",          "ca",
-                                        "crl",           "secret_file",  "keys_file",
-                                        "password_file", "headers_file", "url_file"};
+  constexpr std::string_view names[] = {
+      "certificate", "key",           "ca",           "crl",      "secret_file",
+      "keys_file",   "password_file", "headers_file", "url_file", "secret_key_file"};
   return std::find(std::begin(names), std::end(names), f.name()) != std::end(names);
 }
 

@@ -9,6 +9,7 @@
 
 #include "base/json_limits.hpp"
 #include "broker/config/check.hpp"
+#include "broker/config/connectors.hpp"
 #include "broker/config/render.hpp"
 
 namespace dunlin::configuration {
@@ -78,9 +79,10 @@ std::string to_json(const proto::Rule& r) {
 }
 
 absl::Status check_beside(const proto::Rule& r, const proto::Config& others) {
-  if (others.has_cluster() && r.connector().empty() && others.rocketmq().endpoint().empty())
+  if (others.has_cluster() && r.connector().empty() && !has_servers(others.rocketmq()))
     return absl::InvalidArgumentError(
-        "rules need RocketMQ or a connector in a cluster. Hint: set rocketmq.endpoint, or name a "
+        "rules need RocketMQ or a connector in a cluster. Hint: set rocketmq.endpoint or "
+        "rocketmq.name_servers, or name a "
         "connector");
   proto::Config all;
   *all.mutable_connectors() = others.connectors();

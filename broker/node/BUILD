@@ -38,6 +38,8 @@ dunlin_library(
         "//rules/kafka",
         "//rules/queue",
         "//rules/queue:message_queue",
+        "//rules/connector",
+        "//rules/remoting",
         "//rules/rocketmq",
         "//rules/webhook",
         "//rules:common",

@@ -66,6 +66,7 @@ inline constexpr std::chrono::minutes sender_idle_max{10};
 // The base of a queue that outbound and status rules use.
 class sink_queue : public message_queue {
  public:
+  explicit sink_queue(const char* why = "this queue only sends") : why_(why) {}
   void receive(const receive_request&, std::function<void(received)> done) final {
     done({only_sends(), {}});
   }
@@ -79,7 +80,8 @@ class sink_queue : public message_queue {
   }
 
  private:
-  static queue_result only_sends() { return {outcome::misconfigured, 0, "this queue only sends"}; }
+  queue_result only_sends() const { return {outcome::misconfigured, 0, why_}; }
+  const char* why_;
 };
 
 inline queue_result connector_closed() { return {outcome::retry, 0, "the connector is closed"}; }

@@ -3,7 +3,7 @@ direction when the backend or the node is killed under load, a device's order ho
 text, and a dead backend stalls nobody else.
 
 E2E_OUTAGE_SECONDS (tests/long.sh connectors sets 30) is the length of an outage. Only with it
-are RocketMQ, and the outage of Kafka, part of the tests, since their starts take too long for
+are RocketMQ 5, and the outage of Kafka, part of the tests, since their starts take too long for
 the default round.
 """
 
@@ -15,6 +15,7 @@ import pytest
 
 from kit.backends import BACKENDS, persistent_reader
 from kit.node import wait_until
+from kit.rocketmq4 import rocketmq4  # noqa: F401
 from kit.rules import await_rule
 from kit.wire import Wire
 
@@ -142,7 +143,9 @@ def start_traffic(backend):
 
 
 @pytest.mark.parametrize(
-    "backend", ["embedded", "kafka", "webhook", "mosquitto"] + ["rocketmq"] * LONG, indirect=True
+    "backend",
+    ["embedded", "kafka", "webhook", "mosquitto", "rocketmq4"] + ["rocketmq"] * LONG,
+    indirect=True,
 )
 def test_the_node_is_killed_under_load(backend, make_node, start_traffic):
     node = make_node(backend.node_config)
@@ -154,7 +157,7 @@ def test_the_node_is_killed_under_load(backend, make_node, start_traffic):
 
 
 @pytest.mark.parametrize(
-    "backend", ["webhook", "mosquitto"] + ["kafka", "rocketmq"] * LONG, indirect=True
+    "backend", ["webhook", "mosquitto", "rocketmq4"] + ["kafka", "rocketmq"] * LONG, indirect=True
 )
 def test_the_backend_is_killed_under_load(backend, make_node, start_traffic):
     other = {"id": "other", "type": "outbound", "topic": "other", "queue": "other"}

@@ -192,6 +192,14 @@ dunlin_fuzz(
 )
 
 dunlin_fuzz(
+    name = "remoting_fuzz",
+    deps = [
+        ":require",
+        "//rules/remoting",
+    ],
+)
+
+dunlin_fuzz(
     name = "identity_fuzz",
     deps = [
         ":require",

@@ -14,13 +14,30 @@
 #include <utility>
 
 #include "base/log.hpp"
+#include "broker/config/connectors.hpp"
 #include "broker/node/backends/bridge_owner.hpp"
+#include "rules/connector/source.hpp"
 #include "rules/definition.hpp"
 #include "rules/rocketmq/queue.hpp"
 #include "runtime/spawn_function.hpp"
 
 namespace dunlin {
 namespace {
+
+// With rocketmq.name_servers each rule has a queue of its own, and AMQP backends get this one. They
+// hold and reject single messages for hours, which offsets cannot express.
+class no_amqp_queue final : public rules::sink_queue {
+ public:
+  no_amqp_queue()
+      : sink_queue(
+            "AMQP backends cannot consume through rocketmq.name_servers: use rocketmq.endpoint") {}
+  send_limits limits() const override { return {}; }
+  void send(const std::string&, std::vector<rules::queue_message>,
+            std::function<void(rules::queue_result)> done) override {
+    done(rules::connector_closed());
+  }
+  void close() override {}
+};
 
 struct collector {
   std::vector<rules::rule_status> statuses;
@@ -96,7 +113,9 @@ backend::backend(const config& started, node_context& n, caf::actor_system& syst
              std::move(ingress)) {}
 
 backend::connection backend::connection_of(const config& c) {
-  return {c.rocketmq().SerializeAsString(), rules::read_tls_files(c.rocketmq().tls())};
+  const auto settings = configuration::rocketmq_settings_of(c.rocketmq());
+  return {settings.value_or(c.rocketmq()).SerializeAsString(),
+          rules::read_tls_files(c.rocketmq().tls())};
 }
 
 absl::Status backend::prepare_embedded_queue() {
@@ -121,11 +140,18 @@ absl::Status backend::prepare(const config& wanted) {
   if (!connectors.ok()) return connectors.status();
   next_connectors_ = std::move(*connectors);
   amqp_.listen(wanted.listeners());  // before the listeners change
-  if (wanted.rocketmq().endpoint().empty()) return prepare_embedded_queue();
+  if (!configuration::has_servers(wanted.rocketmq())) return prepare_embedded_queue();
+  if (wanted.rocketmq().endpoint().empty()) {
+    next_connection_ = {};
+    next_queue_ = std::make_shared<no_amqp_queue>();
+    return absl::OkStatus();
+  }
+  const auto settings = configuration::rocketmq_settings_of(wanted.rocketmq());
+  if (!settings.ok()) return settings.status();
   next_connection_ = connection_of(wanted);
   next_queue_ = next_connection_ == connection_
                     ? queue_
-                    : closed_aside(rules::make_rocketmq_queue(wanted.rocketmq()));
+                    : closed_aside(rules::make_rocketmq_queue(*settings));
   return absl::OkStatus();
 }
 
@@ -137,7 +163,8 @@ void backend::put_in_force(const config& wanted) {
       started_.node().name(), started_.node().data_dir(),
       [this](const auto& rule, auto done) { ask_bridge_owner(others_, rule, std::move(done)); }};
   rules_.put_in_force(wanted.rules(), [&](const proto::Rule& r) {
-    return r.connector().empty() ? queue_ : connectors_.queue_for(r, host);
+    const bool shared = r.connector().empty() && wanted.rocketmq().name_servers_size() == 0;
+    return shared ? queue_ : connectors_.queue_for(r, host);
   });
   rules::rule_list of_default_queue;
   for (const auto& r : wanted.rules())

@@ -9,6 +9,7 @@
 
 #include "base/wall_clock.hpp"
 #include "broker/config/connectors.hpp"
+#include "rules/remoting/connector.hpp"
 #include "rules/rocketmq/queue.hpp"
 
 namespace dunlin {
@@ -32,7 +33,10 @@ std::string run_connector_test(proto::Connector c, const std::vector<std::string
   if (c.has_rocketmq()) {
     c.mutable_rocketmq()->set_request_timeout_ms(
         std::min<uint32_t>(c.rocketmq().request_timeout_ms(), connector_test_timeout_max.count()));
-    return rules::test_rocketmq(c.rocketmq(), topics);
+    const auto settings = configuration::rocketmq_settings_of(c.rocketmq());
+    if (!settings.ok()) return std::string(settings.status().message());
+    return settings->name_servers_size() > 0 ? rules::remoting::test_connection(*settings, topics)
+                                             : rules::test_rocketmq(*settings, topics);
   }
   const auto with = [](auto settings, const auto& test) -> std::string {
     return settings.ok() ? test(std::move(*settings)) : std::string(settings.status().message());

@@ -19,6 +19,7 @@ std::string connector_fingerprint(const proto::Connector& c) {
   const auto add = [&](const auto& tls) {
     files.insert(files.end(), {tls.ca(), tls.certificate(), tls.key()});
   };
+  files.push_back(c.rocketmq().secret_key_file());
   add(w.tls());
   add(c.rocketmq().tls());
   add(c.kafka().tls());
@@ -32,11 +33,22 @@ std::string connector_fingerprint(const proto::Connector& c) {
   return hashes;
 }
 
+std::vector<proto::Connector> all_connectors(const proto::Config& c) {
+  std::vector<proto::Connector> all(c.connectors().begin(), c.connectors().end());
+  if (c.rocketmq().name_servers_size() > 0) *all.emplace_back().mutable_rocketmq() = c.rocketmq();
+  return all;
+}
+
 }  // namespace
 
 absl::Status connector_set::connect(const proto::Connector& c, connector& made) {
   if (c.has_rocketmq()) {
-    made.rocketmq = closed_aside(rules::make_rocketmq_queue(c.rocketmq()));
+    auto settings = configuration::rocketmq_settings_of(c.rocketmq());
+    if (!settings.ok()) return settings.status();
+    if (settings->name_servers_size() > 0)
+      made.remoting.emplace(std::move(*settings));
+    else
+      made.rocketmq = closed_aside(rules::make_rocketmq_queue(*settings));
   } else if (c.has_kafka()) {
     auto settings = configuration::kafka_settings_of(c);
     if (!settings.ok()) return settings.status();
@@ -55,17 +67,18 @@ absl::Status connector_set::connect(const proto::Connector& c, connector& made) 
 
 absl::StatusOr<connector_set> connector_set::changed_to(const proto::Config& wanted) const {
   connector_set next;
-  for (const auto& c : wanted.connectors()) {
+  for (const auto& c : all_connectors(wanted)) {
     connector& made = next.by_name_[c.name()];
     made.fingerprint = connector_fingerprint(c);
     const auto known = by_name_.find(c.name());
     if (known != by_name_.end() && known->second.fingerprint == made.fingerprint) {
       made = known->second;
     } else if (const auto s = connect(c, made); !s.ok()) {
-      return absl::InvalidArgumentError("connectors." + c.name() +
-                                        (c.has_kafka()  ? ".kafka."
-                                         : c.has_mqtt() ? ".mqtt."
-                                                        : ".webhook.") +
+      return absl::InvalidArgumentError((c.name().empty() ? "" : "connectors." + c.name() + '.') +
+                                        (c.has_kafka()      ? "kafka."
+                                         : c.has_mqtt()     ? "mqtt."
+                                         : c.has_rocketmq() ? "rocketmq."
+                                                            : "webhook.") +
                                         std::string(s.message()));
     }
   }
@@ -73,7 +86,7 @@ absl::StatusOr<connector_set> connector_set::changed_to(const proto::Config& wan
 }
 
 bool connector_set::files_changed(const proto::Config& now) const {
-  return std::ranges::any_of(now.connectors(), [this](const proto::Connector& c) {
+  return std::ranges::any_of(all_connectors(now), [this](const proto::Connector& c) {
     const auto known = by_name_.find(c.name());
     return known != by_name_.end() && known->second.fingerprint != connector_fingerprint(c);
   });
@@ -84,6 +97,9 @@ std::shared_ptr<rules::message_queue> connector_set::make_queue(const connector&
                                                                 const host& h) {
   const bool inbound = r.type() == proto::Rule::INBOUND, events = r.type() == proto::Rule::STATUS;
   if (c.kafka) return inbound ? c.kafka->receiver(r.queue(), r.group()) : c.kafka->sender(events);
+  if (c.remoting)
+    return inbound ? c.remoting->receiver(r.queue(), r.group(), h.node)
+                   : c.remoting->sender(r.order() == proto::Rule::DEVICE);
   if (!c.mqtt) return rules::webhook_queue(c.webhook, r.id(), events);
   return inbound ? bridge::inbound(*c.mqtt, r, h.data_dir + "/bridges", h.is_owner)
                  : bridge::outbound(*c.mqtt, r, h.node);

@@ -1,4 +1,5 @@
 // The named connectors of a node. A reload replaces only those whose keys or files have changed.
+// A section `rocketmq` with name servers is the connector without a name.
 //
 // Used by backend, on the main thread.
 //
@@ -19,6 +20,7 @@
 #include "proto/config.pb.h"
 #include "rules/kafka/connector.hpp"
 #include "rules/queue/message_queue.hpp"
+#include "rules/remoting/connector.hpp"
 #include "rules/webhook/endpoint.hpp"
 
 namespace dunlin {
@@ -58,6 +60,7 @@ class connector_set {
     std::shared_ptr<rules::message_queue> rocketmq;
     std::shared_ptr<rules::webhook_endpoint> webhook;
     std::optional<rules::kafka_connector> kafka;
+    std::optional<rules::remoting::connector> remoting;
     std::optional<bridge::settings> mqtt;
     std::map<std::string, rule_queue> queues;  // by rule ID
   };

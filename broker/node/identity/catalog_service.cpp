@@ -11,6 +11,7 @@
 #include "broker/access/catalog/outdated.hpp"
 #include "broker/access/catalog/revocations.hpp"
 #include "broker/config/check_logins.hpp"
+#include "broker/config/connectors.hpp"
 #include "broker/node/identity/login_service.hpp"
 #include "broker/node/identity/token_keys.hpp"
 #include "broker/session/dry_run/access_decision.hpp"
@@ -28,7 +29,7 @@ bool needs_catalog(const proto::Config& c) {
   const auto has_registry = [](const proto::Listener& l) { return l.tls().registry(); };
   return std::ranges::any_of(c.listeners(), has_registry) || c.access().roles_size() > 0 ||
          c.product().topics_size() > 0 || std::ranges::any_of(c.http().keys(), is_admin) ||
-         (c.has_cluster() && (!c.rocketmq().endpoint().empty() || c.connectors_size() > 0));
+         (c.has_cluster() && (configuration::has_servers(c.rocketmq()) || c.connectors_size() > 0));
 }
 
 bool is_for_logins(const std::string& key) {

@@ -89,8 +89,8 @@ TEST(ConfigCluster, RulesNeedAQueueThatAllNodesShare) {
       fault(rules),
       "f.yaml:1:8: rules: need RocketMQ or a connector in a cluster: each node has an embedded "
       "queue of its "
-      "own, so a backend would see only a part of the messages. Hint: set rocketmq.endpoint to "
-      "the address of RocketMQ's gRPC proxy, or give each rule a connector");
+      "own, so a backend would see only a part of the messages. Hint: set rocketmq.endpoint or "
+      "rocketmq.name_servers, or give each rule a connector");
   EXPECT_EQ(fault(rules + "\nrocketmq: {endpoint: \"127.0.0.1:8081\"}"), "ok");
 }
 

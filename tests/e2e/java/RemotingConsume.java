@@ -8,6 +8,7 @@ import org.apache.rocketmq.acl.common.SessionCredentials;
 import org.apache.rocketmq.client.consumer.DefaultMQPushConsumer;
 import org.apache.rocketmq.client.consumer.listener.ConsumeConcurrentlyStatus;
 import org.apache.rocketmq.client.consumer.listener.MessageListenerConcurrently;
+import org.apache.rocketmq.client.consumer.rebalance.AllocateMessageQueueAveragely;
 import org.apache.rocketmq.common.consumer.ConsumeFromWhere;
 import org.apache.rocketmq.common.message.MessageExt;
 import org.apache.rocketmq.remoting.RPCHook;
@@ -22,7 +23,7 @@ public class RemotingConsume {
     Common.main(a, c -> {
       boolean counted = c.options.containsKey("count");
       CountDownLatch left = new CountDownLatch(c.number("count", Integer.MAX_VALUE));
-      DefaultMQPushConsumer consumer = new DefaultMQPushConsumer(c.get("group"), credential(c));
+      DefaultMQPushConsumer consumer = new DefaultMQPushConsumer(c.get("group"), credential(c), new AllocateMessageQueueAveragely());
       consumer.setNamesrvAddr(c.get("namesrv"));
       consumer.setMqClientApiTimeout(20000);
       consumer.setConsumeFromWhere(ConsumeFromWhere.CONSUME_FROM_FIRST_OFFSET);

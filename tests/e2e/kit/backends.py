@@ -112,6 +112,31 @@ class Rocket(Backend):
         self.server.start()
 
 
+class Rocket4(Backend):
+    def __init__(self, request):
+        self.server = request.getfixturevalue("rocketmq4")
+        self.up, self.down = self.server.topic(), self.server.topic()
+        self.group = self.server.group()
+        self.kill, self.start, self.close = self.server.kill, self.server.start, self.server.start
+        self.node_config = self.config(
+            {"name": "remote", "rocketmq": self.server.section()},
+            {"queue": self.up},
+            {"queue": self.down, "group": self.group, "topic": "down"},
+        )
+
+    def await_reader(self):
+        self.server.await_members(self.group, 1)
+
+    def put(self, payloads):
+        self.server.put(self.down, payloads)
+
+    def received(self):
+        return [
+            (m.properties["topic"], m.properties["clientId"], m.body)
+            for m in self.server.messages(self.up)
+        ]
+
+
 class KafkaTopics(Backend):
     def __init__(self, request):
         self.server = request.getfixturevalue("kafka")
@@ -239,6 +264,7 @@ def persistent_reader(port, topic_filter):
 BACKENDS = {
     "embedded": Embedded,
     "rocketmq": Rocket,
+    "rocketmq4": Rocket4,
     "kafka": KafkaTopics,
     "webhook": Webhook,
     "mosquitto": Bridge,

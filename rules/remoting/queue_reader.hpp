@@ -1,0 +1,74 @@
+// Reads one queue of one broker into a rule's window, and commits what the rule has acknowledged.
+//
+//   auto reader = std::make_shared<queue_reader>(context, about, requests, 3);
+//   reader->advance(now);  // in each turn
+//   reader->retire();      // another node reads the queue from now on
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "rules/connector/ack_window.hpp"
+#include "rules/remoting/client.hpp"
+#include "rules/remoting/group_start.hpp"
+#include "rules/remoting/messages.hpp"
+#include "rules/remoting/requests.hpp"
+
+namespace dunlin::rules::remoting {
+
+// What the readers of one rule share.
+struct reader_context {
+  client& calls;
+  ack_window& window;
+  std::function<void(const std::string&)> warn;
+  int32_t next_stream = 0;
+};
+
+class queue_reader : public std::enable_shared_from_this<queue_reader> {
+ public:
+  queue_reader(reader_context& context, call_subject about, group_requests ask, int32_t queue);
+
+  void advance(client::clock::time_point now);
+  int32_t stream() const { return streams_.back(); }  // in the window
+  // The window has confirmed this offset of stream(). Returns its message's time, if it has one.
+  std::optional<int64_t> confirm(int64_t offset);
+  // Commits, and takes its messages out of the window.
+  void retire();
+
+  const queue_result& error() const {
+    return pull_error_.what != outcome::ok ? pull_error_ : commit_error_;
+  }
+
+ private:
+  using handler = void (queue_reader::*)(const frame&);
+  void fetch(frame request, handler handle, std::chrono::milliseconds held = {});
+  void on_offset(const frame& response);
+  void on_pulled(const frame& response);
+  void on_moved(const frame& response, int64_t proposed);
+  void jump(int64_t offset);
+  void feed();
+  void commit(client::clock::time_point now);
+
+  reader_context& context_;
+  const call_subject about_;
+  const group_requests ask_;
+  const int32_t queue_;
+  std::vector<int32_t> streams_;  // a new one after each jump, so that older offsets do not count
+  std::deque<pulled_message> pulled_;                   // that the window has no room for yet
+  std::deque<std::pair<int64_t, int64_t>> times_;       // offset and time of those in the window
+  int64_t next_ = -1;                                   // to pull; -1: not known yet
+  int64_t fed_ = -1, confirmed_ = -1, committed_ = -1;  // each is the offset behind a message
+  // Set after a lost connection too, since another node may have read the queue meanwhile.
+  bool needs_offset_ = true;
+  bool fetching_ = false, committing_ = false, retired_ = false;
+  client::clock::time_point fetch_at_, fetched_at_, committed_at_;
+  queue_result pull_error_, commit_error_;
+};
+
+}  // namespace dunlin::rules::remoting
