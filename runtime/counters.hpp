@@ -44,8 +44,9 @@ enum class drop_reason : uint8_t {
   session_ended,    // its session ended while it was queued
   not_connected,    // QoS 0 for a session that is offline
   memory_full,      // the node keeps as much as it may for its clients
+  session_failed,   // its session's rows cause an error in PostgreSQL
 };
-inline constexpr size_t drop_reasons = 7;
+inline constexpr size_t drop_reasons = 8;
 
 // A counter for each value of an enum or a small number, modulo N.
 template <size_t N>

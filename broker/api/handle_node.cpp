@@ -38,6 +38,12 @@ void fill(const operate::database_facts& from, Database& to) {
   to.set_heartbeat_ms(from.heartbeat_ms);
   if (from.heartbeat_age_ms) to.set_heartbeat_age_ms(static_cast<double>(*from.heartbeat_age_ms));
   if (from.synchronous_standby) to.set_synchronous_standby(*from.synchronous_standby);
+  for (const std::string& setting : from.unsafe_settings) to.add_unsafe_settings(setting);
+  for (const auto& [name, error] : from.failed_sessions) {
+    FailedSession& failed = *to.add_failed_sessions();
+    failed.set_name(name);
+    failed.set_error(error);
+  }
   to.set_oldest_snapshot_s(static_cast<double>(from.oldest_snapshot_s));
   to.set_oldest_snapshot_transactions(static_cast<double>(from.oldest_snapshot_transactions));
   to.set_queued_bytes(static_cast<double>(from.queued_bytes));

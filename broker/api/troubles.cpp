@@ -60,6 +60,12 @@ void look_at(const Database& d, Troubles& to) {
     add(to, "database",
         "the database has no synchronous standby: acknowledged messages are on one disk only",
         "add standbys, and set synchronous_standby_names");
+  for (const std::string& setting : d.unsafe_settings())
+    add(to, "database", "a crash of the database can lose acknowledged messages: " + setting,
+        "restore PostgreSQL's default");
+  for (const FailedSession& s : d.failed_sessions())
+    add(to, "database", "the session of " + s.name() + " has failed in the database: " + s.error(),
+        "repair the database, or discard the session with `dunlin clients end`");
   if (d.oldest_snapshot_s() > old_snapshot_s ||
       d.oldest_snapshot_transactions() > old_snapshot_transactions)
     add(to, "database", "an old snapshot blocks vacuum in the database, which slows every queue",

@@ -11,6 +11,7 @@
 #include "broker/access/scram.hpp"
 #include "broker/cli/command_line.hpp"
 #include "broker/cli/completion.hpp"
+#include "broker/cli/database_commands.hpp"
 #include "broker/cli/help.hpp"
 #include "broker/cli/json_object.hpp"
 #include "broker/cli/rule_text.hpp"
@@ -208,6 +209,7 @@ int run_cli(int argc, char** argv, std::function<int(const loaded_config&)> serv
   add_queue_commands(c);
   add_message_commands(c);
   add_store_commands(c);
+  add_database_commands(c);
   add_help_commands(c);
   return c.run(argc, argv);
 }

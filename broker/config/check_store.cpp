@@ -9,7 +9,15 @@
 namespace dunlin::configuration {
 namespace {
 
-// Whether libpq accepts the connection string. The message quotes no part of it.
+// False if the name could be a part of a password that was not escaped.
+bool names_unknown_parameter(std::string_view error, std::string_view url) {
+  if (url.find("password") != std::string_view::npos) return false;
+  if (error.starts_with("invalid URI query parameter"))
+    return url.find('@', url.find('?')) == std::string_view::npos;
+  return error.starts_with("invalid connection option") && url.find('@') == std::string_view::npos;
+}
+
+// Whether libpq accepts the connection string. The message quotes no value in it.
 absl::Status check_url(const std::string& url) {
   char* error = nullptr;
   const std::unique_ptr<PQconninfoOption, void (*)(PQconninfoOption*)> options(
@@ -18,7 +26,7 @@ absl::Status check_url(const std::string& url) {
     std::string why(absl::StripAsciiWhitespace(error != nullptr ? error : ""));
     PQfreemem(error);
     if (why.starts_with("missing \"=\"")) why = "it is neither a URI nor a list of key=value";
-    why.erase(std::min(why.find('"'), why.size()));
+    if (!names_unknown_parameter(why, url)) why.erase(std::min(why.find('"'), why.size()));
     why.erase(why.find_last_not_of(": ") + 1);
     return absl::InvalidArgumentError("not a valid connection string: " + why);
   }

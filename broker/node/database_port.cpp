@@ -1,7 +1,5 @@
 #include "broker/node/database_port.hpp"
 
-#include <absl/strings/escaping.h>
-
 #include <algorithm>
 #include <filesystem>
 #include <map>
@@ -10,6 +8,7 @@
 
 #include "base/log.hpp"
 #include "broker/guard/ban_file.hpp"
+#include "broker/guard/ban_writer.hpp"
 #include "broker/modes/postgresql/inbox/mode.hpp"
 #include "broker/modes/postgresql/inbox/postgresql_store.hpp"
 #include "broker/node/process/signals.hpp"
@@ -40,6 +39,22 @@ std::vector<std::string> addresses_of_others(const postgresql::cluster_view& vie
   return all;
 }
 
+postgresql::cluster_identity identity_of(const proto::Config& c) {
+  postgresql::cluster_identity own{.name = c.cluster().name(),
+                                   .secret = c.cluster().secret(),
+                                   .id_file = c.node().data_dir() + "/database-id"};
+  if (c.cluster().has_accepted_secret()) own.accepted_secret = c.cluster().accepted_secret();
+  return own;
+}
+
+inbox::failure_handler disconnect_failed(node_context& n) {
+  return [&n](const std::string& client_id) {
+    caf::anon_send(n.registry_for(client_id),
+                   disconnect_client{client_id, mqtt::reason::unspecified_error,
+                                     "its session has failed in the database"});
+  };
+}
+
 }  // namespace
 
 database_port::database_port(node& n, catalog_service& catalog, const proto::Config& c)
@@ -48,12 +63,15 @@ database_port::database_port(node& n, catalog_service& catalog, const proto::Con
       database_({.to = {c.store().postgresql().url(), c.store().postgresql().password_file()},
                  .node_name = c.node().name(),
                  .bytes_max = c.store().postgresql().bytes_max(),
-                 .cluster_name = c.cluster().name()}),
+                 .cluster = identity_of(c),
+                 .replicated_storage = c.store().postgresql().replicated_storage()}),
+      id_file_(identity_of(c).id_file),
       status_(n.context(), n.database_counts(), database_, c.store().postgresql()),
       catalog_items_(database_, shared_items::family::catalog, into_catalog(catalog)),
       bans_(database_, shared_items::family::bans, into_bans(n.guard().ban_list)),
       spool_(std::make_shared<spool::database_spool>(database_)) {
-  sessions_ = inbox::start(n.system(), n.context(), inbox::make_postgresql_store(database_),
+  sessions_ = inbox::start(n.system(), n.context(),
+                           inbox::make_postgresql_store(database_, disconnect_failed(n.context())),
                            [&n](const std::string& name, std::string appended) {
                              if (other_nodes* others = n.others())
                                others->poke(name, {.appended = std::move(appended)});
@@ -117,10 +135,12 @@ bool database_port::await_first_lease() {
   if (others) database_.set_address(others->address());
   while (!database_.wait_for_lease(std::chrono::milliseconds(50)))
     if (must_stop()) return false;
+  const std::string id = postgresql::id_text(database_.cluster_id());
+  // The file only guards against a mistake, so the node can do without it.
+  guard::replace_file(id_file_, id + '\n').IgnoreError();
   if (!others) return true;
   // Nodes without this database share no authority with this one, so they must refuse each other.
-  const postgresql::key id = database_.cluster_id();
-  others->use_database(absl::BytesToHexString(std::string(id.begin(), id.begin() + 6)));
+  others->use_database(id.substr(0, 12));
   others->set_registered(addresses_of_others(database_.view()));
   return true;
 }
@@ -162,6 +182,8 @@ bool database_port::has_joined() const {
 }
 
 std::vector<std::string> database_port::not_ready() const {
+  if (const auto h = database_.health(); h.lacks_connections && !h.has_lease)
+    return {"this node cannot open all its connections to the database: " + h.error};
   if (status_.is_cut_off()) return {"this node cannot use the database, but other nodes can"};
   if (status_.is_isolated()) return {"this node is partitioned from the database and the cluster"};
   if (!node_.context().starting || has_joined()) return {};

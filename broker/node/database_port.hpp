@@ -53,6 +53,7 @@ class database_port {
   node& node_;
   catalog_service& catalog_;
   postgresql::database database_;
+  const std::string id_file_;
   database_status status_;
   shared_items catalog_items_, bans_;
   std::unique_ptr<inbox::service> sessions_;

@@ -5,6 +5,8 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
+#include <vector>
 
 #include "broker/operate/client_query.hpp"
 
@@ -28,6 +30,8 @@ struct database_facts {
   uint64_t oldest_snapshot_s = 0, oldest_snapshot_transactions = 0;
   uint64_t queued_bytes = 0, bytes_max = 0;
   database_totals totals = {};
+  std::vector<std::string> unsafe_settings = {};
+  std::vector<std::pair<std::string, std::string>> failed_sessions = {};  // name and error
 };
 
 // Messages that the database has dropped for one reason.

@@ -1,5 +1,6 @@
 """Nodes of two releases on one database (broker/modes/postgresql/client/schema.hpp)."""
 
+import os
 from pathlib import Path
 
 import pytest
@@ -20,6 +21,7 @@ NEXT_RELEASE = {
 }
 SCHEMAS = "SELECT count(*) FROM pg_namespace WHERE nspname LIKE 'dunlin\\_v%'"
 MEMBERS = "SELECT count(*) FROM dunlin.node"
+RELEASE_0_4 = os.environ.get("RELEASED_0_4_PROGRAM")
 
 
 @pytest.fixture
@@ -104,3 +106,24 @@ def test_an_incompatible_schema_is_refused(database, make_node, change, repair, 
     assert database.sql(MEMBERS) == members
     database.sql(repair)
     node.await_ready()
+
+
+@pytest.mark.skipif(not RELEASE_0_4, reason="RELEASED_0_4_PROGRAM names no program of version 0.4")
+def test_release_0_4_runs_beside_this_one_and_starts_on_its_schema(database, dunlin_bin, make_node):
+    nodes = [member(make_node, name, database.config(), RELEASE_0_4) for name in ("n1", "n2")]
+    for node in nodes:
+        node.await_ready()
+    fleet = Fleet(lambda: [node.port for node in nodes], pairs=4, wills=True).start()
+    try:
+        for node, binary in (nodes[1], dunlin_bin), (nodes[0], RELEASE_0_4):
+            with fleet.fault("stop", node.port):
+                node.stop()
+                node.binary = str(binary)
+                node.start()
+            fleet.await_moves()
+            fleet.await_progress()
+        assert database.sql(SCHEMAS) == "2"
+        assert fleet.finish() == []
+    finally:
+        fleet.ended.set()
+    assert not any("call_failed" in node.log() for node in nodes)

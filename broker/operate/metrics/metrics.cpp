@@ -77,8 +77,9 @@ std::vector<series> disconnects() {
 }
 
 std::vector<series> drops() {
-  constexpr const char* names[] = {"no_subscriber", "queue_full",    "slow_subscriber", "too_large",
-                                   "session_ended", "not_connected", "memory_full"};
+  constexpr const char* names[] = {"no_subscriber", "queue_full",    "slow_subscriber",
+                                   "too_large",     "session_ended", "not_connected",
+                                   "memory_full",   "session_failed"};
   static_assert(std::size(names) == drop_reasons);
   std::vector<series> out;
   for (size_t i = 0; i < drop_reasons; ++i)

@@ -6,6 +6,7 @@ metadata:
 spec:
   instances: 3
   primaryUpdateMethod: switchover
+  smartShutdownTimeout: 5       # nodes never close their connections, and get no new ones meanwhile
   affinity: {podAntiAffinityType: required}
   bootstrap:
     initdb: {database: dunlin, owner: dunlin}
@@ -18,7 +19,9 @@ spec:
     parameters:
       max_connections: "200"    # ten nodes, one more in a rollout, and the backends of lost nodes
       shared_buffers: 1GB
+      min_wal_size: 1GB         # creating a WAL segment delays all commits
       max_wal_size: 4GB
+      max_slot_wal_keep_size: 10GB  # a lost standby must not fill the disk of the primary
       hot_standby_feedback: "off"   # a long query on a standby would block vacuum on the primary
   resources:
     requests: {cpu: "2", memory: 4Gi}

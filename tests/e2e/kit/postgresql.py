@@ -39,6 +39,19 @@ def process_state(pid):
         return ""
 
 
+def programs():
+    """The folder of PostgreSQL's programs, as cluster.sh chooses it."""
+    installed = Path("/usr/lib/postgresql").glob("*/bin")
+    chosen = os.environ.get("POSTGRESQL_BIN")
+    return Path(chosen or max(installed, key=lambda p: float(p.parent.name)))
+
+
+def as_server_user(*command):
+    """Servers refuse to run as root."""
+    switch = ["setpriv", "--reuid=postgres", "--regid=postgres", "--clear-groups"]
+    return [*(switch if os.getuid() == 0 else []), *map(str, command)]
+
+
 class PostgreSQL:
     """A primary and its synchronous standbys. A server is known by its port."""
 
@@ -94,6 +107,27 @@ class PostgreSQL:
     def sql(self, statement, database="postgres"):
         """As superuser on the primary. Returns rows as lines, with | between columns."""
         return self.script("sql", "-d", database, "-c", statement)
+
+    @property
+    def password(self):
+        """Of the superuser."""
+        return (self.folder / "password").read_text().strip()
+
+    def run(self, command):
+        """In the servers' folder, with the superuser's password."""
+        env = os.environ | {"PGPASSWORD": self.password}
+        done = subprocess.run(command, cwd=self.folder, env=env, capture_output=True, text=True)
+        assert done.returncode == 0, f"{command}: {done.stdout}{done.stderr}"
+
+    def client(self, program, *arguments):
+        """Runs pg_dump or the like as superuser on the primary."""
+        login = ["-h", "127.0.0.1", "-p", str(self.primary), "-U", "postgres"]
+        self.run([programs() / program, *login, *arguments])
+
+    def psql(self, database):
+        """A process that reads statements; its transaction ends with its input."""
+        command = [SCRIPT, "sql", self.folder, "-d", database]
+        return subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
 
     def database(self):
         return Database(self, self.script("database", f"dunlin{next(self.numbers)}"))

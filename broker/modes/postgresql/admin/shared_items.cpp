@@ -9,10 +9,11 @@
 namespace dunlin {
 namespace {
 
-auto if_committed(std::function<void()> f) {
-  return [f = std::move(f)](const absl::StatusOr<std::string>& result) {
+postgresql::lane::write_callback if_committed(std::function<void()> f) {
+  auto done = [f = std::move(f)](const absl::StatusOr<std::string>& result) {
     if (result.ok()) f();
   };
+  return {std::move(done), postgresql::call_mode::repeat};
 }
 
 }  // namespace
@@ -72,7 +73,8 @@ void shared_items::read_page() {
     });
   };
   db_.kept().read("load_items",
-                  postgresql::parameters(static_cast<int32_t>(family_), version_, page), received);
+                  postgresql::parameters(static_cast<int32_t>(family_), version_, page),
+                  {received, postgresql::call_mode::postpone});
 }
 
 }  // namespace dunlin

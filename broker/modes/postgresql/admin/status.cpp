@@ -177,7 +177,11 @@ operate::database_facts database_status::facts() const {
                             .oldest_snapshot_s = h.oldest_snapshot_s,
                             .oldest_snapshot_transactions = h.oldest_snapshot_transactions,
                             .queued_bytes = h.queued_bytes,
-                            .bytes_max = bytes_max_};
+                            .bytes_max = bytes_max_,
+                            .unsafe_settings = h.unsafe_settings,
+                            .failed_sessions = h.failed_sessions};
+  // While no commit is confirmed, the standby that the settings require may be missing.
+  if (!h.has_lease && h.synchronous_standby.value_or(false)) f.synchronous_standby.reset();
   if (const uint64_t deadline_ms = db_.lease_deadline_ms(); deadline_ms != 0)
     f.heartbeat_age_ms = postgresql::boot_clock_ms() + lease_duration_ms - deadline_ms;
   for (const auto& lane : db_.lanes())

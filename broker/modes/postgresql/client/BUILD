@@ -24,5 +24,6 @@ dunlin_library(
         "//base",
         "//third_party:absl_status",
         "//third_party:libpq",
+        "//third_party:openssl",
     ],
 )

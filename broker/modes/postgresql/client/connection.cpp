@@ -1,6 +1,7 @@
 #include "broker/modes/postgresql/client/connection.hpp"
 
 #include <netdb.h>
+#include <openssl/ssl.h>
 #include <poll.h>
 #include <postgresql/libpq-fe.h>
 #include <sys/eventfd.h>
@@ -12,79 +13,16 @@
 #include <fstream>
 #include <utility>
 
+#include "broker/modes/postgresql/client/errors.hpp"
+
 namespace dunlin::postgresql {
 namespace {
 
-std::string_view or_empty(const char* s) { return s != nullptr ? s : ""; }
-
-std::string one_line(std::string_view message) {
-  std::string line;
-  for (const char c : message)
-    if (c != '\n' && c != '\t' && c != ' ')
-      line += c;
-    else if (!line.empty() && line.back() != ' ')
-      line += ' ';
-  if (line.ends_with(' ')) line.pop_back();
-  return line;
-}
-
-// libpq has no SQLSTATE for a failed connection, only text.
-std::string_view connection_hint(std::string_view message) {
-  constexpr std::pair<std::string_view, std::string_view> hints[] = {
-      {"password", "check the user in store.postgresql.url and store.postgresql.password_file"},
-      {"pg_hba.conf", "allow this host and user in the server's pg_hba.conf"},
-      {"does not exist", "create the role and the database, or correct store.postgresql.url"},
-      {"permission denied", "grant the role CONNECT on the database"},
-      {"too many", "raise max_connections: each node needs 7"},
-      {"connection slots", "raise max_connections: each node needs 7"},
-      {"read-only",
-       "no listed server accepts writes: promote a standby, or add the primary to "
-       "store.postgresql.url"}};
-  for (const auto& [symptom, hint] : hints)
-    if (message.find(symptom) != std::string_view::npos) return hint;
-  return "check that PostgreSQL is running and that store.postgresql.url names it";
-}
-
-// The codes that begin with DN are raised by sql/10_nodes.sql.
-absl::Status status_of(const PGresult* result) {
-  using enum absl::StatusCode;
-  struct meaning {
-    std::string_view sqlstate;  // or its class
-    absl::StatusCode code;
-    std::string_view hint;
-  };
-  constexpr meaning meanings[] = {
-      {"DN001", kFailedPrecondition, ""},
-      {"DN002", kDataLoss, ""},
-      {"DN003", kUnavailable, ""},
-      {"25006", kUnavailable,
-       "the server is read-only: promote it, or add the primary to store.postgresql.url"},
-      {"42501", kUnavailable,
-       "the role needs CREATE on the database, and must own the schemas named dunlin*"},
-      {"53100", kUnavailable, "the database's disk is full: free space or enlarge the volume"},
-      {"55P03", kAborted, ""},
-      {"40", kAborted, ""},
-      {"08", kUnavailable, ""},
-      {"53", kUnavailable, ""},
-      {"57", kUnavailable, ""},
-      {"58", kUnavailable, ""},
-      {"3F000", kNotFound, ""},
-      {"42P01", kNotFound, ""},
-      {"42883", kNotFound, ""}};
-  const std::string sqlstate(or_empty(PQresultErrorField(result, PG_DIAG_SQLSTATE)));
-  if (sqlstate.empty())
-    return absl::UnavailableError("lost the connection to PostgreSQL: " +
-                                  one_line(PQresultErrorMessage(result)));
-  // Without the detail, which may quote a row.
-  std::string message = one_line(or_empty(PQresultErrorField(result, PG_DIAG_MESSAGE_PRIMARY)));
-  if (!sqlstate.starts_with("DN")) message += " (SQLSTATE " + sqlstate + ")";
-  for (const meaning& m : meanings)
-    if (sqlstate.starts_with(m.sqlstate))
-      return {m.code, m.hint.empty() ? message : message + "; " + std::string(m.hint)};
-  const std::string_view context = or_empty(PQresultErrorField(result, PG_DIAG_CONTEXT));
-  const size_t function = context.find("PL/pgSQL function");
-  if (function != std::string_view::npos) message += " in " + one_line(context.substr(function));
-  return absl::InternalError(message);
+// libpq reads at most its free buffer space, which can leave the end of a TLS record in OpenSSL,
+// where poll() does not see it.
+bool has_decrypted_input(PGconn* c) {
+  const auto* const tls = static_cast<const SSL*>(PQsslStruct(c, "OpenSSL"));
+  return tls != nullptr && SSL_pending(tls) > 0;
 }
 
 absl::StatusOr<std::string> read_password(const std::string& path) {
@@ -141,32 +79,53 @@ absl::Status connection::open() {
   if (connection_ != nullptr) return absl::OkStatus();
   const auto password = read_password(server_.password_file);
   if (!password.ok()) return password.status();
-  // The URL overrides what stands before it. libpq ignores empty values.
-  const std::pair<const char*, const char*> settings[] = {
-      {"connect_timeout", "2"},        {"target_session_attrs", "read-write"},
-      {"keepalives_idle", "5"},        {"keepalives_interval", "1"},
-      {"tcp_user_timeout", "10000"},   {"fallback_application_name", name_.c_str()},
-      {"dbname", server_.url.c_str()}, {"password", password->c_str()},
-      {"client_encoding", "UTF8"},     {nullptr, nullptr}};
+  std::string reasons;
+  for (host_settings& settings : settings_by_host(server_.url)) {
+    if (!password->empty()) settings["password"] = *password;
+    const absl::Status opened = open_host(std::move(settings));
+    if (opened.ok()) return opened;
+    close();
+    if (interrupted_) return absl::CancelledError("the node is stopping");
+    reasons.append(reasons.empty() ? "" : "; ").append(std::string(opened.message()));
+  }
+  return connection_error(reasons);
+}
+
+absl::Status connection::open_host(host_settings settings) {
+  settings.insert({{"connect_timeout", "2"},
+                   {"keepalives_idle", "5"},
+                   {"keepalives_interval", "1"},
+                   {"tcp_user_timeout", "10000"},
+                   {"fallback_application_name", name_}});
+  settings["client_encoding"] = "UTF8";
   std::vector<const char*> names, values;
   for (const auto& [name, value] : settings) {
-    names.push_back(name);
-    values.push_back(value);
+    names.push_back(name.c_str());
+    values.push_back(value.c_str());
   }
-  // Only the blocking call applies connect_timeout to each host in turn.
-  connection_ = PQconnectdbParams(names.data(), values.data(), /*expand_dbname=*/1);
-  if (PQstatus(connection_) != CONNECTION_OK || PQsetnonblocking(connection_, 1) != 0) {
-    const std::string why = one_line(PQerrorMessage(connection_));
-    close();
-    return absl::UnavailableError(why + "; " + std::string(connection_hint(why)));
-  }
+  names.push_back(nullptr);
+  values.push_back(nullptr);
+  // Only the blocking call applies connect_timeout.
+  connection_ = PQconnectdbParams(names.data(), values.data(), /*expand_dbname=*/0);
+  if (PQstatus(connection_) != CONNECTION_OK || PQsetnonblocking(connection_, 1) != 0)
+    return absl::UnavailableError(one_line(PQerrorMessage(connection_)));
+  PQsetErrorVerbosity(connection_, PQERRORS_TERSE);  // the context would quote the SQL
   PQsetNoticeReceiver(
       connection_,
       [](void* self, const PGresult* notice) {
-        if (or_empty(PQresultErrorField(notice, PG_DIAG_SOURCE_FUNCTION)) == "SyncRepWaitForLSN")
+        const char* const source = PQresultErrorField(notice, PG_DIAG_SOURCE_FUNCTION);
+        if (source != nullptr && std::string_view(source) == "SyncRepWaitForLSN")
           static_cast<connection*>(self)->unreplicated_ = true;
       },
       this);
+  // A pooler accepts a client before it has a server for it.
+  const std::string host = std::string(PQhost(connection_)) + ':' + PQport(connection_);
+  if (PQsendQuery(connection_, "SHOW transaction_read_only") == 0) return broken();
+  const auto read_only = collect(call_timeout);
+  if (timed_out_) return absl::UnavailableError(host + " did not respond to the first query");
+  if (!read_only.ok()) return read_only.status();
+  if (read_only->empty() || (*read_only)[0][0].bytes() != "off")
+    return absl::UnavailableError(host + " is read-only");
   return absl::OkStatus();
 }
 
@@ -181,6 +140,10 @@ absl::Status connection::await(deadline until) {
     const int unsent = PQflush(connection_);
     if (unsent < 0) return broken();
     if (PQisBusy(connection_) == 0) return absl::OkStatus();
+    if (has_decrypted_input(connection_)) {
+      if (PQconsumeInput(connection_) == 0) return broken();
+      continue;
+    }
     const auto left =
         std::chrono::ceil<std::chrono::milliseconds>(until - std::chrono::steady_clock::now());
     pollfd watched[] = {

@@ -12,7 +12,9 @@
 // | DataLoss           | the database has lost commits                                        |
 // | NotFound           | a schema, table or function does not exist                           |
 // | Cancelled          | interrupt() was called                                               |
-// | Internal           | any other SQL error                                                  |
+// | AlreadyExists      | a trial has succeeded and was rolled back (lane.hpp)                 |
+// | Internal           | a data error, which may depend on the rows that the statement uses:  |
+// |                    | damage, a limit, a constraint, a trigger, or any unknown SQLSTATE    |
 //
 // Messages say what to do, and never contain the password.
 #pragma once
@@ -23,6 +25,7 @@
 #include <chrono>
 #include <string>
 
+#include "broker/modes/postgresql/client/hosts.hpp"
 #include "broker/modes/postgresql/client/parameters.hpp"
 #include "broker/modes/postgresql/client/rows.hpp"
 
@@ -45,6 +48,10 @@ class connection {
   connection& operator=(const connection&) = delete;
   ~connection();
 
+  // Connects to the first host that responds and accepts writes, unless the connection is open.
+  absl::Status open();
+  bool is_open() const { return connection_ != nullptr; }
+
   // One statement, in one round trip. On a timeout the connection is closed and the statement is
   // not cancelled, because a cancelled COMMIT reports success without a standby.
   absl::StatusOr<rows> execute(const std::string& sql, const parameters& arguments = {},
@@ -62,7 +69,7 @@ class connection {
 
  private:
   using deadline = std::chrono::steady_clock::time_point;
-  absl::Status open();
+  absl::Status open_host(host_settings settings);
   absl::Status broken();
   absl::Status await(deadline until);
   absl::StatusOr<rows> collect(std::chrono::milliseconds timeout);

@@ -2,17 +2,21 @@
 
 #include <pthread.h>
 
+#include <algorithm>
 #include <cstdlib>
 #include <ctime>
 
 #include "base/crypto.hpp"
 #include "base/log.hpp"
 #include "base/log_writer.hpp"
+#include "base/utf8.hpp"
 
 namespace dunlin::postgresql {
 namespace {
 
 constexpr uint64_t inspect_every_ms = 5'000;
+constexpr uint64_t lane_failing_ms_max = 2'000;
+constexpr int32_t failed_sessions_shown = 10;
 constexpr int expel_attempts = 3;  // the first one may only end a backend that is in the way
 
 // Random, so that a node cannot write through the lanes of another process that got the same id
@@ -33,6 +37,11 @@ uint64_t boot_clock_ms() {
   timespec now{};
   ::clock_gettime(CLOCK_BOOTTIME, &now);
   return static_cast<uint64_t>(now.tv_sec) * 1000 + static_cast<uint64_t>(now.tv_nsec) / 1'000'000;
+}
+
+std::string to_label(std::string_view bytes) {
+  while (!utf8_valid(bytes)) bytes.remove_suffix(1);
+  return std::string(bytes);
 }
 
 database::database(options o)
@@ -110,14 +119,24 @@ void database::keep_lease() {
   if (!why.ok()) end(why);
 }
 
+// A node that cannot have all its connections keeps none, so that it takes none from the others.
+absl::Status database::connect_lanes() {
+  absl::Status status;
+  for (const auto& l : lanes_)
+    if (status.ok()) status = l->connect();
+  if (status.ok()) return status;
+  for (const auto& l : lanes_) l->disconnect();
+  connection_.close();
+  return status;
+}
+
 absl::Status database::join() {
-  if (absl::Status installed = install_schema(connection_, options_.files); !installed.ok())
-    return installed;
-  if (!options_.cluster_name.empty())
-    if (const auto own = connection_.execute("SELECT " + schema_ + ".check_cluster_name($1)",
-                                             parameters(text{options_.cluster_name}));
-        !own.ok())
-      return own.status();
+  absl::Status status = check_not_replaced(connection_, options_.cluster);
+  if (status.ok()) status = install_schema(connection_, options_.files);
+  if (status.ok()) status = check_cluster(connection_, schema_, options_.cluster);
+  if (status.ok()) status = repair_restore(connection_, schema_);
+  if (status.ok()) status = connect_lanes();
+  if (!status.ok()) return status;
   const auto joined = connection_.execute(
       "SELECT * FROM " + schema_ + ".join_cluster($1,$2,$3,$4)",
       parameters(process_, text{options_.node_name}, static_cast<int32_t>(lanes_.size()),
@@ -130,17 +149,39 @@ absl::Status database::join() {
   return absl::OkStatus();
 }
 
+// Only the loss of the tables is a loss of commits. The functions can be installed again.
+absl::Status database::check_lost_schema() {
+  const auto own = connection_.execute("SELECT EXISTS (SELECT FROM dunlin.node WHERE process = $1)",
+                                       parameters(process_));
+  if (!own.ok() && !absl::IsNotFound(own.status())) return own.status();
+  if (!returned_true(own)) return absl::DataLossError("the database has lost Dunlin's schema");
+  return install_schema(connection_, options_.files);
+}
+
+// Why a lane has had no connection for a while, although the beats have succeeded.
+std::string database::lasting_connection_error() {
+  std::string error;
+  for (const auto& l : lanes_)
+    if (error.empty()) error = l->connection_error();
+  const uint64_t now_ms = boot_clock_ms();
+  if (error.empty() || lane_failing_since_ms_ == 0)
+    lane_failing_since_ms_ = error.empty() ? 0 : now_ms;
+  return now_ms >= lane_failing_since_ms_ + lane_failing_ms_max ? error : "";
+}
+
 absl::Status database::beat() {
+  const std::string lane_error = lasting_connection_error();
+  const bool renews = lane_error.empty();
   std::unique_lock lock(mutex_);
   if (address_.starts_with(':')) address_.insert(0, connection_.local_host());
-  const parameters arguments(process_, confirmed_beat_, routes_seen_, text{address_});
+  const parameters arguments(process_, confirmed_beat_, routes_seen_, text{address_}, renews);
   lock.unlock();
   const auto began = std::chrono::steady_clock::now();
   const uint64_t sent_ms = boot_clock_ms();
   const auto result =
-      connection_.execute("SELECT * FROM " + schema_ + ".beat($1,$2,$3,$4)", arguments);
+      connection_.execute("SELECT * FROM " + schema_ + ".beat($1,$2,$3,$4,$5)", arguments);
   if (absl::IsNotFound(result.status()))
-    return absl::DataLossError("the database has lost Dunlin's schema");
+    if (absl::Status lost = check_lost_schema(); !lost.ok()) return lost;
   if (!result.ok()) return result.status();
   cluster_view seen{node_id_, {}, (*result)[0][6].int64()};
   for (const row r : *result) {
@@ -148,7 +189,7 @@ absl::Status database::beat() {
                           r[3].int64(), r[4].int64(), r[5].boolean()});
     if (seen.nodes.back().id == seen.self) confirmed_beat_ = seen.nodes.back().beat;
   }
-  lease_.confirmed(seen.self, sent_ms, boot_clock_ms(), seen.nodes);
+  renews ? lease_.confirmed(seen.self, sent_ms, boot_clock_ms(), seen.nodes) : lease_.failed();
   const auto bytes = static_cast<uint64_t>(std::max<int64_t>((*result)[0][7].int64(), 0));
   const bool full = options_.bytes_max != 0 && bytes >= options_.bytes_max;
   if (!is_full_.exchange(full) && full)
@@ -164,7 +205,10 @@ absl::Status database::beat() {
   ++beats_;
   health_.queued_bytes = bytes;
   health_.beat_us = (std::chrono::steady_clock::now() - began) / std::chrono::microseconds(1);
-  if (!std::exchange(health_.error, {}).empty()) log::info("database_available");
+  health_.lacks_connections = !renews;
+  if (std::exchange(health_.error, lane_error) != lane_error)
+    renews ? log::info("database_available")
+           : log::error("database_unavailable", {{"error", lane_error}});
   lock.unlock();
   state_changed_.notify_all();
   for (const auto& l : lanes_)
@@ -175,12 +219,12 @@ absl::Status database::beat() {
 void database::report_failure(const absl::Status& why) {
   lease_.failed();
   inspected_ms_ = 0;  // the next server may be another one
+  lane_failing_since_ms_ = 0;
   if (absl::IsCancelled(why)) return;
   if (absl::IsFailedPrecondition(why) || absl::IsDataLoss(why)) return fence(why);
-  std::string error(why.message());
-  if (absl::IsAborted(why))
-    error += "; an earlier commit is still waiting: check that a synchronous standby is connected";
+  const std::string error(why.message());
   const std::lock_guard lock(mutex_);
+  health_.lacks_connections = false;
   if (std::exchange(health_.error, error) != error)
     log::error("database_unavailable", {{"error", error}});
 }
@@ -209,13 +253,27 @@ void database::inspect_server() {
                                           parameters(node_id_.load()));
   if (!result.ok()) return;
   const row r = (*result)[0];
+  const auto failed = connection_.execute("SELECT * FROM " + schema_ + ".failed_sessions($1)",
+                                          parameters(failed_sessions_shown));
   const std::lock_guard lock(mutex_);
-  if (!r[0].boolean() && health_.synchronous_standby.value_or(true))
+  if (failed.ok()) {
+    health_.failed_sessions.clear();
+    for (const row s : *failed)
+      health_.failed_sessions.emplace_back(to_label(s[0].bytes()), s[1].bytes());
+  }
+  const auto reported = std::exchange(health_.unsafe_settings, {});
+  for (const field& setting : r[3].elements())
+    if (std::ranges::count(reported, health_.unsafe_settings.emplace_back(setting.bytes())) == 0)
+      log::warn("database_setting_unsafe",
+                {{"setting", health_.unsafe_settings.back()},
+                 {"hint", "a crash can lose acknowledged messages; restore PostgreSQL's default"}});
+  const bool is_replicated = r[0].boolean() || options_.replicated_storage;
+  if (!is_replicated && health_.synchronous_standby.value_or(true))
     log::warn("database_without_standby",
               {{"hint",
                 "acknowledged messages are on one disk only, and a failover can lose them; set "
                 "synchronous_standby_names"}});
-  health_.synchronous_standby = r[0].boolean();
+  health_.synchronous_standby = is_replicated;
   health_.oldest_snapshot_transactions = static_cast<uint64_t>(r[1].int64());
   health_.oldest_snapshot_s = static_cast<uint64_t>(r[2].int64());
 }
@@ -237,8 +295,7 @@ void database::end(const absl::Status& why) {
                 {"hint",
                  "a backup was restored, or an asynchronous standby was promoted; all nodes exit "
                  "and must be restarted"}});
-    for (int attempt = 0; attempt < expel_attempts; ++attempt)
-      if (returned_true(connection_.execute("SELECT " + schema_ + ".expel_all()"))) break;
+    declare_restored(connection_, schema_).IgnoreError();
   } else {
     log::error("expelled", {{"node_id", node_id_.load()},
                             {"hint",

@@ -9,6 +9,9 @@
 //
 // One thread installs the schema, joins, beats and expels silent nodes. Another one calls the
 // observers, so that a slow observer cannot cost the lease.
+//
+// The lease stands for all lanes: the node joins only when each has a connection, and does not
+// renew the lease while one cannot connect. Errors and locks do not count: all nodes have them.
 #pragma once
 
 #include <atomic>
@@ -22,6 +25,7 @@
 #include <thread>
 #include <vector>
 
+#include "broker/modes/postgresql/client/admission.hpp"
 #include "broker/modes/postgresql/client/lane.hpp"
 #include "broker/modes/postgresql/client/lease.hpp"
 #include "broker/modes/postgresql/client/schema.hpp"
@@ -40,8 +44,11 @@ struct cluster_view {
 
 struct database_health {
   bool has_lease = false;
-  std::string error{};  // why the last beat failed; empty if it succeeded
+  std::string error{};             // why the last beat failed; empty if it succeeded
+  bool lacks_connections = false;  // so the lease is not renewed; `error` says why
   std::optional<bool> synchronous_standby{};
+  std::vector<std::string> unsafe_settings{};
+  std::vector<std::pair<std::string, std::string>> failed_sessions{};  // name and error
   uint64_t oldest_snapshot_transactions = 0;
   uint64_t oldest_snapshot_s = 0;  // among the backends that the role may see
   uint64_t queued_bytes = 0;
@@ -55,8 +62,9 @@ class database {
   struct options {
     server to{};
     std::string node_name{};
-    uint64_t bytes_max = 0;      // 0: unlimited
-    std::string cluster_name{};  // the database of another cluster is refused; empty: any
+    uint64_t bytes_max = 0;  // 0: unlimited
+    cluster_identity cluster{};
+    bool replicated_storage = false;  // stands for a synchronous standby
     lease_times times{};
     std::span<const sql_file> files = sql_files();
   };
@@ -103,7 +111,10 @@ class database {
  private:
   void keep_lease();
   absl::Status join();
+  absl::Status connect_lanes();
   absl::Status beat();
+  absl::Status check_lost_schema();
+  std::string lasting_connection_error();
   void expel_silent_nodes();
   void inspect_server();
   void report_failure(const absl::Status& why);
@@ -124,6 +135,7 @@ class database {
   lease lease_;
   int64_t confirmed_beat_ = 0;
   uint64_t inspected_ms_ = 0;
+  uint64_t lane_failing_since_ms_ = 0;  // while beats have succeeded; 0: all lanes can connect
 
   mutable std::mutex mutex_;
   std::condition_variable wake_beat_, state_changed_;
@@ -141,5 +153,8 @@ class database {
   std::vector<std::unique_ptr<lane>> lanes_;
   std::thread beating_, notifying_;
 };
+
+// A name from the database as valid UTF-8: it may have been cut within a character.
+std::string to_label(std::string_view bytes);
 
 }  // namespace dunlin::postgresql

@@ -12,6 +12,9 @@ namespace {
 // The timeout doubles up to this, so that a call that is merely slow gets through.
 constexpr std::chrono::milliseconds call_timeout_max{80'000};
 
+// Longer than the time between two beats, so that an error that persists is shown without a gap.
+constexpr std::chrono::milliseconds postponed_error_lifetime{2'000};
+
 absl::Status lane_stopped() { return absl::CancelledError("the node is stopping"); }
 
 }  // namespace
@@ -22,12 +25,12 @@ lane::lane(options o)
       thread_([this] { run(); }) {}
 
 void lane::write(std::string_view function, parameters arguments, write_callback done) {
-  submit({kind::write, std::string(function), std::move(arguments),
-          [done = std::move(done)](const absl::StatusOr<rows>& result) {
-            if (!done) return;
-            if (!result.ok()) return done(result.status());
-            done(std::string((*result)[0][0].bytes()));
-          }});
+  auto unpack = [done = std::move(done.done)](const absl::StatusOr<rows>& result) {
+    if (!result.ok()) return done(result.status());
+    done(result->empty() ? std::string() : std::string((*result)[0][0].bytes()));
+  };
+  submit(
+      {kind::write, std::string(function), std::move(arguments), {std::move(unpack), done.mode}});
 }
 
 void lane::read(std::string_view function, parameters arguments, read_callback done) {
@@ -42,21 +45,36 @@ void lane::submit(call c) {
   std::unique_lock lock(mutex_);
   if (stopping_) {
     lock.unlock();
-    return c.done(lane_stopped());
+    return c.done.done(lane_stopped());
   }
   calls_.push_back(std::move(c));
   lock.unlock();
   changed_.notify_one();
 }
 
-void lane::beat_succeeded(int32_t node, int64_t first_serial, int64_t server) {
+void lane::postpone(const absl::Status& why, std::function<void()> again) {
+  const auto now = std::chrono::steady_clock::now();
   const std::lock_guard lock(mutex_);
+  if (now >= postponed_until_ || postponed_error_ != why.message()) {
+    postponed_error_ = std::string(why.message());
+    log::warn("database_call_retried", {{"lane", options_.name}, {"error", postponed_error_}});
+  }
+  postponed_until_ = now + postponed_error_lifetime;
+  postponed_.push_back(std::move(again));
+  ++retries_;
+}
+
+void lane::beat_succeeded(int32_t node, int64_t first_serial, int64_t server) {
+  std::unique_lock lock(mutex_);
   if (std::exchange(server_, server) != server && beats_ > 0) server_changed_ = true;
   if (beats_++ == 0) {
     node_ = node;
     serial_ = first_serial;
   }
   changed_.notify_one();
+  const auto due = std::exchange(postponed_, {});
+  lock.unlock();
+  for (const auto& again : due) again();
 }
 
 void lane::stop() {
@@ -80,7 +98,7 @@ void lane::run() {
     const bool reconnects = std::exchange(server_changed_, false);
     lock.unlock();
     if (reconnects) connection_.close();
-    next.done(execute(next));
+    execute(std::move(next));
   }
 }
 
@@ -94,7 +112,13 @@ bool lane::await_beat(bool next) {
 
 std::string lane::error() const {
   const std::lock_guard lock(mutex_);
-  return error_;
+  const bool is_postponed = std::chrono::steady_clock::now() < postponed_until_;
+  return error_.empty() && is_postponed ? postponed_error_ : error_;
+}
+
+std::string lane::connection_error() const {
+  const std::lock_guard lock(mutex_);
+  return connection_error_;
 }
 
 bool lane::set_error(std::string why) {
@@ -103,66 +127,102 @@ bool lane::set_error(std::string why) {
   return error_ != why;
 }
 
+parameters lane::leading_arguments(const call& c) const {
+  if (c.writes()) return parameters(node_, options_.number, serial_ + 1);
+  return c.is == kind::write ? parameters(node_) : parameters();
+}
+
+// The call has its leading arguments.
 std::string lane::statement_of(const call& c) const {
   const std::string in = options_.schema + '.';
-  const size_t fence_arguments = c.writes() ? 3 : 0;
-  std::string list = c.writes() ? "$1" : "";
+  std::string list;
   for (size_t i = 1; i <= c.arguments.values().size(); ++i)
-    list += (list.empty() ? "$" : ",$") + std::to_string(fence_arguments + i);
+    if (!c.writes() || (i != 2 && i != 3)) list += (list.empty() ? "$" : ",$") + std::to_string(i);
   const std::string function = in + c.function + '(' + list + ')';
   if (c.is == kind::unconfirmed_read) return "SELECT * FROM " + function;
   // The subquery is evaluated once, also when there are no rows.
-  if (!c.writes()) return "SELECT * FROM " + function + " WHERE (SELECT " + in + "confirm())";
+  if (c.is == kind::read)
+    return "SELECT * FROM " + function + " WHERE (SELECT " + in + "confirm())";
+  if (!c.writes()) return "SELECT " + in + "roll_back(" + function + ')';
   return "SELECT CASE WHEN " + in + "enter($1,$2,$3) THEN " + in + "finish($1,$2,$3," + function +
          ") ELSE " + in + "former_result($1,$2) END";
 }
 
-absl::StatusOr<rows> lane::repeat(const std::string& sql, const parameters& arguments,
-                                  bool& uncertain) {
-  for (auto timeout = call_timeout;; ++retries_) {
-    auto result = connection_.execute(sql, arguments, timeout);
-    if (absl::IsAborted(result.status())) continue;
-    if (!absl::IsUnavailable(result.status())) {
-      if (uncertain) set_error({});
+absl::Status lane::connect_for_call() {
+  if (connection_.is_open()) return absl::OkStatus();
+  absl::Status opened = connection_.open();
+  const std::lock_guard lock(mutex_);
+  connection_error_ = std::string(opened.message());
+  return opened;
+}
+
+absl::StatusOr<rows> lane::repeat(const call& c, bool& uncertain) {
+  const std::string sql = statement_of(c);
+  bool reported = false, was_idle = connection_.is_open();
+  for (auto timeout = call_timeout;; ++retries_, was_idle = false) {
+    const absl::Status opened = connect_for_call();
+    auto result = opened.ok() ? connection_.execute(sql, c.arguments, timeout) : opened;
+    const absl::Status& status = result.status();
+    const bool is_rolled_back = absl::IsAborted(status);
+    // If the schema is gone, a beat restores its functions or ends the process.
+    if (!is_rolled_back && !absl::IsUnavailable(status) && !absl::IsNotFound(status) &&
+        !(absl::IsInternal(status) && c.done.mode == call_mode::repeat)) {
+      if (reported) set_error({});
       return result;
     }
-    uncertain = true;
-    if (connection_.timed_out()) timeout = std::min(2 * timeout, call_timeout_max);
-    if (const std::string why(result.status().message()); set_error(why))
+    uncertain = uncertain || absl::IsUnavailable(status);
+    if (connection_.timed_out() && opened.ok()) timeout = std::min(2 * timeout, call_timeout_max);
+    // A deadlock is routine, and so is a connection that the server has closed while it was idle.
+    if (is_rolled_back ? status.message().find("55P03") == std::string::npos
+                       : was_idle && absl::IsUnavailable(status) && !connection_.timed_out())
+      continue;
+    reported = true;
+    if (const std::string why(status.message()); set_error(why))
       log::warn("database_call_retried", {{"lane", options_.name}, {"error", why}});
     // Retrying sooner would leave a backend behind each time, and use up max_connections.
-    if (!await_beat(/*next=*/true)) return lane_stopped();
+    if (!is_rolled_back && !await_beat(/*next=*/true)) return lane_stopped();
   }
 }
 
-absl::StatusOr<rows> lane::execute(call& c) {
-  if (!await_beat(/*next=*/false)) return lane_stopped();
-  const auto began = std::chrono::steady_clock::now();
-  const std::string sql = statement_of(c);
-  parameters arguments =
-      c.writes() ? parameters(node_, options_.number, serial_ + 1) : parameters();
-  arguments.add(std::move(c.arguments));
+// An abandoned attempt of a failed write may still commit. Returns its result if it has, and
+// otherwise `failure`, once it no longer can.
+absl::StatusOr<rows> lane::forfeit(const absl::Status& failure) {
+  call c{kind::write, "forfeit", {}, {[](const absl::StatusOr<rows>&) {}, call_mode::repeat}};
+  c.arguments = leading_arguments(c);
   bool uncertain = false;
-  auto result = repeat(sql, arguments, uncertain);
-  const absl::Status& status = result.status();
-  // A beat ends the process if the schema is gone. The first may have begun before this call.
-  if (absl::IsNotFound(status) && !(await_beat(/*next=*/true) && await_beat(/*next=*/true)))
-    return lane_stopped();
+  auto result = repeat(c, uncertain);
+  if (!result.ok() || (*result)[0][0].bytes() != "forfeited") return result;
+  ++serial_;
+  return failure;
+}
+
+void lane::execute(call c) {
+  if (!await_beat(/*next=*/false)) return c.done.done(lane_stopped());
+  const auto began = std::chrono::steady_clock::now();
+  parameters all = leading_arguments(c);
+  const size_t leading = all.values().size();
+  c.arguments = std::move(all.add(std::move(c.arguments)));
+  bool uncertain = false;
+  auto result = repeat(c, uncertain);
+  if (absl::IsInternal(result.status()) && c.writes() && uncertain)
+    result = forfeit(result.status());
+  const absl::Status status = result.status();
   if (status.ok()) {
     if (c.writes()) ++serial_;
     latency_.add(std::chrono::nanoseconds(std::chrono::steady_clock::now() - began).count());
+  } else if (absl::IsAlreadyExists(status)) {
+    result = rows();
   } else if (absl::IsFailedPrecondition(status) || absl::IsDataLoss(status)) {
     options_.on_fenced(status);
-    return absl::CancelledError(status.message());
-  } else if (!absl::IsCancelled(status)) {
+    result = absl::CancelledError(status.message());
+  } else if (absl::IsInternal(status) && c.done.mode == call_mode::postpone) {
+    c.arguments = c.arguments.split_off(leading);
+    return postpone(status, [this, c = std::move(c)]() mutable { submit(std::move(c)); });
+  } else if (absl::IsInternal(status) && c.done.mode == call_mode::fail) {
     log::error("database_call_failed",
                {{"function", c.function}, {"error", std::string(status.message())}});
-    // An abandoned attempt may still commit, and must not pass for the next call.
-    call use_up_serial{kind::write, "write_nothing", {}, {}};
-    if (c.writes() && uncertain && c.function != use_up_serial.function)
-      execute(use_up_serial).IgnoreError();
   }
-  return result;
+  c.done.done(std::move(result));
 }
 
 }  // namespace dunlin::postgresql

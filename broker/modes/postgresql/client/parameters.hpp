@@ -162,6 +162,14 @@ class parameters {
     return *this;
   }
 
+  // Returns the values from `first` on, and keeps the others.
+  parameters split_off(size_t first) {
+    parameters rest;
+    for (size_t i = first; i < values_.size(); ++i) rest.values_.push_back(std::move(values_[i]));
+    values_.resize(first);
+    return rest;
+  }
+
   const std::vector<value>& values() const { return values_; }
 
  private:

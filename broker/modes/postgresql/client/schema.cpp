@@ -39,6 +39,7 @@ std::string execute_statement(std::string_view sql) {
 // The lock timeout keeps backends from piling up behind a commit that waits for a standby.
 constexpr std::string_view install_prologue = R"(
 SET LOCAL lock_timeout = '3s';
+SET LOCAL statement_timeout = 0;
 SELECT pg_advisory_xact_lock(1685417580, 0);
 DO $install$
 DECLARE applied text; f regprocedure;
@@ -60,6 +61,15 @@ std::string migration_step(const sql_file& file) {
          "database' USING ERRCODE = 'DN003'; END IF;\n";
 }
 
+std::string owner_prologue(const std::string& schema, std::string_view owner) {
+  std::string role = "\"";
+  for (const char c : owner) role.append(c == '"' ? 2 : 1, c);
+  role += '"';
+  return "CREATE SCHEMA IF NOT EXISTS dunlin AUTHORIZATION " + role +
+         ";\nCREATE SCHEMA IF NOT EXISTS " + schema + " AUTHORIZATION " + role +
+         ";\nSET LOCAL ROLE " + role + ';';
+}
+
 }  // namespace
 
 std::string function_schema(std::span<const sql_file> files) {
@@ -68,22 +78,32 @@ std::string function_schema(std::span<const sql_file> files) {
   return "dunlin_v" + std::to_string(schema_version) + "_" + digest_of(all);
 }
 
-absl::Status install_schema(connection& c, std::span<const sql_file> files) {
+std::string install_script(std::span<const sql_file> files, std::string_view owner) {
   const std::string schema = function_schema(files);
-  std::string script(install_prologue);
+  std::string script = owner.empty() ? "" : owner_prologue(schema, owner);
+  script += install_prologue;
   for (const sql_file& file : files) script += migration_step(file);
   script += "IF (SELECT oldest_reader FROM cluster) > " + std::to_string(schema_version) +
             " THEN RAISE 'a newer release of Dunlin has upgraded the schema; upgrade this node' "
             "USING ERRCODE = 'DN003'; END IF;\n";
-  script += "IF to_regnamespace('" + schema + "') IS NOT NULL THEN RETURN; END IF;\n";
-  script += "CREATE SCHEMA " + schema + "; SET LOCAL search_path = " + schema + ", dunlin;\n";
+  script += "IF to_regnamespace('" + schema + "') IS NULL THEN CREATE SCHEMA " + schema + ";\n";
+  script += "ELSIF to_regproc('" + schema + ".beat') IS NOT NULL THEN RETURN; END IF;\n";
+  script += "SET LOCAL search_path = " + schema + ", dunlin;\n";
   for (const sql_file& file : files) script += execute_statement(functions_of(file));
   // A plan that cannot avoid a disabled scan type looks costly enough to be compiled each time.
   script += "FOR f IN SELECT oid FROM pg_proc WHERE pronamespace = '" + schema +
             "'::regnamespace AND obj_description(oid, 'pg_proc') IS DISTINCT FROM 'inherits' "
             "LOOP EXECUTE format('ALTER FUNCTION %s SET search_path = " +
-            schema + ", dunlin SET jit = off', f); END LOOP;\nEND $install$";
-  return c.execute_script(script, install_timeout);
+            schema + ", dunlin SET jit = off', f);\n";
+  // Without a lock timeout, each attempt that the node gives up would leave a backend waiting.
+  script +=
+      "IF (SELECT proconfig::text NOT LIKE '%lock_timeout%' FROM pg_proc WHERE oid = f) THEN "
+      "EXECUTE format('ALTER FUNCTION %s SET lock_timeout = 3000', f); END IF;\n";
+  return script + "END LOOP;\nEND $install$";
+}
+
+absl::Status install_schema(connection& c, std::span<const sql_file> files) {
+  return c.execute_script(install_script(files), install_timeout);
 }
 
 }  // namespace dunlin::postgresql

@@ -6,9 +6,10 @@
 // - The rest runs once for each release, in a schema that is named after a hash of the functions.
 //   So nodes of two releases work on the same tables, each with its own functions.
 //
-// Every function gets the search path of both schemas, and runs without JIT compilation. Switching
-// these settings costs more than a small function does, so one with the comment 'inherits' keeps
-// those of its caller. If nodes call it directly, it must qualify its names.
+// Every function gets the search path of both schemas and a lock timeout, and runs without JIT
+// compilation. Switching these settings costs more than a small function does, so one with the
+// comment 'inherits' keeps those of its caller. If nodes call it directly, it must qualify its
+// names.
 #pragma once
 
 #include <absl/status/status.h>
@@ -32,6 +33,10 @@ inline constexpr int32_t schema_version = 1;
 
 // For example "dunlin_v1_0123456789ab".
 std::string function_schema(std::span<const sql_file> files = sql_files());
+
+// The script of install_schema(). With an `owner` it is for a DBA: it creates both schemas for that
+// role, which then needs no CREATE on the database.
+std::string install_script(std::span<const sql_file> files, std::string_view owner = {});
 
 // Does what is missing, in one transaction. Several nodes may call it at once.
 absl::Status install_schema(connection& c, std::span<const sql_file> files = sql_files());

@@ -40,6 +40,12 @@ void supersede(pending_connect& earlier, pending_connect& later) {
   drop_connect(std::move(earlier.what.connection));
 }
 
+void refuse_failed(pending_connect& c, node_context& node) {
+  if (c.what.connection)
+    refuse_connect(std::move(c.what.connection), node, c.what.request,
+                   {mqtt::reason::server_unavailable, "its session has failed in the database"});
+}
+
 // Calls `done`, on any thread, when the status rules have spooled the client's events so far.
 void when_events_are_spooled(const node_context& node, std::string_view client_id,
                              std::function<void()> done) {
@@ -142,6 +148,10 @@ void claims::claimed(const claim_result& r) {
   const key id = r.granted.id;
   entry& e = entries_.at(id);
   known_claim_ = std::max(known_claim_, r.granted.claim);
+  if (r.outcome == claim_outcome::failed) {
+    refuse_failed(*std::exchange(e.admitted, nullptr), co_.node());
+    return advance(id);
+  }
   if (r.outcome == claim_outcome::busy || r.outcome == claim_outcome::outdated) {
     requeue(e, std::exchange(e.admitted, nullptr));
     if (r.outcome == claim_outcome::busy && r.owner != co_.view().self && !e.freed_early) {
@@ -179,7 +189,7 @@ void claims::send_loads() {
 }
 
 void claims::loaded(session_row row) {
-  entries_.at(row.id).client_id = row.client_id;
+  if (!row.failed) entries_.at(row.id).client_id = row.client_id;
   co_.when_leased(
       [this, row = std::make_shared<const session_row>(std::move(row))] { open(row->id, row); });
 }
@@ -190,6 +200,10 @@ void claims::open(const key& id, const std::shared_ptr<const session_row>& row) 
   const bool for_client = e.admitted && !e.swept;
   const auto c = for_client ? std::exchange(e.admitted, nullptr) : nullptr;
   session_link::setup setup{.granted = *e.held, .row = row, .resumed = e.resumed};
+  if (row->failed) {
+    if (c) refuse_failed(*c, co_.node());
+    return release({.of = setup.granted});
+  }
   if (c && is_abandoned(*c)) {
     drop_connect(std::move(c->what.connection));
     return release({.of = setup.granted});

@@ -28,7 +28,8 @@ void drops::add(const owner_drops& d) {
 
 void drops::count(const append_result& r) {
   auto& counters = co_.home().count();
-  counters.published.add(r.expired + r.dropped);
+  counters.published.add(r.expired + r.dropped + r.for_failed_sessions);
+  counters.dropped[metrics::drop_reason::session_failed].add(r.for_failed_sessions);
   counters.expired.add(r.expired);
   counters.dropped[metrics::drop_reason::queue_full].add(r.dropped);
   if (r.dropped == 0) return;

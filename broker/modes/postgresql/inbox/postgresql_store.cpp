@@ -6,9 +6,8 @@
 #include <cstring>
 
 #include "base/bytes.hpp"
-#include "base/log.hpp"
-#include "base/log_writer.hpp"
 #include "base/wall_clock.hpp"
+#include "broker/modes/postgresql/inbox/containing_store.hpp"
 #include "broker/mqtt/topic.hpp"
 
 namespace dunlin::inbox {
@@ -75,30 +74,14 @@ class result_reader {
   byte_reader in_;
 };
 
-// A lane fails only when the node stops, or for a bug in the SQL. After such a bug the node's
-// memory no longer agrees with the database, which has everything that was acknowledged.
-bool succeeded(const absl::Status& s) {
-  if (s.ok() || absl::IsCancelled(s)) return s.ok();
-  log::error("session_call_failed", {{"why", std::string(s.message())},
-                                     {"hint", "the node exits; please report this bug"}});
-  log::flush();
-  std::quick_exit(1);
-}
-
-template <class T, class Decode>
-postgresql::lane::write_callback decoded_write(shared_store::reply<T> done, Decode decode) {
-  return [done = std::move(done), decode](const absl::StatusOr<std::string>& result) {
-    if (!succeeded(result.status())) return;
-    result_reader in(*result);
-    done(decode(in));
+// A call has no reply if the node stops, if it has failed, or if it was a trial.
+template <class Result, class F>
+postgresql::completion<Result> on_success(const attempt& how, F f) {
+  auto done = [how, f = std::move(f)](const absl::StatusOr<Result>& result) {
+    if (result.ok() && how.mode != postgresql::call_mode::trial) return f(*result);
+    if (how.ended && !absl::IsCancelled(result.status())) how.ended(result.status());
   };
-}
-
-template <class T, class Decode>
-postgresql::lane::read_callback decoded_read(shared_store::reply<T> done, Decode decode) {
-  return [done = std::move(done), decode](const absl::StatusOr<rows>& result) {
-    if (succeeded(result.status())) done(decode(*result));
-  };
+  return {std::move(done), how.mode};
 }
 
 uint64_t unsigned_of(const field& f) { return static_cast<uint64_t>(f.int64()); }
@@ -175,9 +158,14 @@ int64_t as_limit(uint64_t limit) {
   return static_cast<int64_t>(std::min<uint64_t>(limit, uint64_t{1} << 60));
 }
 
-class postgresql_store final : public shared_store {
+class postgresql_store : public shared_store {
  public:
   explicit postgresql_store(postgresql::database& db) : db_(db) {}
+  postgresql_store with(attempt how) const {
+    postgresql_store copy = *this;
+    copy.how_ = std::move(how);
+    return copy;
+  }
 
   bool has_lease() const override { return db_.has_lease(); }
   bool is_full() const override { return db_.is_full(); }
@@ -213,7 +201,22 @@ class postgresql_store final : public shared_store {
   postgresql::lane& match_reader() { return db_.reader(0); }
   postgresql::lane& session_reader() { return db_.reader(1); }
 
+  template <class T, class Decode>
+  postgresql::lane::write_callback decoded_write(reply<T> done, Decode decode) const {
+    return on_success<std::string>(how_,
+                                   [done = std::move(done), decode](const std::string& bytes) {
+                                     result_reader in(bytes);
+                                     done(decode(in));
+                                   });
+  }
+  template <class T, class Decode>
+  postgresql::lane::read_callback decoded_read(reply<T> done, Decode decode) const {
+    return on_success<rows>(
+        how_, [done = std::move(done), decode](const rows& all) { done(decode(all)); });
+  }
+
   postgresql::database& db_;
+  attempt how_;
   // Of the last load_routes(). The lane may outlive the store.
   struct loaded_routes {
     std::atomic<int64_t> version{-1}, server{0};
@@ -401,8 +404,7 @@ void postgresql_store::settle_drops(std::vector<owner_drops> all, bool sweeps,
 }
 
 void postgresql_store::note_deletion(const key& id) {
-  db_.sessions().write("note_deletion", parameters(id),
-                       [](const absl::StatusOr<std::string>& r) { succeeded(r.status()); });
+  db_.sessions().write("note_deletion", parameters(id), [](const absl::StatusOr<std::string>&) {});
 }
 
 void postgresql_store::keep(std::vector<retained_row> retained, std::vector<delayed_row> delayed,
@@ -455,8 +457,9 @@ void postgresql_store::load_delayed(std::vector<int64_t> ids,
 
 }  // namespace
 
-std::unique_ptr<shared_store> make_postgresql_store(postgresql::database& db) {
-  return std::make_unique<postgresql_store>(db);
+std::unique_ptr<shared_store> make_postgresql_store(postgresql::database& db,
+                                                    failure_handler on_failure) {
+  return std::make_unique<containing_store<postgresql_store>>(db, std::move(on_failure));
 }
 
 parameters subscribe_parameters(const std::vector<subscription_change>& changes) {

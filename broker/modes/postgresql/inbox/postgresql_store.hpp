@@ -3,11 +3,13 @@
 
 #include <memory>
 
+#include "broker/modes/postgresql/inbox/fault_search.hpp"
 #include "broker/modes/postgresql/inbox/store.hpp"
 
 namespace dunlin::inbox {
 
-std::unique_ptr<shared_store> make_postgresql_store(postgresql::database& db);
+std::unique_ptr<shared_store> make_postgresql_store(postgresql::database& db,
+                                                    failure_handler on_failure = {});
 
 // From the columns of the table `subscription`.
 core::subscription decode_subscription(int32_t options, int32_t identifier);

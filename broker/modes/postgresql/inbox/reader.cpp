@@ -87,7 +87,8 @@ void reader::polled(const std::vector<asker>& askers, poll_result result) {
   absl::flat_hash_map<int64_t, std::vector<chunk>> fetched;
   for (chunk& c : result.fetched) fetched[c.queue].push_back(std::move(c));
   for (const auto& [queue, who] : askers)
-    to_session(who, [found = std::move(fetched[queue])](session_link& s) { s.fetched(found); });
+    if (std::ranges::count(result.failed, queue) == 0)  // it would take the queue for empty
+      to_session(who, [found = std::move(fetched[queue])](session_link& s) { s.fetched(found); });
   for (chunk& c : result.announced) announce(std::move(c));
   for (const grant& g : result.revoked) co_.claims().revoke(g);
   for (const key& id : result.freed) co_.claims().freed(id);

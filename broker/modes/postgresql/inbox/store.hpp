@@ -1,8 +1,9 @@
 // The database's calls for sessions, as plain values and callbacks. postgresql_store.hpp implements
 // it with broker/modes/postgresql/sql/2*.sql.
 //
-// Each call is one transaction, happens exactly once, and is repeated through outages, so there are
-// no errors here. A callback runs on any thread, or never if the node stops. These calls commit in
+// Each call is one transaction, happens exactly once, and is repeated through outages and errors.
+// Only a session whose own rows cause an error is left out (containing_store.hpp). A callback runs
+// on any thread, or never if the node stops. Unless a data error delays one, these calls commit in
 // the order of their submission: claim, release, sweep, subscribe and take; append.
 #pragma once
 
@@ -61,6 +62,7 @@ enum class claim_outcome : uint8_t {
   resumed,
   will_first,  // granted, but only to publish the former will and release the session
   busy,        // `owner` is asked to release it, and this node gets mail when it has
+  failed,      // its rows cause an error; nothing is granted
 };
 struct claim_result {
   claim_outcome outcome = claim_outcome::created;
@@ -92,6 +94,7 @@ struct session_row {
   std::string will = {};
   std::vector<std::pair<std::string, core::subscription>> subscriptions = {};
   std::vector<receipt> receipts = {};
+  bool failed = false;  // its rows cause an error, and only `id` is known
 };
 
 struct release_request {
@@ -202,6 +205,7 @@ struct append_result {
     bool connected = false;  // the last of them, as the next one
     std::string client_id = {};
   } losers = {};
+  uint64_t for_failed_sessions = 0;  // messages that were left out
   // Queues that have taken messages and are over half of a limit, while their clients have
   // acknowledged something within queue_limits::grace_ms.
   std::vector<int64_t> crowded = {};
@@ -232,6 +236,7 @@ struct poll_result {
   std::vector<key> freed = {};
   std::vector<std::pair<key, uint64_t>> groups = {};  // those that have messages, and how many
   int64_t routes_version = 0;
+  std::vector<int64_t> failed = {};  // queues that cannot be read; their clients are disconnected
 };
 
 struct take_request {

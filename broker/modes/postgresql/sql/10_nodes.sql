@@ -1,5 +1,6 @@
 -- Nodes, their leases, and the fence around every write. schema.hpp says how a file is applied.
--- Error codes: DN001 the node was expelled, DN002 commits were lost, DN003 an operator must act.
+-- Error codes: DN001 the node was expelled, DN002 commits were lost, DN003 an operator must act,
+-- DN004 a trial has succeeded.
 
 -- One row. `bytes` is the part of queued_bytes() that was counted by lanes that no longer exist.
 CREATE TABLE cluster(
@@ -42,6 +43,10 @@ ALTER TABLE lane ALTER result SET STORAGE EXTERNAL;
 
 CREATE FUNCTION check_settings() RETURNS bool LANGUAGE plpgsql AS $$
 BEGIN
+  -- A commit whose wait for the standby was cancelled succeeds, and says so only in a WARNING.
+  IF current_setting('client_min_messages') = 'error' THEN
+    PERFORM set_config('client_min_messages', 'warning', true);
+  END IF;
   IF current_setting('synchronous_commit') = 'off' OR current_setting('synchronous_commit') = 'local'
       AND current_setting('synchronous_standby_names') <> '' THEN
     RAISE 'synchronous_commit is %, so acknowledged messages could be lost; set it to on',
@@ -105,10 +110,20 @@ BEGIN
   RETURN NULL;
 END $$;
 
+-- Takes the serial of a write that has failed, so that an abandoned attempt can no longer commit.
+CREATE FUNCTION forfeit(n int) RETURNS bytea LANGUAGE plpgsql AS $$
+BEGIN
+  RETURN 'forfeited';
+END $$;
+
 -- Part of a read. The WAL record makes the commit wait for a standby, so that a failover cannot
 -- take back what was read. It locks nothing and leaves nothing to vacuum.
 CREATE FUNCTION confirm() RETURNS bool LANGUAGE plpgsql AS $$
 BEGIN
+  IF pg_is_in_recovery() THEN RAISE 'the server is a standby' USING ERRCODE = '25006'; END IF;
+  IF current_setting('client_min_messages') = 'error' THEN  -- as in check_settings()
+    PERFORM set_config('client_min_messages', 'warning', true);
+  END IF;
   RETURN pg_logical_emit_message(true, 'dunlin', '') IS NOT NULL;
 END $$;
 
@@ -119,7 +134,7 @@ CREATE FUNCTION join_cluster(p uuid, node_name text, lanes int, first_serial big
 RETURNS TABLE(node_id int, cluster_id uuid) LANGUAGE plpgsql SET lock_timeout = '1s' AS $$
 BEGIN
   PERFORM check_settings();
-  INSERT INTO node(process, name) VALUES (p, node_name)
+  INSERT INTO node(process, name, checks_secret) VALUES (p, node_name, true)
     ON CONFLICT (process) DO UPDATE SET name = node_name WHERE NOT node.expelled
     RETURNING id INTO node_id;
   IF NOT FOUND THEN RAISE 'this node was expelled' USING ERRCODE = 'DN001'; END IF;
@@ -128,8 +143,9 @@ BEGIN
   RETURN QUERY SELECT node_id, id FROM cluster;
 END $$;
 
--- `confirmed` is the value of node.beat that the caller has last seen committed.
-CREATE FUNCTION beat(p uuid, confirmed bigint, routes bigint, own_address text)
+-- `confirmed` is the value of node.beat that the caller has last seen committed. Unless the
+-- node `renews` its lease, the other nodes see it as silent.
+CREATE FUNCTION beat(p uuid, confirmed bigint, routes bigint, own_address text, renews bool)
 RETURNS TABLE(id int, name text, address text, beat bigint, routes_seen bigint, expelled bool,
               routes_version bigint, queued_bytes bigint, server timestamptz)
 LANGUAGE plpgsql SET lock_timeout = '1s' AS $$
@@ -137,10 +153,13 @@ DECLARE written bigint; bytes bigint := queued_bytes();
 BEGIN
   PERFORM check_settings();
   UPDATE node n
-    SET beat = n.beat + 1, routes_seen = greatest(n.routes_seen, routes), address = own_address
+    SET beat = n.beat + renews::int, routes_seen = greatest(n.routes_seen, routes),
+      address = own_address
     WHERE n.process = p AND NOT n.expelled RETURNING n.beat INTO written;
   IF NOT FOUND THEN RAISE 'this node was expelled' USING ERRCODE = 'DN001'; END IF;
-  IF written <= confirmed THEN RAISE 'the database has lost commits' USING ERRCODE = 'DN002'; END IF;
+  IF written - renews::int < confirmed THEN
+    RAISE 'the database has lost commits' USING ERRCODE = 'DN002';
+  END IF;
   RETURN QUERY SELECT n.id, n.name, n.address, n.beat, n.routes_seen, n.expelled, v.version, bytes,
       pg_postmaster_start_time()
     FROM node n, routes_version v ORDER BY n.id;
@@ -151,6 +170,7 @@ END $$;
 CREATE FUNCTION expel(n int, seen bigint) RETURNS bool LANGUAGE plpgsql SET lock_timeout = '1s' AS $$
 DECLARE counted bigint;
 BEGIN
+  PERFORM set_config('client_min_messages', 'warning', true);  -- as in check_settings()
   -- One expeller at a time, so that whoever else holds these rows is a backend of that node.
   IF NOT pg_try_advisory_xact_lock(1685417580, n) THEN RETURN false; END IF;
   BEGIN
@@ -180,8 +200,9 @@ END $$;
 -- Also ends the backends of connections that node `n` has abandoned in the middle of a request: the
 -- server may not notice that for hours, and they hold their locks meanwhile.
 CREATE FUNCTION inspect_server(n int)
-RETURNS TABLE(synchronous_standby bool, snapshot_transactions bigint, snapshot_seconds bigint)
-LANGUAGE plpgsql AS $$
+RETURNS TABLE(synchronous_standby bool, snapshot_transactions bigint, snapshot_seconds bigint,
+              unsafe_settings text[])
+LANGUAGE plpgsql SET lock_timeout = '1s' AS $$
 BEGIN
   PERFORM pg_terminate_backend(a.pid) FROM pg_stat_activity a
     WHERE a.usename = current_user AND a.wait_event_type = 'Client'
@@ -191,7 +212,11 @@ BEGIN
   RETURN QUERY SELECT current_setting('synchronous_standby_names') <> '',
       greatest(max(age(a.backend_xmin)), max(age(a.backend_xid)),
                (SELECT max(age(r.xmin)) FROM pg_replication_slots r), 0)::bigint,
-      greatest(extract(epoch FROM now() - min(a.xact_start)), 0)::bigint
+      greatest(extract(epoch FROM now() - min(a.xact_start)), 0)::bigint,
+      ARRAY(SELECT u.name || ' = ' || u.value
+        FROM (VALUES ('fsync', 'off'), ('full_page_writes', 'off'),
+                     ('synchronous_commit', 'remote_write')) u(name, value)
+        WHERE current_setting(u.name) = u.value)
     FROM pg_stat_activity a
     WHERE (a.datname = current_database() OR a.datname IS NULL)
       AND a.backend_type IS DISTINCT FROM 'autovacuum worker';

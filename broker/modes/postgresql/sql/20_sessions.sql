@@ -127,6 +127,7 @@ BEGIN
   IF NOT EXISTS (SELECT FROM subscription WHERE queue = s.queue AND options & 512 <> 0) THEN
     RETURN s;
   END IF;
+  IF EXISTS (SELECT FROM failed_session WHERE id = s.id) THEN RETURN s; END IF;
   FOR k IN SELECT * FROM chunk
       WHERE queue = s.queue AND last > CASE WHEN ends THEN s.acked ELSE s.sent END
         AND origin IS NOT NULL
@@ -175,7 +176,7 @@ BEGIN
   WITH gone AS (DELETE FROM subscription WHERE queue = s.queue RETURNING key, options)
     SELECT array_agg(key ORDER BY key) INTO groups FROM gone WHERE options & 512 <> 0;
   IF s.next > s.acked THEN
-    DELETE FROM chunk WHERE queue = s.queue AND last > s.acked;
+    PERFORM drop_chunks(s);
     PERFORM count_bytes(-s.bytes);
   END IF;
   DELETE FROM received WHERE queue = s.queue;
@@ -263,6 +264,8 @@ BEGIN
         UPDATE session SET waiting = array_remove(waiting, n) || n WHERE id = s.id;
         INSERT INTO mail(node, kind, sessions, numbers)
           VALUES (s.node, ascii('r'), ARRAY[s.id], ARRAY[s.claim]);
+      ELSIF EXISTS (SELECT FROM failed_session WHERE id = s.id) THEN
+        outcome := 5;  -- its release has failed, and so has abandon() until now
       END IF;
     ELSIF outcome IS NULL THEN
       cancelled := s.will;
@@ -310,6 +313,7 @@ RETURNS TABLE(id uuid, client_id bytea, user_name bytea, expiry_s bigint, flags 
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET enable_hashjoin = off
 SET enable_mergejoin = off SET plan_cache_mode = force_generic_plan AS $$
 BEGIN
+  PERFORM verify_sessions(ids);
   RETURN QUERY SELECT s.id, s.client_id, s.user_name, s.expiry_s, s.flags, s.next, s.acked,
       s.released, s.sent, s.will, f.filters, f.options, f.identifiers, r.packets,
       r.throughs, r.routed
@@ -389,21 +393,33 @@ SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
   gone int[] := ARRAY(SELECT id FROM node WHERE expelled_at <= now() - grace_s * interval '1 s');
   s session; number bigint; looked int := 0; result bytea := '';
+  failed uuid[] := ARRAY(SELECT id FROM failed_session WHERE sweep_after > now());
 BEGIN
   FOR s IN
-    SELECT * FROM (SELECT * FROM session WHERE node = ANY(gone) LIMIT most FOR UPDATE SKIP LOCKED) a
+    SELECT * FROM (SELECT * FROM session WHERE node = ANY(gone) AND id <> ALL(failed)
+                   LIMIT most FOR UPDATE SKIP LOCKED) a
     UNION ALL
-    SELECT * FROM (SELECT * FROM session WHERE due <= now() LIMIT most FOR UPDATE SKIP LOCKED) b
+    SELECT * FROM (SELECT * FROM session WHERE due <= now() AND id <> ALL(failed)
+                   LIMIT most FOR UPDATE SKIP LOCKED) b
   LOOP
+    IF looked > 0 AND is_out_of_time() THEN looked := most; EXIT; END IF;
     looked := looked + 1;
-    IF s.node IS NOT NULL THEN s := orphaned(s); END IF;
-    IF s.will IS NULL OR s.will_due > now() THEN PERFORM park(s); CONTINUE; END IF;
-    number := nextval('claim_number');
-    UPDATE session SET node = n, claim = number, due = NULL, sent = s.sent, flags = s.flags,
-        expires = s.expires, will_due = s.will_due, presence = NULL
-      WHERE id = s.id;
-    result := result || uuid_send(s.id) || int8send(s.queue) || int8send(number);
+    BEGIN
+      IF s.node IS NOT NULL THEN s := orphaned(s); END IF;
+      IF s.will IS NULL OR s.will_due > now() THEN PERFORM park(s); CONTINUE; END IF;
+      number := nextval('claim_number');
+      UPDATE session SET node = n, claim = number, due = NULL, sent = s.sent, flags = s.flags,
+          expires = s.expires, will_due = s.will_due, presence = NULL
+        WHERE id = s.id;
+      result := result || uuid_send(s.id) || int8send(s.queue) || int8send(number);
+    EXCEPTION WHEN OTHERS THEN
+      IF NOT is_data_error(SQLSTATE) THEN RAISE; END IF;
+      PERFORM note_failure(n, s.id, 0, 0, '', format('%s (SQLSTATE %s)', SQLERRM, SQLSTATE));
+      UPDATE failed_session SET sweep_after = now() + interval '10 s' WHERE id = s.id;
+    END;
   END LOOP;
+  IF sweep_dropped_queues() THEN looked := most; END IF;
+  PERFORM sweep_failed_sessions();
   PERFORM sweep_bodies(most);
   DELETE FROM mail WHERE node = ANY(gone);
   DELETE FROM node WHERE id = ANY(ARRAY(

@@ -82,6 +82,10 @@ BEGIN
   r.messages := greatest(s.messages - passed.count - expired.count, 0);
   r.bytes := CASE WHEN r.messages > 0 THEN s.bytes - passed.size - expired.size END;
   RETURN r;
+EXCEPTION WHEN OTHERS THEN  -- a damaged session can still be listed and ended
+  IF NOT is_data_error(SQLSTATE) THEN RAISE; END IF;
+  r.messages := s.messages; r.bytes := s.bytes;
+  RETURN r;
 END $$;
 
 -- No row if the client has no persistent session. `owner` is the live node that has it, if any.

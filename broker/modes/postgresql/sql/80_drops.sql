@@ -75,7 +75,8 @@ END $$;
 CREATE FUNCTION note_session_end(s session) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE lost bigint := s.messages;
 BEGIN
-  IF lost > 0 THEN  -- the client may have acknowledged a part of the first chunk
+  -- The client may have acknowledged a part of the first chunk.
+  IF lost > 0 AND NOT EXISTS (SELECT FROM failed_session WHERE id = s.id) THEN
     lost := lost - coalesce((SELECT greatest(s.acked - (c.last - c.count), 0) FROM chunk c
       WHERE c.queue = s.queue AND c.last > s.acked ORDER BY c.last LIMIT 1), 0);
   END IF;

@@ -1,0 +1,87 @@
+#include "broker/modes/postgresql/client/admission.hpp"
+
+#include <absl/strings/escaping.h>
+
+#include <fstream>
+
+#include "base/crypto.hpp"
+
+namespace dunlin::postgresql {
+namespace {
+
+constexpr std::chrono::milliseconds repair_timeout{1'800'000};  // it may update every session
+constexpr uint32_t fingerprint_iterations = 10'000;
+
+std::string remembered_id(const cluster_identity& own) {
+  std::string id;
+  std::ifstream(own.id_file) >> id;
+  return id;
+}
+
+}  // namespace
+
+std::string id_text(const key& database_id) {
+  return absl::BytesToHexString(std::string(database_id.begin(), database_id.end()));
+}
+
+absl::Status check_not_replaced(connection& c, const cluster_identity& own) {
+  if (own.name.empty()) return absl::OkStatus();
+  const std::string known = remembered_id(own);
+  if (known.empty()) return absl::OkStatus();
+  // A node or an import has written the name.
+  const auto found =
+      c.execute("SELECT id, EXISTS (SELECT FROM dunlin.cluster_name) FROM dunlin.cluster");
+  if (!found.ok() && !absl::IsNotFound(found.status())) return found.status();
+  if (found.ok() && !found->empty() &&
+      ((*found)[0][1].boolean() || id_text((*found)[0][0].uuid()) == known))
+    return absl::OkStatus();
+  return absl::UnavailableError(
+      "the database is empty, but this node has used another one; restore the backup or correct "
+      "store.postgresql.url, or delete " +
+      own.id_file + " to start without sessions");
+}
+
+absl::Status check_cluster(connection& c, const std::string& schema, const cluster_identity& own) {
+  if (own.name.empty()) return absl::OkStatus();
+  const auto named =
+      c.execute("SELECT id, " + schema + ".check_cluster_name($1) FROM dunlin.cluster",
+                parameters(text{own.name}));
+  if (!named.ok()) return named.status();
+  if (named->empty())
+    return absl::UnavailableError("the table dunlin.cluster is empty; complete the restore");
+  const std::string id = id_text((*named)[0][0].uuid());
+  const auto fingerprint = [&id](const std::string& secret) {
+    return key_of(crypto::pbkdf2_sha256(secret, id, fingerprint_iterations));
+  };
+  const auto verdict =
+      c.execute("SELECT " + schema + ".check_cluster_secret($1,$2,$3)",
+                parameters(fingerprint(own.secret),
+                           own.accepted_secret ? fingerprint(*own.accepted_secret) : key{},
+                           remembered_id(own) == id));
+  if (!verdict.ok()) return verdict.status();
+  const field accepted = (*verdict)[0][0];
+  if (accepted.boolean()) return absl::OkStatus();
+  return absl::UnavailableError(
+      accepted.is_null()
+          ? "checking whether nodes with another cluster.secret are using the database"
+          : "the database belongs to a cluster with another cluster.secret; give each cluster its "
+            "own database, or, to rotate the secret, set cluster.accepted_secret to the old one");
+}
+
+absl::Status repair_restore(connection& c, const std::string& schema) {
+  return c.execute_script("SET LOCAL statement_timeout = 0; SELECT " + schema + ".repair_restore()",
+                          repair_timeout);
+}
+
+absl::Status declare_restored(connection& c, const std::string& schema) {
+  constexpr int attempts = 3;  // the first one may only end a backend that is in the way
+  absl::Status status;
+  for (int attempt = 0; attempt < attempts; ++attempt) {
+    const auto result = c.execute("SELECT " + schema + ".declare_restored()");
+    if (result.ok() && (*result)[0][0].boolean()) return absl::OkStatus();
+    status = result.ok() ? absl::UnavailableError("a node is still writing") : result.status();
+  }
+  return status;
+}
+
+}  // namespace dunlin::postgresql

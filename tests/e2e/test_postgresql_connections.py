@@ -1,0 +1,165 @@
+"""What lies between a node and PostgreSQL: lists of hosts, TLS, proxies and PgBouncer."""
+
+import contextlib
+import os
+import select
+import shutil
+import socket
+import socketserver
+import ssl
+import subprocess
+import threading
+
+import pytest
+from kit.certificates import Authority
+from kit.node import free_ports, port_open, wait_until
+from kit.postgresql import as_server_user
+from test_postgresql import clean, offline, stored
+from test_postgresql_errors import await_refusal, end_connections, member
+from test_postgresql_operate import troubles
+
+pytestmark = pytest.mark.dunlin
+
+
+def url_at(database, *ports, options=""):
+    hosts = ",".join(f"127.0.0.1:{port}" for port in ports)
+    return f"postgresql://{database.name}:{database.password}@{hosts}/{database.name}{options}"
+
+
+def assert_delivers(first, second):
+    offline(first, "s", "t")
+    assert clean(second, "p").publish_acked("t", "x", 2) == 0
+    subscriber = stored(second, "s")
+    assert subscriber.take().payload == b"x"
+    subscriber.disconnect()
+
+
+def test_a_host_that_refuses_the_login_does_not_hide_the_next(database, make_postgresql, make_node):
+    url = url_at(database, make_postgresql().primary, database.server.primary)
+    node = make_node(database.config(url=url))
+    assert_delivers(node, node)
+
+
+def test_a_rotated_password_and_closed_idle_connections_go_unnoticed(database, make_node, tmp_path):
+    password = tmp_path / "password"
+    password.write_text(database.password)
+    url = database.url.replace(f":{database.password}", "")
+    node = make_node(database.config(url=url, password_file=str(password)))
+    database.sql(f"ALTER ROLE {database.name} PASSWORD 'rotated'")
+    password.write_text("rotated")
+    end_connections(database)
+    assert_delivers(node, node)
+    assert "database_call_retried" not in node.log()
+
+
+@pytest.fixture
+def tls_proxy(database, tmp_path):
+    """Ends TLS, and sends each response in records of 16 KiB. Yields its port and its CA file."""
+    ca = Authority(tmp_path)
+    pair = ca.server(san="IP:127.0.0.1", cn="proxy")
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(pair.certificate, pair.key)
+    upstream = "127.0.0.1", database.server.primary
+
+    def relay(plain, *_):
+        with contextlib.suppress(OSError), socket.create_connection(upstream) as server:
+            plain.recv(8)
+            plain.sendall(b"S")
+            client, response = context.wrap_socket(plain, server_side=True), b""
+            while data := (source := select.select([client, server], [], [])[0][0]).recv(1 << 16):
+                if source is client:
+                    server.sendall(data)
+                    continue
+                response += data
+                if response[:1] in (b"R", b"E") or response[-6:-1] == b"Z\0\0\0\5":
+                    client.sendall(response)
+                    response = b""
+
+    (port,) = free_ports(1)
+    socketserver.ThreadingTCPServer.allow_reuse_address = True
+    with socketserver.ThreadingTCPServer(("127.0.0.1", port), relay) as proxy:
+        proxy.daemon_threads = True
+        threading.Thread(target=proxy.serve_forever, daemon=True).start()
+        yield port, ca.certificate
+        proxy.shutdown()
+
+
+def test_tls_with_large_records(tls_proxy, database, make_node, tmp_path, monkeypatch):
+    port, ca = tls_proxy
+    trusted = tmp_path / "trusted.pem"
+    options = "?sslmode=verify-full&channel_binding=disable&gssencmode=disable&sslrootcert="
+    url = url_at(database, port, options=f"{options}{trusted}")
+    node = make_node(database.config(url=url), start=False)
+    node.launch_only()
+    await_refusal(node, "set sslrootcert")
+    shutil.copy(ca, trusted)
+    offline(node.await_ready(), "s", "t")
+    node.stop()
+
+    monkeypatch.setenv("SSL_CERT_FILE", str(ca))
+    node = make_node(database.config(url=url_at(database, port, options=f"{options}system")))
+    publisher = clean(node, "p")
+    for size in range(6_000, 16_000, 1_500):
+        payloads = [os.urandom(size) for _ in range(3)]
+        for payload in payloads:
+            assert publisher.publish_acked("t", payload) == 0
+        subscriber = stored(node, "s")
+        assert [subscriber.take().payload for _ in payloads] == payloads
+        subscriber.disconnect()
+    assert "database_call_retried" not in node.log()
+
+
+def test_an_unknown_parameter_of_the_url_is_named(make_node):
+    url = "postgresql://u:hidden-word@127.0.0.1/d?ssl_mode=require"
+    node = make_node({"store": {"sessions": "postgresql", "postgresql": {"url": url}}}, False)
+    node.launch_only()
+    assert node.process.wait(30) == 2
+    assert "ssl_mode" in node.log() and "hidden-word" not in node.log()
+
+
+@pytest.fixture
+def pgbouncer(postgresql_cleanup):
+    """pgbouncer(database, mode, pool_size, server_port) -> a node's configuration."""
+
+    def start(database, mode, pool_size, server_port=None):
+        (port,) = free_ports(1)
+        users, config = (database.server.folder / f"{name}-{port}" for name in ("users", "pooler"))
+        users.write_text(f'"{database.name}" "{database.password}"\n')
+        config.write_text(
+            f"[databases]\n* = host=127.0.0.1 port={server_port or database.server.primary}\n"
+            f"[pgbouncer]\nlisten_addr = 127.0.0.1\nlisten_port = {port}\nunix_socket_dir =\n"
+            f"auth_type = scram-sha-256\nauth_file = {users}\n"
+            f"pool_mode = {mode}\ndefault_pool_size = {pool_size}\n"
+        )
+        program = shutil.which("pgbouncer", path=os.environ["PATH"] + ":/usr/sbin")
+        assert program, "PgBouncer is not installed: run tools/setup.sh test"
+        process = subprocess.Popen(as_server_user(program, "--quiet", config))
+        postgresql_cleanup.callback(process.wait)
+        postgresql_cleanup.callback(process.kill)
+        wait_until(lambda: port_open(port), 20, "PgBouncer listens")
+        return database.config(url=url_at(database, port))
+
+    return start
+
+
+def test_pgbouncer_in_transaction_mode(database, pgbouncer, make_cluster):
+    assert_delivers(*make_cluster(2, pgbouncer(database, "transaction", 5)).nodes)
+
+
+def test_pgbouncer_in_session_mode_with_room_for_one_node(database, pgbouncer, make_node):
+    config = pgbouncer(database, "session", 10)
+    first = member(make_node, "first", config).await_ready()
+    await_refusal(member(make_node, "second", config), "a pooler in session mode needs 7")
+    assert_delivers(first, first)
+
+
+def test_pgbouncer_reaches_a_standby_before_its_promotion(make_postgresql, pgbouncer, make_node):
+    server = make_postgresql(standbys=1)
+    (standby,), database = server.standbys, server.database()
+    node = make_node(pgbouncer(database, "transaction", 5, standby), start=False)
+    node.launch_only()
+    await_refusal(node, "promote a standby")
+    promote = "ALTER SYSTEM SET synchronous_standby_names = ''", "SELECT pg_reload_conf()"
+    server.script("sql", "-p", standby, *(f"-c{s}" for s in (*promote, "SELECT pg_promote()")))
+    assert_delivers(node.await_ready(), node)
+    assert "read-only" not in troubles(node)

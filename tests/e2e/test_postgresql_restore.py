@@ -1,0 +1,189 @@
+"""The procedures of docs/operate/database-restore.md, and the mistakes that a node catches.
+
+POSTGRESQL_NEXT_BIN names the programs of a newer PostgreSQL to migrate and upgrade to.
+"""
+
+import os
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+from kit.node import wait_until
+from kit.operator import dunlin
+from kit.postgresql import TEST_SETTINGS, as_server_user, programs
+from test_postgresql import clean, offline, stored, wipe
+from test_postgresql_errors import await_exits, await_refusal, member
+
+pytestmark = pytest.mark.dunlin
+
+
+def next_programs():
+    return Path(os.environ.get("POSTGRESQL_NEXT_BIN") or programs())
+
+
+def fill(node, first):
+    """Five sessions with one message each, and a retained and a delayed message."""
+    publisher = clean(node, "p")
+    for n in range(first, first + 5):
+        offline(node, f"s{n}", f"private/{n}")
+        assert publisher.publish_acked(f"private/{n}", "before") == 0
+    publisher.publish_acked("state", "on", retain=True)
+    assert publisher.publish_acked("$delayed/3600/later", "x") == 0
+    publisher.disconnect()
+
+
+def check(node, sessions, session_present=True):
+    for n in range(sessions):  # with a sequence that is behind, these would take the old queues
+        clean(node, f"clean{n}").disconnect()
+    publisher = clean(node, "p")
+    assert publisher.publish_acked("$delayed/3600/later", "x") == 0
+    for n in range(sessions):
+        assert publisher.publish_acked(f"private/{n}", "after") == 0
+        client = stored(node, f"s{n}")
+        assert client.connack.session_present == session_present
+        assert [client.take().payload for _ in range(2)] == [b"before", b"after"]
+    publisher.subscribe("state")
+    assert publisher.take().payload == b"on"
+
+
+def recreate(database):
+    database.drop()
+    database.server.sql(f"CREATE DATABASE {database.name} OWNER {database.name}")
+
+
+def test_restoring_a_dump(database, make_node, tmp_path):
+    node, server, dump = make_node(database.config()), database.server, tmp_path / "dump"
+    fill(node, 0)
+    meter = stored(node, "meter")
+    offline(node, "backend", "meter")
+    reused = meter.publish("meter", "first", 2)
+    meter.expect("pubrec")
+    server.client("pg_dump", "--format=custom", "--file", dump, database.name)
+    meter.ack("pubrel", reused)
+    meter.expect("pubcomp")
+    node.stop()
+
+    recreate(database)
+    node.launch_only()  # as a supervisor would, too early
+    await_refusal(node, "the database is empty, but this node has used another one")
+    assert "restore the backup first" in dunlin(node, "database", "restored")[2]
+    node.stop()
+    server.client("pg_restore", "--single-transaction", "--dbname", database.name, dump)
+    assert dunlin(node, "database", "restored")[0] == 0
+
+    check(node.start(), 5, session_present=False)
+    assert stored(node, "s0").connack.session_present
+    assert stored(node, "meter").publish_acked("meter", "second", 2, pid=reused) == 0
+    backend = stored(node, "backend")
+    assert [backend.take().payload for _ in range(2)] == [b"first", b"second"]
+
+
+def test_a_restore_under_a_running_node_needs_no_command(make_postgresql, make_node):
+    server = make_postgresql()
+    database = server.database()
+    node = make_node(database.config())
+    fill(node, 0)
+    server.back_up()
+    offline(node, "s0", "lost/with/the/restore")
+    server.restore()
+    await_exits([node])
+    check(node.start(), 5, session_present=False)
+
+
+def test_an_empty_database_is_accepted_when_the_node_is_told(database, make_node):
+    node = make_node(database.config())
+    node.stop()
+    recreate(database)
+    node.launch_only()
+    await_refusal(node, str(node.data_dir / "database-id"))
+    (node.data_dir / "database-id").unlink()
+    node.await_ready()
+
+
+def test_a_logical_migration(make_postgresql, make_node, tmp_path, monkeypatch):
+    source = make_postgresql(settings=TEST_SETTINGS + "\nwal_level = logical")
+    old = source.database()
+    node = make_node(old.config())
+    fill(node, 0)
+    schema = tmp_path / "schema.sql"
+    source.client("pg_dump", "--schema-only", "--file", schema, old.name)
+    old.sql("CREATE PUBLICATION dunlin_move FOR ALL TABLES")
+
+    monkeypatch.setenv("POSTGRESQL_BIN", str(next_programs()))
+    target = make_postgresql()
+    new = target.database()
+    target.script("sql", "--dbname", new.name, "--file", schema)
+    upstream = f"host=127.0.0.1 port={source.primary} user=postgres password={source.password}"
+    new.sql(f"CREATE SUBSCRIPTION dunlin_move CONNECTION '{upstream} dbname={old.name}'"
+            " PUBLICATION dunlin_move")
+    fill(node, 5)
+    copying = "SELECT count(*) FROM pg_subscription_rel WHERE srsubstate <> 'r'"
+    wait_until(lambda: new.sql(copying) == "0", 60, target.log, every=0.5)
+    wipe(node)
+    end = old.sql("SELECT pg_current_wal_lsn()")
+    caught_up = f"SELECT confirmed_flush_lsn >= '{end}' FROM pg_replication_slots"
+    wait_until(lambda: old.sql(caught_up) == "t", 60, target.log, every=0.5)
+    new.sql("DROP SUBSCRIPTION dunlin_move")
+
+    node.config |= new.config()
+    check(node.start(), 10)
+
+
+def test_a_major_upgrade_under_a_running_node(make_postgresql, make_node, monkeypatch):
+    server = make_postgresql()
+    node = make_node(server.database().config())
+    fill(node, 0)
+    publisher = clean(node, "waiting")
+    server.stop()
+    publisher.publish("state", "on", 1, retain=True)
+
+    old, new, binaries = server.folder / str(server.primary), server.folder / "new", next_programs()
+    options = ["-U", "postgres", "-A", "scram-sha-256", "--pwfile", "password", "-E", "UTF8"]
+    if "--no-data-checksums" in subprocess.check_output([binaries / "initdb", "--help"], text=True):
+        options.append("--no-data-checksums")
+    server.run(as_server_user(binaries / "initdb", new, *options, "--locale=C", "--no-sync"))
+    server.run(as_server_user(binaries / "pg_upgrade", "-b", programs(), "-d", old, "-D", new,
+                              "-U", "postgres", "--link", "--no-sync"))
+    shutil.copyfile(old / "postgresql.conf", new / "postgresql.conf")
+    shutil.rmtree(old)
+    new.rename(old)
+    monkeypatch.setenv("POSTGRESQL_BIN", str(binaries))
+    server.start()
+
+    assert publisher.expect("puback").reason < 0x80
+    check(node, 5)
+
+
+def test_a_second_cluster_is_refused_and_a_rotated_secret_is_not(database, make_node):
+    owner = member(make_node, "owner", database.config(), secret="old").await_ready()
+    offline(owner, "s", "t")
+    stranger = member(make_node, "stranger", database.config(), secret="another")
+    await_refusal(stranger, "a cluster with another cluster.secret")
+    stranger.stop()
+    rotated = member(make_node, "rotated", database.config(), secret="new", accepted_secret="old")
+    rotated.await_ready()
+    owner.stop()
+    member(make_node, "owner", database.config(), secret="new").await_ready().stop()
+    rotated.stop()
+
+    stranger.launch_only()
+    await_refusal(stranger, "a cluster with another cluster.secret")
+    assert "stranger" not in database.sql("SELECT name FROM dunlin.node")
+    # All nodes are down and have lost their disks, and the secret is generated anew.
+    member(make_node, "fresh", database.config(), secret="newer").await_ready().kill9()
+    newest = member(make_node, "fresh", database.config(), secret="newest").await_ready()
+    assert stored(newest, "s").connack.session_present
+
+
+def test_a_dba_installs_the_schema_for_a_role_without_create(database, make_node, tmp_path):
+    database.sql(f"ALTER DATABASE {database.name} OWNER TO postgres")
+    node = make_node(database.config(), start=False)
+    node.launch_only()
+    await_refusal(node, "dunlin database schema")
+    script = tmp_path / "schema.sql"
+    script.write_bytes(subprocess.check_output([node.binary, "database", "schema", database.name]))
+    for _ in range(2):
+        database.server.script("sql", "--dbname", database.name, "--file", script)
+    fill(node.await_ready(), 0)
+    check(node, 5)
