@@ -241,8 +241,9 @@ class comments {
   const google::protobuf::DescriptorPool& pool_ = configuration::commented_schemas();
 };
 
-// The API has a message Rule, too.
+// The API has a message Rule, too, and generated clients have a type Configuration of their own.
 std::string name_of(const Descriptor& m) {
+  if (&m == Configuration::descriptor()) return "ActiveConfiguration";
   return &m == proto::Rule::descriptor() ? "RuleDefinition" : m.name();
 }
 
@@ -270,17 +271,29 @@ std::string schema(const FieldDescriptor& f) {
       return f.type() == FieldDescriptor::TYPE_BYTES ? R"({"type":"string","format":"byte"})"
                                                      : R"({"type":"string"})";
     case FieldDescriptor::CPPTYPE_DOUBLE:
-      return R"({"type":"number"})";
+      return R"({"type":"number","format":"double"})";  // generators default to 32 bits
+    case FieldDescriptor::CPPTYPE_INT32:
+      return R"({"type":"integer","format":"int32"})";
     case FieldDescriptor::CPPTYPE_UINT32:
-      return R"({"type":"integer","minimum":0,"maximum":4294967295})";
+      return R"({"type":"integer","format":"int64","minimum":0,"maximum":4294967295})";
     default:  // protobuf writes the 64 bits of a sum as text
       return f.type() == FieldDescriptor::TYPE_FIXED64 ? R"({"type":"string"})"
-                                                       : R"({"type":"integer"})";
+                                                       : R"({"type":"integer","format":"int64"})";
   }
 }
 
-// Adds the message, and those that its fields have.
-void describe(const Descriptor& m, const comments& said,
+// The fields that every response has, also from an older node (proto/api.proto says why 100).
+std::string required_of(const Descriptor& m) {
+  std::string out;
+  for (int i = 0; i < m.field_count(); ++i)
+    if (const auto& f = *m.field(i); !f.has_presence() && f.number() < 100)
+      out += (out.empty() ? "\"" : ",\"") + f.json_name() + '"';
+  // Generated Go code that checks required fields would otherwise reject those of a newer node.
+  return out.empty() ? out : R"(,"additionalProperties":true,"required":[)" + out + ']';
+}
+
+// Adds the message, and those that its fields have. A request may omit any field.
+void describe(const Descriptor& m, bool in_requests, const comments& said,
               std::map<std::string, std::string>& schemas) {
   if (!schemas.emplace(name_of(m), "").second) return;
   if (&m == google::protobuf::Struct::descriptor()) {  // any object
@@ -298,10 +311,13 @@ void describe(const Descriptor& m, const comments& said,
       one = R"({"type":"array","items":)" + schema(f) + '}';
     else
       one = schema(f);
-    if (f.message_type() != nullptr && !f.is_map()) describe(*f.message_type(), said, schemas);
+    if (f.message_type() != nullptr && !f.is_map())
+      describe(*f.message_type(), in_requests, said, schemas);
     fields += (i > 0 ? "," : "") + ('"' + f.json_name()) + "\":" + said.describe(f, one);
   }
-  schemas[name_of(m)] = said.describe(m, R"({"type":"object","properties":{)" + fields + "}}");
+  const std::string required = in_requests ? "" : required_of(m);
+  schemas[name_of(m)] =
+      said.describe(m, R"({"type":"object","properties":{)" + fields + '}' + required + '}');
 }
 
 std::string parameter(const std::string& name, const char* in, bool required,
@@ -322,12 +338,13 @@ std::string parameters_of(const router::route_info& r, std::string_view query) {
     const bool required = one.ends_with('*');
     if (required) one.pop_back();
     const std::string type = one.substr(one.find(':') + 1);
-    add(parameter(one.substr(0, one.find(':')), "query", required,
-                  type == "number" ? R"({"type":"integer","minimum":1,"maximum":1000})"
-                  : type == "position"
-                      ? R"({"type":"integer","minimum":0,"maximum":9007199254740992})"
-                  : type == "truth" ? R"({"type":"boolean"})"
-                                    : R"({"type":"string"})"));
+    add(parameter(
+        one.substr(0, one.find(':')), "query", required,
+        type == "number" ? R"({"type":"integer","minimum":1,"maximum":1000})"
+        : type == "position"
+            ? R"({"type":"integer","format":"int64","minimum":0,"maximum":9007199254740992})"
+        : type == "truth" ? R"({"type":"boolean"})"
+                          : R"({"type":"string"})"));
   }
   return out;
 }
@@ -340,14 +357,21 @@ std::string id_of(const router::route_info& r) {
   return absl::AsciiStrToLower(id);
 }
 
+// The first level below /api/v1. Code generators make one class for each tag.
+std::string tag_of(const router::route_info& r) {
+  constexpr std::string_view prefix = "/api/v1/";
+  if (!r.pattern.starts_with(prefix) || r.pattern.ends_with(".json")) return "node";
+  return r.pattern.substr(prefix.size(), r.pattern.find('/', prefix.size()) - prefix.size());
+}
+
 std::string operation(const router::route_info& r, const shape& s) {
   const auto content = [](const Descriptor* m) {
     return m == nullptr ? std::string(R"({"text/plain":{"schema":{"type":"string"}}})")
                         : R"({"application/json":{"schema":)" + reference(*m) + "}}";
   };
   std::string out = R"({"operationId":")" + id_of(r) + R"(","summary":")" + std::string(s.says) +
-                    R"(","description":"Permission: )" + to_string(r.needs) +
-                    R"(","parameters":[)" + parameters_of(r, s.query) + ']';
+                    R"(","description":"Permission: )" + to_string(r.needs) + R"(","tags":[")" +
+                    tag_of(r) + R"("],"parameters":[)" + parameters_of(r, s.query) + ']';
   if (s.body != nullptr)
     out += R"(,"requestBody":{"required":true,"content":)" + content(s.body) + '}';
   out += R"(,"responses":{")" + std::to_string(s.status) + R"(":{"description":"done","content":)" +
@@ -363,19 +387,22 @@ bool is_documented(const router::route_info& r) { return find(r) != nullptr; }
 std::string openapi_document(const std::vector<router::route_info>& routes) {
   std::map<std::string, std::string> schemas, paths;
   const comments said;
-  describe(*Error::descriptor(), said, schemas);
+  for (const auto& r : routes)  // first, because some messages are also responses
+    if (const shape* s = find(r); s != nullptr && s->body != nullptr)
+      describe(*s->body, /*in_requests=*/true, said, schemas);
+  describe(*Error::descriptor(), /*in_requests=*/false, said, schemas);
   for (const auto& r : routes) {
     const shape* s = find(r);
     if (s == nullptr) continue;
-    if (s->body != nullptr) describe(*s->body, said, schemas);
-    if (s->answer != nullptr) describe(*s->answer, said, schemas);
+    if (s->answer != nullptr) describe(*s->answer, /*in_requests=*/false, said, schemas);
     std::string method = r.method;
     for (char& c : method) c = static_cast<char>(c + ('a' - 'A'));
     auto& path = paths[r.pattern];
     path += (path.empty() ? "\"" : ",\"") + method + "\":" + operation(r, *s);
   }
   std::string out = R"({"openapi":"3.0.3","info":{"title":"Dunlin","version":")" +
-                    std::string(version) + R"("},"security":[{"key":[]}],"paths":{)";
+                    std::string(version) +
+                    R"("},"servers":[{"url":"/"}],"security":[{"key":[]}],"paths":{)";
   for (bool first = true; const auto& [path, operations] : paths)
     out += (std::exchange(first, false) ? "\"" : ",\"") + path + "\":{" + operations + '}';
   out +=

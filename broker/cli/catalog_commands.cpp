@@ -40,16 +40,19 @@ template <class List>
 int list(const node_command& c, const std::string& path, const char* if_empty) {
   std::string next;
   bool any = false;
+  List all;  // --json prints one document
   do {
     const auto reply = ask(c, "GET", path + "?from=" + api::percent_encode(next));
     List page;
     if (!understood(reply, page)) return failed;
-    if (c.json) std::cout << reply->body;
+    if (c.json) all.MergeFrom(page);
     if (!c.json)
       for (const auto& one : items_of(page)) print(one);
     any |= !items_of(page).empty();
     next = page.next();
   } while (!next.empty());
+  all.clear_next();
+  if (c.json) std::cout << api::to_json(all);
   if (!any && !c.json) std::cerr << if_empty << '\n';  // scripts count the lines of the output
   return ok;
 }

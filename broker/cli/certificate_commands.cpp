@@ -65,6 +65,7 @@ int list_device_certificates(const node_command& c, const registry_arguments& gi
   if (given.expiring) query += "&expiring=true";
   if (given.within_s != 0) query += "&expiresWithin=" + std::to_string(given.within_s) + "s";
   std::vector<row> rows{{"ca", "serial", "name", "state", "expires"}};
+  catalog::Certificates all;  // --json prints one document
   do {
     const auto reply =
         ask(c, "GET", certificates_route + query + "&from=" + api::percent_encode(next));
@@ -74,10 +75,15 @@ int list_device_certificates(const node_command& c, const registry_arguments& gi
       rows.push_back({one.ca_id(), one.serial(), printable(one.name()),
                       one.locked() ? "locked" : "active",
                       one.certificate().empty() ? "not registered" : utc(one.not_after_ms())});
-    std::cout << (c.json ? reply->body : table(rows));
+    if (c.json)
+      all.MergeFrom(page);
+    else
+      std::cout << table(rows);
     rows.clear();
     next = page.next();
   } while (!next.empty());
+  all.clear_next();
+  if (c.json) std::cout << api::to_json(all);
   return ok;
 }
 

@@ -136,6 +136,17 @@ int get(const node_command& c, const queue_command& q) {
   return acknowledge(c, done);
 }
 
+// Says nothing if the caller's key may not read the node's state.
+void warn_if_clustered(const node_command& c) {
+  const auto reply = try_to_ask(c, "GET", "/api/v1", "");
+  api::Index index;
+  if (!reply.ok() || reply->status != 200 || api::from_answer(reply->body, index)) return;
+  if (std::ranges::count(index.features(), "cluster") > 0)
+    std::cerr << "warning: only this node has the queue; consumers on other nodes do not get the "
+                 "message, and it is lost with the node's disk. Hint: in a cluster, use RocketMQ "
+                 "or Kafka\n";
+}
+
 int put(const node_command& c, const queue_command& q) {
   api::Put what;
   api::set_body(q.body ? *q.body
@@ -154,6 +165,7 @@ int put(const node_command& c, const queue_command& q) {
   const auto reply = ask(c, "POST", path_of(q, "messages"), api::to_request_json(what));
   api::Stored stored;
   if (!understood(reply, stored)) return failed;
+  warn_if_clustered(c);
   if (c.json)
     std::cout << reply->body;
   else

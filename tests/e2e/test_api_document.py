@@ -54,3 +54,16 @@ def test_every_answer_is_as_the_document_says(make_node):
         timeout=300,
     )
     assert done.returncode == 0, done.stdout[-8000:] + done.stderr[-2000:]
+
+
+def test_types_are_exact_and_responses_have_their_required_fields(make_node):
+    node = make_node()
+    document = json.loads(node.api.get("/api/v1/openapi.json")[1])
+    schemas = document["components"]["schemas"]
+    for name, schema in schemas.items():
+        for key, field in schema.get("properties", {}).items():
+            if field.get("type") in ("number", "integer"):
+                assert field.get("format") in ("double", "int64", "int32"), f"{name}.{key}"
+    assert {"name", "connections"} <= set(schemas["Node"]["required"])
+    assert "required" not in schemas["User"]  # it is also a request
+    assert all(o["tags"] for path in document["paths"].values() for o in path.values())

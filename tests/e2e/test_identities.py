@@ -88,6 +88,8 @@ def test_a_lock_out_reaches_other_nodes_resumed_sessions_and_restarts(make_clust
     assert (reason, c.socket.session_reused) == (0, True)
     wait_until(lambda: "lamp" in run(first, "certificates", "list", "--expiring"), 10, "registered")
     assert "lamp" not in run(first, "certificates", "list", "--expires-within", "1d")
+    (listed,) = json.loads(run(first, "certificates", "list", "--json"))["certificates"]
+    assert listed["name"] == "lamp"
     assert 'state="expiring"} 1' in second.api.get("/metrics")[1]
 
     run(first, "certificates", "lock", "01", serial)
