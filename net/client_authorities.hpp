@@ -44,6 +44,7 @@ class client_authorities {
  private:
   std::mutex mutex_;
   std::shared_ptr<X509_STORE> store_;
+  std::shared_ptr<const std::vector<x509_ptr>> all_;  // the same CAs
 };
 
 }  // namespace dunlin::net

@@ -51,6 +51,18 @@ int host_name(SSL* ssl, int*, void* context) {
   return SSL_TLSEXT_ERR_OK;
 }
 
+// A resumed session does not verify the certificate again, and renews its own ticket. So the ticket
+// of an expired certificate is ignored, and the full handshake that follows fails.
+SSL_TICKET_RETURN check_ticket(SSL*, SSL_SESSION* session, const unsigned char*, size_t,
+                               SSL_TICKET_STATUS status, void*) {
+  if (status != SSL_TICKET_SUCCESS && status != SSL_TICKET_SUCCESS_RENEW)
+    return SSL_TICKET_RETURN_IGNORE_RENEW;
+  const X509* peer = SSL_SESSION_get0_peer(session);
+  if (peer && X509_cmp_current_time(X509_get0_notAfter(peer)) <= 0)
+    return SSL_TICKET_RETURN_IGNORE_RENEW;
+  return status == SSL_TICKET_SUCCESS ? SSL_TICKET_RETURN_USE : SSL_TICKET_RETURN_USE_RENEW;
+}
+
 bool matches(std::string_view pattern, std::string_view host) {
   if (pattern.starts_with("*.")) {
     const size_t dot = host.find('.');
@@ -200,6 +212,7 @@ class loader {
                            ? SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT
                            : SSL_VERIFY_PEER,
                        nullptr);
+    SSL_CTX_set_session_ticket_cb(&c, nullptr, check_ticket, nullptr);
     if (o_.registry)
       return SSL_CTX_set_cert_verify_callback(&c, client_authorities::verify, nullptr);
     if (o_.ca.empty()) {

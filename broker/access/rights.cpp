@@ -39,7 +39,11 @@ role::role(role_lines lines, std::vector<std::string> closed_groups)
       enforced_(lines.enforced),
       ends_connection_(lines.ends_connection),
       closed_groups_(std::move(closed_groups)) {
-  for (right& r : lines.rights) {
+  add(std::move(lines.rights));
+}
+
+void role::add(std::vector<right> more) {
+  for (right& r : more) {
     line l;
     const auto shared = mqtt::parse_shared(r.filter);
     if (shared) l.group = shared->group;
@@ -54,6 +58,13 @@ role::role(role_lines lines, std::vector<std::string> closed_groups)
   size_t places = 0;
   for (line& l : permissions_)
     if (l.has_placeholder) l.place = places++;
+}
+
+role role::extended_by(std::vector<right> more) const {
+  role copy = *this;
+  copy.add(std::move(more));
+  std::erase_if(copy.closed_groups_, [&](const std::string& g) { return copy.names_group(g); });
+  return copy;
 }
 
 role role::confined_to(std::vector<std::string> scope) const {

@@ -68,6 +68,8 @@ class role {
   // clients of the product to product.topics.
   role confined_to(std::vector<std::string> scope) const;
   bool is_confined() const { return scope_.has_value(); }
+  // A copy with further rights: the grants of one user.
+  role extended_by(std::vector<right> more) const;
   // Whether a permission is for "$share/GROUP/...".
   bool names_group(std::string_view group) const;
   // A user owns the client IDs USER and GROUP@@@USER.
@@ -86,6 +88,7 @@ class role {
     bool is_p2p = false;  // it names {parent}/p2p/...
   };
 
+  void add(std::vector<right> more);
   bool scope_has_topic(std::string_view topic) const;
   bool scope_covers(std::string_view filter) const;
 

@@ -51,6 +51,11 @@ role_ptr role_table::find(std::string_view name) const {
   return it == all_.end() ? nullptr : *it;
 }
 
+role_ptr role_table::first_of(const std::vector<std::string>& names) const {
+  const auto it = std::ranges::find_first_of(all_, names, {}, &role::name);
+  return it == all_.end() ? nullptr : *it;
+}
+
 std::string_view role_table::role_of(std::string_view user_name) const {
   if (user_name.empty()) return anonymous_role;
   const auto it = given_.find(absl::string_view(user_name.data(), user_name.size()));

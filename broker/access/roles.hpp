@@ -26,6 +26,8 @@ class role_table {
   bool enforced() const { return enforced_; }
   // Null: there is no such role.
   role_ptr find(std::string_view name) const;
+  // The first role of the table that has one of these names. Null: none has.
+  role_ptr first_of(const std::vector<std::string>& names) const;
   std::string_view role_of(std::string_view user_name) const;
   // Whether the filter is of a shared group that a role here names and `r` does not. Rights of
   // tokens, keys and single users are made without this table, and cannot know that.

@@ -10,8 +10,10 @@
 #include <fstream>
 #include <utility>
 
+#include "base/crypto.hpp"
 #include "base/json_limits.hpp"
 #include "base/read_at_most.hpp"
+#include "base/stable_hash.hpp"
 
 namespace dunlin::access {
 
@@ -123,6 +125,13 @@ bool edwards_signed(EVP_PKEY* key, std::string_view text, const std::string& pro
                           text.size()) == 1;
 }
 
+// Identifies the key by its value, since "kid" is optional and may be reused.
+uint64_t fingerprint_of_jwk(const json_t* key) {
+  std::string value;
+  for (const char* name : {"k", "n", "e", "x", "y"}) value += text_of(key, name) + '.';
+  return stable_hash(crypto::hmac_sha256(value, "fingerprint"));
+}
+
 // Why a key for signatures cannot be used; null: it can.
 const char* flaw_of(const cjose_jwk_t* key, bool public_only) {
   constexpr size_t rsa_bits_min = 2048;  // RFC 7518, 3.3
@@ -140,6 +149,7 @@ struct web_tokens::key {
   std::string id, algorithm;  // empty: it names none
   std::unique_ptr<cjose_jwk_t, releaser<cjose_jwk_t, cjose_jwk_release>> what;
   edwards_key edwards;  // instead of `what`
+  uint64_t fingerprint = 0;
 };
 
 web_tokens::web_tokens(options o) : options_(std::move(o)) {}
@@ -161,7 +171,8 @@ absl::StatusOr<std::shared_ptr<const web_tokens>> web_tokens::make(const std::st
   for (size_t i = 0; i < json_array_size(keys); ++i) {
     json_t* const one = json_array_get(keys, i);
     if (!is_for_signatures(one)) continue;
-    key k{text_of(one, "kid"), text_of(one, "alg"), nullptr, to_edwards_key(one)};
+    key k{text_of(one, "kid"), text_of(one, "alg"), nullptr, to_edwards_key(one),
+          fingerprint_of_jwk(one)};
     if (!k.edwards && has_valid_numbers(one)) k.what.reset(cjose_jwk_import_json(one, nullptr));
     if (const char* flaw =
             k.edwards ? nullptr : flaw_of(k.what.get(), made->options_.public_keys_only)) {
@@ -173,15 +184,21 @@ absl::StatusOr<std::shared_ptr<const web_tokens>> web_tokens::make(const std::st
       return absl::InvalidArgumentError("has a secret key of less than 32 bytes");
     made->keys_.push_back(std::move(k));
   }
-  if (made->keys_.empty())
+  if (made->keys_.empty() && !made->options_.may_be_empty)
     return absl::InvalidArgumentError("has no key for signatures" +
                                       (made->ignored_.empty() ? "" : ": " + made->ignored_[0]));
   return made;
 }
 
+bool web_tokens::empty() const { return keys_.empty(); }
+
+bool web_tokens::has_key(uint64_t fingerprint) const {
+  return std::ranges::find(keys_, fingerprint, &key::fingerprint) != keys_.end();
+}
+
 bool web_tokens::is_one(std::string_view password) {
-  if (password.starts_with("eyJ")) return true;  // {"
   if (std::ranges::count(password, '.') != 2) return false;
+  if (password.starts_with("eyJ")) return true;  // {"
   return json_is_object(parse(from_base64url(password.substr(0, password.find('.')))).get());
 }
 
@@ -212,8 +229,11 @@ web_tokens::holder web_tokens::read(std::string_view token, int64_t now_s) const
     const signature s(cjose_jws_import(token.data(), token.size(), nullptr));
     return s && cjose_jws_verify(s.get(), k.what.get(), nullptr);
   };
-  if (std::ranges::any_of(keys_, has_signed))
-    return read_claims(from_base64url(token.substr(first + 1, last - first - 1)), now_s);
+  if (const auto signer = std::ranges::find_if(keys_, has_signed); signer != keys_.end()) {
+    holder who = read_claims(from_base64url(token.substr(first + 1, last - first - 1)), now_s);
+    who.key_fingerprint = signer->fingerprint;
+    return who;
+  }
   return {.fault = "it is not signed by a known key",
           .key_is_unknown = id.empty() || std::ranges::find(keys_, id, &key::id) == keys_.end()};
 }
@@ -240,6 +260,7 @@ web_tokens::holder web_tokens::read_claims(std::string_view text, int64_t now_s)
     return {"it is for another audience (" + audience_claim + ")"};
 
   holder who;
+  who.issuer = text_of(claims.get(), "iss");
   if (const json_t* user = claim_at(claims.get(), options_.user_claim); json_is_string(user))
     who.user = json_string_value(user);
   if (who.user.empty()) return {"it names no user (" + options_.user_claim + ")"};

@@ -24,9 +24,11 @@ class web_tokens {
     std::string issuer = {}, audience = {};  // empty: any
     std::string role_claim = "role";
     std::string user_claim = "sub";
-    std::string audience_claim = {};  // empty: "aud", or "client_id" in a token without it
-    bool ends_connection = false;     // when the token expires
-    bool public_keys_only = false;    // the key set is published, so a secret in it is none
+    std::string audience_claim = {};     // empty: "aud", or "client_id" in a token without it
+    bool ends_connection = false;        // when the token expires
+    bool public_keys_only = false;       // the key set is published, so a secret in it is none
+    bool may_be_empty = false;           // a set without usable keys is valid, and admits nobody
+    bool configured_role_order = false;  // access.jwt.role_order
   };
   struct holder {
     std::string fault = {};  // empty: the token is good
@@ -35,6 +37,8 @@ class web_tokens {
     bool roles_are_list = false;  // then it may name roles of other applications
     bool key_is_unknown = false;  // a newer key set may have the key
     uint64_t disconnect_ms = 0;   // since 1970; 0: the connection outlives the token
+    std::string issuer = {};
+    uint64_t key_fingerprint = 0;  // of the key that has signed it
   };
 
   // `key_set` is a JSON Web Key Set.
@@ -42,8 +46,11 @@ class web_tokens {
                                                                 options o);
   ~web_tokens();
 
-  // Whether it begins with a JSON object in base64url, as every token does.
+  // Whether it has three parts separated by dots, and begins with a JSON object in base64url.
   static bool is_one(std::string_view password);
+  const options& settings() const { return options_; }
+  bool empty() const;
+  bool has_key(uint64_t fingerprint) const;
   // One line for each key of the set that is for signatures but cannot be used.
   const std::vector<std::string>& ignored_keys() const { return ignored_; }
   // Takes up to a millisecond. Any thread.

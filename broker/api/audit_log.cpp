@@ -23,6 +23,7 @@ std::optional<audit_kind> audit_kind_of(const request& r) {
   if (r.path == "/api/v1/tokens") return audit_token;
   if (r.path == "/api/v1/tokens/check") return {};
   if (r.method != "GET") return audit_change;
+  if (r.path.ends_with("/grants") && std::ranges::count(r.path, '/') == 5) return {};
   for (const char* with_secrets : {"/api/v1/users/", "/api/v1/devices/", "/api/v1/identities/",
                                    "/api/v1/catalog/items", "/api/v1/export/"})
     if (r.path.starts_with(with_secrets)) return audit_secret_read;
@@ -49,7 +50,7 @@ std::string subject_of(const request& r) {
     return filters;
   }
   for (const char* name :
-       {"clientId", "client_id", "name", "userName", "user_name", "address", "id"})
+       {"clientId", "client_id", "name", "userName", "user_name", "address", "id", "filter"})
     if (const auto f = body.fields().find(name);
         f != body.fields().end() && !f->second.string_value().empty())
       return f->second.string_value();

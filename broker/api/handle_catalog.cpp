@@ -1,5 +1,6 @@
 #include "broker/api/handle_catalog.hpp"
 
+#include <algorithm>
 #include <optional>
 #include <string>
 #include <type_traits>
@@ -8,6 +9,7 @@
 #include "base/crypto.hpp"
 #include "base/wall_clock.hpp"
 #include "broker/access/catalog/accounts.hpp"
+#include "broker/access/catalog/item_stamps.hpp"
 #include "broker/access/catalog/sharing.hpp"
 #include "broker/access/password_hash.hpp"
 #include "broker/api/http/proto_json.hpp"
@@ -179,6 +181,32 @@ std::optional<response> check_role_exists(const catalog_calls& c, const User& u)
                         "add it to access.roles first, and reload");
 }
 
+template <class T, class Message>
+catalog_change replace_item(const catalog_calls& c, const catalog::store& items, Message what,
+                            [[maybe_unused]] bool keeps_grants) {
+  const auto before = items.find(kind<T>::prefix + kind<T>::id(what));
+  if (!before.ok()) return disk_fault(before.status());
+  const Message old = kind<T>::of(before->value_or(Item()));
+  kind<T>::complete(what, old);
+  if constexpr (std::is_same_v<T, User>)
+    if (keeps_grants) *what.mutable_grants() = old.grants();
+  if (const auto fault = kind<T>::fault(what); !fault.empty())
+    return error_response(400, fault, kind<T>::form);
+  if constexpr (std::is_same_v<Message, User>)
+    if (const auto refusal = check_identity_name(c, items, what)) return *refusal;
+  what.set_changed_ms(static_cast<double>(wall_clock_ms()));
+  what.set_created_ms(*before ? old.created_ms() : what.changed_ms());
+  Item item;
+  item.set_key(kind<T>::prefix + kind<T>::id(what));
+  kind<T>::put(what, item);
+  if (std::is_same_v<T, User> && c.hashes_passwords && c.hashes_passwords())
+    if (User& u = *item.mutable_user(); !u.secret().empty() && u.sign_mode().empty()) {
+      u.set_hash(access::hash_password(u.secret()));
+      u.clear_secret();  // the response shows it for the last time
+    }
+  return {json_response(what, 201), {std::move(item)}};
+}
+
 // Makes it, or puts it in the place of the one that there is.
 template <class T>
 void add(const catalog_ptr& c, const request& r, const respond& done) {
@@ -189,45 +217,26 @@ void add(const catalog_ptr& c, const request& r, const respond& done) {
     return done(error_response(400, *wrong, kind<T>::form));
   if constexpr (std::is_same_v<T, User>)
     if (const auto refusal = check_role_exists(*c, what)) return done(*refusal);
-  catalog::store* const items = c->items();
-  if (!items) return done(no_catalog());
-  c->on_worker([c, what, items, done]() mutable {
-    const auto before = items->find(kind<T>::prefix + kind<T>::id(what));
-    if (!before.ok()) return done(disk_fault(before.status()));
-    const message old = kind<T>::of(before->value_or(Item()));
-    kind<T>::complete(what, old);
-    if (const auto fault = kind<T>::fault(what); !fault.empty())
-      return done(error_response(400, fault, kind<T>::form));
-    if constexpr (std::is_same_v<message, User>)
-      if (const auto refusal = check_identity_name(*c, *items, what)) return done(*refusal);
-    what.set_changed_ms(static_cast<double>(wall_clock_ms()));
-    what.set_created_ms(*before ? old.created_ms() : what.changed_ms());
-    Item item;
-    item.set_key(kind<T>::prefix + kind<T>::id(what));
-    kind<T>::put(what, item);
-    if (std::is_same_v<T, User> && c->hashes_passwords && c->hashes_passwords())
-      if (User& u = *item.mutable_user(); !u.secret().empty() && u.sign_mode().empty()) {
-        u.set_hash(access::hash_password(u.secret()));
-        u.clear_secret();  // the response shows it for the last time
-      }
-    store_items(c, {std::move(item)}, json_response(what, 201), done);
+  parameters q(r);
+  const bool keeps_grants = std::is_same_v<T, User> && q.truth("keepGrants").value_or(false);
+  if (q.wrong()) return done(error_response(400, *q.wrong()));
+  change_catalog(c, done, [c, what, keeps_grants](const catalog::store& items) {
+    return replace_item<T>(*c, items, what, keeps_grants);
   });
 }
 
 template <class T>
 void remove(const catalog_ptr& c, const request& r, const respond& done) {
   const std::string id = r.parameters.at(kind<T>::parameter);
-  catalog::store* const items = c->items();
-  if (!items) return done(no_catalog());
-  c->on_worker([c, id, items, done] {
+  change_catalog(c, done, [id](const catalog::store& items) -> catalog_change {
     Item item;
     item.set_key(kind<T>::prefix + id);
-    const auto found = items->find(item.key());
-    if (!found.ok()) return done(disk_fault(found.status()));
-    if (!*found) return done(not_found(id));
+    const auto found = items.find(item.key());
+    if (!found.ok()) return disk_fault(found.status());
+    if (!*found) return not_found(id);
     Done one;
     one.set_count(1);
-    store_items(c, {std::move(item)}, json_response(one), done);
+    return {json_response(one), {std::move(item)}};
   });
 }
 
@@ -279,12 +288,17 @@ std::optional<response> check_item(const catalog_calls& c, const Item& item) {
   return {};
 }
 
-std::optional<response> check_page(const catalog_calls& c, const catalog::Page& page) {
+// Adds the items of the page to `to`.
+std::optional<response> check_page(const catalog_calls& c, const catalog::Page& page,
+                                   std::vector<Item>& to) {
   for (const std::string& bytes : page.items()) {
-    Item item;
+    Item& item = to.emplace_back();
     if (!from_binary(bytes, item))
       return error_response(400, "an item of the catalog is damaged, or has more than " +
                                      std::to_string(binary_fields_max) + " fields");
+    // Such an item in the database would keep every node from loading its catalog.
+    if (item.key().find('/') == std::string::npos || !catalog::stamps::is_sane(item.stamp()))
+      return error_response(400, "an item of the catalog is damaged");
     for (const auto check :
          {check_item<User>, check_item<Device>, check_item<of_client_id>, check_item<Resource>})
       if (auto refusal = check(c, item)) return refusal;
@@ -296,18 +310,21 @@ void take_page(const catalog_ptr& c, const request& r, const respond& done) {
   catalog::Page page;
   if (const auto wrong = from_json(r.body, page))
     return done(error_response(400, *wrong, "send a page of GET /api/v1/catalog/items"));
-  catalog::store* const items = c->items();
-  if (!items) return done(no_catalog());
+  if (!c->items()) return done(no_catalog());
+  Done all;
+  all.set_count(page.items_size());
+  catalog_change restore(json_response(all));
   // Another node may have another configuration for a while, and its items must not be lost.
-  if (!r.from_node)
-    if (const auto refusal = check_page(*c, page)) return done(*refusal);
-  items->learn(page, [n = page.items_size(), done](const absl::Status& s) {
-    if (absl::IsInvalidArgument(s)) return done(error_response(400, std::string(s.message())));
-    if (!s.ok()) return done(disk_fault(s));
-    Done all;
-    all.set_count(n);
-    done(json_response(all));
-  });
+  if (r.from_node)
+    return c->learn(page, [good = restore.answer, done](const absl::Status& s) {
+      if (absl::IsInvalidArgument(s)) return done(error_response(400, std::string(s.message())));
+      done(s.ok() ? good : disk_fault(s));
+    });
+  if (const auto refusal = check_page(*c, page, restore.items)) return done(*refusal);
+  restore.is_restore = true;
+  // Of two items with one key, the database takes the last, and the catalog the newer one.
+  std::ranges::sort(restore.items, {}, &Item::stamp);
+  change_catalog(c, done, [restore](const catalog::store&) { return restore; });
 }
 
 }  // namespace
@@ -316,19 +333,22 @@ response disk_fault(const absl::Status& s) {
   return error_response(503, std::string(s.message()), "see the node's log for details");
 }
 
+response try_again(std::string_view why) {
+  response r = error_response(503, why, "try again");
+  r.headers.emplace_back("Retry-After", "1");
+  return r;
+}
+
 void with_catalog(const catalog_ptr& c, const respond& done,
-                  std::function<void(catalog::store&)> f) {
-  catalog::store* const items = c->items();
+                  std::function<void(const catalog::store&)> f) {
+  const catalog::store* const items = c->items();
   if (!items) return done(no_catalog());
   c->on_worker([items, f = std::move(f)] { f(*items); });
 }
 
-void store_items(const catalog_ptr& c, std::vector<Item> items, const response& good,
-                 const respond& done) {
-  c->items()->put(std::move(items), [c, good, done](const absl::Status& s) {
-    if (!s.ok()) return done(disk_fault(s));
-    c->when_shared([good, done] { done(good); });
-  });
+void change_catalog(const catalog_ptr& c, const respond& done, catalog_editor edit) {
+  if (!c->items()) return done(no_catalog());
+  c->change(std::move(edit), done);
 }
 
 void add_catalog(router& r, const catalog_ptr& c) {

@@ -15,9 +15,23 @@
 
 namespace dunlin::api {
 
+// What a request makes of the catalog as it has found it.
+struct catalog_change {
+  catalog_change(response a = {}, std::vector<catalog::Item> changed = {})
+      : answer(std::move(a)), items(std::move(changed)) {}
+
+  response answer;
+  std::vector<catalog::Item> items;  // one without content is a removal
+  bool is_restore = false;           // the items have stamps, and newer ones in the catalog stay
+};
+// Runs on a worker, and again if another change of one of its items came first.
+using catalog_editor = std::function<catalog_change(const catalog::store&)>;
+
 struct catalog_calls {
   // Null: nothing in the configuration could use a catalog.
-  std::function<catalog::store*()> items = [] { return nullptr; };
+  std::function<const catalog::store*()> items = [] { return nullptr; };
+  // False: the node is starting, and the catalog and the bans are not complete yet.
+  std::function<bool()> is_loaded = [] { return true; };
   std::function<std::shared_ptr<const access::role_table>()> roles = [] { return nullptr; };
   std::function<std::shared_ptr<const access::product_keys>()> product = [] { return nullptr; };
   std::function<bool(std::string_view name)> is_configured_user = {};  // in access.users
@@ -26,8 +40,10 @@ struct catalog_calls {
   std::function<absl::StatusOr<AccessDecision>(const AccessQuestion&)> decide_access = {};
   // Runs it on a thread that may wait for the disk.
   std::function<void(std::function<void()>)> on_worker = {};
-  // Calls it when the other nodes have what was changed until now, and soon if one does not answer.
-  std::function<void(std::function<void()>)> when_shared = {};
+  // The only way to write: see change_catalog().
+  std::function<void(catalog_editor, respond)> change = {};
+  // Takes items that another node has committed, and calls back when they are in force.
+  std::function<void(const catalog::Page&, catalog::store::done)> learn = {};
 
   // The rules in force: those of the file and those of the catalog.
   std::function<std::vector<proto::Rule>()> rules = {};
@@ -43,6 +59,7 @@ using catalog_ptr = std::shared_ptr<const catalog_calls>;
 void add_catalog(router& r, const catalog_ptr& c);
 void add_certificates(router& r, const catalog_ptr& c);
 void add_user_batches(router& r, const std::shared_ptr<const provider>& p, const catalog_ptr& c);
+void add_grants(router& r, const catalog_ptr& c);
 void add_access(router& r, const catalog_ptr& c);
 void add_tokens(router& r, const catalog_ptr& c);
 void add_rule_changes(router& r, const std::shared_ptr<const config_provider>& p,
@@ -52,10 +69,13 @@ void add_rule_trial(router& r, const std::shared_ptr<const config_provider>& p,
 
 // Calls `f` with the catalog on a thread that may read the disk; answers 409 where there is none.
 void with_catalog(const catalog_ptr& c, const respond& done,
-                  std::function<void(catalog::store&)> f);
-// Answers `good` when the items are on the disk and at the other nodes.
-void store_items(const catalog_ptr& c, std::vector<catalog::Item> items, const response& good,
-                 const respond& done);
+                  std::function<void(const catalog::store&)> f);
+// Every change of the catalog goes through here. `edit` sees all that was committed before the
+// call. The response follows the commit, also when there is nothing to change
+// (broker/node/identity/catalog_writer.hpp). Answers 409 where there is no catalog.
+void change_catalog(const catalog_ptr& c, const respond& done, catalog_editor edit);
+// 503 with Retry-After.
+response try_again(std::string_view why);
 response disk_fault(const absl::Status& s);
 
 }  // namespace dunlin::api

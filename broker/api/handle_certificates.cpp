@@ -22,13 +22,13 @@ catalog::certificates& certificate_registry() { return catalog::certificates::of
 
 // A request, on a thread that may wait for the catalog.
 struct registry_call {
-  catalog_ptr calls;
-  request asked;
-  respond done;
-  catalog::store& items;
+  const request& asked;
+  const catalog::store& items;
+  catalog_change& outcome;
 
+  void done(response answer) const { outcome.answer = std::move(answer); }
   void store(catalog::Item item, const response& good) const {
-    store_items(calls, {std::move(item)}, good, done);
+    outcome = {good, {std::move(item)}};
   }
   // A product key calls these routes as a backend. It may suspend any CA and lock out any
   // certificate, as it may ban any client ID, but it may undo only what such keys have done.
@@ -62,6 +62,11 @@ struct registry_call {
     const auto serial = catalog::normalize_serial(name);
     std::erase_if(found,
                   [&](const Authority& a) { return a.id() != name && a.serial() != serial; });
+    // The OpenAPI knows a CA only by its serial number, which is unique among those that it has
+    // registered.
+    const auto is_administrators = [](const Authority& a) { return a.product_key().empty(); };
+    if (by_product_key() && !std::ranges::all_of(found, is_administrators))
+      std::erase_if(found, is_administrators);
     if (found.size() == 1) return found[0];
     done(found.empty()
              ? error_response(404, "there is no CA \"" + clean(name) + '"',
@@ -112,8 +117,7 @@ void show_registration_code(const registry_call& c) {
   constexpr size_t code_bytes = 24;  // a common name has at most 64 characters
   const auto found = c.items.find(registration_code_key);
   if (!found.ok()) return c.done(disk_fault(found.status()));
-  // Concurrent first requests store the same code.
-  static const std::string fresh = absl::BytesToHexString(crypto::random_bytes(code_bytes));
+  const std::string fresh = absl::BytesToHexString(crypto::random_bytes(code_bytes));
   catalog::RegistrationCode answer;
   answer.set_code(*found ? (*found)->registration_code() : fresh);
   if (*found) return c.done(json_response(answer));
@@ -145,6 +149,14 @@ void register_authority(const registry_call& c) {
   const auto all = certificate_registry().authorities();
   const auto before = std::ranges::find(all, ca->id(), &Authority::id);
   if (c.by_product_key()) ca->set_product_key(clean(c.asked.by.key));
+  const auto has_same_serial = [&](const Authority& a) {
+    return a.serial() == ca->serial() && a.id() != ca->id();
+  };
+  if (c.by_product_key() && std::ranges::any_of(all, has_same_serial))
+    return c.done(
+        error_response(409, "another CA has the serial number " + ca->serial(),
+                       "the OpenAPI names a CA by it: issue the CA certificate again with "
+                       "a random serial number, or use `dunlin ca register`"));
   if (before != all.end()) {  // a renewal lifts neither a suspension nor the confinement
     if (!c.may_replace(*before) || !c.may_change_suspension(*before)) return;
     ca->set_suspended(before->suspended());
@@ -170,30 +182,22 @@ void set_suspended(const registry_call& c) {
   c.store(catalog::to_item(*ca), json_response(*ca));
 }
 
+constexpr int batch_is_done = 202;  // never sent: the request runs again
+
 // Its registrations go in batches, and the CA last, so a request that fails can be repeated. Its
 // lock-outs stay, in case it is registered again.
-void delete_authority_from(const registry_call& c, const std::string& id, const std::string& from) {
-  constexpr size_t batch = 20'000;
-  const auto page = certificate_registry().list({.ca_id = id, .from = from, .most = batch}, 0);
-  std::vector<catalog::Item> removals;
-  for (const auto& one : page.certificates())
-    removals.emplace_back().set_key(
-        catalog::key_of_certificate(catalog::certificate_kind, id, one.serial()));
-  if (page.next().empty()) {
-    removals.emplace_back().set_key(std::string(catalog::authority_kind) + id);
-    return store_items(c.calls, std::move(removals), one_done(), c.done);
-  }
-  c.items.put(std::move(removals), [c, id, next = page.next()](const absl::Status& s) {
-    if (!s.ok()) return c.done(disk_fault(s));
-    c.calls->on_worker([c, id, next] { delete_authority_from(c, id, next); });
-  });
-}
-
 void delete_authority(const registry_call& c) {
+  constexpr size_t batch = 20'000;
   const auto ca = c.find_ca(c.asked.parameters.at("ca"));
   // A CA that is deleted and registered again is no longer suspended.
-  if (ca && c.may_replace(*ca) && c.may_change_suspension(*ca))
-    delete_authority_from(c, ca->id(), "");
+  if (!ca || !c.may_replace(*ca) || !c.may_change_suspension(*ca)) return;
+  const auto page = certificate_registry().list({.ca_id = ca->id(), .most = batch}, 0);
+  for (const auto& one : page.certificates())
+    c.outcome.items.emplace_back().set_key(
+        catalog::key_of_certificate(catalog::certificate_kind, ca->id(), one.serial()));
+  if (!page.next().empty()) return c.done(text_response(batch_is_done, ""));
+  c.outcome.items.emplace_back().set_key(std::string(catalog::authority_kind) + ca->id());
+  c.done(one_done());
 }
 
 void list_certificates(const registry_call& c) {
@@ -250,6 +254,24 @@ void set_locked(const registry_call& c) {
   c.store(std::move(item), json_response(*found));
 }
 
+// A GET runs as a change only if it has something to write.
+void serve_registry(const catalog_ptr& c, const request& q, const respond& done,
+                    void (*run)(const registry_call&)) {
+  const auto edit = [q, run](const catalog::store& items) {
+    catalog_change outcome;
+    run({q, items, outcome});
+    return outcome;
+  };
+  const auto committed = [c, q, done, run](const response& answer) {
+    answer.status == batch_is_done ? serve_registry(c, q, done, run) : done(answer);
+  };
+  if (q.method != "GET" && q.method != "HEAD") return change_catalog(c, committed, edit);
+  with_catalog(c, done, [c, edit, done](const catalog::store& items) {
+    const catalog_change read = edit(items);
+    read.items.empty() ? done(read.answer) : change_catalog(c, done, edit);
+  });
+}
+
 }  // namespace
 
 void add_certificates(router& r, const catalog_ptr& c) {
@@ -259,7 +281,7 @@ void add_certificates(router& r, const catalog_ptr& c) {
       if (!c->items())
         return done(error_response(409, "this node has no certificate registry",
                                    "set tls.registry of a listener, and reload"));
-      with_catalog(c, done, [c, run, q, done](catalog::store& items) { run({c, q, done, items}); });
+      serve_registry(c, q, done, run);
     });
   };
   route("GET", "authorities/registration-code", show_registration_code);

@@ -84,6 +84,8 @@ response keys(const node_provider& p) {
     to.set_name(clean(k.name()));
     to.set_role(to_string(static_cast<role>(k.role())));
     for (const auto& q : k.queues()) to.add_queues(clean(q));
+    for (const auto& filter : k.retained()) to.add_retained(clean(filter));
+    for (const auto& filter : k.grants()) to.add_grants(clean(filter));
   }
   for (const auto& k : in_force->values.product().keys()) {
     Key& to = *out.add_keys();

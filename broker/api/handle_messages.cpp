@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <cmath>
 
+#include "broker/api/ask_all.hpp"
 #include "broker/api/http/proto_json.hpp"
 #include "broker/api/routes.hpp"
 #include "broker/mqtt/topic.hpp"
@@ -88,6 +89,37 @@ void is_online(const std::shared_ptr<const client_provider>& p, const std::strin
   });
 }
 
+// Searches the sessions of this node, and then asks the others for their first such client.
+void is_user_online(const std::shared_ptr<const client_provider>& p, const std::string& name,
+                    const operate::client_place& from, const respond& done) {
+  const auto answer = [name, done](bool is) {
+    UserOnline out;
+    out.set_user_name(clean(name));
+    out.set_online(is);
+    done(json_response(out));
+  };
+  const auto of_others = [answer, done](const others_answers& others) {
+    bool is_complete = others.not_heard.empty();
+    for (const response& a : others.answers) {
+      Clients there;
+      is_complete &= !from_answer(a.body, there) && there.next().empty();
+      if (there.clients_size() > 0) return answer(true);
+    }
+    is_complete ? answer(false) : done(try_again("another node did not respond in time"));
+  };
+  p->clients({.from = from, .most = 1, .user = name, .connected = true},
+             [=](const std::optional<operate::client_page>& page) {
+               if (!page) return done(try_again("the node did not respond in time"));
+               if (!page->items.empty()) return answer(true);
+               if (page->next) return is_user_online(p, name, *page->next, done);
+               ask_others(p,
+                          {.method = "GET",
+                           .path = "/api/v1/clients",
+                           .query = {{"userName", name}, {"connected", "true"}, {"max", "1"}}},
+                          done, of_others);
+             });
+}
+
 }  // namespace
 
 void add_messages(router& r, const std::shared_ptr<const client_provider>& p) {
@@ -95,6 +127,10 @@ void add_messages(router& r, const std::shared_ptr<const client_provider>& p) {
         [p](const request& q, respond done) { publish(*p, q, done); });
   r.add("GET", "/api/v1/clients/{id}/online", right::exchange,
         [p](const request& q, respond done) { is_online(p, q.parameters.at("id"), done); });
+  r.add("GET", "/api/v1/users/{name}/online", right::exchange,
+        [p](const request& q, const respond& done) {
+          is_user_online(p, q.parameters.at("name"), {}, done);
+        });
 }
 
 }  // namespace dunlin::api

@@ -2,6 +2,7 @@
 #include <atomic>
 
 #include "base/version.hpp"
+#include "broker/access/catalog/accounts.hpp"
 #include "broker/api/cluster_totals.hpp"
 #include "broker/api/describe.hpp"
 #include "broker/api/http/proto_json.hpp"
@@ -73,6 +74,7 @@ Node describe_node(const node_provider& p) {
   n.set_store_refuses(facts.store_refuses);
   n.set_configuration_refused(facts.configuration_refused);
   n.set_login_service_fails(facts.login_service_fails);
+  n.set_jwt_keys(std::string(catalog::state_of_jwt_keys()));
   if (p.load) fill(p.load->facts(), *n.mutable_overload());
   if (p.database) fill(p.database(), *n.mutable_database());
   const auto reasons = p.not_ready();

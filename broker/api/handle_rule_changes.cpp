@@ -13,7 +13,6 @@ namespace {
 struct rule_call {
   catalog_ptr node;
   std::string id, body;
-  respond done;
   std::optional<proto::Rule> configured = {};
   std::string place = {};   // of the configured one: "dunlin.yaml:5:10"
   std::string stored = {};  // in the catalog, as JSON; empty: none
@@ -36,67 +35,74 @@ response not_of_the_api(const rule_call& c) {
 }
 
 // An empty `json` removes the rule.
-void store(const rule_call& c, const std::string& json, const response& good) {
+catalog_change store(const rule_call& c, const std::string& json, const response& good) {
   catalog::Item item;
   item.set_key("rule/" + c.id);
   if (!json.empty()) item.set_rule(json);
-  store_items(c.node, {item}, good, [node = c.node, done = c.done](const response& answer) {
-    node->when_in_force(
-        [answer, done](const absl::Status& s) { done(s.ok() ? answer : disk_fault(s)); });
-  });
+  return {good, {std::move(item)}};
 }
 
-void put(const rule_call& c) {
-  if (c.configured) return c.done(not_of_the_api(c));
+catalog_change put(const rule_call& c) {
+  if (c.configured) return not_of_the_api(c);
   auto rule = configuration::read_rule(c.body);
-  if (!rule.ok()) return c.done(wrong_rule(rule.status()));
+  if (!rule.ok()) return wrong_rule(rule.status());
   if (rule->has_id() && rule->id() != c.id)
-    return c.done(
-        error_response(400, "the id in the body differs from the one in the path", "leave it out"));
+    return error_response(400, "the id in the body differs from the one in the path",
+                          "leave it out");
   rule->set_id(c.id);
-  if (const auto s = c.node->check_rule(*rule); !s.ok()) return c.done(wrong_rule(s));
-  store(c, configuration::to_json(*rule), show(*rule));
+  if (const auto s = c.node->check_rule(*rule); !s.ok()) return wrong_rule(s);
+  return store(c, configuration::to_json(*rule), show(*rule));
 }
 
 template <bool paused>
-void set_paused(const rule_call& c) {
-  if (c.configured || c.stored.empty()) return c.done(not_of_the_api(c));
+catalog_change set_paused(const rule_call& c) {
+  if (c.configured || c.stored.empty()) return not_of_the_api(c);
   auto rule = configuration::read_rule(c.stored);
-  if (!rule.ok()) return c.done(wrong_rule(rule.status()));
+  if (!rule.ok()) return wrong_rule(rule.status());
   rule->set_paused(paused);
-  store(c, configuration::to_json(*rule), show(*rule));
+  return store(c, configuration::to_json(*rule), show(*rule));
 }
 
 // If the file has got a rule with the same ID since, that one stays.
-void remove(const rule_call& c) {
-  if (c.stored.empty()) return c.done(not_of_the_api(c));
+catalog_change remove(const rule_call& c) {
+  if (c.stored.empty()) return not_of_the_api(c);
   Done one;
   one.set_count(1);
-  store(c, "", json_response(one));
+  return store(c, "", json_response(one));
 }
 
-void show_definition(const rule_call& c) {
-  if (c.configured) return c.done(show(*c.configured));
-  c.done(c.stored.empty() ? not_of_the_api(c) : response{200, "application/json", c.stored + '\n'});
+catalog_change show_definition(const rule_call& c) {
+  if (c.configured) return show(*c.configured);
+  return c.stored.empty() ? not_of_the_api(c) : response{200, "application/json", c.stored + '\n'};
 }
 
 handler with_rule(const std::shared_ptr<const config_provider>& p, const catalog_ptr& node,
-                  void (*then)(const rule_call&)) {
+                  catalog_change (*then)(const rule_call&)) {
   return [p, node, then](const request& r, const respond& done) {
-    rule_call c{node, r.parameters.at("id"), r.body, done};
+    rule_call c{node, r.parameters.at("id"), r.body};
     const auto file = p->configuration();
     for (int i = 0; i < file->values.rules_size(); ++i) {
       if (file->values.rules(i).id() != c.id) continue;
       c.configured = file->values.rules(i);
       c.place = place_of(*file, "rules." + std::to_string(i) + ".id");
     }
-    if (r.method != "PUT" && !node->items()) return then(c);
-    with_catalog(node, done, [c, then](const catalog::store& items) mutable {
+    if (r.method != "PUT" && !node->items()) return done(then(c).answer);
+    const auto edit = [c, then](const catalog::store& items) -> catalog_change {
       const auto found = items.find("rule/" + c.id);
-      if (!found.ok()) return c.done(disk_fault(found.status()));
-      c.stored = found->value_or(catalog::Item()).rule();
-      then(c);
-    });
+      if (!found.ok()) return disk_fault(found.status());
+      rule_call with_stored = c;
+      with_stored.stored = found->value_or(catalog::Item()).rule();
+      return then(with_stored);
+    };
+    if (r.method == "GET" || r.method == "HEAD")
+      return with_catalog(node, done,
+                          [edit, done](const catalog::store& items) { done(edit(items).answer); });
+    const auto when_running = [node, done](const response& answer) {
+      if (answer.status != 200) return done(answer);
+      node->when_in_force(
+          [answer, done](const absl::Status& s) { done(s.ok() ? answer : disk_fault(s)); });
+    };
+    change_catalog(node, when_running, edit);
   };
 }
 

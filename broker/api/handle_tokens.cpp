@@ -74,27 +74,29 @@ void check(const token_call& c, const respond& done) {
 }
 
 // Each revocation also removes some that nobody needs any more.
-void revoke(const token_call& c, const respond& done) {
+catalog_change revocation_of(const token_call& c, const access::token& t) {
   constexpr uint64_t clocks_differ_s = 3600;  // at most, between the nodes
   constexpr size_t removed_max = 64;
-  const auto t = access::read_token(c.given.token(), c.secret);
-  if (!t)
-    return done(error_response(400, "the token is malformed, or was signed with another key"));
   Token out = describe(c, c.given.token());
-  if (out.state() != "valid") return done(json_response(out));
+  if (out.state() != "valid") return json_response(out);
   const revocations& all = revocations::of_this_node();
   std::vector<catalog::Item> items;
   for (const auto& key : all.ended_before(now_s() - clocks_differ_s, removed_max))
     items.emplace_back().set_key(key);
   if (items.empty() && all.size() >= revocations::tokens_max)
-    return done(error_response(429, "a million tokens are revoked already",
-                               "change the key's secret to invalidate all its tokens"));
-  items.emplace_back().set_key(revocations::key_of(*t));
+    return error_response(429, "a million tokens are revoked already",
+                          "change the key's secret to invalidate all its tokens");
+  items.emplace_back().set_key(revocations::key_of(t));
   items.back().set_revoked(true);
   out.set_state("revoked");
-  with_catalog(c.node, done, [node = c.node, items, out, done](const catalog::store&) {
-    store_items(node, items, json_response(out), done);
-  });
+  return {json_response(out), std::move(items)};
+}
+
+void revoke(const token_call& c, const respond& done) {
+  const auto t = access::read_token(c.given.token(), c.secret);
+  if (!t)
+    return done(error_response(400, "the token is malformed, or was signed with another key"));
+  change_catalog(c.node, done, [c, t = *t](const catalog::store&) { return revocation_of(c, t); });
 }
 
 handler with_key(const catalog_ptr& node, void (*then)(const token_call&, const respond&)) {

@@ -32,6 +32,7 @@ std::string fault_of_batch(const catalog::UserBatch& batch, const access::role_t
 // as long as it is one.
 void keep_permissions(const catalog::UserBatch& batch, const catalog::User& old, catalog::User& u) {
   if (old.name().empty() || !old.sign_mode().empty()) return;
+  if (!batch.replace_grants() && u.grants().empty()) *u.mutable_grants() = old.grants();
   const bool keeps_acl = u.role().empty() && u.topics().empty();
   const bool is_same_role =
       u.role() == access::default_role && old.role().empty() && old.topics().empty();
@@ -45,21 +46,23 @@ void keep_permissions(const catalog::UserBatch& batch, const catalog::User& old,
 }
 
 // An unchanged user is not written, so repeating an import disconnects nobody.
-void import_batch(const catalog_ptr& c, catalog::UserBatch& batch, const catalog::store& items,
-                  bool has_default_role, const respond& done) {
-  const bool hashes = c->hashes_passwords && c->hashes_passwords();
+catalog_change import_batch(const catalog_calls& c, const catalog::UserBatch& batch,
+                            const catalog::store& items, bool has_default_role) {
+  const bool hashes = c.hashes_passwords && c.hashes_passwords();
   const auto now_ms = static_cast<double>(wall_clock_ms());
   catalog::ImportResult result;
   std::vector<catalog::Item> changed;
-  for (catalog::User& u : *batch.mutable_users()) {
+  for (catalog::User u : batch.users()) {
+    if (c.is_configured_user && c.is_configured_user(u.name()))
+      result.mutable_shadowed()->add_users()->set_name(u.name());
     const auto before = items.find("user/" + u.name());
-    if (!before.ok()) return done(disk_fault(before.status()));
+    if (!before.ok()) return disk_fault(before.status());
     const catalog::User old = before->value_or(catalog::Item()).user();
     const bool is_new = old.name().empty() || !old.sign_mode().empty();
     if (is_new && !has_default_role && u.role().empty() && u.topics().empty())
-      return done(error_response(
+      return error_response(
           400, "user \"" + clean(u.name()) + "\" is new, and there is no role \"default\"",
-          "give it a role or topics"));
+          "give it a role or topics");
     keep_permissions(batch, old, u);
     if (hashes && !u.secret().empty()) {
       const bool same =
@@ -79,8 +82,7 @@ void import_batch(const catalog_ptr& c, catalog::UserBatch& batch, const catalog
     item.set_key("user/" + u.name());
     item.mutable_user()->Swap(&u);
   }
-  if (batch.dry_run() || changed.empty()) return done(json_response(result));
-  store_items(c, std::move(changed), json_response(result), done);
+  return {json_response(result), std::move(changed)};
 }
 
 // For the audit log: "dry run: 4000 users: ann, bob, ..., zoe".
@@ -119,7 +121,11 @@ void import_users(const std::shared_ptr<const provider>& p, const catalog_ptr& c
       if (a.status == 200) p->changes->add(without_body, a.status, p->now_ms(), subject);
       done(std::move(a));
     };
-    import_batch(c, batch, items, roles->find(access::default_role) != nullptr, audit);
+    const bool has_default = roles->find(access::default_role) != nullptr;
+    if (batch.dry_run()) return audit(import_batch(*c, batch, items, has_default).answer);
+    change_catalog(c, audit, [c, batch = std::move(batch), has_default](const catalog::store& now) {
+      return import_batch(*c, batch, now, has_default);
+    });
   });
 }
 

@@ -1,6 +1,5 @@
 #include "broker/api/http_client.hpp"
 
-#include <cstdlib>
 #include <utility>
 
 #include "base/host_port.hpp"
@@ -25,11 +24,6 @@ absl::StatusOr<std::string> origin_of_node(const std::string& url) {
 
 }  // namespace
 
-std::string ca_file_or_default(const std::string& file) {
-  const char* const from_environment = std::getenv("SSL_CERT_FILE");
-  return file.empty() && from_environment ? from_environment : file;
-}
-
 absl::StatusOr<http_reply> call(const std::string& url, const std::string& method,
                                 const std::string& path, const std::string& body,
                                 std::chrono::milliseconds timeout, const std::string& key,
@@ -42,14 +36,14 @@ absl::StatusOr<http_reply> call(const std::string& url, const std::string& metho
                          .headers = {{"User-Agent", "dunlin"}},  // else the answer is for 0.2
                          .body = body,
                          .timeout = timeout,
-                         .response_bytes_max = answer_bytes_max};
+                         .response_bytes_max = answer_bytes_max,
+                         .path_as_is = true};
   if (!key.empty()) r.headers.emplace_back("Authorization", "Bearer " + key);
   if (!body.empty()) r.headers.emplace_back("Content-Type", "application/json");
   // A connection for each call: libcurl would repeat a request whose reused connection breaks, and
   // a request to publish must not be repeated.
   auto got =
-      http_client::client({.ca_file = ca_file_or_default(of.ca), .verify_host_name = !of.any_name})
-          .call(std::move(r));
+      http_client::client({.ca_file = of.ca, .verify_host_name = !of.any_name}).call(std::move(r));
   if (got.failed == http_client::failure::none) return http_reply{got.status, std::move(got.body)};
   return absl::UnavailableError(
       "no response from " + *origin + ": " +

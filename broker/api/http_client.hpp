@@ -28,9 +28,6 @@ struct trust {
   bool any_name = false;  // the certificate may be for another host than that of the URL
 };
 
-// `file`, or if that is empty the one that SSL_CERT_FILE names. Empty: the system's CAs.
-std::string ca_file_or_default(const std::string& file);
-
 // `url` names the node: "http://127.0.0.1:8080", "127.0.0.1:8080", "[::1]:8080" or, with TLS,
 // "https://dunlin.example:8080". `body` is JSON or empty. `key` is the secret of one of the node's
 // http.keys, or empty. An answer that is cut short or is not HTTP is an error, as is none within

@@ -31,6 +31,12 @@ void look_at(const Node& n, Troubles& to) {
     add(to, "node",
         "the authentication service (access.http) is failing: new clients cannot connect",
         "see login_service_failed in the log");
+  if (!n.jwt_keys().empty())
+    add(to, "node",
+        n.jwt_keys() == "missing"
+            ? "access.jwt has no keys: every token is refused"
+            : "the keys of access.jwt cannot be refreshed: tokens with a new key are refused",
+        "see jwt_keys_not_refreshed in the log, and check that the key set is not empty");
   const auto& o = n.overload();
   if (!o.state().empty() && o.state() != "normal")
     add(to, "node", "the node is overloaded (" + o.state() + ", cause: " + o.cause() + ")",

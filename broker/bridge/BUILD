@@ -8,6 +8,7 @@ dunlin_library(
     deps = [
         "//base",
         "//broker/mqtt",
+        "//net/http_client",
         "//proto:config",
         "//rules:common",
         "//rules/connector",

@@ -8,6 +8,8 @@
 #include <mutex>
 #include <utility>
 
+#include "net/http_client/system_cas.hpp"
+
 namespace dunlin::bridge {
 namespace {
 
@@ -18,10 +20,11 @@ int is_cancelled(void* cancel, curl_off_t, curl_off_t, curl_off_t, curl_off_t) {
 void set_tls_options(CURL* c, const settings& s) {
   curl_easy_setopt(c, CURLOPT_SSL_ENABLE_ALPN, 0L);  // it would offer HTTP
   curl_easy_setopt(c, CURLOPT_SSLVERSION, long{CURL_SSLVERSION_TLSv1_2});
-  if (!s.ca_file.empty()) {
-    curl_easy_setopt(c, CURLOPT_CAINFO, s.ca_file.c_str());
-    curl_easy_setopt(c, CURLOPT_CAPATH, nullptr);
-  }
+  const auto cas =
+      s.ca_file.empty() ? http_client::system_cas() : http_client::ca_locations{s.ca_file};
+  curl_easy_setopt(c, CURLOPT_CAINFO, cas.file.empty() ? nullptr : cas.file.c_str());
+  if (!s.ca_file.empty() || !cas.directory.empty())
+    curl_easy_setopt(c, CURLOPT_CAPATH, cas.directory.empty() ? nullptr : cas.directory.c_str());
   if (s.certificate_file.empty()) return;
   curl_easy_setopt(c, CURLOPT_SSLCERT, s.certificate_file.c_str());
   curl_easy_setopt(c, CURLOPT_SSLKEY, s.key_file.c_str());

@@ -15,6 +15,8 @@
 
 #include "broker/config/value.hpp"
 
+#include "net/http_client/system_cas.hpp"
+
 namespace dunlin::commands {
 namespace {
 
@@ -66,10 +68,13 @@ absl::StatusOr<SSL*> start_tls(int socket, const std::string& host, const pipe_o
   };
   const context_ptr context(SSL_CTX_new(TLS_client_method()), SSL_CTX_free);
   SSL_CTX_set_verify(context.get(), SSL_VERIFY_PEER, nullptr);
-  if (o.ca.empty())
+  if (o.ca.empty()) {
     SSL_CTX_set_default_verify_paths(context.get());
-  else if (SSL_CTX_load_verify_locations(context.get(), o.ca.c_str(), nullptr) != 1)
+    if (const std::string& bundle = http_client::system_cas().file; !bundle.empty())
+      SSL_CTX_load_verify_file(context.get(), bundle.c_str());
+  } else if (SSL_CTX_load_verify_locations(context.get(), o.ca.c_str(), nullptr) != 1) {
     return wrong(o.ca, "--ca names a PEM file with the CA of the server's certificate");
+  }
   if (!o.certificate.empty() &&
       (SSL_CTX_use_certificate_chain_file(context.get(), o.certificate.c_str()) != 1 ||
        SSL_CTX_use_PrivateKey_file(context.get(), o.key.c_str(), SSL_FILETYPE_PEM) != 1))

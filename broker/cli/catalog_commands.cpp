@@ -2,13 +2,11 @@
 
 #include <fstream>
 #include <iostream>
-#include <map>
 #include <memory>
 #include <string>
 
-#include "base/wall_clock.hpp"
+#include "base/control_characters.hpp"
 #include "broker/access/catalog/accounts.hpp"
-#include "broker/access/catalog/item_stamps.hpp"
 #include "broker/cli/password_file.hpp"
 #include "broker/guard/ban_writer.hpp"
 #include "proto/catalog.pb.h"
@@ -24,6 +22,7 @@ void print(const catalog::User& u) {
     std::cout << "  topics of its own";
   else
     std::cout << "  role " << printable(u.role().empty() ? "default" : u.role());
+  if (u.grants_size() > 0) std::cout << "  grants " << u.grants_size();
   if (!u.secret().empty()) std::cout << "  secret " << printable(u.secret());
   std::cout << '\n';
 }
@@ -117,36 +116,6 @@ int load(const node_command& c, const std::string& file) {
                      count);
 }
 
-int send(const node_command& c, catalog::Page& page) {
-  const auto reply = ask(c, "POST", items_path, api::to_request_json(page));
-  api::Done done;
-  page.Clear();
-  return understood(reply, done) ? ok : failed;
-}
-
-// Gives the users that exist already their former creation time and, unless they have a role, their
-// former permissions. False: the node did not list them.
-bool keep_permissions(const node_command& c, std::vector<catalog::User>& users) {
-  std::multimap<std::string, catalog::User*> by_name;
-  for (catalog::User& u : users) by_name.emplace(u.name(), &u);
-  catalog::Users page;
-  do {
-    const auto reply = ask(c, "GET", "/api/v1/users?from=" + api::percent_encode(page.next()));
-    page.Clear();
-    if (!understood(reply, page)) return false;
-    for (const catalog::User& before : page.users())
-      for (auto [at, end] = by_name.equal_range(before.name()); at != end; ++at) {
-        catalog::User& u = *at->second;
-        u.set_created_ms(before.created_ms());
-        if (!u.role().empty() || !before.sign_mode().empty()) continue;
-        u.set_role(before.role());
-        *u.mutable_topics() = before.topics();
-        u.set_any_client_id(before.any_client_id());
-      }
-  } while (!page.next().empty());
-  return true;
-}
-
 // Nothing is sent before all lines are good.
 int import_file(const node_command& c, const std::string& file, const std::string& role) {
   std::ifstream in(file);
@@ -155,64 +124,82 @@ int import_file(const node_command& c, const std::string& file, const std::strin
   if (in.bad()) return cannot("read", file);
   for (const size_t line : read.skipped_lines)
     std::cerr << "warning: " << printable(file) << ':' << line << ": skipped: it has no colon\n";
-  std::vector<catalog::User> users;
+  user_file users;
+  users.needs_default_role = role.empty();
+  for (const auto& entry : read.entries) users.lines[entry.name] = entry.line;
   for (const auto& entry : read.entries) {
-    catalog::User& u = users.emplace_back();
+    catalog::Users one;
+    catalog::User& u = *one.add_users();
     u.set_name(entry.name);
     u.set_hash(entry.hash);
     u.set_role(role);
-    const auto fault = utf8_valid(entry.name) ? fault_of(u) : "the name is not UTF-8";
+    const auto fault = !utf8_valid(entry.name)             ? "the name is not UTF-8"
+                       : has_control_character(entry.name) ? "the name contains a control character"
+                                                           : fault_of(u);
     if (!fault.empty()) {
       std::cerr << printable(file) << ':' << entry.line << ": " << printable(u.name()) << ": "
                 << fault << '\n';
       return wrong_configuration;
     }
+    if (const size_t last = users.lines[entry.name]; last != entry.line)
+      std::cerr << "warning: " << printable(file) << ':' << entry.line << ": skipped: line " << last
+                << " has the same user\n";
+    else
+      users.users.push_back(one.SerializeAsString());
   }
-  if (users.empty() && !read.skipped_lines.empty()) {
+  if (users.users.empty() && !read.skipped_lines.empty()) {
     std::cerr << printable(file) << ": not a password file: no line is NAME:HASH\n";
     return wrong_configuration;
   }
-  if (!keep_permissions(c, users)) return failed;
-  constexpr int users_in_page = 500;
-  catalog::stamps stamps;
-  catalog::Page page;
-  for (catalog::User& u : users) {
-    const int64_t now_ms = wall_clock_ms();
-    u.set_changed_ms(static_cast<double>(now_ms));
-    if (u.created_ms() == 0) u.set_created_ms(u.changed_ms());
-    catalog::Item item;
-    item.set_key("user/" + u.name());
-    item.set_stamp(stamps.next(now_ms));
-    *item.mutable_user() = u;
-    page.add_items(item.SerializeAsString());
-    if (page.items_size() == users_in_page && send(c, page) != ok) return failed;
-  }
-  if (page.items_size() > 0 && send(c, page) != ok) return failed;
+  if (!import_users(c, file, users, false)) return failed;
   return report_done(c,
-                     std::to_string(users.size()) +
+                     std::to_string(users.users.size()) +
                          " users imported; existing users got the passwords of the file",
-                     users.size());
+                     users.users.size());
 }
 
-// A user who is there already keeps its rights, unless `role` names others.
-int add_user(const node_command& c, const std::string& path, const std::string& name,
-             const std::string& role) {
-  catalog::User u;
-  if (role.empty()) {
-    const auto before = ask(c, "GET", path + "/" + api::percent_encode(name));
-    if (!before || (before->status != 404 && !understood(before, u))) return failed;
-    u.clear_secret();
-    u.clear_hash();
-  } else {
-    u.set_role(role);
+struct user_arguments {
+  std::string name, role;
+  bool password_from_stdin = false;
+};
+
+// A user who is there already keeps its grants, and its other rights unless `role` names others.
+int add_user(const node_command& c, const std::string& path, const user_arguments& a) {
+  std::string password;
+  if (a.password_from_stdin) {
+    std::getline(std::cin, password);
+    if (password.ends_with('\r')) password.pop_back();
+    if (password.empty() || !utf8_valid(password)) {
+      std::cerr << "the first line of standard input must be the password, in UTF-8\n";
+      return wrong_configuration;
+    }
   }
-  u.set_name(name);
-  return add(c, path, u);
+  catalog::User u;
+  if (a.role.empty()) {
+    const auto before = ask(c, "GET", path + "/" + api::percent_encode(a.name));
+    if (!before || (before->status != 404 && !understood(before, u))) return failed;
+    u.clear_hash();
+    u.clear_grants();
+  } else {
+    u.set_role(a.role);
+  }
+  u.set_name(a.name);
+  u.set_secret(password);
+  if (!a.password_from_stdin) return add(c, path + "?keepGrants=true", u);
+  catalog::User told;
+  if (!understood(ask(c, "POST", path + "?keepGrants=true", api::to_request_json(u)), told, 201))
+    return failed;
+  told.clear_secret();
+  if (c.json)
+    std::cout << api::to_json(told);
+  else
+    print(told);
+  return ok;
 }
 
 void add_user_commands(command_line& c) {
   constexpr const char* path = "/api/v1/users";
-  const auto text = std::make_shared<std::pair<std::string, std::string>>();  // name, role
+  const auto a = std::make_shared<user_arguments>();
   CLI::App& users = c.group("users", "list, add or remove users while the node runs");
   c.ask(users, "list", "list the users that are not in the configuration",
         [](const node_command& n) {
@@ -221,15 +208,18 @@ void add_user_commands(command_line& c) {
         });
   add_user_file_commands(c, users);
   CLI::App& add_one =
-      c.ask(users, "add", "add a user, or change a user's secret; prints the secret",
-            [text](const node_command& n) { return add_user(n, path, text->first, text->second); });
-  add_one.add_option("name", text->first, "the user name")->required();
-  add_one.add_option("--role", text->second,
+      c.ask(users, "add", "add a user, or change a user's secret; prints a generated secret",
+            [a](const node_command& n) { return add_user(n, path, *a); });
+  add_one.add_option("name", a->name, "the user name")->required();
+  add_one.add_option("--role", a->role,
                      "a role of access.roles (default: the user's current role, or \"default\")");
+  add_one.add_flag("--password-stdin", a->password_from_stdin,
+                   "read the password from the first line of standard input");
   c.ask(users, "remove", "remove a user, and disconnect its clients",
-        [text](const node_command& n) { return remove(n, path, text->first); })
-      .add_option("name", text->first, "the user name")
+        [a](const node_command& n) { return remove(n, path, a->name); })
+      .add_option("name", a->name, "the user name")
       ->required();
+  add_grant_commands(c, users);
 }
 
 void add_device_commands(command_line& c) {

@@ -3,11 +3,17 @@
 #pragma once
 
 #include "broker/cli/command_line.hpp"
+#include "broker/cli/user_file.hpp"
 
 namespace dunlin::commands {
 
 void add_catalog_commands(command_line& c);
 void add_certificate_commands(command_line& c);
 void add_user_file_commands(command_line& c, CLI::App& users);
+void add_grant_commands(command_line& c, CLI::App& users);
+
+// Sends the users of the file at `path` to the node. Nothing: it has printed an error.
+std::optional<catalog::ImportResult> import_users(const node_command& c, const std::string& path,
+                                                  const user_file& f, bool dry_run);
 
 }  // namespace dunlin::commands

@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <array>
 #include <unordered_map>
+#include <utility>
 
 #include "base/control_characters.hpp"
 #include "base/utf8.hpp"
@@ -27,6 +28,7 @@ struct user_column {
     salt,
     role,
     topics,
+    grants,
     any_id,
     superuser,
     escaped,
@@ -79,6 +81,21 @@ bool is_formatted_number(const std::string& text) {
          (text.size() - digits) == 4 * static_cast<size_t>(std::ranges::count(text, text[digits]));
 }
 
+bool is_one_of(const std::string& text, std::initializer_list<std::string_view> words) {
+  return std::ranges::find(words, absl::AsciiStrToLower(text)) != words.end();
+}
+
+// What databases and scripts write for a missing value.
+bool is_placeholder(const std::string& text) {
+  return is_one_of(
+      text, {"null", "\\n", "(null)", "<null>", "none", "nil", "nan", "n/a", "undefined", "false"});
+}
+
+// The label of a spreadsheet's row of sums.
+bool is_total_label(const std::string& text) {
+  return is_one_of(text, {"total", "total:", "totals", "subtotal", "grand total", "sum", "count"});
+}
+
 std::optional<bool> truth_in_cell(const std::string& text) {
   const std::string word = absl::AsciiStrToLower(text);
   if (word == "true" || word == "yes" || word == "1") return true;
@@ -94,12 +111,23 @@ class user_file_reader {
     constexpr int title_lines_max = 20;
     for (const char delimiter : {',', ';', '\t', '|'}) {
       csv_reader reader(text, delimiter);
+      std::vector<size_t> above;  // lines with text
       for (int i = 0; i <= title_lines_max; ++i) {
         const auto header = reader.next();
         if (!header) break;
         std::vector<user_column::id> columns;
         for (const csv_cell& c : header->cells) columns.push_back(column_of(c.text));
-        if (std::ranges::count(columns, user_column::name) == 0) continue;
+        if (std::ranges::count(columns, user_column::name) == 0) {
+          const auto has_text = [](const csv_cell& c) { return !without_blanks(c.text).empty(); };
+          if (std::ranges::any_of(header->cells, has_text) &&
+              !header->cells[0].text.starts_with("sep="))
+            above.push_back(header->line);
+          continue;
+        }
+        for (const size_t line : above)
+          warn(line, "skipped: it is above the header on line " + std::to_string(header->line) +
+                         ". Hint: if it is a user, move the header to the top");
+        file.has_grants = std::ranges::count(columns, user_column::grants) > 0;
         if (!check_header(*header, columns)) return;
         file.has_any_client_id = std::ranges::count(columns, user_column::any_id) > 0;
         for (auto record = reader.next(); record && !is_full_; record = reader.next())
@@ -127,26 +155,25 @@ class user_file_reader {
       file.errors.push_back(std::to_string(line) + ": " + error);
   }
 
+  void warn(size_t line, const std::string& warning) {
+    if (++file.warning_count <= user_file::errors_max)
+      file.warnings.push_back(std::to_string(line) + ": " + warning);
+  }
+
   user_file file;
 
  private:
   user_column::id column_of(const std::string& title) const {
     using c = user_column;
-    static const std::unordered_map<std::string, c::id> known = {{"name", c::name},
-                                                                 {"user", c::name},
-                                                                 {"username", c::name},
-                                                                 {"userid", c::name},
-                                                                 {"password", c::password},
-                                                                 {"secret", c::password},
-                                                                 {"hash", c::hash},
-                                                                 {"passwordhash", c::hash},
-                                                                 {"salt", c::salt},
-                                                                 {"role", c::role},
-                                                                 {"topics", c::topics},
-                                                                 {"anyclientid", c::any_id},
-                                                                 {"issuperuser", c::superuser},
-                                                                 {"escaped", c::escaped},
-                                                                 {"", c::unnamed}};
+    static const std::unordered_map<std::string, c::id> known = {
+        {"name", c::name},          {"user", c::name},
+        {"username", c::name},      {"userid", c::name},
+        {"password", c::password},  {"secret", c::password},
+        {"hash", c::hash},          {"passwordhash", c::hash},
+        {"salt", c::salt},          {"role", c::role},
+        {"topics", c::topics},      {"grants", c::grants},
+        {"anyclientid", c::any_id}, {"issuperuser", c::superuser},
+        {"escaped", c::escaped},    {"", c::unnamed}};
     const std::string key = column_key(title);
     for (const std::string& skipped : o_.ignored_columns)
       if (column_key(skipped) == key) return c::ignored;
@@ -173,7 +200,7 @@ class user_file_reader {
   std::string take_record(const csv_record& record, const std::vector<user_column::id>& columns) {
     if (!record.error.empty()) return record.error;
     user_cells cells;
-    bool is_empty = true, has_blanks = false;
+    bool is_empty = true, has_blanks = false, is_total = false;
     for (size_t i = 0; i < record.cells.size(); ++i) {
       const csv_cell& cell = record.cells[i];
       const auto column = i < columns.size() ? columns[i] : user_column::unnamed;
@@ -194,6 +221,10 @@ class user_file_reader {
         return "cell " + std::to_string(i + 1) + " is a spreadsheet error. Hint: fix its formula";
       if (is_exact && text.starts_with("=\"") && text.ends_with('"'))
         return "cell " + std::to_string(i + 1) + " is a formula. Hint: save the values instead";
+      if (!cell.quoted && column == user_column::password && is_placeholder(text))
+        return "the password is a placeholder for a missing value. Hint: give the user a password; "
+               "put it in quotation marks if it is one";
+      is_total |= !cell.quoted && column == user_column::name && is_total_label(text);
       has_blanks |= column == user_column::password && text != cell.text;
       cells[column] = std::move(text);
       is_empty = false;
@@ -204,8 +235,16 @@ class user_file_reader {
              "quotation marks";
     if (column_of(cells[user_column::name]) == user_column::name &&
         (column_of(cells[user_column::password]) == user_column::password ||
-         column_of(cells[user_column::hash]) == user_column::hash))
-      return {};  // the header again, as in concatenated files
+         column_of(cells[user_column::hash]) == user_column::hash)) {
+      warn(record.line, "skipped: it looks like a header. Hint: import such a user as JSON Lines");
+      return {};
+    }
+    if (const std::string& sum = cells[user_column::password];
+        is_total && !sum.empty() && sum.find_first_not_of("0123456789.,") == sum.npos) {
+      warn(record.line,
+           "skipped: it looks like a total. Hint: put the name in quotation marks if it is a user");
+      return {};
+    }
     if (truth_in_cell(cells[user_column::escaped]) == true)
       for (std::string& text : cells) text = unescape_formulas(text);
     return take(cells, record.line);
@@ -215,12 +254,21 @@ class user_file_reader {
     google::protobuf::Struct object;
     if (api::from_json(line, object)) return "not a JSON object. Hint: each line has one user";
     user_cells cells;
+    std::array<std::string, user_column::ignored> keys;
     for (const auto& [key, value] : object.fields()) {
       const auto column = column_of(key);
       if (column > user_column::ignored) return unknown_column(key);
-      if (column == user_column::ignored || value.has_null_value()) continue;
+      if (column == user_column::ignored) continue;
+      if (const std::string other = std::exchange(keys[column], key); !other.empty())
+        return '"' + printable(std::min(key, other)) + "\" and \"" +
+               printable(std::max(key, other)) +
+               "\" mean the same. Hint: --ignore-column skips one of them";
+      if (value.has_null_value()) continue;
+      file.has_grants |= column == user_column::grants;
       file.has_any_client_id |= column == user_column::any_id;
       if (value.has_number_value()) return '"' + printable(key) + "\" must not be a number";
+      if (column <= user_column::role && !value.has_string_value())
+        return '"' + printable(key) + "\" must be a string";
       cells[column] =
           value.has_string_value() ? value.string_value() : without_blanks(api::to_json(value));
     }
@@ -260,6 +308,12 @@ class user_file_reader {
     if (const std::string& topics = cells[user_column::topics]; !topics.empty())
       if (api::from_json("{\"topics\":" + topics + '}', u) || u.topics().empty())
         return R"(topics is not a list such as [{"filter": "a/#", "allow": "subscribe"}])";
+    if (const std::string& grants = cells[user_column::grants]; !grants.empty()) {
+      catalog::Grants given;
+      if (api::from_json("{\"grants\":" + grants + '}', given))
+        return R"(grants is not a list such as [{"filter": "a/#", "allow": "subscribe"}])";
+      *u.mutable_grants() = given.grants();
+    }
     u.set_name(cells[user_column::name]);
     if (u.name().empty()) return "the name is empty";
     if (has_control_character(u.name()))
@@ -279,10 +333,14 @@ class user_file_reader {
     file.needs_default_role |=
         u.role().empty() && u.topics().empty() && !o_.roles.contains("default");
     if (std::string error = fault_of(u); !error.empty()) return printable(error);
-    const auto [first, is_new] = lines_.emplace(u.name(), line);
+    const auto [first, is_new] = file.lines.emplace(u.name(), line);
     if (!is_new)
       return "user \"" + printable(u.name()) + "\" is also on line " +
              std::to_string(first->second);
+    if (u.any_client_id() && u.topics().empty())
+      warn(line,
+           "any_client_id applies only to a user with topics of its own. Hint: for others, "
+           "set client_id: any in the role");
     is_full_ = file.users.size() == user_file::users_max;
     if (is_full_)
       return "the file has more than " + std::to_string(user_file::users_max) +
@@ -294,13 +352,19 @@ class user_file_reader {
   }
 
   const user_file_options& o_;
-  std::unordered_map<std::string, size_t> lines_;  // by user name
   bool is_full_ = false;
 };
 
 // An import keeps what a file leaves out, so an export names the default role.
 std::string exported_role(const catalog::User& u) {
   return u.role().empty() && u.topics().empty() ? "default" : u.role();
+}
+
+std::string to_json_list(const google::protobuf::RepeatedPtrField<catalog::Right>& all) {
+  std::string text;
+  for (const catalog::Right& r : all)
+    text += (text.empty() ? "[" : ",") + without_blanks(api::to_request_json(r));
+  return text.empty() ? text : text + ']';
 }
 
 }  // namespace
@@ -321,18 +385,24 @@ user_file read_user_file(std::string bytes, const user_file_options& o) {
   return std::move(reader.file);
 }
 
-std::string to_csv_line(const catalog::User& u) {
-  std::string topics, line;
-  for (const catalog::Right& r : u.topics())
-    topics += (topics.empty() ? "[" : ",") + without_blanks(api::to_request_json(r));
-  if (!topics.empty()) topics += ']';
+std::string user_csv_header(bool with_grants) {
+  return std::string("name,password,hash,role,topics,any_client_id,escaped") +
+         (with_grants ? ",grants\r\n" : "\r\n");
+}
+
+std::string to_csv_line(const catalog::User& u, bool with_grants) {
   bool escaped = false;
-  for (const std::string& text : {u.name(), u.secret(), u.hash(), exported_role(u), topics}) {
+  const auto cell = [&escaped](const std::string& text) {
     const std::string safe = escape_formulas(text);
     escaped |= safe != text;
-    line += csv_quoted(safe) + ',';
-  }
-  return line + (u.any_client_id() ? "true," : ",") + (escaped ? "true\r\n" : "\r\n");
+    return is_placeholder(safe) || is_total_label(safe) ? '"' + safe + '"' : csv_quoted(safe);
+  };
+  std::string line;
+  for (const std::string& text :
+       {u.name(), u.secret(), u.hash(), exported_role(u), to_json_list(u.topics())})
+    line += cell(text) + ',';
+  const std::string grants = with_grants ? ',' + cell(to_json_list(u.grants())) : "";
+  return line + (u.any_client_id() ? "true," : ",") + (escaped ? "true" : "") + grants + "\r\n";
 }
 
 std::string to_json_line(catalog::User u) {

@@ -7,6 +7,7 @@
 #include <deque>
 #include <set>
 #include <string>
+#include <unordered_map>
 #include <vector>
 
 #include "proto/catalog.pb.h"
@@ -25,22 +26,26 @@ struct user_file_options {
 struct user_file {
   static constexpr size_t bytes_max = 256 << 20;
   static constexpr size_t users_max = 1'000'000;  // over: an error, and the rest is not read
-  static constexpr size_t errors_max = 20;        // over: only counted
+  static constexpr size_t errors_max = 20;        // also of warnings; over: only counted
   // Each is a binary catalog::Users with one user, so that they can be concatenated. A parsed ACL
   // would take ten times the memory of its text.
   std::deque<std::string> users = {};
   bool has_any_client_id = false;        // the file has this column or field
+  bool has_grants = false;               // the same
   bool needs_default_role = false;       // which does not exist, unless the users without a role do
   std::vector<std::string> errors = {};  // "LINE: WHAT"; never with a password or hash
   size_t error_count = 0;
+  std::vector<std::string> warnings = {};  // in the same form: what is skipped or has no effect
+  size_t warning_count = 0;
+  std::unordered_map<std::string, size_t> lines = {};  // by user name
 };
 
 // A text that begins with a brace is JSON Lines, any other is CSV.
 user_file read_user_file(std::string bytes, const user_file_options& o);
 
-inline constexpr std::string_view user_csv_header =
-    "name,password,hash,role,topics,any_client_id,escaped\r\n";
-std::string to_csv_line(const catalog::User& u);
+// The column `grants` is last, and only there if some user has grants.
+std::string user_csv_header(bool with_grants);
+std::string to_csv_line(const catalog::User& u, bool with_grants);
 std::string to_json_line(catalog::User u);
 
 }  // namespace dunlin::commands

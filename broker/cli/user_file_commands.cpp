@@ -35,6 +35,7 @@ std::optional<catalog::ImportResult> send_user_batches(const node_command& c, co
       batch.mutable_packed()->append(users[end++]);
     batch.set_keep_any_client_id(!f.has_any_client_id);
     batch.set_dry_run(dry_run);
+    batch.set_replace_grants(f.has_grants);
     catalog::ImportResult result;
     if (!understood(ask(c, "POST", "/api/v1/import/users", api::to_request_json(batch)), result)) {
       if (!dry_run)
@@ -45,6 +46,7 @@ std::optional<catalog::ImportResult> send_user_batches(const node_command& c, co
     total.set_added(total.added() + result.added());
     total.set_changed(total.changed() + result.changed());
     total.set_unchanged(total.unchanged() + result.unchanged());
+    total.mutable_shadowed()->MergeFrom(result.shadowed());
     sent = end;
     if (clock::now() - told < std::chrono::seconds(1)) continue;
     told = clock::now();
@@ -53,10 +55,9 @@ std::optional<catalog::ImportResult> send_user_batches(const node_command& c, co
   return total;
 }
 
-int send_user_file(const node_command& c, const user_file& f, bool dry_run) {
-  // Only the node knows which users are new, and a file with an error must change nothing.
-  if (f.needs_default_role && !dry_run && !send_user_batches(c, f, true)) return failed;
-  const auto total = send_user_batches(c, f, dry_run);
+int send_user_file(const node_command& c, const std::string& path, const user_file& f,
+                   bool dry_run) {
+  const auto total = import_users(c, path, f, dry_run);
   if (!total) return failed;
   if (c.json)
     std::cout << api::to_json(*total);
@@ -84,31 +85,39 @@ int import_user_file(const node_command& c, user_file_arguments& a) {
   for (const auto& r : roles.roles()) a.options.roles.insert(r.name());
   const user_file f = read_user_file(std::move(*text), a.options);
   for (const std::string& error : f.errors) std::cerr << printable(a.file) << ':' << error << '\n';
-  if (f.error_count == 0) return send_user_file(c, f, a.dry_run);
+  for (const std::string& warning : f.warnings)
+    std::cerr << "warning: " << printable(a.file) << ':' << warning << '\n';
+  if (f.warning_count > f.warnings.size())
+    std::cerr << "warning: " << f.warning_count - f.warnings.size() << " more warnings\n";
+  if (f.error_count == 0) return send_user_file(c, a.file, f, a.dry_run);
   std::cerr << f.error_count << (f.error_count == 1 ? " error" : " errors")
             << "; nothing was imported\n";
   return wrong_configuration;
 }
 
-int export_user_file(const node_command& c, const user_file_arguments& a) {
+// Begins again, with the column `grants`, when it finds the first user that has some.
+int export_user_file(const node_command& c, const user_file_arguments& a,
+                     bool with_grants = false) {
   const bool as_csv = a.format.empty() ? !a.file.ends_with(".jsonl") : a.format == "csv";
-  // With the byte order mark, spreadsheets read the file as UTF-8.
-  std::string text = as_csv ? "\xEF\xBB\xBF" + std::string(user_csv_header) : "", next;
+  std::string text, next;
   api::Done done;
   do {
     catalog::Users page;
     if (!understood(ask(c, "GET", "/api/v1/export/users?from=" + api::percent_encode(next)), page))
       return failed;
     for (catalog::User& u : *page.mutable_users()) {
+      if (as_csv && !with_grants && u.grants_size() > 0) return export_user_file(c, a, true);
       if (a.without_secrets) {
         u.clear_secret();
         u.clear_hash();
       }
-      text += as_csv ? to_csv_line(u) : to_json_line(u);
+      text += as_csv ? to_csv_line(u, with_grants) : to_json_line(u);
     }
     done.set_count(done.count() + page.users_size());
     next = page.next();
   } while (!next.empty());
+  // With the byte order mark, spreadsheets read the file as UTF-8.
+  if (as_csv) text.insert(0, "\xEF\xBB\xBF" + user_csv_header(with_grants));
   if (const auto s = guard::replace_file(a.file, text); !s.ok()) {
     std::cerr << printable(a.file) << ": " << s.message() << '\n';
     return failed;
@@ -118,6 +127,21 @@ int export_user_file(const node_command& c, const user_file_arguments& a) {
 }
 
 }  // namespace
+
+std::optional<catalog::ImportResult> import_users(const node_command& c, const std::string& path,
+                                                  const user_file& f, bool dry_run) {
+  // Only the node knows which users are new, and a file with an error must change nothing.
+  if (f.needs_default_role && !dry_run && !send_user_batches(c, f, true)) return {};
+  auto total = send_user_batches(c, f, dry_run);
+  if (!total) return {};
+  for (const catalog::User& u : total->shadowed().users())
+    if (const auto line = f.lines.find(u.name()); line != f.lines.end())
+      std::cerr << "warning: " << printable(path) << ':' << line->second << ": \""
+                << printable(u.name())
+                << "\" has no effect while access.users has a user of this name\n";
+  total->clear_shadowed();
+  return total;
+}
 
 void add_user_file_commands(command_line& c, CLI::App& users) {
   const auto a = std::make_shared<user_file_arguments>();

@@ -6,6 +6,7 @@
 #include "broker/config/http_keys.hpp"
 #include "broker/config/listener_options.hpp"
 #include "broker/config/value.hpp"
+#include "broker/mqtt/topic.hpp"
 
 namespace dunlin::configuration {
 namespace {
@@ -37,6 +38,16 @@ void check_secret(const checker& k, const std::string& path, const proto::HttpKe
     k.fault(at, "another key has the same secret", make_one);
 }
 
+void check_key_filters(const checker& k, const std::string& path, const auto& filters,
+                       bool has_role, const std::string& role) {
+  if (!filters.empty() && !has_role)
+    k.fault(path, "is only for the role " + role, "remove it, or set role: " + role);
+  for (int i = 0; i < filters.size(); ++i)
+    if (!mqtt::valid_topic_filter(filters[i]) || mqtt::parse_shared(filters[i]))
+      k.fault(path + '.' + std::to_string(i), '"' + filters[i] + "\" is not a topic filter",
+              "for example \"rooms/#\"");
+}
+
 void check_keys(const checker& k) {
   std::set<std::string> names, secrets;
   for (int i = 0; i < k.config.http().keys_size(); ++i) {
@@ -53,6 +64,13 @@ void check_keys(const checker& k) {
     if (key.queues_size() > 0 && key.role() != proto::HttpKey::BACKEND)
       k.fault(path + ".queues", "only the role backend has queues of its own",
               "remove them, or set role: backend");
+    const bool grants = key.role() == proto::HttpKey::GRANTS;
+    check_key_filters(k, path + ".retained", key.retained(), key.role() == proto::HttpKey::BACKEND,
+                      "backend");
+    check_key_filters(k, path + ".grants", key.grants(), grants, "grants");
+    if (grants && key.grants().empty())
+      k.fault(path, "a key with the role grants needs topic filters",
+              "add them, for example grants: [\"rooms/#\"]");
   }
 }
 

@@ -99,8 +99,11 @@ absl::StatusOr<loaded_config> to_config(conf::node tree, const config_source& fr
   conf::origins where;
   add_default_listener(tree);
   const auto& schema = *config::descriptor();
+  const bool overrides = !from.environment.empty() || !from.settings.empty();
+  const conf::node access = overrides && tree.find("access") ? *tree.find("access") : conf::node();
   conf::apply_environment(from.environment, schema, tree, wrong, out.warnings);
   conf::apply_settings(from.settings, schema, tree, wrong);
+  conf::keep_access_protections(access, tree, out.warnings);
   conf::fill(tree, out.values, {where, wrong, out.warnings});
   if (!wrong.empty()) return wrong.status();
   apply_preset(out.values, where);

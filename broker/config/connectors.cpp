@@ -11,6 +11,7 @@
 #include "broker/config/http_keys.hpp"
 #include "broker/config/value.hpp"
 #include "broker/mqtt/topic.hpp"
+#include "net/http_client/system_cas.hpp"
 
 namespace dunlin::configuration {
 namespace {
@@ -125,6 +126,10 @@ absl::StatusOr<rules::kafka_settings> kafka_settings_of(const proto::Connector& 
                   std::string(k.has_sasl() ? "sasl_" : "") + (k.has_tls() ? "ssl" : "plaintext"));
   const auto& tls = k.tls();
   if (!tls.ca().empty()) to.emplace_back("ssl.ca.location", tls.ca());
+  // Otherwise librdkafka looks only where the distribution that built OpenSSL keeps its CAs.
+  if (const auto& cas = http_client::system_cas();
+      k.has_tls() && tls.ca().empty() && cas.directory.empty())
+    to.emplace_back("ssl.ca.location", cas.file);
   if (!tls.certificate().empty())
     to.insert(to.end(),
               {{"ssl.certificate.location", tls.certificate()}, {"ssl.key.location", tls.key()}});

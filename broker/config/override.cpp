@@ -206,6 +206,27 @@ std::vector<path> paths_of(std::string_view name, const Descriptor& schema) {
   return out;
 }
 
+void keep_access_protections(const node& of_file, node& tree, std::vector<std::string>& warnings) {
+  node* const now = tree.find("access");
+  if (of_file.members.empty() || now->where.source == of_file.where.source) return;
+  if (now->what == node::kind::null) now->what = node::kind::map;
+  if (now->what != node::kind::map) return;  // fill() reports it
+  std::vector<std::string> kept, dropped;
+  for (const auto& [key, value] : of_file.members) {
+    if (now->find(key) != nullptr) continue;
+    const bool protects =
+        key == "roles" || key == "hash_passwords" || (key == "anonymous" && value.text != "true");
+    (protects ? kept : dropped).push_back(key);
+    if (protects) now->members.emplace_back(key, value);
+  }
+  if (kept.empty() && dropped.empty()) return;
+  warnings.push_back(now->where.to_string() + ": access: replaces the section of " +
+                     of_file.where.source +
+                     (kept.empty() ? "" : "; kept from the file: " + join(kept, ", ")) +
+                     (dropped.empty() ? "" : "; dropped: " + join(dropped, ", ")) +
+                     ". Hint: name these keys in the override, or override only access.users");
+}
+
 void apply_settings(const std::vector<std::string>& settings, const Descriptor& schema, node& tree,
                     faults& wrong) {
   for (const auto& s : settings) {

@@ -30,6 +30,10 @@ void apply_environment(const std::vector<setting>& environment,
                        const google::protobuf::Descriptor& schema, node& tree, faults& wrong,
                        std::vector<std::string>& warnings);
 
+// If an override has replaced the whole section `access`: puts back the protections of the file's
+// section that it does not name, and warns.
+void keep_access_protections(const node& of_file, node& tree, std::vector<std::string>& warnings);
+
 // Every path that an environment name (without DUNLIN_) can mean; more than one is a fault of the
 // schema.
 std::vector<std::vector<std::string>> paths_of(std::string_view name,

@@ -149,8 +149,11 @@ settings to_settings(const config& c) {
   s.mqtt = c.mqtt();
   s.trace = c.trace();
   s.anonymous = c.access().anonymous();
-  for (const auto& l : c.listeners())
+  for (const auto& l : c.listeners()) {
     if (l.has_anonymous()) s.anonymous_at[l.name()] = l.anonymous();
+    if (l.tls().user_name_from() == proto::UserName::NONE)
+      s.without_certificate_users.insert(l.name());
+  }
   s.users = to_users(c);
   s.roles = to_roles(c);
   s.product = to_product_keys(c);

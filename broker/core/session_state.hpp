@@ -32,7 +32,7 @@ struct will {
   uint32_t delay_s = 0;
   std::optional<uint32_t> expiry_s = {};  // counts from the moment of publishing
   uint32_t epoch = 0;  // of its CONNECT, in the copy that another node keeps; 0: not known
-  // A serialized catalog::WillAuthor. Keep it wherever the will is stored or sent: without it, the
+  // A serialized catalog::LoginRecord. Keep it wherever the will is stored or sent: without it, the
   // will is published without a permission check, as version 0.3's wills are.
   shared_text author = {};
 

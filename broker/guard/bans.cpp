@@ -58,8 +58,7 @@ void bans::open(const std::string& data_dir) {
                                ".damaged is a copy of the file"}});
     }
     std::lock_guard lock(mutex_);
-    for (const ban& b : found.bans)
-      if (list_.get(b.kind, b.value) == nullptr) put(b);
+    for (const ban& b : found.bans) put(b);
   }
   writer_ = std::make_unique<ban_writer>(path, [this] { return text(); });
 }
@@ -71,6 +70,7 @@ std::string bans::text() const { return write_bans(made_at_run_time()); }
 std::vector<ban> bans::made_at_run_time() const {
   std::lock_guard lock(mutex_);
   std::vector<ban> out = removed_.all();
+  for (auto& b : hidden_.all()) out.push_back(std::move(b));
   for (auto& b : list_.all())
     if (b.source != ban_source::config) out.push_back(std::move(b));
   return out;
@@ -79,30 +79,44 @@ std::vector<ban> bans::made_at_run_time() const {
 // When this ban was made or removed the last time; 0: never.
 int64_t bans::changed_ms(const ban& b) const {
   const ban* there = list_.get(b.kind, b.value);
+  if (!there || there->source == ban_source::config) there = hidden_.get(b.kind, b.value);
   if (!there) there = removed_.get(b.kind, b.value);
   return there ? there->since_ms : 0;
 }
 
 void bans::put(const ban& b) {
   const bool over = b.over(now_());
-  (over ? list_ : removed_).remove(b.kind, b.value);
-  (over ? removed_ : list_).add(b);
+  const ban* there = list_.get(b.kind, b.value);
+  ban_list& active = there && there->source == ban_source::config ? hidden_ : list_;
+  (over ? active : removed_).remove(b.kind, b.value);
+  (over ? removed_ : active).add(b);
+  count_ = list_.size();
+}
+
+// With the lock, when bans of the configuration may have gone.
+void bans::restore_hidden() {
+  hidden_.remove_expired(now_());
+  for (const ban& b : hidden_.all()) {
+    if (list_.get(b.kind, b.value) != nullptr) continue;
+    list_.add(b);
+    hidden_.remove(b.kind, b.value);
+  }
   count_ = list_.size();
 }
 
 void bans::learn(ban b) {
   const bool over = b.over(now_());
-  bool known = false;
+  bool known = false, is_hidden = false;
   {
     std::lock_guard lock(mutex_);
     const ban* there = list_.get(b.kind, b.value);
     known = there != nullptr;
-    if (known && there->source == ban_source::config) return;
+    is_hidden = known && there->source == ban_source::config;
     if (changed_ms(b) >= b.since_ms) return;
     if (!over && !known && list_.size() >= bans_max_) return;
     put(b);
   }
-  if (known || !over)
+  if (!is_hidden && (known || !over))
     log::info(over ? "unbanned" : "banned", {{"kind", to_string(b.kind)}, {"value", b.value}});
   if (!over) added(b);
   if (writer_) writer_->write_soon();
@@ -119,9 +133,14 @@ void bans::apply(const policy& p) {
     list_.remove_if([](const ban& b) { return b.source == ban_source::config; });
     for (const ban& b : p.bans) {
       if (before.get(b.kind, b.value) == nullptr) fresh.push_back(b);
+      if (const ban* made = list_.get(b.kind, b.value);
+          made && made->source != ban_source::config) {
+        if (b.over(now_())) continue;
+        hidden_.add(*made);
+      }
       list_.add(b);
     }
-    count_ = list_.size();
+    restore_hidden();
   }
   for (const ban& b : fresh) added(b);
 }
@@ -181,36 +200,45 @@ void bans::add(ban b, ban_writer::done done) {
   b.value = *normal;
   if (b.since_ms == 0) b.since_ms = now_();
   if (b.over(now_())) return done(absl::InvalidArgumentError("the ban would already have expired"));
+  std::unique_lock changing(changing_);
+  absl::Status refusal;
   {
     std::lock_guard lock(mutex_);
     const ban* there = list_.get(b.kind, b.value);
     if (there && there->source == ban_source::config) {
-      return done(absl::FailedPreconditionError(absl::StrCat(
-          to_string(b.kind), " ", b.value, " is banned in the configuration (guard.bans)")));
+      refusal = absl::FailedPreconditionError(absl::StrCat(
+          to_string(b.kind), " ", b.value, " is banned in the configuration (guard.bans)"));
+    } else if (!there && list_.size() >= bans_max_) {
+      refusal = absl::ResourceExhaustedError(
+          absl::StrCat("there are guard.bans_max (", bans_max_, ") bans"));
+    } else {
+      b.since_ms = std::max(b.since_ms, changed_ms(b) + 1);
+      put(b);
     }
-    if (!there && list_.size() >= bans_max_)
-      return done(absl::ResourceExhaustedError(
-          absl::StrCat("there are guard.bans_max (", bans_max_, ") bans")));
-    b.since_ms = std::max(b.since_ms, changed_ms(b) + 1);
-    put(b);
+  }
+  if (!refusal.ok()) {
+    changing.unlock();
+    return done(refusal);
   }
   log::info("banned",
             {{"kind", to_string(b.kind)}, {"value", b.value}, {"reason", b.reason}, {"by", b.by}});
   added(b);
   share(b);
+  changing.unlock();
   stored(std::move(done));
 }
 
-void bans::remove(ban_kind k, const std::string& value, ban_writer::done done) {
+absl::Status bans::lift(ban_kind k, const std::string& value) {
+  const std::lock_guard changing(changing_);
   ban removed;
   {
     std::lock_guard lock(mutex_);
     const ban* there = list_.get(k, value);
     if (there == nullptr)
-      return done(absl::NotFoundError(absl::StrCat(to_string(k), " ", value, " is not banned")));
+      return absl::NotFoundError(absl::StrCat(to_string(k), " ", value, " is not banned"));
     if (there->source == ban_source::config)
-      return done(absl::FailedPreconditionError(absl::StrCat(
-          to_string(k), " ", value, " is banned in the configuration: remove it from guard.bans")));
+      return absl::FailedPreconditionError(absl::StrCat(
+          to_string(k), " ", value, " is banned in the configuration: remove it from guard.bans"));
     removed = *there;
     removed.since_ms = std::max(now_(), removed.since_ms + 1);
     removed.until_ms = 1;  // long ago
@@ -218,7 +246,19 @@ void bans::remove(ban_kind k, const std::string& value, ban_writer::done done) {
   }
   log::info("unbanned", {{"kind", to_string(k)}, {"value", value}});
   share(removed);
-  stored(std::move(done));
+  return absl::OkStatus();
+}
+
+void bans::remove(ban_kind k, const std::string& value, ban_writer::done done) {
+  const absl::Status s = lift(k, value);
+  if (s.ok()) return stored(std::move(done));
+  if (!absl::IsNotFound(s)) return done(s);
+  // An earlier request may have lifted it without having committed, or another node has made it.
+  stored([this, k, value, s, done = std::move(done)](const absl::Status& written) {
+    if (!written.ok()) return done(written);
+    if (when_written_ && lift(k, value).ok()) return stored(done);
+    done(s);
+  });
 }
 
 void bans::share(const ban& b) {
@@ -249,7 +289,7 @@ void bans::remove_expired() {
       return b.since_ms < known_since;
     });
     gone = list_.remove_expired(now_());
-    count_ = list_.size();
+    restore_hidden();
   }
   if (gone && writer_) writer_->write_soon();
 }

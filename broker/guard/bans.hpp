@@ -43,7 +43,7 @@ class bans {
   std::optional<ban> connected(std::string_view client_id, uint64_t now_ms);
 
   // A change is in force at once. `done` runs on another thread when the change is stored, or at
-  // once with an error if the change is refused.
+  // once with an error if the change is invalid. NotFound also waits for the changes before it.
   void add(ban b, ban_writer::done done);
   void remove(ban_kind k, const std::string& value, ban_writer::done done);
   std::vector<ban> all() const;
@@ -71,6 +71,8 @@ class bans {
   void added(const ban& b);
   int64_t changed_ms(const ban& b) const;
   void put(const ban& b);
+  void restore_hidden();
+  absl::Status lift(ban_kind k, const std::string& value);
   void share(const ban& b);
   void stored(ban_writer::done done);
   std::string text() const;
@@ -82,11 +84,13 @@ class bans {
   std::atomic<size_t> count_{0};
   std::atomic<uint64_t> flapping_banned_{0};
   std::atomic<bool> watches_flapping_{false};
+  std::mutex changing_;       // makes a change and its share() one step; taken before mutex_
   mutable std::mutex mutex_;  // guards what follows
   size_t bans_max_ = 100'000;
   flapping_limits flapping_limits_;
   ban_list list_;
   ban_list removed_;  // at run time; since_ms is when
+  ban_list hidden_;   // made at run time, while guard.bans has the same ban
   flapping_table flapping_;
   std::unique_ptr<ban_writer> writer_;
 };

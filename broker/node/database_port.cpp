@@ -24,6 +24,13 @@ shared_items::apply into_catalog(catalog_service& port) {
   };
 }
 
+std::vector<shared_items::item> to_shared_items(const std::vector<std::string>& changed) {
+  std::vector<shared_items::item> all;
+  for (const std::string& bytes : changed)
+    if (catalog::Item i; i.ParseFromString(bytes)) all.push_back({i.key(), i.stamp(), 0, bytes});
+  return all;
+}
+
 shared_items::apply into_bans(guard::bans& list) {
   return [&list](const std::vector<std::string>& values, const std::function<void(bool)>& done) {
     for (const std::string& value : values)
@@ -114,20 +121,27 @@ void database_port::stop() {
 }
 
 void database_port::write_through() {
-  catalog_.write_through(
-      [this](const std::vector<std::string>& changed, std::function<void()> committed) {
-        std::vector<shared_items::item> all;
-        for (const std::string& bytes : changed)
-          if (catalog::Item i; i.ParseFromString(bytes))
-            all.push_back({i.key(), i.stamp(), 0, bytes});
-        catalog_items_.put(all, std::move(committed));
-      },
-      [this](std::function<void()> done) { catalog_items_.when_written(std::move(done)); });
+  using items = std::vector<std::string>;
+  catalog_.use_database(
+      {.is_loaded = [this] { return catalog_items_.is_loaded(); },
+       .catch_up =
+           [this](std::function<void(int64_t)> done) { catalog_items_.catch_up(std::move(done)); },
+       .commit =
+           [this](const items& changed, int64_t seen, catalog::store::done done) {
+             catalog_items_.put_if_unchanged(to_shared_items(changed), seen, std::move(done));
+           },
+       .put =
+           [this](const items& changed, std::function<void()> committed) {
+             catalog_items_.put(to_shared_items(changed), std::move(committed));
+           }});
   node_.guard().ban_list.write_through(
       [this](const guard::ban& b, std::function<void()> committed) {
         bans_.put({to_shared_item(b)}, std::move(committed));
       },
-      [this](std::function<void()> done) { bans_.when_written(std::move(done)); });
+      [this](std::function<void()> done) {
+        bans_.when_written(
+            [this, done = std::move(done)] { bans_.catch_up([done](int64_t) { done(); }); });
+      });
 }
 
 bool database_port::await_first_lease() {

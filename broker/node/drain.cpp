@@ -35,6 +35,7 @@ class drainage {
     if (others && !others->has_company() && !is_patient()) others = nullptr;
     if (others) announce_leaving(*others);
     context.draining = true;
+    context.drain_began_ms = monotonic_ms();
     node_.listeners().stop();
     for (const auto& r : context.registries) caf::anon_send(r, shut_down{});
     wait(others ? std::min(at_most_, registry::goodbyes_max + closing_max) : closing_max,

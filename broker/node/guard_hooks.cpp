@@ -17,7 +17,7 @@ void start_guard(node_context& d) {
 
 void check_rights(node_context& d) {
   d.login_changes.note_all();
-  for (const auto& r : d.registries) caf::anon_send(r, check_bans{.rights = true});
+  for (const auto& r : d.registries) caf::anon_send(r, check_bans{.what = {.rights = true}});
 }
 
 void stop_guard(node_context& d) {

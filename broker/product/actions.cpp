@@ -21,6 +21,13 @@ fault to_fault(const api::response& r) {
   return {400, "ParameterCheckFailed", text};
 }
 
+void pass_refusal_on(const exchange& x, const api::response& r) {
+  api::response refusal = to_response(to_fault(r), x.request_id);
+  for (const auto& header : r.headers)
+    if (header.first == "Retry-After") refusal.headers.push_back(header);
+  x.done(std::move(refusal));
+}
+
 }  // namespace
 
 api::response to_response(const fault& f, const std::string& request_id) {
@@ -45,7 +52,7 @@ void exchange::look_for(const std::string& method, const std::string& path, go_o
   r.by = {given.key, api::role::backend, address};
   node->ask(std::move(r), [self = *this, then = std::move(then)](const api::response& a) {
     if (a.status == 404) return then("");
-    if (a.status >= 300) return self.refuse(to_fault(a));
+    if (a.status >= 300) return pass_refusal_on(self, a);
     then(a.body);
   });
 }
@@ -53,7 +60,7 @@ void exchange::look_for(const std::string& method, const std::string& path, go_o
 void exchange::send(api::request r, go_on then) const {
   r.by = {given.key, api::role::backend, address};
   node->ask(std::move(r), [self = *this, then = std::move(then)](const api::response& a) {
-    if (a.status >= 300) return self.refuse(to_fault(a));
+    if (a.status >= 300) return pass_refusal_on(self, a);
     then(a.body);
   });
 }

@@ -88,7 +88,9 @@ void set_identity(const exchange_ptr& x) {
 // The permissions of a client ID stay, since they hold for other identities, too.
 void remove_identity(const exchange_ptr& x) {
   with_identity(x, "Username", "ClientId", [x](User& u) {
-    if (u.name() != (*x)["Username"]) return answer_success(*x, CodedResult());
+    if (u.name() != (*x)["Username"])  // an empty change, which waits for the commit like any other
+      return x->ask("POST", "/api/v1/catalog/items", "{}",
+                    [x](const std::string&) { answer_success(*x, CodedResult()); });
     u.clear_secret();
     u.clear_sign_mode();
     if (is_of_client(u)) u.clear_name();

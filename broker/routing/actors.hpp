@@ -40,7 +40,8 @@
 
 namespace dunlin::catalog {
 struct certificate_use;
-}
+class User;
+}  // namespace dunlin::catalog
 
 namespace dunlin {
 
@@ -133,7 +134,9 @@ struct connect_request {
   access::role_ptr role;                       // null: it may do everything
   std::shared_ptr<const access::tokens> with;  // that gave it the role; null: none
   uint64_t changes_seen = 0;                   // login_changes::count() before it was checked
-  uint64_t key_fingerprint = 0;                // of the product key that it logged in with; 0: none
+  // A serialized catalog::LoginRecord. Empty: it is anonymous, or has a password of access.users.
+  core::shared_text record;
+  std::shared_ptr<const catalog::User> entry;                   // as in catalog::evidence
   std::shared_ptr<const catalog::certificate_use> certificate;  // null: none of the registry
   uint64_t disconnect_ms = 0;  // when its web token expires, since 1970; 0: it may stay
   listener_ptr listener;
@@ -188,13 +191,17 @@ struct session_task {
 struct registry_task {
   std::function<void(registry&)> run;
 };
-// Ends the connection of whoever is banned now: of one client, or with an empty ID of any.
+// Ends the connection if its client is banned now.
+struct check_ban {
+  bool rights = false;   // users or roles have changed as well
+  bool catalog = false;  // so has the catalog's item for its user or its client ID
+  std::shared_ptr<const void> pending = {};  // lets the sender find out that it has been handled
+};
+// Passes `what` on to the session of one client, or with an empty ID to all.
 struct check_bans {
   std::string client_id = {};
-  bool rights = false;  // users or roles have changed as well
-};
-struct check_ban {
-  bool rights = false;
+  check_ban what = {};
+  uint32_t from_slot = 0;  // of the registry's table: those before it have had their turn
 };
 
 struct return_unsent;

@@ -65,12 +65,15 @@ void delayed_messages::restore(std::vector<store::delayed_message> all) {
 
 store::change delayed_messages::removed(uint64_t number) { return store::remove_delayed(number); }
 
-void delayed_messages::remove_published() {
+std::vector<store::change> delayed_messages::take_published(uint64_t until_ms) {
   std::vector<store::change> c;
-  for (; !published_.empty() && published_.front().at_ms + settle_ms <= home_.now_ms();
-       published_.pop_front())
+  for (; !published_.empty() && published_.front().at_ms <= until_ms; published_.pop_front())
     c.push_back(removed(published_.front().number));
-  disk_.write(std::move(c));
+  return c;
+}
+
+void delayed_messages::remove_published() {
+  disk_.write(take_published(home_.now_ms() - std::min(home_.now_ms(), settle_ms)));
   if (!published_.empty()) home_.timers().set(settle_timer_, published_.front().at_ms + settle_ms);
 }
 

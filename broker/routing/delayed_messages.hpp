@@ -37,6 +37,8 @@ class delayed_messages {
   // What removes those of the last take_due() from the disk, for a caller who can write it together
   // with their receivers.
   std::vector<store::change> take_removals();
+  // What removes those that were published until `until_ms` and are still on the disk.
+  std::vector<store::change> take_published(uint64_t until_ms);
   // Calls f(entry, wait_ms) for each message, in the order of their times, and forgets them:
   // another node has them from now on.
   template <class F>

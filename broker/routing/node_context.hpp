@@ -88,6 +88,7 @@ struct node_context : routing_context {
   std::atomic<uint32_t> offline_sessions{0};
   std::atomic<uint32_t> sessions_lost{0};  // with their node, which shuts down
   std::atomic<bool> draining{false};
+  uint64_t drain_began_ms = 0;  // on the monotonic clock; belongs to the main thread
   access::login_changes login_changes;
   reactor_watch::all watches;  // by the reactor's index
   operate::client_events events;

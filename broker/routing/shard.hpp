@@ -50,6 +50,8 @@ class shard : public pinned<shard_actor::base> {
     retained_.restore(std::move(retained));
     delayed_.restore(std::move(delayed));
   }
+  // For an orderly stop, when the reactor has ended.
+  delayed_messages& delayed() { return delayed_; }
   // Whether a new subscription of this session still has retained messages to get.
   bool has_retained_for(receiver_status* s) const { return feeds_.has_jobs(s); }
 

@@ -51,10 +51,7 @@ void client::connect(const connect_request& r) {
   problem_information_ = r.problem_information;
   is_bridge_ = r.bridge;
   keep_alive_s_ = r.keep_alive_s;
-  const auto& users = session_.node().in_force().users;
-  user_ = r.user_is_checked ? user_kind::other : user_kind::unchecked;
-  if (r.user_is_checked && !r.with && users && users->has(r.user_name))
-    user_ = user_kind::configured;
+  user_is_checked_ = r.user_is_checked;
   login_ = dunlin::login::of(session_, *this, r);
 }
 

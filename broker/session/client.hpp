@@ -36,7 +36,6 @@ class client final : public net::consumer {
   void set_role(access::role_ptr r);
   // Who it is, or was when it was connected last. Without a user name that nobody has checked.
   core::topic_user checked_user() const;
-  bool has_configured_user() const { return user_ == user_kind::configured; }  // in access.users
 
   // -- from the connection --
   size_t consume(std::string_view bytes) override;
@@ -108,8 +107,7 @@ class client final : public net::consumer {
   // Packed, because a session just fits into a block of the allocator.
   [[no_unique_address]] pending_answers answers_;
   bool problem_information_ : 1 = true;
-  enum class user_kind : uint8_t { unchecked, configured, other };
-  user_kind user_ : 2 = user_kind::unchecked;
+  bool user_is_checked_ : 1 = false;
   bool is_bridge_ : 1 = false;          // of Mosquitto
   bool waits_for_answers_ : 1 = false;  // the socket is not read until batches are answered
   uint16_t keep_alive_s_ = 0;

@@ -107,7 +107,7 @@ session::behavior_type session::handlers() {
           [](const check_ban& c) {
             // Of a session that moves, the other node looks at them when the client connects.
             if (c.rights && !running_->is_transferring())
-              apply_changed_rights(*running_, running_->client_);
+              apply_changed_rights(*running_, running_->client_, c.catalog);
             leave_if_banned(*running_, running_->client_.login());
           },
           [](begin_trace& b) { running_->on(b); },

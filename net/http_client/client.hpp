@@ -41,6 +41,7 @@ struct request {
   // For everything: waiting for a connection, DNS, connecting, TLS and the whole response.
   std::chrono::milliseconds timeout{10000};
   size_t response_bytes_max = 1 << 20;  // of the body; over: failure::too_large
+  bool path_as_is = false;  // "." and ".." in the path are names, and are sent as they are
 };
 
 enum class failure : uint8_t {

@@ -1,14 +1,16 @@
 #include "net/http_client/transfer.hpp"
 
-#include <unistd.h>
-
 #include <algorithm>
 #include <cctype>
+
+#include "net/http_client/system_cas.hpp"
 
 namespace dunlin::http_client {
 namespace {
 
 constexpr size_t response_header_bytes_max = size_t{64} << 10;
+// A connection that is never idle would not follow a change of DNS.
+constexpr long connection_age_max_s = 300;
 
 bool is_token(std::string_view text) {
   return !text.empty() && std::all_of(text.begin(), text.end(), [](unsigned char c) {
@@ -29,12 +31,6 @@ std::string url_part(CURLU* url, CURLUPart part, unsigned flags) {
   std::string out = text;
   curl_free(text);
   return out;
-}
-
-bool has_system_bundle() {
-  static const char* const file = curl_version_info(CURLVERSION_NOW)->cainfo;
-  static const bool readable = file != nullptr && ::access(file, R_OK) == 0;
-  return readable;
 }
 
 failure failure_of(CURLcode code) {
@@ -100,6 +96,8 @@ CURL* transfer::prepare(const options& settings) {
   curl_easy_setopt(easy, CURLOPT_PROXY, "");
   curl_easy_setopt(easy, CURLOPT_NOSIGNAL, 1L);
   curl_easy_setopt(easy, CURLOPT_TCP_KEEPALIVE, 1L);
+  curl_easy_setopt(easy, CURLOPT_MAXLIFETIME_CONN, connection_age_max_s);
+  if (request_.path_as_is) curl_easy_setopt(easy, CURLOPT_PATH_AS_IS, 1L);
   curl_easy_setopt(easy, CURLOPT_HTTP_VERSION, static_cast<long>(CURL_HTTP_VERSION_1_1));
   curl_easy_setopt(easy, CURLOPT_TIMEOUT_MS, std::max<long>(left.count(), 1));
 #if LIBCURL_VERSION_NUM >= 0x075700
@@ -143,10 +141,11 @@ void transfer::set_tls(const options& settings) {
   CURL* easy = easy_.get();
   curl_easy_setopt(easy, CURLOPT_SSLVERSION, static_cast<long>(CURL_SSLVERSION_TLSv1_2));
   if (!settings.verify_host_name) curl_easy_setopt(easy, CURLOPT_SSL_VERIFYHOST, 0L);
-  if (!settings.ca_file.empty()) curl_easy_setopt(easy, CURLOPT_CAINFO, settings.ca_file.c_str());
-  // With a CA directory, libcurl parses the whole bundle again for each connection.
-  if (!settings.ca_file.empty() || has_system_bundle())
-    curl_easy_setopt(easy, CURLOPT_CAPATH, static_cast<const char*>(nullptr));
+  // With a CA directory, libcurl parses the whole bundle again for each connection. So there is one
+  // only if SSL_CERT_DIR names it, or if the system has no bundle.
+  const ca_locations cas = settings.ca_file.empty() ? system_cas() : ca_locations{settings.ca_file};
+  curl_easy_setopt(easy, CURLOPT_CAINFO, cas.file.empty() ? nullptr : cas.file.c_str());
+  curl_easy_setopt(easy, CURLOPT_CAPATH, cas.directory.empty() ? nullptr : cas.directory.c_str());
   if (!settings.certificate_file.empty())
     curl_easy_setopt(easy, CURLOPT_SSLCERT, settings.certificate_file.c_str());
   if (!settings.key_file.empty()) {

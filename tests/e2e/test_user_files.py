@@ -3,6 +3,7 @@
 import csv
 import io
 import json
+import re
 
 import pytest
 from kit.operator import dunlin
@@ -51,6 +52,8 @@ SAME_USERS = {
     "json lines with cr": json_lines("\r"),
     "json lines with escapes": json_lines(ensure_ascii=True),
 }
+# The lines of those files that an import skips with a warning.
+SKIPPED = {"title lines": [1], "repeated header": [4]}
 # The file, and the line and cause of its error. The user "new" is valid where it appears.
 FIRST = "name,password,role\nnew,pw,\n"
 ERRORS = {
@@ -73,6 +76,14 @@ ERRORS = {
     "json after a comment": ("// exported\n" + json_lines(), "1: not a JSON object"),
     "json with crlf": (json_lines("\r\n") + "{\r\n", "5: not a JSON object"),
     "json number": ('{"name": "new", "password": 42}\n', '1: "password" must not be a number'),
+    "json false": ('{"name": "new", "password": false}\n', '1: "password" must be a string'),
+    "json list": ('{"name": "new", "password": []}\n', '1: "password" must be a string'),
+    "json object": ('{"name": "new", "password": {}}\n', '1: "password" must be a string'),
+    "json with two names": (
+        '{"name": "Ann Lee", "username": "new", "password": "pw"}\n',
+        '1: "name" and "username" mean the same',
+    ),
+    "null of a database": (FIRST + "ann,NULL,\n", "3: the password is a placeholder"),
 }
 
 
@@ -91,7 +102,25 @@ def node(broker):
 
 @pytest.mark.parametrize("form", SAME_USERS)
 def test_another_form_of_the_file_gives_the_same_users(node, form):
-    assert import_file(node, SAME_USERS[form]) == (0, "0 added, 0 changed, 4 unchanged\n", "")
+    code, out, warnings = import_file(node, SAME_USERS[form])
+    assert (code, out) == (0, "0 added, 0 changed, 4 unchanged\n")
+    assert warned_lines(warnings) == SKIPPED.get(form, [])
+
+
+def warned_lines(errors):
+    return [int(re.match(r"warning: .*users:(\d+): ", line)[1]) for line in errors.splitlines()]
+
+
+def test_a_row_that_is_skipped_or_has_no_effect_is_named(make_node):
+    users = [{"name": "bob", "password": "pw"}]
+    node = make_node({**BASE, "access": {**BASE["access"], "users": users}})
+    rows = ["a,s3cret", "b,s3cret", "username,password,any_client_id", "c,pw", "user,password"]
+    rows += ["d,pw,true", "bob,new", "Total,2", '"Sum","7"', 'e,"NULL"']
+    code, out, warnings = import_file(node, "\n".join(rows))
+    assert (code, out) == (0, "5 added, 0 changed, 0 unchanged\n")
+    assert sorted(warned_lines(warnings)) == [1, 2, 5, 6, 7, 8] and "s3cret" not in warnings
+    run(node, "users", "export", node.folder / "all.csv")
+    assert run(node, "users", "import", node.folder / "all.csv").endswith(" 5 unchanged\n")
 
 
 @pytest.mark.parametrize("form", ERRORS)

@@ -42,17 +42,51 @@ bool is_act(std::string_view text) {
   return text.empty() || text == "all" || text == "publish" || text == "subscribe";
 }
 
-access::role_ptr role_of(const User& u, bool enforced) {
-  access::role_lines lines{
-      .name = own_role(u.name()), .any_client_id = u.any_client_id(), .enforced = enforced};
-  for (const Right& r : u.topics()) {
+using Rights = google::protobuf::RepeatedPtrField<Right>;
+
+std::vector<access::right> to_rights(const Rights& all) {
+  std::vector<access::right> out;
+  for (const Right& r : all) {
     const std::string& act = r.deny().empty() ? r.allow() : r.deny();
-    lines.rights.push_back({.filter = r.filter(),
-                            .allows = r.deny().empty(),
-                            .publish = act != "subscribe",
-                            .subscribe = act != "publish"});
+    out.push_back({.filter = r.filter(),
+                   .allows = r.deny().empty(),
+                   .publish = act != "subscribe",
+                   .subscribe = act != "publish"});
   }
-  return std::make_shared<const access::role>(std::move(lines));
+  return out;
+}
+
+access::role_ptr role_of(const User& u, bool enforced) {
+  return std::make_shared<const access::role>(access::role_lines{.name = own_role(u.name()),
+                                                                 .any_client_id = u.any_client_id(),
+                                                                 .rights = to_rights(u.topics()),
+                                                                 .enforced = enforced});
+}
+
+std::string fault_of_acl(const Rights& all) {
+  for (const Right& r : all) {
+    if (!mqtt::valid_topic_filter(r.filter())) return '"' + r.filter() + "\" is not a topic filter";
+    if (!is_act(r.allow()) || !is_act(r.deny()) || (!r.allow().empty() && !r.deny().empty()))
+      return "allow or deny must be all, publish or subscribe";
+    if (!r.deny().empty() && core::topic_pattern(r.filter(), 0).has_placeholder())
+      return "a deny rule cannot contain a placeholder, because it would not apply to all clients";
+  }
+  return {};
+}
+
+struct stored_user {
+  User user = {};
+  uint64_t version = 0;
+};
+
+verdict let_stored_user_in(stored_user u, const login& l) {
+  verdict v = let_in(u.user, l);
+  v.in_catalog = true;
+  u.user.clear_secret();
+  u.user.clear_hash();
+  // A copy, because a cleared string keeps its memory and its bytes.
+  v.found = {.version = u.version, .entry = std::make_shared<const User>(u.user)};
+  return v;
 }
 
 // Whoever the client says it is, this takes as long as for a user whose password is wrong.
@@ -80,18 +114,22 @@ verdict check_device(const login& l, const access::product_login& form, const st
           .is_checked = true,
           .is_elsewhere = true,
           .role = l.product->role(),
-          .in_catalog = true};
+          .in_catalog = true,
+          .found = {.version = credential_version(**found)}};
 }
 
 // The user of the login, with what the catalog has for its client ID. It has no name if nobody
 // knows it.
-absl::StatusOr<User> find_user(const login& l, const store& items) {
+absl::StatusOr<stored_user> find_user(const login& l, const store& items) {
   const auto by_name = items.find("user/" + l.user_name);
   if (!by_name.ok()) return by_name.status();
   const auto by_id = items.find("client/" + l.client_id);
   if (!by_id.ok()) return by_id.status();
   User user = by_name->value_or(Item()).user();
-  if (!user.name().empty() && user.sign_mode().empty()) return user;  // it is not a custom identity
+  uint64_t version = *by_name ? credential_version(**by_name) : 0;
+  if (!user.name().empty() && user.sign_mode().empty())  // it is not a custom identity
+    return stored_user{std::move(user), version};
+  if (*by_id) version = version * 31 + credential_version(**by_id);
   const User client = by_id->value_or(Item()).user();
   if (!client.secret().empty() && client.name() == l.user_name) {
     user.set_name(client.name());
@@ -100,22 +138,21 @@ absl::StatusOr<User> find_user(const login& l, const store& items) {
     user.set_any_client_id(true);
   }
   user.mutable_topics()->MergeFrom(client.topics());
-  return user;
+  return stored_user{std::move(user), version};
 }
 
 // The certificate has authenticated the user, so only its role is looked up. A custom identity does
 // not count, since any product key can create one.
 verdict check_certified(const login& l, const store* items) {
+  verdict v{.user = l.user_name, .is_checked = true};
   if (items) {
     const auto found = items->find("user/" + l.user_name);
     if (!found.ok()) return refuse_for_fault(found.status());
-    if (const User u = found->value_or(Item()).user(); !u.name().empty() && u.sign_mode().empty()) {
-      verdict v = let_in(u, l);
-      v.in_catalog = true;
-      return v;
-    }
+    if (*found && !(*found)->user().name().empty() && (*found)->user().sign_mode().empty())
+      v = let_stored_user_in({(*found)->user(), credential_version(**found)}, l);
   }
-  return {.user = l.user_name, .is_checked = true};
+  v.found.by_certificate = true;
+  return v;
 }
 
 }  // namespace
@@ -133,6 +170,8 @@ verdict let_in(const User& u, const login& l) {
   v.role = has_own ? role_of(u, l.roles->enforced()) : l.roles->find(name);
   if (!v.role && l.roles->enforced())
     return {reason::not_authorized, "there is no role \"" + name + "\" in access.roles"};
+  if (v.role && u.grants_size() > 0)
+    v.role = std::make_shared<const access::role>(v.role->extended_by(to_rights(u.grants())));
   return v;
 }
 
@@ -142,12 +181,13 @@ verdict find_present_role(const login& l, const store& items, bool is_device) {
     if (!found.ok()) return refuse_for_fault(found.status());
     if (!l.product || found->value_or(Item()).device().key() != l.user_name)
       return {reason::not_authorized, "its device credential was removed"};
-    return {.role = l.product->role()};
+    return {.role = l.product->role(),
+            .found = {.version = *found ? credential_version(**found) : 0}};
   }
-  const auto user = find_user(l, items);
+  auto user = find_user(l, items);
   if (!user.ok()) return refuse_for_fault(user.status());
-  if (user->name().empty()) return {reason::not_authorized, "its user was removed"};
-  return let_in(*user, l);
+  if (user->user.name().empty()) return {reason::not_authorized, "its user was removed"};
+  return let_stored_user_in(std::move(*user), l);
 }
 
 verdict check_id_is_free(std::string_view owner_of_id, const store& items) {
@@ -166,6 +206,14 @@ sources sources_of_this_node() {
 bool service_fails() {
   const auto service = sources_of_this_node().service;
   return service && service->fails();
+}
+std::string_view state_of_jwt_keys() {
+  const auto source = sources_of_this_node().tokens;
+  if (!source) return {};
+  const auto keys = source->current();
+  if (keys && keys->empty()) return "missing";
+  if (!source->fails()) return {};  // or the first fetch is under way
+  return keys ? "stale" : "missing";
 }
 void set_items_of_this_node(const store* items) {
   const std::lock_guard lock(mutex);
@@ -194,11 +242,14 @@ verdict check_token(const login& l, const access::web_tokens* keys) {
     return {reason::bad_user_name_or_password, "the token names a user of access.users"};
   User u;
   u.set_name(holder.user);
+  if (holder.roles_are_list && l.roles && keys->settings().configured_role_order)
+    if (const access::role_ptr first = l.roles->first_of(holder.roles)) u.set_role(first->name());
   for (const std::string& name : holder.roles)
     if (u.role().empty() && (!holder.roles_are_list || (l.roles && l.roles->find(name))))
       u.set_role(name);
   verdict v = let_in(u, l);
   v.disconnect_ms = holder.disconnect_ms;
+  v.found = {.by_jwt = true, .issuer = holder.issuer, .key_fingerprint = holder.key_fingerprint};
   return v;
 }
 
@@ -215,12 +266,8 @@ verdict check(const login& l, const sources& s) {
   if (s.items) {
     auto found = find_user(l, *s.items);
     if (!found.ok()) return refuse_for_fault(found.status());
-    user = std::move(*found);
-    if (is_right(user, l) && !is_configured) {
-      verdict v = let_in(user, l);
-      v.in_catalog = true;
-      return v;
-    }
+    if (is_right(found->user, l) && !is_configured) return let_stored_user_in(std::move(*found), l);
+    user = std::move(found->user);
   }
   const bool is_unknown = user.name().empty() && !is_configured;
   const bool is_nameless = l.user_name.empty();
@@ -234,19 +281,21 @@ verdict check(const login& l, const sources& s) {
 
 // -- what may stand in the catalog ------------------------------------------------
 
+uint64_t credential_version(const Item& i) {
+  return i.credential_stamp() != 0 ? i.credential_stamp() : i.stamp();
+}
+
 std::string own_role(std::string_view user_name) { return "user/" + std::string(user_name); }
 
 std::string fault_of_rights(const User& u) {
   if (!u.role().empty() && u.topics_size() > 0)
     return "a user can have a role or topics, but not both";
-  for (const Right& r : u.topics()) {
-    if (!mqtt::valid_topic_filter(r.filter())) return '"' + r.filter() + "\" is not a topic filter";
-    if (!is_act(r.allow()) || !is_act(r.deny()) || (!r.allow().empty() && !r.deny().empty()))
-      return "allow or deny must be all, publish or subscribe";
-    if (!r.deny().empty() && core::topic_pattern(r.filter(), 0).has_placeholder())
-      return "a deny rule cannot contain a placeholder, because it would not apply to all clients";
-  }
-  return {};
+  if (u.grants_size() > 0 && (!u.sign_mode().empty() || !u.client_id().empty()))
+    return "a custom identity cannot have grants";
+  if (u.grants_size() > grants_max)
+    return "a user has at most " + std::to_string(grants_max) + " grants";
+  const std::string fault = fault_of_acl(u.topics());
+  return fault.empty() ? fault_of_acl(u.grants()) : fault;
 }
 
 std::string fault_of(const User& u) {

@@ -32,6 +32,18 @@ struct login {
   bool by_certificate = false;  // user_name is that of a verified certificate
 };
 
+// What a login has relied on besides its user and role. The node records it, and compares it with
+// what is in force after each change (broker/session/connect/login_check.hpp).
+struct evidence {
+  bool by_certificate = false;  // a certificate has named the user
+  bool by_jwt = false;
+  std::string issuer = {};       // of the JWT
+  uint64_t key_fingerprint = 0;  // of the key that has signed the JWT
+  uint64_t version = 0;          // of the credential in the catalog; 0: none
+  // The permissions of a catalog user, without its credential, so that a reload reads no disk.
+  std::shared_ptr<const User> entry = {};
+};
+
 struct verdict {
   mqtt::reason code = mqtt::reason::success;
   std::string why = {};
@@ -44,6 +56,7 @@ struct verdict {
   uint64_t disconnect_ms = 0;   // when the connection has to end, since 1970; 0: never
   std::string_view cause = {};  // of a refusal; static text for the operator, not for the client
   bool in_catalog = false;      // the user, custom identity or device is an item of the catalog
+  evidence found = {};
 };
 
 // The operator's own service (access.http).
@@ -59,6 +72,8 @@ class service {
 class key_source : public service {
  public:
   virtual std::shared_ptr<const access::web_tokens> current() = 0;  // null: none has arrived yet
+  // Why a client that has logged in with such a token has to go; null: it may stay.
+  virtual const char* withdrawal(std::string_view issuer, uint64_t key_fingerprint) = 0;
 };
 
 // Who knows users besides the configuration.
@@ -79,17 +94,21 @@ verdict find_present_role(const login& l, const store& items, bool is_device);
 verdict check_id_is_free(std::string_view owner_of_id, const store& items);
 inline constexpr std::string_view id_of_a_user = "the client ID belongs to a user";
 
+// Changes when the item is replaced, but not with its grants.
+uint64_t credential_version(const Item& i);
+inline constexpr int grants_max = 1000;  // of one user; over: the API answers 507
 // A user who has topics instead of a role gets a role of this name.
 std::string own_role(std::string_view user_name);
 // What is wrong with a user or device that somebody wants to put into the catalog; empty: nothing.
 std::string fault_of(const User& u);
 std::string fault_of(const Device& d);
-std::string fault_of_rights(const User& u);  // its role and its topics alone
+std::string fault_of_rights(const User& u);  // its role, topics and grants alone
 
 // Those of this process, for the handshake. Any thread.
 bool has_sources();
 sources sources_of_this_node();
 bool service_fails();
+std::string_view state_of_jwt_keys();  // as Node.jwt_keys in proto/api.proto
 void set_items_of_this_node(const store* items);
 void set_others_of_this_node(std::shared_ptr<key_source> tokens, std::shared_ptr<service> service);
 

@@ -3,6 +3,7 @@
 #include <rocksdb/slice.h>
 
 #include <algorithm>
+#include <atomic>
 #include <cstdio>
 #include <map>
 #include <mutex>
@@ -63,6 +64,10 @@ class disk_catalog final : public store {
   void put(std::vector<Item> changed, done stored) override {
     writer_->push({std::move(changed), {}, std::move(stored)});
   }
+  uint64_t version() const override { return version_; }
+  void put_if_unchanged(std::vector<Item> changed, uint64_t seen, done stored) override {
+    writer_->push({std::move(changed), {}, std::move(stored), seen});
+  }
   void learn(const Page& from, done stored) override;
   Sums sums() const override;
   void on_change(listener f) override { listener_ = std::move(f); }
@@ -73,6 +78,8 @@ class disk_catalog final : public store {
     std::vector<Item> items;
     std::vector<std::string> bytes;  // of each item; none: it comes from here
     done stored;
+    std::optional<uint64_t> seen = {};  // of put_if_unchanged()
+    bool is_aborted = false;
   };
   // What one write to the disk has.
   struct group {
@@ -83,6 +90,7 @@ class disk_catalog final : public store {
 
   clock::time_point handle(std::vector<change>& changes);
   absl::Status write(std::vector<change>& changes);
+  absl::StatusOr<bool> has_conflict(const change& c, const group& g) const;
   absl::Status take(const Item& item, std::string bytes, bool from_here, group& g);
   absl::StatusOr<std::string> present(const std::string& place, const group& g) const;
   absl::Status commit(group& g);
@@ -92,7 +100,8 @@ class disk_catalog final : public store {
 
   const std::function<int64_t()> now_ms_;
   storage::database db_;
-  stamps stamps_;                         // of the writer's thread
+  stamps stamps_;  // of the writer's thread
+  std::atomic<uint64_t> version_{0};
   mutable std::mutex mutex_;              // of sums_
   std::map<std::string, uint64_t> sums_;  // by group, where there are items
   listener listener_;
@@ -118,6 +127,7 @@ absl::Status disk_catalog::open() {
   if (auto s = load_numbers(); !s.ok()) return s;
   if (db_.was_repaired())
     if (auto s = sum_again(); !s.ok()) return s;
+  version_ = stamps_.last();
   writer_ = std::make_unique<storage::group_commit<change>>(
       [this](std::vector<change>& changes) { return handle(changes); });
   return absl::OkStatus();
@@ -220,21 +230,36 @@ disk_catalog::clock::time_point disk_catalog::handle(std::vector<change>& change
   absl::Status s =
       db_.fault().ok() ? absl::OkStatus() : db_.recover([this] { return load_numbers(); });
   if (s.ok() && !changes.empty()) s = write(changes);
+  if (s.ok()) version_ = stamps_.last();
   for (const change& c : changes)
-    if (c.stored) c.stored(s);
+    if (c.stored) c.stored(s.ok() && c.is_aborted ? absl::AbortedError("an item has changed") : s);
   return db_.fault().ok() ? db_.sync_when_due() : clock::now() + retry_interval;
 }
 
 absl::Status disk_catalog::write(std::vector<change>& changes) {
   group g;
-  for (change& c : changes)
-    for (size_t i = 0; i < c.items.size(); ++i) {
+  for (change& c : changes) {
+    const auto conflict = has_conflict(c, g);
+    if (!conflict.ok()) return conflict.status();
+    c.is_aborted = *conflict;
+    for (size_t i = 0; i < c.items.size() && !c.is_aborted; ++i) {
       const bool from_here = c.bytes.empty();
       if (from_here) c.items[i].set_stamp(stamps_.next(now_ms_()));
       std::string bytes = from_here ? c.items[i].SerializeAsString() : std::move(c.bytes[i]);
       if (auto s = take(c.items[i], std::move(bytes), from_here, g); !s.ok()) return s;
     }
+  }
   return g.items.empty() ? absl::OkStatus() : commit(g);
+}
+
+absl::StatusOr<bool> disk_catalog::has_conflict(const change& c, const group& g) const {
+  if (!c.seen || *c.seen == stamps_.last()) return false;
+  for (const Item& item : c.items) {
+    const auto bytes = present(place_of(item.key()), g);
+    if (!bytes.ok()) return bytes.status();
+    if (Item now; now.ParseFromString(*bytes) && now.stamp() > *c.seen) return true;
+  }
+  return false;
 }
 
 // Puts the item into the group, unless a later change is known.

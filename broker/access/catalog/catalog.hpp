@@ -62,6 +62,11 @@ class store {
   // Changes of this node. They get their stamps here; an item without content removes the one that
   // there is. `stored` runs on another thread when they are on the disk.
   virtual void put(std::vector<Item> changed, done stored) = 0;
+  // The highest stamp of the changes that are stored and have reached the listener.
+  virtual uint64_t version() const = 0;
+  // Like put(), but stores nothing and reports Aborted if one of the items has changed since
+  // version() was `seen`.
+  virtual void put_if_unchanged(std::vector<Item> changed, uint64_t seen, done stored) = 0;
   // Takes what another node or a file has, where it is newer.
   virtual void learn(const Page& items, done stored) = 0;
 

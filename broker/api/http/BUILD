@@ -9,6 +9,7 @@ dunlin_library(
         "//base",
         "//broker/config",
         "//broker/guard",
+        "//broker/mqtt",
         "//net",
         "//proto:api",
         "//proto:config",

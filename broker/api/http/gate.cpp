@@ -9,6 +9,7 @@
 #include "base/log.hpp"
 #include "broker/config/http_keys.hpp"
 #include "broker/config/value.hpp"
+#include "broker/mqtt/compare_filters.hpp"
 
 namespace dunlin::api {
 
@@ -26,7 +27,13 @@ response unauthorized(std::string_view error) {
 
 response forbidden(const std::string& key, role is, right needed) {
   const std::string name = "the key \"" + key + "\" ";
+  if (is == role::grants)
+    return error_response(403, name + "may only add and remove grants",
+                          "use a key with another role");
   switch (needed) {
+    case right::grant:
+      return error_response(403, name + "may not manage grants",
+                            "use a key whose role is grants or admin");
     case right::administer:
       return error_response(403, name + "may not administer the node",
                             "use a key whose role is admin");
@@ -47,6 +54,7 @@ response forbidden(const std::string& key, role is, right needed) {
 static_assert(static_cast<int>(role::operator_) == proto::HttpKey::OPERATOR);
 static_assert(static_cast<int>(role::backend) == proto::HttpKey::BACKEND);
 static_assert(static_cast<int>(role::admin) == proto::HttpKey::ADMIN);
+static_assert(static_cast<int>(role::grants) == proto::HttpKey::GRANTS);
 
 }  // namespace
 
@@ -57,7 +65,9 @@ gate::gate(const proto::Http& options, std::string own_name) : needs_key_(option
       keys_.push_back({k.name(),
                        crypto::sha256(*secret),
                        static_cast<role>(k.role()),
-                       {k.queues().begin(), k.queues().end()}});
+                       {k.queues().begin(), k.queues().end()},
+                       {k.retained().begin(), k.retained().end()},
+                       {k.grants().begin(), k.grants().end()}});
     else  // the file has changed since the configuration was checked
       log::error("http_key_unusable",
                  {{"name", k.name()}, {"error", std::string(secret.status().message())}});
@@ -95,7 +105,7 @@ std::optional<response> gate::refuse_without_keys(const caller& c, right needed)
     return error_response(403, "\"" + std::string(c.host) + "\" is not a name of this node",
                           "use an IP address or localhost, or add the name to http.hosts");
   // Every user of the machine reaches the port, but not everyone may edit the configuration.
-  if (needed == right::administer)
+  if (needed >= right::administer)
     return error_response(403, "administering the node requires an API key",
                           "add a key with the role admin to http.keys, and reload the node");
   return {};
@@ -111,13 +121,22 @@ admission gate::admit(const caller& c, const demand& wanted) const {
   const key* given = find(c.authorization.substr(scheme.size()));
   if (given == nullptr)
     return {unauthorized("the node has no key with this secret (SIGHUP reloads its keys)")};
+  if (given->is == role::backend && wanted.retained) {
+    const auto covers = [&](const std::string& f) { return mqtt::covers(f, *wanted.retained); };
+    if (std::ranges::any_of(given->retained, covers)) return {{}, {given->name, given->is}};
+    return {
+        error_response(403,
+                       "the key \"" + given->name + "\" may not read the retained messages of \"" +
+                           *wanted.retained + '"',
+                       "add a filter to `retained` of the key in http.keys, and reload the node")};
+  }
   if (!may(given->is, wanted.needs)) return {forbidden(given->name, given->is, wanted.needs)};
   if (given->is == role::backend && wanted.queue &&
       std::ranges::find(given->queues, *wanted.queue) == given->queues.end())
     return {error_response(
         403, "the key \"" + given->name + "\" may not use the queue \"" + *wanted.queue + '"',
         "add the queue to `queues` of the key in http.keys, and reload the node")};
-  return {{}, {.key = given->name, .is = given->is}};
+  return {{}, {.key = given->name, .is = given->is, .grants = given->grants}};
 }
 
 }  // namespace dunlin::api

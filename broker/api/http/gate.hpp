@@ -37,7 +37,8 @@ class gate {
   struct key {
     std::string name, digest;  // SHA-256 of the secret
     role is;
-    std::vector<std::string> queues;  // of a backend
+    std::vector<std::string> queues, retained;  // of a backend
+    std::vector<std::string> grants;
   };
   const key* find(std::string_view secret) const;
   bool knows_host(std::string_view header) const;

@@ -11,15 +11,16 @@
 namespace dunlin::api {
 
 enum class right : uint8_t {
-  none,       // everybody may use the route
-  read,       // what the node knows
-  exchange,   // messages: publish, take them from a queue, ask who is connected
-  operate,    // disconnect and ban clients, reload, drain
-  administer  // users, devices, keys, rules
+  none,        // everybody may use the route
+  read,        // what the node knows
+  exchange,    // messages: publish, take them from a queue, ask who is connected
+  operate,     // disconnect and ban clients, reload, drain
+  administer,  // users, devices, keys, rules
+  grant        // the grants of users; a part of `administer`
 };
 
 // Of a key. The values are those of proto::HttpKey::Role.
-enum class role : uint8_t { viewer, operator_, backend, admin };
+enum class role : uint8_t { viewer, operator_, backend, admin, grants };
 
 bool may(role who, right needed);
 std::vector<right> rights_of(role who);

@@ -25,7 +25,8 @@ namespace dunlin::api {
 struct identity {
   std::string key = {};  // the name of its key; empty: a caller on the node's machine
   role is = role::operator_;
-  std::string address = {};  // from where the request came
+  std::string address = {};              // from where the request came
+  std::vector<std::string> grants = {};  // the topic filters of a key with the role grants
 };
 
 struct request {

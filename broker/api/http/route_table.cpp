@@ -48,6 +48,13 @@ void router::add(std::string method, const std::string& pattern, right needs, ha
   routes_.push_back(std::move(r));
 }
 
+void router::add_all(router others, const std::function<handler(handler)>& wrap) {
+  for (route& r : others.routes_) {
+    r.run = wrap(std::move(r.run));
+    routes_.push_back(std::move(r));
+  }
+}
+
 std::vector<router::route_info> router::routes() const { return {routes_.begin(), routes_.end()}; }
 
 std::optional<size_t> router::match(const route& r, const std::vector<std::string_view>& path) {
@@ -88,6 +95,11 @@ demand router::needs(const request& r) const {
     if (found->parts[i].parameter && found->parts[i].text == "topic" && i > 0 &&
         path[i - 1] == "queues")
       all.queue = percent_decode(path[i], false).value_or("");
+  const bool lists = found->pattern == "/api/v1/retained";
+  if (found->method == "GET" && (lists || found->pattern == "/api/v1/retained/message")) {
+    const auto given = r.query.find(lists ? "filter" : "topic");
+    all.retained = given == r.query.end() || given->second.empty() ? "#" : given->second;
+  }
   return all;
 }
 

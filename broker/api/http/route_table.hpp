@@ -21,7 +21,8 @@ namespace dunlin::api {
 // What the caller of a request needs.
 struct demand {
   right needs = right::none;
-  std::optional<std::string> queue = {};  // that the route is about
+  std::optional<std::string> queue = {};     // that the route is about
+  std::optional<std::string> retained = {};  // the filter of the retained messages that it reads
 };
 
 class router {
@@ -32,6 +33,8 @@ class router {
   };
 
   void add(std::string method, const std::string& pattern, right needs, handler h);
+  // Adds the routes of `others`, each with the handler that `wrap` makes of its own.
+  void add_all(router others, const std::function<handler(handler)>& wrap);
   std::vector<route_info> routes() const;
   // What the route of this request needs. Anybody may learn that there is none.
   demand needs(const request& r) const;

@@ -7,6 +7,7 @@
 
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <string_view>
 
@@ -27,6 +28,7 @@ struct settings {
   proto::Trace trace = {};
   bool anonymous = true;                          // clients without credentials are let in
   std::map<std::string, bool> anonymous_at = {};  // the same for one listener, where it differs
+  std::set<std::string> without_certificate_users = {};      // listeners without tls.user_name_from
   std::shared_ptr<const access::user_table> users = {};      // null: none
   std::shared_ptr<const access::role_table> roles = {};      // null: everybody may do everything
   std::shared_ptr<const access::product_keys> product = {};  // null: none

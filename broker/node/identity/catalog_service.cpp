@@ -3,11 +3,15 @@
 #include <algorithm>
 #include <chrono>
 #include <filesystem>
+#include <fstream>
+#include <sstream>
 #include <thread>
 #include <utility>
 
 #include "base/log.hpp"
+#include "base/stable_hash.hpp"
 #include "broker/access/catalog/certificates.hpp"
+#include "broker/access/catalog/connected_users.hpp"
 #include "broker/access/catalog/outdated.hpp"
 #include "broker/access/catalog/revocations.hpp"
 #include "broker/config/check_logins.hpp"
@@ -38,14 +42,33 @@ bool is_for_logins(const std::string& key) {
 
 std::string name_of(const std::string& key) { return key.substr(key.find('/') + 1); }
 
+// libcurl caches the CAs that it has read, so a client is made anew when a file of it changes.
+std::string digest_of_pem(const std::string& path) {
+  std::ifstream in(path);
+  std::ostringstream text;
+  text << in.rdbuf();
+  return std::to_string(stable_hash(text.str()));
+}
+
 }  // namespace
+
+catalog_service::catalog_service(node_context& n, std::string data_dir,
+                                 std::function<void()> recheck)
+    : node_(n),
+      data_dir_(std::move(data_dir)),
+      recheck_(std::move(recheck)),
+      writer_(opened_, database_,
+              {.on_worker = [this](std::function<void()> f) { on_worker(std::move(f)); },
+               .send_to_peers = [this](const auto& items) { replication_.changed(items); },
+               .when_in_force =
+                   [this](std::function<void()> done) {
+                     when_checked(
+                         [this, done = std::move(done)] { replication_.when_replicated(done); });
+                   }}) {}
 
 absl::Status catalog_service::open(const proto::Config& c) {
   catalog::certificates::of_this_node().configure(c.access().certificates());
   hash_passwords_ = c.access().hash_passwords();
-  users_by_certificate_ = std::ranges::any_of(c.listeners(), [](const proto::Listener& l) {
-    return l.tls().user_name_from() != proto::UserName::NONE;
-  });
   if (auto s = set_others(c.access()); !s.ok()) return s;
   if (auto s = open_items(c); !s.ok() || !items_) return s;
   const catalog::Sums sums = items_->sums();
@@ -55,11 +78,13 @@ absl::Status catalog_service::open(const proto::Config& c) {
 
 absl::Status catalog_service::set_others(const proto::Access& a) {
   // A reload reads keys_file at once. Keys of a URL stay while its options do.
-  const std::string jwt = a.jwt().SerializeAsString();
+  const std::string jwt = a.jwt().SerializeAsString() + digest_of_pem(a.jwt().ca());
+  const auto before = std::pair(keys_, service_);
   if (!a.has_jwt()) {
     keys_ = nullptr;
   } else if (jwt != keys_options_ || !a.jwt().has_keys_url()) {
-    auto made = token_keys::start(a.jwt(), data_dir_ + "/jwt_keys");
+    auto made =
+        token_keys::start(a.jwt(), data_dir_ + "/jwt_keys", [this] { recheck_if_started(); });
     if (!made.ok())
       return absl::InvalidArgumentError("access.jwt.keys_file: " +
                                         std::string(made.status().message()));
@@ -73,13 +98,20 @@ absl::Status catalog_service::set_others(const proto::Access& a) {
   // What it remembers stays while its options do.
   std::string options = a.http().SerializeAsString();
   for (const auto& [name, value] : *headers) options.append(name).append(value);
+  for (const std::string& file : {a.http().ca(), a.http().certificate(), a.http().key()})
+    options += digest_of_pem(file);
   if (options != service_options_) {
     service_ = a.http().has_url() ? std::make_shared<login_service>(a.http(), std::move(*headers))
                                   : nullptr;
     service_options_ = options;
   }
   catalog::set_others_of_this_node(keys_, service_);
+  if (before != std::pair(keys_, service_)) recheck_if_started();
   return absl::OkStatus();
+}
+
+void catalog_service::recheck_if_started() {
+  if (started_) recheck_();
 }
 
 absl::Status catalog_service::open_items(const proto::Config& c) {
@@ -119,6 +151,9 @@ void catalog_service::offer_to_logins() {
 std::shared_ptr<api::catalog_calls> catalog_service::calls() {
   auto c = std::make_shared<api::catalog_calls>();
   c->items = [this] { return opened_.load(); };
+  c->is_loaded = [this] {
+    return !node_.starting && (!database_ || !opened_ || database_->is_loaded());
+  };
   c->roles = [this] { return node_.shared_settings()->roles; };
   c->product = [this] { return node_.shared_settings()->product; };
   c->is_configured_user = [this](std::string_view name) {
@@ -129,19 +164,45 @@ std::shared_ptr<api::catalog_calls> catalog_service::calls() {
   c->decide_access = [this](const api::AccessQuestion& q) {
     return decide_access(q, *node_.shared_settings(), opened_.load());
   };
-  c->on_worker = [this](std::function<void()> f) {
-    // First, so that a node that has just joined gets a change at once, too.
-    replication_.find_others(
-        [this, f = std::move(f)] { node_.workers.run(*node_.reactors[0], f, [] {}); });
+  c->on_worker = [this](std::function<void()> f) { on_worker(std::move(f)); };
+  c->change = [this](api::catalog_editor edit, api::respond done) {
+    writer_.change(std::move(edit), std::move(done));
   };
-  c->when_shared = [this](std::function<void()> done) {
-    replication_.when_replicated(std::move(done));
+  c->learn = [this](const catalog::Page& page, catalog::store::done done) {
+    learn(page, [this, done = std::move(done)](const absl::Status& s) {
+      when_checked([done, s] { done(s); });
+    });
   };
-  if (when_written_)
-    c->when_shared = [this, with_peers = c->when_shared](std::function<void()> done) {
-      when_written_([with_peers, done = std::move(done)] { with_peers(done); });
-    };
   return c;
+}
+
+void catalog_service::on_worker(std::function<void()> f) {
+  // First, so that a node that has just joined gets a change at once, too.
+  replication_.find_others(
+      [this, f = std::move(f)] { node_.workers.run(*node_.reactors[0], f, [] {}); });
+}
+
+catalog_service::check_round::~check_round() {
+  for (const auto& done : waiting) done();
+}
+
+std::shared_ptr<catalog_service::check_round> catalog_service::begin_round() {
+  auto next = std::make_shared<check_round>();
+  std::shared_ptr<check_round> before;  // may end here, outside of the lock
+  const std::lock_guard lock(round_mutex_);
+  before = std::exchange(last_round_, next).lock();
+  if (before) before->waiting.emplace_back([next] {});
+  return next;
+}
+
+void catalog_service::when_checked(std::function<void()> done) {
+  std::shared_ptr<check_round> last;  // may end here, outside of the lock
+  {
+    const std::lock_guard lock(round_mutex_);
+    last = last_round_.lock();
+    if (last) return last->waiting.push_back(std::move(done));
+  }
+  done();
 }
 
 // On the catalog's thread.
@@ -151,7 +212,10 @@ void catalog_service::on_change(const std::vector<catalog::changed>& all) {
   };
   if (has(is_for_logins)) offer_to_logins();
   if (has([](const std::string& key) { return key.starts_with("rule/"); })) rules_changed_();
-  std::vector<std::string> from_here, users;
+  const auto check = [this, round = begin_round()](const std::string& client_id) {
+    caf::anon_send(node_.registry_for(client_id), check_bans{client_id, {true, true, round}});
+  };
+  std::vector<std::string> from_here, replaced;
   for (const catalog::changed& c : all) {
     if (c.from_here) from_here.push_back(c.bytes);
     const std::string name = name_of(c.key);
@@ -159,27 +223,27 @@ void catalog_service::on_change(const std::vector<catalog::changed>& all) {
       if (!i.ParseFromString(c.bytes) || i.key().empty()) i.set_key(c.key);
       catalog::certificates::of_this_node().apply(i);
     }
-    // A client with a certificate may have connected before its user was added.
-    const bool of_user = c.key.starts_with("user/") && (c.replaces || users_by_certificate_);
-    const bool of_client =
-        (c.key.starts_with("device/") && c.replaces) || c.key.starts_with("client/");
-    if (of_user || of_client) node_.login_changes.note(name);
-    if (of_user) users.push_back(name);
-    if (of_client)
-      caf::anon_send(node_.registry_for(name),
-                     disconnect_client{name, mqtt::reason::not_authorized,
-                                       "its credential or its permissions have changed"});
+    // Before the clients are looked up: a login under way is either found, or sees this.
+    if (is_for_logins(c.key)) node_.login_changes.note(name);
+    if (c.key.starts_with("user/")) {
+      // Also for a new user: a client with a certificate may have connected before.
+      std::ranges::for_each(catalog::connected_user::clients_of(name), std::cref(check));
+      if (catalog::Item i; c.replaces && i.ParseFromString(c.bytes) && i.credential_stamp() == 0)
+        replaced.push_back(name);
+    } else if (is_for_logins(c.key) && (c.replaces || c.key.starts_with("client/"))) {
+      check(name);
+    }
     if (catalog::Item i; c.key.starts_with(revocations::kind) && i.ParseFromString(c.bytes)) {
       revocations::of_this_node().set(c.key, i.revoked());
       if (i.revoked()) check_tokens_soon();
     }
   }
-  if (!from_here.empty() && put_through_)
-    put_through_(from_here, [this, from_here] { replication_.changed(from_here); });
+  if (!from_here.empty() && database_)
+    database_->put(from_here, [this, from_here] { replication_.changed(from_here); });
   else if (!from_here.empty())
     replication_.changed(from_here);
-  std::ranges::sort(users);
-  if (!users.empty()) disconnect_users(std::move(users), {});
+  std::ranges::sort(replaced);
+  if (!replaced.empty()) check_offline_clients(std::move(replaced), {});
 }
 
 // Nobody knows which clients have a token, so all sessions look, once for many revocations.
@@ -192,26 +256,24 @@ void catalog_service::check_tokens_soon() {
   });
 }
 
-// They connect again, and then they have their new permissions. Those that are offline lose their
-// wills.
-void catalog_service::disconnect_users(std::vector<std::string> names, operate::client_place from) {
+// For their wills. One that version 0.4 has stored does not show that its user was replaced.
+void catalog_service::check_offline_clients(std::vector<std::string> users,
+                                            operate::client_place from) {
   constexpr size_t most = 1'000;
-  operate::client_query q{.from = std::move(from), .most = most};
-  if (names.size() == 1) q.user = names[0];
-  list_clients(node_, std::move(q), [this, names](const operate::client_page& page) {
-    const auto users = node_.shared_settings()->users;
+  operate::client_query q{.from = std::move(from), .most = most, .connected = false};
+  if (users.size() == 1) q.user = users[0];
+  list_clients(node_, std::move(q), [this, users](const operate::client_page& page) {
     for (const auto& c : page.items)
-      if (std::ranges::binary_search(names, c.user) && !(users && users->has(c.user)))
-        caf::anon_send(node_.registry_for(c.client_id),
-                       disconnect_client{c.client_id, mqtt::reason::not_authorized,
-                                         "its user was changed or removed"});
-    if (page.next) disconnect_users(names, *page.next);
+      if (std::ranges::binary_search(users, c.user))
+        caf::anon_send(node_.registry_for(c.client_id), check_bans{c.client_id, {true, true}});
+    if (page.next) check_offline_clients(users, *page.next);
   });
 }
 
 void catalog_service::share(std::shared_ptr<const api::cluster_provider> p) {
   provider_ = std::move(p);
-  replication_.start(provider_, /*compares=*/!put_through_);
+  replication_.start(provider_, /*compares=*/!database_);
+  started_ = true;
 }
 
 }  // namespace dunlin

@@ -1,5 +1,5 @@
 // The catalog of a running node: opens it when the configuration needs it, provides it to logins
-// and to the HTTP API, and closes the connections of users and devices that change.
+// and to the HTTP API, and has the connections of users and devices that change checked again.
 //
 //   catalog_service c(node, data_dir, recheck_permissions);
 //   c.open(config);     // also after each reload
@@ -11,6 +11,8 @@
 #include <atomic>
 #include <functional>
 #include <memory>
+#include <mutex>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -19,6 +21,7 @@
 #include "broker/api/provider.hpp"
 #include "broker/config/settings/settings.hpp"
 #include "broker/node/identity/catalog_replication.hpp"
+#include "broker/node/identity/catalog_writer.hpp"
 #include "broker/routing/node_context.hpp"
 #include "proto/config.pb.h"
 
@@ -27,8 +30,7 @@ namespace dunlin {
 class catalog_service {
  public:
   // `recheck` makes all sessions check their permissions again.
-  catalog_service(node_context& n, std::string data_dir, std::function<void()> recheck)
-      : node_(n), data_dir_(std::move(data_dir)), recheck_(std::move(recheck)) {}
+  catalog_service(node_context& n, std::string data_dir, std::function<void()> recheck);
 
   // Opens the catalog where anything could use it, and takes the keys of web tokens and
   // the address of the login service.
@@ -36,14 +38,8 @@ class catalog_service {
   const catalog::store* items() const { return opened_; }  // null: there is no catalog
   // Before share(). The catalog's thread calls it.
   void on_changed_rules(std::function<void()> f) { rules_changed_ = std::move(f); }
-  // Before share(). Changes of this node also go to `put`, and the API confirms them when
-  // `when_written` calls back.
-  using put_function =
-      std::function<void(const std::vector<std::string>&, std::function<void()> committed)>;
-  void write_through(put_function put, std::function<void(std::function<void()>)> when_written) {
-    put_through_ = std::move(put);
-    when_written_ = std::move(when_written);
-  }
+  // Before share(). From here on the catalog is a cache of this database.
+  void use_database(catalog_database d) { database_ = std::move(d); }
   // Needs items().
   void learn(const catalog::Page& page, catalog::store::done stored) {
     opened_.load()->learn(page, std::move(stored));
@@ -58,7 +54,17 @@ class catalog_service {
   void on_change(const std::vector<catalog::changed>& all);
   void offer_to_logins();
   void check_tokens_soon();
-  void disconnect_users(std::vector<std::string> names, operate::client_place from);
+  void check_offline_clients(std::vector<std::string> users, operate::client_place from);
+  void on_worker(std::function<void()> f);
+  void recheck_if_started();
+
+  // Lives until the sessions have handled the checks of one change, and of those before it.
+  struct check_round {
+    std::vector<std::function<void()>> waiting;
+    ~check_round();
+  };
+  std::shared_ptr<check_round> begin_round();
+  void when_checked(std::function<void()> done);
 
   node_context& node_;
   const std::string data_dir_;
@@ -67,14 +73,16 @@ class catalog_service {
   std::string service_options_;                // that it was made of
   std::shared_ptr<catalog::key_source> keys_;  // null: no access.jwt
   std::string keys_options_;
-  std::atomic<bool> hash_passwords_{false}, users_by_certificate_{false};
+  std::atomic<bool> hash_passwords_{false}, started_{false};
   std::unique_ptr<catalog::store> items_;
   std::atomic<catalog::store*> opened_{nullptr};           // items_, for other threads
   std::shared_ptr<const api::cluster_provider> provider_;  // null: not shared yet
   catalog_replication replication_{opened_, data_dir_ + "/catalog"};
   std::function<void()> rules_changed_;
-  put_function put_through_;
-  std::function<void(std::function<void()>)> when_written_;
+  std::optional<catalog_database> database_;
+  catalog_writer writer_;
+  std::mutex round_mutex_;  // of last_round_, and of its `waiting`
+  std::weak_ptr<check_round> last_round_;
   std::atomic<bool> tokens_due_{false};  // the sessions will check their tokens soon
 };
 

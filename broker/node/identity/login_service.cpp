@@ -12,7 +12,6 @@
 #include "base/log.hpp"
 #include "broker/access/catalog/simple_admission.hpp"
 #include "broker/api/http/proto_json.hpp"
-#include "broker/api/http_client.hpp"
 
 namespace dunlin {
 
@@ -121,7 +120,7 @@ login_service::login_service(proto::LoginService options, std::vector<http_clien
     : options_(std::move(options)),
       secret_(crypto::random_bytes(32)),
       headers_(std::move(headers)),
-      client_({.ca_file = api::ca_file_or_default(options_.ca()),
+      client_({.ca_file = options_.ca(),
                .certificate_file = options_.certificate(),
                .key_file = options_.key(),
                .connections_max = options_.connections_max(),

@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "base/log.hpp"
-#include "broker/api/http_client.hpp"
 #include "broker/guard/ban_writer.hpp"
 #include "broker/node/process/file_watch.hpp"
 
@@ -17,7 +16,8 @@ token_keys::token_keys(proto::Jwt options, std::string cache_file)
       asked_at_(clock::now() - std::chrono::seconds(options_.keys_retry_s())) {}
 
 absl::StatusOr<std::shared_ptr<token_keys>> token_keys::start(const proto::Jwt& options,
-                                                              std::string cache_file) {
+                                                              std::string cache_file,
+                                                              std::function<void()> file_changed) {
   const auto k = std::make_shared<token_keys>(options, std::move(cache_file));
   std::optional<file_watch> file;
   if (options.has_keys_url()) {
@@ -26,7 +26,7 @@ absl::StatusOr<std::shared_ptr<token_keys>> token_keys::start(const proto::Jwt& 
     if (const std::string head = options.keys_url() + '\n'; k->cached_.starts_with(head))
       k->keys_ = access::web_tokens::make(k->cached_.substr(head.size()), k->token_options())
                      .value_or(nullptr);
-    k->client_.emplace(http_client::options{.ca_file = api::ca_file_or_default(options.ca())});
+    k->client_.emplace(http_client::options{.ca_file = options.ca()});
     k->is_fetching_ = true;
     k->fetch();
   } else {
@@ -35,17 +35,19 @@ absl::StatusOr<std::shared_ptr<token_keys>> token_keys::start(const proto::Jwt& 
     if (!keys.ok()) return keys.status();
     k->keys_ = std::move(*keys);
   }
-  k->thread_ = std::jthread([self = k.get(), file](std::stop_token stopping) mutable {
-    std::mutex idle;
-    std::unique_lock lock(idle);
-    std::condition_variable_any wake;
-    const auto stopped = [&] { return stopping.stop_requested(); };
-    while (!wake.wait_for(lock, stopping, std::chrono::milliseconds(500), stopped))
-      if (!file)
-        self->fetch_if_due();
-      else if (file->changed())
-        self->use(access::load_web_tokens(self->options_.keys_file(), self->token_options()));
-  });
+  k->thread_ = std::jthread(
+      [self = k.get(), file, changed = std::move(file_changed)](std::stop_token stopping) mutable {
+        std::mutex idle;
+        std::unique_lock lock(idle);
+        std::condition_variable_any wake;
+        const auto stopped = [&] { return stopping.stop_requested(); };
+        while (!wake.wait_for(lock, stopping, std::chrono::milliseconds(500), stopped)) {
+          if (!file) self->fetch_if_due();
+          if (!file || !file->changed()) continue;
+          self->use(access::load_web_tokens(self->options_.keys_file(), self->token_options()));
+          changed();
+        }
+      });
   return k;
 }
 
@@ -56,7 +58,20 @@ access::web_tokens::options token_keys::token_options() const {
           .user_claim = options_.user_claim(),
           .audience_claim = options_.audience_claim(),
           .ends_connection = options_.disconnect_on_expiry(),
-          .public_keys_only = options_.has_keys_url()};
+          .public_keys_only = options_.has_keys_url(),
+          .may_be_empty = true,
+          .configured_role_order = options_.role_order() == proto::Jwt::CONFIGURATION};
+}
+
+// A provider rotates its keys as a matter of routine, and an empty set may be a mistake. Neither
+// may disconnect a fleet.
+const char* token_keys::withdrawal(std::string_view issuer, uint64_t key_fingerprint) {
+  if (!options_.issuer().empty() && issuer != options_.issuer())
+    return "its token is not from access.jwt.issuer";
+  const auto keys = options_.has_keys_url() ? nullptr : current();
+  return keys && !keys->empty() && !keys->has_key(key_fingerprint)
+             ? "the key of its token was removed from access.jwt.keys_file"
+             : nullptr;
 }
 
 std::shared_ptr<const access::web_tokens> token_keys::current() {

@@ -2,7 +2,7 @@
 // when a token names an unknown key. The last good keys stay in use while that fails; those of a
 // URL are also kept in a file, for a restart during the provider's outage.
 //
-//   auto keys = token_keys::start(config.access().jwt(), data_dir + "/jwt_keys");
+//   auto keys = token_keys::start(config.access().jwt(), data_dir + "/jwt_keys", recheck);
 //   (*keys)->current()->read(token, now_s);
 #pragma once
 
@@ -24,12 +24,15 @@ class token_keys final : public catalog::key_source {
   static constexpr size_t waiting_max = 10'000;  // logins; over: judged by the present keys
   static constexpr std::chrono::seconds fetch_timeout{5};
 
-  // Fails if keys_file is not usable. Does not wait for keys_url.
+  // Fails if keys_file is not usable. Does not wait for keys_url. `file_changed` runs on another
+  // thread when keys_file has been read again.
   static absl::StatusOr<std::shared_ptr<token_keys>> start(const proto::Jwt& options,
-                                                           std::string cache_file);
+                                                           std::string cache_file,
+                                                           std::function<void()> file_changed);
   token_keys(proto::Jwt options, std::string cache_file);
 
   std::shared_ptr<const access::web_tokens> current() override;
+  const char* withdrawal(std::string_view issuer, uint64_t key_fingerprint) override;
   void ask(const catalog::login& l, std::function<void(catalog::verdict)> done) override;
   bool fails() override;
 

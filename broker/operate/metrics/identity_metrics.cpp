@@ -10,10 +10,9 @@ namespace dunlin {
 std::string render_identities() {
   using metrics::metric_type;
   metrics::text_writer w;
-  const auto keys = catalog::sources_of_this_node().tokens;
   w.family("dunlin_jwt_keys_refresh_fails", metric_type::gauge,
-           "1 while the keys of access.jwt cannot be refreshed, so that the last good ones apply.");
-  w.sample({}, int64_t{keys && keys->fails()});
+           "1 while the keys of access.jwt cannot be refreshed, or the key set is empty.");
+  w.sample({}, int64_t{!catalog::state_of_jwt_keys().empty()});
   const auto& registry = catalog::certificates::of_this_node();
   const auto all = registry.count(wall_clock_ms());
   w.family("dunlin_certificate_registrations_skipped_total", metric_type::counter,

@@ -4,6 +4,7 @@
 #include "broker/access/catalog/accounts.hpp"
 #include "broker/access/catalog/certificates.hpp"
 #include "broker/access/catalog/revocations.hpp"
+#include "broker/session/connect/login_check.hpp"
 #include "broker/session/connect/will_author.hpp"
 #include "broker/session/topic_rules.hpp"
 
@@ -62,9 +63,12 @@ std::string admit(const node_context& n, identity who,
   if (who.with)
     for (const auto& t : who.with->all())
       if (catalog::revocations::of_this_node().has(t.what)) return "a token is revoked";
-  if (s.product && r.role && r.role->ends_connection() && !who.in_catalog)
-    r.key_fingerprint = s.product->fingerprint_of(who.user_name);
-  if (r.last_will) r.last_will->author = describe_author(n, who, certificate, r);
+  r.entry = who.found.entry;
+  if (const bool keeps = needs_record(who, certificate.has_value()); keeps || r.last_will) {
+    catalog::LoginRecord record = record_login(n, who, certificate, r);
+    if (keeps) r.record = core::shared_text(record.SerializeAsString());
+    if (r.last_will) r.last_will->author = describe_author(s, std::move(record), who, r);
+  }
   if (!s.roles && !r.role) return {};
   const std::string_view user = who.is_checked ? std::string_view(who.user_name) : "";
   const std::string name(r.role ? r.role->name() : s.roles->role_of(user));

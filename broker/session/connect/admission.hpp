@@ -7,6 +7,7 @@
 #include <optional>
 #include <string>
 
+#include "broker/access/catalog/accounts.hpp"
 #include "broker/routing/node_context.hpp"
 #include "net/client_authorities.hpp"
 
@@ -20,6 +21,7 @@ struct identity {
   access::role_ptr role = {};          // that the login gives; null: that of the user
   std::shared_ptr<const access::tokens> with = {};  // null: it used none
   bool in_catalog = false;
+  catalog::evidence found = {};
   bool by_product_ca = false;  // admit() has confined it, because of the CA of its certificate
 };
 

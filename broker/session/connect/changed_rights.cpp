@@ -8,9 +8,9 @@
 #include <utility>
 #include <vector>
 
-#include "broker/access/catalog/accounts.hpp"
 #include "broker/mqtt/topic.hpp"
 #include "broker/session/client.hpp"
+#include "broker/session/connect/login_check.hpp"
 #include "broker/session/connect/will_author.hpp"
 #include "broker/session/ownership/wills.hpp"
 #include "broker/session/subscriptions.hpp"
@@ -44,8 +44,11 @@ std::string end_forbidden(client_host& s, const access::rights& r, bool only_sha
       forbidden.emplace_back(filter.view());
   if (forbidden.empty()) return {};
   uint32_t due = 0;
+  const auto shared = s.state().shared_subscriptions();
   for (const auto& filter : forbidden)
     if (!only_shared || mqtt::parse_shared(filter)) unsubscribe(s, s.deliveries(), filter, {}, due);
+  // The client will begin anew, so it never acknowledges what is in flight.
+  if (s.state().shared_subscriptions().size() < shared.size()) s.deliveries().return_all(shared);
   s.connects().set_out_of_step();
   return forbidden.front();
 }
@@ -108,69 +111,56 @@ void update_will_tokens(session_base& s, const login& l) {
   s.ownership().will_changed(s);
 }
 
-// Of a client that has logged in with a key, with tokens, or as somebody whom the configuration
-// does not know. The catalog ends the connections of those whom it does not know any more.
-std::optional<access::role_ptr> role_of(const login& l, const settings& now,
-                                        std::string_view user) {
-  const access::role_ptr had = l.role();
-  if (l.ends_connection()) {
-    if (!now.product) return {};
-    const bool is_device = l.with_tokens() && had->name() == now.product->role()->name();
-    if (!is_device && now.product->fingerprint_of(user) != l.key_fingerprint()) return {};
-    return l.with_tokens() && !is_device ? now.product->confine(*had) : now.product->role();
-  }
-  if (had && had->is_confined()) {  // a custom identity
-    if (!now.product) return {};
-    if (!now.roles || !now.roles->enforced()) return now.product->role_of_unchecked_identity();
-    if (had->name() != catalog::own_role(user)) return {};  // only a new login gives its rights
-    return now.product->confine(*had);
-  }
-  if (!now.roles) return nullptr;
-  if (had && had->name() == catalog::own_role(user)) {
-    if (now.roles->enforced() && !had->enforced()) return {};  // only a new login gives its rights
-    return had;
-  }
-  const access::role_ptr role = had ? now.roles->find(had->name()) : nullptr;
-  if (now.roles->enforced() && !role) return {};
-  return role;
+// The client is connected.
+catalog::verdict check_connection(const client& c, bool in_catalog) {
+  const login* l = c.login();
+  catalog::LoginRecord record;
+  if (!l || l->record().empty() || !parse_record(l->record(), record))
+    record = plain_record(c.checked_user().user_name, c.listener() ? c.listener()->name() : "");
+  const held_login held =
+      l ? held_login{l->role(), l->tokens(), l->entry(), in_catalog} : held_login{};
+  return check_login(c.owner().node(), c.owner().client_id(), record, &held);
 }
 
-// The role that the client has now; null: it may do everything. Nothing: it may not be here.
-std::optional<access::role_ptr> present_role(const client& c, std::string_view user) {
-  const session_base& s = c.owner();
-  const settings& now = s.node().in_force();
-  if (const login* l = c.login(); l && (l->ends_connection() || l->with_tokens()))
-    return role_of(*l, now, user);
-  if (!now.roles) return nullptr;
-  const access::role_ptr role = now.roles->find(now.roles->role_of(user));
-  const bool is_there = user.empty() || (now.users && now.users->has(user)) ||
-                        (s.connection() && !s.connection()->tls().certificate_user().empty());
-  if (now.roles->enforced() && (!role || !is_there)) return {};
-  return role;
+// A will is checked when it is due. Dropping it now keeps it from coming back with a permission
+// that is given again, and reaches its copies on nodes of version 0.4.
+void check_offline_will(session_base& s, bool in_catalog) {
+  catalog::LoginRecord record;
+  if (!s.state().has_will() || !parse_record(s.state().last_will().author, record)) return;
+  if (in_catalog && !record.is_complete()) return drop_will(s);  // it has no version to compare
+  if (s.state().last_will().author.empty() || (!in_catalog && depends_on_catalog(record))) return;
+  const catalog::verdict v = check_login(s.node(), s.client_id(), record, nullptr);
+  if (v.code == reason::not_authorized) return drop_will(s);
+  if (v.role && v.role->enforced())
+    check_will(s, access::rights(v.role, {s.client_id(), record.user()}));
+}
+
+// `left` is what the user may still do, if that is known. An offline member of a shared
+// subscription would keep its unacknowledged messages from the others.
+void end_login(client_host& s, const client& c, const access::role_ptr& left,
+               std::string_view why) {
+  drop_will(s);
+  if (left && left->enforced()) end_forbidden(s, access::rights(left, c.checked_user()), true);
+  s.disconnect(departure::by_server, reason::not_authorized, why);
 }
 
 }  // namespace
 
-void apply_changed_rights(client_host& s, client& c) {
-  if (login* l = c.login(); l && s.connection() && !l->tokens_hold()) {
-    drop_will(s);
-    return s.disconnect(departure::by_server, reason::not_authorized, "its token is not valid");
-  }
+void apply_changed_rights(client_host& s, client& c, bool in_catalog) {
+  if (!s.connection()) return check_offline_will(s, in_catalog);  // apply_rights() does the rest
+  if (login* l = c.login(); l && !l->tokens_hold())
+    return end_login(s, c, nullptr, "its token is not valid");
+  const catalog::verdict now = check_connection(c, in_catalog);
+  if (now.code != reason::success) return end_login(s, c, now.role, now.why);
   const core::topic_user who = c.checked_user();
-  const auto role = present_role(c, who.user_name);
-  const bool connected = s.connection() != nullptr;
-  if (!role) {
-    // Of other users nothing is known while their clients are offline.
-    if (!connected && !c.has_configured_user()) return;
-    drop_will(s);
-    return s.disconnect(departure::by_server, reason::not_authorized,
-                        "its user or its role was removed, or its key has changed");
-  }
-  if (connected) c.set_role(*role);
-  if (!*role || !(*role)->enforced()) return;
-  const access::rights rights(*role, who);
+  const access::role_ptr before = c.login() ? c.login()->role() : nullptr;
+  c.set_role(now.role);
+  if (now.found.entry) c.login()->set_entry(now.found.entry);
+  if (!now.role || !now.role->enforced()) return;
+  if (before && before->may_use_id(who) && !now.role->may_use_id(who))
+    return end_login(s, c, nullptr, "its role no longer allows its client ID");
+  const access::rights rights(now.role, who);
   check_will(s, rights);
-  if (!connected) return;  // apply_rights() looks at the rest when the client is back
   login& l = *c.login();
   // Messages may wait for subscriptions that the client has ended itself.
   if (s.status().is_stored() || s.state().to_client.queued_messages() > 0) l.check_deliveries();
@@ -196,10 +186,10 @@ void apply_rights(client_host& s, const connect_request& r) {
 void catch_up_with_changes(session_base& s, const connect_request& r) {
   const access::login_changes& changes = s.node().login_changes;
   const bool all = changes.has_all_since(r.changes_seen);
-  if (all || r.certificate || s.node().guard.ban_list.any()) s.send(&s, check_ban{all});
-  if (r.with && (changes.has_since(r.user_name, r.changes_seen) ||
-                 changes.has_since(r.client_id, r.changes_seen)))
-    s.send(&s, disconnect_client{{}, reason::not_authorized, "its user was changed or removed"});
+  const bool in_catalog = !r.record.empty() && (changes.has_since(r.user_name, r.changes_seen) ||
+                                                changes.has_since(r.client_id, r.changes_seen));
+  if (all || in_catalog || r.certificate || s.node().guard.ban_list.any())
+    s.send(&s, check_ban{all || in_catalog, in_catalog});
 }
 
 std::function<bool(std::string_view)> may_inherit(const client& c, std::string_view former_user) {
@@ -213,10 +203,10 @@ std::function<bool(std::string_view)> may_inherit(const client& c, std::string_v
     return all;
   }
   const core::topic_user who = c.checked_user();
-  const auto role = present_role(c, who.user_name);
-  if (!role) return {};
-  if (!*role || !(*role)->enforced()) return all;
-  return [&s, r = std::make_shared<access::rights>(*role, who),
+  const catalog::verdict v = check_connection(c, false);
+  if (v.code != reason::success) return {};
+  if (!v.role || !v.role->enforced()) return all;
+  return [&s, r = std::make_shared<access::rights>(v.role, who),
           is_wanted = wanted_topics(s)](std::string_view t) {
     return r->may_subscribe(t).allowed || is_automatic(s, t) ||
            (!mqtt::has_wildcard(t) && is_wanted(t));

@@ -15,8 +15,9 @@ class client;
 class client_host;
 class session_base;
 
-// The configuration has changed. May end the connection.
-void apply_changed_rights(client_host& s, client& c);
+// The configuration has changed, or with `in_catalog` the item of the client's user or ID. May end
+// the connection.
+void apply_changed_rights(client_host& s, client& c, bool in_catalog);
 // The client of a session that was kept has connected, and has no answer yet.
 void apply_rights(client_host& s, const connect_request& r);
 // The client has connected: lets the session look at bans and rights that came after its CONNECT.

@@ -195,7 +195,7 @@ class handshake final : public net::consumer {
     if (!certified.empty()) {
       // The catalog may have a user of this name.
       if ((s.roles || certificate_) && catalog::has_sources()) return begin_check(c, f, certified);
-      return accept(c, {std::move(certified), true});
+      return accept(c, {certified, true, nullptr, {}, {}, false, {.by_certificate = true}});
     }
     const auto who = access::authenticate(
         c, {s.lets_anonymous_in(listener_->name), s.users.get(), s.product.get(),
@@ -288,7 +288,7 @@ class handshake final : public net::consumer {
     if (v.code != reason::success) return refuse(version, v.code, v.why, true);
     static const auto no_tokens = std::make_shared<const access::tokens>();
     accept_kept(x->connect, {v.user, v.is_checked, nullptr, v.role,
-                             v.is_elsewhere ? no_tokens : nullptr, v.in_catalog});
+                             v.is_elsewhere ? no_tokens : nullptr, v.in_catalog, v.found});
   }
 
   void ask_service() {

@@ -13,6 +13,7 @@
 #include "broker/access/catalog/revocations.hpp"
 #include "broker/mqtt/topic.hpp"
 #include "broker/session/client.hpp"
+#include "broker/session/connect/login_check.hpp"
 
 namespace dunlin {
 
@@ -24,7 +25,7 @@ constexpr uint64_t notice_ms = 300'000;  // before a token ends, its client hear
 
 core::topic_user client::checked_user() const {
   core::topic_user who = session_.user();
-  if (user_ == user_kind::unchecked) who.user_name = {};
+  if (!user_is_checked_) who.user_name = {};
   return who;
 }
 
@@ -39,12 +40,16 @@ login::login(session_base& s, client& c)
 uint64_t login::wall_now_ms() const { return session_.home().now_ms() + wall_ahead_ms_; }
 
 std::unique_ptr<login> login::of(session_base& s, client& c, const connect_request& r) {
-  if (!r.role && !r.enhanced && !r.certificate && r.disconnect_ms == 0) return nullptr;
+  if (!r.role && !r.enhanced && r.record.empty()) return nullptr;
   auto l = std::make_unique<login>(s, c);
   l->certificate_ = r.certificate;
   l->disconnect_ms_ = r.disconnect_ms;
   l->set_role(r.role);
-  l->key_fingerprint_ = r.key_fingerprint;
+  l->record_ = r.record;
+  l->entry_ = r.entry;
+  if (catalog::LoginRecord record;
+      r.entry || (!r.record.empty() && parse_record(r.record, record) && record.by_certificate()))
+    l->in_index_.emplace(r.user_name, r.client_id);
   if (r.with) l->tokens_ = std::make_unique<access::tokens>(*r.with);
   if (r.enhanced) l->authentication_.emplace(c, r.user_name);
   return l;

@@ -1,8 +1,8 @@
 // What the node knows about the user of one connection besides its name: its rights, the tokens
 // that gave them, and how it authenticates again.
 //
-// A part of the client, which has none where everybody may do everything and the client used no
-// authentication method.
+// A part of the client, which has none where everybody may do everything and the client is
+// anonymous or has sent a password of access.users.
 #pragma once
 
 #include <cstdint>
@@ -10,6 +10,7 @@
 #include <optional>
 #include <string_view>
 
+#include "broker/access/catalog/connected_users.hpp"
 #include "broker/access/rights.hpp"
 #include "broker/access/tokens.hpp"
 #include "broker/core/incoming.hpp"
@@ -53,9 +54,11 @@ class login final : public core::delivery_gate {
   core::refusal_texts* refusals() { return refusals_.get(); }
   // Whether the client is disconnected when it asks for what is forbidden.
   bool ends_connection() const { return rights_ && rights_->role().ends_connection(); }
-  bool with_tokens() const { return tokens_ != nullptr; }
   const access::tokens* tokens() const { return tokens_.get(); }
-  uint64_t key_fingerprint() const { return key_fingerprint_; }  // as in connect_request
+  // These two are as in connect_request.
+  const core::shared_text& record() const { return record_; }
+  const std::shared_ptr<const catalog::User>& entry() const { return entry_; }
+  void set_entry(std::shared_ptr<const catalog::User> e) { entry_ = std::move(e); }
 
   // -- clients of the product --
   // Takes a message that is for the node: a new token, or $SYS/enableOrderMsg. False: it is for
@@ -86,7 +89,9 @@ class login final : public core::delivery_gate {
   std::unique_ptr<access::tokens> tokens_;         // null: it used none
   std::unique_ptr<core::refusal_texts> refusals_;  // null: nothing was forbidden yet
   std::optional<reauthentication> authentication_;
-  uint64_t key_fingerprint_ = 0;
+  core::shared_text record_;
+  std::shared_ptr<const catalog::User> entry_;
+  std::optional<catalog::connected_user> in_index_;
   uint64_t told_ms_ = 0;         // when the log had the last line about this client
   uint32_t untold_ = 0;          // what was forbidden since
   bool last_forbidden_ = false;  // the last PUBLISH, which passed because roles are only tried

@@ -1,9 +1,9 @@
 // Decides whether a will may be published, by the permissions that are in force at that time.
 //
 // A will can outlive its connection, its process and its node, so it carries a description of how
-// its client logged in (catalog::WillAuthor).
+// its client logged in (catalog::LoginRecord, login_check.hpp).
 //
-//   will.author = describe_author(node, who, certificate, request);  // at CONNECT
+//   will.author = describe_author(settings, record, who, request);  // at CONNECT
 //   if (why_will_is_denied(node, client_id, will.author, *msg).empty()) publish(msg);
 #pragma once
 
@@ -16,9 +16,8 @@
 namespace dunlin {
 
 // The request must have a will.
-core::shared_text describe_author(const node_context& n, const identity& who,
-                                  const std::optional<net::peer_certificate>& certificate,
-                                  const connect_request& r);
+core::shared_text describe_author(const settings& s, catalog::LoginRecord record,
+                                  const identity& who, const connect_request& r);
 // The author of the will after its client has uploaded a token.
 core::shared_text author_with_tokens(const settings& s, const core::topic_user& who,
                                      const core::will& w, const access::tokens& tokens);

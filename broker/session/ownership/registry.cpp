@@ -183,13 +183,24 @@ void registry::say_goodbyes() {
   if (!no_goodbye_yet_.empty()) home().timers().set(goodbye_timer_, home().now_ms() + 1);
 }
 
+// All sessions get it a slice at a time, one in each turn of the reactor.
 void registry::check(const check_bans& c) {
-  if (c.client_id.empty()) {
-    const net::reactor::bulk_scope in_bulk(home());
-    sessions_.for_each([&](const registry_entry& e) { send(e.who, check_ban{c.rights}); });
-  } else if (const auto* e = find(c.client_id)) {
-    send(e->who, check_ban{c.rights});
+  constexpr size_t sessions_per_turn = 512;
+  if (!c.client_id.empty()) {
+    if (const auto* e = find(c.client_id)) send(e->who, c.what);
+    return;
   }
+  const net::reactor::bulk_scope in_bulk(home());
+  uint32_t slot = c.from_slot;
+  for (size_t sent = 0; slot < slot_count && sent < sessions_per_turn; ++slot)
+    sessions_.for_each_in(slot, [&](const registry_entry& e) {
+      send(e.who, c.what);
+      ++sent;
+    });
+  if (slot == slot_count) return;
+  home().post([self = caf::actor_cast<registry_actor>(this), rest = check_bans{{}, c.what, slot}] {
+    caf::anon_send(self, rest);
+  });
 }
 
 // While a session moves, both nodes have it: then it gets the message from both, and drops one.

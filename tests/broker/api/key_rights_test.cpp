@@ -13,7 +13,7 @@
 namespace dunlin::api {
 namespace {
 
-// v: viewer, b: backend, o: operator, a: admin; *: everybody, without a key, too
+// v: viewer, b: backend, o: operator, a: admin, g: grants; *: everybody, without a key, too
 const std::map<std::string, std::string> expected = {
     {"GET /healthz", "*"},
     {"GET /readyz", "*"},
@@ -72,6 +72,10 @@ const std::map<std::string, std::string> expected = {
     {"POST /api/v1/users", "a"},
     {"GET /api/v1/users/{name}", "a"},
     {"DELETE /api/v1/users/{name}", "a"},
+    {"GET /api/v1/users/{name}/grants", "ga"},
+    {"POST /api/v1/users/{name}/grants", "ga"},
+    {"DELETE /api/v1/users/{name}/grants", "ga"},
+    {"GET /api/v1/users/{name}/online", "boa"},
     {"GET /api/v1/devices", "a"},
     {"POST /api/v1/devices", "a"},
     {"GET /api/v1/devices/{id}", "a"},
@@ -114,7 +118,7 @@ const std::map<std::string, std::string> expected = {
 };
 
 constexpr std::pair<char, const char*> roles[] = {
-    {'v', "VIEWER"}, {'b', "BACKEND"}, {'o', "OPERATOR"}, {'a', "ADMIN"}};
+    {'v', "VIEWER"}, {'b', "BACKEND"}, {'o', "OPERATOR"}, {'a', "ADMIN"}, {'g', "GRANTS"}};
 
 // A gate that knows one key for each role; its secret is the role's name.
 gate gate_with_all_roles() {

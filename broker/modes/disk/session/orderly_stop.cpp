@@ -106,6 +106,11 @@ void write_checkpoint(node_context& n) {
         out.add(s.status().queue, take_checkpoint(s, has_received_all_retained(n, s)));
     });
   n.disk->write({.changes = out.take()});
+  // A delayed message that became due later may have missed a rule, and is published again.
+  for (const shard_actor& who : n.shards)
+    if (auto done = stopped_actor<shard>(who).delayed().take_published(n.drain_began_ms);
+        !done.empty())
+      n.disk->write({.changes = std::move(done)});
 }
 
 // -- the node starts ----------------------------------------------------------

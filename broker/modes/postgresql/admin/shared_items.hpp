@@ -7,6 +7,7 @@
 #include <atomic>
 #include <cstdint>
 #include <functional>
+#include <mutex>
 #include <string>
 #include <vector>
 
@@ -33,19 +34,29 @@ class shared_items {
   // The arguments of put_items() in sql/30_items.sql, after the node.
   static postgresql::parameters to_parameters(family f, const std::vector<item>& all);
   void put(const std::vector<item>& all, std::function<void()> committed);
+  // Commits the items, unless one of them has changed after the version `seen`: then it reports
+  // Aborted. Without items it waits like when_written().
+  void put_if_unchanged(const std::vector<item>& all, int64_t seen,
+                        std::function<void(absl::Status)> done);
   // Calls `done` when all items so far have committed.
   void when_written(std::function<void()> done);
   // Reads what is new, unless a read is under way.
   void refresh();
+  // Calls `done` when the cache has all that was committed before this call, with its version.
+  void catch_up(std::function<void(int64_t version)> done);
   bool is_loaded() const { return is_loaded_; }
 
  private:
   void read_page();
+  void end_read(bool is_complete);
 
   postgresql::database& db_;
   const family family_;
   const apply apply_;
-  std::atomic<bool> reading_{false}, is_loaded_{false};
+  std::atomic<bool> is_loaded_{false};
+  std::mutex mutex_;  // of the next three
+  bool reading_ = false;
+  std::vector<std::function<void(int64_t)>> served_, waiting_;  // by this read; for the next one
   int64_t version_ = 0;  // belongs to the read that is under way
 };
 

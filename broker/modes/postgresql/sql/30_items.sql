@@ -34,6 +34,18 @@ BEGIN
   RETURN NULL;
 END $$;
 
+-- Like put_items(), unless one of the items has changed after the version `seen`. Then it writes
+-- nothing, and returns one byte.
+CREATE FUNCTION change_items(n int, f int, keys uuid[], stamps bigint[], expiries bigint[],
+                             item_values bytea[], seen bigint) RETURNS bytea LANGUAGE plpgsql AS $$
+BEGIN
+  PERFORM FROM item_version FOR UPDATE;
+  IF EXISTS (SELECT FROM item i WHERE i.family = f AND i.key = ANY (keys) AND i.version > seen) THEN
+    RETURN '\x01'::bytea;
+  END IF;
+  RETURN put_items(n, f, keys, stamps, expiries, item_values);
+END $$;
+
 CREATE FUNCTION load_items(f int, after bigint, page int) RETURNS TABLE(version bigint, value bytea)
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off AS $$
 BEGIN

@@ -56,6 +56,25 @@ struct Catalog : testing::Test {
   int64_t now_ms = 1'700'000'000'000;
 };
 
+TEST_F(Catalog, AConditionalChangeStoresNothingIfOneOfItsItemsHasChanged) {
+  auto s = start();
+  const auto put_if = [&](std::vector<Item> items, uint64_t seen) {
+    std::promise<absl::Status> done;
+    s->put_if_unchanged(std::move(items), seen, [&](const absl::Status& a) { done.set_value(a); });
+    return done.get_future().get();
+  };
+  EXPECT_TRUE(put(*s, {user("ann", "one"), user("bob", "one")}).ok());
+  const uint64_t seen = s->version();
+  EXPECT_TRUE(put(*s, {removed("ann")}).ok());
+  EXPECT_TRUE(absl::IsAborted(put_if({user("bob", "two"), user("ann", "two")}, seen)));
+  EXPECT_EQ(secret_of(*s, "ann") + secret_of(*s, "bob"), "one");
+  EXPECT_TRUE(put_if({user("bob", "three")}, seen).ok());
+  s.reset();
+  s = start();
+  EXPECT_TRUE(put_if({user("ann", "four")}, s->version()).ok());
+  EXPECT_EQ(secret_of(*s, "ann") + secret_of(*s, "bob"), "fourthree");
+}
+
 TEST_F(Catalog, KeepsWhatItHasAnswered) {
   auto s = start();
   EXPECT_TRUE(put(*s, {user("ann", "one"), user("bob", "two")}).ok());

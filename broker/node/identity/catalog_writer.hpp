@@ -1,0 +1,65 @@
+// The write path of the catalog: every change of the API goes through change().
+//
+// It runs the request's editor on the present state, commits the result unless another change of
+// the same items came first, and otherwise runs the editor again. So a change that reads an item
+// and writes it back is atomic. With PostgreSQL this holds across nodes: the cache is brought up to
+// date before the editor runs, and gets the items only after the database has committed them.
+//
+// The response follows the commit, also when the editor has found nothing to change. Thread-safe.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "broker/api/handle_catalog.hpp"
+
+namespace dunlin {
+
+// The database of which the node's catalog is a cache (shared_items.hpp).
+struct catalog_database {
+  std::function<bool()> is_loaded;
+  std::function<void(std::function<void(int64_t version)>)> catch_up;
+  // Takes serialized items. Aborted: one of them has changed after that version.
+  std::function<void(const std::vector<std::string>&, int64_t seen, catalog::store::done)> commit;
+  // For what no request waits for: the registration of a certificate at its first connection.
+  std::function<void(const std::vector<std::string>&, std::function<void()> committed)> put;
+};
+
+class catalog_writer {
+ public:
+  static constexpr int attempts_max = 256;  // of one change; then the API answers 503
+
+  struct node_side {
+    std::function<void(std::function<void()>)> on_worker;
+    std::function<void(const std::vector<std::string>&)> send_to_peers;
+    // Calls back when this node and its peers apply all changes so far.
+    std::function<void(std::function<void()>)> when_in_force;
+  };
+
+  // `database` is empty unless store.sessions is postgresql.
+  catalog_writer(const std::atomic<catalog::store*>& items,
+                 const std::optional<catalog_database>& database, node_side n)
+      : items_(items), database_(database), node_(std::move(n)) {}
+
+  // The catalog must be open.
+  void change(api::catalog_editor edit, api::respond done);
+
+ private:
+  struct request;
+  using request_ptr = std::shared_ptr<request>;
+  void attempt(const request_ptr& r);
+  void edit(const request_ptr& r, int64_t database_version);
+  void commit(api::catalog_change c, uint64_t seen, int64_t database_version,
+              const catalog::store::done& done);
+
+  const std::atomic<catalog::store*>& items_;
+  const std::optional<catalog_database>& database_;
+  const node_side node_;
+};
+
+}  // namespace dunlin
