@@ -67,7 +67,9 @@ function other_node(n) {
 }
 
 function draw_nodes(place, self, cluster) {
-  const common = [state(self.state !== 'ready', self.state), number(self.sessions)];
+  // Offline sessions in the database are on no node, although one node adds them to its own figure.
+  const sessions = cluster && self.database ? self.connections : self.sessions;
+  const common = [state(self.state !== 'ready', self.state), number(sessions)];
   fill(place, el('h2', 'Nodes'), cluster
     ? table('', ['Node', 'State', 'Sessions', 'Round-trip time', 'Backlog', 'Address'], [
       [[text(self.name), ' (this node)'], ...common, '–', '–', text(cluster.self?.address ?? '')],

@@ -83,6 +83,13 @@ class message {
   // it. 0: none.
   uint64_t number() const { return number_; }
   void set_number(uint64_t n) const { number_ = n; }
+  // The postgresql mode looks for subscribers in memory and in the database at the same time. Each
+  // side reports that it has found none, and the second one gets true. That mode has no number().
+  enum class searched : uint8_t { memory = 1, database = 2 };
+  bool is_unmatched_after(searched side) const {
+    const auto bit = static_cast<uint64_t>(side);
+    return std::atomic_ref(number_).fetch_or(bit, std::memory_order_relaxed) == (bit ^ 3);
+  }
   // The bytes that it takes in memory; queue limits count them.
   size_t footprint() const {
     return sizeof(message) + 2 + topic_size_ + payload_size_ + properties_size_;

@@ -227,7 +227,8 @@ void shard::publish(publish_batch& b, const caf::strong_actor_ptr& from) {
 
 void shard::nobody_subscribes(const publish_item& item, const core::publisher& from) {
   // What the node says of itself is no message that somebody misses.
-  if (item.msg->topic().starts_with("$SYS/") || item.for_inboxes) return;
+  if (item.msg->topic().starts_with("$SYS/")) return;
+  if (item.for_inboxes && !item.msg->is_unmatched_after(mqtt::message::searched::memory)) return;
   home().count().published.add();
   home().count().dropped[metrics::drop_reason::no_subscriber].add();
   if (from.traced) [[unlikely]]

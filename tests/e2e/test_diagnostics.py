@@ -110,6 +110,19 @@ def test_an_expired_message_is_a_drop_of_its_session(deploy):
     await_equal(lambda: metric(d.nodes, "dunlin_messages_expired_total"), 1)
 
 
+def test_a_message_that_nobody_subscribes_to_is_counted_once(deploy):
+    d = deploy()
+    for n in range(20):  # so many that their route is dev/+/cmd
+        offline(d.home, f"device{n}", f"dev/{n}/cmd")
+    watcher, publisher = clean(d.home, "watcher"), clean(d.other, "p")
+    watcher.subscribe("dev/watched/cmd", 1)
+    for topic in ("dev/7/cmd", "dev/watched/cmd", "x/p2p/device7", "x/p2p/watcher"):
+        assert publisher.publish_acked(topic, "arrives") == 0
+    for topic in ("dev/unknown/cmd", "x/p2p/unknown", "elsewhere"):
+        assert publisher.publish_acked(topic, "lost") == 0x10
+    assert metric(d.nodes, 'dunlin_messages_dropped_total{reason="no_subscriber"}') == 3
+
+
 def test_every_end_of_a_session_is_an_event_and_counts_its_messages(deploy):
     d = deploy()
     trace = d.home.api.call("POST", "/api/v1/traces", {"clientId": "stays", "durationS": 200})

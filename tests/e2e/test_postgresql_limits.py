@@ -148,6 +148,24 @@ def test_the_sweep_takes_steps_and_passes_what_it_cannot_delete(database, make_n
     assert database.sql("SELECT count(*) FROM dunlin.chunk") == "2500"
 
 
+def test_a_chunk_that_cannot_be_deleted_does_not_stop_the_sweep(database, make_node):
+    node = make_node(database.config())
+    offline(node, "damaged", "damaged")
+    offline(node, "away", "t")
+    await_offline(database)
+    database.sql("""
+        CREATE FUNCTION public.fail() RETURNS trigger LANGUAGE plpgsql AS
+          $$ BEGIN RAISE 'invalid page' USING ERRCODE = 'XX001'; END $$;
+        CREATE TRIGGER fail BEFORE DELETE ON dunlin.chunk
+          FOR EACH ROW WHEN (OLD.expires_ms = 1) EXECUTE FUNCTION public.fail()""")
+    publisher = clean(node, "p")
+    publisher.publish_acked("damaged", "x")
+    database.sql("UPDATE dunlin.chunk SET expires_ms = 1")
+    publisher.publish_acked("t", "x", props={"message_expiry": 2})
+    wait_until(lambda: get(node, "clients/away")["dropped"] == 1, 30, node.log_tail, every=0.5)
+    assert total(database) > 0
+
+
 def broadcast(node, sessions, images):
     for n in range(sessions):
         offline(node, f"device{n}", "firmware")

@@ -240,7 +240,7 @@ void registry::publish(publish_batch& b, const caf::strong_actor_ptr& from) {
       continue;
     }
     if (publish_elsewhere(item, b.from)) continue;
-    if (!item.for_inboxes) {
+    if (!item.for_inboxes || item.msg->is_unmatched_after(mqtt::message::searched::memory)) {
       home().count().published.add();
       home().count().dropped[metrics::drop_reason::no_subscriber].add();
       if (b.from.traced) [[unlikely]]

@@ -44,6 +44,13 @@ void drops::count(const append_result& r) {
                                  {"messages", r.dropped}});
 }
 
+void drops::count_unmatched(const publish_item& item, const core::publisher& from) {
+  if (!item.msg->is_unmatched_after(mqtt::message::searched::database)) return;
+  co_.home().count().published.add();
+  co_.home().count().dropped[metrics::drop_reason::no_subscriber].add();
+  if (from.traced) trace_no_subscriber(co_.node(), from, item, co_.home().now_ms());
+}
+
 void drops::flush() {
   // A node that is about to stop would take the events of ended sessions with it.
   const bool stops = co_.node().draining;

@@ -21,6 +21,8 @@ class drops {
   void add(const owner_drops& d);
   // What an append has dropped. The rows have it already.
   void count(const append_result& r);
+  // No stored session subscribes to this message. It is a drop if nobody else does either.
+  void count_unmatched(const publish_item& item, const core::publisher& from);
   // The next claim of this session is an operator's, who ends it.
   void expect_deletion(const key& id) { co_.store().note_deletion(id); }
   void flush();

@@ -137,6 +137,7 @@ bool writer::add_item(job& j, append_builder& b, const slice_end& end) {
   static const std::vector<subscriber> nobody;
   const publish_item& item = j.batch.items[j.item];
   const std::vector<subscriber>& all = j.to[j.item] ? *j.to[j.item] : nobody;
+  if (all.empty() && item.for_inboxes) drops_.count_unmatched(item, j.batch.from);
   if (!std::exchange(j.is_admitted, true) && !all.empty() && item.is_awaited()) {
     const bool refused = co_.store().is_full();
     j.response.refusals.push_back(

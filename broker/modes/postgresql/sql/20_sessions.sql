@@ -175,10 +175,7 @@ BEGIN
   PERFORM note_session_end(s);
   WITH gone AS (DELETE FROM subscription WHERE queue = s.queue RETURNING key, options)
     SELECT array_agg(key ORDER BY key) INTO groups FROM gone WHERE options & 512 <> 0;
-  IF s.next > s.acked THEN
-    PERFORM drop_chunks(s);
-    PERFORM count_bytes(-s.bytes);
-  END IF;
+  IF s.next > s.acked THEN PERFORM drop_chunks(s); END IF;
   DELETE FROM received WHERE queue = s.queue;
   IF groups IS NOT NULL THEN PERFORM drop_group_if_unused(g) FROM unnest(groups) g; END IF;
 END $$;

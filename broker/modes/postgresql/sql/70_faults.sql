@@ -173,12 +173,13 @@ BEGIN
 END $$;
 
 -- Part of drop_queue(). Deletes the chunks of a short queue, and leaves those of a long or damaged
--- one to the sweep.
+-- one to the sweep. They count in queued_bytes() until they are deleted, as 81_bodies.sql expects.
 CREATE FUNCTION drop_chunks(s session) RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
-  IF s.messages <= 32 AND s.bytes <= 65536
+  IF (s.messages <= 32 AND s.bytes <= 65536 OR s.bytes <= 1024)
       AND NOT EXISTS (SELECT FROM failed_session WHERE id = s.id) THEN
     DELETE FROM chunk WHERE queue = s.queue AND last > s.acked;
+    PERFORM count_bytes(-s.bytes);
   ELSE
     INSERT INTO dropped_queue VALUES (s.queue, s.acked) ON CONFLICT DO NOTHING;
   END IF;
@@ -186,7 +187,7 @@ END $$;
 
 -- Part of sweep(). True: there is more to do.
 CREATE FUNCTION sweep_dropped_queues() RETURNS bool LANGUAGE plpgsql AS $$
-DECLARE d dropped_queue; through bigint; step constant int := 500;
+DECLARE d dropped_queue; through bigint; freed bigint; step constant int := 500;
 BEGIN
   FOR steps IN 1 .. 40 LOOP
     SELECT * INTO d FROM dropped_queue WHERE due <= now() ORDER BY due LIMIT 1 FOR UPDATE SKIP LOCKED;
@@ -196,7 +197,10 @@ BEGIN
         SELECT last, sum(size) OVER (ORDER BY last) - size AS bytes_before FROM chunk
           WHERE queue = d.queue AND last > d.after ORDER BY last LIMIT step) k
         WHERE bytes_before < 8 << 20;
-      DELETE FROM chunk WHERE queue = d.queue AND last > d.after AND last <= through;
+      WITH gone AS (DELETE FROM chunk WHERE queue = d.queue AND last > d.after AND last <= through
+                    RETURNING size)
+        SELECT sum(size) INTO freed FROM gone;
+      PERFORM count_bytes(-freed);
       IF EXISTS (SELECT FROM chunk WHERE queue = d.queue AND last > through) THEN
         UPDATE dropped_queue SET after = through WHERE queue = d.queue;
       ELSE

@@ -97,21 +97,23 @@ BEGIN
   RETURN NULL;
 END $$;
 
--- Looks at up to `most` expired chunks, and deletes those that offline sessions and groups have never
--- sent. It waits for no lock. What it has to skip is seen again in the next pass over the index.
+-- Looks at up to `most` expired chunks or 8 MiB, and deletes those that offline sessions and groups have
+-- never sent. It waits for no lock. What it has to skip is seen again in the next pass over the index.
 CREATE FUNCTION sweep_expired(most int, OUT removed bigint, OUT more bool) LANGUAGE plpgsql AS $$
 DECLARE
   place expiry_sweep; seen record; q record; s session; gone record; first_left bigint;
-  now_ms bigint := unix_ms(now());
+  now_ms bigint := unix_ms(now()); step_bytes constant int := 8 << 20;
 BEGIN
   removed := 0; more := false;
   SELECT * INTO place FROM expiry_sweep;
   SELECT array_agg(k.expires_ms) AS expiries, array_agg(k.queue) AS queues, array_agg(k.last) AS lasts,
-      count(*)::int AS count INTO seen
-    FROM (SELECT c.expires_ms, c.queue, c.last FROM chunk c
+      count(*)::int AS count, coalesce(sum(k.size), 0) AS size INTO seen
+    FROM (SELECT x.*, sum(x.size) OVER (ROWS UNBOUNDED PRECEDING) - x.size AS bytes_before FROM (
+          SELECT c.expires_ms, c.queue, c.last, length(c.messages) AS size FROM chunk c
           WHERE c.expires_ms < 9223372036854775807 AND c.expires_ms <= now_ms
             AND (c.expires_ms, c.queue, c.last) > (place.expires_ms, place.queue, place.last)
-          ORDER BY c.expires_ms, c.queue, c.last LIMIT most) k;
+          ORDER BY c.expires_ms, c.queue, c.last LIMIT most) x) k
+    WHERE k.bytes_before < step_bytes;
   IF seen.count = 0 AND place.queue = 0 THEN RETURN; END IF;
   PERFORM FROM expiry_sweep e WHERE (e.expires_ms, e.queue, e.last)
     = (place.expires_ms, place.queue, place.last) FOR UPDATE SKIP LOCKED;
@@ -137,15 +139,21 @@ BEGIN
     PERFORM write_queue(add_drops(s, 0, gone.count, 0, NULL));
     PERFORM count_bytes(-gone.size);
     removed := removed + gone.count;
+    IF is_out_of_time() THEN more := true; RETURN; END IF;
   END LOOP;
 
-  IF seen.count = most THEN
-    UPDATE expiry_sweep SET expires_ms = seen.expiries[most], queue = seen.queues[most],
-      last = seen.lasts[most];
+  IF seen.count = most OR seen.size >= step_bytes THEN
+    UPDATE expiry_sweep SET expires_ms = seen.expiries[seen.count], queue = seen.queues[seen.count],
+      last = seen.lasts[seen.count];
     more := removed > 0;
   ELSIF place.queue <> 0 THEN
     UPDATE expiry_sweep SET expires_ms = 0, queue = 0, last = 0;
   END IF;
+EXCEPTION WHEN OTHERS THEN
+  IF NOT is_data_error(SQLSTATE) THEN RAISE; END IF;
+  -- A damaged chunk cannot be deleted. This pass continues with what has expired recently.
+  removed := 0; more := false;
+  UPDATE expiry_sweep SET expires_ms = now_ms - 10000, queue = -1, last = 0;
 END $$;
 
 -- Adds the drops of connected sessions to their rows. Unless `most` is 0, it also sweeps expired
