@@ -34,9 +34,8 @@ bool decode(std::string_view value, dead_letter& l) {
 
 }  // namespace
 
-dead_letters::dead_letters(storage::database& db, std::string rule, uint64_t messages_max,
-                           uint64_t bytes_max)
-    : db_(db), rule_(std::move(rule)), messages_max_(messages_max), bytes_max_(bytes_max) {}
+dead_letters::dead_letters(storage::database& db, std::string rule)
+    : db_(db), rule_(std::move(rule)) {}
 
 absl::Status dead_letters::load() {
   sizes_.clear();
@@ -44,8 +43,8 @@ absl::Status dead_letters::load() {
   std::unique_ptr<rocksdb::Iterator> at{db_->NewIterator({}, db_.family(dead_letters_family))};
   for (at->Seek(spool_key(rule_, 0)); at->Valid() && is_key_of(rule_, at->key()); at->Next()) {
     auto number = key_number(at->key().ToStringView());
-    if (sizes_.empty()) first_ = number;
-    while (first_ + sizes_.size() < number) sizes_.push_back(0);  // a write that failed
+    if (sizes_.empty()) count_.first = number;
+    while (count_.first + sizes_.size() < number) sizes_.push_back(0);  // a write that failed
     sizes_.push_back(static_cast<uint32_t>(at->value().size()));
     count_.bytes += at->value().size();
     ++count_.messages;
@@ -56,16 +55,16 @@ absl::Status dead_letters::load() {
 
 void dead_letters::remove_oldest(rocksdb::WriteBatch& batch) {
   if (sizes_.front() > 0) {  // else its write has failed
-    batch.Delete(db_.family(dead_letters_family), spool_key(rule_, first_));
+    batch.Delete(db_.family(dead_letters_family), spool_key(rule_, count_.first));
     count_.bytes -= sizes_.front();
     --count_.messages;
   }
   sizes_.pop_front();
-  ++first_;
+  ++count_.first;
 }
 
-void dead_letters::remove(uint64_t n, uint64_t dropped, rocksdb::WriteBatch& batch) {
-  const uint64_t gone = count_.dropped - dropped;
+void dead_letters::remove(uint64_t n, uint64_t first, rocksdb::WriteBatch& batch) {
+  const uint64_t gone = count_.first - std::min(count_.first, first);
   for (uint64_t left = n - std::min(n, gone); left > 0 && !sizes_.empty();) {
     left -= sizes_.front() > 0;
     remove_oldest(batch);
@@ -75,12 +74,8 @@ void dead_letters::remove(uint64_t n, uint64_t dropped, rocksdb::WriteBatch& bat
 void dead_letters::add(const std::vector<dead_letter>& letters, rocksdb::WriteBatch& batch) {
   for (const auto& letter : letters) {
     auto value = encode(letter);
-    while (!sizes_.empty() &&
-           (count_.messages >= messages_max_ || count_.bytes + value.size() > bytes_max_)) {
-      count_.dropped += sizes_.front() > 0;
-      remove_oldest(batch);
-    }
-    batch.Put(db_.family(dead_letters_family), spool_key(rule_, first_ + sizes_.size()), value);
+    batch.Put(db_.family(dead_letters_family), spool_key(rule_, count_.first + sizes_.size()),
+              value);
     sizes_.push_back(static_cast<uint32_t>(value.size()));
     count_.bytes += value.size();
     ++count_.messages;

@@ -1,4 +1,4 @@
-// Dead letters of one rule in the spool's database: a bounded list, the oldest first. Private to
+// Dead letters of one rule in the spool's database: a list, the oldest first. Private to
 // the spool.
 #pragma once
 
@@ -17,16 +17,15 @@ namespace dunlin::rules {
 
 class dead_letters {
  public:
-  dead_letters(storage::database& db, std::string rule, uint64_t messages_max, uint64_t bytes_max);
+  dead_letters(storage::database& db, std::string rule);
 
   // Reads the size of each letter from the disk; only these stay in memory, 4 bytes each.
   absl::Status load();
 
-  // Adds the letters to `batch`, which the caller writes, and removes the oldest ones over the
-  // limits.
+  // Adds the letters to `batch`, which the caller writes.
   void add(const std::vector<dead_letter>& letters, rocksdb::WriteBatch& batch);
-  // Removes the `n` oldest that there were when `dropped` had been dropped.
-  void remove(uint64_t n, uint64_t dropped, rocksdb::WriteBatch& batch);
+  // Removes the `n` oldest that there were when the oldest had the number `first`.
+  void remove(uint64_t n, uint64_t first, rocksdb::WriteBatch& batch);
 
   absl::StatusOr<std::vector<dead_letter>> list(size_t max) const;
   const dead_letter_count& count() const { return count_; }
@@ -36,8 +35,6 @@ class dead_letters {
 
   storage::database& db_;
   std::string rule_;
-  uint64_t messages_max_, bytes_max_;
-  uint64_t first_ = 0;          // number of the oldest
   std::deque<uint32_t> sizes_;  // of each, the oldest first
   dead_letter_count count_;
 };

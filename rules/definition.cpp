@@ -15,11 +15,20 @@ std::vector<std::string> remote_filters_of(const proto::Rule& r) {
   return all;
 }
 
-std::optional<std::string> replace_prefix(std::string_view topic, std::string_view from,
-                                          std::string_view to) {
+std::string_view without_share(std::string_view filter) {
+  constexpr std::string_view share = "$share/";
+  const size_t end = filter.starts_with(share) ? filter.find('/', share.size()) : filter.npos;
+  return end == filter.npos ? filter : filter.substr(end + 1);
+}
+
+std::optional<std::string> bridged_topic(const proto::Rule& r, std::string_view topic) {
+  const bool inbound = r.type() == proto::Rule::INBOUND;
+  const std::string_view from = inbound ? without_share(r.remote_prefix()) : r.local_prefix();
   if (!topic.starts_with(from)) return std::nullopt;
+  const std::string& to = inbound ? r.local_prefix() : r.remote_prefix();
   std::string other = std::string(to).append(topic.substr(from.size()));
-  if (other.empty() || other.size() > UINT16_MAX || other.front() == '$') return std::nullopt;
+  if (other.empty() || other.size() > UINT16_MAX || (inbound && other.front() == '$'))
+    return std::nullopt;
   return other;
 }
 

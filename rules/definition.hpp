@@ -20,10 +20,12 @@ std::vector<std::string> filters_of(const proto::Rule& r);
 // The same on the remote broker of a bridge.
 std::vector<std::string> remote_filters_of(const proto::Rule& r);
 
-// The topic on the other side of a bridge. Nothing if it is not below `from`, or if the result
-// would be empty, too long or a topic of the broker itself ($...).
-std::optional<std::string> replace_prefix(std::string_view topic, std::string_view from,
-                                          std::string_view to);
+// A remote filter without "$share/GROUP/": what the topics of its messages match.
+std::string_view without_share(std::string_view filter);
+
+// The topic on the other side of the rule's bridge. Nothing if it is not below the prefix, or if
+// the result would be empty, too long or a topic of this broker itself ($...).
+std::optional<std::string> bridged_topic(const proto::Rule& r, std::string_view topic);
 
 // The consumer group of an inbound rule.
 inline std::string group_of(const proto::Rule& r) {

@@ -9,6 +9,7 @@
 
 #include <caf/all.hpp>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -58,15 +59,22 @@ struct inbound_message {
 struct inject {
   std::vector<inbound_message> messages;
   std::string bridge = {};  // the client ID of the bridge that brings them; empty: no bridge
+  // Set by inbound rules, which get the results `partial` and `rejected`. The broker keeps it while
+  // a receiver needs a pause, also after it has answered. So its deleter ends the pause.
+  std::shared_ptr<void> pause = {};
 };
 enum class injection : uint8_t {
   met,          // every receiver has it, or its session keeps it
   no_receiver,  // nobody subscribes to its topic
-  refused,      // a receiver's queue is full
+  refused,      // the node cannot store it now
   invalid,      // its topic is not valid, or it exceeds the node's limits
+  partial,      // some receivers have it, and the others have dropped and counted it
+  rejected,     // every receiver has dropped it, for example because its queue is full
 };
 struct injected {
   std::vector<injection> results;  // one for each message, in order
+  // With more than this on its way at once, a rule could fill a queue before it is paused.
+  uint64_t window_messages = UINT32_MAX, window_bytes = UINT32_MAX;
 };
 
 struct describe {};

@@ -24,4 +24,26 @@ inline std::chrono::milliseconds retry_wait(const proto::Rule& r, uint32_t failu
   return std::min(wait, longest);
 }
 
+// Spaces a rule's batches so that it keeps messages_per_second_max.
+class pacer {
+ public:
+  using time_point = std::chrono::steady_clock::time_point;
+
+  // A twentieth of the rate, so that no second has noticeably more than its share.
+  static uint32_t batch_max(const proto::Rule& r) {
+    const uint32_t rate = r.messages_per_second_max();
+    return rate == 0 ? UINT32_MAX : std::max(1u, rate / 20);
+  }
+  void add(const proto::Rule& r, size_t messages, time_point now) {
+    if (r.messages_per_second_max() == 0) return;
+    // A timer that fires a little late does not lower the rate.
+    next_ = std::max(next_, now - std::chrono::milliseconds(20)) +
+            std::chrono::nanoseconds(messages * 1'000'000'000 / r.messages_per_second_max());
+  }
+  time_point next() const { return next_; }  // the earliest time for another batch
+
+ private:
+  time_point next_ = time_point::min();
+};
+
 }  // namespace dunlin::rules

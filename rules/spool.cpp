@@ -1,13 +1,11 @@
 #include "rules/spool.hpp"
 
-#include <absl/strings/str_cat.h>
 #include <rocksdb/convenience.h>
 
 #include <algorithm>
 #include <future>
 #include <map>
 #include <mutex>
-#include <random>
 #include <type_traits>
 #include <utility>
 #include <variant>
@@ -26,7 +24,6 @@ using clock = std::chrono::steady_clock;
 constexpr size_t group_bytes_max = 16 << 20;  // of one write
 constexpr uint64_t reclaim_entries = 4096;    // removed entries between two looks for dead files
 constexpr const char* unknown_form = "unknown entry format: did a newer version write it?";
-constexpr const char* source_prefix = "source/";  // of the keys that hold each rule's source
 
 // What the spool knows of one rule. Its members are the writer's, but for `dead`, which the mutex
 // guards.
@@ -36,6 +33,8 @@ struct rule_log {
   uint64_t low = 0;          // entries below are removed
   uint64_t reclaimed = 0;    // ... and their files looked for, up to here
   std::unique_ptr<dead_letters> dead;
+  // The sources of this start. They are written with the first entry, so a full disk can start.
+  std::vector<property> unwritten_meta;
 };
 
 struct append_op {
@@ -53,8 +52,11 @@ struct dead_op {
   rule_log* log;
   std::vector<dead_letter> letters;
   spool::done answer;
-  uint64_t remove = 0;   // so many, before it adds `letters`
-  uint64_t dropped = 0;  // when they were counted
+  uint64_t remove = 0;  // so many, before it adds `letters`
+  uint64_t first = 0;   // when they were counted
+};
+struct meta_op {
+  std::string key, value;
 };
 struct rules_op {
   std::promise<absl::StatusOr<std::vector<std::string>>>* answer;
@@ -71,16 +73,11 @@ struct read_op {
   size_t bytes_max;
   std::function<void(spool::entries)> answer;
 };
-using write_op = std::variant<append_op, remove_op, dead_op, rules_op, attach_op, read_op>;
+using write_op = std::variant<append_op, remove_op, dead_op, meta_op, rules_op, attach_op, read_op>;
 
 using writer_thread = storage::group_commit<write_op>;
 // Reads do not wait for the writer's fsync.
 using reader_thread = storage::group_commit<std::function<void()>>;
-
-std::string new_source() {
-  std::random_device random;
-  return absl::StrCat(absl::Hex(random(), absl::kZeroPad8), absl::Hex(random(), absl::kZeroPad8));
-}
 
 class disk_spool final : public spool {
  public:
@@ -100,6 +97,8 @@ class disk_spool final : public spool {
   dead_letter_count count_dead_letters(const std::string& rule) const override;
   absl::StatusOr<std::vector<dead_letter>> list_dead_letters(const std::string& rule,
                                                              size_t max) const override;
+  absl::StatusOr<commit_marks> load_marks(const std::string& consumer) const override;
+  void save_marks(const std::string& consumer, commit_marks changed) override;
 
  private:
   struct threads;
@@ -194,12 +193,12 @@ absl::StatusOr<spool_state> disk_spool::attach(const std::string& rule) {
 absl::StatusOr<spool_state> disk_spool::impl::attach(const std::string& rule) {
   rule_log log;
   log.rule = rule;
-  log.dead = std::make_unique<dead_letters>(db, rule, options.dead_letters_max,
-                                            options.dead_letter_bytes_max);
+  log.dead = std::make_unique<dead_letters>(db, rule);
   spool_state state;
   if (auto s = load_source(log, state); !s.ok()) return s;
   if (auto s = load_backlog(log, state); !s.ok()) return s;
   if (auto s = log.dead->load(); !s.ok()) return s;
+  log.unwritten_meta = renew_source(rule, state);
   std::lock_guard lock(mutex);
   logs.insert_or_assign(rule, std::move(log));
   return state;
@@ -215,9 +214,10 @@ absl::Status disk_spool::impl::load_source(rule_log& log, spool_state& state) {
   }
   log.reclaimed = log.low;
   if (!s.ok() && !s.IsNotFound()) return db.error("cannot be read", s);
+  if (db->Get({}, db.family(meta_family), "former/" + log.rule, &value).ok())
+    state.former = decode_sources(value);
   s = db->Get({}, db.family(meta_family), source_prefix + log.rule, &state.source);
-  // After a repair the numbers of lost messages may come again, so they need another source.
-  if (s.IsNotFound() || db.was_repaired()) {
+  if (s.IsNotFound()) {
     state.source = new_source();
     rocksdb::WriteBatch batch;
     batch.Put(db.family(meta_family), source_prefix + log.rule, state.source);
@@ -272,7 +272,7 @@ void disk_spool::add_dead_letters(const std::string& rule, std::vector<dead_lett
 
 void disk_spool::remove_dead_letters(const std::string& rule, uint64_t n,
                                      const dead_letter_count& counted, done answer) {
-  threads_->writer->push(dead_op{impl_->log_of(rule), {}, std::move(answer), n, counted.dropped});
+  threads_->writer->push(dead_op{impl_->log_of(rule), {}, std::move(answer), n, counted.first});
 }
 
 // Reads, and repairs the files if they are damaged.
@@ -325,9 +325,11 @@ clock::time_point disk_spool::impl::write(std::vector<write_op>& ops) {
       erase(*r, batch);
     } else if (auto* d = std::get_if<dead_op>(&ops[i])) {
       std::lock_guard lock(mutex);
-      d->log->dead->remove(d->remove, d->dropped, batch);
+      d->log->dead->remove(d->remove, d->first, batch);
       d->log->dead->add(d->letters, batch);
       durable = true;
+    } else if (auto* m = std::get_if<meta_op>(&ops[i])) {
+      batch.Put(db.family(meta_family), m->key, m->value);
     }
     if (i + 1 == ops.size() || batch.GetDataSize() >= group_bytes_max) {
       write_group(ops, from, i + 1, batch, durable);
@@ -348,7 +350,10 @@ void disk_spool::impl::write_group(std::vector<write_op>& ops, size_t from, size
                                    rocksdb::WriteBatch& batch, bool durable) {
   auto result = db.write(batch, durable);
   for (size_t i = from; i < to; ++i) {
-    if (auto* a = std::get_if<append_op>(&ops[i])) a->answer(result);
+    if (auto* a = std::get_if<append_op>(&ops[i])) {
+      if (result.ok()) a->log->unwritten_meta.clear();
+      a->answer(result);
+    }
     if (auto* d = std::get_if<dead_op>(&ops[i])) d->answer(result);
     if (auto* r = std::get_if<remove_op>(&ops[i])) {
       if (!result.ok()) r->log->low = std::min(r->log->low, r->from);
@@ -377,6 +382,8 @@ void disk_spool::impl::refuse(std::vector<write_op>& ops) {
 }
 
 void disk_spool::impl::put(append_op& op, rocksdb::WriteBatch& batch) {
+  for (const auto& [name, value] : op.log->unwritten_meta)
+    batch.Put(db.family(meta_family), name, value);
   auto key = spool_key(op.log->rule, op.entry.sequence);
   auto head = encode_entry_head(op.entry, op.log->bytes_total);
   rocksdb::Slice key_part{key};
@@ -465,6 +472,22 @@ absl::StatusOr<std::vector<dead_letter>> disk_spool::list_dead_letters(const std
   auto at = impl_->logs.find(rule);
   if (at == impl_->logs.end()) return std::vector<dead_letter>{};
   return at->second.dead->list(max);
+}
+
+absl::StatusOr<commit_marks> disk_spool::load_marks(const std::string& consumer) const {
+  const storage::database& db = impl_->db;
+  auto open = db.lock_for_reading();
+  if (!open.ok()) return open.status();
+  const std::unique_ptr<rocksdb::Iterator> at{db->NewIterator({}, db.family(meta_family))};
+  commit_marks all = read_marks(*at, "mark/" + consumer + '\0');
+  if (!at->status().ok()) return db.error("cannot be read", at->status());
+  return all;
+}
+
+void disk_spool::save_marks(const std::string& consumer, commit_marks changed) {
+  const std::string prefix = "mark/" + consumer + '\0';
+  for (const auto& [partition, mark] : changed)
+    threads_->writer->push(meta_op{prefix + partition, encode_mark(mark)});
 }
 
 }  // namespace dunlin::rules

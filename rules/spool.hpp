@@ -29,6 +29,7 @@
 
 #include "proto/config.pb.h"
 #include "rules/dead_letter.hpp"
+#include "rules/queue/message_queue.hpp"
 
 namespace rocksdb {
 class Env;
@@ -38,10 +39,7 @@ namespace dunlin::rules {
 
 struct spool_options {
   std::string path;
-  proto::Store sync = {};  // when a durable append reaches the disk
-  // Dead letters of one rule. Over: the oldest are dropped and counted.
-  uint64_t dead_letters_max = 100'000;
-  uint64_t dead_letter_bytes_max = 256ull << 20;
+  proto::Store sync = {};       // when a durable append reaches the disk
   rocksdb::Env* env = nullptr;  // tests: a file system with faults
 };
 
@@ -54,21 +52,38 @@ struct spool_entry {
   std::shared_ptr<const std::string> records;
 };
 
+// The sources of messages from before the last start, by the number that follows their last one.
+using former_sources = std::map<uint64_t, std::string>;
+
 // What a rule finds when it starts.
 struct spool_state {
-  std::string source;  // random, made once for each rule; with its number it identifies a message
+  // With its number it identifies a message. Random, and new at each start: after a restore from a
+  // backup, the numbers repeat.
+  std::string source;
   uint64_t first_sequence = 0;  // of the backlog
   uint64_t next_sequence = 0;
   uint64_t next_message = 0;
   uint64_t messages = 0, bytes = 0;  // the backlog's
   int64_t oldest_ms = 0;             // when its first entry was stored; 0: none
+  former_sources former = {};
 };
 
 struct dead_letter_count {
   uint64_t messages = 0, bytes = 0;
-  uint64_t dropped = 0;  // since the start, because of the limits
-  uint64_t first = 0;    // in a shared spool: the number of the oldest
+  uint64_t first = 0;  // the number of the oldest
+
+  // Whether the rule may add another one. The spool itself has no limit, and evicts none.
+  bool has_room(const proto::Rule& r) const {
+    return messages < r.dead_letters_max() && bytes < r.dead_letter_bytes_max();
+  }
+  void add(const dead_letter& l) {
+    ++messages;
+    bytes += l.reason.size() + l.record.size();
+  }
 };
+inline constexpr const char* dead_letters_are_full =
+    "the rule's dead letters are full. Hint: retry or delete them, or raise dead_letters_max and "
+    "dead_letter_bytes_max";
 
 class spool {
  public:
@@ -116,6 +131,10 @@ class spool {
   // The oldest first; may block.
   virtual absl::StatusOr<std::vector<dead_letter>> list_dead_letters(const std::string& rule,
                                                                      size_t max) const = 0;
+
+  // As in commit_log. `consumer` names a rule with its connector, topic and group.
+  virtual absl::StatusOr<commit_marks> load_marks(const std::string& consumer) const = 0;
+  virtual void save_marks(const std::string& consumer, commit_marks changed) = 0;
 };
 
 }  // namespace dunlin::rules

@@ -1,5 +1,10 @@
 #include "rules/spool_format.hpp"
 
+#include <absl/strings/str_cat.h>
+
+#include <random>
+#include <utility>
+
 #include "base/bytes.hpp"
 
 namespace dunlin::rules {
@@ -41,6 +46,53 @@ bool decode_entry(const rocksdb::Slice& key, const rocksdb::Slice& value, decode
   out.entry.stored_ms = in.number<int64_t>();
   out.records = in.rest();
   return in.whole();
+}
+
+std::string new_source() {
+  std::random_device random;
+  return absl::StrCat(absl::Hex(random(), absl::kZeroPad8), absl::Hex(random(), absl::kZeroPad8));
+}
+
+std::vector<property> renew_source(const std::string& rule, spool_state& state) {
+  state.former.emplace(state.next_message, std::exchange(state.source, new_source()));
+  const uint64_t first = state.next_message - state.messages;
+  std::erase_if(state.former, [first](const auto& f) { return f.first <= first; });
+  std::string former;
+  for (const auto& [end, source] : state.former) {
+    put_number(former, end);
+    put_string(former, source);
+  }
+  return {{source_prefix + rule, state.source}, {"former/" + rule, std::move(former)}};
+}
+
+former_sources decode_sources(std::string_view value) {
+  former_sources all;
+  while (!value.empty()) {
+    byte_reader in{value};
+    const auto end = in.number<uint64_t>();
+    const std::string source(in.string());
+    value = in.rest();
+    if (!in.whole()) break;
+    all.emplace(end, source);
+  }
+  return all;
+}
+
+std::string encode_mark(const commit_mark& m) {
+  std::string value;
+  put_number(value, m.time_ms);
+  put_number(value, m.position);
+  return value;
+}
+
+commit_marks read_marks(rocksdb::Iterator& at, const std::string& prefix) {
+  commit_marks all;
+  for (at.Seek(prefix); at.Valid() && at.key().starts_with(prefix); at.Next()) {
+    byte_reader in{at.value().ToStringView()};
+    const commit_mark m{in.number<int64_t>(), in.number<int64_t>()};
+    if (in.whole()) all.emplace(at.key().ToStringView().substr(prefix.size()), m);
+  }
+  return all;
 }
 
 }  // namespace dunlin::rules

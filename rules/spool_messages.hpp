@@ -5,6 +5,7 @@
 #pragma once
 
 #include <caf/allowed_unsafe_message_type.hpp>
+#include <functional>
 #include <memory>
 
 #include "rules/spool.hpp"
@@ -12,8 +13,8 @@
 
 namespace dunlin::rules {
 
-// This node now owns what another process has left for the rule. The rule sends it beside its own
-// messages, with the IDs of that source.
+// This node now owns what another process has left for the rule. The rule sends it with the IDs of
+// that source.
 struct adopt_spool {
   spool_state state;
 };
@@ -24,7 +25,14 @@ struct hold_until_spooled {
   std::shared_ptr<void> hold;
 };
 
+// Makes a dead letter of the oldest message that keeps failing. `done` gets how many: 0 or 1.
+// This one also applies to a spool on the local disk.
+struct skip_message {
+  std::function<void(absl::StatusOr<size_t>)> done;
+};
+
 }  // namespace dunlin::rules
 
 DUNLIN_LOCAL_MESSAGE(dunlin::rules::adopt_spool)
 DUNLIN_LOCAL_MESSAGE(dunlin::rules::hold_until_spooled)
+DUNLIN_LOCAL_MESSAGE(dunlin::rules::skip_message)

@@ -14,8 +14,8 @@ namespace dunlin::rules {
 
 struct rule_status {
   std::string id, type, topic, queue, group;
-  // running, retrying, misconfigured, paused, stopped, unresponsive. A rule that the configuration
-  // does not have any more is draining while it sends its spool, then removed.
+  // running, retrying, misconfigured, blocked, paused, stopped, unresponsive. A rule that the
+  // configuration does not have any more is draining while it sends its spool, then removed.
   std::string state;
   // Messages since the start.
   uint64_t taken = 0, sent = 0, refused = 0, dead_letters = 0, expired = 0;

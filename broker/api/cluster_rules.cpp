@@ -10,9 +10,9 @@ namespace {
 
 // A state of another version counts as the worst.
 ptrdiff_t severity_of(std::string_view state) {
-  constexpr std::array<std::string_view, 10> order{
-      "standby",  "waiting", "removed",  "running",      "paused",
-      "draining", "stopped", "retrying", "unresponsive", "misconfigured"};
+  constexpr std::array<std::string_view, 11> order{
+      "standby", "waiting",  "removed",      "running",       "paused", "draining",
+      "stopped", "retrying", "unresponsive", "misconfigured", "blocked"};
   return std::ranges::find(order, state) - order.begin();
 }
 

@@ -16,7 +16,9 @@ namespace dunlin::api {
 namespace {
 
 bool takes(const proto::Rule& r, const RuleTrial& in) {
-  const auto matches = [&](const std::string& filter) { return mqtt::matches(filter, in.topic()); };
+  const auto matches = [&](const std::string& filter) {
+    return mqtt::matches(rules::without_share(filter), in.topic());
+  };
   if (r.type() == proto::Rule::INBOUND && !r.topics().empty())  // of a bridge
     return !in.topic().empty() && std::ranges::any_of(rules::remote_filters_of(r), matches);
   if (r.type() == proto::Rule::INBOUND) return r.queue() == in.queue();
@@ -26,9 +28,7 @@ bool takes(const proto::Rule& r, const RuleTrial& in) {
 }
 
 void try_bridge(const proto::Rule& r, const RuleTrial& in, RuleEffect& out) {
-  const auto topic = r.type() == proto::Rule::INBOUND
-                         ? rules::replace_prefix(in.topic(), r.remote_prefix(), r.local_prefix())
-                         : rules::replace_prefix(in.topic(), r.local_prefix(), r.remote_prefix());
+  const auto topic = rules::bridged_topic(r, in.topic());
   if (!topic)
     return out.set_dead_letter("applying the prefixes to this topic gives an invalid topic");
   out.set_topic(clean(*topic));

@@ -160,6 +160,13 @@ void add_rules(router& r, const std::shared_ptr<const rule_provider>& p) {
           p->retry_dead_letters(q.parameters.at("id"), max,
                                 [done](const auto& letters) { done(counted(letters)); });
         });
+  r.add("POST", "/api/v1/rules/{id}/skip", right::operate, [p](const request& q, respond done) {
+    p->skip_message(q.parameters.at("id"), [done](const absl::StatusOr<size_t>& skipped) {
+      done(absl::IsFailedPrecondition(skipped.status())
+               ? error_response(409, std::string(skipped.status().message()), "")
+               : counted(skipped));
+    });
+  });
   r.add("DELETE", "/api/v1/rules/{id}/dead-letters", right::operate,
         [p](const request& q, respond done) {
           p->delete_dead_letters(q.parameters.at("id"),

@@ -106,6 +106,8 @@ struct rule_provider : virtual cluster_provider, config_provider {
   using letters_done = std::function<void(absl::StatusOr<size_t>)>;
   std::function<void(const std::string& rule, size_t max, letters_done)> retry_dead_letters;
   std::function<void(const std::string& rule, letters_done)> delete_dead_letters;
+  // Makes a dead letter of the oldest message that keeps failing, and answers how many: 0 or 1.
+  std::function<void(const std::string& rule, letters_done)> skip_message;
   // Connects to the connector's server and logs in. Gives why that failed, or an empty text.
   // NOT_FOUND: there is no such connector. UNAVAILABLE: too many tests are running.
   std::function<void(const std::string& name, std::function<void(absl::StatusOr<std::string>)>)>

@@ -14,5 +14,6 @@ dunlin_library(
         "//rules/connector",
         "//rules/queue:message_queue",
         "//third_party:libcurl",
+        "//third_party:openssl",
     ],
 )

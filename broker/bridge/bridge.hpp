@@ -25,6 +25,8 @@ struct settings {
   std::string ca_file = {}, certificate_file = {}, key_file = {};
   uint32_t session_expiry_s = 0;
   std::chrono::milliseconds timeout{0};
+  std::string alpn = {};
+  uint32_t packet_bytes_max = 0;  // 0: only what the remote broker announces
 };
 
 // Asks whether this node is the one that runs the inbound rule. Both functions on any thread.
@@ -37,6 +39,7 @@ std::shared_ptr<rules::message_queue> inbound(settings s, const proto::Rule& r,
                                               const std::string& folder, ask_owner is_owner);
 
 // Connects and logs in. Returns what failed, or an empty text. Blocks for some seconds.
-std::string test(settings s, const std::string& node);
+// `client_id`: empty for one that no rule uses.
+std::string test(settings s, const std::string& node, std::string client_id = {});
 
 }  // namespace dunlin::bridge

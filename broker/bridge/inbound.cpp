@@ -36,7 +36,7 @@ rules::queue_message from_publish(const mqtt::publish& p, const proto::Rule& r) 
   m.born_ms = wall_clock_ms();
   auto& to = m.properties;
   if (p.topic.empty()) return m;  // see salvage()
-  if (auto topic = rules::replace_prefix(p.topic, r.remote_prefix(), r.local_prefix()))
+  if (auto topic = rules::bridged_topic(r, p.topic))
     to.emplace_back("topic", std::move(*topic));
   else
     m.unreadable =
@@ -83,6 +83,7 @@ class subscriber final : public rules::windowed_source {
         filters_(rules::remote_filters_of(rule_)),
         file_(std::move(file)),
         ask_owner_(std::move(ask)),
+        session_(s.server + ' ' + client_id),
         link_(std::move(s), std::move(client_id), true) {}
 
  private:
@@ -132,18 +133,49 @@ class subscriber final : public rules::windowed_source {
       return false;
     }
     connected_at_ = clock::now();
-    awaited_ = 1;
-    if (!former_->empty()) {
-      link_.send(mqtt::unsubscribe{.packet_id = 1, .filters = {former_->begin(), former_->end()}});
+    check_session();
+    awaited_ = 0;
+    unsubscribing_ = former_->size();
+    // One filter in each packet: some hosted brokers allow only eight.
+    for (const std::string& filter : *former_) {
+      link_.send(mqtt::unsubscribe{.packet_id = static_cast<uint16_t>(filters_.size() + ++awaited_),
+                                   .filters = {filter}});
+    }
+    const bool v5 = link_.version() == mqtt::version::v5;
+    mqtt::subscription_options options{.qos = 1};
+    if (v5) options = {.qos = 1, .retain_as_published = true, .retain_handling = 1};
+    for (size_t i = 0; i < filters_.size(); ++i) {
+      // 3.1.1 has no Retain Handling, and would send all retained messages again.
+      if (!v5 && subscribed_.contains(filters_[i])) continue;
+      mqtt::subscribe s{.packet_id = static_cast<uint16_t>(i + 1)};
+      s.entries.push_back({filters_[i], options});
+      link_.send(s);
       ++awaited_;
     }
-    mqtt::subscribe s{.packet_id = 2};
-    mqtt::subscription_options options{.qos = 1};
-    if (link_.version() == mqtt::version::v5)
-      options = {.qos = 1, .retain_as_published = true, .retain_handling = 1};
-    for (const auto& filter : filters_) s.entries.push_back({filter, options});
-    link_.send(s);
+    if (awaited_ == 0) report({});
     return true;
+  }
+
+  void check_session() {
+    const link::remote_limits& granted = link_.limits();
+    if (const auto session = link_.take_session();
+        session != link::session::present && !subscribed_.empty()) {
+      if (session == link::session::absent)
+        warn(
+            link_.describe("the remote broker no longer has the rule's session, so the messages "
+                           "since the last connection are lost"));
+      subscribed_.clear();
+      write_filters();
+    }
+    const uint32_t wanted = link_.configured().session_expiry_s;
+    if (granted.session_expiry_s.value_or(wanted) < wanted)
+      warn_once("the remote broker keeps the session for only " +
+                std::to_string(*granted.session_expiry_s) +
+                " s instead of mqtt.session_expiry_s, so a longer outage loses messages");
+  }
+
+  void warn_once(const std::string& text) {
+    if (warned_.insert(text).second) warn(link_.describe(text));
   }
 
   void lost() {
@@ -166,8 +198,9 @@ class subscriber final : public rules::windowed_source {
       on_publish(f);
     } else if (f.type == mqtt::packet_type::suback && awaited_ > 0) {
       on_suback(f);
-    } else if (f.type == mqtt::packet_type::unsuback && awaited_ > 0) {
-      --awaited_;
+    } else if (f.type == mqtt::packet_type::unsuback && unsubscribing_ > 0) {
+      if (--awaited_ == 0) report({});
+      if (--unsubscribing_ > 0) return;
       former_->clear();
       write_filters();
     }
@@ -176,20 +209,24 @@ class subscriber final : public rules::windowed_source {
   void on_suback(const mqtt::frame& f) {
     const auto decoded = mqtt::decode_suback(f, link_.version());
     const auto* a = std::get_if<mqtt::suback>(&decoded);
-    if (a == nullptr || a->codes.size() != filters_.size()) {
+    if (a == nullptr || a->codes.size() != 1 || a->packet_id == 0 ||
+        a->packet_id > filters_.size()) {
       link_.fail(outcome::retry, "the SUBACK is malformed");
       return;
     }
-    for (size_t i = 0; i < filters_.size(); ++i) {
-      if (!mqtt::is_error(a->codes[i])) continue;
+    const std::string& filter = filters_[a->packet_id - size_t{1}];
+    const mqtt::reason code = a->codes.front();
+    if (mqtt::is_error(code)) {
       link_.fail(outcome::misconfigured,
-                 "the subscription to \"" + filters_[i] + "\" was refused with " +
-                     reason_text(a->codes[i]) +
+                 "the subscription to \"" + filter + "\" was refused with " + reason_text(code) +
                      ". Hint: check the rule's topics and the permissions of mqtt.username");
       return;
     }
-    --awaited_;
-    report({});
+    if (code == mqtt::reason::success)
+      warn_once("the remote broker grants only QoS 0 for \"" + filter +
+                "\", so messages can be lost");
+    if (subscribed_.insert(filter).second) write_filters();
+    if (--awaited_ == 0) report({});
   }
 
   void on_publish(const mqtt::frame& f) {
@@ -202,7 +239,9 @@ class subscriber final : public rules::windowed_source {
       return;
     }
     // What the session has queued for a former filter is only acknowledged.
-    const auto matches = [&](const std::string& filter) { return mqtt::matches(filter, p->topic); };
+    const auto matches = [&](const std::string& filter) {
+      return mqtt::matches(rules::without_share(filter), p->topic);
+    };
     if (!p->topic.empty() && std::ranges::none_of(filters_, matches)) {
       if (p->qos > 0) window().skip(session_stream, p->packet_id);
       return;
@@ -214,7 +253,8 @@ class subscriber final : public rules::windowed_source {
   }
 
   // MQTT cannot list a session's subscriptions, so each node records the filters that the rule has
-  // had, one on each line, until the remote broker has confirmed their removal.
+  // had, one on each line, until the remote broker has confirmed their removal. A second file names
+  // the remote session, and then the filters that it has confirmed.
   void read_former_filters() {
     former_.emplace();
     std::ifstream in(file_);
@@ -222,19 +262,29 @@ class subscriber final : public rules::windowed_source {
       if (line.size() <= UINT16_MAX && mqtt::valid_utf8(line) && mqtt::valid_topic_filter(line))
         former_->insert(line);
     for (const auto& filter : filters_) former_->erase(filter);
+    std::ifstream confirmed(file_ + ".subscribed");
+    if (std::string line; std::getline(confirmed, line) && line == session_)
+      while (std::getline(confirmed, line))
+        if (std::ranges::count(filters_, line) > 0) subscribed_.insert(line);
     write_filters();
   }
 
   void write_filters() const {
+    write_lines(file_, filters_, *former_);
+    write_lines(file_ + ".subscribed", {session_}, subscribed_);
+  }
+
+  void write_lines(const std::string& file, const std::vector<std::string>& first,
+                   const std::set<std::string>& rest) const {
     std::error_code error;
-    std::filesystem::create_directories(std::filesystem::path(file_).parent_path(), error);
-    std::ofstream out(file_ + ".new");
-    for (const auto& filter : filters_) out << filter << '\n';
-    for (const auto& filter : *former_) out << filter << '\n';
+    std::filesystem::create_directories(std::filesystem::path(file).parent_path(), error);
+    std::ofstream out(file + ".new");
+    for (const auto& line : first) out << line << '\n';
+    for (const auto& line : rest) out << line << '\n';
     out.close();
-    if (out) std::filesystem::rename(file_ + ".new", file_, error);
+    if (out) std::filesystem::rename(file + ".new", file, error);
     if (!out || error)
-      log::warn("bridge_filters_not_saved", {{"rule", rule_.id()}, {"file", file_}});
+      log::warn("bridge_filters_not_saved", {{"rule", rule_.id()}, {"file", file}});
   }
 
   const proto::Rule rule_;
@@ -242,18 +292,22 @@ class subscriber final : public rules::windowed_source {
   const std::string file_;
   const ask_owner ask_owner_;
   const std::shared_ptr<std::atomic<bool>> owner_ = std::make_shared<std::atomic<bool>>(false);
+  const std::string session_;  // the server and the client ID
   link link_;
+  std::set<std::string> subscribed_, warned_;
   std::optional<std::set<std::string>> former_;
   clock::time_point ask_at_, connect_at_, connected_at_;
   uint32_t failures_ = 0;
-  int awaited_ = 0;  // SUBACK and UNSUBACK
+  size_t awaited_ = 0;  // SUBACKs and UNSUBACKs
+  size_t unsubscribing_ = 0;
 };
 
 }  // namespace
 
 std::shared_ptr<rules::message_queue> inbound(settings s, const proto::Rule& r,
                                               const std::string& folder, ask_owner is_owner) {
-  const std::string client_id = s.client_id + '-' + r.id();
+  const std::string client_id =
+      r.has_remote_client_id() ? r.remote_client_id() : s.client_id + '-' + r.id();
   return rules::source_queue(
       std::make_shared<subscriber>(std::move(s), client_id, r, folder + '/' + r.id(),
                                    std::move(is_owner)),

@@ -23,9 +23,10 @@ const char* login_hint(reason code) {
     case reason::not_authorized:
     case reason::bad_authentication_method:
     case reason::banned:
-      return "check mqtt.username, mqtt.password and the permissions on the remote broker";
+      return "check mqtt.username, mqtt.password and the permissions on the remote broker; if it "
+             "needs an exact client ID, set the rule's remote_client_id";
     case reason::client_identifier_not_valid:
-      return "check mqtt.client_id";
+      return "check mqtt.client_id, or set the rule's remote_client_id";
     default:
       return nullptr;
   }
@@ -85,20 +86,32 @@ link::login link::log_in(const std::atomic<bool>& cancel) {
   if (persistent_) c.props.session_expiry_interval = settings_.session_expiry_s;
   c.props.receive_maximum = own_receive_maximum;
   mqtt::encode(c, stream_.output());
+  const session before = session_;
+  session_ = std::max(session_, session::uncertain);
   for (const auto until = clock::now() + settings_.timeout; !cancel && clock::now() < until;) {
-    const bool open = stream_.flush() && stream_.read(input_, read_bytes_max);
+    const bool written = stream_.flush();  // if not, there may still be a TLS alert to read
+    const bool open = stream_.read(input_, read_bytes_max) && written;
     const auto next = mqtt::next_frame(input_, connack_bytes_max);
     const auto* f = std::get_if<mqtt::frame>(&next);
-    if (f != nullptr && f->type == mqtt::packet_type::connack) return on_connack(*f);
+    if (f != nullptr && f->type == mqtt::packet_type::connack) {
+      session_ = before;
+      return on_connack(*f);
+    }
     if (!std::holds_alternative<mqtt::need_more>(next)) {
       fail(outcome::misconfigured,
            "the response is not MQTT. Hint: check mqtt.server and mqtt.tls");
+      return login::failed;
+    }
+    if (!open && rules::is_certificate_alert(stream_.last_error())) {
+      fail(outcome::misconfigured,
+           std::string(stream_.last_error()) + ". Hint: check mqtt.tls.certificate");
       return login::failed;
     }
     if (!open) {
       fail(outcome::retry,
            "the server closed the connection before its CONNACK. Hint: if this "
            "persists, check mqtt.server and mqtt.tls");
+      if (version_ == mqtt::version::v5) session_ = before;  // how some refuse that version
       return login::other_version;
     }
     pollfd socket = watched(true);
@@ -120,16 +133,20 @@ link::login link::on_connack(const mqtt::frame& f) {
   if (const reason code = a->code; mqtt::is_error(code)) {
     const char* hint = login_hint(code);
     fail(hint ? outcome::misconfigured : outcome::retry,
-         "the login was refused with " + reason_text(code) +
+         "the login as \"" + client_id_ + "\" was refused with " + reason_text(code) +
              (hint ? std::string(". Hint: ") + hint : ""),
          static_cast<int>(code));
     return code == reason::unsupported_protocol_version ? login::other_version : login::failed;
   }
   limits_ = {a->props.receive_maximum.value_or(UINT16_MAX),
              a->props.maximum_packet_size.value_or(packet_bytes_max),
-             a->props.maximum_qos.value_or(1), a->props.retain_available.value_or(true)};
+             a->props.maximum_qos.value_or(1), a->props.retain_available.value_or(true),
+             a->props.session_expiry_interval};
+  if (settings_.packet_bytes_max != 0)
+    limits_.packet_bytes = std::min(limits_.packet_bytes, settings_.packet_bytes_max);
   const std::chrono::seconds asked(a->props.server_keep_alive.value_or(0));
   keep_alive_ = asked.count() > 0 ? asked : keep_alive;
+  if (!a->session_present) session_ = session::absent;
   input_.erase(0, f.size);
   progress_ = pinged_ = clock::now();
   ping_open_ = expected_ = blocked_ = false;
@@ -185,8 +202,10 @@ bool link::flush(bool expecting, bool reading) {
   if (!expected_ || !reading || (blocked_ && unsent() < before)) progress_ = now;
   blocked_ = unsent() > 0;
   expected_ = expecting || ping_open_ || blocked_;
-  return now - progress_ < settings_.timeout ||
-         fail(outcome::retry, "no response within request_timeout_ms");
+  if (now - progress_ < settings_.timeout) return true;
+  fail(outcome::retry, "no response within request_timeout_ms");
+  error_.timed_out = true;
+  return false;
 }
 
 pollfd link::watched(bool reading) const {
@@ -194,10 +213,10 @@ pollfd link::watched(bool reading) const {
   return {events == 0 ? -1 : stream_.socket(), events, 0};
 }
 
-std::string test(settings s, const std::string& node) {
+std::string test(settings s, const std::string& node, std::string client_id) {
   s.timeout = std::min<std::chrono::milliseconds>(s.timeout, test_timeout_max);
-  const std::string client_id = s.client_id + "--test-" + node;
-  link l(std::move(s), client_id, false);
+  if (client_id.empty()) client_id = s.client_id + "--test-" + node;
+  link l(std::move(s), std::move(client_id), false);
   const std::atomic<bool> never{false};
   if (!l.connect(never)) return l.error().error;
   l.disconnect();

@@ -11,7 +11,9 @@
 
 #include <chrono>
 #include <functional>
+#include <optional>
 #include <string>
+#include <utility>
 
 #include "broker/bridge/stream.hpp"
 #include "broker/mqtt/decode.hpp"
@@ -30,6 +32,7 @@ class link {
     uint32_t packet_bytes = packet_bytes_max;
     uint8_t qos = 1;
     bool retain = true;
+    std::optional<uint32_t> session_expiry_s = {};
   };
 
   // `persistent`: the remote broker keeps the session.
@@ -40,6 +43,11 @@ class link {
   void disconnect();
   bool connected() const { return stream_.socket() >= 0; }
   mqtt::version version() const { return version_; }
+  // What the logins since the last call say of the remote session. One without a response may have
+  // begun a new session, which the next one then finds present.
+  enum class session : uint8_t { present, uncertain, absent };
+  session take_session() { return std::exchange(session_, session::present); }
+  const settings& configured() const { return settings_; }
   const remote_limits& limits() const { return limits_; }
 
   template <class Packet>
@@ -77,6 +85,7 @@ class link {
   std::string input_;
   mqtt::version version_ = mqtt::version::v5;
   remote_limits limits_;
+  session session_ = session::present;
   rules::queue_result error_;
   std::chrono::seconds keep_alive_{0};
   clock::time_point progress_, pinged_;

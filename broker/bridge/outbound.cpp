@@ -1,6 +1,7 @@
 // The outbound half of a bridge. It connects with a clean start, since the spool is its state, and
 // has one open batch, so the remote broker gets all messages in order.
 #include <algorithm>
+#include <deque>
 #include <optional>
 #include <utility>
 
@@ -48,30 +49,37 @@ class publisher final : public rules::io_thread {
   publisher(settings s, std::string client_id, proto::Rule rule)
       : rule_(std::move(rule)), link_(std::move(s), std::move(client_id), false) {}
 
+  // The spools that a rule has adopted send their batches through the same connection.
   void take(std::vector<rules::queue_message> batch, result_function done) {
-    if (done_) return done({outcome::retry, 0, link_.describe("the previous batch is still open")});
-    // The rule repeats a whole batch, but the remote broker need not get all of it again.
-    const auto id = &rules::queue_message::message_id;
-    if (!std::ranges::equal(batch, batch_, {}, id, id)) {
-      states_.assign(batch.size(), state::unsent);
-      rejected_.clear();
-      suspects_end_ = 0;
-    }
-    batch_ = std::move(batch);
-    done_ = std::move(done);
+    waiting_.emplace_back(std::move(batch), std::move(done));
+  }
+
+ private:
+  enum class state : uint8_t { unsent, in_flight, delivered, dropped };
+
+  void open_next_batch() {
+    if (done_ || waiting_.empty()) return;
+    std::tie(batch_, done_) = std::move(waiting_.front());
+    waiting_.pop_front();
+    states_.assign(batch_.size(), state::unsent);
+    suspects_end_ = std::exchange(next_suspects_, 0);
     rewind();
     used_ = clock::now();
   }
 
- private:
-  enum class state : uint8_t { unsent, in_flight, settled };
-
   sleep turn() override {
+    const sleep s = exchange();
+    return done_ || waiting_.empty() ? s : sleep{std::chrono::milliseconds(0)};
+  }
+
+  sleep exchange() {
     const auto on_frame = [this](const mqtt::frame& f) { on_puback(f); };
     // A connection that has ended while it was idle is no error.
     if (link_.connected() && !link_.receive(on_frame) && next_ > 0) on_closed();
     if (!link_.connected()) published_ = 0;
-    if (!link_.connected() && done_ && !link_.connect(stopping())) answer(link_.error());
+    open_next_batch();
+    if (!link_.connected() && done_)
+      link_.connect(stopping()) ? check_grants() : answer(link_.error());
     if (!done_ && clock::now() - used_ > rules::sender_idle_max) link_.disconnect();
     if (!link_.connected()) return {std::chrono::hours(1)};
     const uint64_t published_before = published_;
@@ -82,12 +90,21 @@ class publisher final : public rules::io_thread {
       return {std::chrono::hours(1)};
     }
     if (done_ && in_flight_ == 0 && link_.unsent() == 0 && (later_ || next_ == batch_.size()))
-      later_ ? answer(*later_) : complete();
+      answer(later_.value_or(rules::queue_result{}));
     const bool busy = may_send() || link_.has_more_input();
     const bool gathers = !busy && published_ > published_before && in_flight_ > 1;
     link_.await_bytes(gathers ? in_flight_ * puback_bytes_min : 1);
     return {gathers ? gather_pubacks_max : std::chrono::milliseconds(busy ? 0 : 250),
             link_.watched(true)};
+  }
+
+  void check_grants() {
+    std::string lacks;
+    if (link_.limits().qos == 0) lacks = "allows only QoS 0, so messages can be lost";
+    if (!link_.limits().retain)
+      lacks += (lacks.empty() ? "" : ", and ") + std::string("retains no messages");
+    if (std::exchange(lacks_, lacks) != lacks && !lacks.empty())
+      settled_.warning = link_.describe("the remote broker " + lacks);
   }
 
   void rewind() {
@@ -100,7 +117,16 @@ class publisher final : public rules::io_thread {
   // by one, and a message is rejected when it was the only one of its connection.
   void on_closed() {
     const auto code = static_cast<reason>(link_.error().code);
-    if (in_flight_ == 0 || !is_permanent(code)) return answer(link_.error());
+    if (in_flight_ == 0 || !is_permanent(code)) {
+      next_suspects_ =
+          in_flight_;  // so that a message that ends each connection comes to the front
+      rules::queue_result why = link_.error();
+      if (in_flight_ > 0 && why.code == 0)
+        why.error +=
+            ". Hint: if a message is the cause, set mqtt.packet_bytes_max, or use `dunlin rules "
+            "skip`";
+      return answer(std::move(why));
+    }
     if (published_ == 1)
       reject(std::ranges::find(states_, state::in_flight) - states_.begin(), code,
              "the message makes the remote broker disconnect with " + reason_text(code));
@@ -110,6 +136,7 @@ class publisher final : public rules::io_thread {
 
   void finish() override {
     answer(rules::connector_closed());
+    for (const auto& [batch, done] : std::exchange(waiting_, {})) done(rules::connector_closed());
     link_.disconnect();
   }
 
@@ -121,27 +148,24 @@ class publisher final : public rules::io_thread {
 
   void answer(rules::queue_result result) {
     next_ = in_flight_ = 0;
-    if (done_) std::exchange(done_, nullptr)(std::move(result));
-  }
-
-  // A broker that denies everything must not turn the spool into dead letters: the rule counts
-  // outcome::refused, and stops after consecutive_denials_max.
-  void complete() {
-    const auto denied = [](const rules::rejection& r) {
-      return r.code == static_cast<int>(reason::not_authorized);
-    };
-    rules::queue_result result;
-    if (std::cmp_equal(std::ranges::count_if(rejected_, denied), batch_.size()))
-      result = {outcome::refused, rejected_.front().code, rejected_.front().reason};
-    else
-      result.rejected = std::move(rejected_);
+    if (!done_) return;
+    rules::queue_result settled = std::exchange(settled_, {});
+    result.rejected = std::move(settled.rejected);
+    result.expired = std::move(settled.expired);
+    result.warning = std::move(settled.warning);
+    if (result.what != outcome::ok)
+      for (size_t i = 0; i < states_.size(); ++i)
+        if (states_[i] == state::delivered) result.delivered.push_back(i);
     batch_.clear();
-    answer(std::move(result));
+    std::exchange(done_, nullptr)(std::move(result));
   }
 
   void reject(size_t index, reason code, const std::string& text) {
-    states_[index] = state::settled;
-    rejected_.push_back({index, static_cast<int>(code), link_.describe(text)});
+    states_[index] = state::dropped;
+    const char* hint = code == reason::not_authorized
+                           ? ". Hint: check the permissions of mqtt.username on the remote broker"
+                           : "";
+    settled_.rejected.push_back({index, static_cast<int>(code), link_.describe(text + hint)});
   }
 
   void publish(size_t index) {
@@ -149,7 +173,12 @@ class publisher final : public rules::io_thread {
     rules::device_message& m = message_;
     if (rules::next_record(record, m) != rules::record_walk::record)
       return reject(index, reason::success, "the spool holds a record that this rule cannot send");
-    const auto topic = rules::replace_prefix(m.topic, rule_.local_prefix(), rule_.remote_prefix());
+    const int64_t now_ms = m.expiry_s ? wall_clock_ms() : 0;
+    if (rules::expired(m.expiry_s, m.born_ms, now_ms)) {
+      states_[index] = state::dropped;
+      return settled_.expired.push_back(index);
+    }
+    const auto topic = rules::bridged_topic(rule_, m.topic);
     if (!topic)
       return reject(index, reason::topic_name_invalid,
                     "applying local_prefix and remote_prefix to this topic gives an invalid topic");
@@ -164,19 +193,20 @@ class publisher final : public rules::io_thread {
     p.packet_id = p.qos == 0 ? 0 : static_cast<uint16_t>(index + 1);
     p.retain = m.retain && link_.limits().retain;
     p.props.forwarded = properties_;
-    if (m.expiry_s)
-      p.props.message_expiry_interval = rules::expiry_left(m.expiry_s, m.born_ms, wall_clock_ms());
+    if (const auto left = rules::expiry_left(m.expiry_s, m.born_ms, now_ms))
+      p.props.message_expiry_interval = std::max(*left, 1u);  // Mosquitto reads 0 as no expiry
     const size_t before = link_.output().size();
     // The codec asserts MQTT's own limit, which a longer prefix could break.
     const bool fits = record_fits(batch_[index].body.size() + topic->size());
     if (fits) link_.send(p);
     if (!fits || link_.output().size() - before > link_.limits().packet_bytes) {
       link_.output().resize(before);
-      return reject(index, reason::packet_too_large,
-                    "the message exceeds the remote Maximum Packet Size of " +
-                        std::to_string(link_.limits().packet_bytes) + " bytes");
+      return reject(
+          index, reason::packet_too_large,
+          "the message exceeds the remote Maximum Packet Size or mqtt.packet_bytes_max of " +
+              std::to_string(link_.limits().packet_bytes) + " bytes");
     }
-    states_[index] = p.qos == 0 ? state::settled : state::in_flight;
+    states_[index] = p.qos == 0 ? state::delivered : state::in_flight;
     in_flight_ += p.qos;
     ++published_;
   }
@@ -194,7 +224,7 @@ class publisher final : public rules::io_thread {
       return;
     }
     --in_flight_;
-    states_[index] = state::settled;
+    states_[index] = state::delivered;
     if (!mqtt::is_error(a->code)) {
       // It is repeated behind the refused one, so that the newest message arrives last.
       if (later_) states_[index] = state::unsent;
@@ -202,21 +232,27 @@ class publisher final : public rules::io_thread {
     }
     const std::string text = "the message was refused with " + reason_text(a->code);
     if (is_permanent(a->code)) return reject(index, a->code, text);
+    // Another Dunlin's limit on payloads has the code of a quota, and only this text.
+    if (f.body.find("limits.payload_bytes_max") != std::string_view::npos)
+      return reject(index, a->code, text + ": it exceeds the remote limits.payload_bytes_max");
     states_[index] = state::unsent;
     later_ = {outcome::retry, static_cast<int>(a->code), link_.describe(text)};
   }
 
   const proto::Rule rule_;
   link link_;
-  std::vector<rules::queue_message> batch_;  // the open one, or the last one if it has failed
+  std::vector<rules::queue_message> batch_;  // the open one
   std::vector<state> states_;                // a packet identifier is an index + 1
-  std::vector<rules::rejection> rejected_;
+  rules::queue_result settled_;              // its rejected and expired messages
+  std::deque<std::pair<std::vector<rules::queue_message>, result_function>> waiting_;
+  std::string lacks_;     // what the last warning said
   result_function done_;  // null: no batch is open
   std::optional<rules::queue_result>
       later_;  // the remote broker is busy: send no more of the batch
   size_t next_ = 0, in_flight_ = 0;
-  size_t suspects_end_ = 0;  // the messages before this index are sent one by one
-  uint64_t published_ = 0;   // on this connection
+  size_t suspects_end_ = 0;   // the messages before this index are sent one by one
+  size_t next_suspects_ = 0;  // the same for the next batch
+  uint64_t published_ = 0;    // on this connection
   clock::time_point used_;
   rules::device_message message_;
   std::string properties_;
@@ -225,7 +261,8 @@ class publisher final : public rules::io_thread {
 class publisher_queue final : public rules::sink_queue {
  public:
   publisher_queue(settings s, const proto::Rule& r, const std::string& node)
-      : client_id_(s.client_id + '-' + r.id() + '-' + node),
+      : client_id_(r.has_remote_client_id() ? r.remote_client_id()
+                                            : s.client_id + '-' + r.id() + '-' + node),
         publisher_(std::make_shared<publisher>(std::move(s), client_id_, r)) {}
   ~publisher_queue() override { publisher_->stop(); }
 

@@ -3,6 +3,7 @@
 #include <curl/curl.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <openssl/ssl.h>
 #include <sys/socket.h>
 
 #include <mutex>
@@ -17,9 +18,22 @@ int is_cancelled(void* cancel, curl_off_t, curl_off_t, curl_off_t, curl_off_t) {
   return static_cast<const std::atomic<bool>*>(cancel)->load() ? 1 : 0;
 }
 
+CURLcode offer_alpn(CURL*, void* context, void* name) {
+  const auto& protocol = *static_cast<const std::string*>(name);
+  const std::string list = static_cast<char>(protocol.size()) + protocol;
+  const int failed = SSL_CTX_set_alpn_protos(static_cast<SSL_CTX*>(context),
+                                             reinterpret_cast<const unsigned char*>(list.data()),
+                                             static_cast<unsigned>(list.size()));
+  return failed != 0 ? CURLE_OUT_OF_MEMORY : CURLE_OK;
+}
+
 void set_tls_options(CURL* c, const settings& s) {
   curl_easy_setopt(c, CURLOPT_SSL_ENABLE_ALPN, 0L);  // it would offer HTTP
   curl_easy_setopt(c, CURLOPT_SSLVERSION, long{CURL_SSLVERSION_TLSv1_2});
+  if (!s.alpn.empty()) {
+    curl_easy_setopt(c, CURLOPT_SSL_CTX_FUNCTION, offer_alpn);
+    curl_easy_setopt(c, CURLOPT_SSL_CTX_DATA, &s.alpn);
+  }
   const auto cas =
       s.ca_file.empty() ? http_client::system_cas() : http_client::ca_locations{s.ca_file};
   curl_easy_setopt(c, CURLOPT_CAINFO, cas.file.empty() ? nullptr : cas.file.c_str());
@@ -41,7 +55,9 @@ std::optional<stream::error> stream::connect(const settings& s, const std::atomi
   if (curl_ == nullptr) return error{false, "out of memory"};
   // The scheme only selects TLS: no HTTP is spoken.
   const std::string url = (s.tls ? "https://" : "http://") + s.server;
-  char text[CURL_ERROR_SIZE] = "";
+  static_assert(sizeof error_ >= CURL_ERROR_SIZE);
+  error_ = {};
+  char* text = error_.data();
   curl_easy_setopt(curl_, CURLOPT_URL, url.c_str());
   curl_easy_setopt(curl_, CURLOPT_CONNECT_ONLY, 1L);
   curl_easy_setopt(curl_, CURLOPT_PROXY, "");
@@ -53,13 +69,12 @@ std::optional<stream::error> stream::connect(const settings& s, const std::atomi
   curl_easy_setopt(curl_, CURLOPT_ERRORBUFFER, text);
   if (s.tls) set_tls_options(curl_, s);
   const CURLcode code = curl_easy_perform(curl_);
-  curl_easy_setopt(curl_, CURLOPT_ERRORBUFFER, nullptr);
   if (code == CURLE_OK) curl_easy_getinfo(curl_, CURLINFO_ACTIVESOCKET, &socket_);
   if (socket_ >= 0) return std::nullopt;
   close();
   if (code == CURLE_OK) return error{false, "the server closed the connection"};
   return error{code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CERTPROBLEM ||
-                   code == CURLE_SSL_CACERT_BADFILE,
+                   code == CURLE_SSL_CACERT_BADFILE || rules::is_certificate_alert(text),
                text[0] != '\0' ? text : curl_easy_strerror(code)};
 }
 

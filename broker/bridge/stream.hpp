@@ -7,6 +7,7 @@
 //   if (!s.flush() || !s.read(input)) s.close();
 #pragma once
 
+#include <array>
 #include <atomic>
 #include <optional>
 #include <string>
@@ -36,11 +37,14 @@ class stream {
   // Both return false when the connection has ended.
   bool flush();
   bool read(std::string& into, size_t most);
+  // Of the last call that has failed; may be empty.
+  std::string_view last_error() const { return error_.data(); }
   // From now on, poll() reports input only when there is that much, or the connection has ended.
   void await_bytes(size_t count);
 
  private:
   void* curl_ = nullptr;
+  std::array<char, 256> error_{};
   int socket_ = -1;
   int awaited_bytes_ = 1;
   // OpenSSL wants the same buffer when a write is repeated, so new output goes to another one.

@@ -102,6 +102,19 @@ int remove_rule(const node_command& c, const rule_command& r) {
   return report_rule(c, ask(c, "DELETE", rule_path(r)), "removed");
 }
 
+int skip_failing_message(const node_command& c, const rule_command& r) {
+  const auto reply = ask(c, "POST", rule_path(r, "/skip"));
+  api::Done skipped;
+  if (!understood(reply, skipped)) return failed;
+  if (c.json)
+    std::cout << reply->body;
+  else if (skipped.count() > 0)
+    std::cout << "skipped\n";
+  else
+    std::cerr << "no message of this rule is failing on this node\n";
+  return skipped.count() > 0 ? ok : failed;
+}
+
 std::string effects_text(const api::RuleEffects& all) {
   if (all.effects().empty()) return "no rule matches this message\n";
   std::vector<row> rows{{"rule", "connector", "to", "result"}};
@@ -187,6 +200,8 @@ void add_rule_commands(command_line& c) {
       ->required();
   of_one("pause", "pause a rule; its messages wait in the spool or in the backend", pause_rule);
   of_one("resume", "resume a paused rule", resume_rule);
+  of_one("skip", "make a dead letter of the oldest message that keeps failing on this node",
+         skip_failing_message);
   of_one("remove", "remove a rule; it still sends what is in its spool", remove_rule);
   CLI::App& test =
       add(rules, "test", "show what the rules would do with a message; sends nothing", test_rules);

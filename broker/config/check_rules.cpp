@@ -75,7 +75,15 @@ class rule_check {
     if (connector_ == nullptr && r_.has_connector())
       return fault("connector", "there is no connector \"" + r_.connector() + '"',
                    "define it under `connectors` in the configuration file");
+    if (r_.has_record_key() && !(is_kafka() && r_.type() == Rule::OUTBOUND))
+      fault("record_key", "applies only to an outbound rule of Kafka", "remove it");
+    else if (r_.record_key() != Rule::CLIENT_ID && r_.order() == Rule::DEVICE)
+      fault("record_key",
+            "spreads a device's messages over partitions, so order: device cannot hold",
+            "remove one of the two");
     if (is_bridge()) return bridge();
+    if (r_.has_remote_client_id())
+      fault("remote_client_id", "applies only to a rule of a bridge", "remove it");
     if (r_.has_local_prefix())
       fault("local_prefix", "applies only to a rule of a bridge", "remove it");
     if (r_.has_remote_prefix())
@@ -107,6 +115,10 @@ class rule_check {
       fault("topics", "a rule of a bridge needs topic filters", "write topics: [\"sensors/#\"]");
     prefix("local_prefix", r_.local_prefix());
     prefix("remote_prefix", r_.remote_prefix());
+    if (r_.local_prefix().starts_with('$'))
+      fault("local_prefix", "must not begin with $", "only remote_prefix may");
+    remote_share();
+    if (r_.has_remote_client_id()) remote_client_id();
     if (r_.type() != Rule::INBOUND) return;
     for (int i = 0; i < r_.topics_size(); ++i)
       for (int before = 0; before < i; ++before)
@@ -116,14 +128,44 @@ class rule_check {
           fault("topics." + std::to_string(i), "overlaps with topics." + std::to_string(before),
                 "the remote broker may send a copy for each filter; keep the wider one");
   }
+  void remote_share() {
+    const std::string& prefix = r_.remote_prefix();
+    for (const std::string& filter : rules::remote_filters_of(r_))
+      if (filter.starts_with("$share/") &&
+          (r_.type() != Rule::INBOUND || rules::without_share(prefix) == prefix ||
+           prefix.starts_with("$share//")))
+        return fault("remote_prefix",
+                     "only an inbound rule can have a shared subscription, and only in its prefix",
+                     "write remote_prefix: \"$share/GROUP/\"");
+  }
+  void remote_client_id() {
+    const std::string& id = r_.remote_client_id();
+    if (id.empty() || id.size() > 256 || !mqtt::valid_utf8(id) || has_control_character(id))
+      return fault("remote_client_id", "must be 1 to 256 bytes of text");
+    if (r_.type() == Rule::OUTBOUND && k_.config.has_cluster())
+      return fault("remote_client_id",
+                   "cannot be set for an outbound rule in a cluster: the nodes would take the "
+                   "connection from each other",
+                   "remove it");
+    for (const Rule& other : k_.config.rules()) {
+      const proto::Connector* c = find_connector(k_.config, other.connector());
+      if (&other == &r_ || c == nullptr || c->mqtt().server() != connector_->mqtt().server())
+        continue;
+      if (other.has_remote_client_id()
+              ? other.remote_client_id() == id
+              : other.type() == Rule::INBOUND && c->mqtt().client_id() + '-' + other.id() == id)
+        return fault("remote_client_id",
+                     "the rule \"" + other.id() + "\" has the same client ID on that server",
+                     "each rule has a connection of its own, and needs its own ID");
+    }
+  }
   void prefix(const std::string& key, const std::string& text) {
     if (text.empty()) return;
     const bool too_long = std::ranges::any_of(
         r_.topics(), [&](const std::string& f) { return text.size() + f.size() > 65'535; });
-    if (too_long || !text.ends_with('/') || text.starts_with('$') || !mqtt::valid_utf8(text) ||
+    if (too_long || !text.ends_with('/') || !mqtt::valid_utf8(text) ||
         has_control_character(text) || !mqtt::valid_topic_name(text))
-      fault(key, "must be topic levels without wildcards or a leading $, and end with /",
-            "write \"site7/\"");
+      fault(key, "must be topic levels without wildcards, and end with /", "write \"site7/\"");
   }
   void webhook() {
     if (r_.type() == Rule::INBOUND)
@@ -140,7 +182,7 @@ class rule_check {
       const std::string& f = r_.topics(i);
       const std::string key = "topics." + std::to_string(i);
       if (f.size() > 65'535 || !mqtt::valid_utf8(f) || has_control_character(f) ||
-          !mqtt::valid_topic_filter(f) || f.starts_with('$'))
+          !mqtt::valid_topic_filter(f) || (f.starts_with('$') && r_.local_prefix().empty()))
         fault(key, "is not a valid topic filter, or begins with $", "write \"sensors/+/alarm\"");
       else if (std::count(r_.topics().begin(), r_.topics().begin() + i, f) > 0)
         fault(key, "is listed twice", "remove it");
@@ -221,7 +263,7 @@ bool overlap_remotely(const Rule& a, const Rule& b) {
   for (const auto& one : rules::remote_filters_of(a))
     for (const auto& other : rules::remote_filters_of(b))
       if (mqtt::valid_topic_filter(one) && mqtt::valid_topic_filter(other) &&
-          mqtt::overlaps(one, other))
+          mqtt::overlaps(rules::without_share(one), other))
         return true;
   return false;
 }

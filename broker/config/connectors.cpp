@@ -105,6 +105,21 @@ absl::Status add_sasl(const proto::KafkaSasl& sasl, std::vector<rules::property>
   return absl::OkStatus();
 }
 
+absl::Status add_signing_key(const std::string& key, const std::string& value,
+                             const std::string& file, rules::webhook_settings& to) {
+  std::string secret, decoded;
+  if (auto s = read_value(key, value, file, secret); !s.ok()) return s;
+  constexpr std::string_view prefix = "whsec_";
+  if (secret.starts_with(prefix))
+    decoded = crypto::from_base64(secret.substr(prefix.size())).value_or("");
+  if (decoded.size() < signing_key_bytes_min)
+    return key_error(file.empty() ? key : key + "_file",
+                     "must be whsec_ followed by at least 24 bytes in base64; generate one with: "
+                     "echo whsec_$(openssl rand -base64 32)");
+  to.signing_keys.push_back(std::move(decoded));
+  return absl::OkStatus();
+}
+
 }  // namespace
 
 const proto::Connector* find_connector(const proto::Config& c, const std::string& name) {
@@ -169,7 +184,13 @@ absl::StatusOr<bridge::settings> bridge_settings_of(const proto::Connector& c) {
                        .certificate_file = m.tls().certificate(),
                        .key_file = m.tls().key(),
                        .session_expiry_s = m.session_expiry_s(),
-                       .timeout = std::chrono::milliseconds(m.request_timeout_ms())};
+                       .timeout = std::chrono::milliseconds(m.request_timeout_ms()),
+                       .alpn = m.alpn(),
+                       .packet_bytes_max = m.packet_bytes_max()};
+  if (m.has_alpn() && (m.alpn().empty() || !is_mqtt_text(m.alpn(), UINT8_MAX)))
+    return key_error("alpn", "must be 1 to 255 bytes of text");
+  if (m.has_alpn() && !m.has_tls())
+    return key_error("alpn", "has no effect without tls; add `tls: {}`");
   if (auto s = read_value("password", m.password(), m.password_file(), out.password); !s.ok())
     return s;
   if (out.password.size() > UINT16_MAX) return key_error("password", "is over 65535 bytes");
@@ -194,16 +215,15 @@ absl::StatusOr<rules::webhook_settings> webhook_settings_of(const proto::Connect
   if (w.has_tls() && !lower(out.url).starts_with("https:"))
     return key_error("tls", "has no effect with an http URL; use https");
   if (auto s = read_headers(w, out.headers); !s.ok()) return s;
-  std::string secret;
-  if (auto s = read_value("secret", w.secret(), w.secret_file(), secret); !s.ok()) return s;
-  if (secret.empty() && !w.has_secret()) return out;
-  constexpr std::string_view prefix = "whsec_";
-  if (secret.starts_with(prefix))
-    out.signing_key = crypto::from_base64(secret.substr(prefix.size())).value_or("");
-  if (out.signing_key.size() < signing_key_bytes_min)
-    return key_error(w.secret_file().empty() ? "secret" : "secret_file",
-                     "must be whsec_ followed by at least 24 bytes in base64; generate one with: "
-                     "echo whsec_$(openssl rand -base64 32)");
+  if (w.has_secret() || !w.secret_file().empty())
+    if (auto s = add_signing_key("secret", w.secret(), w.secret_file(), out); !s.ok()) return s;
+  if (!w.has_previous_secret() && w.previous_secret_file().empty()) return out;
+  if (out.signing_keys.empty())
+    return key_error("secret", "is missing, and previous_secret needs it");
+  if (auto s =
+          add_signing_key("previous_secret", w.previous_secret(), w.previous_secret_file(), out);
+      !s.ok())
+    return s;
   return out;
 }
 

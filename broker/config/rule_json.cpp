@@ -86,6 +86,7 @@ absl::Status check_beside(const proto::Rule& r, const proto::Config& others) {
         "connector");
   proto::Config all;
   *all.mutable_connectors() = others.connectors();
+  if (others.has_cluster()) all.mutable_cluster();
   *all.add_rules() = r;
   for (const auto& other : others.rules())
     if (other.id() != r.id()) *all.add_rules() = other;

@@ -82,15 +82,22 @@ void incoming::write_code(const slot& s, mqtt::version v, uint32_t ack_bytes_max
                           refusal_texts* texts, std::string& out) {
   const auto type = s.qos == 1 ? packet_type::puback : packet_type::pubrec;
   const auto own = texts ? texts->extract(s.id) : refusal_texts::node_type();
-  if (ack_bytes_max != 0 && is_error(s.code)) {
-    mqtt::ack a{type, s.id, s.code, mqtt::explain(s.code), {}};
+  // MQTT has no reason code of an acknowledgement for this, so only the text says that it is final.
+  const bool too_large = s.code == reason::packet_too_large;
+  const reason code = too_large ? reason::quota_exceeded : s.code;
+  if (ack_bytes_max != 0 && is_error(code)) {
+    mqtt::ack a{type,
+                s.id,
+                code,
+                too_large ? "payload too large: see limits.payload_bytes_max" : mqtt::explain(code),
+                {}};
     constexpr size_t around = 9;  // header 2, identifier 2, code 1, property length 1, property 3
     constexpr size_t longer = 4;  // a long text makes each of the two lengths take 3 bytes
     if (own && own.mapped().size() + around + longer <= ack_bytes_max)
       a.reason_string = own.mapped();
     if (a.reason_string.size() + around <= ack_bytes_max) return mqtt::encode(a, v, out);
   }
-  mqtt::encode_ack(type, s.id, s.code, v, out);
+  mqtt::encode_ack(type, s.id, code, v, out);
 }
 
 mqtt::reason incoming::drain(mqtt::version v, std::string& out, uint64_t* pubacks,

@@ -6,9 +6,14 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <string_view>
 
 #include "broker/core/shared_text.hpp"
+
+namespace dunlin {
+class delivery_report;
+}
 
 namespace dunlin::core {
 
@@ -23,6 +28,7 @@ struct publisher {
   // With retained messages of a client that was silent: it has hung up, or says how it is.
   bool may_have_left = false;
   shared_text client_id = {};  // empty unless a client or a bridge published the message
+  std::shared_ptr<delivery_report> report = {};  // null unless an inbound rule waits for it
 
   bool is_client(std::string_view id) const { return !client_id.empty() && client_id.view() == id; }
 };

@@ -67,6 +67,7 @@ void provide_rules(api::provider& p, backend& b) {
   p.test_connector = [&p, &b](const std::string& name, auto done) {
     test_connector(p.configuration()->values, b.rules(), name, std::move(done));
   };
+  p.skip_message = [&b](const std::string& rule, const auto& done) { b.skip_message(rule, done); };
   p.delete_dead_letters = [&b](const std::string& rule, const auto& done) {
     b.delete_dead_letters(rule, done);
   };

@@ -92,6 +92,7 @@ void lag::end_connection() {
   set_unsent(0);
   held = since_ms_ = probe_ = probe_since_ms_ = last_latency_ms_ = 0;
   offline = true;
+  paused.reset();
   if (drops_) drops_->by_reason.clear();
 }
 

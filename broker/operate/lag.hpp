@@ -18,6 +18,10 @@
 
 #include "broker/operate/session_facts.hpp"
 
+namespace dunlin {
+class paused_rules;
+}
+
 namespace dunlin::operate {
 
 struct slow_subscriber {
@@ -62,7 +66,8 @@ class lag {
   uint64_t behind_ms(uint64_t now_ms) const { return since_ms_ ? now_ms - since_ms_ : 0; }
 
   uint64_t held = 0;
-  bool offline = false;  // the owner, which is only ranked by what it has lost
+  std::shared_ptr<paused_rules> paused;  // the inbound rules that wait for the owner; null: none
+  bool offline = false;                  // the owner, which is only ranked by what it has lost
   uint64_t dropped() const { return drops_ ? drops_->all.count : 0; }
   drop_summary drops() const { return drops_ ? drops_->all : drop_summary{}; }
   // Adds lost messages. If these are the first for their reason since a connection ended, returns a

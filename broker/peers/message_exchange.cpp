@@ -40,11 +40,18 @@ bool message_exchange::publish_batch_of(const proto::Messages& m, int batch, std
   router& r = router::of_this_thread();
   const uint32_t read = jobs_.new_number();
   job j{.part = m.part(), .id = m.batch(batch), .serial = serial};
+  std::shared_ptr<delivery_report> report;
+  if (std::ranges::find(m.reported(), j.id) != m.reported().end()) {
+    const caf::actor_addr self = parts_.self.address();
+    report = std::make_shared<delivery_report>(self, read, remote_rule_pause(self, read));
+    j.answers_due = 2;  // the report, and the end of the pause
+  }
   core::forwarded f;
   bool whole = true;
   for (uint32_t n = m.count(batch); n > 0; --n) {
     whole = core::take_forwarded(body, parts_.self.home().now_ms(), f);
     if (!whole) break;
+    if (report) report->add(f.msg, f.slot);
     if (f.sole_receiver && f.msg->qos() > 0)
       f.slot = std::min(f.slot, publish_item::unawaited) | publish_item::sole_receiver;
     if (f.member.empty()) {
@@ -64,13 +71,14 @@ bool message_exchange::publish_batch_of(const proto::Messages& m, int batch, std
     const size_t shard =
         node.shard_of(node_topology::in_every_shard(filter) ? item.routed_to() : filter);
     parts_.self.send(node.shards[shard],
-                     publish_to_member{read, std::string(f.member), std::move(item)});
+                     publish_to_member{read, std::string(f.member), std::move(item), report});
     ++j.answers_due;
   }
   j.answers_due += r.batches();
   r.send_all(parts_.self, node, read,
              {.what = m.copies() ? kind::copy : kind::peer,
-              .is_late = m.late() || hook_.has_missed_moves()});
+              .is_late = m.late() || hook_.has_missed_moves(),
+              .report = report});
   if (j.answers_due == 0)
     finish(j);
   else
@@ -198,6 +206,7 @@ void message_exchange::on(forward& f) {
   m.set_part(f.part);
   m.mutable_batch()->Add(f.batches.begin(), f.batches.end());
   m.mutable_count()->Add(f.counts.begin(), f.counts.end());
+  if (parts_.node.inboxes) m.mutable_reported()->Add(f.reported.begin(), f.reported.end());
   if (f.copies) m.set_copies(true);
   if (f.retained) m.set_retained(f.retained);
   if (kept && (f.promised || !kept->is_in_step()))

@@ -33,6 +33,7 @@
 #include "broker/operate/session_facts.hpp"
 #include "broker/operate/trace.hpp"
 #include "broker/routing/cluster/peer_messages.hpp"
+#include "broker/routing/delivery_report.hpp"
 #include "broker/routing/receiver_status.hpp"
 #include "net/connection.hpp"
 #include "rules/interfaces.hpp"
@@ -103,6 +104,7 @@ struct deliver {
   uint32_t shard = 0;       // that sent the page
   uint16_t generation = 0;  // as in subscribe_to; 0: for the client ID, not for a subscription
   uint64_t read_ns = 0;     // of the last of its batches that was measured
+  delivery_reports reports = {};  // of the inbound rules that have brought some of the items
 };
 // The session can take messages again: its publishers need not wait any longer.
 struct drained {
@@ -270,6 +272,7 @@ struct publish_to_member {
   uint32_t read = 0;
   std::string member;  // shared_groups.hpp: member_text
   publish_item item;
+  std::shared_ptr<delivery_report> report = {};
 };
 // To a member that is offline and keeps messages: another member can take them.
 struct return_unsent {

@@ -39,6 +39,10 @@ caf::typed_response_promise<rules::injected> ingress::inject(rules::inject& in) 
   const uint32_t id = ++last_job_;
   router& r = router::of_this_thread();
   job j{promise, std::vector<rules::injection>(in.messages.size(), rules::injection::met), 0};
+  core::publisher from{core::publisher::kind::rule};
+  if (!in.bridge.empty()) from.client_id = core::shared_text(in.bridge);
+  if (in.pause)
+    from.report = std::make_shared<delivery_report>(address(), id, rule_pause{std::move(in.pause)});
   uint32_t slot = 0;
   for (const auto& m : in.messages) {
     auto msg = make(m);
@@ -51,16 +55,14 @@ caf::typed_response_promise<rules::injected> ingress::inject(rules::inject& in) 
       route = core::shared_text(m.topic);
       msg->set_relabeled();
     }
+    if (from.report) from.report->add(msg, slot);
     r.add(node_, {std::move(msg), slot++, std::move(route)});
   }
-  core::publisher from{core::publisher::kind::rule};
-  if (!in.bridge.empty()) from.client_id = core::shared_text(in.bridge);
-  j.answers_due = r.send_all(*this, node_, id, from);
-  if (j.answers_due == 0) {
-    promise.deliver(rules::injected{std::move(j.results)});
-    return promise;
-  }
-  jobs_.emplace(id, std::move(j));
+  j.answers_due = r.send_all(*this, node_, id, from) + (from.report ? 1 : 0);
+  if (j.answers_due == 0)
+    finish(j);
+  else
+    jobs_.emplace(id, std::move(j));
   return promise;
 }
 
@@ -73,16 +75,32 @@ void ingress::answered(const accepted& a) {
     rules::injection& result = j.results[f.slot];
     if (f.code == mqtt::reason::success)
       j.received.push_back(f.slot);
+    else if (f.code == refused_by_receiver)
+      j.dropped.push_back(f.slot);
     else if (f.code != mqtt::reason::no_matching_subscribers)
       result = rules::injection::refused;
     else if (result != rules::injection::refused)
       result = rules::injection::no_receiver;
   }
   if (--j.answers_due > 0) return;
-  for (const uint32_t slot : j.received)
-    if (j.results[slot] == rules::injection::no_receiver) j.results[slot] = rules::injection::met;
-  j.promise.deliver(rules::injected{std::move(j.results)});
+  finish(j);
   jobs_.erase(it);
+}
+
+void ingress::finish(job& j) {
+  using rules::injection;
+  for (const uint32_t slot : j.dropped)
+    if (j.results[slot] != injection::refused) j.results[slot] = injection::rejected;
+  for (const uint32_t slot : j.received) {
+    if (j.results[slot] == injection::no_receiver) j.results[slot] = injection::met;
+    if (j.results[slot] == injection::rejected) j.results[slot] = injection::partial;
+  }
+  // A pause begins at half of a queue. The other half is for the windows of a few rules or nodes.
+  constexpr uint64_t windows_per_queue = 8;
+  const proto::Limits& l = node_.limits();
+  j.promise.deliver(rules::injected{std::move(j.results),
+                                    l.queue_messages_max() / windows_per_queue,
+                                    l.queue_bytes_max() / windows_per_queue});
 }
 
 }  // namespace dunlin

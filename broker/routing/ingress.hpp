@@ -30,11 +30,13 @@ class ingress : public pinned<ingress_interface::base> {
     caf::typed_response_promise<rules::injected> promise;
     std::vector<rules::injection> results;
     uint32_t answers_due = 0;
-    std::vector<uint32_t> received = {};  // slots that an inbox has (core::refusal)
+    std::vector<uint32_t> received = {};  // slots that a receiver has (core::refusal)
+    std::vector<uint32_t> dropped = {};   // slots that a receiver has refused
   };
 
   caf::typed_response_promise<rules::injected> inject(rules::inject& in);
   void answered(const accepted& a);
+  void finish(job& j);
   mqtt::message_ptr make(const rules::inbound_message& m);
 
   routing_context& node_;

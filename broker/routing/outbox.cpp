@@ -63,10 +63,20 @@ void outbox::add_id(core::shared_text& ids, uint32_t id) {
 
 // -- the end of a batch -------------------------------------------------------
 
+void outbox::report_to(const std::shared_ptr<delivery_report>& report) {
+  report_ = report;
+  for (session_target* t : sessions_) t->reports.push_back(report);
+  // Only the nodes of the postgresql mode report to each other.
+  const auto is_peer = [](const relay* r) { return r->what == destination::kind::peer; };
+  if (behind_chunks_ || (!node_.inboxes && std::ranges::any_of(relays_, is_peer)))
+    report->note_all_taken();
+}
+
 void outbox::end_batch(const caf::strong_actor_ptr& publisher, uint32_t read,
                        std::vector<core::refusal> refusals, std::span<const publish_item> items,
                        uint64_t read_ns) {
   batch_end b(*this, publisher);
+  b.report_.swap(report_);
   to_store_.end_batch(b, items);
   if (read_ns)
     for (session_target* t : sessions_) t->read_ns = read_ns;
@@ -158,8 +168,10 @@ void outbox::send(session_target& t) {
   d.items.swap(t.pending);
   d.read_ns = std::exchange(t.read_ns, 0);
   d.generation = t.generation;
+  d.reports.swap(t.reports);
   t.usual = t.finished;
   if (d.items.size() > t.finished) {
+    t.reports = d.reports;
     const auto rest = d.items.begin() + t.finished;
     t.pending.assign(std::make_move_iterator(rest), std::make_move_iterator(d.items.end()));
     d.items.erase(rest, d.items.end());
@@ -177,6 +189,7 @@ void outbox::send_pending(session_target& t, uint64_t page, uint32_t shard) {
   if (page == 0) t.usual = n;
   deliver d{{}, page, shard, t.generation, std::exchange(t.read_ns, 0)};
   d.items.swap(t.pending);
+  d.reports.swap(t.reports);
   caf::anon_send(t.who, std::move(d));
 }
 

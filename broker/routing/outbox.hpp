@@ -53,6 +53,7 @@ struct session_target final : destination {
   session_actor who;
   receiver_status* status;
   std::vector<core::delivery> pending;  // those of finished batches, then those of the present one
+  delivery_reports reports;             // as in deliver
   uint32_t finished = 0;                // how many of them belong to finished batches
   uint32_t usual = 0;                   // how many the last message to it had
   uint32_t uses = 0;                    // subscriptions that lead to it
@@ -79,13 +80,16 @@ class batch_end {
   // The publisher has to wait for one more receiver. Returns the ID for outbox::obligation_met();
   // 0: nobody waits for this batch.
   uint64_t add_obligation();
+  // Null unless it is a batch of an inbound rule.
+  const std::shared_ptr<delivery_report>& report() const { return report_; }
 
  private:
   friend class outbox;
   batch_end(outbox& o, const caf::strong_actor_ptr& p) : outbox_(o), publisher_(p) {}
   outbox& outbox_;
   const caf::strong_actor_ptr& publisher_;  // null: nobody waits
-  uint64_t id_ = 0;                         // 0: no obligation yet
+  std::shared_ptr<delivery_report> report_;
+  uint64_t id_ = 0;  // 0: no obligation yet
 };
 
 class relay : public destination {
@@ -156,6 +160,9 @@ class outbox {
   // Ends a batch that nobody waits for. The store writes `changes` in one step with what the batch
   // has for stored sessions.
   void end_batch_with(std::vector<store::change> changes);
+
+  // Before end_batch(), for a batch of an inbound rule.
+  void report_to(const std::shared_ptr<delivery_report>& report);
 
   // All messages of the batch have been added. `publisher` gets `accepted` when nothing blocks the
   // batch; null: nobody waits. `items` are all that the publisher sent, in case that the node's
@@ -229,6 +236,7 @@ class outbox {
   std::vector<relay*> relays_;             // of the present batch
   // The present batch has something for a session whose chunk is still to come.
   bool behind_chunks_ = false;
+  std::shared_ptr<delivery_report> report_;  // of the present batch
   std::vector<due> due_;
   absl::flat_hash_map<uint64_t, waiting> waiting_;  // by the ID of the obligations
   uint64_t last_id_ = 0;

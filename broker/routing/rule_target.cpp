@@ -23,7 +23,8 @@ void rule_target::add(const rules::device_message& m, uint32_t slot) {
 }
 
 void rule_target::end_batch(batch_end& b) {
-  if (const uint64_t id = b.add_obligation()) sources_.push_back({id, std::exchange(slots_, {})});
+  if (const uint64_t id = b.add_obligation())
+    sources_.push_back({id, std::exchange(slots_, {}), b.report()});
   slots_.clear();
   if (records_.size() >= request_bytes_max) send();
 }
@@ -51,7 +52,9 @@ void rule_target::end(sent_request& s, const std::string& error) {
   if (!error.empty()) log::debug("rule_refused", {{"records", s.count}, {"error", error}});
   for (const source& from : s.sources) {
     std::vector<core::refusal> refused;
-    if (!error.empty())
+    if (from.report)
+      for (uint32_t slot : from.slots) from.report->note(slot, error.empty());
+    else if (!error.empty())
       for (uint32_t slot : from.slots) refused.push_back({slot, mqtt::reason::quota_exceeded});
     outbox_.obligation_met(from.obligation, refused);
   }

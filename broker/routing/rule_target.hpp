@@ -41,6 +41,7 @@ class rule_target final : public relay {
   struct source {
     uint64_t obligation = 0;
     std::vector<uint32_t> slots;
+    std::shared_ptr<delivery_report> report;
   };
   struct sent_request {
     std::vector<source> sources;

@@ -172,6 +172,8 @@ void shard::publish(publish_batch& b, const caf::strong_actor_ptr& from) {
     }
   }
   batch_routes_ = nullptr;
+  if (b.from.report) [[unlikely]]
+    outbox_.report_to(b.from.report);
   outbox_.end_batch(from, b.read, std::move(refusals), b.items, b.read_ns);
 }
 

@@ -23,7 +23,8 @@ void shard::route_to_rule(rule_target& r, const publish_item& item, const core::
   d.born_ms = batch_ms_;
   if (m.expires_ms() != mqtt::message::never) {
     const uint64_t now = home().now_ms();
-    d.expiry_s = static_cast<uint32_t>(m.expires_ms() > now ? (m.expires_ms() - now) / 1000 : 0);
+    d.expiry_s =
+        static_cast<uint32_t>(m.expires_ms() > now ? (m.expires_ms() - now + 999) / 1000 : 0);
   }
   if (!m.properties().empty()) {
     const auto props = mqtt::parse_forwarded(m.properties());

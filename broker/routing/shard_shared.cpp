@@ -73,6 +73,7 @@ void shard::publish_to_member(dunlin::publish_to_member& p) {
   } else {
     nobody_subscribes(p.item, {});
   }
+  if (p.report) outbox_.report_to(p.report);
   outbox_.end_batch(current_sender(), p.read, {}, {&p.item, 1});
 }
 

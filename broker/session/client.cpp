@@ -285,6 +285,9 @@ bool client::refuse(const mqtt::publish& p, reason r) {
   if (r == reason::not_authorized && login_ && p.qos && is_v5(session_)) login_->name_topic_of(p);
   // An exchange that has begun must end with PUBREL, or its receipt would swallow the next message.
   const bool has_begun = p.qos == 2 && session_.hook() && session_.hook()->has_receipt(p.packet_id);
+  const uint32_t payload_max = session_.node().limits().payload_bytes_max();
+  if (r == reason::quota_exceeded && payload_max && p.payload.size() > payload_max)
+    r = reason::packet_too_large;  // see incoming::write_code()
   if (p.qos)
     session_.state().from_client.add_answer(p.packet_id, p.qos,
                                             is_v5(session_) && !has_begun ? r : reason::success);

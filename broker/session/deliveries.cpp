@@ -416,6 +416,7 @@ void deliveries::update_lag(size_t unsent, size_t queued) {
   const bool behind = much || queued > 0 || o.in_flight() >= operate::lag::in_flight_min;
   if (!lag_ && !behind) return;
   if (!lag_) lag_ = std::make_unique<operate::lag>(this, &deliveries::describe_lag);
+  if (lag_->paused) resume_rules_if_drained();
   lag_->set_unsent(much ? unsent : 0);  // little is gone before the next call
   lag_->observe(behind, o.first_sequence(), o.end_sequence(), session_.home().now_ms());
 }

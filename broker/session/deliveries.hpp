@@ -31,6 +31,8 @@ class deliveries {
 
   // `ended`: the session has, and only other members of its shared subscriptions want them.
   void take(deliver& d, bool ended);
+  // The same if it has messages of inbound rules (rule_deliveries.cpp).
+  void take_reported(deliver& d, bool ended);
   // Sends what waits and has room.
   void pump();
   // The client's acknowledgements of one read made room.
@@ -80,6 +82,8 @@ class deliveries {
     uint64_t taken = 0;  // bytes that the connection had taken when it began
   };
 
+  bool is_over_half() const;
+  void resume_rules_if_drained();
   void release_publishers();
   void dispatch_again(std::vector<core::delivery> messages,
                       const std::vector<core::filter_parts>& shared);

@@ -140,7 +140,10 @@ caf::invoke_message_result session::consume(caf::mailbox_element& m) {
 
 void session::take(deliver& d) {
   if (hook_ && hook_->intercept(d)) return;
-  deliveries_.take(d, phase_ == phase::forgotten);
+  if (!d.reports.empty()) [[unlikely]]
+    deliveries_.take_reported(d, phase_ == phase::forgotten);
+  else
+    deliveries_.take(d, phase_ == phase::forgotten);
   if (hook_) hook_->delivered();
 }
 

@@ -168,6 +168,12 @@ spec:
       annotations:
         summary: "The rule {{ $labels.rule }} at {{ or $labels.pod $labels.instance }} has stored {{ $value | humanize }} messages as dead letters."
         runbook: "GET /api/v1/rules/{{ $labels.rule }}/dead-letters shows them and the reason."
+    - alert: DunlinDeadLettersFull
+      expr: dunlin_rule_state{state="blocked"} == 1
+      labels: {severity: critical}
+      annotations:
+        summary: "The rule {{ $labels.rule }} at {{ or $labels.pod $labels.instance }} is blocked, because its dead letters are full."
+        runbook: "Retry or delete the rule's dead letters, or raise its dead_letters_max and dead_letter_bytes_max."
     - alert: DunlinCertificateExpires
       expr: dunlin_tls_certificate_expires_seconds - time() < 14 * 86400
       labels: {severity: warning}

@@ -58,7 +58,7 @@ enum class failure : uint8_t {
 struct response {
   failure failed = failure::none;
   std::string error = {};  // may name the host, but never the rest of the URL or any content
-  int status = 0;
+  int status = 0;          // also set if the transfer has failed after the headers
   std::vector<header> headers = {};  // names in lower case
   std::string body = {};
 

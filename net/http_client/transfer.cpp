@@ -186,7 +186,8 @@ void transfer::finish(CURLcode code) {
   curl_easy_getinfo(easy_.get(), CURLINFO_RESPONSE_CODE, &status);
   // libcurl takes a connection that ends within the headers for the end of the response.
   if (code == CURLE_OK && !has_all_headers_) code = CURLE_WEIRD_SERVER_REPLY;
-  if (code == CURLE_OK || too_large_) response_.status = static_cast<int>(status);
+  if (code == CURLE_OK || too_large_ || has_all_headers_)
+    response_.status = static_cast<int>(status);
   if (too_large_)
     fail(failure::too_large,
          header_bytes_ > response_header_bytes_max

@@ -13,26 +13,30 @@ std::string ack_window::add(int32_t stream, int64_t position, queue_message m) {
   m.receipt = std::to_string(number);
   m.attempt = 0;
   if (stream != no_stream) streams_[stream].push_back(number);
-  ready_.push_back(number);
-  return entries_
-      .emplace_hint(entries_.end(), number, entry{{stream, position}, std::move(m), bytes})
+  (m.is_letter ? letters_ : ready_).push_back(number);
+  const place at{stream, position, m.born_ms};
+  return entries_.emplace_hint(entries_.end(), number, entry{at, std::move(m), bytes})
       ->second.message.receipt;
 }
 
-std::vector<queue_message> ack_window::take(size_t most, time_point now) {
+std::vector<queue_message> ack_window::take(size_t most, time_point now, bool letters_only) {
   for (; !delayed_.empty() && delayed_.begin()->first <= now; delayed_.erase(delayed_.begin())) {
     const uint64_t number = delayed_.begin()->second;
     ready_.insert(std::lower_bound(ready_.begin(), ready_.end(), number), number);
   }
   std::vector<queue_message> batch;
-  for (; !ready_.empty() && batch.size() < most; ready_.pop_front()) {
-    const auto at = entries_.find(ready_.front());
-    if (at == entries_.end()) continue;
-    at->second.is = state::taken;
-    ++at->second.message.attempt;
-    ++taken_;
-    batch.push_back(at->second.message);
-  }
+  const auto take_from = [&](std::deque<uint64_t>& numbers) {
+    for (; !numbers.empty() && batch.size() < most; numbers.pop_front()) {
+      const auto at = entries_.find(numbers.front());
+      if (at == entries_.end()) continue;
+      at->second.is = state::taken;
+      ++at->second.message.attempt;
+      ++taken_;
+      batch.push_back(at->second.message);
+    }
+  };
+  take_from(letters_);
+  if (!letters_only) take_from(ready_);
   return batch;
 }
 

@@ -31,6 +31,7 @@ class ack_window {
   struct place {
     int32_t stream = no_stream;
     int64_t position = 0;
+    int64_t time_ms = 0;  // the message's
     bool operator==(const place&) const = default;
   };
 
@@ -39,7 +40,7 @@ class ack_window {
   // For a message that is only to be confirmed, in its turn.
   void skip(int32_t stream, int64_t position);
   // The messages that are due, the oldest first.
-  std::vector<queue_message> take(size_t most, time_point now);
+  std::vector<queue_message> take(size_t most, time_point now, bool letters_only = false);
   // Both ignore a receipt that names no open delivery.
   void ack(const std::string& receipt);
   void nack(const std::string& receipt, time_point again);
@@ -64,7 +65,7 @@ class ack_window {
 
   std::map<uint64_t, entry> entries_;                // by a number that is never used again
   std::map<int32_t, std::deque<uint64_t>> streams_;  // the numbers in the backend's order
-  std::deque<uint64_t> ready_;                       // these two may name forgotten entries
+  std::deque<uint64_t> ready_, letters_;             // these three may name forgotten entries
   std::set<std::pair<time_point, uint64_t>> delayed_;
   std::vector<place> confirmed_;
   uint64_t next_ = 1;

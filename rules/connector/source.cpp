@@ -31,16 +31,18 @@ void windowed_source::answer_calls() {
   const auto now = clock::now();
   for (; !calls_.empty(); calls_.pop_front()) {
     received r;
-    r.messages = window_.take(calls_.front().most, now);
+    r.messages = window_.take(calls_.front().most, now, calls_.front().letters_only);
     r.standby = standby_;
     if (r.messages.empty() && health_.what != outcome::ok) {
       r.result = health_;
       told_standby_.reset();
-    } else if (r.messages.empty() && told_standby_ == standby_ && now < calls_.front().until) {
+    } else if (r.messages.empty() && told_standby_ == standby_ && now < calls_.front().until &&
+               warning_.empty()) {
       return;
     } else {
       told_standby_ = standby_;
     }
+    r.result.warning = std::exchange(warning_, {});
     calls_.front().done(std::move(r));
   }
 }
@@ -69,6 +71,7 @@ void windowed_source::settle(const std::string& receipt,
 
 void windowed_source::retry_letter(queue_message m, result_function done) {
   if (!wanted_) return done(letter_not_taken());
+  m.is_letter = true;
   letters_.emplace(window_.add(ack_window::no_stream, 0, std::move(m)), std::move(done));
 }
 
@@ -88,17 +91,19 @@ class windowed_queue final : public message_queue {
 
   send_limits limits() const override { return {}; }
   std::string bridge() const override { return bridge_; }
+  bool returns_letters() const override { return true; }
 
   void send(const std::string&, std::vector<queue_message> batch, result_function done) override {
     source_->post([s = source_.get(), m = std::move(batch.at(0)), done = std::move(done)](
                       bool open) { open ? s->retry_letter(m, done) : done(connector_closed()); });
   }
   void receive(const receive_request& what, std::function<void(received)> done) override {
-    source_->post([s = source_.get(), most = what.messages_max,
-                   until = io_thread::clock::now() + what.wait, done = std::move(done)](bool open) {
+    source_->post([s = source_.get(), what, until = io_thread::clock::now() + what.wait,
+                   done = std::move(done)](bool open) {
       if (!open) return done({connector_closed(), {}});
       s->wanted_ = true;
-      s->calls_.push_back({most, until, done});
+      s->commits_ = what.commits;
+      s->calls_.push_back({what.messages_max, until, done, what.letters_only});
     });
   }
   void ack(const std::string&, const std::string&, std::vector<queue_message> messages,

@@ -28,6 +28,10 @@ class windowed_source : public io_thread {
   void report(queue_result health) { health_ = std::move(health); }
   void report_standby(bool standby) { standby_ = standby; }
   const queue_result& health() const { return health_; }
+  // As queue_result::warning.
+  void warn(const std::string& text) { warning_ += (warning_.empty() ? "" : "; ") + text; }
+  // Null before the first receive().
+  commit_log* commits() const { return commits_.get(); }
 
  private:
   friend class windowed_queue;
@@ -36,6 +40,7 @@ class windowed_source : public io_thread {
     size_t most = 0;
     clock::time_point until;
     std::function<void(received)> done;
+    bool letters_only = false;
   };
 
   sleep turn() final;
@@ -50,6 +55,8 @@ class windowed_source : public io_thread {
   std::deque<waiting_call> calls_;
   std::map<std::string, result_function> letters_;  // dead letters on their way, by receipt
   queue_result health_;
+  std::string warning_;
+  std::shared_ptr<commit_log> commits_;
   bool standby_ = false;
   std::optional<bool> told_standby_;  // nothing: the rule's state is not known, or an error
   bool wanted_ = false, connected_ = false;

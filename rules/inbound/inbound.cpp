@@ -18,10 +18,31 @@
 namespace dunlin::rules {
 namespace {
 
+// The consumer may outlive the rule by a moment, and must not keep the spool open.
+class spooled_commits final : public commit_log {
+ public:
+  spooled_commits(const std::shared_ptr<spool>& store, const proto::Rule& r)
+      : store_(store), name_(r.id() + '/' + r.connector() + '/' + r.queue() + '/' + r.group()) {}
+
+  std::optional<commit_marks> load() override {
+    const auto store = store_.lock();
+    auto marks = store ? store->load_marks(name_) : absl::UnavailableError("");
+    return marks.ok() ? std::optional(std::move(*marks)) : std::nullopt;
+  }
+  void save(commit_marks changed) override {
+    if (const auto store = store_.lock()) store->save_marks(name_, std::move(changed));
+  }
+
+ private:
+  const std::weak_ptr<spool> store_;
+  const std::string name_;
+};
+
 // Where deliveries come from and are acknowledged. Each change of the rule makes another one.
 struct source {
   std::shared_ptr<message_queue> queue;
   std::string topic, group;
+  std::shared_ptr<commit_log> commits;
 };
 using source_ptr = std::shared_ptr<const source>;
 
@@ -40,9 +61,12 @@ struct dead_letters_written {
   source_ptr from;
   std::vector<dead_delivery> dead;
   absl::Status status;
+  dead_letter_count size;
 };
+struct look_for_room {};
 struct receive_again {
   source_ptr from;
+  pacer::time_point at = pacer::time_point::min();  // not earlier
 };
 struct ack_again {
   source_ptr from;
@@ -51,7 +75,7 @@ struct ack_again {
 };
 struct stop_now {};
 using event = std::variant<messages_received, ack_answered, dead_letters_written, receive_again,
-                           ack_again, stop_now>;
+                           ack_again, look_for_room, stop_now>;
 
 struct inbound_progress {
   std::shared_ptr<event> what;
@@ -70,6 +94,7 @@ using inbound_impl =
 
 constexpr uint32_t ack_attempts_max = 5;
 constexpr std::chrono::seconds inbound_log_interval{10};
+constexpr std::chrono::milliseconds blocked_poll{500};
 
 struct inbound_state {
   static inline const char* name = "inbound";
@@ -80,6 +105,11 @@ struct inbound_state {
   uint32_t failures = 0;  // receives in a row
   uint32_t working = 0;   // batches that the broker has
   size_t calls = 0;       // receive() calls that run at the same time, at most
+  size_t per_call = 1;    // messages; one until the broker has said how many it can take
+  pacer pace;
+  dead_letter_count unwritten;  // dead letters on their way to the spool
+  bool blocked = false;         // a message needs a dead letter, and they are full
+  size_t blocked_calls = 0;     // that begin again when there is room
   bool stopping = false;
   std::chrono::steady_clock::time_point log_after;
   std::string logged = "running";
@@ -97,7 +127,7 @@ void post_later(self_ptr self, std::chrono::milliseconds wait, event e) {
 
 void set_state(self_ptr self, std::string state, const std::string& error) {
   auto& s = self->state;
-  if (s.from) s.counters.state = std::move(state);
+  if (s.from) s.counters.state = s.blocked ? "blocked" : std::move(state);
   if (!error.empty()) {
     s.counters.last_error = error;
     s.counters.last_error_ms = s.config.wall_ms();
@@ -138,16 +168,52 @@ void nack(self_ptr self, const source_ptr& from, std::vector<nack_delivery> all)
   }
 }
 
-void write_dead_letters(self_ptr self, const source_ptr& from, std::vector<dead_delivery> dead) {
-  if (dead.empty()) return;
+dead_letter_count letters_of(const inbound_state& s) {
+  dead_letter_count all = s.config.store->count_dead_letters(s.config.rule.id());
+  all.messages += s.unwritten.messages;
+  all.bytes += s.unwritten.bytes;
+  return all;
+}
+
+// Those without room go back to the backend. A retried letter takes the place of its former self.
+void write_dead_letters(self_ptr self, const source_ptr& from, std::vector<dead_delivery> all) {
+  if (all.empty()) return;
+  auto& s = self->state;
+  dead_letter_count kept = letters_of(s), size;
   std::vector<dead_letter> letters;
-  for (auto& d : dead) letters.push_back(std::move(d.letter));
-  const auto& c = self->state.config;
-  c.store->add_dead_letters(c.rule.id(), std::move(letters),
-                            [to = caf::actor_cast<caf::actor>(self), from,
-                             dead = std::move(dead)](absl::Status s) mutable {
-                              post(to, dead_letters_written{from, std::move(dead), std::move(s)});
-                            });
+  std::vector<dead_delivery> dead;
+  std::vector<nack_delivery> back;
+  for (auto& d : all) {
+    if (!kept.has_room(s.config.rule) && !d.message.is_letter) {
+      back.push_back({std::move(d.message), std::chrono::seconds(0)});
+      continue;
+    }
+    for (auto* count : {&kept, &size, &s.unwritten}) count->add(d.letter);
+    letters.push_back(std::move(d.letter));
+    dead.push_back(std::move(d));
+  }
+  if (!back.empty()) {
+    if (!std::exchange(s.blocked, true)) post_later(self, blocked_poll, look_for_room{});
+    set_state(self, "blocked", dead_letters_are_full);
+    nack(self, from, std::move(back));
+  }
+  if (letters.empty()) return;
+  s.config.store->add_dead_letters(
+      s.config.rule.id(), std::move(letters),
+      [to = caf::actor_cast<caf::actor>(self), from, dead = std::move(dead),
+       size](absl::Status status) mutable {
+        post(to, dead_letters_written{from, std::move(dead), std::move(status), size});
+      });
+}
+
+void on(self_ptr self, look_for_room&) {
+  auto& s = self->state;
+  if (s.stopping) return;
+  if (!letters_of(s).has_room(s.config.rule))
+    return post_later(self, blocked_poll, look_for_room{});
+  s.blocked = false;
+  set_state(self, "running", "");
+  for (size_t n = std::exchange(s.blocked_calls, 0); n > 0; --n) receive_next(self, s.from);
 }
 
 void on(self_ptr self, ack_answered& s) {
@@ -167,6 +233,8 @@ void on(self_ptr self, ack_answered& s) {
 void on(self_ptr self, ack_again& a) { ack(self, a.from, std::move(a.messages), a.attempts); }
 
 void on(self_ptr self, dead_letters_written& b) {
+  self->state.unwritten.messages -= b.size.messages;
+  self->state.unwritten.bytes -= b.size.bytes;
   std::vector<queue_message> messages;
   for (auto& d : b.dead) messages.push_back(std::move(d.message));
   if (!b.status.ok()) {
@@ -180,39 +248,48 @@ void on(self_ptr self, dead_letters_written& b) {
 
 // --- receiving ---
 
-void finish_batch(self_ptr self, const source_ptr& from) {
-  --self->state.working;
-  receive_next(self, from);
+void on_injected(self_ptr self, const source_ptr& from, std::vector<queue_message> messages,
+                 const injected& answer, size_t largest) {
+  auto& s = self->state;
+  const uint64_t window = std::min(answer.window_messages, answer.window_bytes / largest);
+  s.per_call = std::max<uint64_t>(1, window / s.calls);
+  auto v = judge(std::move(messages), answer.results, s.config.rule, s.config.wall_ms());
+  s.counters.sent += v.met;
+  s.counters.refused += v.refused;
+  s.sent.add(v.met, self->clock().now());
+  if (v.no_receiver + v.refused > 0 && !s.blocked) {
+    set_state(self, s.counters.state,
+              v.refused > 0 ? "receivers refuse messages" : "no device receives a message");
+  }
+  ack(self, from, std::move(v.ack));
+  nack(self, from, std::move(v.nack));
+  write_dead_letters(self, from, std::move(v.dead));
 }
 
+// The row of calls goes on when both this actor and the broker have let go of `pause`.
 void inject_batch(self_ptr self, const source_ptr& from, sorted_batch b) {
-  ++self->state.working;
-  auto injected_ones = std::make_shared<std::vector<queue_message>>(std::move(b.injected));
-  const auto& c = self->state.config;
-  self->request(c.ingress, c.inject_timeout, inject{std::move(b.inject), from->queue->bridge()})
+  auto& s = self->state;
+  ++s.working;
+  s.pace.add(s.config.rule, b.inject.size(), self->clock().now());
+  size_t largest = 1;
+  for (const auto& m : b.inject) largest = std::max(largest, m.payload.size() + m.topic.size());
+  const auto messages = std::make_shared<std::vector<queue_message>>(std::move(b.injected));
+  std::shared_ptr<void> pause(self, [to = self->address(), from, at = s.pace.next()](void*) {
+    if (const auto rule = caf::actor_cast<caf::actor>(to)) post(rule, receive_again{from, at});
+  });
+  self->request(s.config.ingress, s.config.inject_timeout,
+                inject{std::move(b.inject), from->queue->bridge(), pause})
       .then(
-          [self, from, injected_ones](const injected& answer) {
-            auto& s = self->state;
-            auto v =
-                judge(std::move(*injected_ones), answer.results, s.config.rule, s.config.wall_ms());
-            s.counters.sent += v.met;
-            s.counters.refused += v.refused;
-            s.sent.add(v.met, self->clock().now());
-            if (v.no_receiver + v.refused > 0) {
-              set_state(self, s.counters.state,
-                        v.refused > 0 ? "devices refuse messages" : "no device receives a message");
-            }
-            ack(self, from, std::move(v.ack));
-            nack(self, from, std::move(v.nack));
-            write_dead_letters(self, from, std::move(v.dead));
-            finish_batch(self, from);
+          [self, from, messages, largest, pause](const injected& answer) {
+            on_injected(self, from, std::move(*messages), answer, largest);
+            --self->state.working;
           },
-          [self, from, injected_ones](const caf::error& e) {
+          [self, from, messages](const caf::error& e) {
             auto& s = self->state;
-            s.counters.refused += injected_ones->size();
+            s.counters.refused += messages->size();
             set_state(self, "retrying", "the broker did not respond: " + self->system().render(e));
-            nack(self, from, give_back(std::move(*injected_ones), s.config.rule));
-            finish_batch(self, from);
+            nack(self, from, give_back(std::move(*messages), s.config.rule));
+            --s.working;
           });
 }
 
@@ -235,6 +312,10 @@ void leave_in_queue(self_ptr self, messages_received& g) {
 
 void on(self_ptr self, messages_received& g) {
   auto& s = self->state;
+  if (const std::string& warning = g.what.result.warning; !warning.empty()) {
+    log::warn("rule_warning", {{"rule", s.counters.id}, {"warning", warning}});
+    set_state(self, s.counters.state, warning);
+  }
   if (g.what.result.what != outcome::ok) return on_failure(self, g.from, g.what.result);
   if (g.from == s.from)
     for (; s.calls < g.what.calls; ++s.calls) receive_next(self, g.from);
@@ -251,7 +332,11 @@ void on(self_ptr self, messages_received& g) {
   inject_batch(self, g.from, std::move(b));
 }
 
-void on(self_ptr self, receive_again& r) { receive_next(self, r.from); }
+void on(self_ptr self, receive_again& r) {
+  const auto now = self->clock().now();
+  if (r.at <= now || self->state.stopping) return receive_next(self, r.from);
+  post_later(self, std::chrono::ceil<std::chrono::milliseconds>(r.at - now), receive_again{r.from});
+}
 
 void on(self_ptr self, stop_now&) { self->quit(); }
 
@@ -264,7 +349,15 @@ void receive_next(self_ptr self, const source_ptr& from) {
   }
   if (!from || from != s.from) return;
   const auto& c = s.config;
-  from->queue->receive({from->topic, from->group, c.messages_max, c.poll, c.invisible, s.calls},
+  // Retried dead letters must still reach the rule, since they make room.
+  if (s.blocked && !from->queue->returns_letters()) {
+    ++s.blocked_calls;
+    return;
+  }
+  const size_t most = std::min(
+      {c.messages_max, s.per_call, std::max<size_t>(1, pacer::batch_max(c.rule) / s.calls)});
+  from->queue->receive({from->topic, from->group, most, s.blocked ? blocked_poll : c.poll,
+                        c.invisible, s.calls, 0, from->commits, s.blocked},
                        [to = caf::actor_cast<caf::actor>(self), from](received r) {
                          post(to, messages_received{from, std::move(r)});
                        });
@@ -277,6 +370,8 @@ void begin(self_ptr self, bool removed) {
   show_definition(r, s.counters);
   s.counters.type = "inbound";
   s.failures = 0;
+  s.blocked_calls = 0;
+  s.pace = {};
   const source_ptr before = std::exchange(s.from, nullptr);
   s.counters.state = removed            ? "removed"
                      : r.paused()       ? "paused"
@@ -285,7 +380,9 @@ void begin(self_ptr self, bool removed) {
   const bool runs = s.counters.state == "running";
   if (before && (!runs || before->queue != s.config.queue)) before->queue->release();
   if (!runs) return;
-  s.from = std::make_shared<source>(source{s.config.queue, r.queue(), r.group()});
+  s.from = std::make_shared<source>(source{s.config.queue, r.queue(), r.group(),
+                                           std::make_shared<spooled_commits>(s.config.store, r)});
+  if (s.blocked) s.counters.state = "blocked";
   s.calls = std::max(1u, r.in_flight_max() / 4);
   for (size_t n = s.calls; n > 0; --n) receive_next(self, s.from);
 }

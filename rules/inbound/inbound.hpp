@@ -8,7 +8,8 @@
 //
 // The rule keeps a few receive() calls running: a quarter of in_flight_max, at least one, and more
 // if the queue says that the topic is in more places (received::calls). Each goes on when the
-// broker has answered for its messages. So calls times messages_max bounds the memory.
+// broker has answered for its messages and no receiver needs a pause (inject::pause). So calls
+// times messages_max bounds the memory. While its dead letters are full, the rule receives nothing.
 //
 // When the rule changes, its calls end one by one and others begin at once. What the former ones
 // still bring is acknowledged where it came from. A rule that is paused or removed, or whose node
@@ -30,7 +31,7 @@ namespace dunlin::rules {
 struct inbound_config {
   proto::Rule rule;  // with its consumer group
   std::shared_ptr<message_queue> queue;
-  std::shared_ptr<spool> store;  // dead letters
+  std::shared_ptr<spool> store;  // dead letters and commit marks
   ingress_actor ingress;
   bool serving = true;               // as in change_rule
   std::function<int64_t()> wall_ms;  // milliseconds since the epoch

@@ -36,7 +36,7 @@ dead_delivery as_dead_letter(queue_message m, const proto::Rule& r, std::string 
   return {std::move(m), std::move(letter)};
 }
 
-// Longer with each attempt, so that a device with a full queue can catch up.
+// Longer with each attempt, so that the node can recover.
 std::chrono::milliseconds delay_of(const queue_message& m, const proto::Rule& r) {
   return retry_wait(r, m.attempt, std::chrono::seconds(1));
 }
@@ -81,6 +81,18 @@ verdict judge(std::vector<queue_message> injected, const std::vector<injection>&
       case injection::met:
         ++v.met;
         v.ack.push_back(std::move(m));
+        break;
+      case injection::partial:  // a retry would repeat it for those that have it
+        ++v.met;
+        ++v.refused;
+        v.ack.push_back(std::move(m));
+        break;
+      case injection::rejected:
+        ++v.refused;
+        v.dead.push_back(as_dead_letter(std::move(m), r,
+                                        "every receiver has refused it: its queue or spool is "
+                                        "full, or the message is too large",
+                                        now_ms));
         break;
       case injection::no_receiver:
         ++v.no_receiver;

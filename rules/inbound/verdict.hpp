@@ -7,9 +7,9 @@
 //   // b.inject goes to the broker, which answers with one result for each message.
 //   verdict v = judge(b.injected, results, rule, now_ms);
 //
-// The rule acknowledges a delivery in four cases, and never earlier: every receiver has the
-// message; the message has expired; no device takes it and the rule says unroutable: ack; or it is
-// on the disk as a dead letter.
+// The rule acknowledges a delivery in four cases, and never earlier: a receiver has the
+// message, and each other one has it or has counted it as dropped; the message has expired; no
+// device takes it and the rule says unroutable: ack; or it is on the disk as a dead letter.
 #pragma once
 
 #include <chrono>
@@ -24,7 +24,8 @@
 
 namespace dunlin::rules {
 
-// After so many refused deliveries a message is a dead letter. (RocketMQ itself gives up after 17.)
+// If the node cannot store a message so many times, it is a dead letter. (RocketMQ itself gives up
+// after 17.)
 inline constexpr uint32_t inbound_attempts_max = 16;
 
 struct dead_delivery {
@@ -48,7 +49,8 @@ struct verdict {
   std::vector<queue_message> ack;
   std::vector<nack_delivery> nack;
   std::vector<dead_delivery> dead;
-  uint64_t met = 0, no_receiver = 0, refused = 0;
+  uint64_t met = 0, no_receiver = 0;
+  uint64_t refused = 0;  // by the node, or by any receiver
 };
 verdict judge(std::vector<queue_message> injected, const std::vector<injection>& results,
               const proto::Rule& r, int64_t now_ms);

@@ -7,6 +7,7 @@ dunlin_library(
     visibility = ["//visibility:public"],
     deps = [
         "//base",
+        "//proto:config",
         "//rules:common",
         "//rules/connector",
         "//rules/queue:message_queue",

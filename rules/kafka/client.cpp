@@ -31,7 +31,9 @@ std::vector<property> kafka_defaults(rd_kafka_type_t type) {
   else
     all.insert(all.end(), {{"session.timeout.ms", "10000"},
                            {"auto.commit.interval.ms", "1000"},
-                           {"auto.offset.reset", "latest"}});
+                           // These count compressed bytes, or are checked only before a fetch.
+                           {"fetch.max.bytes", "1048576"},
+                           {"queued.max.messages.kbytes", "8192"}});
   return all;
 }
 
@@ -54,8 +56,12 @@ const char* kafka_hint(rd_kafka_resp_err_t error) {
       return "create the topic, or correct the rule's queue";
     case RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED:
     case RD_KAFKA_RESP_ERR_GROUP_AUTHORIZATION_FAILED:
-    case RD_KAFKA_RESP_ERR_CLUSTER_AUTHORIZATION_FAILED:
       return "give kafka.sasl.username the permission in Kafka's ACLs";
+    case RD_KAFKA_RESP_ERR_CLUSTER_AUTHORIZATION_FAILED:
+      return "give kafka.sasl.username the permission to write in Kafka's ACLs; if the cluster "
+             "has no idempotence, add enable.idempotence=false to kafka.properties";
+    case RD_KAFKA_RESP_ERR__UNSUPPORTED_FEATURE:
+      return "if the cluster has no idempotence, add enable.idempotence=false to kafka.properties";
     case RD_KAFKA_RESP_ERR_INCONSISTENT_GROUP_PROTOCOL:
       return "give the rule a group of its own";
     case RD_KAFKA_RESP_ERR_INVALID_SESSION_TIMEOUT:
@@ -67,12 +73,26 @@ const char* kafka_hint(rd_kafka_resp_err_t error) {
   }
 }
 
-void log_kafka(const rd_kafka_t*, int, const char* facility, const char* text) {
+}  // namespace
+
+std::string_view kafka_settings::value_of(std::string_view property) const {
+  std::string_view found;
+  for (const auto& [given, value] : properties)
+    if (given == property || (given.starts_with("topic.") && given.substr(6) == property))
+      found = value;
+  return found;
+}
+
+// On any of librdkafka's threads. It reports a reset in no other way.
+void kafka_client::on_log(const rd_kafka_t* handle, int level, const char* facility,
+                          const char* text) {
+  constexpr int warning = 4;
+  if (handle != nullptr && level <= warning &&
+      std::string_view(text).find("offset reset") != std::string_view::npos)
+    static_cast<kafka_client*>(rd_kafka_opaque(handle))->offset_was_reset_ = true;
   if (log::enabled(log::level::debug))
     log::debug("kafka_client", {{"facility", facility}, {"text", text}});
 }
-
-}  // namespace
 
 std::string kafka_property_error(const std::string& name, const std::string& value) {
   std::string_view plain = name;
@@ -80,11 +100,11 @@ std::string kafka_property_error(const std::string& name, const std::string& val
   if (is_one_of(plain, {"plugin.library.paths", "sasl.kerberos.kinit.cmd", "ssl.engine.location",
                         "ssl.providers"}))
     return name + " would run foreign code in the node; remove it";
-  if (is_one_of(plain, {"enable.idempotence", "acks", "request.required.acks", "transactional.id",
-                        "enable.auto.offset.store", "enable.auto.commit", "auto.commit.enable",
-                        "offset.store.method", "partition.assignment.strategy", "group.protocol",
-                        "delivery.report.only.error", "enable.partition.eof", "enabled_events",
-                        "log.queue"}))
+  if (is_one_of(plain,
+                {"acks", "request.required.acks", "transactional.id", "enable.auto.offset.store",
+                 "enable.auto.commit", "auto.commit.enable", "offset.store.method",
+                 "partition.assignment.strategy", "group.protocol", "delivery.report.only.error",
+                 "enable.partition.eof", "enabled_events", "log.queue"}))
     return name + " is fixed, since the delivery guarantee depends on it; remove it";
   if (is_one_of(plain,
                 {"bootstrap.servers", "metadata.broker.list", "security.protocol", "group.id",
@@ -142,7 +162,7 @@ queue_result kafka_client::open(rd_kafka_type_t type, const std::vector<property
         return invalid("librdkafka rejects " + name);
   rd_kafka_conf_set_opaque(conf.get(), this);
   rd_kafka_conf_set_error_cb(conf.get(), on_error);
-  rd_kafka_conf_set_log_cb(conf.get(), log_kafka);
+  rd_kafka_conf_set_log_cb(conf.get(), on_log);
   if (adjust) adjust(conf.get());
   rd_kafka_conf_t* given = conf.release();  // the handle owns it
   handle_ = rd_kafka_new(type, given, text, sizeof text);
@@ -201,6 +221,8 @@ queue_result kafka_client::judge(rd_kafka_resp_err_t error, const std::string& t
 }
 
 queue_result kafka_client::explain(rd_kafka_resp_err_t error, const std::string& topic) const {
+  if (char text[512] = ""; const auto fatal = rd_kafka_fatal_error(handle_, text, sizeof text))
+    return judge(fatal, topic, text);
   const bool no_response = error == RD_KAFKA_RESP_ERR__MSG_TIMED_OUT ||
                            error == RD_KAFKA_RESP_ERR__TIMED_OUT ||
                            error == RD_KAFKA_RESP_ERR__TRANSPORT;
@@ -213,10 +235,19 @@ void kafka_client::on_error(rd_kafka_t*, int error, const char* text, void* self
   // It follows the error of each single broker, which says more.
   if (error == RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN && client.connection_error.what != outcome::ok)
     return;
-  // librdkafka sometimes reports this with the code of a lost connection.
-  if (std::string_view(text).find("certificate verify failed") != std::string_view::npos)
-    error = RD_KAFKA_RESP_ERR__SSL;
-  client.connection_error = client.judge(static_cast<rd_kafka_resp_err_t>(error), {}, text);
+  auto code = static_cast<rd_kafka_resp_err_t>(error);
+  const auto says = [text](std::string_view part) {
+    return std::string_view(text).find(part) != std::string_view::npos;
+  };
+  // librdkafka sometimes reports these with the code of a lost connection.
+  if (says("certificate verify failed") || is_certificate_alert(text))
+    code = RD_KAFKA_RESP_ERR__SSL;
+  queue_result& result = client.connection_error = client.judge(code, {}, text);
+  if (result.what != outcome::retry) return;
+  // A listener that expects TLS or SASL only closes the connection, as a stopping broker does.
+  if (says("security.protocol")) result.what = outcome::misconfigured;
+  if (says("security.protocol") || code == RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN)
+    result.error += ". Hint: check kafka.bootstrap_servers, kafka.tls and kafka.sasl";
 }
 
 }  // namespace dunlin::rules

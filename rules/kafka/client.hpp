@@ -8,6 +8,7 @@
 
 #include <librdkafka/rdkafka.h>
 
+#include <atomic>
 #include <functional>
 #include <memory>
 #include <string>
@@ -47,11 +48,15 @@ class kafka_client {
   // `partitions` receives the number of the topic's partitions.
   rd_kafka_resp_err_t look_up(const std::string& topic, int timeout_ms, int* partitions = nullptr);
   bool failed_fatally() const;
+  // Whether librdkafka has moved a position that was out of range since the last call.
+  bool take_offset_reset() { return offset_was_reset_.exchange(false); }
+  const kafka_settings& settings() const { return settings_; }
 
   // Always retry or misconfigured.
   queue_result judge(rd_kafka_resp_err_t error, const std::string& topic,
                      const std::string& detail = {}) const;
-  // The same, but for a timeout the connection error that has caused it.
+  // The same, but for a timeout the connection error that has caused it, and after a fatal error
+  // that one.
   queue_result explain(rd_kafka_resp_err_t error, const std::string& topic) const;
 
   // The last connection error. A wrong password shows only here. The owner clears it.
@@ -59,10 +64,12 @@ class kafka_client {
 
  private:
   static void on_error(rd_kafka_t*, int error, const char* text, void* self);
+  static void on_log(const rd_kafka_t* handle, int level, const char* facility, const char* text);
 
   const kafka_settings settings_;
   rd_kafka_t* handle_ = nullptr;
   rd_kafka_queue_t* events_ = nullptr;
+  std::atomic<bool> offset_was_reset_{false};
 };
 
 }  // namespace dunlin::rules

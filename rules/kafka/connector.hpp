@@ -13,6 +13,7 @@
 #include <string_view>
 #include <vector>
 
+#include "proto/config.pb.h"
 #include "rules/queue/message_queue.hpp"
 
 namespace dunlin::rules {
@@ -20,6 +21,9 @@ namespace dunlin::rules {
 struct kafka_settings {
   std::string name = {};                  // of the connector
   std::vector<property> properties = {};  // of librdkafka
+
+  // The last value that is given for the property, with or without "topic." in front; else empty.
+  std::string_view value_of(std::string_view property) const;
 };
 
 // Why `kafka.properties` may not have this entry; empty: it may. Never repeats the value.
@@ -39,7 +43,8 @@ class kafka_connector {
   explicit kafka_connector(kafka_settings settings);
 
   // `events`: for a status rule. The producer ends with the last of these queues.
-  std::shared_ptr<message_queue> sender(bool events) const;
+  std::shared_ptr<message_queue> sender(bool events,
+                                        proto::Rule::RecordKey key = proto::Rule::CLIENT_ID) const;
   std::shared_ptr<message_queue> receiver(std::string topic, std::string group) const;
 
  private:

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/crypto.hpp"
+#include "base/wall_clock.hpp"
 #include "rules/connector/source.hpp"
 #include "rules/kafka/client.hpp"
 
@@ -18,6 +19,7 @@ constexpr int consumer_request_timeout_ms = 5000;
 // delays the next poll. A consumer that does not poll at all would lose its partitions.
 constexpr std::chrono::seconds poll_delay_max{1};
 constexpr std::chrono::seconds look_up_interval{2};
+constexpr std::chrono::seconds save_marks_interval{1};
 constexpr int look_up_timeout_ms = 500;
 
 std::span<rd_kafka_topic_partition_t> entries_of(rd_kafka_topic_partition_list_t* list) {
@@ -32,11 +34,8 @@ rd_kafka_resp_err_t first_error(rd_kafka_resp_err_t error, rd_kafka_topic_partit
 }
 
 bool resets_to_end(const kafka_settings& settings) {
-  bool end = true;
-  for (const auto& [name, value] : settings.properties)
-    if (name.ends_with("auto.offset.reset"))
-      end = value == "latest" || value == "largest" || value == "end";
-  return end;
+  const std::string_view value = settings.value_of("auto.offset.reset");
+  return value != "earliest" && value != "smallest" && value != "beginning";
 }
 
 queue_message from_record(const rd_kafka_message_t& record, const std::string& topic) {
@@ -85,6 +84,9 @@ class kafka_consumer final : public windowed_source {
   void revoke();
   void forget_partitions();
   rd_kafka_resp_err_t commit_start_positions(rd_kafka_topic_partition_list_t* partitions);
+  rd_kafka_resp_err_t resume_at(const commit_marks& marks, rd_kafka_topic_partition_list_t* starts);
+  rd_kafka_resp_err_t find_offsets(rd_kafka_topic_partition_list_t* times);
+  void save_marks();
   rd_kafka_resp_err_t read_committed(rd_kafka_topic_partition_list_t* list);
   void retry_start();
   static void on_rebalance(rd_kafka_t*, rd_kafka_resp_err_t what,
@@ -94,10 +96,13 @@ class kafka_consumer final : public windowed_source {
   const bool starts_at_end_;
   own_client client_;
   std::set<int32_t> assigned_;
+  // These may have moved back, and librdkafka by itself commits only higher offsets.
+  std::set<int32_t> reset_;
+  commit_marks unsaved_;
   queue_result group_error_;  // lasts until Kafka assigns partitions or delivers a record
   rd_kafka_resp_err_t start_error_ = RD_KAFKA_RESP_ERR_NO_ERROR;  // of commit_start_positions()
   bool paused_ = false;
-  clock::time_point polled_, looked_up_, connect_at_;
+  clock::time_point polled_, looked_up_, connect_at_, saved_;
 };
 
 void kafka_consumer::on_rebalance(rd_kafka_t*, rd_kafka_resp_err_t what,
@@ -110,9 +115,14 @@ void kafka_consumer::on_rebalance(rd_kafka_t*, rd_kafka_resp_err_t what,
 // between joining and its first assignment. All members need the same strategy, whatever their
 // version of the library.
 bool kafka_consumer::connect() {
-  const std::vector<property> own{{"group.id", group_},
-                                  {"enable.auto.offset.store", "false"},
-                                  {"partition.assignment.strategy", "range"}};
+  // Every partition has a committed offset, so librdkafka resets only one that is out of range.
+  std::vector<property> own{{"group.id", group_},
+                            {"enable.auto.offset.store", "false"},
+                            {"auto.offset.reset", "earliest"},
+                            {"partition.assignment.strategy", "range"}};
+  // It is meant for the producer, and must not exceed fetch.max.bytes.
+  if (client_.settings().value_of("fetch.max.bytes").empty())
+    own.emplace_back("message.max.bytes", "1000000");
   report(client_.open(RD_KAFKA_CONSUMER, own, [](rd_kafka_conf_t* conf) {
     rd_kafka_conf_set_rebalance_cb(conf, on_rebalance);
   }));
@@ -130,6 +140,7 @@ bool kafka_consumer::connect() {
 void kafka_consumer::disconnect() {
   if (client_.get() == nullptr) return;
   store_offsets();
+  save_marks();
   rd_kafka_consumer_close(client_.get());  // commits, and leaves the group
   client_.close();
   forget_partitions();
@@ -142,7 +153,14 @@ io_thread::sleep kafka_consumer::exchange() {
   if (clock::now() < connect_at_) return {};
   if (client_.get() == nullptr && !connect()) return {std::chrono::seconds(10)};
   store_offsets();
+  if (clock::now() - saved_ >= save_marks_interval) save_marks();
   poll_records();
+  if (client_.take_offset_reset()) {
+    reset_ = assigned_;
+    warn("Kafka topic \"" + topic_ +
+         "\": the group's offset is out of range, because retention has deleted unread records or "
+         "the topic was recreated; continuing at the oldest record");
+  }
   check_health();
   report_standby(assigned_.empty());
   if (start_error_)
@@ -185,14 +203,25 @@ void kafka_consumer::check_health() {
 }
 
 void kafka_consumer::store_offsets() {
-  std::map<int32_t, int64_t> last;
-  for (const auto& p : window().take_confirmed()) last[p.stream] = p.position;
+  std::map<int32_t, ack_window::place> last;
+  for (const auto& p : window().take_confirmed()) last[p.stream] = p;
   if (last.empty()) return;
   const kafka_partitions offsets(rd_kafka_topic_partition_list_new(static_cast<int>(last.size())));
-  for (const auto& [partition, offset] : last)
+  bool was_reset = false;
+  for (const auto& [partition, p] : last) {
     rd_kafka_topic_partition_list_add(offsets.get(), topic_.c_str(), partition)->offset =
-        offset + 1;
+        p.position + 1;
+    unsaved_[std::to_string(partition)] = {p.time_ms, p.position};
+    was_reset = reset_.erase(partition) > 0 || was_reset;
+  }
   rd_kafka_offsets_store(client_.get(), offsets.get());  // fails only for a revoked partition
+  if (was_reset) rd_kafka_commit(client_.get(), offsets.get(), 1);
+}
+
+void kafka_consumer::save_marks() {
+  if (unsaved_.empty() || commits() == nullptr) return;
+  saved_ = clock::now();
+  commits()->save(std::exchange(unsaved_, {}));
 }
 
 void kafka_consumer::set_paused(bool paused) {
@@ -209,8 +238,9 @@ void kafka_consumer::set_paused(bool paused) {
 // would start at the end again, and skip what has arrived in between.
 //
 // If the group has an offset for another partition, this one was added later, and starts at its
-// beginning. A new group commits the ends of all partitions in one request, including those of
-// other members, which would otherwise take theirs for added ones.
+// beginning. If the rule has a mark for it, Kafka has lost the offset. A new group commits the ends
+// of all partitions in one request, including those of other members, which would otherwise take
+// theirs for added ones.
 rd_kafka_resp_err_t kafka_consumer::commit_start_positions(
     rd_kafka_topic_partition_list_t* partitions) {
   const auto has_offset = [](const rd_kafka_topic_partition_t& p) { return p.offset >= 0; };
@@ -226,20 +256,66 @@ rd_kafka_resp_err_t kafka_consumer::commit_start_positions(
   rd_kafka_topic_partition_list_add_range(all.get(), topic_.c_str(), 0, count - 1);
   if (const auto error = read_committed(all.get())) return error;
 
+  const auto marks = commits() != nullptr ? commits()->load() : commit_marks{};
+  if (!marks) return RD_KAFKA_RESP_ERR__FS;
   const bool new_group = std::ranges::none_of(entries_of(all.get()), has_offset);
+  const bool at_end = new_group && marks->empty() && starts_at_end_;
+  const int64_t now_ms = wall_clock_ms();
   const kafka_partitions starts(rd_kafka_topic_partition_list_new(0));
   for (const auto& p : entries_of(all.get()))
     if (new_group ||
         (!has_offset(p) && rd_kafka_topic_partition_list_find(partitions, p.topic, p.partition)))
       rd_kafka_topic_partition_list_add(starts.get(), p.topic, p.partition)->offset =
-          new_group ? RD_KAFKA_OFFSET_END : RD_KAFKA_OFFSET_BEGINNING;
+          at_end ? RD_KAFKA_OFFSET_END : RD_KAFKA_OFFSET_BEGINNING;
   if (starts->cnt == 0) return RD_KAFKA_RESP_ERR_NO_ERROR;
-  const auto found =
-      rd_kafka_offsets_for_times(client_.get(), starts.get(), consumer_request_timeout_ms);
-  if (const auto error = first_error(found, starts.get())) return error;
+  if (const auto error = find_offsets(starts.get())) return error;
+  if (const auto error = resume_at(*marks, starts.get())) return error;
   for (const auto& p : entries_of(starts.get()))  // no effect for those of other members
     rd_kafka_topic_partition_list_set_offset(partitions, p.topic, p.partition, p.offset);
-  return first_error(rd_kafka_commit(client_.get(), starts.get(), 0), starts.get());
+  if (const auto error = first_error(rd_kafka_commit(client_.get(), starts.get(), 0), starts.get()))
+    return error;
+  for (const auto& p : entries_of(starts.get()))  // an empty partition has no older records
+    if (const std::string name = std::to_string(p.partition); !marks->contains(name))
+      unsaved_[name] = {at_end && p.offset > 0 ? now_ms : 0, -1};
+  save_marks();
+  return RD_KAFKA_RESP_ERR_NO_ERROR;
+}
+
+// Moves the start of each partition that has a mark to the first record of that time, or behind the
+// marked record if it is among those of that millisecond.
+rd_kafka_resp_err_t kafka_consumer::resume_at(const commit_marks& marks,
+                                              rd_kafka_topic_partition_list_t* starts) {
+  const auto list = [&](const auto& time_of) {
+    kafka_partitions times(rd_kafka_topic_partition_list_new(0));
+    for (const auto& p : entries_of(starts))
+      if (const auto mark = marks.find(std::to_string(p.partition)); mark != marks.end())
+        rd_kafka_topic_partition_list_add(times.get(), p.topic, p.partition)->offset =
+            time_of(mark->second);
+    return times;
+  };
+  const auto from = list([](const commit_mark& m) { return m.time_ms; });
+  const auto later = list([](const commit_mark& m) { return m.time_ms + 1; });
+  const auto ends = list([](const commit_mark&) { return int64_t{RD_KAFKA_OFFSET_END}; });
+  if (from->cnt == 0) return RD_KAFKA_RESP_ERR_NO_ERROR;
+  // The ends first: a record that arrives meanwhile must not be skipped.
+  for (const auto* times : {&ends, &from, &later})
+    if (const auto error = find_offsets(times->get())) return error;
+  for (int i = 0; i < from->cnt; ++i) {
+    const auto& p = from->elems[i];
+    const auto or_end = [&](int64_t offset) { return offset < 0 ? ends->elems[i].offset : offset; };
+    const int64_t first = or_end(p.offset), marked = marks.at(std::to_string(p.partition)).position;
+    const bool is_there = first <= marked && marked < or_end(later->elems[i].offset);
+    rd_kafka_topic_partition_list_set_offset(starts, p.topic, p.partition,
+                                             is_there ? marked + 1 : first);
+  }
+  warn("Kafka topic \"" + topic_ + "\": the offsets of group \"" + group_ +
+       "\" are gone; resuming at the time of the last committed record");
+  return RD_KAFKA_RESP_ERR_NO_ERROR;
+}
+
+rd_kafka_resp_err_t kafka_consumer::find_offsets(rd_kafka_topic_partition_list_t* times) {
+  return first_error(rd_kafka_offsets_for_times(client_.get(), times, consumer_request_timeout_ms),
+                     times);
 }
 
 rd_kafka_resp_err_t kafka_consumer::read_committed(rd_kafka_topic_partition_list_t* list) {
@@ -248,8 +324,7 @@ rd_kafka_resp_err_t kafka_consumer::read_committed(rd_kafka_topic_partition_list
 
 // librdkafka requires the assignment to be accepted even if it has no start positions.
 void kafka_consumer::assign(rd_kafka_topic_partition_list_t* partitions) {
-  if (partitions->cnt > 0 && starts_at_end_ && !start_error_)
-    start_error_ = commit_start_positions(partitions);
+  if (partitions->cnt > 0 && !start_error_) start_error_ = commit_start_positions(partitions);
   if (const auto error = rd_kafka_assign(client_.get(), partitions)) {
     group_error_ = client_.judge(error, topic_);
     return;
@@ -272,6 +347,7 @@ void kafka_consumer::retry_start() {
 
 // Every rebalance revokes all partitions, which commits their stored offsets.
 void kafka_consumer::revoke() {
+  save_marks();
   forget_partitions();
   rd_kafka_assign(client_.get(), nullptr);
 }

@@ -3,6 +3,8 @@
 // librdkafka merges records into requests, and one record that Kafka refuses fails its neighbors.
 // So such records are only suspects. New batches for their topic wait while the suspects are sent
 // again in ever smaller rounds, and a record is rejected when it has failed in a round of its own.
+#include <strings.h>
+
 #include <algorithm>
 #include <deque>
 #include <list>
@@ -13,6 +15,7 @@
 #include "rules/connector/source.hpp"
 #include "rules/kafka/client.hpp"
 #include "rules/kafka/headers.hpp"
+#include "rules/mapping.hpp"
 
 namespace dunlin::rules {
 
@@ -21,6 +24,7 @@ class kafka_producer final : public io_thread {
   struct job {
     std::string topic;
     bool events = false;
+    proto::Rule::RecordKey key = proto::Rule::CLIENT_ID;
     std::vector<queue_message> messages;  // librdkafka points into them until it has reported
     std::function<void(queue_result)> done;
   };
@@ -74,13 +78,19 @@ class kafka_producer final : public io_thread {
 
 queue_result kafka_producer::open() {
   has_delivered_ = false;
-  auto opened = client_.open(
-      RD_KAFKA_PRODUCER, {{"enable.idempotence", "true"}, {"acks", "all"}}, [](rd_kafka_conf_t* c) {
-        rd_kafka_conf_set_dr_msg_cb(c, [](rd_kafka_t*, const rd_kafka_message_t* m, void*) {
-          auto& r = *static_cast<record*>(m->_private);
-          r.of->owner->reported(r, m->err);
-        });
-      });
+  std::vector<property> own{{"acks", "all"}};
+  const std::string given(client_.settings().value_of("enable.idempotence"));
+  if (strcasecmp(given.c_str(), "false") == 0 || strcasecmp(given.c_str(), "f") == 0 ||
+      given == "0")
+    own.emplace_back("max.in.flight.requests.per.connection", "1");  // or a retry could reorder
+  else
+    own.emplace_back("enable.idempotence", "true");
+  auto opened = client_.open(RD_KAFKA_PRODUCER, own, [](rd_kafka_conf_t* c) {
+    rd_kafka_conf_set_dr_msg_cb(c, [](rd_kafka_t*, const rd_kafka_message_t* m, void*) {
+      auto& r = *static_cast<record*>(m->_private);
+      r.of->owner->reported(r, m->err);
+    });
+  });
   if (opened.what == outcome::ok) client_.notify(wake_fd());
   return opened;
 }
@@ -120,7 +130,7 @@ io_thread::sleep kafka_producer::turn() {
   if (!has_delivered_ && client_.connection_error.what == outcome::misconfigured)
     reset(client_.connection_error);
   else if (client_.failed_fatally())
-    reset(client_.judge(RD_KAFKA_RESP_ERR__FATAL, {}));
+    reset(client_.explain(RD_KAFKA_RESP_ERR__FATAL, {}));
   else if (batches_.empty() && clock::now() - used_ > sender_idle_max)
     reset({});
   return {std::chrono::seconds(1)};
@@ -152,6 +162,14 @@ void kafka_producer::produce(record& r) {
   device_message& m = message_;
   if (next_record(bytes, m) != record_walk::record)
     return reject(r, 0, "the spool holds a record that this rule cannot send");
+  if (!b.work.events && expired(m.expiry_s, m.born_ms, now_ms_)) {
+    b.result.expired.push_back(r.index);
+    --b.open;
+    return;
+  }
+  const std::string_view key = b.work.key == proto::Rule::CLIENT_ID ? m.client_id
+                               : b.work.key == proto::Rule::TOPIC   ? m.topic
+                                                                    : std::string_view();
   rd_kafka_headers_t* headers = rd_kafka_headers_new(8);
   const auto add = [headers](std::string_view name, std::string_view value) {
     rd_kafka_header_add(headers, name.data(), static_cast<ssize_t>(name.size()),
@@ -164,10 +182,9 @@ void kafka_producer::produce(record& r) {
     for_each_kafka_header(m, now_ms_, add);
   const auto error = rd_kafka_producev(
       client_.get(), RD_KAFKA_VTYPE_RKT, b.topic->handle.get(), RD_KAFKA_VTYPE_VALUE,
-      m.payload.data(), m.payload.size(), RD_KAFKA_VTYPE_KEY,
-      m.client_id.empty() ? nullptr : m.client_id.data(), m.client_id.size(),
-      RD_KAFKA_VTYPE_TIMESTAMP, m.born_ms, RD_KAFKA_VTYPE_HEADERS, headers, RD_KAFKA_VTYPE_OPAQUE,
-      &r, RD_KAFKA_VTYPE_END);
+      m.payload.data(), m.payload.size(), RD_KAFKA_VTYPE_KEY, key.empty() ? nullptr : key.data(),
+      key.size(), RD_KAFKA_VTYPE_TIMESTAMP, m.born_ms, RD_KAFKA_VTYPE_HEADERS, headers,
+      RD_KAFKA_VTYPE_OPAQUE, &r, RD_KAFKA_VTYPE_END);
   if (error == RD_KAFKA_RESP_ERR_NO_ERROR) {
     ++b.topic->in_flight;
     return;
@@ -178,16 +195,24 @@ void kafka_producer::produce(record& r) {
   fail(r, error);
 }
 
+static bool may_be_of_one_record(rd_kafka_resp_err_t error) {
+  // Since librdkafka 2.4, the neighbors of several invalid records get this.
+  constexpr std::string_view neighbor = "_INVALID_DIFFERENT_RECORD";
+  return error == RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE ||
+         error == RD_KAFKA_RESP_ERR_RECORD_LIST_TOO_LARGE ||
+         error == RD_KAFKA_RESP_ERR_INVALID_RECORD ||
+         error == RD_KAFKA_RESP_ERR_INVALID_TIMESTAMP || rd_kafka_err2name(error) == neighbor;
+}
+
 void kafka_producer::reported(record& r, rd_kafka_resp_err_t error) {
   topic_state& t = *r.of->topic;
   --t.in_flight;
   if (error == RD_KAFKA_RESP_ERR_NO_ERROR) {
     has_delivered_ = true;
     if (client_.connection_error.what != outcome::ok) client_.connection_error = {};
+    r.of->result.delivered.push_back(r.index);
     --r.of->open;
-  } else if (error != RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE &&
-             error != RD_KAFKA_RESP_ERR_RECORD_LIST_TOO_LARGE &&
-             error != RD_KAFKA_RESP_ERR_INVALID_RECORD) {
+  } else if (!may_be_of_one_record(error)) {
     fail(r, error);
   } else if (t.round == 1) {
     reject(r, error, client_.judge(error, r.of->work.topic).error);
@@ -204,7 +229,14 @@ void kafka_producer::reject(record& r, int code, std::string reason) {
 
 void kafka_producer::fail(record& r, rd_kafka_resp_err_t error) {
   batch& b = *r.of;
-  if (b.result.what == outcome::ok) b.result = client_.explain(error, b.work.topic);
+  if (b.result.what == outcome::ok) {
+    queue_result why = client_.explain(error, b.work.topic);
+    b.result.what = why.what;
+    b.result.code = why.code;
+    b.result.error = std::move(why.error);
+    // With a working connection, the records have waited behind others or for a quota.
+    b.result.timed_out = why.code == RD_KAFKA_RESP_ERR__MSG_TIMED_OUT;
+  }
   --b.open;
 }
 
@@ -212,8 +244,8 @@ namespace {
 
 class kafka_sender final : public sink_queue {
  public:
-  kafka_sender(std::shared_ptr<kafka_producer> producer, bool events)
-      : producer_(std::move(producer)), events_(events) {}
+  kafka_sender(std::shared_ptr<kafka_producer> producer, bool events, proto::Rule::RecordKey key)
+      : producer_(std::move(producer)), events_(events), key_(key) {}
 
   send_limits limits() const override {
     return {.messages_max = 1000,
@@ -222,11 +254,12 @@ class kafka_sender final : public sink_queue {
             .mixed_properties = true,
             .empty_bodies = true,
             .records = true,
-            .order = ordering::lanes};
+            .order = ordering::lanes,
+            .refusals_max = 100};
   }
   void send(const std::string& topic, std::vector<queue_message> batch,
             std::function<void(queue_result)> done) override {
-    kafka_producer::job j{topic, events_, std::move(batch), std::move(done)};
+    kafka_producer::job j{topic, events_, key_, std::move(batch), std::move(done)};
     producer_->post([p = producer_.get(), j = std::move(j)](bool open) mutable {
       open ? p->take(std::move(j)) : j.done(connector_closed());
     });
@@ -236,6 +269,7 @@ class kafka_sender final : public sink_queue {
  private:
   const std::shared_ptr<kafka_producer> producer_;
   const bool events_;
+  const proto::Rule::RecordKey key_;
 };
 
 }  // namespace
@@ -246,8 +280,9 @@ kafka_connector::kafka_connector(kafka_settings settings) : settings_(std::move(
   producer_ = {producer.get(), [producer](kafka_producer*) { producer->stop(); }};
 }
 
-std::shared_ptr<message_queue> kafka_connector::sender(bool events) const {
-  return std::make_shared<kafka_sender>(producer_, events);
+std::shared_ptr<message_queue> kafka_connector::sender(bool events,
+                                                       proto::Rule::RecordKey key) const {
+  return std::make_shared<kafka_sender>(producer_, events, key);
 }
 
 }  // namespace dunlin::rules

@@ -33,6 +33,7 @@ void adopted_spools::start_waiting() {
   for (; !stopping_ && !waiting_.empty() && draining_.size() < draining_max; waiting_.pop_front()) {
     config_.state = waiting_.front();
     ++config_.adoption;
+    config_.held = true;  // until take_turns()
     draining_.try_emplace(config_.adoption, self_, config_);
   }
 }
@@ -54,6 +55,22 @@ void adopted_spools::change(const change_rule& c) {
   config_.options.limits = c.queue->limits();
   config_.queue = c.queue;
   for (auto& [number, d] : draining_) d.change(c);
+}
+
+bool adopted_spools::take_turns() {
+  if (draining_.empty()) return false;
+  const outbound_options& o = config_.options;
+  const bool in_turns = o.keeps_order() || o.rule.messages_per_second_max() > 0;
+  bool busy = false;
+  for (auto& [number, d] : draining_) {
+    d.hold(busy);
+    busy = busy || (in_turns && d.has_more_to_send());
+  }
+  return busy;
+}
+
+bool adopted_spools::skip() {
+  return std::ranges::any_of(draining_, [](auto& d) { return d.second.skip(); });
 }
 
 void adopted_spools::stop() {

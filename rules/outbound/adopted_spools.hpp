@@ -1,5 +1,6 @@
 // The spools that a rule has adopted from other processes. Each gets a driver of its own, which
-// follows the rule's configuration and ends when its spool is empty.
+// follows the rule's configuration and ends when its spool is empty. If the rule keeps an order or
+// a rate, they send one after the other, the oldest first, and the rule's own spool waits for them.
 //
 // Used by the actors of outbound and status rules, beside the driver of the rule's own spool.
 #pragma once
@@ -23,6 +24,9 @@ class adopted_spools {
   void handle(const progress& p);
   void change(const change_rule& c);
   void stop();
+  // To be called after each event. Returns whether the rule's own spool has to wait.
+  bool take_turns();
+  bool skip();        // as in outbound_core
   bool done() const;  // after stop()
   // The rule's status with the counters, backlogs and errors of these spools.
   rule_status added_to(rule_status own);

@@ -37,8 +37,7 @@ backlog::entry* backlog::add_written(spool_entry e, tickets waiting) {
 }
 
 std::optional<backlog::range> backlog::start_read(time_point now) {
-  if (reading_ || !on_disk_only() || window_bytes_ > limits_.bytes_max / 2 ||
-      window_.size() > limits_.entries_max / 2 || (read_failed_ && now < read_retry_)) {
+  if (reading_ || !on_disk_only() || !has_room() || (read_failed_ && now < read_retry_)) {
     return std::nullopt;
   }
   reading_ = true;

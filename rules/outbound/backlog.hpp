@@ -85,6 +85,8 @@ class backlog {
   uint64_t messages() const { return messages_; }
   uint64_t bytes() const { return bytes_; }
   int64_t oldest_ms() const;  // when the oldest entry was stored; 0: there is none
+  // Whether more messages will enter the window without any of those in it being finished.
+  bool has_more_to_read() const { return reading_ || (on_disk_only() && has_room()); }
   bool read_failed() const { return read_failed_; }
   time_point due() const;  // when a failed read is to be tried again; max(): none has failed
 
@@ -94,6 +96,9 @@ class backlog {
     uint64_t message;  // the number of its first one
   };
   bool on_disk_only() const { return read_next_.entry < written_next_.entry; }
+  bool has_room() const {
+    return window_bytes_ <= limits_.bytes_max / 2 && window_.size() <= limits_.entries_max / 2;
+  }
   entry& add(spool_entry e, tickets waiting);
   void pass_missing(position to);
   entry& at(const message_ref& m) { return window_[m.slot - first_slot_]; }

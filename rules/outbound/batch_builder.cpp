@@ -83,7 +83,7 @@ batch_builder::result batch_builder::add_message(const device_message& m, uint64
     }
   }
   if (options_.in_message_groups()) out.message_group = message_group_of(m.client_id);
-  out.message_id = id_of(options_.source, number);
+  out.message_id = id_of(options_.source_of(number), number);
   omitted_ += omitted;
   bytes_ += bytes;
   batch_.push_back(std::move(out));
@@ -104,6 +104,7 @@ batch_builder::result batch_builder::add_to_envelope(const device_message& m, ui
   bool device = options_.rule.order() == proto::Rule::DEVICE;
   if (in_envelope_ > 0) {
     if (device && m.client_id != envelope_client_) return full;
+    if (&options_.source_of(number) != &options_.source_of(envelope_first_)) return full;
     auto open_bytes = batch_.back().body.size();
     if (bytes_ + open_bytes + most > limits.bytes_max) return full;
     if (in_envelope_ >= options_.rule.envelope_messages_max() || open_bytes + most > body_max) {
@@ -112,8 +113,8 @@ batch_builder::result batch_builder::add_to_envelope(const device_message& m, ui
     }
   }
   if (in_envelope_ == 0) {
-    open_envelope(m);
     envelope_first_ = number;
+    open_envelope(m);
   }
   append_to_envelope(m, number, expiry_left(m.expiry_s, m.born_ms, now_ms_), batch_.back().body);
   envelope_last_ = number;
@@ -123,7 +124,7 @@ batch_builder::result batch_builder::add_to_envelope(const device_message& m, ui
 
 void batch_builder::open_envelope(const device_message& m) {
   auto& out = batch_.emplace_back();
-  out.body = envelope_head(options_.source);
+  out.body = envelope_head(options_.source_of(envelope_first_));
   out.tag = envelope_tag;
   out.properties = {{"dunlinFormat", std::string(envelope_format)},
                     {"dunlinRule", options_.rule.id()}};
@@ -138,7 +139,7 @@ void batch_builder::close_envelope() {
   auto& out = batch_.back();
   // First and last: the same messages grouped otherwise after a restart are another message of the
   // queue.
-  out.message_id = id_of(options_.source, envelope_first_) + '-';
+  out.message_id = id_of(options_.source_of(envelope_first_), envelope_first_) + '-';
   append_number(out.message_id, envelope_last_);
   bytes_ += size_of(out);
   in_envelope_ = 0;

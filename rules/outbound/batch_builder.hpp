@@ -15,6 +15,7 @@
 #include "rules/mapping.hpp"
 #include "rules/queue/message_queue.hpp"
 #include "rules/record.hpp"
+#include "rules/spool.hpp"
 
 namespace dunlin::rules {
 
@@ -27,6 +28,12 @@ struct batch_options {
   proto::Rule rule;
   message_queue::send_limits limits;
   std::string source;  // spool_state::source; begins the ID of each message
+  former_sources former = {};
+
+  const std::string& source_of(uint64_t number) const {
+    const auto at = former.upper_bound(number);
+    return at == former.end() ? source : at->second;
+  }
 
   // Whether each message is sent alone, in the message group of its client.
   bool in_message_groups() const {

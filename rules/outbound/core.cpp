@@ -9,19 +9,19 @@
 namespace dunlin::rules {
 namespace {
 
-outbound_options with_source(outbound_options o, const std::string& source) {
+outbound_options with_source(outbound_options o, const std::string& source,
+                             const former_sources& former) {
   o.source = source;
+  o.former = former;
   return o;
 }
 
 // A lane that has this much does not wait for more.
 lanes_options lanes_options_of(const outbound_options& o) {
-  const bool ordered =
-      o.rule.order() == proto::Rule::DEVICE || o.limits.order == message_queue::ordering::total;
   size_t messages = o.in_envelopes()        ? o.rule.envelope_messages_max()
                     : o.in_message_groups() ? 1
                                             : o.limits.messages_max;
-  return {ordered, static_cast<uint32_t>(std::clamp<size_t>(messages, 1, UINT32_MAX)),
+  return {o.keeps_order(), static_cast<uint32_t>(std::clamp<size_t>(messages, 1, UINT32_MAX)),
           std::max<size_t>(1, o.limits.bytes_max / 2),
           std::chrono::milliseconds(o.rule.linger_ms())};
 }
@@ -29,7 +29,7 @@ lanes_options lanes_options_of(const outbound_options& o) {
 }  // namespace
 
 outbound_core::outbound_core(outbound_options options, const spool_state& state)
-    : options_(with_source(std::move(options), state.source)),
+    : options_(with_source(std::move(options), state.source, state.former)),
       writer_(state, options_.entry_bytes_max),
       backlog_({options_.window_bytes_max, options_.window_entries_max}, state),
       lanes_(lanes_options_of(options_)) {
@@ -101,7 +101,7 @@ void outbound_core::add_to_lanes(backlog::entry& e, instant now) {
     if (walk == record_walk::end) break;
     const message_ref ref{e.slot, offset, e.unfinished++};
     if (walk == record_walk::damaged) {
-      give_up({ref}, 0, "the rest of a spool entry is damaged", now);
+      give_up(ref, 0, "the rest of a spool entry is damaged", now);
       break;
     }
     lanes_.add(lane_key(m), ref, all.size() - left.size() - offset, now.at);
@@ -144,7 +144,7 @@ void outbound_core::remove_finished() {
 }
 
 void outbound_core::change(outbound_options next, instant now) {
-  next_options_ = with_source(std::move(next), options_.source);
+  next_options_ = with_source(std::move(next), options_.source, options_.former);
   wake(now);
 }
 
@@ -154,13 +154,14 @@ void outbound_core::use_next_options(instant now) {
   auto unsent = lanes_.messages();
   for (const auto& [id, r] : requests_)
     unsent.insert(unsent.end(), r.messages.begin(), r.messages.end());
-  std::ranges::sort(unsent, {}, [](const message_ref& m) { return std::pair(m.slot, m.index); });
+  const auto aside = std::exchange(aside_, {}).messages();
+  unsent.insert(unsent.end(), aside.begin(), aside.end());
+  std::ranges::sort(unsent, &message_ref::is_before);
   requests_.clear();
-  queue_.aside = 0;
   options_ = std::move(*next_options_);
   next_options_.reset();
-  queue_.now = health::running;
-  queue_.refusals = 0;
+  queue_ = {};
+  pace_ = {};
   show_options();
   lanes_ = lanes(lanes_options_of(options_));
   device_message m;
@@ -175,10 +176,19 @@ void outbound_core::stop(instant now) {
   wake(now);
 }
 
+void outbound_core::hold(bool held, instant now) {
+  held_ = held;
+  wake(now);
+}
+
+bool outbound_core::has_more_to_send() const {
+  return std::ranges::any_of(requests_, [](const auto& r) { return r.second.from != nullptr; }) ||
+         backlog_.has_more_to_read() || !lanes_.empty();
+}
+
 bool outbound_core::idle() const {
-  auto waits = [](const auto& r) { return r.second.waiting; };
-  return !writer_.writing() && std::ranges::all_of(requests_, waits) &&
-         std::ranges::all_of(dead_letter_writes_, waits);
+  return !writer_.writing() && !letters_.writing &&
+         std::ranges::all_of(requests_, [](const auto& r) { return r.second.waiting; });
 }
 
 void outbound_core::note_error(std::string text, instant now) {
@@ -191,6 +201,7 @@ std::string_view outbound_core::state() const {
   if (options_.removed && backlog_.messages() == 0) return "removed";
   if (spool_failed_) return "retrying";  // also while it is paused, since publishers are refused
   if (options_.rule.paused() && !options_.removed) return "paused";
+  if (letters_.full) return "blocked";
   if (queue_.now == health::misconfigured) return "misconfigured";
   if (backlog_.read_failed() || queue_.now == health::retrying) return "retrying";
   return options_.removed ? "draining" : "running";
@@ -199,6 +210,7 @@ std::string_view outbound_core::state() const {
 rule_status outbound_core::status(instant now) {
   auto s = counters_;
   s.state = state();
+  if (letters_.full) s.last_error = dead_letters_are_full;
   s.rate = sent_.messages.per_second(now.at);
   s.send_times = sent_.times;
   s.lag = backlog_.messages();

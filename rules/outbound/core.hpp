@@ -17,9 +17,10 @@
 
 #include <chrono>
 #include <cstdint>
+#include <deque>
+#include <map>
 #include <optional>
 #include <string>
-#include <unordered_map>
 #include <utility>
 #include <variant>
 #include <vector>
@@ -31,8 +32,10 @@
 #include "rules/outbound/batch_builder.hpp"
 #include "rules/outbound/entry_writer.hpp"
 #include "rules/outbound/lanes.hpp"
+#include "rules/outbound/set_aside.hpp"
 #include "rules/queue/message_queue.hpp"
 #include "rules/rate_meter.hpp"
+#include "rules/retry.hpp"
 #include "rules/spool.hpp"
 
 namespace dunlin::rules {
@@ -48,6 +51,10 @@ struct outbound_options : batch_options {
   size_t unwritten_bytes_max = 64 << 20;  // taken and not yet on disk; over: ec::overloaded
   size_t entry_bytes_max = 1 << 20;       // stores that come together share an entry up to this
   bool removed = false;                   // as in change_rule
+
+  bool keeps_order() const {
+    return rule.order() == proto::Rule::DEVICE || limits.order == message_queue::ordering::total;
+  }
 };
 
 namespace effect {
@@ -66,8 +73,7 @@ struct send_batch {  // answered by batch_sent()
   uint64_t id;
   std::vector<queue_message> batch;
 };
-struct write_dead_letters {  // answered by dead_letters_written()
-  uint64_t id;
+struct write_dead_letters {  // answered by dead_letters_written(); one at a time
   std::vector<dead_letter> letters;
 };
 struct answer {  // to the callers of store() with these tickets
@@ -88,13 +94,21 @@ class outbound_core {
   void entries_read(std::vector<spool_entry> entries, uint64_t to, instant now);
   void read_failed(const absl::Status& fault, instant now);
   void batch_sent(uint64_t id, const queue_result& result, instant now);
-  void dead_letters_written(uint64_t id, const absl::Status& result, instant now);
+  // `count`: of the first letters. The list has no room for the others.
+  void dead_letters_written(size_t count, const absl::Status& result, instant now);
   void wake(instant now);
   // Puts other options in force as soon as no request is unanswered, and sends nothing until then.
   void change(outbound_options next, instant now);
   bool changing() const { return next_options_.has_value(); }
   const outbound_options& options() const { return options_; }
   void stop(instant now);  // from here on it takes and sends nothing new
+  // While true it sends nothing, since older messages of the rule are in another spool.
+  void hold(bool held, instant now);
+  // False: all that is left has been set aside, or waits for room among the dead letters.
+  bool has_more_to_send() const;
+  // Makes a dead letter of the oldest message that has failed, at once or when its present attempt
+  // fails. False: there is none.
+  bool skip(instant now);
 
   std::vector<outbound_effect> take_effects() { return std::exchange(effects_, {}); }
 
@@ -110,20 +124,26 @@ class outbound_core {
   using time_point = std::chrono::steady_clock::time_point;
 
   struct request {
-    lane* from = nullptr;
+    lane* from = nullptr;  // null: its one message had been set aside
     std::vector<message_ref> messages;
-    size_t bytes = 0;  // of their records
     int64_t built_ms = 0;
-    uint32_t failures = 0;
-    uint64_t sent_before = 0;  // what the rule had sent when this one failed first
+    attempts tried;
+    uint64_t sent_at_start = 0;  // by the rule, when this attempt began
+    time_point started;
     bool waiting = false;      // for its next attempt, at `due`
-    bool aside = false;        // waits without a place among the requests (in_flight_max)
+    bool steps_aside = false;  // at `due` instead
+    bool skips = false;        // see skip()
     time_point due;
   };
-  struct dead_letter_write {
-    std::vector<message_ref> messages;
-    std::vector<dead_letter> letters;
-    bool waiting = false;  // for its next attempt, at `due`
+  struct rejected_message {
+    message_ref ref;
+    int code = 0;
+    std::string reason;
+  };
+  struct unwritten_letters {
+    std::deque<rejected_message> all;
+    bool writing = false;
+    bool full = false;  // the rule's list of dead letters
     time_point due;
   };
   // Of the message queue, as the last answers tell it.
@@ -131,9 +151,14 @@ class outbound_core {
   struct queue_state {
     health now = health::running;
     time_point down_since;
-    size_t aside = 0;  // requests without a place
     time_point give_place_at;
-    size_t refusals = 0;  // dead letters by the queue since it last accepted a message
+    // Since it last accepted a message.
+    size_t refusals = 0, suspects = 0;
+    uint32_t probes = 0;
+    // After a timeout: the size of batches, and how long that attempt took.
+    uint32_t batch_max = UINT32_MAX;
+    std::chrono::steady_clock::duration timeout{0};
+    time_point grow_at;
   };
   struct sent_meter {
     std::shared_ptr<histogram> times = std::make_shared<histogram>();
@@ -153,17 +178,28 @@ class outbound_core {
 
   // core_send.cpp: from the lanes to the message queue.
   bool sending() const;
-  bool has_place() const { return requests_.size() - queue_.aside < options_.rule.in_flight_max(); }
+  bool has_place() const { return requests_.size() < options_.rule.in_flight_max(); }
+  bool has_expired(const device_message& m, instant now) const;
   uint64_t lane_key(const device_message& m) const;
-  void send_ready(instant now);
+  void send_due(instant now);
   void send_from(lane& l, instant now);
-  void send_again(uint64_t id, request& r, instant now);
-  void take_out_rejected(request& r, const std::vector<rejection>& all, instant now);
-  void on_sent(request r, instant now);
-  void on_retry(request& r, const queue_result& result, instant now);
-  bool refuses_everything() const;
-  void on_refused(request r, const queue_result& result, instant now);
-  void give_up(std::vector<message_ref> messages, int code, const std::string& reason, instant now);
+  void send_again(uint64_t id, instant now);
+  void send(uint64_t id, request& r, batch_builder& b, instant now);
+  void put_back(const std::vector<message_ref>& messages);
+  void end_request(uint64_t id, instant now);
+  void release_device(const message_ref& set_aside);
+
+  // core_results.cpp: what the message queue has answered.
+  bool settle(request& r, const queue_result& result, bool all_sent, instant now);
+  void on_accepted(const request& r, size_t count, instant now);
+  void on_retry(uint64_t id, const queue_result& result, instant now);
+  void on_single_failure(uint64_t id, const queue_result& result, instant now);
+  void split(uint64_t id, uint32_t failures, instant now);
+  void step_aside(uint64_t id, time_point due, instant now);
+  void note_refusals(size_t count, const std::string& reason, instant now);
+  void skip_first(uint64_t id, instant now);
+  void give_up(const message_ref& m, int code, std::string reason, instant now);
+  void write_letters(instant now);
 
   outbound_options options_;
   std::optional<outbound_options> next_options_;
@@ -171,13 +207,15 @@ class outbound_core {
   entry_writer writer_;
   backlog backlog_;
   lanes lanes_;
-  std::unordered_map<uint64_t, request> requests_;
-  std::unordered_map<uint64_t, dead_letter_write> dead_letter_writes_;
-  uint64_t next_id_ = 1;  // of both
+  std::map<uint64_t, request> requests_;  // the oldest first
+  uint64_t next_id_ = 1;
+  set_aside aside_;
+  unwritten_letters letters_;
+  pacer pace_;
 
   // Publishers are answered when the present round is written (acknowledge: stored).
   bool answer_written_ = false;
-  bool stopping_ = false;
+  bool stopping_ = false, held_ = false;
   queue_state queue_;
   bool spool_failed_ = false;
   rule_status counters_;

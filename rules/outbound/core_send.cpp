@@ -1,4 +1,4 @@
-// The half of outbound_core that faces the message queue: batches, retries, dead letters.
+// The part of outbound_core that sends batches to the message queue.
 #include <algorithm>
 #include <functional>
 #include <utility>
@@ -11,21 +11,6 @@ namespace {
 
 uint64_t mix(uint64_t hash, std::string_view bytes) {
   return hash * 0x9E3779B97F4A7C15ull + std::hash<std::string_view>{}(bytes);
-}
-
-// A request that has failed so often while others succeed fails for a reason of its own, and gives
-// its place to others. If none succeeds, one request does so each minute: perhaps all that have a
-// place are of that kind.
-constexpr uint32_t failures_with_place_max = 5;
-constexpr std::chrono::minutes place_given_every{1};
-// RocketMQ has stored the messages, but its replicas have not. After so many tries that is enough:
-// each stores another copy.
-constexpr uint32_t stored_copies_max = 3;
-
-std::string everything_refused(const std::string& last_reason) {
-  return "the backend refuses every message, so the rule keeps them in its spool instead of "
-         "making more dead letters: " +
-         last_reason;
 }
 
 }  // namespace
@@ -46,221 +31,161 @@ uint64_t outbound_core::lane_key(const device_message& m) const {
 }
 
 void outbound_core::wake(instant now) {
-  for (auto& [id, w] : dead_letter_writes_) {
-    if (!w.waiting || w.due > now.at) continue;
-    w.waiting = false;
-    effects_.emplace_back(effect::write_dead_letters{id, w.letters});
+  if (!stopping_) {
+    if (next_options_) use_next_options(now);
+    if (sending()) send_due(now);
+    remove_finished();
+    read_ahead(now);
   }
-  if (stopping_) return;
-  if (next_options_) use_next_options(now);
-  if (sending()) {
-    for (auto& [id, r] : requests_) {
-      if (r.waiting && r.due <= now.at && (!r.aside || has_place())) send_again(id, r, now);
-    }
-    send_ready(now);
-  }
-  read_ahead(now);
+  write_letters(now);
 }
 
 std::chrono::steady_clock::time_point outbound_core::due() const {
-  auto when = time_point::max();
-  for (const auto& [id, w] : dead_letter_writes_) {
-    if (w.waiting) when = std::min(when, w.due);
-  }
+  auto when = letters_.all.empty() || letters_.writing ? time_point::max() : letters_.due;
   if (stopping_) return when;
   when = std::min(when, backlog_.due());
   if (!sending()) return when;
-  for (const auto& [id, r] : requests_) {
-    if (r.waiting && (!r.aside || has_place())) when = std::min(when, r.due);
-  }
-  if (has_place()) when = std::min(when, lanes_.due());
-  return when;
+  auto send_at = time_point::max();
+  for (const auto& [id, r] : requests_)
+    if (r.waiting) send_at = std::min(send_at, r.due);
+  if (has_place()) send_at = std::min({send_at, lanes_.due(), aside_.due(counters_.sent)});
+  return std::min(when, std::max(send_at, pace_.next()));
 }
 
 bool outbound_core::sending() const {
-  return !next_options_ && (options_.removed || !options_.rule.paused());
+  return !next_options_ && !held_ && (options_.removed || !options_.rule.paused());
 }
 
-void outbound_core::send_ready(instant now) {
-  while (has_place()) {
-    auto* l = lanes_.next(now.at);
-    if (!l) break;
-    send_from(*l, now);
+// An expiry of 0 means "only at once", for which a second has to do.
+bool outbound_core::has_expired(const device_message& m, instant now) const {
+  return options_.kind == record_kind::message && m.expiry_s &&
+         expired(std::max(*m.expiry_s, 1u), m.born_ms, now.ms);
+}
+
+void outbound_core::send_due(instant now) {
+  for (auto next = requests_.begin(); next != requests_.end() && now.at >= pace_.next();) {
+    const auto& [id, r] = *next++;
+    if (!r.waiting || r.due > now.at) continue;
+    r.steps_aside ? step_aside(id, now.at, now) : send_again(id, now);
   }
-  remove_finished();
+  // Messages that were set aside take at most half of the places from the others.
+  auto retried =
+      static_cast<size_t>(aside_.empty() ? 0 : std::ranges::count_if(requests_, [](const auto& r) {
+        return !r.second.from;
+      }));
+  while (has_place() && now.at >= pace_.next()) {
+    const bool is_due = now.at >= aside_.due(counters_.sent);
+    lane* l = is_due && retried * 2 < options_.rule.in_flight_max() ? nullptr : lanes_.next(now.at);
+    if (l) {
+      send_from(*l, now);
+    } else if (is_due) {
+      auto m = aside_.take_next(now.at + retry_wait(options_.rule, ++queue_.probes));
+      request& r = requests_[next_id_];
+      r.messages = {m.ref};
+      r.tried = std::move(m.tried);
+      r.built_ms = now.ms;
+      ++retried;
+      send_again(next_id_++, now);
+    } else {
+      break;
+    }
+  }
 }
 
-// Sends one batch from the lane, or none when all messages that it looks at are expired or refused.
+// Sends one batch from the lane, or none when all messages that it looks at are expired, refused
+// or of a device that has to wait.
 void outbound_core::send_from(lane& l, instant now) {
   batch_builder builder(options_, now.ms);
   request r;
   r.from = &l;
   r.built_ms = now.ms;
-  auto messages_max = lanes_.batch_max(l);
+  r.tried.failures = l.failures;
+  r.tried.sent_at_first = r.tried.sent_at_last = counters_.sent;
+  const uint32_t messages_max =
+      std::min({lanes_.batch_max(l), queue_.batch_max, pacer::batch_max(options_.rule)});
   uint32_t taken = 0;
   device_message m;
   for (; !l.messages.empty() && builder.count() < messages_max; ++taken) {
-    auto ref = l.messages.front();
-    auto size = backlog_.read_message(ref, m);
-    bool over = options_.kind == record_kind::message && expired(m.expiry_s, m.born_ms, now.ms);
-    auto result = over ? batch_builder::refused : builder.add(m, backlog_.number_of(ref), size);
-    if (result == batch_builder::full) break;
-    l.messages.pop_front();
-    l.bytes -= std::min(l.bytes, size);
-    if (over) {
+    const auto ref = l.messages.front();
+    const auto size = backlog_.read_message(ref, m);
+    if (has_expired(m, now)) {
       ++counters_.expired;
       finish(ref);
-    } else if (result == batch_builder::refused) {
-      give_up({ref}, 0, builder.reason(), now);
-    } else {
-      r.messages.push_back(ref);
-      r.bytes += size;
+    } else if (!aside_.keep(m.client_id, ref, size)) {
+      const auto result = builder.add(m, backlog_.number_of(ref), size);
+      if (result == batch_builder::full) break;
+      if (result == batch_builder::refused)
+        give_up(ref, 0, builder.reason(), now);
+      else
+        r.messages.push_back(ref);
     }
+    l.messages.pop_front();
+    l.bytes -= std::min(l.bytes, size);
   }
   if (!r.messages.empty()) {
     ++l.in_flight;
     counters_.omitted_properties += builder.omitted_properties();
-    effects_.emplace_back(effect::send_batch{next_id_, builder.finish()});
-    requests_.emplace(next_id_++, std::move(r));
+    const uint64_t id = next_id_++;
+    send(id, requests_.emplace(id, std::move(r)).first->second, builder, now);
   }
   lanes_.taken(l, taken, now.at);
 }
 
-// Sends the same batch: the builder gets the same messages and the same time.
-void outbound_core::send_again(uint64_t id, request& r, instant now) {
+// Sends the same batch, unless it has messages with an expiry: those that have expired are left
+// out, and the others say how much time they have now.
+void outbound_core::send_again(uint64_t id, instant now) {
+  request& r = requests_.at(id);
+  device_message m;
+  std::erase_if(r.messages, [&](const message_ref& ref) {
+    backlog_.read_message(ref, m);
+    if (m.expiry_s) r.built_ms = now.ms;
+    if (!has_expired(m, now)) return false;
+    ++counters_.expired;
+    if (!r.from) release_device(ref);
+    finish(ref);
+    return true;
+  });
+  if (r.messages.empty()) return end_request(id, now);
   batch_builder builder(options_, r.built_ms);
-  device_message m;
-  for (const auto& ref : r.messages) {
-    auto size = backlog_.read_message(ref, m);
-    builder.add(m, backlog_.number_of(ref), size);
+  auto rest = r.messages.begin();
+  for (; rest != r.messages.end(); ++rest) {
+    const auto size = backlog_.read_message(*rest, m);
+    if (builder.add(m, backlog_.number_of(*rest), size) != batch_builder::added) break;
   }
+  if (!r.from && builder.count() == 0) release_device(*rest);
+  put_back({rest, r.messages.end()});  // their remaining times may differ now
+  r.messages.erase(rest, r.messages.end());
+  r.messages.empty() ? end_request(id, now) : send(id, r, builder, now);
+}
+
+void outbound_core::send(uint64_t id, request& r, batch_builder& b, instant now) {
   r.waiting = false;
-  queue_.aside -= std::exchange(r.aside, false);
-  effects_.emplace_back(effect::send_batch{id, builder.finish()});
+  r.started = now.at;
+  r.sent_at_start = counters_.sent;
+  pace_.add(options_.rule, r.messages.size(), now.at);
+  effects_.emplace_back(effect::send_batch{id, b.finish()});
 }
 
-void outbound_core::batch_sent(uint64_t id, const queue_result& result, instant now) {
-  auto at = requests_.find(id);
-  if (at == requests_.end()) return;
-  if (result.what != outcome::ok) note_error(result.error, now);
-  const bool enough = result.stored && (options_.rule.acknowledge() == proto::Rule::STORED ||
-                                        at->second.failures + 1 >= stored_copies_max);
-  if (!enough && (result.what == outcome::retry || result.what == outcome::misconfigured)) {
-    on_retry(at->second, result, now);
-  } else if (result.what == outcome::refused && at->second.messages.size() == 1 &&
-             refuses_everything()) {
-    note_error(everything_refused(result.error), now);
-    on_retry(at->second, {outcome::misconfigured, result.code, {}}, now);
-  } else {
-    auto r = std::move(at->second);
-    requests_.erase(at);
-    if (enough || result.what == outcome::ok) {
-      take_out_rejected(r, result.rejected, now);
-      on_sent(std::move(r), now);
-    } else {
-      on_refused(std::move(r), result, now);
-    }
-  }
-  wake(now);
-}
-
-void outbound_core::take_out_rejected(request& r, const std::vector<rejection>& all, instant now) {
-  if (all.empty()) return;
-  std::vector<bool> rejected(r.messages.size());
-  for (const auto& one : all) {
-    rejected.at(one.index) = true;
-    give_up({r.messages[one.index]}, one.code, one.reason, now);
-  }
-  std::vector<message_ref> sent;
-  for (size_t i = 0; i < rejected.size(); ++i)
-    if (!rejected[i]) sent.push_back(r.messages[i]);
-  r.messages = std::move(sent);
-}
-
-void outbound_core::on_sent(request r, instant now) {
-  counters_.sent += r.messages.size();
-  if (!r.messages.empty()) {
-    queue_.refusals = 0;
-    sent_.messages.add(r.messages.size(), now.at);
-    const int64_t took_ms = std::max<int64_t>(0, now.ms - backlog_.stored_ms(r.messages.front()));
-    sent_.times->add(static_cast<uint64_t>(took_ms) * 1'000'000);
-  }
-  for (const auto& m : r.messages) finish(m);
-  lanes_.answered(*r.from, now.at);
-  remove_finished();
-  // When the queue was away and is back, the waiting requests go at once. When it has taken other
-  // requests all the time, the waiting ones were refused for a reason of their own: they keep
-  // waiting.
-  if (queue_.now != health::running && now.at - queue_.down_since > std::chrono::seconds(1)) {
-    for (auto& [id, other] : requests_) {
-      if (other.waiting) other.due = now.at;
-    }
-  }
-  queue_.now = health::running;
-}
-
-void outbound_core::on_retry(request& r, const queue_result& result, instant now) {
-  const bool misconfigured = result.what == outcome::misconfigured;
-  if (queue_.now == health::running) queue_.down_since = now.at;
-  queue_.now = misconfigured ? health::misconfigured : health::retrying;
-  r.waiting = true;
-  if (++r.failures == 1) r.sent_before = counters_.sent;
-  auto wait = misconfigured ? retry_max(options_.rule) : retry_wait(options_.rule, r.failures);
-  if (r.failures >= failures_with_place_max &&
-      (counters_.sent > r.sent_before || now.at >= queue_.give_place_at)) {
-    r.aside = true;
-    queue_.give_place_at = now.at + place_given_every;
-    wait = std::max<std::chrono::milliseconds>(wait, std::chrono::seconds(++queue_.aside));
-  }
-  r.due = now.at + std::max(wait, result.retry_after);
-}
-
-bool outbound_core::refuses_everything() const {
-  return options_.limits.refusals_max > 0 && queue_.refusals >= options_.limits.refusals_max;
-}
-
-void outbound_core::on_refused(request r, const queue_result& result, instant now) {
-  queue_.now = health::running;
-  if (r.messages.size() > 1) {
-    lanes_.give_back(*r.from, r.messages, r.bytes);
-  } else {
-    ++queue_.refusals;
-    give_up(std::move(r.messages), result.code, result.error, now);
-  }
-  lanes_.answered(*r.from, now.at);
-}
-
-// Writes the messages as dead letters. They are finished when that has succeeded.
-void outbound_core::give_up(std::vector<message_ref> messages, int code, const std::string& reason,
-                            instant now) {
-  dead_letter_write w;
+// The messages are of one lane.
+void outbound_core::put_back(const std::vector<message_ref>& messages) {
+  if (messages.empty()) return;
   device_message m;
-  for (const auto& ref : messages) {
-    auto records = backlog_.records_from(ref);
-    if (auto size = backlog_.read_message(ref, m); size > 0) records = records.substr(0, size);
-    w.letters.push_back({now.ms, code, reason, std::string(records)});
-  }
-  w.messages = std::move(messages);
-  note_error("dead letter: " + reason, now);
-  effects_.emplace_back(effect::write_dead_letters{next_id_, w.letters});
-  dead_letter_writes_.emplace(next_id_++, std::move(w));
+  size_t bytes = 0;
+  for (const auto& ref : messages) bytes += backlog_.read_message(ref, m);
+  lanes_.put_back(lane_key(m), messages, bytes);
 }
 
-void outbound_core::dead_letters_written(uint64_t id, const absl::Status& result, instant now) {
-  auto at = dead_letter_writes_.find(id);
-  if (at == dead_letter_writes_.end()) return;
-  spool_failed_ = !result.ok();
-  if (spool_failed_) {
-    note_error(std::string(result.message()), now);
-    at->second.waiting = true;
-    at->second.due = now.at + retry_max(options_.rule);
-  } else {
-    counters_.dead_letters += at->second.messages.size();
-    for (const auto& m : at->second.messages) finish(m);
-    dead_letter_writes_.erase(at);
-  }
-  wake(now);
-  remove_finished();
+void outbound_core::end_request(uint64_t id, instant now) {
+  lane* from = requests_.extract(id).mapped().from;
+  if (from) lanes_.answered(*from, now.at);
+}
+
+// Must precede finish(), which may free the record.
+void outbound_core::release_device(const message_ref& set_aside) {
+  device_message m;
+  backlog_.read_message(set_aside, m);
+  const auto held = aside_.release(m.client_id);
+  lanes_.put_back(lane_key(m), held.messages, held.bytes);
 }
 
 }  // namespace dunlin::rules

@@ -17,7 +17,7 @@ driver::driver(caf::local_actor* self, driver_config config)
       core_(config_.options, config_.state),
       rule_(config_.options.rule.id()),
       log_(config_.adoption == 0 ? rule_ : config_.state.source) {
-  core_.wake(now());
+  core_.hold(config_.held, now());
   run();
 }
 
@@ -68,10 +68,14 @@ void driver::on(input::entries_read& i) {
   }
 }
 
-void driver::on(const input::batch_sent& i) { core_.batch_sent(i.id, i.result, now()); }
+void driver::on(const input::batch_sent& i) {
+  if (!i.result.warning.empty())
+    log::warn("rule_warning", {{"rule", rule_}, {"warning", i.result.warning}});
+  core_.batch_sent(i.id, i.result, now());
+}
 
 void driver::on(const input::dead_letters_written& i) {
-  core_.dead_letters_written(i.id, i.result, now());
+  core_.dead_letters_written(i.count, i.result, now());
 }
 
 void driver::on(const input::wake&) {
@@ -116,8 +120,14 @@ void driver::carry_out(effect::send_batch& e) {
 }
 
 void driver::carry_out(effect::write_dead_letters& e) {
-  letters_unlogged_ += e.letters.size();
-  if (auto t = self_->clock().now(); t >= log_letters_after_ && !e.letters.empty()) {
+  dead_letter_count kept = config_.store->count_dead_letters(rule_);
+  size_t count = 0;
+  while (count < e.letters.size() && kept.has_room(core_.options().rule))
+    kept.add(e.letters[count++]);
+  if (count == 0) return core_.dead_letters_written(0, absl::OkStatus(), now());
+  e.letters.resize(count);
+  letters_unlogged_ += count;
+  if (auto t = self_->clock().now(); t >= log_letters_after_) {
     log::warn("rule_dead_letters", {{"rule", rule_},
                                     {"count", letters_unlogged_},
                                     {"code", e.letters.back().code},
@@ -126,8 +136,8 @@ void driver::carry_out(effect::write_dead_letters& e) {
     log_letters_after_ = t + log_interval;
   }
   config_.store->add_dead_letters(rule_, std::move(e.letters),
-                                  [post = poster(), id = e.id](absl::Status s) {
-                                    post(input::dead_letters_written{id, std::move(s)});
+                                  [post = poster(), count](absl::Status s) {
+                                    post(input::dead_letters_written{count, std::move(s)});
                                   });
 }
 
@@ -166,6 +176,22 @@ void driver::answer_all(ec result) {
   for (auto& [ticket, answer] : std::exchange(tickets_, {})) answer(result);
 }
 
+void driver::hold(bool held) {
+  if (std::exchange(config_.held, held) == held) return;
+  core_.hold(held, now());
+  run();
+}
+
+bool driver::skip() {
+  const bool skipped = core_.skip(now());
+  run();
+  return skipped;
+}
+
+bool driver::has_room_for_letters() const {
+  return config_.store->count_dead_letters(rule_).has_room(core_.options().rule);
+}
+
 rule_status driver::status() { return core_.status(now()); }
 
 bool driver::state_is_logged() const { return core_.state() == logged_state_ || stopping_; }
@@ -174,7 +200,9 @@ bool driver::state_is_logged() const { return core_.state() == logged_state_ || 
 void driver::log_state() {
   if (state_is_logged()) return;
   auto t = self_->clock().now();
-  const auto is_fault = [](std::string_view s) { return s == "retrying" || s == "misconfigured"; };
+  const auto is_fault = [](std::string_view s) {
+    return s == "retrying" || s == "misconfigured" || s == "blocked";
+  };
   const bool failing = is_fault(core_.state());
   if ((failing || is_fault(logged_state_)) && core_.state() != "removed" && t < log_state_after_)
     return;

@@ -40,7 +40,7 @@ struct batch_sent {
   queue_result result;
 };
 struct dead_letters_written {
-  uint64_t id;
+  size_t count;
   absl::Status result;
 };
 struct wake {};
@@ -61,6 +61,7 @@ struct driver_config {
   std::function<int64_t()> wall_ms;  // milliseconds since the epoch
   std::chrono::milliseconds stop_timeout{5000};
   uint64_t adoption = 0;  // numbers the drivers of adopted spools; 0: the rule's own
+  bool held = false;      // at first; see outbound_core::hold()
 };
 
 class driver {
@@ -79,6 +80,11 @@ class driver {
   bool done() const { return done_; }  // after stop(): the actor can quit
   void answer_all(ec result);
   rule_status status();
+  // As in outbound_core.
+  void hold(bool held);
+  bool has_more_to_send() const { return core_.has_more_to_send(); }
+  bool skip();
+  bool has_room_for_letters() const;
 
  private:
   void run();  // carries out what the core has decided

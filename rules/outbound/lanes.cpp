@@ -4,13 +4,17 @@
 
 namespace dunlin::rules {
 
-void lanes::add(uint64_t key, message_ref ref, size_t bytes, time_point now) {
+lane& lanes::lane_of(uint64_t key) {
   auto& slot = all_[key];
   if (!slot) {
     slot = std::make_unique<lane>();
     slot->key = key;
   }
-  auto& l = *slot;
+  return *slot;
+}
+
+void lanes::add(uint64_t key, message_ref ref, size_t bytes, time_point now) {
+  lane& l = lane_of(key);
   if (l.messages.empty()) l.since = now;
   l.messages.push_back(ref);
   l.bytes += bytes;
@@ -83,12 +87,32 @@ void lanes::give_back(lane& to, const std::vector<message_ref>& messages, size_t
   to.limited += static_cast<uint32_t>(messages.size());
   to.messages.insert(to.messages.begin(), messages.begin(), messages.end());
   to.bytes += bytes;
+  to.accepted = 0;
+}
+
+void lanes::put_back(uint64_t key, const std::vector<message_ref>& messages, size_t bytes) {
+  if (messages.empty()) return;
+  lane& l = lane_of(key);
+  l.messages.insert(l.messages.begin(), messages.begin(), messages.end());
+  l.bytes += bytes;
+  if (open(l) && !std::exchange(l.ready, true)) ready_.push_back(&l);
+}
+
+void lanes::accepted(lane& from) {
+  constexpr uint32_t doubles_after = 4;
+  from.failures = 0;
+  if (from.limited > 0 && ++from.accepted % doubles_after == 0)
+    from.batch_max = std::min(from.batch_max * 2, from.limited);
 }
 
 std::vector<message_ref> lanes::messages() const {
   std::vector<message_ref> all;
   for (const auto& [key, l] : all_) all.insert(all.end(), l->messages.begin(), l->messages.end());
   return all;
+}
+
+bool lanes::empty() const {
+  return std::ranges::all_of(all_, [](const auto& l) { return l.second->messages.empty(); });
 }
 
 lanes::time_point lanes::due() const {

@@ -20,6 +20,7 @@
 #include <deque>
 #include <memory>
 #include <unordered_map>
+#include <utility>
 #include <vector>
 
 namespace dunlin::rules {
@@ -29,6 +30,10 @@ struct message_ref {
   uint64_t slot = 0;    // of its entry
   uint32_t offset = 0;  // of its record in the entry
   uint32_t index = 0;   // 0: the entry's first message
+
+  bool is_before(const message_ref& o) const {
+    return std::pair(slot, index) < std::pair(o.slot, o.index);
+  }
 };
 
 struct lane {
@@ -40,6 +45,8 @@ struct lane {
   // After a refused batch the next `limited` messages go in batches of `batch_max`, so that the
   // message that the queue refuses is found.
   uint32_t batch_max = 0, limited = 0;
+  uint32_t failures = 0;                // of the batch that was given back, until one is accepted
+  uint32_t accepted = 0;                // batches since then
   bool waiting = false, ready = false;  // whether the lane is in the list of that name
 };
 
@@ -65,9 +72,14 @@ class lanes {
   void answered(lane& from, time_point now);
   // Puts the messages of a refused batch back to the front, to be sent in batches of half the size.
   void give_back(lane& to, const std::vector<message_ref>& messages, size_t bytes);
+  // Puts messages back to the front of their lane, ready to be sent.
+  void put_back(uint64_t key, const std::vector<message_ref>& messages, size_t bytes);
+  // The backend has accepted a batch of the lane, so limited batches grow again.
+  static void accepted(lane& from);
 
   // All that wait, in no order.
   std::vector<message_ref> messages() const;
+  bool empty() const;
 
   // When next() has a lane again; max(): not before the next add() or answered().
   time_point due() const;
@@ -81,6 +93,7 @@ class lanes {
   bool open(const lane& l) const {
     return !l.messages.empty() && !(options_.one_in_flight && l.in_flight > 0);
   }
+  lane& lane_of(uint64_t key);
   void list(lane& l);
   void drop_if_empty(lane& l);
   void prune();

@@ -19,10 +19,9 @@ struct rule_state {
   std::unique_ptr<adopted_spools> adopted;
 };
 template <class Interface>
-using impl =
-    typename Interface::template extend<caf::reacts_to<progress>, caf::reacts_to<change_rule>,
-                                        caf::reacts_to<adopt_spool>,
-                                        caf::reacts_to<hold_until_spooled>>;
+using impl = typename Interface::template extend<
+    caf::reacts_to<progress>, caf::reacts_to<change_rule>, caf::reacts_to<adopt_spool>,
+    caf::reacts_to<hold_until_spooled>, caf::reacts_to<skip_message>>;
 template <class Interface>
 using rule_ptr = told<typename impl<Interface>::template stateful_base<rule_state>>*;
 
@@ -52,6 +51,15 @@ void quit_when_done(Self self) {
   self->quit();
 }
 
+void take_turns(const rule_state& s) { s.run->hold(s.adopted->take_turns()); }
+
+absl::StatusOr<size_t> skip_oldest(const rule_state& s) {
+  if (!s.run->has_room_for_letters()) return absl::FailedPreconditionError(dead_letters_are_full);
+  const bool skipped = s.adopted->skip() || s.run->skip();
+  take_turns(s);
+  return size_t{skipped};
+}
+
 // `Message` is what the rule takes: a reference, as the handler gets it.
 template <class Interface, class Message>
 typename impl<Interface>::behavior_type rule(rule_ptr<Interface> self,
@@ -64,8 +72,13 @@ typename impl<Interface>::behavior_type rule(rule_ptr<Interface> self,
       [self](const change_rule& c) {
         self->state.run->change(c);
         self->state.adopted->change(c);
+        take_turns(self->state);
       },
-      [self](const adopt_spool& a) { self->state.adopted->adopt(a.state); },
+      [self](const adopt_spool& a) {
+        self->state.adopted->adopt(a.state);
+        take_turns(self->state);
+      },
+      [self](const skip_message& s) { s.done(skip_oldest(self->state)); },
       [self](const hold_until_spooled& h) { self->state.run->hold_until_written(h.hold); },
       [self](const stop&) {
         self->state.run->stop();
@@ -74,6 +87,7 @@ typename impl<Interface>::behavior_type rule(rule_ptr<Interface> self,
       },
       [self](const progress& p) {
         p.adoption == 0 ? self->state.run->handle(p) : self->state.adopted->handle(p);
+        if (p.adoption != 0) take_turns(self->state);
         quit_when_done(self);
       },
   };

@@ -28,6 +28,8 @@ std::string tls_hint(std::string_view text) {
   if (contains(text, "certificate verify failed"))
     return "its certificate has expired, or this node does not trust who signed it: check "
            "rocketmq.tls.ca";
+  if (is_certificate_alert(text))
+    return "it rejects this node's certificate: check rocketmq.tls.certificate";
   if (contains(text, "wrong version number")) return "it does not speak TLS: remove rocketmq.tls";
   if (contains(text, "handshake failed"))
     return "the TLS handshake failed: check rocketmq.tls and the server's certificate";
@@ -175,7 +177,8 @@ queue_result classify_transport(int grpc_code, std::string_view text, std::strin
     case 1:  // CANCELLED
       return {outcome::retry, 0, "the call to" + at + " was cancelled" + said};
     case 4:  // DEADLINE_EXCEEDED
-      return {outcome::retry, 0, "timeout waiting for" + at + said};
+      return {
+          .what = outcome::retry, .error = "timeout waiting for" + at + said, .timed_out = true};
     case 7:   // PERMISSION_DENIED
     case 16:  // UNAUTHENTICATED
       return {outcome::misconfigured, 0, "no access to" + at + said};

@@ -21,7 +21,7 @@ namespace dunlin::rules {
 struct webhook_settings {
   std::string name = {};  // of the connector
   std::string url = {};
-  std::string signing_key = {};  // decoded; empty: requests are not signed
+  std::vector<std::string> signing_keys = {};  // decoded; each signs every request
   std::vector<http_client::header> headers = {};
   size_t batch_messages_max = 1;
   std::chrono::milliseconds timeout{0};
@@ -43,6 +43,7 @@ class webhook_endpoint {
   const webhook_settings settings_;
   const std::string label_;  // for errors: the name and the host, since the URL may be secret
   std::atomic<clock::time_point> paused_until_{clock::time_point()};  // by Retry-After
+  std::atomic<uint64_t> accepted_{0};                                 // requests
   http_client::client client_;  // last: its thread uses the members above
 };
 

@@ -174,7 +174,7 @@ def test_a_hanging_endpoint_with_a_full_spool_stalls_nobody_else(make_node, hook
     await_rule(node, "up", sent=10, lag=0)
 
 
-def test_a_refused_message_is_a_dead_letter_but_refusing_all_is_a_misconfiguration(make_node, hook):
+def test_a_refused_message_is_a_dead_letter_and_refusing_all_is_a_misconfiguration(make_node, hook):
     hook.status_for = lambda items: 422 if any(m["payload"] == "bad" for m in items) else 200
     node = make_node({"connectors": [hook.connector], "rules": [rule()]})
     with Paho(node.port, "d", 5) as c:
@@ -182,8 +182,8 @@ def test_a_refused_message_is_a_dead_letter_but_refusing_all_is_a_misconfigurati
             c.publish("a/x", payload, 1)
     await_state(node, "misconfigured")
     assert [m["payload"] for m in hook.accepted["up"]] == ["1", "2"]
-    wait_until(lambda: node.api.rule("up")["deadLetters"] == 101, 30, "101 dead letters")
-    assert node.api.rule("up")["lag"] == 10
+    wait_until(lambda: node.api.rule("up")["deadLetters"] == 111, 30, "111 dead letters")
+    await_rule(node, "up", lag=0, state="misconfigured")
     assert "HTTP 422" in node.api.dead_letters("up")[0]["reason"]
 
 

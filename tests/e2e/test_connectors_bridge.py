@@ -185,7 +185,10 @@ def test_tls_a_wrong_password_and_refused_messages(make_node, make_mosquitto, tm
         assert "0x87" in reasons and "Maximum Packet Size" in reasons
         for _ in range(105):
             c.publish_soon("up/denied", "x", 1)
-        await_rule(node, "up", state="misconfigured", deadLetters=102, lag=5)
+        denied = await_rule(node, "up", state="misconfigured", deadLetters=107, lag=0)
+        assert "mqtt.username" in denied["lastError"]
+        c.publish("up/good", "4", 1)
+        await_rule(node, "up", state="running", sent=3)
 
 
 @pytest.mark.parametrize("kind", ["mosquitto", "dunlin"])
@@ -347,6 +350,10 @@ def test_a_broker_without_mqtt_5_gets_3_1_1(make_node, make_mosquitto):
         ({}, [down(topics=["a/#", "+/b"])], "rules.0.topics.1"),
         ({}, [up(remote_prefix="site7")], "rules.0.remote_prefix"),
         ({}, [down(local_prefix="$SYS/")], "rules.0.local_prefix"),
+        ({}, [up(remote_prefix="$share/g/")], "rules.0.remote_prefix"),
+        ({}, [up(remote_client_id="a"), down(remote_client_id="a")], "rules.1.remote_client_id"),
+        ({}, [up(remote_client_id="site-down"), down()], "rules.0.remote_client_id"),
+        ({"alpn": "mqtt"}, [], "connectors.0.mqtt.alpn"),
         (
             {},
             [{"id": "s", "type": "status", "connector": "remote", "clients": ["*"]}],

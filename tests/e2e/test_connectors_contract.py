@@ -1,12 +1,14 @@
 """What every connector promises, against real backends: nothing acknowledged is lost in either
 direction when the backend or the node is killed under load, a device's order holds, text stays
-text, and a dead backend stalls nobody else.
+text, and a dead backend stalls nobody else. A backlog waits for a slow receiver, keeps the rule's
+rate, and loses no message without a dead letter.
 
 E2E_OUTAGE_SECONDS (tests/long.sh connectors sets 30) is the length of an outage. Only with it
 are RocketMQ 5, and the outage of Kafka, part of the tests, since their starts take too long for
 the default round.
 """
 
+import json
 import os
 import threading
 import time
@@ -16,7 +18,7 @@ import pytest
 from kit.backends import BACKENDS, persistent_reader
 from kit.node import wait_until
 from kit.rocketmq4 import rocketmq4  # noqa: F401
-from kit.rules import await_rule
+from kit.rules import await_rule, change_rule, publish_all
 from kit.wire import Wire
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(900)]
@@ -194,3 +196,65 @@ def test_a_node_is_killed_during_a_rebalance(backend, make_cluster, start_traffi
     time.sleep(OUTAGE_S)
     dies.start()
     traffic.check()
+
+
+SOURCES = ["embedded", "kafka", "mosquitto", "rocketmq4"] + ["rocketmq"] * LONG
+
+
+def start_reading(backend, make_node, limits, **keys):
+    """A node whose rule `down` has these keys, and has taken its position in the backend."""
+    backend.node_config["rules"][1].update(keys)
+    backend.node = make_node({**backend.node_config, "limits": limits})
+    backend.await_reader()
+    return backend.node
+
+
+@pytest.mark.parametrize("backend", SOURCES, indirect=True)
+def test_a_backlog_waits_for_a_receiver_that_acknowledges_slowly(backend, make_node):
+    node = start_reading(backend, make_node, {"queue_messages_max": 40, "inflight_max": 2})
+    device = Wire.open(node.port, "slow", 4, clean=False)
+    device.subscribe("down", 1)
+    backlog, got = {b"%d" % n for n in range(200)}, set()
+    backend.put(sorted(backlog))
+    while not backlog <= got:
+        got.add(device.take(60).payload)
+        time.sleep(0.005)
+    await_rule(node, "down", lag=0, refused=0, deadLetters=0)
+
+
+@pytest.mark.parametrize("backend", SOURCES, indirect=True)
+def test_a_full_queue_makes_dead_letters_and_full_dead_letters_pause_the_rule(backend, make_node):
+    node = start_reading(backend, make_node, {"queue_messages_max": 10}, dead_letters_max=5)
+    device = Wire.open(node.port, "away", 4, clean=False)
+    device.subscribe("down", 1)
+    device.disconnect()
+    wait_until(
+        lambda: not json.loads(node.api.get("/api/v1/clients/away")[1])["connected"], 30, "offline"
+    )
+    backlog, got = {b"%d" % n for n in range(30)}, set()
+    backend.put(sorted(backlog))
+    await_rule(node, "down", state="blocked", deadLettersKept=5)
+    blocked = ("dunlin_rule_state", (("rule", "down"), ("state", "blocked")))
+    assert node.api.metrics()[blocked] == 1
+    device = Wire.open(node.port, "away", 4, clean=False)
+    got |= {device.take(60).payload for _ in range(10)}
+    assert node.api.call("POST", "/api/v1/rules/down/dead-letters/retry")[0] == 200
+    while not backlog <= got:
+        got.add(device.take(90).payload)
+    await_rule(node, "down", state="running", deadLettersKept=0)
+
+
+@pytest.mark.parametrize("backend", [*SOURCES, "webhook"], indirect=True)
+def test_a_spool_drains_in_order_at_the_given_rate_without_expired_messages(backend, make_node):
+    backend.node_config["rules"][0].update(paused=True, messages_per_second_max=20)
+    node = backend.node = make_node(backend.node_config)
+    device, backlog = Wire.open(node.port, "d", 5), [b"%d" % n for n in range(45)]
+    device.publish_acked("up/d", "stale", props={"message_expiry": 1})
+    publish_all(device, "up/d", backlog)
+    wait_until(lambda: node.api.rule("up")["oldestMs"] > 1100, 30, "the expiry")
+    began = time.monotonic()
+    change_rule(node, "up", paused=False)
+    await_rule(node, "up", sent=45, expired=1, lag=0)
+    assert time.monotonic() - began > 2
+    wait_until(lambda: len(backend.received()) >= 45, 60, "the backlog")
+    assert [payload for _, _, payload in backend.received()] == backlog

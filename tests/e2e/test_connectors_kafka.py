@@ -4,15 +4,17 @@ test_connectors_contract.py.
 
 import ctypes
 import json
+import time
 
 import pytest
+from kafka import KafkaConsumer, OffsetAndMetadata, TopicPartition
 from kafka.admin import NewPartitions
 from kafka.partitioner.default import murmur2
 
 from kit.clients import Paho, publish_properties
 from kit.kafka import PARTITIONS, PASSWORD, USER
 from kit.node import wait_until
-from kit.rules import FAST, await_rule, check, command, visible_text
+from kit.rules import FAST, await_rule, change_rule, check, command, visible_text
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(300)]
 
@@ -239,6 +241,67 @@ def test_a_new_group_of_several_nodes_reads_no_old_records(make_cluster, kafka):
         assert [m.payload for m in c.get_many(PARTITIONS, 60)] == [b"new"] * PARTITIONS
 
 
+@pytest.mark.parametrize("store", ["disk", "postgresql"])
+def test_a_rule_resumes_and_warns_when_its_offsets_are_gone_or_out_of_range(
+    make_node, make_cluster, kafka, request, store
+):
+    topic = kafka.topic()
+    group, config = f"g.{topic}", {"connectors": [kafka.connector()], "rules": [down(topic)]}
+    kafka.put(topic, [b"before the rule"], 1)
+    if store == "disk":
+        node = make_node(config)
+    else:
+        (node,) = make_cluster(1, request.getfixturevalue("database").config() | config).nodes
+    wait_until(lambda: kafka.has_positions(group), 60, "committed start positions")
+
+    def pause():
+        change_rule(node, "down", paused=True)
+        wait_until(lambda: kafka.group_state(group) == "Empty", 60, "an empty group")
+
+    with Paho(node.port, "d", 5) as c:
+        c.subscribe("cmd", 1)
+        kafka.put(topic, [b"read"], 0)
+        assert c.get(60).payload == b"read"
+        await_rule(node, "down", sent=1, lag=0)
+        pause()
+        for partition in range(PARTITIONS):
+            kafka.put(topic, [b"unread"], partition)
+        kafka.admin().delete_consumer_groups([group])
+        change_rule(node, "down", paused=False)
+        assert [m.payload for m in c.get_many(PARTITIONS, 60)] == [b"unread"] * PARTITIONS
+        assert "are gone" in await_rule(node, "down", sent=1 + PARTITIONS, lag=0)["lastError"]
+        pause()
+        other = KafkaConsumer(bootstrap_servers=kafka.address, group_id=group)
+        other.commit({TopicPartition(topic, 0): OffsetAndMetadata(1000, "", -1)})
+        other.close(autocommit=False)
+        change_rule(node, "down", paused=False)
+        assert [m.payload for m in c.get_many(2, 60)] == [b"read", b"unread"]
+    wait_until(lambda: "out of range" in node.log(), 30, "a warning")
+
+    def committed():
+        return kafka.admin().list_consumer_group_offsets(group)[TopicPartition(topic, 0)].offset
+
+    wait_until(lambda: committed() == 2, 30, "a commit of the lower offset")
+
+
+def test_the_key_is_chosen_idempotence_is_optional_and_a_stale_record_blocks_nothing(
+    make_node, kafka
+):
+    topic = kafka.topic(message_timestamp_before_max_ms="4000")
+    connector = kafka.connector(properties=["enable.idempotence=false"])
+    node = make_node(
+        {"connectors": [connector], "rules": [up(topic, record_key="topic", paused=True)]}
+    )
+    with Paho(node.port, "d", 5) as c:
+        c.publish("a/b", "stale", 1)
+        time.sleep(4.1)
+        change_rule(node, "up", paused=False)
+        await_rule(node, "up", deadLetters=1)
+        c.publish("a/b", "fresh", 1)
+    await_rule(node, "up", sent=1, lag=0)
+    assert [(r.key, r.value) for r in kafka.records(topic)] == [(b"a/b", b"fresh")]
+
+
 @pytest.fixture
 def mock_kafka():
     """librdkafka's mock cluster, which can fail single requests: its address, and
@@ -270,6 +333,21 @@ def test_a_failure_to_set_the_start_offsets_is_reported_and_retried(make_node, m
     await_rule(node, "down", state="running")
 
 
+def test_a_refused_producer_id_is_a_misconfiguration(make_node, mock_kafka):
+    address, fail_once = mock_kafka
+    for _ in range(100):
+        fail_once(22, 31)  # InitProducerId: CLUSTER_AUTHORIZATION_FAILED
+    connector = {"name": "remote", "kafka": {"bootstrap_servers": address}}
+    node = make_node({"connectors": [connector], "rules": [up("t")]})
+    with Paho(node.port, "d", 5) as c:
+        c.publish("a/x", "kept", 1)
+    assert "enable.idempotence" in await_rule(node, "up", state="misconfigured")["lastError"]
+    node.config["connectors"][0]["kafka"]["properties"] = ["enable.idempotence=false"]
+    node.config_path.write_text(json.dumps(node.config))
+    command(node, "reload")
+    await_rule(node, "up", sent=1)
+
+
 def test_a_node_stops_between_joining_the_group_and_its_first_assignment(make_node, mock_kafka):
     address, fail_once = mock_kafka
     for _ in range(100):
@@ -289,6 +367,7 @@ def test_a_node_stops_between_joining_the_group_and_its_first_assignment(make_no
         ({"properties": ["plugin.library.paths=hidden"]}, {}, "connectors.0.kafka.properties"),
         ({"properties": ["linger.ms=hidden"]}, {}, "connectors.0.kafka.properties"),
         ({"sasl": {"username": "u"}}, {}, "connectors.0.kafka.sasl.password"),
+        ({}, {"record_key": "topic", "order": "device"}, "rules.0.record_key"),
         ({}, {"queue": "^.*"}, "rules.0.queue"),
         ({}, {"format": "envelope"}, "rules.0.format"),
     ],

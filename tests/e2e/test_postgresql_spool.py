@@ -210,13 +210,10 @@ def test_dead_letters_are_one_list_for_all_nodes(database, make_cluster, backend
     )  # as by a node that has retried the same two
     assert [d["body"] for d in second.api.dead_letters("up")] == ["3", "4", "5"]
     letter = "'{up}', '{1}', '{0}', '{\"\"}', '{x}'"  # of one byte
-    for letters_max, bytes_max, expected in ((3, 10_000, "4 5 -"), (100, 2, "- -"), (100, 0, "-")):
-        database.sql(
-            f"SELECT {functions}.add_dead_letters(0, {letter}, {letters_max}, {bytes_max})"
-        )
-        assert " ".join(d.get("body") or "-" for d in second.api.dead_letters("up")) == expected
-    await_rule(second, deadLettersKept=1)
-    assert json.loads(second.api.call("DELETE", "/api/v1/rules/up/dead-letters")[1]) == {"count": 1}
+    database.sql(f"SELECT {functions}.add_dead_letters(0, {letter})")
+    assert [d.get("body") for d in second.api.dead_letters("up")] == ["3", "4", "5", None]
+    await_rule(second, deadLettersKept=4)
+    assert json.loads(second.api.call("DELETE", "/api/v1/rules/up/dead-letters")[1]) == {"count": 4}
     assert (
         database.sql(
             "SELECT bytes + next - first + (SELECT count(*) FROM dunlin.dead_letter)"

@@ -87,7 +87,8 @@ TEST(Spool, BacklogIsKnownAfterAReopenWithoutReadingIt) {
   auto s = open_at(dir / "s");
   auto state = s->attach("r");
   ASSERT_TRUE(state.ok());
-  EXPECT_EQ(state->source, source);
+  EXPECT_NE(state->source, source) << "a restored backup would repeat IDs";
+  EXPECT_EQ(state->former, (former_sources{{100, source}})) << "the backlog keeps its IDs";
   EXPECT_EQ(state->first_sequence, 4u);
   EXPECT_EQ(state->next_sequence, 10u);
   EXPECT_EQ(state->next_message, 100u);
@@ -220,37 +221,35 @@ TEST(Spool, DeadLettersAreKeptWithTheirReasonOverAReopen) {
   EXPECT_EQ((*letters)[1].record, "rec2");
 }
 
-TEST(Spool, TheOldestDeadLettersAreRemoved) {
+TEST(Spool, TwoRemovalsOfTheSameDeadLettersRemoveNoOthers) {
   temp_dir dir;
-  auto opened = spool::open({.path = dir / "s", .dead_letters_max = 4});
-  ASSERT_TRUE(opened.ok());
-  auto s = *opened;
+  auto s = open_at(dir / "s");
   ASSERT_TRUE(s->attach("r").ok());
-  for (int i = 0; i < 4; ++i) ASSERT_TRUE(bury(*s, "r", {{i, 0, "", std::to_string(i)}}).ok());
+  for (int i = 0; i < 5; ++i) ASSERT_TRUE(bury(*s, "r", {{i, 0, "", std::to_string(i)}}).ok());
   const auto counted = s->count_dead_letters("r");
-  ASSERT_TRUE(bury(*s, "r", {{4, 0, "", "4"}}).ok());  // the first one makes room
-  std::promise<absl::Status> removed;
-  s->remove_dead_letters("r", 2, counted,
-                         [&removed](absl::Status result) { removed.set_value(result); });
-  ASSERT_TRUE(removed.get_future().get().ok());
+  for (const uint64_t n : {1, 2}) {
+    std::promise<absl::Status> removed;
+    s->remove_dead_letters("r", n, counted,
+                           [&removed](absl::Status result) { removed.set_value(result); });
+    ASSERT_TRUE(removed.get_future().get().ok());
+  }
   const auto left = s->list_dead_letters("r", 10);
   ASSERT_EQ(left->size(), 3u);
   EXPECT_EQ(left->front().record, "2");
   EXPECT_EQ(s->count_dead_letters("r").messages, 3u);
 }
 
-TEST(Spool, DeadLettersAreBoundedTheOldestGoAndAreCounted) {
+TEST(Spool, CommitMarksSurviveAReopenAndBelongToOneConsumer) {
   temp_dir dir;
-  auto opened = spool::open({.path = dir / "s", .dead_letters_max = 3});
-  ASSERT_TRUE(opened.ok());
-  auto s = *opened;
-  ASSERT_TRUE(s->attach("r").ok());
-  for (int i = 0; i < 10; ++i) ASSERT_TRUE(bury(*s, "r", {{i, 0, "", std::to_string(i)}}).ok());
-  EXPECT_EQ(s->count_dead_letters("r").messages, 3u);
-  EXPECT_EQ(s->count_dead_letters("r").dropped, 7u);
-  auto letters = s->list_dead_letters("r", 10);
-  ASSERT_EQ(letters->size(), 3u);
-  EXPECT_EQ(letters->front().record, "7");
+  {
+    auto s = open_at(dir / "s");
+    s->save_marks("r", {{"0", {5, 1}}, {"1", {6, 2}}});
+    s->save_marks("r", {{"0", {7, 3}}});
+    s->save_marks("r2", {{"2", {8, 4}}});
+  }
+  auto s = open_at(dir / "s");
+  EXPECT_EQ(*s->load_marks("r"), (commit_marks{{"0", {7, 3}}, {"1", {6, 2}}}));
+  EXPECT_TRUE(s->load_marks("other")->empty());
 }
 
 }  // namespace

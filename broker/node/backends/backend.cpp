@@ -19,6 +19,7 @@
 #include "rules/connector/source.hpp"
 #include "rules/definition.hpp"
 #include "rules/rocketmq/queue.hpp"
+#include "rules/spool_messages.hpp"
 #include "runtime/spawn_function.hpp"
 
 namespace dunlin {
@@ -227,6 +228,17 @@ void backend::delete_dead_letters(const std::string& id, const letters_done& don
   const auto rule = find_rule(id);
   if (!rule.ok()) return done(rule.status());
   delete_letters(*rule, done);
+}
+
+void backend::skip_message(const std::string& id, const letters_done& done) const {
+  const auto rule = find_rule(id);
+  if (!rule.ok()) return done(rule.status());
+  if (rule->inbound)
+    return done(
+        absl::FailedPreconditionError("an inbound rule has no spool, and no message can block it"));
+  caf::anon_send(rule->status ? caf::actor_cast<caf::actor>(rule->status)
+                              : caf::actor_cast<caf::actor>(rule->outbound),
+                 rules::skip_message{done});
 }
 
 void backend::end_commands(std::chrono::steady_clock::time_point until) {

@@ -80,6 +80,8 @@ class backend {
   // `done` gets how many.
   void retry_dead_letters(const std::string& id, size_t max, letters_done done) const;
   void delete_dead_letters(const std::string& id, const letters_done& done) const;
+  // Makes a dead letter of the oldest message that keeps failing.
+  void skip_message(const std::string& id, const letters_done& done) const;
 
   static constexpr std::chrono::milliseconds describe_timeout{2000};
 

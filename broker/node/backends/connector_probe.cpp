@@ -29,7 +29,7 @@ std::string test_webhook(rules::webhook_settings settings) {
 }
 
 std::string run_connector_test(proto::Connector c, const std::vector<std::string>& topics,
-                               const std::string& node) {
+                               const std::string& node, const std::string& client_id) {
   if (c.has_rocketmq()) {
     c.mutable_rocketmq()->set_request_timeout_ms(
         std::min<uint32_t>(c.rocketmq().request_timeout_ms(), connector_test_timeout_max.count()));
@@ -46,7 +46,7 @@ std::string run_connector_test(proto::Connector c, const std::vector<std::string
                 [&](const auto& s) { return rules::test_kafka(s, topics); });
   if (c.has_mqtt())
     return with(configuration::bridge_settings_of(c),
-                [&](const auto& s) { return bridge::test(s, node); });
+                [&](const auto& s) { return bridge::test(s, node, client_id); });
   return with(configuration::webhook_settings_of(c), test_webhook);
 }
 
@@ -58,14 +58,20 @@ void test_connector(const proto::Config& config, const std::vector<rules::runnin
   const proto::Connector* c = configuration::find_connector(config, name);
   if (c == nullptr) return done(absl::NotFoundError("there is no connector \"" + name + '"'));
   std::set<std::string> topics;
-  for (const auto& r : rules)
-    if (!r.removed && r.config.connector() == name) topics.insert(r.config.queue());
+  std::string client_id;
+  for (const auto& r : rules) {
+    if (r.removed || r.config.connector() != name) continue;
+    topics.insert(r.config.queue());
+    // A test would disconnect a rule that runs, and end the session of an inbound one.
+    if (r.outbound && r.config.paused() && client_id.empty())
+      client_id = r.config.remote_client_id();
+  }
   if (++connector_tests > connector_tests_max) {
     --connector_tests;
     return done(absl::UnavailableError("4 connector tests are running already"));
   }
-  std::thread([c = *c, topics, node = config.node().name(), done = std::move(done)] {
-    std::string error = run_connector_test(c, {topics.begin(), topics.end()}, node);
+  std::thread([c = *c, topics, client_id, node = config.node().name(), done = std::move(done)] {
+    std::string error = run_connector_test(c, {topics.begin(), topics.end()}, node, client_id);
     --connector_tests;
     done(std::move(error));
   }).detach();

@@ -14,8 +14,12 @@ namespace {
 std::string connector_fingerprint(const proto::Connector& c) {
   std::string hashes = crypto::sha256(c.SerializeAsString());
   const auto& w = c.webhook();
-  std::vector<std::string> files{w.url_file(), w.secret_file(), w.headers_file(),
-                                 c.kafka().sasl().password_file(), c.mqtt().password_file()};
+  std::vector<std::string> files{w.url_file(),
+                                 w.secret_file(),
+                                 w.previous_secret_file(),
+                                 w.headers_file(),
+                                 c.kafka().sasl().password_file(),
+                                 c.mqtt().password_file()};
   const auto add = [&](const auto& tls) {
     files.insert(files.end(), {tls.ca(), tls.certificate(), tls.key()});
   };
@@ -96,7 +100,9 @@ std::shared_ptr<rules::message_queue> connector_set::make_queue(const connector&
                                                                 const proto::Rule& r,
                                                                 const host& h) {
   const bool inbound = r.type() == proto::Rule::INBOUND, events = r.type() == proto::Rule::STATUS;
-  if (c.kafka) return inbound ? c.kafka->receiver(r.queue(), r.group()) : c.kafka->sender(events);
+  if (c.kafka)
+    return inbound ? c.kafka->receiver(r.queue(), r.group())
+                   : c.kafka->sender(events, r.record_key());
   if (c.remoting)
     return inbound ? c.remoting->receiver(r.queue(), r.group(), h.node)
                    : c.remoting->sender(r.order() == proto::Rule::DEVICE);
@@ -113,6 +119,9 @@ std::shared_ptr<rules::message_queue> connector_set::queue_for(const proto::Rule
   if (c.rocketmq) return c.rocketmq;
   proto::Rule keys = r;
   keys.clear_paused();
+  keys.clear_messages_per_second_max();
+  keys.clear_dead_letters_max();
+  keys.clear_dead_letter_bytes_max();
   rule_queue& known = c.queues[r.id()];
   if (std::string made_for = keys.SerializeAsString(); made_for != known.made_for)
     known = {std::move(made_for), make_queue(c, r, h)};

@@ -298,7 +298,7 @@ void write_rules(text_writer& w, const std::vector<rules::rule_status>& all) {
   w.family("dunlin_rule_state", gauge, "1 for the current state of a rule.");
   for (const auto& r : all)
     for (const char* s : {"running", "retrying", "misconfigured", "paused", "draining", "removed",
-                          "stopped", "unresponsive", "standby"})
+                          "stopped", "unresponsive", "standby", "blocked"})
       w.sample({{"rule", r.id}, {"state", s}}, static_cast<int64_t>(r.state == s));
 }
 

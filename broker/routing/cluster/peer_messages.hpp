@@ -26,12 +26,13 @@ namespace dunlin {
 // Messages for the receivers on the other node.
 struct forward {
   uint32_t part = 0;
-  std::string records;            // core::append_forwarded
-  std::vector<uint64_t> batches;  // their numbers come back in `forwarded`
-  std::vector<uint32_t> counts;   // how many records each has
-  bool copies = false;            // of retained messages, for the other node's store alone
-  uint32_t retained = 0;          // how many of the messages are
-  bool promised = false;          // some have QoS 1 or 2
+  std::string records;                  // core::append_forwarded
+  std::vector<uint64_t> batches;        // their numbers come back in `forwarded`
+  std::vector<uint32_t> counts;         // how many records each has
+  bool copies = false;                  // of retained messages, for the other node's store alone
+  uint32_t retained = 0;                // how many of the messages are
+  bool promised = false;                // some have QoS 1 or 2
+  std::vector<uint64_t> reported = {};  // the batches of inbound rules
 };
 // The other node has the messages of these batches, but for those that are refused.
 struct forwarded {

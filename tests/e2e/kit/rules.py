@@ -2,8 +2,10 @@
 
 import json
 import subprocess
+from collections.abc import Sequence
 
-from kit.node import wait_until
+from kit.node import Dunlin, wait_until
+from kit.wire import Wire
 
 FAST = {"retry_min_ms": 20, "retry_max_ms": 300}
 
@@ -16,6 +18,22 @@ def await_rule(node, rule_id, seconds=60, **fields):
         return rule if fields.items() <= rule.items() else None
 
     return wait_until(now, seconds, lambda: f"{fields} in {node.api.rule(rule_id)}")
+
+
+def publish_all(client: Wire, topic: str, payloads: Sequence[str | bytes]) -> None:
+    """With QoS 1, a hundred at a time."""
+    for at in range(0, len(payloads), 100):
+        pids = [client.publish(topic, payload, 1) for payload in payloads[at : at + 100]]
+        assert all(client.expect("puback", 60).reason < 0x80 for _ in pids)
+
+
+def change_rule(node: Dunlin, rule_id: str, **keys: object) -> None:
+    """In the node's configuration file, with a reload."""
+    config = json.loads(node.config_path.read_text())
+    for rules in (config["rules"], node.config["rules"]):
+        next(r for r in rules if r["id"] == rule_id).update(keys)
+    node.config_path.write_text(json.dumps(config))
+    command(node, "reload")
 
 
 def command(node, *words, code=0):

@@ -115,6 +115,7 @@ void tables::append_to_groups(const inbox::append_request& r, inbox::append_resu
     for (const inbox::queue_change* c : all) bytes += c->pack.size();
     const bool fits = group->messages + all.size() <= r.limits.messages_max &&
                       bytes <= std::min(r.limits.bytes_max, room_.offline);
+    const uint64_t before = group->at.next;
     for (const inbox::queue_change* c : all) {
       if (fits)
         push(*group, {1, c->expires_ms, c->pack});
@@ -122,6 +123,7 @@ void tables::append_to_groups(const inbox::append_request& r, inbox::append_resu
         append_to_full(*group, {.pack = c->pack, .count = 1, .expires_ms = c->expires_ms}, r.limits,
                        result);
     }
+    if (!fits) result.short_of_room.emplace_back(group->queue, group->at.next - before);
   }
 }
 
@@ -135,6 +137,7 @@ inbox::append_result tables::append(int32_t n, const inbox::append_request& r) {
     if (!s || (!s->stored && c.count > 0)) continue;
     const bool fits = append_if_it_fits(*s, c, r.limits);
     const uint32_t taken = fits ? c.count : append_to_full(*s, c, r.limits, result);
+    if (!fits) result.short_of_room.emplace_back(s->queue, taken);
     if (taken == 0 || s->node == 0) continue;
     result.owned.push_back({i, taken, s->at.next, s->node, s->claim});
     if (s->node == n) continue;
@@ -263,6 +266,21 @@ std::vector<int64_t> tables::claim_delayed(int32_t n, const std::vector<int64_t>
     ids.push_back(at->second);
   }
   return ids;
+}
+
+std::vector<inbox::long_queue> tables::find_long_queues(const std::vector<key>& ids,
+                                                        const inbox::queue_limits& l) const {
+  std::vector<inbox::long_queue> found;
+  for (size_t i = 0; i < ids.size(); ++i) {
+    const auto at = sessions_.find(ids[i]);
+    if (at == sessions_.end()) continue;
+    const session& s = at->second;
+    if ((s.node != 0 || s.is_group) &&
+        (s.messages > l.messages_max / 2 || s.bytes > l.bytes_max / 2) &&
+        !(l.drops_oldest && s.messages >= l.messages_max))
+      found.push_back({i, s.at.next - s.messages});
+  }
+  return found;
 }
 
 std::vector<std::string> tables::load_delayed(const std::vector<int64_t>& ids) const {

@@ -57,6 +57,8 @@ class tables {
             const std::vector<inbox::delayed_row>& delayed);
   inbox::retained_page load_retained(int32_t n, int64_t after_version) const;
   std::vector<int64_t> claim_delayed(int32_t n, const std::vector<int64_t>& published, bool more);
+  std::vector<inbox::long_queue> find_long_queues(const std::vector<key>& ids,
+                                                  const inbox::queue_limits& l) const;
   std::vector<std::string> load_delayed(const std::vector<int64_t>& ids) const;
 
   // Empty if each session's counters agree with its chunks, and every chunk has a session.

@@ -18,6 +18,7 @@ using namespace std::chrono_literals;
 struct ingress_log {
   std::vector<inject> got;
   std::vector<caf::typed_response_promise<injected>> open;
+  bool pauses = false;  // it keeps inject::pause
 };
 
 // Answers the request that waits longest when it is sent an `injected`.
@@ -28,6 +29,7 @@ held_ingress_actor::behavior_type held_ingress(held_ingress_actor::pointer self,
   return {
       [self, log](const inject& i) {
         log->got.push_back(i);
+        if (!log->pauses) log->got.back().pause.reset();
         return log->open.emplace_back(self->make_response_promise<injected>());
       },
       [log](const injected& answer) {
@@ -210,6 +212,53 @@ TEST_F(InboundTest, RefusedTooOftenIsADeadLetter) {
   sched_.run();
   EXPECT_EQ(store_->count_dead_letters("in").messages, 1u);
   EXPECT_EQ(acked(), list{"1"});
+}
+
+TEST_F(InboundTest, WhatSomeTookIsAcknowledgedAndWhatAllRefusedIsADeadLetter) {
+  start();
+  give({message("1"), message("2")});
+  answer({injection::partial, injection::rejected});
+  EXPECT_EQ(acked().front(), "1");
+  settle_spool();
+  EXPECT_EQ(acked(), (list{"1", "2"}));
+  EXPECT_TRUE(queue_->nacks.empty());
+  EXPECT_EQ(store_->count_dead_letters("in").messages, 1u);
+  EXPECT_EQ(status().refused, 2u);
+}
+
+TEST_F(InboundTest, AcknowledgesButReceivesNothingWhileTheBrokerKeepsThePause) {
+  rule_.set_in_flight_max(4);
+  log_->pauses = true;
+  start();
+  give({message("1")});
+  answer({injection::met});
+  EXPECT_EQ(acked(), list{"1"});
+  EXPECT_EQ(queue_->waiting(), 0u);
+  log_->got.clear();
+  sched_.run();
+  EXPECT_EQ(queue_->waiting(), 1u);
+}
+
+TEST_F(InboundTest, WithFullDeadLettersItGivesTheMessageBackAndWaitsForRoom) {
+  rule_.set_in_flight_max(4);
+  rule_.set_dead_letters_max(1);
+  start();
+  give({message("1"), message("2")});
+  answer({injection::rejected, injection::rejected});
+  settle_spool();
+  EXPECT_EQ(acked(), list{"1"});
+  ASSERT_EQ(queue_->nacks.size(), 1u);
+  sched_.advance_time(5s);
+  sched_.run();
+  EXPECT_EQ(status().state, "blocked");
+  EXPECT_EQ(queue_->waiting(), 0u);
+  store_->remove_dead_letters("in", 1, store_->count_dead_letters("in"),
+                              [](const absl::Status&) {});
+  settle_spool();
+  sched_.advance_time(1s);
+  sched_.run();
+  EXPECT_EQ(status().state, "running");
+  EXPECT_EQ(queue_->waiting(), 1u);
 }
 
 TEST_F(InboundTest, NoReceiverIsAcknowledgedWhenTheRuleSaysSo) {

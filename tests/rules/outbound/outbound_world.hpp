@@ -2,6 +2,7 @@
 // the test answers for, a clock that it moves.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <string>
 #include <utility>
@@ -87,6 +88,23 @@ class outbound_world {
     return batch;
   }
 
+  // Lets `backend` answer every batch, for so long. Returns the number of requests.
+  int serve(std::chrono::milliseconds time,
+            const std::function<queue_result(const std::vector<queue_message>&)>& backend) {
+    int requests = 0;
+    for (const auto until = now.at + time; now.at < until; advance(std::chrono::milliseconds(10))) {
+      for (auto& [id, batch] : std::exchange(flying, {})) {
+        const queue_result result = backend(batch);
+        if (result.what == outcome::ok) sent.insert(sent.end(), batch.begin(), batch.end());
+        for (const size_t index : result.delivered) sent.push_back(batch[index]);
+        core.batch_sent(id, result, now);
+        settle();
+        ++requests;
+      }
+    }
+    return requests;
+  }
+
   // The queue has the oldest batch, but its replicas do not.
   void answer_stored() {
     const auto id = flying.at(0).first;
@@ -119,6 +137,7 @@ class outbound_world {
   std::map<uint64_t, ec> answers;  // by ticket
   uint64_t ticket = 0;
   int reads = 0;
+  size_t dead_max = SIZE_MAX;
   bool disk_fails = false;
 
  private:
@@ -147,8 +166,9 @@ class outbound_world {
   }
   void on(effect::send_batch& e) { flying.emplace_back(e.id, std::move(e.batch)); }
   void on(effect::write_dead_letters& e) {
+    e.letters.resize(std::min(e.letters.size(), dead_max - dead.size()));
     if (!disk_fails) dead.insert(dead.end(), e.letters.begin(), e.letters.end());
-    core.dead_letters_written(e.id, disk_result(), now);
+    core.dead_letters_written(e.letters.size(), disk_result(), now);
   }
   void on(effect::answer& e) {
     for (auto t : e.tickets) answers[t] = e.result;

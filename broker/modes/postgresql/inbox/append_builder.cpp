@@ -64,6 +64,14 @@ void append_builder::add_to_group(const key& id, int64_t queue, const core::deli
                                   std::optional<int64_t> affinity) {
   request_.groups.push_back({.id = id, .queue = queue, .affinity = affinity});
   pack(request_.groups.back(), d, false);
+  ++group_counts_[queue];
+}
+
+uint32_t append_builder::count_of(int64_t queue) const {
+  if (const auto at = index_.find(queue); at != index_.end())
+    return request_.queues[at->second].count;
+  const auto group = group_counts_.find(queue);
+  return group == group_counts_.end() ? 0 : group->second;
 }
 
 void append_builder::set_progress(const key& id, int64_t queue, const progress& done) {

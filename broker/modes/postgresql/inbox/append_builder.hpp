@@ -29,6 +29,7 @@ class append_builder {
   // The last change of a receipt counts.
   void set_receipt(int64_t queue, uint16_t packet_id, const std::optional<key>& through);
 
+  uint32_t count_of(int64_t queue) const;  // its messages so far
   const std::vector<queue_change>& queues() const { return request_.queues; }
   size_t rows() const { return request_.queues.size() + request_.groups.size(); }
   size_t bytes() const { return bytes_; }
@@ -43,6 +44,7 @@ class append_builder {
   const int64_t offset_ms_;
   append_request request_;
   absl::flat_hash_map<int64_t, size_t> index_;  // in request_.queues, by queue
+  absl::flat_hash_map<int64_t, uint32_t> group_counts_;
   absl::flat_hash_map<std::pair<int64_t, uint16_t>, std::optional<key>> receipts_;
   absl::flat_hash_map<const mqtt::message*, uint32_t> bodies_;
   size_t bytes_ = 0;

@@ -128,7 +128,12 @@ class containing_store final : public Store {
             [r, shared_done](Store& s, const omitted_parts& omitted) {
               uint64_t dropped = 0;
               auto rest = omitted.empty() ? r : without(*r, omitted, dropped);
-              s.append(std::move(rest), [shared_done, dropped](append_result result) {
+              s.append(std::move(rest), [r, omitted, shared_done, dropped](append_result result) {
+                size_t part = 0;
+                if (dropped > 0)
+                  for (const auto* changes : {&r->queues, &r->groups})
+                    for (const queue_change& c : *changes)
+                      if (omitted.contains(part++)) result.short_of_room.emplace_back(c.queue, 0);
                 result.for_failed_sessions = dropped;
                 (*shared_done)(std::move(result));
               });

@@ -7,6 +7,7 @@
 
 #include "base/bytes.hpp"
 #include "base/wall_clock.hpp"
+#include "broker/modes/postgresql/inbox/columns.hpp"
 #include "broker/modes/postgresql/inbox/containing_store.hpp"
 #include "broker/mqtt/topic.hpp"
 
@@ -26,34 +27,6 @@ constexpr int32_t retained_page_rows = 5000, retained_page_bytes = 4 << 20;
 
 int32_t encode_options(const mqtt::subscription_options& o) {
   return o.qos | (o.no_local ? 4 : 0) | (o.retain_as_published ? 8 : 0) | o.retain_handling << 4;
-}
-
-// One array parameter from a member of each element. An empty `Optional` text becomes NULL.
-template <class T, bool Optional = false, class Range, class Get>
-array<T> column(const Range& all, const Get& get) {
-  array<T> values;
-  for (const auto& element : all) {
-    decltype(auto) value = std::invoke(get, element);
-    if constexpr (!std::is_same_v<T, bytea>)
-      values.push_back(static_cast<T>(value));
-    else if (Optional && value.empty())
-      values.push_null();
-    else
-      values.push_back(std::string_view(value));
-  }
-  return values;
-}
-
-template <class T>
-array<T> column(const std::vector<T>& all) {
-  return column<T>(all, std::identity());
-}
-
-template <class T, class Element>
-array<T> nullable_column(const std::vector<Element>& all, std::optional<T> Element::*member) {
-  array<T> values;
-  for (const Element& e : all) e.*member ? values.push_back(*(e.*member)) : values.push_null();
-  return values;
 }
 
 // The result of a write: big-endian numbers, one after the other.
@@ -138,6 +111,10 @@ append_result to_append_result(result_reader& in) {
     const int32_t owner = in.int32();
     r.mail.emplace_back(owner, in.int64());
   }
+  for (int32_t left = in.int32(); left > 0; --left) {
+    const int64_t queue = in.int64();
+    r.short_of_room.emplace_back(queue, in.int32());
+  }
   while (!in.at_end())
     r.owned.push_back({static_cast<size_t>(in.int32() - 1), static_cast<uint32_t>(in.int32()),
                        static_cast<uint64_t>(in.int64()), in.int32(), in.int64()});
@@ -196,6 +173,8 @@ class postgresql_store : public shared_store {
   void claim_delayed(std::vector<int64_t> published, bool more,
                      reply<std::vector<int64_t>> done) override;
   void load_delayed(std::vector<int64_t> ids, reply<std::vector<std::string>> done) override;
+  void find_long_queues(std::vector<key> ids, queue_limits l,
+                        reply<std::vector<long_queue>> done) override;
 
  private:
   postgresql::lane& match_reader() { return db_.reader(0); }
@@ -453,6 +432,20 @@ void postgresql_store::load_delayed(std::vector<int64_t> ids,
     return messages;
   };
   db_.kept().read("load_delayed", parameters(column(ids)), decoded_read(std::move(done), decode));
+}
+
+void postgresql_store::find_long_queues(std::vector<key> ids, queue_limits l,
+                                        reply<std::vector<long_queue>> done) {
+  const auto decode = [](const rows& all) {
+    std::vector<long_queue> found;
+    for (const row r : all)
+      found.push_back({static_cast<size_t>(r[0].int32() - 1), unsigned_of(r[1])});
+    return found;
+  };
+  session_reader().read(
+      "find_long_queues",
+      parameters(column(ids), as_limit(l.messages_max), as_limit(l.bytes_max), l.drops_oldest),
+      decoded_read(std::move(done), decode));
 }
 
 }  // namespace

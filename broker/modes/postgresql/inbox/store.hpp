@@ -190,6 +190,11 @@ struct append_request {
   std::vector<int64_t> read_mail = {};  // is deleted
   queue_limits limits = {};
 };
+// A connected session or a group that is over half of a limit.
+struct long_queue {
+  size_t index = 0;      // in the request
+  uint64_t removed = 0;  // rises as its messages are acknowledged
+};
 struct append_result {
   struct appended {
     size_t index = 0;  // in `queues`
@@ -206,6 +211,8 @@ struct append_result {
     std::string client_id = {};
   } losers = {};
   uint64_t for_failed_sessions = 0;  // messages that were left out
+  // Queues that had no room for all their messages, and how many of the first ones they took.
+  std::vector<std::pair<int64_t, uint32_t>> short_of_room = {};
   // Queues that have taken messages and are over half of a limit, while their clients have
   // acknowledged something within queue_limits::grace_ms.
   std::vector<int64_t> crowded = {};
@@ -350,6 +357,9 @@ class shared_store {
   virtual void claim_delayed(std::vector<int64_t> published, bool more,
                              reply<std::vector<int64_t>> done) = 0;
   virtual void load_delayed(std::vector<int64_t> ids, reply<std::vector<std::string>> done) = 0;
+
+  virtual void find_long_queues(std::vector<key> ids, queue_limits limits,
+                                reply<std::vector<long_queue>> done) = 0;
 };
 
 }  // namespace dunlin::inbox

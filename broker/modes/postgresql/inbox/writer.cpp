@@ -140,8 +140,11 @@ bool writer::add_item(job& j, append_builder& b, const slice_end& end) {
   if (all.empty() && item.for_inboxes) drops_.count_unmatched(item, j.batch.from);
   if (!std::exchange(j.is_admitted, true) && !all.empty() && item.is_awaited()) {
     const bool refused = co_.store().is_full();
-    j.response.refusals.push_back(
-        {item.slot, refused ? mqtt::reason::quota_exceeded : mqtt::reason::success});
+    if (!j.batch.from.report)
+      j.response.refusals.push_back(
+          {item.slot, refused ? mqtt::reason::quota_exceeded : mqtt::reason::success});
+    else if (refused)
+      j.batch.from.report->note(item.slot, false);
     if (refused) {
       co_.home().count().published.add();
       co_.home().count().refused.add();
@@ -171,11 +174,15 @@ bool writer::add_item(job& j, append_builder& b, const slice_end& end) {
                             [](const subscriber& i) { return i.wants.options.no_local; }) &&
         s.id == postgresql::key_of(j.batch.from.client_id.view());
     const core::delivery d = merge_subscriptions(item.msg, session, is_publisher);
+    const uint32_t before = j.batch.from.report ? b.count_of(s.queue) : 0;
     if (d.qos > 0 && s.group.empty()) b.add(s.id, s.queue, d, all.size());
     // The shards serve the groups that were not in the routes when the message was published.
     if (!s.group.empty() && item.for_inboxes && j.batch.routes &&
         j.batch.routes->has_group(s.group))
       b.add_to_group(s.id, s.queue, d, affinity_of(co_.node(), s.group, item, j.batch.from));
+    if (j.batch.from.report && b.count_of(s.queue) > before)
+      placed_.push_back(
+          {j.batch.from.report, item.slot, s.id, s.queue, before, item.msg->footprint()});
     if (j.subscriber < all.size() && end.is_reached(b)) {
       if (from) b.set_receipt(from->queue, item.qos2_id, s.id);
       return false;
@@ -225,6 +232,7 @@ void writer::send_append() {
   auto committed = [this, request, jobs = std::move(complete)](const append_result& r) mutable {
     appending_ = false;
     appended(*request, r);
+    if (!placed_.empty()) reports_.appended(std::exchange(placed_, {}), r, request->limits);
     if (!r.crowded.empty()) throttle(jobs, r.crowded);
     finish(std::move(jobs));
   };

@@ -21,6 +21,7 @@
 #include "broker/modes/postgresql/inbox/drops.hpp"
 #include "broker/modes/postgresql/inbox/matcher.hpp"
 #include "broker/modes/postgresql/inbox/progress_buffer.hpp"
+#include "broker/modes/postgresql/inbox/rule_reports.hpp"
 
 namespace dunlin::inbox {
 
@@ -105,6 +106,8 @@ class writer {
   uint64_t next_batch_ms_ = 0;
   absl::flat_hash_map<std::string, publisher, core::text_hash, core::text_equal> publishers_;
   progress_buffer progress_;
+  rule_reports reports_{co_};
+  std::vector<rule_reports::placement> placed_;  // in the append that is being built or sent
   std::vector<std::function<void()>> await_progress_;
   std::vector<int64_t> read_mail_;
 };

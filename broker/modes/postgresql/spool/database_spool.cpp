@@ -177,8 +177,7 @@ void database_spool::survey(std::function<void(absl::StatusOr<totals>)> answer) 
     std::unique_lock lock(mutex_);
     for (const postgresql::row r : *rows) {
       const std::string rule(r[0].bytes());
-      letter_counts_[rule] = {unsigned_of(r[1]), unsigned_of(r[2]), unsigned_of(r[3]),
-                              unsigned_of(r[4])};
+      letter_counts_[rule] = {unsigned_of(r[1]), unsigned_of(r[2]), unsigned_of(r[4])};
       if (r[5].is_null()) continue;
       rules::spool_state& s = unsent[rule];
       s.messages = unsigned_of(r[5]);
@@ -246,19 +245,16 @@ void database_spool::send_letters() {
       records.push_back(std::string_view(l.record));
     }
   }
-  const rules::spool_options limits{};
-  change_letters(
-      "add_dead_letters",
-      parameters(std::move(rule_ids), std::move(times), std::move(codes), std::move(reasons),
-                 std::move(records), static_cast<int64_t>(limits.dead_letters_max),
-                 static_cast<int64_t>(limits.dead_letter_bytes_max)),
-      [this, answers = std::move(answers)](const absl::Status& result) {
-        for (const done& answer : answers) answer(result);
-        std::unique_lock again(mutex_);
-        writes_letters_ = false;
-        again.unlock();
-        send_letters();
-      });
+  change_letters("add_dead_letters",
+                 parameters(std::move(rule_ids), std::move(times), std::move(codes),
+                            std::move(reasons), std::move(records)),
+                 [this, answers = std::move(answers)](const absl::Status& result) {
+                   for (const done& answer : answers) answer(result);
+                   std::unique_lock again(mutex_);
+                   writes_letters_ = false;
+                   again.unlock();
+                   send_letters();
+                 });
 }
 
 void database_spool::remove_dead_letters(const std::string& rule, uint64_t n,
@@ -295,6 +291,53 @@ absl::StatusOr<std::vector<rules::dead_letter>> database_spool::list_dead_letter
     letters.push_back(
         {r[2].int64(), r[3].int32(), std::string(r[4].bytes()), std::string(r[5].bytes())});
   return letters;
+}
+
+// -- commit marks ---------------------------------------------------------------------------------
+
+absl::StatusOr<rules::commit_marks> database_spool::load_marks(const std::string& consumer) const {
+  const auto rows = await_database<postgresql::rows>(db_, [&](auto answer) {
+    db_.kept().read("load_commit_marks", parameters(text{consumer}), std::move(answer));
+  });
+  if (!rows.ok()) return rows.status();
+  rules::commit_marks all;
+  for (const postgresql::row r : *rows)
+    all[std::string(r[0].bytes())] = {r[1].int64(), r[2].int64()};
+  return all;
+}
+
+void database_spool::save_marks(const std::string& consumer, rules::commit_marks changed) {
+  {
+    const std::lock_guard lock(mutex_);
+    for (const auto& [partition, mark] : changed) marks_[consumer][partition] = mark;
+  }
+  send_marks();
+}
+
+void database_spool::send_marks() {
+  std::unique_lock lock(mutex_);
+  if (writes_marks_ || marks_.empty()) return;
+  writes_marks_ = true;
+  const auto all = std::exchange(marks_, {});
+  lock.unlock();
+  array<text> consumers, partitions;
+  array<int64_t> times, positions;
+  for (const auto& [consumer, marks] : all)
+    for (const auto& [partition, mark] : marks) {
+      consumers.push_back(std::string_view(consumer));
+      partitions.push_back(std::string_view(partition));
+      times.push_back(mark.time_ms);
+      positions.push_back(mark.position);
+    }
+  db_.kept().write("save_commit_marks",
+                   parameters(std::move(consumers), std::move(partitions), std::move(times),
+                              std::move(positions)),
+                   [this](const absl::StatusOr<std::string>&) {
+                     std::unique_lock again(mutex_);
+                     writes_marks_ = false;
+                     again.unlock();
+                     send_marks();
+                   });
 }
 
 }  // namespace dunlin::spool

@@ -51,6 +51,9 @@ class database_spool final : public rules::spool {
   absl::StatusOr<std::vector<rules::dead_letter>> list_dead_letters(const std::string& rule,
                                                                     size_t max) const override;
 
+  absl::StatusOr<rules::commit_marks> load_marks(const std::string& consumer) const override;
+  void save_marks(const std::string& consumer, rules::commit_marks changed) override;
+
   // Updates the counts of dead letters, and reports what no live node sends.
   void survey(std::function<void(absl::StatusOr<totals>)> answer);
   // What abandoned() shows from now on.
@@ -76,6 +79,7 @@ class database_spool final : public rules::spool {
   void send_entries();
   postgresql::parameters encode_write(const std::vector<pending_entry>& batch);
   void send_letters();
+  void send_marks();
   void change_letters(std::string_view function, postgresql::parameters arguments, done answer);
 
   postgresql::database& db_;
@@ -85,7 +89,8 @@ class database_spool final : public rules::spool {
   std::deque<pending_entry> entries_;
   std::map<int64_t, uint64_t> removals_;  // by source
   std::deque<pending_letters> letters_;
-  bool writes_entries_ = false, writes_letters_ = false;
+  std::map<std::string, rules::commit_marks> marks_;  // unwritten ones, by consumer
+  bool writes_entries_ = false, writes_letters_ = false, writes_marks_ = false;
   std::map<std::string, rules::dead_letter_count> letter_counts_;
   totals abandoned_;
 };

@@ -103,7 +103,8 @@ END $$;
 --
 -- Returns the expired and the dropped messages; how many clients have lost some, and of the last one
 -- whether it is connected and its ID; the number of crowded queues, and these; the number of
--- mails, and the node and id of each; then for each queue with an owner that has taken messages:
+-- mails, and the node and id of each; the number of queues that lacked room, and each with the number
+-- of messages that it took; then for each queue with an owner that has taken messages:
 -- element, how many, `next`, owner and claim.
 CREATE FUNCTION append(n int, ids uuid[], queues bigint[], counts int[], exempts int[],
                        packs bytea[], sizes int[], body_numbers int[], bodies bytea[],
@@ -120,6 +121,7 @@ SET enable_mergejoin = off SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
   counted text; owned bytea; overflows int[]; i int; o record; r record;
   expired bigint := 0; dropped bigint := 0; crowded bytea; mails bytea; body_ids bigint[];
+  short bytea := '';
   elements int[] := ARRAY(SELECT generate_series(1, cardinality(ids)));
   rooms queue_room := room_of_queues(total_bytes_max, incoming_bytes);
   connected_max bigint := least(bytes_max, rooms.connected);
@@ -185,6 +187,7 @@ BEGIN
       losers := losers + 1;
       loser := int4send((o.node IS NOT NULL)::int) || int4send(length(o.client_id)) || o.client_id;
     END IF;
+    short := short || int8send(queues[i]) || int4send(r.taken);
     CONTINUE WHEN r.taken = 0 OR o.node IS NULL;
     owned := coalesce(owned, '') || int4send(i) || int4send(r.taken) || int8send(r.last)
       || int4send(o.node) || int8send(o.claim);
@@ -199,6 +202,7 @@ BEGIN
                           messages_max, bytes_max, rooms, drops_oldest);
     expired := expired + r.expired;
     dropped := dropped + r.dropped;
+    short := short || r.short;
   END IF;
 
   IF cardinality(receipt_queues) > 0 THEN
@@ -213,7 +217,7 @@ BEGIN
   RETURN int8send(expired) || int8send(dropped) || int4send(losers) || loser
     || int4send(coalesce(length(crowded), 0) / 8)
     || coalesce(crowded, '') || int4send(coalesce(length(mails), 0) / 12) || coalesce(mails, '')
-    || coalesce(owned, '');
+    || int4send(length(short) / 12) || short || coalesce(owned, '');
 END $$;
 
 -- Everything that a node waits for, by kind: its mail ('w', 'r', 'f'), the chunks

@@ -4,11 +4,11 @@
 CREATE FUNCTION append_to_groups(ids uuid[], queues bigint[], packs bytea[], expiries bigint[],
                                  affinities bigint[], messages_max bigint, bytes_max bigint,
                                  rooms queue_room, drops_oldest bool, OUT expired bigint,
-                                 OUT dropped bigint)
+                                 OUT dropped bigint, OUT short bytea)
 LANGUAGE plpgsql AS $$
-DECLARE g record; r record; base bigint;
+DECLARE g record; r record; base bigint; took int;
 BEGIN
-  expired := 0; dropped := 0;
+  expired := 0; dropped := 0; short := '';
   FOR g IN SELECT u.id, u.queue, array_agg(u.pack ORDER BY u.at) AS packs,
       array_agg(u.expires_ms ORDER BY u.at) AS expiries,
       array_agg(u.affinity ORDER BY u.at) AS affinities, count(*) AS count, sum(length(u.pack)) AS size
@@ -23,12 +23,15 @@ BEGIN
         FROM unnest(g.packs, g.expiries, g.affinities) WITH ORDINALITY u(pack, expires_ms, affinity, at);
       PERFORM count_bytes(g.size);
     ELSIF EXISTS (SELECT FROM session WHERE id = g.id AND queue = g.queue) THEN
+      took := 0;
       FOR i IN 1 .. g.count LOOP
         r := append_to_full(g.id, 1, g.packs[i], length(g.packs[i]), NULL, g.expiries[i], messages_max,
                             bytes_max, rooms, drops_oldest, g.affinities[i]);
         expired := expired + r.expired;
         dropped := dropped + r.dropped;
+        took := took + r.taken;
       END LOOP;
+      short := short || int8send(g.queue) || int4send(took);
     END IF;
   END LOOP;
 END $$;

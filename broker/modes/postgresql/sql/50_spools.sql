@@ -159,11 +159,11 @@ END $$;
 
 -- Dead letters --------------------------------------------------------------------------------------
 
--- Over a limit the oldest are dropped, but never the newest.
+-- The rules keep the limits.
 CREATE FUNCTION add_dead_letters(n int, rules text[], times bigint[], codes int[], reasons bytea[],
-                                 records bytea[], letters_max bigint, bytes_max bigint) RETURNS bytea
+                                 records bytea[]) RETURNS bytea
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off AS $$
-DECLARE r text; l dead_letter_list; added record; freed bigint;
+DECLARE r text; l dead_letter_list; added record;
 BEGIN
   FOR r IN SELECT DISTINCT u FROM unnest(rules) u ORDER BY u LOOP
     INSERT INTO dead_letter_list AS d (rule) VALUES (r)
@@ -176,15 +176,7 @@ BEGIN
           WHERE u.rule = r
         RETURNING length(reason) + length(record) AS size)
       SELECT count(*) AS letters, sum(size) AS bytes INTO added FROM new;
-    l.next := l.next + added.letters;
-    l.bytes := l.bytes + added.bytes;
-    WHILE l.next - l.first > 1 AND (l.next - l.first > letters_max OR l.bytes > bytes_max) LOOP
-      DELETE FROM dead_letter WHERE rule = r AND number = l.first
-        RETURNING length(reason) + length(record) INTO freed;
-      l.first := l.first + 1; l.dropped := l.dropped + 1; l.bytes := l.bytes - coalesce(freed, 0);
-    END LOOP;
-    UPDATE dead_letter_list SET first = l.first, next = l.next, bytes = l.bytes, dropped = l.dropped
-      WHERE rule = r;
+    UPDATE dead_letter_list SET next = next + added.letters, bytes = bytes + added.bytes WHERE rule = r;
   END LOOP;
   RETURN NULL;
 END $$;

@@ -1,0 +1,81 @@
+#include "broker/modes/postgresql/inbox/rule_reports.hpp"
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+namespace dunlin::inbox {
+namespace {
+
+// While no queue is long, the database is asked each time that the rules have added this share of
+// a queue's limit.
+constexpr uint64_t probes_per_queue = 64;
+constexpr uint64_t probe_again_ms = 50;
+constexpr size_t known_backlogs_max = 100'000;  // over: all are forgotten, and pause the rules anew
+
+}  // namespace
+
+void rule_reports::appended(const std::vector<placement>& all, const append_result& result,
+                            const queue_limits& limits) {
+  limits_ = limits;
+  const absl::flat_hash_map<int64_t, uint32_t> taken(result.short_of_room.begin(),
+                                                     result.short_of_room.end());
+  absl::flat_hash_map<const delivery_report*, waiting> by_report;
+  bool has_backlog = false;
+  for (const placement& p : all) {
+    const auto full = taken.find(p.queue);
+    p.report->note(p.slot, full == taken.end() || p.index < full->second);
+    waiting& w = by_report[p.report.get()];
+    w.pause = p.report->pause();
+    w.ids.insert(p.id);
+    unprobed_.insert(p.id);
+    has_backlog = has_backlog || backlogs_.contains(p.id);
+    ++messages_;
+    bytes_ += p.bytes;
+  }
+  if (!has_backlog && messages_ < limits.messages_max / probes_per_queue &&
+      bytes_ < limits.bytes_max / probes_per_queue && unprobed_.size() < known_backlogs_max)
+    return;
+  for (auto& [report, w] : by_report) next_.push_back(std::move(w));
+  if (!is_probing_) probe();
+}
+
+void rule_reports::probe() {
+  is_probing_ = !next_.empty();
+  if (!is_probing_) return;
+  probing_ = std::exchange(next_, {});
+  for (const waiting& w : probing_) unprobed_.insert(w.ids.begin(), w.ids.end());
+  const std::vector<key> ids(unprobed_.begin(), unprobed_.end());
+  unprobed_.clear();
+  messages_ = bytes_ = 0;
+  co_.store().find_long_queues(
+      ids, limits_,
+      co_.reply<std::vector<long_queue>>(
+          [this, ids](const std::vector<long_queue>& found) { probed(ids, found); }));
+}
+
+void rule_reports::probed(const std::vector<key>& ids, const std::vector<long_queue>& found) {
+  const uint64_t now_ms = co_.home().now_ms();
+  absl::flat_hash_map<key, backlog> still;
+  absl::flat_hash_set<key> moving;
+  for (const long_queue& q : found) {
+    const key& id = ids[q.index];
+    const auto known = backlogs_.find(id);
+    const bool stands = known != backlogs_.end() && known->second.removed == q.removed;
+    const backlog b = stands ? known->second : backlog{q.removed, now_ms};
+    still.emplace(id, b);
+    if (now_ms - b.since_ms < co_.node().limits().receiver_stall_ms()) moving.insert(id);
+  }
+  if (backlogs_.size() > known_backlogs_max) backlogs_.clear();
+  for (const key& id : ids) backlogs_.erase(id);
+  backlogs_.insert(still.begin(), still.end());
+  const bool has_new = !next_.empty();
+  for (waiting& w : std::exchange(probing_, {})) {
+    absl::erase_if(w.ids, [&](const key& id) { return !moving.contains(id); });
+    if (!w.ids.empty()) next_.push_back(std::move(w));
+  }
+  if (has_new || next_.empty()) return probe();
+  co_.after(probe_again_ms, [this] { probe(); });
+}
+
+}  // namespace dunlin::inbox

@@ -1,0 +1,56 @@
+// Inboxes as the receivers of inbound rules: tells their reports which messages an append has
+// taken, and pauses the rules while such an inbox is over half full and its client acknowledges.
+// A part of the writer.
+#pragma once
+
+#include <absl/container/flat_hash_map.h>
+#include <absl/container/flat_hash_set.h>
+
+#include <memory>
+#include <vector>
+
+#include "broker/modes/postgresql/inbox/coordinator.hpp"
+
+namespace dunlin::inbox {
+
+class rule_reports {
+ public:
+  // A message of an inbound rule in an append.
+  struct placement {
+    std::shared_ptr<delivery_report> report;
+    uint32_t slot = 0;
+    key id{};
+    int64_t queue = 0;
+    uint32_t index = 0;  // among the messages of the append for this queue
+    size_t bytes = 0;
+  };
+
+  explicit rule_reports(coordinator& c) : co_(c) {}
+
+  void appended(const std::vector<placement>& all, const append_result& result,
+                const queue_limits& limits);
+
+ private:
+  struct backlog {
+    uint64_t removed = 0;   // as in long_queue
+    uint64_t since_ms = 0;  // when that last changed
+  };
+  void probe();
+  void probed(const std::vector<key>& ids, const std::vector<long_queue>& found);
+
+  coordinator& co_;
+  queue_limits limits_;
+  // What has been appended since the last probe.
+  absl::flat_hash_set<key> unprobed_;
+  uint64_t messages_ = 0, bytes_ = 0;
+  absl::flat_hash_map<key, backlog> backlogs_;  // as the probes have found them
+  // The rules wait for the next probe, or for the one under way.
+  struct waiting {
+    rule_pause pause;
+    absl::flat_hash_set<key> ids;  // its receivers
+  };
+  std::vector<waiting> next_, probing_;
+  bool is_probing_ = false;
+};
+
+}  // namespace dunlin::inbox

@@ -1,0 +1,100 @@
+// A session as the receiver of inbound rules: it reports which of their messages it has taken, and
+// pauses them while its queue is over half full and its client still acknowledges.
+#include <algorithm>
+#include <utility>
+
+#include "broker/session/client_host.hpp"
+#include "broker/session/deliveries.hpp"
+
+namespace dunlin {
+
+// Ends with the connection, or when the queue is half empty again.
+class paused_rules {
+ public:
+  explicit paused_rules(client_host& s)
+      : session_(s), finished_(finished()), progress_ms_(s.home().now_ms()) {}
+
+  void add(const rule_pause& p) {
+    if (has_stalled()) return;
+    pauses_.push_back({p, session_.home().now_ms()});
+    if (!timer_.armed()) arm();
+  }
+
+ private:
+  static constexpr uint64_t look_every_ms = 250;
+  static constexpr uint64_t remote_pause_ms_max = 20'000;  // below inbound_config::inject_timeout
+  struct pause {
+    rule_pause of;
+    uint64_t since_ms = 0;
+  };
+
+  uint64_t finished() const {
+    const core::outgoing& o = session_.state().to_client;
+    return o.end_sequence() - o.in_flight();
+  }
+  bool has_stalled() {
+    const uint64_t now_ms = session_.home().now_ms();
+    if (std::exchange(finished_, finished()) != finished()) progress_ms_ = now_ms;
+    return now_ms - progress_ms_ >= session_.node().limits().receiver_stall_ms();
+  }
+  void arm() { session_.home().timers().set(timer_, session_.home().now_ms() + look_every_ms); }
+  void look() {
+    if (has_stalled()) pauses_.clear();
+    std::erase_if(pauses_, [now_ms = session_.home().now_ms()](const pause& p) {
+      return p.of.is_remote && now_ms - p.since_ms >= remote_pause_ms_max;
+    });
+    if (!pauses_.empty()) arm();
+  }
+
+  client_host& session_;
+  uint64_t finished_, progress_ms_;
+  std::vector<pause> pauses_;
+  net::member_timer<&paused_rules::look> timer_{*this};
+};
+
+// One message at a time, since take() only counts what it drops.
+void deliveries::take_reported(deliver& d, bool ended) {
+  if (ended || session_.past().include(d)) return take(d, ended);
+  const auto dropped = [&counts = session_.home().count().dropped] {
+    using metrics::drop_reason;
+    return counts[drop_reason::queue_full].value() + counts[drop_reason::memory_full].value() +
+           counts[drop_reason::slow_subscriber].value() + counts[drop_reason::too_large].value();
+  };
+  const proto::Limits& limits = session_.node().limits();
+  const bool displaces = limits.queue_full() == proto::Limits::DROP_OLDEST;
+  std::vector<core::delivery> all = std::exchange(d.items, {});
+  if (all.empty() || d.page != 0) take(d, false);
+  deliver one{.items = {}, .generation = d.generation};
+  for (core::delivery& item : all) {
+    const mqtt::message_ptr msg = item.msg;
+    const uint64_t before = dropped();
+    one.items.clear();
+    one.items.push_back(std::move(item));
+    take(one, false);
+    const bool taken =
+        dropped() == before || (displaces && msg->footprint() <= limits.queue_bytes_max());
+    for (const auto& report : d.reports)
+      if (report->note(*msg, taken)) break;
+  }
+  if (!session_.connection() || !lag_ || !is_over_half()) return;
+  if (!lag_->paused) lag_->paused = std::make_shared<paused_rules>(session_);
+  for (const auto& report : d.reports) lag_->paused->add(report->pause());
+}
+
+bool deliveries::is_over_half() const {
+  const core::outgoing& o = session_.state().to_client;
+  const node_context& n = session_.node();
+  const session_storage::amount stored = backlog();
+  // Only a stored session can put its queue on the disk when memory is short.
+  const uint64_t memory_max =
+      session_.status().is_stored() ? UINT64_MAX : n.guard.kept.queue_max(true);
+  return o.queued_messages() + stored.messages > n.limits().queue_messages_max() / 2 ||
+         o.queued_bytes() + stored.bytes >
+             std::min<uint64_t>(n.limits().queue_bytes_max(), memory_max) / 2;
+}
+
+void deliveries::resume_rules_if_drained() {
+  if (!is_over_half()) lag_->paused.reset();
+}
+
+}  // namespace dunlin
