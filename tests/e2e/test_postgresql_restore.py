@@ -79,6 +79,20 @@ def test_restoring_a_dump(database, make_node, tmp_path):
     assert [backend.take().payload for _ in range(2)] == [b"first", b"second"]
 
 
+def test_a_new_node_waits_for_the_end_of_a_restore(database, make_node, tmp_path):
+    node, server, dump = make_node(database.config()), database.server, tmp_path / "dump"
+    fill(node, 0)
+    wipe(node)
+    server.client("pg_dump", "--format=custom", "--file", dump, database.name)
+    recreate(database)
+    restore = "pg_restore", "--dbname", database.name, dump
+    server.client(*restore, "--section=pre-data", "--section=data")
+    node.launch_only()
+    await_refusal(node, "complete the restore")
+    server.client(*restore, "--section=post-data")
+    check(node.await_ready(), 5)
+
+
 def test_a_restore_under_a_running_node_needs_no_command(make_postgresql, make_node):
     server = make_postgresql()
     database = server.database()

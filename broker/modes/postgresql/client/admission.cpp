@@ -24,6 +24,18 @@ std::string id_text(const key& database_id) {
   return absl::BytesToHexString(std::string(database_id.begin(), database_id.end()));
 }
 
+absl::Status check_not_being_restored(connection& c) {
+  // A dump creates the keys after the data, in the order of the tables' names.
+  const auto found = c.execute(
+      "SELECT relname::text FROM pg_class c "
+      "WHERE relnamespace = to_regnamespace('dunlin') AND relkind = 'r' "
+      "AND relname IN ('chunk', 'cluster_name', 'migration', 'node', 'session', 'subscription') "
+      "AND NOT EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND indisprimary) LIMIT 1");
+  if (!found.ok() || found->empty()) return found.status();
+  return absl::UnavailableError("the table dunlin." + std::string((*found)[0][0].bytes()) +
+                                " has no primary key; complete the restore");
+}
+
 absl::Status check_not_replaced(connection& c, const cluster_identity& own) {
   if (own.name.empty()) return absl::OkStatus();
   const std::string known = remembered_id(own);

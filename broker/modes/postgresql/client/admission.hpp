@@ -21,7 +21,9 @@ struct cluster_identity {
 // As `id_file` has it.
 std::string id_text(const key& database_id);
 
-// Before the schema is installed. Refuses an unused database if the node has used another one.
+// Before the schema is installed, these refuse a database that pg_restore has not finished, and an
+// unused one if the node has used another.
+absl::Status check_not_being_restored(connection& c);
 absl::Status check_not_replaced(connection& c, const cluster_identity& own);
 
 // Refuses the database of another cluster. `schema` has the functions.

@@ -132,6 +132,7 @@ absl::Status database::connect_lanes() {
 
 absl::Status database::join() {
   absl::Status status = check_not_replaced(connection_, options_.cluster);
+  if (status.ok()) status = check_not_being_restored(connection_);
   if (status.ok()) status = install_schema(connection_, options_.files);
   if (status.ok()) status = check_cluster(connection_, schema_, options_.cluster);
   if (status.ok()) status = repair_restore(connection_, schema_);

@@ -379,6 +379,7 @@ BEGIN
     UPDATE body SET due = now() + interval '1 min'
       WHERE id = b AND EXISTS (SELECT FROM chunk k WHERE k.body = b);
     IF NOT FOUND THEN DELETE FROM body WHERE id = b; END IF;
+    EXIT WHEN is_out_of_time();
   END LOOP;
 END $$;
 

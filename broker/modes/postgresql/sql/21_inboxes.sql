@@ -79,6 +79,8 @@ BEGIN
       s.acked := k.last; s.sent := k.last;
     END IF;
     s.messages := s.messages - k.count; s.bytes := s.bytes - k.size; freed := freed + k.size;
+    -- The rest is left to the sweep and to later calls.
+    IF expired + dropped >= wanted AND freed >= pack_size THEN EXIT WHEN is_out_of_time(); END IF;
   END LOOP;
   taken := CASE WHEN s.bytes >= bytes_max OR s.bytes > 0 AND s.bytes >= room THEN 0
                 WHEN rooms.is_tight AND NOT is_read AND s.bytes + pack_size > room THEN 0

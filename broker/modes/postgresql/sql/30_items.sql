@@ -23,7 +23,8 @@ DECLARE base bigint; sign_bit bigint := 1::bigint << 63;
 BEGIN
   UPDATE item_version SET version = version + cardinality(keys)
     RETURNING version - cardinality(keys) INTO base;
-  DELETE FROM item WHERE expires_ms <= (extract(epoch FROM now()) * 1000)::bigint;
+  DELETE FROM item WHERE (family, key) IN (SELECT x.family, x.key FROM item x
+    WHERE x.expires_ms <= (extract(epoch FROM now()) * 1000)::bigint LIMIT 1000);
   INSERT INTO item AS i
     SELECT DISTINCT ON (u.key) f, u.key, base + u.at, u.stamp, nullif(u.expires_ms, 0), u.value
       FROM unnest(keys, stamps, expiries, item_values) WITH ORDINALITY u(key, stamp, expires_ms, value, at)
