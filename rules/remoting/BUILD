@@ -22,6 +22,7 @@ dunlin_library(
     deps = [
         ":name_server",
         "//base",
+        "//net/http_client",
         "//proto:config",
         "//rules:common",
         "//rules/connector",

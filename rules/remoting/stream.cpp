@@ -16,6 +16,8 @@
 
 #include "base/host_port.hpp"
 
+#include "net/http_client/system_cas.hpp"
+
 namespace dunlin::rules::remoting {
 namespace {
 
@@ -72,6 +74,8 @@ tls_client load_tls_client(const proto::RocketmqTls& o) {
   SSL_CTX_set_default_passwd_cb(c, [](char*, int, int, void*) { return 0; });  // never prompt
   const bool trusts = (o.ca().empty() ? SSL_CTX_set_default_verify_paths(c)
                                       : SSL_CTX_load_verify_file(c, o.ca().c_str())) == 1;
+  if (const std::string& bundle = http_client::system_cas().file; o.ca().empty() && !bundle.empty())
+    SSL_CTX_load_verify_file(c, bundle.c_str());
   const bool identified = o.certificate().empty() ||
                           (SSL_CTX_use_certificate_chain_file(c, o.certificate().c_str()) == 1 &&
                            SSL_CTX_use_PrivateKey_file(c, o.key().c_str(), SSL_FILETYPE_PEM) == 1);
