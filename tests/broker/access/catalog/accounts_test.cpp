@@ -24,6 +24,8 @@ struct fake_store : store {
     return Page();
   }
   void put(std::vector<Item>, done) override {}
+  uint64_t version() const override { return 0; }
+  void put_if_unchanged(std::vector<Item>, uint64_t, done) override {}
   void learn(const Page&, done) override {}
   Sums sums() const override { return {}; }
   void on_change(listener) override {}
