@@ -32,6 +32,7 @@ dunlin_test(
     srcs = [
         "check_test.cpp",
         "exemptions_test.cpp",
+        "order_rules_test.cpp",
     ],
     data = ["//docs:reference/limitations.md"],
     deps = [":history"],

@@ -5,6 +5,7 @@
 #include <array>
 
 #include "tests/history/exemptions.hpp"
+#include "tests/history/order_rules.hpp"
 #include "tests/history/rules.hpp"
 
 namespace dunlin::history {
@@ -43,6 +44,7 @@ std::string report::text() const {
 }
 
 report check(const events& all, mode m) {
+  if (m == mode::unsettled) return unsettled::check_order(all);
   facts f(all);
   if (const absl::Status read = f.read(); !read.ok())
     return {.findings = {{violation::invalid_history, std::string(read.message())}}};

@@ -21,6 +21,7 @@ enum class mode : uint8_t {
   postgresql,  // for stored sessions, and a publisher's order also holds between topics
   disk,        // the specification, except for the documented limitations
   memory,      // the same, and a crash loses what the node held
+  unsettled,   // no failures, and the rules of order_rules.hpp
 };
 
 enum class violation : uint8_t {

@@ -14,16 +14,20 @@ namespace {
 template <class T>
 using field = std::pair<const char*, T event::*>;
 
-constexpr std::array action_names{"connect",    "connack", "subscribe", "suback",   "unsubscribe",
-                                  "unsuback",   "publish", "ack",       "refuse",   "deliver",
-                                  "disconnect", "close",   "closed",    "retained", "fault",
-                                  "heal",       "end"};
+constexpr std::array action_names{"connect",    "connack",  "subscribe", "suback",   "unsubscribe",
+                                  "unsuback",   "publish",  "ack",       "refuse",   "deliver",
+                                  "disconnect", "close",    "closed",    "retained", "fault",
+                                  "heal",       "complete", "end"};
 constexpr field<std::string> text_fields[] = {{"node", &event::node},
                                               {"message", &event::message},
                                               {"topic", &event::topic},
-                                              {"kind", &event::kind}};
-constexpr field<uint32_t> number_fields[] = {
-    {"qos", &event::qos}, {"expiry", &event::expiry_s}, {"delay", &event::delay_s}};
+                                              {"kind", &event::kind},
+                                              {"group", &event::group}};
+constexpr field<uint32_t> number_fields[] = {{"qos", &event::qos},
+                                             {"expiry", &event::expiry_s},
+                                             {"delay", &event::delay_s},
+                                             {"id", &event::id},
+                                             {"window", &event::window}};
 constexpr field<bool> flag_fields[] = {{"clean", &event::clean},
                                        {"present", &event::present},
                                        {"retain", &event::retain},

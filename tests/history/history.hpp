@@ -34,6 +34,7 @@ enum class action : uint8_t {
   retained,  // what a new subscription finds on a topic once all is quiet
   fault,
   heal,
+  complete,  // the client sends PUBACK or PUBCOMP
   end,
 };
 
@@ -49,6 +50,10 @@ struct event {
   uint32_t qos = 0, expiry_s = 0, delay_s = 0;
   bool clean = false, present = false, retain = false, dup = false;
   bool empty = false;  // the payload is empty, so with `retain` it deletes
+  // Only in unsettled histories.
+  uint32_t id = 0;      // the packet identifier
+  uint32_t window = 0;  // the client's Receive Maximum; 0: none
+  std::string group{};  // the shared subscription that a delivery is for
 };
 
 using events = std::vector<event>;

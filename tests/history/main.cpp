@@ -14,10 +14,11 @@ int main(int argc, char** argv) {
   const std::map<std::string, mode> modes{{"mqtt", mode::mqtt},
                                           {"postgresql", mode::postgresql},
                                           {"disk", mode::disk},
-                                          {"memory", mode::memory}};
+                                          {"memory", mode::memory},
+                                          {"unsettled", mode::unsettled}};
   const auto chosen = arguments.size() == 2 ? modes.find(arguments[0]) : modes.end();
   if (chosen == modes.end()) {
-    std::cerr << "usage: check mqtt|postgresql|disk|memory FILE\n";
+    std::cerr << "usage: check mqtt|postgresql|disk|memory|unsettled FILE\n";
     return 2;
   }
   std::ostringstream text;

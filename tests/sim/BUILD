@@ -274,6 +274,17 @@ dunlin_test(
     ],
 )
 
+dunlin_test(
+    name = "unsettled_sim_test",
+    size = "medium",
+    deps = [
+        ":nodes",
+        ":replay",
+        "//tests/history",
+        "//tests/unsettled:generator",
+    ],
+)
+
 sh_test(
     name = "replay_test",
     size = "medium",

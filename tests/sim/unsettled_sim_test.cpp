@@ -1,0 +1,102 @@
+// Unsettled histories (tests/unsettled) against one disk node and a postgresql cluster.
+// DUNLIN_SEED, SIM_SEEDS and SIM_HISTORY are as in random_history_sim_test.cpp.
+#include <gtest/gtest.h>
+
+#include <cstdlib>
+#include <fstream>
+#include <iostream>
+
+#include "tests/history/check.hpp"
+#include "tests/sim/database.hpp"
+#include "tests/sim/nodes.hpp"
+#include "tests/sim/replay.hpp"
+#include "tests/unsettled/generator.hpp"
+
+namespace dunlin::sim {
+namespace {
+
+class fake_transport final : public unsettled::transport {
+ public:
+  fake_transport(world& w, size_t reactor) { w.open(client_, reactor); }
+
+  void send(std::string_view bytes) override { client_.send_bytes(bytes); }
+  void hang_up() override { client_.lose(); }
+  bool receive(std::string& into) override {
+    into += client_.connection().take_output();
+    return client_.open();
+  }
+
+ private:
+  client client_{"unsettled", mqtt::version::v5};  // only for its connection
+};
+
+class simulated_nodes final : public unsettled::deployment {
+ public:
+  simulated_nodes(uint64_t seed, const std::vector<size_t>& reactors, const proto::Store& store)
+      : random_(seed), nodes_(random_, reactors, {}, store) {
+    nodes_.set_step(1);
+  }
+
+  size_t nodes() const override { return nodes_.size(); }
+  std::unique_ptr<unsettled::transport> connect(size_t node) override {
+    return std::make_unique<fake_transport>(nodes_[node], random_.below(nodes_[node].reactors()));
+  }
+  // The reactors of a node also take turns in a random order.
+  void wait(uint64_t ms) override {
+    nodes_.run_some_turns(random_.below(nodes_.size()));
+    nodes_.advance(ms);
+  }
+  uint64_t now_ms() const override { return nodes_.now_ms(); }
+
+  std::string check_accounts() {
+    return nodes_.has_database() ? nodes_.db().tables().check_accounts()
+                                 : nodes_[0].check_identity();
+  }
+
+ private:
+  fakes::seeded_random random_;
+  sim::nodes nodes_;
+};
+
+uint64_t setting(const char* name, uint64_t otherwise) {
+  const char* given = std::getenv(name);
+  return given ? std::strtoull(given, nullptr, 10) : otherwise;
+}
+
+void check_unsettled(const std::vector<std::vector<size_t>>& layouts, const proto::Store& store,
+                     uint64_t seeds) {
+  const uint64_t first = setting("DUNLIN_SEED", 1);
+  history::report all;
+  for (uint64_t seed = first; seed < first + setting("SIM_SEEDS", seeds); ++seed) {
+    SCOPED_TRACE("DUNLIN_SEED=" + std::to_string(seed));
+    const run_result run = run_isolated(seed, [&] {
+      const auto n = std::make_unique<simulated_nodes>(seed, layouts[seed % layouts.size()], store);
+      std::string text = to_text(unsettled::generate(*n, seed, 5000));
+      std::cerr << n->check_accounts();
+      return text;
+    });
+    EXPECT_EQ(run.errors, "");
+    if (const char* folder = std::getenv("SIM_HISTORY"))
+      std::ofstream(folder + ("/Unsettled." + std::to_string(seed))) << run.value;
+    const auto events = history::parse(run.value);
+    ASSERT_TRUE(events.ok()) << events.status();
+    const history::report r = history::check(*events, history::mode::unsettled);
+    EXPECT_TRUE(r.passed()) << r.text();
+    all.add(r);
+  }
+  std::cout << all.text();
+  for (const char* name : {"own_deliveries_due", "due_across_changes", "copies_due",
+                           "group_messages_due", "qos0_behind", "retransmissions"})
+    EXPECT_GT(all.counts[name], 0u) << name;
+}
+
+TEST(UnsettledHistory, DiskSingleNode) { check_unsettled({{1}, {2}, {3}}, {}, 30); }
+
+TEST(UnsettledHistory, Postgresql) {
+  proto::Store store;
+  store.set_sessions(proto::Store::POSTGRESQL);
+  check_unsettled({{1, 1, 1}, {2, 3}, {1, 2, 1}, {2}}, store, 60);
+}
+
+}  // namespace
+}  // namespace dunlin::sim

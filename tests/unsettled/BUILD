@@ -1,0 +1,31 @@
+load("//tools/bazel:cc.bzl", "COLD", "dunlin_binary", "dunlin_library")
+
+package(default_visibility = ["//visibility:private"])
+
+dunlin_library(
+    name = "generator",
+    testonly = True,
+    srcs = [
+        "generator.cpp",
+        "participant.cpp",
+    ],
+    hdrs = [
+        "generator.hpp",
+        "participant.hpp",
+    ],
+    copts = COLD,
+    visibility = ["//tests:__subpackages__"],
+    deps = [
+        "//broker/mqtt",
+        "//tests/fakes:random",
+        "//tests/history",
+    ],
+)
+
+# It needs running nodes, so tests/e2e/test_order.py runs it.
+dunlin_binary(
+    name = "drive",
+    testonly = True,
+    srcs = ["main.cpp"],
+    deps = [":generator"],
+)
