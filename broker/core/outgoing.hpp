@@ -119,6 +119,9 @@ class outgoing {
   size_t in_flight() const { return flight_.size() - done_; }
   // Whether the next message would have to wait for an acknowledgement.
   bool window_full() const { return !queue_.empty() || !may_send_new(); }
+  // Whether the packet identifiers have come round to an unacknowledged message, though the client
+  // has acknowledged most of the later ones. Nothing more can be sent.
+  bool is_blocked() const { return transmitted_ >= ids && done_ > ids / 2; }
   uint64_t queued_bytes() const { return queue_bytes_; }
   // The sequence numbers of the messages in flight: from the first, up to but without the end.
   uint64_t first_sequence() const { return first_sequence_; }
@@ -148,6 +151,10 @@ class outgoing {
   // -- for an inbox, whose positions are the sequence numbers --
   // Uses up the next sequence number without a message. Needs !window_full() && !has_sendable().
   void skip();
+  // Needs sequence < end_sequence().
+  stage stage_of(uint64_t sequence) const {
+    return sequence < first_sequence_ ? stage::done : flight_[sequence - first_sequence_].at;
+  }
   uint16_t id_of(uint64_t sequence) const { return static_cast<uint16_t>(sequence % ids + 1); }
 
  private:

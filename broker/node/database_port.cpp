@@ -83,6 +83,9 @@ database_port::database_port(node& n, catalog_service& catalog, const proto::Con
                              if (other_nodes* others = n.others())
                                others->poke(name, {.appended = std::move(appended)});
                            });
+  sessions_->await_peers = [&n](std::function<void()> done) {
+    return n.others() && n.others()->await_messages(std::move(done));
+  };
   sessions_->batch_interval_ms = c.store().postgresql().batch_interval_ms();
   sessions_->ack_interval_ms = c.store().postgresql().ack_interval_ms();
   sessions_->bytes_max = c.store().postgresql().bytes_max();

@@ -108,6 +108,16 @@ void other_nodes::poke(const std::string& node, poke_peer p) {
     caf::anon_send(other->second.actor, std::move(p));
 }
 
+bool other_nodes::await_messages(std::function<void()> done) {
+  if (others_.empty()) return false;
+  const auto due = std::make_shared<std::atomic<size_t>>(others_.size());
+  const want_fence barrier{[due, done = std::move(done)] {
+    if (--*due == 0) done();
+  }};
+  for (const auto& [name, other] : others_) caf::anon_send(other.actor, barrier);
+  return true;
+}
+
 void other_nodes::share(const guard::ban& b) {
   first().post([this, text = to_text({b}, wall_clock_ms())] {
     for (const auto& [name, other] : others_) caf::anon_send(other.actor, share_bans{text});

@@ -55,6 +55,10 @@ class other_nodes {
   void set_registered(std::vector<std::string> addresses);
   const std::string& address() const { return options_.address; }
 
+  // Calls `done`, on any thread, when the shards have every message that the responsive nodes have
+  // for them by now. False: there is no other node, and `done` is not called.
+  bool await_messages(std::function<void()> done);
+
   void start();
   // Another node has dialled this one.
   void accept(net::connection_ptr c);

@@ -88,6 +88,8 @@ struct publish_batch {
   uint64_t read_ns = 0;  // when that was, for histograms; 0: this read is not measured
   // Says which shared subscriptions get QoS 1 and 2 through an inbox; null: none.
   std::shared_ptr<const core::route_table> routes = {};
+  // For the inbox writer: the messages return to this "$share/name/filter", and go to nobody else.
+  core::shared_text only_group = {};
 };
 // Every receiver has the messages of the batch, but for those that are refused.
 struct accepted {
@@ -293,6 +295,26 @@ struct more_retained {
   receiver_status* status = nullptr;
   uint64_t page = 0;
 };
+// For a session that keeps the state of its retained replay itself.
+struct retained_query {
+  std::string filter;
+  std::string from;  // topic; empty: the first
+};
+// What one shard has for some queries, in their order and then in that of the topics.
+struct retained_part_page {
+  static constexpr size_t messages_max = 256, bytes_max = 64 << 10;
+  struct match {
+    size_t query = 0;
+    mqtt::message_ptr msg = {};
+  };
+  std::vector<match> found = {};
+  size_t next_query = 0;  // where the shard has stopped; the number of queries: at the end
+  std::string next_topic = {};
+};
+struct read_retained {
+  std::shared_ptr<const std::vector<retained_query>> queries;
+  std::function<void(retained_part_page)> done;  // runs in the shard
+};
 // The client is connected, and has said so. If its will is the retained message all the same, the
 // shard tells the session to disconnect it.
 struct look_for_will {
@@ -312,7 +334,7 @@ using shard_actor = caf::typed_actor<
     caf::reacts_to<publish_to_member>, caf::reacts_to<forwarded>, caf::reacts_to<announced>,
     caf::reacts_to<learn>, caf::reacts_to<peer_joined>, caf::reacts_to<peer_silent>,
     caf::reacts_to<peer_left>, caf::reacts_to<hand_over_delayed>, caf::reacts_to<look_for_will>,
-    caf::reacts_to<got_late>>;
+    caf::reacts_to<got_late>, caf::reacts_to<read_retained>>;
 
 using registry_actor = caf::typed_actor<
     caf::reacts_to<publish_batch>, caf::reacts_to<open_session>, caf::reacts_to<forget_session>,
@@ -349,6 +371,7 @@ DUNLIN_LOCAL_MESSAGE(dunlin::operate::session_facts)
 DUNLIN_LOCAL_MESSAGE(dunlin::dispatch_again)
 DUNLIN_LOCAL_MESSAGE(dunlin::bind_rule)
 DUNLIN_LOCAL_MESSAGE(dunlin::more_retained)
+DUNLIN_LOCAL_MESSAGE(dunlin::read_retained)
 DUNLIN_LOCAL_MESSAGE(dunlin::look_for_will)
 DUNLIN_LOCAL_MESSAGE(dunlin::got_late)
 DUNLIN_LOCAL_MESSAGE(dunlin::member_changed)

@@ -5,6 +5,11 @@
 
 namespace dunlin {
 
+bool router::reaches_inboxes(const node_topology& n, std::string_view topic) {
+  return n.inboxes->has_lease() &&
+         (!node_topology::p2p_target(topic).empty() || n.inboxes->routes.load()->matches(topic));
+}
+
 bool router::select_for_inboxes(const node_topology& n) {
   const inbox_gate& gate = *n.inboxes;
   bool checked = false, leased = true, wanted = false;

@@ -37,6 +37,13 @@ class router {
     item.msg = std::move(msg);
     item.slot = slot;
   }
+  // A cheap test. If it is false, the topic has no stored subscriber. Needs n.inboxes.
+  bool may_reach_inboxes(const node_topology& n, std::string_view topic) {
+    if (routes_.get() != n.inboxes->latest_routes) routes_ = n.inboxes->routes.load();
+    return routes_->may_match(topic) || !node_topology::p2p_target(topic).empty();
+  }
+  // The exact test, which is also false while the database is down.
+  static bool reaches_inboxes(const node_topology& n, std::string_view topic);
   void note_that_sender_may_have_left() { may_have_left_ = true; }  // as in core::publisher
   uint32_t batches() const { return static_cast<uint32_t>(touched_.size()); }
 
@@ -48,13 +55,10 @@ class router {
     uint32_t sent = batches();
     std::shared_ptr<const core::route_table> routes;
     // What comes from another node is in the inboxes already.
-    if (n.inboxes && from.what != core::publisher::kind::peer &&
-        from.what != core::publisher::kind::copy && select_for_inboxes(n)) [[unlikely]] {
-      if (routes_->has_groups()) routes = routes_;
-      sender.send(n.inboxes->writer,
-                  publish_batch{read, std::exchange(for_inboxes_, {}), from, 0, routes});
-      ++sent;
-    }
+    const bool to_inboxes = n.inboxes && from.what != core::publisher::kind::peer &&
+                            from.what != core::publisher::kind::copy && select_for_inboxes(n);
+    if (to_inboxes && routes_->has_groups()) [[unlikely]]
+      routes = routes_;
     for (size_t to : touched_) {
       publish_batch b{read, {}, from, read_ns, routes};
       b.from.may_have_left = may_have_left_;
@@ -67,6 +71,12 @@ class router {
         sender.send(n.shards[to], std::move(b));
       else
         sender.send(n.registries[to - n.shards.size()], std::move(b));
+    }
+    // Last, so that the shards have every message that a new stored subscription has missed.
+    if (to_inboxes) [[unlikely]] {
+      sender.send(n.inboxes->writer,
+                  publish_batch{read, std::exchange(for_inboxes_, {}), from, 0, routes});
+      ++sent;
     }
     touched_.clear();
     last_topic_ = {};

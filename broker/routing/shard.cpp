@@ -63,7 +63,10 @@ shard::behavior_type shard::make_behavior() {
         feeds_.credit(m.status, m.page);
         if (feeds_.runnable()) next_page_.ask();
       },
-      [this](const dunlin::dispatch_again& d) { dispatch_again(d); },
+      [this](dunlin::dispatch_again& d) {
+        if (node_.inboxes) return_to_inbox(d);
+        dispatch_again(d);
+      },
       [this](const member_changed& m) { look_at(m); },
       [this](dunlin::publish_to_member& p) { publish_to_member(p); },
       [this](const forwarded& f) {
@@ -90,6 +93,7 @@ shard::behavior_type shard::make_behavior() {
       },
       [this](const hand_over_delayed& h) { on(h); },
       [this](const got_late& g) { on(g); },
+      [this](const read_retained& r) { on(r); },
       [this](const look_for_will& l) {
         if (retained_.messages().is_last(*l.will))
           send(
@@ -432,7 +436,10 @@ void shard::learn_text(const std::string& text, peer_target& p, bool wanted) {
 void shard::unsubscribe(unsubscribe_from& u) {
   last_.valid = false;
   session_target* t = outbox_.find(u.status);
-  if (!t) return;
+  if (!t) {  // the session has ended while its subscription waited for the database
+    if (u.reply) send(caf::actor_cast<session_actor>(current_sender()), subscribed{u.reply});
+    return;
+  }
   const session_actor who = t->who;
   if (u.group.empty()) {
     if (const entry* e = index_.get(u.filter.view(), t)) {

@@ -111,6 +111,7 @@ class shard : public pinned<shard_actor::base> {
   void publish_to_member(dunlin::publish_to_member& p);
   void nobody_subscribes(const publish_item& item, const core::publisher& from);
   void dispatch_again(const dunlin::dispatch_again& d);
+  void return_to_inbox(dunlin::dispatch_again& d);
 
   // -- subscriptions --
   void subscribe(const subscribe_to& s);
@@ -132,6 +133,7 @@ class shard : public pinned<shard_actor::base> {
   void tell_feeds(const publish_item& item, const core::publisher& from);
   void feed();
   void on(const got_late& g);
+  void on(const read_retained& r);
   // `only`: null: for all sessions.
   void repeat_retained(const std::vector<std::string>& topics,
                        const destination* only = nullptr);  // outdated_topics.hpp

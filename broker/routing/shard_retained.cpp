@@ -11,8 +11,8 @@ namespace dunlin {
 
 namespace {
 
-constexpr size_t retained_page_messages = 256;
-constexpr size_t retained_page_bytes = 64 << 10;
+constexpr size_t retained_page_messages = retained_part_page::messages_max;
+constexpr size_t retained_page_bytes = retained_part_page::bytes_max;
 constexpr size_t turn_messages = 1024;
 constexpr size_t turn_topics = 4096;  // looked at, whether or not they match
 
@@ -51,6 +51,22 @@ void shard::feed() {
   }
   retained_.count();  // messages that have expired were dropped
   if (feeds_.runnable()) next_page_.ask();
+}
+
+void shard::on(const read_retained& r) {
+  core::retained::budget b{retained_page_messages, retained_page_bytes, turn_topics};
+  retained_part_page page;
+  for (const retained_query& q : *r.queries) {
+    auto at = retained_.to_search().collect(q.filter, q.from, b, home().now_ms(),
+                                            [&](const mqtt::message_ptr& m) {
+                                              page.found.push_back({page.next_query, m});
+                                            });
+    page.next_topic = std::move(at.next);
+    if (!at.done) break;
+    ++page.next_query;
+  }
+  retained_.count();  // messages that have expired were dropped
+  r.done(std::move(page));
 }
 
 void shard::on(const got_late& g) {

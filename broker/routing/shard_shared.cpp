@@ -77,6 +77,22 @@ void shard::publish_to_member(dunlin::publish_to_member& p) {
   outbox_.end_batch(current_sender(), p.read, {}, {&p.item, 1});
 }
 
+// The group has got an inbox since the shards dispatched these messages, and its offline members
+// are known only there. Removes the messages that go there.
+void shard::return_to_inbox(dunlin::dispatch_again& d) {
+  publish_batch b{.items = {}, .from = {}, .routes = node_.inboxes->routes.load()};
+  if (!b.routes->has_group(d.group.view(), d.filter.view())) return;
+  b.only_group = core::shared_text(
+      std::string("$share/").append(d.group.view()).append("/").append(d.filter.view()));
+  std::erase_if(d.messages, [&](const mqtt::message_ptr& m) {
+    if (m->qos() == 0 || m->is_relabeled()) return false;  // the writer matches by the topic
+    b.items.push_back({.msg = m, .for_inboxes = true});
+    return true;
+  });
+  if (d.counted) home().count().published.sub(b.items.size());  // they count when they leave it
+  if (!b.items.empty()) caf::anon_send(node_.inboxes->writer, std::move(b));
+}
+
 // Messages that were counted when they were published must not count twice.
 void shard::dispatch_again(const dunlin::dispatch_again& d) {
   use_present_settings();

@@ -83,6 +83,8 @@ void client::start_reading() {
 void client::on_blocked() { watch_output().on_blocked(); }
 
 void client::on_closed() {
+  if (core::packet_order* o = order(); o && o->holds())
+    return o->end_after_held(core::packet_order::ending::closed);
   session_.disconnect(departure::lost, reason::success, "connection closed by the peer");
   session_.end_call();
 }
@@ -121,6 +123,7 @@ size_t client::consume(std::string_view bytes) {
     rate_ = std::make_unique<read_rate>(*this);
   const bool observed = session_.trace() || rate_;
   size_t used = 0;
+  core::packet_order* const o = order();
   read_acks acks;
   while (used < bytes.size()) {
     const auto result = mqtt::next_frame(bytes.substr(used), promised().packet_bytes_max());
@@ -128,10 +131,14 @@ size_t client::consume(std::string_view bytes) {
       used += f->size;
       if (observed && session_.trace()) [[unlikely]]
         session_.trace()->packet_in(*f);
-      if (!handle(*f, acks)) break;
+      if (o && o->must_wait(f->type)) [[unlikely]]
+        o->hold(bytes.substr(used - f->size, f->size));
+      else if (!handle(*f, acks))
+        break;
       if (observed && rate_ && rate_->add(*f)) break;
     } else if (const auto* m = std::get_if<mqtt::malformed>(&result)) {
-      fail(m->code, m->why);
+      on_malformed(*m, bytes.substr(used));
+      if (session_.connection()) used = bytes.size();
       break;
     } else {
       session_.connection()->await_packet(std::get_if<mqtt::need_more>(&result)->size);
@@ -141,6 +148,10 @@ size_t client::consume(std::string_view bytes) {
   if (used > 0) last_packet_ms_ = session_.home().now_ms();  // a part of a packet does not count
   session_.node().guard.kept.note_input(used);
   end_read(acks, used, began_ns);
+  if (o && o->stops_reading()) [[unlikely]] {
+    resume_held();
+    if (session_.connection() && o->stops_reading()) session_.connection()->pause_reading();
+  }
   session_.end_call();
   return used;
 }
@@ -164,6 +175,8 @@ void client::end_read(read_acks& acks, size_t bytes, uint64_t began_ns) {
       session_.trace()->note("held", "", "paused until its batches are acknowledged");
   }
   if (session_.connection() && rate_) rate_->end_read();
+  if (session_.connection() && session_.state().to_client.is_blocked()) [[unlikely]]
+    watch_output().on_identifiers_blocked();
   if (!session_.connection() || session_.connection()->unsent() == 0) return;
   session_.connection()->changed();
   if (output_watch::is_too_much(session_.connection()->unsent(),
@@ -207,6 +220,8 @@ void client::end_read(read_acks& acks, size_t bytes, uint64_t began_ns) {
   }
 }
 
+void client::handle_held(const mqtt::frame& f, read_acks& acks) { handle(f, acks); }
+
 // -- PUBLISH ------------------------------------------------------------------
 
 inline bool client::on_publish(const mqtt::frame& f) {
@@ -234,6 +249,9 @@ inline bool client::on_publish(const mqtt::frame& f) {
   if (is_error(r)) [[unlikely]]
     return refuse(p, r);
   auto msg = mqtt::message::make(p, session_.home().now_ms());
+  if (core::packet_order* o = order();
+      o && delay_s == 0 && (p.qos > 0 || o->has_uncommitted()) && waits_for_commit(*o, msg))
+    return true;
   const uint32_t slot =
       p.qos ? incoming.add(p.packet_id, p.qos) : uint32_t{core::incoming::no_slot};
   if (delay_s || (p.qos == 2 && session_.status().is_stored())) [[unlikely]]
@@ -319,45 +337,6 @@ void client::send_acks() {
   if (waits_for_answers_) resume_reading();
 }
 
-// -- acknowledgements ---------------------------------------------------------
-
-bool client::on_ack(const mqtt::frame& f, read_acks& acks) {
-  auto result = mqtt::decode_ack(f, version_of(session_));
-  if (const auto* m = std::get_if<mqtt::malformed>(&result)) return fail(m->code, m->why);
-  const mqtt::ack& a = *std::get_if<mqtt::ack>(&result);
-  core::session_state& state = session_.state();
-  auto& sent = session_.home().count().packets_sent;
-  session_hook* hook = session_.hook();
-  acks.any = true;
-  switch (a.type) {
-    case packet_type::puback:
-      state.to_client.puback(a.packet_id, acks.tally, a.code);
-      break;
-    case packet_type::pubrec: {
-      std::string& out = session_.connection()->out();
-      const size_t before = out.size();
-      const bool known = state.to_client.pubrec(a.packet_id, a.code, out, acks.tally);
-      if (hook && hook->defers_pubrel(known))
-        out.resize(before);
-      else
-        sent[packet_type::pubrel].add();
-      break;
-    }
-    case packet_type::pubcomp:
-      state.to_client.pubcomp(a.packet_id);
-      break;
-    default: {
-      const bool known = state.from_client.release(a.packet_id);
-      if (hook && hook->defers_pubcomp(a.packet_id, known)) break;
-      mqtt::encode_ack(packet_type::pubcomp, a.packet_id,
-                       known ? reason::success : reason::packet_identifier_not_found,
-                       version_of(session_), session_.connection()->out());
-      sent[packet_type::pubcomp].add();
-    }
-  }
-  return true;
-}
-
 // -- SUBSCRIBE and UNSUBSCRIBE ------------------------------------------------
 
 bool client::on_subscribe(const mqtt::frame& f) {
@@ -415,15 +394,21 @@ bool client::answer_later(reply_to token, pending_answers::answer a) {
     ++a.shards_due;
     session_.storage().when_stored(session_, subscribed{token});
   }
-  if (a.shards_due == 0)
+  if (a.shards_due == 0) {
     answer(a);
-  else
+  } else {
+    if (order()) order()->begin_change(a.type == packet_type::suback);
     answers_.add(token.request, std::move(a));
+  }
   return session_.connection() != nullptr;
 }
 
 void client::shard_answered(uint32_t token) {
-  if (const auto a = answers_.shard_answered(token)) answer(*a);
+  if (const auto a = answers_.shard_answered(token)) {
+    answer(*a);
+    if (order()) order()->end_change();
+    resume_held();
+  }
   if (waits_for_answers_) resume_reading();
 }
 

@@ -65,6 +65,8 @@ class client final : public net::consumer {
   // -- reading --
   // Reads on, unless something else still holds the socket back.
   void resume_reading();
+  // Handles the packets that need not wait any longer (core/packet_order.hpp). Not during a read.
+  void resume_held();
 
   guard::listener_guard* listener() const { return listener_; }  // null: nothing limits it
   void describe(operate::session_facts& f) const;
@@ -78,8 +80,10 @@ class client final : public net::consumer {
 
   // Whether the node has a reason not to read the socket.
   bool is_held() const {
-    return waits_for_answers_ || (output_ && output_->holds()) || (rate_ && rate_->holds());
+    return waits_for_answers_ || (output_ && output_->holds()) || (rate_ && rate_->holds()) ||
+           (order() && order()->stops_reading());
   }
+  core::packet_order* order() const { return session_.hook() ? session_.hook()->order() : nullptr; }
 
   output_watch& watch_output() {
     if (!output_) output_ = std::make_unique<output_watch>(*this);
@@ -87,6 +91,10 @@ class client final : public net::consumer {
   }
 
   bool handle(const mqtt::frame& f, read_acks& acks);
+  void handle_held(const mqtt::frame& f, read_acks& acks);
+  bool waits_for_commit(core::packet_order& o, mqtt::message_ptr& msg);
+  // `bytes` begin with the packet.
+  void on_malformed(const mqtt::malformed& m, std::string_view bytes);
   bool on_publish(const mqtt::frame& f);
   bool is_allowed(mqtt::publish& p);
   bool refuse(const mqtt::publish& p, mqtt::reason r);

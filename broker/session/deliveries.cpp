@@ -150,6 +150,7 @@ void deliveries::pump() {
   core::outgoing& to_client = s.state().to_client;
   net::connection* c = s.connection();
   if (!c) return;
+  if (s.hook() && s.state().shares()) s.hook()->window_changed();
   // What goes makes room for more from a long queue. All of it may have expired, so that no answer
   // of the client would call this function again.
   for (size_t left = ~size_t{0};; left = to_client.queued_messages()) {
@@ -302,8 +303,7 @@ void deliveries::ask_retained() {
   const node_context& n = session_.node();
   const net::connection* c = session_.connection();
   if (!c || session_.state().to_client.queued_messages() > queued_max ||
-      c->unsent() > n.limits().output_low_bytes() ||
-      (session_.hook() && session_.hook()->holds_retained()))
+      c->unsent() > n.limits().output_low_bytes())
     return;
   for (const page_due& p : std::exchange(*pages_due_, {}))
     caf::anon_send(n.shards[p.shard], more_retained{&session_.status(), p.page});

@@ -10,6 +10,7 @@
 #include <cstddef>
 #include <cstdint>
 
+#include "broker/core/packet_order.hpp"
 #include "broker/routing/actors.hpp"
 
 namespace dunlin {
@@ -27,10 +28,12 @@ class session_hook {
   // True: the hook sends the PUBREL for a received PUBREC later. `known`: the session had this
   // packet identifier.
   virtual bool defers_pubrel(bool known) { return false; }
-  // True: the shards must not send the next page of retained messages yet.
-  virtual bool holds_retained() const { return false; }
 
   // -- messages from the client --
+  // Null: the client's packets take effect in their order without waiting.
+  core::packet_order* order() const { return order_of_packets_; }
+  // A QoS 0 message waits there, under this number, for the client's earlier messages.
+  virtual void await_commit(uint32_t number) {}
   // True: the hook passes the response to session::take() later.
   virtual bool intercept(accepted&) { return false; }
   virtual void accepted_by_receivers() {}
@@ -53,6 +56,9 @@ class session_hook {
   // True: the session's timer was the hook's.
   virtual bool on_timer() { return false; }
   virtual void session_ends() {}
+
+ protected:
+  core::packet_order* order_of_packets_ = nullptr;
 };
 
 }  // namespace dunlin

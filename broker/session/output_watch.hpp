@@ -1,6 +1,7 @@
 // What the node does with a client that does not read its output. While too much is unsent, the
 // node does not read the client either, because every packet may bring another answer. It
-// disconnects a client that takes nothing for limits.output_timeout_s.
+// disconnects a client that takes nothing for limits.output_timeout_s, and one whose oldest
+// unacknowledged message blocks the packet identifiers.
 //
 // A client's connection has one from the first time that its output has to wait.
 #pragma once
@@ -32,8 +33,14 @@ class output_watch {
   void on_blocked() {
     if (!timer_.armed()) begin_period();
   }
+  // As core::outgoing::is_blocked().
+  void on_identifiers_blocked();
 
  private:
+  // The time that the client has to acknowledge the message that blocks them.
+  static constexpr uint64_t blocked_timeout_ms = 3000;
+
+  void end_blocked_period();
   // The time in which the client has to take something.
   void begin_period();
   void end_period();
@@ -41,6 +48,8 @@ class output_watch {
   client& client_;
   uint64_t progress_ = 0;  // of the connection when the period began
   net::member_timer<&output_watch::end_period> timer_{*this};
+  uint64_t blocking_ = 0;  // the sequence number of that message
+  net::member_timer<&output_watch::end_blocked_period> blocked_timer_{*this};
   bool holds_ = false;
 };
 

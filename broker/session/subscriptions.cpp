@@ -65,8 +65,8 @@ reason subscribe(session_base& s, const mqtt::subscribe_entry& e, uint32_t id, r
   if (is_new) s.home().count().subscriptions.add();
   const bool retained =
       e.options.retain_handling == 0 || (e.options.retain_handling == 1 && is_new);
-  const bool deferred = s.storage().subscription_changed(s, text.view(), &granted, retained);
-  due += join_shards(s, parts, granted, retained && !deferred, reply);
+  if (!s.storage().subscription_changed(s, text.view(), &granted, retained))
+    due += join_shards(s, parts, granted, retained, reply);
   return static_cast<reason>(granted.options.qos);
 }
 
@@ -121,10 +121,12 @@ void ask_retained_again(session_base& s) {
   }
 }
 
-void request_retained(session_base& s, std::string_view filter) {
+uint32_t subscribe_in_shards(session_base& s, std::string_view filter,
+                             const core::subscription& wanted, reply_to reply) {
+  // A change of permissions may have ended the subscription meanwhile.
   const auto found = s.state().subscriptions().find(filter);
-  if (found != s.state().subscriptions().end())
-    join_shards(s, core::filter_parts(found->first), found->second, true, {});
+  if (found == s.state().subscriptions().end()) return 0;
+  return join_shards(s, core::filter_parts(found->first), wanted, false, reply);
 }
 
 uint32_t leave_shards(session_base& s, reply_to reply, answers wanted) {

@@ -26,8 +26,10 @@ void auto_subscribe(session_base& s);
 uint32_t subscribe_again(session_base& s, reply_to reply);
 // Asks the shards once more for the retained messages of all subscriptions that want them.
 void ask_retained_again(session_base& s);
-// The same for one subscription, if it still exists.
-void request_retained(session_base& s, std::string_view filter);
+// For a subscription that the storage has deferred, without its retained messages. Returns how many
+// shards will answer with `reply`.
+uint32_t subscribe_in_shards(session_base& s, std::string_view filter,
+                             const core::subscription& wanted, reply_to reply);
 // Which shards answer: all, or only those of shared subscriptions, which may have sent messages
 // that other members must get.
 enum class answers : uint8_t { all, of_shared };

@@ -65,6 +65,10 @@ def test_clients_of_both_brokers_reach_each_other_while_they_move(make_node, tmp
     command = block("sed ").replace("/etc/mosquitto/passwd", str(passwords))
     users = yaml.safe_load(subprocess.check_output(["bash", "-c", command], text=True))
     assert [u["name"] for u in users] == ["lamp1", "SITE\\o'hara", "bridge"]
+    crlf = tmp_path / "passwd.crlf"
+    crlf.write_bytes(passwords.read_bytes().replace(b"\n", b"\r\n"))
+    command = block("sed ").replace("/etc/mosquitto/passwd", str(crlf))
+    assert yaml.safe_load(subprocess.check_output(["bash", "-c", command])) == users
     node = make_node({"access": {"anonymous": False, "users": users}})
 
     (port,) = free_ports(1)

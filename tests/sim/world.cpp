@@ -89,6 +89,9 @@ world::world(const proto::Limits& limits, size_t reactors, bool clustered,
                           [this](const std::string& name, std::string appended) {
                             if (others_) others_->poke(name, {.appended = std::move(appended)});
                           });
+  inboxes_->await_peers = [this](std::function<void()> done) {
+    return others_ && others_->await_messages(std::move(done));
+  };
   inboxes_->ack_interval_ms = proto::Postgresql().ack_interval_ms();
   start_actors();
 }

@@ -38,8 +38,8 @@ class session_storage {
   virtual bool admits(session_base&, std::string_view filter, const core::subscription&) {
     return true;
   }
-  // `wanted` is null when the subscription has ended. True: the storage calls request_retained()
-  // later, in place of the caller.
+  // `wanted` is null when the subscription has ended. True: the storage calls subscribe_in_shards()
+  // later, in place of the caller, and sees to the retained messages.
   virtual bool subscription_changed(session_base&, std::string_view filter,
                                     const core::subscription* wanted, bool with_retained) {
     return false;

@@ -34,7 +34,7 @@ void tables::give_back(session& s, bool ends) {
   const bool is_member = std::ranges::any_of(subscriptions_, [&](const auto& i) {
     return i.second.queue == s.queue && i.second.is == subscription::kind::member;
   });
-  if (!is_member) return;
+  if (!is_member && (s.flags & inbox::has_left_group) == 0) return;
   for (const auto& [last, c] : chunks(chunks_of(s.queue))) {
     if (!c.origin || last <= (ends ? s.at.acked : s.at.sent)) continue;
     const auto group = sessions_.find(*c.origin);
@@ -42,6 +42,25 @@ void tables::give_back(session& s, bool ends) {
         last <= s.at.sent && std::min<int>(c.member[0], c.messages[0] & 3) == 2;
     if (may_have_arrived || group == sessions_.end()) continue;
     push(group->second, {c.count, c.expires_ms, remove(s, last).messages});
+  }
+}
+
+void tables::return_unsent(const inbox::subscription_change& c, const key& group) {
+  session* member = find(c.of.id, c.of.queue);
+  const auto to = sessions_.find(group);
+  if (!member || to == sessions_.end()) return;
+  for (const auto& [last, k] : chunks(chunks_of(c.of.queue)))
+    if (k.origin == group && last > c.unsent_from)
+      push(to->second, {k.count, k.expires_ms, remove(*member, last).messages});
+}
+
+void tables::free_finished(session& s, const std::vector<inbox::position_range>& ranges) {
+  if (ranges.empty()) return;
+  for (const auto& [last, k] : chunks(chunks_of(s.queue))) {
+    const inbox::position_range own(last - k.count, last);
+    if (std::ranges::any_of(
+            ranges, [&](const auto& r) { return r.first <= own.first && own.second <= r.second; }))
+      remove(s, last);
   }
 }
 
@@ -156,6 +175,7 @@ std::vector<inbox::session_row> tables::load(const std::vector<key>& ids) const 
     if (found == sessions_.end()) continue;
     const session& s = found->second;
     rows.push_back({id, s.client_id, s.user_name, s.expiry_s, s.flags, s.at, s.will});
+    if ((s.flags & inbox::has_resume_state) != 0) rows.back().resume = s.resume;
     for (const auto& [which, i] : subscriptions_)
       if (i.queue == s.queue) rows.back().subscriptions.emplace_back(i.filter, i.wants);
     if (const auto receipts = received_.find(s.queue); receipts != received_.end())
@@ -178,6 +198,8 @@ std::vector<int32_t> tables::release(int32_t n, const std::vector<inbox::release
         remove(s, own.begin()->first);
       s.at = {s.at.next, std::max(s.at.acked, r.at.acked), std::max(s.at.released, r.at.released),
               r.at.sent};
+      free_finished(s, r.finished);
+      s.resume = r.resume;
       s.flags = r.flags;
       s.expiry_s = r.expiry_s;
       disconnected(s);
@@ -239,6 +261,7 @@ int64_t tables::subscribe(const std::vector<inbox::subscription_change>& changes
     const key id = shared ? inbox::group_key(c.filter) : postgresql::key_of(c.filter);
     if (!c.wanted) {
       subscriptions_.erase({id, c.of.id});
+      if (shared) return_unsent(c, id);
       if (shared) drop_group_if_unused(id);
       continue;
     }

@@ -78,7 +78,7 @@ class tables {
     int32_t node = 0, flags = 0;  // node 0: offline
     bool stored = false, is_group = false;
     std::set<int32_t> waiting = {};
-    std::string client_id = {}, user_name = {}, will = {}, former_will = {};
+    std::string client_id = {}, user_name = {}, will = {}, former_will = {}, resume = {};
     int64_t deleted_queue = 0;
     inbox::ended_session::drops overflowed = {}, expired = {};
   };
@@ -123,6 +123,8 @@ class tables {
   bool is_read(const session& s) const;
   void note_session_end(const session& s);
   void give_back(session& s, bool ends);
+  void return_unsent(const inbox::subscription_change& c, const key& group);
+  void free_finished(session& s, const std::vector<inbox::position_range>& ranges);
   void drop_group_if_unused(const key& id);
   void drop_queue(session& s);
   void disconnected(session& s) const;

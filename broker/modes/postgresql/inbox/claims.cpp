@@ -107,15 +107,18 @@ void claims::advance(const key& id) {
     drop_connect(std::move(std::exchange(e.waiting, nullptr)->what.connection));
     --waiting_connects_;
   }
-  if (e.held) {
-    if (e.who && (e.waiting || e.revoked_claim == e.held->claim))
-      to_session(e.who, [](session_link& s) { s.revoke(); });
-  } else if (e.waiting) {
-    if (!e.admitted && e.blocked_by == 0) to_claim_.insert(id);
-  } else if (!e.admitted) {
-    to_claim_.erase(id);
-    blocked_.erase(id);
-    entries_.erase(found);
+  switch (e.state.next(e.waiting != nullptr)) {
+    case claim_state::action::none:
+      return;
+    case claim_state::action::claim:
+      to_claim_.insert(id);
+      return;
+    case claim_state::action::revoke:
+      return to_session(e.who, events::revoked{});
+    case claim_state::action::forget:
+      to_claim_.erase(id);
+      blocked_.erase(id);
+      entries_.erase(found);
   }
 }
 
@@ -124,13 +127,14 @@ void claims::send_claims() {
   while (!to_claim_.empty() && requests.size() < batch_max) {
     const key id = to_claim_.extract(to_claim_.begin()).value();
     entry& e = entries_.at(id);
-    if (e.held || !e.waiting) continue;  // the sweep has claimed it meanwhile
+    // The sweep may have claimed it meanwhile.
+    if (e.state.next(e.waiting != nullptr) != claim_state::action::claim) continue;
     if (is_abandoned(*e.waiting)) {
       advance(id);
       continue;
     }
     e.admitted = std::exchange(e.waiting, nullptr);
-    e.freed_early = false;
+    e.state.begin_claim();
     --waiting_connects_;
     requests.push_back(to_request(id, *e.admitted, known_claim_));
   }
@@ -148,21 +152,20 @@ void claims::claimed(const claim_result& r) {
   const key id = r.granted.id;
   entry& e = entries_.at(id);
   known_claim_ = std::max(known_claim_, r.granted.claim);
+  e.state.end_claim(r, co_.view().self);
   if (r.outcome == claim_outcome::failed) {
     refuse_failed(*std::exchange(e.admitted, nullptr), co_.node());
     return advance(id);
   }
   if (r.outcome == claim_outcome::busy || r.outcome == claim_outcome::outdated) {
     requeue(e, std::exchange(e.admitted, nullptr));
-    if (r.outcome == claim_outcome::busy && r.owner != co_.view().self && !e.freed_early) {
-      e.blocked_by = r.owner;
+    if (e.state.blocked_by() != 0) {
       blocked_.insert(id);
       co_.poke(r.owner);
     }
     return advance(id);
   }
-  hold(e, r.granted);
-  e.resumed = r.outcome == claim_outcome::resumed;
+  hold(r.granted);
   if (r.outcome == claim_outcome::will_first) requeue(e, std::exchange(e.admitted, nullptr));
   if (r.outcome == claim_outcome::created)
     loaded({.id = id, .client_id = e.client_id});
@@ -170,10 +173,7 @@ void claims::claimed(const claim_result& r) {
     to_load_.push_back(id);
 }
 
-void claims::hold(entry& e, const grant& g) {
-  DUNLIN_INVARIANT(!e.held);
-  e.held = g;
-  e.blocked_by = 0;
+void claims::hold(const grant& g) {
   blocked_.erase(g.id);
   ++co_.node().inboxes->unfinished;
   co_.reader().expect(g);
@@ -196,10 +196,8 @@ void claims::loaded(session_row row) {
 
 void claims::open(const key& id, const std::shared_ptr<const session_row>& row) {
   entry& e = entries_.at(id);
-  // A CONNECT that was being claimed when the sweep took the session is not for this grant.
-  const bool for_client = e.admitted && !e.swept;
-  const auto c = for_client ? std::exchange(e.admitted, nullptr) : nullptr;
-  session_link::setup setup{.granted = *e.held, .row = row, .resumed = e.resumed};
+  const auto c = e.state.open() ? std::exchange(e.admitted, nullptr) : nullptr;
+  session_link::setup setup{.granted = e.state.held(), .row = row, .resumed = e.state.is_resumed()};
   if (row->failed) {
     if (c) refuse_failed(*c, co_.node());
     return release({.of = setup.granted});
@@ -210,7 +208,7 @@ void claims::open(const key& id, const std::shared_ptr<const session_row>& row) 
   }
   if (c && !c->what.connection) return release({.of = setup.granted, .had_client = true});
   setup.has_client = c != nullptr;
-  setup.stored = c && (e.resumed || c->what.request->session_expiry_s > 0);
+  setup.stored = c && (setup.resumed || c->what.request->session_expiry_s > 0);
   co_.writer().add_publisher(e.client_id, setup.granted.queue, row->receipts);
   const auto make = [c, setup, &shared = co_.shared()](registry& r) {
     DUNLIN_INVARIANT(!r.find(setup.row->client_id));
@@ -232,9 +230,10 @@ void claims::open(const key& id, const std::shared_ptr<const session_row>& row) 
 void claims::installed(const key& id, const session_actor& who) {
   entry& e = entries_.at(id);
   e.who = who;
-  co_.reader().attach(e.held->queue, who);
+  e.state.installed();
+  co_.reader().attach(e.state.held().queue, who);
   // Only now, so that its release cannot come before this call.
-  to_session(who, [](session_link& s) { s.registered(); });
+  to_session(who, events::registered{});
   advance(id);
 }
 
@@ -242,6 +241,7 @@ void claims::installed(const key& id, const session_actor& who) {
 
 void claims::release(release_request r, net::connection_ptr closing) {
   entry& e = entries_.at(r.of.id);
+  e.state.begin_release();
   e.closing = std::move(closing);
   co_.reader().detach(r.of.queue);
   co_.groups().remove_member(r.of.queue);
@@ -272,8 +272,7 @@ void claims::send_releases() {
     for (const key& id : ids) {
       entry& e = entries_.at(id);
       drop_connect(std::exchange(e.closing, nullptr));
-      e.held.reset();
-      e.swept = false;
+      e.state.end_release();
       advance(id);
     }
     co_.node().inboxes->unfinished -= ids.size();
@@ -285,15 +284,14 @@ void claims::send_releases() {
 void claims::revoke(const grant& g) {
   const auto found = entries_.find(g.id);
   if (found == entries_.end()) return;
-  found->second.revoked_claim = std::max(found->second.revoked_claim, g.claim);
+  found->second.state.revoke(g.claim);
   advance(g.id);
 }
 
 void claims::freed(const key& id) {
   const auto found = entries_.find(id);
   if (found == entries_.end()) return;
-  found->second.freed_early = true;
-  found->second.blocked_by = 0;
+  found->second.state.freed();
   blocked_.erase(id);
   advance(id);
 }
@@ -307,7 +305,7 @@ void claims::on_beat() {
   };
   std::vector<key> unblocked;
   for (const key& id : blocked_)
-    if (!is_live(entries_.at(id).blocked_by)) unblocked.push_back(id);
+    if (!is_live(entries_.at(id).state.blocked_by())) unblocked.push_back(id);
   for (const key& id : unblocked) freed(id);
 }
 
@@ -329,10 +327,8 @@ void claims::send_sweep() {
   co_.store().sweep(co_.reply<sweep_result>([this](const sweep_result& result) {
     sweeping_ = false;
     for (const grant& g : result.claimed) {
-      entry& e = entries_[g.id];
-      hold(e, g);
-      e.swept = true;
-      e.resumed = false;
+      entries_[g.id].state.swept(g);
+      hold(g);
       to_load_.push_back(g.id);
     }
     if (result.more) next_sweep_ms_ = 0;

@@ -14,10 +14,10 @@
 #include <absl/container/node_hash_map.h>
 
 #include <memory>
-#include <optional>
 #include <string>
 #include <vector>
 
+#include "broker/modes/postgresql/inbox/claim_state.hpp"
 #include "broker/modes/postgresql/inbox/coordinator.hpp"
 
 namespace dunlin::inbox {
@@ -59,14 +59,9 @@ class claims {
     std::string client_id;
     std::shared_ptr<pending_connect> waiting;   // for its turn to be claimed
     std::shared_ptr<pending_connect> admitted;  // is being claimed or loaded
-    std::optional<grant> held;
     session_actor who;
     net::connection_ptr closing;
-    int32_t blocked_by = 0;     // the node that has to release it or be expelled
-    int64_t revoked_claim = 0;  // mail may come before the response to that claim
-    bool freed_early = false;   // the same
-    bool resumed = false;
-    bool swept = false;  // the sweep has claimed it
+    claim_state state;
   };
 
   void advance(const key& id);
@@ -74,7 +69,7 @@ class claims {
   bool is_abandoned(const pending_connect& c) const;
   void send_claims();
   void claimed(const claim_result& r);
-  void hold(entry& e, const grant& g);
+  void hold(const grant& g);
   void send_loads();
   void loaded(session_row row);
   void open(const key& id, const std::shared_ptr<const session_row>& row);

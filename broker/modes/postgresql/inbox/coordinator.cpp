@@ -4,18 +4,11 @@
 #include "broker/modes/postgresql/inbox/groups.hpp"
 #include "broker/modes/postgresql/inbox/kept_messages.hpp"
 #include "broker/modes/postgresql/inbox/reader.hpp"
-#include "broker/modes/postgresql/inbox/session_link.hpp"
 #include "broker/modes/postgresql/inbox/subscriptions.hpp"
 #include "broker/modes/postgresql/inbox/writer.hpp"
 #include "runtime/carried.hpp"
 
 namespace dunlin::inbox {
-
-void to_session(const session_actor& who, std::function<void(session_link&)> f) {
-  caf::anon_send(who, session_task{[f = std::move(f)](session& s) {
-                   if (session_link* link = session_link::of(s)) f(*link);
-                 }});
-}
 
 coordinator::coordinator(caf::actor_config& c, node_context& n, service& s)
     : pinned(c),

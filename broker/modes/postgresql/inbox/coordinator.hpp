@@ -7,8 +7,9 @@
 //   groups.hpp         messages of shared subscriptions to members that have room
 //   kept_messages.hpp  retained and delayed messages
 //
-// Each part has one call of a kind under way while the next batch collects. Sessions and the
-// store reach the parts through the mailbox, so everything from one sender keeps its order.
+// Each part has one call of a kind under way while the next batch collects. Sessions
+// (messages.hpp) and the store reach the parts through the mailbox, so everything from one sender
+// keeps its order.
 #pragma once
 
 #include <atomic>
@@ -18,6 +19,8 @@
 #include <utility>
 #include <vector>
 
+#include "broker/modes/postgresql/inbox/known_positions.hpp"
+#include "broker/modes/postgresql/inbox/messages.hpp"
 #include "broker/modes/postgresql/inbox/store.hpp"
 #include "broker/routing/inbox_gate.hpp"
 #include "broker/routing/node_context.hpp"
@@ -31,7 +34,6 @@ class coordinator;
 class groups;
 class kept_messages;
 class reader;
-class session_link;
 class subscriptions;
 class writer;
 
@@ -51,6 +53,9 @@ struct service {
   std::unique_ptr<shared_store> store;
   poke_function poke;
   coordinator_actor actor = {};
+  // As other_nodes::await_messages(), on the first reactor. Empty: the node is alone.
+  std::function<bool(std::function<void()> done)> await_peers = {};
+  std::shared_ptr<known_positions> positions = std::make_shared<known_positions>();
   // Of store.postgresql; set before the first beat.
   uint32_t batch_interval_ms = 0, ack_interval_ms = 0;
   uint64_t bytes_max = 0;
@@ -59,9 +64,6 @@ struct service {
     caf::anon_send(actor, coordinator_task{std::move(f)});
   }
 };
-
-// Runs `f` on the session's reactor, unless the session has ended.
-void to_session(const session_actor& who, std::function<void(session_link&)> f);
 
 class coordinator final : public pinned<coordinator_actor::base> {
  public:

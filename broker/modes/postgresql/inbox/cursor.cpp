@@ -11,10 +11,11 @@ namespace dunlin::inbox {
 
 using stage = core::outgoing::stage;
 
-cursor::cursor(const positions& at, bool sent_is_estimate)
+cursor::cursor(const positions& at, bool sent_is_estimate, bool stored)
     : loaded_(at),
       sent_is_estimate_(sent_is_estimate),
-      next_(at.next),
+      stored_(stored),
+      next_(std::max({at.next, at.acked, at.sent})),
       fetched_(at.acked),
       reported_{.acked = at.acked, .released = at.released},
       urgent_acked_(at.acked),
@@ -53,11 +54,24 @@ std::optional<uint64_t> cursor::begin_fetch() {
 }
 
 void cursor::end_fetch(const std::vector<chunk>& found, int64_t offset_ms) {
+  if (std::exchange(fetch_is_void_, false)) return next_at_fetch_.reset();
   for (const chunk& c : found) add(c, offset_ms);
   // What was in the inbox before the fetch and is not there now has been removed.
   if (found.empty()) fetched_ = std::max(fetched_, next_at_fetch_.value_or(0));
   next_at_fetch_.reset();
   unpack_copies();
+}
+
+void cursor::fetch_again() {
+  fetched_ = position();
+  buffer_.clear();
+  buffer_bytes_ = 0;
+  fetch_is_void_ = next_at_fetch_.has_value();
+  for (size_t left = extents_.size(); left > 0; --left) {
+    const extent e = extents_.front();
+    extents_.pop_front();
+    if (e.last <= fetched_) extents_.push_back(e);
+  }
 }
 
 void cursor::add(const chunk& c, int64_t offset_ms) {
@@ -91,20 +105,39 @@ void cursor::keep_only(std::function<bool(std::string_view)> filter) {
 }
 
 void cursor::send(core::outgoing& to_client, const policy& p, std::string& out, core::tally& t) {
-  while (out.size() <= p.out_bytes_max) {
-    const uint64_t at = position();
-    if (at != to_client.end_sequence()) {  // a gap
-      DUNLIN_INVARIANT(at > to_client.end_sequence());
-      if (to_client.first_sequence() != to_client.end_sequence()) return;
-      to_client.restore_sequence(at);
-    }
+  while (true) {
+    send_waiting(position(), to_client, p, out, t);
+    if (!p.sends_inbox || out.size() > p.out_bytes_max || (stored_ && !align(to_client))) break;
     // After a crash the next owner resends from the committed position, whose packet identifiers
     // must not be in use for later messages.
     if (buffer_.empty() || to_client.window_full() || to_client.has_sendable() ||
-        at >= committed_.acked + packet_ids)
-      return;
-    send_one(pop(), to_client, p, out, t);
+        (stored_ && position() >= committed_.acked + packet_ids))
+      break;
+    stored_ ? send_one(pop(), to_client, p, out, t) : send_to_clean(pop(), to_client, p, out, t);
   }
+  if (!p.qos0_waits || to_client.window_full())
+    send_waiting(unknown_position, to_client, p, out, t);
+}
+
+// Uses up the sequence numbers of removed messages. False: the window is full before that is done.
+bool cursor::align(core::outgoing& to_client) const {
+  const uint64_t at = position();
+  DUNLIN_INVARIANT(at >= to_client.end_sequence());
+  while (to_client.end_sequence() < at) {
+    if (to_client.first_sequence() == to_client.end_sequence())
+      to_client.restore_sequence(at);
+    else if (to_client.window_full() || to_client.has_sendable())
+      return false;
+    else
+      to_client.skip();
+  }
+  return true;
+}
+
+bool cursor::was_finished(uint64_t position) const {
+  const auto range =
+      std::ranges::upper_bound(loaded_finished_, position, {}, &position_range::second);
+  return range != loaded_finished_.end() && range->first <= position;
 }
 
 uint64_t core::tally::*cursor::why_dropped(const entry& e, const policy& p) const {
@@ -119,12 +152,19 @@ uint64_t core::tally::*cursor::why_dropped(const entry& e, const policy& p) cons
 
 void cursor::send_one(entry e, core::outgoing& to_client, const policy& p, std::string& out,
                       core::tally& t) {
+  if (was_finished(e.position)) return to_client.skip();
   const bool was_sent = e.position < loaded_.sent;
   const bool is_released = e.what.qos == 2 && e.position < loaded_.released;
   const auto dropped = is_released ? nullptr : why_dropped(e, p);
   if (dropped) {
     ++t.queued;
     t.*dropped += 1;
+  }
+  if (p.replay && e.what.msg && !dropped && e.what.share == 0) {
+    if (!e.what.exempt)
+      p.replay->note_sent(*e.what.msg, {.position = e.position});
+    else if (!was_sent && p.replay->is_outdated(*e.what.msg, p.replay->since(e.position)))
+      return to_client.skip();
   }
   e.what.stored = true;
   e.what.share = 0;  // the database gives it back to its group
@@ -144,17 +184,64 @@ void cursor::send_one(entry e, core::outgoing& to_client, const policy& p, std::
   }
 }
 
-std::vector<core::delivery> cursor::take_all() {
-  std::vector<core::delivery> all;
-  while (!buffer_.empty())
-    if (entry e = pop(); e.what.msg) all.push_back(std::move(e.what));
-  return all;
+void cursor::send_to_clean(entry e, core::outgoing& to_client, const policy& p, std::string& out,
+                           core::tally& t) {
+  if (!e.what.msg) {
+    ++t.queued;
+    ++t.session_ended;
+    return;
+  }
+  e.what.share = 0;  // the database gives it back to its group
+  const uint64_t sequence = to_client.end_sequence();
+  to_client.offer(std::move(e.what), {}, p.now_ms, &out, true, t);
+  if (to_client.end_sequence() > sequence) taken_.emplace_back(taken{e.position, sequence});
+}
+
+// -- QoS 0 ----------------------------------------------------------------------------------------
+
+void cursor::add_qos0(core::delivery d, uint64_t end, const retained_replay::moment& when) {
+  waiting_bytes_ += static_cast<uint32_t>(d.msg->footprint());
+  if (d.exempt) ++waiting_copies_;
+  waiting_.emplace_back(waiting{end, std::move(d), when});
+}
+
+void cursor::resolve_unknown_positions() {
+  for (size_t i = 0; i < waiting_.size(); ++i)
+    if (waiting_[i].end == unknown_position) waiting_[i].end = next_;
+}
+
+size_t cursor::drop_waiting() {
+  const size_t count = waiting_.size();
+  waiting_.clear();
+  waiting_bytes_ = waiting_copies_ = 0;
+  return count;
+}
+
+void cursor::send_waiting(uint64_t through, core::outgoing& to_client, const policy& p,
+                          std::string& out, core::tally& t) {
+  while (!waiting_.empty() &&
+         (waiting_.front().end <= through || waiting_bytes_ > waiting_bytes_max)) {
+    waiting w = std::move(waiting_.front());
+    waiting_.pop_front();
+    waiting_bytes_ -= static_cast<uint32_t>(w.what.msg->footprint());
+    const bool room = !p.is_slow || out.size() <= p.out_bytes_max;
+    if (w.what.exempt) {
+      --waiting_copies_;
+      if (p.replay && p.replay->is_outdated(*w.what.msg, w.when)) continue;
+    } else if (p.replay && room && w.what.share == 0) {
+      p.replay->note_sent(*w.what.msg, w.when);
+    }
+    to_client.offer(std::move(w.what), {}, p.now_ms, &out, room, t);
+  }
 }
 
 // -- to the database ------------------------------------------------------------------------------
 
-uint64_t cursor::finished(const core::outgoing* to_client) const {
-  return std::max(reported_.acked, to_client ? to_client->first_sequence() : position());
+uint64_t cursor::finished(const core::outgoing& to_client) const {
+  if (stored_) return std::max(reported_.acked, to_client.first_sequence());
+  for (size_t i = 0; i < taken_.size(); ++i)
+    if (to_client.stage_of(taken_[i].sequence) == stage::published) return taken_[i].position;
+  return position();
 }
 
 // Behind the last message with a PUBREC that has none without one before it.
@@ -172,18 +259,23 @@ uint64_t cursor::released_mark(const core::outgoing& to_client) {
   return mark;
 }
 
-std::optional<cursor::report_due> cursor::report(const core::outgoing* to_client) {
-  progress done{
-      .acked_from = reported_.acked,
-      .acked = finished(to_client),
-      .released = has_pubrec_ && to_client ? released_mark(*to_client) : reported_.released};
-  if (done.acked == reported_.acked && done.released == reported_.released) return std::nullopt;
+std::optional<cursor::report_due> cursor::report(const core::outgoing& to_client) {
+  progress done{.acked_from = reported_.acked,
+                .acked = finished(to_client),
+                .released = has_pubrec_ ? released_mark(to_client) : reported_.released};
+  DUNLIN_INVARIANT(done.acked_from <= done.acked && done.acked <= position() &&
+                   position() <= next_);
+  while (!taken_.empty() && taken_.front().position < done.acked) taken_.pop_front();
+  const bool needs_identifiers =
+      stored_ && done.acked > urgent_acked_ &&
+      (done.acked - urgent_acked_ >= packet_ids / 4 || position() >= urgent_acked_ + packet_ids);
+  if (done.acked == reported_.acked && done.released == reported_.released && !needs_identifiers)
+    return std::nullopt;
   for (; !extents_.empty() && extents_.front().last <= done.acked; extents_.pop_front()) {
     done.freed_messages += extents_.front().count;
     done.freed_bytes += extents_.front().bytes;
   }
-  const bool urgent = to_client && (done.released > reported_.released ||
-                                    done.acked - urgent_acked_ >= packet_ids / 4);
+  const bool urgent = done.released > reported_.released || needs_identifiers;
   if (urgent) urgent_acked_ = done.acked;
   reported_ = done;
   return report_due{done, urgent};
@@ -208,12 +300,47 @@ size_t cursor::committed(const progress& done, const core::outgoing& to_client, 
   return pubrels;
 }
 
-positions cursor::at_release(const core::outgoing* to_client) const {
+positions cursor::at_release(const core::outgoing& to_client) {
   const uint64_t acked = finished(to_client);
   return {.next = next_,
           .acked = acked,
-          .released = reported_.released,
-          .sent = std::max({loaded_.sent, acked, to_client ? to_client->end_sequence() : 0})};
+          .released = has_pubrec_ ? released_mark(to_client) : reported_.released,
+          .sent = std::max({loaded_.sent, acked, stored_ ? to_client.end_sequence() : position()})};
+}
+
+std::vector<position_range> cursor::finished_ranges(const core::outgoing& to_client) const {
+  std::vector<position_range> all;
+  const auto add = [&all](uint64_t from, uint64_t to) {
+    if (from >= to) return;
+    if (!all.empty() && all.back().second == from)
+      all.back().second = to;
+    else
+      all.emplace_back(from, to);
+  };
+  uint64_t at = finished(to_client);
+  if (stored_) {
+    for (; at < to_client.end_sequence(); ++at)
+      if (to_client.stage_of(at) == stage::done) add(at, at + 1);
+    for (const auto& [from, to] : loaded_finished_) add(std::max(from, at), to);
+    return all;
+  }
+  for (size_t i = 0; i < taken_.size(); ++i)
+    if (to_client.stage_of(taken_[i].sequence) == stage::published)
+      add(std::exchange(at, taken_[i].position + 1), taken_[i].position);
+  add(at, position());
+  return all;
+}
+
+size_t cursor::withdraw(core::outgoing& to_client) {
+  core::tally t;
+  std::string unsent;
+  for (; !taken_.empty(); taken_.pop_front()) {
+    if (to_client.stage_of(taken_.front().sequence) != stage::published) continue;
+    const uint16_t id = to_client.id_of(taken_.front().sequence);
+    if (!to_client.puback(id, t, mqtt::reason::unspecified_error))
+      to_client.pubrec(id, mqtt::reason::unspecified_error, unsent, t);
+  }
+  return t.refused;
 }
 
 }  // namespace dunlin::inbox

@@ -1,7 +1,10 @@
 // A session's place in its inbox: what has been fetched, sent and acknowledged. Pure.
 //
 // The position of a message is its sequence number in core::outgoing. So every node derives the
-// same packet identifier, and nothing is written before a PUBLISH leaves.
+// same packet identifier, and nothing is written before a PUBLISH leaves. A clean session also
+// numbers what the shards deliver, so for it the cursor remembers each sequence number.
+//
+// QoS 0 messages wait here until the inbox has been sent as far as it reached when they came.
 //
 //   cursor c(row.at, false);
 //   if (const auto from = c.begin_fetch()) ...;  c.end_fetch(chunks, offset_ms);
@@ -9,6 +12,7 @@
 //   if (const auto r = c.report(to_client)) ...;  // when it has committed: c.committed(...)
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -20,13 +24,20 @@
 
 #include "broker/core/outgoing.hpp"
 #include "broker/core/ring.hpp"
+#include "broker/modes/postgresql/inbox/retained_replay.hpp"
 #include "broker/modes/postgresql/inbox/store.hpp"
 
 namespace dunlin::inbox {
 
 class cursor {
  public:
-  cursor(const positions& at, bool sent_is_estimate);
+  static constexpr uint64_t unknown_position = ~uint64_t{0};
+  // Beyond it, waiting QoS 0 messages pass the inbox.
+  static constexpr size_t waiting_bytes_max = 1 << 20;
+
+  cursor(const positions& at, bool sent_is_estimate, bool stored = true);
+  // What the former owner's finished_ranges() has returned. These positions are not sent again.
+  void set_finished(std::vector<position_range> ranges) { loaded_finished_ = std::move(ranges); }
 
   // -- from the database --
   // A chunk that was just appended. If there is room it is kept, which saves fetching it.
@@ -34,17 +45,28 @@ class cursor {
   // The position to fetch from, if a fetch is needed and none is under way.
   std::optional<uint64_t> begin_fetch();
   void end_fetch(const std::vector<chunk>& found, int64_t offset_ms);
+  // The database has removed unsent messages: forgets what has been fetched.
+  void fetch_again();
 
   // -- to the client --
+  // The message waits for the positions before `end`. `when` is the `since` of a retained copy, and
+  // the arrival of any other message.
+  void add_qos0(core::delivery d, uint64_t end, const retained_replay::moment& when);
+  // next() takes the place of unknown_position.
+  void resolve_unknown_positions();
+  // The connection has ended. Returns how many messages were waiting.
+  size_t drop_waiting();
   struct policy {
     uint64_t now_ms = 0;
     size_t out_bytes_max = 0;
     uint64_t backlog_max = ~0ull;  // beyond it the oldest messages are dropped
+    bool sends_inbox = true;
+    bool qos0_waits = true;  // it never does while the client's window is full
+    bool is_slow = false;    // the client loses QoS 0 messages while its output is full
+    retained_replay* replay = nullptr;
   };
   // Sends what the client's window allows.
   void send(core::outgoing& to_client, const policy& p, std::string& out, core::tally& t);
-  // For a session that is not stored: removes what is fetched, which is finished from then on.
-  std::vector<core::delivery> take_all();
   // Of the messages in the inbox now, only those pass that have such a topic.
   void keep_only(std::function<bool(std::string_view topic)> filter);
   // A PUBREC has come. Its PUBREL follows from committed().
@@ -55,17 +77,26 @@ class cursor {
     progress done = {};
     bool urgent = false;  // something waits for committed()
   };
-  // `to_client` is null for a session that is not stored, also below.
-  std::optional<report_due> report(const core::outgoing* to_client);
+  std::optional<report_due> report(const core::outgoing& to_client);
   // Returns the number of PUBRELs that it has appended.
   size_t committed(const progress& done, const core::outgoing& to_client, std::string& out);
-  positions at_release(const core::outgoing* to_client) const;
+  positions at_release(const core::outgoing& to_client);
+  // What is finished between at_release().acked and .sent. There is at most one range for each open
+  // exchange.
+  std::vector<position_range> finished_ranges(const core::outgoing& to_client) const;
+  // A clean session ends: removes its unacknowledged messages, which the database returns to their
+  // groups or counts as dropped. Returns how many.
+  size_t withdraw(core::outgoing& to_client);
   // Messages that a former connection may have received are still to be sent again.
   bool has_retransmissions() const { return position() < loaded_.sent; }
   bool sent_is_estimate() const { return sent_is_estimate_ && has_retransmissions(); }
 
   uint64_t position() const { return buffer_.empty() ? fetched_ : buffer_[0].position; }
+  uint64_t first_unsent() const { return std::max(position(), loaded_.sent); }
   uint64_t next() const { return next_; }
+  bool has_unfinished() const { return reported_.acked < next_; }
+  bool has_waiting() const { return !waiting_.empty(); }
+  bool has_waiting_copies() const { return waiting_copies_ > 0; }
   bool has_fetched() const { return !buffer_.empty(); }
 
  private:
@@ -77,6 +108,14 @@ class cursor {
     uint64_t last = 0;
     uint32_t count = 0, bytes = 0;
   };
+  struct waiting {
+    uint64_t end = 0;
+    core::delivery what = {};
+    retained_replay::moment when = {};
+  };
+  struct taken {  // by a clean session
+    uint64_t position = 0, sequence = 0;
+  };
   static constexpr uint64_t packet_ids = 65'535;
   static constexpr size_t copies_bytes_max = 1 << 20;
 
@@ -87,11 +126,19 @@ class cursor {
   uint64_t core::tally::*why_dropped(const entry& e, const policy& p) const;
   void send_one(entry e, core::outgoing& to_client, const policy& p, std::string& out,
                 core::tally& t);
+  bool align(core::outgoing& to_client) const;
+  void send_to_clean(entry e, core::outgoing& to_client, const policy& p, std::string& out,
+                     core::tally& t);
+  void send_waiting(uint64_t through, core::outgoing& to_client, const policy& p, std::string& out,
+                    core::tally& t);
+  bool was_finished(uint64_t position) const;
   uint64_t released_mark(const core::outgoing& to_client);
-  uint64_t finished(const core::outgoing* to_client) const;
+  uint64_t finished(const core::outgoing& to_client) const;
 
   const positions loaded_;
-  const bool sent_is_estimate_;
+  const bool sent_is_estimate_, stored_;
+  bool fetch_is_void_ = false;  // it began before fetch_again()
+  std::vector<position_range> loaded_finished_;
   uint64_t next_;                          // as far as this node knows
   uint64_t fetched_;                       // the end of buffer_
   std::optional<uint64_t> next_at_fetch_;  // while one is under way
@@ -102,6 +149,9 @@ class cursor {
   std::map<uint64_t, std::pair<chunk, int64_t>> copies_;
   size_t copies_bytes_ = 0;
   core::ring<extent> extents_;
+  core::ring<waiting> waiting_;
+  uint32_t waiting_bytes_ = 0, waiting_copies_ = 0;
+  core::ring<taken> taken_;  // from the first unacknowledged one on
   progress reported_;
   uint64_t urgent_acked_;  // the last one that was reported as urgent
   progress committed_;

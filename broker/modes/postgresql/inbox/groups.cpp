@@ -58,16 +58,18 @@ void groups::has_messages(const key& id, uint64_t count) {
 // In equal parts, beginning after the member that got the last one.
 void groups::share_out(const key& id, group& g, std::vector<take_request>& requests) {
   const size_t first = g.turn;
-  for (size_t i = 0; i < g.seats.size() && g.messages > 0; ++i) {
+  uint64_t wanted = std::min(g.messages, take_max);
+  for (size_t i = 0; i < g.seats.size() && wanted > 0; ++i) {
     const seat& s = g.seats[(first + i) % g.seats.size()];
     member& m = members_.at(s.queue);
     const size_t left = g.seats.size() - i;
     const uint64_t count =
-        std::min<uint64_t>((g.messages + left - 1) / left, m.limit - std::min(m.limit, m.next));
+        std::min<uint64_t>((wanted + left - 1) / left, m.limit - std::min(m.limit, m.next));
     if (count == 0) continue;
     requests.push_back({id, m.of, static_cast<uint32_t>(count), s.options});
     m.next += count;
     g.messages -= count;
+    wanted -= count;
     g.turn = first + i + 1;
   }
 }

@@ -31,6 +31,8 @@ class groups {
   void flush();
 
  private:
+  static constexpr uint64_t take_max = 1000;  // messages of one group in one call
+
   struct member {
     grant of = {};
     uint64_t next = 0, limit = 0;

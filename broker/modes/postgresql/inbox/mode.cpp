@@ -130,6 +130,7 @@ std::unique_ptr<service> start(caf::actor_system& system, node_context& n,
   gate.has_lease = [&shared, &gate] { return gate.has_routes && shared.store->has_lease(); };
   gate.on_poke = [&shared] { shared.post([](coordinator& co) { co.reader().poll_soon(); }); };
   gate.on_append = [&shared](std::string appended) {
+    shared.positions->note(appended);
     shared.post([appended = std::move(appended)](coordinator& co) { co.reader().take(appended); });
   };
   gate.keep = [&shared](std::vector<kept_message> all, std::function<void(bool)> done) {

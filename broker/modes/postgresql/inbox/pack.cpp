@@ -8,7 +8,7 @@ namespace dunlin::inbox {
 namespace {
 
 // Of a delivery.
-constexpr uint8_t qos_bits = 3, retain_bit = 4, identifiers_bit = 8;
+constexpr uint8_t qos_bits = 3, retain_bit = 4, identifiers_bit = 8, retained_copy_bit = 16;
 // Of a message, beside the first two above.
 constexpr uint8_t expires_bit = 8, properties_bit = 16, relabeled_bit = 32;
 constexpr uint8_t will_version = 1;
@@ -48,8 +48,10 @@ void pack_message(const mqtt::message& m, int64_t offset_ms, std::string& out) {
 
 void pack_delivery_head(const core::delivery& d, std::string& out) {
   const bool has_ids = !d.subscription_ids.empty();
+  const bool is_retained_copy = d.exempt && d.retain && d.share == 0;
   put_number(out, static_cast<uint8_t>(d.qos | (d.retain ? retain_bit : 0) |
-                                       (has_ids ? identifiers_bit : 0)));
+                                       (has_ids ? identifiers_bit : 0) |
+                                       (is_retained_copy ? retained_copy_bit : 0)));
   if (has_ids) put_string(out, d.subscription_ids.view());
 }
 
@@ -63,6 +65,7 @@ core::delivery unpack_delivery(byte_reader& in, int64_t offset_ms) {
   core::delivery d;
   d.qos = std::min<uint8_t>(flags & qos_bits, 2);
   d.retain = (flags & retain_bit) != 0;
+  d.exempt = (flags & retained_copy_bit) != 0;
   if ((flags & identifiers_bit) != 0) d.subscription_ids = core::shared_text(in.string());
   d.msg = unpack_message(in, offset_ms);
   return d;

@@ -22,7 +22,8 @@ void pack_delivery(const core::delivery& d, int64_t offset_ms, std::string& out)
 // Its two parts.
 void pack_delivery_head(const core::delivery& d, std::string& out);
 void pack_message(const mqtt::message& m, int64_t offset_ms, std::string& out);
-// The message is null if the bytes are damaged.
+// The message is null if the bytes are damaged. `exempt` marks a retained message that is sent for
+// a new subscription.
 core::delivery unpack_delivery(byte_reader& in, int64_t offset_ms);
 int64_t expiry_of(const mqtt::message& m, int64_t offset_ms);
 

@@ -75,6 +75,7 @@ session_row to_session(const row& r) {
   for (size_t i = 0; i < packets.size(); ++i)
     s.receipts.push_back(
         {static_cast<uint16_t>(packets[i].int32()), through[i].uuid(), routed[i].boolean()});
+  if ((s.flags & has_resume_state) != 0) s.resume = r[16].bytes();
   return s;
 }
 
@@ -245,6 +246,12 @@ void postgresql_store::release(std::vector<release_request> all, reply<std::vect
       routed_queues.push_back(r.of.queue);
       routed_packets.push_back(id);
     }
+  array<int64_t> finished_froms, finished_tos;
+  for (const request& r : all)
+    for (const auto& [from, to] : r.finished) {
+      finished_froms.push_back(static_cast<int64_t>(from));
+      finished_tos.push_back(static_cast<int64_t>(to));
+    }
   parameters p(column<key>(all, [](const request& r) { return r.of.id; }),
                column<int64_t>(all, [](const request& r) { return r.of.claim; }),
                column<bool>(all, &request::had_client), column<bool>(all, &request::keeps_will),
@@ -252,7 +259,10 @@ void postgresql_store::release(std::vector<release_request> all, reply<std::vect
                column<int64_t>(all, [](const request& r) { return r.at.acked; }),
                column<int64_t>(all, [](const request& r) { return r.at.released; }),
                column<int64_t>(all, [](const request& r) { return r.at.sent; }),
-               std::move(routed_queues), std::move(routed_packets), will_grace_s);
+               std::move(routed_queues), std::move(routed_packets), will_grace_s,
+               column<int32_t>(all, [](const request& r) { return r.finished.size(); }),
+               std::move(finished_froms), std::move(finished_tos),
+               column<bytea, true>(all, &request::resume));
   const auto decode = [](result_reader& in) {
     std::vector<int32_t> nodes;
     while (!in.at_end()) nodes.push_back(in.int32());
@@ -473,15 +483,8 @@ parameters subscribe_parameters(const std::vector<subscription_change>& changes)
       column<int32_t>(changes, [](const change& c) { return c.wanted ? c.wanted->id : 0; }),
       column<bytea>(changes, &change::filter), std::move(group_keys), std::move(routes),
       column<bytea>(changes, [](const change& c) { return c.route ? c.route->pattern : ""; }),
-      column<bytea>(changes, [](const change& c) { return c.route ? c.route->shape : ""; }));
-}
-
-core::subscription decode_subscription(int32_t options, int32_t identifier) {
-  return {{.qos = static_cast<uint8_t>(options & 3),
-           .no_local = (options & 4) != 0,
-           .retain_as_published = (options & 8) != 0,
-           .retain_handling = static_cast<uint8_t>(options >> 4 & 3)},
-          static_cast<uint32_t>(identifier)};
+      column<bytea>(changes, [](const change& c) { return c.route ? c.route->shape : ""; }),
+      column<int64_t>(changes, &change::unsent_from));
 }
 
 }  // namespace dunlin::inbox

@@ -5,7 +5,6 @@
 #include "broker/modes/postgresql/inbox/claims.hpp"
 #include "broker/modes/postgresql/inbox/groups.hpp"
 #include "broker/modes/postgresql/inbox/pack.hpp"
-#include "broker/modes/postgresql/inbox/session_link.hpp"
 #include "broker/modes/postgresql/inbox/subscriptions.hpp"
 #include "broker/modes/postgresql/inbox/writer.hpp"
 
@@ -33,7 +32,7 @@ void reader::announce(chunk c) {
   owned_queue& q = found->second;
   const bool is_news = c.count > 0 || c.last > q.next;
   q.next = std::max(q.next, c.last);
-  if (q.who && is_news) to_session(q.who, [c = std::move(c)](session_link& s) { s.announced(c); });
+  if (q.who && is_news) to_session(q.who, events::announced{std::move(c)});
 }
 
 void reader::take(std::string_view appended) {
@@ -88,7 +87,7 @@ void reader::polled(const std::vector<asker>& askers, poll_result result) {
   for (chunk& c : result.fetched) fetched[c.queue].push_back(std::move(c));
   for (const auto& [queue, who] : askers)
     if (std::ranges::count(result.failed, queue) == 0)  // it would take the queue for empty
-      to_session(who, [found = std::move(fetched[queue])](session_link& s) { s.fetched(found); });
+      to_session(who, events::fetched{std::move(fetched[queue])});
   for (chunk& c : result.announced) announce(std::move(c));
   for (const grant& g : result.revoked) co_.claims().revoke(g);
   for (const key& id : result.freed) co_.claims().freed(id);

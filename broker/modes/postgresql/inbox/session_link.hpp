@@ -2,25 +2,26 @@
 // has one as its hook, from its claim until its release. It runs on the session's reactor.
 //
 // A stored session gets QoS 1 and 2 only through its inbox, and QoS 0 from the shards. A clean
-// session uses its inbox only for what it takes from groups.
+// session uses its inbox only for what it takes from groups. Three things keep the two paths in
+// order: core/packet_order.hpp, subscription_rounds.hpp, and the QoS 0 messages in cursor.hpp.
 #pragma once
 
-#include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "broker/modes/postgresql/inbox/coordinator.hpp"
 #include "broker/modes/postgresql/inbox/cursor.hpp"
+#include "broker/modes/postgresql/inbox/session_phase.hpp"
 #include "broker/modes/postgresql/inbox/session_quota.hpp"
+#include "broker/modes/postgresql/inbox/subscription_rounds.hpp"
 #include "broker/session/session.hpp"
 
 namespace dunlin::inbox {
 
-struct session_write;
-
-class session_link final : public session_hook {
+class session_link final : public session_hook, private subscription_rounds::effects {
  public:
   struct setup {
     grant granted = {};
@@ -33,11 +34,23 @@ class session_link final : public session_hook {
   static session_link* of(const session_base& s) { return static_cast<session_link*>(s.hook()); }
   session_link(session& s, const service& shared, const setup& how);
 
-  // -- from the coordinator --
-  void registered();
-  void revoke();
-  void announced(const chunk& c);
-  void fetched(const std::vector<chunk>& found);
+  // -- messages.hpp --
+  void on(events::registered);
+  void on(events::revoked);
+  void on(events::leased);
+  void on(const events::announced& e);
+  void on(const events::fetched& e);
+  void on(const events::progress_committed& e);
+  void on(events::subscriptions_effective);
+  void on(events::flushed);
+  void on(events::receipt_deleted e);
+  void on(events::refusals_stored& e);
+  void on(events::retained_page_stored);
+  void on(events::qos0_may_follow e);
+  void on(events::will_may_follow);
+  void on(events::retained_read& e);
+  void on(events::round_due);
+  void on(events::connection_ended);
 
   // -- from the ownership and the storage (mode.hpp) --
   void connecting(const attach_connection& a);
@@ -48,7 +61,7 @@ class session_link final : public session_hook {
   bool stores_subscriptions() const { return stored_ || was_member_; }
   // Whether the subscription is within the limits of the session and of the cluster.
   bool admits(std::string_view filter, const core::subscription& wanted);
-  // True: it requests the retained messages when the subscription is effective.
+  // As session_storage::subscription_changed().
   bool subscription_changed(std::string_view filter, const core::subscription* wanted,
                             bool with_retained);
   void when_subscribed(subscribed response);
@@ -61,36 +74,47 @@ class session_link final : public session_hook {
   bool intercept(deliver& d) override;
   void window_changed() override;
   bool defers_pubrel(bool known) override;
-  bool holds_retained() const override;
+  void await_commit(uint32_t number) override;
   bool intercept(accepted& a) override;
   void accepted_by_receivers() override;
   bool has_receipt(uint16_t packet_id) const override;
   bool defers_pubcomp(uint16_t packet_id, bool known) override;
   bool reads_ahead(size_t bytes_read) override;
   bool defers_close() override;
+  void replied(uint32_t request) override;
   int64_t claim_number() const override { return granted_.claim; }
 
  private:
-  enum class phase : uint8_t {
-    installed,  // the CONNECT is on its way
-    connected,
-    flushing,  // its writes have not all committed
-    flushed,   // it waits for the receivers of its will
-    released,
-  };
+  using change = subscription_rounds::change;
   // While responses wait for the database the client is read on, for its PINGREQ, up to this much.
   static constexpr size_t read_ahead_bytes_max = 1 << 20, read_bytes_min = 256;
-  static constexpr uint32_t group_window_max = 128;
+  // How often a waiting QoS 0 message looks whether the database is down.
+  static constexpr uint64_t lease_check_interval_ms = 250;
 
   session_actor self() const { return caf::actor_cast<session_actor>(&session_); }
-  void write(session_write w, std::function<void(session_link&)> done) const;
+  void request(session_request r) const { to_coordinator(shared_, self(), std::move(r)); }
+  void write(session_write w, std::optional<session_event> then) const;
   void resume(const session_row& row);
-  void join_group(std::string_view filter, const core::subscription& s);
-  void inbox_changed();
-  void committed(const progress& done);
-  void flush();
+  void watch_lease();
+  void check_lease();
   void release_if_done();
-  const core::outgoing* outgoing() const { return stored_ ? &session_.state().to_client : nullptr; }
+  std::string pack_resume_state(const std::vector<position_range>& finished);
+  bool unpack_resume_state(std::string_view bytes);
+
+  // -- session_link_subscriptions.cpp --
+  uint32_t join_shards(const change& c) override;
+  void store(const std::vector<change>& all) override;
+  void finish(const subscription_rounds::round& r) override;
+  void continue_rounds(void (subscription_rounds::*step)());
+  void abandon_rounds();
+  void begin_replay(const change& c);
+  void continue_replay();
+
+  // -- session_link_delivery.cpp --
+  uint64_t known_end() const;  // of the inbox, as far as this node knows
+  void inbox_changed();
+  bool may_send_from_inbox();
+  void offer_room();
 
   session& session_;
   const service& shared_;
@@ -100,11 +124,15 @@ class session_link final : public session_hook {
   net::connection_ptr closing_;     // see defers_close()
   std::vector<uint16_t> unrouted_;  // receipts that core::incoming does not have
   session_quota quota_;
-  phase phase_ = phase::installed;
-  bool registered_ = false, revoked_ = false, awaits_lease_ = false, was_member_ = false;
-  bool row_has_will_ = false, published_will_ = false, passes_response_ = false;
-  uint32_t retained_requests_ = 0;  // that wait for the barrier
-  uint32_t own_writes_ = 0;         // to its own inbox, not yet committed
+  core::packet_order order_;
+  std::unique_ptr<subscription_rounds> rounds_;  // null: all changes are effective
+  std::unique_ptr<retained_replay> replay_;      // null: none is under way
+  std::optional<known_positions::watch> reported_end_;
+  net::member_timer<&session_link::check_lease> lease_timer_{*this};
+  session_phase phase_;
+  bool awaits_lease_ = false, refilling_ = false, passes_response_ = false;
+  bool row_has_will_ = false, was_member_ = false, has_left_group_ = false;
+  uint32_t groups_to_leave_ = 0;  // in rounds_
   size_t read_ahead_bytes_ = 0;
   uint64_t offered_limit_ = 0;  // to groups
 };

@@ -75,7 +75,12 @@ enum session_flags : int32_t {
   awaits_retained = 2,   // retained messages were on their way to the client
   sent_is_estimate = 4,  // its owner was expelled
   will_is_soft = 8,      // its node shut down, so any CONNECT cancels the will
+  // The row has release_request::resume. Version 0.4 clears the flag when it releases the session.
+  has_resume_state = 16,
+  has_left_group = 32,  // it may have unacknowledged messages of a group that it has left
 };
+// The positions from `first` up to, but without, `second`.
+using position_range = std::pair<uint64_t, uint64_t>;
 struct positions {
   uint64_t next = 0, acked = 0, released = 0, sent = 0;
 };
@@ -94,7 +99,8 @@ struct session_row {
   std::string will = {};
   std::vector<std::pair<std::string, core::subscription>> subscriptions = {};
   std::vector<receipt> receipts = {};
-  bool failed = false;  // its rows cause an error, and only `id` is known
+  bool failed = false;      // its rows cause an error, and only `id` is known
+  std::string resume = {};  // from the last release
 };
 
 struct release_request {
@@ -107,6 +113,9 @@ struct release_request {
   int32_t flags = 0;
   positions at = {};
   std::vector<uint16_t> routed = {};  // receipts
+  // Finished behind an open exchange. The chunks that lie wholly within one range are deleted.
+  std::vector<position_range> finished = {};
+  std::string resume = {};  // for the next owner; the database does not read it
 };
 
 struct sweep_result {
@@ -121,6 +130,8 @@ struct subscription_change {
   std::string filter = {};                        // as the client wrote it
   std::optional<core::subscription> wanted = {};  // none: it has ended
   std::optional<core::route> route = {};          // that covers it, if it needs one
+  // A member that leaves a group returns what it has taken from there, from this position on.
+  uint64_t unsent_from = std::numeric_limits<int64_t>::max();
 };
 struct route_update {
   int64_t version = 0;

@@ -63,6 +63,7 @@ void writer::publish(publish_batch b, const caf::strong_actor_ptr& from) {
 }
 
 void writer::write(const session_actor& from, session_write w, std::function<void()> done) {
+  has_urgent_ = has_urgent_ || w.is_urgent;
   add_unmatched({.from = caf::actor_cast<caf::strong_actor_ptr>(from),
                  .extra = std::move(w),
                  .done = std::move(done)});
@@ -98,7 +99,8 @@ void writer::add_publisher(const std::string& client_id, int64_t queue,
 // A single client that awaits each response would gain no company by waiting.
 bool writer::waits_for_more() {
   const uint64_t now_ms = co_.home().now_ms();
-  if (now_ms >= next_batch_ms_ || !several_senders_ || unmatched_messages_ >= worthwhile_messages)
+  if (now_ms >= next_batch_ms_ || !several_senders_ || has_urgent_ ||
+      unmatched_messages_ >= worthwhile_messages)
     return false;
   if (!std::exchange(awaits_batch_time_, true))
     co_.after(next_batch_ms_ - now_ms, [this] { awaits_batch_time_ = false; });
@@ -116,7 +118,7 @@ void writer::begin_match() {
     for (const publish_item& item : j.batch.items)
       j.to.push_back(item.delay_s == 0 ? matcher_->add(item.routed_to(), *routes) : nullptr);
   }
-  if (unmatched_.empty()) several_senders_ = false;
+  if (unmatched_.empty()) several_senders_ = has_urgent_ = false;
   continue_match();
 }
 
@@ -169,6 +171,7 @@ bool writer::add_item(job& j, append_builder& b, const slice_end& end) {
     }
     j.subscriber += session.size();
     if (s.id <= through) continue;
+    if (!j.batch.only_group.empty() && s.group != j.batch.only_group.view()) continue;
     const bool is_publisher =
         std::ranges::any_of(session,
                             [](const subscriber& i) { return i.wants.options.no_local; }) &&

@@ -25,15 +25,6 @@
 
 namespace dunlin::inbox {
 
-// What a session writes beside its client's messages.
-struct session_write {
-  grant of = {};
-  core::shared_text client_id = {};
-  std::vector<uint16_t> forget = {};     // receipts
-  std::vector<core::delivery> own = {};  // for its own inbox
-  bool is_last = false;                  // its release has the progress that is not written yet
-};
-
 class writer {
  public:
   explicit writer(coordinator& c) : co_(c), drops_(c) {}
@@ -102,7 +93,7 @@ class writer {
   size_t unmatched_messages_ = 0;
   const void* last_sender_ = nullptr;  // only compared
   bool several_senders_ = false;       // since the last job of the previous batch
-  bool awaits_batch_time_ = false;
+  bool awaits_batch_time_ = false, has_urgent_ = false;
   uint64_t next_batch_ms_ = 0;
   absl::flat_hash_map<std::string, publisher, core::text_hash, core::text_equal> publishers_;
   progress_buffer progress_;

@@ -122,9 +122,10 @@ ALTER TABLE mail ALTER numbers SET STORAGE EXTERNAL, ALTER lasts SET STORAGE EXT
 -- Moves the chunks that the session has taken from groups back to them: those that were never sent,
 -- and with `ends` also unacknowledged ones below QoS 2 (MQTT 5.0 section 4.8.2).
 CREATE FUNCTION give_back(s session, ends bool) RETURNS session LANGUAGE plpgsql AS $$
-DECLARE k chunk; g record;
+DECLARE k chunk; g record; has_left_group constant int := 32;
 BEGIN
-  IF NOT EXISTS (SELECT FROM subscription WHERE queue = s.queue AND options & 512 <> 0) THEN
+  IF s.flags & has_left_group = 0
+      AND NOT EXISTS (SELECT FROM subscription WHERE queue = s.queue AND options & 512 <> 0) THEN
     RETURN s;
   END IF;
   IF EXISTS (SELECT FROM failed_session WHERE id = s.id) THEN RETURN s; END IF;
@@ -216,7 +217,7 @@ BEGIN
   UPDATE session SET node = NULL, waiting = NULL, presence = NULL,
       acked = s.acked, released = s.released, sent = s.sent, messages = s.messages, bytes = s.bytes,
       flags = s.flags, stored = s.stored, expiry_s = s.expiry_s, expires = s.expires,
-      will = s.will, former_will = NULL, will_due = s.will_due,
+      will = s.will, former_will = NULL, will_due = s.will_due, resume = s.resume,
       due = nullif(CASE WHEN s.will IS NULL THEN s.expires ELSE s.will_due END, 'infinity')
     WHERE id = s.id;
 END $$;
@@ -306,14 +307,15 @@ END $$;
 CREATE FUNCTION load_sessions(ids uuid[])
 RETURNS TABLE(id uuid, client_id bytea, user_name bytea, expiry_s bigint, flags int, next bigint,
               acked bigint, released bigint, sent bigint, will bytea, filters bytea[],
-              options int[], identifiers int[], packets int[], throughs uuid[], routed bool[])
+              options int[], identifiers int[], packets int[], throughs uuid[], routed bool[],
+              resume bytea)
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET enable_hashjoin = off
 SET enable_mergejoin = off SET plan_cache_mode = force_generic_plan AS $$
 BEGIN
   PERFORM verify_sessions(ids);
   RETURN QUERY SELECT s.id, s.client_id, s.user_name, s.expiry_s, s.flags, s.next, s.acked,
       s.released, s.sent, s.will, f.filters, f.options, f.identifiers, r.packets,
-      r.throughs, r.routed
+      r.throughs, r.routed, s.resume
     FROM unnest(ids) u(id) JOIN session s ON s.id = ANY(ARRAY[u.id]),
       LATERAL (SELECT array_agg(b.filter) filters, array_agg(b.options) options,
                       array_agg(b.identifier) identifiers
@@ -323,21 +325,26 @@ BEGIN
                FROM received p WHERE p.queue = s.queue) r;
 END $$;
 
+-- `finished_counts` says how many of the finished ranges belong to each session.
 -- `will_grace_s`: with flag 8, the will waits at least this long for its client to return.
 CREATE FUNCTION release(n int, ids uuid[], claims bigint[], had_client bool[], keeps_will bool[],
                         expiries bigint[], flag_sets int[], acks bigint[], releases bigint[],
                         sents bigint[], routed_queues bigint[], routed_packets int[],
-                        will_grace_s int) RETURNS bytea
+                        will_grace_s int, finished_counts int[], finished_froms bigint[],
+                        finished_tos bigint[], resumes bytea[]) RETURNS bytea
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET enable_hashjoin = off
 SET enable_mergejoin = off SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
   c record; s session; freed record; waiters int[] := '{}'; former_due timestamptz;
+  ranges_end int := 0;
   after_grace timestamptz := now() + will_grace_s * interval '1 s';
 BEGIN
   PERFORM lock_with_groups(ids);
   FOR c IN SELECT * FROM unnest(ids, claims, had_client, keeps_will, expiries, flag_sets, acks,
-      releases, sents) u(id, claim, had_client, keeps_will, expiry_s, flags, acked, released, sent)
+      releases, sents, finished_counts, resumes) u(id, claim, had_client, keeps_will, expiry_s, flags,
+      acked, released, sent, ranges, resume)
   LOOP
+    ranges_end := ranges_end + c.ranges;
     SELECT * INTO s FROM session WHERE id = c.id FOR UPDATE;
     CONTINUE WHEN NOT FOUND OR s.claim <> c.claim OR s.node IS DISTINCT FROM n;
     IF s.will IS NOT NULL THEN DELETE FROM received WHERE queue = s.queue AND packet = 0; END IF;
@@ -353,6 +360,11 @@ BEGIN
         s.acked := c.acked;
         PERFORM count_bytes(-freed.bytes);
       END IF;
+      IF c.ranges > 0 THEN
+        s := free_finished(s, finished_froms[ranges_end - c.ranges + 1 : ranges_end],
+                           finished_tos[ranges_end - c.ranges + 1 : ranges_end]);
+      END IF;
+      s.resume := c.resume;
       s.released := greatest(s.released, c.released);
       s.sent := c.sent; s.flags := c.flags; s.expiry_s := c.expiry_s;
       s := disconnected(s);

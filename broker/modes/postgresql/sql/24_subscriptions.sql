@@ -20,19 +20,26 @@ END $$;
 -- other subscriptions. `routes` has NULL for those that need none. Returns the version of the routes.
 CREATE FUNCTION subscribe(n int, keys uuid[], sessions uuid[], queues bigint[], option_sets int[],
                           identifiers int[], filters bytea[], group_keys uuid[], routes uuid[],
-                          patterns bytea[], shapes bytea[]) RETURNS bytea
+                          patterns bytea[], shapes bytea[], unsent_froms bigint[]) RETURNS bytea
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off
 SET plan_cache_mode = force_generic_plan AS $$
 DECLARE c record; group_queue bigint; v bigint;
 BEGIN
   PERFORM pg_advisory_xact_lock_shared(1685417580, -1);  -- excludes prune_routes()
-  PERFORM FROM session WHERE id = ANY(ARRAY(SELECT u.key FROM unnest(keys, group_keys) u(key, group_key)
-                                            WHERE u.group_key IS NOT NULL)) ORDER BY id FOR UPDATE;
+  -- The groups, and the members that leave them.
+  PERFORM FROM session WHERE id = ANY(ARRAY(
+      SELECT unnest(CASE WHEN u.options < 0 THEN ARRAY[u.key, u.session] ELSE ARRAY[u.key] END)
+      FROM unnest(keys, sessions, option_sets, group_keys) u(key, session, options, group_key)
+      WHERE u.group_key IS NOT NULL)) ORDER BY id FOR UPDATE;
   FOR c IN SELECT * FROM unnest(keys, sessions, queues, option_sets, identifiers, filters, group_keys,
-      routes) u(key, session, queue, options, identifier, filter, group_key, route) LOOP
+      routes, unsent_froms) u(key, session, queue, options, identifier, filter, group_key, route,
+      unsent_from) LOOP
     IF c.options < 0 THEN
       DELETE FROM subscription WHERE key = c.key AND session = c.session;
-      IF c.group_key IS NOT NULL THEN PERFORM drop_group_if_unused(c.key); END IF;
+      IF c.group_key IS NOT NULL THEN
+        PERFORM return_unsent(c.session, c.queue, c.key, c.unsent_from);
+        PERFORM drop_group_if_unused(c.key);
+      END IF;
       CONTINUE;
     END IF;
     IF c.group_key IS NOT NULL THEN

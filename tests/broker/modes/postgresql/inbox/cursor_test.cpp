@@ -57,9 +57,7 @@ class Cursor : public ::testing::Test {
     cursor_->note_pubrec();
   }
   // Without progress, all is zero.
-  cursor::report_due report() {
-    return cursor_->report(&to_client_).value_or(cursor::report_due());
-  }
+  cursor::report_due report() { return cursor_->report(to_client_).value_or(cursor::report_due()); }
 
   std::unique_ptr<cursor> cursor_;
   core::outgoing to_client_;
@@ -99,10 +97,11 @@ TEST_F(Cursor, ChunksThatAreAnnouncedOutOfOrderNeedNoFetch) {
 }
 
 TEST_F(Cursor, KeepsABoundedAmountOfAnnouncedChunks) {
-  resume({});
+  resume({}, false, 65'535);
   for (uint64_t first = 0; first < 200'000; first += 1000)
     cursor_->announce(make_chunk(first, std::string(1000, 'a')), 0);
-  const size_t kept = cursor_->take_all().size();
+  sent();
+  const size_t kept = to_client_.in_flight();
   EXPECT_NEAR(kept * make_chunk(0, "a").messages.size(), 1 << 20, 32 << 10);
   EXPECT_EQ(cursor_->begin_fetch(), kept);
 }
@@ -119,17 +118,66 @@ TEST_F(Cursor, KeepsToTheClientsWindow) {
   resume({.next = 3}, false, 2);
   fetch({make_chunk(0, "abc")});
   EXPECT_EQ(sent(), "a1 b2");
-  EXPECT_EQ(cursor_->at_release(&to_client_).sent, 2u);
+  EXPECT_EQ(cursor_->at_release(to_client_).sent, 2u);
   puback(1);
   EXPECT_EQ(sent(), "c3");
 }
 
-TEST_F(Cursor, WaitsAtAGapUntilNothingIsInFlight) {
+TEST_F(Cursor, AGapUsesUpItsIdentifiers) {
   resume({.next = 6});
   fetch({make_chunk(0, "a"), make_chunk(5, "f")});
+  EXPECT_EQ(sent(), "a1 f6");
+}
+
+TEST_F(Cursor, TheNextOwnerSkipsWhatWasFinishedBehindAnOpenExchange) {
+  resume({.next = 7, .sent = 6}, false, 2);
+  cursor_->set_finished({{1, 3}, {5, 6}});
+  fetch({make_chunk(0, "abcdefg")});
+  EXPECT_EQ(sent(), "a1* d4*");
+  puback(4);
+  EXPECT_EQ(cursor_->finished_ranges(to_client_), (std::vector<position_range>{{1, 4}, {5, 6}}));
+  EXPECT_EQ(sent(), "e5*");
+  puback(5);
+  EXPECT_EQ(sent(), "g7");
+}
+
+TEST_F(Cursor, QoS0WaitsForThePositionThatWasKnownAtItsArrival) {
+  resume({.next = 3});
+  cursor_->add_qos0({core::make_message("t", "x", 0)}, 2, {});
+  EXPECT_EQ(sent(), "");
+  fetch({make_chunk(0, "abc")});
+  EXPECT_EQ(sent(), "a1 b2 x0 c3");
+}
+
+TEST_F(Cursor, QoS0PassesAFullWindowAnOutageAndItsBound) {
+  resume({.next = 3}, false, 1);
+  const auto add = [this](const std::string& payload) {
+    cursor_->add_qos0({core::make_message("t", payload, 0)}, 3, {});
+  };
+  add("x");
+  add(std::string(cursor::waiting_bytes_max, 'y'));
+  EXPECT_TRUE(sent().starts_with("x0 y"));
+  add("x");
+  policy_.qos0_waits = false;
+  EXPECT_EQ(sent(), "x0");
+  add("x");
+  policy_.qos0_waits = true;
+  fetch({make_chunk(0, "abc")});
+  EXPECT_EQ(sent(), "a1 x0");
+}
+
+TEST_F(Cursor, WhatIsFetchedAgainIsFreedOnce) {
+  resume({.next = 4}, false, 1);
+  fetch({make_chunk(0, "ab"), make_chunk(2, "c"), make_chunk(3, "d")});
   EXPECT_EQ(sent(), "a1");
+  cursor_->fetch_again();
+  fetch({make_chunk(0, "ab"), make_chunk(3, "d")});
   puback(1);
-  EXPECT_EQ(sent(), "f6");
+  EXPECT_EQ(sent(), "b2");
+  puback(2);
+  EXPECT_EQ(sent(), "d4");
+  puback(4);
+  EXPECT_EQ(report().done.freed_messages, 3u);
 }
 
 TEST_F(Cursor, ReportsAChunkAsFreedWhenAllOfItIsAcknowledged) {
@@ -138,7 +186,7 @@ TEST_F(Cursor, ReportsAChunkAsFreedWhenAllOfItIsAcknowledged) {
   fetch({first, make_chunk(2, "c")});
   sent();
   puback(3);
-  EXPECT_FALSE(cursor_->report(&to_client_));
+  EXPECT_FALSE(cursor_->report(to_client_));
   puback(1);
   const cursor::report_due part = report();
   EXPECT_EQ(part.done.acked, 1u);
@@ -157,7 +205,7 @@ TEST_F(Cursor, APubrelWaitsForItsCommitAndForEarlierPubrecs) {
   fetch({make_chunk(0, "AbC")});
   EXPECT_EQ(sent(), "A1 b2 C3");
   pubrec(3);
-  EXPECT_FALSE(cursor_->report(&to_client_));
+  EXPECT_FALSE(cursor_->report(to_client_));
   pubrec(1);
   const cursor::report_due due = report();
   EXPECT_TRUE(due.urgent);
@@ -230,17 +278,24 @@ TEST_F(Cursor, NoIdentifierIsUsedAgainBeforeItsAcknowledgementHasCommitted) {
   EXPECT_EQ(sent(), "b1");
 }
 
-TEST_F(Cursor, ACleanSessionHasFinishedWhatItHasTaken) {
-  resume({.next = 2});
-  fetch({make_chunk(0, "ab")});
-  EXPECT_EQ(cursor_->take_all().size(), 2u);
-  EXPECT_EQ(cursor_->at_release(nullptr).acked, 2u);
+TEST_F(Cursor, ACleanSessionHasFinishedOnlyWhatItsClientHasAcknowledged) {
+  cursor_ = std::make_unique<cursor>(positions{.next = 5}, false, false);
+  to_client_.restore_sequence(10);
+  to_client_.connect({mqtt::version::v5, 4});
+  fetch({make_chunk(0, "abcDe")});
+  EXPECT_EQ(sent(), "a11 b12 c13 D14");
+  puback(11);
+  puback(13);
+  EXPECT_EQ(report().done.acked, 1u);
+  EXPECT_EQ(cursor_->at_release(to_client_).sent, 4u);
+  EXPECT_EQ(cursor_->finished_ranges(to_client_), (std::vector<position_range>{{2, 3}}));
+  EXPECT_EQ(cursor_->withdraw(to_client_), 2u);
 }
 
 TEST_F(Cursor, APositionThatMovesBackAbortsTheProcess) {
   resume({.next = 5, .acked = 5});
   to_client_.restore_sequence(6);
-  EXPECT_DEATH(sent(), "invariant violated: at > ");
+  EXPECT_DEATH(sent(), "invariant violated: at >= ");
 }
 
 }  // namespace

@@ -129,7 +129,7 @@ class random_caller {
       receipts.insert(absl::StrCat(i.packet_id, "/", i.through[0], i.routed ? " routed" : ""));
     return absl::StrCat("{", r.client_id, " ", r.user_name, " expiry ", r.expiry_s, " flags ",
                         r.flags, " at ", r.at.acked, "/", r.at.released, "/", r.at.sent, "/",
-                        r.at.next, " ", r.will, list(subscriptions), list(receipts), "}");
+                        r.at.next, " ", r.will, list(subscriptions), list(receipts), r.resume, "}");
   }
   uint32_t interval_s() { return one_of({0u, step_s / 2, step_s * 5 / 2, step_s * 5 / 2, ~0u}); }
 
@@ -178,7 +178,8 @@ class random_caller {
       at.acked = between(at.acked, random_.one_in(2) ? at.acked : at.next);
       at.sent = between(std::max(at.acked, at.sent), at.next);
       at.released = between(at.released, std::max(at.released, at.sent));
-      const int32_t flags = one_of<int32_t>({0, 0, out_of_step, will_is_soft});
+      const int32_t flags =
+          one_of<int32_t>({0, has_resume_state, out_of_step | has_left_group, will_is_soft});
       grace_runs_ = grace_runs_ || flags == will_is_soft;
       all.push_back({g,
                      !random_.one_in(3),
@@ -187,6 +188,12 @@ class random_caller {
                      flags,
                      at,
                      {static_cast<uint16_t>(1 + random_.below(3))}});
+      for (uint64_t from = at.acked + 1; from < at.sent && random_.one_in(2);) {
+        const uint64_t to = between(from + 1, at.sent);
+        all.back().finished.emplace_back(from, to);
+        from = to + 1;
+      }
+      all.back().resume = one_of({"", "state1", "state2"});
       if (random_.one_in(20)) --all.back().of.claim;  // is ignored
     }
     std::string line =
@@ -221,6 +228,7 @@ class random_caller {
     std::vector<subscription_change> changes;
     for (const auto& [id, g] : me().owned) {
       changes.push_back({g, filters[random_.below(filters.size())]});
+      if (random_.one_in(2)) changes.back().unsent_from = load(id).at.sent + random_.below(2);
       if (random_.one_in(4)) continue;
       changes.back().wanted = {{.qos = static_cast<uint8_t>(random_.below(3)),
                                 .no_local = random_.one_in(2),

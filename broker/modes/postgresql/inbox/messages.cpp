@@ -1,0 +1,101 @@
+// Carries the messages, and gives each request to the part of the coordinator that serves it.
+#include "broker/modes/postgresql/inbox/messages.hpp"
+
+#include <memory>
+#include <utility>
+
+#include "broker/modes/postgresql/inbox/claims.hpp"
+#include "broker/modes/postgresql/inbox/groups.hpp"
+#include "broker/modes/postgresql/inbox/pack.hpp"
+#include "broker/modes/postgresql/inbox/reader.hpp"
+#include "broker/modes/postgresql/inbox/session_link.hpp"
+#include "broker/modes/postgresql/inbox/subscriptions.hpp"
+#include "broker/modes/postgresql/inbox/writer.hpp"
+#include "broker/mqtt/topic.hpp"
+
+namespace dunlin::inbox {
+namespace {
+
+// A node that has just failed delays a SUBACK by no more than this.
+constexpr uint64_t peers_timeout_ms = 500;
+
+struct request_server {
+  coordinator& co;
+  session_actor who;
+
+  std::function<void()> reply_with(session_event e) const {
+    return [who = who, e = std::move(e)]() mutable { to_session(who, std::move(e)); };
+  }
+
+  void operator()(requests::write_in_order& r) const {
+    co.writer().write(
+        who, std::move(r.what), r.then ? reply_with(std::move(*r.then)) : [] {});
+  }
+
+  void operator()(requests::change_subscriptions& r) const {
+    if (!r.after_publishes) return change(r);
+    co.writer().write(who, {}, [*this, r = std::move(r)]() mutable { change(r); });
+  }
+  void change(requests::change_subscriptions& r) const {
+    for (subscription_change& c : r.changes) {
+      if (mqtt::parse_shared(c.filter))
+        c.wanted ? join(c.of, c.filter, *c.wanted) : co.groups().leave(c.of.queue, c.filter);
+      co.subscriptions().change(std::move(c), r.stored);
+    }
+    if (r.awaits_peers)
+      co.subscriptions().when_effective([*this] { reply_after_peers(); });
+    else
+      co.subscriptions().when_effective(reply_with(events::subscriptions_effective{}));
+  }
+  void reply_after_peers() const {
+    const auto once = [who = who, sent = std::make_shared<std::atomic<bool>>(false)] {
+      if (!sent->exchange(true)) to_session(who, events::subscriptions_effective{});
+    };
+    if (!co.shared().await_peers || !co.shared().await_peers(once)) return once();
+    co.after(peers_timeout_ms, once);
+  }
+
+  void operator()(const requests::join_group& r) const { join(r.member, r.filter, r.wanted); }
+  void join(const grant& member, const std::string& filter, const core::subscription& s) const {
+    if (const auto shared = mqtt::parse_shared(filter))
+      co.groups().join(member, filter,
+                       pack_member(s, core::share_of(shared->group, shared->filter)));
+  }
+  void operator()(const requests::offer_room& r) const {
+    co.groups().set_room(r.queue, r.next, r.limit);
+  }
+
+  void operator()(const requests::fetch_chunks& r) const { co.reader().fetch(r.queue, r.from); }
+  void operator()(const requests::report_progress& r) const {
+    if (r.urgent)
+      co.writer().report_urgent(r.of, r.done, reply_with(events::progress_committed{r.done}));
+    else
+      co.writer().report(r.of, r.done, r.caught_up);
+  }
+  void operator()(requests::await_lease) const { co.when_leased(reply_with(events::leased{})); }
+
+  void operator()(const requests::flush_session& r) const {
+    co.writer().write(who, {.of = r.of, .is_last = true},
+                      [*this] { co.subscriptions().when_written(reply_with(events::flushed{})); });
+  }
+  void operator()(requests::release_session& r) const {
+    co.claims().release(std::move(r.what), std::move(r.closing));
+  }
+};
+
+}  // namespace
+
+void to_session(const session_actor& who, session_event e) {
+  caf::anon_send(who, session_task{[e = std::move(e)](session& s) mutable {
+                   if (session_link* link = session_link::of(s))
+                     std::visit([link](auto& event) { link->on(event); }, e);
+                 }});
+}
+
+void to_coordinator(const service& shared, const session_actor& from, session_request r) {
+  shared.post([from, r = std::move(r)](coordinator& co) mutable {
+    std::visit(request_server{co, from}, r);
+  });
+}
+
+}  // namespace dunlin::inbox

@@ -1,0 +1,138 @@
+// Messages from the session's inbox to its client, and the QoS 0 messages that wait behind them.
+#include <algorithm>
+#include <utility>
+
+#include "broker/modes/postgresql/inbox/session_link.hpp"
+
+namespace dunlin::inbox {
+
+uint64_t session_link::known_end() const {
+  return std::max(cursor_.next(), reported_end_ ? reported_end_->next() : 0);
+}
+
+bool session_link::intercept(deliver& d) {
+  if (!stored_) return false;
+  // Until the session is registered, the coordinator may know more of its inbox than it does.
+  const uint64_t end = phase_.is_registered() ? known_end() : cursor::unknown_position;
+  const bool qos0_waits =
+      session_.connection() && (replay_ || cursor_.has_waiting() || cursor_.position() < end);
+  // Messages of groups that the shards serve need a position too.
+  std::vector<core::delivery> own;
+  const size_t removed = std::erase_if(d.items, [&](core::delivery& i) {
+    if (i.qos == 0 && !qos0_waits) return false;
+    if (i.qos == 0) {
+      i.exempt = false;
+      cursor_.add_qos0(std::move(i), end,
+                       replay_ ? replay_->arrival_of_qos0() : retained_replay::moment{0, 0});
+    } else if (i.share != 0) {
+      own.push_back(std::move(i));
+    }
+    return true;
+  });
+  session_.home().count().published.sub(removed);  // they count when they leave the cursor
+  session_.status().arriving.fetch_sub(static_cast<uint32_t>(removed));
+  if (!own.empty() && !phase_.has_ended()) write({.own = std::move(own)}, {});
+  if (cursor_.has_waiting()) refill();
+  return false;
+}
+
+void session_link::on(const events::announced& e) {
+  cursor_.announce(e.what, shared_.store->wall_clock_offset_ms());
+  inbox_changed();
+}
+
+void session_link::on(const events::fetched& e) {
+  cursor_.end_fetch(e.found, shared_.store->wall_clock_offset_ms());
+  inbox_changed();
+}
+
+void session_link::on(events::leased) {
+  awaits_lease_ = false;
+  inbox_changed();
+}
+
+void session_link::inbox_changed() {
+  if (!session_.connection()) return;
+  refill();
+  session_.deliveries().update_flow();
+}
+
+// While the session leaves a group, the database takes that group's unsent messages back.
+bool session_link::may_send_from_inbox() {
+  if (!phase_.is_registered() || awaits_lease_ || groups_to_leave_ > 0 ||
+      session_.connection()->closed())
+    return false;
+  if (!cursor_.has_fetched() || shared_.store->has_lease()) return true;
+  awaits_lease_ = true;
+  request(requests::await_lease{});
+  return false;
+}
+
+void session_link::refill() {
+  net::connection* c = session_.connection();
+  if (!c || std::exchange(refilling_, true)) return;
+  const proto::Limits& limits = session_.node().limits();
+  std::string& out = c->out();
+  cursor::policy p{.now_ms = session_.home().now_ms(),
+                   .out_bytes_max = out.size() - c->unsent() + session_.deliveries().output_max(),
+                   .sends_inbox = may_send_from_inbox(),
+                   .qos0_waits = !cursor_.has_waiting() || shared_.store->has_lease(),
+                   .is_slow = session_.status().slow.load(std::memory_order_relaxed),
+                   .replay = replay_.get()};
+  if (stored_ && limits.queue_full() == proto::Limits::DROP_OLDEST)
+    p.backlog_max = limits.queue_messages_max();
+  core::tally t;
+  cursor_.send(session_.state().to_client, p, out, t);
+  session_.home().count().published.add(t.queued);
+  session_.deliveries().count(t);
+  if (c->unsent() > 0) c->changed();
+  if (!stored_) report();
+  refilling_ = false;
+  if (cursor_.has_waiting()) watch_lease();
+  continue_replay();
+  if (!p.sends_inbox) return;
+  if (const auto from = cursor_.begin_fetch())
+    request(requests::fetch_chunks{granted_.queue, *from});
+}
+
+void session_link::report() {
+  if (!phase_.is_connected()) return;
+  if (const auto due = cursor_.report(session_.state().to_client))
+    request(requests::report_progress{granted_, due->done, due->urgent,
+                                      stored_ && due->done.acked == cursor_.next()});
+}
+
+// An unknown identifier may be that of a message that is not fetched yet. A PUBREL would make the
+// client forget it, and take the retransmission for a new message.
+bool session_link::defers_pubrel(bool known) {
+  if (stored_ && known) cursor_.note_pubrec();
+  return stored_ && (known || cursor_.has_retransmissions());
+}
+
+void session_link::on(const events::progress_committed& e) {
+  net::connection* c = session_.connection();
+  if (!c) return;
+  const size_t pubrels = cursor_.committed(e.done, session_.state().to_client, c->out());
+  session_.home().count().packets_sent[mqtt::packet_type::pubrel].add(pubrels);
+  if (pubrels > 0) c->changed();
+  inbox_changed();
+}
+
+void session_link::window_changed() {
+  if (!phase_.is_connected() || !session_.connection()) return;
+  // The storage is asked to refill and report only for a stored session.
+  if (!stored_ && cursor_.has_unfinished()) refill();
+  offer_room();
+}
+
+void session_link::offer_room() {
+  if (!phase_.is_connected() || !session_.connection()) return;
+  const core::outgoing& o = session_.state().to_client;
+  const size_t window = o.client().window;
+  const size_t used = std::min(window, o.in_flight() + o.queued_messages());
+  const uint64_t limit = cursor_.position() + window - used;
+  if (std::exchange(offered_limit_, limit) != limit)
+    request(requests::offer_room{granted_.queue, cursor_.next(), limit});
+}
+
+}  // namespace dunlin::inbox

@@ -1,0 +1,47 @@
+-- What a released session needs beside its positions. release() and subscribe() call these functions.
+
+-- release_request::resume in broker/modes/postgresql/inbox/store.hpp. Valid only with the flag
+-- has_resume_state.
+ALTER TABLE session ADD resume bytea;
+
+-- Deletes the chunks of a locked session that lie wholly within one of these ranges of positions. The
+-- caller writes the row.
+CREATE FUNCTION free_finished(s session, froms bigint[], tos bigint[]) RETURNS session
+LANGUAGE plpgsql AS $$
+DECLARE freed record; freed_bytes bigint := 0;
+BEGIN
+  FOR i IN 1 .. cardinality(froms) LOOP
+    WITH gone AS (DELETE FROM chunk WHERE queue = s.queue AND last > froms[i] AND last <= tos[i]
+                    AND last - count >= froms[i] RETURNING count, size)
+      SELECT coalesce(sum(count), 0) AS messages, coalesce(sum(size), 0) AS bytes INTO freed FROM gone;
+    s.messages := s.messages - freed.messages;
+    freed_bytes := freed_bytes + freed.bytes;
+  END LOOP;
+  s.bytes := s.bytes - freed_bytes;
+  PERFORM count_bytes(-freed_bytes);
+  RETURN s;
+END $$;
+
+-- A member leaves a group, and returns the messages that it has taken from there, from position
+-- `unsent_from` on. Both rows are locked. Each of these chunks has one message.
+CREATE FUNCTION return_unsent(member_id uuid, member_queue bigint, group_id uuid, unsent_from bigint)
+RETURNS void LANGUAGE plpgsql AS $$
+DECLARE g record; moved record;
+BEGIN
+  SELECT queue, next INTO g FROM session WHERE id = group_id;
+  IF NOT FOUND THEN RETURN; END IF;
+  WITH unsent AS (
+    SELECT last, row_number() OVER (ORDER BY last) AS at FROM chunk
+      WHERE queue = member_queue AND last > unsent_from AND origin = group_id),
+  changed AS (
+    UPDATE chunk k SET queue = g.queue, last = g.next + u.at, origin = NULL, member = NULL
+      FROM unsent u WHERE k.queue = member_queue AND k.last = ANY(ARRAY[u.last]) RETURNING k.size)
+  SELECT count(*) AS count, sum(size) AS size INTO moved FROM changed;
+  IF moved.count = 0 THEN RETURN; END IF;
+  UPDATE session SET next = next + moved.count, messages = messages + moved.count,
+    bytes = bytes + moved.size WHERE id = group_id;
+  UPDATE session SET messages = messages - moved.count, bytes = bytes - moved.size WHERE id = member_id;
+END $$;
+
+COMMENT ON FUNCTION free_finished IS 'inherits';
+COMMENT ON FUNCTION return_unsent IS 'inherits';
