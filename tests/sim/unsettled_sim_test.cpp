@@ -34,17 +34,20 @@ class simulated_nodes final : public unsettled::deployment {
  public:
   simulated_nodes(uint64_t seed, const std::vector<size_t>& reactors, const proto::Store& store)
       : random_(seed), nodes_(random_, reactors, {}, store) {
-    nodes_.set_step(1);
+    nodes_.set_step(step_ms);
   }
 
   size_t nodes() const override { return nodes_.size(); }
   std::unique_ptr<unsettled::transport> connect(size_t node) override {
     return std::make_unique<fake_transport>(nodes_[node], random_.below(nodes_[node].reactors()));
   }
-  // The reactors of a node also take turns in a random order.
+  // A millisecond of the generator is a step of the network and the database. The reactors of one
+  // node first take some turns in a random order.
   void wait(uint64_t ms) override {
-    nodes_.run_some_turns(random_.below(nodes_.size()));
-    nodes_.advance(ms);
+    const size_t node = random_.below(nodes_.size());
+    nodes_.run_some_turns(node);
+    nodes_[node].run();
+    nodes_.advance(ms * step_ms);
   }
   uint64_t now_ms() const override { return nodes_.now_ms(); }
 
@@ -54,6 +57,8 @@ class simulated_nodes final : public unsettled::deployment {
   }
 
  private:
+  static constexpr uint64_t step_ms = 10;
+
   fakes::seeded_random random_;
   sim::nodes nodes_;
 };
@@ -71,7 +76,7 @@ void check_unsettled(const std::vector<std::vector<size_t>>& layouts, const prot
     SCOPED_TRACE("DUNLIN_SEED=" + std::to_string(seed));
     const run_result run = run_isolated(seed, [&] {
       const auto n = std::make_unique<simulated_nodes>(seed, layouts[seed % layouts.size()], store);
-      std::string text = to_text(unsettled::generate(*n, seed, 5000));
+      std::string text = to_text(unsettled::generate(*n, seed, 30'000));
       std::cerr << n->check_accounts();
       return text;
     });

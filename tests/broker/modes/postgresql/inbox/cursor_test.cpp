@@ -99,10 +99,10 @@ TEST_F(Cursor, ChunksThatAreAnnouncedOutOfOrderNeedNoFetch) {
 TEST_F(Cursor, KeepsABoundedAmountOfAnnouncedChunks) {
   resume({}, false, 65'535);
   for (uint64_t first = 0; first < 200'000; first += 1000)
-    cursor_->announce(make_chunk(first, std::string(1000, 'a')), 0);
+    cursor_->announce(make_chunk(first, std::string(1000, 'a'), 60), 0);
   sent();
   const size_t kept = to_client_.in_flight();
-  EXPECT_NEAR(kept * make_chunk(0, "a").messages.size(), 1 << 20, 32 << 10);
+  EXPECT_NEAR(kept * make_chunk(0, "a", 60).messages.size(), 1 << 20, 32 << 10);
   EXPECT_EQ(cursor_->begin_fetch(), kept);
 }
 
