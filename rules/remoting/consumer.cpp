@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "base/crypto.hpp"
-#include "base/log.hpp"
 #include "base/stable_hash.hpp"
 #include "rules/connector/source.hpp"
 #include "rules/remoting/connector.hpp"
@@ -18,6 +17,11 @@ namespace {
 
 constexpr std::chrono::seconds heartbeat_interval{10};
 constexpr std::chrono::seconds leave_timeout{2};
+constexpr std::chrono::seconds marks_save_interval{1};
+
+std::string mark_name(const std::string& broker, int32_t queue) {
+  return broker + '/' + std::to_string(queue);
+}
 
 class consumer final : public windowed_source {
  public:
@@ -58,21 +62,22 @@ class consumer final : public windowed_source {
   void ask(const broker_ptr& b, frame request, std::function<void(const frame&)> next);
   bool succeeded(broker& b, queue_result r);
   void start(const broker_ptr& b);
+  void on_started(broker& b, const started_group& group, const commit_marks& marks);
   void join(const broker_ptr& b);
   void divide_queues(const broker_ptr& b);
   void remove(broker& b);
   void confirm();
+  void save_marks();
   void report_health();
 
   client client_;
   const std::string topic_, group_, id_;
-  reader_context context_{client_, window(), [](const std::string& text) {
-                            log::warn("rocketmq_warning", {{"warning", text}});
-                          }};
+  reader_context context_{client_, window(), [this](const std::string& text) { warn(text); }};
   std::map<std::string, broker_ptr> brokers_;  // by name
   queue_result route_error_;
   bool asking_route_ = false;
-  clock::time_point route_at_;
+  commit_marks unsaved_;
+  clock::time_point route_at_, saved_at_;
 };
 
 io_thread::sleep consumer::exchange() {
@@ -82,6 +87,7 @@ io_thread::sleep consumer::exchange() {
   }
   confirm();
   const auto now = clock::now();
+  if (now - saved_at_ >= marks_save_interval) save_marks();
   if (!asking_route_ && now >= route_at_) ask_for_route();
   for (const auto& [name, b] : brokers_) advance(b, now);
   const auto wait = client_.turn();
@@ -168,14 +174,41 @@ void consumer::start(const broker_ptr& b) {
     if (other->has == offsets::unknown && other->error.what == outcome::ok) return;
     if (other->has == offsets::present) group_start_ms = std::min(group_start_ms, other->start_ms);
   }
-  for (int32_t q = 0; q < b->queues; ++q)
-    if (group_start_ms != INT64_MAX) plan.resume[q] = {group_start_ms};
+  auto marks = commits() != nullptr ? commits()->load() : commit_marks{};
+  if (!marks) {
+    succeeded(*b, {outcome::retry, 0, "the time of the rule's last commit cannot be read"});
+    return;
+  }
+  for (int32_t q = 0; q < b->queues; ++q) {
+    if (const auto mark = marks->find(mark_name(b->ask.broker, q)); mark != marks->end())
+      plan.resume[q] = mark->second;
+    else if (group_start_ms != INT64_MAX)
+      plan.resume[q] = {group_start_ms};
+    else if (!marks->empty())
+      plan.resume[q] = {};  // at the oldest message
+  }
   b->asking = true;
-  start_group(client_, std::move(plan), [this, b](queue_result r, const started_group& group) {
-    if (!succeeded(*b, std::move(r))) return;
-    b->has = offsets::present;
-    b->start_ms = group.start_ms;
-  });
+  start_group(client_, std::move(plan),
+              [this, b, marks = *std::move(marks)](queue_result r, const started_group& group) {
+                if (succeeded(*b, std::move(r))) on_started(*b, group, marks);
+              });
+}
+
+void consumer::on_started(broker& b, const started_group& group, const commit_marks& marks) {
+  b.has = offsets::present;
+  b.start_ms = group.start_ms;
+  bool restored = false;
+  for (size_t q = 0; q < group.offsets.size(); ++q) {
+    const std::string name = mark_name(b.ask.broker, static_cast<int32_t>(q));
+    if (marks.contains(name))
+      restored = true;
+    else
+      unsaved_[name] = {group.offsets[q] > 0 ? group.start_ms : 0, group.offsets[q] - 1};
+  }
+  save_marks();
+  if (restored)
+    warn("RocketMQ topic \"" + topic_ + "\": the offsets of group \"" + group_ + "\" at " +
+         b.ask.broker + " are gone; resuming at the time of the last committed message");
 }
 
 // The time of start is committed again, because a broker that crashes loses the latest offsets.
@@ -213,9 +246,18 @@ void consumer::confirm() {
   for (const auto& p : window().take_confirmed()) last[p.stream] = p.position;
   if (last.empty()) return;
   for (const auto& [name, b] : brokers_)
-    for (const auto& [queue, reader] : b->readers)
-      if (const auto at = last.find(reader->stream()); at != last.end())
-        reader->confirm(at->second);
+    for (const auto& [queue, reader] : b->readers) {
+      const auto at = last.find(reader->stream());
+      if (at == last.end()) continue;
+      if (const auto time_ms = reader->confirm(at->second))
+        unsaved_[mark_name(name, queue)] = {*time_ms, at->second};
+    }
+}
+
+void consumer::save_marks() {
+  if (unsaved_.empty() || commits() == nullptr) return;
+  saved_at_ = clock::now();
+  commits()->save(std::exchange(unsaved_, {}));
 }
 
 // An error makes the rule back off, so the outage of only some brokers is a warning.
@@ -230,7 +272,7 @@ void consumer::report_health() {
     const bool fails = error->what != outcome::ok;
     if (std::exchange(b->failing, fails) != fails && fails) {
       b->ask_at = std::min(b->ask_at, clock::now() + retry_pause);  // joins again
-      if (brokers_.size() > 1) context_.warn(error->error);
+      if (brokers_.size() > 1) warn(error->error);
     }
     any_works = any_works || !fails;
     if (fails) worst = worse_result(std::move(worst), *error);
@@ -241,6 +283,7 @@ void consumer::report_health() {
 
 void consumer::disconnect() {
   confirm();
+  save_marks();
   asking_route_ = false;
   const auto all = std::exchange(brokers_, {});
   // The commits first, so that the next readers find them.

@@ -50,12 +50,12 @@ class group_starter : public std::enable_shared_from_this<group_starter> {
     const auto next = plan_.resume.lower_bound(from);
     if (next == plan_.resume.end() || next->first >= plan_.queues) return commit();
     const int32_t queue = next->first;
-    const resume_point point = next->second;
-    if (point.offset < 0) return locate_by_time(queue, point.stored_ms);
-    read_time(queue, point.offset, [this, queue, point](std::optional<int64_t> stored_ms) {
+    const commit_mark mark = next->second;
+    if (mark.position < 0) return locate_by_time(queue, mark.time_ms);
+    read_time(queue, mark.position, [this, queue, mark](std::optional<int64_t> stored_ms) {
       // A later time shows that the topic was recreated.
-      if (!stored_ms || *stored_ms > point.stored_ms) return locate_by_time(queue, point.stored_ms);
-      group_.offsets[queue] = point.offset + 1;
+      if (!stored_ms || *stored_ms > mark.time_ms) return locate_by_time(queue, mark.time_ms);
+      group_.offsets[queue] = mark.position + 1;
       locate(queue + 1);
     });
   }

@@ -20,17 +20,12 @@ namespace dunlin::rules::remoting {
 
 inline constexpr int32_t start_time_queue = broker_queues_max;
 
-// The last message of a queue that must not be delivered again.
-struct resume_point {
-  int64_t stored_ms = 0;
-  int64_t offset = -1;  // -1: not known
-};
-
 struct start_plan {
   call_subject about;
   group_requests ask;
-  int32_t queues = 0;                           // at least one
-  std::map<int32_t, resume_point> resume = {};  // by queue; the others start at their end
+  int32_t queues = 0;  // at least one
+  // By queue, the last message that is not to be delivered. The other queues start at their end.
+  std::map<int32_t, commit_mark> resume = {};
 };
 
 struct started_group {

@@ -56,8 +56,7 @@ class producer final : public io_thread {
 
     void answer() {
       result.rejected = std::move(rejected);
-      if (result.what == outcome::retry || result.what == outcome::misconfigured)
-        result.delivered = std::move(delivered);
+      if (result.what != outcome::ok) result.delivered = std::move(delivered);
       done(std::move(result));
     }
   };

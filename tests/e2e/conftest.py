@@ -22,6 +22,7 @@ from kit.pool import assign_groups
 from kit.postgresql import PostgreSQL, drop_databases_below, shared_server
 from kit.remote_broker import RemoteBroker
 from kit.rocketmq import RocketMQ
+from kit.rocketmq4 import rocketmq4  # noqa: F401
 
 ROOT = Path(__file__).resolve().parents[2]
 STAND_IN = os.environ.get("E2E_BROKER", "dunlin") == "mosquitto"

@@ -17,7 +17,6 @@ import pytest
 
 from kit.backends import BACKENDS, persistent_reader
 from kit.node import wait_until
-from kit.rocketmq4 import rocketmq4  # noqa: F401
 from kit.rules import await_rule, change_rule, publish_all
 from kit.wire import Wire
 

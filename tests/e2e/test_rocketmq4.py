@@ -1,6 +1,6 @@
 """Rules with rocketmq.name_servers, against RocketMQ 4.9.7 and against RocketMQ 5's broker."""
 
-# ruff: noqa: F811
+import signal
 import time
 
 import pytest
@@ -12,14 +12,7 @@ from kit.operator import reload, rewrite
 from kit.proxy import Proxy
 from kit.remoting import Broker
 from kit.rocketmq import OFFSET
-from kit.rocketmq4 import (
-    ADMIN,
-    MESSAGE_BYTES_MAX,
-    STRANGER,
-    JavaBackend,
-    RocketMQ4,
-    rocketmq4,  # noqa: F401
-)
+from kit.rocketmq4 import ADMIN, MESSAGE_BYTES_MAX, STRANGER, JavaBackend, RocketMQ4
 from kit.rules import FAST, await_rule, check, command, visible_text
 from kit.wire import Wire
 
@@ -186,7 +179,7 @@ def test_a_rejected_message_is_a_dead_letter_with_the_brokers_reason(rocketmq4, 
     await_rule(node, "up", sent=2, deadLetters=2, lag=0)
     reasons = " ".join(letter["reason"] for letter in node.api.dead_letters("up"))
     assert "code 13: the message is illegal" in reasons and "empty payload" in reasons
-    wait_until(lambda: len(rocketmq4.messages(topic)) == 2, 60, "the broker's index")
+    wait_until(lambda: len(rocketmq4.messages(topic)) >= 2, 60, "the broker's index")
     assert [m.body for m in rocketmq4.messages(topic)] == [b"first", b"last"]
 
 
@@ -277,27 +270,27 @@ def test_a_recreated_topic_is_read_from_its_start(rocketmq4, make_node):
     wait_until(lambda: rocketmq4.committed(reading.topic, reading.group) == 3, 60, "the commit")
 
 
-def test_an_offset_that_retention_has_passed_continues_at_the_oldest(rocketmq4, make_node):
-    reading = Reading(rocketmq4, make_node)
-    reading.pause()
-    reading.put(numbered("deleted", 5))
-    filler = rocketmq4.topic()
-    for _ in range(5):  # begins another file of the commit log
-        rocketmq4.put(filler, [bytes(MESSAGE_BYTES_MAX // 2)])
-    reading.put(numbered("kept", 5))
-    rocketmq4.configure(fileReservedTime=0, deleteWhen=";".join(map(str, range(24))))
-    try:  # a broker begins to delete a minute after its start
-        wait_until(
-            lambda: rocketmq4.must(31, topic=reading.topic, queueId=0)["offset"] == "5",
-            180,
-            "retention",
-            every=0.5,
-        )
-    finally:
-        rocketmq4.configure(fileReservedTime=72)
-    reading.pause(False)
-    assert take(reading.device, 5) == numbered("kept", 5)
-    reading.node.await_log("retention has deleted 5 unread messages")
+def test_a_rule_whose_offsets_are_gone_resumes_after_its_last_message(rocketmq4, make_node):
+    reading = Reading(rocketmq4, make_node, [b"older than the rule"])
+
+    def loses_offsets(then, recreates_topic=False):
+        reading.pause()
+        reading.node.stop()
+        if recreates_topic:
+            rocketmq4.must(215, topic=reading.topic)
+            rocketmq4.topic(reading.topic, queues=1)
+        reading.put(then)
+        rocketmq4.forget_offsets(reading.group)
+        warnings = reading.node.log().count("are gone")
+        device = subscriber(reading.node.start())
+        reading.pause(False)
+        assert take(device, len(then)) == then
+        await_rule(reading.node, "down", lag=0, taken=len(then))
+        wait_until(lambda: reading.node.log().count("are gone") > warnings, 60, "the warning")
+
+    loses_offsets(numbered("before any commit ", 3))
+    loses_offsets(numbered("after a commit ", 3))
+    loses_offsets(numbered("more than the old topic had ", 20), recreates_topic=True)
 
 
 def test_two_nodes_share_the_queues_and_one_takes_over(rocketmq4, make_cluster):
@@ -368,6 +361,45 @@ def test_rules_follow_routes_and_outlive_a_broker_and_a_name_server(rocketmq4, m
     finally:
         link.close()
         second.stop()
+
+
+def test_an_offset_that_retention_has_passed_continues_at_the_oldest(rocketmq4, make_node):
+    reading = Reading(rocketmq4, make_node)
+    reading.pause()
+    reading.put(numbered("deleted", 5))
+    filler = rocketmq4.topic()
+    for _ in range(5):  # begins another file of the commit log
+        rocketmq4.put(filler, [bytes(MESSAGE_BYTES_MAX // 2)])
+    reading.put(numbered("kept", 5))
+    rocketmq4.configure(fileReservedTime=0, deleteWhen=";".join(map(str, range(24))))
+    try:  # a broker begins to delete a minute after its start
+        wait_until(
+            lambda: rocketmq4.must(31, topic=reading.topic, queueId=0)["offset"] == "5",
+            180,
+            "retention",
+            every=0.5,
+        )
+    finally:
+        rocketmq4.configure(fileReservedTime=72)
+    reading.pause(False)
+    assert take(reading.device, 5) == numbered("kept", 5)
+    reading.node.await_log("retention has deleted 5 unread messages")
+
+
+def test_a_node_that_was_cut_off_does_not_repeat_what_another_has_read(rocketmq4, make_node):
+    reading = Reading(rocketmq4, make_node)
+    reading.passes([b"first"])
+    wait_until(lambda: rocketmq4.committed(reading.topic, reading.group) == 1, 60, "the commit")
+    reading.node.process.send_signal(signal.SIGSTOP)
+    try:
+        rocketmq4.kill()
+        rocketmq4.start()
+        reading.put(numbered("read elsewhere", 5))
+        where = {"topic": reading.topic, "consumerGroup": reading.group, "queueId": 0}
+        rocketmq4.must(15, **where, commitOffset=6)
+    finally:
+        reading.node.process.send_signal(signal.SIGCONT)
+    reading.passes([b"next"])
 
 
 @pytest.mark.parametrize(

@@ -1,4 +1,4 @@
-"""A real RocketMQ 4.9.7 with ACL and TLS, and its Java client. Tests import `rocketmq4`."""
+"""A real RocketMQ 4.9.7 with ACL and TLS, and its Java client."""
 
 import base64
 import json
@@ -6,7 +6,7 @@ import os
 import queue
 import subprocess
 import threading
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 
 import pytest
@@ -92,20 +92,14 @@ class RocketMQ4(Broker):
         }
 
 
-# Each file that imports the fixture has its own instance of it, but all get this server.
-SHARED = pytest.StashKey[RocketMQ4]()
-
-
 @pytest.fixture(scope="session")
-def rocketmq4(
-    java_tools: None, pytestconfig: pytest.Config, tmp_path_factory: pytest.TempPathFactory
-) -> RocketMQ4:
-    if SHARED not in pytestconfig.stash:
-        pytestconfig.stash[SHARED] = RocketMQ4(tmp_path_factory.mktemp("rocketmq4"))
-        pytestconfig.add_cleanup(pytestconfig.stash[SHARED].stop)
-    server = pytestconfig.stash[SHARED]
-    server.start()
-    return server
+def rocketmq4(java_tools: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[RocketMQ4]:
+    server = RocketMQ4(tmp_path_factory.mktemp("rocketmq4"))
+    try:
+        server.start()
+        yield server
+    finally:
+        server.stop()
 
 
 class JavaBackend:
