@@ -4,7 +4,9 @@ import time
 import pytest
 
 from kit.node import wait_until
+from kit.operator import reload
 from kit.rocketmq import OFFSET, RocketMQ
+from kit.rules import FAST, await_rule
 from kit.wire import Wire
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.rocketmq, pytest.mark.timeout(240)]
@@ -54,3 +56,30 @@ def test_a_refused_credential_is_told_and_made_good(guarded, make_node, uid):
     finally:
         if s:
             s.close()
+
+
+@pytest.mark.parametrize("key", ["endpoint", "name_servers"])
+def test_a_reload_reads_the_secret_key_file_again(guarded, make_node, tmp_path, key):
+    queue, secret = f"e2e_{key}_{RUN}", tmp_path / "secret"
+    guarded.topics(queue, groups=[queue])
+    secret.write_text("wrong\n")
+    servers = {"endpoint": guarded.endpoint, "name_servers": [f"127.0.0.1:{guarded.namesrv_port}"]}
+    section = {key: servers[key], "access_key": "admin", "secret_key_file": str(secret)}
+    rules = [
+        {"id": "up", "type": "outbound", "topic": "up", "queue": queue, **FAST},
+        {"id": "back", "type": "inbound", "topic": "back", "queue": queue, "group": queue, **FAST},
+    ]
+    node = make_node({"rocketmq": section, "rules": rules})
+    device = Wire.open(node.port, "device", 5)
+    device.publish_acked("up", "x")
+    for rule in ("up", "back"):
+        await_rule(node, rule, state="misconfigured")
+    secret.write_text("admin-secret\n")
+    assert reload(node)[0] == 200
+    await_rule(node, "up", sent=1)
+
+    def comes_back():  # a new group skips what is older than its start
+        device.publish_acked("up", "x")
+        return node.api.rule("back")["taken"]
+
+    wait_until(comes_back, 90, lambda: str(node.api.rules()), every=0.3)

@@ -28,7 +28,8 @@ std::string stored(const std::string& properties, uint32_t flags = 0, bool long_
 }
 
 TEST(Messages, WhatIsSentIsReadBackWithoutRocketmqsOwnProperties) {
-  const queue_message m{"body", "tag", {"k1", "k2"}, {{"topic", "a/b"}}, "device", "id-1", 1234};
+  const queue_message m{"body", "tag", {"k1", "k2"}, {{"topic", "a/b"}}, "device", "id-1", 1234, {},
+                        0,      {}};
   const queue_message* one[] = {&m};
   frame request = send_request({"g", "t", "broker-a", 3}, one, 9999);
   EXPECT_EQ(request.code, request_code::send);
