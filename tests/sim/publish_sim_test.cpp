@@ -229,7 +229,7 @@ TEST_F(PublishSim, ARuleThatNeverAnswersIsGivenUp) {
   w.run();
   EXPECT_EQ(p.take(), "") << "too late";
   EXPECT_EQ(w.counters_text(),
-            "published 2 delivered 0 queued 1 expired 0 refused 1 dropped 0 0 0 0 0 0 0");
+            "published 2 delivered 0 queued 1 expired 0 refused 1 dropped 0 0 0 0 0 0 0 0");
   w.advance(59'000);
   EXPECT_EQ(p.take(), "puback 2 97");
 }
