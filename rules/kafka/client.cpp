@@ -20,7 +20,6 @@ std::vector<property> kafka_defaults(rd_kafka_type_t type) {
                             {"reconnect.backoff.max.ms", "1000"},
                             {"socket.keepalive.enable", "true"},
                             {"socket.nagle.disable", "true"},
-                            {"log.connection.close", "false"},
                             {"topic.metadata.refresh.interval.ms", "10000"},
                             {"topic.metadata.propagation.max.ms", "2000"}};
   if (type == RD_KAFKA_PRODUCER)
@@ -83,13 +82,16 @@ std::string_view kafka_settings::value_of(std::string_view property) const {
   return found;
 }
 
-// On any of librdkafka's threads. It reports a reset in no other way.
+// On any of librdkafka's threads. It reports these two in no other way.
 void kafka_client::on_log(const rd_kafka_t* handle, int level, const char* facility,
                           const char* text) {
   constexpr int warning = 4;
   if (handle != nullptr && level <= warning &&
       std::string_view(text).find("offset reset") != std::string_view::npos)
     static_cast<kafka_client*>(rd_kafka_opaque(handle))->offset_was_reset_ = true;
+  if (handle != nullptr && std::string_view(facility) == "FAIL" &&
+      std::string_view(text).find("security.protocol") != std::string_view::npos)
+    ++static_cast<kafka_client*>(rd_kafka_opaque(handle))->early_closes_;
   if (log::enabled(log::level::debug))
     log::debug("kafka_client", {{"facility", facility}, {"text", text}});
 }
@@ -141,6 +143,7 @@ std::string test_kafka(const kafka_settings& settings, const std::vector<std::st
   for (const auto& topic : topics.empty() ? std::vector<std::string>(1) : topics) {
     const auto error = client.look_up(topic, test_timeout_ms);
     rd_kafka_poll(client.get(), 0);
+    client.check_protocol();
     if (error != RD_KAFKA_RESP_ERR_NO_ERROR) return client.explain(error, topic).error;
   }
   return {};
@@ -197,6 +200,7 @@ rd_kafka_resp_err_t kafka_client::look_up(const std::string& topic, int timeout_
   const struct rd_kafka_metadata* found = nullptr;
   auto error = rd_kafka_metadata(handle_, 0, which.get(), &found, timeout_ms);
   if (error != RD_KAFKA_RESP_ERR_NO_ERROR) return error;
+  has_worked = true;
   if (which && found->topic_cnt > 0) {
     error = found->topics[0].err;
     if (partitions != nullptr) *partitions = found->topics[0].partition_cnt;
@@ -243,11 +247,17 @@ void kafka_client::on_error(rd_kafka_t*, int error, const char* text, void* self
   if (says("certificate verify failed") || is_certificate_alert(text))
     code = RD_KAFKA_RESP_ERR__SSL;
   queue_result& result = client.connection_error = client.judge(code, {}, text);
-  if (result.what != outcome::retry) return;
-  // A listener that expects TLS or SASL only closes the connection, as a stopping broker does.
-  if (says("security.protocol")) result.what = outcome::misconfigured;
-  if (says("security.protocol") || code == RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN)
+  if (code == RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN)
     result.error += ". Hint: check kafka.bootstrap_servers, kafka.tls and kafka.sasl";
+}
+
+// A listener that expects TLS or SASL only closes the connection, as a proxy without a broker does.
+void kafka_client::check_protocol() {
+  if (early_closes_.exchange(0) == 0 || has_worked) return;
+  connection_error = {outcome::misconfigured, 0,
+                      "Kafka connector \"" + settings_.name +
+                          "\": the broker closes each connection at once. Hint: check whether its "
+                          "listener needs kafka.tls or kafka.sasl"};
 }
 
 }  // namespace dunlin::rules

@@ -61,6 +61,9 @@ class kafka_client {
 
   // The last connection error. A wrong password shows only here. The owner clears it.
   queue_result connection_error;
+  // After a poll: sets that error if TLS or SASL seems to be missing, unless Kafka has ever worked.
+  void check_protocol();
+  bool has_worked = false;
 
  private:
   static void on_error(rd_kafka_t*, int error, const char* text, void* self);
@@ -70,6 +73,7 @@ class kafka_client {
   rd_kafka_t* handle_ = nullptr;
   rd_kafka_queue_t* events_ = nullptr;
   std::atomic<bool> offset_was_reset_{false};
+  std::atomic<uint32_t> early_closes_{0};
 };
 
 }  // namespace dunlin::rules

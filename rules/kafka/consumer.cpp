@@ -193,6 +193,7 @@ void kafka_consumer::poll_records() {
 
 // librdkafka reports errors but not their end, so Kafka is asked until it knows the topic again.
 void kafka_consumer::check_health() {
+  client_.check_protocol();
   queue_result& error = client_.connection_error;
   if (error.what != outcome::ok && clock::now() - looked_up_ >= look_up_interval) {
     const auto found = client_.look_up(topic_, look_up_timeout_ms);
@@ -324,6 +325,7 @@ rd_kafka_resp_err_t kafka_consumer::read_committed(rd_kafka_topic_partition_list
 
 // librdkafka requires the assignment to be accepted even if it has no start positions.
 void kafka_consumer::assign(rd_kafka_topic_partition_list_t* partitions) {
+  client_.has_worked = true;
   if (partitions->cnt > 0 && !start_error_) start_error_ = commit_start_positions(partitions);
   if (const auto error = rd_kafka_assign(client_.get(), partitions)) {
     group_error_ = client_.judge(error, topic_);

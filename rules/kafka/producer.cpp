@@ -119,6 +119,7 @@ void kafka_producer::take(job j) {
 io_thread::sleep kafka_producer::turn() {
   if (client_.get() == nullptr) return {std::chrono::hours(1)};
   rd_kafka_poll(client_.get(), 0);
+  client_.check_protocol();
   now_ms_ = wall_clock_ms();
   for (auto& [name, t] : topics_) advance(t);
   batches_.remove_if([](batch& b) {
@@ -208,7 +209,7 @@ void kafka_producer::reported(record& r, rd_kafka_resp_err_t error) {
   topic_state& t = *r.of->topic;
   --t.in_flight;
   if (error == RD_KAFKA_RESP_ERR_NO_ERROR) {
-    has_delivered_ = true;
+    has_delivered_ = client_.has_worked = true;
     if (client_.connection_error.what != outcome::ok) client_.connection_error = {};
     r.of->result.delivered.push_back(r.index);
     --r.of->open;

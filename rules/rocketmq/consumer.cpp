@@ -1,6 +1,7 @@
 #include "rules/rocketmq/consumer.hpp"
 
 #include <algorithm>
+#include <array>
 #include <memory>
 #include <utility>
 
@@ -125,6 +126,8 @@ class rocketmq_consumer::poll final : public rocketmq_event {
     client.name_resource(*r.mutable_group(), owner_->group_);
     client.name_resource(*r.mutable_message_queue()->mutable_topic(), request_.what.topic);
     r.mutable_message_queue()->set_id(-1);
+    if (!request_.broker.empty())
+      r.mutable_message_queue()->mutable_broker()->set_name(request_.broker);
     r.mutable_filter_expression()->set_type(wire::TAG);
     r.mutable_filter_expression()->set_expression("*");
     r.set_batch_size(static_cast<int32_t>(
@@ -226,22 +229,30 @@ wire::TelemetryCommand rocketmq_consumer::settings() const {
   return out;
 }
 
-void rocketmq_consumer::receive(receive_request what, std::function<void(received)> done) {
+void rocketmq_consumer::receive(receive_request what, const std::vector<std::string>& brokers,
+                                std::function<void(received)> done) {
   const auto [at, added] = topics_.try_emplace(what.topic);
   if (added && stream_) stream_->announce();
   topic_load& load = at->second;
-  ++load.running;
-  start({std::move(what), [&load, done = std::move(done)](received r) {
-           --load.running;
-           load.failing = r.result.what != outcome::ok;
+  const auto rank = [&load](const std::string& name) { return load.by_broker[name].rank(); };
+  std::string broker = brokers.empty() ? "" : *std::ranges::min_element(brokers, {}, rank);
+  const std::array<poll_load*, 2> loads{&load, &load.by_broker[broker]};
+  for (poll_load* l : loads) ++l->running;
+  start({std::move(what),
+         [loads, done = std::move(done)](received r) {
+           for (poll_load* l : loads) {
+             --l->running;
+             l->failing = r.result.what != outcome::ok;
+           }
            done(std::move(r));
-         }});
+         },
+         std::move(broker)});
 }
 
 std::pair<size_t, size_t> rocketmq_consumer::load(const std::string& topic) const {
   const auto at = topics_.find(topic);
   if (at == topics_.end()) return {};
-  return {at->second.running + at->second.failing, at->second.running};
+  return at->second.rank();
 }
 
 void rocketmq_consumer::start(waiting w) {

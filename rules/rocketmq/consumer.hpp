@@ -30,7 +30,9 @@ class rocketmq_consumer {
   rocketmq_consumer(const rocketmq_consumer&) = delete;
   rocketmq_consumer& operator=(const rocketmq_consumer&) = delete;
 
-  void receive(receive_request what, std::function<void(received)> done);
+  // Asks the one of `brokers` that has the fewest polls; if there are none, the proxy chooses.
+  void receive(receive_request what, const std::vector<std::string>& brokers,
+               std::function<void(received)> done);
   // The next receive() of the topic belongs to the consumer with the least: a proxy that does not
   // answer counts as busy with one more.
   std::pair<size_t, size_t> load(const std::string& topic) const;
@@ -46,12 +48,17 @@ class rocketmq_consumer {
   struct waiting {
     receive_request what;
     std::function<void(received)> done;
+    std::string broker = {};
     bool again = false;  // the second try, after the server had lost the settings
   };
 
-  struct topic_load {
+  struct poll_load {
     size_t running = 0;
     bool failing = false;
+    std::pair<size_t, size_t> rank() const { return {running + failing, running}; }
+  };
+  struct topic_load : poll_load {
+    std::map<std::string, poll_load> by_broker;
   };
 
   void start(waiting w);

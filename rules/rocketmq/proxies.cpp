@@ -13,15 +13,27 @@ std::string text_of(const wire::Address& a) {
   return (ipv6 ? "[" + a.host() + "]" : a.host()) + ":" + std::to_string(a.port());
 }
 
+bool is_readable_master(const wire::MessageQueue& q) {
+  return (q.permission() == wire::READ || q.permission() == wire::READ_WRITE) &&
+         q.broker().id() == 0;
+}
+
 }  // namespace
+
+std::vector<std::string> brokers_of(const wire::QueryRouteResponse& route) {
+  std::vector<std::string> names;
+  for (const auto& q : route.message_queues())
+    if (is_readable_master(q) && std::ranges::find(names, q.broker().name()) == names.end())
+      names.push_back(q.broker().name());
+  return names;
+}
 
 std::vector<std::string> proxies_of(const wire::QueryRouteResponse& route,
                                     const std::string& home) {
   std::vector<std::string> named;
   for (const auto& q : route.message_queues()) {
     const auto& addresses = q.broker().endpoints().addresses();
-    const bool readable = q.permission() == wire::READ || q.permission() == wire::READ_WRITE;
-    if (!readable || q.broker().id() != 0 || addresses.empty()) continue;
+    if (!is_readable_master(q) || addresses.empty()) continue;
     auto address = text_of(addresses[0]);
     if (std::ranges::find(named, address) == named.end()) named.push_back(std::move(address));
   }

@@ -20,4 +20,7 @@ namespace dunlin::rules {
 std::vector<std::string> proxies_of(const apache::rocketmq::v2::QueryRouteResponse& route,
                                     const std::string& home);
 
+// The names of the readable master brokers.
+std::vector<std::string> brokers_of(const apache::rocketmq::v2::QueryRouteResponse& route);
+
 }  // namespace dunlin::rules

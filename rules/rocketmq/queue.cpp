@@ -163,19 +163,21 @@ void rocketmq_queue::receive(const receive_request& what, std::function<void(rec
 // Asks the proxy that has the fewest calls for this topic and group.
 void rocketmq_queue::start_receive(const receive_request& what,
                                    std::function<void(received)> done) {
-  routes_.find(what.topic, [this, what, done = std::move(done)](const auto& servers) {
-    if (client_.loop().closing()) return done({closed(), {}});
-    // RocketMQ does not wake a long poll for a message that arrives while the poll is starting.
-    // A second poll at the same broker takes that message.
-    const size_t needed = servers.size() > 1 ? 2 * servers.size() : 1;
-    if (what.calls > 0 && what.calls < needed) return done({{}, {}, needed});
-    rocketmq_server* server = *std::ranges::min_element(
-        servers, {}, [&](auto* s) { return consumer_of(*s, what.group).load(what.topic); });
-    consumer_of(*server, what.group).receive(what, [server, done](received r) {
-      for (auto& m : r.messages) m.receipt = own_receipt(*server, m.receipt);
-      done(std::move(r));
-    });
-  });
+  routes_.find(
+      what.topic, [this, what, done = std::move(done)](const auto& servers, const auto& brokers) {
+        if (client_.loop().closing()) return done({closed(), {}});
+        // RocketMQ does not wake a long poll for a message that arrives while the poll is starting.
+        // A second poll at the same broker takes that message.
+        const size_t places = std::max(servers.size(), brokers.size());
+        const size_t needed = places > 1 ? 2 * places : 1;
+        if (what.calls > 0 && what.calls < needed) return done({{}, {}, needed});
+        rocketmq_server* server = *std::ranges::min_element(
+            servers, {}, [&](auto* s) { return consumer_of(*s, what.group).load(what.topic); });
+        consumer_of(*server, what.group).receive(what, brokers, [server, done](received r) {
+          for (auto& m : r.messages) m.receipt = own_receipt(*server, m.receipt);
+          done(std::move(r));
+        });
+      });
 }
 
 void rocketmq_queue::ack(const std::string& topic, const std::string& group,

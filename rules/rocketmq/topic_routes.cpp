@@ -12,11 +12,11 @@ constexpr std::chrono::seconds ask_every{10};
 
 }  // namespace
 
-void rocketmq_routes::find(const std::string& topic, std::function<void(const servers&)> f) {
+void rocketmq_routes::find(const std::string& topic, found f) {
   route& r = routes_[topic];
   if (clock::now() >= r.ask_at) ask(topic, r);
   if (r.all.empty()) return r.waiting.push_back(std::move(f));
-  f(r.all);
+  f(r.all, r.behind);
 }
 
 void rocketmq_routes::ask(const std::string& topic, route& r) {
@@ -34,9 +34,11 @@ void rocketmq_routes::ask(const std::string& topic, route& r) {
           r.all.clear();
           for (const auto& address : proxies_of(response, client_.home().address))
             r.all.push_back(&client_.server(address));
+          r.behind = brokers_of(response);
+          if (r.all.size() > 1 || r.behind.size() == 1) r.behind.clear();
         }
         if (r.all.empty()) r.all = {&client_.home()};
-        for (auto& f : std::exchange(r.waiting, {})) f(r.all);
+        for (auto& f : std::exchange(r.waiting, {})) f(r.all, r.behind);
       });
 }
 

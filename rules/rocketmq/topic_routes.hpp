@@ -18,19 +18,24 @@ namespace dunlin::rules {
 class rocketmq_routes {
  public:
   using servers = std::vector<rocketmq_server*>;  // never empty; the configured one is the first
+  // The brokers behind a single proxy, if there are several. A poll that names none gets the next
+  // one in turn, so a broker could be left without a poll.
+  using brokers = std::vector<std::string>;
+  using found = std::function<void(const servers&, const brokers&)>;
 
   explicit rocketmq_routes(rocketmq_client& client) : client_(client) {}
 
   // Runs f at once, or when the server has told the route for the first time. Without an answer the
   // configured proxy is the only one.
-  void find(const std::string& topic, std::function<void(const servers&)> f);
+  void find(const std::string& topic, found f);
 
  private:
   using clock = std::chrono::steady_clock;
   struct route {
     servers all;
+    brokers behind;
     clock::time_point ask_at;
-    std::vector<std::function<void(const servers&)>> waiting;
+    std::vector<found> waiting;
   };
 
   void ask(const std::string& topic, route& r);

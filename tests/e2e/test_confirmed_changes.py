@@ -28,6 +28,7 @@ OTHER_ROUTES = {
     "POST /cluster/nodes/{name}/empty",
     "POST /rules/test",
     "POST /rules/{id}/dead-letters/retry",
+    "POST /rules/{id}/skip",
     "DELETE /rules/{id}/dead-letters",
     "POST /connectors/{name}/test",
     "DELETE /queues/{topic}",

@@ -181,6 +181,21 @@ def test_a_wrong_password_and_a_missing_topic_are_reported_and_lose_nothing(
     assert [r.value for r in kafka.records("late")] == [b"kept"]
 
 
+def test_missing_tls_or_sasl_names_the_key(make_node, kafka):
+    trusted = {"tls": {"ca": str(kafka.authority.certificate)}}
+    connectors = [
+        kafka.connector(bootstrap_servers=kafka.tls_address, **more) | {"name": name}
+        for name, more in [("tls", {}), ("sasl", trusted)]
+    ]
+    topic = kafka.topic()
+    rules = [up(topic, id=name, connector=name) for name in ("tls", "sasl")]
+    node = make_node({"connectors": connectors, "rules": rules})
+    with Paho(node.port, "d", 5) as c:
+        c.publish("a/x", "kept", 1)
+    for name in ("tls", "sasl"):
+        assert f"kafka.{name}" in await_rule(node, name, 20, state="misconfigured")["lastError"]
+
+
 def test_a_paused_rule_gives_up_its_partitions_and_a_backlog_keeps_its_order(make_node, kafka):
     topic = kafka.topic()
     config = {

@@ -3,6 +3,8 @@
 #include <gtest/gtest.h>
 
 #include <future>
+#include <mutex>
+#include <set>
 
 #include "proto/rocketmq.grpc.pb.h"
 #include "rules/rocketmq/queue.hpp"
@@ -46,6 +48,62 @@ TEST(RocketmqPolls, AreTwoForEachBroker) {
                  [&](const received& r) { calls.set_value(r.calls); });
   EXPECT_EQ(calls.get_future().get(), 6U);
   queue->close();
+}
+
+// One proxy for two brokers. It holds each poll until it has four.
+struct shared_proxy final : wire::MessagingService::Service {
+  grpc::Status QueryRoute(grpc::ServerContext* /*context*/,
+                          const wire::QueryRouteRequest* /*request*/,
+                          wire::QueryRouteResponse* out) override {
+    for (const char* name : {"a", "a", "b"}) {
+      auto* queue = out->add_message_queues();
+      queue->set_permission(wire::READ_WRITE);
+      queue->mutable_broker()->set_name(name);
+    }
+    out->mutable_status()->set_code(20000);
+    return grpc::Status::OK;
+  }
+  grpc::Status Telemetry(
+      grpc::ServerContext* /*context*/,
+      grpc::ServerReaderWriter<wire::TelemetryCommand, wire::TelemetryCommand>* stream) override {
+    for (wire::TelemetryCommand command; stream->Read(&command);) stream->Write(command);
+    return grpc::Status::OK;
+  }
+  grpc::Status ReceiveMessage(
+      grpc::ServerContext* /*context*/, const wire::ReceiveMessageRequest* request,
+      grpc::ServerWriter<wire::ReceiveMessageResponse>* /*stream*/) override {
+    {
+      const std::lock_guard lock(mutex);
+      asked.insert(request->message_queue().broker().name());
+      if (asked.size() == 4) complete.set_value();
+    }
+    has_four.wait();
+    return grpc::Status::OK;
+  }
+
+  std::mutex mutex;
+  std::multiset<std::string> asked;
+  std::promise<void> complete;
+  const std::shared_future<void> has_four = complete.get_future();
+};
+
+TEST(RocketmqPolls, NameEachBrokerBehindOneProxy) {
+  shared_proxy proxy;
+  int port = 0;
+  grpc::ServerBuilder builder;
+  builder.AddListeningPort("127.0.0.1:0", grpc::InsecureServerCredentials(), &port);
+  builder.RegisterService(&proxy);
+  const auto server = builder.BuildAndStart();
+  proto::Rocketmq options;
+  options.set_endpoint("127.0.0.1:" + std::to_string(port));
+
+  const auto queue = make_rocketmq_queue(options);
+  for (int i = 0; i < 4; ++i)
+    queue->receive({.topic = "topic", .group = "group", .calls = 4}, [](const received&) {});
+  proxy.has_four.wait();
+  queue->close();
+  const std::lock_guard lock(proxy.mutex);
+  EXPECT_EQ(proxy.asked, (std::multiset<std::string>{"a", "a", "b", "b"}));
 }
 
 }  // namespace
