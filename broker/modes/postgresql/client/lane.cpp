@@ -136,8 +136,13 @@ parameters lane::leading_arguments(const call& c) const {
 std::string lane::statement_of(const call& c) const {
   const std::string in = options_.schema + '.';
   std::string list;
-  for (size_t i = 1; i <= c.arguments.values().size(); ++i)
-    if (!c.writes() || (i != 2 && i != 3)) list += (list.empty() ? "$" : ",$") + std::to_string(i);
+  size_t number = 0;
+  for (const parameters::value& v : c.arguments.values()) {
+    ++number;
+    if (c.writes() && (number == 2 || number == 3)) continue;  // the lane and the serial
+    list.append(list.empty() ? "" : ",").append(v.name).append(v.name.empty() ? "$" : " => $");
+    list += std::to_string(number);
+  }
   const std::string function = in + c.function + '(' + list + ')';
   if (c.is == kind::unconfirmed_read) return "SELECT * FROM " + function;
   // The subquery is evaluated once, also when there are no rows.

@@ -4,7 +4,10 @@
 //   array<key> ids;
 //   array<bytea> heads;
 //   for (const auto& s : batch) ids.push_back(key_of(s.client_id)), heads.push_back(s.head);
-//   lane.write("claim", parameters(std::move(ids), std::move(heads), true), done);
+//   lane.write("claim", parameters(named("ids", std::move(ids)),
+//                                  named("heads", std::move(heads))), done);
+//
+// A lane passes arguments with a name by that name. They follow those without one.
 //
 // | C++     | bool | int32_t | int64_t | key  | text | bytea | array<T> |
 // | SQL     | bool | int     | bigint  | uuid | text | bytea | T[]      |
@@ -136,6 +139,7 @@ class parameters {
     uint32_t type = 0;
     std::string encoded;
     bool is_null = false;
+    std::string_view name = {};  // a literal
   };
 
   parameters() = default;
@@ -157,6 +161,10 @@ class parameters {
     values_.push_back({wire::oids<T>.second, v.take_encoded(), false});
     return *this;
   }
+  parameters& add(value v) {
+    values_.push_back(std::move(v));
+    return *this;
+  }
   parameters& add(parameters more) {
     for (value& v : more.values_) values_.push_back(std::move(v));
     return *this;
@@ -173,7 +181,17 @@ class parameters {
   const std::vector<value>& values() const { return values_; }
 
  private:
+  template <class T>
+  friend value named(std::string_view name, T&& argument);
+
   std::vector<value> values_;
 };
+
+template <class T>
+parameters::value named(std::string_view name, T&& argument) {
+  parameters one(std::forward<T>(argument));
+  one.values_[0].name = name;
+  return std::move(one.values_[0]);
+}
 
 }  // namespace dunlin::postgresql

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <cctype>
 
+#include "broker/modes/postgresql/client/sql_constants.hpp"
+
 namespace dunlin::postgresql {
 namespace {
 
@@ -15,6 +17,17 @@ std::string_view migration_of(const sql_file& file) {
 
 std::string_view functions_of(const sql_file& file) {
   return file.text.substr(migration_of(file).size());
+}
+
+std::string constant_functions() {
+  std::string sql;
+  for (const auto& [name, value] : sql_constants)
+    sql.append("CREATE FUNCTION ")
+        .append(name)
+        .append("() RETURNS int IMMUTABLE RETURN ")
+        .append(std::to_string(value))
+        .append(";\n");
+  return sql;
 }
 
 // Comments and layout do not count.
@@ -73,7 +86,7 @@ std::string owner_prologue(const std::string& schema, std::string_view owner) {
 }  // namespace
 
 std::string function_schema(std::span<const sql_file> files) {
-  std::string all;
+  std::string all = constant_functions();
   for (const sql_file& file : files) all += functions_of(file);
   return "dunlin_v" + std::to_string(schema_version) + "_" + digest_of(all);
 }
@@ -89,6 +102,7 @@ std::string install_script(std::span<const sql_file> files, std::string_view own
   script += "IF to_regnamespace('" + schema + "') IS NULL THEN CREATE SCHEMA " + schema + ";\n";
   script += "ELSIF to_regproc('" + schema + ".beat') IS NOT NULL THEN RETURN; END IF;\n";
   script += "SET LOCAL search_path = " + schema + ", dunlin;\n";
+  script += execute_statement(constant_functions());
   for (const sql_file& file : files) script += execute_statement(functions_of(file));
   // A plan that cannot avoid a disabled scan type looks costly enough to be compiled each time.
   script += "FOR f IN SELECT oid FROM pg_proc WHERE pronamespace = '" + schema +

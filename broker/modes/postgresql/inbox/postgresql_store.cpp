@@ -5,10 +5,11 @@
 #include <cstdlib>
 #include <cstring>
 
-#include "base/bytes.hpp"
 #include "base/wall_clock.hpp"
+#include "broker/modes/postgresql/client/sql_constants.hpp"
 #include "broker/modes/postgresql/inbox/columns.hpp"
 #include "broker/modes/postgresql/inbox/containing_store.hpp"
+#include "broker/modes/postgresql/inbox/postgresql_results.hpp"
 #include "broker/mqtt/topic.hpp"
 
 namespace dunlin::inbox {
@@ -16,36 +17,31 @@ namespace {
 
 using postgresql::array;
 using postgresql::bytea;
-using postgresql::field;
+using postgresql::named;
 using postgresql::parameters;
 using postgresql::row;
 using postgresql::rows;
+using postgresql::sql_constant;
 
-constexpr int32_t member_option = 512;
-constexpr int32_t sweep_max = 1000, mail_max = 64, delayed_max = 64;
+constexpr int32_t member_option = sql_constant("option_member");
+constexpr int32_t sweep_max = 1000, delayed_max = 64;
 constexpr int32_t retained_page_rows = 5000, retained_page_bytes = 4 << 20;
+
+static_assert(sql_constant("outcome_created") == static_cast<int32_t>(claim_outcome::created));
+static_assert(sql_constant("outcome_outdated") == static_cast<int32_t>(claim_outcome::outdated));
+static_assert(sql_constant("outcome_resumed") == static_cast<int32_t>(claim_outcome::resumed));
+static_assert(sql_constant("outcome_will_first") ==
+              static_cast<int32_t>(claim_outcome::will_first));
+static_assert(sql_constant("outcome_busy") == static_cast<int32_t>(claim_outcome::busy));
+static_assert(sql_constant("outcome_failed") == static_cast<int32_t>(claim_outcome::failed));
+static_assert(sql_constant("flag_out_of_step") == out_of_step);
+static_assert(sql_constant("flag_sent_is_estimate") == sent_is_estimate);
+static_assert(sql_constant("flag_will_is_soft") == will_is_soft);
+static_assert(sql_constant("flag_has_left_group") == has_left_group);
 
 int32_t encode_options(const mqtt::subscription_options& o) {
   return o.qos | (o.no_local ? 4 : 0) | (o.retain_as_published ? 8 : 0) | o.retain_handling << 4;
 }
-
-// The result of a write: big-endian numbers, one after the other.
-class result_reader {
- public:
-  explicit result_reader(std::string_view bytes) : in_(bytes) {}
-  bool at_end() const { return in_.rest().empty() || !in_.whole(); }
-  int32_t int32() { return static_cast<int32_t>(__builtin_bswap32(in_.number<uint32_t>())); }
-  int64_t int64() { return static_cast<int64_t>(__builtin_bswap64(in_.number<uint64_t>())); }
-  key uuid() { return in_.number<key>(); }
-  std::string text() {
-    std::string out;
-    for (int32_t left = int32(); left > 0 && !at_end(); --left) out += in_.number<char>();
-    return out;
-  }
-
- private:
-  byte_reader in_;
-};
 
 // A call has no reply if the node stops, if it has failed, or if it was a trial.
 template <class Result, class F>
@@ -55,80 +51,6 @@ postgresql::completion<Result> on_success(const attempt& how, F f) {
     if (how.ended && !absl::IsCancelled(result.status())) how.ended(result.status());
   };
   return {std::move(done), how.mode};
-}
-
-uint64_t unsigned_of(const field& f) { return static_cast<uint64_t>(f.int64()); }
-
-session_row to_session(const row& r) {
-  session_row s{.id = r[0].uuid(),
-                .client_id = std::string(r[1].bytes()),
-                .user_name = std::string(r[2].bytes()),
-                .expiry_s = static_cast<uint32_t>(r[3].int64()),
-                .flags = r[4].int32(),
-                .at = {unsigned_of(r[5]), unsigned_of(r[6]), unsigned_of(r[7]), unsigned_of(r[8])},
-                .will = std::string(r[9].bytes())};
-  const auto filters = r[10].elements(), options = r[11].elements(), ids = r[12].elements();
-  for (size_t i = 0; i < filters.size(); ++i)
-    s.subscriptions.emplace_back(filters[i].bytes(),
-                                 decode_subscription(options[i].int32(), ids[i].int32()));
-  const auto packets = r[13].elements(), through = r[14].elements(), routed = r[15].elements();
-  for (size_t i = 0; i < packets.size(); ++i)
-    s.receipts.push_back(
-        {static_cast<uint16_t>(packets[i].int32()), through[i].uuid(), routed[i].boolean()});
-  if ((s.flags & has_resume_state) != 0) s.resume = r[16].bytes();
-  return s;
-}
-
-poll_result to_poll_result(const rows& all) {
-  poll_result p;
-  for (const row r : all) {
-    const int32_t kind = r[0].int32();
-    if (const int64_t id = r[1].int64(); id != 0 && (p.mail.empty() || p.mail.back() != id))
-      p.mail.push_back(id);
-    if (kind == 'w' || kind == 'c')
-      (kind == 'w' ? p.announced : p.fetched)
-          .push_back({r[3].int64(), unsigned_of(r[4]), static_cast<uint32_t>(r[5].int32()),
-                      std::string(r[6].bytes()), std::string(r[7].bytes())});
-    else if (kind == 'r')
-      p.revoked.push_back({.id = r[2].uuid(), .claim = r[3].int64()});
-    else if (kind == 'f')
-      p.freed.push_back(r[2].uuid());
-    else if (kind == 'g')
-      p.groups.emplace_back(r[2].uuid(), unsigned_of(r[3]));
-    else
-      p.routes_version = r[3].int64();
-  }
-  p.more_mail = p.mail.size() >= mail_max;
-  return p;
-}
-
-append_result to_append_result(result_reader& in) {
-  append_result r;
-  r.expired = static_cast<uint64_t>(in.int64());
-  r.dropped = static_cast<uint64_t>(in.int64());
-  r.losers = {static_cast<uint32_t>(in.int32()), in.int32() != 0, in.text()};
-  for (int32_t left = in.int32(); left > 0; --left) r.crowded.push_back(in.int64());
-  for (int32_t left = in.int32(); left > 0; --left) {
-    const int32_t owner = in.int32();
-    r.mail.emplace_back(owner, in.int64());
-  }
-  for (int32_t left = in.int32(); left > 0; --left) {
-    const int64_t queue = in.int64();
-    r.short_of_room.emplace_back(queue, in.int32());
-  }
-  while (!in.at_end())
-    r.owned.push_back({static_cast<size_t>(in.int32() - 1), static_cast<uint32_t>(in.int32()),
-                       static_cast<uint64_t>(in.int64()), in.int32(), in.int64()});
-  return r;
-}
-
-settled_drops to_settled_drops(result_reader& in) {
-  const auto count = [&in] { return static_cast<uint64_t>(in.int64()); };
-  settled_drops r{in.int32() != 0, count()};
-  while (!in.at_end())
-    r.ended.push_back(
-        {in.text(), in.text(), count(), in.int64(), {count(), in.int64()}, {count(), in.int64()}});
-  return r;
 }
 
 // Large limits mean "none", and must leave room for the sums in the SQL.
@@ -207,12 +129,16 @@ class postgresql_store : public shared_store {
 void postgresql_store::claim(std::vector<claim_request> all,
                              reply<std::vector<claim_result>> done) {
   using request = claim_request;
-  parameters p(
-      column<key>(all, &request::id), column<bytea>(all, &request::client_id),
-      column<bytea>(all, &request::user_name), column<bool>(all, &request::clean_start),
-      column<bool>(all, &request::same_user_only), column<int64_t>(all, &request::expiry_s),
-      column<bytea, true>(all, &request::will), column<int64_t>(all, &request::will_delay_s),
-      column<bytea, true>(all, &request::presence), column<int64_t>(all, &request::known_claim));
+  parameters p(named("ids", column<key>(all, &request::id)),
+               named("client_ids", column<bytea>(all, &request::client_id)),
+               named("users", column<bytea>(all, &request::user_name)),
+               named("clean", column<bool>(all, &request::clean_start)),
+               named("same_user_only", column<bool>(all, &request::same_user_only)),
+               named("expiries", column<int64_t>(all, &request::expiry_s)),
+               named("wills", column<bytea, true>(all, &request::will)),
+               named("will_delays", column<int64_t>(all, &request::will_delay_s)),
+               named("presences", column<bytea, true>(all, &request::presence)),
+               named("known_claims", column<int64_t>(all, &request::known_claim)));
   std::vector<key> ids;
   ids.reserve(all.size());
   for (const request& r : all) ids.push_back(r.id);
@@ -230,10 +156,10 @@ void postgresql_store::claim(std::vector<claim_request> all,
 void postgresql_store::load(std::vector<key> ids, reply<std::vector<session_row>> done) {
   const auto decode = [](const rows& all) {
     std::vector<session_row> sessions;
-    for (const row r : all) sessions.push_back(to_session(r));
+    for (const row r : all) sessions.push_back(to_session_row(r));
     return sessions;
   };
-  session_reader().read("load_sessions", parameters(column(ids)),
+  session_reader().read("load_sessions", parameters(named("ids", column(ids))),
                         decoded_read(std::move(done), decode));
 }
 
@@ -252,17 +178,23 @@ void postgresql_store::release(std::vector<release_request> all, reply<std::vect
       finished_froms.push_back(static_cast<int64_t>(from));
       finished_tos.push_back(static_cast<int64_t>(to));
     }
-  parameters p(column<key>(all, [](const request& r) { return r.of.id; }),
-               column<int64_t>(all, [](const request& r) { return r.of.claim; }),
-               column<bool>(all, &request::had_client), column<bool>(all, &request::keeps_will),
-               column<int64_t>(all, &request::expiry_s), column<int32_t>(all, &request::flags),
-               column<int64_t>(all, [](const request& r) { return r.at.acked; }),
-               column<int64_t>(all, [](const request& r) { return r.at.released; }),
-               column<int64_t>(all, [](const request& r) { return r.at.sent; }),
-               std::move(routed_queues), std::move(routed_packets), will_grace_s,
-               column<int32_t>(all, [](const request& r) { return r.finished.size(); }),
-               std::move(finished_froms), std::move(finished_tos),
-               column<bytea, true>(all, &request::resume));
+  parameters p(
+      named("ids", column<key>(all, [](const request& r) { return r.of.id; })),
+      named("claims", column<int64_t>(all, [](const request& r) { return r.of.claim; })),
+      named("had_client", column<bool>(all, &request::had_client)),
+      named("keeps_will", column<bool>(all, &request::keeps_will)),
+      named("expiries", column<int64_t>(all, &request::expiry_s)),
+      named("flag_sets", column<int32_t>(all, &request::flags)),
+      named("acks", column<int64_t>(all, [](const request& r) { return r.at.acked; })),
+      named("releases", column<int64_t>(all, [](const request& r) { return r.at.released; })),
+      named("sents", column<int64_t>(all, [](const request& r) { return r.at.sent; })),
+      named("routed_queues", std::move(routed_queues)),
+      named("routed_packets", std::move(routed_packets)), named("will_grace_s", will_grace_s),
+      named("finished_counts",
+            column<int32_t>(all, [](const request& r) { return r.finished.size(); })),
+      named("finished_froms", std::move(finished_froms)),
+      named("finished_tos", std::move(finished_tos)),
+      named("resumes", column<bytea, true>(all, &request::resume)));
   const auto decode = [](result_reader& in) {
     std::vector<int32_t> nodes;
     while (!in.at_end()) nodes.push_back(in.int32());
@@ -277,7 +209,8 @@ void postgresql_store::sweep(reply<sweep_result> done) {
     while (!in.at_end()) r.claimed.push_back({in.uuid(), in.int64(), in.int64()});
     return r;
   };
-  db_.sessions().write("sweep", parameters(will_grace_s, sweep_max),
+  db_.sessions().write("sweep",
+                       parameters(named("grace_s", will_grace_s), named("most", sweep_max)),
                        decoded_write(std::move(done), decode));
 }
 
@@ -303,7 +236,7 @@ void postgresql_store::load_routes(int64_t after_version, reply<route_update> do
     }
     return u;
   };
-  session_reader().read("load_routes", parameters(after_version),
+  session_reader().read("load_routes", parameters(named("after", after_version)),
                         decoded_read(std::move(done), decode));
 }
 
@@ -322,8 +255,10 @@ void postgresql_store::match(match_request r, reply<match_result> done) {
   };
   match_reader().read_unconfirmed(
       "match_subscriptions",
-      parameters(column<key>(r.filters, &filter::first), column<key>(r.filters, &filter::second),
-                 static_cast<int32_t>(r.page), column(r.clients), loaded_->server.load()),
+      parameters(named("keys", column<key>(r.filters, &filter::first)),
+                 named("afters", column<key>(r.filters, &filter::second)),
+                 named("page", static_cast<int32_t>(r.page)), named("clients", column(r.clients)),
+                 named("server", loaded_->server.load())),
       decoded_read(std::move(done), decode));
 }
 
@@ -335,23 +270,36 @@ void postgresql_store::append(std::shared_ptr<const append_request> r, reply<app
   const auto size_of = [&](const change& c) {
     return c.pack.size() + (c.body != 0 ? r->bodies[c.body - 1].size() : 0);
   };
-  parameters p(
-      column<key>(r->queues, &change::id), column<int64_t>(r->queues, &change::queue),
-      column<int32_t>(r->queues, &change::count), column<int32_t>(r->queues, &change::exempt),
-      column<bytea>(r->queues, &change::pack), column<int32_t>(r->queues, size_of),
-      column<int32_t>(r->queues, &change::body), column<bytea>(r->bodies, std::identity()),
-      column<int64_t>(r->queues, &change::expires_ms), of_progress(&progress::acked_from),
-      of_progress(&progress::acked), of_progress(&progress::released),
-      of_progress(&progress::freed_messages), of_progress(&progress::freed_bytes),
-      column<key>(r->groups, &change::id), column<int64_t>(r->groups, &change::queue),
-      column<bytea>(r->groups, &change::pack), column<int64_t>(r->groups, &change::expires_ms),
-      nullable_column(r->groups, &change::affinity),
-      column<int64_t>(r->receipts, &receipt_change::queue),
-      column<int32_t>(r->receipts, &receipt_change::packet_id),
-      nullable_column(r->receipts, &receipt_change::through), column(r->read_mail),
-      as_limit(r->limits.messages_max), as_limit(r->limits.window_max),
-      as_limit(r->limits.bytes_max), r->limits.drops_oldest, int64_t{r->limits.grace_ms},
-      as_limit(r->limits.total_bytes_max), as_limit(r->limits.incoming_bytes));
+  parameters p(named("ids", column<key>(r->queues, &change::id)),
+               named("queues", column<int64_t>(r->queues, &change::queue)),
+               named("counts", column<int32_t>(r->queues, &change::count)),
+               named("exempts", column<int32_t>(r->queues, &change::exempt)),
+               named("packs", column<bytea>(r->queues, &change::pack)),
+               named("sizes", column<int32_t>(r->queues, size_of)),
+               named("body_numbers", column<int32_t>(r->queues, &change::body)),
+               named("bodies", column<bytea>(r->bodies, std::identity())),
+               named("expiries", column<int64_t>(r->queues, &change::expires_ms)),
+               named("acked_from", of_progress(&progress::acked_from)),
+               named("acks", of_progress(&progress::acked)),
+               named("releases", of_progress(&progress::released)),
+               named("freed_messages", of_progress(&progress::freed_messages)),
+               named("freed_bytes", of_progress(&progress::freed_bytes)),
+               named("group_ids", column<key>(r->groups, &change::id)),
+               named("group_queues", column<int64_t>(r->groups, &change::queue)),
+               named("group_packs", column<bytea>(r->groups, &change::pack)),
+               named("group_expiries", column<int64_t>(r->groups, &change::expires_ms)),
+               named("affinities", nullable_column(r->groups, &change::affinity)),
+               named("receipt_queues", column<int64_t>(r->receipts, &receipt_change::queue)),
+               named("receipt_packets", column<int32_t>(r->receipts, &receipt_change::packet_id)),
+               named("receipt_throughs", nullable_column(r->receipts, &receipt_change::through)),
+               named("read_mail", column(r->read_mail)),
+               named("messages_max", as_limit(r->limits.messages_max)),
+               named("window_max", as_limit(r->limits.window_max)),
+               named("bytes_max", as_limit(r->limits.bytes_max)),
+               named("drops_oldest", r->limits.drops_oldest),
+               named("grace_ms", int64_t{r->limits.grace_ms}),
+               named("total_bytes_max", as_limit(r->limits.total_bytes_max)),
+               named("incoming_bytes", as_limit(r->limits.incoming_bytes)));
   db_.messages().write("append", std::move(p), decoded_write(std::move(done), to_append_result));
 }
 
@@ -359,19 +307,25 @@ void postgresql_store::poll(poll_request r, reply<poll_result> done) {
   using fetch = std::pair<int64_t, uint64_t>;
   session_reader().read_unconfirmed(
       "poll",
-      parameters(db_.node_id(), column(r.read_mail), r.with_mail ? mail_max : 0,
-                 column<int64_t>(r.fetches, &fetch::first),
-                 column<int64_t>(r.fetches, &fetch::second), page_messages, page_bytes, poll_bytes,
-                 column(r.groups), loaded_->version.load(), loaded_->server.load()),
+      parameters(named("n", db_.node_id()), named("read_mail", column(r.read_mail)),
+                 named("mail_max", r.with_mail ? poll_mail_max : 0),
+                 named("queues", column<int64_t>(r.fetches, &fetch::first)),
+                 named("afters", column<int64_t>(r.fetches, &fetch::second)),
+                 named("page_messages", page_messages), named("page_bytes", page_bytes),
+                 named("poll_bytes", poll_bytes), named("groups", column(r.groups)),
+                 named("known_version", loaded_->version.load()),
+                 named("server", loaded_->server.load())),
       decoded_read(std::move(done), to_poll_result));
 }
 
 void postgresql_store::take(std::vector<take_request> all, reply<std::vector<take_result>> done) {
   using request = take_request;
-  parameters p(column<key>(all, &request::group),
-               column<key>(all, [](const request& r) { return r.member.id; }),
-               column<int64_t>(all, [](const request& r) { return r.member.claim; }),
-               column<int32_t>(all, &request::count), column<bytea>(all, &request::options));
+  parameters p(
+      named("groups", column<key>(all, &request::group)),
+      named("members", column<key>(all, [](const request& r) { return r.member.id; })),
+      named("claims", column<int64_t>(all, [](const request& r) { return r.member.claim; })),
+      named("counts", column<int32_t>(all, &request::count)),
+      named("member_options", column<bytea>(all, &request::options)));
   const auto decode = [](result_reader& in) {
     std::vector<take_result> results;
     while (!in.at_end())
@@ -386,24 +340,26 @@ void postgresql_store::settle_drops(std::vector<owner_drops> all, bool sweeps,
                                     reply<settled_drops> done) {
   array<postgresql::text> reasons;
   for (const owner_drops& d : all) reasons.push_back(d.last_reason);
-  parameters p(column<key>(all, &owner_drops::id), column<int64_t>(all, &owner_drops::queue),
-               column<int64_t>(all, &owner_drops::count), std::move(reasons),
-               sweeps ? sweep_max : 0);
+  parameters p(named("ids", column<key>(all, &owner_drops::id)),
+               named("queues", column<int64_t>(all, &owner_drops::queue)),
+               named("counts", column<int64_t>(all, &owner_drops::count)),
+               named("reasons", std::move(reasons)), named("most", sweeps ? sweep_max : 0));
   db_.kept().write("settle_drops", std::move(p), decoded_write(std::move(done), to_settled_drops));
 }
 
 void postgresql_store::note_deletion(const key& id) {
-  db_.sessions().write("note_deletion", parameters(id), [](const absl::StatusOr<std::string>&) {});
+  db_.sessions().write("note_deletion", parameters(named("session_id", id)),
+                       [](const absl::StatusOr<std::string>&) {});
 }
 
 void postgresql_store::keep(std::vector<retained_row> retained, std::vector<delayed_row> delayed,
                             reply<bool> done) {
-  parameters p(column<key>(retained, &retained_row::id),
-               column<int64_t>(retained, &retained_row::stamp),
-               column<int64_t>(retained, &retained_row::expires_ms),
-               column<bytea>(retained, &retained_row::message),
-               column<int64_t>(delayed, &delayed_row::delay_s),
-               column<bytea>(delayed, &delayed_row::message));
+  parameters p(named("keys", column<key>(retained, &retained_row::id)),
+               named("stamps", column<int64_t>(retained, &retained_row::stamp)),
+               named("expiries", column<int64_t>(retained, &retained_row::expires_ms)),
+               named("messages", column<bytea>(retained, &retained_row::message)),
+               named("delays", column<int64_t>(delayed, &delayed_row::delay_s)),
+               named("delayed_messages", column<bytea>(delayed, &delayed_row::message)));
   db_.kept().write("keep_messages", std::move(p),
                    decoded_write(std::move(done), [](result_reader&) { return true; }));
 }
@@ -418,9 +374,11 @@ void postgresql_store::load_retained(int64_t after_version, reply<retained_page>
     }
     return page;
   };
-  db_.kept().read("load_retained",
-                  parameters(db_.node_id(), after_version, retained_page_rows, retained_page_bytes),
-                  decoded_read(std::move(done), decode));
+  db_.kept().read(
+      "load_retained",
+      parameters(named("n", db_.node_id()), named("after", after_version),
+                 named("page_rows", retained_page_rows), named("page_bytes", retained_page_bytes)),
+      decoded_read(std::move(done), decode));
 }
 
 void postgresql_store::claim_delayed(std::vector<int64_t> published, bool more,
@@ -430,8 +388,10 @@ void postgresql_store::claim_delayed(std::vector<int64_t> published, bool more,
     while (!in.at_end()) ids.push_back(in.int64());
     return ids;
   };
-  db_.kept().write("claim_delayed", parameters(column(published), more ? delayed_max : 0),
-                   decoded_write(std::move(done), decode));
+  db_.kept().write(
+      "claim_delayed",
+      parameters(named("published", column(published)), named("most", more ? delayed_max : 0)),
+      decoded_write(std::move(done), decode));
 }
 
 void postgresql_store::load_delayed(std::vector<int64_t> ids,
@@ -441,7 +401,8 @@ void postgresql_store::load_delayed(std::vector<int64_t> ids,
     for (const row r : all) messages.emplace_back(r[0].bytes());
     return messages;
   };
-  db_.kept().read("load_delayed", parameters(column(ids)), decoded_read(std::move(done), decode));
+  db_.kept().read("load_delayed", parameters(named("ids", column(ids))),
+                  decoded_read(std::move(done), decode));
 }
 
 void postgresql_store::find_long_queues(std::vector<key> ids, queue_limits l,
@@ -454,7 +415,8 @@ void postgresql_store::find_long_queues(std::vector<key> ids, queue_limits l,
   };
   session_reader().read(
       "find_long_queues",
-      parameters(column(ids), as_limit(l.messages_max), as_limit(l.bytes_max), l.drops_oldest),
+      parameters(named("ids", column(ids)), named("messages_max", as_limit(l.messages_max)),
+                 named("bytes_max", as_limit(l.bytes_max)), named("drops_oldest", l.drops_oldest)),
       decoded_read(std::move(done), decode));
 }
 
@@ -478,13 +440,20 @@ parameters subscribe_parameters(const std::vector<subscription_change>& changes)
                                : -1);
   }
   return parameters(
-      std::move(keys), column<key>(changes, [](const change& c) { return c.of.id; }),
-      column<int64_t>(changes, [](const change& c) { return c.of.queue; }), std::move(options),
-      column<int32_t>(changes, [](const change& c) { return c.wanted ? c.wanted->id : 0; }),
-      column<bytea>(changes, &change::filter), std::move(group_keys), std::move(routes),
-      column<bytea>(changes, [](const change& c) { return c.route ? c.route->pattern : ""; }),
-      column<bytea>(changes, [](const change& c) { return c.route ? c.route->shape : ""; }),
-      column<int64_t>(changes, &change::unsent_from));
+      named("keys", std::move(keys)),
+      named("sessions", column<key>(changes, [](const change& c) { return c.of.id; })),
+      named("queues", column<int64_t>(changes, [](const change& c) { return c.of.queue; })),
+      named("option_sets", std::move(options)),
+      named("identifiers",
+            column<int32_t>(changes, [](const change& c) { return c.wanted ? c.wanted->id : 0; })),
+      named("filters", column<bytea>(changes, &change::filter)),
+      named("group_keys", std::move(group_keys)), named("routes", std::move(routes)),
+      named(
+          "patterns",
+          column<bytea>(changes, [](const change& c) { return c.route ? c.route->pattern : ""; })),
+      named("shapes",
+            column<bytea>(changes, [](const change& c) { return c.route ? c.route->shape : ""; })),
+      named("unsent_froms", column<int64_t>(changes, &change::unsent_from)));
 }
 
 }  // namespace dunlin::inbox

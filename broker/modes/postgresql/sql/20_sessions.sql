@@ -122,10 +122,10 @@ ALTER TABLE mail ALTER numbers SET STORAGE EXTERNAL, ALTER lasts SET STORAGE EXT
 -- Moves the chunks that the session has taken from groups back to them: those that were never sent,
 -- and with `ends` also unacknowledged ones below QoS 2 (MQTT 5.0 section 4.8.2).
 CREATE FUNCTION give_back(s session, ends bool) RETURNS session LANGUAGE plpgsql AS $$
-DECLARE k chunk; g record; has_left_group constant int := 32;
+DECLARE k chunk; g record;
 BEGIN
-  IF s.flags & has_left_group = 0
-      AND NOT EXISTS (SELECT FROM subscription WHERE queue = s.queue AND options & 512 <> 0) THEN
+  IF s.flags & flag_has_left_group() = 0
+      AND NOT EXISTS (SELECT FROM subscription WHERE queue = s.queue AND options & option_member() <> 0) THEN
     RETURN s;
   END IF;
   IF EXISTS (SELECT FROM failed_session WHERE id = s.id) THEN RETURN s; END IF;
@@ -159,9 +159,9 @@ END $$;
 CREATE FUNCTION lock_with_groups(ids uuid[]) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE groups uuid[];
 BEGIN
-  IF NOT EXISTS (SELECT FROM subscription WHERE options & 256 <> 0) THEN RETURN; END IF;
+  IF NOT EXISTS (SELECT FROM subscription WHERE options & option_group() <> 0) THEN RETURN; END IF;
   groups := ARRAY(SELECT unnest(ARRAY(SELECT b.key FROM subscription b
-                                      WHERE b.queue = s.queue AND b.options & 512 <> 0))
+                                      WHERE b.queue = s.queue AND b.options & option_member() <> 0))
                   FROM session s WHERE s.id = ANY(ids));
   IF cardinality(groups) > 0 THEN
     PERFORM FROM session WHERE id = ANY(ids || groups) ORDER BY id FOR UPDATE;
@@ -175,7 +175,7 @@ BEGIN
   IF s.next > s.acked THEN s := give_back(s, true); END IF;
   PERFORM note_session_end(s);
   WITH gone AS (DELETE FROM subscription WHERE queue = s.queue RETURNING key, options)
-    SELECT array_agg(key ORDER BY key) INTO groups FROM gone WHERE options & 512 <> 0;
+    SELECT array_agg(key ORDER BY key) INTO groups FROM gone WHERE options & option_member() <> 0;
   IF s.next > s.acked THEN PERFORM drop_chunks(s); END IF;
   DELETE FROM received WHERE queue = s.queue;
   IF groups IS NOT NULL THEN PERFORM drop_group_if_unused(g) FROM unnest(groups) g; END IF;
@@ -196,7 +196,7 @@ CREATE FUNCTION orphaned(s session) RETURNS session LANGUAGE plpgsql AS $$
 BEGIN
   IF s.expires IS NOT NULL THEN RETURN s; END IF;  -- that owner had no client for it
   s.sent := s.next;
-  s.flags := s.flags | 4;
+  s.flags := s.flags | flag_sent_is_estimate();
   IF s.presence IS NOT NULL THEN PERFORM note_lost_connection(s); END IF;
   RETURN disconnected(s);
 END $$;
@@ -246,24 +246,25 @@ BEGIN
                           user_name, will, presence)
         VALUES (c.id, number, number, n, c.expiry_s > 0, c.expiry_s, c.will_delay_s, c.client_id,
                 c.user_name, c.will, c.presence) ON CONFLICT DO NOTHING;
-      outcome := 0; s.queue := number;
+      outcome := outcome_created(); s.queue := number;
       EXIT WHEN FOUND;
     END LOOP;
     -- No lock covered the number of a new row, so a whole connection with a higher one may have come
     -- and gone since. Status events need it to rise.
-    IF outcome = 0 AND c.presence IS NOT NULL AND pg_sequence_last_value('claim_number') <> number THEN
+    IF outcome = outcome_created() AND c.presence IS NOT NULL
+        AND pg_sequence_last_value('claim_number') <> number THEN
       UPDATE session SET claim = nextval('claim_number') WHERE id = c.id RETURNING claim INTO number;
     END IF;
     IF outcome IS NULL AND s.claim > c.known_claim THEN
-      outcome := 1;
+      outcome := outcome_outdated();
     ELSIF outcome IS NULL AND s.node IS NOT NULL AND s.node <> ALL(gone) THEN
-      outcome := 4;
+      outcome := outcome_busy();
       IF s.node <> n THEN
         UPDATE session SET waiting = array_remove(waiting, n) || n WHERE id = s.id;
         INSERT INTO mail(node, kind, sessions, numbers)
           VALUES (s.node, ascii('r'), ARRAY[s.id], ARRAY[s.claim]);
       ELSIF EXISTS (SELECT FROM failed_session WHERE id = s.id) THEN
-        outcome := 5;  -- its release has failed, and so has abandon() until now
+        outcome := outcome_failed();  -- its release has failed, and so has abandon() until now
       END IF;
     ELSIF outcome IS NULL THEN
       cancelled := s.will;
@@ -277,20 +278,21 @@ BEGIN
       IF s.node IS NOT NULL THEN s := orphaned(s); END IF;
       keeps := s.stored AND NOT c.clean AND s.expires > now()
         AND NOT (c.same_user_only AND s.user_name <> '' AND s.user_name <> c.user_name);
-      IF begun OR (s.will IS NOT NULL AND s.flags & 8 = 0 AND (NOT keeps OR s.will_due <= now())) THEN
-        outcome := 3;
+      IF begun OR (s.will IS NOT NULL AND s.flags & flag_will_is_soft() = 0
+          AND (NOT keeps OR s.will_due <= now())) THEN
+        outcome := outcome_will_first();
         UPDATE session SET node = n, claim = number, due = NULL, sent = s.sent, flags = s.flags,
             expires = s.expires, will_due = s.will_due, presence = NULL
           WHERE id = s.id;
       ELSE
-        outcome := CASE WHEN keeps THEN 2 ELSE 0 END;
+        outcome := CASE WHEN keeps THEN outcome_resumed() ELSE outcome_created() END;
         IF NOT keeps THEN
           PERFORM drop_queue(s);
           s.queue := number; s.stored := c.expiry_s > 0; s.flags := 0; s.messages := 0; s.bytes := 0;
           s.next := 0; s.acked := 0; s.released := 0; s.sent := 0;
         END IF;
         UPDATE session SET node = n, claim = number, queue = s.queue, stored = s.stored,
-            flags = s.flags & ~8, next = s.next, acked = s.acked, released = s.released,
+            flags = s.flags & ~flag_will_is_soft(), next = s.next, acked = s.acked, released = s.released,
             sent = s.sent, messages = s.messages, bytes = s.bytes, expires = NULL,
             former_will = cancelled, will_due = s.will_due,
             due = NULL, waiting = NULL, expiry_s = c.expiry_s, user_name = c.user_name,
@@ -326,7 +328,7 @@ BEGIN
 END $$;
 
 -- `finished_counts` says how many of the finished ranges belong to each session.
--- `will_grace_s`: with flag 8, the will waits at least this long for its client to return.
+-- `will_grace_s`: with flag_will_is_soft(), the will waits at least this long for its client to return.
 CREATE FUNCTION release(n int, ids uuid[], claims bigint[], had_client bool[], keeps_will bool[],
                         expiries bigint[], flag_sets int[], acks bigint[], releases bigint[],
                         sents bigint[], routed_queues bigint[], routed_packets int[],
@@ -368,13 +370,13 @@ BEGIN
       s.released := greatest(s.released, c.released);
       s.sent := c.sent; s.flags := c.flags; s.expiry_s := c.expiry_s;
       s := disconnected(s);
-      IF s.flags & 8 <> 0 THEN s.will_due := greatest(s.will_due, after_grace); END IF;
+      IF s.flags & flag_will_is_soft() <> 0 THEN s.will_due := greatest(s.will_due, after_grace); END IF;
     ELSIF s.expires IS NULL THEN  -- the client had given up, so it has not returned
       former_due := s.will_due;
       s := disconnected(s);
       s.will := s.former_will;
       s.will_due := greatest(least(former_due, s.expires), after_grace);
-      IF s.will IS NOT NULL THEN s.flags := s.flags | 8; END IF;
+      IF s.will IS NOT NULL THEN s.flags := s.flags | flag_will_is_soft(); END IF;
     END IF;
     waiters := waiters || s.waiting;
     PERFORM park(s);

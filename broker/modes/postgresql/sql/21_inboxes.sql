@@ -8,7 +8,7 @@ LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET enable
 SET enable_mergejoin = off SET plan_cache_mode = force_generic_plan AS $$
 BEGIN
   RETURN QUERY SELECT u.at::int, b.session, b.queue, b.options, b.identifier,
-      CASE WHEN b.options & 256 <> 0 THEN b.filter END
+      CASE WHEN b.options & option_group() <> 0 THEN b.filter END
     FROM unnest(keys, afters) WITH ORDINALITY u(key, after, at),
       LATERAL (SELECT * FROM subscription x WHERE x.key = u.key AND x.session > u.after
                ORDER BY x.session LIMIT page) b;

@@ -53,8 +53,8 @@ BEGIN
   FOR m IN
     WITH member AS MATERIALIZED (
       SELECT s.id, s.queue, s.next, s.node, s.claim, s.messages,
-          substr(int4send(((b.options & 3) << 8) | ((b.options >> 3) & 1)), 3) || int4send(b.identifier)
-            || share AS options
+          substr(int4send(((b.options & option_qos()) << 8) | ((b.options >> 3) & 1)), 3)
+            || int4send(b.identifier) || share AS options
         FROM subscription b JOIN session s ON s.id = ANY(ARRAY[b.session])
           JOIN node o ON o.id = s.node
         WHERE b.key = group_id AND NOT o.expelled AND s.expires IS NULL

@@ -47,7 +47,8 @@ BEGIN
         ON CONFLICT (id) DO UPDATE SET stored = true RETURNING queue INTO group_queue;
       -- Its route has its id as the key. If the route exists, the inbox may have messages, so any
       -- member keeps it, also one that needs none.
-      INSERT INTO subscription VALUES (c.group_key, c.key, group_queue, 256 | 8 | 2, 0, c.filter, c.key)
+      INSERT INTO subscription VALUES (c.group_key, c.key, group_queue,
+          option_group() | option_retain_as_published() | 2, 0, c.filter, c.key)
         ON CONFLICT DO NOTHING;
     END IF;
     INSERT INTO subscription AS b

@@ -49,7 +49,7 @@ CREATE FUNCTION summarize(s session, keys uuid[], chunks_max int, owner_sent big
 RETURNS session_summary LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off AS $$
 DECLARE
   r session_summary; expired record; passed record; now_ms bigint := unix_ms(now());
-  sent bigint := greatest(s.acked, coalesce(owner_sent, CASE WHEN s.flags & 4 = 0 THEN s.sent END));
+  sent bigint := greatest(s.acked, coalesce(owner_sent, CASE WHEN s.flags & flag_sent_is_estimate() = 0 THEN s.sent END));
 BEGIN
   r.client_id := s.client_id; r.user_name := s.user_name; r.expiry_s := s.expiry_s;
   r.queue := s.queue;
@@ -143,7 +143,7 @@ BEGIN
   END IF;
   IF NOT by_name THEN
     keys := keys || ARRAY(SELECT g.session FROM subscription g
-                          WHERE g.key = ANY(keys) AND g.options & 256 <> 0);
+                          WHERE g.key = ANY(keys) AND g.options & option_group() <> 0);
     OPEN candidates FOR SELECT t.* FROM (
         SELECT DISTINCT b.session FROM unnest(keys) u(key),
           LATERAL (SELECT x.session FROM subscription x WHERE x.key = u.key AND x.session > after_id
@@ -198,7 +198,7 @@ BEGIN
                               - CASE WHEN node IS NULL THEN 0 ELSE window_max END, 0))
                  FILTER (WHERE messages > 0), 0) AS waiting
       FROM session t WHERE ctid >= low AND ctid < high) s,
-    (SELECT count(*) FROM subscription WHERE ctid >= low AND ctid < high AND options & 256 = 0) b,
+    (SELECT count(*) FROM subscription WHERE ctid >= low AND ctid < high AND options & option_group() = 0) b,
     (SELECT count(*), coalesce(sum(length(message)), 0) AS bytes FROM delayed
       WHERE ctid >= low AND ctid < high) d);
 END $$;

@@ -76,7 +76,7 @@ BEGIN
   PERFORM book_imported_bytes();
 END $$;
 
--- The will is due after its delay, and any CONNECT before that cancels it (flag 8). It is left out if
+-- The will is due after its delay, and any CONNECT before that cancels it. It is left out if
 -- the client's session came from another node, or has been used since. Returns whether it was added.
 CREATE FUNCTION import_will(source bigint, mark uuid, session_id uuid, client bytea, packed bytea,
                             delay_s bigint) RETURNS bool LANGUAGE plpgsql AS $$
@@ -89,7 +89,7 @@ BEGIN
   INSERT INTO session(id, queue, stored, expires, client_id, user_name)
     VALUES (session_id, nextval('claim_number'), false, now(), client, '') ON CONFLICT DO NOTHING;
   UPDATE session SET will = packed, will_delay_s = delay_s, will_due = least(wanted, expires),
-      due = least(wanted, expires), flags = flags | 8
+      due = least(wanted, expires), flags = flags | flag_will_is_soft()
     WHERE id = session_id AND claim = 0;
   RETURN FOUND;
 END $$;

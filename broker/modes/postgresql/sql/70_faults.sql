@@ -272,7 +272,8 @@ BEGIN
     RAISE 'the database was restored, and a node is still writing to it' USING ERRCODE = 'DN003';
   END IF;
   -- The next CONNACK says that there is no session, and that CONNECT drops the QoS 2 receipts.
-  UPDATE session SET flags = flags | 1 WHERE stored AND client_id IS NOT NULL AND flags & 1 = 0;
+  UPDATE session SET flags = flags | flag_out_of_step()
+    WHERE stored AND client_id IS NOT NULL AND flags & flag_out_of_step() = 0;
   UPDATE cluster SET restored = false;
 EXCEPTION WHEN data_corrupted OR index_corrupted THEN
   -- A damaged page must not keep every node from starting, unless there is something to repair.
