@@ -98,7 +98,7 @@ class database_connection::store final : public inbox::shared_store {
     write(kept, std::move(done),
           [published, more](tables& t, int32_t n) { return t.claim_delayed(n, published, more); });
   }
-  void find_long_queues(std::vector<key> ids, inbox::queue_limits l,
+  void find_long_queues(std::vector<inbox::key> ids, inbox::queue_limits l,
                         reply<std::vector<inbox::long_queue>> done) override {
     read(kept, std::move(done),
          [ids, l](tables& t, int32_t) { return t.find_long_queues(ids, l); });
