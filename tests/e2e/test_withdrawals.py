@@ -189,9 +189,8 @@ def test_a_waiting_will_goes_with_its_credential(make_node, store, tmp_path):
     back.expect_nothing()
 
 
-@pytest.mark.parametrize("how", ["role", "replaced", "removed"])
-def test_a_group_gets_the_messages_of_a_member_that_loses_its_permission(make_node, how):
-    store = {"store": {"sessions": "disk"}}
+@pytest.mark.parametrize("how", ["role", "replaced", "removed", "offline"])
+def test_a_group_gets_the_messages_of_a_member_that_loses_its_permission(make_node, store, how):
     worker = {"name": "worker", "topics": [{"filter": "jobs"}]}
     roles = CONFIG["access"]["roles"]
     node = start(make_node, store, roles=[*roles, worker])
@@ -201,16 +200,28 @@ def test_a_group_gets_the_messages_of_a_member_that_loses_its_permission(make_no
     sender = Wire.open(node.port, "sender", 5, user="back", password="pw")
     for n in range(10):
         assert sender.publish_acked("jobs", str(n)) == 0
-    one.expect("publish")  # never acknowledged
+    for _ in range(10):
+        one.expect("publish")  # never acknowledged
     assert two.subscribe("$share/g/jobs", 1) == 1
     if how == "role":
         change(node, "access", roles=[*roles, worker | {"topics": READ_ONLY}])
     elif how == "replaced":
         call(node, "POST", "/users", {"name": "one", "secret": "pw"})
-    else:
+    elif how == "removed":
         call(node, "DELETE", "/users/one")
-    assert is_thrown_out(one)
-    assert {int(two.take().payload) for _ in range(10)} == set(range(10))
+    else:
+        one.disconnect()
+        wait_until(lambda: not call(node, "GET", "/clients/one/online")["online"], 10, "offline")
+    if how != "offline":
+        assert is_thrown_out(one)
+        assert {int(two.take().payload) for _ in range(10)} == set(range(10))
+    call(node, "POST", "/users", {"name": "one", "secret": "pw"})
+    one = user(node, "one", **KEPT)
+    assert one.subscribe("home/one/marker", 1) == 1
+    if how == "offline":
+        assert {int(two.take().payload) for _ in range(10)} == set(range(10))
+    assert sender.publish_acked("home/one/marker") == 0
+    assert one.take().topic == "home/one/marker"
 
 
 def test_a_ban_of_the_api_outlasts_the_same_one_in_the_file(make_node, store):

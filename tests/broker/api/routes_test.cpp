@@ -221,7 +221,7 @@ TEST_F(RoutesTest, TheNodeTellsItsFacts) {
                 "\"retainedMessages\":6,"
                 "\"reactors\":2,\"state\":\"ready\",\"reasons\":[],\"reactorsInUse\":2,"
                 "\"roles\":\"none\",\"storeRefuses\":false,\"configurationRefused\":false,"
-                "\"loginServiceFails\":false}\n");
+                "\"loginServiceFails\":false,\"jwtKeys\":\"\"}\n");
 }
 TEST_F(RoutesTest, MeasuredTopicsTellTheirCounts) {
   EXPECT_EQ(ask("GET", "/api/v1/topics").body,

@@ -108,7 +108,8 @@ void tables::park(session& s) {
   for (const int32_t node : std::exchange(s.waiting, {}))
     mail_[++letters_] = {.node = node, .freed = s.id};
   s.node = 0;
-  if (s.expires.value_or(inbox::never_ms) > now_ms_) return give_back(s, false);
+  if (s.expires.value_or(inbox::never_ms) > now_ms_)
+    return give_back(s, (s.flags & inbox::out_of_step) != 0);
   drop_queue(s);
   s.stored = false;
   s.at.acked = s.at.next;

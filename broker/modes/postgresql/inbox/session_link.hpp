@@ -133,6 +133,9 @@ class session_link final : public session_hook, private subscription_rounds::eff
   bool awaits_lease_ = false, refilling_ = false, passes_response_ = false;
   bool row_has_will_ = false, was_member_ = false, has_left_group_ = false;
   uint32_t groups_to_leave_ = 0;  // in rounds_
+  // Whether the groups of the next round also get back what a former connection has not
+  // acknowledged. Empty: no group has been left since the last round.
+  std::optional<bool> returns_sent_;
   size_t read_ahead_bytes_ = 0;
   uint64_t offered_limit_ = 0;  // to groups
 };

@@ -27,6 +27,12 @@ bool session_link::subscription_changed(std::string_view filter, const core::sub
   if (is_shared && !wanted) {
     ++groups_to_leave_;
     has_left_group_ = true;
+    // Without a connection, the client has just returned and lost the permission. A QoS 2 message
+    // may have arrived, and must not go to another member (MQTT 5.0 section 4.8.2).
+    const auto& all = session_.state().subscriptions();
+    const auto left = all.find(filter);
+    returns_sent_ = returns_sent_.value_or(true) && !session_.connection() && left != all.end() &&
+                    left->second.options.qos < 2;
   }
   rounds_->add(std::move(c));
   return true;
@@ -67,11 +73,13 @@ void session_link::store(const std::vector<change>& all) {
       .stored = stored_,
       .after_publishes = phase_.has_ended() || session_.state().from_client.unanswered() > 0};
   r.changes.reserve(all.size());
+  const bool returns_sent = std::exchange(returns_sent_, std::nullopt).value_or(false);
   for (const change& c : all) {
-    r.changes.push_back({.of = granted_,
-                         .filter = c.filter,
-                         .wanted = c.wanted,
-                         .unsent_from = cursor_.first_unsent()});
+    r.changes.push_back(
+        {.of = granted_,
+         .filter = c.filter,
+         .wanted = c.wanted,
+         .unsent_from = returns_sent ? cursor_.position() : cursor_.first_unsent()});
     r.awaits_peers = r.awaits_peers || c.uses_inbox || c.with_retained;
   }
   request(std::move(r));
