@@ -175,8 +175,7 @@ void client::end_read(read_acks& acks, size_t bytes, uint64_t began_ns) {
       session_.trace()->note("held", "", "paused until its batches are acknowledged");
   }
   if (session_.connection() && rate_) rate_->end_read();
-  if (session_.connection() && session_.state().to_client.is_blocked()) [[unlikely]]
-    watch_output().on_identifiers_blocked();
+  check_identifiers();
   if (!session_.connection() || session_.connection()->unsent() == 0) return;
   session_.connection()->changed();
   if (output_watch::is_too_much(session_.connection()->unsent(),

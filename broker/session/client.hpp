@@ -57,6 +57,11 @@ class client final : public net::consumer {
   // Ends the connection when the client has sent no packet for too long, or when its token ends;
   // else watches on.
   void check_keep_alive();
+  // After messages were sent or acknowledged: see output_watch.hpp.
+  void check_identifiers() {
+    if (session_.state().to_client.is_blocked() && session_.connection()) [[unlikely]]
+      watch_output().on_identifiers_blocked();
+  }
   // Sends the next AUTH, or ends the connection.
   void answer_auth(const reauthentication::step& s);
   // Ends the connection with DISCONNECT. Returns false, so that a packet's handler can return it.

@@ -72,7 +72,10 @@ class session final : public client_host {
   operate::session_facts facts() const;  // for operators
 
  private:
-  void handled() override { end_call(); }
+  void handled() override {
+    client_.check_identifiers();
+    end_call();
+  }
   static behavior_type handlers();
 
   void on(attach_connection& a);

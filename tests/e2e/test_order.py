@@ -270,14 +270,17 @@ def test_a_client_that_blocks_the_packet_identifiers_is_disconnected(nodes):
     s.send(b"".join(ack("puback", s.expect("publish").pid) for _ in range(3000)))
     burst(p, [("t", "open")])
     blocking = s.expect("publish")
-    for count in [2000] * 32 + [1534]:
+    for count in [2000] * 32 + [1533]:
         burst(p, numbered("t", count))
         s.send(b"".join(ack("puback", s.expect("publish").pid) for _ in range(count)))
-    burst(p, [("t", "next")])
+    s.ping()
+    burst(p, [("t", "last"), ("t", "next")])
+    assert s.expect("publish").payload == b"last"  # the client sends nothing from here on
     end = s.expect("disconnect")
     assert end.reason == 0x97
     assert f"packet identifier {blocking.pid} " in end.props["reason_string"]
-    assert payloads(itertools.islice(messages(stored(nodes[1], "s")), 2)) == ["open", "next"]
+    again = itertools.islice(messages(stored(nodes[1], "s")), 3)
+    assert payloads(again) == ["open", "last", "next"]
 
 
 def test_qos0_does_not_wait_for_a_database_that_is_down(database, make_node):

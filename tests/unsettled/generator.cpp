@@ -142,11 +142,14 @@ class generator {
     });
   }
 
-  // After a timeout the checker finds what is missing.
+  // After a timeout the checker finds what is missing. A client with a small window may need long
+  // for its queue, so the timeout counts from the last event.
   void await(const std::function<bool()>& is_done) {
-    const uint64_t until_ms = deployment_.now_ms() + timeout_ms_;
-    while (!is_done() && deployment_.now_ms() < until_ms) {
-      deployment_.wait(5);
+    constexpr size_t events_max = 100'000;  // a broker may repeat messages for ever
+    while (!is_done() && log_.size() < events_max) {
+      const uint64_t idle_ms = deployment_.now_ms() - log_.back().ms;
+      if (idle_ms >= timeout_ms_) return;
+      deployment_.wait(idle_ms < 50 ? 1 : 5);
       for (participant& c : clients_) c.receive();
     }
   }

@@ -36,7 +36,7 @@ class deployment {
 };
 
 // Client IDs and topics contain the seed, so histories can follow each other on the same nodes. At
-// the end it waits up to `timeout_ms` for the messages that are due.
+// the end it waits for the messages that are due, until nothing has happened for `timeout_ms`.
 history::events generate(deployment& d, uint64_t seed, uint64_t timeout_ms);
 
 }  // namespace dunlin::unsettled
