@@ -54,11 +54,12 @@ bazel_test() { # name, options and targets...
 fetch() {
   tests/e2e/venv.sh || return
   [ -n "$sanitizer" ] && return
-  tests/e2e/clients/fetch.sh || return
+  tests/e2e/clients/fetch.sh && tests/e2e/clients/generated/fetch.sh || return
+  ! command -v micromamba >/dev/null || tests/k8s/programs.sh || return
   (. tools/kafka/env.sh && kafka_fetch) || return
   ((quick)) && return
   (. tools/rocketmq/env.sh && rmq_fetch tools/rocketmq/pom.xml "$RMQ_LIB" -Drocketmq.version="$RMQ_VERSION") &&
-    tests/e2e/java/run.sh --fetch
+    tests/e2e/java/run.sh --fetch && tools/rocketmq4/fetch.sh
 }
 start_downloads() { # while the compiler runs
   set -m
@@ -105,7 +106,7 @@ export TSAN_OPTIONS=halt_on_error=1:second_deadlock_stack=1:suppressions=$PWD/te
 
 sanitized() { # asan or tsan, targets...
   bazel_test "unit-$1" --config="$1" -- "${@:2}"
-  stage "the node, $1" $stall run_bazel build --config="$1" //broker:dunlin //load:dunlin-load //tests/{history:check,broker/modes/postgresql/inbox:contract} ||
+  stage "the node, $1" $stall run_bazel build --config="$1" //broker:dunlin //load:dunlin-load //tests/{history:check,unsettled:drive,broker/modes/postgresql/inbox:contract} ||
     { reports+=("the node, $1"); return; }
   export DUNLIN_BIN=$(bazel_info --config="$1" bazel-bin)/broker/dunlin
   stage "every load scenario, $1" $stall tests/bench/smoke.sh "$DUNLIN_BIN" "$load_tool" || reports+=("every load scenario, $1")
@@ -121,6 +122,7 @@ sanitized() { # asan or tsan, targets...
 
 say "Testing Dunlin on $(nproc) cores; logs in $STAGE_LOGS"
 [ "$release" = 12 ] || say "Skipped: the linters and the format check, whose findings are those of Debian 12's versions."
+command -v micromamba >/dev/null || say "Without micromamba, the tests of the Helm chart are skipped unless helm and kubectl are installed."
 mkdir -p "$STAGE_LOGS"
 tools/setup.sh build test package </dev/null || finish set-up
 trim_cache

@@ -34,9 +34,9 @@ jobs:
         include:
           - {name: address-sanitizer, command: ./test.sh --sanitize}
           - {name: thread-sanitizer, command: ./test.sh --sanitize-threads}
-          - {name: new-seeds, command: ./test.sh --long seeds model node history contract}
+          - {name: new-seeds, command: ./test.sh --long seeds model node history unsettled contract}
           - {name: separate-files, command: ./test.sh --long separate && tools/lint.py --afresh}
-          - {name: newest-postgresql, command: ./test.sh --long newest, micromamba: true}
+          - {name: newest-postgresql, command: ./test.sh --long newest}
           - {name: debian-13, command: ./test.sh, debian: "13"}
           - {name: arm64, command: ./test.sh, runner: ubuntu-24.04-arm}
     uses: ./.github/workflows/script.yml
@@ -45,7 +45,6 @@ jobs:
       command: ${{ matrix.command }}
       debian: ${{ matrix.debian || '12' }}
       runner: ${{ matrix.runner || 'ubuntu-24.04' }}
-      micromamba: ${{ matrix.micromamba || false }}
 
   packages:
     if: startsWith(github.ref, 'refs/tags/')

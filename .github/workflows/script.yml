@@ -9,7 +9,6 @@ name: Script
       debian: {type: string, default: "12"}
       runner: {type: string, default: ubuntu-24.04}
       cache: {type: boolean, default: false}
-      micromamba: {type: boolean, default: false}
 
 jobs:
   run:
@@ -34,8 +33,7 @@ jobs:
           path: ~/.cache/dunlin
           key: ${{ inputs.name }}-${{ github.sha }}
           restore-keys: ${{ inputs.name }}-
-      - if: inputs.micromamba
-        uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v2
         with: {init-shell: none}
       - name: ${{ inputs.command }}
         run: bash -c "$COMMAND"
