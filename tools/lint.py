@@ -141,6 +141,7 @@ def digest(name: str, lines: list[list[int]]) -> str:
 
 def tidy_unit(changed: Changes) -> list[str]:
     """What clang-tidy finds in these lines of files that can be compiled as one."""
+    digests = {name: digest(name, lines) for name, lines in changed.items()}  # before any edit
     flags = ["-std=c++20", "-w", "-ferror-limit=0", "-iquote", ".", "-iquote", "bazel-bin"]
     flags += ["-DBOOST_ASIO_NO_DEPRECATED", "-DBOOST_ASIO_DISABLE_CONCEPTS"]
     only = json.dumps([{"name": name, "lines": lines} for name, lines in changed.items()])
@@ -159,9 +160,9 @@ def tidy_unit(changed: Changes) -> list[str]:
     print(f"clang-tidy: {len(found)} findings in {unit_of(next(iter(changed)))}", flush=True)
     TIDY_CLEAN.mkdir(parents=True, exist_ok=True)
     if "clang-diagnostic-error" not in output:
-        for name, lines in changed.items():
+        for name, checked in digests.items():
             if not any(f"{name}:" in line for line in found):
-                (TIDY_CLEAN / digest(name, lines)).touch()
+                (TIDY_CLEAN / checked).touch()
     return found
 
 
