@@ -307,7 +307,8 @@ def test_a_3_1_1_broker_gets_no_oversized_message_and_no_second_subscribe(make_n
         node.start()
         wait_until(lambda: len(old.connections) == 2, 30, "the logins")
         publish_all(Wire.open(node.port, "d", 5), "up/x", ["1", "x" * 2000, "2", "fatal", "3"])
-        assert "skip" in await_rule(node, "up", state="retrying", lag=2)["lastError"]
+        await_rule(node, "up", state="retrying", lag=2)
+        wait_until(lambda: "rules skip" in node.api.rule("up")["lastError"], 30, "the hint")
         command(node, "rules", "skip", "up")
         await_rule(node, "up", sent=3, deadLetters=2, lag=0)
         assert list(dict.fromkeys(old.payloads())) == ["1", "2", "3"]
