@@ -211,7 +211,7 @@ BEGIN
     PERFORM drop_queue(s);
     IF s.will IS NULL THEN DELETE FROM session WHERE id = s.id; RETURN; END IF;
     s.stored := false; s.acked := s.next; s.messages := 0; s.bytes := 0;
-  ELSIF s.flags & 1 <> 0 AND s.next > s.acked THEN
+  ELSIF s.flags & flag_out_of_step() <> 0 AND s.next > s.acked THEN
     -- It has lost a permission, and its client will be told that there is no session.
     s := give_back(s, true);
   ELSIF s.next > s.sent THEN
