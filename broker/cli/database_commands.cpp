@@ -4,6 +4,7 @@
 #include <memory>
 
 #include "broker/cli/ask.hpp"
+#include "broker/cli/json_object.hpp"
 #include "broker/modes/postgresql/client/admission.hpp"
 #include "broker/modes/postgresql/client/schema.hpp"
 
@@ -26,7 +27,7 @@ absl::Status complete_restore(const proto::Config& c) {
   return status.ok() ? postgresql::repair_restore(db, schema) : status;
 }
 
-int database_restored(const loaded_config& c) {
+int database_restored(const loaded_config& c, bool json) {
   if (c.values.store().sessions() != proto::Store::POSTGRESQL) {
     std::cerr << "store.sessions is not postgresql; pass a node's configuration with --config\n";
     return wrong_configuration;
@@ -35,7 +36,17 @@ int database_restored(const loaded_config& c) {
     std::cerr << "store.postgresql: " << s.message() << '\n';
     return failed;
   }
-  std::cout << "the database is ready; each client will get Session Present 0 once\n";
+  if (json)
+    std::cout << json_object().flag("ok", true).line();
+  else
+    std::cout << "the database is ready; each client will get Session Present 0 once\n";
+  return ok;
+}
+
+int print_database_schema(const std::string& owner, bool json) {
+  const std::string sql =
+      "BEGIN;\n" + postgresql::install_script(postgresql::sql_files(), owner) + ";\nCOMMIT;\n";
+  std::cout << (json ? json_object().text("sql", sql).line() : sql);
   return ok;
 }
 
@@ -45,18 +56,15 @@ void add_database_commands(command_line& c) {
   CLI::App& database =
       c.group("database", "prepare the PostgreSQL database, or complete a restore");
   const auto owner = std::make_shared<std::string>();
-  c.add(database, "schema", "print the SQL with which a DBA installs or upgrades the schema",
-        [owner]() -> int {
-          std::cout << "BEGIN;\n"
-                    << postgresql::install_script(postgresql::sql_files(), *owner)
-                    << ";\nCOMMIT;\n";
-          return ok;
-        })
+  c.with_json(c.add(database, "schema",
+                    "print the SQL with which a DBA installs or upgrades the schema",
+                    [&c, owner] { return print_database_schema(*owner, c.json()); }))
       .add_option("ROLE", *owner, "the role of store.postgresql.url, which will own the schema")
       ->required();
-  c.configured(database, "restored",
-               "after restoring an older backup: expel all nodes, and make clients subscribe again",
-               database_restored);
+  c.with_json(c.configured(
+      database, "restored",
+      "after restoring an older backup: expel all nodes, and make clients subscribe again",
+      [&c](const loaded_config& l) { return database_restored(l, c.json()); }));
 }
 
 }  // namespace dunlin::commands

@@ -3,6 +3,7 @@
 POSTGRESQL_NEXT_BIN names the programs of a newer PostgreSQL to migrate and upgrade to.
 """
 
+import json
 import os
 import shutil
 import subprocess
@@ -71,6 +72,7 @@ def test_restoring_a_dump(database, make_node, tmp_path):
     node.stop()
     server.client("pg_restore", "--single-transaction", "--dbname", database.name, dump)
     assert dunlin(node, "database", "restored")[0] == 0
+    assert json.loads(dunlin(node, "database", "restored", "--json")[1]) == {"ok": True}
 
     check(node.start(), 5, session_present=False)
     assert stored(node, "s0").connack.session_present
@@ -196,7 +198,9 @@ def test_a_dba_installs_the_schema_for_a_role_without_create(database, make_node
     node.launch_only()
     await_refusal(node, "dunlin database schema")
     script = tmp_path / "schema.sql"
-    script.write_bytes(subprocess.check_output([node.binary, "database", "schema", database.name]))
+    command = [node.binary, "database", "schema", database.name]
+    script.write_bytes(subprocess.check_output(command))
+    assert json.loads(subprocess.check_output([*command, "--json"])) == {"sql": script.read_text()}
     for _ in range(2):
         database.server.script("sql", "--dbname", database.name, "--file", script)
     fill(node.await_ready(), 0)
