@@ -127,6 +127,9 @@ def test_expired_messages_are_swept_wherever_they_are_in_a_queue(database, make_
         expected = [b"in flight"] * (name == "reader") + [b"first", b"second", b"third"]
         client = stored(node, name)
         assert [client.take().payload for _ in expected] == expected
+        for pid in client.received:  # the later messages need not wait for this exchange
+            assert client.expect("pubrel").pid == pid
+            client.ack("pubcomp", pid)
         client.disconnect()
     wait_until(lambda: total(database) == 0, 20, "all is freed", every=0.5)
 

@@ -160,10 +160,11 @@ void cursor::send_one(entry e, core::outgoing& to_client, const policy& p, std::
     ++t.queued;
     t.*dropped += 1;
   }
-  if (p.replay && e.what.msg && !dropped && e.what.share == 0) {
+  // A retransmission must not replace what the replay knows of a later message on its topic.
+  if (p.replay && e.what.msg && !dropped && !was_sent && e.what.share == 0) {
     if (!e.what.exempt)
       p.replay->note_sent(*e.what.msg, {.position = e.position});
-    else if (!was_sent && p.replay->is_outdated(*e.what.msg, p.replay->since(e.position)))
+    else if (p.replay->is_outdated(*e.what.msg, p.replay->since(e.position)))
       return to_client.skip();
   }
   e.what.stored = true;
