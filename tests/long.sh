@@ -22,7 +22,7 @@
 #   soak         three hours of load on sessions in PostgreSQL: tables and latency stop growing (SOAK_SECONDS)
 #   debian12     ./run.sh and ./test.sh without root, in a fresh root file system of Debian 12
 #   debian13     the same for Debian 13
-#   released     version 0.3, built from its commit, opens what this one stores and forms a cluster with it
+#   released     version 0.4, built from its commit, opens what this one stores and forms a cluster with it
 #   keycloak     logins with the tokens of a real Keycloak
 #   bazel7       the build, the unit tests and tools/compile_commands.py with Bazel 7; needs micromamba
 #   bazel8       the same with Bazel 8
@@ -50,19 +50,14 @@ new_seed() {
   run_bazel test --test_env=DUNLIN_SEED="$E2E_SEED" //tests/... &&
     DUNLIN_BIN=$bin/../broker/dunlin E2E_STRICT=1 "$(tests/e2e/venv.sh)" -m pytest -c tests/e2e/pytest.ini --rootdir=tests -q "${files[@]}"
 }
-newest_postgresql() {
-  local home=/var/tmp/dunlin-postgresql-newest # where the user postgres can reach it
-  micromamba create -y -p "$home" -c conda-forge postgresql && "$home/bin/postgres" --version &&
-    POSTGRESQL_BIN=$home/bin DUNLIN_BIN=$bin/../broker/dunlin E2E_STRICT=1 "$(tests/e2e/venv.sh)" -m pytest -q -n 4 tests/e2e/test_postgresql*.py
-}
 released() {
-  local commit=0beeaa7 kept
+  local commit=77f10769 kept
   kept=$DUNLIN_CACHE/released/$commit
   if [ ! -x "$kept/dunlin" ]; then
     mkdir -p "$kept/source" && git archive $commit | tar -x -C "$kept/source" &&
       (cd "$kept/source" && run_bazel build //broker:dunlin && cp bazel-bin/broker/dunlin .. && bazel clean --expunge) || return
   fi
-  RELEASED_PROGRAM=$kept/dunlin DUNLIN_BIN=$bin/../broker/dunlin "$(tests/e2e/venv.sh)" -m pytest tests/e2e/test_released.py -q
+  RELEASED_PROGRAM=$kept/dunlin DUNLIN_BIN=$bin/../broker/dunlin "$(tests/e2e/venv.sh)" -m pytest tests/e2e/test_{released,postgresql_upgrade}.py -q
 }
 bazel7() {
   local home=$DUNLIN_CACHE/bazel-7.7.1
@@ -103,7 +98,7 @@ long_round() { # name
   case $1 in
     seeds) new_seed ;;
     separate) run_bazel build --config=dev --define=separate=all --symlink_prefix=/ --keep_going //... ;;
-    newest) newest_postgresql ;;
+    newest) DUNLIN_BIN=$bin/../broker/dunlin E2E_STRICT=1 tests/newest_postgresql.sh -n 4 ;;
     model) seeds 200 "$bin/model/model_test" --gtest_filter='*AnotherSeed' ;;
     node) seeds 200 "$bin/sim/random_sim_test" ;;
     cluster) DUNLIN_SEED=$E2E_SEED SIM_SEEDS=300 "$bin/sim/random_history_sim_test" --gtest_filter='*.Disk*:*.Memory*' ;;
