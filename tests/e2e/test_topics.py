@@ -136,9 +136,11 @@ def test_a_storm_of_retained_messages_arrives_whole(broker, uid):
         last.wait_for_publish(30)
         p.publish(f"{uid}/end", "kept", 1, True)
         with Paho(broker.port, f"{uid}s", 5, properties=connect_properties(ReceiveMaximum=20)) as s:
-            s.subscribe(f"{uid}/#", 1)
+            # All messages of one shard can precede the SUBACK, which waits for the others.
+            request = s.client.subscribe(f"{uid}/#", 1)[1]
             topics = {m.topic for m in s.get_many(count + 1, 30)}
             assert len(topics) == count + 1
+            assert request in s.subscribed, "no SUBACK"
 
 
 def test_measured_topics_are_shown(broker, uid):
