@@ -157,7 +157,7 @@ def tidy_unit(changed: Changes) -> list[str]:
     found = re.findall(r"^.*: (?:warning|error): .*\[[\w.,-]+\]$", output, re.M)
     if done.returncode and not found:
         raise RuntimeError(f"clang-tidy failed on {', '.join(changed)}:\n{done.stderr[-2000:]}")
-    print(f"clang-tidy: {len(found)} findings in {unit_of(next(iter(changed)))}", flush=True)
+    print(f"clang-tidy has checked {unit_of(next(iter(changed)))}", *found, sep="\n  ", flush=True)
     TIDY_CLEAN.mkdir(parents=True, exist_ok=True)
     if "clang-diagnostic-error" not in output:
         for name, checked in digests.items():
