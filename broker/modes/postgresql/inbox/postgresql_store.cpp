@@ -215,13 +215,15 @@ void postgresql_store::sweep(reply<sweep_result> done) {
 }
 
 void postgresql_store::subscribe(std::vector<subscription_change> changes, reply<int64_t> done) {
-  db_.sessions().write("subscribe", subscribe_parameters(changes),
-                       decoded_write(std::move(done), std::mem_fn(&result_reader::int64)));
+  db_.sessions().write(
+      "subscribe", subscribe_parameters(changes),
+      decoded_write(std::move(done), [](result_reader& in) { return in.int64(); }));
 }
 
 void postgresql_store::prune_routes(reply<int64_t> done) {
-  db_.sessions().write("prune_routes", {},
-                       decoded_write(std::move(done), std::mem_fn(&result_reader::int64)));
+  db_.sessions().write("prune_routes", {}, decoded_write(std::move(done), [](result_reader& in) {
+                         return in.int64();
+                       }));
 }
 
 void postgresql_store::load_routes(int64_t after_version, reply<route_update> done) {
