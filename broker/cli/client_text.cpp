@@ -20,7 +20,7 @@ std::string expiry(double s) {
 // Of a Client or ClientEvents. Version 0.4 sends only the number.
 template <class Message>
 std::string drops_text(const Message& m) {
-  const std::string count = number(m.dropped()) + " messages";
+  std::string count = number(m.dropped()) + " messages";
   if (!m.has_last_drop_reason()) return count;
   return count + ", last: " + printable(m.last_drop_reason()) + " at " + utc(m.last_drop_at_ms());
 }

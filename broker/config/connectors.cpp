@@ -163,8 +163,7 @@ absl::StatusOr<rules::kafka_settings> kafka_settings_of(const proto::Connector& 
 
 absl::StatusOr<proto::Rocketmq> rocketmq_settings_of(const proto::Rocketmq& r) {
   proto::Rocketmq out = r;
-  const auto s =
-      read_value("secret_key", r.secret_key(), r.secret_key_file(), *out.mutable_secret_key());
+  auto s = read_value("secret_key", r.secret_key(), r.secret_key_file(), *out.mutable_secret_key());
   if (!s.ok()) return s;
   return out;
 }

@@ -36,8 +36,12 @@ for _name in [n for n in os.environ if n.startswith("DUNLIN_")]:
     del os.environ[_name]  # Dunlin takes DUNLIN_... for its configuration
 
 
-def pytest_sessionstart():
+def pytest_sessionstart(session):
     tear_down_on_sigterm()
+    # Linux shares CPU time among sessions (sched_autogroup), and each Java server and PostgreSQL
+    # backend has its own. In one session, all workers and their nodes would starve together.
+    if hasattr(session.config, "workerinput"):
+        os.setsid()
 
 
 @pytest.hookimpl(tryfirst=True)  # before -m and pytest-xdist read the markers

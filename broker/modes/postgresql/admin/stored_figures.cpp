@@ -156,13 +156,13 @@ class stored_figures : public std::enable_shared_from_this<stored_figures> {
 
 void add_stored_figures(api::client_provider& p, database_queries& queries) {
   const auto figures = std::make_shared<const stored_figures>(p, queries);
-  p.client = [figures, in_memory = p.client](std::string id, auto done) {
+  p.client = [figures, in_memory = p.client](std::string id, const auto& done) {
     in_memory(std::move(id), [figures, done](const std::optional<operate::session_facts>& f) {
       if (!f) return done(f);
       figures->complete(std::vector{*f}, [done](const auto& all) { done(all.front()); });
     });
   };
-  p.clients = [figures, in_memory = p.clients](operate::client_query what, auto done) {
+  p.clients = [figures, in_memory = p.clients](operate::client_query what, const auto& done) {
     in_memory(std::move(what), [figures, done](std::optional<operate::client_page> page) {
       if (!page) return done(std::nullopt);
       figures->complete(std::move(page->items), [done, next = page->next](auto items) {

@@ -82,7 +82,7 @@ absl::Status connection::open() {
   std::string reasons;
   for (host_settings& settings : settings_by_host(server_.url)) {
     if (!password->empty()) settings["password"] = *password;
-    const absl::Status opened = open_host(std::move(settings));
+    absl::Status opened = open_host(std::move(settings));
     if (opened.ok()) return opened;
     close();
     if (interrupted_) return absl::CancelledError("the node is stopping");

@@ -104,7 +104,7 @@ class postgresql_store : public shared_store {
   postgresql::lane& session_reader() { return db_.reader(1); }
 
   template <class T, class Decode>
-  postgresql::lane::write_callback decoded_write(reply<T> done, Decode decode) const {
+  postgresql::lane::write_callback decoded_write(reply<T> done, const Decode& decode) const {
     return on_success<std::string>(how_,
                                    [done = std::move(done), decode](const std::string& bytes) {
                                      result_reader in(bytes);
@@ -112,7 +112,7 @@ class postgresql_store : public shared_store {
                                    });
   }
   template <class T, class Decode>
-  postgresql::lane::read_callback decoded_read(reply<T> done, Decode decode) const {
+  postgresql::lane::read_callback decoded_read(reply<T> done, const Decode& decode) const {
     return on_success<rows>(
         how_, [done = std::move(done), decode](const rows& all) { done(decode(all)); });
   }
@@ -317,7 +317,7 @@ void postgresql_store::poll(poll_request r, reply<poll_result> done) {
                  named("poll_bytes", poll_bytes), named("groups", column(r.groups)),
                  named("known_version", loaded_->version.load()),
                  named("server", loaded_->server.load())),
-      decoded_read(std::move(done), to_poll_result));
+      decoded_read(std::move(done), &to_poll_result));
 }
 
 void postgresql_store::take(std::vector<take_request> all, reply<std::vector<take_result>> done) {
