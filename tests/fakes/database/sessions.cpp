@@ -50,7 +50,8 @@ void tables::return_unsent(const inbox::subscription_change& c, const key& group
   const auto to = sessions_.find(group);
   if (!member || to == sessions_.end()) return;
   for (const auto& [last, k] : chunks(chunks_of(c.of.queue)))
-    if (k.origin == group && last > c.unsent_from)
+    if (k.origin == group && last > c.unsent_from &&
+        (last > member->at.sent || std::min<int>(k.member[0], k.messages[0] & 3) < 2))
       push(to->second, {k.count, k.expires_ms, remove(*member, last).messages});
 }
 

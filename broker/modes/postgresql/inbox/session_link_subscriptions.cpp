@@ -27,12 +27,8 @@ bool session_link::subscription_changed(std::string_view filter, const core::sub
   if (is_shared && !wanted) {
     ++groups_to_leave_;
     has_left_group_ = true;
-    // Without a connection, the client has just returned and lost the permission. A QoS 2 message
-    // may have arrived, and must not go to another member (MQTT 5.0 section 4.8.2).
-    const auto& all = session_.state().subscriptions();
-    const auto left = all.find(filter);
-    returns_sent_ = returns_sent_.value_or(true) && !session_.connection() && left != all.end() &&
-                    left->second.options.qos < 2;
+    // Without a connection, the client has just returned and lost the permission.
+    returns_sent_ = returns_sent_.value_or(true) && !session_.connection();
   }
   rounds_->add(std::move(c));
   return true;

@@ -23,16 +23,18 @@ BEGIN
 END $$;
 
 -- A member leaves a group, and returns the messages that it has taken from there, from position
--- `unsent_from` on. Both rows are locked. Each of these chunks has one message.
+-- `unsent_from` on. Both rows are locked. Each of these chunks has one message. As in give_back(), a
+-- QoS 2 message that an earlier connection may have received stays.
 CREATE FUNCTION return_unsent(member_id uuid, member_queue bigint, group_id uuid, unsent_from bigint)
 RETURNS void LANGUAGE plpgsql AS $$
-DECLARE g record; moved record;
+DECLARE g record; moved record; was_sent bigint := (SELECT s.sent FROM session s WHERE s.id = member_id);
 BEGIN
   SELECT queue, next INTO g FROM session WHERE id = group_id;
   IF NOT FOUND THEN RETURN; END IF;
   WITH unsent AS (
     SELECT last, row_number() OVER (ORDER BY last) AS at FROM chunk
-      WHERE queue = member_queue AND last > unsent_from AND origin = group_id),
+      WHERE queue = member_queue AND last > unsent_from AND origin = group_id
+        AND (last > was_sent OR least(get_byte(member, 0), get_byte(messages, 0) & 3) < 2)),
   changed AS (
     UPDATE chunk k SET queue = g.queue, last = g.next + u.at, origin = NULL, member = NULL
       FROM unsent u WHERE k.queue = member_queue AND k.last = ANY(ARRAY[u.last]) RETURNING k.size)
