@@ -36,7 +36,10 @@ void outbound_core::batch_sent(uint64_t id, const queue_result& result, instant 
   if (result.what != outcome::ok) note_error(result.error, now);
   const bool enough = result.stored && (options_.rule.acknowledge() == proto::Rule::STORED ||
                                         r.tried.failures + 1 >= stored_copies_max);
+  const message_ref first = r.messages.front();
   if (settle(r, result, enough || result.what == outcome::ok, now)) r.tried = {};
+  // The message that was to be skipped has passed after all.
+  if (!r.messages.empty() && first.is_before(r.messages.front())) r.skips = false;
   if (r.messages.empty()) {
     end_request(id, now);
   } else if (result.what != outcome::refused) {
