@@ -67,6 +67,7 @@ class consumer final : public windowed_source {
   void divide_queues(const broker_ptr& b);
   void remove(broker& b);
   void confirm();
+  void feed_oldest_first();
   void save_marks();
   void report_health();
 
@@ -86,6 +87,7 @@ io_thread::sleep consumer::exchange() {
     return {};
   }
   confirm();
+  feed_oldest_first();
   const auto now = clock::now();
   if (now - saved_at_ >= marks_save_interval) save_marks();
   if (!asking_route_ && now >= route_at_) ask_for_route();
@@ -252,6 +254,15 @@ void consumer::confirm() {
       if (const auto time_ms = reader->confirm(at->second))
         unsaved_[mark_name(name, queue)] = {*time_ms, at->second};
     }
+}
+
+// In a fixed order, a busy first queue would take all the room that a full window frees.
+void consumer::feed_oldest_first() {
+  std::multimap<int64_t, queue_reader*> waiting;
+  for (const auto& [name, b] : brokers_)
+    for (const auto& [queue, reader] : b->readers)
+      if (const auto since = reader->waiting_since()) waiting.emplace(*since, reader.get());
+  for (const auto& [since, reader] : waiting) reader->feed();
 }
 
 void consumer::save_marks() {

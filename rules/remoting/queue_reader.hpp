@@ -35,6 +35,11 @@ class queue_reader : public std::enable_shared_from_this<queue_reader> {
   queue_reader(reader_context& context, call_subject about, group_requests ask, int32_t queue);
 
   void advance(client::clock::time_point now);
+  // When the first message that waits for room in the window was stored; nothing if none waits.
+  std::optional<int64_t> waiting_since() const {
+    return pulled_.empty() ? std::nullopt : std::optional(pulled_.front().stored_ms);
+  }
+  void feed();                                        // the window, as far as it has room
   int32_t stream() const { return streams_.back(); }  // in the window
   // The window has confirmed this offset of stream(). Returns its message's time, if it has one.
   std::optional<int64_t> confirm(int64_t offset);
@@ -52,7 +57,6 @@ class queue_reader : public std::enable_shared_from_this<queue_reader> {
   void on_pulled(const frame& response);
   void on_moved(const frame& response, int64_t proposed);
   void jump(int64_t offset);
-  void feed();
   void commit(client::clock::time_point now);
 
   reader_context& context_;
