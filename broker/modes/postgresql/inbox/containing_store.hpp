@@ -77,7 +77,7 @@ class containing_store final : public Store {
         [done](Store& s, auto kept, const auto&) { s.subscribe(std::move(kept), done); });
   }
 
-  // Results are by index, so a failed request stays, for a group that does not exist.
+  // Results are by index, so a failed request stays, for a group and member that do not exist.
   void take(std::vector<take_request> all, reply<std::vector<take_result>> done) override {
     const auto whole = std::make_shared<const std::vector<take_request>>(std::move(all));
     contain(
@@ -86,7 +86,7 @@ class containing_store final : public Store {
         [whole, done](Store& s, const omitted_parts& omitted) {
           std::vector<take_request> requests = *whole;
           for (size_t i = 0; i < requests.size(); ++i)
-            if (omitted.contains(i)) requests[i].group = {};
+            if (omitted.contains(i)) requests[i] = {};
           s.take(std::move(requests), done);
         });
   }

@@ -215,7 +215,8 @@ BEGIN
   RETURN EXISTS (SELECT FROM dropped_queue WHERE due <= now());
 END $$;
 
--- Part of sweep(). Removes the failed sessions that have ended from the list.
+-- Part of sweep(). Removes the failed sessions that have ended from the list. A shared subscription
+-- is never loaded, so it leaves the list when its error, which is noted once a minute, has stopped.
 CREATE FUNCTION sweep_failed_sessions() RETURNS void LANGUAGE plpgsql AS $$
 DECLARE f failed_session;
 BEGIN
@@ -223,7 +224,8 @@ BEGIN
     BEGIN
       DELETE FROM failed_session WHERE id = f.id AND CASE
         WHEN f.queue IS NULL THEN f.noted < now() - interval '10 min'
-        ELSE NOT EXISTS (SELECT FROM session s WHERE s.id = f.id AND s.queue = f.queue) END;
+        ELSE NOT EXISTS (SELECT FROM session s WHERE s.id = f.id AND s.queue = f.queue
+          AND (s.client_id IS NOT NULL OR f.noted > now() - interval '3 min')) END;
     EXCEPTION WHEN OTHERS THEN
       IF NOT is_data_error(SQLSTATE) THEN RAISE; END IF;
     END;
