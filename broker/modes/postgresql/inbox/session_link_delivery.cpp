@@ -21,6 +21,8 @@ bool session_link::intercept(deliver& d) {
   const size_t removed = std::erase_if(d.items, [&](core::delivery& i) {
     if (i.qos == 0 && !qos0_waits) return false;
     if (i.qos == 0) {
+      for (const auto& report : d.reports)
+        if (report->note(*i.msg, true)) break;
       i.exempt = false;
       cursor_.add_qos0(std::move(i), end,
                        replay_ ? replay_->arrival_of_qos0() : retained_replay::moment{0, 0});

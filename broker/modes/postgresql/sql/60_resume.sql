@@ -11,6 +11,8 @@ LANGUAGE plpgsql AS $$
 DECLARE freed record; freed_bytes bigint := 0;
 BEGIN
   FOR i IN 1 .. cardinality(froms) LOOP
+    -- The next owner skips what is left. Only messages that return to a group can come twice.
+    EXIT WHEN i > 16 AND is_out_of_time();
     WITH gone AS (DELETE FROM chunk WHERE queue = s.queue AND last > froms[i] AND last <= tos[i]
                     AND last - count >= froms[i] RETURNING count, size)
       SELECT coalesce(sum(count), 0) AS messages, coalesce(sum(size), 0) AS bytes INTO freed FROM gone;
