@@ -33,8 +33,9 @@ inline std::optional<name_server> parse_name_server(std::string_view text) {
            c == '-' || c == '_' || (ipv6 && c == ':');
   };
   uint16_t port = 0;
-  const char* end = parts->port.data() + parts->port.size();
-  if (std::from_chars(parts->port.data(), end, port).ptr != end || port == 0 ||
+  const std::string_view digits = parts->port;
+  const auto read = std::from_chars(digits.data(), digits.data() + digits.size(), port);
+  if (read.ptr != digits.data() + digits.size() || port == 0 ||
       !std::ranges::all_of(parts->host, in_host))
     return std::nullopt;
   const size_t dot = parts->host.find('.');
