@@ -104,7 +104,7 @@ def test_packets_take_effect_in_their_order(nodes):
 def test_a_request_behind_a_subscribe_counts_after_the_close(nodes, ending):
     service = clean(nodes[1], "service")
     service.subscribe("request/#", 1)
-    device = stored(nodes[0], "device", will={"topic": "request/will", "payload": "will"})
+    device = stored(nodes[0], "device", will={"topic": "request/1", "payload": "will"})
     device.send(subscribe(1, [("reply/1", 1)], 5) + publish("request/1", "?", 5, 1, 2))
     if ending == "disconnect":
         device.send(DISCONNECT)
