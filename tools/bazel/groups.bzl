@@ -9,7 +9,9 @@ _HOT = ["--param=inline-unit-growth=200"]
 
 # Less optimization, and no line tables: profiles and stack traces show only the names of these functions.
 _COLD = ["-O1", "-fno-ipa-modref", "-fno-tree-pta", "-g0"]
-_RARE = ["-Og", "-g0"]
+
+# The API is a sixth of the program, and the image has a size limit.
+_SMALL = ["-Os", "-g0"]
 
 def _group(members, copts = []):
     # With a precompiled header, GCC silently ignores optimization parameters.
@@ -45,7 +47,7 @@ GROUPS = {
     "configuration": _group(["//broker/access/catalog", "//broker/operate/metrics", "//broker/config/settings", "//broker/config", "//broker/operate", "//proto:catalog"], _COLD),
     "sessions": _group(["//broker/routing", "//broker/session", "//broker/modes/disk/session"], _HOT),
     "transports": _group(["//broker/peers", "//broker/modes/postgresql/inbox", "//broker/product/amqp"]),
-    "api": _group(["//console:pages", "//broker/api/http", "//broker/api", "//broker/product", "//proto:api"], _RARE),
+    "api": _group(["//console:pages", "//broker/api/http", "//broker/api", "//broker/product", "//proto:api"], _SMALL),
     "program": _group([
         "//broker/modes/takeover:protocol",
         "//broker/modes/takeover",
