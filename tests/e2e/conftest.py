@@ -21,7 +21,7 @@ from kit.node import Dunlin, Mosquitto
 from kit.pool import assign_groups
 from kit.postgresql import PostgreSQL, drop_databases_below, shared_server
 from kit.remote_broker import RemoteBroker
-from kit.rocketmq import RocketMQ
+from kit.rocketmq import OFFSET, RocketMQ
 from kit.rocketmq4 import rocketmq4  # noqa: F401
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -163,9 +163,10 @@ def rocketmq_authority(tmp_path_factory):
 
 
 @pytest.fixture(scope="session")
-def rocketmq(java_tools, rocketmq_authority):
+def rocketmq(java_tools, rocketmq_authority, worker_id):
     """A real RocketMQ of this run's own, in three processes."""
-    server = RocketMQ(tls=rocketmq_authority.server())
+    offset = OFFSET if worker_id == "master" else OFFSET + 400 + 10 * int(worker_id[2:])
+    server = RocketMQ(offset, tls=rocketmq_authority.server())
     if os.environ.get("E2E_RMQ_KEEP") == "1":  # while a test is being written: a start takes half a minute
         yield server.start()
         return

@@ -230,7 +230,7 @@ TEST(Spool, TwoRemovalsOfTheSameDeadLettersRemoveNoOthers) {
   for (const uint64_t n : {1, 2}) {
     std::promise<absl::Status> removed;
     s->remove_dead_letters("r", n, counted,
-                           [&removed](absl::Status result) { removed.set_value(result); });
+                           [&removed](const absl::Status& result) { removed.set_value(result); });
     ASSERT_TRUE(removed.get_future().get().ok());
   }
   const auto left = s->list_dead_letters("r", 10);

@@ -11,9 +11,26 @@ SERVERS = ("rocketmq4", "rocketmq", "kafka")
 # The groups that take longest start first, so that all workers end at about the same time.
 LONGEST = (
     "rocketmq",
+    "killed-rocketmq",
     "separate-rocketmq",
-    "rocketmq4",
+    "test_packages",
+    "test_released",
+    "test_real_clients",
+    "test_console",
     "kafka",
+    "test_postgresql_containment",
+    "test_rule_backlogs",
+    "rocketmq4",
+    "test_postgresql_errors",
+    "test_generated_clients",
+    "test_postgresql_faults",
+    "test_cluster_crash",
+    "test_order",
+    "test_postgresql_restore",
+    "test_api_document",
+    "test_crash",
+    "test_product_actions",
+    "test_disk",
 )
 
 
@@ -27,8 +44,8 @@ def assign_groups(items: list[pytest.Item]) -> None:
     groups = {}
     for item in items:
         servers = servers_of(item)
-        if "rocketmq" in servers:  # its ports are fixed, so it must not run in two workers
-            groups[item] = "rocketmq"
+        if "rocketmq" in servers:  # the tests that restart it take as long as all the others
+            groups[item] = "killed-rocketmq" if "killed" in item.name else "rocketmq"
         elif servers:
             groups[item] = servers[0]
         elif item.get_closest_marker("rocketmq"):  # they start servers with other settings

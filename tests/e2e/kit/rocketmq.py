@@ -13,7 +13,7 @@ ROOT = Path(__file__).resolve().parents[3]
 TOOLS = ROOT / "tools" / "rocketmq"
 JAVA = ROOT / "tests" / "e2e" / "java" / "run.sh"
 # Ports of the tests: 11000 to 23999 free_ports(), 24100 to 27599 tests/released, 28080 to 31612
-# RocketMQ, 32000 to 32749 shell scripts. A test process has the offsets OFFSET to OFFSET + 300.
+# RocketMQ, 32000 to 32749 shell scripts. A test run has the offsets OFFSET to OFFSET + 700.
 OFFSET = int(os.environ.get("E2E_RMQ_OFFSET", "20000"))
 
 
