@@ -175,7 +175,7 @@ void deliveries::acknowledged(core::tally& t) {
   if (session_.state().to_client.has_sendable()) {
     pump();
     update_flow();
-  } else if (lag_) {
+  } else if (lag_ && session_.connection()) {  // a session with drops keeps lag_ while offline
     update_lag(session_.connection()->unsent(), session_.state().to_client.queued_messages());
   }
 }

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 import pytest
 from kit.node import free_ports, wait_until
 from kit.operator import dunlin
-from kit.wire import Wire
+from kit.wire import Wire, ack, packet
 from test_postgresql import clean, offline, stored
 from test_postgresql_operate import get
 
@@ -95,6 +95,20 @@ def test_a_session_keeps_its_drops_with_their_reasons(deploy):
     lamp = clean(d.home, "lamp", props={"session_expiry": 600})
     assert get(d.other, "clients/lamp")["dropped"] == 0 and ranking() == []
     await_equal(lambda: drops(d.other, "lamp"), {"queue_full": 4, "too_large": 1})
+
+
+def test_a_client_with_drops_acknowledges_and_disconnects_in_one_segment(deploy):
+    d = deploy(queue_messages_max=1)
+    offline(d.home, "lamp", "t")
+    await_offline(d.other, "lamp")
+    publisher = clean(d.other, "p")
+    for payload in "ab":
+        publisher.publish_acked("t", payload)
+    lamp = session(d.home, "lamp")
+    puback = ack("puback", lamp.expect("publish").pid)
+    lamp.send(puback + packet("disconnect", 0, b""))
+    lamp.expect_closed()
+    session(d.home, "lamp").ping()
 
 
 def test_an_expired_message_is_a_drop_of_its_session(deploy):

@@ -11,7 +11,6 @@ from kit.node import free_ports, wait_until
 from kit.operator import reload, rewrite
 from kit.proxy import Proxy
 from kit.remoting import Broker
-from kit.rocketmq import OFFSET
 from kit.rocketmq4 import ADMIN, MESSAGE_BYTES_MAX, STRANGER, JavaBackend, RocketMQ4
 from kit.rules import FAST, await_rule, check, command, visible_text
 from kit.wire import Wire
@@ -149,7 +148,7 @@ def test_batches_keep_each_messages_properties_and_each_devices_order(rocketmq4,
 
 
 def test_rocketmq_5_works_without_its_proxy(rocketmq, make_node):
-    server = Broker(10911 + OFFSET, rocketmq.namesrv_port)
+    server = Broker(rocketmq.broker_port, rocketmq.namesrv_port)
     up, down, group = server.topic(), server.topic(queues=1), f"GID_{time.time_ns()}"
     server.put(down, [b"older than the rule"])
     section = {"name_servers": [f"127.0.0.1:{server.name_server}"], "request_timeout_ms": 30_000}

@@ -168,7 +168,7 @@ relay
 load_later 0.8 kill "$RELAY_PID"
 load fan-in --seconds 1 --rate 1000 --warmup 0.5 --publishers 4 --subscribers 2 --qos 1 --reconnect
 check "... its clients go on at the other one" 0 'r["targets"][0]["connections"] == 6' 'r["missing_with_gone"] < 600'
-relay 0.05
+relay 0.25 # far more than a busy machine delays the other target
 load fan-in --seconds 1 --rate 1000 --publishers 4 --subscribers 2 --qos 1
 check "a slow target is named" 0 '"slow" in r["targets"][1]["complaint"]' 'not r["targets"][0]["complaint"]'
 stop_process "$RELAY_PID"

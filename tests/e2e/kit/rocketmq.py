@@ -40,6 +40,7 @@ class RocketMQ:
         if tls:
             self.env |= {"RMQ_CERTIFICATE": str(tls.certificate), "RMQ_KEY": str(tls.key)}
         self.grpc_port, self.namesrv_port = 8081 + offset, 9876 + offset
+        self.broker_port = 10911 + offset
         host = "127.0.0.2" if joins else "127.0.0.1"
         if joins:
             self.env["RMQ_NAMESRV"] = f"127.0.0.1:{joins.namesrv_port}"
