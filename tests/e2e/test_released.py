@@ -78,8 +78,7 @@ def test_the_last_release_opens_what_this_one_stores(dunlin_bin, tmp_path):
 
 
 @needs_former
-def test_a_checkpoint_is_void_after_the_last_release_has_run(make_node):
-    """That release neither reads nor deletes it."""
+def test_a_checkpoint_is_resumed_by_the_last_release_and_back(make_node):
     node = make_node({})
     this = node.binary
     Wire.open(node.port, "s", clean=False).subscribe("a", 2)
@@ -87,7 +86,7 @@ def test_a_checkpoint_is_void_after_the_last_release_has_run(make_node):
         node.stop()
         node.binary = program
         node.start()
-        assert not Wire.open(node.port, "s", clean=False).connack.session_present
+        assert Wire.open(node.port, "s", clean=False).connack.session_present
 
 
 @needs_former

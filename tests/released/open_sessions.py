@@ -29,6 +29,7 @@ def check(holds, what):
 def within(old, new):
     """Later versions may add fields."""
     if isinstance(old, dict):
+        old = {k: v for k, v in old.items() if (k, v) != ("grants", [])}  # new in 0.5
         return isinstance(new, dict) and all(k in new and within(v, new[k]) for k, v in old.items())
     if isinstance(old, list):
         return isinstance(new, list) and len(old) == len(new) and all(map(within, old, new))
