@@ -190,7 +190,15 @@ def test_a_backlog_from_before_a_restart_crosses_a_rate_limited_bridge_first(dep
     node.start()
     await_rule(node, "up", lag=300)
     publish_all(Wire.open(node.port, "d", 5), "up/x", ["new"])
-    remote.answer = lambda publish: 0 if publish.pid <= 20 else 0x97
+
+    def reject_until_the_next_batch(publish):
+        """Messages that are accepted behind a rejected one of their batch would be repeated."""
+        if publish.pid > 1:
+            return 0x97
+        remote.answer = lambda publish: 0 if publish.pid <= 20 else 0x97
+        return 0
+
+    remote.answer = reject_until_the_next_batch
     await_rule(node, "up", lag=0)
     assert remote.payloads() == [*numbers(300), "new"]
 
