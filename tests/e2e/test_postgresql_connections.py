@@ -163,3 +163,41 @@ def test_pgbouncer_reaches_a_standby_before_its_promotion(make_postgresql, pgbou
     server.script("sql", "-p", standby, *(f"-c{s}" for s in (*promote, "SELECT pg_promote()")))
     assert_delivers(node.await_ready(), node)
     assert "read-only" not in troubles(node)
+
+
+def on_each_append(database, statement):
+    """Runs it in the backend of the node's connection."""
+    database.sql(f"""CREATE FUNCTION public.probe() RETURNS trigger LANGUAGE plpgsql
+          SECURITY DEFINER AS $$ BEGIN EXECUTE '{statement}'; RETURN NULL; END $$;
+        CREATE TRIGGER probe AFTER INSERT ON dunlin.chunk
+          FOR EACH ROW EXECUTE FUNCTION public.probe()""")
+
+
+@pytest.mark.parametrize("pool_mode", [None, "session", "transaction"])
+def test_statements_are_prepared_on_each_direct_connection(
+    database, pgbouncer, make_node, pool_mode
+):
+    node = make_node(pgbouncer(database, pool_mode, 10) if pool_mode else database.config())
+    database.sql("CREATE TABLE public.uses(backend int)")
+    used = "SELECT pg_backend_pid() FROM pg_prepared_statements WHERE custom_plans > 0"
+    on_each_append(database, f"INSERT INTO public.uses {used}")
+    offline(node, "s", "t")
+    publisher = clean(node, "p")
+    for n in range(6):
+        if n == 3:
+            end_connections(database)
+        assert publisher.publish_acked("t", "x") == 0
+    backends = int(database.sql("SELECT count(DISTINCT backend) FROM public.uses"))
+    assert backends == (0 if pool_mode else 2)
+
+
+def test_a_connection_that_loses_a_statement_stops_preparing(database, make_node):
+    node = make_node(database.config())
+    on_each_append(database, "DEALLOCATE ALL")
+    offline(node, "s", "t")
+    publisher = clean(node, "p")
+    for n in range(30):
+        assert publisher.publish_acked("t", str(n)) == 0
+    subscriber = stored(node, "s")
+    assert [int(subscriber.take().payload) for _ in range(30)] == list(range(30))
+    assert 1 <= node.api.metrics()["dunlin_database_retries_total", ()] < 5

@@ -13,6 +13,7 @@
 #include <fstream>
 #include <utility>
 
+#include "base/stable_hash.hpp"
 #include "broker/modes/postgresql/client/errors.hpp"
 
 namespace dunlin::postgresql {
@@ -23,6 +24,13 @@ namespace {
 bool has_decrypted_input(PGconn* c) {
   const auto* const tls = static_cast<const SSL*>(PQsslStruct(c, "OpenSSL"));
   return tls != nullptr && SSL_pending(tls) > 0;
+}
+
+// The prepared statement does not exist, or exists already.
+bool is_from_other_backend(const PGresult* result) {
+  const char* const code = PQresultErrorField(result, PG_DIAG_SQLSTATE);
+  return code != nullptr &&
+         (std::string_view(code) == "26000" || std::string_view(code) == "42P05");
 }
 
 absl::StatusOr<std::string> read_password(const std::string& path) {
@@ -71,7 +79,10 @@ std::string connection::local_host() const {
   return storage.ss_family == AF_INET6 ? std::string("[").append(host).append("]") : host;
 }
 
-void connection::close() { PQfinish(std::exchange(connection_, nullptr)); }
+void connection::close() {
+  PQfinish(std::exchange(connection_, nullptr));
+  prepared_.clear();
+}
 
 absl::Status connection::open() {
   timed_out_ = unreplicated_ = false;
@@ -120,12 +131,16 @@ absl::Status connection::open_host(host_settings settings) {
       this);
   // A pooler accepts a client before it has a server for it.
   const std::string host = std::string(PQhost(connection_)) + ':' + PQport(connection_);
-  if (PQsendQuery(connection_, "SHOW transaction_read_only") == 0) return broken();
+  if (PQsendQuery(connection_,
+                  "SELECT current_setting('transaction_read_only'), pg_backend_pid()") == 0)
+    return broken();
   const auto read_only = collect(call_timeout);
   if (timed_out_) return absl::UnavailableError(host + " did not respond to the first query");
   if (!read_only.ok()) return read_only.status();
   if (read_only->empty() || (*read_only)[0][0].bytes() != "off")
     return absl::UnavailableError(host + " is read-only");
+  // A pooler makes up the process ID that it reports at the login.
+  has_own_backend_ = (*read_only)[0][1].bytes() == std::to_string(PQbackendPID(connection_));
   return absl::OkStatus();
 }
 
@@ -172,6 +187,7 @@ absl::StatusOr<rows> connection::collect(std::chrono::milliseconds timeout) {
     PGresult* result = PQgetResult(connection_);
     if (result == nullptr) break;
     last = rows(result);
+    if (is_from_other_backend(result)) has_lost_statement_ = true;
     if (PQresultStatus(result) == PGRES_FATAL_ERROR) status.Update(status_of(result));
   }
   if (status.ok() && unreplicated_)
@@ -184,6 +200,29 @@ absl::StatusOr<rows> connection::collect(std::chrono::milliseconds timeout) {
 
 absl::StatusOr<rows> connection::execute(const std::string& sql, const parameters& arguments,
                                          std::chrono::milliseconds timeout) {
+  return run(sql, arguments, timeout, /*prepares=*/false);
+}
+
+absl::StatusOr<rows> connection::execute_prepared(const std::string& sql,
+                                                  const parameters& arguments,
+                                                  std::chrono::milliseconds timeout) {
+  return run(sql, arguments, timeout, /*prepares=*/true);
+}
+
+// The name follows from the statement, so on no backend can it stand for another one.
+void connection::prepare(statement s) {
+  const auto& [sql, types] = s;
+  std::string signature = sql;
+  for (const Oid type : types) signature.append(" ").append(std::to_string(type));
+  std::string name = "dunlin_" + std::to_string(stable_hash(signature));
+  if (PQsendPrepare(connection_, name.c_str(), sql.c_str(), static_cast<int>(types.size()),
+                    types.data()) == 0)
+    return close();
+  if (collect(call_timeout).ok()) prepared_.emplace(std::move(s), std::move(name));
+}
+
+absl::StatusOr<rows> connection::run(const std::string& sql, const parameters& arguments,
+                                     std::chrono::milliseconds timeout, bool prepares) {
   if (absl::Status opened = open(); !opened.ok()) return opened;
   std::vector<Oid> types;
   std::vector<const char*> values;
@@ -195,12 +234,25 @@ absl::StatusOr<rows> connection::execute(const std::string& sql, const parameter
   }
   constexpr int binary = 1;
   const std::vector<int> formats(types.size(), binary);
-  if (PQsendQueryParams(connection_, sql.c_str(), static_cast<int>(types.size()), types.data(),
-                        values.data(), lengths.data(), formats.data(), binary) != 0)
-    return collect(timeout);
-  absl::Status failed = broken();
-  close();
-  return failed;
+  const int count = static_cast<int>(types.size());
+  statement s{sql, types};
+  const auto name = prepared_.find(s);
+  const bool is_prepared = name != prepared_.end();
+  const int sent = is_prepared
+                       ? PQsendQueryPrepared(connection_, name->second.c_str(), count,
+                                             values.data(), lengths.data(), formats.data(), binary)
+                       : PQsendQueryParams(connection_, sql.c_str(), count, types.data(),
+                                           values.data(), lengths.data(), formats.data(), binary);
+  if (sent == 0) {
+    absl::Status failed = broken();
+    close();
+    return failed;
+  }
+  auto result = collect(timeout);
+  if (prepares && !is_prepared && result.ok() && is_open() && has_own_backend_ &&
+      !has_lost_statement_)
+    prepare(std::move(s));
+  return result;
 }
 
 absl::Status connection::execute_script(const std::string& sql, std::chrono::milliseconds timeout) {

@@ -23,7 +23,10 @@
 
 #include <atomic>
 #include <chrono>
+#include <map>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "broker/modes/postgresql/client/hosts.hpp"
 #include "broker/modes/postgresql/client/parameters.hpp"
@@ -56,6 +59,10 @@ class connection {
   // not cancelled, because a cancelled COMMIT reports success without a standby.
   absl::StatusOr<rows> execute(const std::string& sql, const parameters& arguments = {},
                                std::chrono::milliseconds timeout = call_timeout);
+  // The same for one of a fixed set of statements. After its first success it is prepared, unless a
+  // pooler may give each transaction another backend.
+  absl::StatusOr<rows> execute_prepared(const std::string& sql, const parameters& arguments,
+                                        std::chrono::milliseconds timeout = call_timeout);
   // Several statements without parameters, in one transaction.
   absl::Status execute_script(const std::string& sql, std::chrono::milliseconds timeout);
 
@@ -69,7 +76,11 @@ class connection {
 
  private:
   using deadline = std::chrono::steady_clock::time_point;
+  using statement = std::pair<std::string, std::vector<unsigned>>;  // with its parameters' types
   absl::Status open_host(host_settings settings);
+  absl::StatusOr<rows> run(const std::string& sql, const parameters& arguments,
+                           std::chrono::milliseconds timeout, bool prepares);
+  void prepare(statement s);
   absl::Status broken();
   absl::Status await(deadline until);
   absl::StatusOr<rows> collect(std::chrono::milliseconds timeout);
@@ -79,6 +90,9 @@ class connection {
   pg_conn* connection_ = nullptr;
   const int interruption_;  // an eventfd
   std::atomic<bool> interrupted_{false};
+  std::map<statement, std::string> prepared_;  // their names
+  bool has_own_backend_ = false;
+  bool has_lost_statement_ = false;  // to a proxy that passes for the server; never reset
   bool timed_out_ = false;
   bool unreplicated_ = false;  // the server has stopped waiting for a standby
 };

@@ -180,7 +180,7 @@ absl::Status database::beat() {
   const auto began = std::chrono::steady_clock::now();
   const uint64_t sent_ms = boot_clock_ms();
   const auto result =
-      connection_.execute("SELECT * FROM " + schema_ + ".beat($1,$2,$3,$4,$5)", arguments);
+      connection_.execute_prepared("SELECT * FROM " + schema_ + ".beat($1,$2,$3,$4,$5)", arguments);
   if (absl::IsNotFound(result.status()))
     if (absl::Status lost = check_lost_schema(); !lost.ok()) return lost;
   if (!result.ok()) return result.status();

@@ -43,6 +43,7 @@ constexpr auto sqlstate_meanings = [] {
       {"3F000", kNotFound, altered},
       {"42P01", kNotFound, altered},
       {"42883", kNotFound, altered},
+      {"26000", kUnavailable, "a proxy has changed the backend, so statements are not prepared"},
       {"40", kAborted, ""},
       {"42", kUnavailable, altered},
       {"55", kUnavailable, "see the server's log"},

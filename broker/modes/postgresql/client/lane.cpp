@@ -166,7 +166,7 @@ absl::StatusOr<rows> lane::repeat(const call& c, bool& uncertain) {
   bool reported = false, was_idle = connection_.is_open();
   for (auto timeout = call_timeout;; ++retries_, was_idle = false) {
     const absl::Status opened = connect_for_call();
-    auto result = opened.ok() ? connection_.execute(sql, c.arguments, timeout) : opened;
+    auto result = opened.ok() ? connection_.execute_prepared(sql, c.arguments, timeout) : opened;
     const absl::Status& status = result.status();
     const bool is_rolled_back = absl::IsAborted(status);
     // If the schema is gone, a beat restores its functions or ends the process.
