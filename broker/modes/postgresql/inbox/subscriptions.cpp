@@ -91,9 +91,17 @@ int64_t subscriptions::version_everywhere() const {
   return version;
 }
 
+// Only a beat shows what the other nodes have loaded. The delay doubles until the barrier passes.
+void subscriptions::beat_after(uint64_t delay_ms) {
+  co_.after(delay_ms, [this, delay_ms, passed = barriers_passed_] {
+    if (passed != barriers_passed_) return;
+    if (co_.store().has_lease()) co_.store().beat_now();
+    beat_after(std::min(2 * delay_ms, beat_delay_ms_max));
+  });
+}
+
 void subscriptions::tick() {
   if (!co_.store().has_lease()) return;
-  if (!barriers_.empty()) co_.store().beat_now();
   if (pruning_ || co_.home().now_ms() < next_prune_ms_) return;
   next_prune_ms_ = co_.home().now_ms() + prune_interval_ms;
   // Any node could do it, and one is enough.
@@ -111,8 +119,12 @@ void subscriptions::flush() {
   while (!barriers_.empty() && barriers_.front().version <= version_everywhere()) {
     const barrier passed = std::move(barriers_.front());
     barriers_.pop_front();
+    ++barriers_passed_;
     for (const auto& f : passed.effective) f();
   }
+  if (!barriers_.empty() && loaded_version_ >= barriers_.front().version &&
+      !std::exchange(barriers_.front().requests_beats, true))
+    beat_after(1);
   if (!loading_ && loaded_version_ < newest_version_) send_load();
   if (!writing_ && !batches_.empty()) send_batch();
 }

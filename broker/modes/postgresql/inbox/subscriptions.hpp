@@ -38,6 +38,7 @@ class subscriptions {
  private:
   static constexpr size_t batch_max = 1000;
   static constexpr uint64_t prune_interval_ms = 10'000, warning_interval_ms = 60'000;
+  static constexpr uint64_t beat_delay_ms_max = 64;
   struct batch {
     std::vector<subscription_change> changes = {};
     std::vector<std::function<void()>> written = {}, effective = {};
@@ -45,15 +46,18 @@ class subscriptions {
   struct barrier {
     int64_t version = 0;
     std::vector<std::function<void()>> effective = {};
+    bool requests_beats = false;
   };
 
   void send_batch();
   void send_load();
+  void beat_after(uint64_t delay_ms);
   int64_t version_everywhere() const;
 
   coordinator& co_;
   std::deque<batch> batches_;  // the first one is under way if `writing_`
   std::deque<barrier> barriers_;
+  uint64_t barriers_passed_ = 0;
   core::route_table loaded_;
   core::route_table planned_;  // also has the routes that this node is writing
   int64_t loaded_version_ = -1, newest_version_ = 0;
