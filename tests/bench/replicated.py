@@ -2,6 +2,7 @@
 """Measures `store.sessions: postgresql` beside NATS and RabbitMQ with three replicas.
 
     tests/bench/replicated.py [--systems dunlin nats rabbitmq] [--scenarios pairs fan-in ...]
+    tests/bench/replicated.py --against OTHER_DUNLIN [--runs 5] [--scenarios ...]
 
 Messages have 100 bytes and QoS 1, and all sessions are persistent. CPU time includes every process
 of a system: for Dunlin three nodes, the primary and two standbys. The exit code is 1 if Dunlin
@@ -11,6 +12,7 @@ misses a goal. DUNLIN_BIN and LOAD_BIN name the programs (default: those in baze
 import argparse
 import json
 import os
+import statistics
 import subprocess
 import sys
 from pathlib import Path
@@ -106,6 +108,23 @@ def meets_goal(name, results):
     return met
 
 
+def compare_builds(name: str, other: str, runs: int, seconds: float) -> bool:
+    """Prints the medians of alternating runs. False: a run has failed."""
+    costs: dict[str, list[float]] = {"dunlin": [], "other": []}
+    with systems.postgresql() as first:
+        for title, program in [("dunlin", DUNLIN), ("other", other)] * runs:
+            with systems.dunlin_on(first.server.database(), program) as system:
+                result = run_load(system, SCENARIOS[name][0], seconds)
+            system.database.drop()
+            print(f"  {title:13}{describe(result)}", flush=True)
+            if not cost(result):
+                return False
+            costs[title].append(cost(result))
+    own, others = map(statistics.median, costs.values())
+    print(f"  {own / others:.3f} of the other build's CPU time: {own:.1f} and {others:.1f} us")
+    return True
+
+
 def main():
     parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
@@ -113,10 +132,15 @@ def main():
     parser.add_argument("--systems", nargs="+", choices=SYSTEMS, default=list(SYSTEMS))
     parser.add_argument("--scenarios", nargs="+", choices=SCENARIOS, default=list(SCENARIOS))
     parser.add_argument("--seconds", type=float, default=10)
+    parser.add_argument("--against", type=os.path.abspath, help="instead of --systems")
+    parser.add_argument("--runs", type=int, default=5, help="of each build, with --against")
     options = parser.parse_args()
     met = True
     for name in options.scenarios:
         print(name, flush=True)
+        if options.against:
+            met = compare_builds(name, options.against, options.runs, options.seconds) and met
+            continue
         results = {}
         for title in options.systems:
             with SYSTEMS[title]() as system:
