@@ -3,10 +3,20 @@ load("//tools/bazel:cc.bzl", "dunlin_library")
 dunlin_library(
     name = "base",
     srcs = glob(["*.cpp"]),
-    hdrs = glob(["*.hpp"]),
+    hdrs = glob(
+        ["*.hpp"],
+        exclude = ["batch_pacer.hpp"],
+    ),
     visibility = ["//visibility:public"],
     deps = [
         "//third_party:openssl",
         "//third_party:xxhash",
     ],
+)
+
+dunlin_library(
+    name = "batch_pacer",
+    hdrs = ["batch_pacer.hpp"],
+    visibility = ["//visibility:public"],
+    deps = [":base"],
 )

@@ -12,9 +12,9 @@
 //   (*s)->append("report", entry, true, [](absl::Status result) { std::cout << result; });
 //   (*s)->remove("report", entry.sequence + 1, entry.first_message + entry.count);
 //
-// After a crash every entry is there whose append was answered (with store.sync: always). A removed
-// entry may come again, so that its messages are sent at least once. Damaged files cost only the
-// entries that cannot be read: their sequences are missing.
+// After a crash every entry is there whose durable append was answered (with store.sync: always). A
+// removed entry may come again, so that its messages are sent at least once. Damaged files cost
+// only the entries that cannot be read: their sequences are missing.
 #pragma once
 
 #include <absl/status/status.h>
@@ -66,7 +66,12 @@ struct spool_state {
   uint64_t messages = 0, bytes = 0;  // the backlog's
   int64_t oldest_ms = 0;             // when its first entry was stored; 0: none
   former_sources former = {};
+  bool is_shared = false;          // the spool is in the database of all nodes
+  uint32_t batch_interval_ms = 0;  // paces durable appends (base/batch_pacer.hpp)
 };
+
+// A shared spool holds an entry that is not durable in memory for so long, and then writes it.
+inline constexpr int64_t spool_hold_ms = 1000;
 
 struct dead_letter_count {
   uint64_t messages = 0, bytes = 0;
@@ -103,7 +108,7 @@ class spool {
   virtual std::map<std::string, spool_state> abandoned() const { return {}; }
 
   // Answers when the entry is written, in the order of the calls. durable: it then survives a power
-  // cut too, as the options say.
+  // cut too, as the options say. Otherwise a shared spool may answer before it writes.
   virtual void append(const std::string& rule, spool_entry entry, bool durable, done answer) = 0;
 
   // In the next two, the source of an adopted spool (spool_messages.hpp) can stand for `rule`.

@@ -23,6 +23,7 @@ struct adopt_spool {
 // deleter of `hold` runs when all rules that got it have done so, or have ended.
 struct hold_until_spooled {
   std::shared_ptr<void> hold;
+  bool is_urgent = false;  // the write is not paced
 };
 
 // Makes a dead letter of the oldest message that keeps failing. `done` gets how many: 0 or 1.

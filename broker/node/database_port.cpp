@@ -76,7 +76,8 @@ database_port::database_port(node& n, catalog_service& catalog, const proto::Con
       status_(n.context(), n.database_counts(), database_, c.store().postgresql()),
       catalog_items_(database_, shared_items::family::catalog, into_catalog(catalog)),
       bans_(database_, shared_items::family::bans, into_bans(n.guard().ban_list)),
-      spool_(std::make_shared<spool::database_spool>(database_)) {
+      spool_(std::make_shared<spool::database_spool>(database_,
+                                                     c.store().postgresql().batch_interval_ms())) {
   sessions_ = inbox::start(n.system(), n.context(),
                            inbox::make_postgresql_store(database_, disconnect_failed(n.context())),
                            [&n](const std::string& name, std::string appended) {
@@ -111,7 +112,7 @@ database_port::~database_port() = default;
 void database_port::take_over_spools(spool::takeover::rule_source running) {
   takeover_ = std::make_unique<spool::takeover>(database_, *spool_, std::move(running));
   database_.observe([this](const postgresql::cluster_view&) {
-    spool_->send_removals();
+    spool_->send_due();
     // A node that leaves adopts nothing, and does not wait for what others have left.
     node_.context().draining ? spool_->set_abandoned({}) : takeover_->poll();
   });

@@ -16,9 +16,10 @@ rule_target::rule_target(rules::outbound_actor who, net::reactor& home, const pr
       outbox_(o),
       request_(std::move(r)) {}
 
-void rule_target::add(const rules::device_message& m, uint32_t slot) {
+void rule_target::add(const rules::device_message& m, uint32_t slot, bool is_will) {
   rules::append_record(m, records_);
   ++count_;
+  has_will_ |= is_will;
   if (slot != core::incoming::no_slot) slots_.push_back(slot);
 }
 
@@ -39,7 +40,8 @@ void rule_target::send() {
   home_.count().queued.add(s->count);
   open_.push_back(s);
   if (!timer_.armed()) arm();
-  request_(who_, rules::store{std::exchange(records_, {}), s->count},
+  request_(who_,
+           rules::store{std::exchange(records_, {}), s->count, std::exchange(has_will_, false)},
            [this, s](const std::string& error) { end(*s, error); });
 }
 

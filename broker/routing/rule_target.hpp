@@ -30,7 +30,7 @@ class rule_target final : public relay {
               request r);
 
   // A message of the present batch; `slot` names it in a refusal.
-  void add(const rules::device_message& m, uint32_t slot);
+  void add(const rules::device_message& m, uint32_t slot, bool is_will);
   void end_batch(batch_end& b) override;
   void send() override;
 
@@ -63,6 +63,7 @@ class rule_target final : public relay {
   const request request_;
   std::string records_;
   uint32_t count_ = 0;           // of the records
+  bool has_will_ = false;        // among them
   std::vector<uint32_t> slots_;  // of the present batch
   std::vector<source> sources_;
   std::deque<std::shared_ptr<sent_request>> open_;  // the oldest first; the first one is not over

@@ -32,7 +32,9 @@ outbound_core::outbound_core(outbound_options options, const spool_state& state)
     : options_(with_source(std::move(options), state.source, state.former)),
       writer_(state, options_.entry_bytes_max),
       backlog_({options_.window_bytes_max, options_.window_entries_max}, state),
-      lanes_(lanes_options_of(options_)) {
+      lanes_(lanes_options_of(options_)),
+      spool_is_shared_(state.is_shared),
+      batch_interval_ms_(state.batch_interval_ms) {
   show_options();
 }
 
@@ -50,7 +52,8 @@ ec outbound_core::check_store(std::string_view records, uint32_t count) const {
   return ec::none;
 }
 
-void outbound_core::store(uint64_t ticket, std::string records, uint32_t count, instant now) {
+void outbound_core::store(uint64_t ticket, std::string records, uint32_t count, instant now,
+                          bool has_will) {
   auto fault = check_store(records, count);
   if (fault != ec::none || count == 0) {
     if (fault != ec::none) counters_.refused += count;
@@ -62,15 +65,56 @@ void outbound_core::store(uint64_t ticket, std::string records, uint32_t count, 
     effects_.emplace_back(effect::answer{{ticket}, fault});
     return;
   }
+  if (batch_interval_ms_ > 0) note_clients(records, now);
   writer_.add(ticket, std::move(records), count);
+  ++next_round_.stores;
+  next_round_.messages += count;
+  next_round_.has_will |= has_will;
+  write_next_round(now);
+}
+
+// The first records are enough to tell a few clients from many.
+void outbound_core::note_clients(std::string_view records, instant now) {
+  device_message m;
+  for (int i = 0; i < 2 * recent_clients::few && next_record(records, m) == record_walk::record;
+       ++i)
+    clients_.add(m.client_id, static_cast<uint64_t>(now.ms));
+}
+
+// A shared spool only holds what is not durable. That is unsafe for what no client would repeat,
+// and useless while the backend is slow.
+bool outbound_core::needs_durable_round(instant now) const {
+  if (options_.rule.acknowledge() == proto::Rule::STORED) return true;
+  const bool is_slow = backlog_.messages() > 0 && now.ms - backlog_.oldest_ms() >= spool_hold_ms;
+  return spool_is_shared_ &&
+         (next_round_.has_will || options_.kind == record_kind::event || is_slow);
+}
+
+void outbound_core::hurry_next_round(instant now) {
+  next_round_.is_urgent = has_next_round();
   write_next_round(now);
 }
 
 void outbound_core::write_next_round(instant now) {
-  auto round = writer_.next_round(now.ms);
-  if (round.empty()) return;
+  if (writer_.writing() || !has_next_round()) return;
+  const bool durable = needs_durable_round(now);
+  const bool is_full = next_round_.messages >= batch_pacer::full_messages ||
+                       writer_.unwritten_bytes() >= options_.entry_bytes_max;
+  const auto now_ms = static_cast<uint64_t>(now.ms);
+  const batch_pacer::batch next{.requests = next_round_.stores,
+                                .is_quiet = clients_.are_few(now_ms),
+                                .is_urgent = next_round_.is_urgent || is_full || stopping_};
+  if (const uint64_t wait_ms =
+          durable ? write_pace_.try_start(next, now_ms, batch_interval_ms_) : 0) {
+    // An earlier time by a fraction of a millisecond would only cost another timer.
+    if (next_round_.due <= now.at || next_round_.due == time_point::max())
+      next_round_.due = now.at + std::chrono::milliseconds(wait_ms);
+    return;
+  }
+  next_round_ = {};
   answer_written_ = options_.rule.acknowledge() == proto::Rule::STORED;
-  for (auto& e : round) effects_.emplace_back(effect::write_entry{std::move(e), answer_written_});
+  for (auto& e : writer_.next_round(now.ms))
+    effects_.emplace_back(effect::write_entry{std::move(e), durable});
 }
 
 void outbound_core::entry_written(const absl::Status& result, instant now) {
@@ -87,7 +131,6 @@ void outbound_core::entry_written(const absl::Status& result, instant now) {
     if (auto* in_window = backlog_.add_written(std::move(entry), std::move(tickets)))
       add_to_lanes(*in_window, now);
   }
-  write_next_round(now);
   wake(now);
 }
 

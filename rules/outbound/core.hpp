@@ -25,6 +25,7 @@
 #include <variant>
 #include <vector>
 
+#include "base/batch_pacer.hpp"
 #include "proto/config.pb.h"
 #include "rules/errors.hpp"
 #include "rules/interfaces.hpp"
@@ -89,7 +90,11 @@ class outbound_core {
  public:
   outbound_core(outbound_options options, const spool_state& state);
 
-  void store(uint64_t ticket, std::string records, uint32_t count, instant now);
+  void store(uint64_t ticket, std::string records, uint32_t count, instant now,
+             bool has_will = false);
+  // Whether stores wait for a round of writes that has not begun.
+  bool has_next_round() const { return next_round_.stores > 0; }
+  void hurry_next_round(instant now);  // it is not paced
   void entry_written(const absl::Status& result, instant now);
   void entries_read(std::vector<spool_entry> entries, uint64_t to, instant now);
   void read_failed(const absl::Status& fault, instant now);
@@ -160,6 +165,11 @@ class outbound_core {
     std::chrono::steady_clock::duration timeout{0};
     time_point grow_at;
   };
+  struct waiting_round {
+    size_t stores = 0, messages = 0;
+    bool has_will = false, is_urgent = false;
+    time_point due = time_point::max();  // while it is paced
+  };
   struct sent_meter {
     std::shared_ptr<histogram> times = std::make_shared<histogram>();
     rate messages;
@@ -167,6 +177,8 @@ class outbound_core {
 
   // core.cpp: from the publisher to the lanes.
   ec check_store(std::string_view records, uint32_t count) const;
+  void note_clients(std::string_view records, instant now);
+  bool needs_durable_round(instant now) const;
   void write_next_round(instant now);
   void add_to_lanes(backlog::entry& e, instant now);
   void read_ahead(instant now);
@@ -212,6 +224,11 @@ class outbound_core {
   set_aside aside_;
   unwritten_letters letters_;
   pacer pace_;
+  bool spool_is_shared_;
+  uint32_t batch_interval_ms_;
+  waiting_round next_round_;
+  batch_pacer write_pace_;
+  recent_clients clients_;
 
   // Publishers are answered when the present round is written (acknowledge: stored).
   bool answer_written_ = false;

@@ -31,6 +31,7 @@ uint64_t outbound_core::lane_key(const device_message& m) const {
 }
 
 void outbound_core::wake(instant now) {
+  write_next_round(now);
   if (!stopping_) {
     if (next_options_) use_next_options(now);
     if (sending()) send_due(now);
@@ -43,7 +44,7 @@ void outbound_core::wake(instant now) {
 std::chrono::steady_clock::time_point outbound_core::due() const {
   auto when = letters_.all.empty() || letters_.writing ? time_point::max() : letters_.due;
   if (stopping_) return when;
-  when = std::min(when, backlog_.due());
+  when = std::min({when, backlog_.due(), next_round_.due});
   if (!sending()) return when;
   auto send_at = time_point::max();
   for (const auto& [id, r] : requests_)

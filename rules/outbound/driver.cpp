@@ -29,15 +29,17 @@ std::function<void(driver_input)> driver::poster() const {
   };
 }
 
-void driver::store(std::string records, uint32_t count, std::function<void(ec)> answer) {
+void driver::store(rules::store s, std::function<void(ec)> answer) {
   auto ticket = next_ticket_++;
   tickets_.emplace(ticket, std::move(answer));
-  core_.store(ticket, std::move(records), count, now());
+  core_.store(ticket, std::move(s.records), s.count, now(), s.has_will);
   run();
 }
 
-void driver::hold_until_written(std::shared_ptr<void> hold) {
-  if (writes_in_round_ > 0) held_for_next_round_.push_back(std::move(hold));
+void driver::hold_until_written(std::shared_ptr<void> hold, bool is_urgent) {
+  (core_.has_next_round() ? held_for_next_round_ : held_for_round_).push_back(std::move(hold));
+  if (is_urgent) core_.hurry_next_round(now());
+  run();
 }
 
 void driver::handle(const progress& p) {
@@ -57,7 +59,7 @@ void driver::change(const change_rule& c) {
 
 void driver::on(const input::entry_written& i) {
   core_.entry_written(i.result, now());
-  if (--writes_in_round_ == 0) held_for_round_ = std::exchange(held_for_next_round_, {});
+  if (--writes_in_round_ == 0) held_for_round_.clear();
 }
 
 void driver::on(input::entries_read& i) {
@@ -95,7 +97,7 @@ void driver::run() {
 }
 
 void driver::carry_out(effect::write_entry& e) {
-  ++writes_in_round_;
+  if (writes_in_round_++ == 0) held_for_round_ = std::exchange(held_for_next_round_, {});
   config_.store->append(rule_, std::move(e.entry), e.durable, [post = poster()](absl::Status s) {
     post(input::entry_written{std::move(s)});
   });

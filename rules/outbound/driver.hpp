@@ -70,9 +70,9 @@ class driver {
 
   // Calls `answer` with ec::none when the records are taken. It does not call it when the actor
   // ends before that, unless the actor calls answer_all().
-  void store(std::string records, uint32_t count, std::function<void(ec)> answer);
+  void store(rules::store s, std::function<void(ec)> answer);
   // As in hold_until_spooled.
-  void hold_until_written(std::shared_ptr<void> hold);
+  void hold_until_written(std::shared_ptr<void> hold, bool is_urgent);
   void handle(const progress& p);
   void change(const change_rule& c);
   // Sends nothing new and waits for what is in flight, at most for stop_timeout.

@@ -28,20 +28,21 @@ using rule_ptr = told<typename impl<Interface>::template stateful_base<rule_stat
 caf::typed_response_promise<stored> take(rule_ptr<outbound_actor> self, store& s) {
   auto promise = self->make_response_promise<stored>();
   auto count = s.count;
-  self->state.run->store(std::move(s.records), count, [promise, count](ec result) mutable {
+  auto answer = [promise, count](ec result) mutable {
     if (result == ec::none) {
       promise.deliver(stored{count});
     } else {
       promise.deliver(make_error(result));
     }
-  });
+  };
+  self->state.run->store(std::move(s), std::move(answer));
   return promise;
 }
 
 void take(rule_ptr<status_actor> self, const client_event& e) {
   std::string record;
   append_status_record(e, record);
-  self->state.run->store(std::move(record), 1, [](ec) {});
+  self->state.run->store({std::move(record), 1}, [](ec) {});
 }
 
 template <class Self>
@@ -79,7 +80,9 @@ typename impl<Interface>::behavior_type rule(rule_ptr<Interface> self,
         take_turns(self->state);
       },
       [self](const skip_message& s) { s.done(skip_oldest(self->state)); },
-      [self](const hold_until_spooled& h) { self->state.run->hold_until_written(h.hold); },
+      [self](const hold_until_spooled& h) {
+        self->state.run->hold_until_written(h.hold, h.is_urgent);
+      },
       [self](const stop&) {
         self->state.run->stop();
         self->state.adopted->stop();

@@ -8,6 +8,7 @@ dunlin_test(
     srcs = glob(["*_test.cpp"]),
     deps = [
         "//base",
+        "//base:batch_pacer",
         "//tests/fakes:log_lines",
     ],
 )

@@ -78,7 +78,7 @@ bool retained_part::keep(const publish_item& item, const core::publisher& from,
   const bool changed = !m.payload().empty() || peers_ || messages_.messages() != before;
   if (kept && changed && disk_.is_there()) write_down(item, here);
   if (kept && here && node_.inboxes && !core::retained::is_own(m))
-    disk_.add(kept_message{item.msg}, item.slot);
+    disk_.add(kept_message{item.msg, 0, {.client_id = from.client_id}}, item.slot);
   count();
   return kept;
 }

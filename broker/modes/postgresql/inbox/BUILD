@@ -12,6 +12,7 @@ dunlin_library(
     ],
     deps = [
         "//base",
+        "//base:batch_pacer",
         "//broker/core",
         "//broker/modes/postgresql/client",
         "//broker/routing",

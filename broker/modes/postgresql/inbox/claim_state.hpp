@@ -81,6 +81,10 @@ class claim_state {
     DUNLIN_INVARIANT(session_ == session_step::releasing);
     session_ = session_step::none;
   }
+  // Whether a CONNECT, at this node or another, waits for the release.
+  bool release_is_awaited(bool connect_waits) const {
+    return session_ == session_step::releasing && (connect_waits || revoked_claim_ == held_.claim);
+  }
   const grant& held() const { return held_; }
   bool is_resumed() const { return resumed_; }
 

@@ -47,9 +47,10 @@ void refuse_failed(pending_connect& c, node_context& node) {
 }
 
 // Calls `done`, on any thread, when the status rules have spooled the client's events so far.
-void when_events_are_spooled(const node_context& node, std::string_view client_id,
+void when_events_are_spooled(const node_context& node, std::string_view client_id, bool is_urgent,
                              std::function<void()> done) {
-  const rules::hold_until_spooled request{{nullptr, [done = std::move(done)](void*) { done(); }}};
+  const rules::hold_until_spooled request{{nullptr, [done = std::move(done)](void*) { done(); }},
+                                          is_urgent};
   node.status_rules.for_each(client_id, [&](const rules::status_actor& rule) {
     caf::anon_send(caf::actor_cast<caf::actor>(rule), request);
   });
@@ -77,6 +78,7 @@ void claims::connect(const std::shared_ptr<pending_connect>& c) {
   const key id = postgresql::key_of(c->what.request->client_id);
   entry& e = entries_[id];
   e.client_id = c->what.request->client_id;
+  co_.note_client(e.client_id);
   if (e.waiting)
     supersede(*e.waiting, *c);
   else
@@ -107,6 +109,7 @@ void claims::advance(const key& id) {
     drop_connect(std::move(std::exchange(e.waiting, nullptr)->what.connection));
     --waiting_connects_;
   }
+  if (e.release_is_awaited() && !to_release_.empty()) has_awaited_release_ = true;
   switch (e.state.next(e.waiting != nullptr)) {
     case claim_state::action::none:
       return;
@@ -242,6 +245,7 @@ void claims::installed(const key& id, const session_actor& who) {
 void claims::release(release_request r, net::connection_ptr closing) {
   entry& e = entries_.at(r.of.id);
   e.state.begin_release();
+  co_.note_client(e.client_id);
   e.closing = std::move(closing);
   co_.reader().detach(r.of.queue);
   co_.groups().remove_member(r.of.queue);
@@ -251,17 +255,23 @@ void claims::release(release_request r, net::connection_ptr closing) {
                    registry_task{[client_id = e.client_id](registry& reg) {
                      reg.end(*reg.find(client_id), end_reason::stays_on_disk);
                    }});
-  if (!has_status_rule(co_.node(), e.client_id)) return to_release_.push_back(std::move(r));
+  if (!has_status_rule(co_.node(), e.client_id)) return queue_release(std::move(r));
   // The release forgets the connection. Until its tcpclean is in the spool, the session's row is
   // what reports it if this node dies.
-  when_events_are_spooled(co_.node(), e.client_id,
+  when_events_are_spooled(co_.node(), e.client_id, e.release_is_awaited() || co_.node().draining,
                           [&shared = co_.shared(), this, r = std::move(r)] {
-                            shared.post([this, r](coordinator&) { to_release_.push_back(r); });
+                            shared.post([this, r](coordinator&) { queue_release(r); });
                           });
+}
+
+void claims::queue_release(release_request r) {
+  if (entries_.at(r.of.id).release_is_awaited()) has_awaited_release_ = true;
+  to_release_.push_back(std::move(r));
 }
 
 void claims::send_releases() {
   auto requests = take_front(to_release_, batch_max);
+  if (to_release_.empty()) has_awaited_release_ = false;
   std::ranges::sort(requests, {}, [](const release_request& r) { return r.of.id; });
   std::vector<key> ids;
   ids.reserve(requests.size());
@@ -336,8 +346,13 @@ void claims::send_sweep() {
 }
 
 void claims::flush() {
-  if (!releasing_ && !to_release_.empty()) send_releases();
-  if (!claiming_ && !to_claim_.empty() && co_.store().has_lease()) send_claims();
+  if (!releasing_ && !to_release_.empty() &&
+      release_pace_.try_start(to_release_.size(),
+                              has_awaited_release_ || to_release_.size() >= full_batch))
+    send_releases();
+  if (!claiming_ && !to_claim_.empty() && co_.store().has_lease() &&
+      claim_pace_.try_start(to_claim_.size(), to_claim_.size() >= full_batch))
+    send_claims();
   if (!loading_ && !to_load_.empty()) send_loads();
 }
 

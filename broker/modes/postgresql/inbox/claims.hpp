@@ -19,6 +19,7 @@
 
 #include "broker/modes/postgresql/inbox/claim_state.hpp"
 #include "broker/modes/postgresql/inbox/coordinator.hpp"
+#include "broker/modes/postgresql/inbox/paced_call.hpp"
 
 namespace dunlin::inbox {
 
@@ -53,6 +54,8 @@ class claims {
 
  private:
   static constexpr size_t batch_max = 1000;
+  // So many sessions cost the database more than their call does, and do not wait for more.
+  static constexpr size_t full_batch = 32;
   static constexpr uint64_t sweep_interval_ms = 1000;
 
   struct entry {
@@ -62,6 +65,7 @@ class claims {
     session_actor who;
     net::connection_ptr closing;
     claim_state state;
+    bool release_is_awaited() const { return state.release_is_awaited(waiting != nullptr); }
   };
 
   void advance(const key& id);
@@ -73,6 +77,7 @@ class claims {
   void send_loads();
   void loaded(session_row row);
   void open(const key& id, const std::shared_ptr<const session_row>& row);
+  void queue_release(release_request r);
   void send_releases();
   void send_sweep();
 
@@ -82,6 +87,8 @@ class claims {
   absl::flat_hash_set<key> blocked_;
   std::vector<key> to_load_;
   std::vector<release_request> to_release_;
+  paced_call claim_pace_{co_}, release_pace_{co_};
+  bool has_awaited_release_ = false;
   size_t waiting_connects_ = 0;
   int64_t known_claim_ = 0;  // the highest one in any result
   bool claiming_ = false, loading_ = false, releasing_ = false, sweeping_ = false;

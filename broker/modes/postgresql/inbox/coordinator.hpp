@@ -19,6 +19,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/batch_pacer.hpp"
 #include "broker/modes/postgresql/inbox/known_positions.hpp"
 #include "broker/modes/postgresql/inbox/messages.hpp"
 #include "broker/modes/postgresql/inbox/store.hpp"
@@ -90,6 +91,9 @@ class coordinator final : public pinned<coordinator_actor::base> {
   void poke(int32_t node, std::string appended = {}) const;
   // Runs `f` in this actor later, with a finer resolution than the timer wheel has.
   void after(uint64_t delay_ms, std::function<void()> f);
+  // The clients that use the database decide whether calls are paced (paced_call.hpp).
+  void note_client(std::string_view client_id) { clients_.add(client_id, home().now_ms()); }
+  bool has_few_clients() { return clients_.are_few(home().now_ms()); }
 
   // A callback for the store that runs `f` in this actor.
   template <class T, class F>
@@ -108,6 +112,7 @@ class coordinator final : public pinned<coordinator_actor::base> {
   node_context& node_;
   service& service_;
   cluster_view view_;
+  recent_clients clients_;
   std::vector<std::function<void()>> awaiting_lease_;
   std::unique_ptr<inbox::claims> claims_;
   std::unique_ptr<inbox::subscriptions> subscriptions_;

@@ -25,6 +25,9 @@ void kept_messages::keep(const std::vector<kept_message>& all, std::function<voi
       done && has_delayed && (co_.store().is_full() || is_at_delayed_limit(co_.node()));
   if (batches_.empty() || batches_.back().bytes >= batch_bytes_max) batches_.emplace_back();
   batch& b = batches_.back();
+  ++b.requests;
+  b.messages += all.size();
+  if (!all.empty()) co_.note_client(all.front().from.client_id.view());
   const int64_t offset_ms = co_.store().wall_clock_offset_ms();
   for (const kept_message& m : all) {
     if (m.delay_s != 0 && refuses) {
@@ -32,7 +35,8 @@ void kept_messages::keep(const std::vector<kept_message>& all, std::function<voi
       co_.home().count().refused.add();
       continue;
     }
-    std::string packed = pack_published(m.msg, m.from, offset_ms);
+    std::string packed =
+        pack_published(m.msg, m.delay_s != 0 ? m.from : core::publisher{}, offset_ms);
     b.bytes += packed.size();
     if (m.delay_s != 0) {
       b.delayed.push_back({m.delay_s, std::move(packed)});
@@ -153,7 +157,10 @@ void kept_messages::tick() {
 }
 
 void kept_messages::flush() {
-  if (!writing_ && !batches_.empty()) send_batch();
+  if (writing_ || batches_.empty()) return;
+  const batch& b = batches_.front();
+  const bool is_full = b.messages >= batch_pacer::full_messages || b.bytes >= batch_bytes_max;
+  if (pace_.try_start(b.requests, is_full)) send_batch();
 }
 
 }  // namespace dunlin::inbox

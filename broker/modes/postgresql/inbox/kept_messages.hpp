@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "broker/modes/postgresql/inbox/coordinator.hpp"
+#include "broker/modes/postgresql/inbox/paced_call.hpp"
 
 namespace dunlin::inbox {
 
@@ -35,7 +36,7 @@ class kept_messages {
     absl::btree_map<key, retained_row> retained = {};  // the last one of each topic
     std::vector<delayed_row> delayed = {};
     std::vector<std::function<void(bool)>> done = {};
-    size_t bytes = 0;
+    size_t requests = 0, messages = 0, bytes = 0;
   };
 
   void send_batch();
@@ -46,6 +47,7 @@ class kept_messages {
 
   coordinator& co_;
   std::deque<batch> batches_;
+  paced_call pace_{co_};
   bool writing_ = false, loading_ = false, publishing_ = false;
   int64_t retained_version_ = 0;
   std::vector<int64_t> claimed_;  // delayed messages; the next claim deletes them

@@ -75,7 +75,7 @@ struct request_server {
   void operator()(requests::await_lease) const { co.when_leased(reply_with(events::leased{})); }
 
   void operator()(const requests::flush_session& r) const {
-    co.writer().write(who, {.of = r.of, .is_last = true},
+    co.writer().write(who, {.of = r.of, .is_last = true, .is_urgent = r.is_urgent},
                       [*this] { co.subscriptions().when_written(reply_with(events::flushed{})); });
   }
   void operator()(requests::release_session& r) const {

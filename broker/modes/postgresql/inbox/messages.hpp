@@ -129,6 +129,7 @@ struct await_lease {};
 // Awaits all writes of the session.
 struct flush_session {
   grant of;
+  bool is_urgent = false;  // as in session_write
 };
 // As claims::release().
 struct release_session {

@@ -269,7 +269,7 @@ void session_link::disconnected() {
 
 void session_link::on(events::connection_ended) {
   abandon_rounds();
-  if (phase_.end_reading()) return request(requests::flush_session{granted_});
+  if (phase_.end_reading()) return request(requests::flush_session{granted_, phase_.is_revoked()});
   write({.is_urgent = true}, events::will_may_follow{});
   watch_lease();
 }
@@ -280,7 +280,7 @@ void session_link::on(events::will_may_follow) {
     publish_will(session_);
     phase_.note_will_published();
   }
-  request(requests::flush_session{granted_});
+  request(requests::flush_session{granted_, phase_.is_revoked()});
 }
 
 void session_link::on(events::flushed) {

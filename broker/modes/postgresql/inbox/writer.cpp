@@ -53,11 +53,12 @@ std::span<const subscriber> same_session(const std::vector<subscriber>& all, siz
 
 void writer::add_unmatched(job j) {
   unmatched_messages_ += j.batch.items.size();
-  if (std::exchange(last_sender_, j.from.get()) != j.from.get()) several_senders_ = true;
+  if (j.writes()) ++unmatched_writes_;
   unmatched_.push_back(std::move(j));
 }
 
 void writer::publish(publish_batch b, const caf::strong_actor_ptr& from) {
+  co_.note_client(b.from.client_id.view());
   accepted response{.read = b.read, .refusals = {}};
   add_unmatched({.from = from, .batch = std::move(b), .response = std::move(response)});
 }
@@ -96,29 +97,24 @@ void writer::add_publisher(const std::string& client_id, int64_t queue,
 
 // -- match ----------------------------------------------------------------------------------------
 
-// A single client that awaits each response would gain no company by waiting.
-bool writer::waits_for_more() {
-  const uint64_t now_ms = co_.home().now_ms();
-  if (now_ms >= next_batch_ms_ || !several_senders_ || has_urgent_ ||
-      unmatched_messages_ >= worthwhile_messages)
-    return false;
-  if (!std::exchange(awaits_batch_time_, true))
-    co_.after(next_batch_ms_ - now_ms, [this] { awaits_batch_time_ = false; });
-  return true;
+bool writer::may_match() {
+  return unmatched_writes_ == 0 ||
+         pace_.try_start(unmatched_writes_,
+                         has_urgent_ || unmatched_messages_ >= batch_pacer::full_messages);
 }
 
 void writer::begin_match() {
-  next_batch_ms_ = co_.home().now_ms() + co_.shared().batch_interval_ms;
   const auto routes = co_.node().inboxes->routes.load();
   matcher_ = std::make_unique<matcher>();
   for (; !unmatched_.empty() && matcher_->lookups() < lookups_max; unmatched_.pop_front()) {
     job& j = matching_.emplace_back(std::move(unmatched_.front()));
     unmatched_messages_ -= j.batch.items.size();
+    if (j.writes()) --unmatched_writes_;
     j.to.reserve(j.batch.items.size());
     for (const publish_item& item : j.batch.items)
       j.to.push_back(item.delay_s == 0 ? matcher_->add(item.routed_to(), *routes) : nullptr);
   }
-  if (unmatched_.empty()) several_senders_ = has_urgent_ = false;
+  if (unmatched_.empty()) has_urgent_ = false;
   continue_match();
 }
 
@@ -295,11 +291,12 @@ void writer::finish(std::vector<job> jobs) {
 void writer::flush() {
   drops_.flush();
   if (!co_.node().inboxes->has_routes) return;
-  while (!matcher_ && !unmatched_.empty() && !waits_for_more()) begin_match();
+  while (!matcher_ && !unmatched_.empty() && may_match()) begin_match();
   const bool batch_is_near = matcher_ || !unmatched_.empty();  // it takes the progress along
-  while (!appending_ &&
-         (!matched_.empty() || (!batch_is_near && (lazy_is_due_ || !await_progress_.empty()))))
-    send_append();
+  const auto progress_is_due = [this] {
+    return !await_progress_.empty() || (lazy_is_due_ && pace_.could_start());
+  };
+  while (!appending_ && (!matched_.empty() || (!batch_is_near && progress_is_due()))) send_append();
 }
 
 }  // namespace dunlin::inbox

@@ -3,9 +3,6 @@
 //
 // Everything else that has to commit in the order of a session's messages goes the same way. A
 // message with many receivers is written in slices: other publishers pass it, its own do not.
-//
-// A call costs the database far more than a message does, so while several clients publish, batches
-// begin at most once in store.postgresql.batch_interval_ms.
 #pragma once
 
 #include <absl/container/flat_hash_map.h>
@@ -20,6 +17,7 @@
 #include "broker/modes/postgresql/inbox/coordinator.hpp"
 #include "broker/modes/postgresql/inbox/drops.hpp"
 #include "broker/modes/postgresql/inbox/matcher.hpp"
+#include "broker/modes/postgresql/inbox/paced_call.hpp"
 #include "broker/modes/postgresql/inbox/progress_buffer.hpp"
 #include "broker/modes/postgresql/inbox/rule_reports.hpp"
 
@@ -49,8 +47,6 @@ class writer {
  private:
   // For one call; one job adds at most half of it.
   static constexpr size_t rows_max = 2000, bytes_max = 4 << 20, lookups_max = 4000;
-  // So many cost the database about as much as their call does, and do not wait for more.
-  static constexpr size_t worthwhile_messages = 500;
 
   struct job {
     caf::strong_actor_ptr from = {};
@@ -61,6 +57,10 @@ class writer {
     accepted response = {};
     session_write extra = {};
     std::function<void()> done = {};
+    // False: it only awaits the earlier jobs.
+    bool writes() const {
+      return !batch.items.empty() || !extra.forget.empty() || !extra.own.empty();
+    }
   };
   struct publisher {
     int64_t queue = 0;
@@ -74,7 +74,7 @@ class writer {
   };
 
   void add_unmatched(job j);
-  bool waits_for_more();
+  bool may_match();
   void begin_match();
   void continue_match();
   bool add_job(job& j, append_builder& b);
@@ -90,11 +90,9 @@ class writer {
   std::vector<job> matching_;
   std::unique_ptr<matcher> matcher_;  // while a match is under way
   bool appending_ = false, lazy_is_due_ = false;
-  size_t unmatched_messages_ = 0;
-  const void* last_sender_ = nullptr;  // only compared
-  bool several_senders_ = false;       // since the last job of the previous batch
-  bool awaits_batch_time_ = false, has_urgent_ = false;
-  uint64_t next_batch_ms_ = 0;
+  size_t unmatched_messages_ = 0, unmatched_writes_ = 0;
+  bool has_urgent_ = false;
+  paced_call pace_{co_};
   absl::flat_hash_map<std::string, publisher, core::text_hash, core::text_equal> publishers_;
   progress_buffer progress_;
   rule_reports reports_{co_};

@@ -50,6 +50,32 @@ std::vector<T> take_batch(std::deque<T>& all, const Size& size_of) {
 
 uint64_t unsigned_of(const postgresql::field& f) { return static_cast<uint64_t>(f.int64()); }
 
+// The arguments of write_spools. A full database still takes the entries that have been answered,
+// and the removals, which make room.
+parameters encode_write(const write_queue::batch& batch, bool is_full) {
+  array<int64_t> sources, sequences, first_messages, times, sent_sources, befores;
+  array<text> rule_ids;
+  array<int32_t> counts;
+  array<bytea> records;
+  for (const write_queue::item& i : batch.items) {
+    if (!i.entry.records || (is_full && i.answer)) continue;
+    sources.push_back(i.source);
+    rule_ids.push_back(std::string_view(i.rule));
+    sequences.push_back(static_cast<int64_t>(i.entry.sequence));
+    first_messages.push_back(static_cast<int64_t>(i.entry.first_message));
+    times.push_back(i.entry.stored_ms);
+    counts.push_back(static_cast<int32_t>(i.entry.count));
+    records.push_back(std::string_view(*i.entry.records));
+  }
+  for (const auto& [source, before] : batch.removals) {
+    sent_sources.push_back(source);
+    befores.push_back(static_cast<int64_t>(before));
+  }
+  return parameters(std::move(sources), std::move(rule_ids), std::move(sequences),
+                    std::move(first_messages), std::move(times), std::move(counts),
+                    std::move(records), std::move(sent_sources), std::move(befores));
+}
+
 }  // namespace
 
 int64_t random_source() { return postgresql::field(crypto::random_bytes(8)).int64(); }
@@ -70,7 +96,9 @@ absl::StatusOr<std::vector<std::string>> database_spool::rules() const {
 
 absl::StatusOr<rules::spool_state> database_spool::attach(const std::string& rule) {
   const std::lock_guard lock(mutex_);
-  return rules::spool_state{.source = source_text(sources_[rule] = random_source())};
+  return rules::spool_state{.source = source_text(sources_[rule] = random_source()),
+                            .is_shared = true,
+                            .batch_interval_ms = batch_interval_ms_};
 }
 
 // The caller holds the mutex.
@@ -82,62 +110,52 @@ int64_t database_spool::source_of(const std::string& rule_or_source) const {
   return static_cast<int64_t>(adopted);
 }
 
-void database_spool::append(const std::string& rule, rules::spool_entry entry, bool, done answer) {
+void database_spool::append(const std::string& rule, rules::spool_entry entry, bool durable,
+                            done answer) {
   {
     const std::lock_guard lock(mutex_);
-    entries_.push_back({rule, std::move(entry), std::move(answer)});
+    // Without a lease the node may have been expelled, and then must send nothing new.
+    unwritten_.add(
+        {source_of(rule), rule, std::move(entry), std::move(answer), postgresql::boot_clock_ms()},
+        !durable && db_.has_lease() && !db_.is_full());
+    if (!unwritten_.has_items()) return;
   }
   send_entries();
 }
 
 void database_spool::remove(const std::string& rule, uint64_t before, uint64_t) {
   const std::lock_guard lock(mutex_);
-  removals_[source_of(rule)] = before;
+  unwritten_.remove(source_of(rule), before);
 }
 
-// The arguments of write_spools, with the removals so far.
-parameters database_spool::encode_write(const std::vector<pending_entry>& batch) {
-  array<int64_t> sources, sequences, first_messages, times, sent_sources, befores;
-  array<text> rule_ids;
-  array<int32_t> counts;
-  array<bytea> records;
-  for (const pending_entry& p : batch) {
-    rule_ids.push_back(std::string_view(p.rule));
-    sequences.push_back(static_cast<int64_t>(p.entry.sequence));
-    first_messages.push_back(static_cast<int64_t>(p.entry.first_message));
-    times.push_back(p.entry.stored_ms);
-    counts.push_back(static_cast<int32_t>(p.entry.count));
-    records.push_back(std::string_view(*p.entry.records));
+void database_spool::send_due() {
+  {
+    const std::lock_guard lock(mutex_);
+    unwritten_.queue_held(postgresql::boot_clock_ms() - rules::spool_hold_ms);
   }
-  const std::lock_guard lock(mutex_);
-  for (const pending_entry& p : batch) sources.push_back(source_of(p.rule));
-  for (const auto& [source, before] : std::exchange(removals_, {})) {
-    sent_sources.push_back(source);
-    befores.push_back(static_cast<int64_t>(before));
-  }
-  return parameters(std::move(sources), std::move(rule_ids), std::move(sequences),
-                    std::move(first_messages), std::move(times), std::move(counts),
-                    std::move(records), std::move(sent_sources), std::move(befores));
+  send_entries();
 }
 
 void database_spool::send_entries() {
   std::unique_lock lock(mutex_);
-  if (writes_entries_ || (entries_.empty() && removals_.empty())) return;
+  if (writes_entries_ || (!unwritten_.has_items() && !unwritten_.has_removals())) return;
   writes_entries_ = true;
-  auto batch = take_batch(entries_, [](const pending_entry& p) { return p.entry.records->size(); });
+  auto batch = unwritten_.take(call_bytes_max);
   lock.unlock();
-  // Removals go on, because they make room.
   const bool is_full = db_.is_full();
-  parameters arguments = is_full ? encode_write({}) : encode_write(batch);
-  auto written = [this, is_full, batch = std::move(batch)](const absl::StatusOr<std::string>& r) {
+  parameters arguments = encode_write(batch, is_full);
+  auto written = [this, is_full,
+                  items = std::move(batch.items)](const absl::StatusOr<std::string>& r) {
     const absl::Status result =
         is_full
             ? absl::ResourceExhaustedError("the database has reached store.postgresql.bytes_max")
             : r.status();
-    for (const pending_entry& p : batch) p.answer(result);
     std::unique_lock again(mutex_);
+    unwritten_.finish(items);
+    for (const write_queue::item& i : items)
+      if (i.answer) i.answer(result);
     writes_entries_ = false;
-    const bool has_more = !entries_.empty();
+    const bool has_more = unwritten_.has_items();
     again.unlock();
     if (has_more) send_entries();
   };
@@ -145,18 +163,21 @@ void database_spool::send_entries() {
 }
 
 void database_spool::flush() {
-  // The lane keeps the order, so this also waits for a call that is in flight.
-  await_database<std::string>(db_, [this](auto answer) {
-    db_.kept().write("write_spools", encode_write({}), std::move(answer));
+  await_database<bool>(db_, [this](const auto& answer) {
+    std::unique_lock lock(mutex_);
+    unwritten_.queue_held(UINT64_MAX);
+    unwritten_.add({.answer = [answer](const absl::Status&) { answer(true); }}, false);
+    lock.unlock();
+    send_entries();
   }).IgnoreError();
 }
 
 void database_spool::read(const std::string& rule, uint64_t from, uint64_t to, size_t bytes_max,
                           std::function<void(entries)> answer) {
   std::unique_lock lock(mutex_);
-  parameters arguments(source_of(rule), static_cast<int64_t>(from), static_cast<int64_t>(to),
-                       static_cast<int64_t>(std::min(bytes_max, call_bytes_max)));
-  lock.unlock();
+  const int64_t source = source_of(rule);
+  const parameters arguments(source, static_cast<int64_t>(from), static_cast<int64_t>(to),
+                             static_cast<int64_t>(std::min(bytes_max, call_bytes_max)));
   auto decode = [answer = std::move(answer)](const absl::StatusOr<postgresql::rows>& rows) {
     if (!rows.ok()) return answer(rows.status());
     std::vector<rules::spool_entry> found;
@@ -165,7 +186,13 @@ void database_spool::read(const std::string& rule, uint64_t from, uint64_t to, s
                        r[3].int64(), std::make_shared<const std::string>(r[5].bytes())});
     answer(std::move(found));
   };
-  db_.kept().read("read_spool", std::move(arguments), std::move(decode));
+  const auto begin = [this, arguments, decode = std::move(decode)](const absl::Status&) {
+    db_.kept().read("read_spool", arguments, decode);
+  };
+  if (!unwritten_.has_unwritten(source)) return begin(absl::OkStatus());
+  unwritten_.add({.source = source, .answer = begin}, false);
+  lock.unlock();
+  send_entries();
 }
 
 // -- what all nodes share -------------------------------------------------------------------------

@@ -3,9 +3,9 @@
 // Each process begins with an empty spool and a new source for each rule. What it leaves behind is
 // adopted by another one (takeover.hpp). The dead letters of a rule are one list for all nodes.
 //
-//   auto s = std::make_shared<database_spool>(db);  // then as any rules::spool
-//   s->send_removals();                             // after each beat
-//   s->flush();                                     // before db.stop()
+//   auto s = std::make_shared<database_spool>(db, 20);  // then as any rules::spool
+//   s->send_due();                                      // after each beat
+//   s->flush();                                         // before db.stop()
 //
 // One call with entries and one with dead letters are in flight while the next ones collect. While
 // the database is down they wait, so the rule's limit on unwritten bytes applies.
@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "broker/modes/postgresql/client/database.hpp"
+#include "broker/modes/postgresql/spool/write_queue.hpp"
 #include "rules/spool.hpp"
 
 namespace dunlin::spool {
@@ -30,12 +31,13 @@ class database_spool final : public rules::spool {
  public:
   using totals = std::map<std::string, rules::spool_state>;  // by rule
 
-  explicit database_spool(postgresql::database& db) : db_(db) {}
+  database_spool(postgresql::database& db, uint32_t batch_interval_ms)
+      : db_(db), batch_interval_ms_(batch_interval_ms) {}
 
   absl::StatusOr<std::vector<std::string>> rules() const override;
   absl::StatusOr<rules::spool_state> attach(const std::string& rule) override;
   totals abandoned() const override;
-  // Always durable. Refused while the database has store.postgresql.bytes_max.
+  // Refused while the database has store.postgresql.bytes_max.
   void append(const std::string& rule, rules::spool_entry entry, bool durable,
               done answer) override;
   void remove(const std::string& rule, uint64_t before, uint64_t next_message) override;
@@ -58,17 +60,14 @@ class database_spool final : public rules::spool {
   void survey(std::function<void(absl::StatusOr<totals>)> answer);
   // What abandoned() shows from now on.
   void set_abandoned(totals without_rule);
-  // Removals otherwise wait for the next append.
-  void send_removals() { send_entries(); }
-  // Waits a short time for the removals, so that no other node sends those messages again.
+  // Writes the entries that have been held for too long, and the removals, which otherwise wait for
+  // the next append.
+  void send_due();
+  // Waits a short time for the held entries, and for the removals, so that no other node sends
+  // those messages again.
   void flush();
 
  private:
-  struct pending_entry {
-    std::string rule;
-    rules::spool_entry entry;
-    done answer;
-  };
   struct pending_letters {
     std::string rule;
     std::vector<rules::dead_letter> letters;
@@ -77,17 +76,16 @@ class database_spool final : public rules::spool {
 
   int64_t source_of(const std::string& rule_or_source) const;
   void send_entries();
-  postgresql::parameters encode_write(const std::vector<pending_entry>& batch);
   void send_letters();
   void send_marks();
   void change_letters(std::string_view function, postgresql::parameters arguments, done answer);
 
   postgresql::database& db_;
+  const uint32_t batch_interval_ms_;
 
   mutable std::mutex mutex_;
   std::map<std::string, int64_t> sources_;  // of this process, by rule
-  std::deque<pending_entry> entries_;
-  std::map<int64_t, uint64_t> removals_;  // by source
+  write_queue unwritten_;
   std::deque<pending_letters> letters_;
   std::map<std::string, rules::commit_marks> marks_;  // unwritten ones, by consumer
   bool writes_entries_ = false, writes_letters_ = false, writes_marks_ = false;

@@ -91,5 +91,18 @@ TEST_F(ClaimState, ASecondGrantAbortsTheProcess) {
   EXPECT_DEATH(state_.swept({}), "invariant violated");
 }
 
+TEST(ClaimState, AReleaseIsAwaitedByAConnectHereOrElsewhere) {
+  claim_state s;
+  grant g;
+  g.claim = 7;
+  s.swept(g);
+  EXPECT_FALSE(s.release_is_awaited(true));
+  s.begin_release();
+  EXPECT_FALSE(s.release_is_awaited(false));
+  EXPECT_TRUE(s.release_is_awaited(true));
+  s.revoke(7);
+  EXPECT_TRUE(s.release_is_awaited(false));
+}
+
 }  // namespace
 }  // namespace dunlin::inbox

@@ -1,0 +1,30 @@
+// Applies base/batch_pacer.hpp to one kind of call of the coordinator.
+//
+//   void flush() { if (!waiting_.empty() && pace_.try_start(waiting_.size(), false)) send(); }
+#pragma once
+
+#include "base/batch_pacer.hpp"
+#include "broker/modes/postgresql/inbox/coordinator.hpp"
+
+namespace dunlin::inbox {
+
+class paced_call {
+ public:
+  explicit paced_call(coordinator& c) : co_(c) {}
+
+  // False: the batch has to wait, and the coordinator flushes its parts again when it may start.
+  bool try_start(size_t requests, bool is_urgent);
+  // The same, but it takes no token.
+  bool could_start();
+
+ private:
+  batch_pacer::batch batch_of(size_t requests, bool is_urgent) const;
+  uint64_t wall_ms() const;
+  bool is_due(uint64_t wait_ms);
+
+  coordinator& co_;
+  batch_pacer pacer_;
+  bool has_timer_ = false;
+};
+
+}  // namespace dunlin::inbox
