@@ -46,7 +46,7 @@ shard::shard(caf::actor_config& c, routing_context& n)
         publish(b, from);
         outbox_.flush();
       },
-      [this](proto::Interests& i) { retained_.add_sums(i); }};
+      [this](proto::Interests& i) { retained_.add_sums(i); }, n.inboxes != nullptr};
   peers_ = n.hook ? n.hook->for_shard(home(), outbox_, here, calls)
                   : std::make_unique<peer_routes>(home(), outbox_, here, calls);
   retained_.share(*peers_);
@@ -124,31 +124,37 @@ void shard::use_present_settings() {
   last_.valid = false;
 }
 
+void shard::add_peer(peer_target& p, uint32_t interests) {
+  const auto add_to = [&p](std::vector<peer_target*>& all) {
+    if (std::ranges::find(all, &p) == all.end()) all.push_back(&p);
+  };
+  add_to(last_.peers);
+  if (node_.inboxes && (interests & interest::all) != 0) add_to(last_.direct_peers);
+}
+
+// Not inline, so that it adds nothing to match() on a single node.
+[[gnu::noinline]] void shard::match_peers(std::string_view topic) {
+  const uint64_t key = topic_key(topic);
+  peers_->find_receivers(key, [this](peer_target& p) { add_peer(p, interest::all); });
+  if (!node_.inboxes) return;
+  peers_->find_receivers(outside_inboxes_key(key),
+                         [this](peer_target& p) { add_peer(p, interest::outside_inboxes); });
+  peers_->match_filters(topic, slot_of(key),
+                        [this](peer_target& p, uint32_t interests) { add_peer(p, interests); });
+}
+
 void shard::match(std::string_view topic) {
   last_.entries.clear();
   last_.peers.clear();
   last_.direct_peers.clear();
-  const auto add_peer = [this](peer_target* p, uint32_t interests) {
-    const auto add_to = [p](std::vector<peer_target*>& all) {
-      if (std::ranges::find(all, p) == all.end()) all.push_back(p);
-    };
-    add_to(last_.peers);
-    if (node_.inboxes && (interests & interest::all) != 0) add_to(last_.direct_peers);
-  };
   index_.match(topic, [&](const entry& e) {
     if (e.to->what == destination::kind::peer) [[unlikely]]
-      add_peer(static_cast<peer_target*>(e.to), e.id);
+      add_peer(static_cast<peer_target&>(*e.to), e.id);
     else if (e.to->what != destination::kind::rule ||  // several filters of a rule may match
              std::ranges::find(last_.entries, e.to, &entry::to) == last_.entries.end())
       last_.entries.push_back(e);
   });
-  if (peers_ && peers_->has_receivers()) {
-    const uint64_t key = topic_key(topic);
-    peers_->find_receivers(key, [&](peer_target& p) { add_peer(&p, interest::all); });
-    if (node_.inboxes)
-      peers_->find_receivers(outside_inboxes_key(key),
-                             [&](peer_target& p) { add_peer(&p, interest::outside_inboxes); });
-  }
+  if (peers_ && peers_->has_receivers()) match_peers(topic);
   last_.topic.assign(topic);
   last_.valid = true;
   const auto& meters = settings_->topics.meters;

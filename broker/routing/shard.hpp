@@ -101,6 +101,8 @@ class shard : public pinned<shard_actor::base> {
   void on(const hand_over_delayed& h);
   void use_present_settings();
   void match(std::string_view topic);
+  void match_peers(std::string_view topic);
+  void add_peer(peer_target& p, uint32_t interests);
   static bool takes(const entry& e, const core::publisher& from);
   void route(const entry& e, const publish_item& item, const core::publisher& from,
              size_t expected);

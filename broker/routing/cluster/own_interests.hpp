@@ -20,6 +20,18 @@
 
 namespace dunlin {
 
+// In the postgresql mode, a persistent session gets QoS 1 and 2 messages through its inbox, so its
+// node needs no copy of them. Such a subscription is announced with another key or text.
+struct interest {
+  static constexpr uint32_t all = 1, outside_inboxes = 2;
+};
+inline uint64_t outside_inboxes_key(uint64_t key) { return key ^ 1; }  // in the same slot
+inline constexpr std::string_view outside_inboxes_suffix{"\0000", 2};  // NUL and '0'
+
+inline bool within(const proto::Interests::Slots& s, uint32_t slot) {
+  return slot >= s.first() && slot <= s.last();
+}
+
 // Of keys and texts. It follows each change, because there may be millions of them.
 struct interests_digest {
   uint64_t count = 0, sum = 0;

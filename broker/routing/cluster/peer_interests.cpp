@@ -35,10 +35,6 @@ bool has_member(const absl::flat_hash_set<std::string>& texts, std::string text)
   return false;
 }
 
-bool within(const proto::Interests::Slots& s, uint32_t slot) {
-  return slot >= s.first() && slot <= s.last();
-}
-
 }  // namespace
 
 peer_interests::peer_interests(net::reactor& home, outbox& o, const place& p, owner w)
@@ -263,13 +259,7 @@ learned peer_interests::on(const learn& l) {
   if (i.has_void_()) forget(*p, i.void_());
   for (uint64_t key : i.added())
     if (is_mine(slot_of(key)) && p->keys.insert(key).second) p->known.add(key);
-  for (const std::string& text : i.added_text()) {
-    const bool mine = is_mine(slot_of_text(text));
-    if (!mine && !mqtt::has_wildcard(first_levels(text))) continue;  // it stands in another part
-    if (!p->texts.insert(text).second) continue;
-    if (mine) p->known.add(stable_hash(text));
-    owner_.on_text(text, *p->to, true);
-  }
+  for (const std::string& text : i.added_text()) add_text(*p, text);
   remove(*p, i, l.lingers);
   // The peer's actor says it when all parts of that node have told everything.
   p->has_told = p->has_told || (i.complete() && !i.has_part());
@@ -283,6 +273,18 @@ learned peer_interests::on(const learn& l) {
   return {l.question, d.count, d.sum};
 }
 
+void peer_interests::add_text(known_peer& p, const std::string& text) {
+  using outcome = hashed_filters::outcome;
+  const uint32_t slot = slot_of_text(text);
+  if (!is_mine(slot) && !mqtt::has_wildcard(first_levels(text))) return;  // it is another part's
+  if (p.texts.contains(text)) return;
+  const outcome hashed = owner_.hashes_filters ? p.filters.add(text, slot) : outcome::needs_text;
+  if (hashed != outcome::known && is_mine(slot)) p.known.add(stable_hash(text));
+  if (hashed != outcome::needs_text) return;
+  p.texts.insert(text);
+  owner_.on_text(text, *p.to, true);
+}
+
 void peer_interests::remove(known_peer& p, const proto::Interests& i, bool lingers) {
   for (uint64_t key : i.removed()) {
     if (!p.keys.erase(key)) continue;
@@ -290,8 +292,10 @@ void peer_interests::remove(known_peer& p, const proto::Interests& i, bool linge
     if (lingers) former_of(p).keys.insert(key);
   }
   for (const std::string& text : i.removed_text()) {
+    const uint32_t slot = slot_of_text(text);
+    if (is_mine(slot) && p.filters.remove(text, slot)) p.known.remove(stable_hash(text));
     if (!p.texts.erase(text)) continue;
-    if (is_mine(slot_of_text(text))) p.known.remove(stable_hash(text));
+    if (is_mine(slot)) p.known.remove(stable_hash(text));
     if (lingers && !has_member(p.texts, text))
       remember(p, text);
     else
@@ -301,7 +305,7 @@ void peer_interests::remove(known_peer& p, const proto::Interests& i, bool linge
 
 interests_digest peer_interests::known_of(const known_peer& p,
                                           const proto::Interests::Slots& slots) const {
-  interests_digest d;
+  interests_digest d = p.filters.digest(slots);
   for (uint64_t key : p.keys)
     if (within(slots, slot_of(key))) d.add(key);
   for (const std::string& text : p.texts)
@@ -312,6 +316,7 @@ interests_digest peer_interests::known_of(const known_peer& p,
 
 void peer_interests::forget(known_peer& p, const proto::Interests::Slots& slots) {
   absl::erase_if(p.keys, [&](uint64_t key) { return within(slots, slot_of(key)); });
+  p.filters.forget(slots);
   absl::erase_if(p.texts, [&](const std::string& text) {
     const bool old = within(slots, slot_of_text(text));
     if (old) owner_.on_text(text, *p.to, false);

@@ -26,6 +26,7 @@
 
 #include "base/stable_hash.hpp"
 #include "broker/mqtt/topic.hpp"
+#include "broker/routing/cluster/hashed_filters.hpp"
 #include "broker/routing/cluster/joining_nodes.hpp"
 #include "broker/routing/cluster/own_interests.hpp"
 #include "broker/routing/cluster/peer_target.hpp"
@@ -38,14 +39,6 @@ inline uint64_t topic_key(std::string_view topic) {
   constexpr uint64_t slot = ~0ull << (64 - slot_bits);
   return (stable_hash(mqtt::first_two_levels(topic)) & slot) | (stable_hash(topic) & ~slot);
 }
-// In the postgresql mode, a persistent session gets QoS 1 and 2 messages through its inbox, so its
-// node needs no copy of them. Such a subscription is announced with another key or text.
-struct interest {
-  static constexpr uint32_t all = 1, outside_inboxes = 2;
-};
-inline uint64_t outside_inboxes_key(uint64_t key) { return key ^ 1; }  // in the same slot
-inline constexpr std::string_view outside_inboxes_suffix{"\0000", 2};  // NUL and '0'
-
 inline uint64_t client_key(std::string_view client_id) { return stable_hash(client_id); }
 
 // To the peer that sent `learn`.
@@ -65,6 +58,9 @@ class peer_interests {
     joining_nodes::publish publish;
     // Adds to a digest what the other nodes shall compare as well. Empty: nothing.
     std::function<void(proto::Interests&)> on_compare = {};
+    // The owner calls match_filters(), and needs on_text only for what cannot be hashed. Hashes do
+    // not outlast a node's absence, so this is for the postgresql mode, where no node is away.
+    bool hashes_filters = false;
   };
 
   // The owner is this `part` of the node: the shard or registry with this `index` among `count`.
@@ -87,6 +83,12 @@ class peer_interests {
     find(key, f);
     for (const auto& [number, p] : former_)
       if (p.keys.contains(key)) f(*p.to);
+  }
+  // Calls f(peer, interest bits) for each node with a hashed filter that matches.
+  template <class F>
+  void match_filters(std::string_view topic, uint32_t slot, F&& f) const {
+    for (const auto& p : all_)
+      if (const uint32_t interests = p ? p->filters.match(topic, slot) : 0) f(*p->to, interests);
   }
   bool has_receivers() const { return !none() || !former_.empty(); }
   template <class F>
@@ -155,8 +157,9 @@ class peer_interests {
   struct known_peer {
     std::shared_ptr<peer_target> to;
     absl::flat_hash_set<uint64_t> keys = {};
-    absl::flat_hash_set<std::string> texts = {};
-    interests_digest known = {};  // of those in the slots of the owner
+    hashed_filters filters = {};
+    absl::flat_hash_set<std::string> texts = {};  // those that are not in `filters`
+    interests_digest known = {};                  // of those in the slots of the owner
     bool silent = false, leaving = false;
     bool has_told = false;  // everything that its clients want
     uint64_t told = 0;      // the last serial that it has confirmed
@@ -184,6 +187,7 @@ class peer_interests {
   former_interests& former_of(const known_peer& p);
   void remember(known_peer& p);
   void remember(const known_peer& p, const std::string& text);
+  void add_text(known_peer& p, const std::string& text);
   void remove(known_peer& p, const proto::Interests& i, bool lingers);
   void forget_former(uint32_t number);
   void forget(known_peer& p, const proto::Interests::Slots& slots);
