@@ -101,8 +101,8 @@ void import_writer::refuse_running_nodes() {
   const pg::rows before = execute(sql);
   if (before.empty() || before[0][0].is_null()) return;
   constexpr pg::lease_times times;
-  for (uint64_t ms = 0; ms < times.expel_after_ms && status_.ok(); ms += times.beat_ms) {
-    std::this_thread::sleep_for(std::chrono::milliseconds(times.beat_ms));
+  for (uint64_t ms = 0; ms < times.expel_after_ms() && status_.ok(); ms += times.beat_ms()) {
+    std::this_thread::sleep_for(std::chrono::milliseconds(times.beat_ms()));
     if (const pg::rows now = execute(sql); !now.empty() && now[0][0].int64() > before[0][0].int64())
       status_ = absl::FailedPreconditionError("a node is using the database; stop all nodes first");
   }

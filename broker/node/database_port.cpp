@@ -71,7 +71,8 @@ database_port::database_port(node& n, catalog_service& catalog, const proto::Con
                  .node_name = c.node().name(),
                  .bytes_max = c.store().postgresql().bytes_max(),
                  .cluster = identity_of(c),
-                 .replicated_storage = c.store().postgresql().replicated_storage()}),
+                 .replicated_storage = c.store().postgresql().replicated_storage(),
+                 .times = {c.store().postgresql().lease_ms()}}),
       id_file_(identity_of(c).id_file),
       status_(n.context(), n.database_counts(), database_, c.store().postgresql()),
       catalog_items_(database_, shared_items::family::catalog, into_catalog(catalog)),
@@ -111,10 +112,10 @@ database_port::~database_port() = default;
 
 void database_port::take_over_spools(spool::takeover::rule_source running) {
   takeover_ = std::make_unique<spool::takeover>(database_, *spool_, std::move(running));
-  database_.observe([this](const postgresql::cluster_view&) {
+  database_.observe_work([this](const postgresql::due_work& due) {
     spool_->send_due();
     // A node that leaves adopts nothing, and does not wait for what others have left.
-    node_.context().draining ? spool_->set_abandoned({}) : takeover_->poll();
+    node_.context().draining ? spool_->set_abandoned({}) : takeover_->poll(due);
   });
 }
 
@@ -164,10 +165,10 @@ bool database_port::await_first_lease() {
 }
 
 void database_port::follow() {
-  database_.observe([this](const postgresql::cluster_view& view) {
-    bans_.refresh();
-    if (catalog_.items()) catalog_items_.refresh();
-    watch_nodes(view);
+  database_.observe([this](const postgresql::cluster_view& view) { watch_nodes(view); });
+  database_.observe_work([this](const postgresql::due_work& due) {
+    bans_.follow(due.items);
+    if (catalog_.items()) catalog_items_.follow(due.items);
   });
 }
 

@@ -6,6 +6,7 @@
 
 #include "base/log.hpp"
 #include "broker/routing/cluster/hook.hpp"
+#include "broker/routing/inbox_gate.hpp"
 #include "cluster/frame.hpp"
 
 namespace dunlin {
@@ -151,6 +152,9 @@ void other_nodes::tick() {
   const bool is_cut = std::ranges::any_of(
       others_, [](const auto& o) { return o.second.alive && !o.second.reachable; });
   if (node_.hook) node_.hook->membership_checked(is_cut, now_ms());
+  if (node_.inboxes)
+    node_.inboxes->reachable_peers =
+        std::ranges::count_if(others_, [](const auto& o) { return o.second.is_heard(); });
   ask_for_backlogs();
   update_ready();
   if (asking_ == 0 && now_ms() >= next_find_ms_) find();

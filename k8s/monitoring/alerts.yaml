@@ -59,6 +59,13 @@ groups:
     annotations:
       summary: "The database has no synchronous standby. Acknowledged messages are on one disk only."
       runbook: "Add standbys, and set synchronous_standby_names."
+  - alert: DunlinDatabaseReplayLag
+    expr: max by (namespace, job) (dunlin_database_replay_lag_seconds) > 30
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: "A standby is {{ $value | humanizeDuration }} behind in replaying the WAL. A failover has to wait for that."
+      runbook: "Find it in pg_stat_replication. Check its startup process, its disk and its queries."
   - alert: DunlinDatabaseOldSnapshot
     expr: >-
       max by (namespace, job) (dunlin_database_oldest_snapshot_seconds) > 300

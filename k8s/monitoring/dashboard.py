@@ -65,6 +65,7 @@ ROWS = [
         ("Retried calls", "ops", [(rate("dunlin_database_retries_total"), "{{pod}}")]),
         ("Synchronous standby", "none",
          [(highest("dunlin_database_synchronous_standby"), "configured")]),
+        ("Replay lag", "s", [(highest("dunlin_database_replay_lag_seconds"), "slowest standby")]),
         ("Oldest snapshot", "short",
          [(highest("dunlin_database_oldest_snapshot_transactions"), "transactions")]),
         ("Size of messages", "bytes", [(highest("dunlin_database_queued_bytes"), "queued"),

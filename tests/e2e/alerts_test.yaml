@@ -105,6 +105,7 @@ tests:
   - {series: 'dunlin_database_heartbeat_microseconds{job="a", pod="dunlin-0"}', values: 900000x60}
   - {series: 'dunlin_database_synchronous_standby{job="a", pod="dunlin-0"}', values: 0x60}
   - {series: 'dunlin_database_oldest_snapshot_transactions{job="a", pod="dunlin-0"}', values: 2000000x60}
+  - {series: 'dunlin_database_replay_lag_seconds{job="a", pod="dunlin-0"}', values: 0+5x60}
   - {series: 'dunlin_database_queued_bytes{job="a", pod="dunlin-0"}', values: 90x60}
   - {series: 'dunlin_database_queued_bytes_max{job="a", pod="dunlin-0"}', values: 100x60}
   - {series: 'dunlin_database_lease{job="b", pod="dunlin-1"}', values: 1x60}
@@ -112,6 +113,7 @@ tests:
   - {series: 'dunlin_database_heartbeat_microseconds{job="b", pod="dunlin-1"}', values: 2000x60}
   - {series: 'dunlin_database_synchronous_standby{job="b", pod="dunlin-1"}', values: 1x60}
   - {series: 'dunlin_database_oldest_snapshot_seconds{job="b", pod="dunlin-1"}', values: 1x60}
+  - {series: 'dunlin_database_replay_lag_seconds{job="b", pod="dunlin-1"}', values: 0x35 90x25}
   - {series: 'dunlin_database_queued_bytes{job="b", pod="dunlin-1"}', values: 90x60}
   - {series: 'dunlin_database_queued_bytes_max{job="b", pod="dunlin-1"}', values: 0x60}
   - {series: 'dunlin_database_lease{job="b", pod="dunlin-2"}', values: 0x60}
@@ -123,6 +125,7 @@ tests:
     - {labels: '{alertname="DunlinDatabaseUnavailable"}', value: 2}
     - {labels: '{alertname="DunlinDatabaseSlow"}', value: 1}
     - {labels: '{alertname="DunlinDatabaseWithoutStandby"}', value: 1}
+    - {labels: '{alertname="DunlinDatabaseReplayLag"}', value: 1}
     - {labels: '{alertname="DunlinDatabaseOldSnapshot"}', value: 1}
     - {labels: '{alertname="DunlinDatabaseFull"}', value: 1}
 - name: identities

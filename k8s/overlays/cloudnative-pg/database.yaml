@@ -9,7 +9,10 @@ spec:
   smartShutdownTimeout: 5       # nodes never close their connections, and get no new ones meanwhile
   affinity: {podAntiAffinityType: required}
   bootstrap:
-    initdb: {database: dunlin, owner: dunlin}
+    initdb:
+      database: dunlin
+      owner: dunlin
+      postInitApplicationSQL: [GRANT pg_read_all_stats TO dunlin]  # for the alert on replay lag
   postgresql:
     synchronous:
       method: any

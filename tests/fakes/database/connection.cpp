@@ -192,7 +192,7 @@ void database_connection::end() {
 
 void database_connection::send_beat() {
   const int64_t sent_ms = tables_.now_ms();
-  next_beat_ms_ = sent_ms + static_cast<int64_t>(postgresql::lease_times().beat_ms);
+  next_beat_ms_ = sent_ms + static_cast<int64_t>(postgresql::lease_times().beat_ms());
   const auto execute = [this, sent_ms, routes = routes_seen_]() -> std::function<void()> {
     return [this, sent_ms, view = tables_.beat(id_, routes)] { beat_confirmed(sent_ms, view); };
   };

@@ -19,7 +19,15 @@ inbox::cluster_view tables::beat(int32_t n, int64_t routes_seen) {
   postgresql::node_row& row = nodes_.at(n - 1);
   ++row.beat;
   row.routes_seen = std::max(row.routes_seen, routes_seen);
-  return {n, nodes_, routes_version_};
+  const bool timed_messages =
+      std::ranges::any_of(delayed_,
+                          [&](const auto& i) { return i.second.due <= now_ms_ + 1000; }) ||
+      std::ranges::any_of(retained_,
+                          [&](const auto& i) { return i.second.row.expires_ms <= now_ms_; });
+  return {n,
+          nodes_,
+          routes_version_,
+          {.retained = retained_version_, .timed_messages = timed_messages}};
 }
 
 bool tables::expel(int32_t n, std::optional<int64_t> seen) {

@@ -66,6 +66,15 @@ void shared_items::when_written(std::function<void()> done) {
   db_.kept().write("write_nothing", {}, if_committed(std::move(done)));
 }
 
+void shared_items::follow(postgresql::due_work::version latest) {
+  {
+    const std::lock_guard lock(mutex_);
+    if (reading_ || !postgresql::due_work::has_changed(latest, followed_)) return;
+    followed_ = latest;
+  }
+  refresh();
+}
+
 void shared_items::refresh() {
   {
     const std::lock_guard lock(mutex_);
@@ -94,6 +103,7 @@ void shared_items::end_read(bool is_complete) {
   {
     const std::lock_guard lock(mutex_);
     if (is_complete) served.swap(served_);
+    if (!is_complete) followed_.reset();
     again = is_complete && !waiting_.empty();
     reading_ = false;
   }

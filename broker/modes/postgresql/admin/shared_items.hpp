@@ -1,7 +1,7 @@
 // A family of items in the database: the catalog, or the bans. The node's own copy is a cache that
 // is empty at each start. A change commits here before the API confirms it or a peer receives it,
-// and each node reads the changes of all after every heartbeat. Of two changes of an item the later
-// one wins everywhere. Thread-safe.
+// and each node reads the changes of all when a heartbeat reports any. Of two changes of an item
+// the later one wins everywhere. Thread-safe.
 #pragma once
 
 #include <atomic>
@@ -40,13 +40,14 @@ class shared_items {
                         std::function<void(absl::Status)> done);
   // Calls `done` when all items so far have committed.
   void when_written(std::function<void()> done);
-  // Reads what is new, unless a read is under way.
-  void refresh();
+  // Reads what is new, unless it has done so for this version or a read is under way.
+  void follow(postgresql::due_work::version latest);
   // Calls `done` when the cache has all that was committed before this call, with its version.
   void catch_up(std::function<void(int64_t version)> done);
   bool is_loaded() const { return is_loaded_; }
 
  private:
+  void refresh();
   void read_page();
   void end_read(bool is_complete);
 
@@ -54,7 +55,8 @@ class shared_items {
   const family family_;
   const apply apply_;
   std::atomic<bool> is_loaded_{false};
-  std::mutex mutex_;  // of the next three
+  std::mutex mutex_;  // of the next four
+  postgresql::due_work::version followed_;
   bool reading_ = false;
   std::vector<std::function<void(int64_t)>> served_, waiting_;  // by this read; for the next one
   int64_t version_ = 0;  // belongs to the read that is under way

@@ -15,10 +15,9 @@ namespace dunlin {
 namespace {
 
 constexpr std::chrono::milliseconds status_interval{1000};
-constexpr uint64_t lease_duration_ms = postgresql::lease_times{}.lease_ms;
-// When the database fails, all leases end within one heartbeat of each other. So a peer counts as
-// having the database only if its heartbeat is much younger than a lease.
-constexpr uint64_t fresh_heartbeat_ms = lease_duration_ms - 1000;
+// When the database fails, the last heartbeats of all nodes are close together. So a peer counts as
+// having the database only if its heartbeat is recent, and well after the last one of this node.
+constexpr uint64_t fresh_heartbeat_ms = 3000, later_heartbeat_ms = 1000;
 constexpr uint64_t isolated_after_ms = 60'000;
 
 void write_totals(const operate::database_totals& t, metrics::text_writer& w) {
@@ -163,7 +162,9 @@ void database_status::disconnect_clients(operate::client_place from) {
 }
 
 bool database_status::is_cut_off() const {
-  return !db_.has_lease() && postgresql::boot_clock_ms() < peer_heartbeat_ms_ + fresh_heartbeat_ms;
+  const uint64_t peer_ms = peer_heartbeat_ms_;
+  return !db_.has_lease() && postgresql::boot_clock_ms() < peer_ms + fresh_heartbeat_ms &&
+         peer_ms + db_.lease_ms() > db_.lease_deadline_ms() + later_heartbeat_ms;
 }
 
 // -- facts and metrics --------------------------------------------------------
@@ -183,7 +184,7 @@ operate::database_facts database_status::facts() const {
   // While no commit is confirmed, the standby that the settings require may be missing.
   if (!h.has_lease && h.synchronous_standby.value_or(false)) f.synchronous_standby.reset();
   if (const uint64_t deadline_ms = db_.lease_deadline_ms(); deadline_ms != 0)
-    f.heartbeat_age_ms = postgresql::boot_clock_ms() + lease_duration_ms - deadline_ms;
+    f.heartbeat_age_ms = postgresql::boot_clock_ms() + db_.lease_ms() - deadline_ms;
   for (const auto& lane : db_.lanes())
     if (f.error.empty()) f.error = lane->error();
   const std::lock_guard lock(mutex_);
@@ -225,6 +226,9 @@ std::string database_status::metrics() const {
          "Age of the oldest transaction that the node's role can see.", f.oldest_snapshot_s);
   number("dunlin_database_queued_bytes_max", metric_type::gauge,
          "store.postgresql.bytes_max; 0: unlimited.", f.bytes_max);
+  w.family("dunlin_database_replay_lag_seconds", metric_type::gauge,
+           "Replay lag of the slowest standby. Absent unless the role has pg_read_all_stats.");
+  if (h.replay_lag_s && h.has_lease) w.sample({}, static_cast<int64_t>(*h.replay_lag_s));
   write_totals(f.totals, w);
   w.family("dunlin_database_call_seconds", metric_type::histogram,
            "Duration of a call, including its retries, for each of the node's connections.");

@@ -15,6 +15,7 @@ namespace dunlin::postgresql {
 namespace {
 
 constexpr uint64_t inspect_every_ms = 5'000;
+constexpr uint64_t report_work_every_ms = 500, work_unknown_for_ms = 10'000;
 constexpr uint64_t lane_failing_ms_max = 2'000;
 constexpr int32_t failed_sessions_shown = 10;
 constexpr int expel_attempts = 3;  // the first one may only end a backend that is in the way
@@ -29,6 +30,17 @@ int64_t first_serial_of(const key& process) {
 
 bool returned_true(const absl::StatusOr<rows>& result) {
   return result.ok() && (*result)[0][0].boolean();
+}
+
+due_work to_due_work(const field& reported) {
+  if (reported.is_null()) return {};
+  const std::vector<field> f = reported.elements();
+  return {.items = f[0].int64(),
+          .retained = f[1].int64(),
+          .dead_letters = f[2].int64(),
+          .timed_messages = f[3].int64() != 0,
+          .abandoned_spools = f[4].int64() != 0,
+          .lost_connections = f[5].int64() != 0};
 }
 
 }  // namespace
@@ -100,19 +112,21 @@ void database::keep_lease() {
   while (!stopping_ && fenced_.ok()) {
     beat_wanted_ = false;
     lock.unlock();
-    const auto next =
-        std::chrono::steady_clock::now() + std::chrono::milliseconds(options_.times.beat_ms);
     absl::Status status = node_id_ == 0 ? join() : absl::OkStatus();
-    if (status.ok()) status = beat();
+    const uint64_t sent_ms = boot_clock_ms();
+    uint64_t next_ms = sent_ms + options_.times.beat_ms();
+    if (status.ok()) status = beat(sent_ms);
     if (status.ok()) {
+      next_ms = std::min({next_ms, next_work_report_ms_, lease_.next_expulsion_ms()});
       expel_silent_nodes();
       inspect_server();
     } else {
       report_failure(status);
     }
     lock.lock();
-    wake_beat_.wait_until(
-        lock, next, [&] { return stopping_ || !fenced_.ok() || (beat_wanted_ && status.ok()); });
+    const std::chrono::milliseconds pause(next_ms - std::min(next_ms, boot_clock_ms()));
+    wake_beat_.wait_for(
+        lock, pause, [&] { return stopping_ || !fenced_.ok() || (beat_wanted_ && status.ok()); });
   }
   const absl::Status why = fenced_;
   lock.unlock();
@@ -139,9 +153,9 @@ absl::Status database::join() {
   if (status.ok()) status = connect_lanes();
   if (!status.ok()) return status;
   const auto joined = connection_.execute(
-      "SELECT * FROM " + schema_ + ".join_cluster($1,$2,$3,$4)",
+      "SELECT * FROM " + schema_ + ".join_cluster($1,$2,$3,$4,$5)",
       parameters(process_, text{options_.node_name}, static_cast<int32_t>(lanes_.size()),
-                 first_serial_of(process_)));
+                 first_serial_of(process_), static_cast<int32_t>(lease_ms())));
   if (!joined.ok()) return joined.status();
   const std::lock_guard lock(mutex_);
   cluster_id_ = (*joined)[0][1].uuid();
@@ -170,24 +184,34 @@ std::string database::lasting_connection_error() {
   return now_ms >= lane_failing_since_ms_ + lane_failing_ms_max ? error : "";
 }
 
-absl::Status database::beat() {
+absl::Status database::beat(uint64_t sent_ms) {
   const std::string lane_error = lasting_connection_error();
   const bool renews = lane_error.empty();
+  const bool reports_work = sent_ms >= next_work_report_ms_;
+  const bool reads_work = reports_work && sent_ms >= work_unknown_until_ms_;
   std::unique_lock lock(mutex_);
   if (address_.starts_with(':')) address_.insert(0, connection_.local_host());
-  const parameters arguments(process_, confirmed_beat_, routes_seen_, text{address_}, renews);
+  const parameters arguments(process_, confirmed_beat_, routes_seen_, text{address_}, renews,
+                             reads_work);
   lock.unlock();
   const auto began = std::chrono::steady_clock::now();
-  const uint64_t sent_ms = boot_clock_ms();
-  const auto result =
-      connection_.execute_prepared("SELECT * FROM " + schema_ + ".beat($1,$2,$3,$4,$5)", arguments);
+  const auto result = connection_.execute_prepared(
+      "SELECT * FROM " + schema_ + ".beat($1,$2,$3,$4,$5,$6)", arguments);
+  // Bloated tables can make due_work() slow, or exceed a statement timeout. The lease comes first.
+  if (reads_work && (!result.ok() || boot_clock_ms() > sent_ms + lease_ms() / 4))
+    work_unknown_until_ms_ = boot_clock_ms() + work_unknown_for_ms;
   if (absl::IsNotFound(result.status()))
     if (absl::Status lost = check_lost_schema(); !lost.ok()) return lost;
   if (!result.ok()) return result.status();
   cluster_view seen{node_id_, {}, (*result)[0][6].int64()};
   for (const row r : *result) {
-    seen.nodes.push_back({r[0].int32(), std::string(r[1].bytes()), std::string(r[2].bytes()),
-                          r[3].int64(), r[4].int64(), r[5].boolean()});
+    seen.nodes.push_back({r[0].int32(),
+                          std::string(r[1].bytes()),
+                          std::string(r[2].bytes()),
+                          r[3].int64(),
+                          r[4].int64(),
+                          r[5].boolean(),
+                          {static_cast<uint64_t>(r[9].int32())}});
     if (seen.nodes.back().id == seen.self) confirmed_beat_ = seen.nodes.back().beat;
   }
   renews ? lease_.confirmed(seen.self, sent_ms, boot_clock_ms(), seen.nodes) : lease_.failed();
@@ -202,6 +226,9 @@ absl::Status database::beat() {
 
   lock.lock();
   if (!stopping_ && fenced_.ok()) deadline_ms_ = lease_.deadline_ms();
+  if (reports_work) next_work_report_ms_ = sent_ms + report_work_every_ms;
+  seen.due = reports_work ? to_due_work((*result)[0][10]) : view_.due;
+  seen.work_reports = view_.work_reports + (reports_work ? 1 : 0);
   view_ = std::move(seen);
   ++beats_;
   health_.queued_bytes = bytes;
@@ -277,6 +304,11 @@ void database::inspect_server() {
   health_.synchronous_standby = is_replicated;
   health_.oldest_snapshot_transactions = static_cast<uint64_t>(r[1].int64());
   health_.oldest_snapshot_s = static_cast<uint64_t>(r[2].int64());
+  health_.replay_lag_s.reset();
+  if (!r[4].is_null()) health_.replay_lag_s = static_cast<uint64_t>(r[4].int64());
+  if (!std::exchange(standbys_are_hidden_, r[5].boolean()) && r[5].boolean())
+    log::info("database_replay_lag_unknown",
+              {{"hint", "to monitor the standbys, grant pg_read_all_stats to the node's role"}});
 }
 
 void database::fence(const absl::Status& why) {
@@ -346,6 +378,12 @@ void database::observe(observer o) {
   const std::lock_guard lock(mutex_);
   new_observers_.push_back(std::move(o));
   state_changed_.notify_all();
+}
+
+void database::observe_work(std::function<void(const due_work&)> o) {
+  observe([o = std::move(o), seen = uint64_t{0}](const cluster_view& v) mutable {
+    if (std::exchange(seen, v.work_reports) != v.work_reports) o(v.due);
+  });
 }
 
 bool database::wait_for_lease(std::chrono::milliseconds at_most) {

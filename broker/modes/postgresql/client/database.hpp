@@ -26,6 +26,7 @@
 #include <vector>
 
 #include "broker/modes/postgresql/client/admission.hpp"
+#include "broker/modes/postgresql/client/due_work.hpp"
 #include "broker/modes/postgresql/client/lane.hpp"
 #include "broker/modes/postgresql/client/lease.hpp"
 #include "broker/modes/postgresql/client/schema.hpp"
@@ -40,6 +41,8 @@ struct cluster_view {
   int32_t self = 0;
   std::vector<node_row> nodes{};  // by id, with this one and the expelled ones
   int64_t routes_version = 0;
+  due_work due{};  // as last reported
+  uint64_t work_reports = 0;
 };
 
 struct database_health {
@@ -50,7 +53,8 @@ struct database_health {
   std::vector<std::string> unsafe_settings{};
   std::vector<std::pair<std::string, std::string>> failed_sessions{};  // name and error
   uint64_t oldest_snapshot_transactions = 0;
-  uint64_t oldest_snapshot_s = 0;  // among the backends that the role may see
+  uint64_t oldest_snapshot_s = 0;          // among the backends that the role may see
+  std::optional<uint64_t> replay_lag_s{};  // of the slowest standby that the role may see
   uint64_t queued_bytes = 0;
   uint64_t beat_us = 0;  // how long the last successful beat took
   uint64_t leases_lost = 0;
@@ -75,6 +79,8 @@ class database {
   using observer = std::function<void(const cluster_view&)>;
   // At any time: a late observer is told the present state. It must be valid until stop().
   void observe(observer o);
+  // The same, but twice a second, however many beats there are.
+  void observe_work(std::function<void(const due_work&)> o);
 
   void start();
   // Cancels the calls that are left, and expels this node if the database is reachable.
@@ -89,6 +95,7 @@ class database {
   bool has_lease() const { return boot_clock_ms() < deadline_ms_.load(); }
   // When the lease ends or has ended, by boot_clock_ms(); 0 before the first one.
   uint64_t lease_deadline_ms() const { return deadline_ms_; }
+  uint64_t lease_ms() const { return options_.times.lease_ms; }
   bool wait_for_lease(std::chrono::milliseconds at_most);
   int32_t node_id() const { return node_id_; }  // 0 until the node has joined
   key cluster_id() const;                       // identifies the database, once node_id() is known
@@ -112,7 +119,7 @@ class database {
   void keep_lease();
   absl::Status join();
   absl::Status connect_lanes();
-  absl::Status beat();
+  absl::Status beat(uint64_t sent_ms);
   absl::Status check_lost_schema();
   std::string lasting_connection_error();
   void expel_silent_nodes();
@@ -135,6 +142,8 @@ class database {
   lease lease_;
   int64_t confirmed_beat_ = 0;
   uint64_t inspected_ms_ = 0;
+  uint64_t next_work_report_ms_ = 0, work_unknown_until_ms_ = 0;
+  bool standbys_are_hidden_ = false;
   uint64_t lane_failing_since_ms_ = 0;  // while beats have succeeded; 0: all lanes can connect
 
   mutable std::mutex mutex_;

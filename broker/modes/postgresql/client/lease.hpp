@@ -3,9 +3,11 @@
 //
 // An observer that has read the beat value v at time t knows that beat v was sent before t, so that
 // node's lease ends before t + lease_ms. It expels no earlier than t + expel_after_ms, and only if
-// the value is still v. So only the rates of the clocks matter, within 25 %.
+// the value is still v. So only the rates of the clocks matter, within 25 %. Both times are those
+// of the silent node, which has written its lease into its row.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <set>
@@ -15,10 +17,14 @@
 namespace dunlin::postgresql {
 
 struct lease_times {
-  uint64_t beat_ms = 500;
   uint64_t lease_ms = 4'000;  // from sending the last beat that was confirmed
-  uint64_t expel_after_ms = 5'000;
-  uint64_t expel_reachable_after_ms = 15'000;  // of a process that gossip still reaches
+
+  constexpr uint64_t beat_ms() const { return std::min<uint64_t>(lease_ms / 8, 500); }
+  constexpr uint64_t expel_after_ms() const { return (lease_ms * 5 + 3) / 4; }
+  // Of a process that gossip still reaches.
+  constexpr uint64_t expel_reachable_after_ms() const {
+    return std::max<uint64_t>(expel_after_ms(), 15'000);
+  }
 };
 
 // A row of the table `node`: one process.
@@ -29,6 +35,7 @@ struct node_row {
   int64_t beat = 0;
   int64_t routes_seen = 0;
   bool expelled = false;
+  lease_times times{};
 };
 
 class lease {
@@ -49,11 +56,14 @@ class lease {
     bool operator==(const silent_node&) const = default;
   };
   std::vector<silent_node> to_expel(const std::set<int32_t>& reachable) const;
+  // When the next node will have been silent for expel_after_ms; UINT64_MAX: there is none.
+  uint64_t next_expulsion_ms() const;
 
  private:
   struct observation {
     int64_t beat = 0;
     uint64_t silent_ms = 0;
+    lease_times times{};
   };
 
   lease_times times_;

@@ -82,7 +82,7 @@ void coordinator::tick() {
   claims_->tick();
   kept_->tick();
   writer_->tick();
-  reader_->poll_soon();
+  reader_->tick();
   handled();
 }
 

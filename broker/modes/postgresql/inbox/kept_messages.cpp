@@ -72,11 +72,13 @@ void kept_messages::send_batch() {
 
 void kept_messages::load_retained() {
   loading_ = true;
+  const auto reported = co_.view().due.retained;
   co_.store().load_retained(
-      retained_version_, co_.reply<retained_page>([this](const retained_page& p) {
+      retained_version_, co_.reply<retained_page>([this, reported](const retained_page& p) {
         give_to_shards(p.rows);
         loading_ = false;
         const bool is_complete = std::exchange(retained_version_, p.version) == p.version;
+        if (is_complete) loaded_ = reported;
         if (is_complete) co_.node().inboxes->has_retained = true;
         if (!is_complete && (!p.rows.empty() || !co_.node().inboxes->has_retained)) load_retained();
       }));
@@ -151,9 +153,12 @@ void kept_messages::accepted_by_receiver() {
 
 void kept_messages::tick() {
   if (co_.home().now_ms() < next_poll_ms_ || !co_.store().has_lease()) return;
+  const postgresql::due_work& due = co_.view().due;
+  const bool has_news = postgresql::due_work::has_changed(due.retained, loaded_);
+  if (!has_news && !due.timed_messages) return;
   next_poll_ms_ = co_.home().now_ms() + poll_interval_ms;
-  if (!loading_) load_retained();
-  if (!publishing_) claim_delayed();
+  if (has_news && !loading_) load_retained();
+  if (due.timed_messages && !publishing_) claim_delayed();
 }
 
 void kept_messages::flush() {

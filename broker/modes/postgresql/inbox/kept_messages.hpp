@@ -29,7 +29,7 @@ class kept_messages {
   void flush();
 
  private:
-  static constexpr uint64_t poll_interval_ms = 250;
+  static constexpr uint64_t poll_interval_ms = 250;  // while the heartbeat reports work
   static constexpr size_t batch_bytes_max = 4 << 20;
 
   struct batch {
@@ -50,7 +50,8 @@ class kept_messages {
   paced_call pace_{co_};
   bool writing_ = false, loading_ = false, publishing_ = false;
   int64_t retained_version_ = 0;
-  std::vector<int64_t> claimed_;  // delayed messages; the next claim deletes them
+  postgresql::due_work::version loaded_;  // as reported before the last complete load
+  std::vector<int64_t> claimed_;          // delayed messages; the next claim deletes them
   uint32_t responses_due_ = 0;
   uint64_t next_poll_ms_ = 0;
 };

@@ -56,6 +56,13 @@ void reader::mail_deleted(const std::vector<int64_t>& ids) {
   for (const int64_t id : ids) read_mail_.erase(id);
 }
 
+// A node that cannot poke this one has only the mail.
+void reader::tick() {
+  const auto live = std::ranges::count(co_.view().nodes, false, &postgresql::node_row::expelled);
+  const bool hears_all = co_.node().inboxes->reachable_peers + 1 >= live;
+  if (!hears_all || co_.home().now_ms() >= next_poll_ms_) poll_soon();
+}
+
 void reader::flush() {
   if (polling_ || (!poll_is_due_ && fetches_.empty())) return;
   // Under load, mail overtakes the copies that other nodes send, and causes a fetch. If that read
@@ -71,6 +78,7 @@ void reader::flush() {
       askers.emplace_back(from.key(), queues_.at(from.key()).who);
     }
   polling_ = true;
+  if (poll_is_due_) next_poll_ms_ = co_.home().now_ms() + idle_poll_interval_ms;
   poll_is_due_ = false;
   auto done = co_.reply<poll_result>([this, askers = std::move(askers)](poll_result result) {
     polling_ = false;
@@ -83,6 +91,7 @@ void reader::polled(const std::vector<asker>& askers, poll_result result) {
   read_mail_.insert(result.mail.begin(), result.mail.end());
   co_.writer().delete_mail(result.mail);
   if (result.more_mail) poll_soon();
+  if (!result.mail.empty() || !result.groups.empty()) next_poll_ms_ = 0;  // more may follow
   absl::flat_hash_map<int64_t, std::vector<chunk>> fetched;
   for (chunk& c : result.fetched) fetched[c.queue].push_back(std::move(c));
   for (const auto& [queue, who] : askers)

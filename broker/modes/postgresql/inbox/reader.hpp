@@ -1,5 +1,5 @@
 // Polls for the node's mail, fetches chunks, and gives them to the sessions. A part of the
-// coordinator. It polls in each tick, and at once when another node pokes this one. Usually the
+// coordinator. It polls periodically, and at once when another node pokes this one. Usually the
 // node that has appended a chunk has sent it here before, and its mail is deleted unread.
 #pragma once
 
@@ -36,10 +36,12 @@ class reader {
   }
   void poll_soon() { poll_is_due_ = true; }
   void mail_deleted(const std::vector<int64_t>& ids);
+  void tick();
   void flush();
 
  private:
   static constexpr size_t fetches_max = 250;  // in one call
+  static constexpr uint64_t idle_poll_interval_ms = 250;
   struct owned_queue {
     session_actor who = {};
     int64_t claim = 0;
@@ -57,6 +59,7 @@ class reader {
   absl::flat_hash_map<int64_t, uint64_t> fetch_from_;  // by queue
   absl::flat_hash_set<int64_t> read_mail_;             // until it is deleted
   bool polling_ = false, poll_is_due_ = false;
+  uint64_t next_poll_ms_ = 0;
 };
 
 }  // namespace dunlin::inbox

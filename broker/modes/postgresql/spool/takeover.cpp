@@ -21,9 +21,14 @@ bool reports_clients(const rules::running_rule& r) { return r.status && !r.remov
 
 }  // namespace
 
-void takeover::poll() {
+void takeover::poll(const postgresql::due_work& due) {
   if (polling_.exchange(true)) return;
-  std::ranges::any_of(running_(), reports_clients) ? load_lost_connections() : survey();
+  const bool is_outdated = postgresql::due_work::has_changed(due.dead_letters, surveyed_);
+  surveyed_ = due.dead_letters;
+  if (due.lost_connections && std::ranges::any_of(running_(), reports_clients))
+    return load_lost_connections();
+  if (due.abandoned_spools || is_outdated) return survey();
+  polling_ = false;
 }
 
 void takeover::load_lost_connections() {
@@ -80,6 +85,7 @@ void takeover::spool_events(const postgresql::rows& lost) {
 void takeover::survey() {
   spool_.survey([this](absl::StatusOr<database_spool::totals> unsent) {
     std::vector<rules::running_rule> heirs;
+    if (!unsent.ok() || !unsent->empty()) surveyed_.reset();
     if (!unsent.ok()) return adopt({});
     if (!unsent->empty())
       for (rules::running_rule& r : running_())

@@ -7,7 +7,7 @@
 // Nothing is in a node's memory alone, so the node can die at any point, and another one goes on.
 //
 //   takeover t(db, spool, [&] { return rules.all(); });
-//   t.poll();  // after each beat
+//   db.observe_work([&](const due_work& due) { t.poll(due); });
 #pragma once
 
 #include <atomic>
@@ -27,7 +27,7 @@ class takeover {
       : db_(db), spool_(s), running_(std::move(running)) {}
 
   // Returns at once. Does nothing while the former poll is under way.
-  void poll();
+  void poll(const postgresql::due_work& due);
 
  private:
   void load_lost_connections();
@@ -39,6 +39,8 @@ class takeover {
   database_spool& spool_;
   const rule_source running_;
   std::atomic<bool> polling_{false};
+  // Of the dead letters, if the last survey has left nothing to do. Belongs to the poll.
+  postgresql::due_work::version surveyed_;
 };
 
 }  // namespace dunlin::spool

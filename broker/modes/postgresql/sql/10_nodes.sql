@@ -130,11 +130,11 @@ END $$;
 -- The lease -----------------------------------------------------------------------------------------
 -- The lock timeouts keep backends from piling up behind a commit that waits for a standby.
 
-CREATE FUNCTION join_cluster(p uuid, node_name text, lanes int, first_serial bigint)
+CREATE FUNCTION join_cluster(p uuid, node_name text, lanes int, first_serial bigint, lease int)
 RETURNS TABLE(node_id int, cluster_id uuid) LANGUAGE plpgsql SET lock_timeout = '1s' AS $$
 BEGIN
   PERFORM check_settings();
-  INSERT INTO node(process, name, checks_secret) VALUES (p, node_name, true)
+  INSERT INTO node(process, name, checks_secret, lease_ms) VALUES (p, node_name, true, lease)
     ON CONFLICT (process) DO UPDATE SET name = node_name WHERE NOT node.expelled
     RETURNING id INTO node_id;
   IF NOT FOUND THEN RAISE 'this node was expelled' USING ERRCODE = 'DN001'; END IF;
@@ -144,12 +144,16 @@ BEGIN
 END $$;
 
 -- `confirmed` is the value of node.beat that the caller has last seen committed. Unless the
--- node `renews` its lease, the other nodes see it as silent.
-CREATE FUNCTION beat(p uuid, confirmed bigint, routes bigint, own_address text, renews bool)
+-- node `renews` its lease, the other nodes see it as silent. The lease of release 0.4 is 4 s.
+CREATE FUNCTION beat(p uuid, confirmed bigint, routes bigint, own_address text, renews bool,
+                     reports_work bool)
 RETURNS TABLE(id int, name text, address text, beat bigint, routes_seen bigint, expelled bool,
-              routes_version bigint, queued_bytes bigint, server timestamptz)
+              routes_version bigint, queued_bytes bigint, server timestamptz, lease_ms int,
+              due bigint[])
 LANGUAGE plpgsql SET lock_timeout = '1s' AS $$
-DECLARE written bigint; bytes bigint := queued_bytes();
+DECLARE
+  written bigint; bytes bigint := queued_bytes();
+  work bigint[] := CASE WHEN reports_work THEN due_work() END;
 BEGIN
   PERFORM check_settings();
   UPDATE node n
@@ -161,7 +165,7 @@ BEGIN
     RAISE 'the database has lost commits' USING ERRCODE = 'DN002';
   END IF;
   RETURN QUERY SELECT n.id, n.name, n.address, n.beat, n.routes_seen, n.expelled, v.version, bytes,
-      pg_postmaster_start_time()
+      pg_postmaster_start_time(), coalesce(n.lease_ms, 4000), work
     FROM node n, routes_version v ORDER BY n.id;
 END $$;
 
@@ -201,7 +205,7 @@ END $$;
 -- server may not notice that for hours, and they hold their locks meanwhile.
 CREATE FUNCTION inspect_server(n int)
 RETURNS TABLE(synchronous_standby bool, snapshot_transactions bigint, snapshot_seconds bigint,
-              unsafe_settings text[])
+              unsafe_settings text[], replay_lag_seconds bigint, hides_standbys bool)
 LANGUAGE plpgsql SET lock_timeout = '1s' AS $$
 BEGIN
   PERFORM pg_terminate_backend(a.pid) FROM pg_stat_activity a
@@ -216,7 +220,11 @@ BEGIN
       ARRAY(SELECT u.name || ' = ' || u.value
         FROM (VALUES ('fsync', 'off'), ('full_page_writes', 'off'),
                      ('synchronous_commit', 'remote_write')) u(name, value)
-        WHERE current_setting(u.name) = u.value)
+        WHERE current_setting(u.name) = u.value),
+      -- replay_lag is NULL for a standby that has caught up; a backup has no replay_lsn.
+      (SELECT floor(max(coalesce(extract(epoch FROM r.replay_lag), 0)))::bigint
+        FROM pg_stat_replication r WHERE r.replay_lsn IS NOT NULL),
+      NOT pg_has_role('pg_read_all_stats', 'USAGE') AND EXISTS (SELECT FROM pg_stat_replication)
     FROM pg_stat_activity a
     WHERE (a.datname = current_database() OR a.datname IS NULL)
       AND a.backend_type IS DISTINCT FROM 'autovacuum worker';

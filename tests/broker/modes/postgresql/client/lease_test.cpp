@@ -46,6 +46,25 @@ TEST_F(Lease, ASilentNodeIsExpelledAfterFiveSecondsWithTheBeatThatWasSeen) {
   EXPECT_EQ(lease_.to_expel({}), (std::vector<lease::silent_node>{{2, 7}}));
 }
 
+TEST_F(Lease, TheWaitFollowsTheLeaseOfTheSilentNode) {
+  other_.times.lease_ms = 1800;
+  watch(2000);
+  EXPECT_FALSE(would_expel());
+  EXPECT_EQ(lease_.next_expulsion_ms(), now_ms_ + 250);
+  beat_after(250);
+  EXPECT_TRUE(would_expel());
+  EXPECT_FALSE(would_expel({2}));
+  EXPECT_EQ(lease_.next_expulsion_ms(), UINT64_MAX);
+}
+
+TEST_F(Lease, ALongOneAlsoProtectsANodeThatGossipReaches) {
+  other_.times.lease_ms = 20'000;
+  watch(24'500);
+  EXPECT_FALSE(would_expel({2}));
+  watch(500);
+  EXPECT_TRUE(would_expel({2}));
+}
+
 TEST_F(Lease, OneThatGossipReachesGetsFifteenSeconds) {
   watch(14'500);
   EXPECT_FALSE(would_expel({2}));
@@ -83,8 +102,9 @@ TEST_F(Lease, HasEndedBeforeAnybodyMayExpelItsNode) {
   fakes::seeded_random random;
   for (int round = 0; round < 1000; ++round) {
     ++other_.beat;
+    other_.times.lease_ms = 1000 + random.below(20'000);
     beat_after(random.below(3000));
-    const uint64_t ends_ms = now_ms_ + lease_times().lease_ms * 5 / 4;
+    const uint64_t ends_ms = now_ms_ + other_.times.lease_ms * 5 / 4;
     while (!would_expel()) beat_after(random.below(random.one_in(4) ? 10'000 : 600));
     ASSERT_GE(now_ms_, ends_ms) << random.name();
   }

@@ -1,0 +1,21 @@
+// What a node has to load or do, as a heartbeat reports it twice a second (sql/92_heartbeat.sql).
+// It saves an idle node the calls that would find nothing. The defaults stand for an unknown state,
+// in which the node makes all of them.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+
+namespace dunlin::postgresql {
+
+struct due_work {
+  using version = std::optional<int64_t>;
+  static bool has_changed(version now, version loaded) { return !now || now != loaded; }
+
+  version items{}, retained{}, dead_letters{};
+  bool timed_messages = true;  // a delayed one is due within 1 s, or a retained one has expired
+  bool abandoned_spools = true;
+  bool lost_connections = true;
+};
+
+}  // namespace dunlin::postgresql
