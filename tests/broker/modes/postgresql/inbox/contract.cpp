@@ -49,7 +49,7 @@ class real_subject final : public subject {
     constexpr uint64_t hour_ms = 3'600'000;  // a slow machine must not expel anybody
     databases_[node].reset();                // it expels itself
     databases_[node] = std::make_unique<postgresql::database>(postgresql::database::options{
-        .to = server_, .node_name = "n", .times = {.expel_after_ms = hour_ms}});
+        .to = server_, .node_name = "n", .times = {.lease_ms = hour_ms}});
     stores_[node] = make_postgresql_store(*databases_[node]);
     databases_[node]->start();
     if (!databases_[node]->wait_for_lease(std::chrono::seconds(60)))
