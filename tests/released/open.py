@@ -190,8 +190,7 @@ def check_bans(expected):
 
 def main():
     program, folder = sys.argv[1:3]
-    with open(os.path.join(folder, "expected.json")) as f:
-        expected = json.load(f)
+    expected = kit.read_expected(program, folder)
     work = tempfile.mkdtemp(prefix="open-", dir=os.environ.get("WORK", "/tmp"))
     try:
         shutil.copytree(os.path.join(folder, "data"), os.path.join(work, "data"))

@@ -29,7 +29,6 @@ def check(holds, what):
 def within(old, new):
     """Later versions may add fields."""
     if isinstance(old, dict):
-        old = {k: v for k, v in old.items() if (k, v) != ("grants", [])}  # new in 0.5
         return isinstance(new, dict) and all(k in new and within(v, new[k]) for k, v in old.items())
     if isinstance(old, list):
         return isinstance(new, list) and len(old) == len(new) and all(map(within, old, new))
@@ -208,8 +207,7 @@ def check_catalog(e):
 
 def main():
     program, folder = sys.argv[1:3]
-    with open(os.path.join(folder, "expected.json")) as f:
-        e = json.load(f)
+    e = kit.read_expected(program, folder)
     work = tempfile.mkdtemp(prefix="open-", dir=os.environ.get("WORK", "/tmp"))
     try:
         shutil.copytree(os.path.join(folder, "data"), os.path.join(work, "data"))

@@ -91,8 +91,7 @@ def fill_pair(program, folder, expected, end):
 def check_catalog(catalog, check):
     for path, (code, item) in catalog.items():
         now, found = call("GET", path)
-        # Before 0.5, a user has no grants.
-        same = now == code and (code == 404 or item.items() <= ({"grants": []} | found).items())
+        same = now == code and (code == 404 or item.items() <= found.items())
         check(same, f"{path} has changed: HTTP {now}, {found}")
     device = catalog["devices/GID_a@@@1"][1]
     signature = hmac.digest(device["secret"].encode(), b"GID_a@@@1", "sha1")
