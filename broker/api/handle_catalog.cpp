@@ -220,7 +220,8 @@ void add(const catalog_ptr& c, const request& r, const respond& done) {
   parameters q(r);
   const bool keeps_grants = std::is_same_v<T, User> && q.truth("keepGrants").value_or(false);
   if (q.wrong()) return done(error_response(400, *q.wrong()));
-  change_catalog(c, done, [c, what, keeps_grants](const catalog::store& items) {
+  const std::string key = kind<T>::prefix + kind<T>::id(what);
+  change_item(c, key, done, [c, what, keeps_grants](const catalog::store& items) {
     return replace_item<T>(*c, items, what, keeps_grants);
   });
 }
@@ -228,9 +229,10 @@ void add(const catalog_ptr& c, const request& r, const respond& done) {
 template <class T>
 void remove(const catalog_ptr& c, const request& r, const respond& done) {
   const std::string id = r.parameters.at(kind<T>::parameter);
-  change_catalog(c, done, [id](const catalog::store& items) -> catalog_change {
+  const std::string key = kind<T>::prefix + id;
+  change_item(c, key, done, [id, key](const catalog::store& items) -> catalog_change {
     Item item;
-    item.set_key(kind<T>::prefix + id);
+    item.set_key(key);
     const auto found = items.find(item.key());
     if (!found.ok()) return disk_fault(found.status());
     if (!*found) return not_found(id);
@@ -347,8 +349,12 @@ void with_catalog(const catalog_ptr& c, const respond& done,
 }
 
 void change_catalog(const catalog_ptr& c, const respond& done, catalog_editor edit) {
+  change_item(c, {}, done, std::move(edit));
+}
+
+void change_item(const catalog_ptr& c, std::string key, const respond& done, catalog_editor edit) {
   if (!c->items()) return done(no_catalog());
-  c->change(std::move(edit), done);
+  c->change(std::move(key), std::move(edit), done);
 }
 
 void add_catalog(router& r, const catalog_ptr& c) {

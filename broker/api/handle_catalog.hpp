@@ -41,7 +41,7 @@ struct catalog_calls {
   // Runs it on a thread that may wait for the disk.
   std::function<void(std::function<void()>)> on_worker = {};
   // The only way to write: see change_catalog().
-  std::function<void(catalog_editor, respond)> change = {};
+  std::function<void(std::string key, catalog_editor, respond)> change = {};
   // Takes items that another node has committed, and calls back when they are in force.
   std::function<void(const catalog::Page&, catalog::store::done)> learn = {};
 
@@ -74,6 +74,8 @@ void with_catalog(const catalog_ptr& c, const respond& done,
 // call. The response follows the commit, also when there is nothing to change
 // (broker/node/identity/catalog_writer.hpp). Answers 409 where there is no catalog.
 void change_catalog(const catalog_ptr& c, const respond& done, catalog_editor edit);
+// The same for a change of the one item `key`, which can commit together with those of other items.
+void change_item(const catalog_ptr& c, std::string key, const respond& done, catalog_editor edit);
 // 503 with Retry-After.
 response try_again(std::string_view why);
 response disk_fault(const absl::Status& s);

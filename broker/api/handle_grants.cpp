@@ -63,17 +63,17 @@ std::optional<response> find_grantee(const catalog_calls& c, const catalog::stor
 // `edit` changes the grants in place. The item is written if they differ afterwards.
 void change_grants(const catalog_ptr& c, const request& r, const respond& done,
                    std::function<response(catalog::User&)> edit) {
-  change_catalog(c, done,
-                 [c, name = r.parameters.at("name"),
-                  edit = std::move(edit)](const catalog::store& items) -> catalog_change {
-                   catalog::Item item;
-                   if (const auto refusal = find_grantee(*c, items, name, item)) return *refusal;
-                   const std::string before = item.SerializeAsString();
-                   const response answer = edit(*item.mutable_user());
-                   if (item.SerializeAsString() == before) return answer;
-                   item.set_credential_stamp(catalog::credential_version(item));
-                   return {answer, {std::move(item)}};
-                 });
+  change_item(c, "user/" + r.parameters.at("name"), done,
+              [c, name = r.parameters.at("name"),
+               edit = std::move(edit)](const catalog::store& items) -> catalog_change {
+                catalog::Item item;
+                if (const auto refusal = find_grantee(*c, items, name, item)) return *refusal;
+                const std::string before = item.SerializeAsString();
+                const response answer = edit(*item.mutable_user());
+                if (item.SerializeAsString() == before) return answer;
+                item.set_credential_stamp(catalog::credential_version(item));
+                return {answer, {std::move(item)}};
+              });
 }
 
 void add_grant(const catalog_ptr& c, const request& r, const respond& done) {

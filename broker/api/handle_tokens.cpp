@@ -96,7 +96,8 @@ void revoke(const token_call& c, const respond& done) {
   const auto t = access::read_token(c.given.token(), c.secret);
   if (!t)
     return done(error_response(400, "the token is malformed, or was signed with another key"));
-  change_catalog(c.node, done, [c, t = *t](const catalog::store&) { return revocation_of(c, t); });
+  change_item(c.node, revocations::key_of(*t), done,
+              [c, t = *t](const catalog::store&) { return revocation_of(c, t); });
 }
 
 handler with_key(const catalog_ptr& node, void (*then)(const token_call&, const respond&)) {

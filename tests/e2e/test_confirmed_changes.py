@@ -223,6 +223,22 @@ def test_no_route_succeeds_without_the_database(database, make_node, tmp_path):
     check_that_all_survive_a_crash(node.start(), all_changes, wipe=True)
 
 
+def test_an_abandoned_request_does_not_undo_a_later_one(database, make_node):
+    with contextlib.closing(database.link()) as link:
+        node = make_node(copy.deepcopy(CONFIG) | link.config())
+        node.api.key = ADMIN
+        link.cut()
+        for _ in range(20):
+            with pytest.raises(TimeoutError):
+                node.api.call("POST", "/api/v1/users", {"name": "carl"}, 0.02)
+        call(node, "GET", "/users")  # the node has read the requests before this one
+        link.heal()
+        confirmed = call(node, "POST", "/users", {"name": "carl"})
+        wait_until(lambda: len(call(node, "GET", "/audit")["changes"]) == 21, 30, "all responses")
+        assert call(node, "GET", "/users/carl") == confirmed
+        node.stop()
+
+
 def test_users_of_a_mosquitto_file_reach_the_database(database, make_node):
     node = make_node(copy.deepcopy(CONFIG) | database.config())
     node.api.key = ADMIN

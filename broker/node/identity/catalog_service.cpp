@@ -165,8 +165,8 @@ std::shared_ptr<api::catalog_calls> catalog_service::calls() {
     return decide_access(q, *node_.shared_settings(), opened_.load());
   };
   c->on_worker = [this](std::function<void()> f) { on_worker(std::move(f)); };
-  c->change = [this](api::catalog_editor edit, api::respond done) {
-    writer_.change(std::move(edit), std::move(done));
+  c->change = [this](std::string key, api::catalog_editor edit, api::respond done) {
+    writer_.change(std::move(key), std::move(edit), std::move(done));
   };
   c->learn = [this](const catalog::Page& page, catalog::store::done done) {
     learn(page, [this, done = std::move(done)](const absl::Status& s) {

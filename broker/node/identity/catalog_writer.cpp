@@ -9,18 +9,56 @@
 namespace dunlin {
 
 struct catalog_writer::request {
+  std::string key;
   api::catalog_editor edit;
   api::respond done;
+  clock::time_point deadline;
   int attempts = 0;
 };
 
-void catalog_writer::change(api::catalog_editor edit, api::respond done) {
-  attempt(std::make_shared<request>(request{std::move(edit), std::move(done)}));
+void catalog_writer::change(std::string key, api::catalog_editor edit, api::respond done) {
+  std::unique_lock lock(mutex_);
+  if (waiting_.size() + running_.size() >= changes_max) {
+    lock.unlock();
+    return done(api::try_again("too many changes are waiting for the disk or the database"));
+  }
+  waiting_.push_back(std::make_shared<request>(
+      request{std::move(key), std::move(edit), std::move(done), node_.now() + wait_max}));
+  lock.unlock();
+  start_waiting();
+}
+
+void catalog_writer::start_waiting() {
+  std::vector<request_ptr> ready;
+  {
+    const std::lock_guard lock(mutex_);
+    while (!waiting_.empty() && !running_.contains("")) {
+      const std::string& key = waiting_.front()->key;
+      if (key.empty() ? !running_.empty() : running_.contains(key)) break;
+      running_.insert(key);
+      ready.push_back(std::move(waiting_.front()));
+      waiting_.pop_front();
+    }
+  }
+  for (const request_ptr& r : ready) attempt(r);
+}
+
+void catalog_writer::finish(const request& r) {
+  {
+    const std::lock_guard lock(mutex_);
+    running_.erase(r.key);
+  }
+  start_waiting();
+}
+
+void catalog_writer::refuse(const request& r, const api::response& why) {
+  r.done(why);
+  finish(r);
 }
 
 void catalog_writer::attempt(const request_ptr& r) {
   if (++r->attempts > attempts_max)
-    return r->done(api::try_again("other requests keep changing the same item"));
+    return refuse(*r, api::try_again("other requests keep changing the same item"));
   const auto on_worker = [this, r](int64_t version) {
     node_.on_worker([this, r, version] { edit(r, version); });
   };
@@ -28,13 +66,18 @@ void catalog_writer::attempt(const request_ptr& r) {
 }
 
 void catalog_writer::edit(const request_ptr& r, int64_t database_version) {
+  if (node_.now() > r->deadline)
+    return refuse(*r,
+                  api::try_again(
+                      "the change waited too long for the disk or the database, and was not made"));
   const catalog::store& items = *items_;
   const uint64_t seen = items.version();
   api::catalog_change c = r->edit(items);
   const auto committed = [this, r, answer = std::move(c.answer)](const absl::Status& s) {
     if (absl::IsAborted(s)) return attempt(r);
-    if (!s.ok()) return r->done(api::disk_fault(s));
+    if (!s.ok()) return refuse(*r, api::disk_fault(s));
     node_.when_in_force([r, answer] { r->done(answer); });
+    finish(*r);
   };
   commit(std::move(c), seen, database_version, committed);
 }

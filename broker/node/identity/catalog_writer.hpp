@@ -5,14 +5,22 @@
 // and writes it back is atomic. With PostgreSQL this holds across nodes: the cache is brought up to
 // date before the editor runs, and gets the items only after the database has committed them.
 //
+// Changes of one item run in the order of their arrival, and none runs after wait_max. Otherwise a
+// request that its caller has given up could overwrite the confirmed repetition, from this node or
+// from another.
+//
 // The response follows the commit, also when the editor has found nothing to change. Thread-safe.
 #pragma once
 
 #include <atomic>
+#include <chrono>
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <memory>
+#include <mutex>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -32,13 +40,19 @@ struct catalog_database {
 
 class catalog_writer {
  public:
-  static constexpr int attempts_max = 256;  // of one change; then the API answers 503
+  using clock = std::chrono::steady_clock;
+
+  // Beyond each of these limits, the API answers 503.
+  static constexpr int attempts_max = 256;             // of one change
+  static constexpr size_t changes_max = 10'000;        // that wait or run
+  static constexpr std::chrono::seconds wait_max{30};  // below the timeout of the commands
 
   struct node_side {
     std::function<void(std::function<void()>)> on_worker;
     std::function<void(const std::vector<std::string>&)> send_to_peers;
     // Calls back when this node and its peers apply all changes so far.
     std::function<void(std::function<void()>)> when_in_force;
+    std::function<clock::time_point()> now = [] { return clock::now(); };
   };
 
   // `database` is empty unless store.sessions is postgresql.
@@ -46,12 +60,16 @@ class catalog_writer {
                  const std::optional<catalog_database>& database, node_side n)
       : items_(items), database_(database), node_(std::move(n)) {}
 
-  // The catalog must be open.
-  void change(api::catalog_editor edit, api::respond done);
+  // The catalog must be open. `key` is that of the only item that `edit` changes. If it is empty,
+  // the change runs alone.
+  void change(std::string key, api::catalog_editor edit, api::respond done);
 
  private:
   struct request;
   using request_ptr = std::shared_ptr<request>;
+  void start_waiting();
+  void finish(const request& r);
+  void refuse(const request& r, const api::response& why);
   void attempt(const request_ptr& r);
   void edit(const request_ptr& r, int64_t database_version);
   void commit(api::catalog_change c, uint64_t seen, int64_t database_version,
@@ -60,6 +78,9 @@ class catalog_writer {
   const std::atomic<catalog::store*>& items_;
   const std::optional<catalog_database>& database_;
   const node_side node_;
+  std::mutex mutex_;  // of these two
+  std::deque<request_ptr> waiting_;
+  std::set<std::string> running_;  // their keys
 };
 
 }  // namespace dunlin

@@ -8,6 +8,7 @@ dunlin_test(
     srcs = glob(["*_test.cpp"]),
     deps = [
         "//base",
+        "//broker/access/catalog",
         "//broker/node",
         "//tests/rules:temp_dir",
         "//third_party:caf",
