@@ -189,7 +189,7 @@ def test_a_waiting_will_goes_with_its_credential(make_node, store, tmp_path):
     back.expect_nothing()
 
 
-@pytest.mark.parametrize("how", ["role", "replaced", "removed", "offline"])
+@pytest.mark.parametrize("how", ["role", "no_role", "replaced", "removed", "offline"])
 def test_a_group_gets_the_messages_of_a_member_that_loses_its_permission(make_node, store, how):
     worker = {"name": "worker", "topics": [{"filter": "jobs"}]}
     roles = CONFIG["access"]["roles"]
@@ -205,6 +205,8 @@ def test_a_group_gets_the_messages_of_a_member_that_loses_its_permission(make_no
     assert two.subscribe("$share/g/jobs", 1) == 1
     if how == "role":
         change(node, "access", roles=[*roles, worker | {"topics": READ_ONLY}])
+    elif how == "no_role":
+        change(node, "access", roles=roles)
     elif how == "replaced":
         call(node, "POST", "/users", {"name": "one", "secret": "pw"})
     elif how == "removed":

@@ -38,10 +38,12 @@ catalog::verdict withdrawn(std::string why) {
   return {mqtt::reason::not_authorized, std::move(why)};
 }
 
-catalog::verdict removed_user() {
+catalog::verdict without_permissions(std::string why) {
   static const auto nothing = std::make_shared<const access::role>(access::role_lines{});
-  return {.code = mqtt::reason::not_authorized, .why = "its user was removed", .role = nothing};
+  return {.code = mqtt::reason::not_authorized, .why = std::move(why), .role = nothing};
 }
+
+catalog::verdict removed_user() { return without_permissions("its user was removed"); }
 
 class login_checker {
  public:
@@ -102,7 +104,7 @@ class login_checker {
 
   catalog::verdict role_named(std::string_view name) const {
     const access::role_ptr role = s_.roles->find(name);
-    if (!role && s_.roles->enforced()) return withdrawn("its role no longer exists");
+    if (!role && s_.roles->enforced()) return without_permissions("its role no longer exists");
     return {.role = role};
   }
   catalog::verdict configured_role() const {
@@ -177,7 +179,10 @@ class login_checker {
   catalog::verdict catalog_item() const {
     if (!held_) return is_unchanged() ? catalog::verdict() : read_catalog();
     if (held_->is_outdated) return read_catalog();
-    return held_->entry ? catalog::let_in(*held_->entry, as_login()) : product_role();
+    if (!held_->entry) return product_role();
+    catalog::verdict v = catalog::let_in(*held_->entry, as_login());
+    if (v.code == mqtt::reason::not_authorized) return without_permissions(v.why);
+    return v;
   }
 
   // The catalog had no user of the certificate's name, and may have one now. A login without roles

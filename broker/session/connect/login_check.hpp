@@ -33,8 +33,8 @@ struct held_login {
   bool is_outdated = false;  // the catalog has changed for its user or its client ID
 };
 
-// A refusal has a role if the user was replaced or removed: what the name may still do. Makes one
-// or two point lookups in the catalog if that may have changed for this login.
+// A refusal has a role if the user was replaced, or it or its role was removed: what the name may
+// still do. Makes one or two point lookups in the catalog if that may have changed for this login.
 catalog::verdict check_login(const node_context& n, std::string_view client_id,
                              const catalog::LoginRecord& r, const held_login* held);
 // Whether check_login() of a will may read the catalog.
