@@ -76,22 +76,30 @@ export async function user(page, name) {
   const rights = el('section'), said = el('p', {role: 'status'});
   const change = async (topics, done) => {
     const now = await get(path`/api/v1/users/${name}`);
-    await call('POST', '/api/v1/users', {...now, topics: topics(now.topics ?? [], now)});
+    await call('POST', '/api/v1/users?keepGrants=true', {...now, topics: topics(now.topics ?? [], now)});
     fill(said, done);
     page.refresh();
   };
   const same = (a, b) => a.filter === b.filter && a.allow === b.allow && a.deny === b.deny;
   const verb = (t) => t.deny ? 'Remove denial' : 'Revoke';
-  const take_away = (t) => async () => {
+  const remove_topic = (t) => change((all, {signMode}) => {
+    const left = all.filter((other) => !same(other, t));
+    return left.length || signMode ? left : [nothing];  // a custom identity has no role
+  }, t.deny ? `${t.filter} is not denied to ${name} any more.` : `${name} may not ${what_of(t)} to ${t.filter} any more.`);
+  const remove_grant = async (t) => {
+    await call_if_exists('DELETE', path`/api/v1/users/${name}/grants?filter=${t.filter}&deny=${t.deny ? 'true' : 'false'}`);
+    fill(said, `The grant for ${t.filter} is removed.`);
+    page.refresh();
+  };
+  const take_away = (t, how) => async () => {
     const question = t.deny ? `Remove the denial of ${t.filter}? The other permissions of ${name} then apply there.`
       : `Revoke "${what_of(t)}" to ${t.filter} from ${name}?`;
     if (!await sure(question, verb(t))) return;
-    await change((all, {signMode}) => {
-      const left = all.filter((other) => !same(other, t));
-      return left.length || signMode ? left : [nothing];  // a custom identity has no role
-    }, t.deny ? `${t.filter} is not denied to ${name} any more.` : `${name} may not ${what_of(t)} to ${t.filter} any more.`)
-      .catch((e) => fill(said, text(`${e.message}. ${e.hint ?? ''}`)));
+    await how(t).catch((e) => fill(said, text(`${e.message}. ${e.hint ?? ''}`)));
   };
+  const acl = (title, all, how, stays = () => false) => all.length > 0 && [el('h2', title),
+    table('', ['Action', 'Topic filter', ''], all.map((t) => [what_of(t), text(t.filter),
+      !stays(t) && button(verb(t), take_away(t, how), '', `${verb(t)}: ${what_of(t)} to ${t.filter}`)]))];
   const remove = async () => {
     if (!await sure(`Remove the user ${name}? Its clients cannot log in any more.`, 'Remove')) return;
     await call('DELETE', path`/api/v1/users/${name}`);
@@ -105,8 +113,7 @@ export async function user(page, name) {
     remove_button.hidden = !u;
     if (!u) return fill(rights, el('p.hint', 'There is no such user.'));
     fill(rights, facts([['Role', own.length || u.signMode ? '' : text(u.role || 'default')], ['Created', time(u.createdMs)],
-      ['Changed', time(u.changedMs)]]), own.length > 0 && [el('h2', 'Permissions'),
-      table('', ['Action', 'Topic filter', ''], own.map((t) => [what_of(t), text(t.filter),
-        !same(t, {...nothing, allow: t.allow}) && button(verb(t), take_away(t), '', `${verb(t)}: ${what_of(t)} to ${t.filter}`)]))]);
+      ['Changed', time(u.changedMs)]]), acl('Permissions', own, remove_topic, (t) => same(t, {...nothing, allow: t.allow})),
+      acl('Grants', u.grants ?? [], remove_grant));
   });
 }

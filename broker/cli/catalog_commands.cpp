@@ -163,11 +163,21 @@ struct user_arguments {
   bool password_from_stdin = false;
 };
 
+void warn_if_configured_user(const node_command& c, const std::string& name) {
+  const auto reply =
+      ask(c, "GET", "/api/v1/access?action=connect&userName=" + api::percent_encode(name));
+  api::AccessDecision d;
+  if (reply && reply->status == 200 && understood(reply, d) && d.source() == "configuration")
+    std::cerr << "warning: this has no effect while access.users has a user \"" << printable(name)
+              << "\". Hint: change or remove it in the configuration, and reload\n";
+}
+
 // A user who is there already keeps its grants, and its other rights unless `role` names others.
 int add_user(const node_command& c, const std::string& path, const user_arguments& a) {
   std::string password;
   if (a.password_from_stdin) {
     std::getline(std::cin, password);
+    if (password.starts_with("\xEF\xBB\xBF")) password.erase(0, 3);  // a byte order mark
     if (password.ends_with('\r')) password.pop_back();
     if (password.empty() || !utf8_valid(password)) {
       std::cerr << "the first line of standard input must be the password, in UTF-8\n";
@@ -185,11 +195,11 @@ int add_user(const node_command& c, const std::string& path, const user_argument
   }
   u.set_name(a.name);
   u.set_secret(password);
-  if (!a.password_from_stdin) return add(c, path + "?keepGrants=true", u);
   catalog::User told;
   if (!understood(ask(c, "POST", path + "?keepGrants=true", api::to_request_json(u)), told, 201))
     return failed;
-  told.clear_secret();
+  warn_if_configured_user(c, a.name);
+  if (a.password_from_stdin) told.clear_secret();
   if (c.json)
     std::cout << api::to_json(told);
   else

@@ -127,7 +127,7 @@ class user_file_reader {
         for (const size_t line : above)
           warn(line, "skipped: it is above the header on line " + std::to_string(header->line) +
                          ". Hint: if it is a user, move the header to the top");
-        file.has_grants = std::ranges::count(columns, user_column::grants) > 0;
+        line_has_grants_ = std::ranges::count(columns, user_column::grants) > 0;
         if (!check_header(*header, columns)) return;
         file.has_any_client_id = std::ranges::count(columns, user_column::any_id) > 0;
         for (auto record = reader.next(); record && !is_full_; record = reader.next())
@@ -183,7 +183,8 @@ class user_file_reader {
 
   static std::string unknown_column(const std::string& title) {
     return "unknown column \"" + printable(title) +
-           "\". Hint: the columns are name, password, hash, role, topics and any_client_id; "
+           "\". Hint: the columns are name, password, hash, role, topics, grants and "
+           "any_client_id; "
            "--ignore-column skips another one";
   }
 
@@ -255,6 +256,7 @@ class user_file_reader {
     if (api::from_json(line, object)) return "not a JSON object. Hint: each line has one user";
     user_cells cells;
     std::array<std::string, user_column::ignored> keys;
+    line_has_grants_ = false;
     for (const auto& [key, value] : object.fields()) {
       const auto column = column_of(key);
       if (column > user_column::ignored) return unknown_column(key);
@@ -264,7 +266,7 @@ class user_file_reader {
                printable(std::max(key, other)) +
                "\" mean the same. Hint: --ignore-column skips one of them";
       if (value.has_null_value()) continue;
-      file.has_grants |= column == user_column::grants;
+      line_has_grants_ |= column == user_column::grants;
       file.has_any_client_id |= column == user_column::any_id;
       if (value.has_number_value()) return '"' + printable(key) + "\" must not be a number";
       if (column <= user_column::role && !value.has_string_value())
@@ -348,11 +350,12 @@ class user_file_reader {
     catalog::Users one;
     one.add_users()->Swap(&u);
     file.users.push_back(one.SerializeAsString());
+    if (line_has_grants_) file.users[file.users_with_grants++].swap(file.users.back());
     return {};
   }
 
   const user_file_options& o_;
-  bool is_full_ = false;
+  bool is_full_ = false, line_has_grants_ = false;
 };
 
 // An import keeps what a file leaves out, so an export names the default role.
@@ -405,13 +408,14 @@ std::string to_csv_line(const catalog::User& u, bool with_grants) {
   return line + (u.any_client_id() ? "true," : ",") + (escaped ? "true" : "") + grants + "\r\n";
 }
 
-std::string to_json_line(catalog::User u) {
+std::string to_json_line(catalog::User u, bool with_grants) {
   u.clear_created_ms();
   u.clear_changed_ms();
   u.set_role(exported_role(u));
   std::string line = api::to_request_json(u);
   if (!u.topics().empty() && !u.any_client_id())
     line.insert(line.rfind('}'), R"(,"anyClientId":false)");
+  if (with_grants && u.grants().empty()) line.insert(line.rfind('}'), R"(,"grants":[])");
   return line;
 }
 

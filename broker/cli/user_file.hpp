@@ -31,7 +31,7 @@ struct user_file {
   // would take ten times the memory of its text.
   std::deque<std::string> users = {};
   bool has_any_client_id = false;        // the file has this column or field
-  bool has_grants = false;               // the same
+  size_t users_with_grants = 0;          // the first so many have that column or field
   bool needs_default_role = false;       // which does not exist, unless the users without a role do
   std::vector<std::string> errors = {};  // "LINE: WHAT"; never with a password or hash
   size_t error_count = 0;
@@ -46,6 +46,6 @@ user_file read_user_file(std::string bytes, const user_file_options& o);
 // The column `grants` is last, and only there if some user has grants.
 std::string user_csv_header(bool with_grants);
 std::string to_csv_line(const catalog::User& u, bool with_grants);
-std::string to_json_line(catalog::User u);
+std::string to_json_line(catalog::User u, bool with_grants = false);
 
 }  // namespace dunlin::commands

@@ -30,12 +30,13 @@ std::optional<catalog::ImportResult> send_user_batches(const node_command& c, co
   auto told = clock::now();
   for (size_t sent = 0; sent < users.size();) {
     catalog::UserBatch batch;
+    batch.set_replace_grants(sent < f.users_with_grants);
+    const size_t limit = batch.replace_grants() ? f.users_with_grants : users.size();
     size_t end = sent;
-    while (end < users.size() && batch.packed().size() < batch_bytes && end - sent < batch_users)
+    while (end < limit && batch.packed().size() < batch_bytes && end - sent < batch_users)
       batch.mutable_packed()->append(users[end++]);
     batch.set_keep_any_client_id(!f.has_any_client_id);
     batch.set_dry_run(dry_run);
-    batch.set_replace_grants(f.has_grants);
     catalog::ImportResult result;
     if (!understood(ask(c, "POST", "/api/v1/import/users", api::to_request_json(batch)), result)) {
       if (!dry_run)
@@ -106,12 +107,12 @@ int export_user_file(const node_command& c, const user_file_arguments& a,
     if (!understood(ask(c, "GET", "/api/v1/export/users?from=" + api::percent_encode(next)), page))
       return failed;
     for (catalog::User& u : *page.mutable_users()) {
-      if (as_csv && !with_grants && u.grants_size() > 0) return export_user_file(c, a, true);
+      if (!with_grants && u.grants_size() > 0) return export_user_file(c, a, true);
       if (a.without_secrets) {
         u.clear_secret();
         u.clear_hash();
       }
-      text += as_csv ? to_csv_line(u, with_grants) : to_json_line(u);
+      text += as_csv ? to_csv_line(u, with_grants) : to_json_line(u, with_grants);
     }
     done.set_count(done.count() + page.users_size());
     next = page.next();

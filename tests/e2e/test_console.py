@@ -218,6 +218,15 @@ def test_a_custom_identity_gets_no_denial_with_its_last_right(node, page):
     assert "filter" not in node.api.get("/api/v1/users/meter")[1]
 
 
+def test_a_grant_is_shown_and_revoked(node, page):
+    user = {"name": "member", "grants": [{"filter": "rooms/+/#"}]}
+    assert node.api.call("POST", "/api/v1/users", user)[0] == 201
+    for name in ("Access", "member", "Revoke: publish and subscribe to rooms/+/#", "Revoke"):
+        page.click(name)
+    page.see("The grant for rooms/+/# is removed")
+    assert "filter" not in node.api.get("/api/v1/users/member")[1]
+
+
 def test_a_denial_is_lifted(node, page):
     rights = [{"filter": "home/#"}, {"filter": "home/safe", "deny": "all"}]
     user = {"name": "guest", "secret": "pw", "anyClientId": True, "topics": rights}

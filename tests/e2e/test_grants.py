@@ -190,3 +190,46 @@ def test_a_chosen_password_and_an_import_keep_the_grants(node):
         run(node, "users", "grant", "carl", "rooms/8")
         run(node, "users", "import", exported)
         assert filters_of(node, "carl") == {"rooms/7"}
+
+
+def test_grants_that_would_mislead_are_refused(nodes):
+    for *grants, why in (
+        ({"filter": "a", "allow": "publish"}, {"filter": "a", "allow": "subscribe"}, "two grants"),
+        ({"filter": "$share/g/a", "deny": "all"}, "only allow subscribing"),
+        ({"filter": "$share/g/a", "allow": "publish"}, "only allow subscribing"),
+        ({"filter": "a" * 1025}, "1024 bytes"),
+    ):
+        carl = {"name": "carl", "secret": "pw", "grants": grants}
+        for path, body in (("/users", carl), ("/import/users", {"users": [carl]})):
+            status, answer = with_key(nodes[0], ADMIN, "POST", path, body)
+            assert status == 400 and why in answer["error"]
+    grants = [{"filter": "a"}, {"filter": "a", "deny": "publish"}, {"filter": "$share/g/a"}]
+    call(nodes[0], "POST", "/users", {"name": "carl", "grants": grants})
+
+
+def test_a_json_line_changes_only_the_grants_of_its_own_user(nodes):
+    node, names = nodes[0], ("keeps", "loses", "gains")
+    for name in names:
+        call(node, "POST", "/users", {"name": name, "grants": [{"filter": "old", "deny": "all"}]})
+    file = node.folder / "users.jsonl"
+    file.write_text(
+        '{"name": "loses", "password": "pw", "grants": []}\n'
+        '{"name": "keeps", "password": "pw"}\n'
+        '{"name": "gains", "password": "pw", "grants": [{"filter": "new"}]}\n'
+    )
+    run(node, "users", "import", file)
+    assert [filters_of(node, name) for name in names] == [{"old"}, set(), {"new"}]
+    run(node, "users", "export", file)
+    run(node, "users", "grant", "loses", "later")
+    run(node, "users", "import", file)
+    assert filters_of(node, "loses") == set()
+
+
+def test_a_password_file_may_have_a_byte_order_mark(node):
+    assert dunlin(node, "users", "add", "carl", "--password-stdin", given="\ufeffpw\r\n")[0] == 0
+    assert connack(node, "carl", user="carl", password="pw") == 0
+
+
+def test_a_new_password_for_a_configured_user_gets_a_warning(node):
+    code, _, warning = dunlin(node, "users", "add", "ann")
+    assert code == 0 and 'no effect while access.users has a user "ann"' in warning

@@ -2,6 +2,7 @@
 
 #include <atomic>
 #include <mutex>
+#include <set>
 #include <utility>
 
 #include "base/crypto.hpp"
@@ -72,6 +73,22 @@ std::string fault_of_acl(const Rights& all) {
       return "a deny rule cannot contain a placeholder, because it would not apply to all clients";
   }
   return {};
+}
+
+std::string fault_of_grants(const Rights& all) {
+  // A user with grants_max such grants still fits into a request of `dunlin catalog load`.
+  constexpr size_t filter_bytes_max = 1024;
+  std::set<std::pair<std::string_view, bool>> seen;
+  for (const Right& g : all) {
+    if (g.filter().size() > filter_bytes_max)
+      return "the filter of a grant has at most " + std::to_string(filter_bytes_max) + " bytes";
+    // Revoking one of the two would leave the other in force.
+    if (!seen.emplace(g.filter(), g.deny().empty()).second)
+      return "two grants have the filter \"" + g.filter() + "\": use one, with the action all";
+    if (mqtt::parse_shared(g.filter()) && (!g.deny().empty() || g.allow() == "publish"))
+      return "a grant with $share/GROUP/ can only allow subscribing: remove that prefix";
+  }
+  return fault_of_acl(all);
 }
 
 struct stored_user {
@@ -295,7 +312,7 @@ std::string fault_of_rights(const User& u) {
   if (u.grants_size() > grants_max)
     return "a user has at most " + std::to_string(grants_max) + " grants";
   const std::string fault = fault_of_acl(u.topics());
-  return fault.empty() ? fault_of_acl(u.grants()) : fault;
+  return fault.empty() ? fault_of_grants(u.grants()) : fault;
 }
 
 std::string fault_of(const User& u) {
