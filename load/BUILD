@@ -9,9 +9,13 @@ dunlin_library(
     deps = [
         "//base",
         "//broker/api",
+        "//broker/api/http",
+        "//broker/config",
         "//broker/mqtt",
         "//proto:api",
         "//proto:envelope",
+        "//rules:common",  # compiles Boost.JSON
+        "//third_party:boost_json",
         "//third_party:cli11",
         "//third_party:openssl",
         "//third_party:protobuf",

@@ -24,4 +24,18 @@ inline std::vector<double> moments(bool independent, uint32_t publishers) {
   return at;
 }
 
+// For a fleet, whose round may be longer than the run: random and in no order, but with 16 moments
+// in each span of 16, so that any part of a round has the stated rate.
+inline std::vector<double> device_moments(uint32_t devices, uint32_t seed) {
+  constexpr uint32_t span = 16;
+  std::vector<double> at(devices);
+  std::mt19937_64 random(seed);
+  for (uint32_t i = 0; i < devices; ++i) {
+    const uint32_t first = i - i % span;
+    at[i] = first + double(random() >> 11) * 0x1p-53 * std::min(span, devices - first);
+  }
+  std::shuffle(at.begin(), at.end(), random);
+  return at;
+}
+
 }  // namespace dunlin::load

@@ -9,9 +9,9 @@
 namespace dunlin::load {
 
 channel::channel(const endpoint& to, const tls_context* context, int fd,
-                 websocket_client::random_source& random)
+                 websocket_client::random_source& random, const tls_certificate* own)
     : fd_(fd) {
-  if (to.tls) tls_ = std::make_unique<tls_stream>(*context, fd, to.host);
+  if (to.tls) tls_ = std::make_unique<tls_stream>(*context, fd, to.host, own);
   if (!to.websocket) return;
   websocket_ = std::make_unique<websocket_client>(random);
   pending_ = websocket_->request(to.authority, to.path);

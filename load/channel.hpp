@@ -18,7 +18,7 @@ class channel {
  public:
   // `context` may be null when `to` is without TLS. The socket is connected, or about to be.
   channel(const endpoint& to, const tls_context* context, int fd,
-          websocket_client::random_source& random);
+          websocket_client::random_source& random, const tls_certificate* own = nullptr);
 
   // Goes on with the handshakes as far as the socket lets it.
   step open();
@@ -29,6 +29,7 @@ class channel {
   // with those.
   long write(const char* from, size_t size);
   bool unsent() const { return head_ < pending_.size(); }
+  std::string negotiated() const { return tls_ ? tls_->negotiated() : ""; }
   const std::string& why() const { return why_; }
 
  private:

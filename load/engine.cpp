@@ -1,13 +1,13 @@
 #include "load/engine.hpp"
 
 #include <time.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <cstdio>
 
 #include "load/arrivals.hpp"
 #include "load/clock.hpp"
+#include "load/metrics.hpp"
 #include "load/usage.hpp"
 
 namespace dunlin::load {
@@ -32,11 +32,9 @@ void sleep_until(uint64_t at) {
 void request_stop() { stop.store(true, std::memory_order_relaxed); }
 bool stop_requested() { return stop.load(std::memory_order_relaxed); }
 
-engine::engine(const options& o, uint32_t publishers, uint64_t receivers_each)
-    : options_(o), progress_(o.quiet) {
-  state_.run_id = uint32_t(now_ns() ^ uint64_t(getpid()) << 16);
-  state_.publishers = publishers;
-  state_.moments = moments(o.independent, publishers);
+engine::engine(const options& o, team& t, uint32_t publishers, uint64_t receivers_each)
+    : options_(o), team_(t), moments_(moments(o.independent, publishers)), progress_(o.quiet) {
+  state_.run_id = t.first_run_id() + o.worker;
   state_.first_path.resize(publishers);
   state_.receivers_each = receivers_each;
   char unique[32];
@@ -53,9 +51,19 @@ void engine::add(std::unique_ptr<client> c) {
   if (c->id.empty()) c->id = prefix_ + std::to_string(c->index);
   if (c->sub) filters_ += c->sub->filters;
   c->turn = c->index;
-  c->home = c->target = target_at(options_, c->sub && !c->pub, c->turn);
+  c->home = c->target = target_at(options_, c->at_subscriber_target(), c->turn);
   if (c->pub) state_.first_path.at(c->pub->id) = c->home * uint32_t(options_.targets.size());
+  if (c->pub && c->is == role::plain)
+    c->pub->pace = {moments_[c->pub->id], uint32_t(moments_.size()), options_.rate};
   workers_[c->index % workers_.size()]->add(std::move(c));
+}
+
+std::string engine::serve_metrics() {
+  if (options_.metrics.empty()) return {};
+  const std::string wrong =
+      metrics_.start(options_.metrics, "GET", "/metrics",
+                     [this](const std::string&) { return render_metrics(*this); });
+  return wrong.empty() ? wrong : "--metrics " + wrong;
 }
 
 bool engine::connect() {
@@ -81,11 +89,14 @@ bool engine::subscribe() {
 }
 
 interval engine::publish(double warmup, double seconds) {
+  if (!team_.meet()) return {};
+  const uint64_t released = team_.met_at();
   schedule& t = state_.times;
   t.begin = now_ns() + 20'000'000;
   t.measure = t.begin + to_ns(warmup);
   t.end = seconds > 0 ? t.measure + to_ns(seconds) : UINT64_MAX;
   state_.now.store(phase::publish, std::memory_order_release);
+  if (options_.workers > 1 && team_.meet()) start_skew_ = team_.met_at() - released;
   if (seconds <= 0) return {};
   last_change_ = t.begin;
   interval measured;

@@ -2,7 +2,7 @@
 // subscriptions, traffic, drain.
 //
 // Used by the scenarios, in this order (retained publishes before it subscribes):
-//   engine e(options, publishers, receivers_each);
+//   engine e(options, team, publishers, receivers_each);
 //   e.add(client)...;  e.connect() && e.subscribe();  e.publish(warmup, seconds);  e.drain();
 //   e.close();
 // Every wait is bounded and ends early on an interrupt (request_stop, safe in a signal handler).
@@ -14,9 +14,11 @@
 #include <thread>
 #include <vector>
 
+#include "load/http_listener.hpp"
 #include "load/options.hpp"
 #include "load/progress.hpp"
 #include "load/run_state.hpp"
+#include "load/team.hpp"
 #include "load/worker.hpp"
 
 namespace dunlin::load {
@@ -42,13 +44,15 @@ enum class drain_end { complete, silent, cut_off };
 
 class engine {
  public:
-  engine(const options& o, uint32_t publishers, uint64_t receivers_each);
+  engine(const options& o, team& t, uint32_t publishers, uint64_t receivers_each);
   ~engine();
 
   void add(std::unique_ptr<client> c);
+  std::string serve_metrics();  // after the last add(); returns what is wrong
   // True when all clients are connected / all filters are granted.
   bool connect();
   bool subscribe();
+  // All workers of the team begin together. Nothing is sent if one of them has failed.
   interval publish(double warmup, double seconds);
   drain_end drain();
   // For retained messages: until so many are sent and acknowledged, and later until so many have
@@ -67,7 +71,11 @@ class engine {
   uint64_t highest(std::atomic<uint64_t> worker_counters::*counter) const;
   size_t clients() const { return clients_; }
   uint64_t resident_max() const { return resident_max_; }
-  uint32_t run_id() const { return state_.run_id; }
+  run_state& state() { return state_; }
+  const run_state& state() const { return state_; }
+  team& peers() { return team_; }
+  // At worker 0: an upper bound on how far apart the workers began to publish.
+  double start_skew_seconds() const { return double(start_skew_) / 1e9; }
   const std::string& client_prefix() const { return prefix_; }
   // Seconds from the start of connect() / subscribe() to the last success.
   double connect_seconds() const;
@@ -80,7 +88,9 @@ class engine {
   void tick();
 
   const options& options_;
+  team& team_;
   run_state state_;
+  std::vector<double> moments_;  // of each publisher (arrivals.hpp)
   std::string prefix_;
   progress progress_;
   std::vector<std::unique_ptr<worker>> workers_;
@@ -93,6 +103,8 @@ class engine {
   uint64_t last_received_ = 0;
   uint64_t last_change_ = 0;
   uint64_t settled_at_ = 0;
+  uint64_t start_skew_ = 0;
+  http_listener metrics_;  // last, since its thread reads the other members
 };
 
 }  // namespace dunlin::load

@@ -40,6 +40,27 @@ class ordered_inbox final : public inbox {
   std::vector<stream_check> streams_;
 };
 
+// The commands for one device, of a publisher that addresses `devices` of them in turn.
+class command_inbox final : public inbox {
+ public:
+  command_inbox(uint32_t publisher, uint32_t slot, uint32_t devices)
+      : publisher_(publisher), slot_(slot), devices_(devices) {}
+  arrival got(uint32_t publisher, uint64_t sequence) override {
+    if (publisher != publisher_ || !is_own(sequence)) return arrival::not_for_this_receiver;
+    return stream_.got(own_below(sequence)) ? arrival::first : arrival::again;
+  }
+  bool is_own(uint64_t sequence) const { return sequence % devices_ == slot_; }
+  uint64_t own_below(uint64_t sequence) const {
+    return (sequence + devices_ - 1 - slot_) / devices_;
+  }
+  uint32_t sender() const { return publisher_; }
+  const stream_check& stream() const { return stream_; }  // numbered by own_below()
+
+ private:
+  uint32_t publisher_, slot_, devices_;
+  stream_check stream_;
+};
+
 // Receivers of one group get each message once between them. A worker has one group_seen a group,
 // shared by its inboxes.
 struct group_seen {

@@ -2,6 +2,7 @@
 #include <signal.h>
 #include <stdio.h>
 
+#include "load/capacity.hpp"
 #include "load/scenarios.hpp"
 #include "load/team.hpp"
 
@@ -34,9 +35,10 @@ int main(int argc, char** argv) {
   signal(SIGTERM, on_signal);
   load::team team(*p.value);
   load::outcome r;
-  r.error = team.gather();
+  r.error = load::check_capacity(*p.value, load::raise_limits());
+  if (r.error.empty()) r.error = team.gather();
   if (r.error.empty()) {
-    r = load::run(*p.value);
+    r = load::run(*p.value, team);
     team.merge(r);
   }
   fputs(load::to_text(*p.value, r).c_str(), p.value->json == "-" ? stderr : stdout);

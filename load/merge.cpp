@@ -26,6 +26,9 @@ void for_each_figure(outcome& r, Sum sum, Most most) {
                       &f.wills_of_returned, &f.wills_duplicated, &f.wills_of_connected})
     sum(*n);
   most(f.longest_outage_s);
+  for (const auto count : fleet_counts) sum(r.fleet.*count);
+  sum(v.commands_missing);
+  sum(r.sessions_left);
 }
 
 // The same measurement from zero on, since workers have different clocks.
@@ -61,7 +64,8 @@ std::string write(const outcome& r) {
   const auto figure = [&](const auto& n) { out << n << ' '; };
   for_each_figure(copy, figure, figure);
   out << (r.drained ? static_cast<int>(*r.drained) : -1) << ' ' << r.interrupted;
-  for (const histogram* h : {&r.latency.delivery, &r.latency.acknowledge, &r.latency.lateness})
+  for (const histogram* h : {&r.latency.delivery, &r.latency.acknowledge, &r.latency.lateness,
+                             &r.latency.command, &r.latency.reconnect})
     write(*h, out);
   out << '\n' << r.error << '\n' << r.checked.first_error << "\nend\n";
   return out.str();
@@ -81,7 +85,8 @@ bool add(const std::string& text, outcome& to) {
   if (drained >= 0)
     to.drained = std::max(to.drained.value_or(drain_end::complete), drain_end(drained));
   to.interrupted |= read(0) != 0;
-  for (histogram* h : {&to.latency.delivery, &to.latency.acknowledge, &to.latency.lateness})
+  for (histogram* h : {&to.latency.delivery, &to.latency.acknowledge, &to.latency.lateness,
+                       &to.latency.command, &to.latency.reconnect})
     add(in, *h);
   std::string line;
   std::getline(in, line);

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <map>
 
+#include "load/fleet_options.hpp"
 #include "load/message.hpp"
 
 namespace dunlin::load {
@@ -19,8 +20,10 @@ constexpr const char* examples = R"(Scenarios:
   retained   --messages N --subscribers M    N retained messages, then M that get all
   rules      --topic T [--verify-embedded U] into a rule, read back from its queue
   failover   --pairs N [--abandon M]         persistent sessions under faults that you inject
+  fleet      --devices N [--credentials F]   devices report, receive commands and reconnect
 
 Examples:
+  dunlin-load fleet --devices 5000 --user meter%n --password secret-%n --backend-user app
   dunlin-load fan-in --qos 1 --window 32 --pid $(pidof dunlin)
   dunlin-load fan-in --qos 1 --rate 10000 --goal-p99 5   # latency counts from when it was due
   dunlin-load pairs --pairs 500 --p2p chat --qos 1 --window 4
@@ -33,21 +36,27 @@ Examples:
 
 Exit codes: 0 every message is accounted for; 1 invalid usage, or a client could not connect
 or was disconnected; 2 loss, or the run ended before all messages had arrived; 3 duplicates at
-QoS 2, or messages at the wrong receiver; 4 reordering; 5 the latency goal was missed.
+QoS 2, or messages at the wrong receiver; 4 reordering; 5 the latency goal was missed;
+6 fleet did not hold the stated load.
 
 With several targets, the result names those that misbehave. A target that goes down during the
 run is reported but is not a failure: the exit code covers messages between clients of the others.
 
-failover makes no such exception. A lost session or a missing will counts as loss, and an extra
-will as a duplicate. Its defaults: --mqtt 5 --qos 1 --persistent --reconnect --keep-alive 10
---seconds 60 --drain-max 60, and a --rate of one message a second for each client.)";
+failover and fleet make no such exception. A lost session or a missing will counts as loss, and an
+extra will as a duplicate. The defaults of failover: --mqtt 5 --qos 1 --persistent --reconnect
+--keep-alive 10 --seconds 60 --drain-max 60, and a --rate of one message a second for each client.
+
+In fleet, --user, --password, --cert, --key, --client-id and the topics are patterns: %n is the
+device's number (%06n pads it), %u its user name and %c its client ID. Its defaults: --mqtt 5
+--qos 1 --persistent --keep-alive 60 --seconds 60 --drain-max 60 --batch 100, and a --rate of one
+report every 10 s for each device.)";
 
 const std::map<std::string, scenario> scenarios = {
     {"connect", scenario::connect},   {"subscribe", scenario::subscribe},
     {"fan-in", scenario::fan_in},     {"fan-out", scenario::fan_out},
     {"pairs", scenario::pairs},       {"shared", scenario::shared},
     {"retained", scenario::retained}, {"rules", scenario::rules},
-    {"failover", scenario::failover}};
+    {"failover", scenario::failover}, {"fleet", scenario::fleet}};
 
 struct raw {  // as on the command line, before defaults that depend on each other
   std::vector<std::string> targets{"127.0.0.1:1883"}, subscriber_targets;
@@ -65,7 +74,8 @@ void add_client_options(CLI::App& app, options& o, raw& r) {
       ->delimiter(',')
       ->capture_default_str();
   app.add_option("--subscriber-target", r.subscriber_targets,
-                 "nodes for the clients that only subscribe (default: as --target)")
+                 "nodes for the clients that only subscribe, and for the backends of fleet "
+                 "(default: as --target)")
       ->delimiter(',');
   app.add_flag("--reconnect", o.reconnect,
                "clients whose node goes down during the run reconnect to the next target");
@@ -82,12 +92,13 @@ void add_client_options(CLI::App& app, options& o, raw& r) {
   app.add_option("--mqtt", r.version, "3.1.1 or 5")
       ->check(CLI::IsMember({"3.1.1", "5"}))
       ->capture_default_str();
-  app.add_option("--qos", r.qos, "QoS of publishers (default 0; rules: 1)")
+  app.add_option("--qos", r.qos, "QoS of publishers (default 0; rules, fleet: 1)")
       ->check(CLI::Range(0, 2));
   app.add_option("--subscribe-qos", r.subscribe_qos, "QoS of subscribers (default: as --qos)")
       ->check(CLI::Range(0, 2));
   app.add_flag("--clean", r.clean, "clean sessions (default)");
   app.add_flag("--persistent", o.persistent, "persistent sessions")->excludes("--clean");
+  app.add_flag("--keep-sessions", o.keep_sessions, "do not delete persistent sessions at the end");
   app.add_option("--keep-alive", o.keep_alive_s, "seconds")->capture_default_str();
   app.add_option("--client-prefix", o.client_prefix,
                  "prefix of the client IDs, followed by a number (default: new in every run)");
@@ -158,22 +169,34 @@ void add_run_options(CLI::App& app, options& o) {
   app.add_option("--hold", o.hold, "connect, subscribe: idle seconds before memory is read")
       ->check(CLI::Range(0.0, 1e6))
       ->capture_default_str();
-  app.add_option("--setup-max", o.setup_max, "seconds to connect and subscribe")
-      ->check(CLI::Range(0.1, 1e6))
+  app.add_option("--setup-max", o.setup_max,
+                 "seconds to connect and subscribe (default: 60, plus the time that "
+                 "--connect-rate needs; fleet assumes 200 per second)")
+      ->check(CLI::Range(0.1, 1e6));
+  app.add_option("--late-max", o.late_max,
+                 "the load counts as held if 99 % of it is at most so many seconds late")
+      ->check(CLI::Range(0.0, 1e6))
       ->capture_default_str();
   app.add_option("--drain-max", o.drain_max, "seconds to wait for the last messages")
       ->check(CLI::Range(0.1, 1e6))
       ->capture_default_str();
   app.add_option("--verify-embedded", o.verify_embedded,
-                 "rules: http://host:port of the broker, to read the embedded queue");
-  app.add_option("--queue", o.queue, "rules: topic of the embedded queue (default: as --topic)");
-  app.add_option("--queue-group", o.queue_group, "rules: consumer group")->capture_default_str();
+                 "rules, fleet: http://host:port of the broker, to read the embedded queue");
+  app.add_option("--verify-webhook", o.verify_webhook,
+                 "rules, fleet: IP:PORT at which worker 0 receives a rule's POST /reports")
+      ->excludes("--verify-embedded");
+  app.add_option("--metrics", o.metrics, "IP:PORT at which to serve /metrics for Prometheus");
+  app.add_option("--queue", o.queue,
+                 "rules, fleet: topic of the embedded queue (default: as --topic)");
+  app.add_option("--queue-group", o.queue_group, "rules, fleet: consumer group")
+      ->capture_default_str();
   app.add_option("--pid", o.pids, "the broker's process, for its CPU and memory")->delimiter(',');
   auto* workers = app.add_option("--workers", o.workers,
                                  "number of dunlin-load processes, each with these clients, that "
                                  "start together; worker 0 prints the combined result")
                       ->check(CLI::Range(1, 1000));
-  auto* first = app.add_option("--first-worker", o.first_worker, "host:port of worker 0");
+  auto* first =
+      app.add_option("--first-worker", o.first_worker, "host:port at which worker 0 listens");
   app.add_option("--worker", o.worker, "index of this worker, from 0");
   workers->needs(first);
   app.add_option("--json", o.json, "write the result as JSON to this file; - for standard output");
@@ -228,14 +251,27 @@ std::string complete_failover(const CLI::App& app, raw& r, options& o) {
   return {};
 }
 
-std::string complete(const raw& r, options& o) {
+std::string complete_setup_max(const CLI::App& app, options& o) {
+  const auto clients = double(clients_of(o).all());
+  const double paced = o.connect_rate > 0 ? (clients - o.threads) / o.connect_rate : 0;
+  if (app.count("--setup-max") == 0)
+    o.setup_max += std::max(paced, o.what == scenario::fleet ? clients / 200 : 0);
+  if (paced <= o.setup_max) return {};
+  return "at this --connect-rate the clients need " + std::to_string(uint64_t(paced) + 1) +
+         " s to connect; raise --setup-max, or omit it";
+}
+
+std::string complete(const CLI::App& app, const raw& r, options& o) {
+  const bool has_backend = o.what == scenario::rules || o.what == scenario::fleet;
   o.version = r.version == "5" ? mqtt::version::v5 : mqtt::version::v311;
-  o.qos = uint8_t(r.qos >= 0 ? r.qos : o.what == scenario::rules ? 1 : 0);
+  o.qos = uint8_t(r.qos >= 0 ? r.qos : has_backend ? 1 : 0);
   o.subscribe_qos = uint8_t(r.subscribe_qos >= 0 ? r.subscribe_qos : o.qos);
   if (o.what == scenario::rules && o.qos == 0)
     return "rules: --qos 1 or 2, since only acknowledged messages can be verified";
-  if (!o.verify_embedded.empty() && o.what != scenario::rules)
-    return "--verify-embedded applies only to the scenario rules";
+  if (verifies_rule(o) && !has_backend)
+    return "--verify-embedded and --verify-webhook apply only to the scenarios rules and fleet";
+  if (std::string wrong = complete_fleet(app, o); !wrong.empty()) return wrong;
+  if (std::string wrong = complete_setup_max(app, o); !wrong.empty()) return wrong;
   o.window = r.window >= 0 ? uint32_t(r.window) : o.what == scenario::subscribe ? 16 : 32;
   if (o.what == scenario::retained && r.outstanding > 0)
     return "retained: without --outstanding, since nobody receives the messages yet";
@@ -246,6 +282,7 @@ std::string complete(const raw& r, options& o) {
   if (o.topic.empty()) o.topic = o.what == scenario::rules ? "sensors" : "load";
   if (o.queue.empty()) o.queue = o.topic;
   if (o.workers > 1) o.topic += "/" + std::to_string(o.worker);  // its own clients alone get it
+  if (o.workers > 1 && !o.client_prefix.empty()) o.client_prefix += std::to_string(o.worker) + "-";
   if (!o.verify_embedded.empty()) {
     std::string address = o.verify_embedded;
     if (address.rfind("http://", 0) == 0) address.erase(0, 7);
@@ -259,6 +296,30 @@ std::string complete(const raw& r, options& o) {
 }
 
 }  // namespace
+
+client_counts clients_of(const options& o) {
+  switch (o.what) {
+    case scenario::connect:
+      return {o.clients, 0};
+    case scenario::subscribe:
+      return {1, o.clients};
+    case scenario::fan_in:
+    case scenario::shared:
+      return {o.publishers, o.subscribers};
+    case scenario::fan_out:
+    case scenario::retained:
+      return {1, o.subscribers};
+    case scenario::pairs:
+      return {2 * uint64_t(o.pairs), 0};
+    case scenario::rules:
+      return {o.publishers, 0};
+    case scenario::failover:
+      return {2 * uint64_t(o.pairs) + o.abandon, 1};
+    case scenario::fleet:
+      return {o.fleet.devices, o.fleet.backends};
+  }
+  return {};
+}
 
 const char* name_of(scenario s) {
   for (const auto& [name, value] : scenarios) {
@@ -279,6 +340,7 @@ parsed parse(int argc, const char* const* argv) {
   add_client_options(app, o, r);
   add_load_options(app, o, r);
   add_run_options(app, o);
+  add_fleet_options(app, o.fleet);
   try {
     app.parse(argc, argv);
   } catch (const CLI::CallForHelp&) {
@@ -288,7 +350,7 @@ parsed parse(int argc, const char* const* argv) {
             std::string("dunlin-load: ") + e.what() + " (--help lists scenarios and options)\n"};
   }
   std::string wrong = complete_failover(app, r, o);
-  if (wrong.empty()) wrong = complete(r, o);
+  if (wrong.empty()) wrong = complete(app, r, o);
   if (!wrong.empty()) {
     return {std::nullopt, 1, "dunlin-load: " + wrong + "\n"};
   }

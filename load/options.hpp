@@ -25,7 +25,21 @@ enum class scenario {
   shared,
   retained,
   rules,
-  failover
+  failover,
+  fleet
+};
+
+// Counts and rates are those of one worker. identity.hpp describes the patterns.
+struct fleet_options {
+  uint32_t devices = 1000;
+  uint32_t first_device = 0;
+  std::string credentials;           // a CSV file; empty: none
+  std::string client_id, cert, key;  // patterns
+  std::string report_topic = "reports/%c", command_topic = "commands/%c";
+  double command_rate = 0, reconnect_rate = 0;  // per second
+  double offline = 1;                           // seconds
+  uint32_t backends = 1;
+  std::string backend_user, backend_password, backend_cert, backend_key;
 };
 
 struct options {
@@ -42,6 +56,7 @@ struct options {
   uint8_t qos = 0;
   uint8_t subscribe_qos = 0;  // default: qos
   bool persistent = false;
+  bool keep_sessions = false;
   std::string user, password;  // of all clients; empty: none
   uint16_t keep_alive_s = 300;
   std::string client_prefix;  // default: one of this run
@@ -59,6 +74,8 @@ struct options {
   std::string group = "load";  // of $share
   std::string topic;           // parent of the topics used
 
+  fleet_options fleet;
+
   uint32_t payload_bytes = 64;
   uint32_t window = 32;      // QoS 1 and 2: unacknowledged messages of one publisher
   uint64_t outstanding = 0;  // messages sent and not yet received; 0: no bound
@@ -70,6 +87,7 @@ struct options {
   double hold = 2;  // connect, subscribe: idle this long before memory is read
   double setup_max = 60;
   double drain_max = 10;
+  double late_max = 1;      // seconds; see held.hpp
   double connect_rate = 0;  // connections a second; 0: as fast as they are taken
   uint32_t connecting_max = 256;
   uint32_t per_address = 0;  // connections from one loopback source address; 0: all
@@ -80,11 +98,13 @@ struct options {
   endpoint queue_api;           // the same, resolved
   std::string queue;            // rules: the embedded queue's topic
   std::string queue_group = "load";
+  std::string verify_webhook;  // where worker 0 listens for the requests of a rule
 
   uint32_t workers = 1;      // programs that load the broker together (team.hpp)
   uint32_t worker = 0;       // the number of this one
   std::string first_worker;  // host:port of worker 0, for the others
 
+  std::string metrics;     // where to serve /metrics; empty: nowhere
   std::vector<int> pids;   // the broker's processes
   std::string json;        // file, "-" for standard output, empty: none
   double goal_p99_ms = 0;  // 0: no goal
@@ -98,6 +118,16 @@ inline uint32_t target_at(const options& o, bool only_subscribes, uint32_t turn)
 }
 
 inline std::string will_topic(const options& o) { return o.topic + "/wills"; }
+
+inline bool verifies_rule(const options& o) {
+  return !o.verify_embedded.empty() || !o.verify_webhook.empty();
+}
+
+struct client_counts {
+  uint64_t at_targets = 0, at_subscriber_targets = 0;
+  uint64_t all() const { return at_targets + at_subscriber_targets; }
+};
+client_counts clients_of(const options& o);
 
 struct parsed {
   std::optional<options> value;

@@ -5,7 +5,6 @@
 #include <chrono>
 
 #include "broker/api/http_client.hpp"
-#include "load/message.hpp"
 #include "proto/api.pb.h"
 #include "proto/envelope.pb.h"
 
@@ -17,11 +16,8 @@ constexpr std::chrono::milliseconds retry_after{200}, timeout{30'000};
 
 }  // namespace
 
-queue_reader::queue_reader(const options& o, uint32_t run_id)
-    : options_(o),
-      run_id_(run_id),
-      path_("/api/v1/queues/" + api::percent_encode(o.queue)),
-      publishers_(o.publishers) {}
+queue_reader::queue_reader(const options& o, rule_log& log)
+    : options_(o), log_(log), path_("/api/v1/queues/" + api::percent_encode(o.queue)) {}
 
 void queue_reader::start() {
   thread_ = std::thread([this] { run(); });
@@ -79,23 +75,14 @@ std::vector<std::string> queue_reader::take(std::string_view json) {
     const auto format = m.properties().find("dunlinFormat");
     rules::Envelope envelope;
     if (format == m.properties().end()) {
-      note(body);
+      log_.note(body);
     } else if (format->second != "envelope/1" || !envelope.ParseFromString(body)) {
       error_ = "a body is not an envelope/1";
     } else {
-      for (const rules::DeviceMessage& d : envelope.messages()) note(d.payload());
+      for (const rules::DeviceMessage& d : envelope.messages()) log_.note(d.payload());
     }
   }
   return receipts;
-}
-
-void queue_reader::note(std::string_view payload) {
-  const auto s = read_stamp(payload);
-  if (!s || s->run != run_id_ || s->publisher >= publishers_.size()) {
-    ++foreign_;
-  } else if (publishers_[s->publisher].got(s->sequence)) {
-    received_.fetch_add(1, std::memory_order_release);
-  }
 }
 
 }  // namespace dunlin::load

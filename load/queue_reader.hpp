@@ -1,13 +1,12 @@
 // Reads the broker's embedded queue over HTTP, as a backend would, and notes which of this run's
 // messages were in it.
 //
-// Used by scenario_rules: a thread of its own reads while the clients publish. Bodies may be single
+// Used by rule_check.hpp: a thread of its own reads while the clients publish. Bodies may be single
 // messages or envelopes (proto/envelope.proto). The reader acknowledges what it has read, and asks
 // again when the broker does not answer.
 #pragma once
 
 #include <atomic>
-#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -15,23 +14,19 @@
 #include <vector>
 
 #include "load/options.hpp"
-#include "load/stream_check.hpp"
+#include "load/rule_log.hpp"
 
 namespace dunlin::load {
 
 class queue_reader {
  public:
-  queue_reader(const options& o, uint32_t run_id);
+  queue_reader(const options& o, rule_log& log);
   ~queue_reader() { stop(); }
 
   void start();
   void stop();
-  // Messages of this run, each counted once; may be asked while it reads.
-  uint64_t received() const { return received_.load(std::memory_order_acquire); }
 
   // After stop().
-  const std::vector<seen_set>& publishers() const { return publishers_; }
-  uint64_t foreign() const { return foreign_; }
   const std::string& error() const { return error_; }  // of the last request; empty: it went well
 
   // One answer of the queue: notes its messages and gives their receipts. Nothing, and error(),
@@ -44,16 +39,12 @@ class queue_reader {
   // The answer's body; nothing, and error(), when the broker did not answer with 200.
   std::optional<std::string> ask(const std::string& method, const std::string& path,
                                  const std::string& json = {});
-  void note(std::string_view payload);
 
   const options& options_;
-  const uint32_t run_id_;
+  rule_log& log_;
   std::string path_;
   std::thread thread_;
   std::atomic<bool> stop_{false};
-  std::atomic<uint64_t> received_{0};
-  std::vector<seen_set> publishers_;
-  uint64_t foreign_ = 0;
   std::string error_;
 };
 

@@ -5,6 +5,8 @@
 
 #include <algorithm>
 
+#include "load/held.hpp"
+
 namespace dunlin::load {
 namespace {
 
@@ -32,6 +34,7 @@ void print_setup(const options& o, const outcome& r, std::string& out) {
   print(out, "connected      %s of %s in %.2f s, %s/s\n", grouped(r.connected).c_str(),
         grouped(r.clients).c_str(), r.connect_seconds,
         rate(r.connected, r.connect_seconds).c_str());
+  if (!r.tls.empty()) print(out, "TLS            %s\n", r.tls.c_str());
   if (o.what == scenario::subscribe) {
     print(out, "subscribed     %s in %.2f s, %s/s\n", grouped(r.subscriptions).c_str(),
           r.subscribe_seconds, rate(r.subscriptions, r.subscribe_seconds).c_str());
@@ -79,7 +82,10 @@ void print_latency(const options& o, const outcome& r, std::string& out) {
   if ((!delivery || r.latency.delivery.count() == 0) && r.latency.acknowledge.count() == 0) return;
   print(out, "%-14s %10s %10s %10s %10s %10s %10s  %s\n", "latency, ms", "p50", "p90", "p99",
         "p99.9", "p99.99", "max", "messages");
-  if (delivery) print_latency_row("delivery", r.latency.delivery, out);
+  if (delivery)
+    print_latency_row(o.what == scenario::fleet ? "report" : "delivery", r.latency.delivery, out);
+  print_latency_row("command", r.latency.command, out);
+  print_latency_row("reconnect", r.latency.reconnect, out);
   print_latency_row("acknowledge", r.latency.acknowledge, out);
   print_latency_row("sent late by", r.latency.lateness, out);
 }
@@ -115,6 +121,21 @@ void print_failover(const failover_figures& f, std::string& out) {
         grouped(f.wills_duplicated).c_str());
 }
 
+void print_fleet(const options& o, const outcome& r, std::string& out) {
+  const fleet_figures& f = r.fleet;
+  print(out, "devices        %s, %s unplanned disconnects, %s not resumed\n",
+        grouped(uint64_t(o.fleet.devices) * workers_in(o)).c_str(), grouped(f.outages).c_str(),
+        grouped(f.not_resumed).c_str());
+  const auto row = [&](const char* name, uint64_t done, double stated, uint64_t lost,
+                       const char* what) {
+    print(out, "%-14s %.1f/s of %.1f/s, %s %s\n", name, double(done) / o.seconds,
+          stated * workers_in(o), grouped(lost).c_str(), what);
+  };
+  row("reports", f.reports, o.rate, reports_missing(r), "missing");
+  row("commands", f.commands, o.fleet.command_rate, r.checked.commands_missing, "missing");
+  row("reconnects", f.reconnects, o.fleet.reconnect_rate, f.sessions_lost, "sessions lost");
+}
+
 void print_checks(const options& o, const outcome& r, std::string& out) {
   const verdict& v = r.checked;
   if (r.retained_seconds > 0) {
@@ -138,9 +159,9 @@ void print_checks(const options& o, const outcome& r, std::string& out) {
           grouped(v.misrouted).c_str());
   }
   if (r.queue) {
-    print(out, "queue          %s of %s acknowledged messages read back: %s %s, %s duplicated\n",
-          grouped(r.queue->received).c_str(), grouped(v.acknowledged).c_str(),
-          grouped(r.queue->missing).c_str(),
+    print(out, "%-14s %s of %s acknowledged messages read back: %s %s, %s duplicated\n",
+          o.verify_webhook.empty() ? "queue" : "webhook", grouped(r.queue->received).c_str(),
+          grouped(r.queue->received + r.queue->missing).c_str(), grouped(r.queue->missing).c_str(),
           r.queue->cut_off ? "not there yet (late or lost: not known)" : "lost",
           grouped(r.queue->duplicates).c_str());
     if (!r.queue->error.empty()) print(out, "queue          %s\n", r.queue->error.c_str());
@@ -149,6 +170,7 @@ void print_checks(const options& o, const outcome& r, std::string& out) {
   if (o.what == scenario::failover && r.drained) print_failover(r.failover, out);
   const std::pair<const char*, uint64_t> odd[] = {
       {"clients that failed or were disconnected", v.failed_clients},
+      {"sessions that could not be deleted", r.sessions_left},
       {"acknowledgements out of order", v.acks_out_of_turn},
       {"messages from another run", v.foreign},
       {"messages of a wrong size", v.wrong_size},
@@ -172,7 +194,8 @@ exit_code judge(const options& o, const outcome& r) {
   const verdict& v = r.checked;
   if (!r.error.empty() || v.failed_clients > 0 || v.malformed > 0) return failed;
   if (r.queue && !r.queue->error.empty()) return failed;
-  if (nothing_is_left(v) || r.failover.not_resumed > 0) return failed;
+  if (nothing_is_left(v) || r.failover.not_resumed + r.fleet.not_resumed > 0) return failed;
+  if (r.fleet.sessions_lost > 0) return loss;
   if (r.failover.sessions_lost > 0 || r.failover.wills_missing > 0) return loss;
   if (v.missing > 0 || v.wrong_size > 0 || (r.queue && (r.queue->missing > 0 || r.queue->cut_off)))
     return loss;
@@ -182,6 +205,9 @@ exit_code judge(const options& o, const outcome& r) {
     return duplicate;
   if (r.failover.wills_duplicated > 0 || r.failover.wills_of_connected > 0) return duplicate;
   if (v.reordered > 0) return reordered;
+  if (o.what == scenario::fleet && !shortfalls(o, r).empty()) return not_held;
+  if (o.goal_p99_ms > 0 && double(r.latency.command.percentile(0.99)) / 1e6 > o.goal_p99_ms)
+    return goal_missed;
   const histogram& goal =
       r.latency.delivery.count() > 0 ? r.latency.delivery : r.latency.acknowledge;
   if (o.goal_p99_ms > 0 &&
@@ -191,19 +217,29 @@ exit_code judge(const options& o, const outcome& r) {
   return ok;
 }
 
-std::string to_text(const options& o, const outcome& r) {
+const char* verdict_text(const options& o, const outcome& r) {
   static constexpr const char* verdicts[] = {
       "ok",
       "FAILED: see the errors above",
       "LOSS, or not everything acknowledged or verified",
       "DUPLICATES at QoS 2, or messages at the wrong receiver",
       "REORDERED",
-      "the p99 goal was MISSED"};
+      "the p99 goal was MISSED",
+      "the stated load was NOT HELD"};
+  if (const exit_code code = judge(o, r); code != ok) return verdicts[code];
+  if (o.worker != 0) return "no fault at this worker; worker 0 has the verdict of the run";
+  if (o.what == scenario::rules && !r.queue)
+    return "acknowledged, but delivery was NOT verified: add --verify-webhook or --verify-embedded";
+  return verdicts[shortfalls(o, r).empty() ? ok : not_held];
+}
+
+std::string to_text(const options& o, const outcome& r) {
   std::string out;
   print(out, "%s, MQTT %s, QoS %d, payload %u bytes\n", name_of(o.what),
         o.version == mqtt::version::v5 ? "5" : "3.1.1", o.qos, o.payload_bytes);
   print_setup(o, r, out);
   if (r.traffic) print_traffic(o, *r.traffic, out);
+  if (o.what == scenario::fleet && r.drained) print_fleet(o, r, out);
   print_latency(o, r, out);
   print_checks(o, r, out);
   if (r.interrupted) out += "note           interrupted: the run was shorter than asked for\n";
@@ -212,7 +248,8 @@ std::string to_text(const options& o, const outcome& r) {
     out +=
         "error          nothing to check: the targets that went down had all publishers or all "
         "subscribers\n";
-  out += std::string("verdict        ") + verdicts[judge(o, r)] + '\n';
+  for (const std::string& s : shortfalls(o, r)) print(out, "not held       %s\n", s.c_str());
+  out += std::string("verdict        ") + verdict_text(o, r) + '\n';
   return out;
 }
 

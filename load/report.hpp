@@ -33,12 +33,33 @@ struct outcome {
   uint64_t resident_max = 0;
   verdict checked;
   failover_figures failover;
+  fleet_figures fleet;
   latencies latency;
+  double start_skew_s = 0;     // see engine::start_skew_seconds()
+  uint64_t sessions_left = 0;  // that could not be deleted
+  std::string tls;             // the version, cipher and key exchange
 };
 
-enum exit_code { ok = 0, failed = 1, loss = 2, duplicate = 3, reordered = 4, goal_missed = 5 };
+// How many workers' figures this worker reports.
+inline uint32_t workers_in(const options& o) { return o.worker == 0 ? o.workers : 1; }
+
+inline uint64_t reports_missing(const outcome& r) {
+  return r.queue ? r.queue->missing : r.checked.missing - r.checked.commands_missing;
+}
+
+enum exit_code {
+  ok = 0,
+  failed = 1,
+  loss = 2,
+  duplicate = 3,
+  reordered = 4,
+  goal_missed = 5,
+  not_held = 6
+};
 
 exit_code judge(const options& o, const outcome& r);
+// "ok" only if the whole run was verified and held its load, which exit code 0 alone does not say.
+const char* verdict_text(const options& o, const outcome& r);
 std::string to_text(const options& o, const outcome& r);
 std::string to_json(const options& o, const outcome& r);
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/json_string.hpp"
+#include "load/held.hpp"
 #include "load/report.hpp"
 
 namespace dunlin::load {
@@ -98,12 +99,42 @@ std::string failover_json(const failover_figures& f) {
       .text();
 }
 
-void add_checks(const outcome& r, object& out) {
+std::string fleet_json(const options& o, const outcome& r) {
+  const fleet_figures& f = r.fleet;
+  return object()
+      .add("devices", uint64_t(o.fleet.devices) * workers_in(o))
+      .add("reports_per_s", double(f.reports) / o.seconds)
+      .add("commands_per_s", double(f.commands) / o.seconds)
+      .add("reconnects_per_s", double(f.reconnects) / o.seconds)
+      .add("reports_missing", reports_missing(r))
+      .add("commands_missing", r.checked.commands_missing)
+      .add("reconnects_skipped", f.reconnects_skipped)
+      .add("sessions_lost", f.sessions_lost)
+      .add("unplanned_disconnects", f.outages)
+      .add("not_resumed", f.not_resumed)
+      .raw("command_ms", percentiles(r.latency.command))
+      .raw("reconnect_ms", percentiles(r.latency.reconnect))
+      .text();
+}
+
+void add_verdict(const options& o, const outcome& r, object& out) {
+  std::string list = "[";
+  for (const std::string& s : shortfalls(o, r)) {
+    if (list.size() > 1) list += ", ";
+    append_json_string(list, s);
+  }
+  out.raw("not_held", list + "]")
+      .add("verdict", verdict_text(o, r))
+      .add("exit_code", uint64_t(judge(o, r)));
+}
+
+void add_checks(const options& o, const outcome& r, object& out) {
   static constexpr const char* ends[] = {"complete", "silent", "cut_off"};
   const verdict& v = r.checked;
   if (r.drained) out.add("drain", ends[size_t(*r.drained)]);
   // What is missing counts as lost only when the run did not end before it could have come.
-  out.add("verified", r.error.empty() && r.drained && *r.drained != drain_end::cut_off);
+  out.add("verified", r.error.empty() && r.drained && *r.drained != drain_end::cut_off &&
+                          (o.what != scenario::rules || r.queue));
   out.add("sent", v.sent)
       .add("acknowledged", v.acknowledged)
       .add("refused", v.refused)
@@ -168,7 +199,10 @@ std::string to_json(const options& o, const outcome& r) {
     out.add("retained_seconds", r.retained_seconds)
         .add("retained_per_s", double(r.checked.expected) / r.retained_seconds);
   }
-  add_checks(r, out);
+  add_checks(o, r, out);
+  if (o.what == scenario::fleet) out.raw("fleet", fleet_json(o, r));
+  if (o.persistent && !o.keep_sessions) out.add("sessions_left", r.sessions_left);
+  if (!r.tls.empty()) out.add("tls", r.tls);
   if (o.what == scenario::failover) {
     out.raw("failover", failover_json(r.failover));
   } else {
@@ -177,7 +211,7 @@ std::string to_json(const options& o, const outcome& r) {
   out.add("interrupted", r.interrupted);
   if (!r.error.empty()) out.add("error", r.error);
   if (!r.checked.first_error.empty()) out.add("first_error", r.checked.first_error);
-  out.add("exit_code", uint64_t(judge(o, r)));
+  add_verdict(o, r, out);
   return out.text() + "\n";
 }
 

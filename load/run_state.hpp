@@ -5,6 +5,7 @@
 // for each batch.
 #pragma once
 
+#include <array>
 #include <atomic>
 #include <cstdint>
 #include <vector>
@@ -28,8 +29,6 @@ struct run_state {
   std::atomic<phase> now{phase::connect};
   schedule times;
   uint32_t run_id = 0;
-  uint32_t publishers = 0;      // of all workers
-  std::vector<double> moments;  // of each publisher (arrivals.hpp)
   uint64_t receivers_each = 0;  // how many receivers each message has
   uint64_t connect_begin = 0;
   // By publisher: its home times the number of targets. With the receiver's home added it is the
@@ -39,7 +38,12 @@ struct run_state {
   alignas(64) std::atomic<uint64_t> sent{0};
   alignas(64) std::atomic<uint64_t> received{0};
   std::atomic<uint64_t> written_off{0};  // given up as lost, so that a closed loop goes on
+  std::atomic<uint64_t> from_rule{0};    // see rule_log.hpp
 };
+
+// The buckets of the latency in --metrics.
+inline constexpr std::array<double, 13> latency_bounds_ms = {1,   2,   5,    10,   20,   50,    100,
+                                                             200, 500, 1000, 2000, 5000, 10'000};
 
 struct alignas(64) worker_counters {
   std::atomic<uint64_t> ready{0};    // connected now
@@ -52,6 +56,10 @@ struct alignas(64) worker_counters {
   std::atomic<uint64_t> wills_of_abandoned{0};
   std::atomic<uint64_t> last_ready_ns{0};
   std::atomic<uint64_t> last_granted_ns{0};
+  std::atomic<uint64_t> commands_sent{0}, commands_received{0}, reconnects{0};  // fleet
+  std::atomic<uint64_t> settled{0};                                             // fleet: 1 or 0
+  std::array<std::atomic<uint64_t>, latency_bounds_ms.size() + 1> latency_buckets{};
+  std::atomic<uint64_t> latency_sum_ns{0};
 };
 
 }  // namespace dunlin::load

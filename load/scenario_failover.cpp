@@ -41,8 +41,8 @@ void await_recovery(const options& o, engine& e) {
 
 }  // namespace
 
-outcome run_failover(const options& o) {
-  engine e(o, 2 * o.pairs, 1);
+outcome run_failover(const options& o, team& t) {
+  engine e(o, t, 2 * o.pairs, 1);
   plan_failover(o, e);
   outcome r;
   if (set_up(e, true, r)) {

@@ -21,8 +21,8 @@ uint64_t subscription_of(uint64_t n, uint64_t total) {
   return (n % total) * leap % total;
 }
 
-outcome run_connect(const options& o) {
-  engine e(o, 0, 0);
+outcome run_connect(const options& o, team& t) {
+  engine e(o, t, 0, 0);
   for (uint32_t i = 0; i < o.clients; ++i) e.add(std::make_unique<client>());
   outcome r;
   memory_use memory{"connection"};
@@ -66,8 +66,8 @@ void plan_subscribe(const options& o, engine& e) {
   e.add(std::move(c));
 }
 
-outcome run_subscribe(const options& o) {
-  engine e(o, 1, 1);
+outcome run_subscribe(const options& o, team& t) {
+  engine e(o, t, 1, 1);
   plan_subscribe(o, e);
   outcome r;
   memory_use memory{"subscription"};
@@ -92,8 +92,8 @@ outcome run_subscribe(const options& o) {
 
 }  // namespace
 
-outcome run_idle(const options& o) {
-  return o.what == scenario::connect ? run_connect(o) : run_subscribe(o);
+outcome run_idle(const options& o, team& t) {
+  return o.what == scenario::connect ? run_connect(o, t) : run_subscribe(o, t);
 }
 
 }  // namespace dunlin::load

@@ -27,8 +27,8 @@ void plan_retained(const options& o, engine& e) {
 
 }  // namespace
 
-outcome run_retained(const options& o) {
-  engine e(o, 1, 0);
+outcome run_retained(const options& o, team& t) {
+  engine e(o, t, 1, 0);
   plan_retained(o, e);
   outcome r;
   if (set_up(e, false, r)) {

@@ -86,9 +86,9 @@ uint32_t publishers_of(const options& o) {
 
 }  // namespace
 
-outcome run_traffic(const options& o) {
+outcome run_traffic(const options& o, team& t) {
   const bool to_all = o.what == scenario::fan_in || o.what == scenario::fan_out;
-  engine e(o, publishers_of(o), to_all ? o.subscribers : 1);
+  engine e(o, t, publishers_of(o), to_all ? o.subscribers : 1);
   switch (o.what) {
     case scenario::fan_in:
       plan_fan_in(o, e);

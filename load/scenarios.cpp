@@ -1,63 +1,24 @@
 #include "load/scenarios.hpp"
 
-#include <sys/resource.h>
+#include "load/cleanup.hpp"
 
 namespace dunlin::load {
-namespace {
 
-uint64_t clients_of(const options& o) {
-  switch (o.what) {
-    case scenario::connect:
-      return o.clients;
-    case scenario::subscribe:
-      return o.clients + 1;
-    case scenario::fan_in:
-    case scenario::shared:
-      return uint64_t(o.publishers) + o.subscribers;
-    case scenario::fan_out:
-      return uint64_t(o.subscribers) + 1;
-    case scenario::pairs:
-      return 2 * uint64_t(o.pairs);
-    case scenario::retained:
-      return uint64_t(o.subscribers) + 1;
-    case scenario::rules:
-      return o.publishers;
-    case scenario::failover:
-      return 2 * uint64_t(o.pairs) + o.abandon + 1;
-  }
-  return 0;
-}
-
-// Raises the limit of open files as far as it goes; says so when that is not enough.
-std::string raise_file_limit(uint64_t clients) {
-  constexpr uint64_t other_files = 50;
-  rlimit limit{};
-  getrlimit(RLIMIT_NOFILE, &limit);
-  limit.rlim_cur = limit.rlim_max;
-  setrlimit(RLIMIT_NOFILE, &limit);
-  if (clients + other_files <= limit.rlim_cur) return {};
-  return std::to_string(clients) + " clients need more open files than the hard limit of " +
-         std::to_string(limit.rlim_cur) + " (ulimit -Hn)";
-}
-
-}  // namespace
-
-outcome run(const options& o) {
-  outcome r;
-  r.error = raise_file_limit(clients_of(o));
-  if (!r.error.empty()) return r;
+outcome run(const options& o, team& t) {
   switch (o.what) {
     case scenario::connect:
     case scenario::subscribe:
-      return run_idle(o);
+      return run_idle(o, t);
     case scenario::retained:
-      return run_retained(o);
+      return run_retained(o, t);
     case scenario::rules:
-      return run_rules(o);
+      return run_rules(o, t);
     case scenario::failover:
-      return run_failover(o);
+      return run_failover(o, t);
+    case scenario::fleet:
+      return run_fleet(o, t);
     default:
-      return run_traffic(o);
+      return run_traffic(o, t);
   }
 }
 
@@ -75,6 +36,8 @@ std::unique_ptr<subscriber> make_subscriber(std::string filter) {
 }
 
 bool set_up(engine& e, bool subscribe, outcome& r) {
+  r.error = e.serve_metrics();
+  if (!r.error.empty()) return false;
   r.connecting.from = e.take_sample();
   const bool connected = e.connect();
   r.connecting.to = e.take_sample();
@@ -89,20 +52,29 @@ bool set_up(engine& e, bool subscribe, outcome& r) {
     if (stop_requested()) r.error = "interrupted";
     return false;
   }
-  if (!subscribe) return true;
+  if (!subscribe) return e.peers().meet().has_value();
   const bool subscribed = e.subscribe();
   r.subscriptions = e.total(&worker_counters::granted);
   r.subscribe_seconds = e.subscribe_seconds();
   if (!subscribed)
     r.error = stop_requested() ? "interrupted" : "not all subscriptions were granted";
-  return subscribed;
+  return subscribed && e.peers().meet();
 }
 
 void finish(const options& o, engine& e, outcome& r) {
   r.interrupted = stop_requested();
+  if (!r.error.empty()) {
+    e.peers().give_up(r.error);
+  } else if (!e.peers().meet()) {  // no client leaves while another worker still measures
+    r.error = e.peers().error();
+  }
   e.close();
+  r.start_skew_s = e.start_skew_seconds();
+  r.sessions_left = delete_sessions(o, e);
+  for (const auto& w : e.workers())
+    if (r.tls.empty()) r.tls = w->results.tls;
   r.resident_max = e.resident_max();
-  r.checked = verify(e.workers(), o.qos, o.what != scenario::failover);
+  r.checked = verify(e.workers(), o.qos, o.what != scenario::failover && o.what != scenario::fleet);
   r.latency = merge_latencies(e.workers());
   for (size_t i = 0; i < o.targets.size(); ++i) r.checked.nodes[i].name = o.targets[i].text;
 }

@@ -12,22 +12,23 @@
 
 namespace dunlin::load {
 
-outcome run(const options& o);
+outcome run(const options& o, team& t);
 
 // One for each file.
-outcome run_traffic(const options& o);  // fan-in, fan-out, pairs, shared
-outcome run_idle(const options& o);     // connect, subscribe
-outcome run_retained(const options& o);
-outcome run_rules(const options& o);
-outcome run_failover(const options& o);
+outcome run_traffic(const options& o, team& t);  // fan-in, fan-out, pairs, shared
+outcome run_idle(const options& o, team& t);     // connect, subscribe
+outcome run_retained(const options& o, team& t);
+outcome run_rules(const options& o, team& t);
+outcome run_failover(const options& o, team& t);
+outcome run_fleet(const options& o, team& t);
 
 // Shared steps.
 std::unique_ptr<publisher> make_publisher(uint32_t id, std::string topic);
 std::unique_ptr<subscriber> make_subscriber(std::string filter);
 // connect() and, if wanted, subscribe(); fills the outcome's figures, and its error when not all
-// clients made it.
+// clients made it. Returns when those of all workers have.
 bool set_up(engine& e, bool subscribe, outcome& r);
-// Ends the workers, verifies and fills in the rest.
+// Ends the workers, verifies, deletes the sessions and fills in the rest.
 void finish(const options& o, engine& e, outcome& r);
 
 }  // namespace dunlin::load

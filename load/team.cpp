@@ -1,125 +1,210 @@
 #include "load/team.hpp"
 
-#include <netinet/in.h>
 #include <sys/socket.h>
 #include <sys/time.h>
 #include <unistd.h>
 
+#include <algorithm>
+#include <cerrno>
 #include <chrono>
+#include <cstring>
+#include <random>
+#include <sstream>
 #include <thread>
 
 #include "base/host_port.hpp"
+#include "load/clock.hpp"
 #include "load/endpoint.hpp"
 #include "load/merge.hpp"
+#include "load/team_frame.hpp"
 
 namespace dunlin::load {
 namespace {
 
-using clock = std::chrono::steady_clock;
-constexpr char greeting = 'w', begin = 'b';
-
-void limit_wait(int fd, double seconds) {
-  const timeval t{.tv_sec = time_t(seconds) + 1, .tv_usec = 0};
-  ::setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &t, sizeof t);
-}
-
-bool get(int fd, char wanted) {
-  char c = 0;
-  return ::recv(fd, &c, 1, 0) == 1 && c == wanted;
-}
-
-bool put(int fd, std::string_view text) {
-  while (!text.empty()) {
-    const ssize_t n = ::send(fd, text.data(), text.size(), MSG_NOSIGNAL);
-    if (n <= 0) return false;
-    text.remove_prefix(size_t(n));
+// The options in which workers must agree, or their figures could not be added.
+std::string common_options(const options& o) {
+  std::ostringstream out;
+  out << name_of(o.what) << " --workers " << o.workers << " --warmup " << o.warmup << " --seconds "
+      << o.seconds;
+  if (o.what == scenario::fleet) {
+    out << " --devices " << o.fleet.devices << " --rate " << o.rate << " --command-rate "
+        << o.fleet.command_rate << " --reconnect-rate " << o.fleet.reconnect_rate << " --qos "
+        << int(o.qos);
   }
-  return true;
+  if (verifies_rule(o)) {
+    out << " --payload " << o.payload_bytes;
+    out << (o.verify_webhook.empty() ? " --verify-embedded" : " --verify-webhook");
+    if (o.what == scenario::rules) out << " --publishers " << o.publishers;
+  }
+  return out.str();
 }
 
-std::string get_all(int fd) {
-  std::string text;
-  char part[1 << 16];
-  for (ssize_t n = 0; (n = ::recv(fd, part, sizeof part, 0)) > 0;) text.append(part, size_t(n));
-  return text;
-}
-
-int listen_at(uint16_t port) {
-  const int fd = ::socket(AF_INET6, SOCK_STREAM | SOCK_CLOEXEC, 0), on = 1, off = 0;
-  ::setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
-  ::setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof off);  // takes IPv4, too
-  sockaddr_in6 at{};
-  at.sin6_family = AF_INET6;
-  at.sin6_port = htons(port);
-  if (::bind(fd, reinterpret_cast<sockaddr*>(&at), sizeof at) == 0 && ::listen(fd, 64) == 0)
-    return fd;
-  ::close(fd);
-  return -1;
+// Calls `attempt` with the address of worker 0 until it returns true, for --setup-max. The name of
+// a pod is unknown for a while after its start.
+template <class Attempt>
+std::string with_first_worker(const options& o, Attempt attempt) {
+  const uint64_t end = now_ns() + to_ns(o.setup_max);
+  for (; !stop_requested(); std::this_thread::sleep_for(std::chrono::milliseconds(200))) {
+    endpoint at;
+    std::string wrong = resolve("--first-worker", o.first_worker, true, at);
+    if (wrong.empty()) {
+      const int fd = ::socket(at.address.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+      const timeval limit{.tv_sec = time_t(o.setup_max) + 1, .tv_usec = 0};
+      ::setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof limit);
+      if (attempt(fd, reinterpret_cast<const sockaddr*>(&at.address), at.length)) return {};
+      const int error = errno;
+      ::close(fd);
+      if (error == EADDRINUSE) return "--first-worker " + o.first_worker + ": this port is taken";
+      wrong = o.worker == 0 ? "worker 0 cannot listen at " : "worker 0 does not respond at ";
+      wrong.append(o.first_worker).append(": ").append(strerror(error));
+    }
+    if (now_ns() > end) return wrong;
+  }
+  return "interrupted";
 }
 
 }  // namespace
 
+team::team(const options& o) : options_(o), first_run_id_(std::random_device{}()) {}
+
 team::~team() {
-  for (const int fd : others_) ::close(fd);
+  for (const int fd : others_)
+    if (fd >= 0) ::close(fd);
 }
 
 std::string team::gather() {
   if (options_.workers < 2) return {};
-  return options_.worker == 0 ? wait_for_others() : find_first();
+  if (!split_host_port(options_.first_worker))
+    return "--first-worker " + options_.first_worker + ": write it as host:port";
+  const std::string wrong = options_.worker == 0 ? wait_for_others() : find_first();
+  if (!wrong.empty()) fail(wrong);
+  return error_;
 }
 
 std::string team::wait_for_others() {
-  const std::string& first = options_.first_worker;
-  const auto at = split_host_port(first);
-  if (!at) return "--first-worker " + first + ": write it as host:port";
-  const int listener = listen_at(uint16_t(std::atoi(std::string(at->port).c_str())));
-  if (listener < 0) return "--first-worker " + first + ": this port is taken";
-  limit_wait(listener, options_.setup_max);
-  while (others_.size() + 1 < options_.workers) {
-    const int fd = ::accept(listener, nullptr, nullptr);
-    if (fd < 0) break;
-    limit_wait(fd, 1);
-    if (get(fd, greeting))
-      others_.push_back(fd);
-    else
-      ::close(fd);
+  int listener = -1;
+  std::string wrong = with_first_worker(options_, [&](int fd, const sockaddr* at, socklen_t size) {
+    const int on = 1;
+    ::setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
+    listener = fd;
+    return ::bind(fd, at, size) == 0 && ::listen(fd, SOMAXCONN) == 0;
+  });
+  if (!wrong.empty()) return wrong;
+  others_.assign(options_.workers - 1, -1);
+  const auto absent = [&] { return uint32_t(std::ranges::count(others_, -1)); };
+  const uint64_t end = now_ns() + to_ns(options_.setup_max);
+  while (wrong.empty() && absent() > 0 && now_ns() < end && !stop_requested()) {
+    const int fd = becomes_readable(listener) ? ::accept(listener, nullptr, nullptr) : -1;
+    if (fd >= 0) wrong = admit(fd);
   }
   ::close(listener);
-  if (others_.size() + 1 < options_.workers)
-    return std::to_string(others_.size() + 1) + " of " + std::to_string(options_.workers) +
+  if (!wrong.empty()) return wrong;
+  if (stop_requested()) return "interrupted";
+  if (absent() > 0)
+    return std::to_string(options_.workers - absent()) + " of " + std::to_string(options_.workers) +
            " workers had joined before the timeout (--setup-max)";
-  for (const int fd : others_) put(fd, {&begin, 1});
+  for (const int fd : others_) send_frame(fd, {team_frame::ready, std::to_string(first_run_id_)});
   return {};
 }
 
-std::string team::find_first() {
-  const auto end = clock::now() + std::chrono::duration<double>(options_.setup_max);
-  std::string wrong;
-  // Its name may be unknown until it has started.
-  for (; clock::now() < end; std::this_thread::sleep_for(std::chrono::milliseconds(200))) {
-    endpoint at;
-    wrong = resolve("--first-worker", options_.first_worker, true, at);
-    if (!wrong.empty()) continue;
-    const int fd = ::socket(at.address.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    if (::connect(fd, reinterpret_cast<sockaddr*>(&at.address), at.length) == 0) {
-      others_.push_back(fd);
-      limit_wait(fd, options_.setup_max);
-      return put(fd, {&greeting, 1}) && get(fd, begin) ? "" : "worker 0 has not started";
+std::string team::admit(int fd) {
+  constexpr double hello_s = 5;
+  const auto hello = receive_frame(fd, hello_s, true);
+  std::istringstream in(hello && hello->type == team_frame::hello ? hello->text : "");
+  uint32_t index = 0;
+  std::string theirs, wrong;
+  if (std::getline(in >> index >> std::ws, theirs)) {  // anything else is not a worker
+    if (const std::string ours = common_options(options_); theirs != ours) {
+      wrong = "the workers' options differ: worker " + std::to_string(index) + " has " + theirs +
+              ", but worker 0 has " + ours;
+    } else if (index == 0 || index >= options_.workers || others_[index - 1] >= 0) {
+      wrong = "two workers have --worker " + std::to_string(index);
+    } else {
+      others_[index - 1] = fd;
+      return {};
     }
-    ::close(fd);
-    wrong = "worker 0 does not respond at " + options_.first_worker;
+    send_frame(fd, {team_frame::failure, wrong});
   }
+  ::close(fd);
   return wrong;
 }
 
+std::string team::find_first() {
+  int first = -1;
+  const std::string wrong =
+      with_first_worker(options_, [&](int fd, const sockaddr* at, socklen_t size) {
+        first = fd;
+        return ::connect(fd, at, size) == 0;
+      });
+  return wrong.empty() ? join(first) : wrong;
+}
+
+std::string team::join(int fd) {
+  others_.push_back(fd);
+  send_frame(fd,
+             {team_frame::hello, std::to_string(options_.worker) + " " + common_options(options_)});
+  if (const auto id = await(0)) std::istringstream(*id) >> first_run_id_;
+  return error_;
+}
+
+// Between two meetings, a worker connects and subscribes, or waits for its last messages.
+double team::patience_s() const { return 2 * (options_.setup_max + options_.drain_max); }
+
+std::optional<std::string> team::await(size_t other) {
+  auto got = receive_frame(others_[other], patience_s(), true);
+  if (got && got->type == team_frame::ready) return std::move(got->text);
+  if (got && got->type == team_frame::failure) {
+    fail(got->text);
+  } else if (stop_requested()) {
+    give_up("interrupted");
+  } else {
+    ::shutdown(others_[other], SHUT_RDWR);  // so that merge() does not wait for it again
+    fail("worker " + std::to_string(options_.worker == 0 ? other + 1 : 0) +
+         " has ended, or did not respond in time (--setup-max)");
+  }
+  return std::nullopt;
+}
+
+std::optional<std::vector<std::string>> team::meet(const std::string& text) {
+  if (!error_.empty()) return std::nullopt;
+  if (options_.worker != 0) send_frame(others_[0], {team_frame::ready, text});
+  std::vector<std::string> texts{text};
+  for (size_t i = 0; i < others_.size(); ++i) {
+    auto got = await(i);
+    if (!got) return std::nullopt;
+    texts.push_back(std::move(*got));
+  }
+  met_at_ = now_ns();
+  if (options_.worker == 0)
+    for (const int fd : others_) send_frame(fd, {team_frame::ready, {}});
+  return texts;
+}
+
+void team::give_up(const std::string& why) {
+  if (!others_.empty()) fail("worker " + std::to_string(options_.worker) + ": " + why);
+}
+
+void team::fail(const std::string& why) {
+  if (!error_.empty()) return;
+  error_ = why;
+  for (const int fd : others_)
+    if (fd >= 0) send_frame(fd, {team_frame::failure, why});
+}
+
 void team::merge(outcome& r) {
+  if (!r.error.empty()) give_up(r.error);
   if (options_.worker != 0) {
-    if (!put(others_[0], write(r))) r.error = "worker 0 did not accept the result";
+    if (!send_frame(others_[0], {team_frame::result, write(r)}) && r.error.empty())
+      r.error = "worker 0 did not accept the result";
+    // To close a socket with unread data would reset it, and could discard the result.
+    while (receive_frame(others_[0], patience_s(), true)) continue;
     return;
   }
   for (const int fd : others_) {
-    limit_wait(fd, options_.setup_max + options_.drain_max);
-    if (!add(get_all(fd), r) && r.error.empty()) r.error = "a worker has ended without a result";
+    auto got = receive_frame(fd, patience_s(), false);
+    while (got && got->type != team_frame::result) got = receive_frame(fd, patience_s(), false);
+    if (!(got && add(got->text, r)) && r.error.empty())
+      r.error = "a worker has ended without a result";
   }
 }
 

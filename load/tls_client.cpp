@@ -3,6 +3,7 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <openssl/err.h>
+#include <openssl/pem.h>
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
 #include <string.h>
@@ -63,10 +64,45 @@ std::shared_ptr<const tls_context> tls_context::make(const tls_files& files, std
 
 tls_context::~tls_context() { SSL_CTX_free(context_); }
 
-tls_stream::tls_stream(const tls_context& context, int fd, const std::string& host)
+std::shared_ptr<const tls_certificate> tls_certificate::read(const std::string& cert,
+                                                             const std::string& key,
+                                                             std::string& wrong) {
+  const auto open = [](const std::string& path) {
+    return std::shared_ptr<BIO>(BIO_new_file(path.c_str(), "r"), BIO_free);
+  };
+  auto made = std::make_shared<tls_certificate>();
+  if (const auto file = open(cert)) {
+    while (X509* x = PEM_read_bio_X509(file.get(), nullptr, nullptr, nullptr))
+      made->chain.emplace_back(x, X509_free);
+  }
+  const std::string& key_path = key.empty() ? cert : key;
+  if (const auto file = open(key_path)) {
+    char no_passphrase[] = "";  // instead of a prompt
+    made->private_key.reset(PEM_read_bio_PrivateKey(file.get(), nullptr, nullptr, no_passphrase),
+                            EVP_PKEY_free);
+  }
+  if (made->chain.empty()) {
+    wrong = cert + ": cannot read a PEM certificate";
+  } else if (!made->private_key) {
+    wrong = key_path + ": cannot read an unencrypted PEM key";
+  } else if (X509_check_private_key(made->chain[0].get(), made->private_key.get()) != 1) {
+    wrong = key_path + ": not the key of " + cert;
+  }
+  ERR_clear_error();
+  return wrong.empty() ? made : nullptr;
+}
+
+tls_stream::tls_stream(const tls_context& context, int fd, const std::string& host,
+                       const tls_certificate* own)
     : ssl_(SSL_new(context.get())) {
   SSL_set_fd(ssl_, fd);
   SSL_set_connect_state(ssl_);
+  if (own != nullptr) {
+    SSL_certs_clear(ssl_);
+    SSL_use_certificate(ssl_, own->chain[0].get());
+    SSL_use_PrivateKey(ssl_, own->private_key.get());
+    for (size_t i = 1; i < own->chain.size(); ++i) SSL_add1_chain_cert(ssl_, own->chain[i].get());
+  }
   if (is_address(host)) {
     if (!context.insecure()) X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl_), host.c_str());
     return;
@@ -92,6 +128,12 @@ step tls_stream::handshake() {
     default:
       return failed();
   }
+}
+
+std::string tls_stream::negotiated() const {
+  const char* group = SSL_group_to_name(ssl_, int(SSL_get_negotiated_group(ssl_)));
+  return std::string(SSL_get_version(ssl_)) + ", " + SSL_get_cipher_name(ssl_) + ", key exchange " +
+         (group != nullptr ? group : "unknown");
 }
 
 step tls_stream::failed() {

@@ -10,9 +10,12 @@
 #include <cstddef>
 #include <memory>
 #include <string>
+#include <vector>
 
 struct ssl_ctx_st;
 struct ssl_st;
+struct x509_st;
+struct evp_pkey_st;
 
 namespace dunlin::load {
 
@@ -39,18 +42,30 @@ class tls_context {
   bool insecure_ = false;
 };
 
+// The certificate of one client, instead of the context's.
+struct tls_certificate {
+  // Null, and what is wrong, when a file cannot be used. Without `key`, `cert` has the key too.
+  static std::shared_ptr<const tls_certificate> read(const std::string& cert,
+                                                     const std::string& key, std::string& wrong);
+
+  std::vector<std::shared_ptr<x509_st>> chain;  // the client's own comes first
+  std::shared_ptr<evp_pkey_st> private_key;
+};
+
 // How a step on a non-blocking socket ended.
 enum class step { done, wants_read, wants_write, failed };
 
 class tls_stream {
  public:
   // The certificate must be for `host`, a name or an address.
-  tls_stream(const tls_context& context, int fd, const std::string& host);
+  tls_stream(const tls_context& context, int fd, const std::string& host,
+             const tls_certificate* own = nullptr);
   ~tls_stream();
   tls_stream(const tls_stream&) = delete;
   tls_stream& operator=(const tls_stream&) = delete;
 
   step handshake();
+  std::string negotiated() const;  // the version, cipher and key exchange
   // As recv and send: bytes, 0 at the end of the stream, -1 with errno (EAGAIN: later). A read goes
   // on until the socket is empty or there is no more room; then holds_more().
   long read(char* into, size_t max);

@@ -101,6 +101,16 @@ void add_results(const worker& w, verdict& v) {
   if (v.first_error.empty()) v.first_error = r.first_error;
 }
 
+void add_commands(const command_inbox& in, const owed& backend, uint32_t home, verdict& v) {
+  std::vector<uint64_t> refused;
+  for (const uint64_t sequence : *backend.refused)
+    if (in.is_own(sequence)) refused.push_back(in.own_below(sequence));
+  path_view p = count(in.stream(), {in.own_below(backend.limit), &refused, backend.home});
+  p.reordered = in.stream().reordered();
+  v.commands_missing += p.missing;
+  add(p, backend.home, home, v);
+}
+
 void add_member(const client& c, const set_inbox& in, bool gone, group& g) {
   if (!g.home && g.seen.publishers.empty()) g.home = c.home;
   if (g.home != c.home) g.home.reset();
@@ -142,6 +152,8 @@ verdict verify(const std::vector<std::unique_ptr<worker>>& workers, uint8_t qos,
           p.reordered = in->streams()[i].reordered();
           add(p, publisher.home, c->home, v);
         }
+      } else if (const auto* commands = dynamic_cast<const command_inbox*>(c->in.get())) {
+        add_commands(*commands, from.at(commands->sender()), c->home, v);
       } else if (const auto* part = dynamic_cast<const set_inbox*>(c->in.get())) {
         group& g = groups[part->seen()->group];
         add_member(*c, *part, v.nodes[c->home].gone, g);
@@ -156,27 +168,13 @@ verdict verify(const std::vector<std::unique_ptr<worker>>& workers, uint8_t qos,
   return v;
 }
 
-queue_check verify(const std::vector<std::unique_ptr<worker>>& workers,
-                   const std::vector<seen_set>& publishers) {
-  verdict of_queue;
-  add_nodes(workers, of_queue);
-  mark_gone(of_queue.nodes);
-  const std::vector<owed> from = add_publishers(workers, 1, of_queue);
-  queue_check q;
-  for (size_t i = 0; i < from.size(); ++i) {
-    const path_view p = count(publishers.at(i), from[i]);
-    q.missing += p.missing;
-    q.duplicates += p.duplicates;
-    q.received += p.expected - p.missing;
-  }
-  return q;
-}
-
 latencies merge_latencies(const std::vector<std::unique_ptr<worker>>& workers) {
   latencies all;
   for (const auto& w : workers) {
     for (const histogram& path : w->results.delivery) all.delivery.merge(path);
     all.acknowledge.merge(w->results.acknowledge);
+    all.command.merge(w->results.command);
+    all.reconnect.merge(w->results.reconnect);
     all.lateness.merge(w->results.lateness);
   }
   return all;

@@ -22,9 +22,10 @@ struct verdict {
   uint64_t sent = 0;
   uint64_t acknowledged = 0;  // QoS 1 and 2, without the refused ones
   uint64_t refused = 0;
-  uint64_t unsent = 0;    // due with a fixed rate, and not sent when the run was over
-  uint64_t expected = 0;  // deliveries, over all receivers
-  uint64_t missing = 0;   // of those
+  uint64_t unsent = 0;            // due with a fixed rate, and not sent when the run was over
+  uint64_t expected = 0;          // deliveries, over all receivers
+  uint64_t missing = 0;           // of those
+  uint64_t commands_missing = 0;  // of the missing ones
   uint64_t duplicates = 0;
   uint64_t reordered = 0;
   uint64_t misrouted = 0;
@@ -41,7 +42,7 @@ struct verdict {
   std::vector<path_view> paths;    // between each two of them
 };
 
-struct queue_check {  // what an outbound rule put into the embedded queue
+struct queue_check {  // what an outbound rule delivered (rule_check.hpp)
   uint64_t received = 0, missing = 0, duplicates = 0, foreign = 0;
   bool cut_off = false;
   std::string error;
@@ -49,13 +50,11 @@ struct queue_check {  // what an outbound rule put into the embedded queue
 
 struct latencies {
   histogram delivery, acknowledge, lateness;
+  histogram command, reconnect;  // fleet
 };
 
 // Without `excuse_gone`, no node counts as gone: the messages of all clients are judged.
 verdict verify(const std::vector<std::unique_ptr<worker>>& workers, uint8_t qos, bool excuse_gone);
-// Every acknowledged message against what was read back from the queue.
-queue_check verify(const std::vector<std::unique_ptr<worker>>& workers,
-                   const std::vector<seen_set>& publishers);
 latencies merge_latencies(const std::vector<std::unique_ptr<worker>>& workers);
 
 }  // namespace dunlin::load

@@ -38,21 +38,29 @@ worker::~worker() {
 
 void worker::add(std::unique_ptr<client> c) {
   if (c->pub) publishers_.push_back(c.get());
+  if (c->is == role::device) devices_.push_back(c.get());
   clients_.push_back(std::move(c));
 }
 
 void worker::run() {
   prctl(PR_SET_TIMERSLACK, 1000);  // a message is sent when it is due, not 50 us later
+  const bool fleet = options_.what == scenario::fleet;
   while (phase_ != phase::close) {
     if (const phase p = state_.now.load(std::memory_order_acquire); p != phase_) enter(p);
     now_ = now_ns();
     uint64_t wait = turn_max_ns;
     if (phase_ == phase::connect) open_more();
     if (!movers_.empty()) move_clients();
-    if (phase_ == phase::publish) wait = std::min(wait, publish_due());
+    const uint64_t next_due = phase_ == phase::publish ? publish_due() : UINT64_MAX;
+    wait = std::min(wait, next_due);
+    if (fleet && phase_ == phase::publish) {
+      disconnect_due();
+      counters.settled.store(next_due == UINT64_MAX && settled(), std::memory_order_release);
+      if (!movers_.empty()) wait = std::min(wait, std::max(movers_.begin()->first, now_) - now_);
+    }
     poll(wait);
-    if (now_ >= next_ping_) keep_alive();
-    const bool faults = options_.what == scenario::failover && phase_ == phase::publish;
+    if (now_ >= next_ping_) fleet ? ping_in_turn() : keep_alive();
+    const bool faults = (fleet || options_.what == scenario::failover) && phase_ == phase::publish;
     if (faults && now_ >= next_silence_check_) drop_silent();
     publish_counters();
   }
@@ -67,6 +75,7 @@ void worker::enter(phase p) {
     }
   } else if (p == phase::publish) {
     prepare_publishers();
+    std::shuffle(devices_.begin(), devices_.end(), random_);
   } else if (p == phase::close) {
     close_all();
   }
@@ -115,7 +124,8 @@ void worker::open(client& c) {
     return lose(c, strerror(errno));
   }
   if (target.layered()) {
-    c.over = std::make_unique<channel>(target, options_.tls.get(), c.fd, random_);
+    c.over = std::make_unique<channel>(target, options_.tls.get(), c.fd, random_,
+                                       c.login ? c.login->certificate.get() : nullptr);
     go_on_opening(c);
   } else {
     say_connect(c);
@@ -131,6 +141,7 @@ void worker::open(client& c) {
 void worker::go_on_opening(client& c) {
   switch (c.over->open()) {
     case step::done:
+      if (results.tls.empty()) results.tls = c.over->negotiated();
       return say_connect(c);
     case step::failed:
       return lose(c, c.over->why());
@@ -147,9 +158,12 @@ void worker::say_connect(client& c) {
   p.clean_start = !options_.persistent;
   p.keep_alive_s = options_.keep_alive_s;
   p.client_id = c.id;
-  if (!options_.user.empty()) p.user_name = options_.user;
-  if (p.user_name && !options_.password.empty()) p.password = options_.password;
-  if (options_.persistent) p.props.session_expiry_interval = 3600;
+  const std::string& user = c.login ? c.login->user : options_.user;
+  const std::string& password = c.login ? c.login->password : options_.password;
+  if (!user.empty()) p.user_name = user;
+  if (p.user_name && !password.empty()) p.password = password;
+  if (options_.persistent)
+    p.props.session_expiry_interval = std::max(3600U, uint32_t(2 * options_.fleet.offline));
   const stamp will{state_.run_id, c.index, c.will, ++c.connects};
   const std::string topic = c.will != 0 ? will_topic(options_) : std::string();
   if (c.will != 0) {
@@ -246,22 +260,26 @@ void worker::lose(client& c, std::string_view why) {
   ++failed_;
   if (results.first_error.empty()) results.first_error = "client " + c.id + ": " + std::string(why);
   c.state = link::lost;
+  release_socket(c);
+  if (options_.reconnect && phase_ == phase::publish) plan_return(c);
+}
+
+void worker::release_socket(client& c) {
   c.over.reset();
   if (c.fd >= 0) ::close(c.fd);
   c.fd = -1;
   std::string().swap(c.out);
   c.out_head = 0;
-  if (options_.reconnect && phase_ == phase::publish) plan_return(c);
 }
 
 void worker::move_clients() {
-  while (!movers_.empty() && movers_.front().at <= now_) {
-    client& c = *movers_.front().who;
-    movers_.pop_front();
-    c.target = target_at(options_, c.sub && !c.pub, ++c.turn);
+  while (!movers_.empty() && movers_.begin()->first <= now_) {
+    client& c = *movers_.begin()->second;
+    movers_.erase(movers_.begin());
+    c.target = target_at(options_, c.at_subscriber_target(), ++c.turn);
     c.watched = c.wants_write = false;
     c.partial.clear();
-    --failed_;
+    failed_ -= c.state == link::lost;
     open(c);
   }
 }
@@ -282,14 +300,25 @@ void worker::keep_alive() {
 void worker::close_all() {
   const bool failover = options_.what == scenario::failover;
   mqtt::disconnect goodbye;
-  if (failover) goodbye.props.session_expiry_interval = 0;  // leaves no session behind in MQTT 5
+  const bool deletes = options_.persistent && !options_.keep_sessions;
+  if (deletes) goodbye.props.session_expiry_interval = 0;  // leaves no session behind in MQTT 5
   movers_.clear();
   for (const auto& c : clients_) {
     if (failover) log_end(*c);
+    if (c->is != role::plain) {
+      results.fleet.not_resumed += c->offline_since != 0 || c->absence.open;
+      count_outage(*c);
+    }
     if (c->fd < 0) continue;
+    c->has_session |= c->state == link::handshake;
     if (c->state == link::ready && !c->backlog()) {
       mqtt::encode(goodbye, options_.version, c->out);
       flush(*c);
+      if (options_.version == mqtt::version::v5 && c->state == link::ready) c->has_session = false;
+    }
+    if (deletes && c->has_session && c->fd >= 0) {
+      const linger reset{1, 0};  // frees the local port for delete_sessions()
+      setsockopt(c->fd, SOL_SOCKET, SO_LINGER, &reset, sizeof reset);
     }
     if (c->fd >= 0) ::close(c->fd);
     c->fd = -1;

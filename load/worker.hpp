@@ -8,8 +8,9 @@
 //   send what
 #pragma once
 
+#include <array>
 #include <cstdint>
-#include <deque>
+#include <map>
 #include <memory>
 #include <random>
 #include <string>
@@ -18,6 +19,7 @@
 
 #include "load/client.hpp"
 #include "load/failover.hpp"
+#include "load/fleet.hpp"
 #include "load/histogram.hpp"
 #include "load/nodes.hpp"
 #include "load/options.hpp"
@@ -38,6 +40,10 @@ struct worker_results {
   uint64_t dup_flags = 0;
   std::string first_error;
   failover_log failover;
+  fleet_figures fleet;
+  histogram command;    // like `delivery`, which in a fleet has only the reports
+  histogram reconnect;  // from the end of a planned absence to the CONNACK
+  std::string tls;      // what the first handshake negotiated
 };
 
 class worker {
@@ -70,6 +76,7 @@ class worker {
   void flush(client& c);
   void want_write(client& c, bool on);
   void lose(client& c, std::string_view why);
+  void release_socket(client& c);
   void move_clients();
   void keep_alive();
   void close_all();
@@ -80,6 +87,7 @@ class worker {
   void read_once(client& c);
   void packet(client& c, uint8_t first, std::string_view body);
   void message(client& c, uint8_t flags, std::string_view body);
+  void time_delivery(const client& c, const stamp& s);
   void acknowledged(client& c, std::string_view body);
   void answer(client& c, mqtt::packet_type with, std::string_view body);
   void handshake_done(client& c, std::string_view body);
@@ -94,10 +102,23 @@ class worker {
   void log_will(const stamp& will);
   void log_end(const client& c);
 
+  // worker_fleet.cpp
+  uint64_t next_disconnect() const;
+  void disconnect_due();
+  bool go_offline(client& c, uint64_t due_at);
+  void count_return(client& c, bool session_present);
+  void count_outage(client& c);
+  bool settled() const;
+  void ping_in_turn();
+
   // worker_publish.cpp
+  struct rate_group {  // publishers that share a rate, in the order of their moments
+    std::vector<client*> members;
+    uint64_t slot = 0;  // the next message due, over the members in turn
+  };
   void prepare_publishers();
   uint64_t publish_due();  // sends what is due; ns until the next
-  uint64_t open_loop();
+  uint64_t open_loop(rate_group& g);
   void top_up();
   void pump(client& c);
   void pump_due(client& c, uint64_t room);
@@ -117,15 +138,13 @@ class worker {
   uint64_t now_ = 0;
   std::vector<std::unique_ptr<client>> clients_;
   std::vector<client*> publishers_;
-  struct mover {
-    uint64_t at;  // when to try
-    client* who;
-  };
-  std::deque<mover> movers_;  // with --reconnect: clients without a connection
+  std::array<rate_group, 2> rate_groups_;  // the second has the backends of a fleet
+  std::vector<client*> devices_;
+  uint64_t next_device_ = 0, disconnects_ = 0, pings_ = 0;
+  std::multimap<uint64_t, client*> movers_;  // clients without a connection, by when to connect
   size_t next_open_ = 0;
   size_t done_opening_ = 0;  // ready or failed
-  uint64_t slot_ = 0;  // fixed rate: the next message due, over this worker's publishers in turn
-  size_t turn_ = 0;    // closed loop: the publisher whose turn it is
+  size_t turn_ = 0;          // closed loop: the publisher whose turn it is
   uint64_t next_top_up_ = 0;
   uint64_t arrived_ = 0;  // messages of the read at hand
   uint64_t next_ping_ = 0;

@@ -6,7 +6,7 @@ namespace dunlin::load {
 
 // A machine that loses power or its network closes no connection.
 void worker::drop_silent() {
-  next_silence_check_ = now_ + second_ns / 10;
+  next_silence_check_ = now_ + (options_.what == scenario::fleet ? second_ns : second_ns / 10);
   if (options_.keep_alive_s == 0) return;
   for (const auto& c : clients_) {
     if (c->fd < 0 || now_ < c->heard_at + options_.keep_alive_s * second_ns) continue;
@@ -23,7 +23,7 @@ void worker::plan_return(client& c) {
     return;
   }
   if (c.offline_since == 0) c.offline_since = now_;
-  movers_.push_back({now_ + retry_ns, &c});
+  movers_.emplace(now_ + retry_ns, &c);
 }
 
 void worker::log_return(client& c, bool session_present) {

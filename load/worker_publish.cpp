@@ -28,34 +28,37 @@ void worker::prepare_publishers() {
     }
     // A power of two larger than any window, so that the ring's index is cheap.
     if (options_.qos > 0) p.sent_at.assign(std::bit_ceil(p.window + 1), 0);
+    rate_groups_[c->is == role::backend ? 1 : 0].members.push_back(c);
   }
-  slot_ = 0;
+  for (rate_group& g : rate_groups_)
+    std::ranges::sort(g.members, {}, [](const client* c) { return c->pub->pace.moment; });
 }
 
 uint64_t worker::due(const publisher& p, uint64_t sequence) const {
-  const double n = state_.moments[p.id] + double(sequence) * double(state_.publishers);
-  return state_.times.begin + uint64_t(n * double(second_ns) / options_.rate);
+  const double n = p.pace.moment + double(sequence) * double(p.pace.round);
+  return state_.times.begin + uint64_t(std::min(n * double(second_ns) / p.pace.rate, 1e18));
 }
 
 uint64_t worker::publish_due() {
   if (publishers_.empty()) return UINT64_MAX;
   if (now_ < state_.times.begin) return state_.times.begin - now_;
-  if (options_.rate > 0) return open_loop();
+  if (options_.rate > 0) return std::min(open_loop(rate_groups_[0]), open_loop(rate_groups_[1]));
   if (now_ < state_.times.until()) top_up();
   return UINT64_MAX;
 }
 
-uint64_t worker::open_loop() {
+uint64_t worker::open_loop(rate_group& g) {
+  if (g.members.empty()) return UINT64_MAX;
   for (;;) {
-    client& c = *publishers_[slot_ % publishers_.size()];
-    const uint64_t at = due(*c.pub, slot_ / publishers_.size());
+    client& c = *g.members[g.slot % g.members.size()];
+    const uint64_t at = due(*c.pub, g.slot / g.members.size());
     if (at >= state_.times.until()) return UINT64_MAX;
     if (at > now_) {
       const uint64_t now = now_ns();
       if (at > now) return at - now;
       now_ = now;
     }
-    ++slot_;
+    ++g.slot;
     pump(c);
     flush(c);
   }
@@ -114,6 +117,7 @@ void worker::pump(client& c) {
   const uint64_t sent = p.sent - before;
   if (sent == 0) return;
   if (options_.qos > 0) in_flight_ += sent;
+  if (c.is == role::backend) counters.commands_sent.fetch_add(sent, std::memory_order_relaxed);
   state_.sent.fetch_add(sent, std::memory_order_relaxed);
 }
 
@@ -127,8 +131,12 @@ void worker::pump_due(client& c, uint64_t room) {
       p.held = true;
       return;
     }
-    if (at >= state_.times.measure) results.lateness.add(now_ - at);
-    emit(c, p.held ? at : std::min(now_, last));
+    const uint64_t from = c.absence.postpone(at);
+    if (at >= state_.times.measure) {
+      results.lateness.add(now_ - from);
+      ++(c.is == role::backend ? results.fleet.commands : results.fleet.reports);
+    }
+    emit(c, p.held ? from : std::min(now_, last));
   }
   p.held = false;
 }

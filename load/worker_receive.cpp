@@ -126,7 +126,8 @@ void worker::message(client& c, uint8_t flags, std::string_view body) {
   if (m->qos == 2) put_ack(mqtt::packet_type::pubrec, m->packet_id, c.out);
   results.dup_flags += (flags & 8) != 0;
   // A resumed session repeats a message whose PUBREC was lost; it is no new one [MQTT-4.3.3-10].
-  if (m->qos == 2 && options_.reconnect && !c.unreleased.insert(m->packet_id).second) return;
+  const bool resumes = options_.reconnect || c.is == role::device;
+  if (m->qos == 2 && resumes && !c.unreleased.insert(m->packet_id).second) return;
   const auto s = read_stamp(m->payload);
   if (!s || s->run != state_.run_id) {
     ++results.foreign;
@@ -140,10 +141,22 @@ void worker::message(client& c, uint8_t flags, std::string_view body) {
   }
   arrived_ += a == arrival::first;
   results.wrong_size += m->payload.size() != options_.payload_bytes;
-  if (state_.times.counts(s->time_ns)) {
-    const uint32_t path = state_.first_path[s->publisher] + c.home;
-    results.delivery[path].add(now_ > s->time_ns ? now_ - s->time_ns : 0);
+  if (c.is != role::plain && a == arrival::again) return;
+  if (c.is == role::device) counters.commands_received.fetch_add(1, std::memory_order_relaxed);
+  time_delivery(c, *s);
+}
+
+void worker::time_delivery(const client& c, const stamp& s) {
+  const uint64_t ns = c.absence.elapsed(s.time_ns, now_);
+  if (state_.times.counts(s.time_ns)) {
+    const uint32_t path = state_.first_path[s.publisher] + c.home;
+    (c.is == role::device ? results.command : results.delivery[path]).add(ns);
   }
+  if (options_.metrics.empty()) return;
+  const auto bucket =
+      std::ranges::lower_bound(latency_bounds_ms, double(ns) / 1e6) - latency_bounds_ms.begin();
+  counters.latency_buckets[size_t(bucket)].fetch_add(1, std::memory_order_relaxed);
+  counters.latency_sum_ns.fetch_add(ns, std::memory_order_relaxed);
 }
 
 void worker::acknowledged(client& c, std::string_view body) {
@@ -155,7 +168,13 @@ void worker::acknowledged(client& c, std::string_view body) {
   p.acks_out_of_turn += id_of(body) != publisher::packet_id_of(p.acknowledged);
   // 0x92 answers a repeated PUBREL whose first PUBCOMP was lost.
   const uint8_t code = body.size() > 2 ? uint8_t(body[2]) : 0;
-  if (code >= 0x80 && !(code == 0x92 && c.connects > 1)) p.refused.push_back(p.acknowledged);
+  if (code >= 0x80 && !(code == 0x92 && c.connects > 1)) {
+    p.refused.push_back(p.acknowledged);
+    if (results.first_error.empty()) {
+      results.first_error = "client " + c.id + ": PUBLISH answered " +
+                            std::string(mqtt::to_string(mqtt::reason(code)));
+    }
+  }
   const uint64_t sent_at = p.sent_at[p.acknowledged % p.sent_at.size()];
   if (state_.times.counts(sent_at)) {
     results.acknowledge.add(now_ > sent_at ? now_ - sent_at : 0);
@@ -185,6 +204,7 @@ void worker::handshake_done(client& c, std::string_view body) {
     c.pub->window = std::min(options_.window, server);
   }
   c.state = link::ready;
+  c.has_session = true;
   ++ready_;
   ++done_opening_;
   ++results.nodes[c.target].connected;
@@ -195,6 +215,7 @@ void worker::handshake_done(client& c, std::string_view body) {
 // A client that has moved subscribes again, and sends again what was not acknowledged.
 void worker::go_on(client& c, bool session_present) {
   log_return(c, session_present);
+  if (c.is != role::plain) count_return(c, session_present);
   if (!session_present) {
     c.unreleased.clear();
     if (c.pub) c.pub->released = 0;

@@ -42,7 +42,7 @@ def run_period(nodes, database):
         return LoadTool(
             nodes, "pairs", "--persistent", "--independent", "--quiet", "--drain-max", 60,
             "--qos", qos, "--rate", rate, "--pairs", max(1, rate // 10), "--seconds", PERIOD_S,
-            "--topic", f"qos{qos}", "--client-prefix", f"qos{qos}-",
+            "--topic", f"qos{qos}", "--client-prefix", f"qos{qos}-", "--keep-sessions",
         )  # fmt: skip
 
     sizes = collections.defaultdict(list)

@@ -67,7 +67,7 @@ def run_load(system, arguments, seconds):
     command += ["--target", targets, "--connecting", "16", "--setup-max", "180"]
     command += ["--drain-max", "30", "--warmup", "5"]  # as long as acknowledgements are deferred
     command += ["--pid", ",".join(str(p) for pids in system.processes().values() for p in pids)]
-    command += ["--seconds", str(seconds), "--json", "-", "--quiet"]
+    command += ["--seconds", str(seconds), "--json", "-", "--quiet", "--keep-sessions"]
     before = cpu_by_role(system)
     result = json.loads(subprocess.run(command, stdout=subprocess.PIPE, check=False).stdout)
     used = {role: total - before[role] for role, total in cpu_by_role(system).items()}

@@ -29,7 +29,10 @@ options two_publishers() {
 
 TEST(QueueReader, NotesSingleMessagesAndGivesTheirReceipts) {
   const options o = two_publishers();
-  queue_reader reader(o, 7);
+  run_state state;
+  state.run_id = 7;
+  rule_log log(o, state);
+  queue_reader reader(o, log);
   api::Messages in;
   for (uint64_t n = 0; n < 3; ++n) {
     auto* m = in.add_messages();
@@ -37,14 +40,17 @@ TEST(QueueReader, NotesSingleMessagesAndGivesTheirReceipts) {
     m->set_receipt("r" + std::to_string(n));
   }
   EXPECT_EQ(reader.take(json_of(in)), (std::vector<std::string>{"r0", "r1", "r2"}));
-  EXPECT_EQ(reader.received(), 3u);
-  EXPECT_EQ(reader.publishers()[1].missing_below(4), 1u);
-  EXPECT_EQ(reader.publishers()[0].missing_below(1), 1u);
+  EXPECT_EQ(state.from_rule.load(), 3u);
+  EXPECT_EQ(log.publishers()[1].missing_below(4), 1u);
+  EXPECT_EQ(log.publishers()[0].missing_below(1), 1u);
 }
 
 TEST(QueueReader, OpensEnvelopes) {
   const options o = two_publishers();
-  queue_reader reader(o, 7);
+  run_state state;
+  state.run_id = 7;
+  rule_log log(o, state);
+  queue_reader reader(o, log);
   rules::Envelope envelope;
   for (uint64_t n = 0; n < 5; ++n) envelope.add_messages()->set_payload(payload(0, n));
   api::Messages in;
@@ -53,12 +59,15 @@ TEST(QueueReader, OpensEnvelopes) {
   m->set_receipt("r");
   (*m->mutable_properties())["dunlinFormat"] = "envelope/1";
   EXPECT_EQ(reader.take(json_of(in)).size(), 1u);
-  EXPECT_EQ(reader.received(), 5u);
+  EXPECT_EQ(state.from_rule.load(), 5u);
 }
 
 TEST(QueueReader, CountsRepeatedAndForeignMessagesApart) {
   const options o = two_publishers();
-  queue_reader reader(o, 7);
+  run_state state;
+  state.run_id = 7;
+  rule_log log(o, state);
+  queue_reader reader(o, log);
   api::Messages in;
   in.add_messages()->set_body_base64(payload(0, 0));
   in.add_messages()->set_body_base64(payload(0, 0));
@@ -66,14 +75,17 @@ TEST(QueueReader, CountsRepeatedAndForeignMessagesApart) {
   in.add_messages()->set_body_base64(payload(2, 0));
   in.add_messages()->set_body("short");
   reader.take(json_of(in));
-  EXPECT_EQ(reader.received(), 1u);
-  EXPECT_EQ(reader.publishers()[0].duplicates(), 1u);
-  EXPECT_EQ(reader.foreign(), 3u);
+  EXPECT_EQ(state.from_rule.load(), 1u);
+  EXPECT_EQ(log.publishers()[0].duplicates(), 1u);
+  EXPECT_EQ(log.foreign(), 3u);
 }
 
 TEST(QueueReader, SaysWhatItCannotRead) {
   const options o = two_publishers();
-  queue_reader reader(o, 7);
+  run_state state;
+  state.run_id = 7;
+  rule_log log(o, state);
+  queue_reader reader(o, log);
   EXPECT_TRUE(reader.take("{\"messages\": [").empty());
   EXPECT_FALSE(reader.error().empty());
 }

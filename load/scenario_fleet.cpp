@@ -1,0 +1,107 @@
+// fleet: devices with their own identities report, receive commands and reconnect. Each backend
+// client sends the commands of a range of devices, and receives their reports unless a rule does.
+#include <span>
+
+#include "load/arrivals.hpp"
+#include "load/identity.hpp"
+#include "load/rule_check.hpp"
+#include "load/scenarios.hpp"
+
+namespace dunlin::load {
+namespace {
+
+struct fleet_plan {
+  const options& o;
+  std::vector<device> devices = {};
+  credentials backend_login = {};
+  std::vector<double> report_moments = device_moments(o.fleet.devices, o.worker);
+
+  uint32_t first_of(uint32_t backend) const {
+    return uint32_t(uint64_t(backend) * o.fleet.devices / o.fleet.backends);
+  }
+  uint32_t count_of(uint32_t backend) const { return first_of(backend + 1) - first_of(backend); }
+};
+
+std::string read_identities(const std::string& prefix, fleet_plan& plan) {
+  const fleet_options& f = plan.o.fleet;
+  std::string wrong = make_devices(plan.o, prefix, plan.devices);
+  plan.backend_login = {f.backend_user, f.backend_password, nullptr};
+  if (wrong.empty() && !f.backend_cert.empty())
+    plan.backend_login.certificate = tls_certificate::read(f.backend_cert, f.backend_key, wrong);
+  return wrong;
+}
+
+void add_devices(const fleet_plan& plan, uint32_t backend, engine& e) {
+  const options& o = plan.o;
+  for (uint32_t slot = 0; slot < plan.count_of(backend); ++slot) {
+    const uint32_t i = plan.first_of(backend) + slot;
+    const device& d = plan.devices[i];
+    auto c = std::make_unique<client>();
+    c->is = role::device;
+    c->id = d.client_id;
+    c->login = &d.login;
+    c->pub = make_publisher(i, d.report_topic);
+    c->pub->pace = {plan.report_moments[i], o.fleet.devices, o.rate};
+    c->sub = make_subscriber(d.command_topic);
+    if (o.fleet.command_rate > 0) {
+      c->in =
+          std::make_unique<command_inbox>(o.fleet.devices + backend, slot, plan.count_of(backend));
+    }
+    e.add(std::move(c));
+  }
+}
+
+void add_backend(const fleet_plan& plan, uint32_t backend, engine& e) {
+  const options& o = plan.o;
+  const auto own = std::span(plan.devices).subspan(plan.first_of(backend), plan.count_of(backend));
+  auto c = std::make_unique<client>();
+  c->is = role::backend;
+  c->id = e.client_prefix() + "backend-" + std::to_string(backend);
+  c->login = &plan.backend_login;
+  if (o.fleet.command_rate > 0) {
+    c->pub = make_publisher(o.fleet.devices + backend, {});
+    c->pub->topic_of = [own](uint64_t n) { return own[n % own.size()].command_topic; };
+    c->pub->pace = {backend + double(o.worker) / o.workers, o.fleet.backends, o.fleet.command_rate};
+  }
+  if (!verifies_rule(o)) {  // a wildcard would also match the devices of other workers
+    c->sub = std::make_unique<subscriber>();
+    c->sub->filter_of = [own](uint64_t k) { return own[k].report_topic; };
+    c->sub->filters = own.size();
+    c->sub->batch = o.batch;
+    c->in = std::make_unique<ordered_inbox>(plan.first_of(backend), plan.count_of(backend));
+  }
+  if (c->pub || c->sub) e.add(std::move(c));
+}
+
+drain_end drain_fleet(const options& o, engine& e) {
+  // Silence proves no loss while devices are offline or wait for acknowledgements.
+  const auto settled = [&] { return e.total(&worker_counters::settled) == o.threads; };
+  e.wait_for(o.fleet.offline + o.drain_max, settled);
+  if (!settled()) return drain_end::cut_off;
+  return verifies_rule(o) ? e.wait_received(e.total(&worker_counters::commands_sent)) : e.drain();
+}
+
+}  // namespace
+
+outcome run_fleet(const options& o, team& t) {
+  fleet_plan plan{o};
+  engine e(o, t, o.fleet.devices + o.fleet.backends, 1);
+  rule_check rule(o, e);
+  outcome r;
+  r.error = read_identities(e.client_prefix(), plan);
+  if (r.error.empty()) r.error = rule.start();
+  if (!r.error.empty()) return r;
+  for (uint32_t b = 0; b < o.fleet.backends; ++b) add_backend(plan, b, e);
+  for (uint32_t b = 0; b < o.fleet.backends; ++b) add_devices(plan, b, e);
+  if (set_up(e, true, r)) {
+    r.traffic = e.publish(o.warmup, o.seconds);
+    r.drained = drain_fleet(o, e);
+  }
+  finish(o, e, r);
+  rule.complete(r);
+  for (const auto& w : e.workers())
+    for (const auto count : fleet_counts) r.fleet.*count += w->results.fleet.*count;
+  return r;
+}
+
+}  // namespace dunlin::load

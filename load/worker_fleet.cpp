@@ -1,0 +1,95 @@
+// A worker's part in the scenario `fleet`: planned reconnects, and the accounting of outages.
+#include <algorithm>
+#include <utility>
+
+#include "broker/mqtt/encode.hpp"
+#include "load/clock.hpp"
+#include "load/worker.hpp"
+
+namespace dunlin::load {
+
+// UINT64_MAX after the last one.
+uint64_t worker::next_disconnect() const {
+  const fleet_options& f = options_.fleet;
+  const double rate = f.reconnect_rate * double(devices_.size()) / f.devices;
+  if (rate == 0) return UINT64_MAX;
+  const double moment = (options_.worker + (index_ + 0.5) / options_.threads) / options_.workers;
+  const double after = (double(disconnects_) + moment) / rate;
+  if (after >= options_.warmup + options_.seconds) return UINT64_MAX;
+  const uint64_t at = state_.times.begin + to_ns(after);
+  return at < state_.times.until() ? at : UINT64_MAX;
+}
+
+// Devices take turns. One that awaits an acknowledgement is passed over, since its report would
+// count as late.
+void worker::disconnect_due() {
+  constexpr int busy_max = 64;  // in one turn of the loop
+  for (int busy = 0; busy < busy_max;) {
+    const uint64_t at = next_disconnect();
+    if (at > now_) return;
+    client& c = *devices_[next_device_++ % devices_.size()];
+    if (now_ - at > to_ns(options_.late_max)) {
+      results.fleet.reconnects_skipped += state_.times.counts(at);
+      ++disconnects_;
+    } else if (c.state == link::ready && c.pub->in_flight() == 0 && !c.backlog() &&
+               c.sub->unanswered == 0 && go_offline(c, at)) {
+      ++disconnects_;
+    } else {
+      ++busy;
+    }
+  }
+}
+
+bool worker::go_offline(client& c, uint64_t due_at) {
+  mqtt::encode(mqtt::disconnect{}, options_.version, c.out);
+  flush(c);
+  if (c.state != link::ready) return false;
+  release_socket(c);
+  c.state = link::closed;
+  --ready_;
+  c.absence = {.from = now_,
+               .to = now_ + to_ns(options_.fleet.offline),
+               .open = true,
+               .measured = state_.times.counts(due_at)};
+  movers_.emplace(c.absence.to, &c);
+  return true;
+}
+
+void worker::count_return(client& c, bool session_present) {
+  results.fleet.sessions_lost += options_.persistent && !session_present;
+  count_outage(c);
+  if (!std::exchange(c.absence.open, false)) return;
+  counters.reconnects.fetch_add(1, std::memory_order_relaxed);
+  if (!c.absence.measured) return;
+  ++results.fleet.reconnects;
+  results.reconnect.add(now_ - c.absence.to);
+}
+
+void worker::count_outage(client& c) {
+  if (c.offline_since == 0) return;
+  const uint64_t from = std::max(std::exchange(c.offline_since, 0), state_.times.measure);
+  const uint64_t to = std::min(now_, state_.times.until());
+  ++results.fleet.outages;
+  if (from < to) results.fleet.outage_us += (to - from) / 1000;
+}
+
+// No reconnect is due, every client that will return is back, and every message is acknowledged.
+bool worker::settled() const {
+  return now_ >= state_.times.until() && next_disconnect() == UINT64_MAX && movers_.empty() &&
+         ready_ + failed_ == clients_.size() && in_flight_ == 0;
+}
+
+// The pings of unrelated devices are spread over the interval.
+void worker::ping_in_turn() {
+  if (options_.keep_alive_s == 0 || clients_.empty()) return;
+  const uint64_t every = options_.keep_alive_s * second_ns / 2;
+  next_ping_ = std::max(next_ping_, now_ - std::min(now_, every));
+  for (; next_ping_ <= now_; next_ping_ += every / clients_.size()) {
+    client& c = *clients_[pings_++ % clients_.size()];
+    if (c.state != link::ready) continue;
+    mqtt::encode(mqtt::pingreq{}, options_.version, c.out);
+    flush(c);
+  }
+}
+
+}  // namespace dunlin::load

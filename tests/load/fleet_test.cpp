@@ -1,0 +1,157 @@
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <fstream>
+
+#include "load/arrivals.hpp"
+#include "load/capacity.hpp"
+#include "load/held.hpp"
+#include "load/identity.hpp"
+#include "load/merge.hpp"
+#include "load/rule_log.hpp"
+
+namespace dunlin::load {
+namespace {
+
+using testing::HasSubstr;
+
+parsed parse_fleet(std::vector<const char*> words) {
+  words.insert(words.begin(), {"dunlin-load", "fleet"});
+  return parse(int(words.size()), words.data());
+}
+
+options fleet_with(std::vector<const char*> words) {
+  return parse_fleet(std::move(words)).value.value();
+}
+
+TEST(FleetOptions, RejectWhatCannotBeVerified) {
+  EXPECT_THAT(parse_fleet({"--rate=0"}).message, HasSubstr("above 0"));
+  EXPECT_THAT(parse_fleet({"--clean"}).message, HasSubstr("miss their commands"));
+  EXPECT_THAT(parse_fleet({"--clients=5"}).message, HasSubstr("does not apply"));
+  EXPECT_THAT(parse_fleet({"--reconnect-rate=600"}).message, HasSubstr("over half"));
+  EXPECT_THAT(parse_fleet({"--password=5%"}).message, HasSubstr("--password: unknown"));
+  const char* other[] = {"dunlin-load", "pairs", "--devices=5"};
+  EXPECT_THAT(parse(3, other).message, HasSubstr("--devices applies only"));
+}
+
+TEST(FleetOptions, LeaveTimeToConnect) {
+  EXPECT_GT(fleet_with({"--connect-rate=2"}).setup_max, 500);
+  EXPECT_THAT(parse_fleet({"--connect-rate=2", "--setup-max=60"}).message, HasSubstr("501 s"));
+}
+
+TEST(Pattern, ReplacesPlaceholdersOnce) {
+  EXPECT_EQ(expand("%u/%c/%n/%04n/%01n/%%n", {17, "%c", "id"}), "%c/id/17/0017/17/%n");
+  for (const char* wrong : {"%", "%x", "%04", "%04u"}) EXPECT_FALSE(expand(wrong, {0, "", ""}));
+}
+
+std::string from_file(const char* text, std::vector<device>& out) {
+  options o = fleet_with({"--devices=2", "--password=p%n"});
+  o.workers = 2;
+  o.worker = 1;
+  o.fleet.credentials = testing::TempDir() + "/devices.csv";
+  std::ofstream(o.fleet.credentials) << text;
+  out.clear();
+  return make_devices(o, "", out);
+}
+
+TEST(Credentials, GiveEachWorkerItsLines) {
+  std::vector<device> d;
+  ASSERT_EQ(from_file("name,password\r\na,1\r\nb,2\r\n\r\nc,\"%,\"\"\"\r\nd,\r\ne,5", d), "");
+  ASSERT_EQ(d.size(), 2u);
+  EXPECT_EQ(d[0].login.password, "%,\"");
+  EXPECT_EQ(d[0].report_topic, "reports/c");
+  EXPECT_EQ(d[1].login.password, "p3");
+}
+
+TEST(Credentials, SayWhatIsWrong) {
+  std::vector<device> d;
+  EXPECT_THAT(from_file("a,1\n", d), HasSubstr(":1: the header"));
+  EXPECT_THAT(from_file("name\na,1\n", d), HasSubstr(":2: the number of cells"));
+  EXPECT_THAT(from_file("name\n\"a\n", d), HasSubstr(":2: a quotation mark"));
+  EXPECT_THAT(from_file("name\na\n", d), HasSubstr("needs 4"));
+  EXPECT_THAT(from_file("name\na\nb\nc\nc\n", d), HasSubstr("two devices"));
+  EXPECT_THAT(from_file("name\na\nb\nc\n#\n", d), HasSubstr("not a valid topic"));
+}
+
+TEST(Capacity, ExplainsPortsAndFiles) {
+  const machine_limits usual{2'000'000, 28'232};
+  const auto check = [&](std::vector<const char*> words) {
+    return check_capacity(fleet_with(std::move(words)), usual);
+  };
+  EXPECT_THAT(check({"--devices=1000000", "--reconnect-rate=0"}), HasSubstr("36 workers"));
+  EXPECT_EQ(check({"--devices=25000"}), "");
+  EXPECT_THAT(check({"--devices=25000", "--reconnect-rate=100"}), HasSubstr("31050 local ports"));
+  EXPECT_EQ(check({"--devices=50000", "--target=127.0.0.1:1,127.0.0.1:2"}), "");
+  EXPECT_EQ(check({"--devices=50000", "--per-address=20000"}), "");
+  EXPECT_THAT(check_capacity(fleet_with({}), {1024, 28'232}), HasSubstr("ulimit -Hn"));
+}
+
+TEST(DeviceMoments, HaveTheRateInAPartOfTheRound) {
+  const auto at = device_moments(10'000, 1);
+  EXPECT_EQ(std::ranges::count_if(at, [](double m) { return m < 160; }), 160);
+  EXPECT_NE(at, device_moments(10'000, 2));
+}
+
+TEST(CommandInbox, TakesOnlyItsOwn) {
+  command_inbox in(9, 1, 3);
+  EXPECT_EQ(in.got(9, 4), arrival::first);
+  EXPECT_EQ(in.got(9, 4), arrival::again);
+  EXPECT_EQ(in.got(9, 5), arrival::not_for_this_receiver);
+  EXPECT_EQ(in.got(8, 1), arrival::not_for_this_receiver);
+  EXPECT_EQ(in.stream().missing_below(in.own_below(7)), 1u);
+  EXPECT_EQ(in.stream().missing_below(in.own_below(8)), 2u);
+}
+
+TEST(PlannedAbsence, ExcusesOnlyItsOwnTime) {
+  const planned_absence a{100, 200};
+  EXPECT_EQ(a.elapsed(150, 230), 30u);
+  EXPECT_EQ(a.elapsed(10, 230), 120u);
+  EXPECT_EQ(a.elapsed(210, 230), 20u);
+}
+
+TEST(RuleLog, CountsNothingOfAnInvalidBatch) {
+  const options o;
+  run_state state;
+  rule_log log(o, state);
+  for (const char* body : {"", "[]", R"({"messages": 1})"}) EXPECT_FALSE(log.note_batch(body));
+  EXPECT_TRUE(log.note_batch(R"({"messages": [1, {"payloadBase64": "?"}, {"payload": 2}]})"));
+  EXPECT_EQ(log.foreign(), 3u);
+  EXPECT_EQ(state.from_rule.load(), 0u);
+}
+
+// The verdict of two workers, of which the second has this fault.
+exit_code with_fault(const std::function<void(outcome&)>& fault) {
+  outcome all, other;
+  all.fleet.reports = 100;
+  fault(other);
+  EXPECT_TRUE(add(write(other), all));
+  return judge(fleet_with({}), all);
+}
+
+TEST(Held, NeedsEveryPartOfTheLoad) {
+  EXPECT_EQ(with_fault([](outcome&) {}), ok);
+  for (const auto h : {&latencies::lateness, &latencies::acknowledge, &latencies::delivery,
+                       &latencies::command, &latencies::reconnect}) {
+    EXPECT_EQ(with_fault([&](outcome& r) { (r.latency.*h).add(900'000'000); }), ok);
+    EXPECT_EQ(with_fault([&](outcome& r) { (r.latency.*h).add(1'100'000'000); }), not_held);
+  }
+  EXPECT_EQ(with_fault([](outcome& r) { r.checked.unsent = 1; }), not_held);
+  EXPECT_EQ(with_fault([](outcome& r) { r.fleet.reconnects_skipped = 1; }), not_held);
+  EXPECT_EQ(with_fault([](outcome& r) { r.fleet.outage_us = 590'000'000; }), ok);
+  EXPECT_EQ(with_fault([](outcome& r) { r.fleet.outage_us = 610'000'000; }), not_held);
+  EXPECT_EQ(with_fault([](outcome& r) { r.fleet.sessions_lost = 1; }), loss);
+  EXPECT_EQ(with_fault([](outcome& r) { r.fleet.not_resumed = 1; }), failed);
+  EXPECT_EQ(judge(fleet_with({}), outcome()), not_held);
+}
+
+TEST(Held, ChangesOnlyTheVerdictOfOtherScenarios) {
+  options o;
+  o.what = scenario::pairs;
+  outcome r;
+  r.start_skew_s = 2;
+  EXPECT_EQ(judge(o, r), ok);
+  EXPECT_THAT(verdict_text(o, r), HasSubstr("NOT HELD"));
+}
+
+}  // namespace
+}  // namespace dunlin::load
