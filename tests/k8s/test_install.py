@@ -39,9 +39,10 @@ def test_the_commands_of_the_manual_start_a_cluster_and_load_it(place, tmp_path)
     shutil.copytree(ROOT / "k8s", tmp_path / "k8s")
     smaller = {
         "load/job.yaml": {
-            "--pairs=500": "--pairs=20",
-            "--rate=5000": "--rate=100",
-            "--seconds=30": "--seconds=2",
+            "--devices=2500": "--devices=39",
+            "--rate=250": "--rate=100",
+            "--seconds=60": "--seconds=2",
+            "--late-max=1": "--late-max=30",
             "cpu: 250m": "cpu: 10m",
         },
         "base/statefulset.yaml": {'cpu: "1"': "cpu: 100m"},

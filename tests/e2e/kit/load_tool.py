@@ -12,9 +12,9 @@ from pathlib import Path
 
 
 class LoadTool:
-    def __init__(self, nodes, *arguments):
+    def __init__(self, nodes, *arguments, targets=None):
         program = Path(nodes[0].binary).parent.parent / "load/dunlin-load"
-        targets = ",".join(f"127.0.0.1:{node.port}" for node in nodes)
+        targets = targets or ",".join(f"127.0.0.1:{node.port}" for node in nodes)
         self.process = subprocess.Popen(
             [program, *map(str, arguments), "--target", targets, "--json", "-"],
             stdout=subprocess.PIPE,

@@ -1,0 +1,319 @@
+"""`dunlin-load fleet` and teams of workers say "ok" only if the load was held and verified."""
+
+import contextlib
+import json
+import signal
+from pathlib import Path
+
+import pytest
+import yaml
+
+from kit.api import Api
+from kit.certificates import Authority
+from kit.cluster import Cluster
+from kit.load_tool import LoadTool
+from kit.node import Dunlin, free_ports, port_open, wait_until
+from kit.postgresql import shared_server
+from kit.proxy import Proxy
+from kit.wire import Wire
+
+pytestmark = pytest.mark.dunlin
+K8S = Path(__file__).resolve().parents[2] / "k8s"
+SMALL = {
+    "devices": 10,
+    "rate": 50,
+    "command_rate": 40,
+    "reconnect_rate": 4,
+    "offline": 0.3,
+    "warmup": 0,
+    "seconds": 1,
+    "late_max": 60,
+}
+BACKEND = {"user": "backend", "password": "b"}
+LOGINS = {
+    "user": "device%n",
+    "password": "secret-%n",
+    "backend_user": "backend",
+    "backend_password": "b",
+}
+ACCESS = {
+    "anonymous": False,
+    "users": [{"name": f"device{n}", "password": f"secret-{n}"} for n in range(40)]
+    + [{"name": "backend", "password": "b", "role": "backend"}],
+    "roles": [
+        {"name": "default", "topics": [{"filter": "+/%u/#"}]},
+        {"name": "backend", "client_id": "any", "topics": [{"filter": "#"}]},
+    ],
+}
+
+
+@pytest.fixture(scope="module")
+def authority(tmp_path_factory):
+    return Authority(tmp_path_factory.mktemp("fleet"))
+
+
+@pytest.fixture(scope="module")
+def webhook():
+    return f"127.0.0.1:{free_ports(1)[0]}"
+
+
+@pytest.fixture(scope="module", params=["disk", "postgresql"])
+def nodes(request, dunlin_bin, tmp_path_factory, authority, webhook):
+    folder = tmp_path_factory.mktemp(request.param)
+    config = {
+        "access": ACCESS,
+        "connectors": [{"name": "load", "webhook": {"url": f"http://{webhook}/reports"}}],
+        "rules": [{"id": "up", "type": "outbound", "connector": "load", "topics": ["hook/#"]}],
+    }
+    with contextlib.ExitStack() as stack:
+        if request.param == "disk":
+            made = [Dunlin(dunlin_bin, folder, config)]
+            stack.callback(made[0].stop)
+        else:
+            database = shared_server().database()
+            stack.callback(database.drop)
+            cluster = Cluster(dunlin_bin, folder, 2, config | database.config())
+            stack.callback(cluster.end)
+            made = cluster.nodes
+        pair = authority.server(request.param)
+        clients = {"client_certificate": "optional", "user_name_from": "cn"}
+        for node in made:
+            node.add_tls(pair, ca=str(authority.certificate), **clients).launch_only()
+        for node in made:
+            node.await_ready()
+        if len(made) > 1:
+            wait_until(lambda: forwards(made), 30, "messages between the nodes")
+        yield made
+
+
+def forwards(nodes):
+    with LoadTool(nodes, "pairs", *flags(BACKEND | {"pairs": 8, "count": 16})) as load:
+        return load.result()["exit_code"] == 0
+
+
+def flags(options):
+    return [f"--{k.replace('_', '-')}={v}" for k, v in options.items() if v is not None]
+
+
+@pytest.fixture
+def start():
+    with contextlib.ExitStack() as stack:
+
+        def one(nodes, scenario="fleet", targets=None, **options):
+            defaults = SMALL | LOGINS if scenario == "fleet" else BACKEND
+            arguments = flags(defaults | options)
+            return stack.enter_context(LoadTool(nodes, scenario, *arguments, targets=targets))
+
+        yield one
+
+
+def team(count):
+    first = f"127.0.0.1:{free_ports(1)[0]}"
+    return [{"workers": count, "worker": n, "first_worker": first} for n in range(count)]
+
+
+def over_tls(nodes):
+    return ",".join(f"tls://127.0.0.1:{node.tls_port}" for node in nodes)
+
+
+class Metrics:
+    def __init__(self):
+        (self.port,) = free_ports(1)
+        self.address = f"127.0.0.1:{self.port}"
+
+    def value(self, name):
+        return Api(self.port).metrics()[f"dunlin_load_{name}", ()]
+
+    def reach(self, name, least=1):
+        wait_until(lambda: port_open(self.port) and self.value(name) >= least, 60, name)
+
+
+def sessions(nodes):
+    return {c["clientId"] for c in json.loads(nodes[0].api.get("/api/v1/clients")[1])["clients"]}
+
+
+@pytest.mark.parametrize("mqtt, qos", [("5", 2), ("3.1.1", 1)])
+def test_workers_share_a_file_and_leave_no_session(nodes, start, tmp_path, mqtt, qos):
+    file = tmp_path / "devices.csv"
+    file.write_text("name,password\n" + "".join(f"device{n},secret-{n}\n" for n in range(20)))
+    options = {"credentials": file, "user": None, "password": None, "mqtt": mqtt, "qos": qos}
+    workers = [start(nodes, **options, **w, threads=2, backends=3) for w in team(2)]
+    result, other = (w.result() for w in workers)
+    assert result["verdict"] == "ok" and result["expected"] == 180
+    assert other["exit_code"] == 0 and other["verdict"] != "ok"
+    rates = [result["fleet"][f"{kind}_per_s"] for kind in ("reports", "commands", "reconnects")]
+    assert rates == [100, 80, 8] and result["sessions_left"] == 0
+    wait_until(lambda: not sessions(nodes), 20, lambda: sessions(nodes))
+
+
+def test_each_device_has_its_certificate(nodes, start, authority):
+    for name in ("meter07", "meter08"):
+        if not (authority.folder / f"{name}.pem").exists():
+            authority.issue(name, name)
+    options = {"user": None, "client_id": "meter%02n", "first_device": 7, "reconnect_rate": 1}
+    options |= {"cert": authority.folder / "%c.pem", "key": authority.folder / "%c.key"}
+    options |= {"targets": over_tls(nodes), "ca": authority.certificate}
+    result = start(nodes, devices=2, **options).result()
+    assert result["verdict"] == "ok" and "key exchange" in result["tls"]
+    assert "meter09.pem: cannot read" in start(nodes, devices=3, **options).result()["error"]
+
+
+def test_the_arguments_of_the_job_pass(nodes, authority, monkeypatch):
+    job = next(yaml.safe_load_all((K8S / "load/job.yaml").read_text()))["spec"]
+    (tls,) = yaml.safe_load((K8S / "load-tls/kustomization.yaml").read_text())["patches"]
+    given = job["template"]["spec"]["containers"][0]["args"]
+    given += [p["value"] for p in yaml.safe_load(tls["patch"]) if p["path"].endswith("args/-")]
+    assert f"--workers={job['completions']}" in given and job["parallelism"] == job["completions"]
+    monkeypatch.setenv("MQTT_PASSWORD", "secret-%n")
+    monkeypatch.setenv("MQTT_BACKEND_PASSWORD", "b")
+    with contextlib.ExitStack() as stack:
+        pods = []
+        for worker in team(job["completions"]):
+            own = flags(SMALL | worker | {"ca": authority.certificate, "metrics": "127.0.0.1:0"})
+            replaced = {"--target", *(a.split("=")[0] for a in own)}
+            kept = [a for a in given if a.split("=")[0] not in replaced]
+            pods.append(stack.enter_context(LoadTool(nodes, *kept, *own, targets=over_tls(nodes))))
+        result = pods[0].result()
+    assert result["verdict"] == "ok" and result["fleet"]["devices"] == 40
+
+
+def test_reports_of_all_workers_are_verified_at_the_webhook(nodes, start, webhook):
+    workers = [start(nodes, verify_webhook=webhook, report_topic="hook/%u", **w) for w in team(2)]
+    result = workers[0].result()
+    assert result["verdict"] == "ok" and result["queue"]["received"] == 100
+    assert result["delivery_ms"]["count"] > 0
+
+
+def test_rules_is_ok_only_if_verified(nodes, start, webhook):
+    options = {"publishers": 2, "rate": 40, "warmup": 0, "seconds": 0.5, "late_max": 60}
+    result = start(nodes, "rules", topic="mistyped", **options).result()
+    assert "NOT verified" in result["verdict"] and not result["verified"]
+    options |= {"topic": "hook", "verify_webhook": webhook, "drain_max": 60}
+    result = start(nodes, "rules", **options).result()
+    assert result["verdict"] == "ok" and result["queue"]["received"] == 20
+
+
+def test_reports_that_no_rule_takes_are_missing(nodes, start, webhook):
+    options = {"verify_webhook": webhook, "drain_max": 10, "reconnect_rate": 0}
+    first, second = team(2)
+    start(nodes, **options, **second)
+    result = start(nodes, report_topic="hook/%u", **options, **first).result()
+    assert result["exit_code"] == 2 and result["fleet"]["reports_missing"] >= 50
+
+
+def test_workers_measure_when_all_are_connected(nodes, start):
+    options = {"pairs": 2, "qos": 1, "rate": 40, "warmup": 0, "seconds": 0.5, "late_max": 60}
+    options |= {"client_prefix": "same", "drain_max": 60}
+    first, second = team(2)
+    metrics, proxy = Metrics(), Proxy(nodes[0].port)
+    with contextlib.closing(proxy):
+        proxy.cut(requests=False)
+        slow = Metrics()
+        options_of_slow = {"connect_rate": 4, "metrics": slow.address, **options, **second}
+        start(nodes, "pairs", targets=f"127.0.0.1:{proxy.port}", **options_of_slow)
+        load = start(nodes, "pairs", metrics=metrics.address, **options, **first)
+        metrics.reach("connected", 4)
+        wait_until(lambda: len(proxy.sockets) == 8, 30, "the slow worker's four connections")
+        assert metrics.value("sent_total") == slow.value("connected") == 0
+        proxy.heal()
+        result = load.result()
+    assert result["verdict"] == "ok" and result["connected"] == 8
+
+
+@pytest.mark.parametrize(
+    "fault, error",
+    [
+        ({"password": "wrong"}, "10 clients were refused"),
+        ({"command_topic": "all/others/%u"}, "not all subscriptions"),
+        ({"seconds": 2}, "options differ"),
+    ],
+)
+def test_a_worker_that_cannot_start_stops_all(nodes, start, fault, error):
+    first, second = team(2)
+    for worker in [start(nodes, **first), start(nodes, **second, **fault)]:
+        result = worker.result()
+        assert result["exit_code"] == 1 and result["sent"] == 0
+        assert error in result["error"]
+
+
+def test_an_interrupted_run_is_not_ok_and_cleans_up(nodes, start):
+    metrics = Metrics()
+    load = start(nodes, seconds=600, metrics=metrics.address, mqtt="3.1.1")
+    for name in ("reconnects_total", "commands_received_total", "delivery_seconds_count"):
+        metrics.reach(name)
+    assert "device0" in sessions(nodes)
+    load.process.terminate()
+    result = load.result()
+    assert result["exit_code"] == 6 and "the run was interrupted" in result["not_held"]
+    wait_until(lambda: not sessions(nodes), 20, lambda: sessions(nodes))
+
+
+def test_a_broker_that_catches_up_has_not_held_the_load(nodes, start):
+    metrics = Metrics()
+    options = {"seconds": 600, "late_max": 0.5, "reconnect_rate": 0, "window": 1000}
+    load = start(nodes, metrics=metrics.address, **options)
+    metrics.reach("received_total")
+    nodes[0].process.send_signal(signal.SIGSTOP)
+    try:
+        metrics.reach("sent_total", metrics.value("sent_total") + 120)
+    finally:
+        nodes[0].process.send_signal(signal.SIGCONT)
+    load.process.terminate()
+    result = load.result()
+    assert result["exit_code"] == 6 and result["missing"] == 0
+    assert any("reports arrived late" in line for line in result["not_held"])
+
+
+def test_a_deleted_session_is_a_loss(nodes, start):
+    metrics = Metrics()
+    options = {"seconds": 600, "reconnect_rate": 0, "reconnect": "true", "drain_max": 20}
+    load = start(nodes, metrics=metrics.address, **options)
+    metrics.reach("received_total")
+    other = Wire.open(nodes[0].port, "device3", user="device3", password="secret-3")
+    with contextlib.closing(other):
+        other.expect_closed()  # the device is back
+    load.process.terminate()
+    result = load.result()
+    assert result["exit_code"] == 2
+    assert result["fleet"]["sessions_lost"] >= 1 and result["fleet"]["unplanned_disconnects"] >= 1
+
+
+def test_a_killed_worker_fails_the_run(make_node, start):
+    nodes, metrics = [make_node({"access": ACCESS})], Metrics()
+    first, second = team(2)
+    load = start(nodes, **first)
+    other = start(nodes, metrics=metrics.address, connect_rate=0.1, **second)
+    metrics.reach("connected")
+    other.process.kill()
+    result = load.result()
+    assert result["exit_code"] == 1 and "worker 1 has ended" in result["error"]
+
+
+def test_worker_0_listens_only_where_it_is_told(make_node, start):
+    (port,) = free_ports(1)
+    start([make_node()], workers=2, first_worker=f"127.0.0.2:{port}")
+    listening = f"0200007F:{port:04X} 00000000:0000 0A"
+    wait_until(lambda: listening in Path("/proc/net/tcp").read_text(), 30, "the listener")
+
+
+def test_the_embedded_queue_verifies_a_team_that_keeps_its_sessions(make_node, start):
+    rule = {"id": "up", "type": "outbound", "topic": "reports", "queue": "up"}
+    node = make_node({"access": ACCESS, "rules": [rule]})
+    options = {"verify_embedded": node.api.base, "queue": "up", "keep_sessions": "true"}
+    workers = [start([node], **options, **w) for w in team(2)]
+    result = workers[0].result()
+    assert result["verdict"] == "ok" and result["queue"]["received"] == 100
+    assert len(sessions([node])) == 22
+
+
+@pytest.mark.parametrize("lost", [None, "reports", "commands"])
+def test_another_broker_passes_unless_it_drops(dunlin_bin, make_mosquitto, start, tmp_path, lost):
+    """With MQTT 3.1.1, Mosquitto acknowledges a message that its ACL denies."""
+    (tmp_path / "acl").write_text(f"topic deny {lost}/d3\ntopic readwrite #\n")
+    broker = make_mosquitto(f"acl_file {tmp_path}/acl")
+    broker.binary = dunlin_bin
+    options = dict.fromkeys(LOGINS) | {"client_id": "d%n", "mqtt": "3.1.1" if lost else "5"}
+    result = start([broker], drain_max=20, **options).result()
+    assert result["exit_code"] == (2 if lost else 0)
+    assert result["fleet"]["reports_missing"] == (5 if lost == "reports" else 0)
+    assert result["fleet"]["commands_missing"] == (4 if lost == "commands" else 0)
