@@ -123,7 +123,7 @@ def run_traffic(b, part, seconds):
     """-> µs of CPU a message, messages a second, percent never written, syncs a message"""
     with on_core(0):
         b.start()
-    scenario, wires = ["pairs", "--persistent", "--pairs", CLIENTS // 2], []
+    scenario, wires = ["pairs", "--persistent", "--keep-sessions", "--pairs", CLIENTS // 2], []
     if part != "online":  # this scenario only publishes
         scenario = ["rules", "--publishers", CLIENTS, "--topic", "t"]
         wires = [subscriber(b, f"s{n}", f"t/{n}") for n in range(CLIENTS)]
