@@ -40,20 +40,14 @@ END $$;
 -- For a locked session whose queue is full. Removes expired chunks from the front, and with
 -- `drops_oldest` what else has to go, then appends as many of the messages as fit. Only the owner
 -- removes anything while there is one; it skips the oldest messages itself.
-CREATE FUNCTION append_to_full(session_id uuid, wanted int, pack bytea, pack_size int, pack_body bigint,
-                               pack_expires_ms bigint, messages_max bigint, bytes_max bigint,
+-- `is_read`: the session, or a member of the group, is connected. The caller writes the row.
+CREATE FUNCTION append_to_full(INOUT s session, is_read bool, wanted int, pack bytea, pack_size int,
+                               pack_body bigint, pack_expires_ms bigint, messages_max bigint, bytes_max bigint,
                                rooms queue_room, drops_oldest bool, pack_affinity bigint,
                                OUT taken int, OUT expired bigint, OUT dropped bigint, OUT last bigint)
 LANGUAGE plpgsql AS $$
-DECLARE s session; k record; freed bigint := 0; is_read bool; room bigint;
-  now_ms bigint := extract(epoch FROM now()) * 1000;
+DECLARE k record; freed bigint := 0; room bigint; now_ms bigint := extract(epoch FROM now()) * 1000;
 BEGIN
-  SELECT * INTO s FROM session WHERE id = session_id;
-  is_read := s.node IS NOT NULL;
-  IF s.client_id IS NULL AND rooms.offline < bytes_max THEN
-    is_read := EXISTS (SELECT FROM subscription b JOIN session m ON m.id = ANY(ARRAY[b.session])
-                       WHERE b.key = s.id AND m.node + 0 IS NOT NULL);
-  END IF;
   room := CASE WHEN is_read THEN rooms.connected ELSE rooms.offline END;
   -- A queue that is longer than its room keeps its size.
   IF drops_oldest AND s.node IS NULL THEN room := greatest(room, s.bytes); END IF;
@@ -95,8 +89,8 @@ BEGIN
     s.next := last; s.messages := s.messages + taken; s.bytes := s.bytes + pack_size;
     freed := freed - pack_size;
   END IF;
-  PERFORM write_queue(add_drops(s, dropped, expired, 0, NULL));
-  PERFORM count_bytes(-freed);
+  s := add_drops(s, dropped, expired, 0, NULL);
+  IF freed <> 0 THEN PERFORM count_bytes(-freed); END IF;
 END $$;
 
 -- One element for each queue, with new messages or its owner's progress or both. A group has one
@@ -121,7 +115,7 @@ RETURNS bytea
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET enable_hashjoin = off
 SET enable_mergejoin = off SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
-  counted text; owned bytea; overflows int[]; i int; o record; r record;
+  counted text; owned bytea; overflows int[]; i int; o session; r record;
   expired bigint := 0; dropped bigint := 0; crowded bytea; mails bytea; body_ids bigint[];
   short bytea := '';
   elements int[] := ARRAY(SELECT generate_series(1, cardinality(ids)));
@@ -179,14 +173,17 @@ BEGIN
     INTO counted, owned, crowded, overflows, mails FROM changed c;
 
   FOREACH i IN ARRAY coalesce(overflows, '{}') LOOP
-    SELECT node, claim, substr(client_id, 1, 256) AS client_id INTO o FROM session WHERE id = ids[i];
-    r := append_to_full(ids[i], counts[i], packs[i], sizes[i], body_ids[body_numbers[i]], expiries[i],
+    SELECT * INTO o FROM session WHERE id = ids[i];
+    r := append_to_full(o, o.node IS NOT NULL, counts[i], packs[i], sizes[i],
+                        body_ids[body_numbers[i]], expiries[i],
                         messages_max + exempts[i] + CASE WHEN o.node IS NULL THEN 0 ELSE window_max END,
                         bytes_max, rooms, drops_oldest, NULL);
+    PERFORM write_queue(r.s);
     expired := expired + r.expired;
     dropped := dropped + r.dropped;
     IF r.dropped > 0 AND o.client_id IS NOT NULL THEN
       losers := losers + 1;
+      o.client_id := substr(o.client_id, 1, 256);
       loser := int4send((o.node IS NOT NULL)::int) || int4send(length(o.client_id)) || o.client_id;
     END IF;
     short := short || int8send(queues[i]) || int4send(r.taken);
@@ -263,3 +260,4 @@ BEGIN
 END $$;
 
 COMMENT ON FUNCTION room_of_queues IS 'inherits';
+COMMENT ON FUNCTION append_to_full IS 'inherits';

@@ -6,7 +6,7 @@ CREATE FUNCTION append_to_groups(ids uuid[], queues bigint[], packs bytea[], exp
                                  rooms queue_room, drops_oldest bool, OUT expired bigint,
                                  OUT dropped bigint, OUT short bytea)
 LANGUAGE plpgsql AS $$
-DECLARE g record; r record; base bigint; took int;
+DECLARE g record; r record; base bigint; took int; s session; is_read bool; m record;
 BEGIN
   expired := 0; dropped := 0; short := '';
   FOR g IN SELECT u.id, u.queue, array_agg(u.pack ORDER BY u.at) AS packs,
@@ -24,13 +24,19 @@ BEGIN
       PERFORM count_bytes(g.size);
     ELSIF EXISTS (SELECT FROM session WHERE id = g.id AND queue = g.queue) THEN
       took := 0;
-      FOR i IN 1 .. g.count LOOP
-        r := append_to_full(g.id, 1, g.packs[i], length(g.packs[i]), NULL, g.expiries[i], messages_max,
-                            bytes_max, rooms, drops_oldest, g.affinities[i]);
+      SELECT * INTO s FROM session WHERE id = g.id;
+      is_read := rooms.offline < bytes_max AND EXISTS (
+        SELECT FROM subscription b JOIN session t ON t.id = ANY(ARRAY[b.session])
+          WHERE b.key = g.id AND t.node + 0 IS NOT NULL);
+      FOR m IN SELECT * FROM unnest(g.packs, g.expiries, g.affinities) u(pack, expires_ms, affinity) LOOP
+        r := append_to_full(s, is_read, 1, m.pack, length(m.pack), NULL, m.expires_ms, messages_max,
+                            bytes_max, rooms, drops_oldest, m.affinity);
+        s := r.s;
         expired := expired + r.expired;
         dropped := dropped + r.dropped;
         took := took + r.taken;
       END LOOP;
+      PERFORM write_queue(s);  -- once: many updates of a row in a transaction take quadratic time
       short := short || int8send(g.queue) || int4send(took);
     END IF;
   END LOOP;
