@@ -134,6 +134,18 @@ def test_each_message_for_a_full_offline_session_is_queued_or_a_dead_letter(brid
     assert sorted(dead + queued) == sorted(numbers(120))
 
 
+def test_a_qos_0_receiver_with_a_backlog_has_taken_the_message(bridged):
+    owner, _, backend = bridged({"queue_messages_max": 8, "inflight_max": 1})
+    subscriber(owner, "full", "+/t").disconnect()
+    device, publisher = subscriber(owner, "device", "backlog"), Wire.open(owner.port, "p", 5)
+    assert device.subscribe("down/t", 0) == 0
+    publish_all(publisher, "fill/t", numbers(10))
+    publish_all(publisher, "backlog", numbers(2))
+    device.expect("publish")  # never acknowledged
+    publish_all(backend, "down/t", ["x"])
+    await_rule(owner, "down", sent=1, refused=1, deadLetters=0)
+
+
 def test_a_full_spool_of_another_rule_repeats_nothing_for_devices(bridged, hook):
     hook.answer = lambda payloads: 503
     alarms = rule("up", connector="hook", topics=["down/alarm/#"], spool_bytes_max=1 << 20)

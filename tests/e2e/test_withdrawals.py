@@ -226,6 +226,28 @@ def test_a_group_gets_the_messages_of_a_member_that_loses_its_permission(make_no
     assert one.take().topic == "home/one/marker"
 
 
+@pytest.mark.parametrize("last_qos", [1, 2])
+def test_a_demoted_member_returns_messages_by_their_own_qos(make_node, store, last_qos):
+    worker = {"name": "worker", "topics": [{"filter": "jobs"}]}
+    node = start(make_node, store, roles=[*CONFIG["access"]["roles"], worker])
+    call(node, "POST", "/users", {"name": "one", "secret": "pw", "role": "worker"})
+    one, two = user(node, "one", **KEPT), user(node, "back", **KEPT)
+    assert one.subscribe("$share/g/jobs", 2) == 2
+    sender = Wire.open(node.port, "sender", 5, user="back", password="pw")
+    for qos in (2, 1):
+        assert sender.publish_acked("jobs", f"QoS {qos}", qos) == 0
+        one.expect("publish")  # never acknowledged
+    assert one.subscribe("$share/g/jobs", last_qos) == last_qos
+    assert two.subscribe("$share/g/jobs", 1) == 1
+    one.disconnect()
+    wait_until(lambda: not call(node, "GET", "/clients/one/online")["online"], 10, "offline")
+    call(node, "POST", "/users", {"name": "one", "secret": "pw"})
+    one = user(node, "one", **KEPT)
+    assert two.take().payload == b"QoS 1"
+    assert sender.publish_acked("jobs", "marker") == 0
+    assert two.take().payload == b"marker"
+
+
 def test_a_ban_of_the_api_outlasts_the_same_one_in_the_file(make_node, store):
     node = start(make_node, store)
     call(node, "POST", "/bans", {"userName": "bob"})
