@@ -140,14 +140,20 @@ bool cursor::was_finished(uint64_t position) const {
   return range != loaded_finished_.end() && range->first <= position;
 }
 
-uint64_t core::tally::*cursor::why_dropped(const entry& e, const policy& p) const {
+uint64_t core::tally::*cursor::why_dropped(const entry& e, const core::outgoing& to_client,
+                                           const policy& p) const {
   const bool was_sent = e.position < loaded_.sent;
   if (!e.what.msg) return &core::tally::session_ended;
   if (e.position < filter_end_ && !filter_(e.what.msg->topic())) return &core::tally::refused;
   if (e.what.msg->expired(p.now_ms) && (!was_sent || sent_is_estimate_))  // [MQTT-4.3.3-7]
     return &core::tally::expired;
-  if (!was_sent && next_ - e.position > p.backlog_max) return &core::tally::queue_full;
-  return nullptr;
+  if (was_sent || e.what.exempt) return nullptr;
+  // What has come for a connected client and fits into its window was never queued.
+  const uint64_t window = e.position < loaded_.next ? 0 : to_client.client().window;
+  const uint64_t unfinished =
+      next_ - e.position + std::min<uint64_t>(window, to_client.in_flight());
+  return unfinished > window && unfinished - window > p.backlog_max ? &core::tally::queue_full
+                                                                    : nullptr;
 }
 
 void cursor::send_one(entry e, core::outgoing& to_client, const policy& p, std::string& out,
@@ -155,7 +161,7 @@ void cursor::send_one(entry e, core::outgoing& to_client, const policy& p, std::
   if (was_finished(e.position)) return to_client.skip();
   const bool was_sent = e.position < loaded_.sent;
   const bool is_released = e.what.qos == 2 && e.position < loaded_.released;
-  const auto dropped = is_released ? nullptr : why_dropped(e, p);
+  const auto dropped = is_released ? nullptr : why_dropped(e, to_client, p);
   if (dropped) {
     ++t.queued;
     t.*dropped += 1;

@@ -123,7 +123,8 @@ class cursor {
   bool has_room() const;
   void unpack_copies();
   entry pop();
-  uint64_t core::tally::*why_dropped(const entry& e, const policy& p) const;
+  uint64_t core::tally::*why_dropped(const entry& e, const core::outgoing& to_client,
+                                     const policy& p) const;
   void send_one(entry e, core::outgoing& to_client, const policy& p, std::string& out,
                 core::tally& t);
   bool align(core::outgoing& to_client) const;
