@@ -139,6 +139,57 @@ def test_a_row_that_cannot_be_updated_fails_alone(database, make_node):
     wait_until(lambda: connack(node, "victim") == 0, 20, "the session is accepted again")
 
 
+def make_unreadable(database, table, when):
+    database.sql(f"""
+        CREATE FUNCTION public.fault() RETURNS bool LANGUAGE plpgsql AS
+          $$ BEGIN RAISE 'injected fault' USING ERRCODE = 'XX001'; END $$;
+        ALTER TABLE dunlin.{table} ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY;
+        CREATE POLICY everything ON dunlin.{table} USING (true);
+        CREATE POLICY fault ON dunlin.{table} AS RESTRICTIVE
+          USING (CASE WHEN {when} THEN public.fault() ELSE true END)""")
+
+
+@pytest.mark.parametrize("table", ["subscription", "received"])
+def test_the_will_of_a_damaged_session_is_published_or_counted(database, make_node, table):
+    node = make_node(database.config())
+    watcher = clean(node, "watcher")
+    watcher.subscribe("will", 1)
+    victim = stored(node, "victim", will={"topic": "will", "qos": 1, "props": {"will_delay": 500}})
+    victim.subscribe("t", 1, no_local=True)
+    victim.publish("t", "x", 2)
+    victim.expect("pubrec")
+    victim.close()
+    wait_until(lambda: database.sql("SELECT count(node) FROM dunlin.session") == "1", 30, "offline")
+    make_unreadable(database, table, f"queue = {queue_of(database, 'victim')}")
+    database.sql("UPDATE dunlin.session SET will_due = now(), due = now() WHERE node IS NULL")
+    if table == "subscription":
+        assert watcher.take().topic == "will"
+    else:
+        dropped = "dunlin_messages_dropped_total", (("reason", "session_failed"),)
+        wait_until(lambda: node.api.metrics().get(dropped) == 1, 30, node.log_tail)
+
+
+def test_the_damaged_row_of_a_member_stops_no_other_group(database, make_node):
+    node = make_node(database.config())
+    victim, bystander, publisher = stored(node, "victim"), stored(node, "b"), clean(node, "p")
+    victim.subscribe("$share/v/t", 1)
+    bystander.subscribe("$share/b/t", 1)
+    make_unreadable(database, "session", "client_id = 'victim'")
+    assert publisher.publish_acked("t", "x") == 0
+    node.await_log("session_call_failed")
+    assert bystander.take().payload == b"x"
+    repair(database)
+    assert victim.take().payload == b"x"
+    database.sql("UPDATE dunlin.failed_session SET noted = now() - interval '4 min'")
+    listed = "SELECT count(*) FROM dunlin.failed_session"
+    wait_until(lambda: database.sql(listed) == "0", 30, "the group is no longer listed")
+
+
+def test_the_schema_installs_without_standard_conforming_strings(database, make_node):
+    database.sql(f"ALTER ROLE {database.name} SET standard_conforming_strings = off")
+    offline(make_node(database.config()), "s", "t")
+
+
 def test_every_table_can_be_published(database, make_node):
     node = make_node(database.config())
     without_key = """SELECT relname FROM pg_class c
@@ -182,18 +233,18 @@ def test_a_node_with_only_its_heartbeat_gives_up_its_lease(database, make_node):
     broken = member(make_node, "broken", database.config(url=url)).await_ready()
     stored(broken, "s").subscribe("t", 1)
 
-    def lock_out():
+    def lock_out(lane):
         database.sql(f"""ALTER ROLE {role} PASSWORD 'another';
             COMMIT; SELECT pg_terminate_backend(pid) FROM pg_stat_activity
-              WHERE usename = '{role}' AND application_name = 'dunlin sessions'""")
+              WHERE usename = '{role}' AND application_name = 'dunlin {lane}'""")
         await_refusal(broken, "cannot open all its connections")
 
-    lock_out()
+    lock_out("reader1")  # which loads the routes
     offline(healthy, "other", "a/new/route")
-    assert broken.running()  # so the SUBACK has not waited for its expulsion
+    assert database.sql("SELECT count(*) FROM dunlin.node WHERE expelled") == "0"
     database.sql(f"ALTER ROLE {role} PASSWORD '{database.password}'")
     broken.await_ready()
-    lock_out()
+    lock_out("sessions")
     assert Wire.open(healthy.port, "s", 5, timeout=90, **STORED).connack.session_present
     assert broken.process.wait(30) == 1
 

@@ -187,7 +187,8 @@ std::vector<inbox::session_row> tables::load(const std::vector<key>& ids) const 
     rows.push_back({id, s.client_id, s.user_name, s.expiry_s, s.flags, s.at, s.will});
     if ((s.flags & inbox::has_resume_state) != 0) rows.back().resume = s.resume;
     for (const auto& [which, i] : subscriptions_)
-      if (i.queue == s.queue) rows.back().subscriptions.emplace_back(i.filter, i.wants);
+      if (i.queue == s.queue && !s.expires)
+        rows.back().subscriptions.emplace_back(i.filter, i.wants);
     if (const auto receipts = received_.find(s.queue); receipts != received_.end())
       for (const auto& [packet_id, r] : receipts->second) rows.back().receipts.push_back(r);
   }

@@ -119,6 +119,7 @@ void database::keep_lease() {
     if (status.ok()) {
       next_ms = std::min({next_ms, next_work_report_ms_, lease_.next_expulsion_ms()});
       expel_silent_nodes();
+      load_routes_without_lane();
       inspect_server();
     } else {
       report_failure(status);
@@ -274,6 +275,18 @@ void database::expel_silent_nodes() {
     if (n.id == id) log::warn("node_expelled", {{"node", n.name}, {"node_id", id}});
 }
 
+void database::load_routes_without_lane() {
+  if (reader(1).connection_error().empty()) return;
+  std::unique_lock lock(mutex_);
+  const std::shared_ptr<route_load> load = route_load_;
+  lock.unlock();
+  if (!load || load->is_done) return;
+  const auto result = connection_.execute(
+      "SELECT * FROM " + schema_ + ".load_routes($1) WHERE (SELECT " + schema_ + ".confirm())",
+      parameters(load->after_version));
+  if (result.ok() && !load->is_done.exchange(true)) load->done(*result);
+}
+
 void database::inspect_server() {
   if (inspected_ms_ != 0 && boot_clock_ms() < inspected_ms_ + inspect_every_ms) return;
   inspected_ms_ = boot_clock_ms();
@@ -406,6 +419,20 @@ database_health database::health() const {
   database_health h = health_;
   h.has_lease = has_lease();
   return h;
+}
+
+void database::load_routes(int64_t after_version, std::function<void(const rows&)> done) {
+  const auto load = std::make_shared<route_load>();
+  load->after_version = after_version;
+  load->done = std::move(done);
+  {
+    const std::lock_guard lock(mutex_);
+    route_load_ = load;
+  }
+  const auto loaded = [load](const absl::StatusOr<rows>& result) {
+    if (result.ok() && !load->is_done.exchange(true)) load->done(*result);
+  };
+  reader(1).read("load_routes", parameters(after_version), {loaded, call_mode::postpone});
 }
 
 void database::beat_now() {

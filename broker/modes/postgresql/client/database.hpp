@@ -91,6 +91,9 @@ class database {
   lane& kept() { return *lanes_[2]; }  // kept items and spools
   lane& reader(size_t number) { return *lanes_[3 + number % 2]; }
   const std::vector<std::unique_ptr<lane>>& lanes() const { return lanes_; }
+  // Calls load_routes() on reader(1), or after a beat while that lane cannot connect, because the
+  // SUBACKs of all nodes wait for it. One call at a time.
+  void load_routes(int64_t after_version, std::function<void(const rows&)> done);
 
   bool has_lease() const { return boot_clock_ms() < deadline_ms_.load(); }
   // When the lease ends or has ended, by boot_clock_ms(); 0 before the first one.
@@ -123,6 +126,7 @@ class database {
   absl::Status check_lost_schema();
   std::string lasting_connection_error();
   void expel_silent_nodes();
+  void load_routes_without_lane();
   void inspect_server();
   void report_failure(const absl::Status& why);
   void fence(const absl::Status& why);
@@ -151,6 +155,12 @@ class database {
   bool beat_wanted_ = false, stopping_ = false;
   absl::Status fenced_;
   int64_t routes_seen_ = 0;
+  struct route_load {
+    int64_t after_version = 0;
+    std::function<void(const rows&)> done;
+    std::atomic<bool> is_done{false};
+  };
+  std::shared_ptr<route_load> route_load_;  // the last one
   std::string address_;
   std::set<int32_t> reachable_;
   key cluster_id_{};

@@ -17,6 +17,12 @@ constexpr std::chrono::milliseconds postponed_error_lifetime{2'000};
 
 absl::Status lane_stopped() { return absl::CancelledError("the node is stopping"); }
 
+// statement_timeout or transaction_timeout
+bool is_server_timeout(const absl::Status& s) {
+  return absl::IsUnavailable(s) && (s.message().find("SQLSTATE 57014") != std::string::npos ||
+                                    s.message().find("SQLSTATE 25P04") != std::string::npos);
+}
+
 }  // namespace
 
 lane::lane(options o)
@@ -29,8 +35,9 @@ void lane::write(std::string_view function, parameters arguments, write_callback
     if (!result.ok()) return done(result.status());
     done(result->empty() ? std::string() : std::string((*result)[0][0].bytes()));
   };
-  submit(
-      {kind::write, std::string(function), std::move(arguments), {std::move(unpack), done.mode}});
+  read_callback unpacked(std::move(unpack), done.mode);
+  unpacked.too_slow = std::move(done.too_slow);
+  submit({kind::write, std::string(function), std::move(arguments), std::move(unpacked)});
 }
 
 void lane::read(std::string_view function, parameters arguments, read_callback done) {
@@ -176,6 +183,10 @@ absl::StatusOr<rows> lane::repeat(const call& c, bool& uncertain) {
       return result;
     }
     uncertain = uncertain || absl::IsUnavailable(status);
+    if (c.done.too_slow && is_server_timeout(status)) {
+      if (reported) set_error({});
+      return result;
+    }
     if (connection_.timed_out() && opened.ok()) timeout = std::min(2 * timeout, call_timeout_max);
     // A deadlock is routine, and so is a connection that the server has closed while it was idle.
     if (is_rolled_back ? status.message().find("55P03") == std::string::npos
@@ -209,7 +220,8 @@ void lane::execute(call c) {
   c.arguments = std::move(all.add(std::move(c.arguments)));
   bool uncertain = false;
   auto result = repeat(c, uncertain);
-  if (absl::IsInternal(result.status()) && c.writes() && uncertain)
+  if ((absl::IsInternal(result.status()) || is_server_timeout(result.status())) && c.writes() &&
+      uncertain)
     result = forfeit(result.status());
   const absl::Status status = result.status();
   if (status.ok()) {
@@ -217,6 +229,8 @@ void lane::execute(call c) {
     latency_.add(std::chrono::nanoseconds(std::chrono::steady_clock::now() - began).count());
   } else if (absl::IsAlreadyExists(status)) {
     result = rows();
+  } else if (is_server_timeout(status)) {
+    return postpone(status, std::move(c.done.too_slow));
   } else if (absl::IsFailedPrecondition(status) || absl::IsDataLoss(status)) {
     options_.on_fenced(status);
     result = absl::CancelledError(status.message());

@@ -44,6 +44,9 @@ struct completion {
   completion(F f, call_mode m = call_mode::fail) : done(std::move(f)), mode(m) {}
   std::function<void(absl::StatusOr<T>)> done;
   call_mode mode;
+  // If set, a call that the server has cancelled for a timeout is not repeated. It has written
+  // nothing, and this is called instead of `done`, after the next beat.
+  std::function<void()> too_slow{};
 };
 
 class lane {

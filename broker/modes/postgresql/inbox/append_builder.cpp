@@ -54,10 +54,13 @@ void append_builder::add(const key& id, int64_t queue, const core::delivery& d, 
        size >= body_bytes_min && size * (receivers - 1) >= saved_bytes_min);
 }
 
-bool append_builder::ends_with_body(int64_t queue) const {
-  if (request_.bodies.empty()) return false;
+bool append_builder::is_chunk_complete(int64_t queue, uint64_t queue_bytes_max) const {
+  const uint64_t chunk_bytes_max = queue_bytes_max / 4;
+  if (request_.bodies.empty() && bytes_ <= chunk_bytes_max) return false;
   const auto at = index_.find(queue);
-  return at != index_.end() && request_.queues[at->second].body != 0;
+  if (at == index_.end()) return false;
+  const queue_change& c = request_.queues[at->second];
+  return c.body != 0 || c.pack.size() > chunk_bytes_max;
 }
 
 void append_builder::add_to_group(const key& id, int64_t queue, const core::delivery& d,
@@ -79,14 +82,13 @@ void append_builder::set_progress(const key& id, int64_t queue, const progress& 
 }
 
 void append_builder::set_receipt(int64_t queue, uint16_t packet_id,
-                                 const std::optional<key>& through) {
-  receipts_[{queue, packet_id}] = through;
+                                 const std::optional<key>& through, const key& before) {
+  receipts_[{queue, packet_id}] = {queue, packet_id, through, before};
 }
 
 append_request append_builder::finish() && {
   std::ranges::sort(request_.queues, {}, &queue_change::id);
-  for (const auto& [which, through] : receipts_)
-    request_.receipts.push_back({which.first, which.second, through});
+  for (const auto& [which, change] : receipts_) request_.receipts.push_back(change);
   return std::move(request_);
 }
 

@@ -21,13 +21,15 @@ class append_builder {
 
   // With many `receivers`, a large message is stored once for all of them. It must outlive this.
   void add(const key& id, int64_t queue, const core::delivery& d, size_t receivers = 1);
-  // Only the last message of a chunk can be stored once. Adding another one would copy it.
-  bool ends_with_body(int64_t queue) const;
+  // Whether the next message for this queue has to wait for another call. Only the last message of
+  // a chunk can be stored once, and the database takes or drops the bytes of a chunk together.
+  bool is_chunk_complete(int64_t queue, uint64_t queue_bytes_max) const;
   void add_to_group(const key& id, int64_t queue, const core::delivery& d,
                     std::optional<int64_t> affinity);
   void set_progress(const key& id, int64_t queue, const progress& done);
   // The last change of a receipt counts.
-  void set_receipt(int64_t queue, uint16_t packet_id, const std::optional<key>& through);
+  void set_receipt(int64_t queue, uint16_t packet_id, const std::optional<key>& through,
+                   const key& before = {});
 
   uint32_t count_of(int64_t queue) const;  // its messages so far
   const std::vector<queue_change>& queues() const { return request_.queues; }
@@ -45,7 +47,7 @@ class append_builder {
   append_request request_;
   absl::flat_hash_map<int64_t, size_t> index_;  // in request_.queues, by queue
   absl::flat_hash_map<int64_t, uint32_t> group_counts_;
-  absl::flat_hash_map<std::pair<int64_t, uint16_t>, std::optional<key>> receipts_;
+  absl::flat_hash_map<std::pair<int64_t, uint16_t>, receipt_change> receipts_;
   absl::flat_hash_map<const mqtt::message*, uint32_t> bodies_;
   size_t bytes_ = 0;
 };

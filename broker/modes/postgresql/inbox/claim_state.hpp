@@ -87,6 +87,7 @@ class claim_state {
   }
   const grant& held() const { return held_; }
   bool is_resumed() const { return resumed_; }
+  bool is_releasing() const { return session_ == session_step::releasing; }
 
  private:
   enum class connect_step : uint8_t { none, claiming, blocked, granted };

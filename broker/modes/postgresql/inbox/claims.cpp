@@ -155,6 +155,9 @@ void claims::claimed(const claim_result& r) {
   const key id = r.granted.id;
   entry& e = entries_.at(id);
   known_claim_ = std::max(known_claim_, r.granted.claim);
+  if (r.outcome == claim_outcome::created || r.outcome == claim_outcome::resumed ||
+      r.outcome == claim_outcome::will_first)
+    end_release(e);
   e.state.end_claim(r, co_.view().self);
   if (r.outcome == claim_outcome::failed) {
     refuse_failed(*std::exchange(e.admitted, nullptr), co_.node());
@@ -202,7 +205,12 @@ void claims::open(const key& id, const std::shared_ptr<const session_row>& row) 
   const auto c = e.state.open() ? std::exchange(e.admitted, nullptr) : nullptr;
   session_link::setup setup{.granted = e.state.held(), .row = row, .resumed = e.state.is_resumed()};
   if (row->failed) {
-    if (c) refuse_failed(*c, co_.node());
+    if (c) {
+      refuse_failed(*c, co_.node());
+    } else {  // the will itself is unreadable
+      co_.home().count().published.add();
+      co_.home().count().dropped[metrics::drop_reason::session_failed].add();
+    }
     return release({.of = setup.granted});
   }
   if (c && is_abandoned(*c)) {
@@ -273,22 +281,31 @@ void claims::send_releases() {
   auto requests = take_front(to_release_, batch_max);
   if (to_release_.empty()) has_awaited_release_ = false;
   std::ranges::sort(requests, {}, [](const release_request& r) { return r.of.id; });
-  std::vector<key> ids;
-  ids.reserve(requests.size());
-  for (const release_request& r : requests) ids.push_back(r.of.id);
+  std::vector<grant> grants;
+  grants.reserve(requests.size());
+  for (const release_request& r : requests) grants.push_back(r.of);
   releasing_ = true;
-  const auto released = [this, ids = std::move(ids)](const std::vector<int32_t>& waiting_nodes) {
+  const auto released = [this,
+                         grants = std::move(grants)](const std::vector<int32_t>& waiting_nodes) {
     releasing_ = false;
-    for (const key& id : ids) {
-      entry& e = entries_.at(id);
-      drop_connect(std::exchange(e.closing, nullptr));
-      e.state.end_release();
-      advance(id);
+    for (const grant& g : grants) {
+      entry& e = entries_.at(g.id);
+      if (e.state.held().claim != g.claim) continue;
+      end_release(e);
+      advance(g.id);
     }
-    co_.node().inboxes->unfinished -= ids.size();
+    co_.node().inboxes->unfinished -= grants.size();
     for (const int32_t node : waiting_nodes) co_.poke(node);
   };
   co_.store().release(std::move(requests), co_.reply<std::vector<int32_t>>(released));
+}
+
+// A divided batch has its reply after its last part, so a new grant can be the first sign that a
+// release has committed.
+void claims::end_release(entry& e) {
+  if (!e.state.is_releasing()) return;
+  drop_connect(std::exchange(e.closing, nullptr));
+  e.state.end_release();
 }
 
 void claims::revoke(const grant& g) {
@@ -337,7 +354,9 @@ void claims::send_sweep() {
   co_.store().sweep(co_.reply<sweep_result>([this](const sweep_result& result) {
     sweeping_ = false;
     for (const grant& g : result.claimed) {
-      entries_[g.id].state.swept(g);
+      entry& e = entries_[g.id];
+      end_release(e);
+      e.state.swept(g);
       hold(g);
       to_load_.push_back(g.id);
     }

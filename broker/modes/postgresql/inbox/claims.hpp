@@ -79,6 +79,7 @@ class claims {
   void open(const key& id, const std::shared_ptr<const session_row>& row);
   void queue_release(release_request r);
   void send_releases();
+  static void end_release(entry& e);
   void send_sweep();
 
   coordinator& co_;

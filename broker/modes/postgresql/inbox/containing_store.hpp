@@ -23,7 +23,7 @@
 namespace dunlin::inbox {
 
 template <class Store>
-class containing_store final : public Store {
+class containing_store : public Store {
   template <class T>
   using reply = shared_store::reply<T>;
 

@@ -29,6 +29,7 @@ struct attempt {
   postgresql::call_mode mode = postgresql::call_mode::postpone;
   // Gets a data error, and the success of a trial.
   std::function<void(const absl::Status&)> ended = {};
+  std::function<void()> too_slow = {};  // as in postgresql::completion
 };
 
 // By the index of the part. Empty: none is.

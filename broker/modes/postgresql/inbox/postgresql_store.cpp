@@ -9,6 +9,7 @@
 #include "broker/modes/postgresql/client/sql_constants.hpp"
 #include "broker/modes/postgresql/inbox/columns.hpp"
 #include "broker/modes/postgresql/inbox/containing_store.hpp"
+#include "broker/modes/postgresql/inbox/dividing_store.hpp"
 #include "broker/modes/postgresql/inbox/postgresql_results.hpp"
 #include "broker/mqtt/topic.hpp"
 
@@ -50,7 +51,9 @@ postgresql::completion<Result> on_success(const attempt& how, F f) {
     if (result.ok() && how.mode != postgresql::call_mode::trial) return f(*result);
     if (how.ended && !absl::IsCancelled(result.status())) how.ended(result.status());
   };
-  return {std::move(done), how.mode};
+  postgresql::completion<Result> c(std::move(done), how.mode);
+  c.too_slow = how.too_slow;
+  return c;
 }
 
 // Large limits mean "none", and must leave room for the sums in the SQL.
@@ -64,8 +67,10 @@ class postgresql_store : public shared_store {
   postgresql_store with(attempt how) const {
     postgresql_store copy = *this;
     copy.how_ = std::move(how);
+    copy.how_.too_slow = how_.too_slow;
     return copy;
   }
+  void set_too_slow(std::function<void()> f) { how_.too_slow = std::move(f); }
 
   bool has_lease() const override { return db_.has_lease(); }
   bool is_full() const override { return db_.is_full(); }
@@ -238,8 +243,8 @@ void postgresql_store::load_routes(int64_t after_version, reply<route_update> do
     }
     return u;
   };
-  session_reader().read("load_routes", parameters(named("after", after_version)),
-                        decoded_read(std::move(done), decode));
+  db_.load_routes(after_version,
+                  [done = std::move(done), decode](const rows& all) { done(decode(all)); });
 }
 
 void postgresql_store::match(match_request r, reply<match_result> done) {
@@ -426,7 +431,8 @@ void postgresql_store::find_long_queues(std::vector<key> ids, queue_limits l,
 
 std::unique_ptr<shared_store> make_postgresql_store(postgresql::database& db,
                                                     failure_handler on_failure) {
-  return std::make_unique<containing_store<postgresql_store>>(db, std::move(on_failure));
+  return std::make_unique<dividing_store<containing_store<postgresql_store>>>(
+      db, std::move(on_failure));
 }
 
 parameters subscribe_parameters(const std::vector<subscription_change>& changes) {

@@ -5,6 +5,9 @@
 // Only a session whose own rows cause an error is left out (containing_store.hpp). A callback runs
 // on any thread, or never if the node stops. Unless a data error delays one, these calls commit in
 // the order of their submission: claim, release, sweep, subscribe and take; append.
+//
+// A batch that exceeds a timeout of the server is delayed too, and commits in several transactions
+// before its callback runs (dividing_store.hpp).
 #pragma once
 
 #include <cstdint>
@@ -183,6 +186,7 @@ struct receipt_change {
   int64_t queue = 0;
   uint16_t packet_id = 0;
   std::optional<key> through = {};  // none: it is deleted
+  key before{};  // the inboxes up to this session had the message before the call
 };
 struct queue_limits {
   uint64_t messages_max = 0, bytes_max = 0;

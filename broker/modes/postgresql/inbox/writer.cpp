@@ -157,12 +157,14 @@ bool writer::add_item(job& j, append_builder& b, const slice_end& end) {
       if (const auto had = from->inherited.find(item.qos2_id); had != from->inherited.end())
         through = had->second;
     }
+  if (j.subscriber > 0) through = std::max(through, all[j.subscriber - 1].id);
+  const uint64_t queue_bytes_max = co_.node().limits().queue_bytes_max();
   while (j.subscriber < all.size()) {
     const auto session = same_session(all, j.subscriber);
     const subscriber& s = session.front();
-    if (b.ends_with_body(s.queue)) {
+    if (b.is_chunk_complete(s.queue, queue_bytes_max)) {
       if (from && j.subscriber > 0 && all[j.subscriber - 1].id > through)
-        b.set_receipt(from->queue, item.qos2_id, all[j.subscriber - 1].id);
+        b.set_receipt(from->queue, item.qos2_id, all[j.subscriber - 1].id, through);
       return false;
     }
     j.subscriber += session.size();
@@ -183,11 +185,11 @@ bool writer::add_item(job& j, append_builder& b, const slice_end& end) {
       placed_.push_back(
           {j.batch.from.report, item.slot, s.id, s.queue, before, item.msg->footprint()});
     if (j.subscriber < all.size() && end.is_reached(b)) {
-      if (from) b.set_receipt(from->queue, item.qos2_id, s.id);
+      if (from) b.set_receipt(from->queue, item.qos2_id, s.id, through);
       return false;
     }
   }
-  if (from) b.set_receipt(from->queue, item.qos2_id, last_key);
+  if (from) b.set_receipt(from->queue, item.qos2_id, last_key, through);
   return true;
 }
 

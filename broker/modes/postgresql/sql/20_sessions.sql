@@ -122,24 +122,28 @@ ALTER TABLE mail ALTER numbers SET STORAGE EXTERNAL, ALTER lasts SET STORAGE EXT
 -- Moves the chunks that the session has taken from groups back to them: those that were never sent,
 -- and with `ends` also unacknowledged ones below QoS 2 (MQTT 5.0 section 4.8.2).
 CREATE FUNCTION give_back(s session, ends bool) RETURNS session LANGUAGE plpgsql AS $$
-DECLARE k chunk; g record;
+DECLARE k record; g record;
 BEGIN
   IF s.flags & flag_has_left_group() = 0
       AND NOT EXISTS (SELECT FROM subscription WHERE queue = s.queue AND options & option_member() <> 0) THEN
     RETURN s;
   END IF;
   IF EXISTS (SELECT FROM failed_session WHERE id = s.id) THEN RETURN s; END IF;
-  FOR k IN SELECT * FROM chunk
+  -- One update for each group: many updates of one row in a transaction take quadratic time.
+  FOR k IN SELECT origin, array_agg(last ORDER BY last) AS lasts, count(*) AS count, sum(size) AS size
+      FROM chunk
       WHERE queue = s.queue AND last > CASE WHEN ends THEN s.acked ELSE s.sent END
         AND origin IS NOT NULL
-        AND (last > s.sent OR least(get_byte(member, 0), get_byte(messages, 0) & 3) < 2)
-      ORDER BY last LOOP
-    UPDATE session SET next = next + 1, messages = messages + 1, bytes = bytes + k.size
-      WHERE id = k.origin RETURNING queue, next INTO g;
+        AND (last > s.sent OR least(get_byte(member, 0), get_byte(substr(messages, 1, 1), 0) & 3) < 2)
+      GROUP BY origin ORDER BY origin LOOP
+    UPDATE session SET next = next + k.count, messages = messages + k.count, bytes = bytes + k.size
+      WHERE id = k.origin RETURNING queue, next - k.count AS base INTO g;
     CONTINUE WHEN NOT FOUND;
-    UPDATE chunk SET queue = g.queue, last = g.next, origin = NULL, member = NULL
-      WHERE queue = k.queue AND last = k.last;
-    s.messages := s.messages - 1;
+    -- Not a join, whose cached plan may scan the queue for each chunk. width_bucket() is a binary search.
+    UPDATE chunk SET queue = g.queue, last = g.base + width_bucket(last, k.lasts), origin = NULL,
+        member = NULL
+      WHERE queue = s.queue AND last = ANY(k.lasts);
+    s.messages := s.messages - k.count;
     s.bytes := s.bytes - k.size;
   END LOOP;
   RETURN s;
@@ -309,6 +313,7 @@ BEGIN
   RETURN (SELECT string_agg(r, '') FROM unnest(results) r);
 END $$;
 
+-- A session that was claimed for its will comes without subscriptions, which may be damaged.
 CREATE FUNCTION load_sessions(ids uuid[])
 RETURNS TABLE(id uuid, client_id bytea, user_name bytea, expiry_s bigint, flags int, next bigint,
               acked bigint, released bigint, sent bigint, will bytea, filters bytea[],
@@ -324,7 +329,7 @@ BEGIN
     FROM unnest(ids) u(id) JOIN session s ON s.id = ANY(ARRAY[u.id]),
       LATERAL (SELECT array_agg(b.filter) filters, array_agg(b.options) options,
                       array_agg(b.identifier) identifiers
-               FROM subscription b WHERE b.queue = s.queue) f,
+               FROM subscription b WHERE b.queue = s.queue AND s.expires IS NULL) f,
       LATERAL (SELECT array_agg(p.packet) packets, array_agg(p.through) throughs,
                       array_agg(p.routed) routed
                FROM received p WHERE p.queue = s.queue) r;

@@ -63,7 +63,7 @@ BEGIN
   END IF;
   UPDATE session SET next = next + 1 WHERE id = session_id RETURNING * INTO s;
   INSERT INTO chunk(queue, last, expires_ms, count, size, messages)
-    VALUES (s.queue, s.next, 0, 1, 1, '\x00');
+    VALUES (s.queue, s.next, 0, 1, 1, decode('00', 'hex'));
   INSERT INTO subscription(key, session, queue, options, identifier, filter)
     VALUES (other, s.id, s.queue, 0, 0, '');
   INSERT INTO received(queue, packet, through) VALUES (s.queue, -1, other);
@@ -165,11 +165,12 @@ END $$;
 
 -- Bounded deletion ----------------------------------------------------------------------------------
 
--- Whether a call that can stop early should. Without a statement_timeout it has a second.
+-- Whether a call that can stop early should. Without a timeout it has a second.
 CREATE FUNCTION is_out_of_time() RETURNS bool LANGUAGE plpgsql AS $$
 BEGIN
   RETURN clock_timestamp() - statement_timestamp() > least(interval '1 s',
-    nullif(current_setting('statement_timeout'), '0')::interval / 4);
+    nullif(current_setting('statement_timeout'), '0')::interval / 4,
+            nullif(current_setting('transaction_timeout', true), '0')::interval / 4);
 END $$;
 
 -- Part of drop_queue(). Deletes the chunks of a short queue, and leaves those of a long or damaged
