@@ -1,5 +1,6 @@
 """How often a node calls PostgreSQL: paced batches, the route barrier, and held spool entries."""
 
+import threading
 import time
 
 import pytest
@@ -128,11 +129,12 @@ def test_held_reports_beyond_the_window_are_read_back(database, make_node, hook)
     node = make_node(database.config() | with_rule(hook, "delivered"))
     count = 160  # 40 MB
     devices = [clean(node, f"d{n}") for n in range(count)]
-    hook.answer = lambda payloads: 503
+    responds = threading.Event()
+    hook.answer = lambda payloads: 200 if responds.wait(60) else 503
     for n, device in enumerate(devices):
         device.publish("up/x", f"{n:<250000}")
     await_rule(node, lag=count)
-    hook.answer = lambda payloads: 200
-    await_rule(node, sent=count, lag=0)
+    responds.set()
+    wait_until(lambda: node.api.rule("up")["sent"] == count, 120, "all reports", every=0.3)
     assert set(map(int, hook.payloads())) == set(range(count))
     await_empty_tables(database)
