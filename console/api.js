@@ -56,7 +56,7 @@ export async function enter() {
   Object.assign(caller, all.caller);
 }
 
-// Whether the node has an optional part: 'catalog', 'cluster' or 'embedded_queue'.
+// Whether the node has an optional part, such as 'catalog', 'cluster' or 'history'.
 export const has = (feature) => features.has(feature);
 export const may = (route) => rights.has(routes.get(route));
 export const hasKey = () => sessionStorage.getItem(name) !== null;

@@ -1,8 +1,9 @@
 // The list of clients, and one client: why did it miss messages?
 
-import {call, call_if_exists, find, get, may, path} from './api.js';
+import {call, call_if_exists, find, get, has, may, path} from './api.js';
 import {button, el, facts, field, fill, sure, table, text} from './dom.js';
 import {bytes, count, duration, number, time} from './format.js';
+import {client_commands, draw_queue, is_loss, message_search, timeline, why} from './history.js';
 import {watch} from './trace.js';
 
 // The API lists clients in the order of a hash, so the page sorts what it has loaded.
@@ -87,7 +88,7 @@ export async function clients(page) {
   const submit = (event) => { event.preventDefault(); search(); };
   fill(page.place, el('div.title', el('h1', 'Clients'), total), el('form.fields', {onsubmit: submit, role: 'search'},
     Object.values(fields).map((f) => f.parts), el('div', el('label', {for: 'connected'}, 'State'), connected),
-    el('button.first', 'Search')), results);
+    el('button.first', 'Search')), results, has('history') && message_search());
   connected.addEventListener('change', search);
   await Promise.all([search(), page.keep_fresh(async () => {
     const node = await get('/api/v1/node', {cluster: true}), all = node.cluster ?? node;
@@ -95,25 +96,7 @@ export async function clients(page) {
   })]);
 }
 
-const happened = {
-  connected: 'Connected', disconnected: 'Disconnected', refused: 'Refused', denied: 'Denied',
-  messages_dropped: 'Messages dropped', session_ended: 'Session ended',
-};
-
-const why = (reason) => (reason === 'success' ? '' : (reason ?? '').replaceAll('_', ' '));
-
-function draw_events(place, said) {
-  if (!said) return;
-  const events = (said.events ?? []).toReversed();
-  fill(place, el('h2', 'Events'), no_response('Events', said.notHeard), events.length
-    ? table('', ['Time', 'Event', 'Details', 'Node'], events.map((e) => [time(e.atMs),
-      el(/drop|refused/.test(e.what) ? 'span.bad' : 'span', e.what === 'messages_dropped'
-        ? `${count(e.count, 'message')} dropped` : happened[e.what] ?? e.what),
-      text([why(e.reason), e.detail].filter(Boolean).join(': ')), text(e.node)]))
-    : el('p.hint', 'No events since the nodes started.'));
-}
-
-function verdict(c) {
+function verdict(c, past) {
   if (c.dropped > 0) {
     return el('p.verdict.bad', `${count(c.dropped, 'message')} dropped. `, c.lastDropReason
       ? ['Last: ', text(why(c.lastDropReason)), `, ${time(c.lastDropAtMs)}.`] : 'The events below give the reason.');
@@ -122,6 +105,7 @@ function verdict(c) {
     return el('p.verdict', `Offline, with ${count(c.queuedMessages, 'queued message')}.`);
   if (!c.connected) return el('p.verdict', 'Offline, with no queued messages.');
   if (c.slow) return el('p.verdict.bad', 'Connected, but consuming its messages too slowly.');
+  if (past.events.some(is_loss)) return el('p.verdict', 'Connected. The events below show earlier losses.');
   return el('p.verdict.good', 'Connected. No messages were dropped.');
 }
 
@@ -145,7 +129,9 @@ function draw_client(place, c) {
 
 export async function client(page, id) {
   const here = path`/api/v1/clients/${id}`;
-  const [said_of, now, events, trace] = [0, 1, 2, 3].map(() => el('section'));
+  const [said_of, now, events, commands, queue, trace] = Array.from({length: 6}, () => el('section'));
+  const load_events = timeline(page, events, `${here}/events`, true);
+  const load_commands = client_commands(commands, `${here}/commands`);
   const act = (name, question, action, done) => button(name, async () => {
     if (!await sure(question, name)) return;
     await action().then(() => fill(said, done), (e) => fill(said, text(`${e.message}. ${e.hint ?? ''}`)));
@@ -158,20 +144,20 @@ export async function client(page, id) {
     may('DELETE /api/v1/clients/{id}/session') && act('Delete session',
       `Delete the session of ${id}, with its subscriptions and queued messages?`,
       () => call_if_exists('DELETE', `${here}/session`), 'Session deleted.')].filter(Boolean);
-  fill(page.place, el('p.back', el('a', {href: '#/clients'}, 'Clients')), el('h1', text(id)), said_of, events, now,
-    may('POST /api/v1/traces') && trace, el('section.buttons', of_session,
+  fill(page.place, el('p.back', el('a', {href: '#/clients'}, 'Clients')), el('h1', text(id)), said_of, commands,
+    events, queue, now, may('POST /api/v1/traces') && trace, el('section.buttons', of_session,
       may('POST /api/v1/bans') && act('Ban for an hour', `Ban ${id} for an hour?`,
         () => call('POST', '/api/v1/bans', {clientId: id, durationS: 3600, reason: 'console'}),
         'Banned for an hour.')), said);
   if (trace.isConnected) watch(page, trace, id);
   await page.keep_fresh(async () => {
-    const [found, past] = await Promise.all([find(here),
-      may('GET /api/v1/clients/{id}/events') && get(`${here}/events`, {max: 100})]);
-    fill(said_of, found ? verdict(found) : el('p.verdict', 'This client has no session, so no messages ',
-      'are queued for it. A clean session, or one without an expiry, ends with its connection.'));
+    const [found, past] = await Promise.all([find(here), load_events(), load_commands()]);
+    fill(said_of, found ? verdict(found, past) : el('p.verdict', 'This client has no session, so no messages ',
+      'are queued for it. A clean session, or one without an expiry, ends with its connection.'),
+    !found?.connected && past.lastSeenMs && el('p', `Last seen: ${time(past.lastSeenMs)}`));
     of_session.forEach((b) => { b.hidden = !found; });
     if (found) draw_client(now, found);
     else fill(now);
-    draw_events(events, past);
+    draw_queue(queue, found?.queuedMessages + found?.inFlight > 0 && await find(`${here}/queue`, {max: 20}));
   });
 }

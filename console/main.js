@@ -6,6 +6,7 @@ import {time} from './format.js';
 import {access, user} from './access.js';
 import {certificates} from './certificates.js';
 import {client, clients} from './clients.js';
+import {message} from './history.js';
 import {overview} from './overview.js';
 import {queue} from './queues.js';
 import {rule_editor} from './rule_editor.js';
@@ -29,7 +30,7 @@ const pages = [
 ];
 // Pages without an entry of their own in the navigation.
 const subpages = new Map([['edit-rule', ['rules', 'Rules', rule_editor, rule_editor]],
-  ['queues', ['rules', 'Rules', rules, queue]]]);
+  ['queues', ['rules', 'Rules', rules, queue]], ['messages', ['clients', 'Clients', clients, message]]]);
 const main = document.getElementById('main');
 const stale = document.getElementById('stale');
 

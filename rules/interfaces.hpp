@@ -56,6 +56,7 @@ struct inbound_message {
   bool retain = false;
   std::string response_topic = {};  // empty: none
   std::optional<std::string> correlation_data = {};
+  std::string id = {};  // by which its sender knows it; empty: none
 };
 struct inject {
   std::vector<inbound_message> messages;

@@ -8,6 +8,7 @@
 #include "base/crypto.hpp"
 #include "base/utf8.hpp"
 #include "rules/json_text.hpp"
+#include "rules/trace_context.hpp"
 
 namespace dunlin::rules {
 namespace {
@@ -150,6 +151,7 @@ uint32_t add_optional(const device_message& m, queue_message& out) {
   if (m.retain) add("mqttRetain", "true");
   if (!m.response_topic.empty()) add("mqtt5ResponseTopic", m.response_topic);
   if (m.correlation_data) add("mqtt5CorrelationData", crypto::to_base64(*m.correlation_data));
+  for_each_trace_field(m.user_properties, add);
   return omitted;
 }
 
@@ -197,6 +199,8 @@ std::variant<inbound_message, unmappable> from_queue(queue_message m, std::strin
   }
   if (auto fault = check_strings(out)) return std::move(*fault);
   if (auto fault = read_optional(m, out)) return std::move(*fault);
+  copy_trace_context(m.properties, out.user_properties);
+  out.id = std::move(m.message_id);
   out.payload = std::move(m.body);
   return out;
 }

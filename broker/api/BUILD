@@ -15,6 +15,7 @@ dunlin_library(
         "//broker/operate/metrics",
         "//broker/mqtt",
         "//broker/operate",
+        "//broker/operate/history",
         "//console:pages",
         "//net",
         "//net/http_client",

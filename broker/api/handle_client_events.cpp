@@ -1,28 +1,36 @@
-// What happened to a client, at all nodes.
+// What happened to a client or a message: from the history, or else from the memory of all nodes.
 #include <algorithm>
+#include <cmath>
 #include <utility>
 
 #include "broker/api/ask_all.hpp"
 #include "broker/api/http/proto_json.hpp"
 #include "broker/api/parameters.hpp"
 #include "broker/api/routes.hpp"
+#include "broker/operate/history/recorder.hpp"
 #include "proto/api.pb.h"
 
 namespace dunlin::api {
 namespace {
 
-ClientEvents read(const client_provider& p, const std::string& client_id, size_t most) {
+constexpr size_t recent_events_max = 10'000;  // of one client, from the memory
+
+ClientEvents read(const client_provider& p, const std::string& client_id) {
   ClientEvents out;
+  int64_t last_us = 0;
   const std::string node = clean(p.node().name);
-  for (const operate::client_event& e : p.events->of(client_id, most)) {
+  for (const operate::client_event& e : p.events->of(client_id, recent_events_max)) {
     ClientEvent& to = *out.add_events();
     to.set_at_ms(static_cast<double>(e.at_ms));
+    last_us = last_us / 1000 == e.at_ms ? last_us + 1 : e.at_ms * 1000;
+    to.set_at_us(static_cast<double>(last_us));
     to.set_what(std::string(to_string(e.what)));
     to.set_reason(std::string(e.reason));
     to.set_detail(clean(e.detail.view()));
     if (e.count) to.set_count(static_cast<double>(e.count->load()));
     if (e.connection) to.set_channel_id(operate::channel_id(*e.connection));
     to.set_node(node);
+    if (to.what() == "connected" || to.what() == "disconnected") out.set_last_seen_ms(to.at_ms());
   }
   return out;
 }
@@ -66,40 +74,152 @@ void with_drops(const std::shared_ptr<const client_provider>& p, const request& 
   });
 }
 
-// The last `most` of all.
-void cut(ClientEvents& all, size_t most) {
-  auto& events = *all.mutable_events();
-  std::stable_sort(events.begin(), events.end(), [](const ClientEvent& a, const ClientEvent& b) {
-    return a.at_ms() < b.at_ms();
-  });
-  const int more = events.size() - static_cast<int>(most);
-  if (more > 0) events.DeleteSubrange(0, more);
+ClientEvents to_events(const operate::history_page& page) {
+  const auto to_ms = [](int64_t us) { return std::floor(static_cast<double>(us) / 1000); };
+  ClientEvents out;
+  if (page.is_behind) out.add_not_heard("(history)");
+  if (page.last_seen_us != 0) out.set_last_seen_ms(to_ms(page.last_seen_us));
+  for (const operate::history_event& e : page.events) {
+    ClientEvent& to = *out.add_events();
+    to.set_at_ms(to_ms(e.at_us));
+    to.set_at_us(static_cast<double>(e.at_us));
+    to.set_what(clean(e.what));
+    to.set_reason(clean(e.reason));
+    to.set_detail(clean(e.detail));
+    if (e.count != 0) to.set_count(static_cast<double>(e.count));
+    to.set_channel_id(clean(e.channel_id));
+    to.set_node(clean(e.node));
+    if (e.message_id.empty()) continue;
+    to.set_message_id(clean(e.message_id));
+    to.set_client_id(clean(e.client_id));
+    to.set_topic(clean(e.topic));
+  }
+  return out;
 }
 
-void list(const std::shared_ptr<const client_provider>& p, const request& r, const respond& done) {
-  parameters q(r);
-  const size_t most = q.number("max", 100, 1, 1000);
-  q.nothing_else();
-  if (q.wrong()) return done(error_response(400, *q.wrong()));
-  const ClientEvents here = read(*p, r.parameters.at("id"), most);
-  ask_others(p, r, done, [=](const others_answers& others) {
-    ClientEvents all = here;
-    for (const response& a : others.answers)
-      if (ClientEvents there; !from_answer(a.body, there)) all.MergeFrom(there);
-    for (const auto& node : others.not_heard) all.add_not_heard(clean(node));
+// Gives nothing if the store fails or is stalled.
+void read_history(const client_provider& p, operate::history_query q,
+                  const std::function<void(std::optional<ClientEvents>)>& then) {
+  const auto answered = std::make_shared<std::atomic<bool>>(false);
+  p.after(std::chrono::seconds(q.most == 0 ? 2 : 5), [answered, then] {
+    if (!answered->exchange(true)) then({});
+  });
+  if (q.most > 0) ++q.most;  // to learn whether there is a further page
+  p.recorder->query(std::move(q),
+                    [answered, then](const absl::StatusOr<operate::history_page>& page) {
+                      if (!answered->exchange(true))
+                        then(page.ok() ? std::optional(to_events(*page)) : std::nullopt);
+                    });
+}
+
+void add_events_of(const others_answers& others, bool is_shared, ClientEvents& all) {
+  for (const response& a : others.answers) {
+    ClientEvents there;
+    if (from_answer(a.body, there)) continue;
+    if (there.last_seen_ms() < all.last_seen_ms()) there.clear_last_seen_ms();
+    all.MergeFrom(there);
+  }
+  for (const auto& node : others.not_heard) all.add_not_heard(clean(node));
+  if (!is_shared)
     for (const auto& node : others.dead) all.add_not_heard(clean(node));
-    with_drops(p, r, std::move(all), [done, most](ClientEvents whole) {
-      cut(whole, most);
-      done(json_response(whole));
+}
+
+// Keeps the last `most` within the query's times.
+void cut(ClientEvents& all, const operate::history_query& q) {
+  std::vector<ClientEvent*> kept;
+  for (ClientEvent& e : *all.mutable_events()) {
+    if (!e.has_at_us()) e.set_at_us(e.at_ms() * 1000);
+    if (e.at_us() >= static_cast<double>(q.since_us) &&
+        e.at_us() < static_cast<double>(q.before_us))
+      kept.push_back(&e);
+  }
+  std::ranges::stable_sort(kept, {}, &ClientEvent::at_us);
+  size_t first = kept.size() - std::min(kept.size(), q.most);
+  // A page does not end between events of the same time, which the next page would skip.
+  while (first > 0 && kept[first - 1]->at_us() == kept[first]->at_us()) --first;
+  if (!kept.empty() && (first > 0 || all.has_next()))
+    all.set_next(std::to_string(static_cast<int64_t>(kept[first]->at_us())));
+  ClientEvents page;
+  for (size_t i = first; i < kept.size(); ++i) page.add_events()->Swap(kept[i]);
+  all.mutable_events()->Swap(page.mutable_events());
+}
+
+operate::history_query read_history_query(parameters& q) {
+  constexpr uint64_t latest_ms = INT64_MAX / 1000 - 1;
+  const auto time_us = [&](const char* name, uint64_t otherwise) {
+    return static_cast<int64_t>(std::min(q.number(name, otherwise, 0, INT64_MAX), latest_ms)) *
+           1000;
+  };
+  operate::history_query out{.since_us = time_us("sinceMs", 0),
+                             .before_us = time_us("untilMs", latest_ms) + 1000,
+                             .most = q.number("max", 100, 1, 1000)};
+  if (!q.text("from").empty())
+    out.before_us =
+        std::min(out.before_us, static_cast<int64_t>(q.number("from", 0, 0, INT64_MAX)));
+  return out;
+}
+
+// With a shared history, the other nodes only write what they have pending. Then this one reads.
+void gather_events(const std::shared_ptr<const client_provider>& p, const request& r,
+                   const operate::history_query& q, const respond& done) {
+  const bool of_client = q.message_id.empty();
+  const bool is_stored = p->recorder && (!of_client || p->recorder->selects_client(q.client_id));
+  const bool is_shared = is_stored && p->recorder->is_shared();
+  const auto finish = [q, done](ClientEvents all) {
+    cut(all, q);
+    done(json_response(all));
+  };
+  ask_others(p, r, done, [=](const others_answers& others) {
+    const auto join = [=](ClientEvents all) {
+      add_events_of(others, is_shared, all);
+      if (!of_client) return finish(std::move(all));
+      with_drops(p, r, std::move(all), finish);
+    };
+    if (!is_stored) return join(read(*p, q.client_id));
+    if (is_shared && r.from_node) return read_history(*p, {}, [join](const auto&) { join({}); });
+    read_history(*p, q, [=](std::optional<ClientEvents> stored) {
+      if (stored) return join(std::move(*stored));
+      if (!of_client)
+        return done(error_response(503, "the history cannot be read",
+                                   "try again; the log event history_not_stored has the reason"));
+      ClientEvents recent = read(*p, q.client_id);
+      recent.add_not_heard("(history)");
+      join(std::move(recent));
     });
   });
+}
+
+void list_client_events(const std::shared_ptr<const client_provider>& p, const request& r,
+                        const respond& done) {
+  parameters given(r);
+  operate::history_query q = read_history_query(given);
+  q.client_id = r.parameters.at("id");
+  if (!given.truth("messages").value_or(false)) q.level = operate::history_level::session;
+  given.nothing_else();
+  if (given.wrong()) return done(error_response(400, *given.wrong()));
+  gather_events(p, r, q, done);
+}
+
+void list_message_events(const std::shared_ptr<const client_provider>& p, const request& r,
+                         const respond& done) {
+  parameters given(r);
+  operate::history_query q = read_history_query(given);
+  q.message_id = r.parameters.at("id");
+  given.nothing_else();
+  if (given.wrong()) return done(error_response(400, *given.wrong()));
+  if (!p->recorder)
+    return done(error_response(404, "history is off",
+                               "set history.enabled and history.topics, and restart the node"));
+  gather_events(p, r, q, done);
 }
 
 }  // namespace
 
 void add_client_events(router& r, const std::shared_ptr<const client_provider>& p) {
   r.add("GET", "/api/v1/clients/{id}/events", right::read,
-        [p](const request& q, respond done) { list(p, q, done); });
+        [p](const request& q, const respond& done) { list_client_events(p, q, done); });
+  r.add("GET", "/api/v1/messages/{id}/events", right::read,
+        [p](const request& q, const respond& done) { list_message_events(p, q, done); });
 }
 
 }  // namespace dunlin::api

@@ -123,6 +123,37 @@ void with_client(const std::shared_ptr<const client_provider>& p, const request&
   });
 }
 
+void fill(const operate::pending_message& from, PendingMessage& to) {
+  to.set_topic(clean(from.topic));
+  to.set_qos(from.qos);
+  to.set_payload_bytes(static_cast<double>(from.payload_bytes));
+  to.set_in_flight(from.in_flight);
+  if (from.expires_ms != 0) to.set_expires_ms(static_cast<double>(from.expires_ms));
+  if (from.id.empty()) return;
+  to.set_message_id(clean(from.id));
+  to.set_published_ms(static_cast<double>(from.published_ms));
+}
+
+void list_pending(const std::shared_ptr<const client_provider>& p, const request& r,
+                  const respond& done) {
+  parameters q(r);
+  const size_t most = q.number("max", 100, 1, 1000);
+  q.nothing_else();
+  if (q.wrong()) return done(error_response(400, *q.wrong()));
+  with_client(p, r, done, [p, most, done](const operate::session_facts& f) {
+    const uint64_t total = f.queued_messages + f.in_flight;
+    p->queue_front(
+        f.client_id, most, [total, done](const absl::StatusOr<operate::queue_front>& front) {
+          if (!front.ok())
+            return done(error_response(503, std::string(front.status().message()), "try again"));
+          PendingMessages out;
+          for (const operate::pending_message& m : front->messages) fill(m, *out.add_messages());
+          out.set_total(static_cast<double>(std::max<uint64_t>(total, front->messages.size())));
+          done(json_response(out));
+        });
+  });
+}
+
 }  // namespace
 
 void add_clients(router& r, const std::shared_ptr<const client_provider>& p) {
@@ -141,6 +172,8 @@ void add_clients(router& r, const std::shared_ptr<const client_provider>& p) {
                        [p, answer](auto filters) { answer(std::move(filters), p->node().name); });
     });
   });
+  r.add("GET", "/api/v1/clients/{id}/queue", right::read,
+        [p](const request& q, const respond& done) { list_pending(p, q, done); });
   r.add("DELETE", "/api/v1/clients/{id}", right::operate, [p](const request& q, respond done) {
     with_client(p, q, done, [p, done](const operate::session_facts& f) {
       if (f.connected) p->disconnect_client(f.client_id, "disconnected by an operator");

@@ -7,6 +7,7 @@
 #include "broker/api/routes.hpp"
 #include "broker/mqtt/topic.hpp"
 #include "proto/api.pb.h"
+#include "rules/trace_context.hpp"
 
 namespace dunlin::api {
 
@@ -47,7 +48,9 @@ void publish(const client_provider& p, const request& r, const respond& done) {
   operate::publication m;
   if (const auto wrong = from_json(r.body, in)) return done(error_response(400, *wrong, form));
   if (const auto wrong = read(in, m)) return done(error_response(400, *wrong, form));
-  p.publish(std::move(m), [done, id = p.new_message_id()](operate::published what) {
+  rules::copy_trace_context(r.headers, m.user_properties);
+  const std::string id = m.id = p.new_message_id();
+  p.publish(std::move(m), [done, id](operate::published what) {
     if (what == operate::published::no_answer)
       return done(error_response(503, "the receivers did not respond in time", "try again"));
     if (what == operate::published::refused)

@@ -37,6 +37,10 @@
 #include "rules/queue/embedded_queue.hpp"
 #include "rules/state.hpp"
 
+namespace dunlin::operate {
+class history_recorder;
+}
+
 namespace dunlin::api {
 
 struct node_facts {
@@ -126,6 +130,10 @@ struct client_provider : virtual cluster_provider {
   std::function<void(std::string id, std::function<void(std::vector<operate::subscription_facts>)>)>
       subscriptions;
   const operate::client_events* events = nullptr;
+  operate::history_recorder* recorder = nullptr;  // null: history is off
+  // Of a session on this node or in the database.
+  using queue_done = std::function<void(absl::StatusOr<operate::queue_front>)>;
+  std::function<void(const std::string& id, size_t most, const queue_done&)> queue_front;
   // Leaves out a reactor that does not answer in time.
   std::function<void(operate::rank by, size_t most,
                      std::function<void(std::vector<operate::slow_subscriber>)>)>

@@ -68,6 +68,7 @@ router make_routes(const std::shared_ptr<const provider>& p, const catalog_ptr& 
   r.add("GET", "/api/v1", right::read, [p, index, calls](const request& q, respond done) {
     Index answer = *index;
     if (calls->items()) answer.add_features("catalog");
+    if (p->recorder) answer.add_features("history");
     if (p->cluster) answer.add_features("cluster");
     if (p->queue) answer.add_features("embedded_queue");
     fill(q.by, *answer.mutable_caller());

@@ -1,8 +1,9 @@
-// dunlin clients, subscribers.
+// dunlin clients, subscribers, messages.
 #include <algorithm>
 #include <iostream>
 #include <memory>
 
+#include "base/wall_clock.hpp"
 #include "broker/cli/client_text.hpp"
 #include "broker/cli/command_line.hpp"
 
@@ -86,8 +87,57 @@ int show_client(const node_command& c, const std::string& id) {
   return show(c, path_of(id), client_text);
 }
 
-int show_events(const node_command& c, const std::string& id) {
-  return show(c, path_of(id) + "/events?max=1000", events_text);
+int show_pending(const node_command& c, const std::string& id) {
+  return show(c, path_of(id) + "/queue?max=1000", pending_text);
+}
+
+struct event_filter {
+  std::string id;
+  bool messages = false;
+  uint32_t since_s = 0;  // 0: all
+  int most = 1000;
+};
+
+int show_events(const node_command& c, std::string path, const event_filter& f,
+                std::string (*text)(const api::ClientEvents&)) {
+  path += f.messages ? "/events?messages=true&" : "/events?";
+  if (f.since_s > 0)
+    path += "sinceMs=" +
+            std::to_string(std::max<int64_t>(wall_clock_ms() - int64_t{f.since_s} * 1000, 0)) + '&';
+  api::ClientEvents all;
+  do {
+    std::string query = "max=" + std::to_string(std::min(f.most - all.events_size(), 1000));
+    if (all.has_next()) query += "&from=" + api::percent_encode(all.next());
+    api::ClientEvents older;
+    if (!understood(ask(c, "GET", path + query), older)) return failed;
+    older.mutable_events()->MergeFrom(all.events());
+    if (older.not_heard().empty()) older.mutable_not_heard()->Swap(all.mutable_not_heard());
+    all.Swap(&older);
+  } while (all.has_next() && all.events_size() < f.most);
+  std::cout << (c.json ? api::to_json(all) : text(all));
+  return ok;
+}
+
+void add_event_commands(command_line& c, CLI::App& clients) {
+  const auto f = std::make_shared<event_filter>();
+  CLI::App& of_client = c.ask(
+      clients, "events", "show a client's connects, disconnects, denials and dropped messages",
+      [f](const node_command& n) { return show_events(n, path_of(f->id), *f, events_text); });
+  of_client.add_option("ID", f->id, "the client ID")->required();
+  of_client.add_flag("--messages", f->messages,
+                     "also its commands and the messages of history.topics");
+  add_seconds(of_client, "--since", f->since_s, "only the events of this last period, such as 2h");
+  CLI::App& of_message =
+      c.ask(c.group("messages", "look up a message in the history"), "events",
+            "show who published a message or command, and who got or lost it",
+            [f](const node_command& n) {
+              return show_events(n, "/api/v1/messages/" + api::percent_encode(f->id), *f,
+                                 message_events_text);
+            });
+  of_message.add_option("ID", f->id, "the message ID or command ID")->required();
+  for (CLI::App* command : {&of_client, &of_message})
+    command->add_option("--max", f->most, "how many of the latest events to show (default 1000)")
+        ->check(CLI::PositiveNumber);
 }
 
 int disconnect(const node_command& c, const std::string& id) {
@@ -138,7 +188,8 @@ void add_client_commands(command_line& c) {
         ->required();
   };
   add("show", "show one client's connection, queue and subscriptions", show_client);
-  add("events", "show a client's connects, disconnects, denials and dropped messages", show_events);
+  add_event_commands(c, clients);
+  add("queue", "list the first 1000 messages in a client's queue, without payloads", show_pending);
   add("disconnect",
       "close a client's connection (reason 0x98); its session is kept, and it may reconnect",
       disconnect);

@@ -51,6 +51,15 @@ void sort(std::vector<api::Client>& all) {
   });
 }
 
+std::string missing_events(const api::ClientEvents& all) {
+  std::string out = all.has_next() ? "there are older events. Hint: --max\n" : "";
+  for (const auto& node : all.not_heard())
+    out += node == "(history)"
+               ? "the history is unavailable: events may be missing\n"
+               : "node " + printable(node) + " did not respond: its events are missing\n";
+  return out;
+}
+
 }  // namespace
 
 std::string client_text(const api::Client& c) {
@@ -84,18 +93,42 @@ std::string client_text(const api::Client& c) {
 }
 
 std::string events_text(const api::ClientEvents& all) {
-  std::string missing;
-  for (const auto& node : all.not_heard())
-    missing += "node " + printable(node) + " did not respond: its events are missing\n";
-  const std::string drops =
-      all.dropped() > 0 ? "\nthe session has lost " + drops_text(all) + '\n' : "";
-  if (all.events().empty()) return missing + "no node has events for this client\n" + drops;
+  const std::string missing = missing_events(all);
+  std::string summary = all.has_last_seen_ms()
+                            ? "\nlast connect or disconnect: " + utc(all.last_seen_ms()) + '\n'
+                            : "";
+  if (all.dropped() > 0) summary += "\nthe session has lost " + drops_text(all) + '\n';
+  if (all.events().empty()) return missing + "no node has events for this client\n" + summary;
   std::vector<row> rows{{"time", "node", "event", "reason", "detail"}};
   for (const auto& e : all.events())
-    rows.push_back({utc(e.at_ms()), or_none(e.node()),
-                    e.has_count() ? number(e.count()) + " messages dropped" : e.what(),
-                    or_none(e.reason()), printable(e.detail())});
-  return missing + table(rows) + drops;
+    rows.push_back(
+        {utc(e.at_ms()), or_none(e.node()),
+         e.has_count() ? number(e.count()) + " messages dropped" : e.what(), or_none(e.reason()),
+         printable(e.has_message_id() ? e.message_id() + " on " + e.topic() : e.detail())});
+  return missing + table(rows) + summary;
+}
+
+std::string message_events_text(const api::ClientEvents& all) {
+  if (all.events().empty())
+    return missing_events(all) +
+           "the history has no events for this message. Hint: history.topics\n";
+  std::vector<row> rows{{"time", "node", "event", "reason", "client", "topic"}};
+  for (const auto& e : all.events())
+    rows.push_back({utc(e.at_ms()), or_none(e.node()), e.what(), or_none(e.reason()),
+                    or_none(e.client_id()), printable(e.topic())});
+  return missing_events(all) + table(rows);
+}
+
+std::string pending_text(const api::PendingMessages& all) {
+  if (all.total() == 0) return "the queue is empty\n";
+  std::vector<row> rows{{"state", "topic", "QoS", "payload", "published", "expires", "message ID"}};
+  for (const auto& m : all.messages())
+    rows.push_back({m.in_flight() ? "in flight" : "queued", printable(m.topic()),
+                    std::to_string(m.qos()), bytes(m.payload_bytes()),
+                    m.has_published_ms() ? utc(m.published_ms()) : "-",
+                    m.has_expires_ms() ? utc(m.expires_ms()) : "never", or_none(m.message_id())});
+  const double more = all.total() - all.messages_size();
+  return table(rows) + (more > 0 ? "and " + number(more) + " more\n" : "");
 }
 
 std::string clients_text(std::vector<api::Client> all) {

@@ -17,6 +17,8 @@ namespace dunlin::commands {
 std::string client_text(const api::Client& c);
 // One line for each event, the oldest first.
 std::string events_text(const api::ClientEvents& all);
+std::string message_events_text(const api::ClientEvents& all);
+std::string pending_text(const api::PendingMessages& all);
 // One line for each client, by client ID.
 std::string clients_text(std::vector<api::Client> all);
 // Who gets what is published to the topic: one line for each subscription and each rule. Empty:

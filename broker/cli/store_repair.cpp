@@ -20,7 +20,8 @@ namespace dunlin::commands {
 namespace {
 
 std::vector<std::string> database_paths(const proto::Config& config) {
-  std::vector<std::string> paths{store::folder_name, "catalog", "spool", "queue", "peers"};
+  std::vector<std::string> paths{store::folder_name, "catalog", "spool", "queue", "peers",
+                                 "history"};
   for (std::string& path : paths) path.insert(0, config.node().data_dir() + "/");
   return paths;
 }

@@ -163,6 +163,7 @@ void check(const checker& k) {
   check_access(k);
   check_mqtt(k);
   check_topics(k);
+  check_history(k);
   check_overload(k);
 }
 

@@ -71,6 +71,7 @@ void check(const checker& k);
 void check_access(const checker& k);  // access and guard: who may connect
 void check_cluster(const checker& k);
 void check_connectors(const checker& k);
+void check_history(const checker& k);  // and opentelemetry
 void check_http(const checker& k);
 void check_listeners(const checker& k);  // also the addresses of http and cluster
 void check_roles(const checker& k);      // access.roles

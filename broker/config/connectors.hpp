@@ -32,4 +32,7 @@ absl::StatusOr<proto::Rocketmq> rocketmq_settings_of(const proto::Rocketmq& r);
 absl::StatusOr<bridge::settings> bridge_settings_of(const proto::Connector& c);
 absl::StatusOr<rules::webhook_settings> webhook_settings_of(const proto::Connector& c);
 
+// An OpenTelemetry collector is reached like a webhook. In check_history.cpp.
+absl::StatusOr<rules::webhook_settings> collector_settings_of(const proto::Opentelemetry& o);
+
 }  // namespace dunlin::configuration

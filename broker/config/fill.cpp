@@ -1,6 +1,7 @@
 #include "broker/config/fill.hpp"
 
 #include <algorithm>
+#include <charconv>
 #include <limits>
 
 #include "base/utf8.hpp"
@@ -159,6 +160,9 @@ class filler {
         if (good)
           r.SetString(&into, &f, is_path(f) ? path_from(n.where, path, n.text, warnings_) : n.text);
         break;
+      case FieldDescriptor::CPPTYPE_DOUBLE:
+        good = ratio(n, into, f, path);
+        break;
       default:
         good = number(n, into, f, path);
         break;
@@ -204,6 +208,18 @@ class filler {
     wrong_.add(n.where, path, in_quotes(n.text) + " is not one of its values",
                "it is one of: " + join(words, ", "));
     return false;
+  }
+
+  bool ratio(const node& n, Message& into, const FieldDescriptor& f, const std::string& path) {
+    double value = -1;
+    const char* end = n.text.data() + n.text.size();
+    if (std::from_chars(n.text.data(), end, value).ptr != end || !(value >= 0 && value <= 1)) {
+      wrong_.add(n.where, path, in_quotes(n.text) + " is not a number from 0 to 1",
+                 "write one such as 0.01");
+      return false;
+    }
+    into.GetReflection()->SetDouble(&into, &f, value);
+    return true;
   }
 
   bool number(const node& n, Message& into, const FieldDescriptor& f, const std::string& path) {

@@ -1,6 +1,7 @@
 #include "broker/config/key_reference.hpp"
 
 #include <absl/strings/ascii.h>
+#include <absl/strings/str_cat.h>
 #include <google/protobuf/descriptor.h>
 #include <google/protobuf/descriptor.pb.h>
 
@@ -67,6 +68,8 @@ std::string scalar_type_name(const google::protobuf::FieldDescriptor& field) {
       return "boolean";
     case FieldDescriptor::CPPTYPE_STRING:
       return "string";
+    case FieldDescriptor::CPPTYPE_DOUBLE:
+      return "ratio";
     default:
       return unit == proto::PLAIN ? "integer" : unit == proto::BYTES ? "size" : "duration";
   }
@@ -87,6 +90,8 @@ std::string default_in_yaml(const google::protobuf::FieldDescriptor& field) {
       return with_largest_suffix(field.default_value_uint32(), unit);
     case FieldDescriptor::CPPTYPE_UINT64:
       return with_largest_suffix(field.default_value_uint64(), unit);
+    case FieldDescriptor::CPPTYPE_DOUBLE:
+      return absl::StrCat(field.default_value_double());
     default:  // the loader accepts no other type
       return {};
   }

@@ -1,5 +1,7 @@
 #include "broker/config/render.hpp"
 
+#include <absl/strings/str_cat.h>
+
 #include "base/json_string.hpp"
 #include "broker/config/fill.hpp"
 #include "proto/config.pb.h"
@@ -55,6 +57,8 @@ std::string render(const Message& m, const FieldDescriptor& f) {
       return std::to_string(r.GetUInt32(m, &f));
     case FieldDescriptor::CPPTYPE_UINT64:
       return std::to_string(r.GetUInt64(m, &f));
+    case FieldDescriptor::CPPTYPE_DOUBLE:
+      return absl::StrCat(r.GetDouble(m, &f));
     case FieldDescriptor::CPPTYPE_ENUM:
       return configuration::quoted(lower(r.GetEnum(m, &f)->name()));
     default:

@@ -148,6 +148,7 @@ settings to_settings(const config& c) {
   s.limits = c.limits();
   s.mqtt = c.mqtt();
   s.trace = c.trace();
+  s.selects = c.history().topics_size() > 0 || c.opentelemetry().sample_ratio() > 0;
   s.anonymous = c.access().anonymous();
   for (const auto& l : c.listeners()) {
     if (l.has_anonymous()) s.anonymous_at[l.name()] = l.anonymous();

@@ -26,7 +26,8 @@ struct delivery {
   bool kept_offline : 1 = false;  // shared, and every member is offline: this session keeps it
   bool exempt : 1 = false;  // exempt from the queue limits: it was paged, or another session had it
   bool stored : 1 = false;  // the node's store has it until it is `finished`
-  uint32_t share = 0;       // the shared subscription that it matched (share_of); 0: none
+  bool observed : 1 = false;  // see outgoing::observe()
+  uint32_t share = 0;         // the shared subscription that it matched (share_of); 0: none
 };
 
 // A stored delivery that the receiver needs no longer.

@@ -117,4 +117,20 @@ std::vector<delivery> long_queue::take_recent(size_t most) {
   return all;
 }
 
+std::vector<delivery> long_queue::peek(size_t most, uint64_t bytes_max,
+                                       std::vector<uint64_t>& numbers) const {
+  std::vector<delivery> first;
+  uint64_t to_read = 0;
+  for (size_t i = 0; i < std::min(most, size()) && to_read < bytes_max; ++i) {
+    if (i >= stored_.size()) {
+      first.push_back(recent_[i - stored_.size()]);
+      continue;
+    }
+    first.push_back({.qos = static_cast<uint8_t>(stored_[i].qos)});
+    numbers.push_back(stored_[i].number);
+    to_read += stored_[i].bytes;
+  }
+  return first;
+}
+
 }  // namespace dunlin::core

@@ -80,6 +80,9 @@ class long_queue {
   std::vector<delivery> take_read(std::vector<mqtt::message_ptr> found,
                                   std::vector<uint64_t>& lost);
   std::vector<delivery> take_recent(size_t most);
+  // Copies of the first deliveries. Those on the disk alone come first and have no message:
+  // `numbers` gets theirs, up to about `bytes_max`.
+  std::vector<delivery> peek(size_t most, uint64_t bytes_max, std::vector<uint64_t>& numbers) const;
 
   // The session ends: calls f(number) for each message on the disk, and g(delivery) for the others.
   template <class F, class G>

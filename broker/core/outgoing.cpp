@@ -20,8 +20,28 @@ bool search_now(const outgoing* q, uint64_t now_ms) {
   return searched.insert(q).second;
 }
 
-// The client has the message, or will never get it.
-void release_delivery(delivery& d, tally& t) {
+void add_step(const delivery& d, delivery_step::kind what, std::string_view reason, tally& t) {
+  if (!t.steps) t.steps.reset(new std::vector<delivery_step>);
+  t.steps->push_back({d.msg, what, d.qos, reason});
+}
+
+std::string_view name_of_drop(uint64_t tally::*why) {
+  constexpr std::pair<uint64_t tally::*, std::string_view> names[] = {
+      {&tally::expired, "expired"},
+      {&tally::refused, "not_authorized"},
+      {&tally::queue_full, "queue_full"},
+      {&tally::memory_full, "memory_full"},
+      {&tally::slow_subscriber, "slow_subscriber"},
+      {&tally::too_large, "too_large"},
+      {&tally::not_connected, "not_connected"}};
+  for (const auto& [counter, name] : names)
+    if (counter == why) return name;
+  return "session_ended";
+}
+
+// The client will never get the message.
+void drop_delivery(delivery& d, uint64_t tally::*why, tally& t) {
+  t.drop(d, why);
   if (d.stored) [[unlikely]]
     t.finished.push_back({std::move(d.msg), d.share});
 }
@@ -35,7 +55,31 @@ uint64_t tally::*why_unsent(const outgoing_extras* e, const delivery& d) {
   return is_denied(e, d) ? &tally::refused : &tally::too_large;
 }
 
+[[gnu::noinline]] void add_last_step(const outgoing_extras* e, const delivery& d,
+                                     uint64_t tally::*how, tally& t) {
+  if (how == &tally::delivered) return add_step(d, delivery_step::kind::acknowledged, {}, t);
+  const bool by_client = how == &tally::refused && !is_denied(e, d);
+  add_step(d, delivery_step::kind::dropped, by_client ? "rejected" : name_of_drop(how), t);
+}
+
+// A message in flight has ended.
+[[gnu::always_inline]] inline void release_delivery(const std::unique_ptr<outgoing_extras>& e,
+                                                    delivery& d, uint64_t tally::*how, tally& t) {
+  if (d.stored || d.observed) [[unlikely]] {
+    if (d.observed) add_last_step(e.get(), d, how, t);
+    if (d.stored) t.finished.push_back({std::move(d.msg), d.share});
+  }
+}
+
 }  // namespace
+
+void delete_steps::operator()(std::vector<delivery_step>* steps) const { delete steps; }
+
+[[gnu::noinline]] void tally::drop(const delivery& d, uint64_t tally::*why) {
+  this->*why += 1;
+  if (d.msg && mqtt::has_message_id(d.msg->properties()))
+    add_step(d, delivery_step::kind::dropped, name_of_drop(why), *this);
+}
 
 // The functions that run for each message are inline.
 [[gnu::always_inline]] inline outgoing::flight_entry* outgoing::find(uint16_t id) {
@@ -56,7 +100,7 @@ uint64_t tally::*why_unsent(const outgoing_extras* e, const delivery& d) {
                                                     tally& t) {
   t.*how += 1;
   flight_bytes_ -= static_cast<uint32_t>(f.d.msg->footprint());
-  release_delivery(f.d, t);
+  release_delivery(extras_, f.d, how, t);
   retire(f);
   if (&f != &flight_.front()) f.d = {};
   pop_done();
@@ -73,24 +117,32 @@ uint64_t tally::*why_unsent(const outgoing_extras* e, const delivery& d) {
 // False when the gate denies the message, or the packet exceeds the client's maximum size
 // [MQTT-3.1.2-24].
 inline bool outgoing::write(const delivery& d, bool again, uint16_t id, uint64_t now_ms,
-                            std::string& out) {
+                            std::string& out, tally& t) {
   if (plain_) [[likely]] {
     mqtt::encode_v3(*d.msg, mqtt::publish_first_byte(d.qos, again, d.retain), id, out);
     return true;
   }
-  return write_v5(d,
-                  {.qos = d.qos,
-                   .dup = again,
-                   .retain = d.retain,
-                   .packet_id = id,
-                   .subscription_ids = d.subscription_ids.view(),
-                   .now_ms = now_ms},
-                  out);
+  const auto form = [&] {
+    return mqtt::send_form{.qos = d.qos,
+                           .dup = again,
+                           .retain = d.retain,
+                           .packet_id = id,
+                           .subscription_ids = d.subscription_ids.view(),
+                           .now_ms = now_ms};
+  };
+  if (extras_) [[unlikely]]
+    return write_with_extras(d, form(), out, t);
+  return write_v5(d, form(), out);
+}
+
+[[gnu::noinline]] bool outgoing::write_with_extras(const delivery& d, mqtt::send_form form,
+                                                   std::string& out, tally& t) {
+  if (is_denied(extras_.get(), d) || !write_v5(d, form, out)) return false;
+  if (d.observed) add_step(d, delivery_step::kind::sent, {}, t);
+  return true;
 }
 
 bool outgoing::write_v5(const delivery& d, mqtt::send_form form, std::string& out) {
-  if (is_denied(extras_.get(), d)) [[unlikely]]
-    return false;
   if (client_.alias_max != 0) [[unlikely]]
     return write_with_alias(d, form, out);
   if (client_.packet_bytes_max != ~0u &&
@@ -112,7 +164,7 @@ bool outgoing::write_v5(const delivery& d, mqtt::send_form form, std::string& ou
     mqtt::encode_ack(packet_type::pubrel, id, reason::success, client_.ver, out);
     return true;
   }
-  if (!write(f.d, again, id, now_ms, out)) return false;
+  if (!write(f.d, again, id, now_ms, out, t)) return false;
   ++t.sent[f.d.qos];
   return true;
 }
@@ -141,6 +193,13 @@ void outgoing::connect(const client_limits& l) {
   plain_ = l.ver != mqtt::version::v5 && l.packet_bytes_max == ~0u && !(extras_ && extras_->gate);
   connected_ = true;
   transmitted_ = done_ = 0;
+  if (queue_.empty() && flight_.empty()) has_observed_ = false;
+  if (has_observed_) leave_fast_path();
+}
+
+void outgoing::leave_fast_path() {
+  if (connected_ && !extras_) extras_ = std::make_unique<outgoing_extras>();
+  plain_ = false;
 }
 
 void outgoing::set_gate(const delivery_gate* gate) {
@@ -151,10 +210,7 @@ void outgoing::set_gate(const delivery_gate* gate) {
 }
 
 inline void outgoing::send_qos0(const delivery& d, uint64_t now_ms, std::string& out, tally& t) {
-  if (!write(d, false, 0, now_ms, out)) {
-    t.*why_unsent(extras_.get(), d) += 1;
-    return;
-  }
+  if (!write(d, false, 0, now_ms, out, t)) return t.drop(d, why_unsent(extras_.get(), d));
   ++t.sent[0];
   ++t.delivered;
 }
@@ -171,8 +227,7 @@ inline void outgoing::send_qos0(const delivery& d, uint64_t now_ms, std::string&
     queue_.pop_front();
     if (!first.msg->expired(now_ms)) return queue_.push_back(std::move(first));
     queue_bytes_ -= first.msg->footprint();
-    ++t.expired;
-    release_delivery(first, t);
+    drop_delivery(first, &tally::expired, t);
   };
   if (!full()) return;
   while (!queue_.empty() && queue_.front().msg->expired(now_ms)) look_at_first();
@@ -184,20 +239,13 @@ void outgoing::offer(delivery&& d, const limits& l, uint64_t now_ms, std::string
                      tally& t) {
   ++t.queued;
   if (!queue_.empty()) make_room(d, l, now_ms, t);
-  if (d.msg->expired(now_ms)) {
-    ++t.expired;
-    return release_delivery(d, t);
-  }
+  if (d.msg->expired(now_ms)) return drop_delivery(d, &tally::expired, t);
   if (d.qos == 0) {
     if (!out) {
       if (l.queue_qos0) return enqueue(std::move(d), l, t);
-      ++t.not_connected;
-      return;
+      return t.drop(d, &tally::not_connected);
     }
-    if (!room && !d.exempt) {
-      ++t.slow_subscriber;
-      return;
-    }
+    if (!room && !d.exempt) return t.drop(d, &tally::slow_subscriber);
     // Behind QoS 0 messages that were queued while the client was offline [MQTT-4.6.0-6].
     if (l.queue_qos0 && !queue_.empty()) return enqueue(std::move(d), l, t);
     return send_qos0(d, now_ms, *out, t);
@@ -212,14 +260,10 @@ void outgoing::offer(delivery&& d, const limits& l, uint64_t now_ms, std::string
 
 void outgoing::enqueue(delivery&& d, const limits& l, tally& t) {
   const size_t bytes = d.msg->footprint();
-  if (!d.exempt && (queue_.size() >= l.messages_max || queue_bytes_ + bytes > l.bytes_max)) {
-    ++t.queue_full;
-    return release_delivery(d, t);
-  }
-  if (!d.exempt && queue_bytes_ + bytes > l.memory_max) {
-    ++t.memory_full;
-    return release_delivery(d, t);
-  }
+  if (!d.exempt && (queue_.size() >= l.messages_max || queue_bytes_ + bytes > l.bytes_max))
+    return drop_delivery(d, &tally::queue_full, t);
+  if (!d.exempt && queue_bytes_ + bytes > l.memory_max)
+    return drop_delivery(d, &tally::memory_full, t);
   queue_bytes_ += bytes;
   queue_.push_back(std::move(d));
 }
@@ -228,8 +272,7 @@ bool outgoing::drop_oldest(uint64_t now_ms, tally& t) {
   if (queue_.empty()) return false;
   delivery& d = queue_.front();
   queue_bytes_ -= d.msg->footprint();
-  ++(d.msg->expired(now_ms) ? t.expired : t.queue_full);
-  release_delivery(d, t);
+  drop_delivery(d, d.msg->expired(now_ms) ? &tally::expired : &tally::queue_full, t);
   queue_.pop_front();
   return true;
 }
@@ -248,8 +291,7 @@ void outgoing::pump(uint64_t now_ms, std::string& out, size_t out_bytes_max, tal
     queue_.pop_front();
     queue_bytes_ -= d.msg->footprint();
     if (d.msg->expired(now_ms)) {
-      ++t.expired;
-      release_delivery(d, t);
+      drop_delivery(d, &tally::expired, t);
       continue;
     }
     if (d.qos == 0) {
@@ -308,7 +350,7 @@ bool outgoing::pubrec(uint16_t id, reason code, std::string& out, tally& t) {
     ++t.delivered;  // the client has the message; PUBREL and PUBCOMP only free the identifier
     f->at = stage::released;
     flight_bytes_ -= static_cast<uint32_t>(f->d.msg->footprint());
-    release_delivery(f->d, t);
+    release_delivery(extras_, f->d, &tally::delivered, t);
     f->d.msg = {};
   }
   mqtt::encode_ack(packet_type::pubrel, id, reason::success, client_.ver, out);
@@ -356,6 +398,7 @@ std::vector<delivery> outgoing::take_unsent_shared(uint32_t share, tally& t) {
 }
 
 void outgoing::restore(delivery&& d, stage at, bool in_flight) {
+  if (d.msg) observe(d);
   if (in_flight) {
     put_in_flight(std::move(d));
     flight_.back().at = at;
@@ -375,11 +418,9 @@ void outgoing::skip() {
 void outgoing::clear(tally& t) {
   for (size_t i = 0; i < flight_.size(); ++i) {
     if (flight_[i].at != stage::published) continue;
-    ++t.session_ended;
-    release_delivery(flight_[i].d, t);
+    drop_delivery(flight_[i].d, &tally::session_ended, t);
   }
-  for (size_t i = 0; i < queue_.size(); ++i) release_delivery(queue_[i], t);
-  t.session_ended += queue_.size();
+  for (size_t i = 0; i < queue_.size(); ++i) drop_delivery(queue_[i], &tally::session_ended, t);
   flight_.clear();
   queue_.clear();
   queue_bytes_ = 0;

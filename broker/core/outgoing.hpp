@@ -21,9 +21,22 @@
 #include "broker/core/alias_table.hpp"
 #include "broker/core/delivery.hpp"
 #include "broker/core/ring.hpp"
+#include "broker/mqtt/message_id.hpp"
 #include "broker/mqtt/packet.hpp"
 
 namespace dunlin::core {
+
+// What has happened to a message that has an ID (mqtt/message_id.hpp).
+struct delivery_step {
+  enum class kind : uint8_t { sent, acknowledged, dropped };
+  mqtt::message_ptr msg;
+  kind what = kind::sent;
+  uint8_t qos = 0;
+  std::string_view reason = {};  // of a drop; a literal
+};
+struct delete_steps {  // not inline, which keeps the destructor of a tally small
+  void operator()(std::vector<delivery_step>* steps) const;
+};
 
 // What became of message copies in one call. The owner adds it to its counters.
 struct tally {
@@ -41,6 +54,10 @@ struct tally {
   uint64_t sent[3] = {0, 0, 0};  // PUBLISH packets by QoS
   // Stored copies that have ended in any of these ways but `given_back`.
   std::vector<core::finished> finished = {};
+  std::unique_ptr<std::vector<delivery_step>, delete_steps> steps = {};  // null: none
+
+  // Counts a copy that is dropped, and adds its step if it has an ID.
+  void drop(const delivery& d, uint64_t tally::*why);
 };
 
 struct client_limits {  // what the client can take
@@ -91,6 +108,15 @@ class outgoing {
   // Takes a message for this client. `out` is null while the client is offline. `room` is false
   // while its output is full: then a QoS 0 message is dropped and any other is queued, within `l`.
   void offer(delivery&& d, const limits& l, uint64_t now_ms, std::string* out, bool room, tally& t);
+
+  // Before offer(): if the message has an ID, tallies also get its transmissions and its
+  // acknowledgement. Until then, the functions for each message do not look for IDs.
+  void observe(delivery& d) {
+    if (mqtt::has_message_id(d.msg->properties())) [[unlikely]] {
+      d.observed = has_observed_ = true;
+      leave_fast_path();
+    }
+  }
 
   // Drops the first message of the queue to make room, or returns false: there is none.
   bool drop_oldest(uint64_t now_ms, tally& t);
@@ -178,8 +204,11 @@ class outgoing {
   void finish(flight_entry& f, uint64_t tally::*how, tally& t);
   void pop_done();
   bool transmit(size_t index, bool again, uint64_t now_ms, std::string& out, tally& t);
-  bool write(const delivery& d, bool again, uint16_t id, uint64_t now_ms, std::string& out);
+  bool write(const delivery& d, bool again, uint16_t id, uint64_t now_ms, std::string& out,
+             tally& t);
+  bool write_with_extras(const delivery& d, mqtt::send_form form, std::string& out, tally& t);
   bool write_v5(const delivery& d, mqtt::send_form form, std::string& out);
+  void leave_fast_path();
   bool write_with_alias(const delivery& d, mqtt::send_form& form, std::string& out);
   void send_qos0(const delivery& d, uint64_t now_ms, std::string& out, tally& t);
   void make_room(const delivery& d, const limits& l, uint64_t now_ms, tally& t);
@@ -195,6 +224,7 @@ class outgoing {
   uint64_t first_sequence_ = 0;              // of flight_.front()
   uint64_t queue_bytes_ = 0;
   uint32_t flight_bytes_ = 0;  // of the messages in flight
+  bool has_observed_ = false;  // an observed message may be queued or in flight
   bool connected_ = false;
   bool plain_ = false;  // the client speaks 3.x and takes packets of every size, and has no gate
 };

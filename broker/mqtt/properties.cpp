@@ -105,6 +105,15 @@ char* copy_forwarded(const publish_properties& p, char* out) {
   return w.position();
 }
 
+void append_forwarded_without(std::string_view key, std::string_view block, std::string& out) {
+  walk(block, [&](uint8_t id, std::string_view encoded) {
+    std::string_view name;
+    if (id == property::user_property && reader(encoded.substr(1)).binary(name) && name == key)
+      return;
+    if (forwardable(id)) out += encoded;
+  });
+}
+
 size_t subscription_identifiers_size(const publish_properties& p) {
   size_t size = 0;
   walk(p.subscription_identifiers, [&size](uint8_t id, std::string_view encoded) {

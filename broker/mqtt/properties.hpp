@@ -27,6 +27,8 @@ void for_each_user_property(std::string_view forwarded,
 // copy returns the end of what it wrote.
 size_t forwarded_size(const publish_properties& p);
 char* copy_forwarded(const publish_properties& p, char* out);
+// Appends those of `block`, except for the user properties with this key.
+void append_forwarded_without(std::string_view key, std::string_view block, std::string& out);
 
 // The same for the subscription identifiers of `p`.
 size_t subscription_identifiers_size(const publish_properties& p);

@@ -22,6 +22,7 @@ dunlin_library(
         "//broker/modes/postgresql/spool",
         "//broker/modes/takeover",
         "//broker/operate",
+        "//broker/operate/history",
         "//broker/operate/metrics",
         "//broker/peers",
         "//broker/product",

@@ -10,6 +10,7 @@
 #include "broker/api/node_calls.hpp"
 #include "broker/routing/retained/list.hpp"
 #include "broker/session/observe/client_list.hpp"
+#include "broker/session/observe/queue_front.hpp"
 #include "runtime/local_message.hpp"
 #include "runtime/spawn_function.hpp"
 
@@ -139,6 +140,12 @@ void provide_control(api::provider& p, node& n) {
                                         std::function<void(subscriptions)> done) {
     list_subscriptions(context, id,
                        first_answer<subscriptions>(system, control_timeout, std::move(done), {}));
+  };
+  p.queue_front = [&system, &context](const std::string& id, size_t most, const auto& done) {
+    read_queue_front(context, id, most,
+                     first_answer<absl::StatusOr<operate::queue_front>>(
+                         system, control_timeout, done,
+                         absl::UnavailableError("the node did not respond in time")));
   };
   p.end_session = [&context](const std::string& id) { end_client_session(context, id); };
   using retained_page = std::optional<operate::retained_page>;

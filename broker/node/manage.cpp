@@ -41,6 +41,7 @@ rules::inbound_message to_message(operate::publication m) {
   out.content_type = std::move(m.content_type);
   out.user_properties = std::move(m.user_properties);
   out.retain = m.retain;
+  out.id = std::move(m.id);
   out.response_topic = std::move(m.response_topic);
   out.correlation_data = std::move(m.correlation_data);
   return out;

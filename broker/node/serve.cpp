@@ -44,6 +44,7 @@
 #include "broker/node/last_wills.hpp"
 #include "broker/node/manage.hpp"
 #include "broker/node/node.hpp"
+#include "broker/node/observation.hpp"
 #include "broker/node/options.hpp"
 #include "broker/node/process/file_watch.hpp"
 #include "broker/node/process/service_manager.hpp"
@@ -158,6 +159,7 @@ class service {
   node node_;
   catalog_service catalog_;
   std::unique_ptr<database_port> database_;  // null unless store.sessions is postgresql
+  observation observation_;
   operate::reloader reloader_;
   std::map<std::string, uint64_t> tls_digests_ = tls_digests(reloader_.now().values);
   struct {
@@ -185,6 +187,7 @@ absl::Status service::start() {
   if (auto s = node_.open(); !s.ok()) return s;
   fit_write_buffers(node_.guard());
   if (auto s = open_store(); !s.ok()) return s;
+  if (auto s = observation_.start(node_, config_, database_.get()); !s.ok()) return s;
   if (auto s = catalog_.open(config_); !s.ok()) return s;
   node_.context().starting = true;
   node_.start_core();
@@ -236,6 +239,7 @@ absl::Status service::start_http() {
   known->changes->open(config_.node().data_dir() + "/audit");
   if (database_) database_->status().provide(known);
   const auto calls = catalog_.calls();
+  known->recorder = observation_.history();
   rules_->provide(*known, *calls);
   routes_ = api::make_routes(known, calls);  // other nodes ask, too
   api::watch_roles(known, routes_);
@@ -282,7 +286,8 @@ absl::Status service::start_product(const std::shared_ptr<const api::provider>& 
            .configured = [known] { return known->configuration()->values.product(); },
            .keys = [this] { return node_.shared_settings()->product; },
            .now_ms = known->now_ms,
-           .new_id = known->new_message_id}),
+           .new_id = known->new_message_id,
+           .has_history = known->recorder != nullptr}),
       product::in_form_of_the_product);
   if (!server.ok())
     return absl::Status(server.status().code(),
@@ -333,7 +338,7 @@ std::shared_ptr<api::provider> service::provide() {
                                 const std::optional<operate::cluster_facts>& cluster) {
     std::string text =
         metrics::render(counters, statuses, metrics::read_process(), &node_.database_counts()) +
-        render_guard(node_.guard()) + render_identities() +
+        render_guard(node_.guard()) + render_identities() + observation_.metrics() +
         metrics::render_listeners(node_.listeners().numbers()) +
         metrics::render_upkeep({.configuration_refused = refused_,
                                 .login_service_fails = catalog::service_fails(),
@@ -428,6 +433,7 @@ std::vector<std::string> service::put_in_force(const config& wanted,
   if (auto s = rules_->prepare(wanted); !s.ok()) return {std::string(s.message())};
   if (auto faults = node_.listeners().change(to_listeners(wanted)); !faults.empty()) return faults;
   node_.put(to_settings(wanted));
+  observation_.configure(wanted);
   configure_log(wanted);
   if (std::any_of(changed.begin(), changed.end(), [](const operate::change& c) {
         return c.key.starts_with("access") || c.key.starts_with("product");
@@ -462,6 +468,7 @@ void service::stop() {
   if (http_) http_->stop();
   if (health_) health_->stop();
   if (product_) product_->stop();
+  observation_.stop();
   node_.guard().ban_list.close();
   if (database_) database_->stop();
   node_.stop();

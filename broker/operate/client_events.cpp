@@ -46,6 +46,7 @@ void client_events::add(std::string_view client_id, client_event e) {
   entry next{stable_hash(client_id), std::move(e)};
   entry oldest;  // freed after the lock
   const std::lock_guard lock(mutex_);
+  if (sink_) sink_(client_id, next.event);
   if (all_.size() == most_) {
     oldest = std::move(all_.front());
     all_.pop_front();

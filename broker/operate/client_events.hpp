@@ -11,6 +11,7 @@
 #include <atomic>
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -39,6 +40,7 @@ struct client_event {
   // Of messages_dropped: how many so far. The client's session goes on counting.
   std::shared_ptr<const std::atomic<uint64_t>> count = nullptr;
   std::optional<uint64_t> connection = {};  // its ID in this process
+  bool is_late = false;                     // it has happened in the database, some time ago
 };
 // Identifies a connection across restarts and nodes.
 std::string channel_id(uint64_t connection);
@@ -50,6 +52,13 @@ class client_events {
   static constexpr size_t detail_bytes_max = 256;
 
   explicit client_events(size_t most = events_max) : most_(most) {}
+
+  // It gets each later event, under the lock of this object.
+  using sink = std::function<void(std::string_view client_id, const client_event&)>;
+  void set_sink(sink s) {
+    const std::lock_guard lock(mutex_);
+    sink_ = std::move(s);
+  }
 
   // The oldest event makes room. Clients without an ID have no events.
   void add(std::string_view client_id, client_event e);
@@ -65,6 +74,7 @@ class client_events {
   const size_t most_;
   mutable std::mutex mutex_;
   std::deque<entry> all_;
+  sink sink_;
 };
 
 }  // namespace dunlin::operate

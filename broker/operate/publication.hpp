@@ -19,6 +19,7 @@ struct publication {
   bool retain = false;
   std::string response_topic = {};  // empty: none
   std::optional<std::string> correlation_data = {};
+  std::string id = {};
 };
 
 enum class published : uint8_t {

@@ -29,6 +29,7 @@ struct node_side {
   std::function<std::shared_ptr<const access::product_keys>()> keys;  // null: none
   std::function<int64_t()> now_ms;
   std::function<std::string()> new_id;
+  bool has_history = false;
 };
 
 // One call on its way. Its signature was right.

@@ -5,18 +5,13 @@
 namespace dunlin::product {
 namespace {
 
-constexpr const char* traces =
-    "Instead, trace the client that sends or receives the message: `dunlin trace client ID`.";
 constexpr const char* sni =
     "Instead, name the certificates of each host in `tls.sni` of a listener.";
 constexpr const char* recovery =
     "Instead, run several nodes as a cluster: clients fail over to the remaining nodes.";
 
-constexpr std::pair<const char*, const char*> all[] = {{"QueryMqttTraceMessagePublish", traces},
-                                                       {"QueryMqttTraceMessageSubscribe", traces},
-                                                       {"SetSniConfig", sni},
-                                                       {"DisasterRecovery", recovery},
-                                                       {"DisasterDowngrade", recovery}};
+constexpr std::pair<const char*, const char*> all[] = {
+    {"SetSniConfig", sni}, {"DisasterRecovery", recovery}, {"DisasterDowngrade", recovery}};
 
 void refuse(const exchange_ptr& x) {
   for (const auto& [name, instead] : all)

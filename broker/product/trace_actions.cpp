@@ -1,10 +1,11 @@
-// What happened to a client, and which messages it sent and got while a trace ran.
+// What happened to a client or a message: from the history, or else from a running trace.
 #include <absl/strings/numbers.h>
 
 #include <algorithm>
 #include <cmath>
 #include <cstdio>
 #include <ctime>
+#include <deque>
 
 #include "broker/api/http/proto_json.hpp"
 #include "broker/product/actions.hpp"
@@ -25,16 +26,62 @@ std::string to_time(double ms) {
   return text;
 }
 
-void fill(const api::ClientEvent& from, DeviceTrace::One& to) {
-  const bool comes = from.what() == "connected" || from.what() == "refused";
-  const std::string action = comes ? "connect" : "disconnect";
+// The product's fixed text for why a connection was refused or has ended, if it has one.
+std::string action_info_of(const api::ClientEvent& e) {
+  constexpr std::pair<std::string_view, const char*> known[] = {
+      {"session_taken_over", "clientId conflict"},     {"keep_alive_timeout", "no heart"},
+      {"bad_user_name_or_password", "not authorized"}, {"banned", "not authorized"},
+      {"malformed_packet", "invalid param"},           {"protocol_error", "invalid param"},
+      {"client_identifier_not_valid", "invalid param"}};
+  if (e.detail().starts_with("by the client") || e.detail().ends_with("closed by the peer"))
+    return "closed by client";
+  if (e.detail().starts_with("by the network")) return "Socket IOException";
+  if (e.reason() == "not_authorized")
+    return e.what() == "refused" ? "not authorized" : "resource auth failed";
+  for (const auto& [reason, info] : known)
+    if (e.reason() == reason) return info;
+  return e.detail().empty() ? e.reason() : e.detail();
+}
+
+void add_device_actions(const api::ClientEvent& e, DeviceTrace& out) {
+  const auto add = [&](const std::string& action, const std::string& info) {
+    DeviceTrace::One& to = *out.add_device_info_list();
+    to.set_time(to_time(e.at_ms()));
+    to.set_action(action);
+    to.set_channel_id(e.channel_id());
+    to.set_action_code("mqtt.trace.action." + action);
+    to.set_action_info(info);
+  };
+  if (e.what() == "connected") add("connect", "accepted");
+  if (e.what() == "refused") add("connect", action_info_of(e));
+  if (e.what() != "disconnected") return;
+  if (e.detail().starts_with("by the client")) add("disconnect", "disconnected by client");
+  add("close", action_info_of(e));
+}
+
+struct message_action {
+  const char *name, *code, *info;
+
+  void fill(MessageTrace::One& to) const {
+    to.set_action(name);
+    to.set_action_code(std::string("mqtt.trace.action.msg.") + code);
+    to.set_action_info(info);
+  }
+};
+constexpr message_action pub_mqtt{"pub_mqtt", "pub.mqtt", "Pub From Mqtt Client"};
+constexpr message_action pub_mq{"pub_mq", "pub.mq", "Pub From MQ"};
+constexpr message_action push_online{"sub", "sub", "Push To Mqtt Client"};
+constexpr message_action push_offline{"push_offline", "push.offline",
+                                      "Push Offline Msg To Mqtt Client"};
+
+// Of the events `published` and `sent`.
+void fill(const api::ClientEvent& from, MessageTrace::One& to) {
   to.set_time(to_time(from.at_ms()));
-  to.set_action(action);
-  to.set_channel_id(from.channel_id());
-  to.set_action_code("mqtt.trace.action." + action);
-  to.set_action_info(from.what() == "connected" ? "accepted"
-                     : from.detail().empty()    ? from.reason()
-                                                : from.detail());
+  to.set_msg_id(from.message_id());
+  if (from.what() == "published" && from.reason() != "client") return pub_mq.fill(to);
+  to.set_client_id(from.client_id());
+  if (from.what() == "published") return pub_mqtt.fill(to);
+  (from.reason() == "predates_connection" ? push_offline : push_online).fill(to);
 }
 
 // The part of all events that a call asks for.
@@ -59,11 +106,11 @@ struct window {
 };
 
 // Nothing: the call is refused.
-std::optional<window> read_window(const exchange& x) {
+std::optional<window> read_window(const exchange& x, bool has_pages = true) {
   window w{.reverse = x["Reverse"] == "true" || x["Reverse"] == "True"};
   if (absl::SimpleAtod(x["BeginTime"], &w.begin_ms) && absl::SimpleAtod(x["EndTime"], &w.end_ms) &&
-      absl::SimpleAtoi(x["CurrentPage"], &w.page) && w.page >= 1 &&
-      absl::SimpleAtoi(x["PageSize"], &w.size) && w.size >= 1 && w.size <= 100)
+      (!has_pages || (absl::SimpleAtoi(x["CurrentPage"], &w.page) && w.page >= 1 &&
+                      absl::SimpleAtoi(x["PageSize"], &w.size) && w.size >= 1 && w.size <= 100)))
     return w;
   x.refuse(
       wrong_parameter("times must be in milliseconds since the Unix epoch, CurrentPage at least 1, "
@@ -71,30 +118,105 @@ std::optional<window> read_window(const exchange& x) {
   return {};
 }
 
+// Reads the pages of a route of events, from the latest one back, since Total needs them all.
+struct event_reader {
+  using events = std::deque<api::ClientEvent>;
+  static constexpr size_t events_max = 10'000;
+
+  exchange_ptr x;
+  std::string path, query;
+  std::function<void(const events&)> then;
+  std::shared_ptr<events> all = std::make_shared<events>();
+
+  void read(const std::string& from = "") const {
+    x->ask_query("GET", path, query + from, [self = *this](const std::string& body) {
+      api::ClientEvents page;
+      api::from_answer(body, page);
+      if (std::count(page.not_heard().begin(), page.not_heard().end(), "(history)") > 0)
+        return self.x->refuse({503, "ServiceUnavailable", "the history cannot be read"});
+      self.all->insert(self.all->begin(), page.events().begin(), page.events().end());
+      if (page.next().empty() || !self.x->node->has_history) return self.then(*self.all);
+      if (self.all->size() >= events_max)
+        return self.x->refuse(
+            wrong_parameter("there are more than 10000 events between BeginTime and EndTime; "
+                            "shorten the interval"));
+      self.read("&from=" + page.next());
+    });
+  }
+};
+
+std::string events_path(const char* of, const std::string& id) {
+  return std::string("/api/v1/") + of + '/' + api::percent_encode(id) + "/events";
+}
+
+std::string events_query(const window& w) {
+  const auto text = [](double ms) {
+    return std::to_string(static_cast<int64_t>(ms > 0 ? std::min(ms, 1e15) : 0));
+  };
+  return "max=1000&sinceMs=" + text(w.begin_ms) + "&untilMs=" + text(w.end_ms);
+}
+
 void trace_device(const exchange_ptr& x) {
   const auto wanted = read_window(*x);
   if (!wanted) return;
-  const std::string path = "/api/v1/clients/" + api::percent_encode((*x)["ClientId"]) + "/events";
-  x->ask_query("GET", path, "max=1000", [x, w = *wanted](const std::string& body) {
-    api::ClientEvents all;
-    api::from_answer(body, all);
+  const auto answer = [x, w = *wanted](const event_reader::events& all) {
     DeviceTrace out;
-    for (const auto& e : all.events())
-      if (w.has(e.at_ms()) && e.what() != "messages_dropped" && e.what() != "session_ended")
-        fill(e, *out.add_device_info_list());
+    for (const auto& e : all)
+      if (w.has(e.at_ms())) add_device_actions(e, out);
     w.cut(out, *out.mutable_device_info_list());
     x->answer(out);
-  });
+  };
+  // Nodes of version 0.4 reject the times.
+  const std::string query = x->node->has_history ? events_query(*wanted) : "max=1000";
+  event_reader{x, events_path("clients", (*x)["ClientId"]), query, answer}.read();
+}
+
+void trace_messages_in_history(const exchange_ptr& x, const window& w) {
+  const auto answer = [x, w](const event_reader::events& all) {
+    MessageTrace out;
+    for (const auto& e : all)
+      if (e.what() == "sent" || (e.what() == "published" && e.reason() == "client"))
+        fill(e, *out.add_message_of_client_list());
+    w.cut(out, *out.mutable_message_of_client_list());
+    x->answer(out);
+  };
+  event_reader{x, events_path("clients", (*x)["ClientId"]), events_query(w) + "&messages=true",
+               answer}
+      .read();
+}
+
+// QueryMqttTraceMessagePublish and QueryMqttTraceMessageSubscribe.
+void trace_one_message(const exchange_ptr& x) {
+  if (!x->node->has_history)
+    return x->refuse({400, "UnsupportedOperation",
+                      "The action " + x->given.action +
+                          " needs history.enabled and history.topics. Instead, you can trace the "
+                          "client that sends or receives the message: `dunlin trace client ID`."});
+  for (const char* name : {"InstanceId", "MsgId"})
+    if (!x->given.has(name))
+      return x->refuse(
+          wrong_parameter("the parameter " + std::string(name) + " is missing or empty"));
+  const bool of_receivers = x->given.action.ends_with("Subscribe");
+  const auto wanted = read_window(*x, of_receivers);
+  if (!wanted) return;
+  const auto answer = [x, of_receivers, w = *wanted](const event_reader::events& all) {
+    const std::string client = (*x)["ClientId"];
+    MessageSteps out;
+    for (const auto& e : all)
+      if (of_receivers ? e.what() == "sent" && (client.empty() || e.client_id() == client)
+                       : e.what() == "published")
+        fill(e, *out.add_message_trace_lists());
+    if (of_receivers) w.cut(out, *out.mutable_message_trace_lists());
+    x->answer(out);
+  };
+  event_reader{x, events_path("messages", (*x)["MsgId"]), events_query(*wanted), answer}.read();
 }
 
 // Messages of MQTT have no ID, so the number of the event stands there.
 void fill(const api::TraceEvent& from, MessageTrace::One& to) {
-  const bool published = from.what() == "in";
   to.set_time(to_time(from.at_ms()));
   to.set_msg_id(std::to_string(static_cast<uint64_t>(from.number())));
-  to.set_action(published ? "pub_mqtt" : "sub");
-  to.set_action_code(published ? "mqtt.trace.action.msg.pub.mqtt" : "mqtt.trace.action.msg.sub");
-  to.set_action_info(published ? "Pub From Mqtt Client" : "Push To Mqtt Client");
+  (from.what() == "in" ? pub_mqtt : push_online).fill(to);
 }
 
 void read_trace(const exchange_ptr& x, const window& w, uint32_t id, uint64_t after,
@@ -124,6 +246,7 @@ void read_trace(const exchange_ptr& x, const window& w, uint32_t id, uint64_t af
 void trace_messages(const exchange_ptr& x) {
   auto wanted = read_window(*x);
   if (!wanted) return;
+  if (x->node->has_history) return trace_messages_in_history(x, *wanted);
   // A busy client may add events faster than they are read.
   wanted->end_ms = std::min(wanted->end_ms, static_cast<double>(x->node->now_ms()));
   x->ask("GET", "/api/v1/traces", "", [x, w = *wanted](const std::string& body) {
@@ -147,7 +270,9 @@ std::vector<action> trace_actions() {
   const std::vector<const char*> needs = {"InstanceId", "ClientId",    "BeginTime",
                                           "EndTime",    "CurrentPage", "PageSize"};
   return {{"QueryMqttTraceDevice", needs, trace_device, {"Reverse"}},
-          {"QueryMqttTraceMessageOfClient", needs, trace_messages, {"Reverse"}}};
+          {"QueryMqttTraceMessageOfClient", needs, trace_messages, {"Reverse"}},
+          {"QueryMqttTraceMessagePublish", {}, trace_one_message},
+          {"QueryMqttTraceMessageSubscribe", {}, trace_one_message, {"ClientId", "Reverse"}}};
 }
 
 }  // namespace dunlin::product

@@ -13,6 +13,7 @@ dunlin_library(
         "//broker/guard",
         "//broker/mqtt",
         "//broker/operate",
+        "//broker/operate/history",
         "//broker/routing/store",
         "//net",
         "//proto:cluster",

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "broker/mqtt/properties.hpp"
+#include "broker/operate/history/observer.hpp"
 #include "broker/routing/router.hpp"
 
 namespace dunlin {
@@ -28,6 +29,9 @@ mqtt::message_ptr ingress::make(const rules::inbound_message& m) {
     mqtt::append_user_property({key, value}, forwarded);
   mqtt::publish_properties props;
   props.forwarded = forwarded;
+  if (node_.observer)
+    props.forwarded = node_.observer->published(
+        {.topic = shown, .id = m.id, .receiver = node_topology::p2p_target(m.topic)}, forwarded);
   props.message_expiry_interval = m.expiry_s;
   return mqtt::message::make({shown, m.payload, std::min<uint8_t>(m.qos, 2),
                               m.retain && node_.limits().retain_available(), props,

@@ -1,10 +1,13 @@
 #include "broker/routing/node_context.hpp"
 
 #include "base/wall_clock.hpp"
+#include "broker/operate/history/observer.hpp"
 
 namespace dunlin {
 
 void node_context::put(settings s) {
+  s.observes = observer != nullptr;
+  s.inspects_publish = s.observes || s.topics.rewrite;
   const auto next = std::make_shared<const settings>(std::move(s));
   const settings_ptr before = replace(next);
   guard.apply(next->guard);
@@ -24,6 +27,18 @@ void trace_no_subscriber(routing_context& n, const core::publisher& from, const 
   e.topic = item.routed_to();
   e.qos = item.msg->qos();
   t->record(std::move(e), now_ms);
+}
+
+void observe_no_subscriber(const routing_context& n, const publish_item& item) {
+  const std::string_view to = node_topology::p2p_target(item.routed_to());
+  if (to.empty() && item.msg->retain()) return;  // it is stored
+  // The copy from another node: an inbox may have the message.
+  if (!to.empty() && n.inboxes && !item.for_inboxes && item.msg->qos() > 0) return;
+  // The database is not asked about QoS 0, so the client may have an offline session there.
+  const std::string_view absent = n.inboxes && !item.for_inboxes ? "not_connected" : "no_session";
+  if (!to.empty()) n.observer->count_drops(to, absent, 1);
+  n.observer->record(item.msg->topic(), item.msg->properties(),
+                     {.reason = to.empty() ? "no_subscriber" : absent, .client_id = to});
 }
 
 }  // namespace dunlin

@@ -29,6 +29,9 @@
 
 namespace dunlin {
 
+namespace operate {
+class observer;
+}
 class cluster_hook;
 class session_ownership;
 class session_storage;
@@ -77,6 +80,7 @@ struct routing_context : present_settings, node_topology {
   std::shared_ptr<cluster_hook> hook;       // null except in a cluster of the memory or disk mode
   guard::node_guard guard;
   operate::traces traces;
+  operate::observer* observer = nullptr;  // null unless history or OpenTelemetry is on
 };
 
 // For connections, sessions and registries.
@@ -102,5 +106,8 @@ struct node_context : routing_context {
 // message.
 void trace_no_subscriber(routing_context& n, const core::publisher& from, const publish_item& item,
                          uint64_t now_ms);
+
+// The same for n.observer, which is not null.
+void observe_no_subscriber(const routing_context& n, const publish_item& item);
 
 }  // namespace dunlin

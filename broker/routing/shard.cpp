@@ -243,6 +243,9 @@ void shard::nobody_subscribes(const publish_item& item, const core::publisher& f
   if (item.for_inboxes && !item.msg->is_unmatched_after(mqtt::message::searched::memory)) return;
   home().count().published.add();
   home().count().dropped[metrics::drop_reason::no_subscriber].add();
+  // The node of its publisher may have had a subscriber.
+  if (node_.observer && from.what != core::publisher::kind::peer)
+    observe_no_subscriber(node_, item);
   if (from.traced) [[unlikely]]
     trace_no_subscriber(node_, from, item, home().now_ms());
 }

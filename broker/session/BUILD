@@ -14,6 +14,7 @@ dunlin_library(
         "//broker/guard",
         "//broker/mqtt",
         "//broker/operate",
+        "//broker/operate/history",
         "//broker/routing",
         "//broker/routing/store",
         "//net",

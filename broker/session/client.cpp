@@ -7,6 +7,7 @@
 #include "broker/mqtt/encode.hpp"
 #include "broker/mqtt/topic.hpp"
 #include "broker/routing/router.hpp"
+#include "broker/session/observe/events.hpp"
 #include "broker/session/replies.hpp"
 #include "broker/session/subscriptions.hpp"
 #include "broker/session/topic_rules.hpp"
@@ -237,9 +238,13 @@ inline bool client::on_publish(const mqtt::frame& f) {
   }
   uint32_t delay_s = 0;
   reason r = reason::success;
-  if (has_topic_rules(p.topic, session_.node().in_force())) [[unlikely]] {
-    if (login_ && login_->take(p)) return took_command(p);
-    r = change_topic(session_.node().in_force(), session_.user(), p.topic, delay_s);
+  if (p.topic.front() == '$' || session_.node().in_force().inspects_publish) [[unlikely]] {
+    const settings& now = session_.node().in_force();
+    if (has_topic_rules(p.topic, now)) {
+      if (login_ && login_->take(p)) return took_command(p);
+      r = change_topic(now, session_.user(), p.topic, delay_s);
+    }
+    if (now.selects || p.props.has_user_properties) observe_publish(session_, p);
   }
   if (!is_error(r)) r = refused_by_policy(p, session_.node());
   router& to = router::of_this_thread();
@@ -296,6 +301,7 @@ inline bool client::on_publish(const mqtt::frame& f) {
 bool client::refuse(const mqtt::publish& p, reason r) {
   session_.home().count().published.add();
   session_.home().count().refused.add();
+  observe_refusal(session_, p, r);
   if (session_.trace()) session_.trace()->note("refused", mqtt::to_string(r), std::string(p.topic));
   if (r == reason::not_authorized && login_ && login_->ends_connection())
     return fail(r, "it may not publish to this topic");

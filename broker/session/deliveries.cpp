@@ -6,6 +6,7 @@
 
 #include "base/log.hpp"
 #include "base/wall_clock.hpp"
+#include "broker/operate/history/observer.hpp"
 #include "broker/session/client_host.hpp"
 #include "broker/session/observe/events.hpp"
 
@@ -70,12 +71,15 @@ void deliveries::take(deliver& d, bool ended) {
     note_page(d);
   }
   net::connection* c = s.connection();
-  core::outgoing::limits queue = s.node().in_force().queue();
+  const settings& in_force = s.node().in_force();
+  if (in_force.observes) [[unlikely]]
+    for (auto& item : d.items) to_client.observe(item);
+  core::outgoing::limits queue = in_force.queue();
   queue.memory_max = s.node().guard.kept.queue_max(c != nullptr);
   if (s.status().is_stored()) [[unlikely]]
     s.storage().arrived(s, d, queue);
   if (!c) return_late(d.items);
-  if (s.node().limits().queue_full() == proto::Limits::DROP_OLDEST) [[unlikely]] {
+  if (in_force.limits.queue_full() == proto::Limits::DROP_OLDEST) [[unlikely]] {
     take_dropping_oldest(d.items, queue, t);
   } else if (s.status().is_stored()) [[unlikely]] {
     s.storage().enqueue(s, d.items, queue, t);
@@ -203,9 +207,9 @@ void deliveries::count(core::tally& t) {
                                        std::memory_order_relaxed);
     if (session_.hook()) session_.hook()->window_changed();
   }
-  if (t.expired) c.expired.add(t.expired);
-  if (t.refused) c.refused.add(t.refused);
-  if (!dropped && !t.expired) return;
+  if ((dropped | t.expired | t.refused) == 0 && !t.steps) return;
+  c.expired.add(t.expired);
+  c.refused.add(t.refused);
   note_lost(t);
   c.dropped[drop_reason::queue_full].add(t.queue_full);
   c.dropped[drop_reason::memory_full].add(t.memory_full);
@@ -337,6 +341,7 @@ void deliveries::dispatch_again(std::vector<core::delivery> messages,
                                               session_.status().queue});
   }
   // The subscription of the others has ended since.
+  if (gone && n.observer) observe_session_end(session_, messages);
   if (gone) session_.home().count().dropped[metrics::drop_reason::session_ended].add(gone);
   core::tally rest;
   for (auto& d : messages)
@@ -391,6 +396,9 @@ static void tell_full_window(const session_base& s) {
 // Messages that the client misses though it has subscribed and may come back. For each reason, the
 // first one since its last connection ended is an event, which counts the others.
 void deliveries::note_lost(const core::tally& t) {
+  if (auto* observer = session_.node().observer)
+    observer->delivered(session_.client_id(),
+                        session_.connection() ? session_.connection()->opened_ms : 0, t);
   const std::pair<std::string_view, uint64_t> all[] = {{"expired", t.expired},
                                                        {"too_large", t.too_large},
                                                        {"slow_subscriber", t.slow_subscriber},

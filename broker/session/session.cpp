@@ -7,6 +7,7 @@
 #include "base/invariant.hpp"
 #include "base/log.hpp"
 #include "base/wall_clock.hpp"
+#include "broker/operate/history/observer.hpp"
 #include "broker/session/connect/changed_rights.hpp"
 #include "broker/session/connect/handshake.hpp"
 #include "broker/session/observe/events.hpp"
@@ -357,6 +358,7 @@ void session::look_at_time() {
 }
 
 void session::end(end_reason why) {
+  const bool is_kept = why == end_reason::stays_on_disk && status_.is_stored();
   if (why == end_reason::stays_on_disk) {
     core::tally t;
     storage().unload(*this, t);
@@ -384,7 +386,7 @@ void session::end(end_reason why) {
   timer_.cancel();
   if (hook_) hook_->session_ends();
   hook_.reset();
-  discard_state();
+  discard_state(is_kept);
   // Messages of shared subscriptions that are still on their way to it go to other members first.
   if (!past_.are_awaited()) quit();
 }
@@ -413,7 +415,8 @@ uint32_t session::begin_with(core::session_copy& c, reply_to reply) {
   return subscribes ? subscribe_again(*this, reply) : 0;
 }
 
-void session::discard_state() {
+void session::discard_state(bool is_kept) {
+  const bool has_end_event = status_.is_stored() || state_.expiry_s() > 0;
   const auto shared = state_.shared_subscriptions();
   past_.add(shared, leave_shards(*this, {reply_to::part::past_subscriptions}, answers::of_shared));
   // After that, so that the shards do not choose this session again.
@@ -421,6 +424,10 @@ void session::discard_state() {
   core::tally t;
   storage().erase(*this, t);
   state_.clear(t);
+  if (is_kept)
+    t.steps.reset();
+  else if (node_.observer && !has_end_event)
+    node_.observer->count_drops(client_id(), "session_ended", t.session_ended);
   deliveries_.count(t);
   deliveries_.forget_drops();
 }

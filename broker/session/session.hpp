@@ -87,7 +87,7 @@ class session final : public client_host {
   void on_timer();
   void look_at_time();
   void release_itself();
-  void discard_state();
+  void discard_state(bool is_kept = false);  // is_kept: the storage still has its messages
 
   // Whose message is being handled: all sessions share one set of handlers, since CAF would
   // allocate half a kilobyte for each.

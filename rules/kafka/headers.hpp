@@ -11,6 +11,7 @@
 
 #include "rules/json_text.hpp"
 #include "rules/mapping.hpp"
+#include "rules/trace_context.hpp"
 
 namespace dunlin::rules {
 
@@ -31,6 +32,7 @@ void for_each_kafka_header(const device_message& m, int64_t now_ms, const Add& a
   if (m.retain) add("mqttRetain", "true");
   if (!m.response_topic.empty()) add("mqtt5ResponseTopic", m.response_topic);
   if (m.correlation_data) add("mqtt5CorrelationData", *m.correlation_data);
+  for_each_trace_field(m.user_properties, add);
 }
 
 }  // namespace dunlin::rules

@@ -2,7 +2,7 @@
 # instructions.sh: counts the instructions that the node executes for each delivered message, and tells whether a change needs more.
 #
 #   tests/bench/instructions.sh [--against DUNLIN] [--roles] [--postgresql] [--scenarios "fanin0 fanin1 fanout0 pairs1"] [--tolerance 3]
-#                               [--repeats 1] [--out DIR]
+#                               [--all-on] [--repeats 1] [--out DIR]
 #
 # The node runs with one reactor under valgrind (callgrind), so other programs on the machine hardly change a figure. The script
 # measures a run of COUNT (100000) deliveries and a short run with the same clients, and divides the difference by the number of
@@ -11,17 +11,19 @@
 # --against names an older program. The script measures both, and its exit code is 1 when a scenario needs over TOLERANCE percent
 # more. With --roles the newer program checks three ACL rules (access.roles) and the older one none; without --against both are the same
 # program, so the change is what ACL checks cost. DIR keeps the profiles for callgrind_annotate. Programs: DUNLIN_BIN, LOAD_BIN (built when not given).
+# With --all-on the newer program has commands, history and OpenTelemetry on, and no message selected; --against is as for --roles.
 # With --postgresql the newer program has its sessions in PostgreSQL, with one that subscribes to other topics than the load.
 # Only the reactor counts then, because opening a database connection costs as much as 30,000 messages.
 set -uo pipefail
 HERE=$(cd "$(dirname "$0")" && pwd)
 . "$HERE/brokers.sh"
 . "$HERE/scenarios.sh"
-SCENARIOS="fanin0 fanin1 fanout0 pairs1" AGAINST='' ROLES='' DATABASE='' TOLERANCE=3 REPEATS=1 COUNT=${COUNT:-100000} OUT='' PORT=${PORT:-21830}
+SCENARIOS="fanin0 fanin1 fanout0 pairs1" AGAINST='' ROLES='' ALL_ON='' DATABASE='' TOLERANCE=3 REPEATS=1 COUNT=${COUNT:-100000} OUT='' PORT=${PORT:-21830}
 while [ $# -gt 0 ]; do
   case $1 in
     --against) AGAINST=$2; shift 2 ;;
     --roles) ROLES='{roles: [{name: anonymous, client_id: any, topics: [{filter: "news/#"}, {filter: "+/%c/#"}, {filter: "#"}]}]}'; shift ;;
+    --all-on) ALL_ON=1; shift ;;
     --postgresql) DATABASE=/var/tmp/dunlin-instructions.$$; shift ;;
     --scenarios) SCENARIOS=${2//,/ }; shift 2 ;;
     --tolerance) TOLERANCE=$2; shift 2 ;;
@@ -34,7 +36,7 @@ done
 command -v valgrind >/dev/null || { echo "valgrind is not installed (apt-get install valgrind)" >&2; exit 1; }
 LOAD_BIN=${LOAD_BIN:-$(built //load:dunlin-load)} || exit 1
 NOW_BIN=${DUNLIN_BIN:-$(built //broker:dunlin)} || exit 1
-[ -z "$ROLES" ] || AGAINST=${AGAINST:-$NOW_BIN}
+[ -z "$ROLES$ALL_ON" ] || AGAINST=${AGAINST:-$NOW_BIN}
 [ -z "$AGAINST" ] || [ -x "$AGAINST" ] || { echo "--against $AGAINST: no such program" >&2; exit 1; }
 TMP=$(mktemp -d)
 OUT=${OUT:-$TMP/out}
@@ -74,6 +76,8 @@ measure() { # SIDE PROGRAM
 }
 measure_newer() { # SIDE
   [ -z "$ROLES" ] || local -x DUNLIN_ACCESS=$ROLES
+  [ -z "$ALL_ON" ] || local -x DUNLIN_COMMANDS='{enabled: true}' DUNLIN_HISTORY='{enabled: true}' \
+    DUNLIN_OPENTELEMETRY="{endpoint: \"http://127.0.0.1:$((PORT + 4))\"}" # gets no request
   [ -z "$DATABASE" ] || local -x DUNLIN_STORE="{sessions: postgresql, postgresql: {url: \"$url\"}}"
   measure "$1" "$NOW_BIN"
 }

@@ -194,7 +194,8 @@ def test_the_end_of_a_session_is_no_second_disconnect(node):
         lambda: "session_ended" in node.api.get("/api/v1/clients/lamp/events")[1], 10, "it ends"
     )
     window = {"begin_time": 0, "end_time": in_an_hour(), "page_size": 9, "current_page": 1}
-    assert act(node, "query_mqtt_trace_device", client_id="lamp", **window).total == 2
+    trace = act(node, "query_mqtt_trace_device", client_id="lamp", **window)
+    assert [e.action for e in trace.device_info_list] == ["connect", "disconnect", "close"]
 
 
 def test_a_header_field_of_over_64_kib_is_refused(node):
@@ -322,7 +323,7 @@ def test_a_device_trace_has_the_channel_of_the_status_events(node):
         trace = act(node, "query_mqtt_trace_device", client_id=name, **window)
         return [event.channel_id for event in trace.device_info_list]
 
-    wait_until(lambda: channels() == [channel] * 2, 10, channels)
+    wait_until(lambda: channels() == [channel] * 3, 10, channels)
 
 
 def test_a_key_does_not_lift_the_ban_of_an_operator(node):

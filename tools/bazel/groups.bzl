@@ -44,7 +44,7 @@ GROUPS = {
         "//broker/bridge",
     ]),
     "rocketmq": _group(["//rules/rocketmq", "//rules/remoting", "//proto:rocketmq"], ["-g0"]),
-    "configuration": _group(["//broker/access/catalog", "//broker/operate/metrics", "//broker/config/settings", "//broker/config", "//broker/operate", "//proto:catalog"], _COLD),
+    "configuration": _group(["//broker/access/catalog", "//broker/operate/metrics", "//broker/config/settings", "//broker/config", "//broker/operate", "//broker/operate/history", "//proto:catalog"], _COLD),
     "sessions": _group(["//broker/routing", "//broker/session", "//broker/modes/disk/session"], _HOT),
     "transports": _group(["//broker/peers", "//broker/modes/postgresql/inbox", "//broker/product/amqp"]),
     "api": _group(["//console:pages", "//broker/api/http", "//broker/api", "//broker/product", "//proto:api"], _SMALL),

@@ -34,6 +34,10 @@ struct settings {
   std::shared_ptr<const access::product_keys> product = {};  // null: none
   guard::policy guard = {};                                  // bans, rates, overload
   topic_settings topics = {};
+  bool selects = false;  // a message without a trace context may get an ID
+  // node_context::put() sets these two.
+  bool observes = false;          // history or OpenTelemetry is on
+  bool inspects_publish = false;  // `observes` or topics.rewrite
 
   bool lets_anonymous_in(const std::string& listener) const {
     const auto it = anonymous_at.find(listener);

@@ -37,6 +37,7 @@ rules::inbound_message to_inbound(event::publish p) {
   rules::inbound_message m;
   m.topic = std::move(p.topic);
   m.payload = std::move(p.body);
+  m.id = std::move(p.props.message_id);
   m.content_type = std::move(p.props.content_type);
   const std::string& expiry = p.props.expiration;
   uint32_t seconds = 0;

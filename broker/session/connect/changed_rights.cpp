@@ -79,7 +79,7 @@ void drop_unwanted(client_host& s) {
     if (is_wanted(d.msg->topic())) {
       wanted.push_back(d);
     } else {
-      ++dropped.refused;
+      dropped.drop(d, &core::tally::refused);
       if (d.stored) dropped.finished.push_back({d.msg, d.share});
     }
     return true;

@@ -5,6 +5,7 @@
 
 #include "base/log.hpp"
 #include "base/wall_clock.hpp"
+#include "broker/operate/history/observer.hpp"
 #include "broker/session/base.hpp"
 
 namespace dunlin {
@@ -68,13 +69,19 @@ void note_dropped(session_base& s, std::string_view reason,
 
 void note_session_end(session_base& s, std::string_view reason) {
   note_session_end(s.node().events, s.client_id(), reason,
-                   waiting(s) + s.state().to_client.in_flight(), wall_clock_ms());
+                   waiting(s) + s.state().to_client.in_flight(), 0);
 }
 
 void note_session_end(operate::client_events& all, std::string_view client_id,
                       std::string_view reason, uint64_t messages, int64_t at_ms) {
   const std::string detail = std::to_string(messages) + " messages were waiting";
-  all.add(client_id, {at_ms, kind::session_ended, reason, core::shared_text(detail)});
+  all.add(client_id, {at_ms != 0 ? at_ms : wall_clock_ms(),
+                      kind::session_ended,
+                      reason,
+                      core::shared_text(detail),
+                      nullptr,
+                      {},
+                      at_ms != 0});
 }
 
 // One line a second on each reactor: a packet may have thousands of filters over the limit.
@@ -85,6 +92,27 @@ void log_refused_subscription(const session_base& s, const char* key) {
   if (told_ms != 0 && now_ms - told_ms < told_every_ms) return;
   told_ms = now_ms;
   log::warn("subscription_refused", {{"client_id", s.client_id()}, {"key", key}});
+}
+
+void observe_session_end(const session_base& s, const std::vector<core::delivery>& late) {
+  for (const core::delivery& d : late) {
+    if (!d.msg) continue;
+    s.node().observer->count_drops(s.client_id(), "session_ended", 1);
+    s.node().observer->record(d.msg->topic(), d.msg->properties(),
+                              {.reason = "session_ended", .client_id = s.client_id()});
+  }
+}
+
+[[gnu::noinline]] void observe_publish(const session_base& s, mqtt::publish& p) {
+  if (auto* observer = s.node().observer)
+    p.props.forwarded =
+        observer->published({.topic = p.topic, .publisher = s.client_id()}, p.props.forwarded);
+}
+
+void observe_refusal(const session_base& s, const mqtt::publish& p, mqtt::reason why) {
+  if (auto* observer = s.node().observer)
+    observer->record(p.topic, p.props.forwarded,
+                     {.reason = mqtt::to_string(why), .client_id = s.client_id()});
 }
 
 }  // namespace dunlin

@@ -243,6 +243,7 @@ void registry::publish(publish_batch& b, const caf::strong_actor_ptr& from) {
     if (!item.for_inboxes || item.msg->is_unmatched_after(mqtt::message::searched::memory)) {
       home().count().published.add();
       home().count().dropped[metrics::drop_reason::no_subscriber].add();
+      if (node_.observer) observe_no_subscriber(node_, item);
       if (b.from.traced) [[unlikely]]
         trace_no_subscriber(node_, b.from, item, home().now_ms());
     }

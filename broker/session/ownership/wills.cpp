@@ -5,6 +5,7 @@
 
 #include "base/invariant.hpp"
 #include "base/log.hpp"
+#include "broker/operate/history/observer.hpp"
 #include "broker/routing/router.hpp"
 #include "broker/session/base.hpp"
 #include "broker/session/connect/will_author.hpp"
@@ -32,6 +33,13 @@ void route_will(const node_context& node, mqtt::message_ptr msg, uint32_t delay_
     count.refused.add();
     count.forbidden[access::act::publish].add();
     return;
+  }
+  if (node.observer) {
+    const std::string_view properties = node.observer->published(
+        {.topic = msg->topic(), .publisher = client_id}, msg->properties());
+    msg = mqtt::message::make(std::string(msg->v3_body()).append(properties),
+                              {static_cast<uint32_t>(properties.size()), msg->qos(), msg->retain(),
+                               msg->expires_ms(), msg->stamp()});
   }
   router& r = router::of_this_thread();
   const bool in_read = r.batches() > 0;

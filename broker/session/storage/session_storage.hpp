@@ -67,6 +67,9 @@ class session_storage {
   // -- the backlog of a stored session: what waits behind the messages in core::outgoing --
   virtual amount backlog(session_base&) { return {}; }
   virtual amount expired_backlog(client_host&) { return {}; }
+  // Copies of its first messages, if this node stores them. Calls `done` on any thread.
+  using peeked = std::function<void(const std::vector<core::delivery>&)>;
+  virtual void peek_backlog(session_base&, size_t most, const peeked& done) { done({}); }
   // Deliveries have arrived. Stores those that the shards have not, and may lower the limits.
   virtual void arrived(session_base&, deliver&, core::outgoing::limits&) {}
   // Removes the deliveries that it puts into the backlog; core::outgoing gets the others.

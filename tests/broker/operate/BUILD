@@ -6,5 +6,8 @@ dunlin_test(
     name = "operate_test",
     size = "medium",
     srcs = glob(["*_test.cpp"]),
-    deps = ["//broker/operate"],
+    deps = [
+        "//broker/operate",
+        "//broker/operate/history",
+    ],
 )

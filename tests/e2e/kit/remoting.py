@@ -109,9 +109,11 @@ class Broker:
         fields = self.call(14, topic=topic, consumerGroup=group, queueId=queue)[1]
         return int(fields.get("offset", -1))
 
-    def put(self, topic: str, bodies: list[bytes], queue: int = 0) -> None:
+    def put(self, topic: str, bodies: list[bytes], queue: int = 0, **properties: str) -> None:
+        tail = "".join(f"{name}\x01{value}\x02" for name, value in properties.items()).encode()
+        tail = struct.pack(">H", len(tail)) + tail
         batch = b"".join(
-            struct.pack(">5I", 22 + len(b), 0, 0, 0, len(b)) + b + b"\0\0" for b in bodies
+            struct.pack(">5I", 20 + len(b + tail), 0, 0, 0, len(b)) + b + tail for b in bodies
         )
         now_ms = time.time_ns() // 10**6
         header = {"a": "test", "b": topic, "c": "TBW102", "d": 4, "e": queue, "f": 0, "g": now_ms}

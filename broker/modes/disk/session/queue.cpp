@@ -120,7 +120,7 @@ bool disk_queue::take(core::delivery& d, const core::outgoing::limits& l, uint64
   else if (!d.exempt && (full || no_memory))
     end = full ? &core::tally::queue_full : &core::tally::memory_full;
   if (end) {
-    t.*end += 1;
+    t.drop(d, end);
     t.finished.push_back({std::move(d.msg), d.share});
     return true;
   }
@@ -145,7 +145,8 @@ void disk_queue::drop_oldest(core::tally& t) {
   } else {
     core::delivery d = std::move(rest_->waiting.take_recent(1).front());
     pass(1);
-    ++(d.msg->expired(session_.home().now_ms()) ? t.expired : t.queue_full);
+    t.drop(d, d.msg->expired(session_.home().now_ms()) ? &core::tally::expired
+                                                       : &core::tally::queue_full);
     t.finished.push_back({std::move(d.msg), d.share});
   }
   end_if_empty();
@@ -228,7 +229,7 @@ void disk_queue::give(std::vector<core::delivery> all) {
       to.restore(std::move(d), core::outgoing::stage::published, again);
       continue;
     }
-    ++(expired ? t.expired : t.refused);
+    t.drop(d, expired ? &core::tally::expired : &core::tally::refused);
     t.finished.push_back({std::move(d.msg), d.share});
   }
   if (!t.finished.empty()) deliveries_.count(t);
@@ -264,12 +265,18 @@ bool disk_queue::when_all_is_in_memory(std::function<void()> f) {
 
 void disk_queue::clear(core::tally& t, bool stays_on_disk) {
   if (!rest_) return;
-  t.session_ended += rest_->waiting.size();
-  if (stays_on_disk) return end();
+  if (stays_on_disk) {
+    t.session_ended += rest_->waiting.size();
+    return end();
+  }
   store::request r{.queue = session_.status().queue};
   rest_->waiting.for_each(
-      [&](uint64_t number) { r.changes.push_back(store::remove_unread(r.queue, number)); },
+      [&](uint64_t number) {
+        ++t.session_ended;
+        r.changes.push_back(store::remove_unread(r.queue, number));
+      },
       [&](const core::delivery& d) {
+        t.drop(d, &core::tally::session_ended);
         r.finished.push_back({d.msg, d.share});
       });
   session_.node().disk->write(std::move(r));

@@ -84,6 +84,21 @@ session_storage::amount disk_storage::expired_backlog(client_host& s) {
   return {expired.messages, expired.bytes};
 }
 
+void disk_storage::peek_backlog(session_base& s, size_t most, const peeked& done) {
+  constexpr uint64_t read_bytes_max = 16 << 20;
+  const auto& all = node_.disk->long_queues(s.home().index());
+  const auto rest = all.find(s.status().queue);
+  if (rest == all.end()) return done({});
+  std::vector<uint64_t> numbers;
+  auto first = rest->second->waiting.peek(most, read_bytes_max, numbers);
+  if (numbers.empty()) return done(first);
+  node_.disk->read(std::move(numbers),
+                   [first, done](const std::vector<mqtt::message_ptr>& found) mutable {
+                     for (size_t i = 0; i < found.size(); ++i) first[i].msg = found[i];
+                     done(first);
+                   });
+}
+
 void disk_storage::arrived(session_base& s, deliver& d, core::outgoing::limits& l) {
   if (!d.page) store_messages(s, d.items);
   l.bytes_max = std::min(l.bytes_max, node_.disk->queue_bytes_max());

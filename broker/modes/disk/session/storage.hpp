@@ -42,6 +42,7 @@ class disk_storage final : public session_storage {
 
   amount backlog(session_base& s) override;
   amount expired_backlog(client_host& s) override;
+  void peek_backlog(session_base& s, size_t most, const peeked& done) override;
   void arrived(session_base& s, deliver& d, core::outgoing::limits& l) override;
   void enqueue(client_host& s, std::vector<core::delivery>& all, const core::outgoing::limits& l,
                core::tally& t) override;

@@ -13,6 +13,7 @@ dunlin_library(
         "//broker/modes/postgresql/client",
         "//broker/modes/postgresql/inbox",
         "//broker/operate",
+        "//broker/operate/history",
         "//broker/operate/metrics",
         "//broker/routing",
         "//broker/session",

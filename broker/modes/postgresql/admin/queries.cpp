@@ -7,7 +7,10 @@
 #include <cstring>
 #include <utility>
 
+#include "base/wall_clock.hpp"
+#include "broker/modes/postgresql/inbox/pack.hpp"
 #include "broker/modes/postgresql/inbox/postgresql_store.hpp"
+#include "broker/session/observe/queue_front.hpp"
 
 namespace dunlin {
 namespace {
@@ -128,6 +131,30 @@ void database_queries::find_all(const char* function, postgresql::parameters p,
     stored_clients all;
     for (const postgresql::row r : *found) all.push_back(to_stored_client(r));
     done(std::move(all));
+    return absl::OkStatus();
+  };
+  submit({std::move(run), std::move(done)});
+}
+
+void database_queries::read_queue(const std::string& client_id, size_t most,
+                                  operate::queue_front front, reply<operate::queue_front> done) {
+  auto run = [this, id = postgresql::key_of(client_id), most, front = std::move(front),
+              done]() mutable {
+    const auto chunks =
+        call("peek_queue", postgresql::parameters(id, static_cast<int64_t>(front.sequence),
+                                                  static_cast<int32_t>(most)));
+    if (!chunks.ok()) return chunks.status();
+    for (const postgresql::row r : *chunks) {
+      const int64_t first = r[0].int64(), sent = r[1].int64(), end = r[2].int64();
+      byte_reader in(r[5].bytes());
+      for (int64_t at = end - r[3].int64(); at < end && front.messages.size() < most; ++at) {
+        core::delivery d = inbox::unpack_delivery(in, 0);
+        if (at < first || !d.msg || (at >= sent && d.msg->expired(wall_clock_ms()))) continue;
+        if (!r[4].bytes().empty()) inbox::apply_member(r[4].bytes(), d);
+        front.messages.push_back(describe_pending(*d.msg, d.qos, at < sent, 0));
+      }
+    }
+    done(std::move(front));
     return absl::OkStatus();
   };
   submit({std::move(run), std::move(done)});

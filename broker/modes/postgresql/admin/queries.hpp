@@ -44,6 +44,10 @@ class database_queries {
   // Of the offline sessions and those of this node.
   void most_dropped(size_t most, reply<stored_clients> done);
 
+  // Adds the messages of the client's inbox from `front.sequence` on, up to `most` in all.
+  void read_queue(const std::string& client_id, size_t most, operate::queue_front front,
+                  reply<operate::queue_front> done);
+
   struct census {
     operate::database_totals totals = {};
     bool is_reporter = false;  // exactly one node counts, and adds the totals to its own gauges

@@ -56,6 +56,12 @@ void database_status::provide(const std::shared_ptr<api::client_provider>& p) {
   p->offline_clients = [this](const auto& what, const auto& from, const auto& done) {
     list_offline(what, from, done);
   };
+  p->queue_front = [this, in_memory = p->queue_front](const std::string& id, size_t most,
+                                                      const auto& done) {
+    in_memory(id, most, [this, id, most, done](const absl::StatusOr<operate::queue_front>& front) {
+      front.ok() ? queries_.read_queue(id, most, *front, done) : done(front);
+    });
+  };
   add_stored_figures(*p, queries_);
   provider_ = p;
   tick();

@@ -16,6 +16,7 @@ dunlin_library(
         "//broker/core",
         "//broker/modes/postgresql/client",
         "//broker/routing",
+        "//broker/operate/history",
         "//broker/session",
         "//runtime",
         "//third_party:absl_hash",

@@ -164,7 +164,7 @@ void cursor::send_one(entry e, core::outgoing& to_client, const policy& p, std::
   const auto dropped = is_released ? nullptr : why_dropped(e, to_client, p);
   if (dropped) {
     ++t.queued;
-    t.*dropped += 1;
+    t.drop(e.what, dropped);
   }
   // A retransmission must not replace what the replay knows of a later message on its topic.
   if (p.replay && e.what.msg && !dropped && !was_sent && e.what.share == 0) {
@@ -186,6 +186,7 @@ void cursor::send_one(entry e, core::outgoing& to_client, const policy& p, std::
     to_client.pump(p.now_ms, out, ~size_t{0}, t);
   } else {
     const bool needs_no_identifier = e.what.qos == 0;
+    to_client.observe(e.what);
     to_client.offer(std::move(e.what), {}, p.now_ms, &out, true, t);
     if (needs_no_identifier) to_client.skip();
   }
@@ -200,6 +201,7 @@ void cursor::send_to_clean(entry e, core::outgoing& to_client, const policy& p, 
   }
   e.what.share = 0;  // the database gives it back to its group
   const uint64_t sequence = to_client.end_sequence();
+  to_client.observe(e.what);
   to_client.offer(std::move(e.what), {}, p.now_ms, &out, true, t);
   if (to_client.end_sequence() > sequence) taken_.emplace_back(taken{e.position, sequence});
 }
@@ -238,6 +240,7 @@ void cursor::send_waiting(uint64_t through, core::outgoing& to_client, const pol
     } else if (p.replay && room && w.what.share == 0) {
       p.replay->note_sent(*w.what.msg, w.when);
     }
+    to_client.observe(w.what);
     to_client.offer(std::move(w.what), {}, p.now_ms, &out, room, t);
   }
 }

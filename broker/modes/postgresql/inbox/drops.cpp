@@ -5,6 +5,7 @@
 
 #include "base/log.hpp"
 #include "broker/operate/database_facts.hpp"
+#include "broker/operate/history/observer.hpp"
 #include "broker/session/observe/events.hpp"
 
 namespace dunlin::inbox {
@@ -27,6 +28,7 @@ void drops::add(const owner_drops& d) {
 }
 
 void drops::count(const append_result& r) {
+  if (!observed_.empty()) record_observed(r);
   auto& counters = co_.home().count();
   counters.published.add(r.expired + r.dropped + r.for_failed_sessions);
   counters.dropped[metrics::drop_reason::session_failed].add(r.for_failed_sessions);
@@ -44,10 +46,19 @@ void drops::count(const append_result& r) {
                                  {"messages", r.dropped}});
 }
 
+void drops::record_observed(const append_result& r) {
+  const absl::btree_map<int64_t, uint32_t> taken(r.short_of_room.begin(), r.short_of_room.end());
+  for (const observed& o : std::exchange(observed_, {}))
+    if (const auto full = taken.find(o.queue); full != taken.end() && o.index >= full->second)
+      co_.node().observer->record(o.msg->topic(), o.msg->properties(),
+                                  {.reason = "queue_full", .session = &o.id});
+}
+
 void drops::count_unmatched(const publish_item& item, const core::publisher& from) {
   if (!item.msg->is_unmatched_after(mqtt::message::searched::database)) return;
   co_.home().count().published.add();
   co_.home().count().dropped[metrics::drop_reason::no_subscriber].add();
+  if (co_.node().observer) observe_no_subscriber(co_.node(), item);
   if (from.traced) trace_no_subscriber(co_.node(), from, item, co_.home().now_ms());
 }
 
@@ -87,9 +98,13 @@ void drops::record(const ended_session& s) {
   for (const auto& [reason, lost] :
        {std::pair("queue_full", s.overflowed), std::pair("expired", s.expired)})
     if (lost.count > 0)
-      n.events.add(s.client_id, {lost.last_at_ms, operate::client_event::kind::messages_dropped,
-                                 reason, core::shared_text(operate::stored_drops::detail),
-                                 std::make_shared<std::atomic<uint64_t>>(lost.count)});
+      n.events.add(s.client_id, {lost.last_at_ms,
+                                 operate::client_event::kind::messages_dropped,
+                                 reason,
+                                 core::shared_text(operate::stored_drops::detail),
+                                 std::make_shared<std::atomic<uint64_t>>(lost.count),
+                                 {},
+                                 true});
   note_session_end(n.events, s.client_id, lasting_reason(s.reason), s.messages, s.at_ms);
   if (const auto trace = n.traces.find(s.client_id, co_.home().now_ms())) {
     operate::trace_event e;

@@ -19,6 +19,14 @@ class drops {
   explicit drops(coordinator& c) : co_(c) {}
 
   void add(const owner_drops& d);
+  // A message with an ID in the next append.
+  struct observed {
+    mqtt::message_ptr msg;
+    key id{};
+    int64_t queue = 0;
+    uint32_t index = 0;  // among the messages of the append for this queue
+  };
+  void observe(observed o) { observed_.push_back(std::move(o)); }
   // What an append has dropped. The rows have it already.
   void count(const append_result& r);
   // No stored session subscribes to this message. It is a drop if nobody else does either.
@@ -33,8 +41,10 @@ class drops {
 
   void settled(const settled_drops& result);
   void record(const ended_session& s);
+  void record_observed(const append_result& r);
 
   coordinator& co_;
+  std::vector<observed> observed_;
   absl::btree_map<key, owner_drops> unwritten_;  // at most one for each session
   key resume_at_{};                              // in unwritten_, so that each gets its turn
   bool settling_ = false;

@@ -176,6 +176,9 @@ bool writer::add_item(job& j, append_builder& b, const slice_end& end) {
         s.id == postgresql::key_of(j.batch.from.client_id.view());
     const core::delivery d = merge_subscriptions(item.msg, session, is_publisher);
     const uint32_t before = j.batch.from.report ? b.count_of(s.queue) : 0;
+    if (co_.node().observer && d.qos > 0 && s.group.empty() &&
+        mqtt::has_message_id(item.msg->properties()))
+      drops_.observe({item.msg, s.id, s.queue, b.count_of(s.queue)});
     if (d.qos > 0 && s.group.empty()) b.add(s.id, s.queue, d, all.size());
     // The shards serve the groups that were not in the routes when the message was published.
     if (!s.group.empty() && item.for_inboxes && j.batch.routes &&

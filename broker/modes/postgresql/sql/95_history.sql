@@ -1,0 +1,100 @@
+-- The history of clients (broker/modes/postgresql/admin/database_history.hpp), and a look into a queue.
+
+CREATE TABLE history(
+  client uuid,                          -- of the client ID; of the message ID if there is no client
+  at_us bigint,
+  level int,                            -- history_level; -1 if there is no client
+  message uuid,                         -- of the message ID
+  event bytea NOT NULL,
+  PRIMARY KEY (client, level, at_us)
+) WITH (autovacuum_vacuum_scale_factor = 0.05);
+CREATE INDEX history_by_message ON history(message, at_us) WHERE message IS NOT NULL;
+CREATE INDEX history_by_time ON history(at_us);
+
+-- One row. Writers of `history` lock it first, so they cannot deadlock.
+CREATE TABLE history_size(
+  singleton bool PRIMARY KEY DEFAULT true CHECK (singleton),
+  bytes bigint NOT NULL DEFAULT 0
+) WITH (fillfactor = 10, autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 1000);
+INSERT INTO history_size DEFAULT VALUES;
+
+-- Can be repeated. An event counts with 200 bytes for its row and its index entries; one that
+-- replaces another has the same size.
+CREATE FUNCTION write_history(clients uuid[], times bigint[], levels int[], messages uuid[], events bytea[])
+RETURNS void LANGUAGE plpgsql AS $$
+BEGIN
+  PERFORM FROM history_size FOR UPDATE;
+  WITH written AS (
+    INSERT INTO history AS h
+      SELECT DISTINCT ON (u.client, u.level, u.at_us) u.client, u.at_us, u.level, u.message, u.event
+        FROM unnest(clients, times, levels, messages, events) WITH ORDINALITY
+          u(client, at_us, level, message, event, number)
+        ORDER BY u.client, u.level, u.at_us, u.number DESC
+      ON CONFLICT (client, level, at_us) DO UPDATE SET event = excluded.event, message = excluded.message
+      RETURNING CASE WHEN h.xmax = 0 THEN length(h.event) + 200 ELSE 0 END AS size)
+  UPDATE history_size SET bytes = bytes + (SELECT coalesce(sum(size), 0) FROM written);
+END $$;
+
+-- Deletes the oldest events while they are too old or too many. Returns whether work is left.
+CREATE FUNCTION trim_history(before_us bigint, bytes_max bigint) RETURNS bool
+LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off AS $$
+DECLARE
+  step constant int := 5000; excess bigint; freed bigint := 0; seen int := 0; through bigint; e record;
+BEGIN
+  IF (SELECT bytes FROM history_size) <= bytes_max
+    AND coalesce((SELECT min(at_us) FROM history), before_us) >= before_us THEN RETURN false; END IF;
+  SELECT bytes - bytes_max INTO excess FROM history_size FOR UPDATE;
+  FOR e IN SELECT at_us, length(event) + 200 AS size FROM history ORDER BY at_us LIMIT step LOOP
+    EXIT WHEN e.at_us >= before_us AND freed >= excess;
+    through := e.at_us; freed := freed + e.size; seen := seen + 1;
+  END LOOP;
+  WITH deleted AS (DELETE FROM history WHERE at_us <= through RETURNING length(event) + 200 AS size)
+  SELECT coalesce(sum(size), 0) INTO freed FROM deleted;
+  -- The sum corrects itself after a TRUNCATE.
+  UPDATE history_size SET bytes = CASE WHEN (SELECT max(at_us) FROM history) IS NULL THEN 0 ELSE bytes - freed END;
+  RETURN seen = step;
+END $$;
+
+-- The last `most` of each level.
+CREATE FUNCTION history_of_client(id uuid, since_us bigint, before_us bigint, most int, level_max int)
+RETURNS SETOF bytea LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off AS $$
+BEGIN
+  -- The row comparisons and the order keep the planner from history_by_time.
+  RETURN QUERY SELECT k.event FROM generate_series(0, level_max) l,
+    LATERAL (SELECT h.event FROM history h WHERE h.client = id AND h.level BETWEEN l AND l
+               AND (h.client, h.level, h.at_us) >= (id, l, since_us)
+               AND (h.client, h.level, h.at_us) < (id, l, before_us)
+             ORDER BY h.level DESC, h.at_us DESC LIMIT most) k;
+END $$;
+
+CREATE FUNCTION history_of_message(id uuid, since_us bigint, before_us bigint, most int)
+RETURNS SETOF bytea LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off AS $$
+BEGIN
+  RETURN QUERY SELECT h.event FROM history h
+    WHERE h.message = id AND h.at_us >= since_us AND h.at_us < before_us ORDER BY h.at_us DESC LIMIT most;
+END $$;
+
+-- In the order of `ids`; NULL for a session that has ended.
+CREATE FUNCTION client_ids_of(ids uuid[]) RETURNS SETOF bytea
+LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off AS $$
+BEGIN
+  RETURN QUERY SELECT (SELECT s.client_id FROM session s WHERE s.id = u.id)
+    FROM unnest(ids) WITH ORDINALITY u(id, number) ORDER BY u.number;
+END $$;
+
+-- The first chunks of a stored session after `owner_sent`, up to about 16 MiB. Each has the first
+-- position that is of interest, and the first that was never sent.
+CREATE FUNCTION peek_queue(session_id uuid, owner_sent bigint, most int)
+RETURNS TABLE(first bigint, sent bigint, last bigint, count int, member bytea, messages bytea)
+LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off AS $$
+DECLARE s session;
+BEGIN
+  SELECT * INTO s FROM session t WHERE t.id = session_id AND t.stored;
+  RETURN QUERY SELECT greatest(s.acked, owner_sent),
+      CASE WHEN s.node IS NULL AND s.flags & flag_sent_is_estimate() = 0 THEN s.sent ELSE 0 END,
+      k.last, k.count, k.member, k.messages || coalesce((SELECT b.message FROM body b WHERE b.id = k.body), '')
+    FROM (SELECT c.*, sum(c.size) OVER (ORDER BY c.last ROWS UNBOUNDED PRECEDING) - c.size AS bytes_before
+          FROM chunk c WHERE c.queue = s.queue AND c.last > greatest(s.acked, owner_sent)
+          ORDER BY c.last LIMIT most) k
+    WHERE k.bytes_before < 16 << 20 ORDER BY k.last;
+END $$;
