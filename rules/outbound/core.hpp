@@ -32,6 +32,7 @@
 #include "rules/outbound/backlog.hpp"
 #include "rules/outbound/batch_builder.hpp"
 #include "rules/outbound/entry_writer.hpp"
+#include "rules/outbound/failure_tolerance.hpp"
 #include "rules/outbound/lanes.hpp"
 #include "rules/outbound/set_aside.hpp"
 #include "rules/queue/message_queue.hpp"
@@ -164,6 +165,7 @@ class outbound_core {
     uint32_t batch_max = UINT32_MAX;
     std::chrono::steady_clock::duration timeout{0};
     time_point grow_at;
+    failure_tolerance tolerance;
   };
   struct waiting_round {
     size_t stores = 0, messages = 0;

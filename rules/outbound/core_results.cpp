@@ -17,7 +17,8 @@ constexpr uint32_t failures_with_place_max = 5;
 constexpr std::chrono::minutes place_given_every{1};
 // After a timeout, the rule tries larger batches so often even if the responses stay slow.
 constexpr std::chrono::minutes larger_batch_every{1};
-constexpr uint32_t strikes_max = 5;  // see attempts::strikes
+constexpr uint32_t strikes_max = 5;          // see attempts::strikes
+constexpr int tolerance_lasts_backoffs = 3;  // of retry_max_ms
 // While the backend accepts nothing, the wait for the next message doubles after so many suspects.
 constexpr size_t suspects_per_backoff_step = 64;
 // RocketMQ has stored the messages, but its replicas have not. After so many tries that is enough:
@@ -87,6 +88,12 @@ void outbound_core::on_accepted(const request& r, size_t count, instant now) {
   sent_.times->add(static_cast<uint64_t>(took_ms) * 1'000'000);
   queue_.refusals = queue_.suspects = queue_.probes = 0;
   if (r.from) lanes::accepted(*r.from);
+  if (r.tried.errors > 0) {
+    queue_.tolerance.accepted_after(r.tried.errors, now.at,
+                                    tolerance_lasts_backoffs * retry_max(options_.rule));
+    // The search for a bad message has ended at a good one.
+    if (r.messages.size() == 1) lanes_.lift_limits();
+  }
   // Twice the size would still need only half of the time that was too long.
   if (count >= queue_.batch_max &&
       ((now.at - r.started) * 4 <= queue_.timeout || now.at >= queue_.grow_at)) {
@@ -124,8 +131,13 @@ void outbound_core::on_retry(uint64_t id, const queue_result& result, instant no
       misconfigured ? retry_max(options_.rule) : retry_wait(options_.rule, r.tried.failures);
   r.due = now.at + std::max(wait, result.retry_after);
   if (r.skips) return skip_first(id, now);
+  // Without an answer, or with a request to wait, nothing points to a message.
+  const bool is_answered = result.code != 0 && !misconfigured && result.retry_after.count() == 0;
+  const bool is_error = is_answered || result.retry_after.count() > 0;
+  if (is_error) ++r.tried.errors;
+  const bool is_tolerated = is_error && r.tried.errors <= queue_.tolerance.errors(now.at);
   const bool gives_place =
-      r.tried.failures >= failures_with_place_max &&
+      !is_tolerated && r.tried.failures >= failures_with_place_max &&
       (counters_.sent > r.tried.sent_at_first ||
        (now.at >= queue_.give_place_at && now.at - queue_.down_since >= place_given_every));
   if (gives_place) queue_.give_place_at = now.at + place_given_every;
@@ -141,9 +153,7 @@ void outbound_core::on_retry(uint64_t id, const queue_result& result, instant no
     r.from->failures = r.tried.failures;
     return end_request(id, now);
   }
-  // Without an answer, or with a request to wait, nothing points to a message.
-  const bool is_answered = result.code != 0 && !misconfigured && result.retry_after.count() == 0;
-  if (gives_place || (is_answered && r.tried.failures >= failures_before_split))
+  if (gives_place || (is_answered && !is_tolerated && r.tried.failures >= failures_before_split))
     split(id, r.tried.failures, now);
 }
 
@@ -155,10 +165,11 @@ void outbound_core::on_single_failure(uint64_t id, const queue_result& result, i
   if (result.suspect && (tried.strikes == 0 || others_passed)) ++tried.strikes;
   tried.sent_at_last = counters_.sent;
   tried.accepted_at_last = result.accepted_at_end;
-  if (tried.strikes >= strikes_max) {
+  if (result.suspect && tried.strikes >= strikes_max &&
+      tried.strikes > queue_.tolerance.errors(now.at)) {
     if (!r.from) release_device(r.messages.front());
     give_up(r.messages.front(), result.code,
-            result.error + "; it failed alone " + std::to_string(strikes_max) +
+            result.error + "; it failed alone " + std::to_string(tried.strikes) +
                 " times while other messages were accepted",
             now);
     queue_.now = health::running;

@@ -88,6 +88,12 @@ void lanes::give_back(lane& to, const std::vector<message_ref>& messages, size_t
   to.messages.insert(to.messages.begin(), messages.begin(), messages.end());
   to.bytes += bytes;
   to.accepted = 0;
+  has_limits_ = true;
+}
+
+void lanes::lift_limits() {
+  if (!std::exchange(has_limits_, false)) return;
+  for (const auto& [key, l] : all_) l->limited = 0;
 }
 
 void lanes::put_back(uint64_t key, const std::vector<message_ref>& messages, size_t bytes) {

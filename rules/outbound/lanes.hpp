@@ -76,6 +76,8 @@ class lanes {
   void put_back(uint64_t key, const std::vector<message_ref>& messages, size_t bytes);
   // The backend has accepted a batch of the lane, so limited batches grow again.
   static void accepted(lane& from);
+  // Undoes the halving of give_back() in all lanes.
+  void lift_limits();
 
   // All that wait, in no order.
   std::vector<message_ref> messages() const;
@@ -106,6 +108,7 @@ class lanes {
   };
   std::deque<listed> waiting_;  // by `since`
   std::deque<lane*> ready_;
+  bool has_limits_ = false;  // since the last lift_limits()
 };
 
 }  // namespace dunlin::rules

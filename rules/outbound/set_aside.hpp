@@ -24,6 +24,7 @@ namespace dunlin::rules {
 // The failures of a batch, or of a message that is sent alone.
 struct attempts {
   uint32_t failures = 0;
+  uint32_t errors = 0;  // responses with an error; unlike `failures`, not inherited in a split
   // Of a single message: its failures with queue_result::suspect, each of which the backend has
   // preceded by accepting another message.
   uint32_t strikes = 0;

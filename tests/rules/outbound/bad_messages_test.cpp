@@ -126,6 +126,22 @@ TEST(BadMessages, OtherErrorsNeverMakeADeadLetterButTheOperatorCan) {
   }
 }
 
+TEST(BadMessages, ASkipHitsNoOtherMessageWhenTheFailingOnePassesAfterAll) {
+  outbound_world w(like_a_webhook());
+  for (const char* body : {"failing", "innocent"}) w.store("c", body);
+  w.advance(1s);
+  w.answer(outcome::retry);
+  w.advance(60s);
+  ASSERT_EQ(w.flying.size(), 1u);
+  ASSERT_TRUE(w.core.skip(w.now));
+  w.serve(10ms, [](const sent_batch&) {
+    return queue_result{.what = outcome::retry, .error = {}, .delivered = {0}};
+  });
+  w.serve(5s, [](const sent_batch&) { return queue_result{}; });
+  EXPECT_EQ(w.sent_bodies(), (bodies{"failing", "innocent"}));
+  EXPECT_TRUE(w.dead.empty());
+}
+
 TEST(BadMessages, WhileTheDeadLettersAreFullTheMessageStaysAndOthersPass) {
   outbound_world w(like_a_webhook());
   const auto backend = failing_bad({outcome::refused, 400, "400"});
@@ -174,6 +190,45 @@ TEST(Backlogs, OnlyTheRestOfABatchIsRepeatedAndProgressEndsTheBackoff) {
                      .what = outcome::retry, .code = 0x97, .error = {}, .delivered = {0, 1}};
   });
   EXPECT_EQ(w.sent_bodies(), all);
+}
+
+// Accepts five requests in each second, unless they have a bad message.
+auto with_request_quota(const outbound_world& w, const queue_result& failure) {
+  return [&w, failure, used = std::map<int64_t, int>()](const sent_batch& batch) mutable {
+    return ++used[w.now.ms / 1000] > 5 ? failure : failing_bad(failure)(batch);
+  };
+}
+
+TEST(Backlogs, AQuotaOfRequestsIsNotSpentOnSingleMessages) {
+  const queue_result wait{.what = outcome::retry, .code = 429, .error = "wait", .retry_after = 1s};
+  for (const queue_result& failure : {queue_result{outcome::retry, 429, "429"}, wait, http_500()}) {
+    for (const auto order : {proto::Rule::NONE, proto::Rule::DEVICE}) {
+      SCOPED_TRACE(failure.error + ", order " + std::to_string(order));
+      auto o = like_a_webhook(order);
+      o.rule.set_paused(true);
+      outbound_world w(o);
+      for (int i = 0; i < 30'000; ++i) w.store(std::to_string(i % 200), "x");
+      w.change([](auto& next) { next.rule.set_paused(false); });
+      w.serve(60s, with_request_quota(w, failure));
+      EXPECT_GT(w.sent.size(), 15'000u);  // half of what the quota allows
+      // A good message that gets 500 again and again cannot be told from a bad one.
+      EXPECT_LE(w.dead.size(), failure.suspect ? 10u : 0u);
+    }
+  }
+}
+
+TEST(BadMessages, OneIsFoundAlthoughTheBackendAlsoFailsGoodRequests) {
+  outbound_world w(like_a_webhook(proto::Rule::DEVICE));
+  int requests = 0;
+  for (int i = 0; i < 6000; ++i) {
+    w.store(std::to_string(i % 20), i == 1050 ? "bad" : "good");
+    if (i % 100 == 99)
+      w.serve(1s, [&](const sent_batch& batch) {
+        return ++requests % 10 == 0 ? http_500() : failing_bad(http_500())(batch);
+      });
+  }
+  EXPECT_EQ(w.dead.size(), 1u);
+  EXPECT_EQ(w.sent.size(), 5999u);
 }
 
 TEST(Backlogs, TheRateIsKeptAndReached) {
