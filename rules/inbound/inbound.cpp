@@ -95,6 +95,7 @@ using inbound_impl =
 constexpr uint32_t ack_attempts_max = 5;
 constexpr std::chrono::seconds inbound_log_interval{10};
 constexpr std::chrono::milliseconds blocked_poll{500};
+constexpr size_t reported_reason_bytes_max = 300;
 
 struct inbound_state {
   static inline const char* name = "inbound";
@@ -111,7 +112,8 @@ struct inbound_state {
   bool blocked = false;         // a message needs a dead letter, and they are full
   size_t blocked_calls = 0;     // that begin again when there is room
   bool stopping = false;
-  std::chrono::steady_clock::time_point log_after;
+  std::chrono::steady_clock::time_point log_after, log_letters_after;
+  uint64_t letters_unlogged = 0;
   std::string logged = "running";
 };
 using self_ptr = told<inbound_impl::stateful_base<inbound_state>>*;
@@ -175,6 +177,23 @@ dead_letter_count letters_of(const inbound_state& s) {
   return all;
 }
 
+// The reason can quote a property of any size and content.
+void report_dead_letters(self_ptr self, const std::vector<dead_letter>& letters) {
+  auto& s = self->state;
+  std::string reason = letters.back().reason.substr(0, reported_reason_bytes_max);
+  std::ranges::replace_if(
+      reason, [](char c) { return c < ' ' || c > '~'; }, '?');
+  if (!s.blocked) set_state(self, s.counters.state, "dead letter: " + reason);
+  s.letters_unlogged += letters.size();
+  const auto now = self->clock().now();
+  if (now < s.log_letters_after) return;
+  s.log_letters_after = now + inbound_log_interval;
+  log::warn("rule_dead_letters", {{"rule", s.counters.id},
+                                  {"count", std::exchange(s.letters_unlogged, 0)},
+                                  {"code", letters.back().code},
+                                  {"reason", reason}});
+}
+
 // Those without room go back to the backend. A retried letter takes the place of its former self.
 void write_dead_letters(self_ptr self, const source_ptr& from, std::vector<dead_delivery> all) {
   if (all.empty()) return;
@@ -198,6 +217,7 @@ void write_dead_letters(self_ptr self, const source_ptr& from, std::vector<dead_
     nack(self, from, std::move(back));
   }
   if (letters.empty()) return;
+  report_dead_letters(self, letters);
   s.config.store->add_dead_letters(
       s.config.rule.id(), std::move(letters),
       [to = caf::actor_cast<caf::actor>(self), from, dead = std::move(dead),

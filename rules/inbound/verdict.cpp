@@ -10,6 +10,10 @@
 namespace dunlin::rules {
 namespace {
 
+// Marks the dead letter of a body that could not be decompressed, or a retry would publish the
+// compressed bytes. A bridge, whose rule has no `topic`, keeps only what a retry may publish.
+constexpr std::string_view unreadable_property = "dunlinUnreadable";
+
 // The record has the queue's topic, the body, and all properties, tag and keys as user properties.
 dead_letter letter_of(const queue_message& m, const proto::Rule& r, std::string reason,
                       int64_t now_ms) {
@@ -50,6 +54,11 @@ sorted_batch sort_out(std::vector<queue_message> messages, const proto::Rule& r,
       b.expired.push_back(std::move(m));
       continue;
     }
+    if (const auto mark = std::ranges::find(m.properties, unreadable_property, &property::first);
+        mark != m.properties.end())
+      m.unreadable = mark->second;
+    else if (!m.unreadable.empty() && !r.topic().empty())
+      m.properties.emplace_back(unreadable_property, m.unreadable);
     if (!m.unreadable.empty()) {
       auto why = m.unreadable;
       b.dead.push_back(as_dead_letter(std::move(m), r, std::move(why), now_ms));

@@ -147,6 +147,32 @@ def test_batches_keep_each_messages_properties_and_each_devices_order(rocketmq4,
     check_batches_and_order(rocketmq4, node, topic)
 
 
+def test_a_busy_queue_does_not_starve_an_older_backlog(rocketmq4, make_node):
+    topic, group = rocketmq4.topic(queues=2), rocketmq4.group()
+    config = {"rocketmq": rocketmq4.section(), "limits": {"queue_messages_max": 64}}
+    node = make_node(config | {"rules": [inbound(topic, group)]})
+    rocketmq4.await_members(group, 1)
+    apply(node, rules=[inbound(topic, group, paused=True)])
+    rocketmq4.await_members(group, 0)
+    for queue, body in [(1, b"older")] * 6 + [(0, b"newer")] * 6:
+        rocketmq4.put(topic, [body] * 1000, queue)
+    device = subscriber(node)
+    apply(node, rules=[inbound(topic, group, messages_per_second_max=1000)])
+    # The queues compete only after the rule's window of 4,096 messages has filled.
+    assert take(device, 6000)[5000:].count(b"older") > 300
+
+
+def test_a_body_that_cannot_be_decompressed_stays_a_dead_letter(rocketmq4, make_node):
+    reading = Reading(rocketmq4, make_node)
+    header = {"a": "test", "b": reading.topic, "c": "TBW102", "d": 4, "e": 0, "g": 1, "h": 0}
+    rocketmq4.must(310, b"marked as compressed", **header, f=1, i="WAIT\x01true")
+    await_rule(reading.node, "down", deadLettersKept=1)
+    assert reading.node.api.call("POST", "/api/v1/rules/down/dead-letters/retry")[0] == 200
+    reading.passes([b"next"])
+    await_rule(reading.node, "down", deadLetters=2, deadLettersKept=1)
+    assert "compressed body" in reading.node.api.dead_letters("down")[0]["reason"]
+
+
 def test_rocketmq_5_works_without_its_proxy(rocketmq, make_node):
     server = Broker(rocketmq.broker_port, rocketmq.namesrv_port)
     up, down, group = server.topic(), server.topic(queues=1), f"GID_{time.time_ns()}"

@@ -11,6 +11,7 @@ namespace dunlin {
 namespace {
 
 constexpr std::chrono::seconds store_timeout{30};
+constexpr size_t retried_part_bytes_max = size_t{512} << 10;
 
 struct retry {
   rules::running_rule rule;
@@ -18,7 +19,7 @@ struct retry {
   letters_done done;
   rules::dead_letter_count counted = {};  // before the letters were read
   std::vector<rules::dead_letter> letters = {};
-  size_t next = 0;  // to put into the queue
+  size_t next = 0;  // to give to the rule or the queue
 };
 using retry_ptr = std::shared_ptr<retry>;
 
@@ -78,17 +79,22 @@ void put_next(const retry_ptr& r) {
   });
 }
 
+// In parts, since the spool may be smaller than the list. What it has no room for stays there.
 void give_to_rule(function_actor* self, const retry_ptr& r) {
-  rules::store all;
-  for (const auto& l : r->letters) {
+  const size_t taken = r->next;
+  rules::store part;
+  for (; r->next < r->letters.size(); ++r->next) {
+    const rules::dead_letter& l = r->letters[r->next];
     if (!is_whole(l)) continue;
-    all.records += l.record;
-    ++all.count;
+    if (part.count > 0 && part.records.size() + l.record.size() > retried_part_bytes_max) break;
+    part.records += l.record;
+    ++part.count;
   }
-  if (all.count == 0) return remove(r, r->letters.size());
-  self->request(r->rule.outbound, store_timeout, std::move(all))
-      .then([r](const rules::stored&) { remove(r, r->letters.size()); },
-            [r](const caf::error&) {
+  if (part.count == 0) return remove(r, r->next);
+  self->request(r->rule.outbound, store_timeout, std::move(part))
+      .then([self, r](const rules::stored&) { give_to_rule(self, r); },
+            [r, taken](const caf::error&) {
+              if (taken > 0) return remove(r, taken);
               r->done(absl::UnavailableError("the rule does not accept messages now"));
             });
 }
