@@ -23,6 +23,13 @@ static_assert(sizeof(header) == 24 && std::endian::native == std::endian::little
 constexpr uint8_t version_1 = 1;
 constexpr uint8_t qos_mask = 3, has_expiry = 4, has_content_type = 8, has_properties = 16;
 constexpr uint8_t is_retained = 32, has_response_topic = 64, has_correlation_data = 128;
+// Release 0.4 takes a record with a further field for damaged, so the user name is stored as a last
+// user property. No client can set that key, because MQTT forbids U+0000 [MQTT-1.5.4-2].
+constexpr std::string_view user_name_key{"\0userName", 9};
+
+uint32_t property_count(const device_message& m) {
+  return static_cast<uint32_t>(m.user_properties.size()) + (m.user_name.empty() ? 0 : 1);
+}
 
 uint16_t check_of(header h) {
   h.check = 0;
@@ -40,10 +47,9 @@ size_t variable_size(const device_message& m) {
   if (!m.content_type.empty()) n += 2 + m.content_type.size();
   if (!m.response_topic.empty()) n += 2 + m.response_topic.size();
   if (m.correlation_data) n += 2 + m.correlation_data->size();
-  if (!m.user_properties.empty()) {
-    n += 4;
-    for (const auto& [key, value] : m.user_properties) n += 4 + key.size() + value.size();
-  }
+  if (property_count(m) > 0) n += 4;
+  for (const auto& [key, value] : m.user_properties) n += 4 + key.size() + value.size();
+  if (!m.user_name.empty()) n += 4 + user_name_key.size() + m.user_name.size();
   return n;
 }
 
@@ -58,6 +64,11 @@ char* put_bytes(char* at, std::string_view bytes) {
 }
 char* put_sized(char* at, std::string_view bytes) {
   return put_bytes(put(at, static_cast<uint16_t>(bytes.size())), bytes);
+}
+char* put_user_property(char* at, std::string_view key, std::string_view value) {
+  at = put(at, static_cast<uint16_t>(key.size()));
+  at = put(at, static_cast<uint16_t>(value.size()));
+  return put_bytes(put_bytes(at, key), value);
 }
 
 // Takes from the front; once short, stays short.
@@ -96,7 +107,11 @@ bool read_properties(taker& from, device_message& m) {
     auto key_size = from.number<uint16_t>();
     auto value_size = from.number<uint16_t>();
     auto key = from.take(key_size);
-    m.user_properties.emplace_back(key, from.take(value_size));
+    auto value = from.take(value_size);
+    if (i + 1 == count && key == user_name_key && !value.empty())
+      m.user_name = value;
+    else
+      m.user_properties.emplace_back(key, value);
   }
   return from.whole;
 }
@@ -114,7 +129,7 @@ void append_record(const device_message& m, std::string& out) {
            static_cast<uint32_t>(m.payload.size())};
   if (m.expiry_s) h.flags |= has_expiry;
   if (!m.content_type.empty()) h.flags |= has_content_type;
-  if (!m.user_properties.empty()) h.flags |= has_properties;
+  if (property_count(m) > 0) h.flags |= has_properties;
   if (m.retain) h.flags |= is_retained;
   if (!m.response_topic.empty()) h.flags |= has_response_topic;
   if (m.correlation_data) h.flags |= has_correlation_data;
@@ -130,14 +145,10 @@ void append_record(const device_message& m, std::string& out) {
   if (!m.content_type.empty()) at = put_sized(at, m.content_type);
   if (!m.response_topic.empty()) at = put_sized(at, m.response_topic);
   if (m.correlation_data) at = put_sized(at, *m.correlation_data);
-  if (m.user_properties.empty()) return;
-  at = put(at, static_cast<uint32_t>(m.user_properties.size()));
-  for (const auto& [key, value] : m.user_properties) {
-    at = put(at, static_cast<uint16_t>(key.size()));
-    at = put(at, static_cast<uint16_t>(value.size()));
-    at = put_bytes(at, key);
-    at = put_bytes(at, value);
-  }
+  if (property_count(m) == 0) return;
+  at = put(at, property_count(m));
+  for (const auto& [key, value] : m.user_properties) at = put_user_property(at, key, value);
+  if (!m.user_name.empty()) put_user_property(at, user_name_key, m.user_name);
 }
 
 record_walk next_record(std::string_view& records, device_message& m) {
@@ -158,6 +169,7 @@ record_walk next_record(std::string_view& records, device_message& m) {
   m.correlation_data.reset();
   if (h.flags & has_correlation_data) m.correlation_data = from.take(from.number<uint16_t>());
   m.user_properties.clear();
+  m.user_name = {};
   if ((h.flags & has_properties) && !read_properties(from, m)) return record_walk::damaged;
   if (!from.whole || !from.left.empty()) return record_walk::damaged;
   records.remove_prefix(h.size);

@@ -35,6 +35,7 @@ struct device_message {  // the views are valid as long as the bytes that they p
   bool retain = false;
   std::string_view response_topic = {};  // empty: none
   std::optional<std::string_view> correlation_data = {};
+  std::string_view user_name = {};  // the publisher's, if it is authenticated
 };
 
 void append_record(const device_message& m, std::string& out);

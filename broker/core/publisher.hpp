@@ -29,6 +29,7 @@ struct publisher {
   bool may_have_left = false;
   shared_text client_id = {};  // empty unless a client or a bridge published the message
   std::shared_ptr<delivery_report> report = {};  // null unless an inbound rule waits for it
+  shared_text user_name = {};  // for rules; empty unless the client is authenticated
 
   bool is_client(std::string_view id) const { return !client_id.empty() && client_id.view() == id; }
 };

@@ -80,6 +80,7 @@ class session_state {
   void connected(uint32_t expiry_s, std::string_view user_name, std::unique_ptr<will> w);
   void disconnected(uint64_t now_ms) { disconnected_ms_ = now_ms; }
   std::string_view user_name() const { return user_name_.view(); }  // of the last connection
+  const shared_text& shared_user_name() const { return user_name_; }
   void set_user_name(std::string_view n) { user_name_ = shared_text(n); }
   uint32_t expiry_s() const { return expiry_s_; }
   void set_expiry(uint32_t s) { expiry_s_ = s; }

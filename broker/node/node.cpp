@@ -97,12 +97,18 @@ void node::restore_sessions() {
 
 void node::bind(const std::vector<rules::running_rule>& rules) {
   decltype(node_.status_rules) status_rules;
+  const auto wants_user_names = [](const rules::running_rule& r) {
+    return r.outbound && !r.removed &&
+           (r.config.format() == proto::Rule::ENVELOPE ||
+            (r.queue && r.queue->limits().user_names));
+  };
+  node_.rules_want_user_names = std::ranges::any_of(rules, wants_user_names);
   for (const auto& r : rules) {
     const auto filters = r.removed ? std::vector<std::string>() : rules::filters_of(r.config);
     const bool to_bridge = r.queue && !r.queue->bridge().empty();
     if (r.outbound)
       for (const auto& s : node_.shards)
-        caf::anon_send(s, bind_rule{filters, r.outbound, to_bridge});
+        caf::anon_send(s, bind_rule{filters, r.outbound, to_bridge, wants_user_names(r)});
     if (r.status && !r.removed)
       status_rules.add(r.config.group(), {r.config.clients().begin(), r.config.clients().end()},
                        r.status);

@@ -289,6 +289,7 @@ struct bind_rule {
   std::vector<std::string> filters;
   rules::outbound_actor rule;
   bool to_bridge = false;
+  bool wants_user_names = false;
 };
 // A session has room for the next page of retained messages.
 struct more_retained {

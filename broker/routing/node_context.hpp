@@ -89,6 +89,7 @@ struct node_context : routing_context {
   std::shared_ptr<session_ownership> ownership;
   std::shared_ptr<session_storage> storage;
   rules::status_routes status_rules;
+  std::atomic<bool> rules_want_user_names{false};
   std::atomic<uint32_t> offline_sessions{0};
   std::atomic<uint32_t> sessions_lost{0};  // with their node, which shuts down
   std::atomic<bool> draining{false};

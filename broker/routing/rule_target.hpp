@@ -35,6 +35,7 @@ class rule_target final : public relay {
   void send() override;
 
   bool to_bridge = false;  // the rule sends to another MQTT broker
+  bool wants_user_names = false;
 
  private:
   // A publisher that waits for records of a request.

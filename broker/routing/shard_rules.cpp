@@ -3,6 +3,7 @@
 #include <iterator>
 #include <utility>
 
+#include "base/utf8.hpp"
 #include "base/wall_clock.hpp"
 #include "broker/mqtt/properties.hpp"
 #include "broker/routing/shard.hpp"
@@ -18,6 +19,10 @@ void shard::route_to_rule(rule_target& r, const publish_item& item, const core::
   d.topic = m.topic();
   d.payload = m.payload();
   d.client_id = from.client_id.view();
+  // A name from a certificate or a token has not passed the MQTT decoder.
+  if (const auto user = from.user_name.view();
+      r.wants_user_names && user.size() <= UINT16_MAX && utf8_valid(user))
+    d.user_name = user;
   d.qos = m.qos();
   d.retain = m.retain();
   d.born_ms = batch_ms_;
@@ -53,6 +58,7 @@ void shard::bind(const bind_rule& b) {
     at = std::prev(rules_.end());
   }
   at->to->to_bridge = b.to_bridge;
+  at->to->wants_user_names = b.wants_user_names;
   if (at->filters == b.filters) return;
   last_.valid = false;
   for (const auto& filter : at->filters) index_.remove(filter, at->to.get());

@@ -319,8 +319,11 @@ bool client::refuse(const mqtt::publish& p, reason r) {
 
 void client::send_batches(uint64_t read_ns) {
   router& r = router::of_this_thread();
+  core::publisher from = session_.publisher();
+  if (user_is_checked_ && session_.node().rules_want_user_names.load(std::memory_order_relaxed))
+    from.user_name = session_.state().shared_user_name();
   batches_sent_ += r.send_all(session_, session_.node(), session_.state().from_client.next_read(),
-                              session_.publisher(), read_ns);
+                              from, read_ns);
 }
 
 void client::send_acks() {

@@ -27,7 +27,7 @@ def store(body: bytes) -> None:
     messages = Envelope.FromString(body).messages
     with database:  # one transaction
         for message in messages:
-            meter = message.topic.split("/")[1]  # from the topic, which the ACL checks
+            meter = message.user_name
             try:
                 reading = json.loads(message.payload)
                 row = meter, int(reading["time_ms"]), float(reading["watts"])

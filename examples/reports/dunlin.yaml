@@ -1,4 +1,4 @@
-# Meters may only publish their own readings. The rule packs them into envelopes for RocketMQ.
+# Meters may only publish readings. The rule packs them into envelopes for RocketMQ.
 listeners:
   - {name: tcp, transport: tcp, address: "127.0.0.1:1883"}
 access:
@@ -9,7 +9,7 @@ access:
   roles:
     - name: default
       topics:
-        - {filter: "meters/%u/reading", allow: publish, retain: false, qos_max: 1}
+        - {filter: meters/reading, allow: publish, retain: false, qos_max: 1}
 rocketmq: {endpoint: "127.0.0.1:8081"}
 rules:
   # linger_ms is how long a node waits to fill a batch. With the default of 5 ms, a small fleet has batches of one.

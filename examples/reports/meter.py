@@ -28,7 +28,7 @@ client.connect_async(host, int(port))
 client.loop_start()
 while True:
     reading = {"time_ms": time.time_ns() // 1_000_000, "watts": random.randint(200, 3000)}
-    sent = client.publish(f"meters/{meter}/reading", json.dumps(reading), qos=1)
+    sent = client.publish("meters/reading", json.dumps(reading), qos=1)
     if sent.rc == mqtt.MQTT_ERR_QUEUE_SIZE:
         print(f"{meter}: the buffer is full; a reading was dropped", file=sys.stderr)
     time.sleep(0.2)

@@ -14,13 +14,13 @@ void put_varint(std::string& out, uint64_t v) {
   out += static_cast<char>(v);
 }
 
-// All field numbers here are below 16: a tag is one byte.
+// For field numbers below 16, whose tag is one byte.
 size_t bytes_size(std::string_view v) {
   return v.empty() ? 0 : 1 + varint_size(v.size()) + v.size();
 }
 size_t number_size(uint64_t v) { return v == 0 ? 0 : 1 + varint_size(v); }
 
-void put_tag(std::string& out, uint32_t field, kind k) { out += static_cast<char>(field << 3 | k); }
+void put_tag(std::string& out, uint32_t field, kind k) { put_varint(out, field << 3 | k); }
 
 void put_number(std::string& out, uint32_t field, uint64_t v) {
   if (v == 0) return;
@@ -50,6 +50,7 @@ void append_to_envelope(const device_message& m, uint64_t sequence,
                 bytes_size(m.payload) + number_size(m.qos) + number_size(born) +
                 bytes_size(m.content_type) + number_size(m.retain) + bytes_size(m.response_topic);
   if (const auto& data = m.correlation_data) size += 1 + varint_size(data->size()) + data->size();
+  if (!m.user_name.empty()) size += 1 + bytes_size(m.user_name);  // its tag has two bytes
   if (expiry_s) size += 1 + varint_size(*expiry_s);  // an optional field: written even when 0
   for (const auto& [key, value] : m.user_properties) {
     auto inner = bytes_size(key) + bytes_size(value);
@@ -81,6 +82,7 @@ void append_to_envelope(const device_message& m, uint64_t sequence,
     put_varint(body, m.correlation_data->size());
     body.append(*m.correlation_data);
   }
+  put_bytes(body, 135, m.user_name);
 }
 
 }  // namespace dunlin::rules

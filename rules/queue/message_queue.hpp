@@ -173,6 +173,7 @@ class message_queue {
     // After so many refused messages without an accepted one, the rule reports `misconfigured`.
     // 0: never.
     uint32_t refusals_max = 0;
+    bool user_names = false;  // the backend gets the user name of each publisher
   };
   virtual send_limits limits() const = 0;
   // Of a bridge to another MQTT broker: its client ID there. Otherwise empty.

@@ -24,6 +24,7 @@ void append_member(std::string& out, std::string_view name, std::string_view tex
 void append_message(std::string& out, const device_message& m, int64_t now_ms) {
   append_member(out, "topic", m.topic);
   append_member(out, "clientId", m.client_id);
+  if (!m.user_name.empty()) append_member(out, "userName", m.user_name);
   out.append(",\"qos\":").push_back(static_cast<char>('0' + m.qos));
   out.append(m.retain ? ",\"retain\":true" : ",\"retain\":false");
   out.append(",\"time\":").append(std::to_string(m.born_ms));
@@ -65,7 +66,8 @@ class webhook_rule_queue final : public message_queue {
             .empty_bodies = true,
             .records = true,
             .order = ordering::lanes,
-            .refusals_max = consecutive_refusals_max};
+            .refusals_max = consecutive_refusals_max,
+            .user_names = true};
   }
 
   void send(const std::string&, std::vector<queue_message> batch,

@@ -202,8 +202,8 @@ def test_reports(rocketmq, example):
 
     example.wait(lambda: "waiting for readings" in example.log(), 120)
     meter = client(example.ports[0], "meter1")
-    assert meter.publish_acked("meters/meter2/reading", "{}") == DENIED
-    meter.publish_acked("meters/meter1/reading", '{"time_ms": 1e99, "watts": 1}')
+    assert meter.publish_acked("meters/other", "{}") == DENIED
+    meter.publish_acked("meters/reading", '{"time_ms": 1e99, "watts": 1}')
     meter.close()
     example.wait(lambda: "skipped a malformed reading of meter1" in example.log(), 90)
 

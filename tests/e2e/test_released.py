@@ -12,6 +12,8 @@ from pathlib import Path
 
 import pytest
 
+from kit.mock_backends import MockWebhook
+from kit.node import wait_until
 from kit.operator import dunlin
 from kit.slow import SLOW
 from kit.wire import Wire
@@ -87,6 +89,23 @@ def test_a_checkpoint_is_resumed_by_the_last_release_and_back(make_node):
         node.binary = program
         node.start()
         assert Wire.open(node.port, "s", clean=False).connack.session_present
+
+
+@needs_former
+def test_the_last_release_sends_messages_that_were_stored_with_a_user_name(make_node):
+    rule = {"id": "up", "type": "outbound", "connector": "remote", "topics": ["up"]}
+    access = {"users": [{"name": "ann", "password": "secret"}]}
+    with MockWebhook() as hook:
+        rules = [rule | {"paused": True}]
+        node = make_node({"connectors": [hook.connector()], "rules": rules, "access": access})
+        ann = Wire.open(node.port, "a", 5, user="ann", password="secret")
+        ann.publish_acked("up", "spooled")
+        ann.publish_acked("$delayed/3/up", "delayed")
+        ann.disconnect()
+        node.stop()
+        node.binary, node.config["rules"] = FORMER, [rule]
+        node.start()
+        wait_until(lambda: set(hook.payloads()) == {"spooled", "delayed"}, 60, hook.payloads)
 
 
 @needs_former

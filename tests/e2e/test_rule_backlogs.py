@@ -194,6 +194,30 @@ def test_full_dead_letters_evict_none(deploy, hook):
     await_rule(node, "up", state="running", lag=0, deadLettersKept=2)
 
 
+def test_more_dead_letters_than_the_spool_holds_are_retried_in_parts(deploy, hook):
+    hook.answer = lambda payloads: 400
+    keys = rule("up", order="device", spool_bytes_max=1 << 20)
+    (node,) = deploy({"connectors": [hook.connector()], "rules": [keys]})
+    device, payloads = Wire.open(node.port, "d", 5), [n * 300_000 for n in numbers(5)]
+    for count, payload in enumerate(payloads, 1):
+        assert device.publish_acked("up/x", payload) == 0
+        await_rule(node, "up", lag=0, deadLettersKept=count)
+    for count in (3, 2):
+        hook.answer = lambda payloads: 503
+        status, said = node.api.call("POST", "/api/v1/rules/up/dead-letters/retry")
+        assert (status, json.loads(said)) == (200, {"count": count})
+        hook.answer = lambda payloads: 200
+        await_rule(node, "up", lag=0, spoolBytes=0)
+    assert hook.payloads() == payloads
+
+
+def test_a_dead_letter_of_an_inbound_rule_is_logged_and_its_last_error(bridged):
+    owner, _, backend = bridged({"packet_bytes_max": 4096})
+    publish_all(backend, "down/large", ["x" * 5000])
+    assert "limits.packet_bytes_max" in await_rule(owner, "down", deadLetters=1)["lastError"]
+    wait_until(lambda: "rule_dead_letters" in owner.log(), 30, owner.log)
+
+
 def test_a_backlog_from_before_a_restart_crosses_a_rate_limited_bridge_first(deploy, remote):
     remote.answer = lambda publish: 0x97
     (node,) = deploy({"connectors": [remote.connector()], "rules": [rule("up")]})
@@ -213,6 +237,42 @@ def test_a_backlog_from_before_a_restart_crosses_a_rate_limited_bridge_first(dep
     remote.answer = reject_until_the_next_batch
     await_rule(node, "up", lag=0)
     assert remote.payloads() == [*numbers(300), "new"]
+
+
+def test_a_webhook_gets_the_user_name_also_of_wills_and_delayed_messages(deploy, hook):
+    name = 'ann "é"'
+    access = {"anonymous": True, "users": [{"name": name, "password": "secret"}]}
+    rules = [rule("up", paused=True)]
+    (node,) = deploy({"connectors": [hook.connector()], "rules": rules, "access": access})
+    will = {"topic": "up/x", "payload": "will", "qos": 1}
+    ann = Wire.open(node.port, "a", 5, user=name, password="secret", will=will)
+    ann.publish_acked("up/x", "plain", props={"user": [("userName", "bob")]})
+    forger = Wire.open(node.port, "b", 5)
+    forger.publish_acked("up/x", "anonymous")
+    forger.publish("up/x", "forged", 1, props={"user": [("\0userName", name)]})
+    assert forger.expect("disconnect").reason == 0x81
+    ann.publish_acked("$delayed/2/up/x", "delayed")
+    ann.close()
+    wait_until(lambda: node.api.rule("up")["lag"] >= 3, 30, "the will")
+    node.stop()
+    node.config["rules"] = [rule("up")]
+    node.start()
+    wait_until(lambda: len(set(hook.payloads())) >= 4, 60, hook.payloads)
+    assert {m["payload"]: (m.get("userName"), m.get("userProperties")) for m in hook.accepted} == {
+        "plain": (name, [{"key": "userName", "value": "bob"}]),
+        "anonymous": (None, None),
+        "will": (name, None),
+        "delayed": (name, None),
+    }
+
+
+def test_a_webhook_gets_no_user_name_that_nobody_has_checked(make_node, hook):
+    node = make_node({"connectors": [hook.connector()], "rules": [rule("up")]})
+    device = Wire.open(node.port, "d", 5, user="admin", will={"topic": "up/will"})
+    device.publish_acked("up/x", "x")
+    device.close()
+    await_rule(node, "up", sent=2)
+    assert not any("userName" in m for m in hook.accepted)
 
 
 def test_a_restored_backup_keeps_the_ids_of_its_backlog_and_repeats_no_other(make_node, hook):

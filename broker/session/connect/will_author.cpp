@@ -45,6 +45,11 @@ core::shared_text author_with_tokens(const settings& s, const core::topic_user& 
   return core::shared_text(a.SerializeAsString());
 }
 
+core::shared_text user_name_of_author(const core::shared_text& author) {
+  catalog::LoginRecord a;
+  return parse_record(author, a) ? core::shared_text(a.user()) : core::shared_text();
+}
+
 std::string why_will_is_denied(const node_context& n, std::string_view client_id,
                                const core::shared_text& author, const mqtt::message& will) {
   if (will.topic().starts_with("$SYS/")) return "only the node publishes to $SYS";

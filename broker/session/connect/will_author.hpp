@@ -21,6 +21,8 @@ core::shared_text describe_author(const settings& s, catalog::LoginRecord record
 // The author of the will after its client has uploaded a token.
 core::shared_text author_with_tokens(const settings& s, const core::topic_user& who,
                                      const core::will& w, const access::tokens& tokens);
+// Empty if the client was not authenticated.
+core::shared_text user_name_of_author(const core::shared_text& author);
 
 // `will` has its final topic. Empty: it may be published.
 std::string why_will_is_denied(const node_context& n, std::string_view client_id,

@@ -44,13 +44,15 @@ void route_will(const node_context& node, mqtt::message_ptr msg, uint32_t delay_
   router& r = router::of_this_thread();
   const bool in_read = r.batches() > 0;
   r.add(node, {.msg = std::move(msg), .delay_s = delay_s, .is_will = true});
-  if (!sender)
-    return r.send_unanswered(
-        node, {.what = core::publisher::kind::client, .client_id = core::shared_text(client_id)});
+  core::publisher from = sender ? sender->publisher()
+                                : core::publisher{.what = core::publisher::kind::client,
+                                                  .client_id = core::shared_text(client_id)};
+  if (node.rules_want_user_names) from.user_name = user_name_of_author(author);
+  if (!sender) return r.send_unanswered(node, from);
   // During a read of the client, the will leaves behind what the client has published before it.
   if (in_read) return;
   core::incoming& in = sender->state().from_client;
-  in.end_read(r.send_all(*sender, node, in.next_read(), sender->publisher()));
+  in.end_read(r.send_all(*sender, node, in.next_read(), from));
 }
 
 }  // namespace

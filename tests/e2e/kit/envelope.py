@@ -40,7 +40,7 @@ def read_envelope(data):
 
 def read_message(data):
     names = {1: "sequence", 2: "topic", 3: "client_id", 4: "payload", 5: "qos", 6: "born_ms", 7: "expiry_s",
-             8: "content_type"}
+             8: "content_type", 135: "user_name"}
     m = {"sequence": 0, "topic": "", "client_id": "", "payload": b"", "qos": 0, "content_type": "", "user_properties": []}
     for number, value in fields(data):
         if number == 9:
@@ -48,5 +48,6 @@ def read_message(data):
             m["user_properties"].append((pair.get(1, b"").decode(), pair.get(2, b"").decode()))
         else:
             name = names[number]
-            m[name] = value.decode() if name in ("topic", "client_id", "content_type") else value
+            is_text = name in ("topic", "client_id", "content_type", "user_name")
+            m[name] = value.decode() if is_text else value
     return m

@@ -115,6 +115,7 @@ std::string pack_published(const mqtt::message_ptr& msg, const core::publisher& 
   put_number(out, static_cast<uint8_t>(from.what));
   put_string(out, from.client_id.view());
   pack_message(*msg, offset_ms, out);
+  if (!from.user_name.empty()) put_string(out, from.user_name.view());
   return out;
 }
 
@@ -123,7 +124,9 @@ mqtt::message_ptr unpack_published(std::string_view bytes, int64_t offset_ms,
   byte_reader in(bytes);
   from.what = static_cast<core::publisher::kind>(in.number<uint8_t>());
   from.client_id = core::shared_text(in.string());
-  return unpack_message(in, offset_ms);
+  mqtt::message_ptr msg = unpack_message(in, offset_ms);
+  if (!in.rest().empty()) from.user_name = core::shared_text(in.string());
+  return msg;
 }
 
 std::string pack_will(const core::will& w) {
