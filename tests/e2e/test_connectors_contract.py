@@ -232,7 +232,7 @@ def test_a_full_queue_makes_dead_letters_and_full_dead_letters_pause_the_rule(ba
     )
     backlog, got = {b"%d" % n for n in range(30)}, set()
     backend.put(sorted(backlog))
-    await_rule(node, "down", state="blocked", deadLettersKept=5)
+    await_rule(node, "down", state="blocked", deadLetters=5, deadLettersKept=5)
     blocked = ("dunlin_rule_state", (("rule", "down"), ("state", "blocked")))
     assert node.api.metrics()[blocked] == 1
     device = Wire.open(node.port, "away", 4, clean=False)

@@ -166,8 +166,8 @@ def test_a_body_that_cannot_be_decompressed_stays_a_dead_letter(rocketmq4, make_
     reading = Reading(rocketmq4, make_node)
     header = {"a": "test", "b": reading.topic, "c": "TBW102", "d": 4, "e": 0, "g": 1, "h": 0}
     rocketmq4.must(310, b"marked as compressed", **header, f=1, i="WAIT\x01true")
-    await_rule(reading.node, "down", deadLettersKept=1)
-    assert reading.node.api.call("POST", "/api/v1/rules/down/dead-letters/retry")[0] == 200
+    await_rule(reading.node, "down", deadLetters=1, deadLettersKept=1)
+    assert '"count":1' in reading.node.api.call("POST", "/api/v1/rules/down/dead-letters/retry")[1]
     reading.passes([b"next"])
     await_rule(reading.node, "down", deadLetters=2, deadLettersKept=1)
     assert "compressed body" in reading.node.api.dead_letters("down")[0]["reason"]
