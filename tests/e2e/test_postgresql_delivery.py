@@ -7,6 +7,7 @@ import pytest
 
 from kit.node import wait_until
 from kit.wire import Nothing, Wire, ack, connect, packet, publish
+from test_order import burst, numbered
 from test_postgresql import clean, offline, owners, stored
 
 pytestmark = pytest.mark.dunlin
@@ -59,11 +60,49 @@ def test_a_plan_made_for_an_empty_table_does_not_scan_it(database, make_node):
     database.sql("""INSERT INTO dunlin.chunk(queue, last, expires_ms, count, size, messages)
                     SELECT -n, 1, 0, 1, 0, '' FROM generate_series(1, 5000) n""")
     exchange(2)
+    assert 2 <= entries_read(database, node, "chunk_pkey") < 1000
+
+
+def entries_read(database, node, index):
     node.stop()
     backends = f"SELECT count(*) FROM pg_stat_activity WHERE usename = '{database.name}'"
     wait_until(lambda: database.server.sql(backends) == "0", 10, "they have reported")
-    read = "SELECT idx_tup_read FROM pg_stat_user_indexes WHERE indexrelname = 'chunk_pkey'"
-    assert 2 <= int(database.sql(read)) < 1000
+    read = f"SELECT idx_tup_read FROM pg_stat_user_indexes WHERE indexrelname = '{index}'"
+    return int(database.sql(read))
+
+
+@pytest.mark.parametrize("strategy", ["round_robin", "hash_topic"])
+def test_a_plan_made_for_one_message_moves_a_backlog_in_one_pass(database, make_node, strategy):
+    node = make_node(database.config() | {"topics": {"shared_strategy": strategy}})
+    offline(node, "away", "$share/g/t")
+    publisher = clean(node, "p")
+    assert publisher.publish_acked("t", "x") == 0
+    database.sql("VACUUM ANALYZE dunlin.chunk")
+    for more in (0, 400):
+        burst(publisher, numbered("t", more))
+        member = clean(node, "member")
+        member.subscribe("$share/g/t", 1)
+        for _ in range(1 + more):
+            member.expect("publish")
+        member.close()
+        wait_until(lambda: owners(database) == "1", 30, "the messages have returned")
+    assert 400 <= entries_read(database, node, "chunk_pkey") < 10_000
+
+
+def test_a_plan_made_for_one_receipt_finds_each_of_many_directly(database, make_node):
+    node = make_node(database.config())
+    offline(node, "away", "t")
+    publisher = stored(node, "p")
+    publisher.publish("t", "x", 2)
+    publisher.expect("pubrec")
+    database.sql("VACUUM ANALYZE dunlin.received")
+    for count in (1, 400):
+        pids = [publisher.publish("t", "x", 2, pid=2 + n) for n in range(count)]
+        assert [publisher.expect("pubrec").pid for _ in pids] == pids
+        publisher = stored(node, "p")
+        publisher.send(b"".join(ack("pubrel", pid, 5) for pid in pids))
+        assert all(publisher.expect("pubcomp").reason == 0 for _ in pids)
+    assert 400 <= entries_read(database, node, "received_pkey") < 10_000
 
 
 def test_publishers_of_a_crowded_queue_wait_while_its_client_makes_progress(database, make_node):

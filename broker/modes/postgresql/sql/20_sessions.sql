@@ -117,7 +117,8 @@ ALTER TABLE mail ALTER numbers SET STORAGE EXTERNAL, ALTER lasts SET STORAGE EXT
 
 -- The plans of these functions are cached while the tables may still be empty. Hence the settings,
 -- which leave the planner only index scans. And hence joins by `key = ANY(ARRAY[value])`: with a
--- plain `=`, it may scan a whole index as the outer side, if it takes the table for tiny.
+-- plain `=`, it may scan a whole index as the outer side, if it takes the table for tiny. That
+-- works only for the first column of an index; the second one needs a range or a subquery.
 
 -- Moves the chunks that the session has taken from groups back to them: those that were never sent,
 -- and with `ends` also unacknowledged ones below QoS 2 (MQTT 5.0 section 4.8.2).
@@ -139,10 +140,7 @@ BEGIN
     UPDATE session SET next = next + k.count, messages = messages + k.count, bytes = bytes + k.size
       WHERE id = k.origin RETURNING queue, next - k.count AS base INTO g;
     CONTINUE WHEN NOT FOUND;
-    -- Not a join, whose cached plan may scan the queue for each chunk. width_bucket() is a binary search.
-    UPDATE chunk SET queue = g.queue, last = g.base + width_bucket(last, k.lasts), origin = NULL,
-        member = NULL
-      WHERE queue = s.queue AND last = ANY(k.lasts);
+    PERFORM move_chunks(s.queue, k.lasts, g.queue, g.base, NULL, NULL);
     s.messages := s.messages - k.count;
     s.bytes := s.bytes - k.size;
   END LOOP;
@@ -389,8 +387,9 @@ BEGIN
     waiters := waiters || s.waiting;
     PERFORM park(s);
   END LOOP;
-  UPDATE received r SET routed = true FROM unnest(routed_queues, routed_packets) u(queue, packet)
-    WHERE r.queue = ANY(ARRAY[u.queue]) AND r.packet = ANY(ARRAY[u.packet]);
+  UPDATE received SET routed = true WHERE ctid = ANY(ARRAY(
+    SELECT (SELECT r.ctid FROM received r WHERE r.queue = u.queue AND r.packet = u.packet)
+      FROM unnest(routed_queues, routed_packets) u(queue, packet)));
   RETURN (SELECT string_agg(DISTINCT int4send(w), '') FROM unnest(waiters) w);
 END $$;
 

@@ -208,9 +208,10 @@ BEGIN
     INSERT INTO received SELECT * FROM unnest(receipt_queues, receipt_packets, receipt_throughs)
         u(queue, packet, through) WHERE u.through IS NOT NULL
       ON CONFLICT (queue, packet) DO UPDATE SET through = excluded.through, routed = false;
-    DELETE FROM received p USING unnest(receipt_queues, receipt_packets, receipt_throughs)
-        u(queue, packet, through)
-      WHERE u.through IS NULL AND p.queue = ANY(ARRAY[u.queue]) AND p.packet = ANY(ARRAY[u.packet]);
+    DELETE FROM received WHERE ctid = ANY(ARRAY(
+      SELECT (SELECT p.ctid FROM received p WHERE p.queue = u.queue AND p.packet = u.packet)
+        FROM unnest(receipt_queues, receipt_packets, receipt_throughs) u(queue, packet, through)
+        WHERE u.through IS NULL));
   END IF;
   IF cardinality(read_mail) > 0 THEN DELETE FROM mail WHERE node = n AND id = ANY(read_mail); END IF;
   RETURN int8send(expired) || int8send(dropped) || int4send(losers) || loser

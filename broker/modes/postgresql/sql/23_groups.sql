@@ -42,6 +42,18 @@ BEGIN
   END LOOP;
 END $$;
 
+-- Moves the chunks at the ascending positions `lasts`, one message each, behind position `base` of
+-- another queue. A join that was planned for a tiny table would scan the queue for each chunk, so
+-- this reads one range, and width_bucket() is a binary search.
+CREATE FUNCTION move_chunks(from_queue bigint, lasts bigint[], to_queue bigint, base bigint,
+                            of_group uuid, options bytea) RETURNS void LANGUAGE plpgsql AS $$
+BEGIN
+  UPDATE chunk SET queue = to_queue, last = base + width_bucket(last, lasts), origin = of_group,
+      member = options
+    WHERE queue = from_queue AND last BETWEEN lasts[1] AND lasts[cardinality(lasts)]
+      AND lasts[width_bucket(last, lasts)] - last = 0;
+END $$;
+
 -- Whether the first message of a group has one.
 CREATE FUNCTION has_affinity(group_queue bigint, acked bigint) RETURNS bool LANGUAGE plpgsql AS $$
 BEGIN
@@ -76,8 +88,7 @@ BEGIN
       FROM chosen WHERE last < ALL(SELECT last FROM chosen WHERE messages + at > 4096)
       GROUP BY id, queue, next, node, options
   LOOP
-    UPDATE chunk k SET queue = m.queue, last = m.next + u.at, origin = group_id, member = m.options
-      FROM unnest(m.lasts) WITH ORDINALITY u(last, at) WHERE k.queue = g.queue AND k.last = u.last;
+    PERFORM move_chunks(g.queue, m.lasts, m.queue, m.next, group_id, m.options);
     UPDATE session SET next = next + m.count, messages = messages + m.count, bytes = bytes + m.size
       WHERE id = m.id;
     INSERT INTO mail(node, kind, numbers, lasts)
@@ -119,14 +130,12 @@ BEGIN
         || int4send(dealt);
       CONTINUE;
     END IF;
-    WITH first AS (
-      SELECT last, row_number() OVER (ORDER BY last) AS at FROM chunk
-        WHERE queue = g.queue AND last > g.acked ORDER BY last LIMIT c.count),
-    changed AS (
-      UPDATE chunk k SET queue = m.queue, last = m.next + f.at, origin = c.group_id, member = c.options
-        FROM first f WHERE k.queue = g.queue AND k.last = f.last RETURNING f.last, k.size)
-    SELECT count(*)::int AS count, sum(size) AS size, max(last) AS last INTO moved FROM changed;
+    SELECT count(*)::int AS count, sum(size) AS size, max(last) AS last,
+        array_agg(last ORDER BY last) AS lasts INTO moved
+      FROM (SELECT last, size FROM chunk WHERE queue = g.queue AND last > g.acked
+            ORDER BY last LIMIT c.count) k;
     IF moved.count > 0 THEN
+      PERFORM move_chunks(g.queue, moved.lasts, m.queue, m.next, c.group_id, c.options);
       UPDATE session SET acked = moved.last, sent = moved.last, messages = messages - moved.count,
         bytes = bytes - moved.size WHERE id = c.group_id;
       UPDATE session SET next = next + moved.count, messages = messages + moved.count,
@@ -138,3 +147,4 @@ BEGIN
 END $$;
 
 COMMENT ON FUNCTION has_affinity IS 'inherits';
+COMMENT ON FUNCTION move_chunks IS 'inherits';

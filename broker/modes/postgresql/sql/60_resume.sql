@@ -33,15 +33,11 @@ DECLARE g record; moved record; was_sent bigint := (SELECT s.sent FROM session s
 BEGIN
   SELECT queue, next INTO g FROM session WHERE id = group_id;
   IF NOT FOUND THEN RETURN; END IF;
-  WITH unsent AS (
-    SELECT last, row_number() OVER (ORDER BY last) AS at FROM chunk
-      WHERE queue = member_queue AND last > unsent_from AND origin = group_id
-        AND (last > was_sent OR least(get_byte(member, 0), get_byte(messages, 0) & 3) < 2)),
-  changed AS (
-    UPDATE chunk k SET queue = g.queue, last = g.next + u.at, origin = NULL, member = NULL
-      FROM unsent u WHERE k.queue = member_queue AND k.last = ANY(ARRAY[u.last]) RETURNING k.size)
-  SELECT count(*) AS count, sum(size) AS size INTO moved FROM changed;
+  SELECT count(*) AS count, sum(size) AS size, array_agg(last ORDER BY last) AS lasts INTO moved
+    FROM chunk WHERE queue = member_queue AND last > unsent_from AND origin = group_id
+      AND (last > was_sent OR least(get_byte(member, 0), get_byte(messages, 0) & 3) < 2);
   IF moved.count = 0 THEN RETURN; END IF;
+  PERFORM move_chunks(member_queue, moved.lasts, g.queue, g.next, NULL, NULL);
   UPDATE session SET next = next + moved.count, messages = messages + moved.count,
     bytes = bytes + moved.size WHERE id = group_id;
   UPDATE session SET messages = messages - moved.count, bytes = bytes - moved.size WHERE id = member_id;

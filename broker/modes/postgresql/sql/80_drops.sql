@@ -119,13 +119,13 @@ BEGIN
     = (place.expires_ms, place.queue, place.last) FOR UPDATE SKIP LOCKED;
   IF NOT FOUND THEN RETURN; END IF;  -- another node is sweeping
 
-  FOR q IN SELECT u.queue, array_agg(u.last) AS lasts
+  FOR q IN SELECT u.queue, array_agg(u.last) AS lasts, min(u.last) AS low, max(u.last) AS high
       FROM unnest(seen.queues, seen.lasts) u(queue, last) GROUP BY u.queue LOOP
     SELECT * INTO s FROM session t WHERE t.queue = q.queue AND t.node IS NULL AND t.stored
       FOR UPDATE SKIP LOCKED;
     CONTINUE WHEN NOT FOUND;
     WITH deleted AS (
-      DELETE FROM chunk c WHERE c.queue = s.queue AND c.last = ANY(q.lasts)
+      DELETE FROM chunk c WHERE c.queue = s.queue AND c.last BETWEEN q.low AND q.high AND c.last = ANY(q.lasts)
         AND c.last - c.count >= greatest(s.sent, s.acked) AND c.expires_ms <= now_ms
         RETURNING c.count, c.size)
     SELECT sum(d.count) AS count, sum(d.size) AS size INTO gone FROM deleted d;
