@@ -49,6 +49,16 @@ cc_proto(
     ],
 )
 
+# The stored form of commands.
+cc_proto(
+    name = "command",
+    src = "command.proto",
+    visibility = [
+        "//broker:__subpackages__",
+        "//tests:__subpackages__",
+    ],
+)
+
 # What the HTTP API takes and answers.
 cc_proto(
     name = "api",

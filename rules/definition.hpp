@@ -27,6 +27,11 @@ std::string_view without_share(std::string_view filter);
 // the result would be empty, too long or a topic of this broker itself ($...).
 std::optional<std::string> bridged_topic(const proto::Rule& r, std::string_view topic);
 
+// Whether one of filters_of() selects the receipts of commands, and no published messages.
+inline bool is_receipt_filter(std::string_view filter) {
+  return filter.starts_with("$SYS/receipts/");
+}
+
 // The consumer group of an inbound rule.
 inline std::string group_of(const proto::Rule& r) {
   return r.group().empty() ? "DUNLIN_" + r.id() : r.group();

@@ -144,9 +144,12 @@ void rule_set::start(running_rule& r, const spool_state& state) {
     case proto::Rule::STATUS:
       r.status = spawn_status(system_, driver_of(r, state, r.queue));
       break;
-    case proto::Rule::INBOUND:
-      r.inbound = spawn_inbound(system_, inbound_of(r, r.queue, ingress_, serving_));
+    case proto::Rule::INBOUND: {
+      inbound_config config = inbound_of(r, r.queue, ingress_, serving_);
+      config.commands = options_.commands;
+      r.inbound = spawn_inbound(system_, std::move(config));
       break;
+    }
   }
   log::info("rule_started",
             {{"rule", r.config.id()}, {"queue", r.config.queue()}, {"backlog", state.messages}});

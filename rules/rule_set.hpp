@@ -21,6 +21,7 @@
 #include <vector>
 
 #include "proto/config.pb.h"
+#include "rules/command_sink.hpp"
 #include "rules/dead_letter.hpp"
 #include "rules/interfaces.hpp"
 #include "rules/queue/message_queue.hpp"
@@ -47,6 +48,7 @@ class rule_set {
     std::string data_dir;
     proto::Store sync = {};
     std::shared_ptr<spool> shared = {};  // used instead of a spool in data_dir
+    command_sink commands = {};
   };
   // Inbound rules give their messages to `ingress`.
   rule_set(caf::actor_system& system, options o, ingress_actor ingress)

@@ -7,6 +7,7 @@ dunlin_library(
     visibility = ["//visibility:public"],
     deps = [
         "//base",
+        "//broker/commands",
         "//broker/access",
         "//broker/access/catalog",
         "//broker/config",

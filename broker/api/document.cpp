@@ -31,6 +31,7 @@ struct shape {
   const Descriptor* body;
   const Descriptor* answer;
   int status = 200;
+  int other_status = 0;  // with the same response; 0: none
 };
 
 const std::vector<shape>& shapes() {
@@ -136,6 +137,16 @@ const std::vector<shape>& shapes() {
       {"DELETE /api/v1/retained", "Deletes retained messages.", "filter:text* max:number from:text",
        nullptr, d(RetainedMessages())},
       {"POST /api/v1/messages", "Publishes a message.", "", d(Publish()), d(Published())},
+      {"GET /api/v1/clients/{id}/commands", "The commands of a client, oldest first.",
+       "open:truth max:number from:text", nullptr, d(CommandList())},
+      {"PUT /api/v1/clients/{id}/commands/{commandId}",
+       "Submits a command. A repetition changes nothing, and gets 200.", "wait:text",
+       d(CommandRequest()), d(Command()), 201, 200},
+      {"GET /api/v1/clients/{id}/commands/{commandId}", "One command; wait awaits its final state.",
+       "wait:text", nullptr, d(Command())},
+      {"DELETE /api/v1/clients/{id}/commands/{commandId}",
+       "Cancels a queued command, or withdraws a sent one with 202.", "", nullptr, d(Command()),
+       200, 202},
       {"GET /api/v1/users", "Users in the catalog, without those of access.users.", "from:text",
        nullptr, d(catalog::Users())},
       {"POST /api/v1/users", "Adds or replaces a user.", "keepGrants:truth", d(catalog::User()),
@@ -390,9 +401,12 @@ std::string operation(const router::route_info& r, const shape& s) {
                     tag_of(r) + R"("],"parameters":[)" + parameters_of(r, s.query) + ']';
   if (s.body != nullptr)
     out += R"(,"requestBody":{"required":true,"content":)" + content(s.body) + '}';
-  out += R"(,"responses":{")" + std::to_string(s.status) + R"(":{"description":"done","content":)" +
-         content(s.answer) + R"(},"default":{"description":"an error","content":)" +
-         content(Error::descriptor()) + "}}";
+  out += R"(,"responses":{)";
+  for (const int status : {s.status, s.other_status})
+    if (status != 0)
+      out += '"' + std::to_string(status) + R"(":{"description":"done","content":)" +
+             content(s.answer) + "},";
+  out += R"("default":{"description":"an error","content":)" + content(Error::descriptor()) + "}}";
   return out + (r.needs == right::none ? R"(,"security":[]})" : "}");
 }
 

@@ -40,6 +40,9 @@
 namespace dunlin::operate {
 class history_recorder;
 }
+namespace dunlin::command {
+class service;
+}
 
 namespace dunlin::api {
 
@@ -84,6 +87,10 @@ struct ban_provider : virtual clock_provider {
 struct queue_provider : virtual clock_provider {
   // The queue inside the node; null when rules are bound to RocketMQ.
   std::shared_ptr<rules::embedded_queue> queue;
+};
+
+struct command_provider : virtual clock_provider {
+  command::service* commands = nullptr;  // null without commands.enabled
 };
 
 struct retained_provider {
@@ -180,6 +187,7 @@ struct node_provider : rule_provider, queue_provider {
 
 // Only for the wiring: make_routes() and broker/node.
 struct provider : node_provider,
+                  command_provider,
                   client_provider,
                   trace_provider,
                   retained_provider,

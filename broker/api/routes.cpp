@@ -62,6 +62,7 @@ router make_routes(const std::shared_ptr<const provider>& p, const catalog_ptr& 
   add_retained(r, p);
   add_stored_state(r, p, calls);
   add_messages(r, p);
+  add_commands(r, p);
   add_manage(r, p);
   r.on_change([p](const request& q, int status) { p->changes->add(q, status, p->now_ms()); });
   const auto index = std::make_shared<Index>();
@@ -70,6 +71,7 @@ router make_routes(const std::shared_ptr<const provider>& p, const catalog_ptr& 
     if (calls->items()) answer.add_features("catalog");
     if (p->recorder) answer.add_features("history");
     if (p->cluster) answer.add_features("cluster");
+    if (p->commands) answer.add_features("commands");
     if (p->queue) answer.add_features("embedded_queue");
     fill(q.by, *answer.mutable_caller());
     done(json_response(answer));

@@ -7,6 +7,7 @@ dunlin_library(
     visibility = ["//visibility:public"],
     deps = [
         "//base",
+        "//broker/commands",
         "//broker/access",
         "//broker/api",
         "//broker/access/catalog",
@@ -17,6 +18,7 @@ dunlin_library(
         "//broker/node",
         "//broker/peers",
         "//broker/modes/postgresql/client",
+        "//broker/modes/postgresql/commands",
         "//broker/session",
         "//broker/session/dry_run",
         "//broker/modes/disk/store",

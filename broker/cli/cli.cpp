@@ -208,6 +208,7 @@ int run_cli(int argc, char** argv, std::function<int(const loaded_config&)> serv
   add_access_commands(c);
   add_queue_commands(c);
   add_message_commands(c);
+  add_commands_for_devices(c);
   add_store_commands(c);
   add_database_commands(c);
   add_help_commands(c);

@@ -82,5 +82,6 @@ void add_queue_commands(command_line& c);
 void add_ban_commands(command_line& c);
 void add_access_commands(command_line& c);
 void add_message_commands(command_line& c);
+void add_commands_for_devices(command_line& c);
 
 }  // namespace dunlin::commands

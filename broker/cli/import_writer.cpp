@@ -337,6 +337,12 @@ void import_writer::write(std::vector<kept_row>& all) {
   all.clear();
 }
 
+void import_writer::add_commands(const std::vector<command::entry>& all) {
+  if (all.empty()) return;
+  for (const pg::row added : call("import_commands", command::import_parameters(all)))
+    counts_.commands += static_cast<uint64_t>(added[0].int32());
+}
+
 void import_writer::add_items(shared_items::family f, const std::vector<shared_items::item>& all) {
   if (all.empty()) return;
   call("put_items", pg::parameters(int32_t{0}).add(shared_items::to_parameters(f, all)));

@@ -18,6 +18,7 @@
 #include "broker/modes/disk/store/inspection.hpp"
 #include "broker/modes/postgresql/admin/shared_items.hpp"
 #include "broker/modes/postgresql/client/connection.hpp"
+#include "broker/modes/postgresql/commands/database_store.hpp"
 #include "broker/modes/postgresql/inbox/store.hpp"
 #include "proto/config.pb.h"
 
@@ -25,7 +26,7 @@ namespace dunlin::commands {
 
 struct import_counts {
   uint64_t sessions = 0, subscriptions = 0, messages = 0, wills = 0, retained = 0, delayed = 0;
-  uint64_t bans = 0, catalog_items = 0;
+  uint64_t bans = 0, catalog_items = 0, commands = 0;
   uint64_t sessions_known = 0;  // the database has, or has had, the same or a newer one
   uint64_t expired = 0;         // sessions and messages
   uint64_t unreadable = 0;      // messages
@@ -39,6 +40,7 @@ class import_writer {
   void begin();
   void add_store(store::inspection& from);
   void add_items(shared_items::family f, const std::vector<shared_items::item>& all);
+  void add_commands(const std::vector<command::entry>& all);
 
   // Of all messages in the database, as store.postgresql.bytes_max counts them.
   uint64_t queued_bytes();

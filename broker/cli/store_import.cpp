@@ -14,6 +14,7 @@
 #include "broker/cli/import_writer.hpp"
 #include "broker/cli/json_object.hpp"
 #include "broker/cli/text.hpp"
+#include "broker/commands/disk_store.hpp"
 #include "broker/guard/ban_file.hpp"
 #include "broker/peers/peer_disk.hpp"
 #include "storage/copy_database.hpp"
@@ -71,14 +72,15 @@ absl::Status check_drained(const std::string& path, const char* receivers) {
 
 absl::Status check_importable(const std::string& folder, bool force) {
   const std::string sessions = folder + '/' + store::folder_name, catalog = folder + "/catalog";
-  for (const std::string& path : {sessions, catalog})
+  const std::string records = folder + '/' + command::folder_name;
+  for (const std::string& path : {sessions, catalog, records})
     if (path_exists(path) && !path_exists(path + "/CURRENT"))
       return absl::DataLossError(path + " is damaged; run `dunlin store repair` on it first");
   if (!path_exists(sessions + "/CURRENT") && !path_exists(catalog + "/CURRENT") &&
-      !path_exists(folder + "/bans"))
+      !path_exists(records) && !path_exists(folder + "/bans"))
     return absl::NotFoundError("no sessions, catalog or bans here; name a node's node.data_dir");
   if (auto s = storage::check_format(folder); !s.ok()) return s;
-  if (is_open_elsewhere(sessions) || is_open_elsewhere(catalog))
+  if (is_open_elsewhere(sessions) || is_open_elsewhere(catalog) || is_open_elsewhere(records))
     return absl::FailedPreconditionError("a node is using this directory; stop all nodes first");
   if (force) return absl::OkStatus();
   if (auto s = check_drained(folder + "/peers", "nodes"); !s.ok()) return s;
@@ -103,6 +105,24 @@ absl::Status import_catalog(const std::string& path, import_writer& to) {
     from = page->next();
   } while (!from.empty() && to.status().ok());
   return absl::OkStatus();
+}
+
+absl::Status import_commands(const std::string& path, import_writer& to) {
+  constexpr int64_t page_bytes = 256 << 10;
+  if (!path_exists(path + "/CURRENT")) return absl::OkStatus();
+  const linked_copy copy(path);
+  if (!copy.status().ok()) return copy.status();
+  std::vector<command::entry> page;
+  int64_t size = 0;
+  absl::Status read = command::read_from_disk(copy.path(), [&](command::entry e) {
+    size += stored_bytes(e.record);
+    page.push_back(std::move(e));
+    if (size < page_bytes) return;
+    to.add_commands(std::exchange(page, {}));
+    size = 0;
+  });
+  to.add_commands(page);
+  return read;
 }
 
 absl::Status import_bans(const std::string& path, import_writer& to) {
@@ -135,6 +155,7 @@ std::vector<std::string> import_folder(const std::string& folder, import_writer&
     note(stored.status());
   }
   note(import_catalog(folder + "/catalog", to));
+  note(import_commands(folder + '/' + command::folder_name, to));
   note(import_bans(folder + "/bans", to));
   return errors;
 }
@@ -152,6 +173,7 @@ void report_import(const std::string& folder, const import_counts& n,
       {"wills", "wills", n.wills},
       {"retainedMessages", "retained messages", n.retained},
       {"delayedMessages", "delayed messages", n.delayed},
+      {"commands", "commands", n.commands},
       {"bans", "bans, with lifted ones", n.bans},
       {"catalogItems", "catalog items, with removed ones", n.catalog_items},
       {"sessionsSkipped", "skipped: sessions already known", n.sessions_known},

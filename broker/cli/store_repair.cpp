@@ -20,8 +20,8 @@ namespace dunlin::commands {
 namespace {
 
 std::vector<std::string> database_paths(const proto::Config& config) {
-  std::vector<std::string> paths{store::folder_name, "catalog", "spool", "queue", "peers",
-                                 "history"};
+  std::vector<std::string> paths{
+      store::folder_name, "catalog", "commands", "spool", "queue", "peers", "history"};
   for (std::string& path : paths) path.insert(0, config.node().data_dir() + "/");
   return paths;
 }
@@ -69,6 +69,9 @@ void print_repair(const std::string& path, const repair_result& r) {
   std::cout << path
             << (r.repaired ? ": repaired; the old files are in " + path + "/lost\n" : ": ok\n");
   for (const std::string& loss : r.losses) std::cout << "  " << loss << '\n';
+  if (!r.losses.empty() && path.ends_with("/commands"))
+    std::cout << "  Commands may be missing or back in an earlier state, so their receipts may be "
+                 "wrong.\n";
   if (!r.losses.empty() && path.ends_with("/catalog"))
     std::cout
         << "  Users, removals and revocations may be missing. A node of a cluster fetches them "

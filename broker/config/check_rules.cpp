@@ -65,6 +65,7 @@ class rule_check {
       fault("topics", "applies only to an outbound rule or a bridge", "remove it");
     if (r_.type() != Rule::STATUS && !r_.clients().empty())
       fault("clients", "applies only to a status rule", "remove it");
+    commands();
     ranges();
   }
 
@@ -115,7 +116,9 @@ class rule_check {
       fault("topics", "a rule of a bridge needs topic filters", "write topics: [\"sensors/#\"]");
     prefix("local_prefix", r_.local_prefix());
     prefix("remote_prefix", r_.remote_prefix());
-    if (r_.local_prefix().starts_with('$'))
+    if (r_.local_prefix().starts_with('$') &&
+        (r_.type() != Rule::OUTBOUND ||
+         !std::ranges::all_of(rules::filters_of(r_), rules::is_receipt_filter)))
       fault("local_prefix", "must not begin with $", "only remote_prefix may");
     remote_share();
     if (r_.has_remote_client_id()) remote_client_id();
@@ -182,7 +185,9 @@ class rule_check {
       const std::string& f = r_.topics(i);
       const std::string key = "topics." + std::to_string(i);
       if (f.size() > 65'535 || !mqtt::valid_utf8(f) || has_control_character(f) ||
-          !mqtt::valid_topic_filter(f) || (f.starts_with('$') && r_.local_prefix().empty()))
+          !mqtt::valid_topic_filter(f) ||
+          (f.starts_with('$') && r_.local_prefix().empty() &&
+           !(r_.type() == Rule::OUTBOUND && rules::is_receipt_filter(f))))
         fault(key, "is not a valid topic filter, or begins with $", "write \"sensors/+/alarm\"");
       else if (std::count(r_.topics().begin(), r_.topics().begin() + i, f) > 0)
         fault(key, "is listed twice", "remove it");
@@ -205,6 +210,17 @@ class rule_check {
             "write the first level alone: the rule covers it and all topics below it");
     if (r_.type() == Rule::OUTBOUND) only_for("an inbound or status rule", {"group"});
   }
+  void commands() {
+    if (r_.commands() && (r_.type() != Rule::INBOUND || is_bridge()))
+      fault("commands", "applies only to an inbound rule that is not a bridge", "remove it");
+    else if (r_.commands() && !k_.config.commands().enabled())
+      fault("commands", "needs commands.enabled",
+            "set commands.enabled: true, and restart the node");
+    if (r_.acknowledge() == Rule::DELIVERED &&
+        std::ranges::any_of(rules::filters_of(r_), rules::is_receipt_filter))
+      fault("acknowledge", "must be stored in a rule that takes receipts", "remove it");
+  }
+
   void ranges() {
     if (r_.retry_min_ms() > r_.retry_max_ms())
       fault(k_.given(path_ + ".retry_min_ms") ? "retry_min_ms" : "retry_max_ms",

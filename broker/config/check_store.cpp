@@ -43,9 +43,23 @@ absl::Status check_url(const std::string& url) {
   return absl::OkStatus();
 }
 
+void check_commands(const checker& k) {
+  const proto::Commands& c = k.config.commands();
+  if (c.enabled() && k.config.has_cluster() &&
+      k.config.store().sessions() != proto::Store::POSTGRESQL)
+    k.fault("commands.enabled", "needs `store.sessions: postgresql` in a cluster",
+            "keep the sessions in PostgreSQL, or set it to false");
+  if (c.expiry_s() > c.expiry_max_s())
+    k.fault(k.given("commands.expiry_s") ? "commands.expiry_s" : "commands.expiry_max_s",
+            "expiry_s (" + std::to_string(c.expiry_s()) + " s) is above expiry_max_s (" +
+                std::to_string(c.expiry_max_s()) + " s)",
+            "lower commands.expiry_s");
+}
+
 }  // namespace
 
 void check_store(const checker& k) {
+  check_commands(k);
   const proto::Postgresql& database = k.config.store().postgresql();
   if (k.config.store().sessions() != proto::Store::POSTGRESQL) {
     if (database.has_url())

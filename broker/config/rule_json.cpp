@@ -87,6 +87,7 @@ absl::Status check_beside(const proto::Rule& r, const proto::Config& others) {
   proto::Config all;
   *all.mutable_connectors() = others.connectors();
   if (others.has_cluster()) all.mutable_cluster();
+  *all.mutable_commands() = others.commands();
   *all.add_rules() = r;
   for (const auto& other : others.rules())
     if (other.id() != r.id()) *all.add_rules() = other;

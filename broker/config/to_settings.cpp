@@ -147,6 +147,7 @@ settings to_settings(const config& c) {
   settings s;
   s.limits = c.limits();
   s.mqtt = c.mqtt();
+  s.commands = c.commands();
   s.trace = c.trace();
   s.selects = c.history().topics_size() > 0 || c.opentelemetry().sample_ratio() > 0;
   s.anonymous = c.access().anonymous();

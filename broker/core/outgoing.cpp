@@ -408,6 +408,29 @@ void outgoing::restore(delivery&& d, stage at, bool in_flight) {
   }
 }
 
+void outgoing::set_slot(std::unique_ptr<command_slot> s) {
+  if (!extras_) extras_ = std::make_unique<outgoing_extras>();
+  extras_->slot = std::move(s);
+}
+
+// Far from the identifiers before and after the end of the queue, and never that of the last
+// command, whose repeated PUBACK would confirm this one.
+bool outgoing::lend_identifier(uint64_t command_number) {
+  constexpr uint64_t distance = 24'576, choices = 16'381;
+  uint64_t sequence = end_sequence() + distance + command_number % choices;
+  if (id_of(sequence) == slot()->packet_id) ++sequence;
+  const uint64_t index = (sequence - first_sequence_) % ids;
+  const bool is_in_use = index < flight_.size() && flight_[index].at != stage::done;
+  if (is_in_use || transmitted_ - done_ > client_.window) return false;
+  slot()->packet_id = id_of(sequence);
+  has_lent_id_ = true;
+  return true;
+}
+
+bool outgoing::is_next_id_lent() const {
+  return id_of(first_sequence_ + transmitted_) == slot()->packet_id;
+}
+
 void outgoing::skip() {
   flight_.emplace_back(delivery{}, stage::done);
   ++transmitted_;

@@ -76,9 +76,16 @@ class delivery_gate {
   ~delivery_gate() = default;
 };
 
+// A place in the client's window for a command, which never enters the queue.
+struct command_slot {
+  virtual ~command_slot() = default;
+  uint16_t packet_id = 0;  // of the present command, or of the last one
+};
+
 // What few connections have.
 struct outgoing_extras {
   std::optional<alias_table> aliases;
+  std::unique_ptr<command_slot> slot;
   const delivery_gate* gate = nullptr;
 };
 
@@ -98,7 +105,7 @@ class outgoing {
   // [MQTT-4.4.0-1, 4.6.0-1].
   void connect(const client_limits& l);
   void disconnect() {
-    connected_ = false;
+    connected_ = has_lent_id_ = false;
     extras_.reset();
   }
   // Until the connection ends, messages that the gate denies are counted as refused and not sent.
@@ -157,6 +164,19 @@ class outgoing {
            (transmitted_ < flight_.size() ? window_open() : !queue_.empty() && may_send_new());
   }
 
+  // -- for a command; the slot ends with the connection --
+  command_slot* slot() const { return extras_ ? extras_->slot.get() : nullptr; }
+  void set_slot(std::unique_ptr<command_slot> s);
+  // Keeps the next free place of the window from the queue, until release_slot().
+  void reserve_slot() { --client_.window; }
+  // Gives the slot a packet identifier without using up a sequence number. The queue stops before
+  // it. False: the place or the identifier is free only after further acknowledgements.
+  bool lend_identifier(uint64_t command_number);
+  void release_slot() {
+    ++client_.window;
+    has_lent_id_ = false;
+  }
+
   // -- for another node, while the client has no connection --
   // Of a message in flight: sent, received by the client (QoS 2), or acknowledged.
   enum class stage : uint8_t { published, released, done };
@@ -192,7 +212,11 @@ class outgoing {
 
   // An acknowledged message takes no place in the window, even behind one that is not acknowledged.
   // That one blocks the others only when the packet identifiers have come round to its own.
-  bool window_open() const { return transmitted_ - done_ < client_.window && transmitted_ < ids; }
+  bool window_open() const {
+    return transmitted_ - done_ < client_.window && transmitted_ < ids &&
+           !(has_lent_id_ && is_next_id_lent());
+  }
+  [[gnu::cold, gnu::pure]] bool is_next_id_lent() const;
   // For a message that was never sent.
   bool may_send_new() const { return window_open() && flight_bytes_ < flight_bytes_max; }
   flight_entry* find(uint16_t id);
@@ -226,6 +250,7 @@ class outgoing {
   uint32_t flight_bytes_ = 0;  // of the messages in flight
   bool has_observed_ = false;  // an observed message may be queued or in flight
   bool connected_ = false;
+  bool has_lent_id_ = false;
   bool plain_ = false;  // the client speaks 3.x and takes packets of every size, and has no gate
 };
 

@@ -7,6 +7,7 @@ dunlin_library(
     visibility = ["//visibility:public"],
     deps = [
         "//base",
+        "//broker/commands",
         "//broker/access/catalog",
         "//broker/api",
         "//broker/api/http",
@@ -18,6 +19,7 @@ dunlin_library(
         "//broker/modes/disk/store",
         "//broker/modes/postgresql/admin",
         "//broker/modes/postgresql/client",
+        "//broker/modes/postgresql/commands",
         "//broker/modes/postgresql/inbox",
         "//broker/modes/postgresql/spool",
         "//broker/modes/takeover",

@@ -44,6 +44,7 @@ class database_port {
   // For /readyz; empty: ready.
   std::vector<std::string> not_ready() const;
   database_status& status() { return status_; }
+  postgresql::database& database() { return database_; }
   // Expels this node, so that the others take over at once.
   void stop();
 

@@ -104,7 +104,9 @@ void node::bind(const std::vector<rules::running_rule>& rules) {
   };
   node_.rules_want_user_names = std::ranges::any_of(rules, wants_user_names);
   for (const auto& r : rules) {
-    const auto filters = r.removed ? std::vector<std::string>() : rules::filters_of(r.config);
+    auto filters = r.removed ? std::vector<std::string>() : rules::filters_of(r.config);
+    std::erase_if(filters,
+                  rules::is_receipt_filter);  // no published message may pass for a receipt
     const bool to_bridge = r.queue && !r.queue->bridge().empty();
     if (r.outbound)
       for (const auto& s : node_.shards)

@@ -36,6 +36,8 @@
 #include "broker/modes/disk/store/disk_store.hpp"
 #include "broker/node/backends/backend.hpp"
 #include "broker/node/backends/catalog_rules.hpp"
+#include "broker/node/command_port.hpp"
+#include "broker/node/config_log.hpp"
 #include "broker/node/control.hpp"
 #include "broker/node/database_port.hpp"
 #include "broker/node/drain.hpp"
@@ -76,36 +78,6 @@ void raise_open_files() {
 
 std::string random_id() {
   return absl::AsciiStrToUpper(absl::BytesToHexString(crypto::random_bytes(16)));
-}
-
-void log_reload(const operate::reload_outcome& o) {
-  for (const auto& f : o.faults) log::error("reload_fault", {{"fault", f}});
-  for (const auto& w : o.warnings) log::warn("configuration", {{"warning", w}});
-  for (const auto& c : o.changed)
-    log::info("reload_changed",
-              {{"key", c.key}, {"from", c.from}, {"to", c.to}, {"in_force", to_string(c.when)}});
-  for (const auto& c : o.needs_restart)
-    log::warn("reload_needs_restart", {{"key", c.key}, {"from", c.from}, {"to", c.to}});
-  if (o.faults.empty())
-    log::info("reloaded", {{"file", o.file},
-                           {"changed", o.changed.size()},
-                           {"need_restart", o.needs_restart.size()}});
-  else
-    log::error("reload_refused",
-               {{"file", o.file},
-                {"faults", o.faults.size()},
-                {"hint", "nothing was changed; fix the errors and reload again"}});
-}
-
-void log_openness(const config& c) {
-  if (c.access().roles_size() == 0)
-    log::warn("everything_allowed",
-              {{"why",
-                "there are no access.roles: every client may use any client ID, and publish "
-                "and subscribe to everything"}});
-  else if (!c.access().enforce())
-    log::warn("everything_allowed",
-              {{"why", "access.enforce is off: the node only logs what the roles would deny"}});
 }
 
 // The file of a secret may have changed where no key of the configuration has.
@@ -160,6 +132,7 @@ class service {
   catalog_service catalog_;
   std::unique_ptr<database_port> database_;  // null unless store.sessions is postgresql
   observation observation_;
+  command_port commands_{node_};
   operate::reloader reloader_;
   std::map<std::string, uint64_t> tls_digests_ = tls_digests(reloader_.now().values);
   struct {
@@ -189,6 +162,8 @@ absl::Status service::start() {
   if (auto s = open_store(); !s.ok()) return s;
   if (auto s = observation_.start(node_, config_, database_.get()); !s.ok()) return s;
   if (auto s = catalog_.open(config_); !s.ok()) return s;
+  if (auto s = commands_.open(config_, database_ ? &database_->database() : nullptr); !s.ok())
+    return s;
   node_.context().starting = true;
   node_.start_core();
   node_.restore_sessions();
@@ -196,7 +171,10 @@ absl::Status service::start() {
                    database_ ? database_->shared_spool() : nullptr);
   node_.listeners().serve_backends(
       [this](const auto& c, const auto& l) { return backend_->serve(c, l); });
-  rules_.emplace(*backend_, catalog_, [this] { node_.bind(backend_->rules()); });
+  rules_.emplace(*backend_, catalog_, [this] {
+    node_.bind(backend_->rules());
+    commands_.bind(backend_->rules());
+  });
   if (auto s = rules_->prepare(config_); !s.ok()) return s;
   rules_->put_in_force();
   if (auto s = start_http(); !s.ok()) return s;
@@ -212,6 +190,7 @@ absl::Status service::start() {
   if (catalog_.catch_up() || database_)
     if (auto s = rules_->refresh(); !s.ok()) return s;
   node_.context().starting = false;
+  commands_.start();
   if (database_) database_->take_over_spools([this] { return backend_->rules(); });
   begin_last_wills(node_);
   if (auto s = node_.start_listeners(); !s.ok()) return s;
@@ -348,9 +327,10 @@ std::shared_ptr<api::provider> service::provide() {
     if (const auto& disk = node_.context().disk) text += render_store(*disk);
     if (database_) text += database_->status().metrics();
     if (cluster) text += render_cluster(*cluster);
-    return text;
+    return text + commands_.metrics();
   };
   p->queue = backend_->embedded_queue();
+  p->commands = node_.context().commands;
   p->bans = &node_.guard().ban_list;
   p->load = &node_.guard().load;
   p->reload = [this](reload_answer done) { ask_reload(std::move(done)); };
@@ -462,6 +442,7 @@ void service::stop() {
   // First, while the clients are still here: what a rule takes later would reach nobody.
   backend_->end_commands(std::min(until, now + rules_stop_max));
   drain(node_, at_most);
+  commands_.drain();
   // A node of a cluster may be removed with its disk.
   if (node_.others()) backend_->empty_spools(until);
   backend_->stop(rules_stop_max);

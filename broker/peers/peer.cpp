@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "broker/commands/service.hpp"
 #include "broker/routing/cluster/hook.hpp"
 #include "broker/routing/inbox_gate.hpp"
 #include "runtime/carried.hpp"
@@ -21,7 +22,9 @@ void report(node_link& link, const report_expulsion& e) {
 
 void poke(node_link& link, poke_peer p) {
   proto::Frame f;
-  if (p.appended.empty() || link.is_silent())  // nothing piles up for a paused node
+  if (!p.commands_for.empty() && !link.is_silent())
+    f.mutable_commands_for()->Add(p.commands_for.begin(), p.commands_for.end());
+  else if (p.appended.empty() || link.is_silent())  // nothing piles up for a paused node
     f.set_poke(true);
   else
     f.set_appended(std::move(p.appended));
@@ -132,6 +135,9 @@ bool peer::take(node_link::half& h, std::string_view header, std::string_view bo
   if (f.has_api_call()) operators_.serve(f.api_call());
   if (f.has_api_answer()) operators_.answered(f.api_answer());
   if (f.has_bans()) operators_.learn_bans(f.bans());
+  if (command::service* s = parts_.node.commands)
+    for (const std::string& id : f.commands_for())
+      s->run({.client_id = id, .what = command::find_next{}});
   if (f.poke() && parts_.node.inboxes) parts_.node.inboxes->on_poke();
   if (f.has_appended() && parts_.node.inboxes) parts_.node.inboxes->on_append(f.appended());
   if (f.has_expelled() && parts_.node.inboxes) parts_.node.inboxes->on_expulsion(f.expelled());

@@ -32,6 +32,9 @@ namespace dunlin {
 namespace operate {
 class observer;
 }
+namespace command {
+class service;
+}
 class cluster_hook;
 class session_ownership;
 class session_storage;
@@ -78,6 +81,7 @@ struct routing_context : present_settings, node_topology {
   std::atomic<bool> joined{false};          // it has all that the other nodes had for it
   std::unique_ptr<store::node_store> disk;  // null: sessions end with the process
   std::shared_ptr<cluster_hook> hook;       // null except in a cluster of the memory or disk mode
+  command::service* commands = nullptr;     // null without commands.enabled
   guard::node_guard guard;
   operate::traces traces;
   operate::observer* observer = nullptr;  // null unless history or OpenTelemetry is on

@@ -7,6 +7,7 @@
 #include "broker/mqtt/encode.hpp"
 #include "broker/mqtt/topic.hpp"
 #include "broker/routing/router.hpp"
+#include "broker/session/command_link.hpp"
 #include "broker/session/observe/events.hpp"
 #include "broker/session/replies.hpp"
 #include "broker/session/subscriptions.hpp"
@@ -65,7 +66,7 @@ void client::disconnect(departure how, reason code) {
            !session_.hook()->defers_close())
     session_.connection()->close();
   promised_ = nullptr;
-  waits_for_answers_ = false;
+  waits_for_answers_ = has_commands_ = false;
   aliases_.reset();
   session_.state().to_client.set_gate(nullptr);
   login_.reset();
@@ -160,6 +161,7 @@ size_t client::consume(std::string_view bytes) {
 // All packets of a read have been taken: what they brought leaves together.
 void client::end_read(read_acks& acks, size_t bytes, uint64_t began_ns) {
   if (acks.any) session_.deliveries().acknowledged(acks.tally);
+  if (has_commands_ && acks.any) command_link::of(session_)->begin_if_window_allows();
   send_batches(began_ns);
   const uint32_t batches = std::exchange(batches_sent_, 0);
   auto& incoming = session_.state().from_client;
@@ -193,7 +195,8 @@ void client::end_read(read_acks& acks, size_t bytes, uint64_t began_ns) {
     case packet_type::puback:
       if (const uint16_t id = plain_puback(f)) {
         acks.any = true;
-        session_.state().to_client.puback(id, acks.tally);
+        if (!session_.state().to_client.puback(id, acks.tally) && has_commands_)
+          command_link::of(session_)->on_puback(id, reason::success);
         return true;
       }
       return on_ack(f, acks);
@@ -236,6 +239,7 @@ inline bool client::on_publish(const mqtt::frame& f) {
     if (seen == core::incoming::seen::answer) incoming.add_answer(p.packet_id, 2, reason::success);
     if (seen != core::incoming::seen::no) return true;
   }
+  const std::string_view given_topic = p.topic;
   uint32_t delay_s = 0;
   reason r = reason::success;
   if (p.topic.front() == '$' || session_.node().in_force().inspects_publish) [[unlikely]] {
@@ -253,6 +257,8 @@ inline bool client::on_publish(const mqtt::frame& f) {
   if (is_error(r)) [[unlikely]]
     return refuse(p, r);
   auto msg = mqtt::message::make(p, session_.home().now_ms());
+  if (has_commands_) [[unlikely]]
+    command_link::of(session_)->on_publish(given_topic, *msg);
   if (core::packet_order* o = order();
       o && delay_s == 0 && (p.qos > 0 || o->has_uncommitted()) && waits_for_commit(*o, msg))
     return true;

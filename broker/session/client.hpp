@@ -52,6 +52,7 @@ class client final : public net::consumer {
   // A shard has handled its part of a SUBSCRIBE or UNSUBSCRIBE, or the store has.
   void shard_answered(uint32_t token);
   bool wants_reasons() const { return problem_information_; }
+  void note_commands() { has_commands_ = true; }  // the connection has a command_link
   // Sends it a message of the node, to which it has not subscribed.
   void tell(std::string_view topic, std::string_view payload);
   // Ends the connection when the client has sent no packet for too long, or when its token ends;
@@ -121,6 +122,7 @@ class client final : public net::consumer {
   [[no_unique_address]] pending_answers answers_;
   bool problem_information_ : 1 = true;
   bool user_is_checked_ : 1 = false;
+  bool has_commands_ : 1 = false;
   bool is_bridge_ : 1 = false;          // of Mosquitto
   bool waits_for_answers_ : 1 = false;  // the socket is not read until batches are answered
   uint16_t keep_alive_s_ = 0;

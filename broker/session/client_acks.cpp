@@ -1,6 +1,7 @@
 // The client's PUBACK, PUBREC, PUBREL and PUBCOMP packets.
 #include "broker/mqtt/encode.hpp"
 #include "broker/session/client.hpp"
+#include "broker/session/command_link.hpp"
 
 namespace dunlin {
 
@@ -18,7 +19,8 @@ bool client::on_ack(const mqtt::frame& f, read_acks& acks) {
   acks.any = true;
   switch (a.type) {
     case packet_type::puback:
-      state.to_client.puback(a.packet_id, acks.tally, a.code);
+      if (!state.to_client.puback(a.packet_id, acks.tally, a.code) && has_commands_)
+        command_link::of(session_)->on_puback(a.packet_id, a.code);
       break;
     case packet_type::pubrec: {
       std::string& out = session_.connection()->out();

@@ -49,6 +49,9 @@ class session_hook {
   virtual int64_t claim_number() const { return 0; }
   // The client has sent a normal DISCONNECT. True: the hook closes the connection later.
   virtual bool defers_close() { return false; }
+  // Between these two calls the session must not go to another node. Several pairs may overlap.
+  virtual void command_write_begins() {}
+  virtual void command_write_ended() {}
   // Another node is handing the session over, or taking it over.
   virtual bool is_transferring() const { return false; }
   // The response of a shard or of the storage to a request of the hook.

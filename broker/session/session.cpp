@@ -8,6 +8,7 @@
 #include "base/log.hpp"
 #include "base/wall_clock.hpp"
 #include "broker/operate/history/observer.hpp"
+#include "broker/session/command_link.hpp"
 #include "broker/session/connect/changed_rights.hpp"
 #include "broker/session/connect/handshake.hpp"
 #include "broker/session/observe/events.hpp"
@@ -273,6 +274,7 @@ void session::begin(attach_connection& a) {
   deliveries_.connect(r);
   announce_member(*this);
   auto_subscribe(*this);
+  if (node_.commands) command_link::ask_for_next(*this);
   if (trace_) trace_->sent();
   client_.start_reading();
   // The other sessions were told before this connection was here.

@@ -1,6 +1,7 @@
 #include "rules/inbound/inbound.hpp"
 
 #include <algorithm>
+#include <deque>
 #include <string>
 #include <utility>
 #include <variant>
@@ -9,6 +10,8 @@
 #include "base/log.hpp"
 #include "rules/change_rule.hpp"
 #include "rules/definition.hpp"
+#include "rules/inbound/commands.hpp"
+#include "rules/inbound/spooled_commits.hpp"
 #include "rules/inbound/verdict.hpp"
 #include "rules/rate_meter.hpp"
 #include "rules/retry.hpp"
@@ -17,26 +20,6 @@
 
 namespace dunlin::rules {
 namespace {
-
-// The consumer may outlive the rule by a moment, and must not keep the spool open.
-class spooled_commits final : public commit_log {
- public:
-  spooled_commits(const std::shared_ptr<spool>& store, const proto::Rule& r)
-      : store_(store), name_(r.id() + '/' + r.connector() + '/' + r.queue() + '/' + r.group()) {}
-
-  std::optional<commit_marks> load() override {
-    const auto store = store_.lock();
-    auto marks = store ? store->load_marks(name_) : absl::UnavailableError("");
-    return marks.ok() ? std::optional(std::move(*marks)) : std::nullopt;
-  }
-  void save(commit_marks changed) override {
-    if (const auto store = store_.lock()) store->save_marks(name_, std::move(changed));
-  }
-
- private:
-  const std::weak_ptr<spool> store_;
-  const std::string name_;
-};
 
 // Where deliveries come from and are acknowledged. Each change of the rule makes another one.
 struct source {
@@ -73,9 +56,13 @@ struct ack_again {
   std::vector<queue_message> messages;
   uint32_t attempts = 0;
 };
+struct commands_answered {
+  std::vector<command_result> results;
+};
+struct submit_again {};
 struct stop_now {};
 using event = std::variant<messages_received, ack_answered, dead_letters_written, receive_again,
-                           ack_again, look_for_room, stop_now>;
+                           ack_again, look_for_room, commands_answered, submit_again, stop_now>;
 
 struct inbound_progress {
   std::shared_ptr<event> what;
@@ -97,6 +84,13 @@ constexpr std::chrono::seconds inbound_log_interval{10};
 constexpr std::chrono::milliseconds blocked_poll{500};
 constexpr size_t reported_reason_bytes_max = 300;
 
+// The result of a receive() call that has commands.
+struct received_commands {
+  source_ptr from;
+  command_batch batch;
+  std::vector<queue_message> others;  // they follow the commands
+};
+
 struct inbound_state {
   static inline const char* name = "inbound";
   inbound_config config;
@@ -108,9 +102,10 @@ struct inbound_state {
   size_t calls = 0;       // receive() calls that run at the same time, at most
   size_t per_call = 1;    // messages; one until the broker has said how many it can take
   pacer pace;
-  dead_letter_count unwritten;  // dead letters on their way to the spool
-  bool blocked = false;         // a message needs a dead letter, and they are full
-  size_t blocked_calls = 0;     // that begin again when there is room
+  std::deque<received_commands> commands;  // only the first is with the broker, to keep their order
+  dead_letter_count unwritten;             // dead letters on their way to the spool
+  bool blocked = false;                    // a message needs a dead letter, and they are full
+  size_t blocked_calls = 0;                // that begin again when there is room
   bool stopping = false;
   std::chrono::steady_clock::time_point log_after, log_letters_after;
   uint64_t letters_unlogged = 0;
@@ -313,6 +308,48 @@ void inject_batch(self_ptr self, const source_ptr& from, sorted_batch b) {
           });
 }
 
+void pass_on(self_ptr self, const source_ptr& from, std::vector<queue_message> messages) {
+  auto& s = self->state;
+  auto b = sort_out(std::move(messages), s.config.rule, s.config.wall_ms());
+  s.counters.expired += b.expired.size();
+  ack(self, from, std::move(b.expired));
+  write_dead_letters(self, from, std::move(b.dead));
+  if (b.inject.empty()) return receive_next(self, from);
+  inject_batch(self, from, std::move(b));
+}
+
+void submit_commands(self_ptr self) {
+  self->state.config.commands(
+      self->state.commands.front().batch.commands,
+      [to = caf::actor_cast<caf::actor>(self)](std::vector<command_result> results) {
+        post(to, commands_answered{std::move(results)});
+      });
+}
+
+void on(self_ptr self, submit_again&) {
+  if (self->state.stopping) return self->quit();  // the queue delivers them again
+  self->state.from ? submit_commands(self) : post_later(self, blocked_poll, submit_again{});
+}
+
+void on(self_ptr self, commands_answered& a) {
+  auto& s = self->state;
+  received_commands& first = s.commands.front();
+  verdict v = settle(first.batch, a.results, s.config.rule, s.config.wall_ms());
+  s.counters.sent += v.met;
+  s.sent.add(v.met, self->clock().now());
+  s.pace.add(s.config.rule, v.met, self->clock().now());
+  ack(self, first.from, std::move(v.ack));
+  write_dead_letters(self, first.from, std::move(v.dead));
+  set_state(self, first.batch.commands.empty() ? "running" : "retrying", first.batch.error);
+  if (!first.batch.commands.empty()) return post_later(self, blocked_poll, submit_again{});
+  if (first.others.empty())
+    post(caf::actor_cast<caf::actor>(self), receive_again{first.from, s.pace.next()});
+  else
+    pass_on(self, first.from, std::move(first.others));
+  s.commands.pop_front();
+  if (!s.commands.empty()) submit_commands(self);
+}
+
 void on_failure(self_ptr self, const source_ptr& from, const queue_result& why) {
   auto& s = self->state;
   if (s.stopping || from != s.from) return receive_next(self, from);
@@ -344,12 +381,10 @@ void on(self_ptr self, messages_received& g) {
   s.failures = 0;
   if (g.from == s.from) set_state(self, g.what.standby ? "standby" : "running", "");
   s.counters.taken += g.what.messages.size();
-  auto b = sort_out(std::move(g.what.messages), s.config.rule, s.config.wall_ms());
-  s.counters.expired += b.expired.size();
-  ack(self, g.from, std::move(b.expired));
-  write_dead_letters(self, g.from, std::move(b.dead));
-  if (b.inject.empty()) return receive_next(self, g.from);
-  inject_batch(self, g.from, std::move(b));
+  command_batch batch = take_commands(g.what.messages, s.config.rule);
+  if (batch.commands.empty()) return pass_on(self, g.from, std::move(g.what.messages));
+  s.commands.push_back({g.from, std::move(batch), std::move(g.what.messages)});
+  if (s.commands.size() == 1) submit_commands(self);
 }
 
 void on(self_ptr self, receive_again& r) {

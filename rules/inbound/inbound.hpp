@@ -22,6 +22,7 @@
 #include <memory>
 
 #include "proto/config.pb.h"
+#include "rules/command_sink.hpp"
 #include "rules/interfaces.hpp"
 #include "rules/queue/message_queue.hpp"
 #include "rules/spool.hpp"
@@ -41,6 +42,7 @@ struct inbound_config {
   // Below `invisible`: otherwise the queue would deliver the messages twice.
   std::chrono::milliseconds inject_timeout{30000};
   std::chrono::milliseconds stop_timeout{5000};
+  command_sink commands = {};  // for a rule with `commands: true`
 };
 
 inbound_actor spawn_inbound(caf::actor_system& system, inbound_config config);

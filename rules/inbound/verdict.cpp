@@ -10,10 +10,6 @@
 namespace dunlin::rules {
 namespace {
 
-// Marks the dead letter of a body that could not be decompressed, or a retry would publish the
-// compressed bytes. A bridge, whose rule has no `topic`, keeps only what a retry may publish.
-constexpr std::string_view unreadable_property = "dunlinUnreadable";
-
 // The record has the queue's topic, the body, and all properties, tag and keys as user properties.
 dead_letter letter_of(const queue_message& m, const proto::Rule& r, std::string reason,
                       int64_t now_ms) {
@@ -34,18 +30,18 @@ dead_letter letter_of(const queue_message& m, const proto::Rule& r, std::string 
   return letter;
 }
 
-dead_delivery as_dead_letter(queue_message m, const proto::Rule& r, std::string reason,
-                             int64_t now_ms) {
-  auto letter = letter_of(m, r, std::move(reason), now_ms);
-  return {std::move(m), std::move(letter)};
-}
-
 // Longer with each attempt, so that the node can recover.
 std::chrono::milliseconds delay_of(const queue_message& m, const proto::Rule& r) {
   return retry_wait(r, m.attempt, std::chrono::seconds(1));
 }
 
 }  // namespace
+
+dead_delivery as_dead_letter(queue_message m, const proto::Rule& r, std::string reason,
+                             int64_t now_ms) {
+  auto letter = letter_of(m, r, std::move(reason), now_ms);
+  return {std::move(m), std::move(letter)};
+}
 
 sorted_batch sort_out(std::vector<queue_message> messages, const proto::Rule& r, int64_t now_ms) {
   sorted_batch b;

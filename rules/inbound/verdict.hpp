@@ -28,10 +28,17 @@ namespace dunlin::rules {
 // after 17.)
 inline constexpr uint32_t inbound_attempts_max = 16;
 
+// Marks the dead letter of a body that could not be decompressed, or a retry would publish the
+// compressed bytes. A bridge, whose rule has no `topic`, keeps only what a retry may publish.
+inline constexpr std::string_view unreadable_property = "dunlinUnreadable";
+
 struct dead_delivery {
   queue_message message;
   dead_letter letter;
 };
+
+dead_delivery as_dead_letter(queue_message m, const proto::Rule& r, std::string reason,
+                             int64_t now_ms);
 
 struct sorted_batch {
   std::vector<inbound_message> inject;

@@ -23,6 +23,7 @@ def test_every_answer_is_as_the_document_says(make_node):
         {
             "http": {"keys": [{"name": "admin", "role": "admin", "secret": KEY}]},
             "access": {"roles": [{"name": "default", "topics": [{"filter": "+/%u/#"}]}]},
+            "commands": {"enabled": True},
             "rules": [{"id": "report", "type": "outbound", "topic": "sensors", "queue": "up"}],
         }
     )

@@ -41,6 +41,8 @@ OTHER_ROUTES = {
     "DELETE /traces/{id}",
     "DELETE /clients/{id}",
     "DELETE /clients/{id}/session",
+    "PUT /clients/{id}/commands/{commandId}",
+    "DELETE /clients/{id}/commands/{commandId}",
     "DELETE /retained",
     "POST /messages",
     "POST /tokens",

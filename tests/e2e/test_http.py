@@ -152,6 +152,7 @@ def test_every_route_has_an_example_that_works(make_node):
         "connectors": [{"name": "alerts", "webhook": {"url": f"http://127.0.0.1:{free_ports(1)[0]}/"}}],
         "http": {"keys": [{"name": "admin", "role": "admin", "secret": ADMIN}]},
         "history": {"enabled": True},
+        "commands": {"enabled": True},
         "access": {"roles": everything},
         "product": {"keys": [{"id": "LTAI5tExample", "secret": ADMIN}], "topics": ["home"]},
     })

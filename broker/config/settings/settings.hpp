@@ -25,6 +25,7 @@ namespace dunlin {
 struct settings {
   proto::Limits limits = {};
   proto::Mqtt mqtt = {};
+  proto::Commands commands = {};
   proto::Trace trace = {};
   bool anonymous = true;                          // clients without credentials are let in
   std::map<std::string, bool> anonymous_at = {};  // the same for one listener, where it differs

@@ -16,6 +16,7 @@
 #include "base/log.hpp"
 #include "broker/config/connectors.hpp"
 #include "broker/node/backends/bridge_owner.hpp"
+#include "broker/node/backends/inbound_commands.hpp"
 #include "rules/connector/source.hpp"
 #include "rules/definition.hpp"
 #include "rules/rocketmq/queue.hpp"
@@ -110,7 +111,9 @@ backend::backend(const config& started, node_context& n, caf::actor_system& syst
     : started_(started),
       system_(system),
       amqp_(n, system, ingress),
-      rules_(system, {started.node().data_dir(), started.store(), std::move(shared_spool)},
+      rules_(system,
+             {started.node().data_dir(), started.store(), std::move(shared_spool),
+              make_command_sink(n.commands)},
              std::move(ingress)) {}
 
 backend::connection backend::connection_of(const config& c) {

@@ -3,6 +3,41 @@
 namespace dunlin::core {
 namespace {
 
+TEST_F(OutgoingTest, TheQueueStopsBeforeTheIdentifierOfACommand) {
+  connect(2);
+  q_.set_slot(std::make_unique<command_slot>());
+  q_.reserve_slot();
+  ASSERT_TRUE(q_.lend_identifier(7));
+  const uint16_t lent = q_.slot()->packet_id;
+  for (uint16_t id = 1; id < lent; ++id) {
+    offer("a", 1);
+    ASSERT_TRUE(puback(id));
+  }
+  out_.clear();
+  offer("b", 1);
+  EXPECT_EQ(payloads(), "");
+  EXPECT_FALSE(puback(lent));
+  q_.release_slot();
+  pump();
+  EXPECT_EQ(payloads(), "b");
+  EXPECT_TRUE(puback(lent));
+}
+
+TEST_F(OutgoingTest, ACommandTakesNeitherAnIdentifierInUseNorThatOfTheLastCommand) {
+  connect();
+  q_.set_slot(std::make_unique<command_slot>());
+  for (int n = 0; n < 65'535 - 24'576; ++n) offer("a", 1);
+  q_.reserve_slot();
+  EXPECT_FALSE(q_.lend_identifier(0));
+  ASSERT_TRUE(puback(1) && puback(2));
+  for (const uint16_t expected : {1, 2}) {
+    ASSERT_TRUE(q_.lend_identifier(0));
+    EXPECT_EQ(q_.slot()->packet_id, expected);
+    q_.release_slot();
+    q_.reserve_slot();
+  }
+}
+
 TEST_F(OutgoingTest, SendsAtOnceWhatTheWindowAllows) {
   connect(2);
   offer("a", 0);

@@ -26,6 +26,8 @@ LONGEST = (
     "test_postgresql_faults",
     "test_cluster_crash",
     "test_order",
+    "test_receipts",
+    "test_receipts_faults",
     "test_postgresql_restore",
     "test_api_document",
     "test_crash",

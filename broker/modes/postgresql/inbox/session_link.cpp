@@ -290,7 +290,7 @@ void session_link::on(events::flushed) {
 
 void session_link::release_if_done() {
   core::session_state& state = session_.state();
-  if (!phase_.release(state.from_client.unanswered() > 0)) return;
+  if (!phase_.release(state.from_client.unanswered() > 0 || command_writes_ > 0)) return;
   release_request r{.of = granted_,
                     .keeps_will = row_has_will_,
                     .had_client = has_client_,

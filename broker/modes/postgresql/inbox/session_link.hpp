@@ -81,6 +81,11 @@ class session_link final : public session_hook, private subscription_rounds::eff
   bool defers_pubcomp(uint16_t packet_id, bool known) override;
   bool reads_ahead(size_t bytes_read) override;
   bool defers_close() override;
+  void command_write_begins() override { ++command_writes_; }
+  void command_write_ended() override {
+    if (command_writes_ > 0) --command_writes_;
+    release_if_done();
+  }
   void replied(uint32_t request) override;
   int64_t claim_number() const override { return granted_.claim; }
 
@@ -133,6 +138,7 @@ class session_link final : public session_hook, private subscription_rounds::eff
   bool awaits_lease_ = false, refilling_ = false, passes_response_ = false;
   bool row_has_will_ = false, was_member_ = false, has_left_group_ = false;
   uint32_t groups_to_leave_ = 0;  // in rounds_
+  uint32_t command_writes_ = 0;
   // Whether the groups of the next round also get back what a former connection has not
   // acknowledged. Empty: no group has been left since the last round.
   std::optional<bool> returns_sent_;

@@ -1,0 +1,188 @@
+// One batch of the command service, from its load to its effects.
+#include <algorithm>
+
+#include "broker/commands/service.hpp"
+
+namespace dunlin::command {
+namespace {
+
+std::string explain(const operation& o, outcome what, const snapshot& from) {
+  const auto* s = std::get_if<submission>(&o.what);
+  if (!s) return {};
+  switch (what) {
+    case outcome::invalid:
+      return s->over_limit;
+    case outcome::conflict:
+      return "the client has a command with this ID and other content";
+    case outcome::too_old:
+      return "it is older than commands.retention_s, so it may have been delivered before";
+    case outcome::full:
+      return from.has_room ? "the command store has reached commands.bytes_max"
+                           : "the disk has less free space than store.reserve_bytes";
+    default:
+      return {};
+  }
+}
+
+// After these, the connection is free for another command.
+bool asks_for_next(const operation& o) { return o.is<find_next, acknowledge, give_up>(); }
+
+}  // namespace
+
+void service::add_to_batch(operation o, client_work& to) {
+  selection& s = to.wanted;
+  if (!o.is<find_next>()) s.ids.insert(o.id);
+  s.content |= asks_for_next(o);
+  s.open |= asks_for_next(o) || o.is<submission>();
+  s.session |= o.is<submission, sweep>();
+  if (const auto* a = std::get_if<acknowledge>(&o.what)) s.content_after = a->number;
+  to.operations.push_back(std::move(o));
+}
+
+void service::execute(std::vector<client_work> batch) {
+  std::vector<selection> wanted;
+  wanted.reserve(batch.size());
+  bool confirmed = !store_->is_shared();
+  for (const client_work& w : batch) {
+    wanted.push_back(w.wanted);
+    confirmed |= std::ranges::any_of(w.operations, &operation::needs_confirmed_load);
+  }
+  const clock::time_point began = clock::now();
+  auto loaded = store_->load(wanted, confirmed);
+  if (!loaded.ok()) return fail(std::move(batch), loaded.status());
+  // After an outage, deadlines that count from `began` would be early by its length.
+  if (clock::now() - began > std::chrono::seconds(1) && !std::exchange(load_was_slow_, true)) {
+    for (client_work& w : batch) run_first(std::move(w.operations));
+    return;
+  }
+  load_was_slow_ = false;
+
+  batch_output out{host_.receipt_rules()};
+  const auto settings = host_.settings();
+  const context x{
+      loaded->now_ms, *settings, out.rules,
+      !loaded->has_room || std::cmp_greater_equal(loaded->total.bytes, settings->bytes_max())};
+  for (size_t i = 0; i < batch.size(); ++i) {
+    batch[i].results.clear();
+    for (const operation& o : batch[i].operations) {
+      result r{perform(loaded->clients[i], o.id, o.what, x)};
+      if (const entry* e = loaded->clients[i].find(o.id)) r.record = e->record;
+      r.error = explain(o, r.what, *loaded);
+      r.deadline = began + std::chrono::milliseconds(r.record.expires_ms() - x.now_ms - 1);
+      batch[i].results.push_back(std::move(r));
+    }
+  }
+
+  absl::StatusOr<std::set<size_t>> outdated = std::set<size_t>();
+  if (std::ranges::any_of(loaded->clients, &client_state::has_changes))
+    outdated = store_->commit(loaded->clients);
+  if (!outdated.ok()) return fail(std::move(batch), outdated.status());
+
+  for (size_t i = 0; i < batch.size(); ++i) {
+    if (outdated->contains(i)) {
+      run_first(std::move(batch[i].operations));
+      continue;
+    }
+    announce(loaded->clients[i], out);
+    offer_next(loaded->clients[i], batch[i], out);
+    respond(loaded->clients[i], batch[i], confirmed);
+  }
+  send(std::move(out));
+}
+
+void service::fail(std::vector<client_work> batch, const absl::Status& why) {
+  const bool is_damage = absl::IsInternal(why);
+  if (is_damage && batch.size() > 1) {  // it must cost only its own client
+    const auto middle = std::make_move_iterator(batch.begin() + std::ssize(batch) / 2);
+    execute({std::make_move_iterator(batch.begin()), middle});
+    return execute({middle, std::make_move_iterator(batch.end())});
+  }
+  report(why);
+  std::vector<operation> again;
+  for (client_work& w : batch)
+    for (operation& o : w.operations) {
+      if (!is_damage && !o.is_from_backend())
+        again.push_back(std::move(o));
+      else if (o.done)
+        o.done({.error = std::string(why.message())});
+    }
+  run_first(std::move(again));
+}
+
+void service::announce(const client_state& c, batch_output& out) {
+  for (const entry& e : c.entries) {
+    const Record& r = e.record;
+    if (!e.stored) host_.observe(event::submitted, r);
+    if (e.stored && r.attempts() > e.stored->attempts()) host_.observe(event::sent, r);
+    if (is_final(r) && !(e.stored && is_final(*e.stored))) {
+      host_.observe(event::finished, r);
+      while (const auto waiter = waiting_.extract({c.client_id, r.id()}))
+        waiter.mapped().done({outcome::unchanged, r});
+    }
+    if (e.sends_receipt && r.owes_receipt())
+      for (const receipt_rule& rule : out.rules)
+        if (rule.is_owed(r)) out.receipts[rule.id].push_back(r);
+  }
+}
+
+void service::offer_next(const client_state& c, const client_work& w, batch_output& out) {
+  bool submitted = false, swept = false;
+  for (size_t i = 0; i < w.operations.size(); ++i) {
+    if (w.results[i].what != outcome::applied || !is_deliverable(w.results[i].record)) continue;
+    submitted |= w.operations[i].is<submission>() && c.session.connected;
+    swept |= w.operations[i].is<sweep>() && c.session.connected;
+  }
+  const entry* first = c.first_deliverable();
+  if (!first) return;
+  if (c.session.other_node != 0) {
+    if (submitted || swept) out.wakes[c.session.other_node].push_back(c.client_id);
+    return;
+  }
+  // A connection that has an earlier command asks for the next one when that has ended.
+  if (!w.wanted.content && !swept && !(submitted && !first->stored)) return;
+  if (!first->content) return run({.client_id = c.client_id, .what = find_next{}});
+  auto o = std::make_shared<offer>(offer{first->record, {}});
+  if (!o->content.ParseFromString(*first->content))
+    return report(absl::InternalError("the content of a command is damaged; it will expire"));
+  host_.offer_to_session(std::move(o));
+}
+
+void service::respond(client_state& c, client_work& w, bool confirmed) {
+  std::vector<operation> again;
+  for (size_t i = 0; i < w.operations.size(); ++i) {
+    operation& o = w.operations[i];
+    result& r = w.results[i];
+    const entry* e = c.find(o.id);
+    if (o.is<query>() && e) r = {outcome::unchanged, e->record};
+    if (o.is<query>() && e && !is_final(e->record) && clock::now() < o.wait_until) {
+      std::pair name(o.client_id, o.id);
+      waiting_.emplace(std::move(name), std::move(o));
+    } else if (o.is_from_backend() && !confirmed && e && !e->changed) {
+      o.needs_confirmed_load = true;  // a failover could still take this record back
+      again.push_back(std::move(o));
+    } else if (o.done) {
+      o.done(r);
+    }
+  }
+  if (!again.empty()) run_first(std::move(again));
+}
+
+void service::send(batch_output out) {
+  for (auto& [node, client_ids] : out.wakes) host_.wake_node(node, std::move(client_ids));
+  // Well below the smallest spool, which rejects a request as a whole.
+  constexpr int64_t request_bytes = 64 << 10;
+  for (const auto& [rule, all] : out.receipts)
+    for (auto next = all.begin(); next != all.end();) {
+      const auto first = next;
+      std::vector<operation> notes;
+      for (int64_t bytes = 0; next != all.end() && bytes < request_bytes; ++next) {
+        bytes += stored_bytes(*next);
+        notes.push_back({next->client_id(), next->id(), note_spooled{next->number(), rule}});
+      }
+      host_.send_receipts(rule, {first, next}, [this, notes = std::move(notes)] {
+        for (const operation& o : notes) run_soon(o);
+      });
+    }
+}
+
+}  // namespace dunlin::command

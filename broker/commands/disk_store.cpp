@@ -1,0 +1,303 @@
+// Keys, where CLIENT is a hash of the client ID and numbers are big-endian:
+//
+//   a CLIENT ID       Record
+//   b CLIENT ID       Content
+//   c CLIENT          ClientIndex     This key and the following ones are rebuilt after a repair.
+//   d DUE CLIENT ID
+//   n CLIENT NUMBER   ID
+//   t                 Totals
+#include "broker/commands/disk_store.hpp"
+
+#include <rocksdb/write_batch.h>
+
+#include <algorithm>
+
+#include "base/crypto.hpp"
+#include "base/wall_clock.hpp"
+#include "storage/database.hpp"
+
+namespace dunlin::command {
+namespace {
+
+std::string client_key(std::string_view client_id) {
+  return crypto::sha256(client_id).substr(0, 16);
+}
+
+std::string big_endian(int64_t n) {
+  const uint64_t swapped = __builtin_bswap64(static_cast<uint64_t>(n));
+  return {reinterpret_cast<const char*>(&swapped), sizeof swapped};
+}
+
+std::string due_key(const std::string& client, const Record& r) {
+  return 'd' + big_endian(r.due_ms()) + client + r.id();
+}
+
+proto::Store always_syncing(proto::Store s) {
+  s.set_sync(proto::Store::ALWAYS);
+  return s;
+}
+
+class disk_store final : public command_store {
+ public:
+  disk_store(const std::string& path, const proto::Store& settings, session_lookup sessions)
+      : db_({.path = path,
+             .name = "command store",
+             .families = {{"default", 16 << 20, /*read_by_key=*/true}},
+             .sync = always_syncing(settings),
+             .accepted = storage::accepted_loss::none}),
+        sessions_(std::move(sessions)) {}
+
+  absl::Status open();
+  absl::Status for_each(const std::function<void(entry)>& take);
+
+  bool is_shared() const override { return false; }
+  absl::StatusOr<snapshot> load(const std::vector<selection>& all, bool confirmed) override;
+  absl::StatusOr<std::set<size_t>> commit(const std::vector<client_state>& all) override;
+  absl::StatusOr<due_records> due(size_t most) override;
+  absl::StatusOr<std::vector<Record>> list(const page_query& q) override;
+
+ private:
+  // Begins a call. The reads after it collect their errors in error_.
+  absl::Status begin();
+  std::optional<std::string> get(const std::string& key);
+  template <class Message>
+  std::optional<Message> get_as(const std::string& key) {
+    const auto bytes = get(key);
+    if (!bytes) return std::nullopt;
+    if (Message m; m.ParseFromString(*bytes)) return m;
+    error_.Update(absl::InternalError("command store: a record cannot be parsed"));
+    return std::nullopt;
+  }
+  // Until `take` returns false.
+  void scan(const std::string& from, const std::string& end,
+            const std::function<bool(const std::string& key, const std::string& value)>& take);
+  totals read_totals();
+  client_state load_client(const selection& s, int64_t& content_bytes);
+  void write_client(const client_state& c, rocksdb::WriteBatch& batch, totals& total);
+  absl::Status write_with_totals(rocksdb::WriteBatch& batch, const totals& total);
+  absl::Status rebuild_indexes();
+
+  storage::database db_;
+  const session_lookup sessions_;
+  absl::Status error_;
+  int64_t first_due_ms_ = 0;  // none is earlier, so a sweep skips the deleted keys before it
+};
+
+absl::Status disk_store::open() {
+  if (auto s = db_.open(); !s.ok()) return s;
+  const bool has_indexes = get("t") && !db_.was_repaired();
+  return has_indexes || !error_.ok() ? error_ : rebuild_indexes();
+}
+
+// Nothing is read after a failed write: that write may still turn out to have happened.
+absl::Status disk_store::begin() { return error_ = db_.recover(); }
+
+std::optional<std::string> disk_store::get(const std::string& key) {
+  std::string value;
+  const rocksdb::Status s = db_->Get({}, key, &value);
+  if (s.ok()) return value;
+  if (!s.IsNotFound()) error_.Update(db_.read_error("cannot be read", s));
+  return std::nullopt;
+}
+
+void disk_store::scan(const std::string& from, const std::string& end,
+                      const std::function<bool(const std::string&, const std::string&)>& take) {
+  if (from >= end) return;
+  const rocksdb::Slice bound(end);
+  rocksdb::ReadOptions options;
+  options.iterate_upper_bound = &bound;
+  const std::unique_ptr<rocksdb::Iterator> it(db_->NewIterator(options));
+  it->Seek(from);
+  while (it->Valid() && error_.ok() && take(it->key().ToString(), it->value().ToString()))
+    it->Next();
+  if (!it->status().ok()) error_.Update(db_.read_error("cannot be read", it->status()));
+}
+
+totals disk_store::read_totals() {
+  const Totals t = get_as<Totals>("t").value_or(Totals());
+  return {t.bytes(), t.receipts()};
+}
+
+client_state disk_store::load_client(const selection& s, int64_t& content_bytes) {
+  const std::string client = client_key(s.client_id), records = 'a' + client;
+  const ClientIndex index = get_as<ClientIndex>('c' + client).value_or(ClientIndex());
+  client_state c{s.client_id, index.next_number(), index.next_number()};
+  std::set<std::string> ids = s.ids;
+  if (s.open) ids.insert(index.open_ids().begin(), index.open_ids().end());
+  for (const std::string& id : ids)
+    if (const auto r = get_as<Record>(records + id)) c.entries.push_back({*r, r});
+  std::ranges::sort(c.entries, {}, [](const entry& e) { return e.record.number(); });
+  const auto first = std::ranges::find_if(c.entries, [&](const entry& e) {
+    return is_deliverable(e.record) && e.record.number() > s.content_after;
+  });
+  if (s.content && first != c.entries.end() && content_bytes < content_bytes_max) {
+    first->content = get('b' + client + first->record.id()).value_or("");
+    content_bytes += first->record.content_bytes();
+  }
+  return c;
+}
+
+absl::StatusOr<snapshot> disk_store::load(const std::vector<selection>& all, bool) {
+  if (auto s = begin(); !s.ok()) return s;
+  std::vector<std::string> asked;
+  for (const selection& s : all)
+    if (s.session) asked.push_back(s.client_id);
+  const auto sessions = sessions_(asked);
+  if (!sessions.ok()) return sessions.status();
+  snapshot found{wall_clock_ms(), read_totals(), db_.has_room()};
+  int64_t content_bytes = 0;
+  auto session = sessions->begin();
+  for (const selection& s : all) {
+    found.clients.push_back(load_client(s, content_bytes));
+    if (s.session) found.clients.back().session = *session++;
+  }
+  if (!error_.ok()) return error_;
+  return found;
+}
+
+void disk_store::write_client(const client_state& c, rocksdb::WriteBatch& batch, totals& total) {
+  const std::string client = client_key(c.client_id);
+  ClientIndex index = get_as<ClientIndex>('c' + client).value_or(ClientIndex());
+  auto& open = *index.mutable_open_ids();
+  for (const entry& e : c.entries) {
+    if (!e.changed) continue;
+    const Record& r = e.record;
+    const std::string name = client + r.id(), place = 'n' + client + big_endian(r.number());
+    total.add(e);
+    if (e.stored) {
+      batch.Delete(due_key(client, *e.stored));
+      if (is_deliverable(*e.stored) && !is_deliverable(r)) batch.Delete('b' + name);
+      if (is_final(r)) open.erase(std::remove(open.begin(), open.end(), r.id()), open.end());
+    } else {
+      batch.Put(place, r.id());
+      if (is_deliverable(r)) batch.Put('b' + name, *e.content);
+      if (!is_final(r)) index.add_open_ids(r.id());
+      index.set_records(index.records() + 1);
+      index.set_next_number(std::max(index.next_number(), r.number() + 1));
+    }
+    if (e.removed) {
+      batch.Delete('a' + name);
+      batch.Delete(place);
+      index.set_records(index.records() - 1);
+    } else {
+      batch.Put('a' + name, r.SerializeAsString());
+      batch.Put(due_key(client, r), "");
+      first_due_ms_ = std::min(first_due_ms_, r.due_ms());
+    }
+  }
+  if (index.records() > 0)
+    batch.Put('c' + client, index.SerializeAsString());
+  else
+    batch.Delete('c' + client);
+}
+
+absl::Status disk_store::write_with_totals(rocksdb::WriteBatch& batch, const totals& total) {
+  if (!error_.ok()) return error_;
+  Totals t;
+  t.set_bytes(total.bytes);
+  t.set_receipts(total.receipts);
+  batch.Put("t", t.SerializeAsString());
+  return db_.write(batch, /*durable=*/true);
+}
+
+absl::StatusOr<std::set<size_t>> disk_store::commit(const std::vector<client_state>& all) {
+  if (auto s = begin(); !s.ok()) return s;
+  rocksdb::WriteBatch batch;
+  totals total = read_totals();
+  for (const client_state& c : all)
+    if (c.has_changes()) write_client(c, batch, total);
+  if (auto s = write_with_totals(batch, total); !s.ok()) return s;
+  return std::set<size_t>();
+}
+
+absl::StatusOr<due_records> disk_store::due(size_t most) {
+  if (auto s = begin(); !s.ok()) return s;
+  due_records found{read_totals()};
+  const int64_t end_ms = wall_clock_ms() + 1;
+  scan('d' + big_endian(first_due_ms_), 'd' + big_endian(end_ms),
+       [&](const std::string& key, const std::string&) {
+         if (auto r = get_as<Record>('a' + key.substr(1 + sizeof end_ms)))
+           found.records.push_back(std::move(*r));
+         return found.records.size() < most;
+       });
+  if (!error_.ok()) return error_;
+  first_due_ms_ = found.records.empty() ? end_ms : found.records.front().due_ms();
+  return found;
+}
+
+absl::StatusOr<std::vector<Record>> disk_store::list(const page_query& q) {
+  if (auto s = begin(); !s.ok()) return s;
+  std::vector<Record> page;
+  if (q.open.value_or(false)) {
+    int64_t content_bytes = 0;
+    client_state c = load_client({.client_id = q.client_id, .open = true}, content_bytes);
+    for (entry& e : c.entries)
+      if (e.record.number() >= q.from && page.size() < q.most) page.push_back(std::move(e.record));
+  } else {
+    const std::string client = client_key(q.client_id);
+    scan('n' + client + big_endian(q.from), 'n' + client + big_endian(INT64_MAX),
+         [&](const std::string&, const std::string& id) {
+           auto r = get_as<Record>('a' + client + id);
+           if (r && (!q.open.has_value() || is_final(*r))) page.push_back(std::move(*r));
+           return page.size() < q.most;
+         });
+  }
+  if (!error_.ok()) return error_;
+  return page;
+}
+
+absl::Status disk_store::for_each(const std::function<void(entry)>& take) {
+  scan("a", "b", [&](const std::string& key, const std::string& value) {
+    entry e{.changed = true};
+    if (!e.record.ParseFromString(value)) return true;
+    if (is_deliverable(e.record)) e.content = get('b' + key.substr(1)).value_or("");
+    take(std::move(e));
+    return true;
+  });
+  return error_;
+}
+
+// The totals go first and come last, so an interrupted rebuild begins again.
+absl::Status disk_store::rebuild_indexes() {
+  rocksdb::WriteBatch batch;
+  const auto flush = [&] {
+    if (error_.ok()) error_ = db_.write(batch, /*durable=*/false);
+    batch.Clear();
+  };
+  batch.Delete("t");
+  scan("b", "u", [&](const std::string& key, const std::string&) {
+    if (key[0] != 'b' || !get('a' + key.substr(1))) batch.Delete(key);
+    flush();
+    return true;
+  });
+  totals total;
+  const absl::Status read = for_each([&](entry e) {
+    if (e.content && e.content->empty()) {  // it is lost, so the command can only expire
+      e.record.set_expires_ms(e.record.created_ms());
+      e.record.set_due_ms(0);
+    }
+    client_state c{e.record.client_id()};
+    c.entries.push_back(std::move(e));
+    write_client(c, batch, total);
+    flush();
+  });
+  return read.ok() ? write_with_totals(batch, total) : read;
+}
+
+}  // namespace
+
+absl::StatusOr<std::unique_ptr<command_store>> open_on_disk(const std::string& path,
+                                                            const proto::Store& settings,
+                                                            session_lookup sessions) {
+  auto store = std::make_unique<disk_store>(path, settings, std::move(sessions));
+  if (auto s = store->open(); !s.ok()) return s;
+  return store;
+}
+
+absl::Status read_from_disk(const std::string& path, const std::function<void(entry)>& take) {
+  disk_store store(path, {}, {});
+  if (auto s = store.open(); !s.ok()) return s;
+  return store.for_each(take);
+}
+
+}  // namespace dunlin::command

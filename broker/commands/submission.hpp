@@ -1,0 +1,45 @@
+// A backend's request for a command, and its validation. Pure.
+#pragma once
+
+#include <absl/status/statusor.h>
+
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "broker/commands/record.hpp"
+#include "proto/config.pb.h"
+
+namespace dunlin::command {
+
+// Empty texts and zeros stand for the defaults.
+struct request {
+  std::string client_id = {}, id = {}, topic = {}, payload = {}, content_type = {};
+  std::vector<std::pair<std::string, std::string>> properties = {};
+  uint32_t expiry_s = 0;
+  std::string key = {}, requirement = {}, response_topic = {};
+
+  // Only inbound rules set these.
+  std::optional<std::string> correlation_data = {};
+  std::string route = {};  // as in Content
+  int64_t born_ms = 0;     // when it entered the queue; its expiry counts from then
+};
+
+enum class requirement : uint8_t { session, connection, nothing };
+
+struct submission {
+  Record record = {};  // the fields that follow from the request
+  std::string content = {};
+  requirement needs = requirement::session;
+  uint32_t expiry_s = 0;
+  int64_t born_ms = 0;
+  // A configured limit that it exceeds. That rejects only a new command, and not a repetition.
+  std::string over_limit = {};
+};
+
+// InvalidArgument names the field.
+absl::StatusOr<submission> prepare(request r, const proto::Commands& settings,
+                                   const proto::Limits& limits);
+
+}  // namespace dunlin::command

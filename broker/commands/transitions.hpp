@@ -1,0 +1,104 @@
+// Every change of a command. Pure: a transition changes a copy of one client's records, which a
+// store (store.hpp) has loaded and then commits on the condition that they are still current.
+//
+//   client_state& c = snapshot.clients[0];
+//   outcome o = perform(c, "command-7", cancel{}, {snapshot.now_ms, settings, rules});
+#pragma once
+
+#include <optional>
+#include <string>
+#include <variant>
+#include <vector>
+
+#include "broker/commands/submission.hpp"
+
+namespace dunlin::command {
+
+struct entry {
+  Record record = {};
+  std::optional<Record> stored = {};        // as it was loaded; none: it is new
+  int64_t version = 0;                      // of `stored`, for the store's condition
+  std::optional<std::string> content = {};  // none: not loaded
+  bool changed = false;
+  bool removed = false;        // implies `changed`
+  bool sends_receipt = false;  // after the commit
+};
+
+struct session_info {
+  bool exists = false, connected = false;
+  std::string user = {};
+  int32_t other_node = 0;  // that has the connection; 0: this node, or none
+};
+
+struct client_state {
+  std::string client_id = {};
+  int64_t next_number = 0, stored_next_number = 0;
+  session_info session = {};
+  std::vector<entry> entries = {};  // by number
+
+  entry* find(std::string_view id);
+  const entry* first_deliverable() const;
+  bool has_changes() const;
+};
+
+// An outbound rule that takes receipts.
+struct receipt_rule {
+  std::string id;
+  std::vector<std::string> filters;
+
+  bool is_owed(const Record& r) const;
+};
+
+struct context {
+  int64_t now_ms;
+  const proto::Commands& settings;
+  const std::vector<receipt_rule>& rules;
+  bool is_full = false;  // the store takes no new commands
+};
+
+// -- from backends, beside `submission` --
+struct query {};
+struct cancel {};
+// -- from the client's connection. `number` tells a command from a later one with the same ID. --
+struct find_next {};  // changes nothing
+struct begin_attempt {
+  int64_t number;
+};
+struct give_up {
+  int64_t number;
+  Record::State state;  // DROPPED or EXPIRED
+  std::string reason;
+};
+struct acknowledge {
+  int64_t number;
+  uint8_t code;
+};
+struct take_reply {
+  int64_t number;
+  Reply reply;
+};
+// -- from the service --
+struct sweep {};
+struct note_spooled {
+  int64_t number;
+  std::string rule;
+};
+using transition = std::variant<submission, query, cancel, find_next, begin_attempt, give_up,
+                                acknowledge, take_reply, sweep, note_spooled>;
+
+enum class outcome : uint8_t {
+  applied,
+  unchanged,  // a query, or a repetition
+  not_found,
+  conflict,  // the record's content or state does not allow it
+  invalid,   // submission::over_limit
+  too_old,   // it may have had a record that is deleted by now
+  full,
+  unknown,  // only from the service: the store has failed, or has not been asked
+};
+
+// `c` has the record `id` if it exists. A submission also needs the open ones and the session, and
+// a sweep needs the session.
+outcome perform(client_state& c, std::string_view id, const transition& t, const context& x);
+
+}  // namespace dunlin::command

@@ -1,0 +1,54 @@
+#include "broker/node/backends/inbound_commands.hpp"
+
+namespace dunlin {
+namespace {
+
+command::request to_command_request(const rules::inbound_command& c) {
+  const rules::inbound_message& m = c.message;
+  return {.client_id = c.client_id,
+          .id = c.id,
+          .topic = m.shown_topic.empty() ? m.topic : m.shown_topic,
+          .payload = m.payload,
+          .content_type = m.content_type,
+          .properties = m.user_properties,
+          .expiry_s = m.expiry_s.value_or(0),
+          .key = c.key,
+          .requirement = c.requirement,
+          .response_topic = m.response_topic,
+          .correlation_data = m.correlation_data,
+          .route = m.shown_topic.empty() ? "" : m.topic,
+          .born_ms = c.born_ms};
+}
+
+rules::command_result::kind kind_of_result(command::outcome o) {
+  using command::outcome;
+  using kind = rules::command_result::kind;
+  if (o == outcome::applied || o == outcome::unchanged) return kind::stored;
+  return o == outcome::full || o == outcome::unknown ? kind::deferred : kind::rejected;
+}
+
+}  // namespace
+
+rules::command_sink make_command_sink(command::service* to) {
+  using kind = rules::command_result::kind;
+  using results = std::vector<rules::command_result>;
+  return [to](const std::vector<rules::inbound_command>& all,
+              const std::function<void(results)>& done) {
+    if (!to)
+      return done(
+          results(all.size(), {kind::deferred, "commands.enabled needs a restart of the node"}));
+    const auto found = std::make_shared<results>(all.size());
+    const auto left = std::make_shared<std::atomic<size_t>>(all.size());
+    // No command may overtake one that has to wait.
+    const auto deferred = std::make_shared<std::atomic<bool>>(false);
+    for (size_t i = 0; i < all.size(); ++i)
+      to->submit(to_command_request(all[i]), deferred,
+                 [found, left, deferred, done, i](const command::result& r) {
+                   (*found)[i] = {kind_of_result(r.what), r.error};
+                   if ((*found)[i].what == kind::deferred) *deferred = true;
+                   if (--*left == 0) done(std::move(*found));
+                 });
+  };
+}
+
+}  // namespace dunlin

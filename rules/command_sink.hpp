@@ -1,0 +1,33 @@
+// How an inbound rule with `commands: true` gives its point-to-point messages to the broker.
+#pragma once
+
+#include <functional>
+#include <string>
+#include <vector>
+
+#include "rules/interfaces.hpp"
+
+namespace dunlin::rules {
+
+struct inbound_command {
+  inbound_message message;  // with its expiry as given, which counts from born_ms
+  std::string client_id, id, key, requirement;
+  int64_t born_ms = 0;
+};
+
+struct command_result {
+  enum class kind : uint8_t {
+    stored,    // now or earlier
+    rejected,  // for good
+    deferred,  // the rule repeats it before any later command
+  };
+  kind what = kind::deferred;
+  std::string error = {};
+};
+
+// Takes at least one command. Calls back once, on any thread, with one result for each; during an
+// outage of the database, only after it.
+using command_sink = std::function<void(const std::vector<inbound_command>&,
+                                        const std::function<void(std::vector<command_result>)>&)>;
+
+}  // namespace dunlin::rules

@@ -1,0 +1,26 @@
+// The commands among the deliveries of an inbound rule with `commands: true`. Pure.
+//
+//   command_batch b = take_commands(messages, rule);  // sort_out() gets the other messages
+//   verdict v = settle(b, results, rule, now_ms);     // `b` keeps those that have to wait
+//
+// A command is never given back to the queue: it could return after a newer one, and replace it.
+#pragma once
+
+#include "rules/command_sink.hpp"
+#include "rules/inbound/verdict.hpp"
+
+namespace dunlin::rules {
+
+struct command_batch {
+  std::vector<inbound_command> commands = {};
+  std::vector<queue_message> deliveries = {};  // in the same order
+  std::string error = {};                      // why they wait
+};
+
+// Also takes expired ones, which need a receipt.
+command_batch take_commands(std::vector<queue_message>& messages, const proto::Rule& r);
+
+verdict settle(command_batch& b, const std::vector<command_result>& results, const proto::Rule& r,
+               int64_t now_ms);
+
+}  // namespace dunlin::rules

@@ -1,0 +1,505 @@
+"""Commands and their receipts, on one disk node and in a PostgreSQL cluster. In the cluster, the
+backend uses the first node and the device the last.
+"""
+
+import base64
+import json
+import subprocess
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from kit import wire
+from kit.cluster import Cluster
+from kit.commands import Commands
+from kit.mock_backends import MockWebhook
+from kit.node import Dunlin, merge, wait_until
+from kit.postgresql import shared_server
+from kit.wire import Wire
+
+pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(240)]
+ON = {"commands": {"enabled": True}}
+DONE = ("acknowledged", "", 1)
+RECEIPTS = {"id": "receipts", "type": "outbound", "queue": "r", "topics": ["$SYS/receipts/#"]}
+DOWN = {"id": "down", "type": "inbound", "queue": "down", "topic": "home", "commands": True}
+ACCESS = {
+    "users": [{"name": name, "password": "p", "role": "anonymous"} for name in ("ann", "bob")],
+    "roles": [
+        {
+            "name": "anonymous",
+            "client_id": "any",
+            "topics": [{"filter": "#"}, {"filter": "denied", "deny": "publish"}],
+        }
+    ],
+}
+
+
+@pytest.fixture(scope="module")
+def hook():
+    with MockWebhook() as server:
+        yield server
+
+
+@pytest.fixture(scope="module", params=["disk", "postgresql"])
+def nodes(request, dunlin_bin, tmp_path_factory, hook):
+    rule = {"id": "r", "type": "outbound", "connector": "remote", "topics": ["$SYS/receipts/#"]}
+    config = {
+        "commands": {"enabled": True, "open_max": 20},
+        "access": ACCESS,
+        "connectors": [hook.connector()],
+        "rules": [rule],
+        "topics": {"rewrite": [{"action": "all", "filter": "old", "regex": "^old$", "to": "new"}]},
+    }
+    folder = tmp_path_factory.mktemp("commands")
+    if request.param == "disk":
+        node = Dunlin(dunlin_bin, folder, config).start()
+        yield [node]
+        node.stop()
+        return
+    database = shared_server().database()
+    cluster = Cluster(dunlin_bin, folder, 2, config | database.config())
+    try:
+        yield cluster.start().nodes
+    finally:
+        faults = cluster.end()
+        database.drop()
+    assert not faults
+
+
+@pytest.fixture
+def lamp(nodes, uid):
+    return Commands(nodes[0].api, uid)
+
+
+@pytest.fixture
+def connect(nodes, uid):
+    return lambda version=5, at=-1, **more: Wire.open(nodes[at].port, uid, version, **more)
+
+
+@pytest.fixture(params=["disk", "postgresql"])
+def own_node(request, make_node):
+    store = request.getfixturevalue("database").config() if request.param != "disk" else {}
+    return lambda config=None: make_node(merge(ON | store, config or {}))
+
+
+def dunlin(node, *words):
+    command = [node.binary, *map(str, words), "--config", node.config_path]
+    return subprocess.run(command, capture_output=True, text=True, timeout=120, input="")
+
+
+def reload(node, change):
+    node.config = merge(node.config, change)
+    node.config_path.write_text(json.dumps(node.config))
+    assert node.api.call("POST", "/api/v1/reload")[0] == 200
+
+
+def gauge(node, name):
+    return node.api.metrics()[name, ()]
+
+
+def receipts(node, count, queue="r"):
+    def by_id(messages):
+        return {r["commandId"]: r for r in (json.loads(m.body) for m in messages)}
+
+    return by_id(node.api.queue_drain(queue, "g", lambda got: len(by_id(got)) >= count, 90))
+
+
+# -- delivery --
+
+
+@pytest.mark.parametrize("version", [3, 4, 5])
+def test_a_command_needs_no_subscription_and_ends_in_a_receipt(lamp, connect, hook, uid, version):
+    device = connect(version)
+    name = 'a/"ü"'
+    with ThreadPoolExecutor() as pool:
+        call = pool.submit(lamp.put, name, wait="60s", contentType="a/b", properties={"k": "v"})
+        got = device.take()
+        record = call.result()
+    assert (got.topic, got.payload.decode(), got.qos) == ("lamp/set", name, 1)
+    if version == 5:
+        assert got.props["user"] == [("k", "v"), ("dunlinCommandId", name)]
+        assert got.props["content_type"] == "a/b" and 3500 < got.props["message_expiry"] <= 3600
+    assert lamp.outcome(name) == DONE and lamp.get(name) == record and "payload" not in record
+    assert record["createdMs"] <= record["sentMs"] <= record["finishedMs"] < record["expiresMs"]
+    found = wait_until(lambda: [m for m in hook.accepted if m["clientId"] == uid], 30, "receipt")
+    assert found[0]["topic"] == "$SYS/receipts/acknowledged/lamp/set"
+    assert json.loads(found[0]["payload"]) == record
+
+
+def test_a_repetition_changes_nothing(lamp, connect, nodes, uid):
+    device = connect()
+
+    def put(n):
+        body = {"topic": "lamp/set", "payload": "1", "properties": {"traceparent": str(n)}}
+        return Commands(nodes[n % len(nodes)].api, uid).call("PUT", "/1", body)[0]
+
+    with ThreadPoolExecutor(8) as pool:
+        assert sorted(pool.map(put, range(8))) == [200] * 7 + [201]
+    device.take()
+    assert lamp.outcome("1") == DONE and lamp.put("1", 200) == lamp.get("1")
+    for other in ({"payload": "2"}, {"key": "k"}, {"expiryS": 5}, {"requires": "nothing"}):
+        lamp.put("1", 409, **other)
+    lamp.put("2")
+    assert device.take().payload == b"2"
+
+
+def test_requires_is_checked_once_and_commands_outlive_a_clean_start(lamp, connect):
+    assert lamp.put("a")["reason"] == "no_session"
+    assert lamp.put("b", requires="connection")["reason"] == "not_connected"
+    connect(4, clean=False).disconnect()
+    names = [str(n) for n in range(20)]
+    for name in names:
+        assert lamp.put(name)["state"] == "queued"
+    assert lamp.put("c")["reason"] == "queue_full"
+    for query, wanted in {"open=true": names, "open=false": ["a", "b", "c"]}.items():
+        assert [r["commandId"] for r in lamp.records(f"{query}&max=2")] == wanted
+    assert [r["commandId"] for r in lamp.records("max=7")] == ["a", "b", *names, "c"]
+    device = connect(4, clean=True)
+    assert [device.take().payload.decode() for _ in names] == names
+
+
+def test_a_puback_in_the_same_read_as_disconnect_counts(lamp, connect):
+    for n in range(10):
+        lamp.put(str(n), requires="nothing")
+    for n in range(10):
+        device = connect(4, at=-(n % 2), clean=n % 4 < 2)
+        got = device.expect("publish")
+        assert got.payload.decode() == str(n)
+        device.send(wire.ack("puback", got.pid) + wire.packet("disconnect", 0, b""))
+        device.expect_closed()
+    assert lamp.outcome("9")[0] == "acknowledged"
+
+
+def test_the_next_connection_gets_a_further_attempt(lamp, connect):
+    first = connect()
+    lamp.put("1")
+    first.expect("publish")
+    assert lamp.get("1", wait="100ms")["state"] == "sent"
+    second = connect(at=0)
+    assert second.take().payload == b"1"
+    assert lamp.outcome("1") == ("acknowledged", "", 2)
+
+
+def test_a_repeated_puback_does_not_confirm_the_next_command(lamp, connect):
+    device = connect()
+    lamp.put("1")
+    lamp.put("2")
+    first, second = device.take(), device.expect("publish")
+    device.ack("puback", first.pid)
+    device.ack("puback", second.pid, 0x83)
+    assert lamp.outcome("2") == ("rejected", "0x83", 1)
+
+
+def test_a_command_shares_receive_maximum_with_a_backlog(lamp, connect, nodes, uid):
+    device = connect(props={"receive_maximum": 1, "session_expiry": 60})
+    device.subscribe(uid, 1)
+    publisher = Wire.open(nodes[0].port, f"{uid}-publisher")
+    for n in range(5):
+        publisher.publish_acked(uid, str(n))
+    got = [device.expect("publish")]
+    lamp.put("c")
+    assert lamp.get("c", wait="300ms")["attempts"] == 0
+    for _ in range(5):
+        device.ping()  # nothing else is in flight
+        device.ack("puback", got[-1].pid)
+        got.append(device.expect("publish"))
+    device.ack("puback", got[-1].pid)
+    assert lamp.outcome("c") == DONE
+    queued = [(p.pid - got[0].pid, int(p.payload)) for p in got if p.topic == uid]
+    assert queued == [(n, n) for n in range(5)], "the command has used up a packet identifier"
+
+
+def test_the_deadline_tells_never_transmitted_from_unconfirmed(lamp, connect):
+    device = connect()
+    lamp.put("awaiting", expiryS=5, responseTopic="r")
+    device.take()
+    lamp.put("sent", expiryS=5)
+    late = device.expect("publish")
+    lamp.put("queued", expiryS=1)
+    lamp.put("later")
+    assert lamp.outcome("queued") == ("expired", "", 0)
+    assert lamp.outcome("awaiting") == ("acknowledged", "no_reply", 1)
+    assert lamp.outcome("sent") == ("unconfirmed", "expired", 1)
+    device.ping()  # the slot stays taken
+    device.ack("puback", late.pid)
+    assert device.take().payload == b"later" and lamp.get("sent")["state"] == "unconfirmed"
+
+
+def test_cancellation_and_keys(lamp, connect):
+    device = connect()
+    for name, key in {"1": "a", "2": "b", "3": "c", "4": "d"}.items():
+        lamp.put(name, key=key)
+    sent = device.expect("publish")
+    assert lamp.cancel("1", 202)["state"] == "sent"
+    assert lamp.cancel("2") == lamp.cancel("2") and lamp.outcome("2") == ("cancelled", "", 0)
+    lamp.put("5", key="c")
+    assert lamp.outcome("3") == ("replaced", "", 0) and lamp.get("3")["replacedBy"] == "5"
+    device.ack("puback", sent.pid)
+    assert lamp.outcome("1") == DONE
+    lamp.cancel("1", 409)
+    lamp.cancel("none", 404)
+    assert device.expect("publish").payload == b"4"
+    lamp.put("6", key="d")
+    again = connect()
+    assert [again.take().payload for _ in range(2)] == [b"5", b"6"]
+    assert lamp.outcome("4") == ("unconfirmed", "replaced", 1)
+
+
+def test_a_dropped_command_still_replaces(lamp):
+    lamp.put("1", key="k", requires="nothing")
+    assert lamp.put("2", key="k")["state"] == "dropped" and lamp.get("1")["state"] == "replaced"
+
+
+def test_replies(lamp, connect, nodes, uid):
+    device, watcher = connect(), Wire.open(nodes[0].port, f"{uid}-watcher")
+    watcher.subscribe("new")
+    for name, topic in {"0": "denied", "1": "old", "2": "old"}.items():
+        lamp.put(name, responseTopic=topic)
+    device.take()
+    assert device.take().props["correlation_data"] == b"1"
+    unacknowledged = device.expect("publish")
+    assert unacknowledged.props["response_topic"] == "old"
+    assert device.publish_acked("denied", "no") == 0x87
+    device.publish("old", "other", props={"correlation_data": b"9"})
+    device.publish("old", "two", props={"correlation_data": b"2", "user": [("k", "v")]})
+    reply = {"payload": "two", "contentType": "", "properties": {"k": "v"}, "truncated": False}
+    assert lamp.get("2", wait="60s")["reply"] == reply
+    assert [lamp.get(name)["state"] for name in "01"] == ["awaiting_reply"] * 2
+    assert [watcher.take().payload for _ in range(2)] == [b"other", b"two"]
+    device.publish("old", b"\xff" * 70_000)
+    assert lamp.outcome("1") == ("replied", "", 1)
+    cut = lamp.get("1")["reply"]
+    assert cut["truncated"] and base64.b64decode(cut["payloadBase64"]) == b"\xff" * 65536
+
+
+def test_what_a_connection_may_not_get_is_dropped(lamp, connect):
+    ann = connect(user="ann", password="p")
+    lamp.put("1")
+    lamp.put("2")
+    ann.expect("publish")
+    bob = connect(user="bob", password="p", props={"maximum_packet_size": 200})
+    lamp.put("3", payload="x" * 200)
+    lamp.put("4")
+    assert bob.take().payload == b"4"
+    assert lamp.outcome("1") == ("unconfirmed", "not_authorized", 1)
+    assert lamp.outcome("2") == ("dropped", "not_authorized", 0)
+    assert lamp.outcome("3") == ("dropped", "too_large", 0)
+
+
+def test_bad_input_names_its_field_and_stores_nothing(lamp):
+    wrong = {
+        "topic": ["", "a/#", "$SYS/a", "a\0"],
+        "payload": [None, "x" * (1 << 20)],
+        "expiryS": [0, -1, 604801, 1e30],
+        "key": ["", "k" * 321],
+        "requires": ["luck"],
+        "responseTopic": ["+"],
+        "contentType": ["\0"],
+        "properties": [{"a": "x" * 65536}, {"dunlinCommandId": "2"}],
+        "qos": [1],
+        "wait": ["61s"],
+    }
+    for field, values in wrong.items():
+        for value in values:
+            assert field in lamp.put("1", 400, **{field: value})["error"]
+    assert "commandId" in lamp.put("x" * 321, 400)["error"]
+    lamp.expect(400, "GET", "?from=x")
+    lamp.expect(404, "GET", "/1?wait=60s")
+    assert lamp.records() == []
+
+
+def test_the_command_line(nodes, connect, uid):
+    def run(verb, *words):
+        done = dunlin(nodes[0], "commands", verb, uid, *words)
+        return done.returncode, " ".join(done.stdout.split())
+
+    code, text = run("send", "t", "x")
+    assert code == 1 and "dropped (no_session)" in text
+    assert run("send", "t", "x", "--id", "1", "--requires", "nothing")[0] == 0
+    assert run("send", "t", "x", "--id", "1", "--requires", "nothing", "--wait", "1s")[0] == 1
+    assert run("cancel", "1") == (0, "cancelled") and "state cancelled" in run("show", "1")[1]
+    device = connect(4)
+    with ThreadPoolExecutor() as pool:
+        call = pool.submit(run, "send", "t", "ping", "--response-topic", "r", "--wait", "60s")
+        assert device.take(60).payload == b"ping"
+        device.publish("r", "pong")
+        assert call.result()[0] == 0 and "reply pong" in call.result()[1]
+    listed = json.loads(run("list", "--json")[1])["commands"]
+    assert [c["state"] for c in listed] == ["dropped", "cancelled", "replied"]
+    assert run("show", "none")[0] == 1
+
+
+# -- limits and rules --
+
+
+def test_bytes_max_stops_only_submissions_and_retention_makes_room(own_node):
+    node = own_node({"commands": {"bytes_max": 1024, "retention_s": 1}, "rules": [RECEIPTS]})
+    lamp, large = Commands(node.api, "lamp"), {"payload": "x" * 1024, "requires": "nothing"}
+    lamp.put("1", **large)
+    assert "commands.bytes_max" in lamp.put("2", 429)["error"]
+    lamp.put("1", 200, **large)
+    wait_until(lambda: gauge(node, "dunlin_commands_bytes") > 1024, 30, "the gauge")
+    device = Wire.open(node.port, "lamp")
+    device.take()
+    assert receipts(node, 1)["1"]["state"] == "acknowledged"
+    wait_until(lambda: gauge(node, "dunlin_commands_bytes") == 0, 30, "the deletion")
+    assert lamp.records() == [] and gauge(node, "dunlin_receipts_pending") == 0
+    assert node.api.metrics()["dunlin_commands_total", (("state", "acknowledged"),)] == 1
+    lamp.put("1")
+    assert device.take().payload == b"1"
+
+
+def test_a_full_spool_delays_only_its_own_receipts(own_node):
+    small = RECEIPTS | {"id": "small", "queue": "s", "spool_bytes_max": 1 << 20}
+    others = [RECEIPTS, RECEIPTS | {"id": "all", "queue": "all", "topics": ["#"]}]
+    node = own_node({"commands": {"retention_s": 1}, "rules": [small | {"paused": True}, *others]})
+    lamp, device = Commands(node.api, "lamp"), Wire.open(node.port, "lamp")
+    for n in range(20):
+        lamp.put(str(n), responseTopic="reply")
+        device.take()
+        device.publish("reply", "x" * 65_000)
+    first = receipts(node, 20)
+    wait_until(lambda: 0 < len(lamp.records()) < 10, 30, "only records with owed receipts are left")
+    assert gauge(node, "dunlin_receipts_pending") > 0
+    reload(node, {"rules": [small, *others]})
+    assert receipts(node, 20, "s") == first
+    wait_until(lambda: not lamp.records(), 30, "the deletion")
+    assert node.api.rule("all")["taken"] == 20, "# matches only the replies"
+
+
+def enqueue(node, name, body=None, **properties):
+    given = {"mqttSecondTopic": "/p2p/lamp", "dunlinCommandId": name} | properties
+    node.api.queue_put("down", body or name, {k: v for k, v in given.items() if v})
+
+
+def test_an_inbound_rule_makes_commands(own_node):
+    node = own_node({"rules": [RECEIPTS, DOWN]})
+    device = Wire.open(node.port, "lamp", 5)
+    device.subscribe("home/all", 1)
+    more = {"mqtt5ResponseTopic": "r", "mqtt5CorrelationData": "eHk=", "mqttRealTopic": "shown"}
+    more |= {"qoslevel": "0", "mqtt5MsgExpireInterval": "600"}
+    enqueue(node, "1", **more)
+    got = device.take()
+    assert (got.topic, got.qos, got.props["correlation_data"]) == ("shown", 1, b"xy")
+    device.publish("r", "done", props={"correlation_data": b"xy"})
+    enqueue(node, "1", **more)
+    enqueue(node, "1", "other content")
+    enqueue(node, "2", dunlinCommandRequires="luck")
+    enqueue(node, "plain", mqttSecondTopic="/all")
+    assert "user" not in device.take().props
+    enqueue(node, None, "without an ID")
+    ((_, made),) = device.take().props["user"]
+    states = {name: r["state"] for name, r in receipts(node, 2).items()}
+    assert states == {"1": "replied", made: "acknowledged"}
+    wait_until(lambda: len(node.api.dead_letters("down")) == 2, 30, "two dead letters")
+    reasons = str(node.api.dead_letters("down"))
+    assert "other content" in reasons and "requires must be" in reasons
+
+
+def test_an_inbound_rule_waits_at_the_limit_and_keeps_the_order(own_node):
+    rules = [RECEIPTS, DOWN | {"in_flight_max": 1}]
+    node = own_node({"commands": {"bytes_max": 1024}, "rules": rules})
+    lamp = Commands(node.api, "lamp")
+    lamp.put("large", payload="x" * 1024, requires="nothing")
+    keyed = {"dunlinCommandKey": "k", "dunlinCommandRequires": "nothing"}
+    enqueue(node, "old", **keyed)
+    wait_until(lambda: "bytes_max" in node.api.rule("down")["lastError"], 30, "the rule waits")
+    enqueue(node, "new", **keyed)
+    enqueue(node, "late", mqtt5MsgExpireInterval="1", **keyed)
+    lamp.get("large", wait="1100ms")
+    reload(node, {"commands": {"bytes_max": 1 << 20}})
+    states = {name: r["state"] for name, r in receipts(node, 2).items()}
+    assert states == {"old": "replaced", "late": "expired"} and lamp.get("new")["state"] == "queued"
+
+    reload(node, {"commands": {"bytes_max": 1024, "retention_s": 1}})
+    enqueue(node, "forgotten", **keyed)
+    letters = wait_until(lambda: node.api.dead_letters("down"), 30, "a dead letter")
+    assert "retention_s" in letters[0]["reason"]
+
+
+def test_a_bridge_forwards_receipts(make_node, make_mosquitto):
+    remote = make_mosquitto()
+    rule = {"id": "r", "type": "outbound", "connector": "remote", "topics": ["receipts/dropped/#"]}
+    rule |= {"local_prefix": "$SYS/", "remote_prefix": "site/"}
+    node = make_node(ON | {"connectors": [remote.connector()], "rules": [rule]})
+    backend = Wire.open(remote.port, "backend")
+    backend.subscribe("site/#", 1)
+    record = Commands(node.api, "lamp").put("1")
+    got = backend.take(60)
+    assert (got.topic, json.loads(got.payload)) == ("site/receipts/dropped/lamp/set", record)
+
+
+# -- operation --
+
+
+def test_commands_are_off_by_default(make_node):
+    node = make_node()
+    assert "commands.enabled" in Commands(node.api, "lamp").put("1", 404)["hint"]
+    assert not (node.data_dir / "commands").exists()
+
+
+@pytest.mark.parametrize("config, key", [
+    (ON | {"cluster": {"listen": "127.0.0.1:7946"}}, "commands.enabled"),
+    ({"commands": {"expiry_max_s": 60}}, "commands.expiry_max_s"),
+    ({"rules": [DOWN]}, "rules.0.commands"),
+    (ON | {"rules": [RECEIPTS | {"commands": True}]}, "rules.0.commands"),
+    (ON | {"rules": [RECEIPTS | {"acknowledge": "delivered"}]}, "rules.0.acknowledge"),
+    (ON | {"rules": [RECEIPTS | {"topics": ["$SYS/#"]}]}, "rules.0.topics.0"),
+])
+def test_configuration_errors(make_node, config, key):
+    node = make_node(config, start=False)
+    node.config_path.write_text(json.dumps(node.config))
+    done = dunlin(node, "check")
+    assert done.returncode == 2 and key in done.stderr, done
+
+
+def test_a_backup_is_repaired_and_imported(make_node, database, tmp_path):
+    node = make_node(ON)
+    lamp = Commands(node.api, "lamp")
+    before = [lamp.put("0"), *(lamp.put(name, requires="nothing") for name in "12")]
+    lamp.put("lost", requires="nothing", payload="the damaged write")
+    backup = tmp_path / "backup"
+    assert dunlin(node, "store", "backup", backup).returncode == 0
+    node.kill9()
+    for log in (node.data_dir / "commands").glob("*.log"):
+        log.write_bytes(log.read_bytes().replace(b"the damaged write", b"THE DAMAGED WRITE"))
+    assert "dunlin store repair" in dunlin(node, "serve").stderr
+    assert "commands: repaired" in dunlin(node, "store", "repair").stdout
+    node.start()
+    assert lamp.records() == before
+
+    moved = make_node(ON | database.config(), start=False)
+    moved.config_path.write_text(json.dumps(moved.config))
+    for count in (4, 0):
+        done = dunlin(moved, "store", "import", backup, "--json")
+        assert done.returncode == 0 and json.loads(done.stdout)["commands"] == count, done
+    assert Commands(moved.start().api, "lamp").records()[:3] == before
+    for one in (node, moved):
+        device = Wire.open(one.port, "lamp")
+        assert [device.take().payload for _ in range(2)] == [b"1", b"2"]
+
+
+def test_the_sweep_wakes_a_node_that_no_peer_reaches(make_node, database):
+    first, second = (make_node(ON | database.config() | {"node": {"name": n}}) for n in "ab")
+    device = Wire.open(second.port, "lamp")
+    device.expect_nothing()
+    Commands(first.api, "lamp").put("1")
+    assert device.take(60).payload == b"1"
+
+
+def test_an_outage_gets_503_and_a_damaged_record_costs_only_its_client(make_node, database):
+    link = database.link()
+    node = make_node(ON | link.config())
+    lamp, broken = Commands(node.api, "lamp"), Commands(node.api, "broken")
+    broken.put("1", requires="nothing")
+    database.sql("UPDATE dunlin.command SET record = '\\xff', version = 0")
+    assert "damaged" in broken.put("2", 503)["error"]
+    link.cut()
+    try:
+        assert "repeat" in lamp.put("1", 503, requires="nothing")["hint"]
+    finally:
+        link.heal()
+    body = {"topic": "lamp/set", "payload": "1", "requires": "nothing"}
+    wait_until(lambda: lamp.call("PUT", "/1", body)[0] < 300, 60, "the repetition")
+    device = Wire.open(node.port, "lamp")
+    assert device.take().payload == b"1" and lamp.outcome("1") == DONE
