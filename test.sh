@@ -106,7 +106,7 @@ export TSAN_OPTIONS=halt_on_error=1:second_deadlock_stack=1:suppressions=$PWD/te
 
 sanitized() { # asan or tsan, targets...
   bazel_test "unit-$1" --config="$1" -- "${@:2}"
-  stage "the node, $1" $stall run_bazel build --config="$1" //broker:dunlin //load:dunlin-load //tests/{history:check,unsettled:drive,broker/modes/postgresql/inbox:contract} ||
+  stage "the node, $1" $stall run_bazel build --config="$1" //broker:dunlin //load:dunlin-load //tests/{history:check,unsettled:drive,broker/modes/postgresql/inbox:contract,broker/commands:random_transitions} ||
     { reports+=("the node, $1"); return; }
   export DUNLIN_BIN=$(bazel_info --config="$1" bazel-bin)/broker/dunlin
   stage "every load scenario, $1" $stall tests/bench/smoke.sh "$DUNLIN_BIN" "$load_tool" || reports+=("every load scenario, $1")

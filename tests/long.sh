@@ -9,6 +9,7 @@
 #   history      5,000 simulated runs of the postgresql mode under the history checker
 #   unsettled    1,000 simulated histories of pipelining clients, in both deployments
 #   contract     the simulation's fake database against PostgreSQL, 50,000 random calls
+#   commands     100,000 commands through kills of nodes and database failovers, under the history checker
 #   membership   200 simulated nodes on a network that loses messages
 #   faults       three real nodes that are partitioned, paused and killed, for half an hour
 #   crash        a node with its sessions on the disk, killed 200 times under load
@@ -31,7 +32,7 @@
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit 1
 . tools/lib.sh
-all=(seeds separate newest model node cluster history unsettled contract membership faults crash damage rocketmq queue connectors kubernetes patroni isolation soak debian12 debian13 released keycloak bazel7 bazel8 fuzz)
+all=(seeds separate newest model node cluster history unsettled contract commands membership faults crash damage rocketmq queue connectors kubernetes patroni isolation soak debian12 debian13 released keycloak bazel7 bazel8 fuzz)
 [ $# -gt 0 ] || set -- "${all[@]}"
 for name in "$@"; do
   [[ " ${all[*]} " = *" $name "* ]] || { sed -n '2,/^set /s/^# //p' "$0"; exit 2; }
@@ -105,6 +106,7 @@ long_round() { # name
     history) DUNLIN_SEED=$E2E_SEED SIM_SEEDS=5000 "$bin/sim/random_history_sim_test" --gtest_filter='*.Postgresql' ;;
     unsettled) DUNLIN_SEED=$E2E_SEED SIM_SEEDS=1000 "$bin/sim/unsettled_sim_test" ;;
     contract) DUNLIN_BIN=$bin/../broker/dunlin CONTRACT_CALLS=50000 "$(tests/e2e/venv.sh)" -m pytest tests/e2e/test_postgresql_contract.py -q ;;
+    commands) DUNLIN_BIN=$bin/../broker/dunlin COMMANDS=100000 "$(tests/e2e/venv.sh)" -m pytest tests/e2e/test_receipts_faults.py -v -s ;;
     membership) DUNLIN_SEED=$E2E_SEED MEMBERSHIP_RUNS=1000 "$bin/cluster/membership_sim_test" --gtest_filter='*200*' ;;
     faults) tests/e2e/cluster_night.sh 30 ;;
     crash) DUNLIN_BIN=$bin/../broker/dunlin CRASH_ROUNDS=200 "$(tests/e2e/venv.sh)" -m pytest tests/crash -q -k acknowledged ;;
@@ -128,7 +130,7 @@ trap 'end_stage; exit 130' INT TERM
 export E2E_SEED=${E2E_SEED:-$((RANDOM * 32768 + RANDOM))}
 say "E2E_SEED=$E2E_SEED"
 tools/setup.sh build test fuzz </dev/null || fail "set-up"
-stage build 3600 run_bazel build //broker:dunlin //load:dunlin-load //tests/{model:model_test,sim:random_sim_test,sim:random_history_sim_test,sim:unsettled_sim_test,history:check,unsettled:drive,broker/modes/postgresql/inbox:contract,cluster:membership_sim_test} ||
+stage build 3600 run_bazel build //broker:dunlin //load:dunlin-load //tests/{model:model_test,sim:random_sim_test,sim:random_history_sim_test,sim:unsettled_sim_test,history:check,unsettled:drive,broker/modes/postgresql/inbox:contract,broker/commands:random_transitions,cluster:membership_sim_test} ||
   fail "the build"
 bin=$(bazel_info bazel-bin)/tests
 passed=0 failed=0

@@ -31,6 +31,7 @@ dunlin_test(
     size = "small",
     srcs = [
         "check_test.cpp",
+        "command_rules_test.cpp",
         "exemptions_test.cpp",
         "order_rules_test.cpp",
     ],

@@ -4,6 +4,7 @@
 
 #include <array>
 
+#include "tests/history/command_rules.hpp"
 #include "tests/history/exemptions.hpp"
 #include "tests/history/order_rules.hpp"
 #include "tests/history/rules.hpp"
@@ -12,13 +13,15 @@ namespace dunlin::history {
 
 std::string_view name_of(violation v) {
   static constexpr std::array names{
-      "invalid_history", "lost_message",       "out_of_order",
-      "duplicate",       "unmarked_duplicate", "unexpected_message",
-      "lost_session",    "unexpected_session", "overlapping_connections",
-      "false_will",      "missing_will",       "duplicate_will",
-      "late_will",       "wrong_retained",     "stale_presence",
-      "unanswered"};
-  static_assert(names.size() == static_cast<size_t>(violation::unanswered) + 1);
+      "invalid_history",   "lost_message",       "out_of_order",
+      "duplicate",         "unmarked_duplicate", "unexpected_message",
+      "lost_session",      "unexpected_session", "overlapping_connections",
+      "false_will",        "missing_will",       "duplicate_will",
+      "late_will",         "wrong_retained",     "stale_presence",
+      "unanswered",        "no_final_state",     "missing_receipt",
+      "differing_receipt", "false_receipt",      "late_attempt",
+      "repetition_applied"};
+  static_assert(names.size() == static_cast<size_t>(violation::repetition_applied) + 1);
   return names[static_cast<size_t>(v)];
 }
 
@@ -45,6 +48,7 @@ std::string report::text() const {
 
 report check(const events& all, mode m) {
   if (m == mode::unsettled) return unsettled::check_order(all);
+  if (m == mode::commands) return check_commands(all);
   facts f(all);
   if (const absl::Status read = f.read(); !read.ok())
     return {.findings = {{violation::invalid_history, std::string(read.message())}}};

@@ -22,6 +22,7 @@ enum class mode : uint8_t {
   disk,        // the specification, except for the documented limitations
   memory,      // the same, and a crash loses what the node held
   unsettled,   // no failures, and the rules of order_rules.hpp
+  commands,    // the rules of command_rules.hpp
 };
 
 enum class violation : uint8_t {
@@ -41,6 +42,12 @@ enum class violation : uint8_t {
   wrong_retained,
   stale_presence,
   unanswered,
+  no_final_state,
+  missing_receipt,
+  differing_receipt,
+  false_receipt,
+  late_attempt,
+  repetition_applied,
 };
 std::string_view name_of(violation v);
 

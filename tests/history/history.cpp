@@ -14,25 +14,23 @@ namespace {
 template <class T>
 using field = std::pair<const char*, T event::*>;
 
-constexpr std::array action_names{"connect",    "connack",  "subscribe", "suback",   "unsubscribe",
-                                  "unsuback",   "publish",  "ack",       "refuse",   "deliver",
-                                  "disconnect", "close",    "closed",    "retained", "fault",
-                                  "heal",       "complete", "end"};
+constexpr std::array action_names{
+    "connect",  "connack", "subscribe",  "suback", "unsubscribe", "unsuback", "publish", "ack",
+    "refuse",   "deliver", "disconnect", "close",  "closed",      "retained", "fault",   "heal",
+    "complete", "end",     "rule",       "submit", "record",      "receipt"};
 constexpr field<std::string> text_fields[] = {{"node", &event::node},
                                               {"message", &event::message},
                                               {"topic", &event::topic},
                                               {"kind", &event::kind},
                                               {"group", &event::group}};
-constexpr field<uint32_t> number_fields[] = {{"qos", &event::qos},
-                                             {"expiry", &event::expiry_s},
-                                             {"delay", &event::delay_s},
-                                             {"id", &event::id},
-                                             {"window", &event::window}};
-constexpr field<bool> flag_fields[] = {{"clean", &event::clean},
-                                       {"present", &event::present},
-                                       {"retain", &event::retain},
-                                       {"dup", &event::dup},
-                                       {"empty", &event::empty}};
+constexpr field<uint32_t> number_fields[] = {
+    {"qos", &event::qos},       {"expiry", &event::expiry_s},     {"delay", &event::delay_s},
+    {"id", &event::id},         {"window", &event::window},       {"attempts", &event::attempts},
+    {"digest", &event::digest}, {"created", &event::created_ms},  {"expires", &event::expires_ms},
+    {"sent", &event::sent_ms},  {"finished", &event::finished_ms}};
+constexpr field<bool> flag_fields[] = {{"clean", &event::clean},   {"present", &event::present},
+                                       {"retain", &event::retain}, {"dup", &event::dup},
+                                       {"empty", &event::empty},   {"new", &event::is_new}};
 
 bool set_field(event& e, const std::string& word) {
   for (const auto& [name, member] : flag_fields)

@@ -36,6 +36,11 @@ enum class action : uint8_t {
   heal,
   complete,  // the client sends PUBACK or PUBCOMP
   end,
+  // Only in histories of commands.
+  rule,  // it takes all receipts
+  submit,
+  record,  // in a response
+  receipt,
 };
 
 struct event {
@@ -54,6 +59,10 @@ struct event {
   uint32_t id = 0;      // the packet identifier
   uint32_t window = 0;  // the client's Receive Maximum; 0: none
   std::string group{};  // the shared subscription that a delivery is for
+  // Only in the record or receipt of a command. `kind` is its state, and `group` the rule.
+  uint32_t attempts = 0, digest = 0;
+  uint32_t created_ms = 0, expires_ms = 0, sent_ms = 0, finished_ms = 0;
+  bool is_new = false;  // the response was 201
 };
 
 using events = std::vector<event>;
