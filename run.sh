@@ -35,6 +35,7 @@ while [ $# -gt 0 ]; do
 done
 [[ $nodes =~ ^[1-9]$ ]] || fail "--nodes takes a number from 1 to 9"
 ((!rocketmq || !rocketmq4)) || fail "choose one of --rocketmq and --rocketmq4"
+((nodes == 1 || postgresql)) || options=(--set commands.enabled=false "${options[@]}") # a cluster needs the database for them
 ((!build)) || debian_release >/dev/null
 
 STATE=.run
@@ -275,6 +276,10 @@ Dunlin runs: MQTT at $mqtt, HTTP at $scheme://$http (metrics, health, rules). Tr
   point-to-point, without a matching subscription
     mosquitto_sub $at -i GID_demo@@@phone -t unused -v
     mosquitto_pub $at -t chat/p2p/GID_demo@@@phone -q 1 -m 'for you alone'
+H
+  [ "$(setting 'commands\.enabled' false)" = false ] || cat <<H
+  a command for that client, which ends in a receipt
+    $NODE commands send GID_demo@@@phone phone/ring now --wait 10s --set http.address=$http
 H
 }
 hints() {

@@ -30,8 +30,8 @@ x-rocketmq: &rocketmq
 services:
   n1:
     <<: *node
-    environment: {<<: *node-environment, DUNLIN_NODE_NAME: n1}
-    ports: ["127.0.0.1:1883:1883", "127.0.0.1:8083:8083"]
+    environment: {<<: *node-environment, DUNLIN_NODE_NAME: n1, DUNLIN_HTTP_ADDRESS: "0.0.0.0:8080"}
+    ports: ["127.0.0.1:1883:1883", "127.0.0.1:8083:8083", "127.0.0.1:8080:8080"]
   n2:
     <<: *node
     environment: {<<: *node-environment, DUNLIN_NODE_NAME: n2}

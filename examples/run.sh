@@ -1,17 +1,18 @@
 #!/usr/bin/env bash
-# Runs an example: examples/run.sh chat|control|reports [--connect HOST:PORT[,HOST:PORT...]]
+# Runs an example: examples/run.sh chat|control|reports|commands [--connect HOST:PORT[,HOST:PORT...]]
 # Without --connect, it starts a node with the example's dunlin.yaml, and a local RocketMQ if the example needs one.
 # With it, the programs use nodes that already have that configuration. Ctrl-C stops everything that this script started.
 #   PROGRAM   the node; default: dunlin in the PATH, or else the one that Bazel built
 #   PYTHON    an interpreter that has the example's requirements.txt; default: a virtual environment in ~/.cache/dunlin/examples
 #   ROCKETMQ  a RocketMQ 5 proxy that has the example's topic and group; default: 127.0.0.1:8081
 #   WEB_PORT  the port of the chat's page; default: 8000
+#   API       the HTTP address of a node, for commands; default: 127.0.0.1:8080
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 . tools/lib.sh
 case "$#:${1-}:${2-}" in
-  1:chat: | 1:control: | 1:reports: | 3:chat:--connect | 3:control:--connect | 3:reports:--connect) ;;
-  *) sed -n '2,8s/^# //p' examples/run.sh >&2; exit 2 ;;
+  1:chat: | 1:control: | 1:reports: | 1:commands: | 3:chat:--connect | 3:control:--connect | 3:reports:--connect | 3:commands:--connect) ;;
+  *) sed -n '2,9s/^# //p' examples/run.sh >&2; exit 2 ;;
 esac
 example=$1 connect=${3-} folder=examples/$1 cache=$DUNLIN_CACHE/examples
 unset DUNLIN_CACHE # a node takes DUNLIN_... for its configuration
@@ -100,6 +101,21 @@ run_reports() {
   done
   start env MQTT_PASSWORD=meter1-demo "$PYTHON" "$folder/meter.py" "$first" meter1
   start env MQTT_PASSWORD=meter2-demo "$PYTHON" "$folder/meter.py" "$last" meter2
+  wait "$backend"
+}
+
+run_commands() {
+  install_python
+  start_node
+  local backend
+  start env API_KEY=irrigation-demo-key-for-the-example "$PYTHON" "$folder/irrigation.py" "${API:-${DUNLIN_HTTP_ADDRESS:-127.0.0.1:8080}}" valve1 \
+    > >(tee "$work/backend")
+  backend=$!
+  until grep -qs 'waiting for' "$work/backend"; do
+    kill -0 "$backend" 2>/dev/null || fail "the backend has failed"
+    sleep 0.2
+  done
+  start env MQTT_PASSWORD=valve1-demo "$PYTHON" "$folder/valve.py" "$last" valve1
   wait "$backend"
 }
 

@@ -17,9 +17,10 @@ work=$(mktemp -d "$to/.new.XXXXXX") # beside the packages, so that each appears 
 trap 'rm -rf "$work"' EXIT
 umask 022
 
-# The sample configuration, with another place for data and without the rules that it shows.
+# The sample configuration, with another place for data and without its rules and commands, which would stop a node of a cluster.
 configuration() { # data folder
-  sed -e "s|data_dir: ./data          #|data_dir: $1   #|" -e '/^rules:/,/^limits:/s/^  \([^#]\)/  # \1/' tools/dunlin.sample.yaml
+  sed -e "s|data_dir: ./data          #|data_dir: $1   #|" -e '/^rules:/,/^limits:/s/^  \([^#]\)/  # \1/' \
+    -e '/^commands:/,/^$/s/^  enabled: true  /  # enabled: true/' tools/dunlin.sample.yaml
 }
 # What the README and the configuration refer to.
 documents() { # folder

@@ -48,6 +48,7 @@ class Example(Process):
         if self.database:
             self.start_cluster(name, variables.get("ROCKETMQ"))
             command += ["--connect", ",".join(f"127.0.0.1:{port}" for port in self.ports)]
+            variables["API"] = f"127.0.0.1:{self.cluster.nodes[0].http_port}"
         else:  # the script starts the node
             port, web_port, http_port = free_ports(3)
             self.ports, self.web_ports = [port], [web_port]
@@ -66,9 +67,12 @@ class Example(Process):
         config |= self.database.config() | {"node": {"reactors": 1}}
         if rocketmq:
             config["rocketmq"] = {"endpoint": rocketmq}
+        if "http" in config:  # the example's own key may not read the state of the cluster
+            config["http"]["keys"].append({"name": "test", "role": "viewer", "secret": "t" * 32})
         self.cluster = Cluster(self.binary, self.folder, 3, config)
         nodes = self.cluster.nodes
         for node in nodes:
+            node.api.key = "t" * 32 if "http" in config else None
             node.add_websocket().launch_only()
         for node in nodes:
             node.await_ready()
@@ -162,6 +166,13 @@ def test_control(example):
     assert example.process.wait(120) == 0, example.log_tail()
     shown = (EXAMPLES / "control/README.md").read_text().split("```")[3]
     assert example.log().strip() == shown.strip()
+
+
+def test_commands(example):
+    example.start("commands")
+    assert example.process.wait(120) == 0, example.log_tail()
+    shown = (EXAMPLES / "commands/README.md").read_text().split("```")[3]
+    wait_until(lambda: example.log().strip() == shown.strip(), 10, example.log_tail)
 
 
 def test_the_app_reports_errors_and_the_acl_confines_it(make_node, tmp_path):

@@ -14,10 +14,12 @@ pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(180)]
 ROOT = Path(__file__).resolve().parents[2]
 REFERENCE = ROOT / "docs/reference"
 PAGES = [ROOT / "README.md", *sorted(ROOT.glob("docs/*/*.md"))]
+COMMANDS_GUIDE = (ROOT / "docs/develop/commands.md").read_text()
 GUIDES = [
     "start/quick-start.md",
     "operate/administration.md",
     "develop/embedded-queue.md",
+    "develop/commands.md",
     "security/rate-limits.md",
     "concepts/rules.md",
     "operate/backup.md",
@@ -25,6 +27,9 @@ GUIDES = [
 ]
 # The configuration that a guide assumes in addition to the sample.
 ASSUMED = {
+    "develop/commands.md": yaml.safe_load(
+        "".join(re.findall(r"```yaml(.*?)```", COMMANDS_GUIDE, re.S))
+    ),
     "concepts/rules.md": {"http": {"keys": [{"name": "a", "role": "admin", "secret": "s" * 32}]}},
 }
 
@@ -75,11 +80,15 @@ def test_the_references_have_what_running_nodes_emit(make_node, make_cluster):
 def test_the_commands_of_a_guide_print_what_it_shows(guide, make_node, dunlin_bin, tmp_path):
     sample = yaml.safe_load((ROOT / "tools/dunlin.sample.yaml").read_text())
     node = make_node({"node": {"name": "n1"}, "access": sample["access"], "rules": sample["rules"],
-                      **ASSUMED.get(guide, {})})
+                      "commands": sample["commands"], **ASSUMED.get(guide, {})})
     (tmp_path / "dunlin").symlink_to(Path(dunlin_bin).resolve())
     load_tool = Path(dunlin_bin).absolute().parents[1] / "load/dunlin-load"
     (tmp_path / "dunlin-load").symlink_to(load_tool)
-    environment = {**os.environ, "PATH": f"{tmp_path}:{os.environ['PATH']}"}
+    path = f"{tmp_path}:{Path(sys.executable).parent}:{os.environ['PATH']}"
+    environment = {**os.environ, "PATH": path}
+    page = (ROOT / "docs" / guide).read_text()
+    for program, name in re.findall(r"^```python\n(# (\w+\.py).*?)^```$", page, re.M | re.S):
+        (node.folder / name).write_text(program)
     ports = {"1883": str(node.port), "8080": str(node.http_port)}
     blocks = re.findall(r"^```console\n(.*?)^```$", (ROOT / "docs" / guide).read_text(),
                         re.M | re.S)

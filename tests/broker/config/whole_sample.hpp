@@ -47,6 +47,8 @@ inline std::string sample_with_every_example(const fakes::authority& ca) {
   int examples = 0;
   std::string text = without_comment_signs(sample, examples);
   EXPECT_GT(examples, 100);
+  // As the sample says, commands exclude its example of a cluster without a database.
+  put_in(text, "commands:\n  enabled: true", "commands:\n  enabled: false");
 
   const auto server = ca.issue("server"), other = ca.issue("other"), node = ca.issue("node");
   for (const auto& [example, real] : std::vector<std::pair<std::string, std::string>>{
