@@ -1,17 +1,21 @@
 """Under constant load, neither the tables nor the latency keep growing: ./test.sh --long soak
 
 The run has three equal periods. The first is for warming up, and the third is compared with the
-second. SOAK_SECONDS is the whole duration, and SOAK_RATE the messages a second.
+second. SOAK_SECONDS is the whole duration, and SOAK_RATE the messages a second. Beside these
+messages, sessions are abandoned and expire all the time.
 """
 
 import collections
 import os
 import statistics
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
+from departures import Departures
 
 from kit.load_tool import LoadTool
+from kit.node import wait_until
 from kit.postgresql import PostgreSQL
 
 PERIOD_S = float(os.environ.get("SOAK_SECONDS", 3 * 3600)) / 3
@@ -22,6 +26,13 @@ GROWTH_MAX = 1.2
 SMALL_TABLE_BYTES = 1 << 20
 SIZES = """SELECT relname, pg_total_relation_size(relid) FROM pg_stat_user_tables
            WHERE schemaname = 'dunlin'"""
+LEFT = "SELECT count(*) FROM dunlin.session WHERE client_id LIKE '%device%'"
+# The schema lets up to 100,000 dead rows collect in these tables. At five departures a second, the
+# run would end before their first vacuum, and could not tell those rows from a leak.
+VACUUM_SOONER = ";".join(
+    f"ALTER TABLE dunlin.{table} SET (autovacuum_vacuum_threshold = 2000)"
+    for table in ("session", "subscription")
+)
 
 
 @pytest.fixture
@@ -76,9 +87,19 @@ def test_the_comparison_finds_growth():
 
 @pytest.mark.timeout(3 * PERIOD_S + 900)
 def test_the_third_period_is_like_the_second(database, make_nodes):
-    nodes = make_nodes(database.config())
-    periods = [run_period(nodes, database) for _ in range(3)]
+    # Abandoned queues are full within the first period.
+    nodes = make_nodes(database.config() | {"limits": {"queue_messages_max": 1000}})
+    database.sql(VACUUM_SOONER)
+    departures = Departures([node.port for node in nodes], expiry_s=max(2, int(PERIOD_S / 20)))
+    with ThreadPoolExecutor() as pool:
+        departed = pool.submit(departures.run)
+        try:
+            periods = [run_period(nodes, database) for _ in range(3)]
+        finally:
+            departures.stopped.set()
     for name in sorted(periods[2]):
         print(f"{name:32}", *(f"{period[name]:14,.1f}" for period in periods))
+    print(departed.result(), "sessions were left to expire")
+    wait_until(lambda: database.sql(LEFT) == "0", departures.expiry_s + 60, "expiry", every=1)
     assert "bytes of chunk" in periods[2]
     assert grown(periods[1], periods[2]) == []
