@@ -112,6 +112,7 @@ def test_a_packet_in_single_bytes_is_whole(broker, uid):
     assert s.take().payload == b"slowly"
 
 
+@pytest.mark.alone
 def test_a_half_packet_costs_its_sender_alone(broker, uid):
     pair = Pair(broker.port, uid)
     halves = [Wire.open(broker.port, f"{uid}h{n}") for n in range(50)]
@@ -121,6 +122,7 @@ def test_a_half_packet_costs_its_sender_alone(broker, uid):
     assert median < 50, f"{median} ms"
 
 
+@pytest.mark.alone
 def test_random_bytes_hurt_nobody(broker, uid):
     seed = SEED
     print(f"seed {seed}")  # shown when the test fails
@@ -161,6 +163,7 @@ def test_mutated_packets_hurt_nobody(broker, uid):
     Wire.open(broker.port, uid, 5).ping()
 
 
+@pytest.mark.alone
 def test_a_client_that_stops_reading_holds_nobody_up(broker, uid):
     pair, p = Pair(broker.port, uid), Wire.open(broker.port, f"{uid}flood")
     stuck = Wire.open(broker.port, f"{uid}stuck")
@@ -187,6 +190,7 @@ def test_a_client_that_stops_reading_holds_nobody_up(broker, uid):
     assert during_95 < before_95 * 5 + 100, f"p95 {before_95:.2f} ms before, {during_95:.2f} ms with it"
 
 
+@pytest.mark.alone
 def test_thousands_of_connections_that_come_and_go(broker, uid):
     pair = Pair(broker.port, uid)
     for n in range(2000):

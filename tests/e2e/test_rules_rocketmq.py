@@ -137,6 +137,7 @@ def test_what_rocketmq_never_takes_is_a_dead_letter(node, backend, uid):
 
 
 @pytest.mark.parametrize("process", ["broker", "proxy"])
+@pytest.mark.own_rocketmq
 def test_rocketmq_killed_under_load_loses_nothing(rocketmq, make_node, bulk, uid, fault_seconds, process):
     queue = f"e2e_kill_{process}_{RUN}"
     rocketmq.topics(queue, groups=[f"E2E_Remoting_{queue}"])
@@ -168,6 +169,7 @@ def test_rocketmq_killed_under_load_loses_nothing(rocketmq, make_node, bulk, uid
     wait_until(lambda: node.api.rule("report")["state"] == "running", 20, lambda: str(node.api.rule("report")))
 
 
+@pytest.mark.own_rocketmq
 def test_device_order_survives_a_killed_proxy(rocketmq, make_node, backend, uid):
     queue = f"e2e_order_kill_{RUN}"
     rocketmq.topics(f"{queue}:FIFO", groups=[f"E2E_Grpc_{queue}:ordered"])
@@ -191,6 +193,7 @@ def test_device_order_survives_a_killed_proxy(rocketmq, make_node, backend, uid)
     check_device_order(bodies)
 
 
+@pytest.mark.own_rocketmq
 def test_node_killed_under_load_loses_nothing(rocketmq, make_node, bulk, uid):
     queue = f"e2e_node_kill_{RUN}"
     rocketmq.topics(queue, groups=[f"E2E_Remoting_{queue}"])

@@ -6,7 +6,7 @@ tests that use one of the Java servers, which then starts only once.
 
 import pytest
 
-# Fixtures for a whole run. A test names one as an argument, or as the value of a parameter.
+# Fixtures for a whole run. A test names one as an argument, or in its parameter `backend`.
 SERVERS = ("rocketmq4", "rocketmq", "kafka")
 # The groups that take longest start first, so that all workers end at about the same time.
 LONGEST = (
@@ -37,8 +37,8 @@ LONGEST = (
 
 
 def servers_of(item: pytest.Item) -> list[str]:
-    values = item.callspec.params.values() if hasattr(item, "callspec") else ()
-    return [name for name in SERVERS if name in item.fixturenames or name in values]
+    backend = item.callspec.params.get("backend") if hasattr(item, "callspec") else None
+    return [name for name in SERVERS if name in item.fixturenames or name == backend]
 
 
 def assign_groups(items: list[pytest.Item]) -> None:
@@ -46,8 +46,8 @@ def assign_groups(items: list[pytest.Item]) -> None:
     groups = {}
     for item in items:
         servers = servers_of(item)
-        if "rocketmq" in servers:  # the tests that restart it take as long as all the others
-            groups[item] = "killed-rocketmq" if "killed" in item.name else "rocketmq"
+        if item.get_closest_marker("own_rocketmq"):  # they take as long as all the others
+            groups[item] = "killed-rocketmq"
         elif servers:
             groups[item] = servers[0]
         elif item.get_closest_marker("rocketmq"):  # they start servers with other settings
