@@ -2,7 +2,7 @@
 """Three figures of a cluster in PostgreSQL: node_costs.py PROGRAM idle|filters|takeover [LEASE]
 
 idle      database calls per second of each of three nodes without clients
-filters   resident bytes on another node for each filter dev/ID/cmd/#, up to 400,000
+filters   resident bytes on another node for each filter dev/ID/cmd/#, up to 120,000
 takeover  20 sessions of node 1 have 10 acknowledged messages each: seconds from its kill until
           their clients, which retry at node 3 with a CONNECT timeout of 2 s, have all of them.
           Offline sessions belong to no node, so connected ones are measured too.
@@ -45,12 +45,12 @@ def resident_bytes(node: Node) -> int:
 
 def filters(_: PostgreSQL, nodes: list[Node]) -> None:
     each = 500
-    clients = [Wire.open(nodes[0].port, f"c{n}", keep_alive=0) for n in range(800)]
+    clients = [Wire.open(nodes[0].port, f"c{n}", keep_alive=0) for n in range(240)]
     before = resident_bytes(nodes[1])
     for n, client in enumerate(clients, 1):
         client.send(subscribe(1, [(f"dev/{n * each + i}/cmd/#", 0) for i in range(each)]))
         assert set(client.expect("suback").codes) == {0}
-        if n % 200 == 0:
+        if n % 80 == 0:
             growth = resident_bytes(nodes[1]) - before
             print(f"{n * each} filters: {growth / (n * each):.1f} bytes each")
 

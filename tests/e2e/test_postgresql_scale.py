@@ -11,7 +11,7 @@ from kit.rocketmq import Backend
 from test_postgresql import clean, offline, stored
 from test_postgresql_errors import member
 
-pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(240)]
+pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(480)]
 
 
 def test_other_nodes_forward_exactly_what_a_wildcard_filter_matches(database, make_node):

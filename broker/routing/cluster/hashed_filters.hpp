@@ -1,4 +1,4 @@
-// The wildcard filters of another node as hashes: 13 to 25 bytes each, where the topic tree takes
+// The wildcard filters of another node as hashes: about 14 bytes each, where the topic tree takes
 // over 300. Pure.
 //
 // A filter's shape is its number of levels and the positions of its wildcards. Only one filter of a
@@ -10,7 +10,7 @@
 #pragma once
 
 #include <absl/container/btree_map.h>
-#include <absl/container/flat_hash_set.h>
+#include <absl/container/btree_set.h>
 
 #include <array>
 #include <cstdint>
@@ -53,7 +53,8 @@ class hashed_filters {
   using entry = std::array<uint16_t, 5>;  // the slot and a hash of 64 bits, without padding
   struct table {
     shape of;
-    absl::flat_hash_set<entry> entries = {};
+    // A hash table takes up to three times as much just after it has grown.
+    absl::btree_set<entry> entries = {};
   };
 
   static std::optional<shape> shape_of(std::string_view text);
