@@ -216,8 +216,9 @@ absl::StatusOr<due_records> disk_store::due(size_t most) {
   const int64_t end_ms = wall_clock_ms() + 1;
   scan('d' + big_endian(first_due_ms_), 'd' + big_endian(end_ms),
        [&](const std::string& key, const std::string&) {
-         if (auto r = get_as<Record>('a' + key.substr(1 + sizeof end_ms)))
-           found.records.push_back(std::move(*r));
+         const auto bytes = get('a' + key.substr(1 + sizeof end_ms));
+         if (Record r; bytes && r.ParseFromString(*bytes))  // a damaged one must not stop the sweep
+           found.records.push_back(std::move(r));
          return found.records.size() < most;
        });
   if (!error_.ok()) return error_;

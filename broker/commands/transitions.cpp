@@ -55,6 +55,13 @@ void expire_if_late(entry& e, const context& x) {
   finish(e, Record::ACKNOWLEDGED, "no_reply", x);
 }
 
+// For a backend's request, which any node may run. It leaves an attempted command to the sweep,
+// because the client's node may still hold a PUBACK or reply that came in time.
+bool check_deadline(entry& e, const context& x) {
+  if (e.record.attempts() == 0) expire_if_late(e, x);
+  return x.now_ms < e.record.expires_ms();
+}
+
 void withdraw(entry& e, Record::State how, const context& x) {
   if (e.record.attempts() == 0) return finish_undelivered(e, how, "", x);
   e.record.set_withdrawn(how);
@@ -65,7 +72,7 @@ void withdraw(entry& e, Record::State how, const context& x) {
 std::string_view make_room(client_state& c, const Record& r, requirement needs, const context& x) {
   uint32_t open = 0;
   for (entry& e : c.entries) {
-    expire_if_late(e, x);
+    if (!check_deadline(e, x)) continue;
     if (r.has_key() && e.record.key() == r.key() && is_deliverable(e.record) &&
         !e.record.has_withdrawn()) {
       e.record.set_replaced_by(r.id());
@@ -114,9 +121,8 @@ struct record_change {
   outcome operator()(find_next) const { return outcome::unchanged; }
 
   outcome operator()(cancel) const {
-    expire_if_late(e, x);
     if (r.state() == Record::CANCELLED) return outcome::unchanged;
-    if (!is_deliverable(r)) return outcome::conflict;
+    if (!check_deadline(e, x) || !is_deliverable(r)) return outcome::conflict;
     if (r.has_withdrawn()) return outcome::unchanged;
     withdraw(e, Record::CANCELLED, x);
     return outcome::applied;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/utf8.hpp"
 #include "broker/commands/service.hpp"
 #include "broker/mqtt/properties.hpp"
 
@@ -137,7 +138,10 @@ void command_link::on_publish(std::string_view topic, const mqtt::message& m) {
   });
   if (awaited == replies_.end()) return;
   command::Reply reply;
-  reply.set_payload(std::string(m.payload().substr(0, reply_bytes_max)));
+  size_t kept = std::min(m.payload().size(), reply_bytes_max);
+  if (kept < m.payload().size() && utf8_valid(m.payload()))  // text stays text
+    while (utf8_sequence(m.payload().substr(kept)) == 0) --kept;
+  reply.set_payload(std::string(m.payload().substr(0, kept)));
   if (m.properties().size() <= reply_bytes_max) reply.set_properties(std::string(m.properties()));
   reply.set_truncated(std::max(m.payload().size(), m.properties().size()) > reply_bytes_max);
   commit(awaited->id, command::take_reply{awaited->number, std::move(reply)});

@@ -5,6 +5,7 @@ backend uses the first node and the device the last.
 import base64
 import json
 import subprocess
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -272,6 +273,14 @@ def test_replies(lamp, connect, nodes, uid):
     assert cut["truncated"] and base64.b64decode(cut["payloadBase64"]) == b"\xff" * 65536
 
 
+def test_a_truncated_text_reply_stays_text(lamp, connect):
+    device = connect()
+    lamp.put("1", responseTopic="r")
+    device.take()
+    device.publish("r", "€" * 23_000)
+    assert lamp.get("1", wait="60s")["reply"]["payload"] == "€" * (65536 // 3)
+
+
 def test_what_a_connection_may_not_get_is_dropped(lamp, connect):
     ann = connect(user="ann", password="p")
     lamp.put("1")
@@ -396,6 +405,13 @@ def test_an_inbound_rule_makes_commands(own_node):
     assert "other content" in reasons and "requires must be" in reasons
 
 
+def test_an_inbound_expiry_of_0_is_not_the_default(own_node):
+    node = own_node({"rules": [RECEIPTS, DOWN]})
+    enqueue(node, "1", mqtt5MsgExpireInterval="0")
+    record = receipts(node, 1)["1"]
+    assert record["expiresMs"] <= record["createdMs"] + 1000
+
+
 def test_an_inbound_rule_waits_at_the_limit_and_keeps_the_order(own_node):
     rules = [RECEIPTS, DOWN | {"in_flight_max": 1}]
     node = own_node({"commands": {"bytes_max": 1024}, "rules": rules})
@@ -485,6 +501,25 @@ def test_the_sweep_wakes_a_node_that_no_peer_reaches(make_node, database):
     device.expect_nothing()
     Commands(first.api, "lamp").put("1")
     assert device.take(60).payload == b"1"
+
+
+def test_a_timely_reply_counts_when_its_node_commits_after_the_deadline(make_node, database):
+    link = database.link()
+    long_lease = {"node": {"name": "b"}, "store": {"postgresql": {"lease_ms": 60_000}}}
+    lamp = Commands(make_node(ON | database.config()).api, "lamp")
+    device = Wire.open(make_node(merge(ON | link.config(), long_lease)).port, "lamp", 5)
+    deadline_ms = lamp.put("1", responseTopic="r", expiryS=8)["expiresMs"]
+    device.take()
+    link.cut()
+    try:
+        device.publish("r", "in time")
+        wait_until(lambda: time.time() * 1000 > deadline_ms, 30, "the deadline")
+        lamp.put("2")
+        lamp.cancel("1", 409)
+        assert not lamp.get("1", wait="1s")["final"]
+    finally:
+        link.heal()
+    assert lamp.outcome("1") == ("replied", "", 1)
 
 
 def test_an_outage_gets_503_and_a_damaged_record_costs_only_its_client(make_node, database):

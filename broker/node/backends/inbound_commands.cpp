@@ -1,5 +1,7 @@
 #include "broker/node/backends/inbound_commands.hpp"
 
+#include <algorithm>
+
 namespace dunlin {
 namespace {
 
@@ -11,7 +13,7 @@ command::request to_command_request(const rules::inbound_command& c) {
           .payload = m.payload,
           .content_type = m.content_type,
           .properties = m.user_properties,
-          .expiry_s = m.expiry_s.value_or(0),
+          .expiry_s = m.expiry_s ? std::max(*m.expiry_s, 1u) : 0,  // 0 selects the default
           .key = c.key,
           .requirement = c.requirement,
           .response_topic = m.response_topic,

@@ -127,14 +127,19 @@ absl::StatusOr<snapshot> database_store::load(const std::vector<selection>& all,
     } else if (kind == "r") {
       Record record;
       if (!parse_record(r[5], record)) return damaged_record();
-      if (!c.find(record.id())) c.entries.push_back({record, record, r[2].int64()});
+      c.entries.push_back({record, record, r[2].int64()});
     } else {
       for (entry& e : c.entries)
         if (e.record.number() == r[2].int64()) e.content = r[5].bytes();
     }
   }
-  for (client_state& c : found.clients)
-    std::ranges::sort(c.entries, {}, [](const entry& e) { return e.record.number(); });
+  for (client_state& c : found.clients) {
+    const auto place = [](const entry& e) {
+      return std::pair(e.record.number(), std::string_view(e.record.id()));
+    };
+    std::ranges::sort(c.entries, {}, place);
+    c.entries.erase(std::ranges::unique(c.entries, {}, place).begin(), c.entries.end());
+  }
   return found;
 }
 

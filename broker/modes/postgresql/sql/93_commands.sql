@@ -31,6 +31,9 @@ CREATE TABLE command_total(
   receipts bigint NOT NULL
 ) WITH (fillfactor = 10, autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 1000);
 
+-- The nodes that have written a command, and therefore sweep.
+CREATE TABLE command_node(id int PRIMARY KEY REFERENCES node ON DELETE CASCADE);
+
 CREATE FUNCTION count_commands(n int, more_bytes bigint, more_receipts bigint) RETURNS void
 LANGUAGE plpgsql AS $$
 BEGIN
@@ -96,6 +99,7 @@ LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET enable
 SET enable_mergejoin = off SET plan_cache_mode = force_generic_plan AS $$
 DECLARE outdated uuid[];
 BEGIN
+  INSERT INTO command_node VALUES (n) ON CONFLICT DO NOTHING;
   INSERT INTO command_client SELECT u, 0 FROM unnest(clients) u ORDER BY u
   ON CONFLICT (id) DO UPDATE SET next = 0 WHERE false;  -- only locks
   outdated := ARRAY(
@@ -133,6 +137,7 @@ END $$;
 
 -- The first row has the totals. A command that waits for a client of another node is left to that
 -- node for a while, so its sweep wakes the session even if the two nodes cannot reach each other.
+-- If that node sweeps, only it ends the command: it may hold a PUBACK or reply that came in time.
 CREATE FUNCTION due_commands(n int, most int) RETURNS TABLE(record bytea, bytes bigint, receipts bigint)
 LANGUAGE plpgsql STABLE SET enable_seqscan = off SET enable_bitmapscan = off
 SET plan_cache_mode = force_generic_plan AS $$
@@ -142,6 +147,9 @@ BEGIN
   RETURN QUERY SELECT m.record, 0::bigint, 0::bigint FROM command m
     WHERE m.due_ms <= now_ms AND (m.content IS NULL OR least(m.expires_ms, m.due_ms + 5000) <= now_ms
       OR coalesce((SELECT s.node FROM session s WHERE s.id = m.client), n) = n)
+      AND (NOT m.is_open OR (
+        SELECT o.id FROM session s JOIN command_node k ON k.id = s.node JOIN node o ON o.id = s.node
+        WHERE s.id = m.client AND o.id <> n AND NOT o.expelled) IS NULL)
     ORDER BY m.due_ms LIMIT most;
 END $$;
 
