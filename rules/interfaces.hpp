@@ -26,7 +26,7 @@ namespace dunlin::rules {
 struct store {
   std::string records;  // rules/record.hpp
   uint32_t count = 0;
-  bool has_will = false;  // no client would repeat it after a crash
+  bool must_be_written = false;  // no client would repeat it after a crash
 };
 struct stored {
   uint32_t count = 0;

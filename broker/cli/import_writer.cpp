@@ -97,10 +97,12 @@ void import_writer::begin() {
 // A node that was killed keeps its row until another one expels it, so this watches the heartbeats
 // for as long as a node would.
 void import_writer::refuse_running_nodes() {
-  const std::string sql = "SELECT sum(beat + 1)::bigint FROM dunlin.node WHERE NOT expelled";
+  const std::string sql =
+      "SELECT sum(beat + 1)::bigint, max(lease_ms) FROM dunlin.node WHERE NOT expelled";
   const pg::rows before = execute(sql);
   if (before.empty() || before[0][0].is_null()) return;
-  constexpr pg::lease_times times;
+  pg::lease_times times;  // the default is that of release 0.4
+  times.lease_ms = std::max<uint64_t>(times.lease_ms, before[0][1].int32());
   for (uint64_t ms = 0; ms < times.expel_after_ms() && status_.ok(); ms += times.beat_ms()) {
     std::this_thread::sleep_for(std::chrono::milliseconds(times.beat_ms()));
     if (const pg::rows now = execute(sql); !now.empty() && now[0][0].int64() > before[0][0].int64())

@@ -73,6 +73,7 @@ struct publish_item {
   uint16_t qos2_id = 0;  // its packet identifier, if a stored session publishes it with QoS 2
   bool is_will = false;
   bool for_inboxes = false;  // the inbox writer gets it too (inbox_gate.hpp)
+  bool was_delayed = false;  // its row is deleted once the receivers have responded
 
   bool may_be_passed_on() const { return slot != core::incoming::no_slot && slot & sole_receiver; }
   bool is_awaited() const { return (slot & ~sole_receiver) < unawaited; }

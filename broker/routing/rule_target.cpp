@@ -16,10 +16,10 @@ rule_target::rule_target(rules::outbound_actor who, net::reactor& home, const pr
       outbox_(o),
       request_(std::move(r)) {}
 
-void rule_target::add(const rules::device_message& m, uint32_t slot, bool is_will) {
+void rule_target::add(const rules::device_message& m, uint32_t slot, bool must_be_written) {
   rules::append_record(m, records_);
   ++count_;
-  has_will_ |= is_will;
+  must_be_written_ |= must_be_written;
   if (slot != core::incoming::no_slot) slots_.push_back(slot);
 }
 
@@ -40,9 +40,10 @@ void rule_target::send() {
   home_.count().queued.add(s->count);
   open_.push_back(s);
   if (!timer_.armed()) arm();
-  request_(who_,
-           rules::store{std::exchange(records_, {}), s->count, std::exchange(has_will_, false)},
-           [this, s](const std::string& error) { end(*s, error); });
+  request_(
+      who_,
+      rules::store{std::exchange(records_, {}), s->count, std::exchange(must_be_written_, false)},
+      [this, s](const std::string& error) { end(*s, error); });
 }
 
 // The first end counts: an answer may come too late.

@@ -30,7 +30,7 @@ class rule_target final : public relay {
               request r);
 
   // A message of the present batch; `slot` names it in a refusal.
-  void add(const rules::device_message& m, uint32_t slot, bool is_will);
+  void add(const rules::device_message& m, uint32_t slot, bool must_be_written);
   void end_batch(batch_end& b) override;
   void send() override;
 
@@ -63,9 +63,9 @@ class rule_target final : public relay {
   outbox& outbox_;
   const request request_;
   std::string records_;
-  uint32_t count_ = 0;           // of the records
-  bool has_will_ = false;        // among them
-  std::vector<uint32_t> slots_;  // of the present batch
+  uint32_t count_ = 0;            // of the records
+  bool must_be_written_ = false;  // any of them
+  std::vector<uint32_t> slots_;   // of the present batch
   std::vector<source> sources_;
   std::deque<std::shared_ptr<sent_request>> open_;  // the oldest first; the first one is not over
   net::member_timer<&rule_target::end_late> timer_{*this};

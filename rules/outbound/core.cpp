@@ -53,7 +53,7 @@ ec outbound_core::check_store(std::string_view records, uint32_t count) const {
 }
 
 void outbound_core::store(uint64_t ticket, std::string records, uint32_t count, instant now,
-                          bool has_will) {
+                          bool must_be_written) {
   auto fault = check_store(records, count);
   if (fault != ec::none || count == 0) {
     if (fault != ec::none) counters_.refused += count;
@@ -69,7 +69,7 @@ void outbound_core::store(uint64_t ticket, std::string records, uint32_t count, 
   writer_.add(ticket, std::move(records), count);
   ++next_round_.stores;
   next_round_.messages += count;
-  next_round_.has_will |= has_will;
+  next_round_.must_be_written |= must_be_written;
   write_next_round(now);
 }
 
@@ -87,7 +87,7 @@ bool outbound_core::needs_durable_round(instant now) const {
   if (options_.rule.acknowledge() == proto::Rule::STORED) return true;
   const bool is_slow = backlog_.messages() > 0 && now.ms - backlog_.oldest_ms() >= spool_hold_ms;
   return spool_is_shared_ &&
-         (next_round_.has_will || options_.kind == record_kind::event || is_slow);
+         (next_round_.must_be_written || options_.kind == record_kind::event || is_slow);
 }
 
 void outbound_core::hurry_next_round(instant now) {

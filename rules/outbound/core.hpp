@@ -92,7 +92,7 @@ class outbound_core {
   outbound_core(outbound_options options, const spool_state& state);
 
   void store(uint64_t ticket, std::string records, uint32_t count, instant now,
-             bool has_will = false);
+             bool must_be_written = false);
   // Whether stores wait for a round of writes that has not begun.
   bool has_next_round() const { return next_round_.stores > 0; }
   void hurry_next_round(instant now);  // it is not paced
@@ -169,7 +169,7 @@ class outbound_core {
   };
   struct waiting_round {
     size_t stores = 0, messages = 0;
-    bool has_will = false, is_urgent = false;
+    bool must_be_written = false, is_urgent = false;
     time_point due = time_point::max();  // while it is paced
   };
   struct sent_meter {

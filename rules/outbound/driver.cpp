@@ -32,7 +32,7 @@ std::function<void(driver_input)> driver::poster() const {
 void driver::store(rules::store s, std::function<void(ec)> answer) {
   auto ticket = next_ticket_++;
   tickets_.emplace(ticket, std::move(answer));
-  core_.store(ticket, std::move(s.records), s.count, now(), s.has_will);
+  core_.store(ticket, std::move(s.records), s.count, now(), s.must_be_written);
   run();
 }
 

@@ -83,7 +83,9 @@ def test_the_heartbeats_of_a_route_barrier_slow_down_and_end_with_it(database, m
     assert beats() - before <= 4 + 5 * (time.monotonic() - began)
 
 
-def test_a_delivered_report_is_not_written_but_a_will_is(database, make_node, hook):
+def test_a_delivered_report_is_not_written_but_wills_and_delayed_ones_are(
+    database, make_node, hook
+):
     node = make_node(database.config() | with_rule(hook, "delivered"))
     database.sql("""CREATE TABLE public.written(records bytea);
         CREATE FUNCTION public.note() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER
@@ -95,10 +97,12 @@ def test_a_delivered_report_is_not_written_but_a_will_is(database, make_node, ho
     for n in range(50):
         assert device.publish_acked("up/x", "report") == 0
         assert len(hook.accepted) > n
+    assert device.publish_acked("$delayed/1/up/x", "later") == 0
+    wait_until(lambda: "later" in hook.payloads(), 30, "the delayed message")
     device.close()
     wait_until(lambda: "will" in hook.payloads(), 30, "the will")
     written = "SELECT count(*) FROM public.written WHERE records LIKE "
-    assert database.sql(written + "'%will%'") == "1"
+    assert database.sql(written + "'%will%'") == database.sql(written + "'%later%'") == "1"
     # Only a report that took a second may have been written.
     assert int(database.sql(written + "'%report%'")) <= time.monotonic() - began
     await_empty_tables(database)

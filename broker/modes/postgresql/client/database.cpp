@@ -197,7 +197,8 @@ absl::Status database::beat(uint64_t sent_ms) {
   lock.unlock();
   const auto began = std::chrono::steady_clock::now();
   const auto result = connection_.execute_prepared(
-      "SELECT * FROM " + schema_ + ".beat($1,$2,$3,$4,$5,$6)", arguments);
+      "SELECT * FROM " + schema_ + ".beat($1,$2,$3,$4,$5,$6)", arguments,
+      std::max(call_timeout, std::chrono::milliseconds(lease_ms() / 2)));
   // Bloated tables can make due_work() slow, or exceed a statement timeout. The lease comes first.
   if (reads_work && (!result.ok() || boot_clock_ms() > sent_ms + lease_ms() / 4))
     work_unknown_until_ms_ = boot_clock_ms() + work_unknown_for_ms;

@@ -137,7 +137,7 @@ void kept_messages::publish(const std::vector<std::string>& messages) {
       counters.expired.add();
       continue;
     }
-    r.add(co_.node(), {std::move(msg)});
+    r.add(co_.node(), {.msg = std::move(msg), .was_delayed = true});
     responses_due_ += r.send_all(co_, co_.node(), 0, from);
   }
   accepted_by_receiver();
