@@ -9,6 +9,7 @@
 #include "broker/api/routes.hpp"
 #include "broker/commands/service.hpp"
 #include "proto/api.pb.h"
+#include "rules/trace_context.hpp"
 
 namespace dunlin::api {
 namespace {
@@ -99,6 +100,7 @@ std::optional<std::string> read_command(const request& q, command::request& out)
          .response_topic = in.response_topic()};
   for (const auto& [name, value] : in.properties()) out.properties.emplace_back(name, value);
   std::ranges::sort(out.properties);  // a map has no order, and a repetition needs the same one
+  rules::copy_trace_context(q.headers, out.properties);
   return {};
 }
 

@@ -4,11 +4,13 @@
 
 #include "broker/commands/disk_store.hpp"
 #include "broker/modes/postgresql/commands/database_store.hpp"
+#include "broker/operate/history/observer.hpp"
 #include "broker/operate/metrics/prometheus_text.hpp"
 #include "broker/session/command_link.hpp"
 #include "broker/session/ownership/registry.hpp"
 #include "rules/definition.hpp"
 #include "rules/record.hpp"
+#include "rules/trace_context.hpp"
 #include "runtime/spawn_function.hpp"
 
 namespace dunlin {
@@ -109,6 +111,11 @@ void command_port::send_receipts(const std::string& rule, std::span<const comman
     m.qos = 1;
     m.born_ms = r.finished_ms();
     m.content_type = "application/json";
+    const std::pair<std::string_view, std::string_view> context[] = {
+        {"traceparent", r.traceparent()}, {"tracestate", r.tracestate()}};
+    rules::for_each_trace_field(context, [&m](std::string_view name, std::string_view value) {
+      m.user_properties.emplace_back(name, value);
+    });
     rules::append_record(m, batch.records);
   }
   const std::lock_guard lock(mutex_);
@@ -139,6 +146,17 @@ void command_port::wake_node(int32_t id, std::vector<std::string> client_ids) {
 
 void command_port::observe(command::event what, const command::Record& r) {
   if (what == command::event::finished) ++finished_[r.state()];
+  operate::observer* observer = node_.context().observer;
+  if (!observer) return;
+  // The session records a transmission, which may not follow the commit of its attempt.
+  const operate::observer::command_facts c{r.id(), r.topic(), r.traceparent(), r.tracestate(),
+                                           r.created_ms()};
+  if (what == command::event::submitted)
+    observer->record(
+        c,
+        {.what = "published", .reason = "command", .client_id = r.client_id(), .is_last = false});
+  if (what == command::event::finished)
+    observer->record(c, {command::name_of(r.state()), r.reason(), r.client_id()});
 }
 
 std::string command_port::metrics() const {

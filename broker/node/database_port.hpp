@@ -38,7 +38,6 @@ class database_port {
   std::shared_ptr<rules::spool> shared_spool() const { return spool_; }
   // From here on the node's rules send what expelled nodes have left. It has loaded all its rules.
   void take_over_spools(spool::takeover::rule_source running);
-  const postgresql::database& shared_database() const { return database_; }
   // The node has had a lease, and has loaded all that it needs to serve clients.
   bool has_joined() const;
   // For /readyz; empty: ready.

@@ -8,14 +8,14 @@
 
 namespace dunlin {
 
-absl::Status observation::start(node& n, const proto::Config& c, const database_port* database) {
+absl::Status observation::start(node& n, const proto::Config& c, database_port* database) {
   if (c.history().enabled()) {
     const auto& server = c.store().postgresql();
-    history_.emplace(database
-                         ? make_database_history(database->shared_database(),
-                                                 {server.url(), server.password_file()})
-                         : operate::make_disk_history(c.node().data_dir() + "/history", c.store()),
-                     c.node().name(), c.history());
+    history_.emplace(
+        database
+            ? make_database_history(database->database(), {server.url(), server.password_file()})
+            : operate::make_disk_history(c.node().data_dir() + "/history", c.store()),
+        c.node().name(), c.history());
     n.context().events.set_sink(
         [this](std::string_view id, const operate::client_event& e) { history_->add(id, e); });
   }

@@ -16,7 +16,7 @@ class node;
 class observation {
  public:
   // Before the node has sessions. `database` is null unless store.sessions is postgresql.
-  absl::Status start(node& n, const proto::Config& c, const database_port* database);
+  absl::Status start(node& n, const proto::Config& c, database_port* database);
   void configure(const proto::Config& c);
   void stop();
 

@@ -5,6 +5,7 @@
 #include "base/utf8.hpp"
 #include "broker/commands/service.hpp"
 #include "broker/mqtt/properties.hpp"
+#include "broker/operate/history/observer.hpp"
 
 namespace dunlin {
 
@@ -30,6 +31,11 @@ void command_link::begin(const command::offer& o) {
   route_ = o.content.has_route() ? o.content.route() : o.record.topic();
   mqtt::publish_properties props;
   props.forwarded = o.content.properties();
+  created_ms_ = o.record.created_ms();
+  std::string with_id;
+  if (const auto* observer = session_.node().observer)
+    props.forwarded = with_id = observer->properties_of(
+        {id_, o.record.topic(), o.record.traceparent(), {}, created_ms_}, props.forwarded);
   props.message_expiry_interval = UINT32_MAX;  // for the size; transmit() sets it
   message_ = mqtt::message::make({o.record.topic(), o.content.payload(), 1, false, props, 0});
   phase_ = phase::needs_window;
@@ -89,6 +95,14 @@ void command_link::transmit() {
   mqtt::encode(*message_, session_.state().to_client.client().ver,
                {.qos = 1, .packet_id = packet_id, .now_ms = message_->expires_ms() - left_s * 1000},
                session_.connection()->out());
+  if (auto* observer = session_.node().observer) {
+    const bool has_waited = created_ms_ < session_.connection()->opened_ms;
+    observer->record({id_, message_->topic(), {}, {}, created_ms_},
+                     {.what = "sent",
+                      .reason = has_waited ? "predates_connection" : "",
+                      .client_id = session_.client_id(),
+                      .is_last = false});
+  }
   message_ = {};
   phase_ = phase::in_flight;
   home.count().sent[1].add();

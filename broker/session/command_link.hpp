@@ -58,6 +58,7 @@ class command_link final : public core::command_slot {
   // Of the present command, or of the last one.
   std::string id_, user_, route_;
   int64_t number_ = 0;
+  int64_t created_ms_ = 0;
   mqtt::message_ptr message_;
   command::clock::time_point deadline_;
 

@@ -19,6 +19,7 @@ from test_product_actions import INSTANCE, KEY, SECRET, act
 
 pytestmark = pytest.mark.dunlin
 HISTORY = {"history": {"enabled": True, "topics": ["home/#"]}}
+COMMANDS = {"commands": {"enabled": True}}
 
 
 @pytest.fixture(params=["disk", "postgresql"])
@@ -74,6 +75,13 @@ def post(node, topic, headers=(), **more):
     status, text = node.api.call("POST", "/api/v1/messages", body, headers=headers)
     assert status == 200, text
     return json.loads(text)["messageId"]
+
+
+def command(node, client, name, headers=(), **more):
+    body = {"topic": "set", "payload": "secret", **more}
+    path = f"/api/v1/clients/{client}/commands/{quote(name, safe='')}"
+    status, text = node.api.call("PUT", path, body, headers=headers)
+    assert status in (200, 201), text
 
 
 def device(node, name, **props):
@@ -201,6 +209,24 @@ def test_the_node_gives_the_ids_and_selects_as_configured(deploy):
     assert reload(far)[0] == 200
     await_steps(far, post(far, "work/y"), "published backend", "dropped no_subscriber")
     await_steps(far, post(far, "home/y"))
+
+
+def test_each_command_is_recorded_once_whatever_its_topic(deploy):
+    near, far = deploy(COMMANDS)
+    leave(near, "lamp")
+    for name in ("old", "new/1", "new/1"):
+        command(far, "lamp", name, key="power")
+    command(far, "lamp", "late", expiryS=1)
+    command(far, "nobody", "lost")
+    published = "published command lamp"
+    await_steps(far, "late", published, "expired lamp")
+    lamp = device(near, "lamp")
+    assert lamp.take().props["user"] == [("dunlinCommandId", "new/1")]
+    await_steps(far, "new/1", published, "sent predates_connection lamp", "acknowledged lamp")
+    await_steps(near, "old", published, "replaced lamp")
+    await_steps(near, "lost", "published command nobody", "dropped no_session nobody")
+    text = dunlin(far, "clients", "events", "lamp", "--messages")[1]
+    assert re.search("expired .* late on set", text)
 
 
 def flood(client, topics):
@@ -339,8 +365,10 @@ def test_the_trace_actions_of_the_official_sdk(make_node):
 def test_one_console_page_says_what_became_of_a_message(make_node, tmp_path):
     if shutil.which("chromium") is None:
         missing("chromium is not installed: tools/setup.sh test")
-    node = make_node({**HISTORY, "limits": {"queue_messages_max": 2}})
+    node = make_node({**HISTORY, **COMMANDS, "limits": {"queue_messages_max": 2}})
     leave(node, "lamp")
+    command(node, "lamp", "<i>first", requires="connection")
+    command(node, "lamp", "second")
     post(node, "<b>x/p2p/lamp")
     post(node, "home/p2p/lamp", expiryS=3600)
     lost = post(node, "home/p2p/lamp")
@@ -351,6 +379,8 @@ def test_one_console_page_says_what_became_of_a_message(make_node, tmp_path):
         page.picture(tmp_path / "client.png")
         page.click("Hide messages")
         page.see("Show messages")
+        page.see("Dropped: not connected")
+        page.see("<i>first")
         assert lost not in page.text()
         page.click("Clients")
         page.write("Message or command ID", lost)

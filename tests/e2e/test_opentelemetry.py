@@ -7,11 +7,12 @@ import time
 import pytest
 import test_client_history
 from kit.collector import Collector
+from kit.mock_backends import MockWebhook
 from kit.node import wait_until
 from kit.operator import dunlin, reload, rewrite
 from kit.rules import FAST, await_rule
 from kit.wire import Wire
-from test_client_history import await_steps, counter, device, flood, post
+from test_client_history import COMMANDS, await_steps, command, counter, device, flood, post
 
 pytestmark = pytest.mark.dunlin
 deploy = test_client_history.deploy
@@ -72,6 +73,23 @@ def test_a_trace_goes_from_http_to_a_device_and_back(deploy, collector):
     publish, deliver = (s["span"] for s in collector.await_spans(trace, 2))
     assert publish.span_id.hex() == deliver.parent_span_id.hex() == root
     assert not publish.parent_span_id
+
+
+def test_a_command_has_one_span_and_its_receipt_has_the_context(deploy, collector):
+    rule = {"id": "r", "type": "outbound", "connector": "remote", "topics": ["$SYS/receipts/#"]}
+    with MockWebhook() as backend:
+        config = {**COMMANDS, "connectors": [backend.connector()], "rules": [rule]}
+        near, far = deploy(config, {"opentelemetry": {"endpoint": collector.url}})
+        lamp = device(near, "lamp")
+        trace, context = new_context()
+        for attempt in (context, new_context()[1]):
+            command(far, "lamp", "c1", attempt)
+        got = dict(lamp.take().props["user"])
+        assert context_in(got) == context and got["dunlinMessageId"].startswith("c1@")
+        (span,) = collector.await_spans(trace, 1)
+        assert summary([span]) == [("command", "acknowledged", "lamp")]
+        assert (span["span"].parent_span_id.hex(), span["span"].status.code) == (PARENT, 0)
+        wait_until(lambda: context["traceparent"] in str(backend.accepted), 30, "the receipt")
 
 
 def with_rules(collector, up, down, group, **more):
