@@ -55,6 +55,8 @@ const std::map<std::string, std::string> expected = {
     {"GET /api/v1/clients", "voa"},
     {"GET /api/v1/clients/{id}", "voa"},
     {"GET /api/v1/clients/{id}/events", "voa"},
+    {"GET /api/v1/clients/{id}/queue", "voa"},
+    {"GET /api/v1/messages/{id}/events", "voa"},
     {"DELETE /api/v1/clients/{id}", "oa"},
     {"DELETE /api/v1/clients/{id}/session", "oa"},
     {"GET /api/v1/retained", "voa"},

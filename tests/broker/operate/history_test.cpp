@@ -19,9 +19,9 @@ TEST(History, OnlyAValidTraceparentWithItsFlagIsSampled) {
                     good = "00" + ids + "01";
   EXPECT_EQ(sampled_context(good).value().span_id, "00f067aa0ba902b7");
   EXPECT_TRUE(sampled_context("01" + ids + "0b-more"));
-  for (const std::string& bad : {"00" + ids + "0a", "ff" + ids + "01", good + "-more",
-                                 std::string(good).replace(3, 32, 32, '0')})
-    EXPECT_FALSE(sampled_context(bad)) << bad;
+  const std::string others[] = {"00" + ids + "0a", "ff" + ids + "01", good + "-more",
+                                std::string(good).replace(3, 32, 32, '0')};
+  for (const std::string& bad : others) EXPECT_FALSE(sampled_context(bad)) << bad;
   for (size_t i = 0; i < good.size(); ++i) {
     EXPECT_FALSE(sampled_context(good.substr(0, i))) << i;
     EXPECT_FALSE(sampled_context(std::string(good).replace(i, 1, "G"))) << i;
