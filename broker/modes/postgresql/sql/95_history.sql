@@ -9,7 +9,8 @@ CREATE TABLE history(
   PRIMARY KEY (client, level, at_us)
 ) WITH (autovacuum_vacuum_scale_factor = 0.05);
 CREATE INDEX history_by_message ON history(message, at_us) WHERE message IS NOT NULL;
-CREATE INDEX history_by_time ON history(at_us);
+-- An expression, so that only trim_history() can use it: a query would scan all clients with it.
+CREATE INDEX history_by_time ON history((at_us + 0));
 
 -- One row. Writers of `history` lock it first, so they cannot deadlock.
 CREATE TABLE history_size(
@@ -42,16 +43,16 @@ DECLARE
   step constant int := 5000; excess bigint; freed bigint := 0; seen int := 0; through bigint; e record;
 BEGIN
   IF (SELECT bytes FROM history_size) <= bytes_max
-    AND coalesce((SELECT min(at_us) FROM history), before_us) >= before_us THEN RETURN false; END IF;
+    AND coalesce((SELECT min(at_us + 0) FROM history), before_us) >= before_us THEN RETURN false; END IF;
   SELECT bytes - bytes_max INTO excess FROM history_size FOR UPDATE;
-  FOR e IN SELECT at_us, length(event) + 200 AS size FROM history ORDER BY at_us LIMIT step LOOP
+  FOR e IN SELECT at_us, length(event) + 200 AS size FROM history ORDER BY at_us + 0 LIMIT step LOOP
     EXIT WHEN e.at_us >= before_us AND freed >= excess;
     through := e.at_us; freed := freed + e.size; seen := seen + 1;
   END LOOP;
-  WITH deleted AS (DELETE FROM history WHERE at_us <= through RETURNING length(event) + 200 AS size)
+  WITH deleted AS (DELETE FROM history WHERE at_us + 0 <= through RETURNING length(event) + 200 AS size)
   SELECT coalesce(sum(size), 0) INTO freed FROM deleted;
   -- The sum corrects itself after a TRUNCATE.
-  UPDATE history_size SET bytes = CASE WHEN (SELECT max(at_us) FROM history) IS NULL THEN 0 ELSE bytes - freed END;
+  UPDATE history_size SET bytes = CASE WHEN (SELECT max(at_us + 0) FROM history) IS NULL THEN 0 ELSE bytes - freed END;
   RETURN seen = step;
 END $$;
 
@@ -59,12 +60,9 @@ END $$;
 CREATE FUNCTION history_of_client(id uuid, since_us bigint, before_us bigint, most int, level_max int)
 RETURNS SETOF bytea LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off AS $$
 BEGIN
-  -- The row comparisons and the order keep the planner from history_by_time.
   RETURN QUERY SELECT k.event FROM generate_series(0, level_max) l,
-    LATERAL (SELECT h.event FROM history h WHERE h.client = id AND h.level BETWEEN l AND l
-               AND (h.client, h.level, h.at_us) >= (id, l, since_us)
-               AND (h.client, h.level, h.at_us) < (id, l, before_us)
-             ORDER BY h.level DESC, h.at_us DESC LIMIT most) k;
+    LATERAL (SELECT h.event FROM history h WHERE h.client = id AND h.level = l
+               AND h.at_us >= since_us AND h.at_us < before_us ORDER BY h.at_us DESC LIMIT most) k;
 END $$;
 
 CREATE FUNCTION history_of_message(id uuid, since_us bigint, before_us bigint, most int)
