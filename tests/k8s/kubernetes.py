@@ -20,9 +20,9 @@ def kubectl(*arguments, stdin=None, timeout=150, check=True, namespace=NAMESPACE
     return done.stdout if check else done
 
 
-def as_the_manual_says(beginning):
-    """Runs the block of commands in docs/operate/kubernetes.md that begins like this."""
-    page = (ROOT / "docs/operate/kubernetes.md").read_text()
+def as_the_manual_says(beginning, name="kubernetes.md"):
+    """Runs the block of commands in a page of docs/operate that begins like this."""
+    page = (ROOT / "docs/operate" / name).read_text()
     steps = re.search(rf"```\n({beginning}.*?)```", page, re.S)[1]
     steps = steps.replace("-n dunlin", f"-n {NAMESPACE}")
     done = subprocess.run(["bash", "-ec", steps], capture_output=True, text=True, timeout=170)

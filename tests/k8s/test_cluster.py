@@ -108,7 +108,7 @@ def test_a_cluster_grows_and_shrinks_under_load(cluster):
             sleeper.subscribe("wake", 1)
             sleeper.disconnect()
         Wire.open(address(), "waker").publish_acked("wake", "up")
-        as_the_manual_says("for n in 4 3")
+        as_the_manual_says("for n in 4 3", "cluster-without-database.md")
         await_ready(3, 90)
     devices.check(disconnects_max=2, offline_max=1.0)
     assert Wire.open(address(), "sleeper", clean=False).take().payload == b"up"
@@ -127,7 +127,7 @@ def test_clients_of_other_pods_do_not_notice_a_killed_one(cluster):
 
 
 def test_the_stateful_set_is_replaced_without_its_pods(cluster):
-    """The step of docs/operate/upgrade.md for what Kubernetes does not change in a StatefulSet, such as the size of its volumes."""
+    """The step of docs/operate/kubernetes.md for what Kubernetes does not change in a StatefulSet, such as the size of its volumes."""
     before = {name: pod["metadata"]["uid"] for name, pod in pods().items()}
     spec = get("statefulset", "dunlin")["spec"]
     requests = spec["volumeClaimTemplates"][0]["spec"]["resources"]["requests"]
