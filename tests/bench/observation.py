@@ -56,7 +56,10 @@ class Bench:
 
     def load(self, node: Dunlin, arguments: str) -> Any:
         arguments += f" --target 127.0.0.1:{node.port} --quiet --json -"
-        return json.loads(subprocess.check_output([self.options.load, *arguments.split()]))
+        done = subprocess.run([self.options.load, *arguments.split()], capture_output=True)
+        if done.returncode != 0:
+            sys.exit(done.stderr.decode())
+        return json.loads(done.stdout)
 
     def throughput(self, node: Dunlin) -> float:
         result = self.load(node, f"fan-in --qos 1 --seconds {self.options.seconds}")
