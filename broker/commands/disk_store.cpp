@@ -120,7 +120,8 @@ totals disk_store::read_totals() {
 
 client_state disk_store::load_client(const selection& s, int64_t& content_bytes) {
   const std::string client = client_key(s.client_id), records = 'a' + client;
-  const ClientIndex index = get_as<ClientIndex>('c' + client).value_or(ClientIndex());
+  ClientIndex index;
+  if (s.open || s.session) index = get_as<ClientIndex>('c' + client).value_or(index);
   client_state c{s.client_id, index.next_number(), index.next_number()};
   std::set<std::string> ids = s.ids;
   if (s.open) ids.insert(index.open_ids().begin(), index.open_ids().end());
@@ -164,8 +165,9 @@ void disk_store::write_client(const client_state& c, rocksdb::WriteBatch& batch,
     const Record& r = e.record;
     const std::string name = client + r.id(), place = 'n' + client + big_endian(r.number());
     total.add(e);
+    const bool moves = !e.stored || e.removed || e.stored->due_ms() != r.due_ms();
     if (e.stored) {
-      batch.Delete(due_key(client, *e.stored));
+      if (moves) batch.Delete(due_key(client, *e.stored));
       if (is_deliverable(*e.stored) && !is_deliverable(r)) batch.Delete('b' + name);
       if (is_final(r)) open.erase(std::remove(open.begin(), open.end(), r.id()), open.end());
     } else {
@@ -181,7 +183,7 @@ void disk_store::write_client(const client_state& c, rocksdb::WriteBatch& batch,
       index.set_records(index.records() - 1);
     } else {
       batch.Put('a' + name, r.SerializeAsString());
-      batch.Put(due_key(client, r), "");
+      if (moves) batch.Put(due_key(client, r), "");
       first_due_ms_ = std::min(first_due_ms_, r.due_ms());
     }
   }

@@ -342,6 +342,7 @@ void on(self_ptr self, commands_answered& a) {
   write_dead_letters(self, first.from, std::move(v.dead));
   set_state(self, first.batch.commands.empty() ? "running" : "retrying", first.batch.error);
   if (!first.batch.commands.empty()) return post_later(self, blocked_poll, submit_again{});
+  if (first.others.empty()) s.per_call = s.config.messages_max;  // commands fill no queue
   if (first.others.empty())
     post(caf::actor_cast<caf::actor>(self), receive_again{first.from, s.pace.next()});
   else

@@ -412,6 +412,12 @@ def test_an_inbound_expiry_of_0_is_not_the_default(own_node):
     assert record["expiresMs"] <= record["createdMs"] + 1000
 
 
+def test_the_commands_of_a_backlog_share_their_commits(own_node):
+    node = own_node({"rules": [RECEIPTS, DOWN]})
+    node.api.queue_put_many("down", ["x"] * 200, {"mqttSecondTopic": "/p2p/lamp"})
+    assert len({r["createdMs"] for r in receipts(node, 200).values()}) < 100
+
+
 def test_an_inbound_rule_waits_at_the_limit_and_keeps_the_order(own_node):
     rules = [RECEIPTS, DOWN | {"in_flight_max": 1}]
     node = own_node({"commands": {"bytes_max": 1024}, "rules": rules})

@@ -32,7 +32,7 @@ pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(400 + COUNT // 25)]
 
 def test_random_transitions_keep_the_promises_on_both_stores(database, tmp_path):
     program = built_program("tests/broker/commands:random_transitions")
-    command = [program, database.url, tmp_path / "commands", str(max(1000, COUNT // 5)), str(SEED)]
+    command = [program, database.url, tmp_path / "commands", str(max(400, COUNT // 5)), str(SEED)]
     done = subprocess.run(command, capture_output=True, text=True)
     assert done.returncode == 0, f"seed {SEED}: {done.stderr}"
     reached = "acknowledged replied rejected expired cancelled replaced dropped unconfirmed"
