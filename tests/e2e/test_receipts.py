@@ -480,6 +480,7 @@ def test_a_backup_is_repaired_and_imported(make_node, database, tmp_path):
     lamp = Commands(node.api, "lamp")
     before = [lamp.put("0"), *(lamp.put(name, requires="nothing") for name in "12")]
     lamp.put("lost", requires="nothing", payload="the damaged write")
+    lamp.get("lost", wait="1500ms")
     backup = tmp_path / "backup"
     assert dunlin(node, "store", "backup", backup).returncode == 0
     node.kill9()
@@ -488,7 +489,9 @@ def test_a_backup_is_repaired_and_imported(make_node, database, tmp_path):
     assert "dunlin store repair" in dunlin(node, "serve").stderr
     assert "commands: repaired" in dunlin(node, "store", "repair").stdout
     node.start()
-    assert lamp.records() == before
+    assert lamp.records()[:3] == before
+    # If a sweep has written the record again, only its content is lost.
+    assert lamp.call("GET", "/lost")[0] == 404 or lamp.outcome("lost") == ("expired", "", 0)
 
     moved = make_node(ON | database.config(), start=False)
     moved.config_path.write_text(json.dumps(moved.config))
