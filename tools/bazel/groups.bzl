@@ -7,10 +7,7 @@ group depends on another through a library outside the group, Bazel reports a cy
 # The path of a message. In a large file GCC stops inlining too early, which costs 8 % more instructions per message.
 _HOT = ["--param=inline-unit-growth=200"]
 
-# Less optimization, and no line tables: profiles and stack traces show only the names of these functions.
-_COLD = ["-O1", "-fno-ipa-modref", "-fno-tree-pta", "-g0"]
-
-# The API is a sixth of the program, and the image has a size limit.
+# Off the path of a message: the image has a size limit. Without line tables, profiles show only the names of these functions.
 _SMALL = ["-Os", "-g0"]
 
 def _group(members, copts = []):
@@ -46,7 +43,7 @@ GROUPS = {
         "//proto:command",
     ]),
     "rocketmq": _group(["//rules/rocketmq", "//rules/remoting", "//proto:rocketmq"], ["-g0"]),
-    "configuration": _group(["//broker/access/catalog", "//broker/operate/metrics", "//broker/config/settings", "//broker/config", "//broker/operate", "//broker/operate/history", "//proto:catalog"], _COLD),
+    "configuration": _group(["//broker/access/catalog", "//broker/operate/metrics", "//broker/config/settings", "//broker/config", "//broker/operate", "//broker/operate/history", "//proto:catalog"], _SMALL),
     "sessions": _group(["//broker/routing", "//broker/session", "//broker/modes/disk/session"], _HOT),
     "transports": _group(["//broker/peers", "//broker/modes/postgresql/inbox", "//broker/product/amqp"]),
     "api": _group(["//console:pages", "//broker/api/http", "//broker/api", "//broker/product", "//proto:api"], _SMALL),
@@ -59,5 +56,5 @@ GROUPS = {
         "//broker/session/dry_run",
         "//broker/node",
         "//broker/cli",
-    ], _COLD),
+    ], _SMALL),
 }
