@@ -14,6 +14,7 @@ dunlin_program(
     deps = [
         "//broker/cli",
         "//broker/node",
+        "//load",
         "//third_party:mimalloc",
     ],
 )

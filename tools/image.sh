@@ -33,6 +33,7 @@ ln -s usr/lib "$root/lib"
 
 # glibc: its loader, its libraries, and those by which it asks DNS.
 program=$root/usr/bin/dunlin
+ln -sf dunlin "$program-load" # see broker/main.cpp
 loader=$(ldd "$program" | grep -oE '/lib[^ ]*/ld-linux[^ ]+')
 libraries=$(dirname "$(ldd "$program" | grep -oE '/[^ ]+/libc\.so\.6')")
 [ -e "$root$(dirname "$loader")" ] || mkdir "$root$(dirname "$loader")"

@@ -38,8 +38,8 @@ LAYERS = [
     ["broker/node/backends"],
     ["broker/node"],
     ["broker/cli"],
-    ["broker"],  # main.cpp
     ["load"],  # a program of its own
+    ["broker"],  # main.cpp
 ]
 # They may include what they need of each other; libraries include neither.
 PROGRAMS = ("broker", "load")

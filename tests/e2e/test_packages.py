@@ -116,6 +116,7 @@ def test_the_image_runs_without_rights(dunlin_bin, packages, tmp_path):
             Machine(root, *config["Entrypoint"], *config["Cmd"], log=log, user=config["User"], prepare=read_only) as m:
         wait_until(lambda: m.run(*config["Healthcheck"]["Test"][1:])[0] == 0, 20, lambda: (tmp_path / "log").read_text())
         assert "ann" in m.run("/usr/bin/dunlin", "show-config")[1]
+        assert "fan-in" in m.run("/usr/bin/dunlin-load", "--help")[1]
 
 
 @pytest.fixture(scope="module")
