@@ -44,8 +44,10 @@ TEST(BatchPacer, RequestsThatAwaitEachOtherSeldomWait) {
   batch_pacer p;
   uint64_t now_ms = 1000, waits = 0;
   for (int started = 0; started < 900; ++started)
-    for (; const uint64_t wait_ms = p.try_start({.requests = 1}, now_ms, 20); ++waits)
+    while (const uint64_t wait_ms = p.try_start({.requests = 1}, now_ms, 20)) {
       now_ms += wait_ms;
+      ++waits;
+    }
   EXPECT_EQ(waits, 3u);
   for (int i = 0; i < batch_pacer::tokens_max; ++i) p.try_start(several, now_ms, 20);
   EXPECT_GT(p.try_start(several, now_ms, 20), 0u);
