@@ -7,6 +7,7 @@ import itertools
 import os
 import subprocess
 import threading
+import time
 
 import pytest
 
@@ -114,6 +115,20 @@ def test_a_request_behind_a_subscribe_counts_after_the_close(nodes, ending):
     assert stored(nodes[1], "device").take().payload == b"!"
     service.publish("request/1", "end", 1)
     assert payloads(before_end(service)) == ([] if ending == "disconnect" else ["will"])
+
+
+def test_a_will_delay_runs_while_the_close_waits_for_a_subscribe(database, make_cluster):
+    first, second = make_cluster(2, database.config(lease_ms=30_000)).nodes
+    service = clean(first, "service")
+    service.subscribe("will", 1)
+    device = stored(first, "device", will={"topic": "will", "qos": 1, "props": {"will_delay": 1}})
+    second.freeze()
+    device.send(subscribe(1, [("new/route", 1)], 5) + publish("request", "?", 5, 1, 2))
+    device.close()
+    time.sleep(4)
+    second.thaw()
+    stored(first, "device").ping()
+    assert service.take().topic == "will"
 
 
 @pytest.mark.parametrize("second", ["meter/1", "meter/+"])

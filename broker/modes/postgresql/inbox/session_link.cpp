@@ -155,8 +155,20 @@ void session_link::watch_lease() {
     session_.home().timers().set(lease_timer_, session_.home().now_ms() + lease_check_interval_ms);
 }
 
+// The end of a connection waits for the packets behind a subscription change, which a dead node can
+// hold up for seconds. A will delay runs meanwhile, until the client returns.
+void session_link::watch_for_close() {
+  const core::session_state& state = session_.state();
+  if (!rounds_ || !state.has_will() || state.last_will().delay_s == 0) return;
+  watch_lease();
+  if (order_.pending_end() != core::packet_order::ending::closed) return;
+  if (closed_at_ms_ == 0) closed_at_ms_ = session_.home().now_ms();
+  closed_for_ms_ = session_.home().now_ms() - closed_at_ms_;
+}
+
 // QoS 0 does not wait for a database that is down.
 void session_link::check_lease() {
+  watch_for_close();
   const bool client_waits = order_.holds_qos0() && session_.connection();
   if (!client_waits && !cursor_.has_waiting() && !phase_.will_waits()) return;
   if (shared_.store->has_lease()) return watch_lease();
@@ -259,7 +271,9 @@ void session_link::will_is_due() {
 void session_link::disconnected() {
   core::session_state& state = session_.state();
   phase_.disconnect();
-  if (state.has_will() && (state.expiry_s() == 0 || state.last_will().delay_s == 0)) will_is_due();
+  if (state.has_will() &&
+      (state.expiry_s() == 0 || state.last_will().delay_s <= closed_for_ms_ / 1000))
+    will_is_due();
   core::tally t;
   t.queued = t.not_connected = cursor_.drop_waiting() + (order_.holds_qos0() ? 1 : 0);
   session_.home().count().published.add(t.queued);

@@ -102,6 +102,7 @@ class session_link final : public session_hook, private subscription_rounds::eff
   void resume(const session_row& row);
   void watch_lease();
   void check_lease();
+  void watch_for_close();
   void release_if_done();
   std::string pack_resume_state(const std::vector<position_range>& finished);
   bool unpack_resume_state(std::string_view bytes);
@@ -139,6 +140,7 @@ class session_link final : public session_hook, private subscription_rounds::eff
   bool row_has_will_ = false, was_member_ = false, has_left_group_ = false;
   uint32_t groups_to_leave_ = 0;  // in rounds_
   uint32_t command_writes_ = 0;
+  uint64_t closed_at_ms_ = 0, closed_for_ms_ = 0;  // see watch_for_close()
   // Whether the groups of the next round also get back what a former connection has not
   // acknowledged. Empty: no group has been left since the last round.
   std::optional<bool> returns_sent_;

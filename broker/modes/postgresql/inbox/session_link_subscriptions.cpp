@@ -17,6 +17,7 @@ bool session_link::subscription_changed(std::string_view filter, const core::sub
     rounds_ = std::make_unique<subscription_rounds>(static_cast<effects&>(*this));
     order_.begin_change(wanted != nullptr);
     to_session(self(), events::round_due{});
+    watch_for_close();
   }
   change c{.filter = std::string(filter),
            .uses_inbox = stored_ && wanted && wanted->options.qos > 0,
