@@ -91,7 +91,7 @@ TEST_F(ClaimState, ASecondGrantAbortsTheProcess) {
   EXPECT_DEATH(state_.swept({}), "invariant violated");
 }
 
-TEST(ClaimState, AReleaseIsAwaitedByAConnectHereOrElsewhere) {
+TEST_F(ClaimState, AReleaseIsAwaitedByAConnectHereOrElsewhere) {
   claim_state s;
   grant g;
   g.claim = 7;
