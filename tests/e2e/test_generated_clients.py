@@ -46,7 +46,7 @@ def test_a_generated_client_reads_exact_values(language, java_tools, make_node, 
     node.api.key = KEY
     stored = node.api.call("PUT", "/api/v1/rules/report", rule | {"spoolBytesMax": SPOOL_BYTES})
     assert stored[0] == 200, stored
-    lamp = Wire.open(node.port, "lamp")
+    lamp = Wire.open(node.port, "lamp", keep_alive=0)  # a first Go build can take minutes
     lamp.subscribe("lamps/1")
     (tmp_path / "openapi.json").write_text(node.api.get("/api/v1/openapi.json")[1])
 
