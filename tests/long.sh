@@ -58,7 +58,7 @@ released() {
     mkdir -p "$kept/source" && git archive $commit | tar -x -C "$kept/source" &&
       (cd "$kept/source" && run_bazel build //broker:dunlin && cp bazel-bin/broker/dunlin .. && bazel clean --expunge) || return
   fi
-  RELEASED_PROGRAM=$kept/dunlin DUNLIN_BIN=$bin/../broker/dunlin "$(tests/e2e/venv.sh)" -m pytest tests/e2e/test_{released,postgresql_upgrade}.py -q
+  RELEASED_PROGRAM=$kept/dunlin DUNLIN_BIN=$bin/../broker/dunlin "$(tests/e2e/venv.sh)" -m pytest tests/e2e/test_{released,postgresql_{upgrade,heartbeat}}.py -q
 }
 bazel7() {
   local home=$DUNLIN_CACHE/bazel-7.7.1
