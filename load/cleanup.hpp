@@ -1,5 +1,5 @@
 // Deletes the persistent sessions that a run has left on the broker: those of MQTT 3.1.1, whose
-// DISCONNECT cannot end a session, and those of clients that were not connected at the end.
+// DISCONNECT cannot end a session, and those of clients whose DISCONNECT the broker did not read.
 #pragma once
 
 #include <cstdint>

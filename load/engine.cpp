@@ -35,6 +35,7 @@ bool stop_requested() { return stop.load(std::memory_order_relaxed); }
 engine::engine(const options& o, team& t, uint32_t publishers, uint64_t receivers_each)
     : options_(o), team_(t), moments_(moments(o.independent, publishers)), progress_(o.quiet) {
   state_.run_id = t.first_run_id() + o.worker;
+  state_.clock_offsets = t.clock_offsets();
   state_.first_path.resize(publishers);
   state_.receivers_each = receivers_each;
   char unique[32];
@@ -88,7 +89,7 @@ bool engine::subscribe() {
   return total(&worker_counters::granted) == filters_;
 }
 
-interval engine::publish(double warmup, double seconds) {
+interval engine::publish(double warmup, double seconds, const std::function<bool()>& has_failed) {
   if (!team_.meet()) return {};
   const uint64_t released = team_.met_at();
   schedule& t = state_.times;
@@ -100,11 +101,12 @@ interval engine::publish(double warmup, double seconds) {
   if (seconds <= 0) return {};
   last_change_ = t.begin;
   interval measured;
-  const auto never = [] { return false; };
-  wait(t.measure, 10'000'000, never);
+  const auto over = [&] { return stop_requested() || (has_failed && has_failed()); };
+  const uint64_t poll_ns = has_failed ? tick_ns : 10'000'000;
+  wait(t.measure, poll_ns, over);
   measured.from = take_sample();
-  if (!stop_requested()) wait(t.until(), 10'000'000, never);
-  if (stop_requested()) t.end = std::min(t.until(), now_ns());
+  wait(t.until(), poll_ns, over);
+  if (over()) t.end = std::min(t.until(), now_ns());
   measured.to = take_sample();
   return measured;
 }

@@ -53,7 +53,8 @@ class engine {
   bool connect();
   bool subscribe();
   // All workers of the team begin together. Nothing is sent if one of them has failed.
-  interval publish(double warmup, double seconds);
+  // Ends early when `has_failed` returns true, which it must then keep doing.
+  interval publish(double warmup, double seconds, const std::function<bool()>& has_failed = {});
   drain_end drain();
   // For retained messages: until so many are sent and acknowledged, and later until so many have
   // come.

@@ -7,7 +7,7 @@
 namespace dunlin::load {
 
 struct fleet_figures {
-  // Due in the measured time, and done.
+  // Due in the measured time, and accepted by the broker.
   uint64_t reports = 0, commands = 0, reconnects = 0;
   uint64_t reconnects_skipped = 0;  // no device was free to disconnect within --late-max
   uint64_t sessions_lost = 0;

@@ -58,7 +58,9 @@ void add_fleet_options(CLI::App& app, fleet_options& f) {
   };
   const auto count = CLI::Range(1, 10'000'000), amount = CLI::Range(0.0, 1e6);
   option("--devices", f.devices, "devices of each worker")->check(count)->capture_default_str();
-  option("--first-device", f.first_device, "%n of worker 0's first device")->capture_default_str();
+  option("--first-device", f.first_device,
+         "%n of worker 0's first device, and the devices to skip in --credentials")
+      ->capture_default_str();
   option("--credentials", f.credentials,
          "CSV file with a header and a line for each device: name, password, client_id, cert, key");
   option("--client-id", f.client_id, "pattern (default: the device's own user name, if any)");

@@ -14,8 +14,11 @@ std::vector<std::string> shortfalls(const options& o, const outcome& r) {
     all.push_back(text.str());
   };
   const auto on_time = [&](const histogram& h, const char* what) {
-    const double seconds = double(h.percentile(1 - tolerance)) / 1e9;
-    if (seconds > o.late_max) say(what, ": p99 ", seconds, " s exceeds --late-max");
+    // A percentile would hide a stall that is a small part of a long run.
+    const bool by_max = o.what == scenario::fleet;
+    const double seconds = double(by_max ? h.max() : h.percentile(1 - tolerance)) / 1e9;
+    if (seconds > o.late_max)
+      say(what, by_max ? ": max " : ": p99 ", seconds, " s exceeds --late-max");
   };
   if (o.worker != 0 || !r.error.empty()) return all;
   if (r.start_skew_s > o.late_max)
@@ -37,7 +40,7 @@ std::vector<std::string> shortfalls(const options& o, const outcome& r) {
   if (r.interrupted) {
     say("the run was interrupted");
   } else if (f.reports == 0) {
-    say("no report was sent in the measured time");
+    say("no report was accepted in the measured time");
   }
   return all;
 }

@@ -1,6 +1,7 @@
 #include "load/identity.hpp"
 
 #include <algorithm>
+#include <cctype>
 #include <cerrno>
 #include <cstring>
 #include <fstream>
@@ -21,6 +22,17 @@ csv_row to_row(const std::vector<std::string>& header, const std::vector<std::st
   return row;
 }
 
+std::string column_name(std::string_view cell) {
+  std::string name;
+  for (const unsigned char c : cell)
+    if (std::isspace(c) == 0) name += char(std::tolower(c));
+  return name;
+}
+
+uint64_t first_device_of(const options& o, uint32_t worker) {
+  return o.fleet.first_device + uint64_t(worker) * o.fleet.devices;
+}
+
 std::string read_rows(const options& o, std::vector<csv_row>& rows) {
   const std::string where = "--credentials " + o.fleet.credentials + ":";
   std::ifstream file(o.fleet.credentials);
@@ -37,19 +49,19 @@ std::string read_rows(const options& o, std::vector<csv_row>& rows) {
     const auto cells = split_csv(line);
     if (!cells) return at_line("a quotation mark is not closed");
     if (header.empty()) {
-      header = *cells;
+      for (const std::string& cell : *cells) header.push_back(column_name(cell));
       if (std::ranges::count(header, "name") + std::ranges::count(header, "client_id") == 0)
         return at_line("the header needs the column name or client_id");
     } else if (cells->size() != header.size()) {
       return at_line("the number of cells differs from the header's");
-    } else if (found++ / o.fleet.devices == o.worker) {
+    } else if (found++ >= first_device_of(o, o.worker) && rows.size() < o.fleet.devices) {
       rows.push_back(to_row(header, *cells));
     }
   }
-  const uint64_t needed = uint64_t(o.fleet.devices) * o.workers;
+  const uint64_t needed = first_device_of(o, o.workers);
   if (found >= needed) return {};
   return where + " it has " + std::to_string(found) + " devices, but the run needs " +
-         std::to_string(needed) + " (--devices times --workers)";
+         std::to_string(needed) + " (--devices times --workers, plus --first-device)";
 }
 
 std::string make_device(const options& o, const std::string& prefix, uint64_t number,
@@ -148,7 +160,7 @@ std::string make_devices(const options& o, const std::string& prefix, std::vecto
     if (std::string wrong = read_rows(o, rows); !wrong.empty()) return wrong;
   }
   rows.resize(o.fleet.devices);
-  uint64_t number = o.fleet.first_device + uint64_t(o.worker) * o.fleet.devices;
+  uint64_t number = first_device_of(o, o.worker);
   for (const csv_row& row : rows) {
     const std::string wrong = make_device(o, prefix, number, row, out.emplace_back());
     if (!wrong.empty()) return "device " + std::to_string(number) + ": " + wrong;

@@ -2,6 +2,7 @@
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
+#include <fstream>
 #include <map>
 
 #include "load/fleet_options.hpp"
@@ -64,6 +65,7 @@ struct raw {  // as on the command line, before defaults that depend on each oth
   int qos = -1, subscribe_qos = -1;
   int64_t outstanding = -1, window = -1;
   bool clean = false;
+  std::string api_key_file;
 };
 
 void add_client_options(CLI::App& app, options& o, raw& r) {
@@ -157,7 +159,7 @@ void add_load_options(CLI::App& app, options& o, raw& r) {
                "with --rate: each publisher keeps its own schedule, so that messages can coincide");
 }
 
-void add_run_options(CLI::App& app, options& o) {
+void add_run_options(CLI::App& app, options& o, raw& r) {
   app.add_option("--count", o.count,
                  "fan-in, fan-out, pairs, shared: total messages to send, instead of a duration");
   app.add_option("--seconds", o.seconds, "seconds to measure")
@@ -173,8 +175,9 @@ void add_run_options(CLI::App& app, options& o) {
                  "seconds to connect and subscribe (default: 60, plus the time that "
                  "--connect-rate needs; fleet assumes 200 per second)")
       ->check(CLI::Range(0.1, 1e6));
-  app.add_option("--late-max", o.late_max,
-                 "the load counts as held if 99 % of it is at most so many seconds late")
+  app.add_option(
+         "--late-max", o.late_max,
+         "the load counts as held if 99 % of it (fleet: all) is at most so many seconds late")
       ->check(CLI::Range(0.0, 1e6))
       ->capture_default_str();
   app.add_option("--drain-max", o.drain_max, "seconds to wait for the last messages")
@@ -182,6 +185,8 @@ void add_run_options(CLI::App& app, options& o) {
       ->capture_default_str();
   app.add_option("--verify-embedded", o.verify_embedded,
                  "rules, fleet: http://host:port of the broker, to read the embedded queue");
+  app.add_option("--api-key-file", r.api_key_file, "file with the API key for --verify-embedded")
+      ->needs("--verify-embedded");
   app.add_option("--verify-webhook", o.verify_webhook,
                  "rules, fleet: IP:PORT at which worker 0 receives a rule's POST /reports")
       ->excludes("--verify-embedded");
@@ -292,6 +297,12 @@ std::string complete(const CLI::App& app, const raw& r, options& o) {
     std::string wrong = resolve("--verify-embedded", address, o.allow_remote, o.queue_api);
     if (!wrong.empty()) return wrong;
   }
+  if (!r.api_key_file.empty()) {
+    std::ifstream file(r.api_key_file);
+    std::getline(file >> std::ws, o.api_key);
+    o.api_key.erase(o.api_key.find_last_not_of(" \t\r") + 1);
+    if (o.api_key.empty()) return "--api-key-file " + r.api_key_file + ": unreadable or empty";
+  }
   return add_all_targets(r, o);
 }
 
@@ -339,7 +350,7 @@ parsed parse(int argc, const char* const* argv) {
       ->transform(CLI::Transformer(scenarios));
   add_client_options(app, o, r);
   add_load_options(app, o, r);
-  add_run_options(app, o);
+  add_run_options(app, o, r);
   add_fleet_options(app, o.fleet);
   try {
     app.parse(argc, argv);

@@ -98,6 +98,7 @@ struct options {
   endpoint queue_api;           // the same, resolved
   std::string queue;            // rules: the embedded queue's topic
   std::string queue_group = "load";
+  std::string api_key;         // for verify_embedded; empty: none
   std::string verify_webhook;  // where worker 0 listens for the requests of a rule
 
   uint32_t workers = 1;      // programs that load the broker together (team.hpp)

@@ -19,8 +19,16 @@ constexpr std::chrono::milliseconds retry_after{200}, timeout{30'000};
 queue_reader::queue_reader(const options& o, rule_log& log)
     : options_(o), log_(log), path_("/api/v1/queues/" + api::percent_encode(o.queue)) {}
 
-void queue_reader::start() {
+std::string queue_reader::start() {
+  const auto reply = api::call(options_.queue_api.text, "GET", path_ + "/peek?max=1", "", timeout,
+                               options_.api_key);
+  if (!reply.ok()) return std::string(reply.status().message());
+  if (reply->status == 401 || reply->status == 403)
+    return "HTTP " + std::to_string(reply->status) +
+           "; --api-key-file needs a key of the role backend whose queues include " +
+           options_.queue;
   thread_ = std::thread([this] { run(); });
+  return {};
 }
 
 void queue_reader::stop() {
@@ -51,7 +59,8 @@ bool queue_reader::read_once() {
 
 std::optional<std::string> queue_reader::ask(const std::string& method, const std::string& path,
                                              const std::string& json) {
-  auto reply = api::call(options_.queue_api.text, method, path_ + path, json, timeout);
+  auto reply =
+      api::call(options_.queue_api.text, method, path_ + path, json, timeout, options_.api_key);
   if (reply.ok() && reply->status == 200) return std::move(reply->body);
   error_ = reply.ok() ? "HTTP " + std::to_string(reply->status) + ": " + reply->body
                       : std::string(reply.status().message());

@@ -23,7 +23,7 @@ class queue_reader {
   queue_reader(const options& o, rule_log& log);
   ~queue_reader() { stop(); }
 
-  void start();
+  std::string start();  // returns what is wrong if the API is unreachable or refuses the key
   void stop();
 
   // After stop().

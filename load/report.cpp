@@ -128,10 +128,14 @@ void print_fleet(const options& o, const outcome& r, std::string& out) {
         grouped(f.not_resumed).c_str());
   const auto row = [&](const char* name, uint64_t done, double stated, uint64_t lost,
                        const char* what) {
-    print(out, "%-14s %.1f/s of %.1f/s, %s %s\n", name, double(done) / o.seconds,
+    print(out, "%-14s %.1f/s of %.1f/s, %s %s\n", name, fleet_rate(o, r, done),
           stated * workers_in(o), grouped(lost).c_str(), what);
   };
-  row("reports", f.reports, o.rate, reports_missing(r), "missing");
+  if (verifies_rule(o) && !r.queue) {
+    row("reports", f.reports, o.rate, f.reports, "not verified");
+  } else {
+    row("reports", f.reports, o.rate, reports_missing(r), "missing");
+  }
   row("commands", f.commands, o.fleet.command_rate, r.checked.commands_missing, "missing");
   row("reconnects", f.reconnects, o.fleet.reconnect_rate, f.sessions_lost, "sessions lost");
 }

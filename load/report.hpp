@@ -47,6 +47,13 @@ inline uint64_t reports_missing(const outcome& r) {
   return r.queue ? r.queue->missing : r.checked.missing - r.checked.commands_missing;
 }
 
+// The rate of a fleet's count, also if the run ended early.
+inline double fleet_rate(const options& o, const outcome& r, uint64_t count) {
+  const bool early = r.traffic && (r.interrupted || !r.error.empty());
+  const double seconds = early ? r.traffic->seconds() : o.seconds;
+  return seconds > 0 ? double(count) / seconds : 0;
+}
+
 enum exit_code {
   ok = 0,
   failed = 1,

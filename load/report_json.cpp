@@ -103,9 +103,9 @@ std::string fleet_json(const options& o, const outcome& r) {
   const fleet_figures& f = r.fleet;
   return object()
       .add("devices", uint64_t(o.fleet.devices) * workers_in(o))
-      .add("reports_per_s", double(f.reports) / o.seconds)
-      .add("commands_per_s", double(f.commands) / o.seconds)
-      .add("reconnects_per_s", double(f.reconnects) / o.seconds)
+      .add("reports_per_s", fleet_rate(o, r, f.reports))
+      .add("commands_per_s", fleet_rate(o, r, f.commands))
+      .add("reconnects_per_s", fleet_rate(o, r, f.reconnects))
       .add("reports_missing", reports_missing(r))
       .add("commands_missing", r.checked.commands_missing)
       .add("reconnects_skipped", f.reconnects_skipped)

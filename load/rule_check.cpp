@@ -48,8 +48,8 @@ std::string rule_check::start() {
   log_ = std::make_unique<rule_log>(options_, engine_.state());
   if (options_.verify_webhook.empty()) {
     reader_ = std::make_unique<queue_reader>(options_, *log_);
-    reader_->start();
-    return {};
+    const std::string wrong = reader_->start();
+    return wrong.empty() ? wrong : "--verify-embedded: " + wrong;
   }
   const std::string wrong =
       webhook_.start(options_.verify_webhook, "POST", "/reports", [this](const std::string& body) {
@@ -62,6 +62,7 @@ drain_end rule_check::await(uint64_t messages) const {
   // A rule may wait to fill a batch, or to retry.
   const uint64_t silence = to_ns(std::max(5.0, options_.drain_max / 2));
   const uint64_t end = now_ns() + to_ns(options_.drain_max);
+  const bool stopped_before = stop_requested();
   const auto& received = engine_.state().from_rule;
   for (uint64_t last = received, changed = now_ns(); received < messages;) {
     const uint64_t now = now_ns();
@@ -70,7 +71,7 @@ drain_end rule_check::await(uint64_t messages) const {
       changed = now;
     }
     if (now - changed > silence) return drain_end::silent;
-    if (now > end || stop_requested()) return drain_end::cut_off;
+    if (now > end || (stop_requested() && !stopped_before)) return drain_end::cut_off;
     std::this_thread::sleep_for(std::chrono::milliseconds(20));
   }
   return drain_end::complete;
@@ -90,6 +91,7 @@ void rule_check::complete(outcome& r) {
   if (reader_) {
     reader_->stop();
     q.error = reader_->error();
+    q.cut_off |= !q.error.empty();
   }
   const std::vector<stream_check>& streams = log_->publishers();
   for (const accepted_range& a : accepted) {

@@ -1,5 +1,6 @@
 #include "load/rule_log.hpp"
 
+#include <algorithm>
 #include <boost/json/parse.hpp>
 
 #include "base/crypto.hpp"
@@ -34,8 +35,9 @@ void rule_log::note(std::string_view payload) {
   if (!publishers_[size_t(from) * options_.publishers + s->publisher].got(s->sequence)) return;
   state_.from_rule.fetch_add(1, std::memory_order_release);
   wrong_size_ += payload.size() != options_.payload_bytes;
-  if (from == 0 && state_.now >= phase::publish && state_.times.counts(s->time_ns))
-    latency_.add(now_ns() - s->time_ns);
+  const uint64_t sent = s->time_ns + state_.clock_offsets.at(from);
+  if (state_.now >= phase::publish && state_.times.counts(sent))
+    latency_.add(std::max(now_ns(), sent) - sent);
 }
 
 bool rule_log::note_batch(std::string_view json) {

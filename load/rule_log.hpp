@@ -27,7 +27,6 @@ class rule_log {
   const std::vector<stream_check>& publishers() const { return publishers_; }
   uint64_t foreign() const { return foreign_; }
   uint64_t wrong_size() const { return wrong_size_; }
-  // Of worker 0's messages, since the others' timestamps are of other clocks.
   const histogram& latency() const { return latency_; }
 
  private:

@@ -31,6 +31,7 @@ struct run_state {
   uint32_t run_id = 0;
   uint64_t receivers_each = 0;  // how many receivers each message has
   uint64_t connect_begin = 0;
+  std::vector<uint64_t> clock_offsets = {0};  // see team::clock_offsets()
   // By publisher: its home times the number of targets. With the receiver's home added it is the
   // index of a path (nodes.hpp).
   std::vector<uint32_t> first_path;

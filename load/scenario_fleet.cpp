@@ -1,8 +1,10 @@
 // fleet: devices with their own identities report, receive commands and reconnect. Each backend
 // client sends the commands of a range of devices, and receives their reports unless a rule does.
+#include <cstdio>
 #include <span>
 
 #include "load/arrivals.hpp"
+#include "load/clock.hpp"
 #include "load/identity.hpp"
 #include "load/rule_check.hpp"
 #include "load/scenarios.hpp"
@@ -51,12 +53,24 @@ void add_devices(const fleet_plan& plan, uint32_t backend, engine& e) {
   }
 }
 
+// The same subscriptions give the same client ID, so that a run replaces the session that a failed
+// run has left, which would otherwise queue a copy of every report.
+std::string backend_prefix(std::span<const device> own) {
+  size_t hash = 0;
+  for (const device& d : own) hash = 31 * hash + std::hash<std::string>{}(d.report_topic);
+  char prefix[32];
+  snprintf(prefix, sizeof prefix, "load-%08x-", uint32_t(hash));
+  return prefix;
+}
+
 void add_backend(const fleet_plan& plan, uint32_t backend, engine& e) {
   const options& o = plan.o;
   const auto own = std::span(plan.devices).subspan(plan.first_of(backend), plan.count_of(backend));
   auto c = std::make_unique<client>();
   c->is = role::backend;
-  c->id = e.client_prefix() + "backend-" + std::to_string(backend);
+  const bool by_topics = o.client_prefix.empty() && !verifies_rule(o);
+  c->id =
+      (by_topics ? backend_prefix(own) : e.client_prefix()) + "backend-" + std::to_string(backend);
   c->login = &plan.backend_login;
   if (o.fleet.command_rate > 0) {
     c->pub = make_publisher(o.fleet.devices + backend, {});
@@ -81,6 +95,29 @@ drain_end drain_fleet(const options& o, engine& e) {
   return verifies_rule(o) ? e.wait_received(e.total(&worker_counters::commands_sent)) : e.drain();
 }
 
+// Ends as soon as the run has failed, at all workers.
+void measure_fleet(const options& o, engine& e, outcome& r) {
+  const auto connected = [&] { return e.total(&worker_counters::ready) > 0; };
+  uint64_t connected_at = now_ns();
+  const auto failure = [&]() -> std::string {
+    if (e.peers().has_failed()) return e.peers().error();
+    if (!o.reconnect && e.total(&worker_counters::failed) > 0)
+      return "a client lost its connection; add --reconnect to continue in that case";
+    if (connected()) {
+      connected_at = now_ns();
+    } else if (now_ns() - connected_at > to_ns(o.fleet.offline + o.drain_max)) {
+      return "no client could reconnect within --drain-max";
+    }
+    return {};
+  };
+  r.traffic = e.publish(o.warmup, o.seconds, [&] {
+    if (r.error.empty()) r.error = failure();
+    return !r.error.empty();
+  });
+  if (!r.error.empty()) e.peers().give_up(r.error);
+  r.drained = r.error.empty() || connected() ? drain_fleet(o, e) : drain_end::cut_off;
+}
+
 }  // namespace
 
 outcome run_fleet(const options& o, team& t) {
@@ -93,10 +130,7 @@ outcome run_fleet(const options& o, team& t) {
   if (!r.error.empty()) return r;
   for (uint32_t b = 0; b < o.fleet.backends; ++b) add_backend(plan, b, e);
   for (uint32_t b = 0; b < o.fleet.backends; ++b) add_devices(plan, b, e);
-  if (set_up(e, true, r)) {
-    r.traffic = e.publish(o.warmup, o.seconds);
-    r.drained = drain_fleet(o, e);
-  }
+  if (set_up(e, true, r)) measure_fleet(o, e, r);
   finish(o, e, r);
   rule.complete(r);
   for (const auto& w : e.workers())

@@ -21,6 +21,8 @@
 namespace dunlin::load {
 namespace {
 
+constexpr int clock_samples = 5;
+
 // The options in which workers must agree, or their figures could not be added.
 std::string common_options(const options& o) {
   std::ostringstream out;
@@ -29,10 +31,14 @@ std::string common_options(const options& o) {
   if (o.what == scenario::fleet) {
     out << " --devices " << o.fleet.devices << " --rate " << o.rate << " --command-rate "
         << o.fleet.command_rate << " --reconnect-rate " << o.fleet.reconnect_rate << " --qos "
-        << int(o.qos);
+        << int(o.qos) << " --subscribe-qos " << int(o.subscribe_qos) << " --mqtt "
+        << (o.version == mqtt::version::v5 ? "5" : "3.1.1") << " --offline " << o.fleet.offline
+        << " --backends " << o.fleet.backends << " --window " << o.window << " --keep-alive "
+        << o.keep_alive_s << " --late-max " << o.late_max << (o.persistent ? "" : " --clean")
+        << (o.reconnect ? " --reconnect" : "");
   }
+  if (o.what == scenario::fleet || verifies_rule(o)) out << " --payload " << o.payload_bytes;
   if (verifies_rule(o)) {
-    out << " --payload " << o.payload_bytes;
     out << (o.verify_webhook.empty() ? " --verify-embedded" : " --verify-webhook");
     if (o.what == scenario::rules) out << " --publishers " << o.publishers;
   }
@@ -103,6 +109,8 @@ std::string team::wait_for_others() {
   if (absent() > 0)
     return std::to_string(options_.workers - absent()) + " of " + std::to_string(options_.workers) +
            " workers had joined before the timeout (--setup-max)";
+  for (size_t i = 0; i < others_.size(); ++i)
+    if (!compare_clock(i)) return error_;
   for (const int fd : others_) send_frame(fd, {team_frame::ready, std::to_string(first_run_id_)});
   return {};
 }
@@ -129,6 +137,25 @@ std::string team::admit(int fd) {
   return wrong;
 }
 
+// The error is at most half of the shortest round trip.
+bool team::compare_clock(size_t other) {
+  uint64_t shortest = UINT64_MAX, offset = 0;
+  for (int i = 0; i < clock_samples; ++i) {
+    const uint64_t asked = now_ns();
+    send_frame(others_[other], {team_frame::ready, {}});
+    const auto answer = await(other);
+    if (!answer) return false;
+    const uint64_t round_trip = now_ns() - asked;
+    if (round_trip >= shortest) continue;
+    shortest = round_trip;
+    uint64_t theirs = 0;
+    std::istringstream(*answer) >> theirs;
+    offset = asked + round_trip / 2 - theirs;
+  }
+  clock_offsets_.push_back(offset);
+  return true;
+}
+
 std::string team::find_first() {
   int first = -1;
   const std::string wrong =
@@ -143,6 +170,10 @@ std::string team::join(int fd) {
   others_.push_back(fd);
   send_frame(fd,
              {team_frame::hello, std::to_string(options_.worker) + " " + common_options(options_)});
+  for (int i = 0; i < clock_samples; ++i) {
+    if (!await(0)) return error_;
+    send_frame(fd, {team_frame::ready, std::to_string(now_ns())});
+  }
   if (const auto id = await(0)) std::istringstream(*id) >> first_run_id_;
   return error_;
 }
@@ -178,6 +209,15 @@ std::optional<std::vector<std::string>> team::meet(const std::string& text) {
   if (options_.worker == 0)
     for (const int fd : others_) send_frame(fd, {team_frame::ready, {}});
   return texts;
+}
+
+// A healthy worker can only have sent the empty frame of its next meet().
+bool team::has_failed() {
+  for (size_t i = 0; i < others_.size() && error_.empty(); ++i) {
+    if (!has_text_or_ended(others_[i])) continue;
+    while (await(i)) continue;
+  }
+  return !error_.empty();
 }
 
 void team::give_up(const std::string& why) {

@@ -32,6 +32,8 @@ class team {
   std::optional<std::vector<std::string>> meet(const std::string& text = {});
   // Makes every later meet() of all workers fail.
   void give_up(const std::string& why);
+  // During the measurement: whether a worker has ended or given up. Does not wait.
+  bool has_failed();
   const std::string& error() const { return error_; }
   // Gives the result to worker 0. There, it becomes the result of all workers.
   void merge(outcome& r);
@@ -40,10 +42,13 @@ class team {
   uint64_t met_at() const { return met_at_; }
   // Each worker stamps its messages with this number plus its index.
   uint32_t first_run_id() const { return first_run_id_; }
+  // At worker 0, by worker: what to add to its timestamps (modulo 2^64) to get those of this clock.
+  const std::vector<uint64_t>& clock_offsets() const { return clock_offsets_; }
 
  private:
   std::string wait_for_others();
   std::string admit(int fd);
+  bool compare_clock(size_t other);
   std::string find_first();
   std::string join(int fd);
   std::optional<std::string> await(size_t other);
@@ -53,6 +58,7 @@ class team {
   const options& options_;
   uint32_t first_run_id_;
   uint64_t met_at_ = 0;
+  std::vector<uint64_t> clock_offsets_ = {0};
   std::string error_;
   std::vector<int> others_;  // connections to workers 1, 2 ...; at those: the one to worker 0
 };

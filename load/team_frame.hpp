@@ -10,6 +10,7 @@ namespace dunlin::load {
 
 struct team_frame {
   enum kind : char { hello = 'h', ready = 'm', failure = 'x', result = 'r' };
+  static constexpr size_t header_bytes = 5;
   char type;
   std::string text;
 };
@@ -17,6 +18,8 @@ struct team_frame {
 bool send_frame(int fd, const team_frame& f);
 // Nothing if the connection ends or the time passes, or with `interruptible` after request_stop().
 std::optional<team_frame> receive_frame(int fd, double seconds, bool interruptible);
+// Whether more than one empty frame is unread, or the connection has ended. Does not wait.
+bool has_text_or_ended(int fd);
 // Waits a tenth of a second at most.
 bool becomes_readable(int fd);
 

@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <poll.h>
 #include <string.h>
 #include <sys/epoll.h>
 #include <sys/prctl.h>
@@ -19,6 +20,12 @@ namespace dunlin::load {
 namespace {
 
 constexpr uint64_t turn_max_ns = 5'000'000;  // a phase is noticed this soon
+constexpr uint64_t close_max_ns = 10 * second_ns;
+
+uint32_t session_expiry_s(const options& o, const client& c) {
+  if (c.is == role::backend && !o.keep_sessions) return 300;  // it queues the reports of later runs
+  return std::max(3600U, uint32_t(2 * o.fleet.offline));
+}
 
 }  // namespace
 
@@ -155,15 +162,15 @@ void worker::go_on_opening(client& c) {
 void worker::say_connect(client& c) {
   mqtt::connect p;
   p.ver = options_.version;
-  p.clean_start = !options_.persistent;
+  const bool replaces = c.is == role::backend && c.connects == 0 && p.ver == mqtt::version::v5;
+  p.clean_start = !options_.persistent || replaces;
   p.keep_alive_s = options_.keep_alive_s;
   p.client_id = c.id;
   const std::string& user = c.login ? c.login->user : options_.user;
   const std::string& password = c.login ? c.login->password : options_.password;
   if (!user.empty()) p.user_name = user;
   if (p.user_name && !password.empty()) p.password = password;
-  if (options_.persistent)
-    p.props.session_expiry_interval = std::max(3600U, uint32_t(2 * options_.fleet.offline));
+  if (options_.persistent) p.props.session_expiry_interval = session_expiry_s(options_, c);
   const stamp will{state_.run_id, c.index, c.will, ++c.connects};
   const std::string topic = c.will != 0 ? will_topic(options_) : std::string();
   if (c.will != 0) {
@@ -261,7 +268,9 @@ void worker::lose(client& c, std::string_view why) {
   if (results.first_error.empty()) results.first_error = "client " + c.id + ": " + std::string(why);
   c.state = link::lost;
   release_socket(c);
-  if (options_.reconnect && phase_ == phase::publish) plan_return(c);
+  if (phase_ != phase::publish) return;
+  if (c.is != role::plain && c.offline_since == 0) c.offline_since = now_;
+  if (options_.reconnect) plan_return(c);
 }
 
 void worker::release_socket(client& c) {
@@ -303,6 +312,7 @@ void worker::close_all() {
   const bool deletes = options_.persistent && !options_.keep_sessions;
   if (deletes) goodbye.props.session_expiry_interval = 0;  // leaves no session behind in MQTT 5
   movers_.clear();
+  std::vector<client*> deleting;
   for (const auto& c : clients_) {
     if (failover) log_end(*c);
     if (c->is != role::plain) {
@@ -314,14 +324,33 @@ void worker::close_all() {
     if (c->state == link::ready && !c->backlog()) {
       mqtt::encode(goodbye, options_.version, c->out);
       flush(*c);
-      if (options_.version == mqtt::version::v5 && c->state == link::ready) c->has_session = false;
+      if (deletes && options_.version == mqtt::version::v5 && c->state == link::ready)
+        deleting.push_back(c.get());
     }
+  }
+  const uint64_t deadline = now_ns() + std::min(close_max_ns, to_ns(options_.drain_max));
+  for (client* c : deleting) {
+    c->has_session = !await_close(*c, deadline);
+    if (c->has_session) c->state = link::closed;  // delete_sessions() prefers another target
+  }
+  for (const auto& c : clients_) {
     if (deletes && c->has_session && c->fd >= 0) {
       const linger reset{1, 0};  // frees the local port for delete_sessions()
       setsockopt(c->fd, SOL_SOCKET, SO_LINGER, &reset, sizeof reset);
     }
     if (c->fd >= 0) ::close(c->fd);
     c->fd = -1;
+  }
+}
+
+// DISCONNECT has no acknowledgement: only the broker's orderly close shows that it was read.
+bool worker::await_close(client& c, uint64_t deadline) {
+  for (;;) {
+    const long n = receive(c, read_buffer_.data(), read_bytes);
+    if (n == 0) return true;
+    if ((n < 0 && errno != EAGAIN && errno != EINTR) || now_ns() >= deadline) return false;
+    pollfd p{c.fd, POLLIN, 0};
+    if (n < 0) ::poll(&p, 1, 100);
   }
 }
 

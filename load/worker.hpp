@@ -80,6 +80,7 @@ class worker {
   void move_clients();
   void keep_alive();
   void close_all();
+  bool await_close(client& c, uint64_t deadline);
   void publish_counters();
 
   // worker_receive.cpp
@@ -106,6 +107,7 @@ class worker {
   uint64_t next_disconnect() const;
   void disconnect_due();
   bool go_offline(client& c, uint64_t due_at);
+  void count_accepted(const client& c, uint64_t sequence);
   void count_return(client& c, bool session_present);
   void count_outage(client& c);
   bool settled() const;

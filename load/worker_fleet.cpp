@@ -20,18 +20,19 @@ uint64_t worker::next_disconnect() const {
   return at < state_.times.until() ? at : UINT64_MAX;
 }
 
-// Devices take turns. One that awaits an acknowledgement is passed over, since its report would
-// count as late.
+// Devices take turns. One whose report is due or unacknowledged is passed over, since the report
+// would count as late.
 void worker::disconnect_due() {
   constexpr int busy_max = 64;  // in one turn of the loop
   for (int busy = 0; busy < busy_max;) {
     const uint64_t at = next_disconnect();
     if (at > now_) return;
     client& c = *devices_[next_device_++ % devices_.size()];
+    const bool report_due = due(*c.pub, c.pub->sent) < std::min(now_, state_.times.until());
     if (now_ - at > to_ns(options_.late_max)) {
       results.fleet.reconnects_skipped += state_.times.counts(at);
       ++disconnects_;
-    } else if (c.state == link::ready && c.pub->in_flight() == 0 && !c.backlog() &&
+    } else if (c.state == link::ready && !report_due && c.pub->in_flight() == 0 && !c.backlog() &&
                c.sub->unanswered == 0 && go_offline(c, at)) {
       ++disconnects_;
     } else {
@@ -53,6 +54,11 @@ bool worker::go_offline(client& c, uint64_t due_at) {
                .measured = state_.times.counts(due_at)};
   movers_.emplace(c.absence.to, &c);
   return true;
+}
+
+void worker::count_accepted(const client& c, uint64_t sequence) {
+  if (c.is != role::plain && due(*c.pub, sequence) >= state_.times.measure)
+    ++(c.is == role::backend ? results.fleet.commands : results.fleet.reports);
 }
 
 void worker::count_return(client& c, bool session_present) {

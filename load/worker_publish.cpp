@@ -132,10 +132,8 @@ void worker::pump_due(client& c, uint64_t room) {
       return;
     }
     const uint64_t from = c.absence.postpone(at);
-    if (at >= state_.times.measure) {
-      results.lateness.add(now_ - from);
-      ++(c.is == role::backend ? results.fleet.commands : results.fleet.reports);
-    }
+    if (at >= state_.times.measure) results.lateness.add(now_ - from);
+    if (options_.qos == 0) count_accepted(c, p.sent);
     emit(c, p.held ? from : std::min(now_, last));
   }
   p.held = false;

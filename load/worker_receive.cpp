@@ -174,6 +174,8 @@ void worker::acknowledged(client& c, std::string_view body) {
       results.first_error = "client " + c.id + ": PUBLISH answered " +
                             std::string(mqtt::to_string(mqtt::reason(code)));
     }
+  } else {
+    count_accepted(c, p.acknowledged);
   }
   const uint64_t sent_at = p.sent_at[p.acknowledged % p.sent_at.size()];
   if (state_.times.counts(sent_at)) {
@@ -254,14 +256,17 @@ void worker::subscribed(client& c, std::string_view body) {
   }
   --c.sub->unanswered;
   for (const mqtt::reason r : ack->codes) {
-    if (uint8_t(r) < 0x80) {
+    const bool downgraded = c.is != role::plain && uint8_t(r) < options_.subscribe_qos;
+    if (uint8_t(r) < 0x80 && !downgraded) {
       ++granted_;
       continue;
     }
     ++denied_;
     if (results.first_error.empty()) {
       results.first_error =
-          "client " + c.id + ": SUBSCRIBE answered " + std::string(mqtt::to_string(r));
+          "client " + c.id + ": SUBSCRIBE answered " +
+          (downgraded ? "QoS " + std::to_string(int(r)) + ", below --subscribe-qos"
+                      : std::string(mqtt::to_string(r)));
     }
   }
   counters.last_granted_ns.store(now_, std::memory_order_relaxed);

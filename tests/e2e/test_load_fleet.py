@@ -289,6 +289,93 @@ def test_a_killed_worker_fails_the_run(make_node, start):
     assert result["exit_code"] == 1 and "worker 1 has ended" in result["error"]
 
 
+@pytest.mark.parametrize("ended, how", [(0, "kill"), (1, "kill"), (1, "terminate")])
+def test_the_measurement_ends_with_any_worker(make_node, start, ended, how):
+    nodes, metrics = [make_node({"access": ACCESS})], [Metrics() for _ in range(3)]
+    workers = [start(nodes, seconds=600, metrics=m.address, **w) for m, w in zip(metrics, team(3))]
+    metrics[ended].reach("received_total")
+    getattr(workers.pop(ended).process, how)()
+    for worker in workers:
+        worker.process.wait(120)
+        result = worker.result()
+        assert result["exit_code"] == 1 and f"worker {ended}" in result["error"]
+
+
+@pytest.mark.parametrize("reconnect", [None, "true"])
+def test_the_measurement_ends_with_the_only_node(make_node, start, reconnect):
+    node, metrics = make_node({"access": ACCESS}), Metrics()
+    load = start([node], seconds=600, drain_max=1, reconnect=reconnect, metrics=metrics.address)
+    metrics.reach("received_total")
+    node.kill9()
+    load.process.wait(120)
+    result = load.result()
+    assert result["exit_code"] == 1 and result["fleet"]["unplanned_disconnects"] > 0
+
+
+@pytest.mark.parametrize("mqtt", ["5", "3.1.1"])
+def test_a_run_replaces_the_sessions_of_a_killed_one(nodes, start, mqtt):
+    before, metrics = sessions(nodes), Metrics()
+    with start(nodes, seconds=600, metrics=metrics.address, mqtt=mqtt):
+        metrics.reach("received_total")
+    assert start(nodes, mqtt=mqtt).result()["verdict"] == "ok"
+    wait_until(lambda: sessions(nodes) <= before, 20, lambda: sessions(nodes))
+
+
+def test_an_unread_disconnect_deletes_no_session(make_node, start):
+    node, metrics = make_node({"access": ACCESS}), Metrics()
+    options = {"seconds": 600, "drain_max": 0.5, "reconnect_rate": 0, "metrics": metrics.address}
+    with contextlib.closing(Proxy(node.port)) as proxy:
+        load = start([node], targets=f"127.0.0.1:{proxy.port}", **options)
+        metrics.reach("received_total")
+        proxy.cut()
+        proxy.refuse()
+        load.process.terminate()
+        assert load.result()["sessions_left"] == len(sessions([node])) == 11
+
+
+def test_refused_reports_are_not_part_of_the_rate(nodes, start):
+    result = start(nodes, report_topic="all/others/%u", drain_max=20).result()
+    assert result["exit_code"] == 2 and result["refused"] == 50
+    assert result["fleet"]["reports_per_s"] == 0 and result["fleet"]["commands_per_s"] == 40
+
+
+def test_an_interrupted_run_waits_for_the_rule(make_node, start):
+    (port,), metrics = free_ports(1), Metrics()
+    with contextlib.closing(Proxy(port)) as proxy:
+        hook = {"name": "load", "webhook": {"url": f"http://127.0.0.1:{proxy.port}/reports"}}
+        rule = {"id": "up", "type": "outbound", "connector": "load", "topics": ["reports/#"]}
+        nodes = [make_node({"access": ACCESS, "connectors": [hook], "rules": [rule]})]
+        proxy.cut()
+        options = {"verify_webhook": f"127.0.0.1:{port}", "metrics": metrics.address}
+        load = start(nodes, seconds=600, **options)
+        metrics.reach("acknowledged_total", 20)
+        load.process.terminate()
+        wait_until(lambda: not sessions(nodes), 60, "the end of the sessions")
+        proxy.heal()
+        result = load.result()
+    assert result["exit_code"] == 6 and result["queue"]["received"] > 0
+
+
+def test_the_embedded_queue_needs_its_key_before_the_run(make_node, start, tmp_path):
+    rule = {"id": "up", "type": "outbound", "topic": "reports", "queue": "up"}
+    key = {"name": "load", "role": "backend", "queues": ["up"], "secret": "k" * 32}
+    node = make_node({"access": ACCESS, "rules": [rule], "http": {"keys": [key]}})
+    options = {"verify_embedded": node.api.base, "queue": "up"}
+    result = start([node], **options).result()
+    assert "--api-key-file" in result["error"] and result["connected"] == 0
+    (tmp_path / "key").write_text(key["secret"] + "\n")
+    assert start([node], api_key_file=tmp_path / "key", **options).result()["verdict"] == "ok"
+
+
+def test_only_a_fleet_rejects_a_downgraded_subscription(dunlin_bin, make_mosquitto, start):
+    broker = make_mosquitto("max_qos 1")
+    broker.binary = dunlin_bin
+    options = dict.fromkeys(LOGINS) | {"qos": 1, "subscribe_qos": 2, "drain_max": 60}
+    result = start([broker], **options).result()
+    assert result["exit_code"] == 1 and "QoS 1, below --subscribe-qos" in result["first_error"]
+    assert start([broker], "pairs", pairs=1, count=2, **options).result()["exit_code"] == 0
+
+
 def test_worker_0_listens_only_where_it_is_told(make_node, start):
     (port,) = free_ports(1)
     start([make_node()], workers=2, first_worker=f"127.0.0.2:{port}")

@@ -5,6 +5,7 @@
 
 #include "load/arrivals.hpp"
 #include "load/capacity.hpp"
+#include "load/clock.hpp"
 #include "load/held.hpp"
 #include "load/identity.hpp"
 #include "load/merge.hpp"
@@ -44,10 +45,11 @@ TEST(Pattern, ReplacesPlaceholdersOnce) {
   for (const char* wrong : {"%", "%x", "%04", "%04u"}) EXPECT_FALSE(expand(wrong, {0, "", ""}));
 }
 
-std::string from_file(const char* text, std::vector<device>& out) {
+std::string from_file(const char* text, std::vector<device>& out, uint32_t first = 0) {
   options o = fleet_with({"--devices=2", "--password=p%n"});
   o.workers = 2;
   o.worker = 1;
+  o.fleet.first_device = first;
   o.fleet.credentials = testing::TempDir() + "/devices.csv";
   std::ofstream(o.fleet.credentials) << text;
   out.clear();
@@ -61,6 +63,20 @@ TEST(Credentials, GiveEachWorkerItsLines) {
   EXPECT_EQ(d[0].login.password, "%,\"");
   EXPECT_EQ(d[0].report_topic, "reports/c");
   EXPECT_EQ(d[1].login.password, "p3");
+}
+
+TEST(Credentials, BeginAtTheFirstDevice) {
+  std::vector<device> d;
+  ASSERT_EQ(from_file("name\na\nb\nc\nd\ne\n", d, 1), "");
+  EXPECT_EQ(d[0].login.user, "d");
+  EXPECT_EQ(d[0].login.password, "p3");
+  EXPECT_THAT(from_file("name\na\nb\nc\nd\ne\n", d, 2), HasSubstr("needs 6"));
+}
+
+TEST(Credentials, IgnoreCaseAndSpacesInTheHeader) {
+  std::vector<device> d;
+  ASSERT_EQ(from_file("name, Password\na,1\nb,2\nc,X\nd,4\n", d), "");
+  EXPECT_EQ(d[0].login.password, "X");
 }
 
 TEST(Credentials, SayWhatIsWrong) {
@@ -119,6 +135,21 @@ TEST(RuleLog, CountsNothingOfAnInvalidBatch) {
   EXPECT_EQ(state.from_rule.load(), 0u);
 }
 
+TEST(RuleLog, TimesTheReportsOfAWorkerWithAnotherClock) {
+  constexpr uint64_t ahead = 9'000 * second_ns;
+  options o;
+  o.workers = 2;
+  run_state state;
+  state.clock_offsets.push_back(0 - ahead);
+  state.times.end = UINT64_MAX;
+  state.now = phase::publish;
+  rule_log log(o, state);
+  const stamp s{1, 0, 0, now_ns() + ahead - 4 * second_ns};
+  log.note({reinterpret_cast<const char*>(&s), sizeof s});
+  EXPECT_GE(log.latency().max(), 4 * second_ns);
+  EXPECT_LT(log.latency().max(), ahead);
+}
+
 // The verdict of two workers, of which the second has this fault.
 exit_code with_fault(const std::function<void(outcome&)>& fault) {
   outcome all, other;
@@ -142,6 +173,14 @@ TEST(Held, NeedsEveryPartOfTheLoad) {
   EXPECT_EQ(with_fault([](outcome& r) { r.fleet.sessions_lost = 1; }), loss);
   EXPECT_EQ(with_fault([](outcome& r) { r.fleet.not_resumed = 1; }), failed);
   EXPECT_EQ(judge(fleet_with({}), outcome()), not_held);
+}
+
+TEST(Held, SeesAShortStallInALongRun) {
+  const auto stall = [](outcome& r) {
+    r.latency.delivery.add(1'000'000, 360'000);
+    r.latency.delivery.add(1'800'000'000, 80);
+  };
+  EXPECT_EQ(with_fault(stall), not_held);
 }
 
 TEST(Held, ChangesOnlyTheVerdictOfOtherScenarios) {

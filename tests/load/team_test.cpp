@@ -97,6 +97,21 @@ TEST(Team, GivesWorkerZeroAllResults) {
   EXPECT_EQ(results[1].checked.sent, 100u);
 }
 
+TEST(Team, RefusesFleetsWithDifferentLoads) {
+  const std::function<void(options&)> changes[] = {
+      [](options& o) { ++o.payload_bytes; }, [](options& o) { o.version = mqtt::version::v5; },
+      [](options& o) { ++o.fleet.offline; }, [](options& o) { o.persistent = true; },
+      [](options& o) { ++o.subscribe_qos; }};
+  for (const auto& change : changes) {
+    options ours = worker(0, 2, free_address()), theirs = worker(1, 2, ours.first_worker);
+    ours.what = theirs.what = scenario::fleet;
+    change(theirs);
+    std::thread other([&] { team(theirs).gather(); });
+    EXPECT_NE(team(ours).gather().find("options differ"), std::string::npos);
+    other.join();
+  }
+}
+
 TEST(Team, SaysWhoIsMissing) {
   options o = worker(0, 2, free_address());
   o.setup_max = 0.1;
