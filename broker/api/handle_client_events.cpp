@@ -14,6 +14,8 @@ namespace dunlin::api {
 namespace {
 
 constexpr size_t recent_events_max = 10'000;  // of one client, from the memory
+// In not_heard, between nodes: the events are needed only if the shared history cannot be read.
+constexpr const char* fallback_mark = "(fallback)";
 
 ClientEvents read(const client_provider& p, const std::string& client_id) {
   ClientEvents out;
@@ -78,6 +80,7 @@ ClientEvents to_events(const operate::history_page& page) {
   const auto to_ms = [](int64_t us) { return std::floor(static_cast<double>(us) / 1000); };
   ClientEvents out;
   if (page.is_behind) out.add_not_heard("(history)");
+  if (page.has_gap) out.add_not_heard("(history limit)");
   if (page.last_seen_us != 0) out.set_last_seen_ms(to_ms(page.last_seen_us));
   for (const operate::history_event& e : page.events) {
     ClientEvent& to = *out.add_events();
@@ -112,15 +115,25 @@ void read_history(const client_provider& p, operate::history_query q,
                     });
 }
 
-void add_events_of(const others_answers& others, bool is_shared, ClientEvents& all) {
+void add_events_of(const others_answers& others, bool has_shared, ClientEvents& all) {
   for (const response& a : others.answers) {
     ClientEvents there;
     if (from_answer(a.body, there)) continue;
+    const bool is_fallback = std::ranges::count(there.not_heard(), fallback_mark) > 0;
+    for (const std::string& part : there.not_heard())
+      if (part != fallback_mark && std::ranges::count(all.not_heard(), part) == 0)
+        all.add_not_heard(part);
+    there.clear_not_heard();
+    if (is_fallback && has_shared) {
+      there.clear_events();
+      there.clear_next();
+      there.clear_last_seen_ms();
+    }
     if (there.last_seen_ms() < all.last_seen_ms()) there.clear_last_seen_ms();
     all.MergeFrom(there);
   }
   for (const auto& node : others.not_heard) all.add_not_heard(clean(node));
-  if (!is_shared)
+  if (!has_shared)
     for (const auto& node : others.dead) all.add_not_heard(clean(node));
 }
 
@@ -159,7 +172,7 @@ operate::history_query read_history_query(parameters& q) {
   return out;
 }
 
-// With a shared history, the other nodes only write what they have pending. Then this one reads.
+// With a shared history, the other nodes write what they have pending. Then this one reads.
 void gather_events(const std::shared_ptr<const client_provider>& p, const request& r,
                    const operate::history_query& q, const respond& done) {
   const bool of_client = q.message_id.empty();
@@ -170,15 +183,22 @@ void gather_events(const std::shared_ptr<const client_provider>& p, const reques
     done(json_response(all));
   };
   ask_others(p, r, done, [=](const others_answers& others) {
-    const auto join = [=](ClientEvents all) {
-      add_events_of(others, is_shared, all);
+    const auto join = [=](ClientEvents all, bool has_shared = false) {
+      add_events_of(others, has_shared, all);
       if (!of_client) return finish(std::move(all));
       with_drops(p, r, std::move(all), finish);
     };
     if (!is_stored) return join(read(*p, q.client_id));
-    if (is_shared && r.from_node) return read_history(*p, {}, [join](const auto&) { join({}); });
+    if (is_shared && r.from_node)
+      return read_history(
+          *p, {.client_id = q.client_id}, [=](const std::optional<ClientEvents>& written) {
+            ClientEvents recent = of_client ? read(*p, q.client_id) : ClientEvents();
+            if (written) recent.MergeFrom(*written);
+            recent.add_not_heard(fallback_mark);
+            join(std::move(recent));
+          });
     read_history(*p, q, [=](std::optional<ClientEvents> stored) {
-      if (stored) return join(std::move(*stored));
+      if (stored) return join(std::move(*stored), is_shared);
       if (!of_client)
         return done(error_response(503, "the history cannot be read",
                                    "try again; the log event history_not_stored has the reason"));

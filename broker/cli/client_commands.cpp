@@ -1,11 +1,13 @@
 // dunlin clients, subscribers, messages.
 #include <algorithm>
+#include <ctime>
 #include <iostream>
 #include <memory>
 
 #include "base/wall_clock.hpp"
 #include "broker/cli/client_text.hpp"
 #include "broker/cli/command_line.hpp"
+#include "broker/config/value.hpp"
 
 namespace dunlin::commands {
 namespace {
@@ -87,23 +89,72 @@ int show_client(const node_command& c, const std::string& id) {
   return show(c, path_of(id), client_text);
 }
 
+// For a remark, which is omitted if the node lacks the feature or the key lacks the permission.
+bool get_quietly(const node_command& c, const std::string& path, google::protobuf::Message& to) {
+  const auto reply = try_to_ask(c, "GET", path, "");
+  return reply.ok() && reply->status == 200 && !api::from_answer(reply->body, to);
+}
+
 int show_pending(const node_command& c, const std::string& id) {
-  return show(c, path_of(id) + "/queue?max=1000", pending_text);
+  const int code = show<api::PendingMessages>(
+      c, path_of(id) + "/queue?max=1000", [](const api::PendingMessages& all) {
+        return pending_text(all, static_cast<double>(wall_clock_ms()));
+      });
+  api::CommandList open;
+  if (!c.json && get_quietly(c, path_of(id) + "/commands?open=true&max=1", open) &&
+      !open.commands().empty())
+    std::cout
+        << "the client has open commands, which are not in the queue. Hint: dunlin commands list "
+        << printable(id) << '\n';
+  return code;
+}
+
+// The events alone can mislead: they expire, and a crash records no disconnect.
+std::string connection_remark(const node_command& c, const std::string& id,
+                              const api::ClientEvents& all) {
+  api::Online now;
+  if (std::ranges::count(all.not_heard(), std::string("(database)")) > 0 ||
+      !get_quietly(c, path_of(id) + "/online", now))
+    return "";
+  if (now.online()) return "the client is online now\n";
+  const std::string ms = std::to_string(static_cast<int64_t>(all.last_seen_ms()));
+  api::ClientEvents last;
+  if (!all.has_last_seen_ms() || !get_quietly(c, path_of(id) + "/events?sinceMs=" + ms, last) ||
+      std::ranges::count(last.events(), std::string("disconnected"), &api::ClientEvent::what) > 0)
+    return "";
+  return "the client is offline since an unknown later time: the end of its connection was not "
+         "recorded, as after a crash of its node\n";
+}
+
+// Turns a time in UTC, or a period before now, into milliseconds since the epoch.
+std::string to_event_time(const std::string& given) {
+  const auto to_text = [](int64_t ms) { return std::to_string(std::max<int64_t>(ms, 0)); };
+  for (const char* format : {"%Y-%m-%d", "%Y-%m-%dT%H:%M:%SZ"}) {
+    std::tm parts{};
+    const char* rest = ::strptime(given.c_str(), format, &parts);
+    if (!rest || *rest != 0) continue;
+    const int day = parts.tm_mday;
+    const int64_t s = ::timegm(&parts);
+    if (parts.tm_mday == day) return to_text(s * 1000);  // not February 30
+  }
+  const auto s = configuration::parse_number(given, configuration::unit::seconds);
+  if (!s || *s > UINT32_MAX)
+    throw CLI::ValidationError(
+        "write a period such as 2h, or a time in UTC such as 2027-01-31 or 2027-01-31T12:00:00Z");
+  return to_text(wall_clock_ms() - static_cast<int64_t>(*s) * 1000);
 }
 
 struct event_filter {
-  std::string id;
+  std::string id, since_ms, until_ms;
   bool messages = false;
-  uint32_t since_s = 0;  // 0: all
   int most = 1000;
 };
 
 int show_events(const node_command& c, std::string path, const event_filter& f,
-                std::string (*text)(const api::ClientEvents&)) {
+                const std::function<std::string(const api::ClientEvents&)>& text) {
   path += f.messages ? "/events?messages=true&" : "/events?";
-  if (f.since_s > 0)
-    path += "sinceMs=" +
-            std::to_string(std::max<int64_t>(wall_clock_ms() - int64_t{f.since_s} * 1000, 0)) + '&';
+  if (!f.since_ms.empty()) path += "sinceMs=" + f.since_ms + '&';
+  if (!f.until_ms.empty()) path += "untilMs=" + f.until_ms + '&';
   api::ClientEvents all;
   do {
     std::string query = "max=" + std::to_string(std::min(f.most - all.events_size(), 1000));
@@ -118,15 +169,27 @@ int show_events(const node_command& c, std::string path, const event_filter& f,
   return ok;
 }
 
+int show_client_events(const node_command& c, const event_filter& f) {
+  return show_events(c, path_of(f.id), f, [&](const api::ClientEvents& all) {
+    return events_text(all) + connection_remark(c, f.id, all) +
+           (f.messages ? "" : "Hint: with history, --messages adds commands and messages\n");
+  });
+}
+
 void add_event_commands(command_line& c, CLI::App& clients) {
   const auto f = std::make_shared<event_filter>();
-  CLI::App& of_client = c.ask(
-      clients, "events", "show a client's connects, disconnects, denials and dropped messages",
-      [f](const node_command& n) { return show_events(n, path_of(f->id), *f, events_text); });
+  CLI::App& of_client = c.ask(clients, "events",
+                              "show a client's connects, disconnects, denials and dropped messages",
+                              [f](const node_command& n) { return show_client_events(n, *f); });
   of_client.add_option("ID", f->id, "the client ID")->required();
   of_client.add_flag("--messages", f->messages,
                      "also its commands and the messages of history.topics");
-  add_seconds(of_client, "--since", f->since_s, "only the events of this last period, such as 2h");
+  of_client
+      .add_option("--since", f->since_ms,
+                  "the earliest time: 2h (ago), 2027-01-31 (0:00 UTC) or 2027-01-31T12:00:00Z")
+      ->transform(to_event_time);
+  of_client.add_option("--until", f->until_ms, "the latest time, in the same forms")
+      ->transform(to_event_time);
   CLI::App& of_message =
       c.ask(c.group("messages", "look up a message in the history"), "events",
             "show who published a message or command, and who got or lost it",

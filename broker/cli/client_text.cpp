@@ -51,12 +51,19 @@ void sort(std::vector<api::Client>& all) {
   });
 }
 
+std::string why_events_are_missing(const std::string& source) {
+  if (source == "(history)") return "the history is unavailable: events may be missing\n";
+  if (source == "(history limit)")
+    return "the history reached a limit in this period: events may be missing. Hint: the log event "
+           "history_events_dropped\n";
+  if (source == "(database)")
+    return "the database is unavailable: the session's dropped messages may be missing\n";
+  return "node " + printable(source) + " did not respond: its events are missing\n";
+}
+
 std::string missing_events(const api::ClientEvents& all) {
   std::string out = all.has_next() ? "there are older events. Hint: --max\n" : "";
-  for (const auto& node : all.not_heard())
-    out += node == "(history)"
-               ? "the history is unavailable: events may be missing\n"
-               : "node " + printable(node) + " did not respond: its events are missing\n";
+  for (const auto& source : all.not_heard()) out += why_events_are_missing(source);
   return out;
 }
 
@@ -98,7 +105,9 @@ std::string events_text(const api::ClientEvents& all) {
                             ? "\nlast connect or disconnect: " + utc(all.last_seen_ms()) + '\n'
                             : "";
   if (all.dropped() > 0) summary += "\nthe session has lost " + drops_text(all) + '\n';
-  if (all.events().empty()) return missing + "no node has events for this client\n" + summary;
+  if (all.events().empty() && !(missing.empty() && summary.empty()))
+    return missing + "no events were found\n" + summary;
+  if (all.events().empty()) return "no node has events for this client\n";
   std::vector<row> rows{{"time", "node", "event", "reason", "detail"}};
   for (const auto& e : all.events())
     rows.push_back(
@@ -119,13 +128,16 @@ std::string message_events_text(const api::ClientEvents& all) {
   return missing_events(all) + table(rows);
 }
 
-std::string pending_text(const api::PendingMessages& all) {
-  if (all.total() == 0) return "the queue is empty\n";
+std::string pending_text(const api::PendingMessages& all, double now_ms) {
+  const auto state_of = [now_ms](const api::PendingMessage& m) -> std::string {
+    if (m.in_flight()) return "in flight";
+    return m.has_expires_ms() && m.expires_ms() <= now_ms ? "expired" : "queued";
+  };
+  if (all.total() == 0) return "the session's queue is empty\n";
   std::vector<row> rows{{"state", "topic", "QoS", "payload", "published", "expires", "message ID"}};
   for (const auto& m : all.messages())
-    rows.push_back({m.in_flight() ? "in flight" : "queued", printable(m.topic()),
-                    std::to_string(m.qos()), bytes(m.payload_bytes()),
-                    m.has_published_ms() ? utc(m.published_ms()) : "-",
+    rows.push_back({state_of(m), printable(m.topic()), std::to_string(m.qos()),
+                    bytes(m.payload_bytes()), m.has_published_ms() ? utc(m.published_ms()) : "-",
                     m.has_expires_ms() ? utc(m.expires_ms()) : "never", or_none(m.message_id())});
   const double more = all.total() - all.messages_size();
   return table(rows) + (more > 0 ? "and " + number(more) + " more\n" : "");

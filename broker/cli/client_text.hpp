@@ -18,7 +18,7 @@ std::string client_text(const api::Client& c);
 // One line for each event, the oldest first.
 std::string events_text(const api::ClientEvents& all);
 std::string message_events_text(const api::ClientEvents& all);
-std::string pending_text(const api::PendingMessages& all);
+std::string pending_text(const api::PendingMessages& all, double now_ms);
 // One line for each client, by client ID.
 std::string clients_text(std::vector<api::Client> all);
 // Who gets what is published to the topic: one line for each subscription and each rule. Empty:

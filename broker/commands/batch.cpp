@@ -104,7 +104,7 @@ void service::fail(std::vector<client_work> batch, const absl::Status& why) {
       if (!is_damage && !o.is_from_backend())
         again.push_back(std::move(o));
       else if (o.done)
-        o.done({.error = std::string(why.message())});
+        o.done({.error = std::string(why.message()), .is_damaged = is_damage});
     }
   run_first(std::move(again));
 }

@@ -17,6 +17,7 @@ struct result {
   Record record = {};  // committed; empty if there is none
   std::string error = {};
   clock::time_point deadline = {};  // not later than the record's, whatever the store's clock says
+  bool is_damaged = false;          // why it is `unknown`: a repetition fails too, until a repair
 };
 
 using abandon_flag = std::shared_ptr<std::atomic<bool>>;

@@ -2,6 +2,7 @@
 
 #include <absl/container/flat_hash_set.h>
 
+#include "broker/mqtt/added_properties.hpp"
 #include "broker/mqtt/encode.hpp"
 
 namespace dunlin::core {
@@ -69,6 +70,14 @@ uint64_t tally::*why_unsent(const outgoing_extras* e, const delivery& d) {
     if (d.observed) add_last_step(e.get(), d, how, t);
     if (d.stored) t.finished.push_back({std::move(d.msg), d.share});
   }
+}
+
+// For a message over the client's maximum size. `write` comes back here if it is still too large.
+[[gnu::noinline, gnu::cold]] bool write_smaller(outgoing& to, auto write, const delivery& d,
+                                                const mqtt::send_form& form, std::string& out) {
+  delivery smaller{};
+  smaller.msg = mqtt::without_added_property(*d.msg);
+  return smaller.msg && (to.*write)(smaller, form, out);
 }
 
 }  // namespace
@@ -147,7 +156,7 @@ bool outgoing::write_v5(const delivery& d, mqtt::send_form form, std::string& ou
     return write_with_alias(d, form, out);
   if (client_.packet_bytes_max != ~0u &&
       encoded_size(*d.msg, client_.ver, form) > client_.packet_bytes_max)
-    return false;
+    return write_smaller(*this, &outgoing::write_v5, d, form, out);
   mqtt::encode(*d.msg, client_.ver, form, out);
   return true;
 }
@@ -182,7 +191,8 @@ bool outgoing::write_with_alias(const delivery& d, mqtt::send_form& form, std::s
     form.topic_alias = 0;
     size = encoded_size(*d.msg, client_.ver, form);
   }
-  if (size > client_.packet_bytes_max) return false;
+  if (size > client_.packet_bytes_max)
+    return write_smaller(*this, &outgoing::write_v5, d, form, out);
   mqtt::encode(*d.msg, client_.ver, form, out);
   return true;
 }

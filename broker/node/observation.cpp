@@ -2,6 +2,7 @@
 
 #include "broker/config/connectors.hpp"
 #include "broker/modes/postgresql/admin/database_history.hpp"
+#include "broker/mqtt/added_properties.hpp"
 #include "broker/node/database_port.hpp"
 #include "broker/operate/metrics/prometheus_text.hpp"
 #include "rules/trace_context.hpp"
@@ -26,6 +27,7 @@ absl::Status observation::start(node& n, const proto::Config& c, database_port* 
     spans_.emplace(operate::span_exporter::options{
         to->url, to->headers, to->client, c.opentelemetry().service_name(), c.node().name()});
     rules::copies_trace_context = true;
+    mqtt::may_omit_trace_context = true;
   }
   if (!history_ && !spans_) return absl::OkStatus();
   n.context().observer = &observer_.emplace(history(), spans_ ? &*spans_ : nullptr);

@@ -1,4 +1,4 @@
-// What happened to a client or a message: from the history, or else from a running trace.
+// What happened to a client or a message: from the history or from a running trace.
 #include <absl/strings/numbers.h>
 
 #include <algorithm>
@@ -121,26 +121,28 @@ std::optional<window> read_window(const exchange& x, bool has_pages = true) {
 // Reads the pages of a route of events, from the latest one back, since Total needs them all.
 struct event_reader {
   using events = std::deque<api::ClientEvent>;
-  static constexpr size_t events_max = 10'000;
+  static constexpr size_t events_max = 10'000, pages_max = 1000;
 
   exchange_ptr x;
   std::string path, query;
   std::function<void(const events&)> then;
+  std::function<bool(const api::ClientEvent&)> is_wanted = {};  // empty: all
   std::shared_ptr<events> all = std::make_shared<events>();
 
-  void read(const std::string& from = "") const {
-    x->ask_query("GET", path, query + from, [self = *this](const std::string& body) {
+  void read(const std::string& from = "", size_t pages = 1) const {
+    x->ask_query("GET", path, query + from, [self = *this, pages](const std::string& body) {
       api::ClientEvents page;
       api::from_answer(body, page);
       if (std::count(page.not_heard().begin(), page.not_heard().end(), "(history)") > 0)
         return self.x->refuse({503, "ServiceUnavailable", "the history cannot be read"});
-      self.all->insert(self.all->begin(), page.events().begin(), page.events().end());
+      for (auto e = page.events().rbegin(); e != page.events().rend(); ++e)
+        if (!self.is_wanted || self.is_wanted(*e)) self.all->push_front(*e);
       if (page.next().empty() || !self.x->node->has_history) return self.then(*self.all);
-      if (self.all->size() >= events_max)
+      if (self.all->size() >= events_max || pages == pages_max)
         return self.x->refuse(
             wrong_parameter("there are more than 10000 events between BeginTime and EndTime; "
                             "shorten the interval"));
-      self.read("&from=" + page.next());
+      self.read("&from=" + page.next(), pages + 1);
     });
   }
 };
@@ -199,17 +201,19 @@ void trace_one_message(const exchange_ptr& x) {
   const bool of_receivers = x->given.action.ends_with("Subscribe");
   const auto wanted = read_window(*x, of_receivers);
   if (!wanted) return;
+  const auto is_wanted = [of_receivers,
+                          client = std::string((*x)["ClientId"])](const api::ClientEvent& e) {
+    return of_receivers ? e.what() == "sent" && (client.empty() || e.client_id() == client)
+                        : e.what() == "published";
+  };
   const auto answer = [x, of_receivers, w = *wanted](const event_reader::events& all) {
-    const std::string client = (*x)["ClientId"];
     MessageSteps out;
-    for (const auto& e : all)
-      if (of_receivers ? e.what() == "sent" && (client.empty() || e.client_id() == client)
-                       : e.what() == "published")
-        fill(e, *out.add_message_trace_lists());
+    for (const auto& e : all) fill(e, *out.add_message_trace_lists());
     if (of_receivers) w.cut(out, *out.mutable_message_trace_lists());
     x->answer(out);
   };
-  event_reader{x, events_path("messages", (*x)["MsgId"]), events_query(*wanted), answer}.read();
+  event_reader{x, events_path("messages", (*x)["MsgId"]), events_query(*wanted), answer, is_wanted}
+      .read();
 }
 
 // Messages of MQTT have no ID, so the number of the event stands there.
@@ -237,16 +241,18 @@ void read_trace(const exchange_ptr& x, const window& w, uint32_t id, uint64_t af
         }
         if (page.events_size() == page_events && page.events().rbegin()->at_ms() <= w.end_ms)
           return read_trace(x, w, id, static_cast<uint64_t>(page.next()), out);
+        if (out->message_of_client_list().empty() && x->node->has_history)
+          return trace_messages_in_history(x, w);
         w.cut(*out, *out->mutable_message_of_client_list());
         x->answer(*out);
       });
 }
 
-// Without a trace, an empty list would look like a client without messages.
+// A trace comes first, since it has all topics. Without a trace or history, an empty list
+// would look like a client without messages.
 void trace_messages(const exchange_ptr& x) {
   auto wanted = read_window(*x);
   if (!wanted) return;
-  if (x->node->has_history) return trace_messages_in_history(x, *wanted);
   // A busy client may add events faster than they are read.
   wanted->end_ms = std::min(wanted->end_ms, static_cast<double>(x->node->now_ms()));
   x->ask("GET", "/api/v1/traces", "", [x, w = *wanted](const std::string& body) {
@@ -255,6 +261,7 @@ void trace_messages(const exchange_ptr& x) {
     uint32_t newest = 0;
     for (const auto& t : all.traces())
       if (t.client_id() == (*x)["ClientId"]) newest = std::max(newest, t.id());
+    if (newest == 0 && x->node->has_history) return trace_messages_in_history(x, w);
     if (newest == 0)
       return x->refuse(
           {404, "ResourceNotFound",

@@ -4,10 +4,18 @@
 
 #include "base/utf8.hpp"
 #include "broker/commands/service.hpp"
+#include "broker/mqtt/added_properties.hpp"
 #include "broker/mqtt/properties.hpp"
 #include "broker/operate/history/observer.hpp"
 
 namespace dunlin {
+namespace {
+
+bool command_fits(const mqtt::message& m, const core::client_limits& limits) {
+  return mqtt::encoded_size(m, limits.ver, {.qos = 1, .packet_id = 1}) <= limits.packet_bytes_max;
+}
+
+}  // namespace
 
 void command_link::ask_for_next(session& s) {
   s.node().commands->run_soon(
@@ -38,6 +46,11 @@ void command_link::begin(const command::offer& o) {
         {id_, o.record.topic(), o.record.traceparent(), {}, created_ms_}, props.forwarded);
   props.message_expiry_interval = UINT32_MAX;  // for the size; transmit() sets it
   message_ = mqtt::message::make({o.record.topic(), o.content.payload(), 1, false, props, 0});
+  while (!command_fits(*message_, session_.state().to_client.client())) {
+    mqtt::message_ptr smaller = mqtt::without_added_property(*message_);
+    if (!smaller) break;
+    message_ = std::move(smaller);
+  }
   phase_ = phase::needs_window;
   session_.state().to_client.reserve_slot();
   begin_if_window_allows();
@@ -53,9 +66,7 @@ std::string_view command_link::why_refused() const {
         !access::rights(role, c.checked_user()).may_receive(route_, /*is_p2p=*/true))
       return "not_authorized";
   }
-  const core::client_limits& limits = session_.state().to_client.client();
-  const size_t bytes = mqtt::encoded_size(*message_, limits.ver, {.qos = 1, .packet_id = 1});
-  return bytes > limits.packet_bytes_max ? "too_large" : "";
+  return command_fits(*message_, session_.state().to_client.client()) ? "" : "too_large";
 }
 
 void command_link::begin_if_window_allows() {

@@ -97,10 +97,11 @@ struct inbound_state {
   rule_status counters;
   source_ptr from;  // null: the rule receives nothing, since it is paused, removed or waiting
   rate sent;
-  uint32_t failures = 0;  // receives in a row
-  uint32_t working = 0;   // batches that the broker has
-  size_t calls = 0;       // receive() calls that run at the same time, at most
-  size_t per_call = 1;    // messages; one until the broker has said how many it can take
+  uint32_t failures = 0;    // receives in a row
+  uint32_t working = 0;     // batches that the broker has
+  size_t calls = 0;         // receive() calls that run at the same time, at most
+  size_t per_call = 1;      // messages; one until the broker has said how many it can take
+  bool has_window = false;  // it has said so
   pacer pace;
   std::deque<received_commands> commands;  // only the first is with the broker, to keep their order
   dead_letter_count unwritten;             // dead letters on their way to the spool
@@ -268,6 +269,7 @@ void on_injected(self_ptr self, const source_ptr& from, std::vector<queue_messag
   auto& s = self->state;
   const uint64_t window = std::min(answer.window_messages, answer.window_bytes / largest);
   s.per_call = std::max<uint64_t>(1, window / s.calls);
+  s.has_window = true;
   auto v = judge(std::move(messages), answer.results, s.config.rule, s.config.wall_ms());
   s.counters.sent += v.met;
   s.counters.refused += v.refused;
@@ -342,8 +344,9 @@ void on(self_ptr self, commands_answered& a) {
   write_dead_letters(self, first.from, std::move(v.dead));
   set_state(self, first.batch.commands.empty() ? "running" : "retrying", first.batch.error);
   if (!first.batch.commands.empty()) return post_later(self, blocked_poll, submit_again{});
-  if (first.others.empty()) s.per_call = s.config.messages_max;  // commands fill no queue
-  if (first.others.empty())
+  if (first.others.empty() && !s.has_window)
+    inject_batch(self, first.from, {});  // to learn it, since messages may follow the commands
+  else if (first.others.empty())
     post(caf::actor_cast<caf::actor>(self), receive_again{first.from, s.pace.next()});
   else
     pass_on(self, first.from, std::move(first.others));

@@ -418,6 +418,31 @@ def test_the_commands_of_a_backlog_share_their_commits(own_node):
     assert len({r["createdMs"] for r in receipts(node, 200).values()}) < 100
 
 
+def test_messages_after_a_command_do_not_overflow_a_small_queue(own_node):
+    limits = {"queue_messages_max": 16, "inflight_max": 1}
+    node = own_node({"limits": limits, "rules": [DOWN | {"in_flight_max": 1}]})
+    device = Wire.open(node.port, "lamp", 5)
+    device.subscribe("home/all", 1)
+    bodies = [str(n) for n in range(40)]
+    enqueue(node, "1")
+    device.take()
+    node.api.queue_put_many("down", bodies, {"mqttSecondTopic": "/all", "qoslevel": "1"})
+    assert sorted(device.take().payload.decode() for _ in bodies) == sorted(bodies)
+    assert node.api.rule("down")["refused"] == 0
+
+
+def test_a_damaged_record_does_not_stop_an_inbound_rule(make_node, database):
+    node = make_node(ON | database.config() | {"rules": [DOWN]})
+    Commands(node.api, "broken").put("1", requires="nothing")
+    database.sql("UPDATE dunlin.command SET record = '\\xff', version = 0")
+    device = Wire.open(node.port, "lamp")
+    enqueue(node, "2", mqttSecondTopic="/p2p/broken")
+    enqueue(node, "3")
+    assert device.take().payload == b"3"
+    (letter,) = wait_until(lambda: node.api.dead_letters("down"), 30, "a dead letter")
+    assert "damaged" in letter["reason"]
+
+
 def test_an_inbound_rule_waits_at_the_limit_and_keeps_the_order(own_node):
     rules = [RECEIPTS, DOWN | {"in_flight_max": 1}]
     node = own_node({"commands": {"bytes_max": 1024}, "rules": rules})

@@ -138,7 +138,7 @@ std::string observer::properties_of(const command_facts& c, std::string_view pro
 void observer::record(const command_facts& c, const step& s) {
   // The outcome is what an operator looks for.
   using priority = history_recorder::priority;
-  if (history_) add_event(c.topic, c.id, s, s.is_last ? priority::high : priority::low);
+  if (history_) add_event(c.topic, c.id, s, s.is_last ? priority::high : priority::medium);
   if (!spans_ || !s.is_last) return;
   auto parent = sampled_context(c.traceparent);
   if (parent) parent->state = c.tracestate;

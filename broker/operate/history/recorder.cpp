@@ -14,8 +14,12 @@ namespace {
 
 constexpr std::chrono::milliseconds history_write_interval{500};
 constexpr uint64_t history_idle_trim_ms = 60'000;
-constexpr int64_t drop_counter_us = 60'000'000;
-constexpr size_t history_queries_max = 256, drop_counters_max = 4096;
+constexpr size_t history_queries_max = 256, swept_counters_max = 1000;
+
+// A minute with dropped events has an event at its end, under an ID that no client can have.
+constexpr std::string_view gap_client_id{"\0gap", 4};
+constexpr int64_t gap_minute_us = 60'000'000;
+int64_t end_of_minute(int64_t us) { return us - us % gap_minute_us + gap_minute_us - 1; }
 
 size_t memory_of(const history_event& e) {
   return sizeof e + e.detail.size() + e.client_id.size() + e.message_id.size() + e.topic.size();
@@ -74,14 +78,19 @@ bool history_recorder::selects_topic(std::string_view topic) const {
 }
 
 bool history_recorder::admits(priority p) {
-  // Both share one bucket, of which low priority can empty only a part.
-  const bool low = p == priority::low;
-  const guard::rate rate{config_.load()->events_per_s_max(), low ? 1000u : 5000u};
-  if (pending_bytes_ < pending_bytes_max / (low ? 2 : 1) &&
+  // All share one bucket and one buffer, of which the lower priorities can use only a part.
+  const auto rank = static_cast<uint32_t>(p);
+  const guard::rate rate{config_.load()->events_per_s_max(), 1000 + 2000 * rank};
+  if (pending_bytes_ < pending_bytes_max / 4 * (2 + rank) &&
       rate_.try_take(1, rate, steady_clock_ms()))
     return true;
-  ++dropped_;
+  count_unrecorded();
   return false;
+}
+
+void history_recorder::count_unrecorded() {
+  ++dropped_;
+  if (gap_began_us_ == 0) gap_began_us_ = wall_clock_us();
 }
 
 int64_t history_recorder::next_time_us() {
@@ -89,16 +98,15 @@ int64_t history_recorder::next_time_us() {
 }
 
 void history_recorder::enqueue(history_event e) {
-  e.node = node_;
   pending_bytes_ += memory_of(e);
   pending_.push_back(std::move(e));
 }
 
 void history_recorder::add(history_event e) {
   const std::lock_guard lock(mutex_);
-  if (e.level != history_level::message)
-    for (auto [at, end] = counters_.equal_range(e.client_id); at != end; at = counters_.erase(at))
-      if (at->second.written != at->second.event.count) enqueue(std::move(at->second.event));
+  drop_counters::events closed;
+  if (e.level != history_level::message) counters_.close(e.client_id, closed);
+  for (history_event& drops : closed) enqueue(std::move(drops));
   // A given time is a whole millisecond, and has to become unique too.
   e.at_us = e.at_us == 0 ? next_time_us() : e.at_us + ++last_us_ % 1000;
   enqueue(std::move(e));
@@ -123,35 +131,9 @@ void history_recorder::add(std::string_view client_id, const client_event& e) {
 
 void history_recorder::count_drops(std::string_view client_id, std::string_view reason,
                                    uint64_t count) {
-  constexpr size_t counted_id_bytes_max = 1024;
   if (!selects_client(client_id)) return;
   const std::lock_guard lock(mutex_);
-  for (auto [at, end] = counters_.equal_range(client_id); at != end; ++at)
-    if (at->second.event.reason == reason) {
-      at->second.event.count += count;
-      return;
-    }
-  // These two need no queue, so one broadcast or publisher can cause them for any number of IDs.
-  const bool is_common = reason == "not_connected" || reason == "no_session";
-  if (!admits(is_common ? priority::low : priority::high)) return;
-  history_event e{.at_us = next_time_us(),
-                  .level = history_level::session,
-                  .what = "messages_dropped",
-                  .reason = std::string(reason),
-                  .client_id = std::string(client_id),
-                  .count = count};
-  if (counters_.size() >= drop_counters_max || client_id.size() > counted_id_bytes_max)
-    return enqueue(std::move(e));
-  counters_.emplace(client_id, drop_counter{std::move(e)});
-}
-
-void history_recorder::collect_counters() {
-  const int64_t closed_us = wall_clock_us() - drop_counter_us;
-  for (auto at = counters_.begin(); at != counters_.end();) {
-    drop_counter& c = at->second;
-    if (std::exchange(c.written, c.event.count) != c.event.count) enqueue(c.event);
-    at = c.event.at_us < closed_us ? counters_.erase(at) : std::next(at);
-  }
+  if (!counters_.add(client_id, reason, count, *config_.load(), next_time_us())) count_unrecorded();
 }
 
 void history_recorder::query(history_query q, reply done) {
@@ -161,6 +143,9 @@ void history_recorder::query(history_query q, reply done) {
     lock.unlock();
     return done(absl::UnavailableError(why));
   }
+  drop_counters::events changed;
+  counters_.report(q.client_id, changed);
+  for (history_event& drops : changed) enqueue(std::move(drops));
   queries_.emplace_back(std::move(q), std::move(done));
   wake_.notify_one();
 }
@@ -173,6 +158,7 @@ int64_t history_recorder::oldest_us() const {
 
 absl::Status history_recorder::write_batch() {
   if (auto s = store_->find_clients(batch_); !s.ok()) return s;
+  if (auto s = store_->take_stored_drops(batch_); !s.ok()) return s;
   std::erase_if(
       batch_, [this](const history_event& e) { return e.session && !selects_client(e.client_id); });
   if (!batch_.empty()) {
@@ -188,11 +174,27 @@ absl::Status history_recorder::flush() {
   if (auto s = write_batch(); !s.ok()) return s;  // one that has failed before
   {
     const std::lock_guard lock(mutex_);
-    collect_counters();
     batch_ = std::exchange(pending_, {});
     batch_bytes_ = pending_bytes_;
+    counters_.sweep(swept_counters_max, *config_.load(), wall_clock_us(), batch_);
+    if (stopping_) counters_.report_all(batch_);
   }
+  for (history_event& e : batch_) e.node = node_;
+  mark_gap();
   return write_batch();
+}
+
+void history_recorder::mark_gap() {
+  const int64_t began_us = gap_began_us_.exchange(0), last_us = end_of_minute(wall_clock_us());
+  if (began_us == 0 || last_us <= gap_marked_us_) return;
+  log::warn("history_events_dropped", {{"total", dropped()}});
+  const int64_t first_us = end_of_minute(std::max({began_us, gap_marked_us_ + 1, oldest_us()}));
+  for (int64_t us = first_us; us <= last_us; us += gap_minute_us)
+    batch_.push_back({.at_us = us,
+                      .level = history_level::connection,
+                      .what = "gap",
+                      .client_id = std::string(gap_client_id)});
+  gap_marked_us_ = last_us;
 }
 
 absl::Status history_recorder::trim() {
@@ -218,6 +220,14 @@ absl::StatusOr<history_page> history_recorder::read(history_query q) {
     auto events = store_->read(q);
     if (!events.ok()) return events.status();
     page.events = std::move(*events);
+    const int64_t last_us = end_of_minute(std::min(q.before_us - 1, INT64_MAX / 2));
+    const auto gaps = store_->read({.client_id = std::string(gap_client_id),
+                                    .level = history_level::connection,
+                                    .since_us = q.since_us,
+                                    .before_us = last_us + 1,
+                                    .most = 1});
+    if (!gaps.ok()) return gaps.status();
+    page.has_gap = !gaps->empty();
   }
   if (q.client_id.empty()) return page;
   const auto seen = store_->read({.client_id = q.client_id,

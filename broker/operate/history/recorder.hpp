@@ -11,12 +11,12 @@
 #include <condition_variable>
 #include <deque>
 #include <functional>
-#include <map>
 #include <mutex>
 #include <thread>
 
 #include "broker/guard/token_bucket.hpp"
 #include "broker/operate/client_events.hpp"
+#include "broker/operate/history/drop_counters.hpp"
 #include "broker/operate/history/store.hpp"
 
 namespace dunlin::operate {
@@ -25,6 +25,7 @@ struct history_page {
   std::vector<history_event> events = {};  // as from history_store::read()
   int64_t last_seen_us = 0;                // the client's last connect or disconnect; 0: unknown
   bool is_behind = false;                  // the store has not taken the latest events
+  bool has_gap = false;  // events of any client were over a limit in the query's minutes
 };
 
 // '*' in the pattern matches any text.
@@ -32,9 +33,9 @@ bool matches_client_pattern(std::string_view pattern, std::string_view id);
 
 class history_recorder {
  public:
-  enum class priority : uint8_t { low, high };
+  enum class priority : uint8_t { low, medium, high };
   using reply = std::function<void(absl::StatusOr<history_page>)>;
-  static constexpr size_t pending_bytes_max = 16 << 20;  // low priority: half of it
+  static constexpr size_t pending_bytes_max = 16 << 20;
 
   history_recorder(std::unique_ptr<history_store> store, std::string node, const proto::History& c);
   ~history_recorder() { stop(); }
@@ -50,7 +51,6 @@ class history_recorder {
   void add(history_event e);
   // These two check the selection and the limits themselves.
   void add(std::string_view client_id, const client_event& e);
-  // One event counts a client's drops for one reason, for a minute or until its next other event.
   void count_drops(std::string_view client_id, std::string_view reason, uint64_t count);
 
   // Sees all events that were added before. `done` waits while the store is stalled.
@@ -59,17 +59,14 @@ class history_recorder {
   uint64_t dropped() const { return dropped_; }
 
  private:
-  struct drop_counter {
-    history_event event;
-    uint64_t written = 0;
-  };
+  void count_unrecorded();
   // These need the mutex.
   int64_t next_time_us();
   void enqueue(history_event e);
-  void collect_counters();
   // These run on the thread.
   void run();
   absl::Status flush();
+  void mark_gap();
   absl::Status write_batch();
   absl::Status trim();
   absl::StatusOr<history_page> read(history_query q);
@@ -80,12 +77,13 @@ class history_recorder {
   std::atomic<const proto::History*> config_{nullptr};
   guard::shared_bucket rate_;
   std::atomic<uint64_t> dropped_{0}, pending_bytes_{0};
+  std::atomic<int64_t> gap_began_us_{0};  // 0: nothing was dropped since mark_gap()
 
   std::mutex mutex_;
   std::condition_variable wake_;
   std::deque<proto::History> configs_;  // readers take no lock, so former ones stay
   std::vector<history_event> pending_;
-  std::multimap<std::string, drop_counter, std::less<>> counters_;  // by client
+  drop_counters counters_;
   std::vector<std::pair<history_query, reply>> queries_;
   int64_t last_us_ = 0;
   bool stopping_ = false;
@@ -93,6 +91,7 @@ class history_recorder {
   std::vector<history_event> batch_;  // is repeated until the store has it
   size_t batch_bytes_ = 0;
   uint64_t next_trim_ms_ = 0;
+  int64_t gap_marked_us_ = 0;
   std::thread thread_;
 };
 

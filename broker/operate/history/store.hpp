@@ -50,6 +50,8 @@ class history_store {
   virtual bool is_shared() const { return false; }
   // Sets client_id where `session` is set and still exists.
   virtual absl::Status find_clients(std::vector<history_event>&) { return absl::OkStatus(); }
+  // Appends what the database has dropped for the sessions that resume in these events.
+  virtual absl::Status take_stored_drops(std::vector<history_event>&) { return absl::OkStatus(); }
   // An event replaces the one with the same client, level and time.
   virtual absl::Status write(const std::vector<history_event>& events) = 0;
   // Deletes some of the oldest events, if they are too old or too many. True: call it again.

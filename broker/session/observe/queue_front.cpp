@@ -14,8 +14,7 @@ void read_front_of(session& s, size_t most, const std::function<void(operate::qu
   const uint64_t now_ms = s.home().now_ms();
   const int64_t offset_ms = wall_clock_ms() - static_cast<int64_t>(now_ms);
   const auto add = [=](const core::delivery& d, bool in_flight, operate::queue_front& to) {
-    if (d.msg && (in_flight || !d.msg->expired(now_ms)))
-      to.messages.push_back(describe_pending(*d.msg, d.qos, in_flight, offset_ms));
+    if (d.msg) to.messages.push_back(describe_pending(*d.msg, d.qos, in_flight, offset_ms));
   };
   operate::queue_front front{.sequence = s.state().to_client.end_sequence()};
   s.state().to_client.for_each_from(0, [&](const core::delivery& d, auto, bool in_flight) {

@@ -48,5 +48,31 @@ TEST(History, TheDiskDeletesOldEventsWithTheirIndexAlsoAfterARestart) {
   EXPECT_EQ(store->read({.client_id = "c", .most = 9})->at(0).at_us, 30);
 }
 
+TEST(History, AnHourOfBroadcastsIsOneEventForEachClientWrittenThreeTimes) {
+  constexpr size_t clients = 6000;
+  const proto::History c;
+  drop_counters counters;
+  drop_counters::events out;
+  for (const int64_t s : {0, 1, 30, 60, 61, 600, 3599, 3600}) {
+    for (size_t i = 0; i < clients; ++i)
+      ASSERT_TRUE(counters.add(std::to_string(i), "not_connected", 1, c, s * 1'000'000));
+    for (int step = 0; step < 6; ++step) counters.sweep(clients / 6, c, s * 1'000'000, out);
+  }
+  ASSERT_EQ(out.size(), 3 * clients);
+  EXPECT_EQ(out.back().at_us, 0);
+  EXPECT_EQ(out.back().count, 8u);
+}
+
+TEST(History, CommonDropsLeaveRoomForOthersAndTheRoomReturns) {
+  proto::History c;
+  c.set_bytes_max(1 << 20);
+  drop_counters counters;
+  int taken = 0;
+  while (counters.add(std::to_string(taken), "not_connected", 1, c, 0)) ++taken;
+  EXPECT_LT(taken, 300);
+  EXPECT_TRUE(counters.add("lamp", "queue_full", 1, c, 0));
+  EXPECT_TRUE(counters.add("lamp", "not_connected", 1, c, 3'600'000'000));
+}
+
 }  // namespace
 }  // namespace dunlin::operate

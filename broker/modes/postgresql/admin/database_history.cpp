@@ -4,6 +4,8 @@
 #include <span>
 #include <utility>
 
+#include "broker/operate/database_facts.hpp"
+
 namespace dunlin {
 namespace {
 
@@ -26,6 +28,31 @@ class database_history final : public operate::history_store {
     size_t next = 0;
     for (event& e : events)
       if (e.session) e.client_id = (*found)[next++][0].bytes();
+    return absl::OkStatus();
+  }
+
+  absl::Status take_stored_drops(std::vector<event>& events) override {
+    std::vector<std::string> clients = std::exchange(locked_, {});
+    for (const event& e : events)
+      if (e.what == "connected" && e.reason == "session present") clients.push_back(e.client_id);
+    if (clients.empty()) return absl::OkStatus();
+    postgresql::array<postgresql::key> ids;
+    for (const std::string& id : clients) ids.push_back(operate::history_key_of(id));
+    const auto taken = call("take_stored_drops($1)", postgresql::parameters(std::move(ids)));
+    // A damaged session must not stop the history. The counts then stay in the rows.
+    if (!taken.ok()) return connection_.timed_out() ? taken.status() : absl::OkStatus();
+    for (const postgresql::row r : *taken) {
+      if (r[1].bytes().empty())
+        locked_.emplace_back(r[0].bytes());
+      else
+        events.push_back({.at_us = r[3].int64(),
+                          .level = operate::history_level::session,
+                          .what = "messages_dropped",
+                          .reason = std::string(r[1].bytes()),
+                          .detail = std::string(operate::stored_drops::detail),
+                          .client_id = std::string(r[0].bytes()),
+                          .count = static_cast<uint64_t>(r[2].int64())});
+    }
     return absl::OkStatus();
   }
 
@@ -92,6 +119,7 @@ class database_history final : public operate::history_store {
   const postgresql::database& db_;
   const std::string schema_ = postgresql::function_schema();
   postgresql::connection connection_;
+  std::vector<std::string> locked_;  // clients whose rows take_stored_drops() has to try again
 };
 
 }  // namespace

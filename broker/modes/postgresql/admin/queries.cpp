@@ -7,7 +7,6 @@
 #include <cstring>
 #include <utility>
 
-#include "base/wall_clock.hpp"
 #include "broker/modes/postgresql/inbox/pack.hpp"
 #include "broker/modes/postgresql/inbox/postgresql_store.hpp"
 #include "broker/session/observe/queue_front.hpp"
@@ -149,7 +148,7 @@ void database_queries::read_queue(const std::string& client_id, size_t most,
       byte_reader in(r[5].bytes());
       for (int64_t at = end - r[3].int64(); at < end && front.messages.size() < most; ++at) {
         core::delivery d = inbox::unpack_delivery(in, 0);
-        if (at < first || !d.msg || (at >= sent && d.msg->expired(wall_clock_ms()))) continue;
+        if (at < first || !d.msg) continue;
         if (!r[4].bytes().empty()) inbox::apply_member(r[4].bytes(), d);
         front.messages.push_back(describe_pending(*d.msg, d.qos, at < sent, 0));
       }

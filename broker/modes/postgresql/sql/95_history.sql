@@ -22,9 +22,11 @@ INSERT INTO history_size DEFAULT VALUES;
 -- Can be repeated. An event counts with 200 bytes for its row and its index entries; one that
 -- replaces another has the same size.
 CREATE FUNCTION write_history(clients uuid[], times bigint[], levels int[], messages uuid[], events bytea[])
-RETURNS void LANGUAGE plpgsql AS $$
+RETURNS void LANGUAGE plpgsql SET enable_seqscan = off AS $$
 BEGIN
   PERFORM FROM history_size FOR UPDATE;
+  -- The sum corrects itself after a TRUNCATE.
+  IF (SELECT max(at_us + 0) FROM history) IS NULL THEN UPDATE history_size SET bytes = 0; END IF;
   WITH written AS (
     INSERT INTO history AS h
       SELECT DISTINCT ON (u.client, u.level, u.at_us) u.client, u.at_us, u.level, u.message, u.event
@@ -51,7 +53,6 @@ BEGIN
   END LOOP;
   WITH deleted AS (DELETE FROM history WHERE at_us + 0 <= through RETURNING length(event) + 200 AS size)
   SELECT coalesce(sum(size), 0) INTO freed FROM deleted;
-  -- The sum corrects itself after a TRUNCATE.
   UPDATE history_size SET bytes = CASE WHEN (SELECT max(at_us + 0) FROM history) IS NULL THEN 0 ELSE bytes - freed END;
   RETURN seen = step;
 END $$;
@@ -78,6 +79,25 @@ LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off AS $$
 BEGIN
   RETURN QUERY SELECT (SELECT s.client_id FROM session s WHERE s.id = u.id)
     FROM unnest(ids) WITH ORDINALITY u(id, number) ORDER BY u.number;
+END $$;
+
+-- Takes the counts of what the database has dropped out of the sessions' rows, so that later drops
+-- do not move them to a later time. It waits for no lock: a locked row has an empty reason.
+CREATE FUNCTION take_stored_drops(ids uuid[])
+RETURNS TABLE(client bytea, reason text, lost bigint, last_us bigint)
+LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off AS $$
+DECLARE session_id uuid; s session;
+BEGIN
+  FOR session_id, client IN SELECT t.id, t.client_id FROM session t
+      WHERE t.id = ANY(ids) AND t.drops_queue = t.queue AND t.overflowed + t.expired > 0 LOOP
+    SELECT * INTO s FROM session t WHERE t.id = session_id AND t.drops_queue = t.queue FOR UPDATE SKIP LOCKED;
+    IF NOT FOUND THEN reason := ''; RETURN NEXT; CONTINUE; END IF;
+    UPDATE session SET overflowed = 0, expired = 0 WHERE id = session_id;
+    -- The time is a part of an event's key, so the two must differ.
+    RETURN QUERY SELECT client, d.why, d.n, d.us FROM (VALUES
+      ('queue_full', s.overflowed, unix_ms(s.overflowed_at) * 1000),
+      ('expired', s.expired, unix_ms(s.expired_at) * 1000 + 1)) d(why, n, us) WHERE d.n > 0;
+  END LOOP;
 END $$;
 
 -- The first chunks of a stored session after `owner_sent`, up to about 16 MiB. Each has the first
