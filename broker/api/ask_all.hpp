@@ -18,6 +18,12 @@ struct others_answers {
   std::vector<std::string> heard;      // the node of each
   std::vector<std::string> not_heard;  // the nodes that gave no such answer
   std::vector<std::string> dead;       // the nodes that have failed, and were not asked
+
+  std::vector<std::string> missing() const {
+    std::vector<std::string> all = not_heard;
+    all.insert(all.end(), dead.begin(), dead.end());
+    return all;
+  }
 };
 // Calls `then` once, when every node that is alive has answered or its time is over. There are no
 // answers when the node is alone, or when another node has passed the request on. `done` gets an

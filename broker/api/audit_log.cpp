@@ -49,15 +49,47 @@ std::string subject_of(const request& r) {
       filters += (filters.empty() ? "" : ", ") + f.string_value();
     return filters;
   }
-  for (const char* name :
-       {"clientId", "client_id", "name", "userName", "user_name", "address", "id", "filter"})
+  for (const char* name : {"clientId", "client_id", "name", "userName", "user_name", "address",
+                           "id", "filter", "role"})
     if (const auto f = body.fields().find(name);
         f != body.fields().end() && !f->second.string_value().empty())
       return f->second.string_value();
   return {};
 }
 
+// A serial is the time in microseconds, raised where necessary to be unique.
+void identify_entry(const std::string& node, int64_t& last_serial, AuditEntry& e) {
+  constexpr size_t digits = 17;
+  last_serial = std::max(last_serial + 1, static_cast<int64_t>(e.at_ms()) * 1000);
+  std::string id = std::to_string(last_serial);
+  id.insert(0, digits - std::min(digits, id.size()), '0');
+  e.set_node(clean(node));
+  e.set_id(id + '-' + e.node());
+}
+
 }  // namespace
+
+std::string searched_text(const AuditEntry& e) {
+  return clean(e.key() + ' ' + e.address() + ' ' + e.node() + ' ' + e.method() + ' ' +
+               percent_decode(e.path(), false).value_or(e.path()) + ' ' + e.subject());
+}
+
+bool audit_query::matches(const AuditEntry& e) const {
+  return (kind.empty() || e.kind() == kind) && (before.empty() || e.id() < before) &&
+         (contains.empty() || searched_text(e).find(contains) != std::string::npos);
+}
+
+void identify_entries(const std::string& node, Audit& all) {
+  int64_t last_serial = 0;
+  for (int i = all.changes_size() - 1; i >= 0; --i)
+    if (all.changes(i).id().empty()) identify_entry(node, last_serial, *all.mutable_changes(i));
+}
+
+void audit_log::copy_to(std::function<void(const AuditEntry&)> f) {
+  const Audit so_far = show();
+  for (const AuditEntry& e : so_far.changes()) f(e);
+  copy_ = std::move(f);
+}
 
 void audit_log::add(const request& r, int status, int64_t now_ms) {
   if (r.path == "/api/v1/import/users" && status == 200) return;  // its handler records it
@@ -85,7 +117,9 @@ void audit_log::add(const request& r, int status, int64_t now_ms, const std::str
   e.set_status(static_cast<uint32_t>(status));
   e.set_kind(audit_kinds[*kind]);
   const std::lock_guard lock(mutex_);
+  identify_entry(node_, last_serial_, e);
   if (!directory_.empty()) append(e.kind(), e);
+  if (copy_) copy_(e);
   auto& last = entries_[*kind];
   last.push_front(std::move(e));
   if (last.size() > entries_max) last.pop_back();
@@ -107,9 +141,10 @@ void audit_log::append(const std::string& kind, const AuditEntry& e) const {
                {{"file", file}, {"key", e.key()}, {"method", e.method()}, {"path", e.path()}});
 }
 
-void audit_log::open(const std::string& directory) {
+void audit_log::open(const std::string& directory, const std::string& node) {
   const std::lock_guard lock(mutex_);
   directory_ = directory;
+  node_ = node;
   std::error_code reported_by_append;
   std::filesystem::create_directories(directory, reported_by_append);
   for (size_t kind = 0; kind < entries_.size(); ++kind) {
@@ -135,6 +170,7 @@ Audit audit_log::show() const {
   std::stable_sort(
       all.pointer_begin(), all.pointer_end(),
       [](const AuditEntry* a, const AuditEntry* b) { return a->at_ms() > b->at_ms(); });
+  identify_entries(node_, out);
   return out;
 }
 

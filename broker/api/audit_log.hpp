@@ -10,6 +10,7 @@
 #include <array>
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <mutex>
 #include <string>
 
@@ -18,6 +19,18 @@
 
 namespace dunlin::api {
 
+struct audit_query {
+  std::string kind = {}, contains = {};  // empty: any
+  std::string before = {};               // an entry's ID; empty: from the newest
+  size_t most = 100;
+
+  bool matches(const AuditEntry& e) const;
+};
+// What audit_query::contains searches.
+std::string searched_text(const AuditEntry& e);
+// Version 0.4 recorded neither the node nor an ID. `all` is the whole log of that node.
+void identify_entries(const std::string& node, Audit& all);
+
 class audit_log {
  public:
   static constexpr size_t entries_max = 1'000;  // of each kind, that show() returns
@@ -25,7 +38,9 @@ class audit_log {
   static constexpr uint64_t file_bytes_max = 32 << 20;
 
   // Reads what the directory has, and from now on appends to its files.
-  void open(const std::string& directory);
+  void open(const std::string& directory, const std::string& node);
+  // `f` gets the entries in memory, and then each new one. Call it before the first request.
+  void copy_to(std::function<void(const AuditEntry&)> f);
 
   void add(const request& r, int status, int64_t now_ms);
   // For a successful import of users, whose subject only its handler knows.
@@ -36,6 +51,9 @@ class audit_log {
   void append(const std::string& kind, const AuditEntry& e) const;
 
   mutable std::mutex mutex_;
+  std::string node_;
+  int64_t last_serial_ = 0;  // in the last ID
+  std::function<void(const AuditEntry&)> copy_;
   std::string directory_;                          // empty: in memory only
   std::array<std::deque<AuditEntry>, 3> entries_;  // by kind, the newest first
 };

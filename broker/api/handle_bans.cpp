@@ -3,6 +3,7 @@
 #include <cmath>
 
 #include "broker/api/http/proto_json.hpp"
+#include "broker/api/parameters.hpp"
 #include "broker/api/routes.hpp"
 #include "proto/api.pb.h"
 
@@ -89,11 +90,24 @@ std::optional<response> protect_ban(const ban_provider& p, const request& r,
                         "an operator can lift it with `dunlin bans remove`");
 }
 
-void list(const ban_provider& p, const respond& done) {
+void list(const ban_provider& p, const request& r, const respond& done) {
+  parameters q(r);
+  const std::string part = q.text("contains"), from = q.text("from");
+  const size_t most = q.number("max", SIZE_MAX, 1, 1000);
+  if (q.wrong()) return done(error_response(400, *q.wrong()));
   Bans out;
   const int64_t now = p.now_ms();
-  for (const auto& b : p.bans->all())
-    if (!b.over(now)) fill(b, now, *out.add_bans());
+  for (const auto& b : p.bans->all()) {
+    const std::string place = std::to_string(static_cast<int>(b.kind)) + '/' + b.value;
+    if (b.over(now) || place < from) continue;
+    if (b.value.find(part) == std::string::npos && b.reason.find(part) == std::string::npos)
+      continue;
+    if (static_cast<size_t>(out.bans_size()) == most) {
+      out.set_next(clean(place));
+      break;
+    }
+    fill(b, now, *out.add_bans());
+  }
   done(json_response(out));
 }
 
@@ -137,7 +151,8 @@ void remove(const ban_provider& p, const request& r, const respond& done) {
 
 void add_bans(router& r, const std::shared_ptr<const ban_provider>& p) {
   if (p->bans == nullptr) return;
-  r.add("GET", "/api/v1/bans", right::read, [p](const request&, respond done) { list(*p, done); });
+  r.add("GET", "/api/v1/bans", right::read,
+        [p](const request& q, respond done) { list(*p, q, done); });
   r.add("POST", "/api/v1/bans", right::operate,
         [p](const request& q, respond done) { add(*p, q, done); });
   r.add("DELETE", "/api/v1/bans/{kind}/{value}", right::operate,

@@ -12,6 +12,7 @@
 #include "broker/access/catalog/item_stamps.hpp"
 #include "broker/access/catalog/sharing.hpp"
 #include "broker/access/password_hash.hpp"
+#include "broker/api/catalog_search.hpp"
 #include "broker/api/http/proto_json.hpp"
 #include "broker/api/parameters.hpp"
 #include "proto/api.pb.h"
@@ -127,11 +128,14 @@ response not_found(const std::string& id) {
 template <class T, class List>
 void list(const catalog_ptr& c, const request& r, const respond& done) {
   parameters q(r);
-  const std::string from = q.text("from");
+  const catalog_search what{kind<T>::prefix, q.text("prefix"), q.text("contains"), q.text("from"),
+                            q.number("max", 100, 1, 1000)};
+  const bool by_name = r.query.size() > r.query.count("from");
   q.nothing_else();
   if (q.wrong()) return done(error_response(400, *q.wrong()));
-  with_catalog(c, done, [from, done](const catalog::store& items) {
-    const auto page = items.read(kind<T>::prefix, from, page_bytes, false);
+  with_catalog(c, done, [what, by_name, done](const catalog::store& items) {
+    const auto page =
+        by_name ? search_catalog(items, what) : items.read(what.kind, what.from, page_bytes, false);
     if (!page.ok()) return done(disk_fault(page.status()));
     List out;
     for (const std::string& bytes : page->items()) {
@@ -223,6 +227,50 @@ void add(const catalog_ptr& c, const request& r, const respond& done) {
   const std::string key = kind<T>::prefix + kind<T>::id(what);
   change_item(c, key, done, [c, what, keeps_grants](const catalog::store& items) {
     return replace_item<T>(*c, items, what, keeps_grants);
+  });
+}
+
+// Replaces a user with an edited copy. The response has the secret only if `shows_secret`.
+void edit_user(const catalog_ptr& c, const request& r, const respond& done, bool shows_secret,
+               const std::function<void(User&)>& edit) {
+  const std::string name = r.parameters.at("name"), key = kind<User>::prefix + name;
+  change_item(c, key, done, [=](const catalog::store& items) -> catalog_change {
+    const auto found = items.find(key);
+    if (!found.ok()) return disk_fault(found.status());
+    if (!*found) return not_found(name);
+    User u = (*found)->user();
+    edit(u);
+    catalog_change change = replace_item<User>(*c, items, u, true);
+    if (change.items.empty()) return change;
+    User shown = change.items[0].user();
+    kind<User>::hide(shown);
+    if (!shows_secret) change.answer = json_response(shown);
+    change.answer.status = 200;
+    return change;
+  });
+}
+
+void set_user_password(const catalog_ptr& c, const request& r, const respond& done) {
+  NewPassword wanted;
+  if (const auto wrong = from_json(r.body, wanted))
+    return done(error_response(400, *wrong, R"(send {"secret": "..."}, or {} to generate one)"));
+  edit_user(c, r, done, true, [wanted](User& u) {
+    u.clear_hash();
+    u.set_secret(wanted.secret());
+  });
+}
+
+void set_user_role(const catalog_ptr& c, const request& r, const respond& done) {
+  NewRole wanted;
+  if (const auto wrong = from_json(r.body, wanted))
+    return done(error_response(400, *wrong, R"(send {"role": "default"})"));
+  User example;
+  example.set_role(wanted.role());
+  if (const auto refusal = check_role_exists(*c, example)) return done(*refusal);
+  edit_user(c, r, done, false, [wanted](User& u) {
+    u.set_role(wanted.role());
+    u.clear_topics();
+    u.clear_any_client_id();
   });
 }
 
@@ -359,6 +407,10 @@ void change_item(const catalog_ptr& c, std::string key, const respond& done, cat
 
 void add_catalog(router& r, const catalog_ptr& c) {
   add_routes<User, Users>(r, c);
+  r.add("PUT", "/api/v1/users/{name}/password", right::administer,
+        [c](const request& q, respond done) { set_user_password(c, q, done); });
+  r.add("PUT", "/api/v1/users/{name}/role", right::administer,
+        [c](const request& q, respond done) { set_user_role(c, q, done); });
   add_routes<Device, Devices>(r, c);
   add_routes<of_client_id, Users>(r, c);
   add_routes<Resource, catalog::Resources>(r, c);

@@ -200,10 +200,38 @@ void delete_authority(const registry_call& c) {
   c.done(one_done());
 }
 
+// Those of the next certificates whose serial number or subject contains `part`.
+absl::StatusOr<catalog::Certificates> search_certificates(const catalog::store& items,
+                                                          catalog::certificates::query q,
+                                                          const std::string& part) {
+  constexpr size_t scanned_max = 10'000;
+  const size_t most = q.most;
+  q.most = scanned_max;
+  const catalog::Certificates all = certificate_registry().list(q, wall_clock_ms());
+  catalog::Certificates page;
+  page.set_total(all.total());
+  page.set_next(all.next());
+  q.most = 0;
+  for (const auto& one : all.certificates()) {
+    if (static_cast<size_t>(page.certificates_size()) == most) {
+      page.set_next(certificate_registry().list(q, wall_clock_ms()).next());
+      break;
+    }
+    ++q.most;
+    const auto item = items.find(
+        catalog::key_of_certificate(catalog::certificate_kind, one.ca_id(), one.serial()));
+    if (!item.ok()) return item.status();
+    if (one.serial().find(part) != std::string::npos ||
+        (*item && (*item)->subject().find(part) != std::string::npos))
+      *page.add_certificates() = one;
+  }
+  return page;
+}
+
 void list_certificates(const registry_call& c) {
   constexpr uint64_t century_ms = 100ull * 365 * 86'400'000;
   parameters p(c.asked);
-  const std::string ca_name = p.text("ca");
+  const std::string ca_name = p.text("ca"), part = p.text("contains");
   catalog::certificates::query q{.from = p.text("from"),
                                  .locked = p.truth("locked"),
                                  .expiring = p.truth("expiring").value_or(false),
@@ -218,10 +246,14 @@ void list_certificates(const registry_call& c) {
     if (!ca) return;
     q.ca_id = ca->id();
   }
-  catalog::Certificates page = certificate_registry().list(q, wall_clock_ms());
-  for (auto& one : *page.mutable_certificates())
+  auto page =
+      part.empty()
+          ? absl::StatusOr<catalog::Certificates>(certificate_registry().list(q, wall_clock_ms()))
+          : search_certificates(c.items, q, part);
+  if (!page.ok()) return c.done(disk_fault(page.status()));
+  for (auto& one : *page->mutable_certificates())
     if (!c.add_content(one)) return;
-  c.done(json_response(page));
+  c.done(json_response(*page));
 }
 
 void show_certificate(const registry_call& c) {

@@ -1,4 +1,5 @@
 // The clients of all nodes.
+#include <algorithm>
 #include <utility>
 
 #include "broker/api/ask_all.hpp"
@@ -25,6 +26,14 @@ operate::client_query read(parameters& q, bool has_offline_place) {
   what.topic = q.text("topic");
   if (!what.topic.empty() && !mqtt::valid_topic_name(what.topic))
     q.fault("topic must be a topic name, without wildcards");
+  if (const std::string filter = q.text("filter"); !filter.empty()) {
+    if (!what.topic.empty()) q.fault("give either topic or filter");
+    // The database turns it into a nested regular expression.
+    if (!mqtt::valid_topic_filter(filter) || filter.size() > 1024 ||
+        std::ranges::count(filter, '/') >= 32)
+      q.fault("filter must be a topic filter of at most 1024 bytes and 32 levels");
+    what.topic = filter;
+  }
   if (const std::string from = q.text("from"); !from.empty() && !has_offline_place) {
     const auto place = operate::client_place::parse(from);
     if (!place) q.fault("from must be the `next` value of the previous page");

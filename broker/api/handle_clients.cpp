@@ -66,8 +66,7 @@ SlowSubscribers join_rankings(SlowSubscribers own, const others_answers& others,
       all.push_back(std::move(s));
     }
   }
-  for (const auto* names : {&others.not_heard, &others.dead})
-    for (const std::string& node : *names) own.add_not_heard(clean(node));
+  for (const std::string& node : others.missing()) own.add_not_heard(clean(node));
   std::ranges::stable_sort(all, [by](const SlowSubscriber& a, const SlowSubscriber& b) {
     const double x = score_of(a, by), y = score_of(b, by);
     return x != y ? x > y : a.client_id() < b.client_id();

@@ -1,13 +1,16 @@
 // For the people who run the node: what is wrong, the last hour, and what is configured.
 #include <absl/strings/ascii.h>
+#include <absl/strings/str_join.h>
 
 #include <algorithm>
 
 #include "broker/api/ask_all.hpp"
 #include "broker/api/describe.hpp"
 #include "broker/api/http/proto_json.hpp"
+#include "broker/api/parameters.hpp"
 #include "broker/api/routes.hpp"
 #include "broker/api/troubles.hpp"
+#include "broker/config/connectors.hpp"
 #include "broker/config/show.hpp"
 
 namespace dunlin::api {
@@ -26,8 +29,7 @@ void add_others_troubles(const std::shared_ptr<const node_provider>& p, const re
       else
         add_silent_node(node, all);
     }
-    for (const auto* names : {&others.not_heard, &others.dead})
-      for (const std::string& node : *names) add_silent_node(clean(node), all);
+    for (const std::string& node : others.missing()) add_silent_node(clean(node), all);
     done(json_response(all));
   });
 }
@@ -47,7 +49,7 @@ void troubles(const std::shared_ptr<const node_provider>& p, const request& r,
   });
 }
 
-response listeners(const node_provider& p) {
+Listeners own_listeners(const node_provider& p) {
   const auto in_force = p.configuration();
   Listeners out;
   for (const auto& l : p.listeners()) {
@@ -59,6 +61,69 @@ response listeners(const node_provider& p) {
     for (const auto& configured : in_force->values.listeners())
       if (configured.name() == l.name) to.set_address(clean(configured.address()));
     if (to.address().empty()) to.set_address(clean(in_force->values.cluster().listen()));
+  }
+  return out;
+}
+
+void list_listeners(const std::shared_ptr<const node_provider>& p, const request& r,
+                    const respond& done) {
+  parameters q(r);
+  const bool of_cluster = q.truth("cluster").value_or(false);
+  if (q.wrong()) return done(error_response(400, *q.wrong()));
+  if (!of_cluster) return done(json_response(own_listeners(*p)));
+  ask_others(p, r, done,
+             [own = own_listeners(*p), self = p->node().name, done](const others_answers& others) {
+               Listeners all;
+               const auto add_of = [&all](const std::string& node, const Listeners& some) {
+                 for (const Listener& l : some.listeners())
+                   (*all.add_listeners() = l).set_node(clean(node));
+               };
+               add_of(self, own);
+               for (size_t i = 0; i < others.answers.size(); ++i)
+                 if (Listeners there; !from_answer(others.answers[i].body, there))
+                   add_of(others.heard[i], there);
+               for (const std::string& node : others.missing()) all.add_not_heard(clean(node));
+               done(json_response(all));
+             });
+}
+
+void show_last_hour(const std::shared_ptr<const node_provider>& p, const request& r,
+                    const respond& done) {
+  parameters q(r);
+  const bool of_cluster = q.truth("cluster").value_or(false) && p->cluster && !r.from_node;
+  const size_t most = q.number("max", history::samples_max, 1, 1000);
+  if (q.wrong()) return done(error_response(400, *q.wrong()));
+  if (!of_cluster) return done(json_response(p->last_hour->show(most)));
+  ask_others(p, r, done, [p, most, done](const others_answers& others) {
+    std::vector<History> nodes{p->last_hour->show(most)};
+    for (const response& a : others.answers)
+      if (History there; !from_answer(a.body, there)) nodes.push_back(std::move(there));
+    History all = sum_histories(nodes, most);
+    for (const std::string& node : others.missing()) all.add_not_heard(clean(node));
+    done(json_response(all));
+  });
+}
+
+response list_connectors(const node_provider& p) {
+  const auto in_force = p.configuration();
+  Connectors out;
+  const auto add_one = [&out](const std::string& name, const char* type,
+                              const std::string& servers) {
+    ConnectorSummary& to = *out.add_connectors();
+    to.set_name(clean(name));
+    to.set_kind(type);
+    to.set_servers(clean(servers));
+  };
+  const auto add_rocketmq = [&](const std::string& name, const proto::Rocketmq& r) {
+    if (dunlin::configuration::has_servers(r))
+      add_one(name, "rocketmq", r.endpoint() + absl::StrJoin(r.name_servers(), ","));
+  };
+  add_rocketmq("", in_force->values.rocketmq());
+  for (const auto& c : in_force->values.connectors()) {
+    if (c.has_kafka()) add_one(c.name(), "kafka", c.kafka().bootstrap_servers());
+    if (c.has_webhook()) add_one(c.name(), "webhook", "");
+    if (c.has_mqtt()) add_one(c.name(), "mqtt", c.mqtt().server());
+    add_rocketmq(c.name(), c.rocketmq());
   }
   return json_response(out);
 }
@@ -132,17 +197,17 @@ void add_manage(router& r, const std::shared_ptr<const node_provider>& p) {
   r.add("GET", "/api/v1/troubles", right::read,
         [p](const request& q, respond done) { troubles(p, q, done); });
   r.add("GET", "/api/v1/history", right::read,
-        [p](const request&, respond done) { done(json_response(p->last_hour->show())); });
+        [p](const request& q, respond done) { show_last_hour(p, q, done); });
   r.add("GET", "/api/v1/listeners", right::read,
-        [p](const request&, respond done) { done(listeners(*p)); });
+        [p](const request& q, respond done) { list_listeners(p, q, done); });
   r.add("GET", "/api/v1/config", right::operate,
         [p](const request&, respond done) { done(configuration(*p)); });
   r.add("GET", "/api/v1/roles", right::read,
         [p](const request&, respond done) { done(roles(*p)); });
   r.add("GET", "/api/v1/keys", right::administer,
         [p](const request&, respond done) { done(keys(*p)); });
-  r.add("GET", "/api/v1/audit", right::operate,
-        [p](const request&, respond done) { done(json_response(p->changes->show())); });
+  r.add("GET", "/api/v1/connectors", right::operate,
+        [p](const request&, respond done) { done(list_connectors(*p)); });
 }
 
 }  // namespace dunlin::api

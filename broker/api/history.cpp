@@ -22,6 +22,7 @@ void history::add(const node_totals& now, int64_t now_ms) {
     s.set_queued(static_cast<double>(now.queued));
     s.set_rules_lag(now.rules_lag);
     s.set_memory_bytes(static_cast<double>(now.memory_bytes));
+    s.set_cpu_cores(std::max(now.cpu_s - last_.cpu_s, 0.0) / seconds);
     samples_.push_back(std::move(s));
     if (samples_.size() > samples_max) samples_.pop_front();
   }
@@ -29,11 +30,36 @@ void history::add(const node_totals& now, int64_t now_ms) {
   last_ms_ = now_ms;
 }
 
-History history::show() const {
+History history::show(size_t most) const {
   History out;
   out.set_every_s(static_cast<double>(every_ms) / 1000);
   const std::lock_guard lock(mutex_);
-  for (const auto& s : samples_) *out.add_samples() = s;
+  for (size_t i = samples_.size() - std::min(most, samples_.size()); i < samples_.size(); ++i)
+    *out.add_samples() = samples_[i];
+  return out;
+}
+
+History sum_histories(const std::vector<History>& nodes, size_t most) {
+  const History& longest = *std::ranges::max_element(nodes, {}, &History::samples_size);
+  History out;
+  out.set_every_s(longest.every_s());
+  for (int age = std::min(longest.samples_size(), static_cast<int>(most)); age > 0; --age) {
+    Sample& sum = *out.add_samples();
+    for (const History& node : nodes) {
+      if (age > node.samples_size()) continue;
+      const Sample& s = node.samples(node.samples_size() - age);
+      if (&node == &longest) sum.set_at_ms(s.at_ms());
+      sum.set_connections(sum.connections() + s.connections());
+      sum.set_sessions(sum.sessions() + s.sessions());
+      sum.set_messages_in(sum.messages_in() + s.messages_in());
+      sum.set_messages_out(sum.messages_out() + s.messages_out());
+      sum.set_dropped(sum.dropped() + s.dropped());
+      sum.set_queued(sum.queued() + s.queued());
+      sum.set_rules_lag(sum.rules_lag() + s.rules_lag());
+      sum.set_memory_bytes(sum.memory_bytes() + s.memory_bytes());
+      sum.set_cpu_cores(sum.cpu_cores() + s.cpu_cores());
+    }
+  }
   return out;
 }
 

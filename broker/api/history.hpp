@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <deque>
 #include <mutex>
+#include <vector>
 
 #include "proto/api.pb.h"
 
@@ -18,6 +19,7 @@ struct node_totals {
   uint64_t received = 0, sent = 0, dropped = 0;  // since the start
   uint64_t memory_bytes = 0;
   double rules_lag = 0;
+  double cpu_s = 0;  // since the start
 };
 
 class history {
@@ -26,7 +28,7 @@ class history {
   static constexpr size_t samples_max = 360;
 
   void add(const node_totals& now, int64_t now_ms);
-  History show() const;
+  History show(size_t most = samples_max) const;  // the latest samples
 
  private:
   mutable std::mutex mutex_;
@@ -34,5 +36,9 @@ class history {
   node_totals last_;
   int64_t last_ms_ = 0;  // 0: none yet
 };
+
+// Adds up each node's latest sample, then those before them, and so on. So every sample counts
+// once, whatever the nodes' clocks say. The times are those of the longest history.
+History sum_histories(const std::vector<History>& nodes, size_t most);
 
 }  // namespace dunlin::api

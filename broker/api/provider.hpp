@@ -181,6 +181,9 @@ struct node_provider : rule_provider, queue_provider {
   std::function<node_totals()> totals;  // without rules_lag
   const std::shared_ptr<history> last_hour = std::make_shared<history>();
   const std::shared_ptr<audit_log> changes = std::make_shared<audit_log>();
+  // The newest matching entries of all nodes. Null unless store.sessions is postgresql.
+  std::function<void(const audit_query&, const std::function<void(const absl::StatusOr<Audit>&)>&)>
+      stored_audit;
   // Begins to end the node, as SIGTERM does.
   std::function<void()> drain;
 };

@@ -64,6 +64,7 @@ router make_routes(const std::shared_ptr<const provider>& p, const catalog_ptr& 
   add_messages(r, p);
   add_commands(r, p);
   add_manage(r, p);
+  add_audit(r, p);
   r.on_change([p](const request& q, int status) { p->changes->add(q, status, p->now_ms()); });
   const auto index = std::make_shared<Index>();
   r.add("GET", "/api/v1", right::read, [p, index, calls](const request& q, respond done) {

@@ -29,6 +29,7 @@ void add_client_events(router& r, const std::shared_ptr<const client_provider>& 
 void add_retained(router& r, const std::shared_ptr<const retained_provider>& p);
 void add_messages(router& r, const std::shared_ptr<const client_provider>& p);
 void add_commands(router& r, const std::shared_ptr<const command_provider>& p);
+void add_audit(router& r, const std::shared_ptr<const node_provider>& p);
 void add_manage(router& r, const std::shared_ptr<const node_provider>& p);
 
 // Adds a sample to p->last_hour now and then, as long as the node runs.

@@ -28,7 +28,9 @@ api::node_totals totals(const std::vector<const metrics::counters*>& reactors) {
     // A message that nobody wants is no loss: no_subscriber is the first reason.
     t.dropped += sum(c->dropped, 1);
   }
-  t.memory_bytes = static_cast<uint64_t>(metrics::read_process().resident_bytes);
+  const metrics::process_usage process = metrics::read_process();
+  t.memory_bytes = static_cast<uint64_t>(process.resident_bytes);
+  t.cpu_s = process.cpu_s;
   return t;
 }
 

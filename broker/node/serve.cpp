@@ -215,7 +215,7 @@ absl::Status service::open_store() {
 absl::Status service::start_http() {
   in_force_ = std::make_shared<const loaded_config>(reloader_.now());
   const auto known = provide();
-  known->changes->open(config_.node().data_dir() + "/audit");
+  known->changes->open(config_.node().data_dir() + "/audit", config_.node().name());
   if (database_) database_->status().provide(known);
   const auto calls = catalog_.calls();
   known->recorder = observation_.history();

@@ -91,7 +91,7 @@ def changes(node, other, folder):
         found[f"POST /{route}"] = Change(f"/{route}", body("new"), f"/{route}/new", "status 200")
         old = f"/{route}/old"
         found[f"DELETE /{route}/{{{parameter}}}"] = Change(old, None, old, gone)
-    for name in ("gains", "loses"):
+    for name in ("gains", "loses", "forgets", "moves"):
         call(node, "POST", "/users", {"name": name, "grants": [{"filter": "old"}]})
     for name in ("removed", "paused", "resumed"):
         call(node, "PUT", f"/rules/{name}", {**RULE, "topic": name, "paused": name == "resumed"})
@@ -110,6 +110,12 @@ def changes(node, other, folder):
         ),
         "DELETE /users/{name}/grants": Change(
             "/users/loses/grants?filter=old", None, "/users/loses", '"grants":[]'
+        ),
+        "PUT /users/{name}/password": Change(
+            "/users/forgets/password", {"secret": "new"}, "/users/forgets", '"secret":"new"'
+        ),
+        "PUT /users/{name}/role": Change(
+            "/users/moves/role", {"role": "default"}, "/users/moves", '"role":"default"'
         ),
         "POST /import/users": Change("/import/users", users, "/users/imported", "status 200"),
         "POST /catalog/items": Change("/catalog/items", page, "/users/restored", "status 200"),

@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "broker/mqtt/compare_filters.hpp"
 #include "broker/session/ownership/registry.hpp"
 
 namespace dunlin {
@@ -18,18 +19,18 @@ registry& registry_at(const node_context& n, size_t index) {
   return *static_cast<registry*>(caf::actor_cast<caf::abstract_actor*>(n.registries[index]));
 }
 
-// The subscriptions that match the topic, or all if the topic is empty. On the session's thread.
+// The subscriptions that match the topic or filter, or all if it is empty. On the session's thread.
 std::vector<operate::subscription_facts> filters_of(session& s, std::string_view topic) {
   std::vector<operate::subscription_facts> out;
   // The registry routes such a topic, and no subscription gets it.
   const std::string_view to = node_context::p2p_target(topic);
-  if (!to.empty()) {
+  if (!to.empty() && mqtt::valid_topic_name(topic)) {
     if (to == s.client_id()) out.push_back({std::string(topic)});
     return out;
   }
   for (const auto& [text, subscription] : s.state().subscriptions()) {
     const auto shared = mqtt::parse_shared(text.view());
-    if (topic.empty() || mqtt::matches(shared ? shared->filter : text.view(), topic))
+    if (topic.empty() || mqtt::overlaps(shared ? shared->filter : text.view(), topic))
       out.push_back({std::string(text.view()), subscription.options, subscription.id});
   }
   return out;

@@ -55,10 +55,11 @@ postgresql::parameters list_parameters(const operate::client_query& what,
   postgresql::key id{};
   place.resize(std::max(place.size(), id.size()));
   std::memcpy(id.data(), place.data(), id.size());
-  return postgresql::parameters(id, bytea{std::string_view(place).substr(id.size())},
-                                bytea{what.prefix}, bytea{what.contains}, bytea{what.user}, filters,
-                                static_cast<int32_t>(most),
-                                filters.empty() ? scan_rows_max : scan_subscribers_max);
+  return postgresql::parameters(
+      id, bytea{std::string_view(place).substr(id.size())}, bytea{what.prefix},
+      bytea{what.contains}, bytea{what.user}, filters, static_cast<int32_t>(most),
+      what.topic.empty() ? scan_rows_max : scan_subscribers_max,
+      bytea{filters.empty() ? std::string_view(what.topic) : std::string_view("")});
 }
 
 }  // namespace
@@ -175,6 +176,15 @@ void database_queries::take_census(bool volunteers, uint32_t window_max, reply<c
     return absl::OkStatus();
   };
   submit({run, std::move(done)});
+}
+
+void database_queries::execute(const char* function, postgresql::parameters p,
+                               reply<postgresql::rows> done) {
+  auto run = [this, function, p = std::move(p), done] {
+    done(call(function, p));
+    return absl::OkStatus();
+  };
+  submit({std::move(run), std::move(done)});
 }
 
 absl::StatusOr<postgresql::rows> database_queries::call(const char* function,

@@ -33,7 +33,8 @@ class database_queries {
 
   void find(const std::string& client_id, reply<std::optional<operate::stored_client>> done);
   // Uses prefix, contains, user and most of the query. With `filters`, lists only their
-  // subscribers. If the search takes long, the page has what was found by then.
+  // subscribers; without, a topic of the query is a filter that a subscription must overlap with.
+  // If the search takes long, the page has what was found by then.
   void list(operate::client_query what, std::vector<std::string> filters, std::string from,
             reply<operate::offline_page> done);
 
@@ -53,6 +54,9 @@ class database_queries {
     bool is_reporter = false;  // exactly one node counts, and adds the totals to its own gauges
   };
   void take_census(bool volunteers, uint32_t window_max, reply<census> done);
+
+  // Any function that can be repeated.
+  void execute(const char* function, postgresql::parameters p, reply<postgresql::rows> done);
 
   void stop();
 

@@ -48,7 +48,9 @@ database_status::database_status(node_context& n, metrics::counters& gauges,
       bytes_max_(c.bytes_max()),
       queries_(db, {c.url(), c.password_file()}) {}
 
-void database_status::provide(const std::shared_ptr<api::client_provider>& p) {
+void database_status::provide(const std::shared_ptr<api::provider>& p) {
+  p->changes->copy_to([this](const api::AuditEntry& e) { audit_.add(e); });
+  p->stored_audit = [this](const auto& what, const auto& done) { audit_.read(what, done); };
   p->database = [this] { return facts(); };
   p->stored_client = [this](const std::string& id, auto done) {
     queries_.find(id, std::move(done));
@@ -69,7 +71,8 @@ void database_status::provide(const std::shared_ptr<api::client_provider>& p) {
 
 void database_status::list_offline(const operate::client_query& what, const std::string& from,
                                    const database_queries::reply<operate::offline_page>& done) {
-  if (what.topic.empty()) return queries_.list(what, {}, from, done);
+  if (what.topic.empty() || what.topic.find_first_of("+#") != std::string::npos)
+    return queries_.list(what, {}, from, done);
   if (const std::string_view to = node_context::p2p_target(what.topic); !to.empty())
     return queries_.find(std::string(to), [what, done](const auto& found) {
       if (!found.ok()) return done(found.status());
@@ -88,6 +91,7 @@ void database_status::list_offline(const operate::client_query& what, const std:
 
 void database_status::tick() {
   count();
+  audit_.write();
   if (!db_.has_lease() && db_.lease_deadline_ms() != 0 && provider_->cluster) ask_for_leases();
   provider_->after(status_interval, [this] { tick(); });
 }

@@ -8,6 +8,7 @@
 #include <string>
 
 #include "broker/api/provider.hpp"
+#include "broker/modes/postgresql/admin/database_audit.hpp"
 #include "broker/modes/postgresql/admin/queries.hpp"
 #include "broker/routing/node_context.hpp"
 
@@ -18,16 +19,20 @@ class database_status {
   // `gauges` get the totals of the database, on one node of the cluster.
   database_status(node_context& n, metrics::counters& gauges, postgresql::database& db,
                   const proto::Postgresql& c);
+  ~database_status() { queries_.stop(); }  // its callbacks use audit_
 
   // Adds its functions to the provider, which has all others, and starts its timer.
-  void provide(const std::shared_ptr<api::client_provider>& p);
+  void provide(const std::shared_ptr<api::provider>& p);
   // This node has no lease, but another one has: clients are better off there.
   bool is_cut_off() const;
   // It has had neither the database nor a majority of the nodes for a minute.
   bool is_isolated() const { return is_isolated_ && !db_.has_lease(); }
   std::string error() const { return facts().error; }
   std::string metrics() const;  // Prometheus text
-  void stop() { queries_.stop(); }
+  void stop() {
+    audit_.await_written();
+    queries_.stop();
+  }
 
  private:
   operate::database_facts facts() const;
@@ -50,6 +55,7 @@ class database_status {
   mutable std::mutex mutex_;
   operate::database_totals totals_;
   database_queries queries_;
+  database_audit audit_{queries_};
 };
 
 }  // namespace dunlin

@@ -127,16 +127,30 @@ BEGIN
   END LOOP;
 END $$;
 
+-- A regular expression for the filters, encoded as 'escape', that have a topic in common with this one.
+CREATE FUNCTION overlap_pattern(filter bytea) RETURNS text LANGUAGE plpgsql AS $$
+DECLARE levels text[] := string_to_array(encode(filter, 'escape'), '/'); rest text := '(/#)?'; here text;
+BEGIN
+  FOR i IN REVERSE cardinality(levels)..1 LOOP
+    here := CASE levels[i] WHEN '#' THEN '.*' WHEN '+' THEN '(#|[^/]*' || rest || ')'
+      ELSE '(#|([+]|' || regexp_replace(levels[i], '[^a-zA-Z0-9]', E'\\\\\\&', 'g') || ')' || rest || ')' END;
+    rest := CASE levels[i] WHEN '#' THEN '(/.*)?' ELSE '/' || here END;
+  END LOOP;
+  RETURN '^([$]share/[^/]+/)?' || CASE WHEN levels[1] LIKE '$%' THEN '(?![+#])' ELSE '(?![$])' END || here || '$';
+END $$;
+
 -- The offline sessions after a place, by client ID; with `keys` the subscribers of these filters, by
 -- id. Reads at most `scan_max` rows. Unless the list ends, the last row has only the next place.
+-- With `overlapping`, only sessions with a subscription that overlaps with that filter.
 CREATE FUNCTION list_sessions(after_id uuid, after_name bytea, prefix bytea, part bytea,
-                              of_user bytea, keys uuid[], most int, scan_max int)
+                              of_user bytea, keys uuid[], most int, scan_max int, overlapping bytea)
 RETURNS SETOF session_summary LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off
 SET enable_hashjoin = off SET enable_mergejoin = off AS $$
 DECLARE
   short_prefix bytea := substr(prefix, 1, 128); by_name bool := cardinality(keys) = 0;
   candidates refcursor; s session; last_id uuid; last_name bytea; r session_summary;
   scanned int := 0; listed int := 0;
+  pattern text := CASE WHEN overlapping <> '' THEN overlap_pattern(overlapping) END;
 BEGIN
   IF after_name < short_prefix AND by_name THEN
     after_name := short_prefix; after_id := '00000000-0000-0000-0000-000000000000';
@@ -167,9 +181,12 @@ BEGIN
         OR of_user <> '' AND substr(s.user_name, 1, 128) <> substr(of_user, 1, 128)) THEN
       RETURN;
     END IF;
+    IF pattern IS NOT NULL THEN
+      keys := ARRAY(SELECT x.key FROM subscription x WHERE x.queue = s.queue AND encode(x.filter, 'escape') ~ pattern);
+    END IF;
     IF position(part IN s.client_id) > 0 AND s.node IS NULL AND s.stored AND s.expires > now()
         AND substr(s.client_id, 1, length(prefix)) = prefix
-        AND (of_user = '' OR s.user_name = of_user) THEN
+        AND (of_user = '' OR s.user_name = of_user) AND (pattern IS NULL OR keys <> '{}') THEN
       EXIT WHEN listed = most;
       listed := listed + 1;
       RETURN NEXT summarize(s, keys, 32);
