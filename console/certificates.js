@@ -1,10 +1,11 @@
 // Server certificates of the listeners, and the registry of CAs and device certificates.
 
 import {call, get, has, may, path} from './api.js';
-import {button, el, field, fill, sure, table, text} from './dom.js';
+import {button, choice, el, field, fill, sure, table, text} from './dom.js';
 import {duration, number, time} from './format.js';
+import {paged_list, search_field} from './list.js';
 
-const day_ms = 86400000, warning_days = 30, rows_max = 50;
+const day_ms = 86400000, warning_days = 30;
 
 export function expiry(at_ms) {
   if (!at_ms) return '–';
@@ -71,37 +72,38 @@ function draw_ca_filter(select, all) {
   return exists;
 }
 
-function draw_devices(place, found, authorities, change, go_to) {
-  const all = found.certificates ?? [], names = new Map(authorities.map((ca) => [ca.id, ca.name]));
+function device_list(page, contains, ca_filter, names, change) {
+  const filters = {All: {}, Locked: {locked: true}, [`Expiring within ${warning_days} days`]: {expiresWithin: `${warning_days}d`}};
   const actions = (c, name = c.name || c.serial, here = path`/api/v1/certificates/${c.caId}/${c.serial}`) => [
     c.locked ? change('Unlock', name, 'POST', `${here}/unlock`)
       : change('Lock', name, 'POST', `${here}/lock`, `Lock the certificate of ${name}? The device is disconnected.`),
     // A lock-out without a registration has no dates, and nothing to delete.
     c.notAfterMs > 0 && [' ', change('Delete', name, 'DELETE', here, `Delete the registration of ${name}? ${c.locked
       ? 'Its lock-out stays.' : 'The device can still connect, which registers it again.'}`)]];
-  fill(place, all.length ? [el('p.hint', `Total: ${number(found.total)}`),
-    table('', ['Common name', 'Serial number', 'CA', 'Expires', 'State', ''], all.map((c) => [text(c.name),
-      text(c.serial), text(names.get(c.caId) ?? c.caId), expiry(c.notAfterMs), state(c.locked, 'locked'),
-      names.has(c.caId) && actions(c)]))] : el('p.hint', 'No certificate matches.'),
-  found.next && el('div.buttons', button('Next page', () => go_to(found.next))));
+  return paged_list(page, {fields: {contains, ca: ca_filter,
+    shown: choice('Show', Object.keys(filters), 'All', {id: 'shown'})},
+  load: ({shown, ...query}) => get('/api/v1/certificates', {...filters[shown], ...query}),
+  note: ({total}, query) => total > 0 && !query.contains && el('p.hint', `Total: ${number(total)}`),
+  items: 'certificates', columns: ['Common name', 'Serial number', 'CA', 'Expires', 'State', ''], empty: 'No certificate matches.',
+  row: (c) => [text(c.name), text(c.serial), text(names.get(c.caId) ?? c.caId), expiry(c.notAfterMs), state(c.locked, 'locked'),
+    names.has(c.caId) && actions(c)]});
 }
 
 export async function certificates(page) {
-  const [servers, authorities, devices, said] = [el('section'), el('section'), el('div'), el('p.bad', {role: 'status'})];
+  const [servers, authorities, said] = [el('section'), el('section'), el('p.bad', {role: 'status'})];
   const is_admin = may('GET /api/v1/authorities'), registry = is_admin && has('catalog');
-  const filters = {All: {}, Locked: {locked: true}, [`Expiring within ${warning_days} days`]: {expiresWithin: `${warning_days}d`}};
-  let from = '';
-  const go_to = (next) => { from = next; page.refresh(); };
-  const filter = el('select', {id: 'shown', onchange: () => go_to('')}, Object.keys(filters).map((f) => el('option', f)));
-  const ca_filter = el('select', {id: 'issuer', onchange: () => go_to('')});
+  const ca_filter = choice('CA', [], '', {id: 'issuer'}), names = new Map();
+  const part = search_field('Subject or serial number contains');
+  let is_outdated = true;  // a search reads all certificates, so only a change repeats it
   const change = (verb, name, method, route, question) => button(verb, async () => {
     if (question && !await sure(question, verb)) return;
     await call(method, route).then(() => fill(said), (e) => fill(said, text(`${e.message}. ${e.hint ?? ''}`)));
+    is_outdated = true;
     page.refresh();
   }, 'small', `${verb} ${name}`);
+  const devices = device_list(page, part, ca_filter, names, change);
   fill(page.place, el('h1', 'Certificates'), servers, registry
-    ? [said, authorities, el('section', el('div.title', el('h2', 'Device certificates'),
-      el('div.search', el('label', {for: 'issuer'}, 'CA'), ca_filter, el('label', {for: 'shown'}, 'Show'), filter)), devices)]
+    ? [said, authorities, el('section', el('h2', 'Device certificates'), devices.place)]
     : el('p.hint', is_admin ? 'This node has no certificate registry. Set tls.registry on a listener to use one.'
       : 'CAs and device certificates need a key with the role admin.'));
   await page.keep_fresh(async () => {
@@ -109,9 +111,11 @@ export async function certificates(page) {
     draw_servers(servers, own.listeners ?? []);
     if (!registry) return;
     const all = cas.authorities ?? [];
-    if (!draw_ca_filter(ca_filter, all)) from = '';
-    const found = await get('/api/v1/certificates', {...filters[filter.value], ca: ca_filter.value, from, max: rows_max});
+    names.clear();
+    all.forEach((ca) => names.set(ca.id, ca.name));
     draw_authorities(authorities, all, change, () => registration_dialog(page.refresh));
-    draw_devices(devices, found, all, change, go_to);
+    if (!draw_ca_filter(ca_filter.input, all)) devices.search();
+    else if (is_outdated || !part.input.value) devices.reload();
+    is_outdated = false;
   });
 }

@@ -1,13 +1,15 @@
 // The list of clients, and one client: why did it miss messages?
 
-import {call, call_if_exists, find, get, has, may, path} from './api.js';
-import {button, el, facts, field, fill, sure, table, text} from './dom.js';
+import {call_if_exists, find, get, has, may, path} from './api.js';
+import {ban_button} from './bans.js';
+import {button, el, facts, failure, field, fill, no_response, sure, table, text} from './dom.js';
 import {bytes, count, duration, number, time} from './format.js';
 import {client_commands, draw_queue, is_loss, message_search, timeline, why} from './history.js';
+import {local_list} from './list.js';
 import {watch} from './trace.js';
 
 // The API lists clients in the order of a hash, so the page sorts what it has loaded.
-const rows_max = 50, batch_max = 1000, requests_max = 5;
+const rows_max = 50, batch_max = 1000;
 
 export const client_link = (id) => el('a', {href: `#/clients/${encodeURIComponent(id)}`}, text(id));
 
@@ -15,23 +17,18 @@ export const state = (c) => el(c.connected ? 'span.state.good' : 'span.state',
   c.connected ? 'connected' : 'offline');
 
 // A node searches for a second at most, so a page of its response may be empty and not the last.
-export async function find_clients(query, most) {
+// After each of them `goes_on` gets the matches so far, and can end the search.
+async function find_clients(query, most, goes_on) {
   const found = {clients: [], notHeard: new Set(), next: ''};
-  for (let asked = 0; asked < requests_max && found.clients.length < most; ++asked) {
+  do {
     const answer = await get('/api/v1/clients',
       {...query, from: found.next || query.from, max: most - found.clients.length});
     found.clients.push(...answer.clients ?? []);
     (answer.notHeard ?? []).forEach((node) => found.notHeard.add(node));
     found.next = answer.next;
-    if (!found.next) break;
-  }
+  } while (found.next && found.clients.length < most && goes_on(found.clients));
   return found;
 }
-
-export const no_response = (what, nodes = []) => nodes.length > 0
-  && el('p.bad', `${what} may be missing: no response from `, text(nodes.join(', ')), '.');
-
-export const missing_nodes = (found) => no_response('Clients', [...found.notHeard]);
 
 const collator = new Intl.Collator('en', {numeric: true});
 const by_text = (name) => (a, b) => collator.compare(a[name] ?? '', b[name] ?? '');
@@ -58,7 +55,7 @@ function draw_list(place, found, view, load_more) {
     fill(th, button(name, show({column, sign: sorted ? -view.sign : 1, first: 0}), 'sort', `Sort by ${name}`));
     if (sorted) th.setAttribute('aria-sort', view.sign > 0 ? 'ascending' : 'descending');
   });
-  fill(place, missing_nodes(found), el('p.hint', all.length
+  fill(place, no_response('Clients', [...found.notHeard]), el('p.hint', all.length
     ? `${number(view.first + 1)}–${number(view.first + rows.length)} of ${count(all.length, 'match', 'matches')}`
     : 'No client matches', found.next ? ' so far. There may be more; sorting covers only these.' : '.'),
   all.length > 0 && list, el('div.buttons',
@@ -77,7 +74,12 @@ export async function clients(page) {
   let latest = 0;
   const load = async (query, before = []) => {
     const mine = ++latest;
-    const found = await find_clients(query, batch_max).catch((e) => { if (e.status !== 400) throw e; return e; });
+    const goes_on = (so_far) => {
+      if (page.over || mine !== latest) return false;
+      fill(results, el('p.hint', `Searching… ${count(before.length + so_far.length, 'match', 'matches')} so far.`));
+      return true;
+    };
+    const found = await find_clients(query, batch_max, goes_on).catch((e) => { if (e.status !== 400) throw e; return e; });
     if (mine !== latest) return;
     if (found instanceof Error) return fill(results, el('p.bad', {role: 'alert'}, 'Invalid search: ', text(found.message)));
     found.clients = before.concat(found.clients);
@@ -122,9 +124,7 @@ function draw_client(place, c) {
     ['Queued', `${count(c.queuedMessages ?? 0, 'message')}, ${bytes(c.queuedBytes)}`],
     ['In flight', number(c.inFlight)],
     ['Send buffer', bytes(c.unsentBytes)],
-  ]), el('h2', 'Subscriptions'), c.filters?.length
-    ? table('', ['Topic filter', 'QoS'], c.filters.map((f) => [text(f.filter), f.qos]))
-    : el('p.hint', 'None. The client receives only point-to-point messages.'));
+  ]));
 }
 
 export async function client(page, id) {
@@ -132,30 +132,32 @@ export async function client(page, id) {
   const [said_of, now, events, commands, queue, trace] = Array.from({length: 6}, () => el('section'));
   const load_events = timeline(page, events, `${here}/events`, true);
   const load_commands = client_commands(commands, `${here}/commands`);
-  const act = (name, question, action, done) => button(name, async () => {
+  const act = (name, question, action) => button(name, async () => {
     if (!await sure(question, name)) return;
-    await action().then(() => fill(said, done), (e) => fill(said, text(`${e.message}. ${e.hint ?? ''}`)));
+    fill(said, await action().catch(failure));
     page.refresh();
   });
+  const filters = local_list({label: 'Topic filter contains', words: (f) => f.filter, columns: ['Topic filter', 'QoS'],
+    row: (f) => [text(f.filter), f.qos], empty: 'None. The client receives only point-to-point messages.'});
+  const subscriptions = el('section', {hidden: true}, el('h2', 'Subscriptions'), filters.place);
   const said = el('p', {role: 'status'});
   const of_session = [
     may('DELETE /api/v1/clients/{id}') && act('Disconnect', `Disconnect ${id}? It can reconnect.`,
-      () => call_if_exists('DELETE', here), 'Disconnected.'),
+      async () => ((await call_if_exists('DELETE', here))?.count ? 'Disconnected.' : 'The client was not connected.')),
     may('DELETE /api/v1/clients/{id}/session') && act('Delete session',
       `Delete the session of ${id}, with its subscriptions and queued messages?`,
-      () => call_if_exists('DELETE', `${here}/session`), 'Session deleted.')].filter(Boolean);
+      () => call_if_exists('DELETE', `${here}/session`).then(() => 'Session deleted.'))].filter(Boolean);
   fill(page.place, el('p.back', el('a', {href: '#/clients'}, 'Clients')), el('h1', text(id)), said_of, commands,
-    events, queue, now, may('POST /api/v1/traces') && trace, el('section.buttons', of_session,
-      may('POST /api/v1/bans') && act('Ban for an hour', `Ban ${id} for an hour?`,
-        () => call('POST', '/api/v1/bans', {clientId: id, durationS: 3600, reason: 'console'}),
-        'Banned for an hour.')), said);
+    events, queue, now, subscriptions, may('POST /api/v1/traces') && trace, el('section.buttons', of_session,
+      ban_button('Ban client', 'clientId', id, (words) => { fill(said, words); page.refresh(); })), said);
   if (trace.isConnected) watch(page, trace, id);
   await page.keep_fresh(async () => {
     const [found, past] = await Promise.all([find(here), load_events(), load_commands()]);
     fill(said_of, found ? verdict(found, past) : el('p.verdict', 'This client has no session, so no messages ',
       'are queued for it. A clean session, or one without an expiry, ends with its connection.'),
     !found?.connected && past.lastSeenMs && el('p', `Last seen: ${time(past.lastSeenMs)}`));
-    of_session.forEach((b) => { b.hidden = !found; });
+    for (const part of [...of_session, subscriptions]) part.hidden = !found;
+    filters.show(found?.filters);
     if (found) draw_client(now, found);
     else fill(now);
     draw_queue(queue, found?.queuedMessages + found?.inFlight > 0 && await find(`${here}/queue`, {max: 20}));

@@ -69,11 +69,31 @@ export function facts(pairs) {
     .map(([name, value]) => el('div', el('dt', name), el('dd', value))));
 }
 
-export function field(label, more = {}) {
-  const id = label.replaceAll(' ', '-');
-  const input = el('input', {id, autocomplete: 'off', spellcheck: 'false', ...more});
-  return {input, parts: el('div', el('label', {for: id}, label), input)};
+let fields_made = 0;
+
+export function labeled(label, input) {
+  input.id ||= `field-${++fields_made}`;
+  return {input, parts: el('div', el('label', {for: input.id}, label), input)};
 }
+
+export const field = (label, more = {}) => labeled(label, el('input', {autocomplete: 'off', spellcheck: 'false', ...more}));
+
+// An option is a value, or a pair of value and text.
+export const options = (all) => all.map((one) => el('option', {value: [one].flat()[0]}, [one].flat().at(-1)));
+
+export function choice(label, all, chosen, more = {}) {
+  const select = el('select', more, options(all));
+  if (chosen !== undefined) select.value = chosen;
+  return labeled(label, select);
+}
+
+export const values = (fields) => Object.fromEntries(Object.entries(fields)
+  .map(([name, {input}]) => [name, input.type === 'checkbox' ? input.checked : input.value]));
+
+export const failure = (e) => el('span.bad', text(`${e.message}. ${e.hint ?? ''}`));
+
+export const no_response = (what, nodes = []) => nodes.length > 0
+  && el('p.bad', `${what} may be missing: no response from `, text(nodes.join(', ')), '.');
 
 // `label`: for people who do not see what stands beside the button.
 export const button = (name, action, kind = '', label = undefined) =>
@@ -88,4 +108,20 @@ export function sure(question, act) {
     document.body.append(box);
     box.showModal();
   });
+}
+
+// Passes the values of the fields to `action`. If that fails, the dialog stays open and says why.
+export function form_dialog(title, hint, fields, verb, action) {
+  const said = el('p', {role: 'status'}), confirm = el('button.first', verb);
+  const submit = async (event) => {
+    event.preventDefault();
+    confirm.disabled = true;
+    await action(values(fields)).then(() => box.close(), (e) => fill(said, failure(e)));
+    confirm.disabled = false;
+  };
+  const box = el('dialog.form', {onclose: () => box.remove(), 'aria-label': title}, el('h2', text(title)), el('p.hint', hint),
+    el('form.editor', {onsubmit: submit}, Object.values(fields).map((f) => f.parts), said,
+      el('div.buttons.end', button('Cancel', () => box.close()), confirm)));
+  document.body.append(box);
+  box.showModal();
 }

@@ -1,8 +1,8 @@
 // The timelines of a client and of a message, and a client's commands and queue.
 
 import {get, has, may, path} from './api.js';
-import {client_link, no_response} from './clients.js';
-import {button, el, field, fill, table, text} from './dom.js';
+import {client_link} from './clients.js';
+import {button, el, field, fill, no_response, table, text} from './dom.js';
 import {bytes, count, number, time} from './format.js';
 
 const events_max = 50, commands_max = 10, command_pages_max = 10;

@@ -3,9 +3,10 @@
 import {caller, enter, forgetKey, hasKey, may, needs_login, Refusal, useKey} from './api.js';
 import {button, el, fill, text} from './dom.js';
 import {time} from './format.js';
-import {access, user} from './access.js';
+import {access, access_tabs} from './access.js';
 import {certificates} from './certificates.js';
 import {client, clients} from './clients.js';
+import {connectors} from './connectors.js';
 import {message} from './history.js';
 import {overview} from './overview.js';
 import {queue} from './queues.js';
@@ -14,6 +15,7 @@ import {rule, rules} from './rules.js';
 import {configuration, listeners} from './settings.js';
 import {topics} from './topics.js';
 import {try_out} from './try_out.js';
+import {user} from './users.js';
 
 const fresh_ms = 5000;
 // Path, title, the page, the page of one item, and a route that the caller must be allowed to use.
@@ -22,7 +24,8 @@ const pages = [
   ['clients', 'Clients', clients, client],
   ['topics', 'Topics', topics],
   ['rules', 'Rules', rules, rule],
-  ['access', 'Access', access, user],
+  ['connectors', 'Connectors', connectors, null, 'GET /api/v1/connectors'],
+  ['access', 'Access', access(), user],
   ['listeners', 'Listeners', listeners],
   ['certificates', 'Certificates', certificates],
   ['configuration', 'Configuration', configuration, null, 'GET /api/v1/config'],
@@ -30,7 +33,8 @@ const pages = [
 ];
 // Pages without an entry of their own in the navigation.
 const subpages = new Map([['edit-rule', ['rules', 'Rules', rule_editor, rule_editor]],
-  ['queues', ['rules', 'Rules', rules, queue]], ['messages', ['clients', 'Clients', clients, message]]]);
+  ['queues', ['rules', 'Rules', rules, queue]], ['messages', ['clients', 'Clients', clients, message]],
+  ...access_tabs.map((name) => [name, ['access', 'Access', access(name)]])]);
 const main = document.getElementById('main');
 const stale = document.getElementById('stale');
 
@@ -69,6 +73,7 @@ function begin_page(place) {
       over = true;
       clearTimeout(timer);
       stale.hidden = true;
+      document.querySelectorAll('dialog').forEach((box) => box.remove());
       leaving.forEach((action) => action());
     },
   };

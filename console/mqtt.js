@@ -1,10 +1,9 @@
-// A small client of MQTT 5 over WebSocket. It subscribes with QoS 0 and publishes with QoS 1, so the
-// node tells it what it refuses.
+// A small client of MQTT 5 over WebSocket.
 //
 //   const client = connect(url, {id, user, password}, {answer, message, closed});
-//   client.subscribe('home/#');
+//   client.subscribe('home/#', 1);
 
-const [CONNECT, CONNACK, PUBLISH, PUBACK, SUBSCRIBE, SUBACK, DISCONNECT] = [1, 2, 3, 4, 8, 9, 14];
+const [CONNECT, CONNACK, PUBLISH, PUBACK, PUBREC, PUBREL, PUBCOMP, SUBSCRIBE, SUBACK, DISCONNECT] = [1, 2, 3, 4, 5, 6, 7, 8, 9, 14];
 const no_properties = 0;
 
 const utf8 = (text) => [...new TextEncoder().encode(text)];
@@ -24,7 +23,7 @@ function read_varint(bytes, at) {
 function read_message(flags, body) {
   const end = 2 + (body[0] << 8 | body[1]), qos = flags >> 1 & 3;
   const [properties, at] = read_varint(body, qos ? end + 2 : end);
-  return {topic: new TextDecoder().decode(body.subarray(2, end)), retained: Boolean(flags & 1),
+  return {topic: new TextDecoder().decode(body.subarray(2, end)), qos, retained: Boolean(flags & 1),
     payload: body.subarray(at + properties), id: qos ? [body[end], body[end + 1]] : null};
 }
 
@@ -45,12 +44,14 @@ export function connect(url, {id, user, password}, on) {
   const take = (type, flags, body) => {
     const about = () => asked.get(body[0] << 8 | body[1]);
     if (type === CONNACK) on.answer('connect', body[1]);
-    if (type === PUBACK) on.answer(about(), body[2] ?? 0);
+    if (type === PUBACK || type === PUBREC) on.answer(about(), body[2] ?? 0);
+    if (type === PUBREC && (body[2] ?? 0) < 0x80) send(PUBREL, 2, body[0], body[1]);
+    if (type === PUBREL) send(PUBCOMP, 0, body[0], body[1]);
     if (type === SUBACK) on.answer(about(), body.at(-1));
     if (type === DISCONNECT) on.answer('the node disconnects', body[0] ?? 0);
     if (type !== PUBLISH) return;
     const message = read_message(flags, body);
-    if (message.id && !(flags & 4)) send(PUBACK, 0, message.id);  // one for this client ID, with QoS 1
+    if (message.id) send(message.qos === 1 ? PUBACK : PUBREC, 0, message.id);
     on.message(message);
   };
   socket.binaryType = 'arraybuffer';
@@ -70,9 +71,11 @@ export function connect(url, {id, user, password}, on) {
     }
   };
   return {
-    subscribe: (filter) => send(SUBSCRIBE, 2, ask(`subscribe to ${filter}`), no_properties, string(filter), 0),
-    publish: (topic, payload) =>
-      send(PUBLISH, 2, string(topic), ask(`publish to ${topic}`), no_properties, utf8(payload)),
+    subscribe: (filter, qos) => send(SUBSCRIBE, 2, ask(`subscribe to ${filter}`), no_properties, string(filter), qos),
+    publish(topic, payload, qos, retain) {
+      send(PUBLISH, qos << 1 | retain, string(topic), qos ? ask(`publish to ${topic}`) : [], no_properties, utf8(payload));
+      if (!qos) on.answer(`publish to ${topic}`, 'unconfirmed');
+    },
     close() {
       socket.onclose = null;
       send(DISCONNECT, 0);

@@ -1,10 +1,11 @@
-// The first page: alerts, the cluster's totals, its nodes, and the last hour of this node.
+// The first page: alerts, the cluster's totals, its nodes, and its last hour.
 
 import {get, has} from './api.js';
 import {charts} from './chart.js';
-import {client_link, no_response} from './clients.js';
-import {el, facts, fill, table, text} from './dom.js';
+import {client_link} from './clients.js';
+import {el, facts, fill, no_response, table, text} from './dom.js';
 import {bytes, count, duration, number, rate} from './format.js';
+import {node_table} from './nodes.js';
 import {accumulates, queue_link} from './queues.js';
 import {rule_link} from './rules.js';
 
@@ -25,7 +26,7 @@ function to_alerts(troubles) {
 
 const alert_item = (a) => el('li',
   el('p', text(a.rules.length > 1 ? `${a.rules.length} rules are ${a.cause}` : a.what)),
-  el('p.hint', has('cluster') && a.nodes.size > 0 && ['Reported by ', text([...a.nodes].sort().join(', ')), '. '],
+  el('p.hint', has('cluster') && a.nodes.size > 0 && ['Reported by ', text([...a.nodes].sort().join(', ')), a.hint ? ': ' : '. '],
     a.hint && [a.hint.split('`').map((part, i) => (i % 2 ? el('code', part) : part)), ' '],
     a.rules.length > 0 && el('span.links', 'Open:', a.rules.map(rule_link))));
 
@@ -59,25 +60,6 @@ function draw_totals(place, self, latest) {
 
 const state = (bad, name) => el(bad ? 'span.state.bad' : 'span.state.good', name);
 
-function other_node(n) {
-  const bad = n.standing !== 'left' && (n.standing !== 'alive' || !n.reachable);
-  return [text(n.name), state(bad, n.standing === 'alive' && bad ? 'unreachable' : n.standing),
-    bad ? '–' : number(n.link?.clients), n.reachable && n.link?.roundTripMs ? `${n.link.roundTripMs.toFixed(1)} ms` : '–',
-    n.link ? count(n.link.backlogMessages ?? 0, 'message') : '–', text(n.address)];
-}
-
-function draw_nodes(place, self, cluster) {
-  // Offline sessions in the database are on no node, although one node adds them to its own figure.
-  const sessions = cluster && self.database ? self.connections : self.sessions;
-  const common = [state(self.state !== 'ready', self.state), number(sessions)];
-  fill(place, el('h2', 'Nodes'), cluster
-    ? table('', ['Node', 'State', 'Sessions', 'Round-trip time', 'Backlog', 'Address'], [
-      [[text(self.name), ' (this node)'], ...common, '–', '–', text(cluster.self?.address ?? '')],
-      ...(cluster.others ?? []).map(other_node)])
-    : table('', ['Node', 'State', 'Sessions', 'Version', 'Uptime'],
-      [[text(self.name), ...common, self.version, duration(self.uptimeS)]]));
-}
-
 function draw_database(place, d) {
   const known = d?.synchronousStandby !== undefined, counted = d?.countedMs > 0;
   fill(place, d && [el('h2', 'Database'), facts([
@@ -102,9 +84,9 @@ function draw_slow(place, {subscribers = [], notHeard}) {
 }
 
 export async function overview(page) {
-  const alerts = el('section', {'aria-live': 'polite'}), title = el('h2');
+  const alerts = el('section', {'aria-live': 'polite'}), title = el('div');
   const [totals, database, slow] = [el('section'), el('section'), el('section')];
-  const nodes = el('section', {id: 'nodes'});
+  const nodes = node_table(page);
   const hour = charts([
     ['Connections', 'connections', number],
     ['Messages in', 'messagesIn', rate],
@@ -118,16 +100,16 @@ export async function overview(page) {
   await page.keep_fresh(async () => {
     const [wrong, self, cluster, history, late, stored] = await Promise.all([get('/api/v1/troubles'),
       get('/api/v1/node', {cluster: true}), has('cluster') && get('/api/v1/cluster'),
-      get('/api/v1/history'), get('/api/v1/slow-subscribers', {by: 'dropped', max: 10}),
+      get('/api/v1/history', {cluster: true}), get('/api/v1/slow-subscribers', {by: 'dropped', max: 10}),
       has('embedded_queue') && get('/api/v1/queues')]);
     draw_alerts(alerts, wrong, stored.queues ?? []);
     draw_totals(totals, self, history.samples?.at(-1));
-    draw_nodes(nodes, self, cluster);
+    nodes.draw(self, cluster, history.samples?.at(-1));
     draw_database(database, self.database);
-    fill(title, 'Last hour', cluster && [' on node ', text(self.name)]);
+    fill(title, el('h2', 'Last hour', cluster && ' of the cluster'), no_response('Samples', history.notHeard));
     hour.draw(history);
     draw_slow(slow, late);
     if (!page.place.firstChild)
-      fill(page.place, alerts, totals, nodes, self.database && database, el('section', title, hour.place), slow);
+      fill(page.place, alerts, totals, nodes.place, el('section', title, hour.place), database, slow);
   });
 }

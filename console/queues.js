@@ -3,6 +3,7 @@
 import {call, find, get, has, may, path} from './api.js';
 import {button, el, facts, fill, sure, table, text} from './dom.js';
 import {bytes, count, duration, number, time} from './format.js';
+import {local_list} from './list.js';
 import {message_dialog, preview} from './payload.js';
 
 const rows_max = 50, route = '/api/v1/queues/{topic}';
@@ -15,13 +16,12 @@ const has_stopped = (g) => g.lag > 0 && g.idleS > idle_max_s;
 export const accumulates = (q) => q.messages > 0 && (q.groups ?? []).every(has_stopped);
 const no_consumer = (q) => (accumulates(q) ? el('span.bad', 'No consumer: messages accumulate') : 'none');
 
-export function draw_queues(place, all) {
+export function queue_list() {
   const groups = (q) => q.groups.map((g) => el(has_stopped(g) ? 'div.bad' : 'div', text(g.group), ': ',
     count(g.lag, 'message'), ' behind', g.idleS > 60 && `, idle for ${duration(g.idleS)}`));
-  fill(place, el('h2', 'Embedded queues'), all.length
-    ? table('', ['Queue', 'Messages', 'Size', 'Consumer groups'], all.map((q) => [queue_link(q.topic),
-      number(q.messages), bytes(q.bytes), q.groups?.length ? groups(q) : no_consumer(q)]))
-    : el('p.hint', 'None yet.'));
+  return local_list({label: 'Queue contains', words: (q) => q.topic, empty: 'None yet.',
+    columns: ['Queue', 'Messages', 'Size', 'Consumer groups'],
+    row: (q) => [queue_link(q.topic), number(q.messages), bytes(q.bytes), q.groups?.length ? groups(q) : no_consumer(q)]});
 }
 
 function draw_queue(place, q, remove_group) {

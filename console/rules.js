@@ -3,15 +3,16 @@
 import {call, find, get, has, may, path} from './api.js';
 import {button, el, facts, fill, sure, table, text} from './dom.js';
 import {count, duration, number, rate, time} from './format.js';
+import {local_list} from './list.js';
 import {message_dialog, preview} from './payload.js';
-import {draw_queues, queue_link} from './queues.js';
+import {queue_link, queue_list} from './queues.js';
 import {may_edit, no_such_rule, test_connector} from './rule_editor.js';
 
 const letters_first = 50, letters_max = 1000;
 
 export const rule_link = (id) => el('a', {href: `#/rules/${encodeURIComponent(id)}`}, text(id));
-const state = (r) => el(r.state === 'running' ? 'span.state.good'
-  : ['paused', 'standby'].includes(r.state) ? 'span.state' : 'span.state.bad', r.state);
+export const is_failing = (r) => !['running', 'paused', 'standby'].includes(r.state);
+const state = (r) => el(r.state === 'running' ? 'span.state.good' : is_failing(r) ? 'span.state.bad' : 'span.state', r.state);
 const filters = (r, prefix = '') => r.topic || r.topics?.map((filter) => prefix + filter).join(', ');
 const local = (r) => text(r.type === 'status' ? `clients ${r.clients?.join(', ') || r.group}` : filters(r, r.localPrefix) ?? '');
 const remote = (r) => (r.queue && !r.connector && has('embedded_queue') ? queue_link(r.queue)
@@ -24,33 +25,32 @@ const load_rules = () => get('/api/v1/rules', {cluster: true});
 const missing_nodes = ({notHeard}) => notHeard?.length > 0
   && el('p.bad', 'The figures are too low: no response from ', text(notHeard.join(', ')), '.');
 
-function draw_rules(place, known) {
-  const all = known.rules ?? [];
-  fill(place, el('div.title', el('h2', has('cluster') ? 'Rules of the cluster' : 'Rules'),
-    may_edit() && has('catalog') && el('a', {href: '#/edit-rule'}, 'New rule')), missing_nodes(known), all.length
-    ? table('', ['Rule', 'State', 'Rate', 'Lag', 'Dead letters', 'Source', 'Destination'],
-      all.map((r) => [rule_link(r.id), state(r), rate(r.rate), number(r.lag), dead(r.deadLettersKept), ...ends(r)]))
-    : el('p.hint', 'There are no rules.'));
-}
-
 export async function rules(page) {
-  const [all, queues] = [el('section'), el('section')];
-  fill(page.place, el('h1', 'Rules and queues'), all, queues);
+  const missing = el('div'), queues = queue_list();
+  const all = local_list({label: 'Rule, topic, queue or connector contains', empty: 'There are no rules.',
+    words: (r) => [r.id, filters(r), r.queue, r.connector].join(' '),
+    columns: ['Rule', 'State', 'Rate', 'Lag', 'Dead letters', 'Source', 'Destination'],
+    row: (r) => [rule_link(r.id), state(r), rate(r.rate), number(r.lag), dead(r.deadLettersKept), ...ends(r)]});
+  fill(page.place, el('h1', 'Rules and queues'), el('section', el('div.title', el('h2', has('cluster') ? 'Rules of the cluster' : 'Rules'),
+    may_edit() && has('catalog') && el('a', {href: '#/edit-rule'}, 'New rule')), missing, all.place),
+  has('embedded_queue') && el('section', el('h2', 'Embedded queues'), queues.place));
   await page.keep_fresh(async () => {
     const [known, stored] = await Promise.all([load_rules(),
       has('embedded_queue') && get('/api/v1/queues')]);
-    draw_rules(all, known);
-    if (stored) draw_queues(queues, stored.queues ?? []);
+    fill(missing, missing_nodes(known));
+    all.show(known.rules);
+    queues.show(stored.queues);
   });
 }
 
 function draw_rule(place, r, known) {
   const [source, destination] = ends(r);
-  fill(place, missing_nodes(known), r.lastError && el('p.verdict.bad', text(r.lastError), ` (${time(r.lastErrorMs)})`),
+  const error = r.lastError && [text(r.lastError), ` (${time(r.lastErrorMs)})`], persists = is_failing(r) || r.deadLettersKept > 0;
+  fill(place, missing_nodes(known), error && persists && el('p.verdict.bad', error),
     facts([['State', state(r)], ['Source', source], ['Destination', destination],
       ['Accepted', count(r.taken, 'message')], ['Delivered', `${number(r.sent)}, now ${rate(r.rate)}`],
       ['Lag', r.lag ? `${number(r.lag)}, the oldest for ${duration(r.oldestMs / 1000)}` : '0'],
-      ['Expired', number(r.expired)], ['Dead letters', dead(r.deadLettersKept)]]));
+      ['Expired', number(r.expired)], ['Dead letters', dead(r.deadLettersKept)], ['Last error', persists ? '' : error]]));
 }
 
 function letter_table(all, inbound) {

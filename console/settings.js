@@ -1,17 +1,21 @@
-// The listeners and the active configuration of this node.
+// The listeners of all nodes, and the active configuration of this node.
 
 import {get} from './api.js';
 import {expiry} from './certificates.js';
-import {el, fill, table, text} from './dom.js';
+import {el, fill, no_response, table, text} from './dom.js';
 import {count, number} from './format.js';
+import {local_list} from './list.js';
 
 export async function listeners(page) {
-  const list = el('section');
-  fill(page.place, el('h1', 'Listeners of this node'), list);
+  const missing = el('section'), words = (l) => `${l.name} ${l.node}`;
+  const list = local_list({label: 'Listener or node contains', words, empty: 'None.',
+    columns: ['Listener', 'Node', 'Transport', 'Address', 'Connections', 'Certificate expires'],
+    row: (l) => [text(l.name), text(l.node), l.transport, text(l.address), number(l.connections), expiry(l.certificateExpiresMs)]});
+  fill(page.place, el('h1', 'Listeners'), missing, list.place);
   await page.keep_fresh(async () => {
-    const all = (await get('/api/v1/listeners')).listeners ?? [];
-    fill(list, table('', ['Listener', 'Transport', 'Address', 'Connections', 'Certificate expires'],
-      all.map((l) => [text(l.name), l.transport, text(l.address), number(l.connections), expiry(l.certificateExpiresMs)])));
+    const all = await get('/api/v1/listeners', {cluster: true});
+    fill(missing, no_response('Listeners', all.notHeard));
+    list.show(all.listeners.toSorted((a, b) => words(a).localeCompare(words(b))));
   });
 }
 

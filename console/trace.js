@@ -9,8 +9,8 @@ const rows_max = 200;
 function row(e) {
   const way = {in: 'sent', out: 'received'}[e.what] ?? e.what;
   return el('tr', [time(e.atMs), way, e.packet, text(e.topic),
-    [text(e.payload ?? ''), e.reason && text(e.reason), ' ', e.detail && text(e.detail),
-      !e.payload && e.bytes ? bytes(e.bytes) : '']].map((cell) => el('td', cell)));
+    [e.payload, e.reason, e.detail, !e.payload && e.bytes && bytes(e.bytes)].filter(Boolean)
+      .map((part, i) => [i > 0 && ', ', text(part)])].map((cell) => el('td', cell)));
 }
 
 export function watch(page, place, id) {

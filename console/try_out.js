@@ -1,16 +1,17 @@
 // Connects as a device would, with its password and its rights: subscribe, publish, see what comes.
 
 import {get} from './api.js';
-import {el, field, fill, table, text} from './dom.js';
+import {choice, el, field, fill, table, text, values} from './dom.js';
 import {time} from './format.js';
 import {connect} from './mqtt.js';
 
 const lines_max = 100, payload_bytes_max = 200;
-const meanings = {0: 'done', 0x10: 'done, no subscribers', 0x86: 'wrong user name or password',
+const meanings = {0: 'done', 1: 'done, QoS 1', 2: 'done, QoS 2', unconfirmed: 'sent; QoS 0 has no acknowledgement',
+  0x10: 'done, no subscribers', 0x86: 'wrong user name or password',
   0x87: 'not authorized', 0x8a: 'banned', 0x8e: 'session taken over', 0x97: 'quota exceeded'};
 
 function form(name, fields, action) {
-  const submit = (event) => { event.preventDefault(); action(...fields.map((f) => f.input.value)); };
+  const submit = (event) => { event.preventDefault(); action(...Object.values(values(fields))); };
   return el('form.fields', {onsubmit: submit}, fields.map((f) => f.parts), el('button', name));
 }
 
@@ -30,16 +31,16 @@ export async function try_out(page) {
   let client, drawing;
   const draw = () => {
     drawing = null;
-    fill(seen, table('Latest messages', ['Time', 'Topic', 'Message'],
-      lines.map(([at, topic, payload]) => [time(at), text(topic), text(payload)])));
+    fill(seen, table('Latest messages', ['Time', 'Topic', 'QoS', 'Message'],
+      lines.map(([at, topic, qos, payload]) => [time(at), text(topic), qos, text(payload)])));
   };
   const on = {
     answer(what, code) {
       if (what === 'connect') acts.hidden = code !== 0;
       fill(said, text(what), `: ${meanings[code] ?? `code 0x${code.toString(16)}`}.`);
     },
-    message({topic, retained, payload}) {
-      lines.unshift([Date.now(), retained ? `${topic} (retained)` : topic,
+    message({topic, qos, retained, payload}) {
+      lines.unshift([Date.now(), retained ? `${topic} (retained)` : topic, qos,
         new TextDecoder().decode(payload.subarray(0, payload_bytes_max))]);
       lines.splice(lines_max);
       drawing ??= setTimeout(draw, 200);
@@ -59,8 +60,10 @@ export async function try_out(page) {
     }
   };
   const acts = el('div', {hidden: true},
-    form('Subscribe', [field('Filter', {required: true})], (filter) => client.subscribe(filter)),
-    form('Publish', [field('Topic', {required: true}), field('Message')], (...m) => client.publish(...m)));
+    form('Subscribe', [field('Filter', {required: true}), choice('Maximum QoS', [0, 1, 2])],
+      (filter, qos) => client.subscribe(filter, Number(qos))),
+    form('Publish', [field('Topic', {required: true}), field('Message'), choice('QoS', [0, 1, 2], 1), field('Retain', {type: 'checkbox'})],
+      (topic, payload, qos, retain) => client.publish(topic, payload, Number(qos), retain)));
   page.on_leave(() => client?.close());
   fill(page.place, el('h1', 'MQTT client'),
     el('p.hint', 'Using the client ID of a device ends its session. Leave it empty to have one assigned.'),

@@ -13,6 +13,7 @@ from pathlib import Path
 
 import pytest
 
+from kit.browser import Browser
 from kit.certificates import Authority
 from kit.cluster import Cluster
 from kit.interruption import tear_down_on_sigterm
@@ -120,6 +121,16 @@ def make_cluster(dunlin_bin, tmp_path, postgresql_cleanup):
     yield make
     faults = [fault for cluster in clusters for fault in cluster.end()]
     assert not faults, "\n".join(faults)
+
+
+@pytest.fixture
+def browser(tmp_path):
+    """A page in Chromium that must have no script errors."""
+    if shutil.which("chromium") is None:
+        missing("chromium is not installed: tools/setup.sh test")
+    with Browser(shutil.which("chromium"), tmp_path / "profile") as page:
+        yield page
+        assert page.faults == []
 
 
 @pytest.fixture

@@ -16,7 +16,7 @@ from kit.wire import Wire
 
 pytestmark = pytest.mark.dunlin
 PICTURES = os.environ.get("PICTURES")
-IN_THE_PAGE = ("now", "client", "rule")
+IN_THE_PAGE = ("client", "rule")
 PAGES = Path(__file__).resolve().parents[2] / "docs/pictures"
 SECRET = "a-secret-of-the-people-who-run-it"
 STRANGER = "<img src=x onerror=alert(1)>"
@@ -49,17 +49,13 @@ def node(broker):
 
 
 @pytest.fixture
-def page(node, tmp_path):
-    if shutil.which("chromium") is None:
-        missing("chromium is not installed: tools/setup.sh test")
-    with Browser(shutil.which("chromium"), tmp_path / "profile") as browser:
-        browser.open(f"http://127.0.0.1:{node.http_port}/")
-        browser.write("Key", SECRET)
-        browser.press("Enter")
-        browser.see("Last hour")
-        yield browser
-        assert browser.faults == []
-        assert browser.failed_requests == []
+def page(node, browser):
+    browser.open(f"http://127.0.0.1:{node.http_port}/")
+    browser.write("Key", SECRET)
+    browser.press("Enter")
+    browser.see("Last hour")
+    yield browser
+    assert browser.failed_requests == []
 
 
 def show(page, tmp_path, name, size=None):
@@ -79,19 +75,7 @@ def leave_with_full_queue(node, client_id):
         app.publish_acked("home/lamps/all", f"message {n}")
 
 
-def busy_minute(node):
-    """For the picture: a node has one sample each ten seconds."""
-    app = Wire.open(node.port, "meter", 5, **APP)
-    for second in range(100):
-        for n in range(20 + 15 * (second % 40 < 20)):
-            app.publish_acked("home/meters/1", f"{second} {n}")
-        time.sleep(1)
-
-
-@pytest.mark.timeout(300)  # the pictures need a minute of traffic
 def test_why_a_lamp_missed_messages(node, page, tmp_path):
-    if PICTURES:
-        busy_minute(node)
     leave_with_full_queue(node, "lamp-kitchen")
     page.see("lamp-kitchen")  # the first page names it
     show(page, tmp_path, "now")
@@ -165,6 +149,16 @@ def test_the_mqtt_client_of_the_page(make_node, page, tmp_path):
         page.write(field, words)
         page.press("Enter")
         page.see(answer)
+    page.choose("QoS", "2")
+    page.write("Topic", "kept")
+    page.click("Retain")
+    page.click("Publish")
+    page.see("publish to kept: done")
+    page.choose("Maximum QoS", "2")
+    page.write("Filter", "kept")
+    page.press("Enter")
+    page.see("kept (retained)")
+    assert column(page, "QoS")[0] == "2"
     show(page, tmp_path, "mqtt", PHONE)
 
 
@@ -233,7 +227,7 @@ def test_a_denial_is_lifted(node, page):
     assert node.api.call("POST", "/api/v1/users", user)[0] == 201
     page.click("Access")
     page.click("guest")
-    page.click("Remove denial: not publish and subscribe to home/safe")
+    page.click("Remove denial: publish and subscribe to home/safe")
     page.see("The other permissions of guest then apply there")
     page.click("Remove denial")
     page.see("home/safe is not denied to guest")
@@ -318,33 +312,6 @@ def test_the_overview_of_a_cluster(make_cluster, page, tmp_path):
     ):
         page.click(name)
         page.see(words)
-
-
-def test_subscriptions_are_listed_filtered_and_paged(make_node, page, tmp_path):
-    node = make_node({})
-    filters = ["$share/g/a/b", "+/b/c", "a", "x/#"]
-    first = Wire.open(node.port, "first/<b>", 5)
-    for one in filters:
-        first.subscribe(one)
-    page.open(f"http://127.0.0.1:{node.http_port}/console/#/topics")
-    page.see("x/#")
-    assert sorted(column(page, "Topic filter")) == filters
-    show(page, tmp_path, "subscriptions")
-
-    def search(words, name):
-        page.write("Topic or filter", words)
-        page.press("Enter")
-        page.see(f"Subscriptions that match {words}")
-        return sorted(column(page, name))
-
-    assert search("a/#", "Topic filter") == filters[:3]
-    assert search("a/+", "Topic filter") == filters[:1]
-    others = [Wire.open(node.port, f"c{n}", 5) for n in range(25)]
-    for other in others:
-        other.subscribe("t")
-    seen = set(search("#", "Client"))
-    page.click("Next clients")
-    wait_until(lambda: len(seen | set(column(page, "Client"))) == 26, 10, "the second page")
 
 
 def test_a_chart_shows_the_value_under_the_pointer(page):
@@ -444,15 +411,19 @@ def test_a_rule_is_created_tested_edited_and_removed(node, page, tmp_path):
         page.write("Test payload", "21.5")
         page.click("Test rule")
         page.see(words)
+    page.choose("Order", "device")
     show(page, tmp_path, "editor")
     page.click("Save")
     page.click("Edit")
-    page.write("Definition", "{")
+    page.write("Other keys", "{")
     page.click("Save")
     page.see("Invalid JSON")
-    page.write("Definition", '{"type": "outbound", "topics": ["archive/#"], "queue": "unread"}')
+    page.write("Other keys", "{}")
+    page.write("Topic filters", "archive/#")
+    page.write("Queue or topic", "unread")
     page.click("Save")
     page.see("Accepted")
+    assert '"order":"device"' in node.api.get("/api/v1/rules/archive/definition")[1]
     Wire.open(node.port, "archivist", 5, **APP).publish_acked("archive/1", "x")
     page.click("Remove rule")
     page.click("Remove")
@@ -505,9 +476,7 @@ def test_listeners_certificates_and_configuration(make_node, page, tmp_path):
     lamp.expect_closed()
     await_column(page, "State", ["active", "locked"])
     show(page, tmp_path, "certificates")
-    page.run(
-        "const shown = document.getElementById('shown'); shown.selectedIndex = 2; shown.onchange()"
-    )
+    page.choose("Show", "Expiring within 30 days")
     page.see("Total: 1")
     for name in ("Unlock lamp", "Suspend plant", "Suspend"):
         page.click(name)

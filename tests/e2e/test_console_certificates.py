@@ -8,7 +8,7 @@ import test_console
 from kit.certificates import Authority, openssl
 from kit.node import wait_until
 from test_console import SECRET, STRANGER, await_column, column
-from test_console_rules import choose, log_in
+from test_console_rules import log_in
 from test_identities import connect
 
 pytestmark = pytest.mark.dunlin
@@ -59,14 +59,20 @@ def test_cas_and_certificates_are_registered_filtered_and_deleted(make_node, pag
         devices[name], reason = connect(other, context, client_id=name)
         assert reason == 0
     wait_until(lambda: len(listed("certificates")) == 3, 10, "registered certificates")
-    choose(page, "issuer", ids["plant"])
+    page.choose("CA", ids["plant"])
     await_column(page, "CA", ["plant", "plant"])
+    for part, names in (("fan", ["fan"]), ("lamp", ["lamp"])):
+        page.write("Subject or serial", part)
+        page.press("Enter")
+        await_column(page, "Common name", names)
+    page.write("Subject or serial", "CN=")
+    page.press("Enter")
     page.click("Delete fan")
     page.click("Delete")
     await_column(page, "Common name", ["lamp"])
     devices["fan"].ping()
 
-    choose(page, "issuer", ids[STRANGER])
+    page.choose("CA", ids[STRANGER])
     await_column(page, "Common name", ["truck"])
     assert page.run("document.images.length") == 1, "the console's own one"
     page.click(f"Delete {STRANGER}")

@@ -21,12 +21,6 @@ def log_in(page, node, secret=SECRET):
     page.see("Rules and queues")
 
 
-def choose(page, name, value):
-    select = f"document.getElementById('{name}')"
-    page.wait(f"{select} !== null", f"list {name}")
-    page.run(f"{select}.value = '{value}'; {select}.dispatchEvent(new Event('change'))")
-
-
 def test_a_queue_is_browsed_purged_and_deleted(node, page, tmp_path):
     texts = [f"order {n}" for n in range(3, 121)]
     node.api.queue_put("orders", STRANGER, {"topic": STRANGER, STRANGER: "x"})
@@ -114,6 +108,8 @@ def test_dead_letters_are_browsed_and_deleted(node, page):
     page.click("Delete")
     page.see("60 messages deleted.")
     assert node.api.dead_letters("commands") == []
+    page.see("Dead letters\n0")
+    assert page.run("document.querySelector('.verdict.bad') === null")
 
 
 def test_rules_with_connectors(make_node, make_mosquitto, hook, page, tmp_path):
@@ -134,8 +130,8 @@ def test_rules_with_connectors(make_node, make_mosquitto, hook, page, tmp_path):
         name = f"{connector}-{kind}"
         page.click("Rules")
         page.click("New rule")
-        choose(page, "connector", connector)
-        choose(page, "type", kind)
+        page.choose("Connector", connector)
+        page.choose("Type", kind)
         page.write("Rule ID", name)
         page.write("Test topic", topic)
         page.click("Test rule")
@@ -152,8 +148,7 @@ def test_rules_with_connectors(make_node, make_mosquitto, hook, page, tmp_path):
         assert other.api.rule(name)["state"] == "paused"
         page.click("Edit")
         page.see("Edit rule")
-        rule = json.loads(page.run("document.getElementById('definition').value"))
-        page.write("Definition", json.dumps({**rule, "in_flight_max": 3}))
+        page.write("Other keys", '{"in_flight_max": 3}')
         page.click("Save")
         page.see("Resume")
         stored = json.loads(other.api.get(f"/api/v1/rules/{name}/definition")[1])
@@ -167,6 +162,13 @@ def test_rules_with_connectors(make_node, make_mosquitto, hook, page, tmp_path):
     page.click("Rules")
     page.see("remote: site/commands/#")
     show(page, tmp_path, "rules")
+    page.click("Connectors")
+    await_column(page, "Kind", ["webhook", "kafka", "mqtt"])
+    assert column(page, "Servers")[:2] == ["hidden", f"127.0.0.1:{closed}"]
+    assert sorted(column(page, "Rules")[0].split()) == ["hook-outbound", "hook-status"]
+    page.click("Test remote")
+    page.see("The connector remote works.")
+    show(page, tmp_path, "connectors")
 
 
 def test_a_rule_has_the_figures_of_the_cluster(make_cluster, hook, page):

@@ -12,6 +12,7 @@ import signal
 import subprocess
 import time
 
+from kit.node import wait_until
 from kit.slow import SLOW
 
 WIDE, PHONE = (1366, 850), (390, 844)
@@ -19,9 +20,26 @@ KEYS = {"Enter": (13, "\r"), "Tab": (9, ""), "Escape": (27, ""), "ArrowLeft": (3
 # The smallest element with this name that people can see and use.
 FIND = """(name) => {
   const called = (e) => e.getAttribute('aria-label') ?? (e.labels?.[0] ?? e).innerText.trim();
-  const all = [...document.querySelectorAll('a, button, input, select, textarea')]
+  const within = document.querySelector('dialog[open]') ?? document;
+  const all = [...within.querySelectorAll('a, button, input, select, textarea')]
     .filter((e) => e.checkVisibility());
   return all.find((e) => called(e) === name) ?? all.find((e) => called(e).startsWith(name));
+}"""
+# The middle of an element. A click that lands elsewhere has no effect, and leaves `missed` set.
+AIM = """(e) => {
+  if (!e) return null;
+  window.guard ??= (event) => {
+    if (!window.missed) return;
+    window.missed = !window.aimed.contains(event.target);
+    if (!window.missed) return;
+    event.preventDefault();
+    event.stopPropagation();
+  };
+  addEventListener('click', window.guard, true);
+  Object.assign(window, {aimed: e, missed: true});
+  e.scrollIntoView({block: 'center'});
+  const box = e.getClientRects()[0];
+  return [box.x + box.width / 2, box.y + box.height / 2];
 }"""
 
 
@@ -137,17 +155,26 @@ class Browser:
         self.wait(shown, repr(words), seconds)
 
     def click(self, name):
-        """With the mouse, so that what is covered or off the screen cannot be clicked."""
-        place = f"""(() => {{
-          const e = ({FIND})({json.dumps(name)});
-          e?.scrollIntoView({{block: 'center'}});
-          const box = e?.getBoundingClientRect();
-          return box && [box.x + box.width / 2, box.y + box.height / 2];
-        }})()"""
-        x, y = self.wait(place, f"{name!r} to click")
-        at = {"x": x, "y": y, "button": "left", "clickCount": 1}
-        for kind in ("mousePressed", "mouseReleased"):
-            self.call("Input.dispatchMouseEvent", type=kind, **at)
+        """With the mouse, so that what is covered or off the screen cannot be clicked. It aims
+        again if the page has moved or replaced the element meanwhile."""
+
+        def hits() -> bool:
+            x, y = self.wait(f"({AIM})(({FIND})({json.dumps(name)}))", f"{name!r} to click")
+            at = {"x": x, "y": y, "button": "left", "clickCount": 1}
+            for kind in ("mousePressed", "mouseReleased"):
+                self.call("Input.dispatchMouseEvent", type=kind, **at)
+            return not self.run("window.missed")
+
+        wait_until(hits, 20, f"a click on {name!r}")
+
+    def choose(self, name: str, value: str) -> None:
+        chosen = f"""((e, value) => {{
+          if (![...e?.options ?? []].some((o) => o.value === value)) return false;
+          e.value = value;
+          e.dispatchEvent(new Event('input', {{bubbles: true}}));
+          return e.dispatchEvent(new Event('change', {{bubbles: true}}));
+        }})(({FIND})({json.dumps(name)}), {json.dumps(value)})"""
+        self.wait(chosen, f"{value!r} in the list {name!r}")
 
     def write(self, name, words):
         field = f"""(() => {{
