@@ -1,4 +1,4 @@
-// Turns a client's drops for one reason into one event, for an hour or until the client's next other
+// Turns a client's drops for one reason into one event, for an hour or until its next other
 // event. One broadcast can cause drops for any number of clients, so these events have their own
 // limits, and use none of those of the other events. Pure; a part of history_recorder.
 //
