@@ -52,12 +52,8 @@ new_seed() {
     DUNLIN_BIN=$bin/../broker/dunlin E2E_STRICT=1 "$(tests/e2e/venv.sh)" -m pytest -c tests/e2e/pytest.ini --rootdir=tests -q "${files[@]}"
 }
 released() {
-  local commit=77f10769 kept
-  kept=$DUNLIN_CACHE/released/$commit
-  if [ ! -x "$kept/dunlin" ]; then
-    mkdir -p "$kept/source" && git archive $commit | tar -x -C "$kept/source" &&
-      (cd "$kept/source" && run_bazel build //broker:dunlin && cp bazel-bin/broker/dunlin .. && bazel clean --expunge) || return
-  fi
+  local kept
+  kept=$(tests/released.sh) || return
   RELEASED_PROGRAM=$kept/dunlin DUNLIN_BIN=$bin/../broker/dunlin "$(tests/e2e/venv.sh)" -m pytest tests/e2e/test_{released,postgresql_{upgrade,heartbeat}}.py -q
 }
 bazel7() {

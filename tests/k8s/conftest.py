@@ -3,7 +3,9 @@ import time
 
 import pytest
 
+from kit.postgresql import PostgreSQL
 from kubernetes import LOCAL, NAMESPACE, await_ready, get, kubectl, manifests
+from release import new_release
 
 
 def pytest_collection_modifyitems(items):
@@ -37,6 +39,21 @@ def cluster(namespace):
     print(f"three pods were ready after {time.monotonic() - began:.1f} s")
 
 
+@pytest.fixture
+def release():
+    with new_release() as release:
+        yield release
+
+
+@pytest.fixture(scope="module")
+def postgresql():
+    server = PostgreSQL()
+    try:
+        yield server.start()
+    finally:
+        server.remove()
+
+
 @pytest.fixture(autouse=True)
 def three_again(request):
     """Waits until the cluster is whole before the next test, and shows the logs of a test that failed."""
@@ -48,7 +65,8 @@ def three_again(request):
 @pytest.hookimpl(hookwrapper=True)
 def pytest_runtest_makereport(item, call):
     report = (yield).get_result()
-    if report.when == "call" and report.failed and "cluster" in item.fixturenames:
+    if report.when == "call" and report.failed and {"cluster", "release"} & set(item.fixturenames):
+        ask = item.funcargs["release"].kubectl if "release" in item.fixturenames else kubectl
         for what in (["get", "pods", "--output", "wide"], ["get", "events", "--sort-by", ".lastTimestamp"],
                      ["logs", "--selector", "app.kubernetes.io/name=dunlin", "--prefix", "--tail", "30"]):
-            report.sections.append((" ".join(what), kubectl(*what, check=False).stdout[-8000:]))
+            report.sections.append((" ".join(what), ask(*what, check=False).stdout[-8000:]))

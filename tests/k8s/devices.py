@@ -23,6 +23,7 @@ class Device(threading.Thread):
         self.address, self.next_address, self.name = address, address, name
         self.disconnects, self.offline = [], []  # why each connection ended; seconds until the next one was there
         self.lost_sessions = 0
+        self.failed_reconnects = set()  # their errors, which tell a stale Service from a slow node
         self.ended, self.error = threading.Event(), None
 
     def open(self):
@@ -53,6 +54,8 @@ class Device(threading.Thread):
                 if not lost:
                     lost = time.monotonic()
                     self.disconnects.append(str(e))
+                else:
+                    self.failed_reconnects.add(repr(e))
                 time.sleep(0.05)
             except BaseException as e:  # for the test's thread
                 self.error = e
@@ -180,7 +183,8 @@ class Devices:
         return {"acknowledged": sum(len(s.acknowledged) for s in self.senders),
                 "disconnects": sum(len(d.disconnects) for d in all_of_them), "most": max(len(d.disconnects) for d in all_of_them),
                 "offline": round(max((t for d in all_of_them for t in d.offline), default=0), 2),
-                "lost sessions": sum(d.lost_sessions for d in all_of_them), "why": reasons}
+                "lost sessions": sum(d.lost_sessions for d in all_of_them), "why": reasons,
+                "failed reconnects": {e for d in all_of_them for e in d.failed_reconnects}}
 
     def check(self, disconnects_max, offline_max, lost_sessions=0):
         """No acknowledged message is lost: the end of `with` has checked that."""

@@ -11,6 +11,7 @@ from kit.node import wait_until
 ROOT = Path(__file__).resolve().parents[2]
 LOCAL = os.environ.get("TEST_LOCAL") == "1"  # the cluster of tests/k8s/local, whose nodes may be switched off
 NAMESPACE = "dunlin-test"
+CONTROL_PLANE = "10.200.0.1"  # of the local cluster: where its pods reach the servers of a test
 
 
 def kubectl(*arguments, stdin=None, timeout=150, check=True, namespace=NAMESPACE):

@@ -1,84 +1,55 @@
 """Helm's revisions of the chart. No pod has to run for these."""
 
-import json
-import secrets
-import subprocess
-
 import pytest
 
 from kit.helm import CHART, RELEASED_CHART
-from kubernetes import kubectl
-
-RELEASE = ["dunlin", CHART]
 
 
-def helm(*arguments, values=None):
-    command = ["helm", *map(str, arguments), *(["--values", "-"] if values else [])]
-    return subprocess.run(
-        command, input=json.dumps(values), capture_output=True, text=True, timeout=120
-    )
+def cluster_secret(release):
+    return release.get("secret", "dunlin-cluster")["data"]
 
 
-def succeeds(*arguments, values=None):
-    done = helm(*arguments, values=values)
-    assert done.returncode == 0, done.stderr
-    return done.stdout
+def test_a_rollback_to_the_first_revision_keeps_the_secret(release):
+    release.helm("install", CHART, replicas=0)
+    first = cluster_secret(release)
+    release.helm("upgrade", CHART, replicas=0, pod={"nodeSelector": {"a": "b"}})
+    release.helm("rollback", "1")
+    assert cluster_secret(release) == first
 
 
-@pytest.fixture
-def scratch():
-    """A namespace for one test."""
-    name = f"dunlin-chart-{secrets.token_hex(4)}"
-    kubectl("create", "namespace", name)
-    yield name
-    kubectl("delete", "namespace", name, "--wait=false")
+def test_a_secret_that_was_there_before_the_release_is_used(release):
+    release.create_secret("dunlin-cluster", secret="own")
+    release.helm("install", CHART, replicas=0)
+    release.helm("upgrade", CHART, replicas=0)
+    assert cluster_secret(release) == {"secret": "b3du"}
 
 
-def cluster_secret(scratch):
-    found = kubectl("get", "secret", "dunlin-cluster", "--output", "json", namespace=scratch)
-    return json.loads(found)["data"]
-
-
-def test_a_rollback_to_the_first_revision_keeps_the_secret(scratch):
-    succeeds("install", *RELEASE, "--namespace", scratch, values={"replicas": 0})
-    first = cluster_secret(scratch)
-    succeeds(
-        "upgrade",
-        *RELEASE,
-        "--namespace",
-        scratch,
-        values={"replicas": 0, "pod": {"nodeSelector": {"a": "b"}}},
-    )
-    succeeds("rollback", "dunlin", "1", "--namespace", scratch)
-    assert cluster_secret(scratch) == first
-
-
-def test_a_secret_that_was_there_before_the_release_is_used(scratch):
-    kubectl(
-        "create",
-        "secret",
-        "generic",
-        "dunlin-cluster",
-        "--from-literal=secret=own",
-        namespace=scratch,
-    )
-    succeeds("install", *RELEASE, "--namespace", scratch, values={"replicas": 0})
-    succeeds("upgrade", *RELEASE, "--namespace", scratch, values={"replicas": 0})
-    assert cluster_secret(scratch) == {"secret": "b3du"}
+def test_an_upgrade_to_the_former_chart_keeps_added_pods_and_a_rotated_secret(release):
+    """The README's alternative to a rollback, which keeps neither."""
+    former = {
+        "components": ["cluster", "autoscaler", "postgresql"],
+        "pod": {"nodeSelector": {"a": "b"}},
+    }
+    release.helm("install", RELEASED_CHART, **former)
+    release.helm("upgrade", CHART, "--reuse-values")
+    release.kubectl("scale", "deployment/dunlin", "--replicas=5")
+    release.kubectl("patch", "secret/dunlin-cluster", "--patch", '{"data": {"secret": "bmV3"}}')
+    release.helm("upgrade", RELEASED_CHART, "--reset-values", **former)
+    assert release.get("deployment", "dunlin")["spec"]["replicas"] == 5
+    assert cluster_secret(release) == {"secret": "bmV3"}
 
 
 @pytest.mark.parametrize("mode", [[], ["postgresql"]])
-def test_a_release_of_0_4_is_upgraded_and_rolled_back_in_place(scratch, mode):
+def test_a_release_of_0_4_is_upgraded_and_rolled_back_in_place(release, mode):
     def identities():
         kinds = "statefulsets,deployments,services,secrets"
-        items = json.loads(kubectl("get", kinds, "--output", "json", namespace=scratch))["items"]
+        items = release.get(kinds)["items"]
         own = [o for o in items if not o["metadata"]["name"].startswith("sh.helm.")]
         return {f"{o['kind']} {o['metadata']['name']}": o["metadata"]["uid"] for o in own}
 
     components = ["cluster", "tls", "tls-only", "websocket", "load-balancer", *mode]
-    released = {"replicas": 0, "components": components}
-    succeeds("install", "dunlin", RELEASED_CHART, "--namespace", scratch, values=released)
-    before, secret = identities(), cluster_secret(scratch)
+    release.helm("install", RELEASED_CHART, replicas=0, components=components)
+    before, secret = identities(), cluster_secret(release)
     added = {
         "api": {"enabled": True, "ingress": {"enabled": True, "host": "dunlin.example.org"}},
         "ingress": {"enabled": True, "host": "ws.example.org"},
@@ -86,10 +57,10 @@ def test_a_release_of_0_4_is_upgraded_and_rolled_back_in_place(scratch, mode):
         "commonLabels": {"team": "iot"},
         "serviceAccount": {"create": True},
     }
-    notes = succeeds("upgrade", *RELEASE, "--namespace", scratch, "--reuse-values", values=added)
+    notes = release.helm("upgrade", CHART, "--reuse-values", **added)
     assert "dunlin-internal" in notes and "https://dunlin.example.org/" in notes
     after = identities()
     assert before.items() <= after.items()
     assert after.keys() - before.keys() == {"Service dunlin-api", "Service dunlin-internal"}
-    succeeds("rollback", "dunlin", "1", "--namespace", scratch)
-    assert identities() == before and cluster_secret(scratch) == secret
+    release.helm("rollback", "1")
+    assert identities() == before and cluster_secret(release) == secret

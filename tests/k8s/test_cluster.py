@@ -10,7 +10,7 @@ from kit.wire import Wire
 from kubernetes import Forward, address, as_the_manual_says, await_ready, get, kubectl, manifests, pods, seconds_between, standings
 
 FOLDERS = ["overlays/single", "overlays/cluster", "overlays/tls", "overlays/rocketmq", "overlays/autoscaler", "load", "monitoring"]
-FOLDERS += ["overlays/postgresql", "overlays/cloudnative-pg"]
+FOLDERS += ["overlays/postgresql", "overlays/postgresql-tls", "overlays/cloudnative-pg", "load-tls"]
 
 
 @pytest.mark.parametrize("folder", FOLDERS)

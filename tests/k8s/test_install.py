@@ -9,8 +9,7 @@ import pytest
 import yaml
 
 from kubernetes import ROOT, kubectl
-
-SMALL = {"requests": {"cpu": "100m", "memory": "64Mi"}, "limits": {"memory": "512Mi"}}
+from release import SMALL
 
 
 def run(*command, **more):

@@ -77,7 +77,8 @@ def test_the_cluster_grows_with_its_connections(cluster):
     kubectl("annotate", "statefulset/dunlin", "kubectl.kubernetes.io/last-applied-configuration-")
     kubectl("apply", "--filename", "-", stdin=whole.replace("\n  replicas: 3\n", "\n"))
     assert get("statefulset", "dunlin")["spec"]["replicas"] == 3
-    kubectl("apply", "--filename", "-", stdin=text.replace("200k", "10").replace("maxReplicas: 10", "maxReplicas: 4"))
+    assert "averageValue: 14k" in text
+    kubectl("apply", "--filename", "-", stdin=text.replace("14k", "10").replace("maxReplicas: 10", "maxReplicas: 4"))
     try:
         def measured():
             return [m for m in get("hpa", "dunlin")["status"].get("currentMetrics") or [] if m["type"] in ("Resource", "Pods")]

@@ -13,11 +13,10 @@ from kit.history import Fleet
 from kit.node import wait_until
 from kit.postgresql import PostgreSQL
 from kit.wire import Wire
-from kubernetes import ROOT, is_ready, kubectl, machine
+from kubernetes import CONTROL_PLANE, ROOT, is_ready, kubectl, machine
 
 pytestmark = [pytest.mark.local, pytest.mark.timeout(600)]
 NAMESPACE = "dunlin-postgresql"
-CONTROL_PLANE = "10.200.0.1"
 
 
 def here(*arguments, **more):

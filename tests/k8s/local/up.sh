@@ -24,6 +24,8 @@ for ((i = 1; i <= NODES; ++i)); do nodes+=("n$i"); done
 "$here/certs.sh" "$K8S_RUN/pki" "${nodes[@]}" 2>/dev/null
 (
   join_cgroup "dunlin-kubernetes-$$" >"$K8S_RUN/cgroups"
+  # With the default weight, the whole cluster gets as much of a busy machine as one process.
+  echo $((1024 * (NODES + 1))) >"$(grep ^/sys/fs/cgroup/cpu/ "$K8S_RUN/cgroups")/cpu.shares"
   exec unshare --mount --net --pid --uts --ipc --cgroup --fork --kill-child --mount-proc "$here/control.sh"
 ) >"$K8S_RUN/log/control.log" 2>&1 </dev/null &
 outer=$!
