@@ -45,6 +45,9 @@ def assign_groups(items: list[pytest.Item]) -> None:
     """Marks each test with its group and its servers, and sorts the tests by group."""
     groups = {}
     for item in items:
+        # Chromium aborts all its requests when a network interface is added or removed.
+        if "network" in item.fixturenames:
+            item.add_marker("alone")
         servers = servers_of(item)
         if item.get_closest_marker("own_rocketmq"):  # they take as long as all the others
             groups[item] = "killed-rocketmq"
