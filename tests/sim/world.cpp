@@ -96,6 +96,13 @@ world::world(const proto::Limits& limits, size_t reactors, bool clustered,
   start_actors();
 }
 
+void world::pace_batches() {
+  inboxes_->batch_interval_ms = proto::Postgresql().batch_interval_ms();
+  inboxes_->post([](inbox::coordinator& c) {
+    for (int n = 0; n < 20; ++n) c.note_client("busy" + std::to_string(n));
+  });
+}
+
 void world::make_reactors(const proto::Limits& limits, size_t reactors, bool clustered) {
   log::configure(log::level::off, log::format::text);
   system_.await_actors_before_shutdown(false);

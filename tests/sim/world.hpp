@@ -95,6 +95,8 @@ class world {
   net::reactor& reactor(size_t i) { return *reactors_[i]; }
   size_t reactors() const { return reactors_.size(); }
   uint64_t now_ms() const { return now_ms_; }
+  // For the next half second, batches for the database wait as on a node with many active clients.
+  void pace_batches();
 
  private:
   struct config : caf::actor_system_config {

@@ -42,14 +42,17 @@ struct request_server {
         c.wanted ? join(c.of, c.filter, *c.wanted) : co.groups().leave(c.of.queue, c.filter);
       co.subscriptions().change(std::move(c), r.stored);
     }
-    if (r.awaits_peers)
-      co.subscriptions().when_effective([*this] { reply_after_peers(); });
-    else
-      co.subscriptions().when_effective(reply_with(events::subscriptions_effective{}));
+    const auto reply = reply_with(events::subscriptions_effective{});
+    if (!r.then) return co.subscriptions().when_effective(reply);
+    co.subscriptions().when_effective([*this, then = *r.then, reply] { flush(then, reply); });
   }
-  void reply_after_peers() const {
-    const auto once = [who = who, sent = std::make_shared<std::atomic<bool>>(false)] {
-      if (!sent->exchange(true)) to_session(who, events::subscriptions_effective{});
+
+  void operator()(requests::flush_peers r) const { flush(r, nullptr); }
+  void flush(requests::flush_peers r, const std::function<void()>& then) const {
+    const auto once = [who = who, r, then, sent = std::make_shared<std::atomic<bool>>(false)] {
+      if (sent->exchange(true)) return;
+      to_session(who, events::peers_flushed{r.inbox_end});
+      if (then) then();
     };
     if (!co.shared().await_peers || !co.shared().await_peers(once)) return once();
     co.after(peers_timeout_ms, once);

@@ -10,6 +10,7 @@
 //   fetch_chunks -->     <-- fetched
 //   report_progress -->  <-- progress_committed, if it was urgent
 //   write_in_order -->   <-- the event that the request names
+//   flush_peers -->      <-- peers_flushed
 //   await_lease -->      <-- leased
 //                        <-- revoked         the client has connected again
 //   flush_session -->    <-- flushed
@@ -44,6 +45,10 @@ struct progress_committed {
 };
 // The messages of every node find the subscriptions.
 struct subscriptions_effective {};
+// The shards of this node have every retained message that is in the inbox before this position.
+struct peers_flushed {
+  uint64_t inbox_end = 0;
+};
 struct flushed {};
 
 // Responses to write_in_order.
@@ -72,9 +77,10 @@ struct connection_ended {};
 using session_event =
     std::variant<events::registered, events::revoked, events::leased, events::announced,
                  events::fetched, events::progress_committed, events::subscriptions_effective,
-                 events::flushed, events::receipt_deleted, events::refusals_stored,
-                 events::retained_page_stored, events::qos0_may_follow, events::will_may_follow,
-                 events::retained_read, events::round_due, events::connection_ended>;
+                 events::peers_flushed, events::flushed, events::receipt_deleted,
+                 events::refusals_stored, events::retained_page_stored, events::qos0_may_follow,
+                 events::will_may_follow, events::retained_read, events::round_due,
+                 events::connection_ended>;
 
 // From any thread. A session that has ended ignores it.
 void to_session(const session_actor& who, session_event e);
@@ -98,12 +104,15 @@ struct write_in_order {
   session_write what;
   std::optional<session_event> then = {};
 };
+// Awaits the messages that other nodes have sent to this one's shards.
+struct flush_peers {
+  uint64_t inbox_end = 0;  // as known before the request
+};
 struct change_subscriptions {
   std::vector<subscription_change> changes = {};
-  bool stored = false;           // the session is
-  bool after_publishes = false;  // earlier messages of the client may be uncommitted
-  // The response also waits for the messages that other nodes have sent to this one's shards.
-  bool awaits_peers = false;
+  bool stored = false;                   // the session is
+  bool after_publishes = false;          // earlier messages of the client may be uncommitted
+  std::optional<flush_peers> then = {};  // after the commit, and before the response
 };
 // For a stored subscription of a resumed session.
 struct join_group {
@@ -142,7 +151,8 @@ struct release_session {
 using session_request =
     std::variant<requests::write_in_order, requests::change_subscriptions, requests::join_group,
                  requests::offer_room, requests::fetch_chunks, requests::report_progress,
-                 requests::await_lease, requests::flush_session, requests::release_session>;
+                 requests::flush_peers, requests::await_lease, requests::flush_session,
+                 requests::release_session>;
 
 struct service;
 void to_coordinator(const service& shared, const session_actor& from, session_request r);

@@ -50,6 +50,8 @@ class retained_replay {
   // `position` is that of the next message for the client. At most two pages are unsent, because
   // copies are exempt from the queue limits.
   bool wants_page(uint64_t position);
+  // The shards must have the messages before this inbox position when the next page is read.
+  uint64_t next_page_since() const { return jobs_.front().since.position; }
   // Each of so many shards gets these queries.
   std::vector<retained_query> begin_page(size_t shards);
   // Returns the page when this was the last part. If it has copies with QoS 1 or 2, page_stored()

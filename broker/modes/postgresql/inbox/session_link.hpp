@@ -42,6 +42,7 @@ class session_link final : public session_hook, private subscription_rounds::eff
   void on(const events::fetched& e);
   void on(const events::progress_committed& e);
   void on(events::subscriptions_effective);
+  void on(events::peers_flushed e);
   void on(events::flushed);
   void on(events::receipt_deleted e);
   void on(events::refusals_stored& e);
@@ -136,7 +137,7 @@ class session_link final : public session_hook, private subscription_rounds::eff
   std::optional<known_positions::watch> reported_end_;
   net::member_timer<&session_link::check_lease> lease_timer_{*this};
   session_phase phase_;
-  bool awaits_lease_ = false, refilling_ = false, passes_response_ = false;
+  bool awaits_lease_ = false, awaits_peers_ = false, refilling_ = false, passes_response_ = false;
   bool row_has_will_ = false, was_member_ = false, has_left_group_ = false;
   uint32_t groups_to_leave_ = 0;  // in rounds_
   uint32_t command_writes_ = 0;
@@ -145,6 +146,7 @@ class session_link final : public session_hook, private subscription_rounds::eff
   // acknowledged. Empty: no group has been left since the last round.
   std::optional<bool> returns_sent_;
   size_t read_ahead_bytes_ = 0;
+  uint64_t flushed_end_ = 0;    // of events::peers_flushed
   uint64_t offered_limit_ = 0;  // to groups
 };
 

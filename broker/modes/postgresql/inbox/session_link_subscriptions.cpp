@@ -77,7 +77,7 @@ void session_link::store(const std::vector<change>& all) {
          .filter = c.filter,
          .wanted = c.wanted,
          .unsent_from = returns_sent ? cursor_.position() : cursor_.first_unsent()});
-    r.awaits_peers = r.awaits_peers || c.uses_inbox || c.with_retained;
+    if (c.uses_inbox || c.with_retained) r.then = requests::flush_peers{known_end()};
   }
   request(std::move(r));
 }
@@ -114,12 +114,24 @@ void session_link::continue_replay() {
   if (c->closed() || c->unsent() > n.limits().output_low_bytes() ||
       !replay_->wants_page(cursor_.position()))
     return;
+  // A message can reach the inbox before its node has replicated it to the shards here.
+  if (flushed_end_ < replay_->next_page_since()) {
+    if (!std::exchange(awaits_peers_, true))
+      request(requests::flush_peers{replay_->next_page_since()});
+    return;
+  }
   const read_retained r{
       std::make_shared<const std::vector<retained_query>>(replay_->begin_page(n.shards.size())),
       [who = self()](retained_part_page p) {
         to_session(who, events::retained_read{std::move(p)});
       }};
   for (const auto& shard : n.shards) session_.send(shard, r);
+}
+
+void session_link::on(events::peers_flushed e) {
+  flushed_end_ = std::max(flushed_end_, e.inbox_end);
+  awaits_peers_ = false;
+  if (!phase_.has_ended()) continue_replay();
 }
 
 // After the end of the connection, the next owner reads this page again.
