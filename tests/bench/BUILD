@@ -71,7 +71,10 @@ dunlin_binary(
 
 filegroup(
     name = "brokers",
-    srcs = ["brokers.sh"],
+    srcs = [
+        "brokers.sh",
+        "peers.sh",
+    ],
     visibility = ["//tests:__subpackages__"],
 )
 

@@ -2,11 +2,13 @@
 #
 #   . tests/bench/brokers.sh; start_broker mosquitto 21883 0 /tmp/x && echo "$BROKER_PID"; stop_broker
 #
-# Every broker listens on 127.0.0.1 only, keeps nothing on disk, has no limits that a saturating load would meet, and runs
+# Every broker listens on 127.0.0.1 only, has no limits that a saturating load would meet, and runs
 # on the cores that are named. Programs: DUNLIN_BIN, LIMIT_BIN (both are built when not given), MOSQUITTO, FLASHMQ_BIN.
 
 BENCH_ROOT=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 BROKER_PID=''
+BROKER_TLS='' # a folder of make_certificate: the next broker listens with TLS
+. "$BENCH_ROOT/tests/bench/peers.sh"
 DUNLIN_SETTINGS=() # more --set KEY=VALUE for Dunlin; the later one counts
 MOSQUITTO=${MOSQUITTO:-$(PATH=$PATH:/usr/sbin command -v mosquitto)}
 
@@ -58,6 +60,8 @@ stop_process() { # PID
 mosquitto_conf() { # PORT [FOLDER: persistence]
   cat <<EOF
 listener $1 127.0.0.1
+${BROKER_TLS:+certfile $BROKER_TLS/cert.pem}
+${BROKER_TLS:+keyfile $BROKER_TLS/key.pem}
 allow_anonymous true
 persistence $([ $# -gt 1 ] && echo true || echo false)
 ${2:+persistence_location $2/}
@@ -88,6 +92,8 @@ listen {
   inet4_bind_address 127.0.0.1
   port $1
   tcp_nodelay true
+  ${BROKER_TLS:+fullchain $BROKER_TLS/cert.pem}
+  ${BROKER_TLS:+privkey $BROKER_TLS/key.pem}
 }
 EOF
 }
@@ -111,7 +117,10 @@ broker_title() { # NAME
     dunlin_free) echo "Dunlin, 1 reactor, both cores" ;;
     dunlin2) echo "Dunlin, 2 reactors" ;;
     dunlin_before) echo "Dunlin before" ;;
+    dunlin_memory) echo "Dunlin, sessions in memory" ;;
     limit) echo "limit" ;;
+    nats) echo "NATS $NATS_VERSION" ;;
+    rumqttd) echo "rumqttd $RUMQTTD_VERSION" ;;
     mosquitto*) echo "Mosquitto $("$MOSQUITTO" -h 2>/dev/null | sed -n 's/^mosquitto version //p')" ;;
     flashmq) echo "FlashMQ $("$FLASHMQ_BIN" --version | sed -n 's/^FlashMQ Version \([0-9.]*\).*/\1/p')" ;;
   esac
@@ -127,10 +136,15 @@ start_broker() { # NAME PORT CORES DIR: sets BROKER_PID
       [ "$name" != dunlin2 ] || reactors=2
       mapfile -t command < <(dunlin_command "$port" "$dir" "$reactors")
       [ "$name" != dunlin_before ] || command[0]=$BEFORE_BIN
+      [ "$name" != dunlin_memory ] || command+=(--set store.sessions=memory)
+      [ -z "$BROKER_TLS" ] || command+=(--set listeners.0.transport=tls
+        --set "listeners.0.tls.certificate=$BROKER_TLS/cert.pem" --set "listeners.0.tls.key=$BROKER_TLS/key.pem")
       ;;
     limit) command=("$LIMIT_BIN" "$port") ;;
     mosquitto) mosquitto_conf "$port" >"$dir/mosquitto.conf"; command=("$MOSQUITTO" -c "$dir/mosquitto.conf") ;;
     flashmq) flashmq_conf "$port" "$dir" >"$dir/flashmq.conf"; command=("$FLASHMQ_BIN" --config-file "$dir/flashmq.conf") ;;
+    nats) rm -rf "$dir/data"; nats_conf "$port" "$dir" >"$dir/nats.conf"; command=("$NATS_BIN" -c "$dir/nats.conf") ;;
+    rumqttd) rumqttd_conf "$port" >"$dir/rumqttd.toml"; command=("$RUMQTTD_BIN" -q -c "$dir/rumqttd.toml") ;;
     *) echo "unknown broker $name" >&2; return 1 ;;
   esac
   taskset -c "$cores" "${command[@]}" >"$dir/$name.log" 2>&1 </dev/null &

@@ -3,9 +3,10 @@
 #
 #   tests/bench/compare.sh [--scenarios "fanin0 fanin1"] [--brokers "dunlin mosquitto limit"] [--seconds 5] [--repeats 3] [--out DIR]
 #
-# Scenarios: fanin0 fanin1 fanout0 pairs1 rate10k own10k idle subscriptions filters1k filters1m (the default is all of these);
+# Scenarios: fanin0 fanin1 fanout0 pairs1 rate10k own10k fleet idle subscriptions filters1k filters1m (the default is all of these);
 # scenarios.sh has more.
-# Brokers: dunlin, mosquitto, limit, flashmq (a default when FLASHMQ_BIN is set). There are also dunlin_free (one reactor) and
+# Brokers: dunlin, mosquitto, limit, flashmq (a default when FLASHMQ_BIN is set). There are also nats, rumqttd,
+# dunlin_memory (it stores no sessions), dunlin_free (one reactor) and
 # dunlin2 (two reactors), which may use both cores and share them with the load generator, and dunlin_before: an older program,
 # named by BEFORE_BIN.
 #
@@ -37,7 +38,10 @@ LOAD_BIN=${LOAD_BIN:-$(built //load:dunlin-load)} || exit 1
 case " $BROKERS " in *" dunlin"*) DUNLIN_BIN=${DUNLIN_BIN:-$(built //broker:dunlin)} || exit 1 ;; esac
 case " $BROKERS " in *" limit "*) LIMIT_BIN=${LIMIT_BIN:-$(built //tests/bench:limit)} || exit 1 ;; esac
 case " $BROKERS " in *" mosquitto "*) [ -n "$MOSQUITTO" ] || { echo "mosquitto is not installed (apt-get install mosquitto)" >&2; exit 1; } ;; esac
+for broker in $BROKERS; do install_peer "$broker" || exit 1; done
 TMP=$(mktemp -d)
+export OPENSSL_CONF=/dev/null # a system's configuration can force a slow key exchange
+make_certificate "$TMP" || exit 1
 OUT=${OUT:-$TMP/out}
 mkdir -p "$OUT"
 : >"$OUT/runs.jsonl"
@@ -62,10 +66,12 @@ one() { # BROKER SCENARIO REPEAT
   scenario_fits "$scenario" "$broker" || return 0
   case $broker in dunlin_free | dunlin2) cores=$BROKER_CORES,$LOAD_CORES load_cores=$cores ;; esac
   rm -f "$TMP/run.json"
+  local target=(--target "127.0.0.1:$PORT") BROKER_TLS=''
+  [ "$scenario" != fleet ] || BROKER_TLS=$TMP target=(--target "tls://127.0.0.1:$PORT" --ca "$TMP/cert.pem")
   if start_broker "$broker" "$PORT" "$cores" "$TMP/$broker"; then
     sleep 0.2
     # shellcheck disable=SC2046,SC2086
-    timeout 300 taskset -c "$load_cores" "$LOAD_BIN" $(scenario_arguments "$scenario") --target "127.0.0.1:$PORT" \
+    timeout 300 taskset -c "$load_cores" "$LOAD_BIN" $(scenario_arguments "$scenario") "${target[@]}" \
       --pid "$BROKER_PID" --seconds "$SECS" --json "$TMP/run.json" --quiet >"$TMP/run.log" 2>&1
     local rc=$?
     printf '%-10s %-14s %s  %s\n' "$broker" "$scenario" "$repeat" "$(sed -n 's/^verdict *//p' "$TMP/run.log")" >&2

@@ -19,6 +19,7 @@ SCENARIOS = {
     "pairs1deep": "500 pairs QoS 1, window 128",
     "rate10k": "10,000 msg/s QoS 1, evenly spaced",
     "own10k": "10,000 msg/s QoS 1, each device at a time of its own",
+    "fleet": "5,000 persistent sessions over TLS, 2,000 reports/s",
     "idle": "idle connections",
     "subscriptions": "100,000 subscriptions",
     "filters1k": "publish among 1,000 filters",
@@ -74,7 +75,7 @@ def cell(scenario, m):
         return f"{m.get(EACH, 0):,.0f} B · {m.get(CONNECTS, 0):,.0f}/s · {m.get(CONNECT_CPU, 0):.1f} µs"
     if scenario == "subscriptions":
         return f"{m.get(EACH, 0):,.0f} B"
-    if scenario.endswith("10k"):
+    if scenario.endswith("10k") or scenario == "fleet":
         return f"{m.get(CPU, 0):.1f} µs · p99 {m.get(P99, 0):.2f} ms"
     if scenario.startswith("filters"):
         return f"{m.get(CPU, 0):.2f} µs · {number(m.get(RATE, 0))}/s"
@@ -153,6 +154,8 @@ def faults(runs):
             counted[name] += r.get(name, 0)
     out = [f"{n} {name.replace('_', ' ')}" for name, n in counted.items() if n]
     out += sorted({r["error"] for r in runs if r.get("error")})
+    if any(r.get("not_held") for r in runs):
+        out.append("the load was not held")
     if any(not r.get("verified", False) for r in runs if "drain" in r):
         out.append("a run ended before everything had come")
     return out
@@ -160,7 +163,8 @@ def faults(runs):
 
 def main(runs_path, json_path):
     runs = [json.loads(line) for line in open(runs_path)]
-    brokers = sorted({r["broker"] for r in runs}, key=["limit", "dunlin", "dunlin_before", "dunlin_free", "dunlin2", "flashmq", "mosquitto"].index)
+    brokers = sorted({r["broker"] for r in runs}, key=["limit", "dunlin", "dunlin_memory", "dunlin_before", "dunlin_free", "dunlin2",
+                                                       "flashmq", "nats", "rumqttd", "mosquitto"].index)
     titles = {r["broker"]: r["title"] for r in runs}
     scenarios = [s for s in SCENARIOS if any(r["benchmark"] == s for r in runs)]
     of = lambda s, b: [r for r in runs if r["benchmark"] == s and r["broker"] == b]
@@ -190,6 +194,8 @@ def main(runs_path, json_path):
     if others:
         print(f"The machine meanwhile: others used {statistics.median(others):.0f} % of one core (median), "
               f"{max(others):.0f} % at most. ~ marks medians of more than {NOISY} %: their rates are too low, their latencies too high.")
+    for title, tls in sorted({(r["title"], r["tls"]) for r in runs if r.get("tls")}):
+        print(f"{title}: {tls}.")
     busy = sorted({f"{titles[r['broker']]}, {SCENARIOS[r['benchmark']]}" for r in runs if r.get("generator_cpu_percent", 0) > 95})
     if busy:
         print(f"The generator was the limit (over 95 % of its core) in: {'; '.join(busy)}.")

@@ -1,7 +1,7 @@
 # The scenarios of the benchmarks as arguments of dunlin-load. compare.sh and other scripts source this file.
 
 TRAFFIC="fanin0 fanin1 fanout0 pairs1 rate10k"
-ALL_SCENARIOS="$TRAFFIC own10k idle subscriptions filters1k filters1m"
+ALL_SCENARIOS="$TRAFFIC own10k fleet idle subscriptions filters1k filters1m"
 # The same with more on its way: named in --scenarios when asked for.
 DEEP="fanin0deep fanin1deep fanout0deep pairs1deep"
 
@@ -17,6 +17,7 @@ scenario_arguments() { # NAME
     pairs1deep) echo "pairs --qos 1 --pairs 500 --window 128" ;;
     rate10k) echo "fan-in --qos 1 --publishers 50 --window 200 --rate 10000" ;;
     own10k) echo "$(scenario_arguments rate10k) --independent" ;;
+    fleet) echo "fleet --mqtt 3.1.1 --devices 5000 --rate 2000 --keep-sessions" ;;
     # Past some 14,000 connections from one address the kernel searches long for a free port.
     idle) echo "connect --clients ${CONNECTIONS:-19000} --hold 2 --per-address 5000" ;;
     subscriptions) echo "subscribe --clients 100 --per-client 1000 --outstanding 100" ;;
@@ -25,7 +26,7 @@ scenario_arguments() { # NAME
     *) echo "unknown scenario '$1' ($ALL_SCENARIOS $DEEP)" >&2; return 1 ;;
   esac
 }
-# limit knows no wildcards but '#'.
+# limit knows no wildcards but '#', no TLS and no sessions.
 scenario_fits() { # NAME BROKER
-  case $1-$2 in subscriptions-limit | filters*-limit) return 1 ;; *) return 0 ;; esac
+  case $1-$2 in fleet-limit | subscriptions-limit | filters*-limit) return 1 ;; *) return 0 ;; esac
 }
