@@ -74,6 +74,9 @@ struct publish_item {
   bool is_will = false;
   bool for_inboxes = false;  // the inbox writer gets it too (inbox_gate.hpp)
   bool was_delayed = false;  // its row is deleted once the receivers have responded
+  // The inbox writer stores only its QoS 2 receipt. It must not match a route that is added later,
+  // because the publisher's next QoS 0 message does not wait for it.
+  bool only_receipt = false;
 
   bool may_be_passed_on() const { return slot != core::incoming::no_slot && slot & sole_receiver; }
   bool is_awaited() const { return (slot & ~sole_receiver) < unawaited; }

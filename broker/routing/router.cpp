@@ -28,7 +28,10 @@ bool router::select_for_inboxes(const node_topology& n) {
         if (std::exchange(last_topic, topic) != topic) wanted = routes_->matches(topic);
         item.for_inboxes = wanted;
       }
-      if (item.for_inboxes || item.qos2_id != 0 || !leased) for_inboxes_.push_back(item);
+      if (item.for_inboxes || !leased)
+        for_inboxes_.push_back(item);
+      else if (item.qos2_id != 0)
+        for_inboxes_.emplace_back(item).only_receipt = true;
     }
   // Inboxes keep a publisher's order across topics, which belong to different shards.
   if (touched_.size() > 1) std::ranges::stable_sort(for_inboxes_, {}, &publish_item::slot);

@@ -122,5 +122,9 @@ TEST(UnsettledHistory, RetainedMessageReachesTheInboxBeforeTheShards) {
   for (const uint64_t seed : {7'100'113, 7'100'276}) check_seed(postgresql_cluster(false), seed);
 }
 
+TEST(UnsettledHistory, RouteIsAddedWhileAQoS2ReceiptWaits) {
+  check_seed(postgresql_cluster(true), 7'300'542);
+}
+
 }  // namespace
 }  // namespace dunlin::sim

@@ -112,7 +112,9 @@ void writer::begin_match() {
     if (j.writes()) --unmatched_writes_;
     j.to.reserve(j.batch.items.size());
     for (const publish_item& item : j.batch.items)
-      j.to.push_back(item.delay_s == 0 ? matcher_->add(item.routed_to(), *routes) : nullptr);
+      j.to.push_back(item.delay_s == 0 && !item.only_receipt
+                         ? matcher_->add(item.routed_to(), *routes)
+                         : nullptr);
   }
   if (unmatched_.empty()) has_urgent_ = false;
   continue_match();
