@@ -92,8 +92,12 @@ export const values = (fields) => Object.fromEntries(Object.entries(fields)
 
 export const failure = (e) => el('span.bad', text(`${e.message}. ${e.hint ?? ''}`));
 
-export const no_response = (what, nodes = []) => nodes.length > 0
-  && el('p.bad', `${what} may be missing: no response from `, text(nodes.join(', ')), '.');
+export function no_response(what, sources = []) {
+  const nodes = sources.filter((name) => name !== '(history limit)');
+  const causes = [nodes.length > 0 && `no response from ${nodes.join(', ')}`,
+    nodes.length < sources.length && 'the history reached a limit'].filter(Boolean);
+  return causes.length > 0 && el('p.bad', `${what} may be missing: `, text(causes.join(', and ')), '.');
+}
 
 // `label`: for people who do not see what stands beside the button.
 export const button = (name, action, kind = '', label = undefined) =>
@@ -116,6 +120,7 @@ export function form_dialog(title, hint, fields, verb, action) {
   const submit = async (event) => {
     event.preventDefault();
     confirm.disabled = true;
+    fill(said, 'Waiting for the node. Closing this dialog does not cancel the request.');
     await action(values(fields)).then(() => box.close(), (e) => fill(said, failure(e)));
     confirm.disabled = false;
   };

@@ -28,6 +28,11 @@ export function node_table(page) {
     const {reasons = []} = await call('POST', path`/api/v1/cluster/nodes/${name}/empty`);
     return reasons.length ? `Node ${name} is draining. Remaining at ${time(Date.now())}: ${reasons.join(', ')}.` : `Node ${name} is empty. You can stop it.`;
   };
+  // The same request would drain a node that has restarted since its row was drawn.
+  const check = async (name) => {
+    const load = (await call('GET', '/api/v1/node?cluster=true')).cluster?.members?.find((m) => m.name === name);
+    return load && !is_draining({load}) ? `Node ${name} is not draining.` : drain(name);
+  };
   const remove = async (name) => {
     await call('DELETE', path`/api/v1/cluster/nodes/${name}`);
     return `Node ${name} is removed.`;
@@ -41,7 +46,7 @@ export function node_table(page) {
     if (n.standing === 'dead')
       return act('Remove', n, remove, `Remove the dead node ${n.name}? Messages that wait for it are discarded.`);
     if (n.standing !== 'alive') return null;
-    return is_draining(n) ? act('Check', n, drain)
+    return is_draining(n) ? act('Check', n, check)
       : act('Drain', n, drain, `Drain ${n.name}? Its clients must reconnect to other nodes, and it accepts none until it restarts.`);
   };
   const columns = ['Node', 'State', 'Connections', 'In', 'Out', 'CPU', 'Memory', 'Version', 'Uptime'];

@@ -30,6 +30,8 @@ export async function rule_editor(page, id) {
   const connectors = await load_connectors();
   if (!connectors.length) return fill(page.place, head, el('p', 'Rules of a cluster need a backend. Add an entry to ',
     el('code', 'connectors'), ', or the section ', el('code', 'rocketmq'), ', to the configuration file.'));
+  if (stored.connector && !connectors.some((c) => c.name === stored.connector))
+    return fill(page.place, head, el('p', 'The configuration of this node has no connector ', text(stored.connector), '.'));
   const form = rule_form(connectors, stored);
   const [topic, payload] = [field('Test topic'), field('Test payload')];
   const result = el('section', {role: 'status'});

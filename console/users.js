@@ -21,7 +21,7 @@ const user_link = (name) => el('a', {href: `#/access/${encodeURIComponent(name)}
 const find_user = async (name) => (await get('/api/v1/users', {prefix: name, max: 1})).users?.find((u) => u.name === name);
 
 const role_names = async () => ((await get('/api/v1/roles')).roles ?? []).map((r) => r.name);
-const role_choice = (all, now) => choice('Role', all, all.find((name) => name === (now || 'default')));
+const role_choice = (all, now) => choice('Role', all, now || 'default', {required: true});
 const password_field = () => field('Password', {type: 'password', autocomplete: 'new-password', placeholder: 'empty: generate one'});
 const show_password = (u) => dialog('Password', el('h2', 'The password of ', text(u.name)),
   el('p.hint', 'Copy it now. The console does not show it again.'), el('pre', u.secret));

@@ -264,6 +264,7 @@ void set_user_role(const catalog_ptr& c, const request& r, const respond& done) 
   NewRole wanted;
   if (const auto wrong = from_json(r.body, wanted))
     return done(error_response(400, *wrong, R"(send {"role": "default"})"));
+  if (wanted.role().empty()) wanted.set_role("default");  // so that the checks see a role
   User example;
   example.set_role(wanted.role());
   if (const auto refusal = check_role_exists(*c, example)) return done(*refusal);
