@@ -8,6 +8,8 @@ import statistics
 import sys
 
 NOISY = 30  # percent of one core that others used: above, a figure is marked
+BROKERS = ["limit", "dunlin", "dunlin_memory", "dunlin_before", "dunlin_free", "dunlin2",
+           "flashmq", "nats", "rumqttd", "mosquitto"]
 SCENARIOS = {
     "fanin0": "fan-in QoS 0, 50 publishers",
     "fanin1": "fan-in QoS 1, window 32",
@@ -163,8 +165,7 @@ def faults(runs):
 
 def main(runs_path, json_path):
     runs = [json.loads(line) for line in open(runs_path)]
-    brokers = sorted({r["broker"] for r in runs}, key=["limit", "dunlin", "dunlin_memory", "dunlin_before", "dunlin_free", "dunlin2",
-                                                       "flashmq", "nats", "rumqttd", "mosquitto"].index)
+    brokers = sorted({r["broker"] for r in runs}, key=BROKERS.index)
     titles = {r["broker"]: r["title"] for r in runs}
     scenarios = [s for s in SCENARIOS if any(r["benchmark"] == s for r in runs)]
     of = lambda s, b: [r for r in runs if r["benchmark"] == s and r["broker"] == b]

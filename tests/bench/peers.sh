@@ -1,3 +1,4 @@
+# shellcheck shell=bash
 # NATS and rumqttd for brokers.sh, which sources this file. They are built at first use, with Go and with Cargo.
 
 NATS_VERSION=2.15.3 RUMQTTD_VERSION=0.20.0
