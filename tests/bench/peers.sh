@@ -19,7 +19,7 @@ server_name: bench
 listen: "127.0.0.1:-1"
 max_pending: 1GB
 write_deadline: "20s"
-jetstream { store_dir: "$2/data" }
+jetstream { store_dir: "$2/data", limits { default_max_consumers: -1 } }
 mqtt {
   listen: "127.0.0.1:$1"
   # The sum over a client's subscriptions must stay below 65,536, and a backend of the fleet has 500.

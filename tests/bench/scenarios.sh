@@ -17,7 +17,7 @@ scenario_arguments() { # NAME
     pairs1deep) echo "pairs --qos 1 --pairs 500 --window 128" ;;
     rate10k) echo "fan-in --qos 1 --publishers 50 --window 200 --rate 10000" ;;
     own10k) echo "$(scenario_arguments rate10k) --independent" ;;
-    fleet) echo "fleet --mqtt 3.1.1 --devices 5000 --rate 2000 --keep-sessions" ;;
+    fleet) echo "fleet --mqtt 3.1.1 --devices 5000 --rate 2000 --connecting 32 --keep-sessions" ;;
     # Past some 14,000 connections from one address the kernel searches long for a free port.
     idle) echo "connect --clients ${CONNECTIONS:-19000} --hold 2 --per-address 5000" ;;
     subscriptions) echo "subscribe --clients 100 --per-client 1000 --outstanding 100" ;;
