@@ -223,7 +223,9 @@ void shard::publish(publish_batch& b, const caf::strong_actor_ptr& from) {
                  kept ? item : without_retain(item), !last_.entries.empty());
     if (!taken) return;
   }
-  if ((!taken || from.is_late) && item.may_be_passed_on() && !last_.peers.empty()) [[unlikely]] {
+  // An inbox follows its session, and the detour would let later packets overtake the message.
+  if ((!taken || from.is_late) && item.may_be_passed_on() && !last_.peers.empty() && !node_.inboxes)
+      [[unlikely]] {
     for (peer_target* p : last_.peers) p->add(item.passed_on(), false);
     return;
   }

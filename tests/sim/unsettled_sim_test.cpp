@@ -126,5 +126,9 @@ TEST(UnsettledHistory, RouteIsAddedWhileAQoS2ReceiptWaits) {
   check_seed(postgresql_cluster(true), 7'300'542);
 }
 
+TEST(UnsettledHistory, MessageIsForwardedToANodeWhoseSubscriberHasLeft) {
+  for (const uint64_t seed : {7'501'362, 7'501'538}) check_seed(postgresql_cluster(true), seed);
+}
+
 }  // namespace
 }  // namespace dunlin::sim
