@@ -2,7 +2,7 @@
 # NATS and rumqttd for brokers.sh, which sources this file. They are built at first use, with Go and with Cargo.
 
 NATS_VERSION=2.15.3 RUMQTTD_VERSION=0.20.0
-PEERS=${DUNLIN_CACHE:-$HOME/.cache/dunlin}/peers
+PEERS=${DUNLIN_CACHE:-~/.cache/dunlin}/peers
 NATS_BIN=$PEERS/nats-$NATS_VERSION/nats-server RUMQTTD_BIN=$PEERS/rumqttd-$RUMQTTD_VERSION/bin/rumqttd
 
 install_peer() { # NAME
