@@ -203,10 +203,18 @@ class Workload:
         for topic in RETAINED_TOPICS:
             self.history.add("retained", port, topic=topic, message=found.get(topic))
 
+    def await_backlogs(self, seconds):
+        """The checker takes a queued message for a lost one, and needs long to judge each."""
+        deadline, events = time.monotonic() + seconds, None
+        while events != len(self.history.lines) and time.monotonic() < deadline:
+            events = len(self.history.lines)
+            time.sleep(1.5)
+
     def finish(self, mode, seconds):
         """Publishes nothing new, and returns the violations that remain after that time."""
         self.quiet.set()
         wait_until(lambda: not any(p.unanswered for p in self.publishers), 60, "the last PUBACK")
+        self.await_backlogs(seconds)
         self.history.lasting_violations(mode, seconds)
         for port in self.ports:
             self.probe_retained(port)
