@@ -151,12 +151,14 @@ def test_a_major_upgrade_under_a_running_node(make_postgresql, make_node, monkey
     node = make_node(server.database().config())
     fill(node, 0)
     publisher = clean(node, "waiting")
+    has_checksums = server.sql("SHOW data_checksums") == "on"
     server.stop()
     publisher.publish("state", "on", 1, retain=True)
 
     old, new, binaries = server.folder / str(server.primary), server.folder / "new", next_programs()
     options = ["-U", "postgres", "-A", "scram-sha-256", "--pwfile", "password", "-E", "UTF8"]
-    if "--no-data-checksums" in subprocess.check_output([binaries / "initdb", "--help"], text=True):
+    usage = subprocess.check_output([binaries / "initdb", "--help"], text=True)
+    if "--no-data-checksums" in usage and not has_checksums:
         options.append("--no-data-checksums")
     server.run(as_server_user(binaries / "initdb", new, *options, "--locale=C", "--no-sync"))
     server.run(as_server_user(binaries / "pg_upgrade", "-b", programs(), "-d", old, "-D", new,
