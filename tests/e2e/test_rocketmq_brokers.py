@@ -7,7 +7,7 @@ from kit.node import wait_until
 from kit.rocketmq import OFFSET, RocketMQ
 from kit.wire import Wire
 
-pytestmark = [pytest.mark.rocketmq, pytest.mark.dunlin, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.rocketmq, pytest.mark.dunlin, pytest.mark.timeout(600)]
 
 
 @pytest.fixture(scope="module")

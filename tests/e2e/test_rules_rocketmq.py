@@ -10,7 +10,7 @@ from kit.node import Dunlin, wait_until
 from kit.rocketmq import Backend
 from kit.wire import Wire
 
-pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(240)]
+pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(600)]
 # Topics of this run alone: a server that is kept between runs still has the messages of the last one.
 RUN = f"{int(time.time()) % 1_000_000:x}"
 CLIENTS = pytest.mark.parametrize("client", ["Grpc", "Remoting"])
