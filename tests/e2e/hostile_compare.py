@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""What attacks and unusual clients do to a node, for one or more versions of the program: the figures of docs/internals/benchmarks.md.
+"""What attacks and unusual clients do to a node, for one or more versions of the program: its latency and its memory.
 
     $(tests/e2e/venv.sh) tests/e2e/hostile_compare.py DUNLIN...
 
