@@ -124,11 +124,14 @@ def make_cluster(dunlin_bin, tmp_path, postgresql_cleanup):
 
 
 @pytest.fixture
-def browser(tmp_path):
+def chromium():
+    return shutil.which("chromium") or missing("chromium is not installed: tools/setup.sh test")
+
+
+@pytest.fixture
+def browser(tmp_path, chromium):
     """A page in Chromium that must have no script errors."""
-    if shutil.which("chromium") is None:
-        missing("chromium is not installed: tools/setup.sh test")
-    with Browser(shutil.which("chromium"), tmp_path / "profile") as page:
+    with Browser(chromium, tmp_path / "profile") as page:
         yield page
         assert page.faults == []
 

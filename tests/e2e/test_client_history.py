@@ -9,7 +9,6 @@ from urllib.parse import quote, urlencode
 import pytest
 from alibabacloud_onsmqtt20200420.client import Client
 from alibabacloud_tea_openapi.models import Config
-from conftest import missing
 from kit import wire
 from kit.browser import Browser
 from kit.node import free_ports, merge, wait_until
@@ -362,9 +361,7 @@ def test_the_trace_actions_of_the_official_sdk(make_node):
     assert act(node, "query_mqtt_trace_message_publish", **times) == "ParameterCheckFailed"
 
 
-def test_one_console_page_says_what_became_of_a_message(make_node, tmp_path):
-    if shutil.which("chromium") is None:
-        missing("chromium is not installed: tools/setup.sh test")
+def test_one_console_page_says_what_became_of_a_message(make_node, tmp_path, chromium):
     node = make_node({**HISTORY, **COMMANDS, "limits": {"queue_messages_max": 2}})
     leave(node, "lamp")
     command(node, "lamp", "<i>first", requires="connection")
@@ -372,7 +369,7 @@ def test_one_console_page_says_what_became_of_a_message(make_node, tmp_path):
     post(node, "<b>x/p2p/lamp")
     post(node, "home/p2p/lamp", expiryS=3600)
     lost = post(node, "home/p2p/lamp")
-    with Browser(shutil.which("chromium"), tmp_path / "profile") as page:
+    with Browser(chromium, tmp_path / "profile") as page:
         page.open(f"http://127.0.0.1:{node.http_port}/console/#/clients/lamp")
         for words in ("Last seen", f"queue full: {lost}", "<b>x/p2p/lamp"):
             page.see(words)

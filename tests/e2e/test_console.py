@@ -2,13 +2,11 @@
 
 import json
 import os
-import shutil
 import socket
 import time
 from pathlib import Path
 
 import pytest
-from conftest import missing
 from kit.browser import PHONE, WIDE, Browser
 from kit.certificates import Authority
 from kit.node import free_ports, wait_until
@@ -257,11 +255,9 @@ def test_it_works_by_keyboard(page):
     assert page.run("document.activeElement.id") == "main"
 
 
-def test_a_wrong_key_and_a_node_that_is_gone(make_node, tmp_path):
-    if shutil.which("chromium") is None:
-        missing("chromium is not installed: tools/setup.sh test")
+def test_a_wrong_key_and_a_node_that_is_gone(make_node, tmp_path, chromium):
     node = make_node(CONFIG)
-    with Browser(shutil.which("chromium"), tmp_path / "profile", dark=True) as page:
+    with Browser(chromium, tmp_path / "profile", dark=True) as page:
         page.open(f"http://127.0.0.1:{node.http_port}/console/")
         page.write("Key", "wrong")
         page.press("Enter")

@@ -13,7 +13,6 @@ from pathlib import Path
 import pytest
 import yaml
 
-from conftest import missing
 from kit.browser import Browser
 from kit.cluster import Cluster
 from kit.helm import program
@@ -113,9 +112,7 @@ def example(request, dunlin_bin, tmp_path):
     made.end()
 
 
-def test_chat(example, tmp_path):
-    if not (chromium := shutil.which("chromium")):
-        missing("chromium is not installed: tools/setup.sh test")
+def test_chat(example, tmp_path, chromium):
     (port,) = free_ports(1)
     example.start("chat", WEB_PORT=str(port))
     example.wait(lambda: port_open(port), 90)

@@ -1,12 +1,10 @@
 """store.sessions: postgresql for operators: offline sessions, totals, and the database's state."""
 
 import json
-import shutil
 from concurrent.futures import ThreadPoolExecutor
 from urllib.parse import quote, urlencode
 
 import pytest
-from conftest import missing
 from kit.browser import Browser
 from kit.node import wait_until
 from kit.operator import dunlin
@@ -138,13 +136,11 @@ def test_searches_and_counts_go_on_over_many_slices(database, make_node):
     wait_until(lambda: get(node, "node")["sessions"] == 25000, 40, lambda: get(node, "node"))
 
 
-def test_the_console_shows_the_database_and_ends_a_session(database, make_node, tmp_path):
-    if shutil.which("chromium") is None:
-        missing("chromium is not installed: tools/setup.sh test")
+def test_the_console_shows_the_database_and_ends_a_session(database, make_node, tmp_path, chromium):
     node = make_node(database.config())
     offline(node, "sleeper", "home/lamp")
     clean(node, "p").publish_acked("home/lamp", "on")
-    with Browser(shutil.which("chromium"), tmp_path / "profile") as page:
+    with Browser(chromium, tmp_path / "profile") as page:
         page.open(f"http://127.0.0.1:{node.http_port}/")
         for text in ("no synchronous standby", "Commit latency", "Oldest snapshot"):
             page.see(text)
