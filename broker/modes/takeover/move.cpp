@@ -93,7 +93,7 @@ void session_move::take_step(session& s, const transfer& t) {
 // A session that moves on at once still knows what must not come again.
 session_move& session_move::begin(session& s, const peer_actor& other) {
   session_move& m = attach_to(s);
-  m.other_ = other;
+  m.other_ = other.address();
   m.end_timer_.cancel();
   return m;
 }
@@ -201,11 +201,11 @@ void session_move::send(moving::step m, uint64_t messages) {
     ++unsafe_steps_;
     t.safe = notifier(caf::actor_cast<session_actor>(&session_), moving::step_is_safe);
   }
-  session_.send(other_, std::move(t));
+  session_.send(caf::actor_cast<peer_actor>(other_), std::move(t));
 }
 
 void session_move::ask_other() {
-  session_.send(other_,
+  session_.send(caf::actor_cast<peer_actor>(other_),
                 want_fence{notifier(caf::actor_cast<session_actor>(&session_), moving::taken)});
 }
 

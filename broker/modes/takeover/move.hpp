@@ -65,7 +65,8 @@ class session_move final : public session_hook, private moving::session_side::ef
   void end();  // nothing comes twice any more
 
   session& session_;
-  peer_actor other_;
+  // A weak reference, because the peer's callbacks hold the session. Peers end only at shutdown.
+  caf::actor_addr other_;
   moving::session_side side_;
   std::vector<deliver> held_;
   // Whose messages are not stored yet: the other node keeps them so long (peers/confirmations.hpp).
