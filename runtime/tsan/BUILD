@@ -1,0 +1,11 @@
+load("//tools/bazel:cc.bzl", "dunlin_library")
+
+# --config=tsan links this into every program.
+dunlin_library(
+    name = "tsan",
+    srcs = ["reference_counts.cpp"],
+    precompiled = False,
+    visibility = ["//visibility:public"],
+    deps = ["//third_party:caf"],
+    alwayslink = True,
+)
