@@ -19,11 +19,12 @@ from kit.cluster import Cluster
 from kit.interruption import tear_down_on_sigterm
 from kit.kafka import Kafka
 from kit.node import Dunlin, Mosquitto
-from kit.pool import assign_groups
+from kit.pool import assign_groups, stop_unused_servers
 from kit.postgresql import PostgreSQL, drop_databases_below, shared_server
 from kit.remote_broker import RemoteBroker
 from kit.rocketmq import OFFSET, RocketMQ
 from kit.rocketmq4 import rocketmq4  # noqa: F401
+from kit.slow import SLOW
 
 ROOT = Path(__file__).resolve().parents[2]
 STAND_IN = os.environ.get("E2E_BROKER", "dunlin") == "mosquitto"
@@ -49,8 +50,15 @@ def pytest_sessionstart(session):
 def pytest_collection_modifyitems(items):
     assign_groups(items)
     for item in items:
+        if limit := item.get_closest_marker("timeout"):
+            item.add_marker(pytest.mark.timeout(limit.args[0] * SLOW), append=False)
         if STAND_IN and (item.get_closest_marker("dunlin") or item.get_closest_marker("rocketmq")):
             item.add_marker(pytest.mark.skip(reason="about Dunlin alone"))
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_teardown(item, nextitem):
+    stop_unused_servers(item, nextitem)
 
 
 def missing(what):

@@ -35,6 +35,8 @@ proto::Rocketmq options_from_env() {
   o.set_endpoint(env("RMQ_ENDPOINT", "127.0.0.1:8081"));
   o.set_access_key(env("RMQ_ACCESS_KEY"));
   o.set_secret_key(env("RMQ_SECRET_KEY"));
+  // A new server is slow. After a timeout it may still store a message, which then arrives twice.
+  o.set_request_timeout_ms(30'000);
   if (env("RMQ_BATCH") == "full") o.set_batch(proto::Rocketmq::FULL);
   return o;
 }
@@ -68,6 +70,12 @@ std::string value_of(const queue_message& m, const std::string& name) {
   return {};
 }
 
+// The first connections to a new server can time out.
+void repeat_until(const auto& is_done) {
+  const auto end = clock::now() + 90s;
+  while (!is_done() && clock::now() < end) std::this_thread::sleep_for(200ms);
+}
+
 class RocketmqQueue : public ::testing::Test {
  protected:
   explicit RocketmqQueue(proto::Rocketmq o = options_from_env()) : queue_(make_rocketmq_queue(o)) {}
@@ -81,9 +89,7 @@ class RocketmqQueue : public ::testing::Test {
   // A topic's type is known to the proxy some seconds after the topic was made.
   queue_result send_until_ok(const std::string& topic, const std::vector<queue_message>& batch) {
     queue_result r;
-    for (const auto end = clock::now() + 30s; clock::now() < end;
-         std::this_thread::sleep_for(200ms))
-      if (r = send(topic, batch); r.what == outcome::ok) break;
+    repeat_until([&] { return (r = send(topic, batch)).what == outcome::ok; });
     return r;
   }
   received receive(receive_request what) {
@@ -291,7 +297,11 @@ class Remoting : public RocketmqQueue {};
 
 // What the script sent with the remoting client, which compresses bodies over 4 KiB.
 TEST_F(Remoting, LargeBodyOfTheRemotingClientArrivesWhole) {
-  const auto r = receive({.topic = "dq_remoting", .group = "dq_remoting_group", .wait = 5000ms});
+  received r;
+  repeat_until([&] {
+    r = receive({.topic = "dq_remoting", .group = "dq_remoting_group", .wait = 5000ms});
+    return !r.messages.empty();
+  });
   ASSERT_EQ(r.result.what, outcome::ok) << r.result.error;
   ASSERT_EQ(r.messages.size(), 1u);
   const auto& m = r.messages[0];
@@ -307,7 +317,8 @@ class Auth : public RocketmqQueue {};
 
 // With a wrong secret from the script.
 TEST_F(Auth, WrongCredentialIsMisconfigured) {
-  const auto r = send("dq_single", {message("x")});
+  queue_result r;
+  repeat_until([&] { return (r = send("dq_single", {message("x")})).what != outcome::retry; });
   EXPECT_EQ(r.what, outcome::misconfigured) << r.error;
   EXPECT_EQ(r.code, 40100);
   std::cout << "send:    " << r.error << "\n";

@@ -134,6 +134,7 @@ def test_a_data_directory_that_cannot_be_made(serve, tmp_path):
 @pytest.mark.skipif(os.geteuid() != 0, reason="needs root to become someone else")
 def test_a_data_directory_of_someone_else(dunlin_bin):
     nobody = {"user": 65534, "group": 65534, "extra_groups": [], "cwd": "/", "capture_output": True, "text": True}
+    nobody["env"] = {}  # this user may be unable to read a sanitizer's suppressions
     mqtt, http = free_ports(2)
     with tempfile.TemporaryDirectory() as folder:
         os.chmod(folder, 0o755)

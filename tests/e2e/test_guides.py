@@ -174,7 +174,7 @@ def test_with_rocketmq(rocketmq, dunlin_bin, tmp_path, language, name):
     up, down = f"guide_up_{name[-2:]}_{int(time.time()) % 100_000}", f"guide_down_{name[-2:]}_{int(time.time()) % 100_000}"
     rocketmq.topics(up, down, groups=[f"guide_{up}", "DUNLIN_command"])
     rules = [{**RULES[0], "queue": up}, {**RULES[1], "queue": down}]
-    node = Dunlin(dunlin_bin, tmp_path / "node", {"rocketmq": {"endpoint": rocketmq.endpoint}, "rules": rules}).start()
+    node = Dunlin(dunlin_bin, tmp_path / "node", {"rocketmq": rocketmq.config(), "rules": rules}).start()
     addresses = {"127.0.0.1:8081": rocketmq.endpoint, "sensors_up": up, "sensors_down": down, '"reports"': f'"guide_{up}"'}
     with Paho(node.port, "lamp") as lamp, Paho(node.port, "sensor1") as sensor:
         lamp.subscribe("sensors/lamp/1", 1)

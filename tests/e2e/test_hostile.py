@@ -7,7 +7,7 @@ from kit.slow import SLOW
 from kit.wire import Wire
 from test_listeners import metric
 
-pytestmark = [pytest.mark.dunlin, pytest.mark.alone, pytest.mark.timeout(120 * SLOW)]
+pytestmark = [pytest.mark.dunlin, pytest.mark.alone, pytest.mark.timeout(120)]
 
 SECONDS = 4  # of each attack
 # Without protection, devices waited for several seconds, or for ever. On a busy machine they wait without an attack too.

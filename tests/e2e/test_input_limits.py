@@ -81,7 +81,7 @@ def capped(make_node, tmp_path):
     assert not MEASURED or peak_mib(node) - before < 150
 
 
-@pytest.mark.timeout(180 * SLOW)
+@pytest.mark.timeout(180)
 def test_every_route_that_takes_a_body(capped):
     document = json.loads(capped.api.get("/api/v1/openapi.json")[1])
     routes = [

@@ -18,7 +18,7 @@ from kit.node import Dunlin, free_ports, wait_until
 from kit.slow import SLOW
 from kit.wire import Wire
 
-pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(120 * SLOW)]
+pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(120)]
 
 WS, PROXY, PROXY_WS = free_ports(3)
 LARGE = 900_000

@@ -73,7 +73,7 @@ def nodes(request, dunlin_bin, tmp_path_factory, authority, webhook):
             database = shared_server().database()
             stack.callback(database.drop)
             cluster = Cluster(dunlin_bin, folder, 2, config | database.config())
-            stack.callback(cluster.end)
+            stack.callback(cluster.stop)
             made = cluster.nodes
         pair = authority.server(request.param)
         clients = {"client_certificate": "optional", "user_name_from": "cn"}

@@ -322,7 +322,8 @@ def test_a_dropped_schema(database, make_node):
     node = make_node(database.config())
     subscriber = stored(node, "s")
     subscriber.subscribe("t", 1)
-    database.sql("DROP SCHEMA dunlin CASCADE")
+    # If this deadlocks with a call of the node, PostgreSQL must cancel that call.
+    database.sql("SET deadlock_timeout = '60s'; DROP SCHEMA dunlin CASCADE")
     await_exits([node])
     assert "report this" not in node.log(), node.log_tail(3)
     assert "database_lost_commits" in node.log()

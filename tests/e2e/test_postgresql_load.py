@@ -6,7 +6,7 @@ from kit.load_tool import LoadTool
 from kit.node import wait_until
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(150)]
-SMALL = "failover", "--pairs", 6, "--rate", 120, "--warmup", 0, "--seconds", 4
+SMALL = "failover", "--pairs", 6, "--rate", 120, "--warmup", 0, "--seconds", 8
 
 
 def await_messages(node):
@@ -30,7 +30,7 @@ def test_a_lost_node_loses_nothing(database, make_cluster, fault, qos):
         nodes[0].kill9()
     failover = result["failover"]
     assert result["exit_code"] == 0, result
-    assert result["expected"] == result["sent"] > 400
+    assert result["expected"] == result["sent"] > 800
     # The node had four publishers, one client that stays away, and the subscriber of the wills.
     assert failover["resumed"] >= 5 and failover["abandoned"] >= 1
     assert failover["longest_outage_seconds"] > 3  # the others waited for its lease to end

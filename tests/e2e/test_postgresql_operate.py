@@ -133,7 +133,12 @@ def test_searches_and_counts_go_on_over_many_slices(database, make_node):
     )
     assert int(database.sql("SELECT pg_relation_size('dunlin.session') / 8192")) > 2048
     assert ids(node, contains="9999") == ["d19999", "d9999"]
-    wait_until(lambda: get(node, "node")["sessions"] == 25000, 40, lambda: get(node, "node"))
+
+    def counted():
+        database.sql("UPDATE dunlin.census SET due = now()")  # a slow slice postpones the next one
+        return get(node, "node")["sessions"] == 25000
+
+    wait_until(counted, 40, lambda: get(node, "node"), every=1)
 
 
 def test_the_console_shows_the_database_and_ends_a_session(database, make_node, tmp_path, chromium):
@@ -199,11 +204,13 @@ def test_a_reconnect_does_not_cancel_the_end_of_a_session(database, make_node):
     client, again = stored(node, "s"), Wire(node.port, 5, timeout=30)
     client.subscribe("t", 1)
     # The release waits for this lock, and the operator's request for the release.
-    locked = "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'"
     with ThreadPoolExecutor() as pool:
-        pool.submit(database.sql, "SELECT FROM dunlin.session FOR UPDATE; SELECT pg_sleep(3)")
-        wait_until(lambda: database.sql(locked) == "1", 10, "the row is locked")
-        pool.submit(dunlin, node, "clients", "end", "s")
-        client.expect_closed()
-        again.send(connect("s", 5, clean=False, props={"session_expiry": 60}))
+        with database.server.psql(database.name) as locker:
+            lock = "BEGIN; SELECT 'locked' FROM dunlin.session FOR UPDATE;"
+            print(lock, file=locker.stdin, flush=True)
+            assert locker.stdout.readline() == "locked\n"
+            pool.submit(dunlin, node, "clients", "end", "s")
+            client.expect_closed()
+            again.send(connect("s", 5, clean=False, props={"session_expiry": 60}))
+            again.expect_nothing()
         assert not again.expect("connack").session_present

@@ -55,7 +55,7 @@ def test_independent_clusters_share_one_rocketmq(rocketmq, make_cluster, postgre
             {"id": "reports", "type": "outbound", "topic": "up", "queue": reports},
             {"id": f"commands_{name}", "type": "inbound", "queue": commands[name], "topic": "down"},
         ]
-        own = {"cluster": {"name": name}, "rocketmq": {"endpoint": rocketmq.endpoint}}
+        own = {"cluster": {"name": name}, "rocketmq": rocketmq.config()}
         nodes[name] = make_cluster(2, database.config() | own | {"rules": rules}).nodes
         offline(nodes[name][0], "lamp", "down/#")
 

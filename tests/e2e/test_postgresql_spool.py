@@ -152,6 +152,7 @@ def test_spools_wait_for_their_rule_and_what_was_sent_is_not_repeated(database, 
     await_rule(node, state="paused", lag=35)
     restart(node, [])
     await_rule(node, state="removed", lag=35)
+    node.await_log("spool_without_rule")
     assert node.log().count("spool_without_rule") == 1 and not backend.accepted
     restart(node, [OUTBOUND])
     await_rule(node, state="running", lag=0, sent=35)

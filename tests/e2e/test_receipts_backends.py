@@ -93,7 +93,7 @@ def test_commands_and_receipts_over_rocketmq4(make_node, collector, rocketmq4):
 def test_commands_and_receipts_over_rocketmq5(make_node, collector, rocketmq, uid):
     up, down = f"receipts_{uid}", f"commands_{uid}"
     rocketmq.topics(up, down, groups=[up, down])
-    connector = {"name": "remote", "rocketmq": {"endpoint": rocketmq.endpoint}}
+    connector = {"name": "remote", "rocketmq": rocketmq.config()}
 
     def send(messages):
         rocketmq.send(down, [{"body": "on", "properties": p} for p in messages])

@@ -19,7 +19,7 @@ from kit.slow import SLOW
 from kit.wire import Wire
 from test_cluster_drain import Roamer
 
-pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(360 * SLOW)]
+pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(360)]
 HERE = Path(__file__).resolve().parents[1] / "released"
 FORMER = os.environ.get("RELEASED_PROGRAM")
 

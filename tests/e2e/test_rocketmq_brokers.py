@@ -29,7 +29,7 @@ def test_messages_of_all_brokers_arrive(brokers, make_node, uid):
     # in_flight_max 4: the rule would ask one broker at a time if nobody told it that there are two.
     node = make_node(
         {
-            "rocketmq": {"endpoint": brokers[0].endpoint},
+            "rocketmq": brokers[0].config(),
             "rules": [
                 {
                     "id": "command",

@@ -26,7 +26,7 @@ def guarded(java_tools):
 def test_a_refused_credential_is_told_and_made_good(guarded, make_node, uid):
     queue = f"e2e_auth_{RUN}"
     guarded.topics(queue, groups=["DUNLIN_back"])
-    config = {"rocketmq": {"endpoint": guarded.endpoint, "access_key": "admin", "secret_key": "wrong"},
+    config = {"rocketmq": guarded.config(access_key="admin", secret_key="wrong"),
               "rules": [{"id": "report", "type": "outbound", "topic": "sensors", "queue": queue}]}
     node = make_node(config)
     p = Wire.open(node.port, f"{uid}p", 5)
@@ -40,6 +40,8 @@ def test_a_refused_credential_is_told_and_made_good(guarded, make_node, uid):
     told = [line for line in node.log().splitlines() if "report" in line and line.split()[1] in ("warn", "error")]
     assert 1 <= len(told) <= 3, node.log_tail()  # one clear line, not one for every try
     assert any("access_key" in line or "credential" in line for line in told), told
+    persistent = {"clean": False, "props": {"session_expiry": 600}}
+    Wire.open(node.port, f"{uid}s", 5, **persistent).subscribe("back/#", 1)
     node.stop()
     # The operator mends the configuration: what was stored arrives, and comes back through an inbound rule.
     node.config["rocketmq"]["secret_key"] = "admin-secret"
@@ -47,8 +49,7 @@ def test_a_refused_credential_is_told_and_made_good(guarded, make_node, uid):
     s = None
     node.start()
     try:
-        s = Wire.open(node.port, f"{uid}s", 5)
-        s.subscribe("back/#", 1)
+        s = Wire.open(node.port, f"{uid}s", 5, **persistent)
         got = {s.take(60).payload for _ in range(5)}
         assert got == {f"{uid}:{n}".encode() for n in range(5)}
         wait_until(lambda: node.api.rule("report")["state"] == "running" and node.api.rule("report")["lag"] == 0, 20,

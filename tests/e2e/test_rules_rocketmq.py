@@ -8,6 +8,7 @@ from kit import scenarios
 from kit.load import Load, Pair, check_device_order, check_nothing_lost
 from kit.node import Dunlin, wait_until
 from kit.rocketmq import Backend
+from kit.rules import await_rule
 from kit.wire import Wire
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(600)]
@@ -24,7 +25,7 @@ RULES = [rule for c in ("Grpc", "Remoting") for rule in (
 
 
 def config(rocketmq, rules):
-    return {"rocketmq": {"endpoint": rocketmq.endpoint}, "rules": rules}
+    return {"rocketmq": rocketmq.config(), "rules": rules}
 
 
 @pytest.fixture(scope="module")
@@ -109,6 +110,7 @@ def test_a_missing_topic_is_told_and_made_good(rocketmq, make_node, bulk, uid):
     rule = wait_until(lambda: (r := node.api.rule("late"))["state"] == "misconfigured" and r, 30,
                       lambda: f"misconfigured; seen {node.api.rule('late')}")
     assert late in rule["lastError"] and rule["lag"] == 5, rule
+    wait_until(lambda: "state=misconfigured" in node.log(), 90, node.log_tail)
     told = [line for line in node.log().splitlines() if late in line and line.split()[1] in ("warn", "error")]
     assert 1 <= len(told) <= 3, node.log_tail()  # one clear line, not one for every try
     p.publish_acked("fine/x", uid)  # the others flow
@@ -127,9 +129,8 @@ def test_what_rocketmq_never_takes_is_a_dead_letter(node, backend, uid):
     p.publish_acked("sensorsGrpc/empty", "")                               # no empty bodies
     p.publish_acked("sensorsGrpc/good", uid)
     backend.receive(f"e2e_up_Grpc_{RUN}", lambda ms: uid.encode() in [m.body for m in ms], 30)
-    rule = wait_until(lambda: (r := node.api.rule("reportGrpc"))["deadLetters"] == before + 2 and r, 10,
-                      lambda: f"{before} + 2 dead letters; seen {node.api.rule('reportGrpc')}")
-    assert rule["lastError"] and rule["lag"] == 0 and rule["state"] == "running", rule
+    rule = await_rule(node, "reportGrpc", deadLetters=before + 2, lag=0, state="running")
+    assert rule["lastError"], rule
     letters = node.api.dead_letters("reportGrpc")[-2:]  # what it was, and why
     assert [(m["topic"], m["clientId"], m["body"]) for m in letters] == [
         ("sensorsGrpc/bad", f"{uid}p", "x"), ("sensorsGrpc/empty", f"{uid}p", "")], letters
@@ -149,13 +150,13 @@ def test_rocketmq_killed_under_load_loses_nothing(rocketmq, make_node, bulk, uid
             rocketmq.kill(process)
             end = time.monotonic() + fault_seconds
             rule = wait_until(lambda: (r := node.api.rule("report"))["state"] == "retrying" and r["lag"] > 1000 and r,
-                              fault_seconds, lambda: f"retrying, with a lag; seen {node.api.rule('report')}")
+                              90, lambda: f"retrying, with a lag; seen {node.api.rule('report')}")
             assert rule["lastError"] and rule["spoolBytes"] > 0 and rule["oldestMs"] > 0, rule
             acked = load.acked_count()
             pair.measure()  # 150 messages, one after the other, all before RocketMQ returns
             assert node.api.rule("report")["state"] == "retrying"
             time.sleep(max(0, end - time.monotonic()))
-            assert load.acked_count() - acked > 300, "devices get no acknowledgements while RocketMQ is away"
+            wait_until(lambda: load.acked_count() - acked > 300, 60, "PUBACKs without RocketMQ")
             with load.paused():
                 rocketmq.start()
             wait_until(lambda: node.api.rule("report")["lag"] < 500, 60, lambda: f"flows; seen {node.api.rule('report')}")

@@ -17,7 +17,7 @@ def test_a_wrong_authority_is_told_once_and_a_reload_mends_it(rocketmq, rocketmq
     stranger = Authority(tmp_path, "stranger")
 
     def connection(authority):
-        return {"endpoint": rocketmq.endpoint, "tls": {"ca": str(authority.certificate)}}
+        return rocketmq.config(tls={"ca": str(authority.certificate)})
 
     node = make_node({"rocketmq": connection(stranger), "rules": [
         {"id": "up", "type": "outbound", "topic": "sensors", "queue": QUEUE, "retry_max_ms": 200},
@@ -29,9 +29,13 @@ def test_a_wrong_authority_is_told_once_and_a_reload_mends_it(rocketmq, rocketmq
     for rule in ("up", "back"):
         wait_until(lambda: (r := node.api.rule(rule))["state"] == "misconfigured" and "rocketmq.tls.ca" in r["lastError"],
                    20, lambda: str(node.api.rules()))
+
+    def told():
+        return [line for line in node.log().splitlines() if "certificate" in line]
+
+    wait_until(lambda: len(told()) >= 2, 90, node.log_tail)
     time.sleep(3)  # each rule tries again and again meanwhile
-    told = [line for line in node.log().splitlines() if "certificate" in line]
-    assert len(told) == 2, "one line for each rule\n" + node.log_tail()
+    assert len(told()) == 2, "one line for each rule\n" + node.log_tail()
 
     rewrite(node, rocketmq=connection(rocketmq_authority))
     status, answer = reload(node)

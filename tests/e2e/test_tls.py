@@ -18,7 +18,7 @@ from kit.slow import SLOW
 from kit.wire import Closed, Wire
 from test_listeners import exchange, line_of, metric
 
-pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(120 * SLOW)]
+pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(120)]
 
 TLS, WSS, MTLS, OPTIONAL, ONLY13 = free_ports(5)
 

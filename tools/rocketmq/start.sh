@@ -55,6 +55,8 @@ timerRollWindowSlot=7200
 timerMaxDelaySec=7200
 # Each flush compares the whole timer wheel, which takes a quarter of a core at the default of 1 s.
 timerFlushIntervalMs=20000
+# That thread spins on one core until its first flush.
+transactionMetricFlushInterval=500
 fileReservedTime=2
 diskMaxUsedSpaceRatio=95
 waitTimeMillsInSendQueue=3000

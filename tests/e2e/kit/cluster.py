@@ -79,6 +79,10 @@ class Cluster:
         for c in clients:
             c.disconnect()
 
+    def stop(self):
+        faults = self.end()
+        assert not faults, "\n".join(faults)
+
     def end(self):
         """Ends every node that still runs; returns what went wrong, also earlier and unnoticed."""
         for client in [c for node in self.nodes for c in node.clients]:

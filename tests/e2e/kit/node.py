@@ -101,12 +101,14 @@ class Process:
 
     def fault(self):
         """What a process that is no more tells of: a sanitizer's report, an end by a signal that nobody sent."""
+        lines = self.log().splitlines()
+        found = [n for n, line in enumerate(lines) if any(mark in line for mark in SANITIZER_MARKS)]
+        if found:
+            return "\n".join(lines[found[0]:found[0] + 80])
         code = self.process.poll() if self.process else None
         if code is not None and code < 0 and not self.killed:
             return f"ended by signal {-code}:\n{self.log_tail()}"
-        lines = self.log().splitlines()
-        found = [n for n, line in enumerate(lines) if any(mark in line for mark in SANITIZER_MARKS)]
-        return "\n".join(lines[found[0]:found[0] + 80]) if found else ""
+        return ""
 
     def kill9(self):
         self.killed = True

@@ -15,6 +15,11 @@ JAVA = ROOT / "tests" / "e2e" / "java" / "run.sh"
 # Ports of the tests: 11000 to 23999 free_ports(), 24100 to 27599 tests/released, 28080 to 31612
 # RocketMQ, 32000 to 32749 shell scripts. A test run has the offsets OFFSET to OFFSET + 700.
 OFFSET = int(os.environ.get("E2E_RMQ_OFFSET", "20000"))
+# These servers live for minutes, so their start takes most of their CPU time.
+QUICK_JAVA = {
+    "JDK_JAVA_OPTIONS": "-XX:TieredStopAtLevel=1 -XX:+UnlockDiagnosticVMOptions"
+    " -XX:-BytecodeVerificationRemote"
+}
 
 
 class Received:
@@ -35,8 +40,7 @@ class RocketMQ:
         """tls: the proxy's certificate (kit.certificates.Pair); it speaks plain text too.
         joins: another RocketMQ, whose cluster gets this one as its second broker, on 127.0.0.2."""
         self.env = {**os.environ, "RMQ_PORT_OFFSET": str(offset), "MODE": mode, "AUTH": "1" if auth else "0"}
-        # In the minutes that these servers live, Java's second compiler costs more than it saves.
-        self.env["JDK_JAVA_OPTIONS"] = "-XX:TieredStopAtLevel=1"
+        self.env |= QUICK_JAVA
         if tls:
             self.env |= {"RMQ_CERTIFICATE": str(tls.certificate), "RMQ_KEY": str(tls.key)}
         self.grpc_port, self.namesrv_port = 8081 + offset, 9876 + offset
@@ -46,6 +50,10 @@ class RocketMQ:
             self.env["RMQ_NAMESRV"] = f"127.0.0.1:{joins.namesrv_port}"
             self.env |= {"RMQ_HOST": host, "RMQ_BROKER": "broker-b"}
         self.endpoint = f"{host}:{self.grpc_port}"
+
+    def config(self, **more):
+        """A slow server may store a message after a timeout, and then it would arrive twice."""
+        return {"endpoint": self.endpoint, "request_timeout_ms": 30_000, **more}
 
     def tool(self, script, *arguments, timeout=180, **env):
         done = subprocess.run([str(TOOLS / script), *arguments], env={**self.env, **env}, stdin=subprocess.DEVNULL,

@@ -16,6 +16,7 @@ USER = [("b", "1"), ("a", "ä \"2\""), ("b", "3")]
 def outbound_message(node, backend, uid, topic, queue):
     """One device message, one queue message, with the product's properties."""
     p = Wire.open(node.port, f"GID_{uid}@@@dev", 5)
+    expires = time.monotonic() + 599
     p.publish_acked(f"{topic}/room/temp", b"\x00\xff21.5", 1, props={
         "user": USER, "message_expiry": 600, "content_type": "text/plain"})
     p.publish_acked(f"{topic}", "no second level", 2)
@@ -30,7 +31,7 @@ def outbound_message(node, backend, uid, topic, queue):
     assert m.properties["clientId"] == f"GID_{uid}@@@dev"
     assert m.properties["qoslevel"] == "1"
     assert json.loads(m.properties["mqtt5UserProperty"]) == [{"key": k, "value": v} for k, v in USER]
-    assert 590 <= int(m.properties["mqtt5MsgExpireInterval"]) <= 600
+    assert expires - time.monotonic() <= int(m.properties["mqtt5MsgExpireInterval"]) <= 600
     assert m.properties["mqtt5ContentType"] == "text/plain"
     assert m.tag == "MQTT_COMMON" and f"GID_{uid}@@@dev" in m.keys
     plain = by_body[b"no second level"].properties
@@ -67,12 +68,14 @@ def inbound(node, backend, uid, topic, queue):
     backend.send(queue, "on", {"mqttSecondTopic": "/room/lamp"})
     m = s.take(20)
     assert (m.topic, m.payload, m.qos, m.props) == (f"{topic}/room/lamp", b"on", 1, {})  # QoS 1 is the default
+    expires = time.monotonic() + 599
     backend.send(queue, b"\x00\xff", {
         "mqttSecondTopic": "/all", "qoslevel": "2", "mqtt5ContentType": "a/b", "mqtt5MsgExpireInterval": "600",
         "mqtt5UserProperty": json.dumps([{"key": k, "value": v} for k, v in USER])})
     m = s.take(20)
     assert (m.topic, m.payload, m.qos) == (f"{topic}/all", b"\x00\xff", 2)
-    assert m.props["user"] == USER and m.props["content_type"] == "a/b" and 590 <= m.props["message_expiry"] <= 600
+    assert m.props["user"] == USER and m.props["content_type"] == "a/b"
+    assert expires - time.monotonic() <= m.props["message_expiry"] <= 600
     backend.send(queue, "parent", {})
     assert s.take(20).topic == topic
     backend.send(queue, "shown", {"mqttSecondTopic": "/real", "mqttRealTopic": "another/name"})

@@ -194,10 +194,11 @@ class Workload:
         assert not (errors := {c.name: c.error for c in self.clients if c.error}), errors
 
     def probe_retained(self, port):
-        wire, found = Wire.open(port, "reader", version=5, timeout=5), {}
+        wire, found = Wire.open(port, "reader", version=5, timeout=30), {}
         wire.subscribe("kept/#", qos=0)
         with contextlib.suppress(Nothing):
-            while message := wire.expect("publish", timeout=0.5):
+            while len(found) < len(RETAINED_TOPICS):
+                message = wire.expect("publish", timeout=3)
                 found[message.topic] = message.payload.decode()
         wire.disconnect()
         for topic in RETAINED_TOPICS:
