@@ -58,7 +58,11 @@ for TARGET in "ws://127.0.0.1:$((PORT + 2))/mqtt" "tls://127.0.0.1:$((PORT + 3))
   run connect --clients 200 --hold 0.1 --ca "$TMP/cert.pem"
 done
 
-stop_broker
+# The leak check runs at the exit.
+if ! { kill "$BROKER_PID" && wait "$BROKER_PID"; }; then
+  FAILED=$((FAILED + 1)); echo "FAIL  the node does not exit with 0"
+fi
+BROKER_PID=
 
 for log in "$TMP"/dunlin/dunlin2.log; do
   grep -qE "(ERROR|WARNING): [A-Za-z]+Sanitizer|: runtime error: " "$log" || continue # of a build with one

@@ -291,6 +291,7 @@ sh_test(
     srcs = ["replay_test.sh"],
     args = ["$(location :random_history_sim_test)"],
     data = [":random_history_sim_test"],
+    tags = ["no-sanitizer"],  # its allocator has no fixed addresses
 )
 
 dunlin_library(

@@ -2,10 +2,6 @@
 # A seed gives the same history in another process, whichever seeds ran before it.
 set -euo pipefail
 program=$1
-if ldd "$program" | grep -E 'lib[at]san'; then
-  echo "skipped: a sanitizer's allocator has no fixed addresses"
-  exit 0
-fi
 mkdir "$TEST_TMPDIR"/{together,alone}
 run() { SIM_HISTORY=$TEST_TMPDIR/$1 DUNLIN_SEED=$2 SIM_SEEDS=$3 "$program" --gtest_filter='RandomHistory.*' --gtest_brief=1; }
 run together 1 3

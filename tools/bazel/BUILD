@@ -66,10 +66,7 @@ precompiled_header(
 precompiled_header(
     name = "test",
     testonly = True,
-    copts = select({
-        ":optimized": ["-O0"],
-        "//conditions:default": [],
-    }),
+    copts = ["-O0"],
     headers = COMMON_HEADERS + ["gmock/gmock.h"],
 )
 

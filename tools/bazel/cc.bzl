@@ -132,7 +132,7 @@ def dunlin_test(name, srcs = None, deps = [], copts = [], compute_bound = False,
     native.cc_test(
         name = name,
         srcs = _as_one(name, srcs or [name + ".cpp"], is_test = True),
-        copts = COPTS + _precompiled(header) + _if_optimized(["-O1" if compute_bound else "-O0"]) + copts,
+        copts = COPTS + _precompiled(header) + (COLD if compute_bound else ["-O0"]) + copts,
         deps = deps + ["//third_party:gtest_main", "//tools/bazel:" + header],
         **kwargs
     )
