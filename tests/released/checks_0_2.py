@@ -270,11 +270,11 @@ def cli_trace():
         )
     )
     t.start()
-    time.sleep(0.7)
-    c = Client("traced")
-    c.publish("a/b", "hello")
-    c.close()
-    t.join()
+    while t.is_alive():
+        c = Client("traced")
+        c.publish("a/b", "hello")
+        c.close()
+        t.join(0.2)
     assert re.search(r' <- PUBLISH a/b qos=1 id=1 bytes=\d+ .*"hello"', got.get("out", "")), got
 
 
