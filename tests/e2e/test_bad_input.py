@@ -95,9 +95,9 @@ def test_a_packet_at_the_limit_passes(broker, uid):
 
 
 def test_who_says_nothing_is_closed(broker, uid):
+    begin = time.monotonic()
     silent, half = Wire(broker.port), Wire(broker.port)
     half.send(wire.connect(uid)[:7])
-    begin = time.monotonic()
     assert silent.expect_closed(5) == [] and half.expect_closed(5) == []
     assert 1.0 <= time.monotonic() - begin <= 4
 

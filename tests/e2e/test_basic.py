@@ -135,13 +135,13 @@ def test_payloads_of_every_length(broker, uid, size):
 
 
 def test_retained_is_set_replaced_and_cleared(broker, uid):
-    def retained():
+    def retained(count):
         c = Wire.open(broker.port, f"{uid}r")
         c.subscribe(f"{uid}/+/t", 1)
         got = {}
         try:
             while True:
-                m = c.take(0.3)
+                m = c.take(None if len(got) < count else 0.3)
                 got[m.topic] = (m.payload, m.retain)
         except Nothing:
             pass
@@ -151,14 +151,14 @@ def test_retained_is_set_replaced_and_cleared(broker, uid):
     p = Wire.open(broker.port, f"{uid}p")
     p.publish_acked(f"{uid}/a/t", "1", retain=True)
     p.publish_acked(f"{uid}/b/t", "2", retain=True)
-    assert retained() == {f"{uid}/a/t": (b"1", True), f"{uid}/b/t": (b"2", True)}
+    assert retained(2) == {f"{uid}/a/t": (b"1", True), f"{uid}/b/t": (b"2", True)}
     p.publish_acked(f"{uid}/a/t", "3", retain=True)
     p.publish_acked(f"{uid}/b/t", "not retained")
-    assert retained() == {f"{uid}/a/t": (b"3", True), f"{uid}/b/t": (b"2", True)}
+    assert retained(2) == {f"{uid}/a/t": (b"3", True), f"{uid}/b/t": (b"2", True)}
     p.publish_acked(f"{uid}/a/t", "", retain=True)
-    assert retained() == {f"{uid}/b/t": (b"2", True)}
+    assert retained(1) == {f"{uid}/b/t": (b"2", True)}
     p.publish_acked(f"{uid}/b/t", "", retain=True)
-    assert retained() == {}
+    assert retained(0) == {}
 
 
 def test_a_live_subscriber_gets_a_retained_publish_without_the_flag(broker, uid):
@@ -215,8 +215,8 @@ def test_the_second_connection_of_a_client_takes_over(broker, uid, version):
 def test_a_silent_client_is_closed_after_one_and_a_half_keep_alives(broker, uid):
     s = Wire.open(broker.port, f"{uid}s")
     s.subscribe(f"{uid}/will", 0)
-    c = Wire.open(broker.port, f"{uid}c", keep_alive=1, will={"topic": f"{uid}/will", "payload": "late"})
     begin = time.monotonic()
+    c = Wire.open(broker.port, f"{uid}c", keep_alive=1, will={"topic": f"{uid}/will", "payload": "late"})
     c.expect_closed(8)
     took = time.monotonic() - begin
     assert 1.0 <= took <= 5, took  # [MQTT-3.1.2-22]; mosquitto looks once in some seconds

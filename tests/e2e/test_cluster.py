@@ -153,7 +153,7 @@ def test_the_will_of_a_client_whose_node_died_is_published_unless_it_comes_back(
     s.subscribe("presence/#", 1)
     n1.client("fan", will={"topic": "presence/fan", "payload": b"offline", "qos": 1}).disconnect()  # its will is over
     n1.client("lamp", will={"topic": "presence/lamp", "payload": b"offline", "qos": 1})
-    time.sleep(0.3 * SLOW)  # until the other nodes have been told
+    time.sleep(2 * SLOW)  # until the other nodes have been told
     n1.kill9()
     if comes_back:
         n3.client("lamp")

@@ -29,7 +29,7 @@ def test_the_status_shows_the_links_and_a_node_that_was_killed(make_cluster):
     n1, n2, n3 = make_cluster(3).nodes
     n2.client("s").subscribe("a/b", 1)
     wait_until(lambda: others(n1)["n2"]["link"]["topics"] == 1 and others(n1)["n2"]["link"]["clients"] == 1, 5, "n1 knows it")
-    assert others(n3)["n2"]["link"]["topics"] == 1
+    wait_until(lambda: others(n3)["n2"]["link"]["topics"] == 1, 5, "n3 knows it")
     wait_until(lambda: all(n["link"]["roundTripMs"] > 0 for n in others(n1).values()), 10, "a ping was answered")
     code, out, err = dunlin(n1, "cluster", "status")
     assert code == 0, err

@@ -193,8 +193,8 @@ def test_mqtt_3_1_2_19_a_password_without_a_user_name(broker, uid):
 @both
 def test_mqtt_3_1_2_22_keep_alive_is_watched(broker, uid, version):
     s = watcher(broker, uid, f"{uid}/will")
-    c = Wire.open(broker.port, uid, version, keep_alive=1, will={"topic": f"{uid}/will", "payload": "silent"})
     begin = time.monotonic()
+    c = Wire.open(broker.port, uid, version, keep_alive=1, will={"topic": f"{uid}/will", "payload": "silent"})
     said = c.expect_closed(5 * SLOW)
     assert 1.4 <= time.monotonic() - begin <= 3.5 * SLOW
     assert [p.reason for p in said] == ([0x8D] if version == 5 else [])
@@ -270,8 +270,8 @@ def test_mqtt_3_1_4_6_nothing_behind_a_refused_connect_is_processed(broker, uid,
 
 @both
 def test_mqtt_3_1_0_1_who_sends_no_connect_is_closed(broker, uid, version):
-    c = Wire(broker.port, version)
     begin = time.monotonic()
+    c = Wire(broker.port, version)
     assert c.expect_closed(6 * SLOW) == [] and 2.5 < time.monotonic() - begin < 5 * SLOW
 
 

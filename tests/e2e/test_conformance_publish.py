@@ -299,7 +299,7 @@ def test_mqtt_3_3_2_5_what_waited_too_long_is_not_delivered(broker, uid):
     """[MQTT-3.3.2-6]: what is, says how long it has left."""
     s, p = kept(broker, f"{uid}s", 5), Wire.open(broker.port, f"{uid}p", 5)
     s.subscribe(f"{uid}/t", 1)
-    s.close()
+    s.go_offline()
     p.publish_acked(f"{uid}/t", "short", props={"message_expiry": 1})
     p.publish_acked(f"{uid}/t", "long", props={"message_expiry": 100})
     time.sleep(1.5)

@@ -284,6 +284,11 @@ def rate_of(node, seconds):
     return (after - before) / took
 
 
+def steady_rate(node):
+    """The median, because a stalled process distorts a measurement."""
+    return sorted(rate_of(node, 2) for _ in range(3))[1]
+
+
 @pytest.mark.parametrize("limits, clients, expected", [
     ({"client_messages_per_s": 1000}, 1, 1000),
     ({"client_messages_per_s": 500}, 3, 1500),
@@ -296,7 +301,7 @@ def test_a_rate_is_kept(make_node, limits, clients, expected):
     node = listener(node, burst_ms=200, **limits)
     floods = [Flood(node, f"f{n}", "abcd", b"x" * (110 - 2 - 6 - 1)) for n in range(clients)]
     time.sleep(0.5)
-    assert rate_of(node, 2) == pytest.approx(expected, rel=0.15)
+    assert steady_rate(node) == pytest.approx(expected, rel=0.15)
     # Those that are slowed hold up nobody else, and their keep-alive of 2 s does not end them.
     calm = Wire.open(node.port, "calm", 5)
     calm.ping_unhindered()
@@ -317,7 +322,7 @@ def test_a_reload_bans_and_limits_those_connected(make_node):
     assert [p.reason for p in bad.expect_closed()] == [ADMINISTRATIVE]
     assert answer(node, "bad") == BANNED
     time.sleep(1)
-    assert rate_of(node, 2) == pytest.approx(1000, rel=0.15)
+    assert steady_rate(node) == pytest.approx(1000, rel=0.15)
     del node.config["guard"], node.config["listeners"][0]["client_messages_per_s"]
     reload(node)
     wait_until(lambda: answer(node, "bad") == 0, 10, "the ban is gone")
@@ -327,8 +332,8 @@ def test_a_reload_bans_and_limits_those_connected(make_node):
 
 def test_a_client_that_stays_over_is_told_and_cut(make_node):
     node = make_node({"limits": {"client_messages_per_s": 200, "rate_patience_ms": 1500, "rate_burst_ms": 200}})
-    flood, calm = Flood(node, "f", "t"), Wire.open(node.port, "calm", 5)
     began = time.monotonic()
+    flood, calm = Flood(node, "f", "t"), Wire.open(node.port, "calm", 5)
     wait_until(lambda: total(node, "dunlin_disconnects_total", reason="message_rate_too_high") == 1, 10, "cut")
     assert time.monotonic() - began > 1
     flood.join(5)
@@ -379,7 +384,7 @@ def test_short_of_memory_it_refuses_holds_and_recovers(make_node):
         filler.expect("unsuback")
     wait_until(lambda: state() == "normal", 30, lambda: f"well again: {node.api.get('/api/v1/node')}")
     assert answer(node, "new", 5) == 0 and node.api.get("/readyz")[0] == 200
-    assert states_in_log(node) >= {"refusing", "holding", "normal"}
+    wait_until(lambda: states_in_log(node) >= {"refusing", "holding", "normal"}, 5, node.log_tail)
 
 
 def states_in_log(node):

@@ -10,7 +10,7 @@ from kit.certificates import Authority
 from kit.frames import WebSocket, client_frame
 from kit.node import wait_until
 from kit.wire import Wire, connect, publish
-from test_guard import Flood, answer, listener, rate_of, states_in_log, total
+from test_guard import Flood, answer, listener, states_in_log, steady_rate, total
 
 pytestmark = pytest.mark.dunlin
 
@@ -63,7 +63,7 @@ def test_a_rate_is_kept_over(make_node, ca, transport, limits, clients):
     node = listener(make_node({"limits": {"rate_answer": "slow"}}, start=False), burst_ms=200, **limits, **carrier.options)
     floods = [carrier.flood(node, f"f{n}") for n in range(clients)]
     time.sleep(0.5)
-    assert rate_of(node, 2) == pytest.approx(1000, rel=0.15)
+    assert steady_rate(node) == pytest.approx(1000, rel=0.15)
     calm = carrier.open(node, "calm")
     calm.ping_unhindered()
     assert all(f.ended is None for f in floods)
@@ -108,6 +108,7 @@ class Crowd(threading.Thread):
             w.socket.close()
 
 
+@pytest.mark.alone
 def test_a_late_reactor_refuses_and_recovers(make_node):
     node = make_node({"node": {"reactors": 1}, "overload": {"reactor_lag_ms": 40}})
     state = lambda: json.loads(node.api.get("/api/v1/node")[1])["overload"]["state"]
@@ -125,4 +126,4 @@ def test_a_late_reactor_refuses_and_recovers(make_node):
     wait_until(lambda: state() == "normal", 30, lambda: f"well again: {node.api.get('/api/v1/node')}")
     assert answer(node, "new", 5) == 0 and node.api.get("/readyz")[0] == 200
     assert total(node, "dunlin_overload_refused_total") >= 2
-    assert states_in_log(node) >= {"refusing", "normal"}
+    wait_until(lambda: states_in_log(node) >= {"refusing", "normal"}, 5, node.log_tail)

@@ -72,6 +72,7 @@ def test_the_references_have_what_running_nodes_emit(make_node, make_cluster):
             family = name if name in types else name.rsplit("_", 1)[0]  # of a histogram
             used = set(re.findall(r'(\w+)="', labels)) - {"le"}
             assert used <= set(re.findall(r"\w+", metrics[family][1])), name
+        node.await_log(" ready ")
         logged = set(re.findall(r"^\S+Z \w+ +(\w+)", node.log(), re.M))
         assert "ready" in logged and logged <= set(events)
 

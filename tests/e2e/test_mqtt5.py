@@ -143,7 +143,7 @@ def test_message_expiry_is_counted_down(broker, uid):
     keep = {"clean": False, "props": {"session_expiry": 600}}
     s, p = pair(broker, uid, **keep)
     s.subscribe(f"{uid}/t", 1)
-    s.disconnect()
+    s.go_offline()
     p.publish_acked(f"{uid}/t", "short", props={"message_expiry": 1})
     p.publish_acked(f"{uid}/t", "long", props={"message_expiry": 600})
     p.publish_acked(f"{uid}/t", "ever")
@@ -157,10 +157,10 @@ def test_message_expiry_is_counted_down(broker, uid):
 
 def test_a_retained_message_expires(broker, uid):
     s, p = pair(broker, uid)
-    p.publish_acked(f"{uid}/t", "short", retain=True, props={"message_expiry": 1})
+    p.publish_acked(f"{uid}/t", "short", retain=True, props={"message_expiry": 3})
     s.subscribe(f"{uid}/t", 1)
     assert s.take().payload == b"short"
-    time.sleep(2.2)
+    time.sleep(4.2)
     s.subscribe(f"{uid}/t", 1)
     s.expect_nothing()
 
@@ -180,11 +180,11 @@ def test_a_will_waits_for_its_delay(broker, uid):
 def test_coming_back_in_time_cancels_the_will(broker, uid):
     s, p = pair(broker, uid)
     s.subscribe(f"{uid}/#", 1)
-    will = {"topic": f"{uid}/will", "payload": "gone", "qos": 1, "props": {"will_delay": 1}}
+    will = {"topic": f"{uid}/will", "payload": "gone", "qos": 1, "props": {"will_delay": 3}}
     Wire.open(broker.port, f"{uid}c", 5, will=will, props={"session_expiry": 60}).close()
     time.sleep(0.2)
     c = Wire.open(broker.port, f"{uid}c", 5, clean=False, props={"session_expiry": 60})
-    time.sleep(2.5)
+    time.sleep(4.5)
     p.publish_acked(f"{uid}/end", "end")
     assert s.take().topic == f"{uid}/end"  # [MQTT-3.1.3-9]
     c.disconnect()

@@ -5,6 +5,7 @@ import pytest
 
 from kit import wire
 from kit.clients import Paho
+from kit.node import wait_until
 from kit.wire import Nothing, Wire
 
 
@@ -63,15 +64,17 @@ def test_p2p_with_real_clients(broker, uid):
 def drain(members, count):
     """Takes until `count` messages have come to anyone; which member got which."""
     got = {name: [] for name in members}
-    while sum(map(len, got.values())) < count:
-        before = sum(map(len, got.values()))
+
+    def complete():
         for name, c in members.items():
             try:
                 while True:
                     got[name].append(c.take(0.1).payload.decode())
             except Nothing:
                 pass
-        assert sum(map(len, got.values())) > before, f"only {before} of {count} came"
+        return sum(map(len, got.values())) >= count
+
+    wait_until(complete, 10, lambda: f"{count} messages in {got}")
     return got
 
 

@@ -206,7 +206,7 @@ def test_session_expiry_0_ends_with_the_connection(broker, uid):
 
 
 def test_a_session_ends_when_it_expires(broker, uid):
-    s = Wire.open(broker.port, uid, 5, clean=False, props={"session_expiry": 1})
+    s = Wire.open(broker.port, uid, 5, clean=False, props={"session_expiry": 5})
     s.subscribe(f"{uid}/t", 1)
     s.disconnect()
     time.sleep(0.2)

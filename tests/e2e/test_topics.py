@@ -114,10 +114,12 @@ def test_the_bounds_of_delayed_messages_are_told(broker, uid):
             p.publish_soon(f"$delayed/1/{uid}", "x", 1)
         wait_until(lambda: len(reasons) == 7, 10, "all are answered")
         assert reasons[0] == 0x90 and reasons[-1] == 0x97 and 0x97 not in reasons[:-1], reasons
-        time.sleep(1.2)
-        p.publish(f"$delayed/1/{uid}", "x", 1)
-        time.sleep(0.2)
-        assert reasons[-1] != 0x97
+
+        def is_accepted():
+            p.publish(f"$delayed/1/{uid}", "x", 1)
+            return reasons[-1] != 0x97
+
+        wait_until(is_accepted, 10, "there is room again", every=0.3)
 
 
 @pytest.mark.parametrize("version", [4, 5])

@@ -7,7 +7,6 @@ script or configuration would have it. All pass with 0.2.
 import json
 import re
 import threading
-import time
 
 import kit
 from base import (

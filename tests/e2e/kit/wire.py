@@ -274,6 +274,11 @@ class Wire:
         self.send(packet("disconnect", 0, body))
         self.socket.close()
 
+    def go_offline(self):
+        """Disconnects, and waits until the broker has noticed."""
+        self.send(packet("disconnect", 0, b""))
+        self.expect_closed()
+
     def next_pid(self):
         self.last_pid = self.last_pid % 65535 + 1
         return self.last_pid
