@@ -15,7 +15,7 @@ from kit.load_tool import LoadTool
 from kit.node import Dunlin, free_ports, port_open, wait_until
 from kit.postgresql import shared_server
 from kit.proxy import Proxy
-from kit.wire import Wire
+from kit.wire import Closed, Wire
 
 pytestmark = pytest.mark.dunlin
 K8S = Path(__file__).resolve().parents[2] / "k8s"
@@ -269,8 +269,12 @@ def test_a_deleted_session_is_a_loss(nodes, start):
     options = {"seconds": 600, "reconnect_rate": 0, "reconnect": "true", "drain_max": 20}
     load = start(nodes, metrics=metrics.address, **options)
     metrics.reach("received_total")
-    other = Wire.open(nodes[0].port, "device3", user="device3", password="secret-3")
-    with contextlib.closing(other):
+
+    def take_over():
+        with contextlib.suppress(Closed):  # the device can be back before the CONNACK
+            return Wire.open(nodes[0].port, "device3", user="device3", password="secret-3")
+
+    with contextlib.closing(wait_until(take_over, 60, "a CONNACK", every=1)) as other:
         other.expect_closed()  # the device is back
     load.process.terminate()
     result = load.result()

@@ -5,10 +5,11 @@ import threading
 import time
 
 from kit.node import wait_until
+from kit.slow import SLOW
 from kit.wire import Wire
 
 
-def dunlin(node, *arguments, timeout=60, given=None):
+def dunlin(node, *arguments, timeout=60 * SLOW, given=None):
     """dunlin COMMAND ... against this node, with `given` as its input -> (exit code, standard output, standard error)"""
     done = subprocess.run([node.binary, *arguments, "--config", str(node.config_path)], cwd=node.folder, timeout=timeout,
                           capture_output=True, text=True, input=given)
