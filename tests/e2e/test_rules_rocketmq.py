@@ -14,6 +14,8 @@ from kit.wire import Wire
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(600)]
 # Topics of this run alone: a server that is kept between runs still has the messages of the last one.
 RUN = f"{int(time.time()) % 1_000_000:x}"
+# The proxy caches that a topic is missing. With a rule's backoff, it takes a minute to find it.
+REDISCOVERY_S = 180
 CLIENTS = pytest.mark.parametrize("client", ["Grpc", "Remoting"])
 # Each client has topics of its own, so that what one sends is not taken by the other's test.
 RULES = [rule for c in ("Grpc", "Remoting") for rule in (
@@ -116,7 +118,7 @@ def test_a_missing_topic_is_told_and_made_good(rocketmq, make_node, bulk, uid):
     p.publish_acked("fine/x", uid)  # the others flow
     bulk.receive(f"e2e_fine_{RUN}", lambda ms: uid.encode() in [m.body for m in ms], 30)
     rocketmq.topics(late)
-    got = bulk.receive(late, lambda ms: len(ms) >= 5, 60)
+    got = bulk.receive(late, lambda ms: len(ms) >= 5, REDISCOVERY_S)
     assert sorted(m.body for m in got) == [b"0", b"1", b"2", b"3", b"4"]
     wait_until(lambda: node.api.rule("late")["state"] == "running" and node.api.rule("late")["lag"] == 0, 20,
                lambda: f"running again; seen {node.api.rule('late')}")
@@ -159,6 +161,7 @@ def test_rocketmq_killed_under_load_loses_nothing(rocketmq, make_node, bulk, uid
             wait_until(lambda: load.acked_count() - acked > 300, 60, "PUBACKs without RocketMQ")
             with load.paused():
                 rocketmq.start()
+                await_rule(node, "report", REDISCOVERY_S, state="running")
             wait_until(lambda: node.api.rule("report")["lag"] < 500, 60, lambda: f"flows; seen {node.api.rule('report')}")
             load.stop(settle=10)
     finally:
