@@ -32,7 +32,7 @@ class Pair:
 class Device:
     def __init__(self, port, name, topic):
         self.name, self.topic = name, topic
-        self.wire = Wire.open(port, name, 4)
+        self.wire = Wire.open(port, name, 4, keep_alive=0)  # it is silent during a pause
         self.sent = 0
         self.pending = {}  # packet identifier -> number
         self.acked = []    # numbers, in the order of their PUBACKs
