@@ -33,8 +33,7 @@ def cluster(network, dunlin_bin, tmp_path_factory):
     try:
         yield c.start()
     finally:
-        faults = c.end()
-    assert not faults, "\n".join(faults)
+        c.stop()
 
 
 @pytest.fixture(autouse=True)

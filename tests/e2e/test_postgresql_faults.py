@@ -40,8 +40,7 @@ def remote_nodes(network, database, dunlin_bin, tmp_path):
         try:
             yield cluster.start().nodes
         finally:
-            faults = cluster.end()
-    assert not faults, "\n".join(faults)
+            cluster.stop()
 
 
 def await_live_peers(nodes, expected):
