@@ -16,7 +16,6 @@ from kit.certificates import Authority
 from kit.node import wait_until
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(900)]
-CACHE = os.environ.get("DUNLIN_CACHE", os.path.expanduser("~/.cache/dunlin"))
 
 
 def run(*command, **more):
@@ -122,12 +121,9 @@ def test_the_image_runs_without_rights(dunlin_bin, packages, tmp_path):
 @pytest.fixture(scope="module")
 def debian():
     """A bare Debian 12 with systemd, as an archive."""
-    archive = f"{CACHE}/debian-12.tar"
-    if not os.path.exists(archive):
-        os.makedirs(CACHE, exist_ok=True)
-        run("mmdebstrap", "--variant=essential", "--include=systemd,libssl3,adduser", "bookworm", f"{archive}.new.tar")
-        os.rename(f"{archive}.new.tar", archive)
-    return archive
+    if run("bash", "-c", ". tools/lib.sh && debian_release", cwd=ROOT).strip() != "12":
+        pytest.skip("a package for Debian 12 must be built there")
+    return run(ROOT / "tests/e2e/debian.sh").strip()
 
 
 @pytest.fixture
