@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Long rounds of what ./test.sh tests in a short form: ./test.sh --long [NAME...]
 #   seeds        the unit tests and the random end-to-end tests, with a new seed
-#   separate     compiles every file by itself, which proves that it includes what it uses
+#   separate     compiles every file by itself, which proves that it includes the project's headers that it uses
 #   newest       the tests of the postgresql mode on the newest PostgreSQL of conda-forge; needs micromamba
 #   model        random clients of one node and of a cluster, against a reference model of MQTT
 #   node         a simulated node with three reactors
@@ -125,7 +125,7 @@ long_round() { # name
 trap 'end_stage; exit 130' INT TERM
 export E2E_SEED=${E2E_SEED:-$((RANDOM * 32768 + RANDOM))}
 say "E2E_SEED=$E2E_SEED"
-tools/setup.sh build test fuzz </dev/null || fail "set-up"
+tools/setup.sh build test </dev/null || fail "set-up"
 stage build 3600 run_bazel build //broker:dunlin //load:dunlin-load //tests/{model:model_test,sim:random_sim_test,sim:random_history_sim_test,sim:unsettled_sim_test,history:check,unsettled:drive,broker/modes/postgresql/inbox:contract,broker/commands:random_transitions,cluster:membership_sim_test} ||
   fail "the build"
 bin=$(bazel_info bazel-bin)/tests

@@ -9,6 +9,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 . tools/lib.sh
 
 if [ -z "${DUNLIN_BIN:-}" ]; then
+  tools/setup.sh build </dev/null >&2
   run_bazel build //broker:dunlin //load:dunlin-load >&2
   DUNLIN_BIN=$(bazel_info bazel-bin)/broker/dunlin
 fi

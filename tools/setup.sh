@@ -22,7 +22,7 @@ BUILD=(git ca-certificates g++ pkg-config bazel-bootstrap bazel-rules-java bazel
 RUN=(mosquitto-clients curl iproute2)
 ROCKETMQ=(default-jdk-headless maven gcc libc6-dev curl iproute2 procps)
 TEST=(postgresql pgbouncer clang-19 lld-19 libclang-rt-19-dev llvm-19 clang-format shellcheck yamllint mosquitto libmosquitto-dev openssl prometheus python3 python3-venv
-  python-is-python3) # Bazel 4 starts tests with `python`
+  e2fsprogs python-is-python3) # Bazel 4 starts tests with `python`
 # The tools that build and run the real clients of the end-to-end tests: the command, the oldest version that works, and Debian's
 # package, which is installed when the PATH has no such command.
 TEST_TOOLS=("node 18 nodejs" "npm 8 npm" "go 1.19 golang-go" "chromium 100 chromium" "chromium 100 chromium-sandbox")
