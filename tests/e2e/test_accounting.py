@@ -8,6 +8,7 @@ import pytest
 
 from kit import wire
 from kit.node import wait_until
+from kit.seed import SEED
 from kit.wire import Wire
 from test_metrics import identity
 
@@ -25,7 +26,7 @@ def publish(port, until):
 
 
 def come_and_go(port, seed, until):
-    chance = random.Random(seed)
+    chance = random.Random(SEED + seed)
     while time.monotonic() < until:
         props = {"session_expiry": chance.choice([0, 0, 60])}
         c = Wire.open(port, f"GID_a@@@{seed}", 5, clean=chance.random() < 0.5, props=props)

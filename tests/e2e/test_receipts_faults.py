@@ -46,6 +46,7 @@ class Run:
         self.nodes, self.history = nodes, History()
         self.epoch_ms = int(time.time() * 1000)
         self.clients = [f"d{n}" for n in range(DEVICES)]
+        self.random = random.Random(SEED)
         self.stored, self.allowed = [], 0
         self.must_arrive = set()  # neither withdrawn nor with a short expiry
         self.ended = threading.Event()
@@ -61,7 +62,7 @@ class Run:
         """Repeats the request until its outcome is known."""
         while not self.ended.is_set():
             try:
-                to = Commands(random.choice(self.nodes).api, client)
+                to = Commands(self.random.choice(self.nodes).api, client)
                 status, record = to.call(method, f"/{name}", body)
             except (OSError, http.client.HTTPException):
                 status = 503

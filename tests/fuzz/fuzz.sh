@@ -18,5 +18,5 @@ fi
 if [ "$name" = connection ]; then  # an input has thousands of features: counting them would take longer than running it
   set -- -entropic=0 "$@"
 fi
-exec "$binary" -max_total_time="$seconds" -timeout=20 -rss_limit_mb=1024 -print_final_stats=1 -close_fd_mask=1 \
+exec "$binary" -max_total_time="$seconds" -seed="${DUNLIN_SEED:-1}" -timeout=20 -rss_limit_mb=1024 -print_final_stats=1 -close_fd_mask=1 \
   -artifact_prefix="$folder/$target-" "$@" "$folder/$target" "$here/corpus/$name"

@@ -17,6 +17,7 @@ import time
 
 from kit.checker import FOREVER, History
 from kit.node import wait_until
+from kit.seed import SEED
 from kit.wire import Closed, Nothing, Wire, connect
 
 WINDOW = 8
@@ -40,6 +41,7 @@ class Device(threading.Thread):
         super().__init__(daemon=True)
         self.fleet, self.client_id, self.has_will = fleet, client_id, has_will
         self.attempts = itertools.count(1)
+        self.random = random.Random(f"{SEED} {client_id}")
         self.log = None  # of the present connection
         self.port, self.moves = None, 0  # of the last accepted connection; changes of that port
 
@@ -64,7 +66,7 @@ class Device(threading.Thread):
 
     def serve(self, wire):
         self.resume(wire)
-        leave_at = time.monotonic() + random.uniform(0.2, 3)
+        leave_at = time.monotonic() + self.random.uniform(0.2, 3)
         while not self.fleet.ended.is_set():
             try:
                 self.step(wire)
@@ -78,7 +80,7 @@ class Device(threading.Thread):
         while not self.fleet.ended.is_set():
             wire, end = None, "close"
             try:
-                wire = self.connect(random.choice(self.fleet.ports()))
+                wire = self.connect(self.random.choice(self.fleet.ports()))
                 self.serve(wire)
             except Nothing:
                 pass
