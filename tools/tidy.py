@@ -104,7 +104,7 @@ def check_includes(name, lines):
         faults.append(f"{name}: its folder has no place in the layers of tools/tidy.py")
         return
     for number, line in enumerate(lines, 1):
-        include = re.match(r'#include "([^"]+)"', line)
+        include = re.match(r'#include (?:"|<(?=broker/))([^">]+)', line)
         if not include or include[1].startswith("proto/"):
             continue
         used = concept(include[1])
