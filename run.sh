@@ -166,7 +166,7 @@ launch() { # number of the node
   local own command
   options_of "$1"
   # An own session: Ctrl-C reaches this script alone, which then stops everything in order.
-  command=(env -u DUNLIN_CACHE -u DUNLIN_BAZEL_STARTUP setsid $NODE serve --config $CONFIG "${options[@]}" "${own[@]}")
+  command=(env -u DUNLIN_CACHE -u DUNLIN_CACHE_GB -u DUNLIN_BAZEL_STARTUP setsid $NODE serve --config $CONFIG "${options[@]}" "${own[@]}")
   if ((nodes > 1)); then
     mkdir -p "$STATE/n$1"
     "${command[@]}" 2>>"$STATE/n$1/log" 9>&- &

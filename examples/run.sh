@@ -15,19 +15,24 @@ case "$#:${1-}:${2-}" in
   *) sed -n '2,9s/^# //p' examples/run.sh >&2; exit 2 ;;
 esac
 example=$1 connect=${3-} folder=examples/$1 cache=$DUNLIN_CACHE/examples
-unset DUNLIN_CACHE # a node takes DUNLIN_... for its configuration
+unset DUNLIN_CACHE DUNLIN_CACHE_GB # a node takes DUNLIN_... for its configuration
 addresses=${connect:-${DUNLIN_LISTENERS_TCP_ADDRESS:-127.0.0.1:1883}}
 first=${addresses%%,*} last=${addresses##*,}
 export PYTHONUNBUFFERED=1 PYTHONDONTWRITEBYTECODE=1
 
-work=$(mktemp -d) started=() own_rocketmq=0
+work=$(mktemp -d) started=() own_rocketmq=0 node=''
 stop() {
-  local i
+  local status=$? i
   for ((i = ${#started[@]} - 1; i >= 0; --i)); do
     if kill "${started[i]}" 2>/dev/null; then wait "${started[i]}" || true; fi
   done
+  if [ -n "$node" ] && ! wait "$node"; then
+    say "error: the node has failed: $(tail -n 100 "$work/log")" >&2
+    status=1
+  fi
   ((!own_rocketmq)) || tools/rocketmq/stop.sh
   rm -rf "$work"
+  exit "$status"
 }
 trap stop EXIT
 trap 'exit 0' INT TERM
@@ -43,6 +48,7 @@ start_node() {
     kill -0 $! 2>/dev/null || fail "the node did not start: $(cat "$work/log")"
     sleep 0.2
   done
+  node=$!
 }
 
 start_rocketmq() {

@@ -511,7 +511,8 @@ def test_a_backup_is_repaired_and_imported(make_node, database, tmp_path):
     node.kill9()
     for log in (node.data_dir / "commands").glob("*.log"):
         log.write_bytes(log.read_bytes().replace(b"the damaged write", b"THE DAMAGED WRITE"))
-    assert "dunlin store repair" in dunlin(node, "serve").stderr
+    refused = dunlin(node, "serve")
+    assert refused.returncode == 2 and "dunlin store repair" in refused.stderr, refused.stderr
     assert "commands: repaired" in dunlin(node, "store", "repair").stdout
     node.start()
     assert lamp.records()[:3] == before
