@@ -309,6 +309,7 @@ def flood(port, stopping, count):
             s.close()
 
 
+@pytest.mark.alone
 def test_wrong_logins_do_not_hold_up_others(make_node):
     node = make_node(CONFIG)
     devices = [call(node, "POST", "/api/v1/devices", {"clientId": f"d{i}"})[1] for i in range(50)]

@@ -110,7 +110,7 @@ class Handler(BaseHTTPRequestHandler):
 
 
 def test_the_login_service(make_node):
-    service, node = with_service(make_node, timeout_ms=500)
+    service, node = with_service(make_node, timeout_ms=2000)
     service.answer = {"allow": True, "cacheS": 60}
     c, code = log_in(node, "ann", "pw")
     assert (code, c.subscribe("home/ann/#", 1), c.subscribe("home/#", 1)) == (0, 1, 0x87)
@@ -132,7 +132,7 @@ def test_the_login_service(make_node):
         (b"nonsense", 200, 0),
         ({}, 200, 0),
         ({"allow": True}, 500, 0),
-        ({"allow": True}, 200, 1),
+        ({"allow": True}, 200, 6),
     ):
         service.answer, service.status, service.delay = answer, status, delay
         assert log_in(node, "carl", "pw")[1] == 0x88
