@@ -19,5 +19,5 @@ for name in "$@"; do
   fi
   rm -f "$file"
 done
-[ "${WIPE:-0}" = 1 ] && rm -rf "${RMQ_RUN:?}/store" "$RMQ_RUN/logs"
+[ "${WIPE:-0}" = 1 ] && rm -rf "${RMQ_RUN:?}/store" "$RMQ_RUN"/{logs,tmp}
 exit 0
