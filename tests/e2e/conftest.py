@@ -105,7 +105,7 @@ def make_node(dunlin_bin, tmp_path, postgresql_cleanup):
         return node.start() if start else node
 
     yield make
-    faults = []
+    faults = [fault for node in nodes if (fault := node.unnoticed_exit())]
     for node in nodes:
         if node.running():
             try:

@@ -87,11 +87,11 @@ class Cluster:
         """Ends every node that still runs; returns what went wrong, also earlier and unnoticed."""
         for client in [c for node in self.nodes for c in node.clients]:
             client.close()
+        faults = [fault for node in self.nodes if (fault := node.unnoticed_exit())]
         running = [node for node in self.nodes if node.running()]
         for node in running:  # all at the same time, so that none waits for another
             node.thaw()
             node.process.send_signal(signal.SIGTERM)
-        faults = []
         for node in running:
             try:
                 if code := node.terminate():

@@ -110,10 +110,18 @@ class Process:
             return f"ended by signal {-code}:\n{self.log_tail()}"
         return ""
 
+    def unnoticed_exit(self) -> str:
+        """A failure that the test has not waited for. Call this before running()."""
+        if self.process and self.process.returncode is None and (code := self.process.poll()):
+            return f"ended unnoticed with exit code {code}:\n{self.log_tail()}"
+        return ""
+
     def kill9(self):
         self.killed = True
         self.process.send_signal(signal.SIGKILL)
-        self.process.wait(10)
+        code = self.process.wait(10)
+        crashed = code < 0 and -code not in (signal.SIGKILL, signal.SIGTERM)
+        assert not crashed, f"had ended by signal {-code}:\n{self.fault() or self.log_tail()}"
 
     def terminate(self):
         """SIGTERM; returns the exit code."""
