@@ -31,10 +31,13 @@ done
 [ -z "$sanitizer" ] || quick=1
 release=$(debian_release) || exit 1
 ((${#parts[@]})) || parts=(unit node postgresql)
+# Most tests wait, so there are more workers than cores. tests/e2e/kit/pool.py divides the tests.
+workers=${TEST_WORKERS:-$(($(nproc) < 5 ? $(nproc) + 3 : 8))}
+[[ $workers =~ ^[1-9][0-9]*$ ]] || fail "TEST_WORKERS must be a positive integer, not '$workers'"
 
 downloads='' mark=E2E_RUN=$$-$RANDOM
 finish() { # [why it ends early]
-  trap '' INT TERM
+  trap '' HUP INT TERM
   end_stage
   kill_marked "$mark" # an interrupted pool does not wait for its workers to stop their servers
   [ -z "$downloads" ] || kill -TERM -- "-$downloads" 2>/dev/null
@@ -43,7 +46,7 @@ finish() { # [why it ends early]
   exit
 }
 cpu_at_start=$(cpu_seconds)
-trap 'finish interrupted' INT TERM
+trap 'finish interrupted' HUP INT TERM
 stall=1200 # seconds without output that end a stage
 
 report() { # file: the next stage writes it, and the end counts it; one that is missing then is a failure
@@ -53,6 +56,8 @@ report() { # file: the next stage writes it, and the end counts it; one that is 
 bazel_test() { # name, options and targets...
   report "$STAGE_LOGS/$1.json"
   stage "bazel test: $1" $stall run_bazel test --keep_going --build_event_json_file="$STAGE_LOGS/$1.json" "${@:2}"
+  # Exit code 3: tests have failed, which the report shows. It does not show a package that cannot be loaded.
+  [[ $? = [03] ]] || reports+=("bazel test: $1")
 }
 
 # Packages of Python, Node, Go, Rust and Java for the end-to-end tests. The network may need a second try.
@@ -73,9 +78,13 @@ start_downloads() { # while the compiler runs
   downloads=$!
   set +m
 }
-finish_downloads() {
+retry_downloads() {
   tail -n 1 -f --pid="$downloads" "$STAGE_LOGS/downloads-first-try.log"
   fetch || { sleep 20; fetch; }
+}
+finish_downloads() {
+  [ -z "$downloads" ] || stage downloads $stall retry_downloads || reports+=(downloads)
+  downloads=
 }
 
 end_to_end() { # name, options of pytest...
@@ -92,8 +101,6 @@ conformance() {
   E2E_SESSIONS=postgresql end_to_end conformance -n "$workers" -m "not rocketmq and not alone" -k "not test_the_bounds_of_delayed_messages" \
     tests/e2e/test_{conformance_*,basic,mqtt5,session,routing,topics}.py
 }
-# Most tests wait, so there are more workers than cores. tests/e2e/kit/pool.py divides the tests.
-workers=${TEST_WORKERS:-$(($(nproc) < 5 ? $(nproc) + 3 : 8))}
 pool() {
   local selection="not alone"
   ((quick)) && selection+=" and not rocketmq"
@@ -117,8 +124,7 @@ sanitized_end_to_end() { # part, options of pytest...
   local name=$1-$sanitizer files=("${@:2}")
   # The thread sanitizer crashes on librdkafka's C11 threads, which a connector also starts without a server.
   [ "$sanitizer" != tsan ] || files+=(-k "not (kafka or test_rules_with_connectors)")
-  [ -z "$downloads" ] || stage downloads $stall finish_downloads
-  downloads=
+  finish_downloads
   report "$STAGE_LOGS/$name.xml"
   report "$STAGE_LOGS/$name-alone.xml"
   E2E_SLOW=4 pytest_stage "$name" $((4 * stall)) end_to_end "$name" -n $(((workers + 1) / 2)) -m "not rocketmq and not alone" "${files[@]}"
@@ -162,9 +168,9 @@ if [ -n "$sanitizer" ]; then
 fi
 bazel_test fuzzers-asan "${sanitizer_options[@]}" //tests/broker/mqtt/... //tests/fuzz/...
 bazel_test unit //...
-stage downloads $stall finish_downloads
-downloads=
+finish_downloads
 export DUNLIN_BIN=$(bazel_info bazel-bin)/broker/dunlin
+[ -x "$DUNLIN_BIN" ] || finish "the build of the broker"
 for name in end_to_end conformance alone; do report "$STAGE_LOGS/$name.xml"; done
 [ "$release" != 12 ] || stage linters $stall tools/lint.py || reports+=(linters)
 STAGE_TAIL=200 pytest_stage "end to end" $stall pool

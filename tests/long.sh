@@ -35,7 +35,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit 1
 all=(seeds separate newest model node cluster history unsettled contract commands membership faults crash damage rocketmq queue connectors kubernetes patroni isolation soak debian12 debian13 released keycloak bazel7 bazel8 fuzz)
 [ $# -gt 0 ] || set -- "${all[@]}"
 for name in "$@"; do
-  [[ " ${all[*]} " = *" $name "* ]] || { sed -n '2,/^set /s/^# //p' "$0"; exit 2; }
+  [[ $name != *" "* && " ${all[*]} " = *" $name "* ]] || { sed -n '2,/^set /s/^# //p' "$0"; exit 2; }
 done
 
 seeds() { # count, command...: each time with other random numbers; the test prints those of a failure
@@ -122,7 +122,7 @@ long_round() { # name
   esac
 }
 
-trap 'end_stage; exit 130' INT TERM
+trap 'end_stage; exit 130' HUP INT TERM
 export E2E_SEED=${E2E_SEED:-$((RANDOM * 32768 + RANDOM))}
 say "E2E_SEED=$E2E_SEED"
 tools/setup.sh build test </dev/null || fail "set-up"

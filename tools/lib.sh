@@ -113,8 +113,14 @@ end_stage() {
 
 # Kills the processes that were started with this variable, including those that have left their process group.
 kill_marked() { # NAME=value
-  grep -lzxF "$1" /proc/[0-9]*/environ 2>/dev/null | cut -d/ -f3 | xargs -r kill -KILL 2>/dev/null
+  marked_processes "$1" | xargs -r kill -TERM 2>/dev/null
+  for _ in $(seq 50); do # they may remove their files
+    [ -n "$(marked_processes "$1")" ] || return 0
+    sleep 0.2
+  done
+  marked_processes "$1" | xargs -r kill -KILL 2>/dev/null
 }
+marked_processes() { grep -lzxF "$1" /proc/[0-9]*/environ 2>/dev/null | cut -d/ -f3; }
 
 port_open() { (exec 3<>"/dev/tcp/127.0.0.1/$1") 2>/dev/null; } # port
 

@@ -4,6 +4,7 @@
 # logs are in the folder that it names.
 # It needs `bazel build //broker:dunlin //tests/history:check`.
 cd "$(dirname "$0")" || exit 1
+((EUID == 0)) || { echo "error: network namespaces need root" >&2; exit 1; }
 python=$(./venv.sh | tail -1) rounds=0 end=$((SECONDS + ${1:-60} * 60))
 logs=$(mktemp -d)
 while ((SECONDS < end)); do
