@@ -31,7 +31,8 @@ def count_junit(path, label):
             fail(name, (fault.get("message") or "").strip().split("\n")[0][:200])
         elif case.find("skipped") is not None or case.get("status") == "notrun":
             skipped += 1
-            print(f"skipped: {name}", *(s.get("message", "") for s in case.iter("skipped")), sep=": ")
+            reasons = (s.get("message", "") for s in case.iter("skipped"))
+            print(f"skipped: {name}", *reasons, sep=": ")
         else:
             passed += 1
     return failed - before
