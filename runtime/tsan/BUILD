@@ -6,6 +6,9 @@ dunlin_library(
     srcs = ["reference_counts.cpp"],
     precompiled = False,
     visibility = ["//visibility:public"],
-    deps = ["//third_party:caf"],
+    deps = [
+        "//third_party:absl_status",
+        "//third_party:caf",
+    ],
     alwayslink = True,
 )

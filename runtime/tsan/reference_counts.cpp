@@ -1,8 +1,9 @@
-// Lets the thread sanitizer see CAF's reference counts.
+// Lets the thread sanitizer see the reference counts of CAF and absl::Status.
 //
-// Debian's library decrements them in uninstrumented code, so every destructor of an actor or a
-// message would seem to race with the earlier owners. These definitions take precedence over the
-// library's, also for its own calls.
+// Debian's libraries decrement them in uninstrumented code, so every destructor would seem to race
+// with the earlier owners. These definitions take precedence over a library's, also for its own
+// calls.
+#include <absl/status/status.h>
 #include <caf/actor_control_block.hpp>
 #include <caf/config.hpp>
 #include <caf/ref_counted.hpp>
@@ -27,3 +28,9 @@ void intrusive_ptr_release(actor_control_block* x) {
 }
 
 }  // namespace caf
+
+#if ABSL_LTS_RELEASE_VERSION == 20220623  // Debian 12
+void absl::Status::UnrefNonInlined(uintptr_t rep) {
+  if (auto* shared = RepToPointer(rep); --shared->ref == 0) delete shared;
+}
+#endif
