@@ -29,7 +29,7 @@ elapsed() { # seconds -> 1m05s
   if (($1 < 60)); then printf '%ds' "$1"; else printf '%dm%02ds' $(($1 / 60)) $(($1 % 60)); fi
 }
 
-# Calls Bazel for a log file: without colours, with a line of progress every five seconds.
+# Calls Bazel for a log file: without colours, with a line of progress at most every five seconds.
 # DUNLIN_BAZEL_STARTUP holds startup options, for example --output_base=DIR.
 run_bazel() { # command arguments...
   local command=$1
@@ -79,7 +79,8 @@ stage() { # name, limit in seconds, command...
       checked=$now new_size=$(stat -c %s "$log")
       ((new_size == size)) || size=$new_size active=$now
     fi
-    if ((now - active >= limit)); then
+    # Bazel's progress lines become rarer: it waits for 15 % of the time that it has run.
+    if ((now - active >= limit && now - active >= active / 4)); then
       echo "stalled: no output for $(elapsed "$limit")" >>"$log"
       end_stage
       rc=124
