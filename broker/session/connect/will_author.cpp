@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "broker/access/tokens.hpp"
 #include "broker/mqtt/topic.hpp"
 #include "broker/session/connect/login_check.hpp"
 #include "broker/session/topic_rules.hpp"
