@@ -3,7 +3,7 @@ load("//tools/bazel:cc.bzl", "dunlin_library")
 # --config=tsan links this into every program.
 dunlin_library(
     name = "tsan",
-    srcs = ["reference_counts.cpp"],
+    srcs = glob(["*.cpp"]),
     precompiled = False,
     visibility = ["//visibility:public"],
     deps = [
