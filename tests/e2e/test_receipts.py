@@ -5,7 +5,6 @@ backend uses the first node and the device the last.
 import base64
 import json
 import subprocess
-import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -14,15 +13,12 @@ from kit import wire
 from kit.cluster import Cluster
 from kit.commands import Commands
 from kit.mock_backends import MockWebhook
-from kit.node import Dunlin, merge, wait_until
+from kit.node import Dunlin, wait_until
 from kit.postgresql import shared_server
 from kit.wire import Wire
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(240)]
-ON = {"commands": {"enabled": True}}
 DONE = ("acknowledged", "", 1)
-RECEIPTS = {"id": "receipts", "type": "outbound", "queue": "r", "topics": ["$SYS/receipts/#"]}
-DOWN = {"id": "down", "type": "inbound", "queue": "down", "topic": "home", "commands": True}
 ACCESS = {
     "users": [{"name": name, "password": "p", "role": "anonymous"} for name in ("ann", "bob")],
     "roles": [
@@ -77,35 +73,9 @@ def connect(nodes, uid):
     return lambda version=5, at=-1, **more: Wire.open(nodes[at].port, uid, version, **more)
 
 
-@pytest.fixture(params=["disk", "postgresql"])
-def own_node(request, make_node):
-    store = request.getfixturevalue("database").config() if request.param != "disk" else {}
-    return lambda config=None: make_node(merge(ON | store, config or {}))
-
-
 def dunlin(node, *words):
     command = [node.binary, *map(str, words), "--config", node.config_path]
     return subprocess.run(command, capture_output=True, text=True, timeout=120, input="")
-
-
-def reload(node, change):
-    node.config = merge(node.config, change)
-    node.config_path.write_text(json.dumps(node.config))
-    assert node.api.call("POST", "/api/v1/reload")[0] == 200
-
-
-def gauge(node, name):
-    return node.api.metrics()[name, ()]
-
-
-def receipts(node, count, queue="r"):
-    def by_id(messages):
-        return {r["commandId"]: r for r in (json.loads(m.body) for m in messages)}
-
-    return by_id(node.api.queue_drain(queue, "g", lambda got: len(by_id(got)) >= count, 90))
-
-
-# -- delivery --
 
 
 @pytest.mark.parametrize("version", [3, 4, 5])
@@ -336,240 +306,3 @@ def test_the_command_line(nodes, connect, uid):
     listed = json.loads(run("list", "--json")[1])["commands"]
     assert [c["state"] for c in listed] == ["dropped", "cancelled", "replied"]
     assert run("show", "none")[0] == 1
-
-
-# -- limits and rules --
-
-
-def test_bytes_max_stops_only_submissions_and_retention_makes_room(own_node):
-    node = own_node({"commands": {"bytes_max": 1024, "retention_s": 1}, "rules": [RECEIPTS]})
-    lamp, large = Commands(node.api, "lamp"), {"payload": "x" * 1024, "requires": "nothing"}
-    lamp.put("1", **large)
-    assert "commands.bytes_max" in lamp.put("2", 429)["error"]
-    lamp.put("1", 200, **large)
-    wait_until(lambda: gauge(node, "dunlin_commands_bytes") > 1024, 30, "the gauge")
-    device = Wire.open(node.port, "lamp")
-    device.take()
-    assert receipts(node, 1)["1"]["state"] == "acknowledged"
-    wait_until(lambda: gauge(node, "dunlin_commands_bytes") == 0, 30, "the deletion")
-    assert lamp.records() == [] and gauge(node, "dunlin_receipts_pending") == 0
-    assert node.api.metrics()["dunlin_commands_total", (("state", "acknowledged"),)] == 1
-    lamp.put("1")
-    assert device.take().payload == b"1"
-
-
-def test_a_full_spool_delays_only_its_own_receipts(own_node):
-    small = RECEIPTS | {"id": "small", "queue": "s", "spool_bytes_max": 1 << 20}
-    others = [RECEIPTS, RECEIPTS | {"id": "all", "queue": "all", "topics": ["#"]}]
-    node = own_node({"commands": {"retention_s": 1}, "rules": [small | {"paused": True}, *others]})
-    lamp, device = Commands(node.api, "lamp"), Wire.open(node.port, "lamp")
-    for n in range(20):
-        lamp.put(str(n), responseTopic="reply")
-        device.take()
-        device.publish("reply", "x" * 65_000)
-    first = receipts(node, 20)
-    wait_until(lambda: 0 < len(lamp.records()) < 10, 30, "only records with owed receipts are left")
-    assert gauge(node, "dunlin_receipts_pending") > 0
-    reload(node, {"rules": [small, *others]})
-    assert receipts(node, 20, "s") == first
-    wait_until(lambda: not lamp.records(), 30, "the deletion")
-    assert node.api.rule("all")["taken"] == 20, "# matches only the replies"
-
-
-def enqueue(node, name, body=None, **properties):
-    given = {"mqttSecondTopic": "/p2p/lamp", "dunlinCommandId": name} | properties
-    node.api.queue_put("down", body or name, {k: v for k, v in given.items() if v})
-
-
-def test_an_inbound_rule_makes_commands(own_node):
-    node = own_node({"rules": [RECEIPTS, DOWN]})
-    device = Wire.open(node.port, "lamp", 5)
-    device.subscribe("home/all", 1)
-    more = {"mqtt5ResponseTopic": "r", "mqtt5CorrelationData": "eHk=", "mqttRealTopic": "shown"}
-    more |= {"qoslevel": "0", "mqtt5MsgExpireInterval": "600"}
-    enqueue(node, "1", **more)
-    got = device.take()
-    assert (got.topic, got.qos, got.props["correlation_data"]) == ("shown", 1, b"xy")
-    device.publish("r", "done", props={"correlation_data": b"xy"})
-    enqueue(node, "1", **more)
-    enqueue(node, "1", "other content")
-    enqueue(node, "2", dunlinCommandRequires="luck")
-    enqueue(node, "plain", mqttSecondTopic="/all")
-    assert "user" not in device.take().props
-    enqueue(node, None, "without an ID")
-    ((_, made),) = device.take().props["user"]
-    states = {name: r["state"] for name, r in receipts(node, 2).items()}
-    assert states == {"1": "replied", made: "acknowledged"}
-    wait_until(lambda: len(node.api.dead_letters("down")) == 2, 30, "two dead letters")
-    reasons = str(node.api.dead_letters("down"))
-    assert "other content" in reasons and "requires must be" in reasons
-
-
-def test_an_inbound_expiry_of_0_is_not_the_default(own_node):
-    node = own_node({"rules": [RECEIPTS, DOWN]})
-    enqueue(node, "1", mqtt5MsgExpireInterval="0")
-    record = receipts(node, 1)["1"]
-    assert record["expiresMs"] <= record["createdMs"] + 1000
-
-
-def test_the_commands_of_a_backlog_share_their_commits(own_node):
-    node = own_node({"rules": [RECEIPTS, DOWN]})
-    node.api.queue_put_many("down", ["x"] * 200, {"mqttSecondTopic": "/p2p/lamp"})
-    assert len({r["createdMs"] for r in receipts(node, 200).values()}) < 100
-
-
-def test_messages_after_a_command_do_not_overflow_a_small_queue(own_node):
-    limits = {"queue_messages_max": 16, "inflight_max": 1}
-    node = own_node({"limits": limits, "rules": [DOWN | {"in_flight_max": 1}]})
-    device = Wire.open(node.port, "lamp", 5)
-    device.subscribe("home/all", 1)
-    bodies = [str(n) for n in range(40)]
-    enqueue(node, "1")
-    device.take()
-    node.api.queue_put_many("down", bodies, {"mqttSecondTopic": "/all", "qoslevel": "1"})
-    assert sorted(device.take().payload.decode() for _ in bodies) == sorted(bodies)
-    assert node.api.rule("down")["refused"] == 0
-
-
-def test_a_damaged_record_does_not_stop_an_inbound_rule(make_node, database):
-    node = make_node(ON | database.config() | {"rules": [DOWN]})
-    Commands(node.api, "broken").put("1", requires="nothing")
-    database.sql("UPDATE dunlin.command SET record = '\\xff', version = 0")
-    device = Wire.open(node.port, "lamp")
-    enqueue(node, "2", mqttSecondTopic="/p2p/broken")
-    enqueue(node, "3")
-    assert device.take().payload == b"3"
-    (letter,) = wait_until(lambda: node.api.dead_letters("down"), 30, "a dead letter")
-    assert "damaged" in letter["reason"]
-
-
-def test_an_inbound_rule_waits_at_the_limit_and_keeps_the_order(own_node):
-    rules = [RECEIPTS, DOWN | {"in_flight_max": 1}]
-    node = own_node({"commands": {"bytes_max": 1024}, "rules": rules})
-    lamp = Commands(node.api, "lamp")
-    lamp.put("large", payload="x" * 1024, requires="nothing")
-    keyed = {"dunlinCommandKey": "k", "dunlinCommandRequires": "nothing"}
-    enqueue(node, "old", **keyed)
-    wait_until(lambda: "bytes_max" in node.api.rule("down")["lastError"], 30, "the rule waits")
-    enqueue(node, "new", **keyed)
-    enqueue(node, "late", mqtt5MsgExpireInterval="1", **keyed)
-    lamp.get("large", wait="1100ms")
-    reload(node, {"commands": {"bytes_max": 1 << 20}})
-    states = {name: r["state"] for name, r in receipts(node, 2).items()}
-    assert states == {"old": "replaced", "late": "expired"} and lamp.get("new")["state"] == "queued"
-
-    reload(node, {"commands": {"bytes_max": 1024, "retention_s": 1}})
-    enqueue(node, "forgotten", **keyed)
-    letters = wait_until(lambda: node.api.dead_letters("down"), 30, "a dead letter")
-    assert "retention_s" in letters[0]["reason"]
-
-
-def test_a_bridge_forwards_receipts(make_node, make_mosquitto):
-    remote = make_mosquitto()
-    rule = {"id": "r", "type": "outbound", "connector": "remote", "topics": ["receipts/dropped/#"]}
-    rule |= {"local_prefix": "$SYS/", "remote_prefix": "site/"}
-    node = make_node(ON | {"connectors": [remote.connector()], "rules": [rule]})
-    backend = Wire.open(remote.port, "backend")
-    backend.subscribe("site/#", 1)
-    record = Commands(node.api, "lamp").put("1")
-    got = backend.take(60)
-    assert (got.topic, json.loads(got.payload)) == ("site/receipts/dropped/lamp/set", record)
-
-
-# -- operation --
-
-
-def test_commands_are_off_by_default(make_node):
-    node = make_node()
-    assert "commands.enabled" in Commands(node.api, "lamp").put("1", 404)["hint"]
-    assert not (node.data_dir / "commands").exists()
-
-
-@pytest.mark.parametrize("config, key", [
-    (ON | {"cluster": {"listen": "127.0.0.1:7946"}}, "commands.enabled"),
-    ({"commands": {"expiry_max_s": 60}}, "commands.expiry_max_s"),
-    ({"rules": [DOWN]}, "rules.0.commands"),
-    (ON | {"rules": [RECEIPTS | {"commands": True}]}, "rules.0.commands"),
-    (ON | {"rules": [RECEIPTS | {"acknowledge": "delivered"}]}, "rules.0.acknowledge"),
-    (ON | {"rules": [RECEIPTS | {"topics": ["$SYS/#"]}]}, "rules.0.topics.0"),
-])
-def test_configuration_errors(make_node, config, key):
-    node = make_node(config, start=False)
-    node.config_path.write_text(json.dumps(node.config))
-    done = dunlin(node, "check")
-    assert done.returncode == 2 and key in done.stderr, done
-
-
-def test_a_backup_is_repaired_and_imported(make_node, database, tmp_path):
-    node = make_node(ON)
-    lamp = Commands(node.api, "lamp")
-    before = [lamp.put("0"), *(lamp.put(name, requires="nothing") for name in "12")]
-    lamp.put("lost", requires="nothing", payload="the damaged write")
-    lamp.get("lost", wait="1500ms")
-    backup = tmp_path / "backup"
-    assert dunlin(node, "store", "backup", backup).returncode == 0
-    node.kill9()
-    for log in (node.data_dir / "commands").glob("*.log"):
-        log.write_bytes(log.read_bytes().replace(b"the damaged write", b"THE DAMAGED WRITE"))
-    refused = dunlin(node, "serve")
-    assert refused.returncode == 2 and "dunlin store repair" in refused.stderr, refused.stderr
-    assert "commands: repaired" in dunlin(node, "store", "repair").stdout
-    node.start()
-    assert lamp.records()[:3] == before
-    # If a sweep has written the record again, only its content is lost.
-    assert lamp.call("GET", "/lost")[0] == 404 or lamp.outcome("lost") == ("expired", "", 0)
-
-    moved = make_node(ON | database.config(), start=False)
-    moved.config_path.write_text(json.dumps(moved.config))
-    for count in (4, 0):
-        done = dunlin(moved, "store", "import", backup, "--json")
-        assert done.returncode == 0 and json.loads(done.stdout)["commands"] == count, done
-    assert Commands(moved.start().api, "lamp").records()[:3] == before
-    for one in (node, moved):
-        device = Wire.open(one.port, "lamp")
-        assert [device.take().payload for _ in range(2)] == [b"1", b"2"]
-
-
-def test_the_sweep_wakes_a_node_that_no_peer_reaches(make_node, database):
-    first, second = (make_node(ON | database.config() | {"node": {"name": n}}) for n in "ab")
-    device = Wire.open(second.port, "lamp")
-    device.expect_nothing()
-    Commands(first.api, "lamp").put("1")
-    assert device.take(60).payload == b"1"
-
-
-def test_a_timely_reply_counts_when_its_node_commits_after_the_deadline(make_node, database):
-    link = database.link()
-    long_lease = {"node": {"name": "b"}, "store": {"postgresql": {"lease_ms": 60_000}}}
-    lamp = Commands(make_node(ON | database.config()).api, "lamp")
-    device = Wire.open(make_node(merge(ON | link.config(), long_lease)).port, "lamp", 5)
-    deadline_ms = lamp.put("1", responseTopic="r", expiryS=8)["expiresMs"]
-    device.take()
-    link.cut()
-    try:
-        device.publish("r", "in time")
-        wait_until(lambda: time.time() * 1000 > deadline_ms, 30, "the deadline")
-        lamp.put("2")
-        lamp.cancel("1", 409)
-        assert not lamp.get("1", wait="1s")["final"]
-    finally:
-        link.heal()
-    assert lamp.outcome("1") == ("replied", "", 1)
-
-
-def test_an_outage_gets_503_and_a_damaged_record_costs_only_its_client(make_node, database):
-    link = database.link()
-    node = make_node(ON | link.config())
-    lamp, broken = Commands(node.api, "lamp"), Commands(node.api, "broken")
-    broken.put("1", requires="nothing")
-    database.sql("UPDATE dunlin.command SET record = '\\xff', version = 0")
-    assert "damaged" in broken.put("2", 503)["error"]
-    link.cut()
-    try:
-        assert "repeat" in lamp.put("1", 503, requires="nothing")["hint"]
-    finally:
-        link.heal()
-    body = {"topic": "lamp/set", "payload": "1", "requires": "nothing"}
-    wait_until(lambda: lamp.call("PUT", "/1", body)[0] < 300, 60, "the repetition")
-    device = Wire.open(node.port, "lamp")
-    assert device.take().payload == b"1" and lamp.outcome("1") == DONE

@@ -39,7 +39,6 @@ LONGEST = (
     "test_released",
     "test_rule_backlogs",
     "test_postgresql_faults",
-    "test_receipts",
     "test_order",
     "test_postgresql_restore",
     "test_load_fleet",
