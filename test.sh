@@ -63,7 +63,7 @@ bazel_test() { # name, options and targets...
 # Packages of Python, Node, Go, Rust and Java for the end-to-end tests. The network may need a second try.
 fetch() {
   tests/e2e/venv.sh && tools/site.sh --version || return
-  ((EUID != 0 || release != 12)) || tests/e2e/debian.sh || return
+  ((EUID != 0 || release != 12)) || [ -n "$sanitizer" ] || tests/e2e/debian.sh || return
   tests/e2e/clients/fetch.sh && tests/e2e/clients/generated/fetch.sh || return
   ! command -v micromamba >/dev/null || tests/k8s/programs.sh || return
   (. tools/kafka/env.sh && kafka_fetch) || return
