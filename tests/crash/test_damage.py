@@ -16,6 +16,7 @@ from pathlib import Path
 import pytest
 from kit.node import wait_until
 from kit.operator import dunlin
+from kit.seed import SEED
 from kit.wire import Wire
 
 EVERY_FILE = bool(os.environ.get("DAMAGE_EVERY_FILE"))
@@ -58,7 +59,7 @@ class History:
     """Three runs of a node. Each deletes or replaces a part of what the earlier ones stored."""
 
     def __init__(self, node, end):
-        self.truth, self.ended, self.random = {}, [], random.Random(1)
+        self.truth, self.ended, self.random = {}, [], random.Random(SEED)
         for run in range(3):
             self.change(node, run)
             (node.kill9 if end == "killed" else node.stop)()

@@ -18,6 +18,7 @@ dunlin_test(
         "//load",
         "//proto:api",
         "//proto:envelope",
+        "//tests/fakes:random",
         "//third_party:openssl",
         "//third_party:protobuf",
     ],

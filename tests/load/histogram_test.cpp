@@ -6,6 +6,8 @@
 #include <cmath>
 #include <random>
 
+#include "tests/fakes/random.hpp"
+
 namespace dunlin::load {
 namespace {
 
@@ -29,7 +31,8 @@ TEST(Histogram, IsExactBelowOneOctaveOfBuckets) {
 }
 
 TEST(Histogram, EveryPercentileIsWithinHalfAPercent) {
-  for (const uint64_t seed : {1u, 2u, 3u}) {
+  const uint64_t first = fakes::seeded_random().seed();
+  for (uint64_t seed = first; seed < first + 3; ++seed) {
     std::mt19937_64 random(seed);
     std::lognormal_distribution<double> latency(13, 2);  // about 0.4 ms, with a long tail
     histogram h;

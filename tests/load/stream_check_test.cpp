@@ -7,6 +7,8 @@
 #include <random>
 #include <set>
 
+#include "tests/fakes/random.hpp"
+
 namespace dunlin::load {
 namespace {
 
@@ -58,7 +60,8 @@ TEST(StreamCheck, TellsWhetherAMessageCameForTheFirstTime) {
 }
 
 TEST(StreamCheck, AgreesWithASetOnRandomStreams) {
-  for (const uint64_t seed : {11u, 12u, 13u, 14u}) {
+  const uint64_t first = fakes::seeded_random().seed();
+  for (uint64_t seed = first; seed < first + 4; ++seed) {
     std::mt19937_64 random(seed);
     std::vector<uint64_t> order(2'000);
     std::iota(order.begin(), order.end(), 0);

@@ -28,6 +28,7 @@ dunlin_test(
         "//rules/queue",
         "//rules:common",
         "//runtime",
+        "//tests/fakes:random",
         "//tests/storage:damage",
         "//third_party:caf",
         "//third_party:rocksdb",

@@ -4,6 +4,8 @@
 
 #include <random>
 
+#include "tests/fakes/random.hpp"
+
 namespace dunlin::rules {
 namespace {
 
@@ -43,7 +45,7 @@ std::vector<owned> walk(std::string_view records, bool* whole) {
 
 class some {
  public:
-  explicit some(unsigned seed) : random_(seed) {}
+  explicit some(uint64_t seed) : random_(seed) {}
   owned message() {
     owned o;
     o.topic = bytes(40);
@@ -125,7 +127,8 @@ TEST(Record, AlteredHeaderIsTold) {
 // The walk of anything at all ends, and gives only bytes that are there (the address sanitizer
 // looks).
 TEST(Record, NoiseIsNeverReadPast) {
-  for (unsigned seed = 1; seed <= 300; ++seed) {
+  const uint64_t first = fakes::seeded_random().seed();
+  for (uint64_t seed = first; seed < first + 300; ++seed) {
     some any(seed);
     std::string records;
     for (int i = 0; i < 3; ++i) append_record(any.message().view(), records);

@@ -19,5 +19,6 @@ dunlin_test(
     deps = [
         ":outbound_world",
         "//rules/outbound",
+        "//tests/fakes:random",
     ],
 )

@@ -5,6 +5,7 @@
 #include <random>
 #include <set>
 
+#include "tests/fakes/random.hpp"
 #include "tests/rules/outbound/outbound_world.hpp"
 
 namespace dunlin::rules {
@@ -283,7 +284,8 @@ TEST(Backlogs, MessagesKeepTheSourceOfTheirStart) {
 
 // Every kind of answer at random, with skips and reloads.
 TEST(BadMessages, NothingIsLostRepeatedOrReorderedInChaos) {
-  for (unsigned seed = 1; seed <= 20; ++seed) {
+  const uint64_t first = fakes::seeded_random().seed();
+  for (uint64_t seed = first; seed < first + 20; ++seed) {
     SCOPED_TRACE("seed " + std::to_string(seed));
     std::mt19937 random(seed);
     auto o = like_a_webhook(proto::Rule::DEVICE);

@@ -6,6 +6,7 @@
 #include <random>
 #include <set>
 
+#include "tests/fakes/random.hpp"
 #include "tests/rules/outbound/outbound_world.hpp"
 
 namespace dunlin::rules {
@@ -428,7 +429,7 @@ TEST(OutboundCore, EntryIsAnsweredAsTheRuleSaidWhenItWasWritten) {
 
 // Random answers, faults, reloads and crashes: nothing that was taken is lost, and each device's
 // messages are first sent in order. The queue refuses whatever ends in 7.
-void run_chaos(unsigned seed, outbound_options o) {
+void run_chaos(uint64_t seed, outbound_options o) {
   SCOPED_TRACE("seed " + std::to_string(seed));
   std::mt19937 random(seed);
   auto chance = [&](unsigned percent) { return random() % 100 < percent; };
@@ -487,11 +488,13 @@ void run_chaos(unsigned seed, outbound_options o) {
 }
 
 TEST(OutboundCore, NothingTakenIsLostInChaos) {
-  for (unsigned seed = 1; seed <= 20; ++seed) run_chaos(seed, some_options());
+  const uint64_t first = fakes::seeded_random().seed();
+  for (uint64_t seed = first; seed < first + 20; ++seed) run_chaos(seed, some_options());
 }
 
 TEST(OutboundCore, DeviceOrderHoldsInChaos) {
-  for (unsigned seed = 1; seed <= 20; ++seed) run_chaos(seed, device_order());
+  const uint64_t first = fakes::seeded_random().seed();
+  for (uint64_t seed = first; seed < first + 20; ++seed) run_chaos(seed, device_order());
 }
 
 }  // namespace

@@ -5,6 +5,8 @@
 #include <random>
 #include <set>
 
+#include "tests/fakes/random.hpp"
+
 namespace dunlin::spool {
 namespace {
 
@@ -60,7 +62,7 @@ TEST_F(WriteQueue, AnswersStopAtTheLimit) {
 }
 
 TEST_F(WriteQueue, TheRowsHaveNoGapAndNoneIsLeftBehind) {
-  std::mt19937 random(1);
+  std::mt19937 random(fakes::seeded_random().seed());
   write_queue::batch in_flight;
   uint64_t removed = 0;
   for (int step = 0; step < 20'000; ++step) {
