@@ -5,7 +5,10 @@ dunlin_library(
     srcs = glob(["*.cpp"]),
     hdrs = glob(
         ["*.hpp"],
-        exclude = ["batch_pacer.hpp"],
+        exclude = [
+            "batch_pacer.hpp",
+            "locked_ptr.hpp",
+        ],
     ),
     visibility = ["//visibility:public"],
     deps = [
@@ -19,4 +22,10 @@ dunlin_library(
     hdrs = ["batch_pacer.hpp"],
     visibility = ["//visibility:public"],
     deps = [":base"],
+)
+
+dunlin_library(
+    name = "locked_ptr",
+    hdrs = ["locked_ptr.hpp"],
+    visibility = ["//visibility:public"],
 )

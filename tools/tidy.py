@@ -127,6 +127,12 @@ def check_mode_independence(name: str, lines: list[str]) -> None:
             faults.append(f"{name}:{number}: depends on the mode: use the ownership or storage")
 
 
+def check_atomic_pointers(name: str, lines: list[str]) -> None:
+    for number, line in enumerate(lines, 1):
+        if re.search(r"atomic<std::(shared|weak)_ptr<", line):
+            faults.append(f"{name}:{number}: has a data race in GCC 12: use base/locked_ptr.hpp")
+
+
 def check_format():
     if "version 14." not in subprocess.check_output(["clang-format", "--version"], text=True):
         print("format not checked: other versions than clang-format 14 format differently")
@@ -169,6 +175,7 @@ sources = [name for name in files if name.endswith(CODE)]
 for source in sources:
     text = (root / source).read_text().splitlines()
     check_sizes(source, text)
+    check_atomic_pointers(source, text)
     if not source.startswith("tests/"):
         check_includes(source, text)
         check_mode_independence(source, text)

@@ -19,6 +19,7 @@
 #include <utility>
 
 #include "base/crypto.hpp"
+#include "base/locked_ptr.hpp"
 #include "base/log.hpp"
 #include "base/log_writer.hpp"
 #include "base/version.hpp"
@@ -146,7 +147,7 @@ class service {
   std::unique_ptr<api::http_server> health_;   // null without http.health_address
   std::unique_ptr<api::http_server> product_;  // null without product.address
   // For the API; the reloader belongs to the main thread.
-  std::atomic<std::shared_ptr<const loaded_config>> in_force_;
+  locked_ptr<const loaded_config> in_force_;
   enum class phase : uint8_t { starting, ready, emptying, empty, stopping };
   std::atomic<phase> phase_{phase::starting};
   std::atomic<bool> refused_{false};  // the last reload
@@ -213,7 +214,7 @@ absl::Status service::open_store() {
 }
 
 absl::Status service::start_http() {
-  in_force_ = std::make_shared<const loaded_config>(reloader_.now());
+  in_force_.store(std::make_shared<const loaded_config>(reloader_.now()));
   const auto known = provide();
   known->changes->open(config_.node().data_dir() + "/audit", config_.node().name());
   if (database_) database_->status().provide(known);
@@ -376,7 +377,7 @@ void service::reload() {
   });
   if (outcome.faults.empty()) {
     configuration::note_run(config_.node().data_dir(), reloader_.now());
-    in_force_ = std::make_shared<const loaded_config>(reloader_.now());
+    in_force_.store(std::make_shared<const loaded_config>(reloader_.now()));
     fit_write_buffers(node_.guard());
     reload_certificates(outcome);
     reload_product_keys(node_, reloader_.now().values, outcome);

@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "base/locked_ptr.hpp"
 #include "broker/core/route_table.hpp"
 #include "broker/routing/actors.hpp"
 
@@ -24,8 +25,7 @@ struct kept_message {
 
 struct inbox_gate {
   inbox_writer_actor writer;  // responds with `accepted`, as a shard does
-  std::atomic<std::shared_ptr<const core::route_table>> routes{
-      std::make_shared<const core::route_table>()};
+  locked_ptr<const core::route_table> routes{std::make_shared<const core::route_table>()};
   // Set after `routes`, whose load() takes a lock. Routers only compare it with their copies.
   std::atomic<const core::route_table*> latest_routes{routes.load().get()};
   // Without a lease the routes may be stale, and nothing is acknowledged. From any thread.

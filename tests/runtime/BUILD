@@ -8,6 +8,7 @@ dunlin_test(
     srcs = glob(["*_test.cpp"]),
     deps = [
         "//base",
+        "//base:locked_ptr",
         "//runtime",
         "//tests/fakes:random",
         "//third_party:caf",

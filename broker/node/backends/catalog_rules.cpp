@@ -69,7 +69,7 @@ absl::Status catalog_rules::prepare(const config& file) {
 void catalog_rules::put_in_force() {
   backend_.put_in_force(prepared_->all);
   bind_();
-  in_force_ = prepared_;
+  in_force_.store(prepared_);
 }
 
 absl::Status catalog_rules::refresh() {

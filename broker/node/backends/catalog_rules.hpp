@@ -7,10 +7,10 @@
 //   if (all.prepare(config).ok()) all.put_in_force();  // at startup, and at each reload
 #pragma once
 
-#include <atomic>
 #include <memory>
 #include <vector>
 
+#include "base/locked_ptr.hpp"
 #include "broker/node/backends/backend.hpp"
 #include "broker/node/identity/catalog_service.hpp"
 
@@ -45,7 +45,7 @@ class catalog_rules {
   backend& backend_;
   const catalog_service& catalog_;
   std::shared_ptr<const plan> prepared_;
-  std::atomic<std::shared_ptr<const plan>> in_force_;
+  locked_ptr<const plan> in_force_;
 };
 
 }  // namespace dunlin

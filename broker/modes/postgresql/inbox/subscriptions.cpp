@@ -76,7 +76,7 @@ void subscriptions::send_load() {
     }
     loaded_version_ = u.version;
     inbox_gate& gate = *co_.node().inboxes;
-    gate.routes = std::make_shared<const core::route_table>(loaded_);
+    gate.routes.store(std::make_shared<const core::route_table>(loaded_));
     gate.latest_routes = gate.routes.load().get();
     gate.has_routes = true;
     co_.store().set_routes_seen(u.version);
