@@ -1,10 +1,16 @@
 # Builds the image on any system with Docker or Podman:  docker build --file Containerfile --tag dunlin .
 # The engine needs 4 GB of memory. On Debian, tools/image.sh makes the same image without a container engine.
-FROM docker.io/library/debian:12-slim AS build
+FROM docker.io/library/debian:12-slim AS packages
 WORKDIR /source
 # The packages have a layer of their own, which a change of the sources keeps.
 COPY tools/lib.sh tools/setup.sh tools/
 RUN tools/setup.sh build package
+
+# For ./run.sh and ./test.sh in a container (tools/container.sh), which mount the checkout.
+FROM packages AS scripts
+RUN tools/setup.sh run e2e container && git config --system safe.directory /source
+
+FROM packages AS build
 COPY . .
 RUN --mount=type=cache,target=/root/.cache/dunlin \
     DUNLIN_BAZEL_STARTUP=--batch tools/image.sh --root /image && mv /image/var/lib/dunlin /data

@@ -12,15 +12,17 @@ SECONDS_BETWEEN_PROGRESS=${SECONDS_BETWEEN_PROGRESS:-10}
 say() { printf '%s\n' "$*"; }
 fail() { printf 'error: %s\n' "$*" >&2; exit 1; }
 
-# Prints 12 or 13, and fails on any other system. SETUP_DEBIAN=12 or 13 declares a derivative to be that release.
+# Prints 12 or 13 on those releases of Debian, and "untested" on its other releases and its derivatives. Fails on any other system.
+# SETUP_DEBIAN=12 or 13 declares a derivative to be that release.
 debian_release() {
   local file=${SETUP_OS_RELEASE:-/etc/os-release} system
   # shellcheck disable=SC1090
-  system=$([ -r "$file" ] && . "$file" && echo "${ID-} ${VERSION_ID-}") || system=$(uname -s)
+  system=$([ -r "$file" ] && . "$file" && echo "${ID-} ${VERSION_ID-}${ID_LIKE:+ (like $ID_LIKE)}") || system=$(uname -s)
   [ -z "${SETUP_DEBIAN-}" ] || system="debian $SETUP_DEBIAN"
   case $system in
     "debian 12" | "debian 13") echo "${system#debian }" ;;
-    *) fail "these scripts need Debian 12 or 13, and this is $system. Build a container image instead:
+    *debian* | *ubuntu*) echo untested ;;
+    *) fail "this script needs Debian or a derivative, and this is $system. Use ./run.sh --container, or build an image:
   docker build --file Containerfile --tag dunlin .    (see docs/start/installation.md)" ;;
   esac
 }

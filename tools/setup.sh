@@ -1,12 +1,21 @@
 #!/usr/bin/env bash
-# Installs what is missing on Debian 12 or 13: tools/setup.sh [GROUP...]   (default: build)
-#   build     the compiler, Bazel and the libraries      run   MQTT clients and curl, for trying things out
-#   rocketmq  a JDK and Maven, for RocketMQ or Kafka     test  everything that ./test.sh needs
+# Installs what is missing on Debian or a derivative: tools/setup.sh [GROUP...]   (default: build)
+#   build       the compiler, Bazel and the libraries
+#   run         MQTT clients and curl, for trying things out
+#   python      Python with virtual environments
+#   rocketmq    a JDK and Maven, for RocketMQ or Kafka
 #   postgresql  a local PostgreSQL server (tools/postgresql)
-#   dev       Clang and its linker, for bazel --config=dev
-#   patroni   etcd and PostgreSQL, for the test of automatic failover
-#   fuzz      clang with its fuzzing runtime
-#   package   what makes and tests the image and the packages
+#   dev         Clang and its linker, for bazel --config=dev
+#   test        these five groups:
+#     e2e       Python, Java and PostgreSQL, for all end-to-end tests
+#     lint      the linters and the formatter
+#     sanitize  Clang with its sanitizers
+#     servers   PgBouncer, Mosquitto and Prometheus
+#     clients   the toolchains of the client libraries, and a browser
+#   patroni     etcd and PostgreSQL, for the test of automatic failover
+#   fuzz        Clang with its fuzzing runtime
+#   package     what makes and tests the image and the packages
+#   container   the port relay of ./run.sh --container
 #   kubernetes  what a Kubernetes needs that runs on this machine (tests/k8s)
 # You may run it again: it installs only what dpkg does not list. An installation may stall for SETUP_TIMEOUT seconds (default 1200).
 set -euo pipefail
@@ -14,31 +23,45 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 . tools/lib.sh
 release=$(debian_release)
 
-BUILD=(git ca-certificates g++ pkg-config bazel-bootstrap bazel-rules-java bazel-rules-proto bazel-platforms
-  bazel-skylib libcaf-dev protobuf-compiler protobuf-compiler-grpc libprotobuf-dev libgrpc++-dev
-  libabsl-dev librocksdb-dev libssl-dev libcjose-dev libjansson-dev libyaml-cpp-dev libcli11-dev
-  libmimalloc-dev libre2-dev libxxhash-dev libgtest-dev libgmock-dev libbenchmark-dev
-  libpq-dev libcurl4-openssl-dev librdkafka-dev)
+# A requirement is a package, or alternatives such as 'a|b>=2'. Versions are checked only on untested systems.
+BUILD=(git ca-certificates 'g++>=12' pkg-config 'libcaf-dev>=0.17.6' 'libcaf-dev<0.18' protobuf-compiler protobuf-compiler-grpc
+  'libprotobuf-dev>=3.21' 'libgrpc++-dev>=1.51' 'libabsl-dev>=20220623' 'librocksdb-dev>=7.8' 'libssl-dev>=3' libcjose-dev
+  libjansson-dev libyaml-cpp-dev 'libcli11-dev>=2.1' libmimalloc-dev libre2-dev libxxhash-dev libgtest-dev libgmock-dev
+  libbenchmark-dev 'libpq-dev>=15' 'libcurl4-openssl-dev>=7.88' 'librdkafka-dev>=2')
+BAZEL=('bazel-bootstrap>=4.2' bazel-rules-java bazel-rules-proto bazel-platforms bazel-skylib)
 RUN=(mosquitto-clients curl iproute2)
-ROCKETMQ=(default-jdk-headless maven gcc libc6-dev curl iproute2 procps)
-TEST=(postgresql pgbouncer clang-19 lld-19 libclang-rt-19-dev llvm-19 clang-format shellcheck yamllint mosquitto libmosquitto-dev openssl prometheus python3 python3-venv
-  e2fsprogs python-is-python3) # Bazel 4 starts tests with `python`
+ROCKETMQ=('default-jdk-headless>=1.17' maven gcc libc6-dev curl iproute2 procps)
+POSTGRESQL='postgresql>=15'
+PYTHON=('python3>=3.11' python3-venv)
+E2E=("${PYTHON[@]}" "${ROCKETMQ[@]}" "$POSTGRESQL" openssl python-is-python3) # Bazel 4 starts tests with `python`
+SERVERS=("${RUN[@]}" pgbouncer mosquitto prometheus e2fsprogs)
 # The tools that build and run the real clients of the end-to-end tests: the command, the oldest version that works, and Debian's
 # package, which is installed when the PATH has no such command.
 TEST_TOOLS=("node 18 nodejs" "npm 8 npm" "go 1.19 golang-go" "chromium 100 chromium" "chromium 100 chromium-sandbox")
 DEV=(clang-19 lld-19)
+LINT=("${DEV[@]}" clang-format shellcheck yamllint)
+SANITIZE=("${DEV[@]}" libclang-rt-19-dev llvm-19)
+FUZZ=(clang-19 libclang-rt-19-dev llvm-19)
 PACKAGE=(binutils ca-certificates dpkg-dev mmdebstrap skopeo)
 KUBERNETES=(runc containerd containernetworking-plugins iptables nftables openssl curl gcc libc6-dev)
-if [ "$release" = 12 ]; then
-  BUILD+=(libboost1.81-dev)
-  TEST+=(clang-tidy-19)
-  TEST_TOOLS+=("cargo 1.85 cargo-web" "rustc 1.85 rustc-web") # cargo and rustc are too old for the crates
-  FUZZ=(clang-14 libclang-rt-14-dev llvm-14)
-else
-  BUILD+=(libboost-dev binutils-gold)
-  TEST_TOOLS+=("cargo 1.85 cargo" "rustc 1.85 rustc")
-  FUZZ=(clang-19 libclang-rt-19-dev llvm-19)
-fi
+case $release in
+  12)
+    BUILD+=(libboost1.81-dev)
+    LINT+=(clang-tidy-19)
+    TEST_TOOLS+=("cargo 1.85 cargo-web" "rustc 1.85 rustc-web") # cargo and rustc are too old for the crates
+    FUZZ=(clang-14 libclang-rt-14-dev llvm-14)
+    ;;
+  13)
+    BUILD+=(libboost-dev binutils-gold)
+    TEST_TOOLS+=("cargo 1.85 cargo" "rustc 1.85 rustc")
+    ;;
+  *)
+    say "warning: this system is untested (Dunlin is tested on Debian 12 and 13). Continuing with the packages that apt offers." >&2
+    BUILD+=('libboost-dev>=1.81|libboost1.83-dev|libboost1.81-dev' 'binutils-gold|binutils<2.44')
+    TEST_TOOLS+=("cargo 1.85 cargo>=1.85|cargo-web" "rustc 1.85 rustc>=1.85|rustc-web")
+    if command -v bazel >/dev/null && ! dpkg-query -s bazel-bootstrap &>/dev/null; then BAZEL=(); fi # such as Bazelisk
+    ;;
+esac
 
 POLICY=/usr/sbin/policy-rc.d
 POLICY_MARK='# made by tools/setup.sh of dunlin for the time of one installation'
@@ -55,36 +78,75 @@ tools_wanted() { # the packages of TEST_TOOLS that the machine has no other way 
     # shellcheck disable=SC2086
     set -- $tool
     command -v "$1" >/dev/null && [ "$(printf '%s\n' "$2" "$(version_of "$1")" | sort -V | head -1)" = "$2" ] && continue
-    echo "$3"
+    echo "$3>=$2"
   done
 }
 
-packages_of() {
+requirements_of() {
   local group
   for group in "$@"; do
     case $group in
-      build) printf '%s\n' "${BUILD[@]}" ;;
+      build) printf '%s\n' "${BUILD[@]}" "${BAZEL[@]}" ;;
       run) printf '%s\n' "${RUN[@]}" ;;
       rocketmq) printf '%s\n' "${ROCKETMQ[@]}" ;;
-      postgresql) echo postgresql ;;
+      python) printf '%s\n' "${PYTHON[@]}" ;;
+      postgresql) echo "$POSTGRESQL" ;;
       dev) printf '%s\n' "${DEV[@]}" ;;
-      patroni) printf '%s\n' postgresql etcd-server python3-venv ;;
-      test)
-        printf '%s\n' "${RUN[@]}" "${ROCKETMQ[@]}" "${TEST[@]}"
-        tools_wanted
-        ;;
+      patroni) printf '%s\n' "$POSTGRESQL" etcd-server python3-venv ;;
+      test) requirements_of e2e lint sanitize servers clients ;;
+      e2e) printf '%s\n' "${E2E[@]}" ;;
+      lint) printf '%s\n' "${LINT[@]}" ;;
+      sanitize) printf '%s\n' "${SANITIZE[@]}" ;;
+      servers) printf '%s\n' "${SERVERS[@]}" ;;
+      clients) echo libmosquitto-dev && tools_wanted ;;
+      container) echo socat ;;
       fuzz) printf '%s\n' "${FUZZ[@]}" ;;
       package) printf '%s\n' "${PACKAGE[@]}" ;;
       kubernetes) printf '%s\n' "${KUBERNETES[@]}" ;;
-      *) fail "unknown group '$group' (build, run, dev, rocketmq, postgresql, patroni, test, fuzz, package, kubernetes)" ;;
+      *) fail "unknown group '$group' (the top of tools/setup.sh lists the groups)" ;;
     esac
   done
 }
 
-missing_of() { # packages... -> those not installed
-  local have
-  have=$(dpkg-query -W -f='${db:Status-Status} ${Package}\n' "$@" 2>/dev/null | sed -n 's/^installed //p') || true
-  printf '%s\n' "$@" | sort -u | grep -vxF -f <(printf '%s\n' "$have") || true
+declare -A versions # by package: either the installed ones, or those that apt offers
+read_versions() { # from lines of "package version"
+  local package version
+  versions=()
+  while read -r package version; do versions[$package]=${version#*:}; done
+}
+names_in() { tr '|' '\n' <<<"$1" | sed 's/[<>].*//' | sort -u; } # requirements
+
+choose() { # requirement -> its first alternative that has a suitable version
+  local choice package version
+  for choice in ${1//|/ }; do
+    package=${choice%%[<>]*}
+    version=${versions[$package]-}
+    [ -n "$version" ] || continue
+    case $release:$choice in
+      untested:*'>='*) dpkg --compare-versions "$version" ge "${choice#*>=}~" || continue ;;
+      untested:*'<'*) dpkg --compare-versions "$version" lt "${choice#*<}~" || continue ;;
+    esac
+    echo "$package"
+    return 0
+  done
+  return 1
+}
+
+missing_of() { # requirements -> those that no installed package meets
+  local requirement
+  read_versions < <(dpkg-query -W -f='${db:Status-Status} ${Package} ${Version}\n' | sed -n 's/^installed //p')
+  for requirement in $1; do choose "$requirement" >/dev/null || echo "$requirement"; done
+}
+
+offered_for() { # requirements -> the packages to install. Fails with a list of all requirements that apt cannot meet.
+  local requirement unmet=''
+  read_versions < <(names_in "$1" | LC_ALL=C xargs apt-cache -o APT::Cmd::Pattern-Only=true policy |
+    awk '/^[^ ]/ { sub(/:$/, ""); package = $0 } $1 == "Candidate:" && $2 != "(none)" { print package, $2 }')
+  for requirement in $1; do
+    choose "$requirement" || unmet+=$'\n'"  ${requirement//|/ or }: apt offers ${versions[${requirement%%[<>|]*}]-no such package}"
+  done
+  [ -z "$unmet" ] || fail "nothing was installed, because these packages are unavailable:$unmet
+Add a package source that has them (on Ubuntu, enable universe), or use ./run.sh --container or ./test.sh --container."
 }
 
 # Debian starts a service when it installs its package, and mosquitto would take port 1883 from the node. A policy forbids that. If
@@ -116,9 +178,8 @@ apt_install() { # packages...
 }
 
 [ $# -gt 0 ] || set -- build
-wanted=$(packages_of "$@")
-# shellcheck disable=SC2086
-missing=$(missing_of $wanted)
+wanted=$(requirements_of "$@" | sort -u)
+missing=$(missing_of "$wanted")
 [ -n "$missing" ] || exit 0
 
 ROOT=
@@ -131,20 +192,20 @@ Run this command as root, and then try again. Nothing else needs root.
   $(printf %q "$PWD/tools/setup.sh") $*"
   ROOT=sudo
 fi
-say "Installing $(wc -w <<<"$missing") packages: $(echo $missing | cut -c1-200)"
 trap 'end_stage; remove_policy' EXIT
 trap 'exit 130' INT
 trap 'exit 143' TERM
 limit=${SETUP_TIMEOUT:-1200}
 stage "package lists" 300 apt_update || fail "the package lists cannot be fetched (see above)"
+packages=$(offered_for "$missing" | sort -u)
+say "Installing $(wc -w <<<"$packages") packages: $(paste -sd' ' <<<"$packages" | cut -c1-200)"
 forbid_services
 # shellcheck disable=SC2086
-STAGE_TAIL=30 stage "packages" "$limit" apt_install $missing || fail "the packages cannot be installed (see above)"
+STAGE_TAIL=30 stage "packages" "$limit" apt_install $packages || fail "the packages cannot be installed (see above)"
 for package in mosquitto etcd-server; do
-  if grep -qx "$package" <<<"$missing" && [ -d /run/systemd/system ]; then
+  if grep -qx "$package" <<<"$packages" && [ -d /run/systemd/system ]; then
     $ROOT systemctl disable "${package%-server}" >/dev/null 2>&1 || true # nor at the next start of the machine
   fi
 done
-# shellcheck disable=SC2086
-missing=$(missing_of $wanted)
+missing=$(missing_of "$wanted")
 [ -z "$missing" ] || fail "still missing after the installation: $(echo $missing)"

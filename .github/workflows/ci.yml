@@ -23,7 +23,7 @@ jobs:
     uses: ./.github/workflows/script.yml
     with:
       name: test
-      command: ./test.sh
+      command: ./test.sh --all
       cache: true
 
   nightly:
@@ -37,13 +37,15 @@ jobs:
           - {name: new-seeds, command: ./test.sh --long seeds model node history unsettled contract}
           - {name: separate-files, command: ./test.sh --long separate && tools/lint.py --afresh}
           - {name: newest-postgresql, command: ./test.sh --long newest}
-          - {name: debian-13, command: ./test.sh, debian: "13"}
-          - {name: arm64, command: ./test.sh, runner: ubuntu-24.04-arm}
+          - {name: debian-13, command: ./test.sh --all, image: "debian:13"}
+          # Only the first tier: apt on Ubuntu offers no Chromium.
+          - {name: ubuntu-24.04, command: ./test.sh, image: "ubuntu:24.04"}
+          - {name: arm64, command: ./test.sh --all, runner: ubuntu-24.04-arm}
     uses: ./.github/workflows/script.yml
     with:
       name: ${{ matrix.name }}
       command: ${{ matrix.command }}
-      debian: ${{ matrix.debian || '12' }}
+      image: ${{ matrix.image || 'debian:12' }}
       runner: ${{ matrix.runner || 'ubuntu-24.04' }}
 
   packages:

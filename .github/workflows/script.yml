@@ -1,4 +1,4 @@
-# Runs one command as root on Debian, and keeps its logs and packages.
+# Runs one command as root in a container, and keeps its logs and packages.
 name: Script
 
 "on":
@@ -6,7 +6,7 @@ name: Script
     inputs:
       name: {type: string, required: true}
       command: {type: string, required: true}
-      debian: {type: string, default: "12"}
+      image: {type: string, default: "debian:12"}
       runner: {type: string, default: ubuntu-24.04}
       cache: {type: boolean, default: false}
 
@@ -15,7 +15,7 @@ jobs:
     name: ${{ inputs.name }}
     runs-on: ${{ inputs.runner }}
     container:
-      image: debian:${{ inputs.debian }}
+      image: ${{ inputs.image }}
       # The tests make network namespaces and loop devices, and servers leave orphans to reap.
       options: --privileged --init --shm-size=1g
     env:
