@@ -16,6 +16,7 @@ import pytest
 from kit.browser import Browser
 from kit.certificates import Authority
 from kit.cluster import Cluster
+from kit.deployment import DEPLOYMENTS, Deployment
 from kit.interruption import tear_down_on_sigterm
 from kit.kafka import Kafka
 from kit.node import Dunlin, Mosquitto
@@ -117,12 +118,31 @@ def make_node(dunlin_bin, tmp_path, postgresql_cleanup):
     assert not faults, "\n".join(faults)
 
 
+@pytest.fixture(params=DEPLOYMENTS)
+def deploy(request, dunlin_bin, tmp_path, postgresql_cleanup):
+    """deploy(config) -> the ready nodes of each deployment in turn (kit/deployment.py)."""
+    with Deployment(request.param, dunlin_bin, tmp_path) as deployment:
+        yield deployment
+
+
+@pytest.fixture(scope="module", params=DEPLOYMENTS)
+def module_deploy(request, dunlin_bin, tmp_path_factory):
+    """Like deploy, for nodes that all tests of a file share."""
+    with Deployment(request.param, dunlin_bin, tmp_path_factory.mktemp("deploy")) as deployment:
+        yield deployment
+
+
 @pytest.fixture
 def make_cluster(dunlin_bin, tmp_path, postgresql_cleanup):
-    """make_cluster(3) -> a Cluster whose nodes are ready; all of them are ended with the test, whatever it did to them."""
+    """make_cluster(3, database.config()) -> a Cluster whose nodes are ready, and end with the test.
+
+    For tests of one kind of cluster, which they name: by store.sessions, or by no_database=True.
+    """
     clusters = []
 
-    def make(count=3, config=None):
+    def make(count=3, config=None, *, no_database=False):
+        named = no_database or "sessions" in (config or {}).get("store", {})
+        assert named, "make_cluster needs database.config() or no_database=True; or use deploy"
         clusters.append(Cluster(dunlin_bin, tmp_path / f"cluster{len(clusters)}", count, config))
         return clusters[-1].start()
 

@@ -13,6 +13,7 @@ import time
 import pytest
 
 from kit import wire
+from kit.deployment import both_clusters
 from kit.node import wait_until
 from kit.operator import reload, rewrite
 from kit.wire import Wire
@@ -208,8 +209,9 @@ def test_files(make_node, tmp_path):
     assert dunlin(other, "users", "list").stdout == ""
 
 
-def test_every_node_of_a_cluster_has_them(make_cluster):
-    n1, n2, n3 = make_cluster(3, CONFIG).nodes
+@both_clusters
+def test_every_node_of_a_cluster_has_them(deploy):
+    n1, n2, n3 = deploy(CONFIG, count=3)
     _, device = call(n1, "POST", "/api/v1/devices", {"clientId": "d1"})
     assert device_login(n2, device)[1] == 0 and device_login(n3, device)[1] == 0
     n3.freeze()
@@ -221,7 +223,7 @@ def test_every_node_of_a_cluster_has_them(make_cluster):
 
 
 def test_a_node_that_was_away_for_a_month_does_not_bring_users_back(make_cluster):
-    n1, n2 = make_cluster(2, CONFIG).nodes
+    n1, n2 = make_cluster(2, CONFIG, no_database=True).nodes
     _, device = call(n2, "POST", "/api/v1/devices", {"clientId": "d1"})
     wait_until(lambda: device_login(n1, device)[1] == 0, 10, "n1 has it")
     n2.stop()
@@ -235,8 +237,9 @@ def test_a_node_that_was_away_for_a_month_does_not_bring_users_back(make_cluster
     assert device_login(n2, device)[1] == 0
 
 
-def test_a_node_with_other_roles_is_named(make_cluster):
-    n1, n2 = make_cluster(2, CONFIG).nodes
+@both_clusters
+def test_a_node_with_other_roles_is_named(deploy):
+    n1, n2 = deploy(CONFIG)
     roles, n2.api.key = CONFIG["access"]["roles"], KEY
     rewrite(n2, access={"roles": roles[:2]})
     assert reload(n2)[0] == 200

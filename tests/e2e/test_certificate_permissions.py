@@ -9,6 +9,7 @@ from alibabacloud_onsmqtt20200420.client import Client
 from alibabacloud_tea_openapi.models import Config
 from kit import wire
 from kit.certificates import Authority, openssl
+from kit.deployment import both_clusters
 from kit.node import free_ports, wait_until
 from kit.wire import Wire
 from test_identities import registry_cluster, run  # noqa: F401
@@ -164,6 +165,7 @@ def test_a_stored_will_goes_with_its_ca(make_node, tmp_path, command):
     back.expect_nothing()
 
 
+@both_clusters
 def test_a_delayed_will_goes_with_its_certificate(registry_cluster):  # noqa: F811
     ca, (first, second) = registry_cluster
     watcher = Wire.open(second.port, "watcher", 5)

@@ -6,6 +6,7 @@ import subprocess
 import pytest
 
 from kit import wire
+from kit.deployment import both_clusters
 from kit.wire import Wire
 
 pytestmark = pytest.mark.dunlin
@@ -117,9 +118,9 @@ def test_a_right_that_went_while_the_node_was_down(make_node):
     expect_only_mine(node, "x")
 
 
-def test_rights_and_users_follow_a_session_to_another_node(make_cluster):
-    cluster = make_cluster(
-        2,
+@both_clusters
+def test_rights_and_users_follow_a_session_to_another_node(deploy):
+    n1, n2 = deploy(
         {
             "access": {
                 **access("#"),
@@ -129,12 +130,11 @@ def test_rights_and_users_follow_a_session_to_another_node(make_cluster):
             }
         },
     )
-    n1, n2 = cluster.nodes
     leave_waiting(n1, "x")
     leave_waiting(n1, "y")
     other, present = connect(n2, "x", "u2")
     assert not present
     other.expect_nothing()
-    for node in cluster.nodes:
+    for node in (n1, n2):
         assert reload(node, access("keep")).returncode == 0
     expect_only_mine(n2, "y")

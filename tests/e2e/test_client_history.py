@@ -21,17 +21,9 @@ HISTORY = {"history": {"enabled": True, "topics": ["home/#"]}}
 COMMANDS = {"commands": {"enabled": True}}
 
 
-@pytest.fixture(params=["disk", "postgresql"])
-def deploy(request, make_node, make_cluster):
-    """deploy(config) -> the node of the devices and that of the backend, which may be the same."""
-
-    def start(config=None, base=HISTORY):
-        config = merge(base, config or {})
-        if request.param == "disk":
-            return [make_node(config)] * 2
-        return make_cluster(2, merge(config, request.getfixturevalue("database").config())).nodes
-
-    return start
+def with_history(deploy, config=None):
+    """The node of the devices and that of the backend, which may be the same."""
+    return deploy.pair(merge(HISTORY, config or {}))
 
 
 def get(node, *path, **query):
@@ -105,7 +97,7 @@ def counter(node, name):
 
 
 def test_a_queued_message_is_followed_through_a_restart(deploy):
-    near, far = deploy()
+    near, far = with_history(deploy)
     leave(near, "lamp")
     message = post(far, "home/lamp", expiryS=3600)
     post(far, "other/p2p/lamp")
@@ -137,7 +129,7 @@ def test_a_queued_message_is_followed_through_a_restart(deploy):
 
 
 def test_each_loss_has_its_reason_after_a_restart(deploy):
-    near, far = deploy({"limits": {"queue_messages_max": 2}})
+    near, far = with_history(deploy, {"limits": {"queue_messages_max": 2}})
     for name in ("full", "late", "anew", "away"):
         leave(near, name)
     leave(near, "casual", qos=0)
@@ -188,7 +180,7 @@ def test_each_loss_has_its_reason_after_a_restart(deploy):
 
 
 def test_the_node_gives_the_ids_and_selects_as_configured(deploy):
-    near, far = deploy({"history": {"clients": ["app", "lamp-*"]}})
+    near, far = with_history(deploy, {"history": {"clients": ["app", "lamp-*"]}})
     lamp, other = device(near, "lamp-1"), device(near, "other")
     for client in (lamp, other):
         client.subscribe("+/x", 2)
@@ -211,7 +203,7 @@ def test_the_node_gives_the_ids_and_selects_as_configured(deploy):
 
 
 def test_each_command_is_recorded_once_whatever_its_topic(deploy):
-    near, far = deploy(COMMANDS)
+    near, far = with_history(deploy, COMMANDS)
     leave(near, "lamp")
     for name in ("old", "new/1", "new/1"):
         command(far, "lamp", name, key="power")
@@ -237,7 +229,9 @@ def flood(client, topics):
 
 
 def test_pages_size_and_retention(deploy):
-    near, far = deploy({"history": {"bytes_max": "64KiB", "events_per_s_max": 100_000}})
+    near, far = with_history(
+        deploy, {"history": {"bytes_max": "64KiB", "events_per_s_max": 100_000}}
+    )
     leave(near, "lamp")
     topics = [f"home{n}/p2p/lamp" for n in range(700)]
     app = Wire.open(far.port, "app", 5)

@@ -8,6 +8,7 @@ import time
 import pytest
 
 from kit import wire
+from kit.deployment import both_clusters
 from kit.node import wait_until
 from kit.operator import dunlin, rewrite
 from kit.wire import Wire
@@ -134,8 +135,9 @@ def test_a_listener_that_lets_no_stranger_in_stays_closed(make_node):
     assert dunlin(node, "reload")[0] == 0 and lets_in(node)
 
 
-def test_a_cluster_does_not_lose_its_secret(make_cluster):
-    (node,) = make_cluster(1, {"cluster": {"secret": "between-the-nodes"}}).nodes
+@both_clusters
+def test_a_cluster_does_not_lose_its_secret(deploy):
+    (node,) = deploy({"cluster": {"secret": "between-the-nodes"}}, count=1)
     del node.config["cluster"]["secret"]
     rewrite(node)
     code, _, err = dunlin(node, "check")

@@ -31,7 +31,7 @@ def take_all(client, first=0, count=COUNT):
 
 @pytest.mark.parametrize("qos", [0, 1, 2])
 def test_a_subscriber_gets_what_is_published_at_another_node(make_cluster, qos):
-    n1, n2 = make_cluster(2).nodes
+    n1, n2 = make_cluster(2, no_database=True).nodes
     s, p = n2.client("s"), n1.client("p")
     s.subscribe("a/+", qos)
     publish(p, "a/b", qos)
@@ -39,7 +39,7 @@ def test_a_subscriber_gets_what_is_published_at_another_node(make_cluster, qos):
 
 
 def test_no_message_comes_twice_to_subscribers_at_every_node(make_cluster):
-    nodes = make_cluster(3).nodes
+    nodes = make_cluster(3, no_database=True).nodes
     subscribers = [node.client(f"s{n}") for n, node in enumerate(nodes)]
     for s in subscribers:
         s.subscribe("a/#", 1)
@@ -49,7 +49,7 @@ def test_no_message_comes_twice_to_subscribers_at_every_node(make_cluster):
 
 
 def test_a_retained_message_is_there_for_a_new_subscriber_at_another_node(make_cluster):
-    n1, _, n3 = make_cluster(3).nodes
+    n1, _, n3 = make_cluster(3, no_database=True).nodes
     p = n1.client("p")
     p.publish_acked("a/state", "on", 1, retain=True)
     s = n3.client("s")
@@ -63,7 +63,7 @@ def test_a_retained_message_is_there_for_a_new_subscriber_at_another_node(make_c
 
 
 def test_a_session_is_found_at_another_node_with_its_queue_in_order(make_cluster):
-    n1, n2, n3 = make_cluster(3).nodes
+    n1, n2, n3 = make_cluster(3, no_database=True).nodes
     s = n1.client("s", clean=False)
     s.subscribe("a/b", 1)
     s.disconnect()
@@ -77,7 +77,7 @@ def test_a_session_is_found_at_another_node_with_its_queue_in_order(make_cluster
 
 
 def test_a_client_that_connects_at_another_node_is_closed_at_the_first(make_cluster):
-    n1, n2 = make_cluster(2).nodes
+    n1, n2 = make_cluster(2, no_database=True).nodes
     first = n1.client("c")
     second = n2.client("c")
     first.expect_closed()  # [MQTT-3.1.4-3]
@@ -86,7 +86,7 @@ def test_a_client_that_connects_at_another_node_is_closed_at_the_first(make_clus
 
 @pytest.mark.parametrize("fault", ["kill9", "freeze"])
 def test_the_others_go_on_without_a_node(make_cluster, fault):
-    n1, n2, n3 = make_cluster(3).nodes
+    n1, n2, n3 = make_cluster(3, no_database=True).nodes
     s, p = n2.client("s"), n1.client("p")
     s.subscribe("a/b", 1)
     n3.client("lost").subscribe("a/b", 1)  # so that the publisher's node waits for n3
@@ -101,7 +101,7 @@ def test_the_others_go_on_without_a_node(make_cluster, fault):
 
 
 def test_a_node_that_was_killed_takes_part_again_after_its_start(make_cluster):
-    n1, n2 = make_cluster(2).nodes
+    n1, n2 = make_cluster(2, no_database=True).nodes
     p = n1.client("p")
     n2.kill9()
     publish(p, "a/b", 1)
@@ -114,7 +114,7 @@ def test_a_node_that_was_killed_takes_part_again_after_its_start(make_cluster):
 
 @pytest.mark.parametrize("end", ["stop", "kill9"])
 def test_a_new_node_at_the_address_of_a_former_one_takes_part(make_cluster, end):
-    cluster = make_cluster(3)
+    cluster = make_cluster(3, no_database=True)
     n1, n2, n3 = cluster.nodes
     getattr(n3, end)()
     n3.config["node"]["name"] = "newcomer"
@@ -134,7 +134,7 @@ def test_a_new_node_at_the_address_of_a_former_one_takes_part(make_cluster, end)
 @pytest.mark.parametrize("end", ["stop", "kill9"])
 def test_a_node_takes_the_place_of_one_whose_clock_was_ahead(make_cluster, end):
     """It ends once, since the others take only a later process, and starts again as one."""
-    n1, n2 = make_cluster(2).nodes
+    n1, n2 = make_cluster(2, no_database=True).nodes
     n2.stop()
     (n2.data_dir / "incarnation").write_text(str(int(time.time() + 3600) * 1000))
     n2.start()
@@ -148,7 +148,7 @@ def test_a_node_takes_the_place_of_one_whose_clock_was_ahead(make_cluster, end):
 
 @pytest.mark.parametrize("comes_back", [False, True])
 def test_the_will_of_a_client_whose_node_died_is_published_unless_it_comes_back(make_cluster, comes_back):
-    n1, n2, n3 = make_cluster(3).nodes
+    n1, n2, n3 = make_cluster(3, no_database=True).nodes
     s = n2.client("s")
     s.subscribe("presence/#", 1)
     n1.client("fan", will={"topic": "presence/fan", "payload": b"offline", "qos": 1}).disconnect()  # its will is over
@@ -166,7 +166,7 @@ def test_the_will_of_a_client_whose_node_died_is_published_unless_it_comes_back(
 
 
 def test_a_node_that_stops_gives_its_sessions_to_others(make_cluster):
-    n1, n2, n3 = make_cluster(3).nodes
+    n1, n2, n3 = make_cluster(3, no_database=True).nodes
     for name in ("a", "b", "c"):
         s = n1.client(name, clean=False)
         s.subscribe("a/b", 1)

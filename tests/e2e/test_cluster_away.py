@@ -21,7 +21,7 @@ def backlog(node, other):
 
 
 def test_what_was_published_for_a_dead_node_outlives_the_others_too(make_cluster):
-    cluster = make_cluster(3)
+    cluster = make_cluster(3, no_database=True)
     n1, n2, n3 = cluster.nodes
     leave_session(n1, "lamp", "lamp/#")
     payloads = [str(n).ljust(20_000).encode() for n in range(200)]  # more than is read at once
@@ -42,7 +42,7 @@ def test_what_was_published_for_a_dead_node_outlives_the_others_too(make_cluster
 
 
 def test_remove_empties_a_node_that_runs(make_cluster):
-    n1, n2, n3 = make_cluster(3, {"node": {"drain_s": 1}}).nodes
+    n1, n2, n3 = make_cluster(3, {"node": {"drain_s": 1}}, no_database=True).nodes
     names = [f"lamp-{n}" for n in range(30)]
     for name in names:
         leave_session(n3, name, "all")
@@ -56,7 +56,7 @@ def test_remove_empties_a_node_that_runs(make_cluster):
 
 
 def test_remove_spares_the_last_node_that_takes_clients(make_cluster):
-    n1, n2 = make_cluster(2, {"node": {"drain_s": 1}}).nodes
+    n1, n2 = make_cluster(2, {"node": {"drain_s": 1}}, no_database=True).nodes
     assert dunlin(n1, "cluster", "remove", "n2")[0] == 0
     wait_until(lambda: "leaving, alive" in dunlin(n1, "cluster", "status")[1], 5, "n2 is leaving")
     code, _, err = dunlin(n1, "cluster", "remove", "n1")
@@ -64,7 +64,7 @@ def test_remove_spares_the_last_node_that_takes_clients(make_cluster):
 
 
 def test_remove_gives_up_a_dead_node_and_spares_the_last_one(make_cluster):
-    n1, n2 = make_cluster(2).nodes
+    n1, n2 = make_cluster(2, no_database=True).nodes
     leave_session(n2, "lamp", "lamp")
     n2.kill9()
     n1.client("sender").publish_acked("lamp", "on")
@@ -80,7 +80,7 @@ def test_remove_gives_up_a_dead_node_and_spares_the_last_one(make_cluster):
 
 
 def test_a_node_takes_the_delayed_messages_of_one_that_stops_also_beyond_its_limit(make_cluster):
-    n1, n2 = make_cluster(2, {"limits": {"delayed_messages_max": 2}}).nodes
+    n1, n2 = make_cluster(2, {"limits": {"delayed_messages_max": 2}}, no_database=True).nodes
     lamp = n2.client("lamp")
     lamp.subscribe("lamp/#", 1)
     for node in (n1, n2):

@@ -147,7 +147,7 @@ class Intruder:
 
 
 def test_a_node_that_never_reads_is_given_up(make_cluster):
-    nodes = make_cluster(2, {"cluster": {"secret": SECRET}}).nodes
+    nodes = make_cluster(2, {"cluster": {"secret": SECRET}}, no_database=True).nodes
     with Traffic(nodes) as t:
         time.sleep(0.5)
         before = memory(nodes[0])
@@ -199,7 +199,7 @@ def random_header(rng):
 
 
 def test_damaged_frames_end_their_connection_alone(make_cluster):
-    nodes = make_cluster(2, {"cluster": {"secret": SECRET}}).nodes
+    nodes = make_cluster(2, {"cluster": {"secret": SECRET}}, no_database=True).nodes
     seed = SEED
     print(f"seed {seed}")
     rng = random.Random(seed)

@@ -15,7 +15,7 @@ pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(180)]
 
 def test_clients_are_spread_over_all_nodes(make_cluster):
     """All of them are at the first node. Who is disconnected goes to the next one of the others."""
-    n1, *others = make_cluster(3).nodes
+    n1, *others = make_cluster(3, no_database=True).nodes
     clients = {f"c{i}": Wire.open(n1.port, f"c{i}") for i in range(30)}
     moved, where = 0, itertools.cycle(others)
     command = [n1.binary, "cluster", "rebalance", "--url", f"http://127.0.0.1:{n1.http_port}"]
@@ -38,7 +38,7 @@ def test_clients_are_spread_over_all_nodes(make_cluster):
 
 def test_a_new_secret_and_tls_come_node_by_node(make_cluster, tmp_path):
     """Twice around: first every node accepts the old ways, too, then only the new ones."""
-    cluster = make_cluster(3, {"cluster": {"secret": "the old one"}})
+    cluster = make_cluster(3, {"cluster": {"secret": "the old one"}}, no_database=True)
     authority = Authority(tmp_path)
     pair = authority.server()
     new = {

@@ -17,7 +17,7 @@ WILL = {"payload": b"offline", "qos": 1}
 
 
 def test_only_the_wills_of_clients_that_stay_away_are_published(make_cluster):
-    n1, n2, n3 = make_cluster(3).nodes
+    n1, n2, n3 = make_cluster(3, no_database=True).nodes
     watcher = n2.client("watcher")
     watcher.subscribe("presence/#", 1)
     for name, clean in (("back", True), ("back-later", False), ("lost", True), ("lost-later", False)):
@@ -32,7 +32,7 @@ def test_only_the_wills_of_clients_that_stay_away_are_published(make_cluster):
 
 def test_mqtt5_clients_hear_where_to_go_on(make_cluster):
     """At the node that started last. In a rolling restart it is not stopped again."""
-    cluster = make_cluster(3)
+    cluster = make_cluster(3, no_database=True)
     n1, n2, n3 = cluster.nodes
     for n in cluster.nodes:
         n.config["cluster"]["client_address"] = f"127.0.0.1:{n.port}"
@@ -71,7 +71,7 @@ class Roamer:
 
 
 def test_a_rolling_restart_loses_nothing(make_cluster):
-    nodes = make_cluster(3).nodes
+    nodes = make_cluster(3, no_database=True).nodes
     with Workload([node.port for node in nodes], seed=1) as load:
         for node in nodes:
             with load.history.fault("stop", node.port):
@@ -83,7 +83,7 @@ def test_a_rolling_restart_loses_nothing(make_cluster):
 
 
 def test_the_command_drain_waits_for_the_end(make_cluster):
-    n1, n2 = make_cluster(2).nodes
+    n1, n2 = make_cluster(2, no_database=True).nodes
     s = n1.client("s", clean=False)
     s.subscribe("a/b", 1)
     done = subprocess.run([n1.binary, "drain", "--url", f"http://127.0.0.1:{n1.http_port}"], timeout=60 * SLOW, capture_output=True,
@@ -99,8 +99,19 @@ def test_the_command_drain_waits_for_the_end(make_cluster):
 def test_new_certificates_of_the_cluster_are_used_without_a_restart(make_cluster, tmp_path):
     ca = Authority(tmp_path, "ca")
     pair = ca.server()
-    n1, n2 = make_cluster(2, {"cluster": {"tls": {"certificate": str(pair.certificate), "key": str(pair.key),
-                                                  "ca": str(ca.certificate)}}}).nodes
+    n1, n2 = make_cluster(
+        2,
+        {
+            "cluster": {
+                "tls": {
+                    "certificate": str(pair.certificate),
+                    "key": str(pair.key),
+                    "ca": str(ca.certificate),
+                }
+            }
+        },
+        no_database=True,
+    ).nodes
     expires = "dunlin_tls_certificate_expires_seconds", (("listener", "cluster"),)
     before = n1.api.metrics()[expires]
     assert 29 < (before - time.time()) / 86400 < 31

@@ -26,7 +26,7 @@ def others(node):
 
 
 def test_the_status_shows_the_links_and_a_node_that_was_killed(make_cluster):
-    n1, n2, n3 = make_cluster(3).nodes
+    n1, n2, n3 = make_cluster(3, no_database=True).nodes
     n2.client("s").subscribe("a/b", 1)
     wait_until(lambda: others(n1)["n2"]["link"]["topics"] == 1 and others(n1)["n2"]["link"]["clients"] == 1, 5, "n1 knows it")
     wait_until(lambda: others(n3)["n2"]["link"]["topics"] == 1, 5, "n3 knows it")
@@ -58,7 +58,7 @@ def test_the_status_shows_the_links_and_a_node_that_was_killed(make_cluster):
 
 
 def test_a_node_with_another_secret_serves_nobody_and_says_why(make_cluster):
-    n1, stranger = make_cluster(2, {"cluster": {"secret": "s1"}}).nodes
+    n1, stranger = make_cluster(2, {"cluster": {"secret": "s1"}}, no_database=True).nodes
     stranger.stop()
     stranger.config["cluster"]["secret"] = "s2"
     stranger.launch_only()
@@ -70,7 +70,7 @@ def test_a_node_with_another_secret_serves_nobody_and_says_why(make_cluster):
 
 
 def test_a_node_with_another_tls_serves_nobody_and_says_why(make_cluster, tmp_path):
-    n1, stranger = make_cluster(2).nodes
+    n1, stranger = make_cluster(2, no_database=True).nodes
     stranger.stop()
     ca = Authority(tmp_path, "ca")
     pair = ca.server()
@@ -84,7 +84,7 @@ def test_a_node_with_another_tls_serves_nobody_and_says_why(make_cluster, tmp_pa
 
 
 def test_a_node_that_others_cannot_reach_serves_nobody_and_says_why(make_cluster):
-    n1, lost = make_cluster(2).nodes
+    n1, lost = make_cluster(2, no_database=True).nodes
     lost.stop()
     before = len(n1.log())
     for key in ("listen", "advertise"):  # n1 may still be dialing the former address
@@ -105,7 +105,7 @@ def test_a_node_alone_says_that_it_has_no_cluster(make_node):
 
 
 def test_a_client_is_shown_and_disconnected_from_any_node(make_cluster):
-    n1, n2 = make_cluster(2).nodes
+    n1, n2 = make_cluster(2, no_database=True).nodes
     c = n2.client("a/c")
     wait_until(lambda: dunlin(n1, "clients", "show", "a/c")[0] == 0, 5, "n1 knows where it is")
     shown = json.loads(dunlin(n1, "clients", "show", "a/c", "--json")[1])
@@ -116,7 +116,7 @@ def test_a_client_is_shown_and_disconnected_from_any_node(make_cluster):
 
 
 def test_clients_of_all_nodes_are_listed_at_any_node(make_cluster):
-    n1, n2 = make_cluster(2).nodes
+    n1, n2 = make_cluster(2, no_database=True).nodes
     n1.client("here").subscribe("a/#", 1)
     n2.client("there").subscribe("a/b", 0)
     n2.client("other")
@@ -133,7 +133,7 @@ def test_clients_of_all_nodes_are_listed_at_any_node(make_cluster):
 
 
 def test_a_trace_follows_the_client_to_other_nodes(make_cluster):
-    n1, n2, n3 = make_cluster(3).nodes
+    n1, n2, n3 = make_cluster(3, no_database=True).nodes
     n2.client("c")
     with subprocess.Popen([n1.binary, "trace", "client", "c", "--seconds", "30", "--payload", "9", "--url",
                            f"http://127.0.0.1:{n1.http_port}"], stdout=subprocess.PIPE, text=True) as trace:
@@ -155,7 +155,7 @@ def test_a_trace_follows_the_client_to_other_nodes(make_cluster):
 
 
 def test_a_ban_holds_at_every_node_and_at_one_that_joins(make_cluster):
-    n1, n2, n3 = make_cluster(3).nodes
+    n1, n2, n3 = make_cluster(3, no_database=True).nodes
     c = n2.client("c")
     n3.stop()
     assert dunlin(n1, "bans", "add", "--client", "c")[0] == 0

@@ -8,6 +8,7 @@ import subprocess
 import pytest
 
 from kit.certificates import Authority
+from kit.deployment import both_clusters
 from kit.node import wait_until
 from kit.operator import dunlin, rewrite
 from kit.wire import Wire
@@ -160,8 +161,9 @@ def test_every_command_that_prints_data_takes_json(dunlin_bin):
     assert without - groups == {"dunlin serve", "dunlin pub", "dunlin completion"}
 
 
-def test_status_shows_the_totals_of_a_cluster(make_cluster):
-    a, b = make_cluster(2).nodes
+@both_clusters
+def test_status_shows_the_totals_of_a_cluster(deploy):
+    a, b = deploy()
     for node, client_id in ((a, "one"), (b, "two"), (b, "three")):
         node.client(client_id).subscribe("t")
 

@@ -4,6 +4,7 @@ import json
 
 import pytest
 
+from kit.deployment import both_clusters
 from kit.operator import dunlin
 
 pytestmark = pytest.mark.dunlin
@@ -32,9 +33,10 @@ def test_a_list_of_many_pages_is_one_json_document(make_node):
     assert listed["next"] == ""
 
 
-def test_queue_put_warns_only_in_a_cluster(make_node, make_cluster):
+@both_clusters
+def test_queue_put_warns_only_in_a_cluster(make_node, deploy):
     code, _, errors = dunlin(make_node(), "queue", "put", "jobs", "paint")
     assert (code, errors) == (0, "")
-    code, output, errors = dunlin(make_cluster(2).nodes[0], "queue", "put", "jobs", "a", "--json")
+    code, output, errors = dunlin(deploy()[0], "queue", "put", "jobs", "a", "--json")
     assert code == 0 and json.loads(output)["messageIds"]
     assert "warning: only this node has the queue" in errors

@@ -15,6 +15,7 @@ import pytest
 from kit import wire
 from kit.certificates import Authority
 from kit.clients import Paho, publish_properties
+from kit.deployment import both_clusters
 from kit.node import wait_until
 from kit.rules import FAST, await_rule, check, command, visible_text
 
@@ -276,11 +277,12 @@ def test_changed_filters_are_unsubscribed_also_after_a_restart(make_node, make_m
     await_rule(node, "down", taken=2, lag=0)
 
 
+@both_clusters
 def test_one_node_runs_an_inbound_bridge_and_its_successor_gets_the_session(
-    make_cluster, make_mosquitto
+    deploy, make_mosquitto
 ):
     remote = make_mosquitto()
-    nodes = make_cluster(2, {"connectors": [remote.connector()], "rules": [down(), up()]}).nodes
+    nodes = deploy({"connectors": [remote.connector()], "rules": [down(), up()]})
     wait_until(
         lambda: sorted(n.api.rule("down")["state"] for n in nodes) == ["running", "standby"],
         60,

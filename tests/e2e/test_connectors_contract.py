@@ -16,6 +16,7 @@ import time
 import pytest
 
 from kit.backends import BACKENDS, persistent_reader
+from kit.deployment import both_clusters
 from kit.node import wait_until
 from kit.rules import await_rule, change_rule, publish_all
 from kit.wire import Wire
@@ -178,9 +179,10 @@ def test_the_backend_is_killed_under_load(backend, make_node, start_traffic):
         await_rule(node, rule["id"], state="running")
 
 
+@both_clusters
 @pytest.mark.parametrize("backend", ["kafka"], indirect=True)
-def test_a_node_is_killed_during_a_rebalance(backend, make_cluster, start_traffic):
-    stays, dies, leaves = make_cluster(3, backend.node_config).nodes
+def test_a_node_is_killed_during_a_rebalance(backend, deploy, start_traffic):
+    stays, dies, leaves = deploy(backend.node_config, count=3)
     traffic = start_traffic(stays)
     wait_until(lambda: dies.api.rule("down")["taken"] > 0, 60, "the node has a partition")
     leaves.process.terminate()  # its consumer leaves the group at once

@@ -12,6 +12,7 @@ from kafka.admin import NewPartitions
 from kafka.partitioner.default import murmur2
 
 from kit.clients import Paho, publish_properties
+from kit.deployment import both_clusters
 from kit.kafka import PARTITIONS, PASSWORD, USER
 from kit.node import wait_until
 from kit.rules import FAST, await_rule, change_rule, check, command, visible_text
@@ -243,11 +244,12 @@ def test_an_added_partition_is_read_from_its_beginning(make_node, kafka):
     await_rule(node, "down", taken=1, sent=1)
 
 
-def test_a_new_group_of_several_nodes_reads_no_old_records(make_cluster, kafka):
+@both_clusters
+def test_a_new_group_of_several_nodes_reads_no_old_records(deploy, kafka):
     topic = kafka.topic()
     for partition in range(PARTITIONS):
         kafka.put(topic, [b"old"], partition)
-    nodes = make_cluster(2, {"connectors": [kafka.connector()], "rules": [down(topic)]}).nodes
+    nodes = deploy({"connectors": [kafka.connector()], "rules": [down(topic)]})
     wait_until(lambda: kafka.has_positions(f"g.{topic}"), 60, "committed start positions")
     with Paho(nodes[0].port, "d", 5) as c:
         c.subscribe("cmd", 1)
@@ -256,17 +258,11 @@ def test_a_new_group_of_several_nodes_reads_no_old_records(make_cluster, kafka):
         assert [m.payload for m in c.get_many(PARTITIONS, 60)] == [b"new"] * PARTITIONS
 
 
-@pytest.mark.parametrize("store", ["disk", "postgresql"])
-def test_a_rule_resumes_and_warns_when_its_offsets_are_gone_or_out_of_range(
-    make_node, make_cluster, kafka, request, store
-):
+def test_a_rule_resumes_and_warns_when_its_offsets_are_gone_or_out_of_range(deploy, kafka):
     topic = kafka.topic()
     group, config = f"g.{topic}", {"connectors": [kafka.connector()], "rules": [down(topic)]}
     kafka.put(topic, [b"before the rule"], 1)
-    if store == "disk":
-        node = make_node(config)
-    else:
-        (node,) = make_cluster(1, request.getfixturevalue("database").config() | config).nodes
+    (node,) = deploy(config, count=1)
     wait_until(lambda: kafka.has_positions(group), 60, "committed start positions")
 
     def pause():

@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 from kit.browser import PHONE, WIDE, Browser
 from kit.certificates import Authority
+from kit.deployment import both_clusters
 from kit.node import free_ports, wait_until
 from kit.wire import Wire
 
@@ -282,14 +283,15 @@ def await_column(page, name, expected):
     )
 
 
-def test_the_overview_of_a_cluster(make_cluster, page, tmp_path):
+@both_clusters
+def test_the_overview_of_a_cluster(deploy, page, tmp_path):
     (closed,) = free_ports(1)
     down = {"name": "down", "webhook": {"url": f"http://127.0.0.1:{closed}/"}}
     rules = [
         {"id": name, "type": "outbound", "connector": "down", "topics": ["a"]}
         for name in ("audit", "billing")
     ]
-    nodes = make_cluster(3, {"connectors": [down], "rules": rules}).nodes
+    nodes = deploy({"connectors": [down], "rules": rules}, count=3)
     for n, member in enumerate(nodes):
         member.client(f"device-{n}").publish_acked("a", "x")
     page.open(f"http://127.0.0.1:{nodes[0].http_port}/console/")

@@ -1,7 +1,6 @@
 """Users, bans and subscribers in the console, on one node and in a PostgreSQL cluster."""
 
 import pytest
-import test_client_history
 from kit.browser import PHONE
 from kit.node import wait_until
 from kit.wire import Wire
@@ -10,7 +9,6 @@ from test_console import SECRET, STAYS, STRANGER, await_column, column, show
 from test_console_rules import log_in
 
 pytestmark = pytest.mark.dunlin
-deploy = test_client_history.deploy
 ROLES = [
     {"name": name, "client_id": "any", "topics": [{"filter": f} for f in filters]}
     for name, *filters in (("anonymous", "#", "$SYS/#"), ("default", "home/#"), ("meter", "m/#"))
@@ -24,7 +22,7 @@ NOT_AUTHORIZED = 0x87
 
 @pytest.fixture
 def nodes(deploy):
-    both = deploy(base=BASE)
+    both = deploy.pair(BASE)
     for node in both:
         node.api.key = SECRET
     return both

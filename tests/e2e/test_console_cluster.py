@@ -4,6 +4,7 @@ import contextlib
 import shutil
 
 import pytest
+from kit.deployment import both_clusters
 from kit.node import wait_until
 from test_client_history import get
 from test_console import SECRET, await_column, show
@@ -68,16 +69,15 @@ def await_rows(database, count):
     wait_until(lambda: rows() == count, 60, lambda: f"{count} rows, not {rows()}", every=0.2)
 
 
-@pytest.mark.parametrize("mode", ["disk", "postgresql"])
-def test_the_audit_log_is_the_clusters(mode, make_cluster, database):
-    store = database.config() if mode == "postgresql" else {"store": {"sessions": mode}}
-    cluster = make_cluster(2, BASE | store)
-    n1, n2 = cluster.nodes
+@both_clusters
+def test_the_audit_log_is_the_clusters(deploy):
+    n1, n2 = deploy(BASE)
+    cluster, database = n1.cluster, deploy.database
     expected = [("n1", "a1"), ("n1", "b2"), ("n2", "a3"), ("n2", "b4"), ("n2", "a5")]
     for node, name in expected:
         act(n1 if node == "n1" else n2, name)
     assert sorted(audited(n1)) == sorted(audited(n2)) == sorted(expected)
-    if mode == "postgresql":
+    if database:
         await_rows(database, 5)
         assert cluster.end() == []
         for node in cluster.nodes:

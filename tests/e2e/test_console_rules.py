@@ -5,6 +5,7 @@ import json
 import pytest
 import test_connectors
 import test_console
+from kit.deployment import both_clusters
 from kit.node import free_ports, wait_until
 from kit.wire import Wire
 from test_console import APP, SECRET, STRANGER, await_column, column, show
@@ -171,10 +172,11 @@ def test_rules_with_connectors(make_node, make_mosquitto, hook, page, tmp_path):
     show(page, tmp_path, "connectors")
 
 
-def test_a_rule_has_the_figures_of_the_cluster(make_cluster, hook, page):
+@both_clusters
+def test_a_rule_has_the_figures_of_the_cluster(deploy, hook, page):
     hook.status_for = lambda items: 422
     config = {"connectors": [hook.connector], "rules": [test_connectors.rule()]}
-    first, second = make_cluster(2, config).nodes
+    first, second = deploy(config)
     second.client("meter").publish_acked("a/1", "x")
     page.open(f"http://127.0.0.1:{first.http_port}/console/#/rules/up")
     page.see("Accepted\n1 message")

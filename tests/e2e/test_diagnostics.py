@@ -4,6 +4,7 @@ import re
 from types import SimpleNamespace
 
 import pytest
+from kit.deployment import both_clusters
 from kit.node import free_ports, wait_until
 from kit.operator import dunlin
 from kit.wire import Wire, ack, packet
@@ -13,19 +14,10 @@ from test_postgresql_operate import get
 pytestmark = pytest.mark.dunlin
 
 
-@pytest.fixture(params=["disk", "postgresql"])
-def deploy(request, make_node, make_cluster):
+def with_limits(deploy, **limits):
     """Clients connect to `home`, and the operator asks `other`."""
-
-    def make(**limits):
-        if request.param == "disk":
-            nodes = [make_node({"store": {"sessions": "disk"}, "limits": limits})]
-        else:
-            config = request.getfixturevalue("database").config()
-            nodes = make_cluster(2, config | {"limits": limits}).nodes
-        return SimpleNamespace(nodes=nodes, home=nodes[0], other=nodes[-1])
-
-    return make
+    nodes = deploy({"limits": limits})
+    return SimpleNamespace(nodes=nodes, home=nodes[0], other=nodes[-1])
 
 
 def session(node, client_id, **props):
@@ -63,7 +55,7 @@ def await_equal(read, expected):
 
 
 def test_a_session_keeps_its_drops_with_their_reasons(deploy):
-    d = deploy(queue_messages_max=3)
+    d = with_limits(deploy, queue_messages_max=3)
     offline(d.home, "lamp", "t")
     await_offline(d.other, "lamp")
     publisher = clean(d.other, "p")
@@ -98,7 +90,7 @@ def test_a_session_keeps_its_drops_with_their_reasons(deploy):
 
 
 def test_a_client_with_drops_acknowledges_and_disconnects_in_one_segment(deploy):
-    d = deploy(queue_messages_max=1)
+    d = with_limits(deploy, queue_messages_max=1)
     offline(d.home, "lamp", "t")
     await_offline(d.other, "lamp")
     publisher = clean(d.other, "p")
@@ -112,7 +104,7 @@ def test_a_client_with_drops_acknowledges_and_disconnects_in_one_segment(deploy)
 
 
 def test_an_expired_message_is_a_drop_of_its_session(deploy):
-    d = deploy()
+    d = with_limits(deploy)
     offline(d.home, "lamp", "t")
     publisher = clean(d.home, "p")
     publisher.publish_acked("t", "stale", props={"message_expiry": 2})
@@ -125,7 +117,7 @@ def test_an_expired_message_is_a_drop_of_its_session(deploy):
 
 
 def test_a_message_that_nobody_subscribes_to_is_counted_once(deploy):
-    d = deploy()
+    d = with_limits(deploy)
     for n in range(20):  # so many that their route is dev/+/cmd
         offline(d.home, f"device{n}", f"dev/{n}/cmd")
     watcher, publisher = clean(d.home, "watcher"), clean(d.other, "p")
@@ -138,7 +130,7 @@ def test_a_message_that_nobody_subscribes_to_is_counted_once(deploy):
 
 
 def test_every_end_of_a_session_is_an_event_and_counts_its_messages(deploy):
-    d = deploy()
+    d = with_limits(deploy)
     trace = d.home.api.call("POST", "/api/v1/traces", {"clientId": "stays", "durationS": 200})
     assert trace[0] == 201
     names = ("expires", "cleans", "is-deleted", "quits", "stays")
@@ -172,7 +164,7 @@ def test_every_end_of_a_session_is_an_event_and_counts_its_messages(deploy):
 
 
 def test_the_size_of_a_queue_is_that_of_its_unsent_messages(deploy):
-    d = deploy()
+    d = with_limits(deploy)
     stuck = session(d.home, "stuck", receive_maximum=2)
     stuck.subscribe("t", 1)
     publisher = clean(d.home, "p")
@@ -195,11 +187,12 @@ def test_the_size_of_a_queue_is_that_of_its_unsent_messages(deploy):
     assert all_views() == [(3, 2, 60_000)] * 2
 
 
-def test_any_node_reports_the_problems_of_all_and_who_is_missing(make_cluster):
+@both_clusters
+def test_any_node_reports_the_problems_of_all_and_who_is_missing(deploy):
     webhook = {"url": f"http://127.0.0.1:{free_ports(1)[0]}/"}
     rule = {"id": "alarms", "type": "outbound", "connector": "app", "topics": ["alarm/#"]}
     config = {"connectors": [{"name": "app", "webhook": webhook}], "rules": [rule]}
-    n1, n2 = make_cluster(2, config).nodes
+    n1, n2 = deploy(config)
     name = get(n1, "node")["name"]
     stuck = session(n1, "stuck", receive_maximum=1)
     stuck.subscribe("alarm/1", 1)

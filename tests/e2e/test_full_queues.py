@@ -9,14 +9,12 @@ from test_postgresql_operate import get
 pytestmark = pytest.mark.dunlin
 
 
-@pytest.fixture(params=["disk", "postgresql"])
-def node_with(request, make_node):
+@pytest.fixture
+def node_with(deploy):
     """node_with(**limits) has the offline session `away`, which subscribes to `queued`."""
 
     def start(**limits):
-        database = request.getfixturevalue("database") if request.param == "postgresql" else None
-        store = database.config() if database else {"store": {"sessions": "disk"}}
-        node = make_node(store | {"limits": limits})
+        node, database = deploy.single({"limits": limits}), deploy.database
         offline(node, "away", "queued")
         wait_until(lambda: not get(node, "clients/away/online")["online"], 30, "offline")
         wait_until(lambda: not database or owners(database) == "0", 30, "released")

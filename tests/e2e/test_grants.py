@@ -34,13 +34,10 @@ def node(make_node):
     return started
 
 
-@pytest.fixture(params=["disk", "postgresql"])
-def nodes(request):
+@pytest.fixture
+def nodes(deploy):
     """The node for the API and the node for clients: one disk node, or two with PostgreSQL."""
-    if request.param == "disk":
-        return [request.getfixturevalue("node")] * 2
-    store = request.getfixturevalue("database").config()
-    both = request.getfixturevalue("make_cluster")(2, config() | store).nodes
+    both = deploy.pair(config())
     for one in both:
         one.api.key = ADMIN
     return both

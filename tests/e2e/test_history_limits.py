@@ -4,7 +4,6 @@ import re
 import time
 
 import pytest
-import test_client_history
 import test_opentelemetry
 from alibabacloud_onsmqtt20200420.client import Client
 from alibabacloud_tea_openapi.models import Config
@@ -27,11 +26,11 @@ from test_client_history import (
     losses,
     post,
     restart,
+    with_history,
 )
 from test_product_actions import INSTANCE, KEY, SECRET, act
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(240)]
-deploy = test_client_history.deploy
 collector = test_opentelemetry.collector
 
 
@@ -41,7 +40,7 @@ def drops(node, client, **query):
 
 def test_added_properties_are_omitted_where_they_do_not_fit(deploy, collector):
     spans = {"endpoint": collector.url, "sample_ratio": 1}
-    near, far = deploy({**COMMANDS, "opentelemetry": spans})
+    near, far = with_history(deploy, {**COMMANDS, "opentelemetry": spans})
     context = {"traceparent": f"00-{'1' * 32}-{'2' * 16}-00", "tracestate": "a=b"}
     for name, aliases in (("a", 0), ("b", 5)):
         small = device(near, name, maximum_packet_size=200, topic_alias_maximum=aliases)
@@ -64,7 +63,9 @@ def test_added_properties_are_omitted_where_they_do_not_fit(deploy, collector):
 
 
 def test_drops_displace_nothing_and_a_gap_is_reported(deploy):
-    near, far = deploy({**COMMANDS, "history": {"bytes_max": "64KiB", "events_per_s_max": 5}})
+    near, far = with_history(
+        deploy, {**COMMANDS, "history": {"bytes_max": "64KiB", "events_per_s_max": 5}}
+    )
     lamp, app = device(near, "lamp"), Wire.open(near.port, "app", 5)
     assert get(far, "clients", "lamp", "events")["notHeard"] == []
     flood(app, ["x/p2p/first"])
@@ -86,13 +87,13 @@ def test_drops_displace_nothing_and_a_gap_is_reported(deploy):
     assert "(history limit)" not in earlier["notHeard"]
 
 
-def test_losses_keep_their_time_when_the_session_resumes(deploy, request):
-    near, far = deploy({"limits": {"queue_messages_max": 2}})
+def test_losses_keep_their_time_when_the_session_resumes(deploy):
+    near, far = with_history(deploy, {"limits": {"queue_messages_max": 2}})
 
     def await_row(condition):
         if near is not far:
             query = f"SELECT count(*) FROM dunlin.session WHERE {condition}"
-            await_equal(lambda: request.getfixturevalue("database").sql(query), "1")
+            await_equal(lambda: deploy.database.sql(query), "1")
 
     leave(near, "lamp")
     for counts in ([2], [2, 7]):
@@ -113,7 +114,7 @@ def test_losses_keep_their_time_when_the_session_resumes(deploy, request):
 
 
 def test_the_command_line_says_what_events_and_queue_leave_out(deploy):
-    near, far = deploy(COMMANDS)
+    near, far = with_history(deploy, COMMANDS)
 
     def text(*words):
         return dunlin(far, "clients", *words)[1]
@@ -163,7 +164,9 @@ def test_truncating_the_table_resets_its_size(make_node, database):
 
 
 def test_trace_actions_use_a_trace_and_find_one_event_among_many(deploy):
-    _, node = deploy({"history": {"events_per_s_max": 100_000}, "access": {"anonymous": True}})
+    _, node = with_history(
+        deploy, {"history": {"events_per_s_max": 100_000}, "access": {"anonymous": True}}
+    )
     address, keys = f"127.0.0.1:{free_ports(1)[0]}", [{"id": KEY, "secret": SECRET}]
     product = {"address": address, "keys": keys, "topics": ["home"], "instance": INSTANCE}
     node.config["product"] = product

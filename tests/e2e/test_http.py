@@ -12,6 +12,7 @@ import pytest
 
 from kit.api import Api
 from kit.certificates import Authority
+from kit.deployment import both_clusters
 from kit.node import free_ports, wait_until
 from kit.operator import rewrite
 from kit.slow import SLOW
@@ -67,8 +68,9 @@ def test_keys_change_without_a_restart(make_node):
     wait_until(lambda: ask(node, "GET", "/api/v1/node", "b" * 32)[0] == 200, 10, "the file is read again")
 
 
-def test_the_nodes_of_a_cluster_need_no_keys_of_each_other(make_cluster):
-    n1, n2 = make_cluster(2, with_keys()).nodes
+@both_clusters
+def test_the_nodes_of_a_cluster_need_no_keys_of_each_other(deploy):
+    n1, n2 = deploy(with_keys())
     rewrite(n2, http={**n2.config["http"], "keys": [{"name": "other", "secret": "z" * 32}]})
     n2.process.send_signal(signal.SIGHUP)
     wait_until(lambda: ask(n2, "GET", "/api/v1/node", "z" * 32)[0] == 200, 10, "the second node has another key")

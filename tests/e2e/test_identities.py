@@ -17,7 +17,7 @@ from alibabacloud_tea_openapi.models import Config
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from kit import wire
 from kit.certificates import Authority, openssl
-from kit.cluster import Cluster
+from kit.deployment import both_clusters
 from kit.node import free_ports, wait_until
 from kit.operator import dunlin, rewrite
 from kit.rules import check, visible_text
@@ -58,10 +58,11 @@ def add_registry(node, ca):
     )
 
 
-def test_a_lock_out_reaches_other_nodes_resumed_sessions_and_restarts(make_cluster, tmp_path):
+@both_clusters
+def test_a_lock_out_reaches_other_nodes_resumed_sessions_and_restarts(deploy, tmp_path):
     ca, stranger = Authority(tmp_path, serial=1), Authority(tmp_path, "stranger")
     probes = {"name": "anonymous", "client_id": "any", "topics": [{"filter": "#"}]}
-    first, second = make_cluster(2, {**BASE, "access": {"roles": [*ROLES, probes]}}).nodes
+    first, second = deploy({**BASE, "access": {"roles": [*ROLES, probes]}})
     add_registry(second, ca).stop()
     second.start()
     pair = ca.issue("lamp", "lamp")
@@ -106,26 +107,21 @@ def test_a_lock_out_reaches_other_nodes_resumed_sessions_and_restarts(make_clust
     assert c.expect_closed()[-1].reason == 0x87
 
 
-@pytest.fixture(params=["disk", "postgresql"])
-def registry_cluster(request, dunlin_bin, tmp_path, postgresql_cleanup):
-    """-> a CA with the serial number 01, and two nodes that know it"""
+@pytest.fixture
+def registry_cluster(deploy, tmp_path):
+    """-> a CA with the serial number 01, and two nodes that know it. For @both_clusters."""
     ca = Authority(tmp_path, serial=1)
     probes = {"name": "anonymous", "client_id": "any", "topics": [{"filter": "#"}]}
     config = {**BASE, "access": {"roles": [*ROLES, probes]}}
-    if request.param == "postgresql":
-        config |= request.getfixturevalue("database").config()
-    cluster = Cluster(dunlin_bin, tmp_path, 2, config)
-    first, second = (add_registry(node, ca) for node in cluster.nodes)
-    try:
-        cluster.start()
-        proof = ca.issue("proof", run(first, "ca", "code").strip())
-        run(first, "ca", "register", "plant", ca.certificate, proof.certificate)
-        wait_until(lambda: "plant" in run(second, "ca", "list"), 10, "the CA on the other node")
-        yield ca, cluster.nodes
-    finally:
-        assert cluster.end() == []
+    first, second = nodes = [add_registry(node, ca) for node in deploy(config, start=False)]
+    deploy.start()
+    proof = ca.issue("proof", run(first, "ca", "code").strip())
+    run(first, "ca", "register", "plant", ca.certificate, proof.certificate)
+    wait_until(lambda: "plant" in run(second, "ca", "list"), 10, "the CA on the other node")
+    return ca, nodes
 
 
+@both_clusters
 def test_a_lock_out_closes_that_certificate_on_every_node_and_no_other(registry_cluster):
     ca, nodes = registry_cluster
     pair = ca.issue("lamp", "lamp")

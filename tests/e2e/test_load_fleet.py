@@ -10,10 +10,8 @@ import yaml
 
 from kit.api import Api
 from kit.certificates import Authority
-from kit.cluster import Cluster
 from kit.load_tool import LoadTool
-from kit.node import Dunlin, free_ports, port_open, wait_until
-from kit.postgresql import shared_server
+from kit.node import free_ports, port_open, wait_until
 from kit.proxy import Proxy
 from kit.wire import Closed, Wire
 
@@ -57,33 +55,23 @@ def webhook():
     return f"127.0.0.1:{free_ports(1)[0]}"
 
 
-@pytest.fixture(scope="module", params=["disk", "postgresql"])
-def nodes(request, dunlin_bin, tmp_path_factory, authority, webhook):
-    folder = tmp_path_factory.mktemp(request.param)
+@pytest.fixture(scope="module")
+def nodes(module_deploy, authority, webhook):
     config = {
         "access": ACCESS,
         "connectors": [{"name": "load", "webhook": {"url": f"http://{webhook}/reports"}}],
         "rules": [{"id": "up", "type": "outbound", "connector": "load", "topics": ["hook/#"]}],
     }
-    with contextlib.ExitStack() as stack:
-        if request.param == "disk":
-            made = [Dunlin(dunlin_bin, folder, config)]
-            stack.callback(made[0].stop)
-        else:
-            database = shared_server().database()
-            stack.callback(database.drop)
-            cluster = Cluster(dunlin_bin, folder, 2, config | database.config())
-            stack.callback(cluster.stop)
-            made = cluster.nodes
-        pair = authority.server(request.param)
-        clients = {"client_certificate": "optional", "user_name_from": "cn"}
-        for node in made:
-            node.add_tls(pair, ca=str(authority.certificate), **clients).launch_only()
-        for node in made:
-            node.await_ready()
-        if len(made) > 1:
-            wait_until(lambda: forwards(made), 30, "messages between the nodes")
-        yield made
+    made = module_deploy(config, start=False)
+    pair = authority.server(module_deploy.kind)
+    clients = {"client_certificate": "optional", "user_name_from": "cn"}
+    for node in made:
+        node.add_tls(pair, ca=str(authority.certificate), **clients).launch_only()
+    for node in made:
+        node.await_ready()
+    if len(made) > 1:
+        wait_until(lambda: forwards(made), 30, "messages between the nodes")
+    return made
 
 
 def forwards(nodes):

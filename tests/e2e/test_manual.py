@@ -10,6 +10,8 @@ import pytest
 import yaml
 from conftest import missing
 
+from kit.deployment import both_clusters
+
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(180)]
 ROOT = Path(__file__).resolve().parents[2]
 REFERENCE = ROOT / "docs/reference"
@@ -58,12 +60,13 @@ def test_a_stale_reference_is_reported_and_left_unchanged(dunlin_bin, tmp_path):
     assert (tmp_path / "metrics.md").read_text() == stale
 
 
-def test_the_references_have_what_running_nodes_emit(make_node, make_cluster):
+@both_clusters
+def test_the_references_have_what_running_nodes_emit(make_node, deploy):
     """Metrics and log events are found by reading the sources, which could overlook some."""
     rule = {"id": "report", "type": "outbound", "topic": "sensors", "queue": "up"}
     single = make_node({"rules": [rule], "topics": {"metrics": ["#"]}})
     metrics, events = rows("metrics.md"), rows("log-events.md")
-    for node in [single, *make_cluster(2).nodes]:
+    for node in [single, *deploy()]:
         text = node.api.get("/metrics")[1]
         types = dict(re.findall(r"^# TYPE (\w+) (\w+)$", text, re.M))
         assert len(types) > 50

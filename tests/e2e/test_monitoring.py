@@ -92,7 +92,7 @@ def test_all_queries_work_and_a_lost_node_raises_the_alarm(
 ):
     with_database = make_node(database.config())
     wait_until(lambda: "offline_sessions" in with_database.api.get("/metrics")[1], 20, "a count")
-    cluster = make_cluster(3)
+    cluster = make_cluster(3, no_database=True)
     with Prometheus(folder, cluster.nodes) as p:
         # Two samples of each node, so that rates exist.
         wait_until(lambda: len(p.query("count_over_time(dunlin_info[1m]) > 2")) == 3, 30, "Prometheus reads three nodes", every=0.2)

@@ -5,7 +5,6 @@ import socket
 import time
 
 import pytest
-import test_client_history
 from kit.collector import Collector
 from kit.mock_backends import MockWebhook
 from kit.node import wait_until
@@ -15,7 +14,6 @@ from kit.wire import Wire
 from test_client_history import COMMANDS, await_steps, command, counter, device, flood, post
 
 pytestmark = pytest.mark.dunlin
-deploy = test_client_history.deploy
 PARENT = "00f067aa0ba902b7"
 
 
@@ -40,7 +38,7 @@ def summary(spans):
 
 
 def test_a_trace_goes_from_http_to_a_device_and_back(deploy, collector):
-    near, far = deploy(base={"opentelemetry": {"endpoint": collector.url, "service_name": "hub"}})
+    near, far = deploy.pair({"opentelemetry": {"endpoint": collector.url, "service_name": "hub"}})
     name = 'lämp "1"'
     lamp = device(near, name)
     lamp.subscribe("home/#", 1)
@@ -79,7 +77,7 @@ def test_a_command_has_one_span_and_its_receipt_has_the_context(deploy, collecto
     rule = {"id": "r", "type": "outbound", "connector": "remote", "topics": ["$SYS/receipts/#"]}
     with MockWebhook() as backend:
         config = {**COMMANDS, "connectors": [backend.connector()], "rules": [rule]}
-        near, far = deploy(config, {"opentelemetry": {"endpoint": collector.url}})
+        near, far = deploy.pair(config | {"opentelemetry": {"endpoint": collector.url}})
         lamp = device(near, "lamp")
         trace, context = new_context()
         for attempt in (context, new_context()[1]):

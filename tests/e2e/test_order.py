@@ -22,12 +22,9 @@ pytestmark = pytest.mark.dunlin
 DISCONNECT = packet("disconnect", 0, b"")
 
 
-@pytest.fixture(params=["disk", "postgresql"])
-def nodes(request, make_node, make_cluster):
-    """Two nodes, which are the same one in the disk mode."""
-    if request.param == "disk":
-        return [make_node({"store": {"sessions": "disk"}})] * 2
-    return make_cluster(2, request.getfixturevalue("database").config()).nodes
+@pytest.fixture
+def nodes(deploy):
+    return deploy.pair()
 
 
 def burst(client, messages, qos=1, retain=False):
@@ -216,11 +213,8 @@ def test_what_the_shards_gave_a_member_returns_to_a_group_that_is_offline(nodes)
     assert sorted(int(p.payload) for p in got) == list(range(10))
 
 
-@pytest.mark.parametrize("mode", ["disk", "postgresql"])
-def test_unsent_messages_return_when_a_member_unsubscribes(request, make_node, mode):
-    store = {"store": {"sessions": "disk"}}
-    config = store if mode == "disk" else request.getfixturevalue("database").config()
-    node = make_node(config | {"topics": {"shared_strategy": "sticky"}})
+def test_unsent_messages_return_when_a_member_unsubscribes(deploy):
+    node = deploy.single({"topics": {"shared_strategy": "sticky"}})
     stuck = windowed(node, "stuck", 1)
     stuck.subscribe("$share/g/jobs", 1)
     burst(clean(node, "p"), numbered("jobs", 50))

@@ -9,6 +9,7 @@ import time
 import pytest
 
 from kit import wire
+from kit.deployment import both_clusters
 from kit.node import wait_until
 from kit.operator import dunlin, reload, rewrite
 from kit.wire import Wire
@@ -290,8 +291,9 @@ def test_stored_wills_are_checked_when_they_are_published(node):
     back.expect_nothing(1)
 
 
-def test_a_replicated_will_goes_with_its_user(make_cluster):
-    a, b = make_cluster(2, {**CONFIG, "access": {**CONFIG["access"], **OPEN}}).nodes
+@both_clusters
+def test_a_replicated_will_goes_with_its_user(deploy):
+    a, b = deploy({**CONFIG, "access": {**CONFIG["access"], **OPEN}})
     a.api.key = b.api.key = ADMIN
     for name in ("carl", "dora"):
         call(a, "POST", "/users", {"name": name, "secret": "pw"})

@@ -14,6 +14,7 @@ from alibabacloud_tea_util.models import RuntimeOptions
 from kit import wire
 from kit.amqp import Amqp
 from kit.api import Api
+from kit.deployment import both_clusters
 from kit.node import free_ports, wait_until
 from kit.operator import reload, rewrite
 from kit.wire import Wire
@@ -102,8 +103,9 @@ def test_a_token_stays_below_the_topics_of_the_product(node, resources):
     assert answer == "PermissionCheckFailed"
 
 
-def test_a_revocation_holds_at_every_node(make_cluster):
-    n1, n2 = make_cluster(2, {**BASE, "access": {}}).nodes
+@both_clusters
+def test_a_revocation_holds_at_every_node(deploy):
+    n1, n2 = deploy({**BASE, "access": {}})
     n1.api.key = ADMIN
     wanted = {"key": KEY, "filters": ["home/a"], "subscribe": True, "untilMs": in_an_hour()}
     made = json.loads(n1.api.call("POST", "/api/v1/tokens", wanted)[1])

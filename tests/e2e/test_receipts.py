@@ -10,11 +10,9 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from kit import wire
-from kit.cluster import Cluster
 from kit.commands import Commands
 from kit.mock_backends import MockWebhook
-from kit.node import Dunlin, wait_until
-from kit.postgresql import shared_server
+from kit.node import wait_until
 from kit.wire import Wire
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(240)]
@@ -37,8 +35,8 @@ def hook():
         yield server
 
 
-@pytest.fixture(scope="module", params=["disk", "postgresql"])
-def nodes(request, dunlin_bin, tmp_path_factory, hook):
+@pytest.fixture(scope="module")
+def nodes(module_deploy, hook):
     rule = {"id": "r", "type": "outbound", "connector": "remote", "topics": ["$SYS/receipts/#"]}
     config = {
         "commands": {"enabled": True, "open_max": 20},
@@ -47,20 +45,7 @@ def nodes(request, dunlin_bin, tmp_path_factory, hook):
         "rules": [rule],
         "topics": {"rewrite": [{"action": "all", "filter": "old", "regex": "^old$", "to": "new"}]},
     }
-    folder = tmp_path_factory.mktemp("commands")
-    if request.param == "disk":
-        node = Dunlin(dunlin_bin, folder, config).start()
-        yield [node]
-        node.stop()
-        return
-    database = shared_server().database()
-    cluster = Cluster(dunlin_bin, folder, 2, config | database.config())
-    try:
-        yield cluster.start().nodes
-    finally:
-        faults = cluster.end()
-        database.drop()
-    assert not faults
+    return module_deploy(config)
 
 
 @pytest.fixture

@@ -19,6 +19,7 @@ import pytest
 from kit import wire
 from kit.checker import History, built_program
 from kit.commands import Commands
+from kit.deployment import DISK
 from kit.mock_backends import MockWebhook
 from kit.node import wait_until
 from kit.seed import SEED
@@ -168,8 +169,7 @@ class Run:
         return records
 
 
-@pytest.mark.parametrize("store", ["disk", "postgresql"])
-def test_no_receipt_is_missing_or_false(store, make_node, make_cluster, make_postgresql):
+def test_no_receipt_is_missing_or_false(deploy, make_postgresql):
     def kill(node):
         node.kill9()
         node.launch_only()
@@ -186,12 +186,12 @@ def test_no_receipt_is_missing_or_false(store, make_node, make_cluster, make_pos
             "connectors": [hook.connector()],
             "rules": [rule],
         }
-        if store == "disk":
-            nodes = [make_node(config)]
+        if deploy.kind == DISK:
+            nodes = deploy(config)
             faults = [lambda: kill(nodes[0])] * 3
         else:
             server = make_postgresql(standbys=2)
-            nodes = make_cluster(3, config | server.database().config()).nodes
+            nodes = deploy(config | server.database().config(), count=3)
             faults = [lambda: kill(nodes[0]), fail_over, lambda: kill(nodes[1])]
         run = Run(nodes)
         records = run.through(faults * ROUNDS, hook)

@@ -14,10 +14,9 @@ RECEIPTS = {"id": "receipts", "type": "outbound", "queue": "r", "topics": ["$SYS
 DOWN = {"id": "down", "type": "inbound", "queue": "down", "topic": "home", "commands": True}
 
 
-@pytest.fixture(params=["disk", "postgresql"])
-def own_node(request, make_node):
-    store = request.getfixturevalue("database").config() if request.param != "disk" else {}
-    return lambda config=None: make_node(merge(ON | store, config or {}))
+@pytest.fixture
+def own_node(deploy):
+    return lambda config=None: deploy.single(merge(ON, config or {}))
 
 
 def reload(node, change):

@@ -111,7 +111,7 @@ def test_the_last_release_sends_messages_that_were_stored_with_a_user_name(make_
 @needs_former
 def test_nodes_are_replaced_one_by_one_by_the_last_release_and_back(make_cluster):
     """After each step, messages, sessions and retained messages go between all nodes."""
-    nodes = make_cluster(3).nodes
+    nodes = make_cluster(3, no_database=True).nodes
     this = nodes[0].binary
     first = nodes[0].client("s", clean=False)
     first.subscribe("a/b", 1)
@@ -142,7 +142,7 @@ def test_nodes_are_replaced_one_by_one_by_the_last_release_and_back(make_cluster
 
 @needs_former
 def test_commands_of_both_releases_ask_nodes_of_both(make_cluster):
-    nodes = make_cluster(2).nodes
+    nodes = make_cluster(2, no_database=True).nodes
     this = nodes[0].binary
     nodes[1].stop()
     nodes[1].binary = FORMER

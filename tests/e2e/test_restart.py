@@ -5,6 +5,7 @@ import time
 import pytest
 
 from kit import wire
+from kit.deployment import both_clusters
 from kit.node import wait_until
 from kit.wire import Wire
 
@@ -126,8 +127,9 @@ def test_a_crash_does_not_bring_back_the_state_of_an_earlier_stop(make_node):
     assert not persistent(node, "s").connack.session_present
 
 
-def test_nodes_that_stop_together_keep_their_exchanges(make_cluster):
-    nodes = make_cluster(2, DISK).nodes
+@both_clusters
+def test_nodes_that_stop_together_keep_their_exchanges(deploy):
+    nodes = deploy()
     s = persistent(nodes[0], "s")
     s.subscribe("t", 2)
     Wire.open(nodes[1].port, "p", 5).publish_acked("t", "open", 2)
@@ -145,8 +147,9 @@ def test_nodes_that_stop_together_keep_their_exchanges(make_cluster):
     assert shown([s.recv()]) == [("publish", sent.pid, b"open", True)]
 
 
-def test_a_publisher_that_changes_nodes_before_pubrec_publishes_once(make_cluster):
-    nodes, rounds = make_cluster(3, DISK).nodes, 100
+@both_clusters
+def test_a_publisher_that_changes_nodes_before_pubrec_publishes_once(deploy):
+    nodes, rounds = deploy(count=3), 100
     s = persistent(nodes[2], "s")
     s.subscribe("t", 1)
     s.disconnect()

@@ -7,6 +7,7 @@ import pytest
 
 from kit import scenarios
 from kit.certificates import Authority
+from kit.deployment import both_clusters
 from kit.node import free_ports, wait_until
 from kit.operator import reload, rewrite
 from kit.proxy import Proxy
@@ -318,10 +319,11 @@ def test_a_rule_whose_offsets_are_gone_resumes_after_its_last_message(rocketmq4,
     loses_offsets(numbered("more than the old topic had ", 20), recreates_topic=True)
 
 
-def test_two_nodes_share_the_queues_and_one_takes_over(rocketmq4, make_cluster):
+@both_clusters
+def test_two_nodes_share_the_queues_and_one_takes_over(rocketmq4, deploy):
     topic, other_topic, group = rocketmq4.topic(), rocketmq4.topic(), rocketmq4.group()
     rules = [inbound(topic, group), inbound(other_topic, group, id="same_group")]
-    stays, dies = make_cluster(2, {"rocketmq": rocketmq4.section(), "rules": rules}).nodes
+    stays, dies = deploy({"rocketmq": rocketmq4.section(), "rules": rules})
     device = subscriber(stays)
     rocketmq4.await_members(group, 4)
 

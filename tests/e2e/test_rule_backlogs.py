@@ -15,6 +15,7 @@ import pytest
 
 from kit import wire
 from kit.certificates import Authority
+from kit.deployment import both_clusters
 from kit.mock_backends import MockBroker, MockWebhook
 from kit.node import wait_until
 from kit.rules import FAST, await_rule, change_rule, command, publish_all
@@ -32,15 +33,6 @@ def rule(direction, **more):
 
 def numbers(count):
     return [str(n) for n in range(count)]
-
-
-@pytest.fixture(params=["disk", "postgresql"])
-def deploy(request, make_node, make_cluster):
-    """deploy(config) -> the nodes"""
-    if request.param == "disk":
-        return lambda config, count=1: [make_node(config)]
-    store = request.getfixturevalue("database").config()
-    return lambda config, count=1: make_cluster(count, store | config).nodes
 
 
 @pytest.fixture
@@ -62,7 +54,7 @@ def bridged(deploy, make_mosquitto):
     def start(limits, rules=(), connectors=()):
         server = make_mosquitto()
         config = {"connectors": [server.connector(), *connectors], "rules": [rule("down"), *rules]}
-        nodes = deploy(config | {"limits": limits}, 2)
+        nodes = deploy(config | {"limits": limits})
 
         def by_state():
             return sorted(nodes, key=lambda n: n.api.rule("down")["state"])
@@ -162,7 +154,7 @@ def test_a_full_spool_of_another_rule_repeats_nothing_for_devices(bridged, hook)
 def test_a_500_becomes_a_dead_letter_with_its_reason_and_a_503_waits_for_skip(deploy, hook):
     hook.answer = lambda payloads: 500 if "500" in payloads else 503 if "503" in payloads else 200
     keys = rule("up", order="device", linger_ms=200, in_flight_max=2)
-    (node,) = deploy({"connectors": [hook.connector()], "rules": [keys]})
+    (node,) = deploy({"connectors": [hook.connector()], "rules": [keys]}, count=1)
     assert "no message" in command(node, "rules", "skip", "up", code=1)
     for status in ("500", "503"):
         publish_all(Wire.open(node.port, status, 5), "up/x", [status, f"behind {status}"])
@@ -185,7 +177,7 @@ def test_a_500_becomes_a_dead_letter_with_its_reason_and_a_503_waits_for_skip(de
 def test_full_dead_letters_evict_none(deploy, hook):
     hook.answer = lambda payloads: 409 if any(p.isdigit() for p in payloads) else 200
     keys = rule("up", order="device", dead_letters_max=3)
-    (node,) = deploy({"connectors": [hook.connector()], "rules": [keys]})
+    (node,) = deploy({"connectors": [hook.connector()], "rules": [keys]}, count=1)
     publish_all(Wire.open(node.port, "d", 5), "up/x", [*numbers(5), "good"])
     await_rule(node, "up", state="blocked", sent=1, lag=2)
     assert [d["body"] for d in node.api.dead_letters("up")] == numbers(3)
@@ -197,7 +189,7 @@ def test_full_dead_letters_evict_none(deploy, hook):
 def test_more_dead_letters_than_the_spool_holds_are_retried_in_parts(deploy, hook):
     hook.answer = lambda payloads: 400
     keys = rule("up", order="device", spool_bytes_max=1 << 20)
-    (node,) = deploy({"connectors": [hook.connector()], "rules": [keys]})
+    (node,) = deploy({"connectors": [hook.connector()], "rules": [keys]}, count=1)
     device, payloads = Wire.open(node.port, "d", 5), [n * 300_000 for n in numbers(5)]
     for count, payload in enumerate(payloads, 1):
         assert device.publish_acked("up/x", payload) == 0
@@ -220,7 +212,7 @@ def test_a_dead_letter_of_an_inbound_rule_is_logged_and_its_last_error(bridged):
 
 def test_a_backlog_from_before_a_restart_crosses_a_rate_limited_bridge_first(deploy, remote):
     remote.answer = lambda publish: 0x97
-    (node,) = deploy({"connectors": [remote.connector()], "rules": [rule("up")]})
+    (node,) = deploy({"connectors": [remote.connector()], "rules": [rule("up")]}, count=1)
     publish_all(Wire.open(node.port, "d", 5), "up/x", numbers(300))
     node.stop()
     node.start()
@@ -243,7 +235,7 @@ def test_a_webhook_gets_the_user_name_also_of_wills_and_delayed_messages(deploy,
     name = 'ann "é"'
     access = {"anonymous": True, "users": [{"name": name, "password": "secret"}]}
     rules = [rule("up", paused=True)]
-    (node,) = deploy({"connectors": [hook.connector()], "rules": rules, "access": access})
+    (node,) = deploy({"connectors": [hook.connector()], "rules": rules, "access": access}, count=1)
     will = {"topic": "up/x", "payload": "will", "qos": 1}
     ann = Wire.open(node.port, "a", 5, user=name, password="secret", will=will)
     ann.publish_acked("up/x", "plain", props={"user": [("userName", "bob")]})
@@ -366,9 +358,10 @@ def test_a_bridge_fits_a_hosted_broker(make_node, remote):
     wait_until(lambda: all(w in node.log() for w in warnings), 30, node.log)
 
 
-def test_an_outbound_rule_of_a_cluster_cannot_have_an_exact_client_id(make_cluster, remote):
+@both_clusters
+def test_an_outbound_rule_of_a_cluster_cannot_have_an_exact_client_id(deploy, remote):
     admin = {"name": "admin", "secret": "0123456789abcdef0123", "role": "admin"}
-    (node,) = make_cluster(1, {"connectors": [remote.connector()], "http": {"keys": [admin]}}).nodes
+    (node,) = deploy({"connectors": [remote.connector()], "http": {"keys": [admin]}}, count=1)
     node.api.key = admin["secret"]
     status, said = node.api.call("PUT", "/api/v1/rules/up", rule("up", remote_client_id="a"))
     assert status == 400 and "remote_client_id" in said and "cluster" in said

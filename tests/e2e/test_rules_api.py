@@ -3,6 +3,7 @@
 import json
 
 import pytest
+from kit.deployment import both_clusters
 from kit.operator import dunlin, reload, rewrite
 from kit.node import free_ports, wait_until
 from kit.wire import Wire
@@ -130,10 +131,11 @@ def test_a_trial_tells_what_the_rule_then_does(node):
         assert call(node, "POST", "test", wrong)[0] == 400
 
 
-def test_every_node_runs_it_and_one_that_was_away_from_its_first_client_on(make_cluster):
+@both_clusters
+def test_every_node_runs_it_and_one_that_was_away_from_its_first_client_on(deploy):
     # RocketMQ is away, so the messages wait in the spools.
     config = {"http": HTTP, "rocketmq": {"endpoint": f"127.0.0.1:{free_ports(1)[0]}"}}
-    n1, n2, n3 = make_cluster(3, config).nodes
+    n1, n2, n3 = deploy(config, count=3)
     n3.stop()
     assert call(n1, "PUT", "up", {**UP, "paused": True})[0] == 200
     wait_until(lambda: call(n2, "GET", "up")[0] == 200, 10, "n2 runs the rule")
@@ -145,9 +147,10 @@ def test_every_node_runs_it_and_one_that_was_away_from_its_first_client_on(make_
     wait_until(lambda: call(n3, "GET", "up/definition")[0] == 404, 10, "n3 knows it")
 
 
-def test_a_node_with_only_a_connector_runs_the_rules_of_others(make_cluster):
+@both_clusters
+def test_a_node_with_only_a_connector_runs_the_rules_of_others(deploy):
     hook = {"name": "hook", "webhook": {"url": f"http://127.0.0.1:{free_ports(1)[0]}/"}}
-    n1, n2 = make_cluster(2, {"http": HTTP, "connectors": [hook]}).nodes
+    n1, n2 = deploy({"http": HTTP, "connectors": [hook]})
     n2.stop()
     n2.config["http"]["keys"] = [{"name": "reader", "role": "viewer", "secret": KEY}]
     n2.start()
@@ -156,8 +159,9 @@ def test_a_node_with_only_a_connector_runs_the_rules_of_others(make_cluster):
     wait_until(lambda: call(n2, "GET", "up")[0] == 200, 10, "n2 runs the rule")
 
 
-def test_a_cluster_without_rocketmq_takes_no_rule(make_cluster):
-    status, answer = call(make_cluster(2, {"http": HTTP}).nodes[0], "PUT", "up", UP)
+@both_clusters
+def test_a_cluster_without_rocketmq_takes_no_rule(deploy):
+    status, answer = call(deploy({"http": HTTP})[0], "PUT", "up", UP)
     assert status == 400 and "rocketmq.endpoint" in answer["error"]
 
 

@@ -3,7 +3,7 @@
 import time
 
 import pytest
-from kit.cluster import Cluster
+from kit.deployment import both_clusters
 from kit.node import free_ports, wait_until
 from kit.relay import Relay
 from kit.server_sdk import KEY, SECRET, Sdk
@@ -13,7 +13,7 @@ pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(300)]
 
 
 @pytest.fixture
-def nodes(rocketmq, dunlin_bin, tmp_path, uid):
+def nodes(rocketmq, deploy, uid):
     queue = f"home_{uid}"
     rocketmq.topics(queue, groups=["server-sdk"])
     far = Relay(rocketmq.grpc_port, delay_s=0.4)  # messages are on their way when a node stops
@@ -22,17 +22,19 @@ def nodes(rocketmq, dunlin_bin, tmp_path, uid):
         "product": {"keys": [{"id": KEY, "secret": SECRET}], "topics": ["home"]},
         "rules": [{"id": "home", "type": "outbound", "topic": "home", "queue": queue}],
     }
-    cluster = Cluster(dunlin_bin, tmp_path, 3, config)
-    for node in cluster.nodes:
+    made = deploy(config, count=3, start=False)
+    for node in made:
         (node.amqp_port,) = free_ports(1)
         node.config["listeners"].append(
             {"name": "sdk", "transport": "amqp", "address": f"127.0.0.1:{node.amqp_port}"}
         )
-    yield cluster.start().nodes
-    assert not cluster.end()
+    deploy.start()
+    yield made
+    made[0].cluster.stop()
     far.cut()
 
 
+@both_clusters
 def test_nothing_is_lost_while_each_node_restarts(nodes, uid):
     balancer = Relay(nodes[0].amqp_port)
     sent = []

@@ -3,6 +3,7 @@
 import time
 
 import pytest
+from kit.deployment import both_clusters
 from kit.node import port_open, wait_until
 from kit.wire import Wire
 
@@ -39,8 +40,9 @@ def test_a_delayed_message_that_is_overdue_reaches_a_rule(make_node):
     assert [m.body for m in node.start().api.queue_get("up", "backend")] == [b"late"]
 
 
-def test_a_delayed_message_that_is_overdue_reaches_another_node(make_cluster):
-    n1, n2 = make_cluster(2).nodes
+@both_clusters
+def test_a_delayed_message_that_is_overdue_reaches_another_node(deploy):
+    n1, n2 = deploy()
     leave_session(n2)
     n1.client("p").publish_acked("$delayed/1/lamp/set", "late")
     n1.kill9()
@@ -50,7 +52,7 @@ def test_a_delayed_message_that_is_overdue_reaches_another_node(make_cluster):
 
 
 def test_a_node_that_the_others_refuse_keeps_its_delayed_messages(make_cluster):
-    n1, n2 = make_cluster(2, {"cluster": {"secret": "right"}}).nodes
+    n1, n2 = make_cluster(2, {"cluster": {"secret": "right"}}, no_database=True).nodes
     leave_session(n2)
     n1.client("p").publish_acked("$delayed/1/lamp/set", "late")
     n1.kill9()

@@ -42,15 +42,8 @@ JWT = {"issuer": "id", "audience": "mqtt", "user_claim": "name"}
 READ_ONLY = [{"filter": "news/#", "allow": "subscribe"}]
 
 
-@pytest.fixture(params=["disk", "postgresql"])
-def store(request):
-    if request.param == "disk":
-        return {"store": {"sessions": "disk"}}
-    return request.getfixturevalue("database").config()
-
-
-def start(make_node, store, **access):
-    node = make_node(copy.deepcopy(CONFIG) | store | {"access": CONFIG["access"] | access})
+def start(make_node, **access):
+    node = make_node(copy.deepcopy(CONFIG) | {"access": CONFIG["access"] | access})
     node.api.key = ADMIN
     return node
 
@@ -62,22 +55,22 @@ def replace_access(node, without=(), **keys):
 
 
 @pytest.mark.parametrize("roles", [{"roles": []}, {"enforce": False}], ids=["none", "tried"])
-def test_a_removed_user_is_disconnected_without_enforced_roles(make_node, store, roles):
+def test_a_removed_user_is_disconnected_without_enforced_roles(deploy, roles):
     users = CONFIG["access"]["users"][:2]
-    node = start(make_node, store, users=users, **roles)
+    node = start(deploy.single, users=users, **roles)
     ann, bob = user(node, "ann"), user(node, "bob")
     change(node, "access", users=[{"name": "bob", "password": "another"}])
     assert is_thrown_out(ann)
     bob.ping()  # a new password ends no connection
 
 
-def test_a_login_method_takes_its_connections_with_it(make_node, store, tmp_path):
+def test_a_login_method_takes_its_connections_with_it(deploy, tmp_path):
     old, new, service, file = Signer("old"), Signer("new"), Service(), tmp_path / "keys.json"
     both = [json.loads(s.keys)["keys"][0] for s in (old, new)]
     file.write_text(json.dumps({"keys": both}))
     jwt = JWT | {"keys_file": str(file)}
     http = {"url": f"http://127.0.0.1:{service.server_port}/"}
-    node = start(make_node, store, **OPEN, users=CONFIG["access"]["users"][1:], jwt=jwt, http=http)
+    node = start(deploy.single, **OPEN, users=CONFIG["access"]["users"][1:], jwt=jwt, http=http)
     call(node, "POST", "/users", {"name": "carl", "secret": "pw"})
 
     def with_token(signer, client_id):
@@ -149,15 +142,15 @@ def test_the_configuration_can_decide_between_the_roles_of_a_token(make_node, tm
 def test_only_a_password_with_three_parts_is_a_token(make_node, tmp_path):
     signer, file = Signer("k"), tmp_path / "keys.json"
     file.write_text(signer.keys)
-    node = start(make_node, {}, **OPEN, users=[], jwt=JWT | {"keys_file": str(file)})
+    node = start(make_node, **OPEN, users=[], jwt=JWT | {"keys_file": str(file)})
     call(node, "POST", "/users", {"name": "lamp", "secret": "eyJx8Kq2mP0aZr7T"})
     assert connack(node, "lamp", user="lamp", password="eyJx8Kq2mP0aZr7T") == 0
     assert connack(node, "ann", user="ann", password=Signer("k").token()) == 0x86
 
 
-def test_a_waiting_will_goes_with_its_credential(make_node, store, tmp_path):
+def test_a_waiting_will_goes_with_its_credential(deploy, tmp_path):
     ca = Authority(tmp_path)
-    node = make_node(copy.deepcopy(CONFIG) | store, start=False)
+    node = deploy.single(copy.deepcopy(CONFIG), start=False)
     node.add_tls(
         ca.server(), ca=str(ca.certificate), client_certificate="required", user_name_from="cn"
     )
@@ -190,10 +183,10 @@ def test_a_waiting_will_goes_with_its_credential(make_node, store, tmp_path):
 
 
 @pytest.mark.parametrize("how", ["role", "no_role", "replaced", "removed", "offline"])
-def test_a_group_gets_the_messages_of_a_member_that_loses_its_permission(make_node, store, how):
+def test_a_group_gets_the_messages_of_a_member_that_loses_its_permission(deploy, how):
     worker = {"name": "worker", "topics": [{"filter": "jobs"}]}
     roles = CONFIG["access"]["roles"]
-    node = start(make_node, store, roles=[*roles, worker])
+    node = start(deploy.single, roles=[*roles, worker])
     call(node, "POST", "/users", {"name": "one", "secret": "pw", "role": "worker"})
     one, two = user(node, "one", **KEPT), user(node, "back", **KEPT)
     assert one.subscribe("$share/g/jobs", 1) == 1
@@ -227,9 +220,9 @@ def test_a_group_gets_the_messages_of_a_member_that_loses_its_permission(make_no
 
 
 @pytest.mark.parametrize("last_qos", [1, 2])
-def test_a_demoted_member_returns_messages_by_their_own_qos(make_node, store, last_qos):
+def test_a_demoted_member_returns_messages_by_their_own_qos(deploy, last_qos):
     worker = {"name": "worker", "topics": [{"filter": "jobs"}]}
-    node = start(make_node, store, roles=[*CONFIG["access"]["roles"], worker])
+    node = start(deploy.single, roles=[*CONFIG["access"]["roles"], worker])
     call(node, "POST", "/users", {"name": "one", "secret": "pw", "role": "worker"})
     one, two = user(node, "one", **KEPT), user(node, "back", **KEPT)
     assert one.subscribe("$share/g/jobs", 2) == 2
@@ -248,8 +241,8 @@ def test_a_demoted_member_returns_messages_by_their_own_qos(make_node, store, la
     assert two.take().payload == b"marker"
 
 
-def test_a_ban_of_the_api_outlasts_the_same_one_in_the_file(make_node, store):
-    node = start(make_node, store)
+def test_a_ban_of_the_api_outlasts_the_same_one_in_the_file(deploy):
+    node = start(deploy.single)
     call(node, "POST", "/bans", {"userName": "bob"})
     for restart in (False, True):
         rewrite(node, guard={"bans": [{"user_name": "bob"}]})
@@ -339,7 +332,7 @@ def test_a_reload_reads_the_ca_of_the_authentication_service_again(make_node, tm
     service.get_request = accept_tls
     use(old)
     http = {"url": f"https://127.0.0.1:{service.server_port}/", "ca": str(trusted)}
-    node = start(make_node, {}, http=http)
+    node = start(make_node, http=http)
     assert connack(node, "first", user="first", password="pw") == 0
     use(new)
     assert reload(node)[0] == 200
@@ -392,8 +385,8 @@ def test_an_override_of_access_keeps_the_protections_of_the_file(make_node):
     assert "access.anonymous: true" in out and "access.roles.0" not in out
 
 
-def test_a_delivered_delayed_message_is_not_repeated_after_an_orderly_stop(make_node, store):
-    node = make_node(store)
+def test_a_delivered_delayed_message_is_not_repeated_after_an_orderly_stop(deploy):
+    node = deploy.single()
     client = Wire.open(node.port, "c", 5, **KEPT)
     client.subscribe("lamp/#", 1)
     Wire.open(node.port, "p", 5).publish_acked("$delayed/1/lamp/on", "x", retain=True)

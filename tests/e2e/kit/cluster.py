@@ -1,6 +1,6 @@
-"""Several Dunlin nodes that form a cluster on this machine. Tests get one from the fixture make_cluster.
+"""Several Dunlin nodes that form a cluster on this machine. Tests get one from the fixture deploy or make_cluster.
 
-    n1, n2, n3 = make_cluster(3).nodes
+    n1, n2, n3 = make_cluster(3, database.config()).nodes
     s = n2.client("s"); s.subscribe("a/#", 1); n1.client("p").publish_acked("a/b", "x"); s.take()
     n3.kill9(); n3.start(); n3.freeze(); n3.thaw(); n3.stop()
 """
@@ -19,7 +19,8 @@ class Node(Dunlin):
 
     def start(self):
         super().start()
-        self.cluster.await_forwarding()
+        if self.cluster:
+            self.cluster.await_forwarding()
         return self
 
     def client(self, client_id, version=4, **more):
@@ -84,18 +85,22 @@ class Cluster:
         assert not faults, "\n".join(faults)
 
     def end(self):
-        """Ends every node that still runs; returns what went wrong, also earlier and unnoticed."""
-        for client in [c for node in self.nodes for c in node.clients]:
-            client.close()
-        faults = [fault for node in self.nodes if (fault := node.unnoticed_exit())]
-        running = [node for node in self.nodes if node.running()]
-        for node in running:  # all at the same time, so that none waits for another
-            node.thaw()
-            node.process.send_signal(signal.SIGTERM)
-        for node in running:
-            try:
-                if code := node.terminate():
-                    faults.append(f"{node.folder.name}: exit code {code} after SIGTERM:\n{node.log_tail()}")
-            except AssertionError as e:
-                faults.append(str(e))
-        return faults + [fault for node in self.nodes if (fault := node.fault())]
+        return end_nodes(self.nodes)
+
+
+def end_nodes(nodes):
+    """Ends every node that still runs; returns what went wrong, also earlier and unnoticed."""
+    for client in [c for node in nodes for c in node.clients]:
+        client.close()
+    faults = [fault for node in nodes if (fault := node.unnoticed_exit())]
+    running = [node for node in nodes if node.running()]
+    for node in running:  # all at the same time, so that none waits for another
+        node.thaw()
+        node.process.send_signal(signal.SIGTERM)
+    for node in running:
+        try:
+            if code := node.terminate():
+                faults.append(f"{node.folder.name}: exit code {code} after SIGTERM:\n{node.log_tail()}")
+        except AssertionError as e:
+            faults.append(str(e))
+    return faults + [fault for node in nodes if (fault := node.fault())]
