@@ -96,7 +96,7 @@ class History:
             )
             self.truth["user", "u0-0"] = f"run{run}"
         assert p.publish_acked("sensors/a", f"run{run}") in (0, 0x10)
-        node.api.queue_drain("up", "backend", lambda got: got, 30)
+        node.api.queue_drain("up", "backend", lambda got: got)
         assert p.publish_acked("r/last", f"run{run}", retain=True) in (0, 0x10)  # syncs the rest
         self.truth["retained", "r/last"] = f"run{run}".encode()
         self.truth = {key: value for key, value in self.truth.items() if value}
@@ -154,7 +154,7 @@ def check_three_starts(node, history, file):
         missing = history.truth.keys() - found.keys()
         if missing:
             node.await_log("error bans_" if file.name == "bans" else "database_repaired")
-            assert file.name in node.log()
+            node.await_log(file.name)
             part = file.relative_to(node.data_dir).parts[0]
             assert {kind for kind, _ in missing} == {MAY_LOSE[part]}
             assert len(missing) <= RETAINED_IN_BLOCK

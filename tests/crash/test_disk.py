@@ -11,6 +11,7 @@ import time
 import pytest
 from kit.node import wait_until
 from kit.operator import dunlin
+from kit.slow import WAIT_S
 from kit.wire import Wire, subscribe
 
 FULL_S = int(os.environ.get("FULL_DISK_S", "3"))
@@ -37,7 +38,7 @@ def take_queue(node, name):
     s = session(node, name)
     s.subscribe(name, 1)
     p = Wire.open(node.port, "publisher", 5)
-    wait_until(lambda: p.publish_acked(name, "end") == 0, 20, "the store takes a message")
+    wait_until(lambda: p.publish_acked(name, "end") == 0, what="the store takes a message")
     return list(iter(lambda: s.take().payload, b"end"))
 
 
@@ -74,7 +75,7 @@ def test_a_full_disk_loses_nothing_that_was_acknowledged(disk, make_node, reserv
         other.subscribe("live", 1)
         assert p.publish_acked("live", "goes on") == 0
         assert other.take().payload == b"goes on"
-    wait_until(lambda: node.api.metrics()["dunlin_store_refuses", ()] == 0, 20, "it recovers")
+    wait_until(lambda: node.api.metrics()["dunlin_store_refuses", ()] == 0, what="it recovers")
     assert is_taken()
     node.kill9()
     node.start()
@@ -91,7 +92,7 @@ def test_what_a_full_disk_refuses_costs_no_delayed_or_queued_message(disk, make_
     p = Wire.open(node.port, "writer", 5)
     assert p.publish_acked("$delayed/3/empty", "due") == 0
     with disk.full():
-        wait_until(lambda: node.api.metrics()["dunlin_store_refuses", ()], 20, "a full disk")
+        wait_until(lambda: node.api.metrics()["dunlin_store_refuses", ()], what="a full disk")
         assert p.publish_acked("full", "refused") == QUOTA_EXCEEDED
         time.sleep(4)
         node.kill9()
@@ -109,10 +110,10 @@ def test_a_shared_subscription_keeps_its_queue_on_a_full_disk(disk, make_node):
     p, jobs = Wire.open(node.port, "writer", 5), [str(n).encode() for n in range(20)]
     assert {p.publish_acked("jobs", job) for job in jobs} == {0}
     with disk.full():
-        wait_until(lambda: node.api.metrics()["dunlin_store_refuses", ()], 20, "a full disk")
+        wait_until(lambda: node.api.metrics()["dunlin_store_refuses", ()], what="a full disk")
         member.disconnect()  # what it was never sent goes back to the subscription
-        wait_until(lambda: node.api.metrics()["dunlin_connections", ()] == 1, 20, "it has gone")
-    wait_until(lambda: p.publish_acked("jobs", "end") == 0, 20, "the store takes a message")
+        wait_until(lambda: node.api.metrics()["dunlin_connections", ()] == 1, what="it has gone")
+    wait_until(lambda: p.publish_acked("jobs", "end") == 0, what="the store takes a message")
     node.kill9()
     member = session(node.start(), "member")
     assert list(iter(lambda: member.take().payload, b"end")) == jobs
@@ -138,7 +139,7 @@ def test_damage_in_each_kind_of_file_is_named_and_the_rest_is_served(make_node, 
         node.log_path.unlink()
         if kind == "*.log" or (kind, cut) == ("*.sst", True):  # more than a block may be lost
             node.launch_only()
-            assert node.process.wait(30) == 2
+            assert node.process.wait(WAIT_S) == 2
             assert dunlin(node, "store", "repair")[0] == 0
         node.start()
         got = {name: take_queue(node, name) for name in queues}
@@ -165,7 +166,7 @@ def test_what_is_due_at_the_start_finds_all_subscriptions(make_node):
     node.kill9()
     time.sleep(1)
     metrics = node.start().api.metrics
-    waiting = wait_until(lambda: metrics()["dunlin_store_waiting_messages", ()], 10, "it is due")
+    waiting = wait_until(lambda: metrics()["dunlin_store_waiting_messages", ()], what="it is due")
     assert waiting == 300
 
 
@@ -194,7 +195,7 @@ def test_the_commands_read_and_copy_the_store_of_a_running_node(make_node, tmp_p
     assert dunlin(node, "store", "backup", str(node.data_dir / "in"))[0] == 1
     assert take_queue(make_node({"node": {"data_dir": backup}}), "lamp") == queue
     assert dunlin(node, "clients", "end", "lamp")[0] == 0
-    wait_until(lambda: "0 sessions, 0 messages" in dunlin(node, "store", "check")[1], 10, "empty")
+    wait_until(lambda: "0 sessions, 0 messages" in dunlin(node, "store", "check")[1], what="empty")
 
 
 def test_an_export_says_that_it_lacks_damaged_messages(make_node):

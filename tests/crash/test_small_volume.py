@@ -71,4 +71,4 @@ def test_a_smaller_volume_is_refused(volume, make_node):
     with pytest.raises(AssertionError, match="at least 64 MiB"):
         make_node(config)
     node = make_node(config | {"store": {"sessions": "memory"}})
-    wait_until(node.api.ready, 10, "ready")
+    wait_until(node.api.ready, what="ready")

@@ -51,5 +51,5 @@ def test_the_counters_add_up_after_clients_came_and_went(make_node, sessions):
     def counted():
         return identity(node.api.metrics())
 
-    wait_until(lambda: len(set(counted())) == 1, 10, lambda: f"equal sums: {counted()}")
+    wait_until(lambda: len(set(counted())) == 1, what=lambda: f"equal sums: {counted()}")
     assert counted()[0] > 0

@@ -8,6 +8,7 @@ import pytest
 from kit import wire
 from kit.load import Pair
 from kit.seed import SEED
+from kit.slow import LATENCY, WAIT_S
 from kit.wire import Closed, Nothing, Wire
 
 pytestmark = pytest.mark.dunlin
@@ -53,7 +54,7 @@ def test_what_is_no_connect_is_closed(broker, uid, name):
         c.send(BEFORE_CONNECT[name])
     except OSError:
         return  # closed already
-    assert all(p.kind in ("connack", "disconnect") and p.reason for p in c.expect_closed(5))
+    assert all(p.kind in ("connack", "disconnect") and p.reason for p in c.expect_closed())
     Wire.open(broker.port, uid).ping()
 
 
@@ -65,7 +66,7 @@ def test_a_broken_packet_ends_its_connection_alone(broker, uid, name, version):
     raw, reason = AFTER_CONNECT[name]
     c, other = Wire.open(broker.port, f"{uid}c", version), Wire.open(broker.port, f"{uid}o", version)
     c.send(raw)
-    said = [p.reason for p in c.expect_closed(5) if p.kind == "disconnect"]
+    said = [p.reason for p in c.expect_closed() if p.kind == "disconnect"]
     assert said == ([reason] if version == 5 else []), [hex(r) for r in said]
     other.ping()
 
@@ -73,14 +74,14 @@ def test_a_broken_packet_ends_its_connection_alone(broker, uid, name, version):
 def test_an_unknown_protocol_level_is_told(broker, uid):
     c = Wire(broker.port, 5)
     c.send(wire.packet("connect", 0, wire.text("MQTT") + bytes([6, 2, 0, 60, 0]) + wire.text(uid)))
-    assert all(p.kind == "connack" and p.reason in (1, 0x84) for p in c.expect_closed(5))
+    assert all(p.kind == "connack" and p.reason in (1, 0x84) for p in c.expect_closed())
 
 
 def test_a_packet_over_the_limit_is_refused_before_it_has_come(broker, uid):
     c = Wire.open(broker.port, uid, 5)
     assert c.connack.props["maximum_packet_size"] == 1_048_576
     c.send(bytes([0x30]) + wire.varint(1_048_577) + wire.text("a"))  # the head alone
-    assert [p.reason for p in c.expect_closed(5) if p.kind == "disconnect"] == [0x95]
+    assert [p.reason for p in c.expect_closed() if p.kind == "disconnect"] == [0x95]
 
 
 def test_a_packet_at_the_limit_passes(broker, uid):
@@ -98,8 +99,8 @@ def test_who_says_nothing_is_closed(broker, uid):
     begin = time.monotonic()
     silent, half = Wire(broker.port), Wire(broker.port)
     half.send(wire.connect(uid)[:7])
-    assert silent.expect_closed(5) == [] and half.expect_closed(5) == []
-    assert 1.0 <= time.monotonic() - begin <= 4
+    assert silent.expect_closed() == [] and half.expect_closed() == []
+    assert 1.0 <= time.monotonic() - begin < 9.9, "the configured timeout, not the default of 10 s"
 
 
 def test_a_packet_in_single_bytes_is_whole(broker, uid):
@@ -112,17 +113,22 @@ def test_a_packet_in_single_bytes_is_whole(broker, uid):
     assert s.take().payload == b"slowly"
 
 
-@pytest.mark.alone
+def check_served(pair):
+    median, _ = pair.measure()
+    if LATENCY:
+        assert median < 50, f"{median} ms"
+
+
+@pytest.mark.latency
 def test_a_half_packet_costs_its_sender_alone(broker, uid):
     pair = Pair(broker.port, uid)
     halves = [Wire.open(broker.port, f"{uid}h{n}") for n in range(50)]
     for h in halves:
         h.send(wire.publish(f"{uid}/t", bytes(500_000), 4, 1, 1)[:250_000])
-    median, _ = pair.measure()
-    assert median < 50, f"{median} ms"
+    check_served(pair)
 
 
-@pytest.mark.alone
+@pytest.mark.latency
 def test_random_bytes_hurt_nobody(broker, uid):
     seed = SEED
     print(f"seed {seed}")  # shown when the test fails
@@ -137,8 +143,7 @@ def test_random_bytes_hurt_nobody(broker, uid):
         except (Closed, Nothing, OSError, AssertionError, ValueError):
             pass
         c.close()
-    median, _ = pair.measure()
-    assert median < 50, f"{median} ms"
+    check_served(pair)
     assert broker.running()
 
 
@@ -163,7 +168,7 @@ def test_mutated_packets_hurt_nobody(broker, uid):
     Wire.open(broker.port, uid, 5).ping()
 
 
-@pytest.mark.alone
+@pytest.mark.latency
 def test_a_client_that_stops_reading_holds_nobody_up(broker, uid):
     pair, p = Pair(broker.port, uid), Wire.open(broker.port, f"{uid}flood")
     stuck = Wire.open(broker.port, f"{uid}stuck")
@@ -184,13 +189,14 @@ def test_a_client_that_stops_reading_holds_nobody_up(broker, uid):
         during, during_95 = pair.measure(300)
     finally:
         stop.set()
-        flooding.join(20)
+        flooding.join(WAIT_S)
     assert not flooding.is_alive(), "the publisher is held up for good"
-    assert during < before * 5 + 20, f"median {before:.2f} ms before, {during:.2f} ms with a client that does not read"
-    assert during_95 < before_95 * 5 + 100, f"p95 {before_95:.2f} ms before, {during_95:.2f} ms with it"
+    if LATENCY:
+        assert during < before * 5 + 20, f"median {before:.2f} ms before, {during:.2f} ms with a client that does not read"
+        assert during_95 < before_95 * 5 + 100, f"p95 {before_95:.2f} ms before, {during_95:.2f} ms with it"
 
 
-@pytest.mark.alone
+@pytest.mark.latency
 def test_thousands_of_connections_that_come_and_go(broker, uid):
     pair = Pair(broker.port, uid)
     for n in range(2000):
@@ -198,5 +204,4 @@ def test_thousands_of_connections_that_come_and_go(broker, uid):
         if n % 3:
             c.send(wire.connect(f"{uid}c{n % 50}"))
         c.reset() if n % 2 else c.close()
-    median, _ = pair.measure()
-    assert median < 50, f"{median} ms"
+    check_served(pair)

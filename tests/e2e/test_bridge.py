@@ -20,7 +20,7 @@ def bridge(broker, tmp_path):
     )
     mosquitto = Process(tmp_path, "mosquitto")
     mosquitto.launch(["mosquitto", "-v", "-c", str(file)])
-    wait_until(lambda: "Received SUBACK" in mosquitto.log(), 20, mosquitto.log_tail)
+    wait_until(lambda: "Received SUBACK" in mosquitto.log(), what=mosquitto.log_tail)
     yield port
     mosquitto.terminate()
 

@@ -16,6 +16,7 @@ from kit import wire
 from kit.deployment import both_clusters
 from kit.node import wait_until
 from kit.operator import reload, rewrite
+from kit.slow import LATENCY
 from kit.wire import Wire
 
 pytestmark = pytest.mark.dunlin
@@ -131,7 +132,7 @@ def test_a_user_who_is_removed_loses_a_will_that_waits(make_node):
         will = {"topic": f"will/{name}", "props": {"will_delay": 3}}
         more = {"will": will, "props": {"session_expiry": 60}}
         Wire.open(node.port, name, 5, user=name, password="s", **more).close()
-    wait_until(lambda: node.api.metrics()["dunlin_connections", ()] == 1, 10, "they are lost")
+    wait_until(lambda: node.api.metrics()["dunlin_connections", ()] == 1, what="they are lost")
     call(node, "DELETE", "/api/v1/users/ann")
     rewrite(node, access={**CONFIG["access"], "users": users[1:]})
     assert reload(node)[0] == 200
@@ -218,14 +219,14 @@ def test_every_node_of_a_cluster_has_them(deploy):
     call(n1, "DELETE", "/api/v1/devices/d1")
     _, later = call(n2, "POST", "/api/v1/devices", {"clientId": "d2"})
     n3.thaw()
-    wait_until(lambda: device_login(n3, later)[1] == 0, 5, "n3 has what it missed")
-    wait_until(lambda: device_login(n3, device)[1] == 4, 5, "n3 knows that it was removed")
+    wait_until(lambda: device_login(n3, later)[1] == 0, what="n3 has what it missed")
+    wait_until(lambda: device_login(n3, device)[1] == 4, what="n3 knows that it was removed")
 
 
 def test_a_node_that_was_away_for_a_month_does_not_bring_users_back(make_cluster):
     n1, n2 = make_cluster(2, CONFIG, no_database=True).nodes
     _, device = call(n2, "POST", "/api/v1/devices", {"clientId": "d1"})
-    wait_until(lambda: device_login(n1, device)[1] == 0, 10, "n1 has it")
+    wait_until(lambda: device_login(n1, device)[1] == 0, what="n1 has it")
     n2.stop()
     (note,) = n2.folder.rglob("catalog/last_run")
     note.write_text(str(int(note.read_text()) - 31 * 86_400_000))
@@ -244,11 +245,13 @@ def test_a_node_with_other_roles_is_named(deploy):
     rewrite(n2, access={"roles": roles[:2]})
     assert reload(n2)[0] == 200
     wait_until(lambda: "different roles" in str(call(n1, "GET", "/api/v1/troubles")),
-               20, "a trouble")
-    assert "different roles" in dunlin(n1, "cluster", "status").stdout
+               what="a trouble")
+    wait_until(
+        lambda: "different roles" in dunlin(n1, "cluster", "status").stdout, what="n1's view"
+    )
     rewrite(n2, access={"roles": roles[::-1]})
     assert reload(n2)[0] == 200
-    wait_until(lambda: not call(n1, "GET", "/api/v1/troubles")[1]["troubles"], 20, "no trouble")
+    wait_until(lambda: not n1.api.troubles(), what="no trouble")
 
 
 OWN = {"name": "ann", "secret": "s", "topics": [{"filter": "home/#"}]}
@@ -312,20 +315,22 @@ def flood(port, stopping, count):
             s.close()
 
 
-@pytest.mark.alone
+@pytest.mark.latency
 def test_wrong_logins_do_not_hold_up_others(make_node):
     node = make_node(CONFIG)
     devices = [call(node, "POST", "/api/v1/devices", {"clientId": f"d{i}"})[1] for i in range(50)]
     call(node, "POST", "/api/v1/users", {"name": "eve"})
     stopping, refused = threading.Event(), []
-    flooding = threading.Thread(target=flood, args=(node.port, stopping, refused))
+    flooding = threading.Thread(target=flood, args=(node.port, stopping, refused), daemon=True)
     flooding.start()
     times = []
     for device in devices:
         began = time.monotonic()
         assert device_login(node, device)[1] == 0
         times.append(time.monotonic() - began)
+    wait_until(lambda: len(refused) > 100, what="refused logins")
     stopping.set()
     flooding.join()
-    assert len(refused) > 100 and set(refused) == {b"\4"}
-    assert sorted(times)[len(times) // 2] < 0.5, times
+    assert set(refused) == {b"\4"}
+    if LATENCY:
+        assert sorted(times)[len(times) // 2] < 0.5, times

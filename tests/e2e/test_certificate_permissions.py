@@ -123,7 +123,7 @@ def test_a_product_key_cannot_lift_the_lock_out_of_an_administrator(make_node, t
     lamp = f.theirs.issue("lamp", "lamp")
     device = {"ca_sn": "02", "device_sn": serial_of(lamp)}
     assert f.connect(lamp, "lamp")[1] == 0
-    wait_until(lambda: "lamp" in run(f.node, "certificates", "list"), 10, "registered")
+    wait_until(lambda: "lamp" in run(f.node, "certificates", "list"), what="registered")
     assert f.may("inactivate_device_certificate", **device)
     run(f.node, "certificates", "lock", "02", serial_of(lamp))
     assert not f.may("inactivate_device_certificate", **device)
@@ -160,8 +160,8 @@ def test_a_stored_will_goes_with_its_ca(make_node, tmp_path, command):
     back = user(f.node.start(), "back")
     back.subscribe("#", 1)
     run(f.node, "ca", command, "01")
-    assert back.take(20).topic == "prod/fan/w"
-    wait_until(lambda: denied_wills(f.node), 10, "the will of lamp is denied")
+    assert back.take().topic == "prod/fan/w"
+    wait_until(lambda: denied_wills(f.node), what="the will of lamp is denied")
     back.expect_nothing()
 
 
@@ -173,8 +173,8 @@ def test_a_delayed_will_goes_with_its_certificate(registry_cluster):  # noqa: F8
     pairs = {name: ca.issue(name, name) for name in ("lamp", "fan")}
     for name, pair in pairs.items():
         connect(first, ca, pair, name, will=will_to(f"plant/{name}", 3), **KEPT)[0].close()
-    wait_until(lambda: first.api.metrics()["dunlin_connections", ()] == 0, 10, "both are offline")
+    wait_until(lambda: first.api.metrics()["dunlin_connections", ()] == 0, what="both are offline")
     run(second, "certificates", "lock", "01", serial_of(pairs["lamp"]), "--unregistered")
-    assert watcher.take(30).topic == "plant/fan"
-    wait_until(lambda: denied_wills(first) or denied_wills(second), 30, "lamp's will is denied")
+    assert watcher.take().topic == "plant/fan"
+    wait_until(lambda: denied_wills(first) or denied_wills(second), what="lamp's will is denied")
     watcher.expect_nothing()

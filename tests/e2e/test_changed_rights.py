@@ -7,6 +7,7 @@ import pytest
 
 from kit import wire
 from kit.deployment import both_clusters
+from kit.slow import WAIT_S
 from kit.wire import Wire
 
 pytestmark = pytest.mark.dunlin
@@ -30,7 +31,7 @@ def reload(node, new):
         [node.binary, "reload", "--config", str(node.config_path)],
         capture_output=True,
         text=True,
-        timeout=20,
+        timeout=WAIT_S,
     )
 
 

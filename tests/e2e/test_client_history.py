@@ -11,7 +11,7 @@ from alibabacloud_onsmqtt20200420.client import Client
 from alibabacloud_tea_openapi.models import Config
 from kit import wire
 from kit.browser import Browser
-from kit.node import free_ports, merge, wait_until
+from kit.node import await_equal, free_ports, merge
 from kit.operator import dunlin, reload, rewrite
 from kit.wire import Wire
 from test_product_actions import INSTANCE, KEY, SECRET, act
@@ -35,10 +35,6 @@ def get(node, *path, **query):
 
 def events(node, client, **query):
     return get(node, "clients", client, "events", **query)["events"]
-
-
-def await_equal(read, expected):
-    wait_until(lambda: read() == expected, 30, lambda: f"{expected}, not {read()}", every=0.1)
 
 
 def await_steps(node, message, *expected):

@@ -88,7 +88,7 @@ def test_a_cut_file_does_not_open_a_running_node(node):
         ), size
         assert not lets_in(node) and node.api.call("GET", "/api/v1/node")[0] == 401
     node.config_path.write_text(node.text.replace("max: 5", "max: 2"))
-    wait_until(lambda: "key=limits.topic_levels_max from=5 to=2" in node.log(), 10, node.log_tail)
+    wait_until(lambda: "key=limits.topic_levels_max from=5 to=2" in node.log(), what=node.log_tail)
     assert not lets_in(node) and lets_in(node, user="ann", password="right")
 
 
@@ -117,7 +117,7 @@ def test_a_file_that_is_written_slowly_is_read_when_it_is_whole(node):
             f.write(text[at : at + 60])
             f.flush()
             time.sleep(0.5)  # an upload over a slow line; no event to wait for
-    wait_until(lambda: "key=limits.topic_levels_max from=5 to=2" in node.log(), 10, node.log_tail)
+    wait_until(lambda: "key=limits.topic_levels_max from=5 to=2" in node.log(), what=node.log_tail)
     assert "reload_refused" not in node.log()
 
 

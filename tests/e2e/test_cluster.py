@@ -3,7 +3,7 @@ import time
 
 import pytest
 
-from kit.slow import SLOW
+from kit.slow import SLOW, WAIT_S
 from kit.wire import Nothing
 
 pytestmark = pytest.mark.dunlin
@@ -141,7 +141,7 @@ def test_a_node_takes_the_place_of_one_whose_clock_was_ahead(make_cluster, end):
     getattr(n2, end)()
     n2.config["node"]["data_dir"] += "-new"
     n2.launch_only()
-    assert n2.process.wait(15) == 1
+    assert n2.process.wait(WAIT_S) == 1
     assert "node_too_early" in n2.log()
     n2.start()
 

@@ -3,7 +3,7 @@ import json
 
 import pytest
 
-from kit.node import wait_until
+from kit.node import await_equal, wait_until
 from kit.operator import dunlin
 
 pytestmark = pytest.mark.dunlin
@@ -34,7 +34,7 @@ def test_what_was_published_for_a_dead_node_outlives_the_others_too(make_cluster
     n2.kill9()
     n3.kill9()
     cluster.start()
-    wait_until(lambda: backlog(n2, "n1") == ("alive", 0), 10, "an empty backlog")
+    wait_until(lambda: backlog(n2, "n1") == ("alive", 0), what="an empty backlog")
     lamp = n3.client("lamp", clean=False)
     assert lamp.connack.session_present
     assert [lamp.take().payload for _ in payloads] == payloads
@@ -58,7 +58,7 @@ def test_remove_empties_a_node_that_runs(make_cluster):
 def test_remove_spares_the_last_node_that_takes_clients(make_cluster):
     n1, n2 = make_cluster(2, {"node": {"drain_s": 1}}, no_database=True).nodes
     assert dunlin(n1, "cluster", "remove", "n2")[0] == 0
-    wait_until(lambda: "leaving, alive" in dunlin(n1, "cluster", "status")[1], 5, "n2 is leaving")
+    wait_until(lambda: "leaving, alive" in dunlin(n1, "cluster", "status")[1], what="n2 is leaving")
     code, _, err = dunlin(n1, "cluster", "remove", "n1")
     assert (code, "leaving does not count" in err, n1.api.ready()) == (1, True, True), err
 
@@ -76,7 +76,8 @@ def test_remove_gives_up_a_dead_node_and_spares_the_last_one(make_cluster):
         assert (code, why in err) == (1, True), err
     assert dunlin(n1, "cluster", "remove", "n2")[0] == 0
     n1.await_log("messages_lost node=n2 messages=1")
-    assert backlog(n1, "n2") == ("left", 0) and n1.api.ready()
+    await_equal(lambda: backlog(n1, "n2"), ("left", 0))
+    assert n1.api.ready()
 
 
 def test_a_node_takes_the_delayed_messages_of_one_that_stops_also_beyond_its_limit(make_cluster):

@@ -54,7 +54,7 @@ def n1(cluster):
 
 
 def await_log(node, *words):
-    wait_until(lambda: any(all(w in line for w in words) for line in node.news().splitlines()), 5, lambda: f"{words} in {node.news()}")
+    wait_until(lambda: any(all(w in line for w in words) for line in node.news().splitlines()), what=lambda: f"{words} in {node.news()}")
 
 
 def memory(node):
@@ -161,7 +161,7 @@ def test_a_node_that_never_reads_is_given_up(make_cluster):
         assert memory(nodes[0]) < before + (100 if SLOW == 1 else 1000)
     t.check()
     assert t.wait(t.streams) < 4 * SLOW
-    assert re.search("node_dead node=n9 .*no response", nodes[0].log())
+    wait_until(lambda: re.search("node_dead node=n9 .*no response", nodes[0].log()))
     intruder.close()
 
 

@@ -26,7 +26,7 @@ def test_only_the_wills_of_clients_that_stay_away_are_published(make_cluster):
     n1.stop()
     n3.client("back", will={"topic": "presence/back", **WILL})
     n3.client("back-later", clean=False, will={"topic": "presence/back-later", **WILL})
-    assert {watcher.take(timeout=20 * SLOW).topic for _ in range(2)} == {"presence/lost", "presence/lost-later"}
+    assert {watcher.take().topic for _ in range(2)} == {"presence/lost", "presence/lost-later"}
     watcher.expect_nothing(1)
 
 
@@ -116,7 +116,7 @@ def test_new_certificates_of_the_cluster_are_used_without_a_restart(make_cluster
     before = n1.api.metrics()[expires]
     assert 29 < (before - time.time()) / 86400 < 31
     pair.replace(ca.server("renewed", days=60))
-    wait_until(lambda: n1.api.metrics()[expires] > before + 86400, 10, lambda: n1.log_tail())
+    wait_until(lambda: n1.api.metrics()[expires] > before + 86400, what=lambda: n1.log_tail())
     n1.await_log("certificates_reloaded listener=cluster")
     n2.stop()
     n2.start()  # awaits messages between the two

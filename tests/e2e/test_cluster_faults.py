@@ -61,7 +61,7 @@ def in_step(nodes):
 
 
 def await_in_step(cluster):
-    wait_until(lambda: in_step(cluster.nodes), 10, lambda: "all nodes in step: " + subprocess.run(
+    wait_until(lambda: in_step(cluster.nodes), what=lambda: "all nodes in step: " + subprocess.run(
         [cluster.nodes[0].binary, "cluster", "status", "--config", cluster.nodes[0].config_path], capture_output=True, text=True).stdout)
 
 
@@ -166,7 +166,7 @@ def test_a_client_has_one_session_again_after_a_split(cluster, network):
     former = n1.client("roamer", clean=False)
     former.subscribe("roam", 2)
     network.split([0, 1], [2])
-    wait_until(lambda: standings(n1)["n3"] == standings(n3)["n1"] == "dead", 10, "both sides have given each other up")
+    wait_until(lambda: standings(n1)["n3"] == standings(n3)["n1"] == "dead", what="both sides have given each other up")
     s = n3.client("roamer", clean=False)
     s.subscribe("roam", 2)
     n3.client("there").publish_acked("roam", "there", 2)
@@ -175,7 +175,7 @@ def test_a_client_has_one_session_again_after_a_split(cluster, network):
     network.heal()
     former.expect_closed()
     got = [s.take().payload]
-    wait_until(lambda: '"n3"' in n2.api.get("/api/v1/clients/roamer")[1], 10, "n2 knows where the client is")
+    wait_until(lambda: '"n3"' in n2.api.get("/api/v1/clients/roamer")[1], what="n2 knows where the client is")
     n2.client("here").publish_acked("roam", "last", 2)
     while got[-1] != b"last":
         got.append(s.take().payload)

@@ -7,7 +7,6 @@ import pytest
 
 from kit.certificates import Authority
 from kit.node import free_ports, port_open, wait_until
-from kit.slow import SLOW
 
 pytestmark = pytest.mark.dunlin
 
@@ -28,9 +27,9 @@ def others(node):
 def test_the_status_shows_the_links_and_a_node_that_was_killed(make_cluster):
     n1, n2, n3 = make_cluster(3, no_database=True).nodes
     n2.client("s").subscribe("a/b", 1)
-    wait_until(lambda: others(n1)["n2"]["link"]["topics"] == 1 and others(n1)["n2"]["link"]["clients"] == 1, 5, "n1 knows it")
-    wait_until(lambda: others(n3)["n2"]["link"]["topics"] == 1, 5, "n3 knows it")
-    wait_until(lambda: all(n["link"]["roundTripMs"] > 0 for n in others(n1).values()), 10, "a ping was answered")
+    wait_until(lambda: others(n1)["n2"]["link"]["topics"] == 1 and others(n1)["n2"]["link"]["clients"] == 1, what="n1 knows it")
+    wait_until(lambda: others(n3)["n2"]["link"]["topics"] == 1, what="n3 knows it")
+    wait_until(lambda: all(n["link"]["roundTripMs"] > 0 for n in others(n1).values()), what="a ping was answered")
     code, out, err = dunlin(n1, "cluster", "status")
     assert code == 0, err
     lines = out.splitlines()
@@ -42,7 +41,8 @@ def test_the_status_shows_the_links_and_a_node_that_was_killed(make_cluster):
     assert metrics["dunlin_peer_connected", (("node", "n3"),)] == 1
 
     n3.kill9()
-    wait_until(lambda: others(n1)["n3"]["standing"] == "dead", 10, "n1 knows that n3 is dead")
+    wait_until(lambda: others(n1)["n3"]["standing"] == "dead", what="n1 knows that n3 is dead")
+    wait_until(lambda: re.search(r"^n3 .* none", dunlin(n1, "cluster", "status")[1], re.M))
     out = dunlin(n1, "cluster", "status")[1]
     assert re.search(r"^n3 .* dead for \d+ s +none", out, re.M), out
     assert "Hint: n3 is dead: " in out
@@ -53,7 +53,7 @@ def test_the_status_shows_the_links_and_a_node_that_was_killed(make_cluster):
     assert n1.api.call("DELETE", "/api/v1/cluster/nodes/n2")[0] == 409  # it runs
     code, out, err = dunlin(n1, "cluster", "remove", "n3")
     assert code == 0 and out == "removed\n", err
-    wait_until(lambda: others(n2)["n3"]["standing"] == "left", 10, "n2 hears of it")
+    wait_until(lambda: others(n2)["n3"]["standing"] == "left", what="n2 hears of it")
     assert n1.api.metrics()["dunlin_cluster_nodes", (("standing", "dead"),)] == 0
 
 
@@ -63,7 +63,7 @@ def test_a_node_with_another_secret_serves_nobody_and_says_why(make_cluster):
     stranger.config["cluster"]["secret"] = "s2"
     stranger.launch_only()
     refused = "the other nodes refuse this one"
-    wait_until(lambda: port_open(stranger.http_port) and refused in stranger.api.get("/readyz")[1], 10, "n2 is refused")
+    wait_until(lambda: port_open(stranger.http_port) and refused in stranger.api.get("/readyz")[1], what="n2 is refused")
     out = dunlin(stranger, "cluster", "status")[1]
     assert f"the node at {n1.config['cluster']['listen']} does not accept this one: it has another cluster.secret" in out, out
     stranger.stop()
@@ -77,7 +77,7 @@ def test_a_node_with_another_tls_serves_nobody_and_says_why(make_cluster, tmp_pa
     stranger.config["cluster"]["tls"] = {"certificate": str(pair.certificate), "key": str(pair.key), "ca": str(ca.certificate)}
     stranger.launch_only()
     refused = "the other nodes refuse this one"
-    wait_until(lambda: port_open(stranger.http_port) and refused in stranger.api.get("/readyz")[1], 10, stranger.log_tail)
+    wait_until(lambda: port_open(stranger.http_port) and refused in stranger.api.get("/readyz")[1], what=stranger.log_tail)
     out = dunlin(stranger, "cluster", "status")[1]
     assert "is cluster.tls the same on both nodes?" in out, out
     stranger.stop()
@@ -90,8 +90,9 @@ def test_a_node_that_others_cannot_reach_serves_nobody_and_says_why(make_cluster
     for key in ("listen", "advertise"):  # n1 may still be dialing the former address
         lost.config["cluster"][key] = f"127.0.0.1:{free_ports(1)[0]}"
     lost.launch_only()
-    wait_until(lambda: "node_waits for=n1" in lost.log(), 20, lost.log_tail)
+    wait_until(lambda: "node_waits for=n1" in lost.log(), what=lost.log_tail)
     assert lost.api.get("/readyz")[0] == 503
+    wait_until(lambda: "node_alive node=n2" in n1.log()[before:], what=n1.log_tail)
     news = n1.log()[before:]
     assert news.count("node_alive node=n2") == 1 and "node_dead" not in news, news
     lost.stop()
@@ -107,7 +108,7 @@ def test_a_node_alone_says_that_it_has_no_cluster(make_node):
 def test_a_client_is_shown_and_disconnected_from_any_node(make_cluster):
     n1, n2 = make_cluster(2, no_database=True).nodes
     c = n2.client("a/c")
-    wait_until(lambda: dunlin(n1, "clients", "show", "a/c")[0] == 0, 5, "n1 knows where it is")
+    wait_until(lambda: dunlin(n1, "clients", "show", "a/c")[0] == 0, what="n1 knows where it is")
     shown = json.loads(dunlin(n1, "clients", "show", "a/c", "--json")[1])
     assert (shown["node"], shown["connected"]) == ("n2", True)
     assert dunlin(n1, "clients", "disconnect", "a/c") == (0, "disconnected\n", "")
@@ -127,9 +128,9 @@ def test_clients_of_all_nodes_are_listed_at_any_node(make_cluster):
     assert dunlin(n2, "subscribers", "a/b")[1].splitlines()[1:] == [
         "here    a/#     1    yes        n1", "there   a/b     0    yes        n2"]
     n1.client("p").publish_acked("old/1", "x", 1, retain=True)
-    wait_until(lambda: "old/1" in dunlin(n2, "retained", "list")[1], 5, "n2 has it")
+    wait_until(lambda: "old/1" in dunlin(n2, "retained", "list")[1], what="n2 has it")
     assert dunlin(n2, "retained", "delete", "old/#")[1] == "1 retained messages deleted\n"
-    wait_until(lambda: "no message" in dunlin(n1, "retained", "list")[1], 5, "it is deleted at every node")
+    wait_until(lambda: "no message" in dunlin(n1, "retained", "list")[1], what="it is deleted at every node")
 
 
 def test_a_trace_follows_the_client_to_other_nodes(make_cluster):
@@ -139,7 +140,7 @@ def test_a_trace_follows_the_client_to_other_nodes(make_cluster):
                            f"http://127.0.0.1:{n1.http_port}"], stdout=subprocess.PIPE, text=True) as trace:
         try:
             for node in (n2, n3):  # each has a trace of its own
-                wait_until(lambda: json.loads(node.api.get("/api/v1/traces")[1])["traces"], 10, "traced")
+                wait_until(lambda: json.loads(node.api.get("/api/v1/traces")[1])["traces"], what="traced")
             c = n3.client("c")
             c.publish_acked("a/b", "hello", 1)
             lines = []
@@ -151,7 +152,7 @@ def test_a_trace_follows_the_client_to_other_nodes(make_cluster):
         finally:
             trace.terminate()
     for node in (n2, n3):
-        wait_until(lambda: not json.loads(node.api.get("/api/v1/traces")[1])["traces"], 30 * SLOW, "it ends everywhere")
+        wait_until(lambda: not json.loads(node.api.get("/api/v1/traces")[1])["traces"], what="it ends everywhere")
 
 
 def test_a_ban_holds_at_every_node_and_at_one_that_joins(make_cluster):
@@ -161,8 +162,8 @@ def test_a_ban_holds_at_every_node_and_at_one_that_joins(make_cluster):
     assert dunlin(n1, "bans", "add", "--client", "c")[0] == 0
     c.expect_closed()
     n3.start()
-    wait_until(lambda: "clientId c" in dunlin(n3, "bans", "list")[1], 5, "n3 has got it")
+    wait_until(lambda: "clientId c" in dunlin(n3, "bans", "list")[1], what="n3 has got it")
     assert dunlin(n3, "bans", "remove", "--client", "c")[0] == 0
     for node in (n1, n2):
-        wait_until(lambda: "no bans" in dunlin(node, "bans", "list")[1], 5, "it is removed everywhere")
+        wait_until(lambda: "no bans" in dunlin(node, "bans", "list")[1], what="it is removed everywhere")
     n2.client("c").ping()

@@ -125,7 +125,7 @@ def test_commands_print_json(make_node):
     c.expect("publish")
     assert as_json(node, "clients", "disconnect", 'a"b') == {"count": 1}
     stats = wait_until(
-        lambda: (s := as_json(node, "store", "stats"))["messages"] and s, 10, "it is stored"
+        lambda: (s := as_json(node, "store", "stats"))["messages"] and s, what="it is stored"
     )
     assert [q["clientId"] for q in stats["longestQueues"]] == ['a"b']
     assert as_json(node, "store", "check")["ok"] is True
@@ -171,5 +171,5 @@ def test_status_shows_the_totals_of_a_cluster(deploy):
         status = as_json(a, "status")
         return status["connections"], status["cluster"]["nodes"], status["cluster"]["connections"]
 
-    wait_until(lambda: totals() == (1, 2, 3), 10, totals)
+    wait_until(lambda: totals() == (1, 2, 3), what=totals)
     assert "3 connected" in dunlin(a, "status")[1].split("cluster totals")[1]

@@ -44,7 +44,7 @@ def test_retained_messages_are_listed_and_deleted(make_node):
     assert dunlin(node, "retained", "list", "new")[1] == "topic  QoS  payload  expires\nnew    1    1 B      never\n"
     assert len(json.loads(dunlin(node, "retained", "list", "--max", "2000", "--json")[1])["messages"]) == 1501
     assert dunlin(node, "retained", "delete", "old/#")[1] == "1500 retained messages deleted\n"
-    wait_until(lambda: dunlin(node, "retained", "list")[1].count("\n") == 2, 5, "one is left")
+    wait_until(lambda: dunlin(node, "retained", "list")[1].count("\n") == 2, what="one is left")
 
 
 def test_an_idle_node_drops_nothing(make_node):
@@ -83,7 +83,7 @@ def test_messages_go_from_pub_to_sub(make_node, qos):
     node = make_node()
     config = ["--config", str(node.config_path)]
     sub = Subscriber(node, "t/+", "--qos", qos, "--count", "2", "--id", "reader", *config)
-    wait_until(lambda: json.loads(node.api.get("/api/v1/node")[1])["subscriptions"] == 1, 10, "it has subscribed")
+    wait_until(lambda: json.loads(node.api.get("/api/v1/node")[1])["subscriptions"] == 1, what="it has subscribed")
     assert dunlin(node, "pub", "t/1", "hello", "--qos", qos) == \
         (0, "published\n" if qos != "0" else "sent; with QoS 0 the node does not confirm it\n", "")
     assert dunlin(node, "pub", "t/2", "--qos", qos, "--retain", given="from a pipe")[0] == 0
@@ -99,7 +99,7 @@ def test_pub_speaks_tls_and_says_why_it_is_refused(make_node, tmp_path):
     ca = Authority(tmp_path)
     node = make_node({"access": {"anonymous": False, "users": [{"name": "ann", "password": "secret"}]}}, start=False)
     node.add_tls(ca.server()).launch_only()
-    wait_until(lambda: dunlin(node, "rules")[0] == 0, 20, node.log_tail)
+    wait_until(lambda: dunlin(node, "rules")[0] == 0, what=node.log_tail)
     at = ["pub", "t", "x", "--qos", "1", "--address", f"localhost:{node.tls_port}", "--tls"]
     code, out, err = dunlin(node, *at)
     assert code == 1 and "is not accepted" in err and "--ca" in err, err

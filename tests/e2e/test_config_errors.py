@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from kit.node import free_ports, port_open
+from kit.slow import WAIT_S
 
 pytestmark = pytest.mark.dunlin
 
@@ -42,7 +43,7 @@ def serve(dunlin_bin, tmp_path):
         path = tmp_path / "dunlin.yaml"
         path.write_text(fill(text, mqtt=mqtt_port, http=http, data=data))
         done = subprocess.run([dunlin_bin, command, "--config", str(path), *arguments], stdin=subprocess.DEVNULL,
-                              capture_output=True, text=True, timeout=20, cwd=tmp_path)
+                              capture_output=True, text=True, timeout=WAIT_S, cwd=tmp_path)
         assert not port_open(http), "it listens"
         return done.returncode, [line for line in done.stderr.splitlines() if line.strip()]
 
@@ -94,7 +95,7 @@ def test_broken_yaml(serve):
 
 def test_a_file_that_is_not_there(dunlin_bin, tmp_path):
     done = subprocess.run([dunlin_bin, "serve", "--config", str(tmp_path / "none.yaml")], capture_output=True, text=True,
-                          timeout=20)
+                          timeout=WAIT_S)
     assert done.returncode == 2 and "none.yaml" in done.stderr, done
 
 
@@ -142,17 +143,17 @@ def test_a_data_directory_of_someone_else(dunlin_bin):
         data.mkdir(mode=0o700)
         done = subprocess.run([binary, "serve", "--set", f"node.data_dir={data}", "--set",
                                f"listeners.0.address=127.0.0.1:{mqtt}", "--set", f"http.address=127.0.0.1:{http}"],
-                              timeout=20, **nobody)
+                              timeout=WAIT_S, **nobody)
         assert done.returncode == 2 and str(data) in done.stderr, done
 
 
 def test_check_accepts_a_good_file_and_show_config_tells_where_values_come_from(dunlin_bin, tmp_path):
     path = tmp_path / "dunlin.yaml"
     path.write_text(fill(GOOD, mqtt=11883, http=18080, data=tmp_path / "data") + RULES)
-    done = subprocess.run([dunlin_bin, "check", "--config", str(path)], capture_output=True, text=True, timeout=20)
+    done = subprocess.run([dunlin_bin, "check", "--config", str(path)], capture_output=True, text=True, timeout=WAIT_S)
     assert done.returncode == 0, done
     done = subprocess.run([dunlin_bin, "show-config", "--config", str(path), "--set", "limits.qos_max=1"],
-                          capture_output=True, text=True, timeout=20, env={**os.environ, "DUNLIN_LOG_LEVEL": "warn"})
+                          capture_output=True, text=True, timeout=WAIT_S, env={**os.environ, "DUNLIN_LOG_LEVEL": "warn"})
     assert done.returncode == 0, done
     lines = {line.split(":")[0]: line for line in done.stdout.splitlines()}
     assert "--set" in lines["limits.qos_max"] and "1" in lines["limits.qos_max"]
@@ -162,5 +163,5 @@ def test_check_accepts_a_good_file_and_show_config_tells_where_values_come_from(
 
 
 def test_version(dunlin_bin):
-    done = subprocess.run([dunlin_bin, "version"], capture_output=True, text=True, timeout=20)
+    done = subprocess.run([dunlin_bin, "version"], capture_output=True, text=True, timeout=WAIT_S)
     assert done.returncode == 0 and re.fullmatch(r"(dunlin )?\d+\.\d+\.\d+\S*\n", done.stdout), done

@@ -156,7 +156,7 @@ def registration(node, folder, code):
     pair = ca.issue("lamp", "lamp")
     assert connect(node, node.ca, pair, "lamp")[1] == 0
     path = f"/certificates/06/{serial_of(pair)}"
-    wait_until(lambda: node.api.get("/api/v1" + path)[0] == 200, 10, "its registration")
+    wait_until(lambda: node.api.get("/api/v1" + path)[0] == 200, what="its registration")
     call(node, "POST", "/catalog/items", {})  # waits for the commit of the registration
     return Change(path, None, path, "status 404")
 
@@ -218,7 +218,7 @@ def test_no_route_succeeds_without_the_database(database, make_node, tmp_path):
         node.kill9()
         link.reset()
         node.launch_only()
-        wait_until(lambda: port_open(node.http_port), 30, "the API of the starting node")
+        wait_until(lambda: port_open(node.http_port), what="the API of the starting node")
         for route, c in all_changes.items():
             assert_is_not_loaded(node, route.split()[0], c.path, c.body)
             assert_is_not_loaded(node, "POST" if c.read_body else "GET", c.read, c.read_body)
@@ -242,7 +242,7 @@ def test_an_abandoned_request_does_not_undo_a_later_one(database, make_node):
         call(node, "GET", "/users")  # the node has read the requests before this one
         link.heal()
         confirmed = call(node, "POST", "/users", {"name": "carl"})
-        wait_until(lambda: len(call(node, "GET", "/audit")["changes"]) == 21, 30, "all responses")
+        wait_until(lambda: len(call(node, "GET", "/audit")["changes"]) == 21, what="all responses")
         assert call(node, "GET", "/users/carl") == confirmed
         node.stop()
 

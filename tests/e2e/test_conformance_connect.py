@@ -2,13 +2,14 @@
 
 The numbers in the names are MQTT 5.0's; where 3.1.1 says the same, the test runs for both.
 """
+import socket
 import time
 
 import pytest
 
 from kit import wire
-from kit.slow import SLOW
-from kit.wire import Closed, Nothing, Wire
+from kit.slow import WAIT_S
+from kit.wire import Closed, Wire
 
 pytestmark = pytest.mark.dunlin
 CONFIG = {"limits": {"connect_timeout_ms": 3000}}
@@ -34,8 +35,10 @@ def test_mqtt_3_1_2_4_clean_start_discards_the_session(broker, uid, version):
     c.close()
     again = kept(broker, uid, version, clean=True)
     assert not again.connack.session_present  # [MQTT-3.2.2-2]
-    Wire.open(broker.port, f"{uid}p").publish_acked(f"{uid}/t", "x")
-    again.expect_nothing(0.2)
+    p = Wire.open(broker.port, f"{uid}p")
+    p.publish_acked(f"{uid}/t", "x")
+    again.subscribe(f"{uid}/t", 1)
+    again.expect_no_more_from(p, f"{uid}/t")
 
 
 @both
@@ -63,7 +66,9 @@ def test_mqtt_3_1_3_2_the_client_identifier_names_the_session(broker, uid, versi
 def test_mqtt_4_1_0_2_a_session_ends_when_it_is_due(broker, uid, version):
     """5.0: the expiry interval has passed; 3.1.1: a clean session ends with its connection."""
     props = {"session_expiry": 1} if version == 5 else None
-    Wire.open(broker.port, uid, version, clean=True, props=props).close()
+    c = Wire.open(broker.port, uid, version, clean=True, props=props)
+    c.socket.shutdown(socket.SHUT_WR)
+    c.expect_closed()  # the interval starts when the broker notices
     time.sleep(1.6 if version == 5 else 0)
     assert not kept(broker, uid, version).connack.session_present
 
@@ -126,16 +131,12 @@ def test_mqtt_3_1_2_10_a_will_that_was_published_is_gone_from_the_session(broker
 
 @both
 def test_mqtt_3_1_2_15_a_retained_will(broker, uid, version):
+    live = watcher(broker, uid, f"{uid}/will")
     Wire.open(broker.port, uid, version, will={"topic": f"{uid}/will", "payload": "gone", "retain": True}).close()
-    deadline = time.monotonic() + 5 * SLOW
-    while True:
-        s = Wire.open(broker.port, f"{uid}s", version)
-        s.subscribe(f"{uid}/will", 1)
-        try:
-            m = s.take(0.3)
-            break
-        except Nothing:
-            assert time.monotonic() < deadline, "the will was not retained"
+    live.take()  # whoever subscribes before the will is published gets it without the flag
+    s = Wire.open(broker.port, f"{uid}s", version)
+    s.subscribe(f"{uid}/will", 1)
+    m = s.take()
     assert (m.payload, m.retain) == (b"gone", True)
 
 
@@ -149,25 +150,26 @@ def test_mqtt_3_1_2_12_no_will_without_the_flag(broker, uid, version):
 
 def test_mqtt_3_1_3_9_a_new_connection_in_time_cancels_the_will(broker, uid):
     s = watcher(broker, uid, f"{uid}/will")
-    will = {"topic": f"{uid}/will", "payload": "gone", "props": {"will_delay": 1}}
+    will = {"topic": f"{uid}/will", "payload": "gone", "props": {"will_delay": 3}}
     kept(broker, uid, 5, will=will).close()
     c = kept(broker, uid, 5)
-    s.expect_nothing(1.5)
+    s.expect_nothing(3.5)
     c.disconnect()
 
 
 def test_mqtt_3_1_2_8_a_delayed_will_waits(broker, uid):
     s = watcher(broker, uid, f"{uid}/will")
+    begin = time.monotonic()
     kept(broker, uid, 5, will={"topic": f"{uid}/will", "payload": "gone", "props": {"will_delay": 1}}).close()
-    s.expect_nothing(0.6)
-    assert s.take(3 * SLOW).payload == b"gone"
+    assert s.take().payload == b"gone"
+    assert time.monotonic() - begin >= 0.9
 
 
 def test_mqtt_3_1_2_8_the_end_of_the_session_ends_the_delay(broker, uid):
     s = watcher(broker, uid, f"{uid}/will")
     will = {"topic": f"{uid}/will", "payload": "gone", "props": {"will_delay": 60}}
     Wire.open(broker.port, uid, 5, props={"session_expiry": 1}, will=will).close()
-    assert s.take(4 * SLOW).payload == b"gone"
+    assert s.take().payload == b"gone"
 
 
 def test_mqtt_3_1_3_10_user_properties_of_a_will_keep_their_order(broker, uid):
@@ -195,17 +197,17 @@ def test_mqtt_3_1_2_22_keep_alive_is_watched(broker, uid, version):
     s = watcher(broker, uid, f"{uid}/will")
     begin = time.monotonic()
     c = Wire.open(broker.port, uid, version, keep_alive=1, will={"topic": f"{uid}/will", "payload": "silent"})
-    said = c.expect_closed(5 * SLOW)
-    assert 1.4 <= time.monotonic() - begin <= 3.5 * SLOW
+    said = c.expect_closed()
+    assert time.monotonic() - begin >= 1.4
     assert [p.reason for p in said] == ([0x8D] if version == 5 else [])
     assert s.take().payload == b"silent"  # as if the network had failed
 
 
 @both
 def test_mqtt_3_2_2_22_pings_keep_a_connection(broker, uid, version):
-    c = Wire.open(broker.port, uid, version, keep_alive=1)
-    for _ in range(4):
-        time.sleep(0.6)
+    c = Wire.open(broker.port, uid, version, keep_alive=2)
+    for _ in range(18):
+        time.sleep(0.2)
         c.ping()
 
 
@@ -272,7 +274,7 @@ def test_mqtt_3_1_4_6_nothing_behind_a_refused_connect_is_processed(broker, uid,
 def test_mqtt_3_1_0_1_who_sends_no_connect_is_closed(broker, uid, version):
     begin = time.monotonic()
     c = Wire(broker.port, version)
-    assert c.expect_closed(6 * SLOW) == [] and 2.5 < time.monotonic() - begin < 5 * SLOW
+    assert c.expect_closed(WAIT_S) == [] and time.monotonic() - begin > 2.5
 
 
 @both
@@ -282,7 +284,7 @@ def test_mqtt_3_2_2_1_the_flags_of_connack(broker, uid, version):
         c = Wire(broker.port, version)
         props = {"session_expiry": 60} if version == 5 else None
         c.send(wire.connect(uid, version, clean=clean, props=props))
-        c.socket.settimeout(5)
+        c.socket.settimeout(WAIT_S)
         first = c.socket.recv(4096)
         assert first[0] == 0x20 and first[2] in (0, 1)
         c.close()

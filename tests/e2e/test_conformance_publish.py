@@ -109,7 +109,7 @@ def test_mqtt_4_3_3_10_qos_2_is_delivered_once(broker, uid, version):
     p.expect("pubcomp")
     p.publish_acked(f"{uid}/t", "new", 2, pid=5)  # [MQTT-4.3.3-12]
     assert [s.take().payload for _ in range(2)] == [b"once", b"new"]
-    s.expect_nothing(0.2)
+    s.expect_no_more_from(p, f"{uid}/t", 2)
 
 
 @both
@@ -126,7 +126,7 @@ def test_mqtt_4_3_3_10_qos_2_is_delivered_once_over_two_connections(broker, uid,
     p.ack("pubrel", 5)
     assert p.expect("pubcomp").reason == 0
     assert s.take().payload == b"once"
-    s.expect_nothing(0.2)
+    s.expect_no_more_from(p, f"{uid}/t", 2)
 
 
 @both
@@ -139,7 +139,7 @@ def test_mqtt_4_3_3_4_pubrec_is_answered_by_pubrel(broker, uid, version):
     rel = s.expect("pubrel")
     assert (rel.pid, rel.flags, rel.reason) == (m.pid, 2, 0)
     s.ack("pubcomp", m.pid)
-    s.expect_nothing(0.1)
+    s.expect_no_more_from(p, f"{uid}/t", 2)
 
 
 @both
@@ -157,6 +157,7 @@ def test_mqtt_4_3_3_6_after_pubrel_no_publish_is_sent_again(broker, uid, version
     assert (again.pid, again.flags) == (m.pid, 2)
     s.ack("pubcomp", m.pid)
     s.expect_nothing(0.2)
+    s.ping()  # the acknowledgement has been read
     s.close()
     kept(broker, f"{uid}s", version).expect_nothing(0.2)
 
@@ -187,6 +188,7 @@ def test_mqtt_4_4_0_2_an_error_in_an_acknowledgement_ends_the_delivery(broker, u
         p.publish_acked(f"{uid}/t", f"{qos}", qos)
         s.ack("puback" if qos == 1 else "pubrec", s.expect("publish").pid, 0x80)
     s.expect_nothing(0.2)
+    s.ping()  # the acknowledgement has been read
     s.close()
     kept(broker, f"{uid}s", 5).expect_nothing(0.2)
 
@@ -206,9 +208,9 @@ def test_mqtt_4_3_3_7_what_was_sent_does_not_expire(broker, uid):
     """[MQTT-4.3.3-13]"""
     s, p = kept(broker, f"{uid}s", 5), Wire.open(broker.port, f"{uid}p", 5)
     s.subscribe(f"{uid}/t", 2)
-    p.publish_acked(f"{uid}/t", "x", 2, props={"message_expiry": 1})
+    p.publish_acked(f"{uid}/t", "x", 2, props={"message_expiry": 3})
     m = s.expect("publish")
-    time.sleep(1.3)
+    time.sleep(3.3)
     s.ack("pubrec", m.pid)
     assert s.expect("pubrel").pid == m.pid
     s.ack("pubcomp", m.pid)
@@ -300,13 +302,14 @@ def test_mqtt_3_3_2_5_what_waited_too_long_is_not_delivered(broker, uid):
     s, p = kept(broker, f"{uid}s", 5), Wire.open(broker.port, f"{uid}p", 5)
     s.subscribe(f"{uid}/t", 1)
     s.go_offline()
+    expires = time.monotonic() + 99  # rounded down
     p.publish_acked(f"{uid}/t", "short", props={"message_expiry": 1})
     p.publish_acked(f"{uid}/t", "long", props={"message_expiry": 100})
     time.sleep(1.5)
     s = kept(broker, f"{uid}s", 5)
     m = s.take()
-    assert m.payload == b"long" and 90 <= m.props["message_expiry"] <= 99
-    s.expect_nothing(0.2)
+    assert m.payload == b"long" and expires - time.monotonic() <= m.props["message_expiry"] <= 99
+    s.expect_no_more_from(p, f"{uid}/t")
 
 
 def test_mqtt_3_3_2_12_every_alias_up_to_the_maximum(broker, uid):
@@ -331,7 +334,7 @@ def test_mqtt_3_3_4_2_overlapping_subscriptions_give_the_highest_qos(broker, uid
         s.subscribe(topic_filter, qos)
     p.publish_acked(f"{uid}/t", "x", 2)
     assert s.take().qos == 2
-    s.expect_nothing(0.2)
+    s.expect_no_more_from(p, f"{uid}/t", 2)
 
 
 def test_mqtt_3_3_4_3_subscription_identifiers(broker, uid):
@@ -342,7 +345,7 @@ def test_mqtt_3_3_4_3_subscription_identifiers(broker, uid):
     s.subscribe("+/t", 1)
     p.publish_acked(f"{uid}/t", "x")
     assert sorted(s.take().props["subscription_id"]) == [1, 77, 268_435_455]
-    s.expect_nothing(0.2)
+    s.expect_no_more_from(p, f"{uid}/t")
 
 
 def test_mqtt_3_3_4_9_no_more_than_the_receive_maximum(broker, uid):
@@ -435,7 +438,8 @@ def test_mqtt_1_5_4_3_a_byte_order_mark_is_a_character(broker, uid, version):
     for name in names:
         p.publish_acked(name, "x")
         assert s.take().topic == name
-    s.expect_nothing(0.2)
+    for name in names:
+        s.expect_no_more_from(p, name)
 
 
 @both

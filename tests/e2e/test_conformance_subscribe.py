@@ -78,6 +78,7 @@ def test_mqtt_3_8_3_3_no_local(broker, uid):
     c.publish_acked(f"{uid}/t", "mine")
     p.publish_acked(f"{uid}/t", "theirs")
     assert c.take().payload == b"theirs"
+    c.ping()  # the PUBACK has been read
     c.close()
     c = Wire.open(broker.port, uid, 5, clean=False)  # it goes by the client identifier
     c.publish_acked(f"{uid}/t", "mine")
@@ -96,7 +97,8 @@ def test_mqtt_3_10_4_1_unsubscribe_compares_byte_by_byte(broker, uid, version):
     for mine in (f"{uid}/+/t", f"{uid}/#"):
         assert c.unsubscribe(mine) == ([0] if version == 5 else [])
     p.publish_acked(f"{uid}/a/t", "x")
-    c.expect_nothing(0.2)  # [MQTT-3.10.4-2]
+    c.subscribe(f"{uid}/a/t", 1)
+    c.expect_no_more_from(p, f"{uid}/a/t")  # [MQTT-3.10.4-2]
 
 
 @both

@@ -72,7 +72,7 @@ def hook():
 
 def accepted(hook, rule, count):
     wait_until(
-        lambda: len(hook.accepted.get(rule, [])) >= count, 30, f"{count} items of rule {rule}"
+        lambda: len(hook.accepted.get(rule, [])) >= count, what=f"{count} items of rule {rule}"
     )
     return hook.accepted[rule]
 
@@ -90,7 +90,7 @@ def rule(**more):
 
 
 def await_state(node, state):
-    wait_until(lambda: node.api.rule("up")["state"] == state, 30, f"state {state}")
+    wait_until(lambda: node.api.rule("up")["state"] == state, what=f"state {state}")
 
 
 def test_filters_select_each_message_once_and_status_rules_any_client(make_node, hook):
@@ -182,7 +182,7 @@ def test_a_refused_message_is_a_dead_letter_and_refusing_all_is_a_misconfigurati
             c.publish("a/x", payload, 1)
     await_state(node, "misconfigured")
     assert [m["payload"] for m in hook.accepted["up"]] == ["1", "2"]
-    wait_until(lambda: node.api.rule("up")["deadLetters"] == 111, 30, "111 dead letters")
+    wait_until(lambda: node.api.rule("up")["deadLetters"] == 111, what="111 dead letters")
     await_rule(node, "up", lag=0, state="misconfigured")
     assert "HTTP 422" in node.api.dead_letters("up")[0]["reason"]
 
@@ -229,7 +229,7 @@ def test_request_and_response_through_the_embedded_queue_and_the_api(make_node):
         )
         assert fields.items() <= node.api.queue_get("up", "g", wait=20)[0].properties.items()
         node.api.queue_put("down", b"!", {**fields, "mqttSecondTopic": "/queue"})
-        wait_until(lambda: node.api.rule("down")["sent"] == 1, 30, "the inbound rule")
+        wait_until(lambda: node.api.rule("down")["sent"] == 1, what="the inbound rule")
         assert (
             node.api.call(
                 "POST",
@@ -282,13 +282,13 @@ def test_the_example_receiver_prints_a_connector_test_and_a_message(make_node, t
     root, (port,), receiver = Path(__file__).parents[2], free_ports(1), Process(tmp_path, "hook")
     receiver.launch([sys.executable, root / "tools/webhook/receiver.py", str(port)])
     try:
-        wait_until(lambda: port_open(port), 20, receiver.log_tail)
+        wait_until(lambda: port_open(port), what=receiver.log_tail)
         connector = {"name": "hook", "webhook": {"url": f"http://127.0.0.1:{port}/"}}
         node = make_node({"connectors": [connector], "rules": [rule(topics=["alarms/#"])]})
         assert command(node, "rules", "test-connector", "hook") == "ok\n"
         with Paho(node.port, "door", 5) as c:
             c.publish("alarms/door", "open\x9b2J", 1)
-        wait_until(lambda: node.api.rule("up")["sent"] == 1, 20, receiver.log_tail)
+        wait_until(lambda: node.api.rule("up")["sent"] == 1, what=receiver.log_tail)
     finally:
         receiver.kill9()
     empty, batch = (json.loads(line[len("webhook: ") :]) for line in receiver.log().splitlines())

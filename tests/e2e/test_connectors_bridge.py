@@ -181,7 +181,7 @@ def test_tls_a_wrong_password_and_refused_messages(make_node, make_mosquitto, tm
         command(node, "reload")
         assert command(node, "rules", "test-connector", "remote") == "ok\n"
         await_rule(node, "down", state="running")
-        await_rule(node, "up", sent=2, deadLetters=2)
+        await_rule(node, "up", sent=2, deadLetters=2, deadLettersKept=2)
         reasons = " ".join(d["reason"] for d in node.api.dead_letters("up"))
         assert "0x87" in reasons and "Maximum Packet Size" in reasons
         for _ in range(105):
@@ -252,7 +252,7 @@ def test_a_malformed_inbound_message_is_a_dead_letter_and_blocks_nothing(make_no
         )
         assert [short_packet() for _ in range(5)] == [(4, bytes([0, n])) for n in range(1, 6)]
         assert near.get().payload == b"valid"
-        await_rule(node, "down", deadLetters=4, sent=1, state="running")
+        await_rule(node, "down", deadLetters=4, deadLettersKept=4, sent=1, state="running")
         reasons = {d["body"]: d["reason"] for d in node.api.dead_letters("down")}
         assert set(reasons) == {"wildcard", "QoS 0", "bad topic", "~long properties"}
         assert all("malformed PUBLISH" in reason for reason in reasons.values())

@@ -1,13 +1,14 @@
 """What every connector promises, against real backends: nothing acknowledged is lost in either
 direction when the backend or the node is killed under load, a device's order holds, text stays
 text, and a dead backend stalls nobody else. A backlog waits for a slow receiver, keeps the rule's
-rate, and loses no message without a dead letter.
+rate, and loses no message without a dead letter. All of it holds in both deployments.
 
 E2E_OUTAGE_SECONDS (tests/long.sh connectors sets 30) is the length of an outage. Only with it
 are RocketMQ 5, and the outage of Kafka, part of the tests, since their starts take too long for
 the default round.
 """
 
+import contextlib
 import json
 import os
 import threading
@@ -16,7 +17,8 @@ import time
 import pytest
 
 from kit.backends import BACKENDS, persistent_reader
-from kit.deployment import both_clusters
+from kit.deployment import DISK, POSTGRESQL, Deployment, both_clusters
+from kit.mock_backends import MockWebhook
 from kit.node import wait_until
 from kit.rules import await_rule, change_rule, publish_all
 from kit.wire import Wire
@@ -122,6 +124,13 @@ class Traffic:
         assert [r["deadLetters"] for r in self.node.api.rules().values() if r["deadLetters"]] == []
 
 
+def start_node(backend, deploy, **sections):
+    """One node, which therefore runs every rule. A cluster's rules cannot use an embedded queue."""
+    config = backend.node_config | sections
+    backend.node = deploy(config, count=1)[0] if config["connectors"] else deploy.single(config)
+    return backend.node
+
+
 @pytest.fixture
 def backend(request):
     made = BACKENDS[request.param](request)
@@ -130,10 +139,31 @@ def backend(request):
 
 
 @pytest.fixture
+def side_by_side(request, backend, dunlin_bin, tmp_path):
+    """A backend with a node in each deployment, so that a Java server restarts only once.
+
+    The nodes also have the rule `other`, with a destination that stays up.
+    """
+    with (
+        contextlib.closing(type(backend)(request)) as second,
+        MockWebhook() as hook,
+        Deployment(DISK, dunlin_bin, tmp_path) as disk,
+        Deployment(POSTGRESQL, dunlin_bin, tmp_path) as cluster,
+    ):
+        other = {"id": "other", "type": "outbound", "topic": "other"}
+        backend.node_config["rules"].append(other | {"queue": "other"})
+        second.node_config["rules"].append(other | {"connector": "other"})
+        second.node_config["connectors"].append(hook.connector() | {"name": "other"})
+        start_node(backend, disk)
+        start_node(second, cluster)
+        yield backend, second
+
+
+@pytest.fixture
 def start_traffic(backend):
     started = []
 
-    def start(node):
+    def start(node, backend=backend):
         backend.node = node
         started.append(Traffic(backend, node))
         return started[-1]
@@ -149,8 +179,8 @@ def start_traffic(backend):
     ["embedded", "kafka", "webhook", "mosquitto", "rocketmq4"] + ["rocketmq"] * LONG,
     indirect=True,
 )
-def test_the_node_is_killed_under_load(backend, make_node, start_traffic):
-    node = make_node(backend.node_config)
+def test_the_node_is_killed_under_load(backend, deploy, start_traffic):
+    node = start_node(backend, deploy)
     traffic = start_traffic(node)
     node.kill9()
     time.sleep(OUTAGE_S)
@@ -161,22 +191,24 @@ def test_the_node_is_killed_under_load(backend, make_node, start_traffic):
 @pytest.mark.parametrize(
     "backend", ["webhook", "mosquitto", "rocketmq4"] + ["kafka", "rocketmq"] * LONG, indirect=True
 )
-def test_the_backend_is_killed_under_load(backend, make_node, start_traffic):
-    other = {"id": "other", "type": "outbound", "topic": "other", "queue": "other"}
-    node = make_node({**backend.node_config, "rules": [*backend.node_config["rules"], other]})
-    traffic = start_traffic(node)
-    backend.kill()
+def test_the_backend_is_killed_under_load(side_by_side, start_traffic):
+    both = [start_traffic(backend.node, backend) for backend in side_by_side]
+    for backend in {b.server: b for b in side_by_side}.values():  # each server once
+        backend.kill()
     end = time.monotonic() + OUTAGE_S
-    traffic.await_progress(traffic.devices)
-    bystander = Wire.open(node.port, "bystander", 5)
-    assert [bystander.publish_acked("other", "x") for _ in range(20)] == [0] * 20
-    await_rule(node, "other", sent=20)
-    assert await_rule(node, "up", state="retrying")["lastError"]
+    for traffic in both:
+        traffic.await_progress(traffic.devices)
+        bystander = Wire.open(traffic.node.port, "bystander", 5)
+        assert [bystander.publish_acked("other", "x") for _ in range(20)] == [0] * 20
+        await_rule(traffic.node, "other", sent=20)
+        assert await_rule(traffic.node, "up", state="retrying")["lastError"]
     time.sleep(max(0, end - time.monotonic()))
-    backend.start()
-    traffic.check()
-    for rule in backend.node_config["rules"]:
-        await_rule(node, rule["id"], state="running")
+    for backend in side_by_side:
+        backend.start()
+    for traffic in both:
+        traffic.check()
+        for rule in traffic.backend.node_config["rules"]:
+            await_rule(traffic.node, rule["id"], state="running")
 
 
 @both_clusters
@@ -202,17 +234,17 @@ def test_a_node_is_killed_during_a_rebalance(backend, deploy, start_traffic):
 SOURCES = ["embedded", "kafka", "mosquitto", "rocketmq4"] + ["rocketmq"] * LONG
 
 
-def start_reading(backend, make_node, limits, **keys):
+def start_reading(backend, deploy, limits, **keys):
     """A node whose rule `down` has these keys, and has taken its position in the backend."""
     backend.node_config["rules"][1].update(keys)
-    backend.node = make_node({**backend.node_config, "limits": limits})
+    start_node(backend, deploy, limits=limits)
     backend.await_reader()
     return backend.node
 
 
 @pytest.mark.parametrize("backend", SOURCES, indirect=True)
-def test_a_backlog_waits_for_a_receiver_that_acknowledges_slowly(backend, make_node):
-    node = start_reading(backend, make_node, {"queue_messages_max": 40, "inflight_max": 2})
+def test_a_backlog_waits_for_a_receiver_that_acknowledges_slowly(backend, deploy):
+    node = start_reading(backend, deploy, {"queue_messages_max": 40, "inflight_max": 2})
     device = Wire.open(node.port, "slow", 4, clean=False)
     device.subscribe("down", 1)
     backlog, got = {b"%d" % n for n in range(200)}, set()
@@ -224,13 +256,13 @@ def test_a_backlog_waits_for_a_receiver_that_acknowledges_slowly(backend, make_n
 
 
 @pytest.mark.parametrize("backend", SOURCES, indirect=True)
-def test_a_full_queue_makes_dead_letters_and_full_dead_letters_pause_the_rule(backend, make_node):
-    node = start_reading(backend, make_node, {"queue_messages_max": 10}, dead_letters_max=5)
+def test_a_full_queue_makes_dead_letters_and_full_dead_letters_pause_the_rule(backend, deploy):
+    node = start_reading(backend, deploy, {"queue_messages_max": 10}, dead_letters_max=5)
     device = Wire.open(node.port, "away", 4, clean=False)
     device.subscribe("down", 1)
     device.disconnect()
     wait_until(
-        lambda: not json.loads(node.api.get("/api/v1/clients/away")[1])["connected"], 30, "offline"
+        lambda: not json.loads(node.api.get("/api/v1/clients/away")[1])["connected"], what="offline"
     )
     backlog, got = {b"%d" % n for n in range(30)}, set()
     backend.put(sorted(backlog))
@@ -246,13 +278,13 @@ def test_a_full_queue_makes_dead_letters_and_full_dead_letters_pause_the_rule(ba
 
 
 @pytest.mark.parametrize("backend", [*SOURCES, "webhook"], indirect=True)
-def test_a_spool_drains_in_order_at_the_given_rate_without_expired_messages(backend, make_node):
+def test_a_spool_drains_in_order_at_the_given_rate_without_expired_messages(backend, deploy):
     backend.node_config["rules"][0].update(paused=True, messages_per_second_max=20)
-    node = backend.node = make_node(backend.node_config)
+    node = start_node(backend, deploy)
     device, backlog = Wire.open(node.port, "d", 5), [b"%d" % n for n in range(45)]
     device.publish_acked("up/d", "stale", props={"message_expiry": 1})
     publish_all(device, "up/d", backlog)
-    wait_until(lambda: node.api.rule("up")["oldestMs"] > 1100, 30, "the expiry")
+    wait_until(lambda: node.api.rule("up")["oldestMs"] > 1100, what="the expiry")
     began = time.monotonic()
     change_rule(node, "up", paused=False)
     await_rule(node, "up", sent=45, expired=1, lag=0)

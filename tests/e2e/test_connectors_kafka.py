@@ -115,7 +115,7 @@ def test_records_in_both_directions_and_status_events(make_node, kafka):
             b"\x00\x01",
             "a/more",
         )
-    await_rule(node, "down", deadLetters=1)
+    await_rule(node, "down", deadLetters=1, deadLettersKept=1)
     assert [
         (d["body"], "mqttSecondTopic" in d["reason"]) for d in node.api.dead_letters("down")
     ] == [("bad", True)]
@@ -194,7 +194,7 @@ def test_missing_tls_or_sasl_names_the_key(make_node, kafka):
     with Paho(node.port, "d", 5) as c:
         c.publish("a/x", "kept", 1)
     for name in ("tls", "sasl"):
-        assert f"kafka.{name}" in await_rule(node, name, 20, state="misconfigured")["lastError"]
+        assert f"kafka.{name}" in await_rule(node, name, state="misconfigured")["lastError"]
 
 
 def test_a_paused_rule_gives_up_its_partitions_and_a_backlog_keeps_its_order(make_node, kafka):
@@ -287,12 +287,12 @@ def test_a_rule_resumes_and_warns_when_its_offsets_are_gone_or_out_of_range(depl
         other.close(autocommit=False)
         change_rule(node, "down", paused=False)
         assert [m.payload for m in c.get_many(2, 60)] == [b"read", b"unread"]
-    wait_until(lambda: "out of range" in node.log(), 30, "a warning")
+    wait_until(lambda: "out of range" in node.log(), what="a warning")
 
     def committed():
         return kafka.admin().list_consumer_group_offsets(group)[TopicPartition(topic, 0)].offset
 
-    wait_until(lambda: committed() == 2, 30, "a commit of the lower offset")
+    wait_until(lambda: committed() == 2, what="a commit of the lower offset")
 
 
 def test_the_key_is_chosen_idempotence_is_optional_and_a_stale_record_blocks_nothing(
@@ -340,7 +340,7 @@ def test_a_failure_to_set_the_start_offsets_is_reported_and_retried(make_node, m
     fail_once(api_key, 29)  # TOPIC_AUTHORIZATION_FAILED, which librdkafka does not retry
     section = {"bootstrap_servers": address, "properties": ["session.timeout.ms=6000"]}
     node = make_node({"connectors": [{"name": "remote", "kafka": section}], "rules": [down("t")]})
-    assert "start offsets" in await_rule(node, "down", 20, state="misconfigured")["lastError"]
+    assert "start offsets" in await_rule(node, "down", state="misconfigured")["lastError"]
     await_rule(node, "down", state="running")
 
 
@@ -366,7 +366,7 @@ def test_a_node_stops_between_joining_the_group_and_its_first_assignment(make_no
     section = {"bootstrap_servers": address, "properties": ["debug=protocol"]}
     connector = {"name": "remote", "kafka": section}
     node = make_node({"log": {"level": "debug"}, "connectors": [connector], "rules": [down("t")]})
-    wait_until(lambda: "SyncGroupResponse" in node.log(), 30, "a failed assignment")
+    wait_until(lambda: "SyncGroupResponse" in node.log(), what="a failed assignment")
     assert node.terminate() == 0
 
 

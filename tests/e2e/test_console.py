@@ -105,12 +105,12 @@ def test_a_trace_runs_while_one_looks(node, page):
 
 def test_a_dead_letter_is_tried_again(node, page, tmp_path):
     node.api.queue_put("jobs", "turn on", {"mqttSecondTopic": "/p2p/heater"})
-    wait_until(lambda: node.api.dead_letters("commands"), 20, "a dead letter")
+    wait_until(lambda: node.api.dead_letters("commands"), what="a dead letter")
 
     def troubles():
         return node.api.get("/api/v1/troubles")[1]
 
-    wait_until(lambda: "rule commands has dead letters: 1" in troubles(), 10, troubles)
+    wait_until(lambda: "rule commands has dead letters: 1" in troubles(), what=troubles)
     page.click("Rules")
     page.click("commands")
     page.see("turn on")
@@ -119,7 +119,7 @@ def test_a_dead_letter_is_tried_again(node, page, tmp_path):
     page.click("Retry all")
     assert heater.take().payload == b"turn on"
     page.see("1 message retried")
-    wait_until(lambda: "dead letters" not in troubles(), 10, "the trouble is over")
+    wait_until(lambda: "dead letters" not in troubles(), what="the trouble is over")
 
 
 def test_a_rule_of_the_api_is_paused(node, page):
@@ -198,7 +198,7 @@ def test_all_retained_messages_of_the_last_search_are_deleted(node, page):
         page.click("Delete" if "match shelf/+" in asked else "Cancel")
         return "match shelf/+" in asked
 
-    wait_until(asks_about_the_last, 10, "the button knows the last search")
+    wait_until(asks_about_the_last, what="the button knows the last search")
     page.see("No retained message matches.")
 
 
@@ -279,7 +279,7 @@ def column(page, name):
 
 def await_column(page, name, expected):
     wait_until(
-        lambda: column(page, name) == expected, 20, lambda: f"{expected}, not {column(page, name)}"
+        lambda: column(page, name) == expected, what=lambda: f"{expected}, not {column(page, name)}"
     )
 
 
@@ -296,7 +296,7 @@ def test_the_overview_of_a_cluster(deploy, page, tmp_path):
         member.client(f"device-{n}").publish_acked("a", "x")
     page.open(f"http://127.0.0.1:{nodes[0].http_port}/console/")
     page.see("2 rules are retrying")
-    page.see("1 alert")
+    page.see("3 alerts" if deploy.database else "1 alert")  # it has no fsync and no standby
     page.see("Cluster totals (3 nodes)")
     page.see("Connections\n3\n")
     show(page, tmp_path, "cluster")
@@ -426,7 +426,7 @@ def test_a_rule_is_created_tested_edited_and_removed(node, page, tmp_path):
     page.click("Remove rule")
     page.click("Remove")
     page.see("No consumer: messages accumulate")
-    wait_until(lambda: "archive" not in node.api.rules(), 10, "the removal")
+    wait_until(lambda: "archive" not in node.api.rules(), what="the removal")
 
 
 def test_listeners_certificates_and_configuration(make_node, page, tmp_path):

@@ -54,7 +54,7 @@ def test_the_life_of_a_user(nodes, browser, tmp_path):
     await_column(page, "Topic filter", ["home/#", "rooms/#"])
     await_column(page, "Client ID", ["phone"])
     show(page, tmp_path, "user")
-    wait_until(lambda: phone.publish_acked("rooms/7", "x") < 0x80, 20, "the grant")
+    wait_until(lambda: phone.publish_acked("rooms/7", "x") < 0x80, what="the grant")
 
     page.click("Reset password")
     page.click("Reset")
@@ -140,7 +140,7 @@ def test_subscribers_are_found_in_one_search(nodes, browser):
         c = get(nodes[1], "clients", "away")
         return not c["connected"] and (nodes[0] is nodes[1] or not c["node"])
 
-    wait_until(is_released, 20, "an offline session")
+    wait_until(is_released, what="an offline session")
     for search, matches in (
         ("a/#", (0, 2, 3, 4)),
         ("a/+", (0, 2)),

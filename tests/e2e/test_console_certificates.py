@@ -58,7 +58,7 @@ def test_cas_and_certificates_are_registered_filtered_and_deleted(make_node, pag
         context = plant.client_context(ca.issue(name, name))
         devices[name], reason = connect(other, context, client_id=name)
         assert reason == 0
-    wait_until(lambda: len(listed("certificates")) == 3, 10, "registered certificates")
+    wait_until(lambda: len(listed("certificates")) == 3, what="registered certificates")
     page.choose("CA", ids["plant"])
     await_column(page, "CA", ["plant", "plant"])
     for part, names in (("fan", ["fan"]), ("lamp", ["lamp"])):

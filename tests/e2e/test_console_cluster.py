@@ -92,7 +92,9 @@ def test_the_audit_log_during_an_outage(make_node, database):
     with contextlib.closing(database.link()) as link:
         node = make_node(BASE | link.config())
         link.cut()
-        wait_until(lambda: "dunlin_database_lease 0" in node.api.get("/metrics")[1], 30, "no lease")
+        wait_until(
+            lambda: "dunlin_database_lease 0" in node.api.get("/metrics")[1], what="no lease"
+        )
         act(node, "meanwhile")
         page = get(node, "audit", cluster="true")
         assert page["databaseError"] and len(page["changes"]) == 1

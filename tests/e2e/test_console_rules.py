@@ -96,7 +96,7 @@ def test_a_queue_whose_consumers_have_stopped_is_a_warning(page):
 def test_dead_letters_are_browsed_and_deleted(node, page):
     bodies = [f'{{"n":{n}}}' for n in range(60)]
     node.api.queue_put_many("jobs", bodies, {"mqttSecondTopic": "/p2p/nobody"})
-    wait_until(lambda: node.api.rule("commands")["deadLettersKept"] == 60, 20, "dead letters")
+    wait_until(lambda: node.api.rule("commands")["deadLettersKept"] == 60, what="dead letters")
     page.click("Rules")
     page.click("commands")
     page.see("The oldest 50 of 60.")

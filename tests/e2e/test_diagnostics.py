@@ -5,7 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 from kit.deployment import both_clusters
-from kit.node import free_ports, wait_until
+from kit.node import await_equal, free_ports, wait_until
 from kit.operator import dunlin
 from kit.wire import Wire, ack, packet
 from test_postgresql import clean, offline, stored
@@ -31,7 +31,7 @@ def await_offline(node, client_id):
             c["clientId"] for c in get(node, "clients", connected="false")["clients"]
         ]
 
-    wait_until(is_offline, 20, "it is offline")
+    wait_until(is_offline, what="it is offline")
 
 
 def events(node, client_id, what):
@@ -50,10 +50,6 @@ def metric(nodes, name):
     return sum(int(line.split()[-1]) for line in lines if line.startswith(name))
 
 
-def await_equal(read, expected):
-    wait_until(lambda: read() == expected, 30, lambda: f"{read()} == {expected}", every=0.2)
-
-
 def test_a_session_keeps_its_drops_with_their_reasons(deploy):
     d = with_limits(deploy, queue_messages_max=3)
     offline(d.home, "lamp", "t")
@@ -62,9 +58,10 @@ def test_a_session_keeps_its_drops_with_their_reasons(deploy):
     for payload in ("x" * 500, "a", "b", *"1234"):
         assert publisher.publish_acked("t", payload) == 0
     d.other.await_log("messages_dropped client_id=lamp reason=queue_full")
-    assert drops(d.home, "lamp") == {"queue_full": 4}
+    await_equal(lambda: drops(d.home, "lamp"), {"queue_full": 4})
+    await_equal(lambda: get(d.home, "clients/lamp")["dropped"], 4)
     shown = get(d.home, "clients/lamp")
-    assert (shown["dropped"], shown["lastDropReason"]) == (4, "queue_full")
+    assert shown["lastDropReason"] == "queue_full"
 
     def ranking():
         worst = get(d.other, "slow-subscribers", by="dropped")["subscribers"]
@@ -181,7 +178,10 @@ def test_the_size_of_a_queue_is_that_of_its_unsent_messages(deploy):
         return [figures(c) for c in (get(d.other, "clients/stuck"), *listed)]
 
     await_equal(all_views, [(3, 2, 60_000)] * 2)
-    assert [figures(s) for s in get(d.other, "slow-subscribers")["subscribers"]] == [(3, 2, 60_000)]
+    await_equal(
+        lambda: [figures(s) for s in get(d.other, "slow-subscribers")["subscribers"]],
+        [(3, 2, 60_000)],
+    )
     stuck.disconnect()
     await_offline(d.other, "stuck")
     assert all_views() == [(3, 2, 60_000)] * 2
@@ -200,15 +200,15 @@ def test_any_node_reports_the_problems_of_all_and_who_is_missing(deploy):
         clean(n1, "sensor").publish_acked("alarm/1", "fire")
 
     def problems():
-        return [(t["subject"], t["nodes"]) for t in get(n2, "troubles")["troubles"]]
+        return [(t["subject"], t["nodes"]) for t in n2.api.troubles()]
 
     await_equal(problems, [("rule alarms", [name])])
     assert f"Hint: on {name}: rule alarms is" in dunlin(n2, "status")[1]
-    (slow,) = get(n2, "slow-subscribers", by="messages")["subscribers"]
+    (slow,) = wait_until(lambda: get(n2, "slow-subscribers", by="messages")["subscribers"])
     assert (slow["clientId"], slow["node"]) == ("stuck", name)
 
     n1.kill9()
     for route in ("troubles", "slow-subscribers", "clients/stuck/events"):
         assert get(n2, route)["notHeard"] == [name]
-    assert [subject for subject, _ in problems()] == [f"node {name}"]
+    await_equal(lambda: [subject for subject, _ in problems()], [f"node {name}"])
     assert f"node {name} did not respond" in dunlin(n2, "slow")[1]

@@ -16,8 +16,8 @@ def node_with(deploy):
     def start(**limits):
         node, database = deploy.single({"limits": limits}), deploy.database
         offline(node, "away", "queued")
-        wait_until(lambda: not get(node, "clients/away/online")["online"], 30, "offline")
-        wait_until(lambda: not database or owners(database) == "0", 30, "released")
+        wait_until(lambda: not get(node, "clients/away/online")["online"], what="offline")
+        wait_until(lambda: not database or owners(database) == "0", what="released")
         return node
 
     return start
@@ -45,6 +45,6 @@ def test_a_burst_is_held_to_the_size_limit(node_with, policy, kept):
     node = node_with(queue_bytes_max=10_000, queue_full=policy)
     burst(clean(node, "p"), [("queued", str(n).ljust(1000)) for n in range(40)])
     dropped = "dunlin_messages_dropped_total", (("reason", "queue_full"),)
-    wait_until(lambda: node.api.metrics().get(dropped, 0) >= 27, 10, "most are dropped")
+    wait_until(lambda: node.api.metrics().get(dropped, 0) >= 27, what="most are dropped")
     client = stored(node, "away")
     assert any(int(client.take().payload) == kept for _ in range(13))

@@ -58,13 +58,13 @@ def test_a_grant_comes_and_goes_while_its_user_is_connected(nodes):
     api, broker = nodes
     call(api, "POST", "/users", {"name": "carl", "secret": "pw"})
     call(api, "POST", "/users", {"name": "dora", "secret": "pw", "topics": NEWS})
-    wait_until(lambda: connack(broker, "dora", user="dora", password="pw") == 0, 10, "the users")
+    wait_until(lambda: connack(broker, "dora", user="dora", password="pw") == 0, what="the users")
     carl, dora = user(broker, "carl"), user(broker, "dora")
 
     def becomes(client, topic, allowed):
         if api is broker:  # the response says that it is in force
             assert (client.publish_acked(topic) != 0x87) == allowed
-        wait_until(lambda: (client.publish_acked(topic) != 0x87) == allowed, 10, topic)
+        wait_until(lambda: (client.publish_acked(topic) != 0x87) == allowed, what=topic)
 
     for client, name in ((carl, "carl"), (dora, "dora")):
         becomes(client, "rooms/7/a", False)
@@ -96,7 +96,7 @@ def test_concurrent_grants_are_all_kept_and_bring_no_user_back(nodes):
     with ThreadPoolExecutor(8) as pool:
         assert {status for status, _ in pool.map(grant, range(24))} == {201}
         wanted = {f"rooms/{n}" for n in range(24)}
-        wait_until(lambda: all(filters_of(n, "carl") == wanted for n in nodes), 10, "all grants")
+        wait_until(lambda: all(filters_of(n, "carl") == wanted for n in nodes), what="all grants")
         later = pool.map(grant, range(24, 48))
         call(nodes[1], "DELETE", "/users/carl")
         assert {status for status, _ in later} <= {201, 404}
@@ -159,7 +159,7 @@ def test_a_backend_key_asks_who_is_online_and_reads_its_retained_messages(nodes)
         assert with_key(broker, BACKEND, "GET", "/retained" + path)[0] == 403, path
     assert with_key(broker, BACKEND, "DELETE", "/retained?filter=state/7/public/on")[0] == 403
     back.disconnect()
-    wait_until(lambda: not online("users/back"), 10, "the user is offline")
+    wait_until(lambda: not online("users/back"), what="the user is offline")
 
 
 def test_a_chosen_password_and_an_import_keep_the_grants(node):

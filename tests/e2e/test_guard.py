@@ -9,7 +9,7 @@ from urllib.parse import quote
 
 import pytest
 
-from kit.slow import SLOW
+from kit.slow import SLOW, WAIT_S
 from kit.node import wait_until
 from kit.operator import dunlin
 from kit.wire import Closed, Wire, connect, publish, subscribe, unsubscribe
@@ -111,7 +111,7 @@ def test_a_ban_ends_when_its_time_is_over(make_node):
     node = make_node()
     ban(node, clientId="c", durationS=1)
     assert answer(node, "c") == BANNED
-    wait_until(lambda: answer(node, "c") == 0, 5, "the ban is over")
+    wait_until(lambda: answer(node, "c") == 0, what="the ban is over")
     assert bans(node) == []
 
 
@@ -155,7 +155,7 @@ def test_a_flapping_client_is_banned(make_node):
     assert answer(node, "g") == 0
     assert [b["source"] for b in bans(node)] == ["flapping"]
     assert total(node, "dunlin_flapping_banned_total") == 1
-    wait_until(lambda: answer(node, "f") == 0, 10, "the ban is over")
+    wait_until(lambda: answer(node, "f") == 0, what="the ban is over")
 
 
 def test_wrong_logins_are_slowed_down_and_right_ones_are_not(make_node):
@@ -232,7 +232,7 @@ def test_a_listener_bounds_its_connections(make_node):
     held = [Wire.open(node.port, f"c{n}", 5) for n in range(3)]
     assert answer(node, "d", 5) == QUOTA and answer(node, "d", 4) == 3
     held[0].disconnect()
-    wait_until(lambda: answer(node, "d") == 0, 5, "room for one")
+    wait_until(lambda: answer(node, "d") == 0, what="room for one")
 
 
 def reload(node):
@@ -269,7 +269,7 @@ class Flood(threading.Thread):
 
     def stop(self):
         self.over = True
-        self.join(5)
+        self.join(WAIT_S)
         self.socket.close()
 
 
@@ -315,7 +315,7 @@ def test_a_rate_is_kept(make_node, limits, clients, expected):
 def test_a_reload_bans_and_limits_those_connected(make_node):
     node = make_node({"limits": {"rate_answer": "slow"}})
     bad, flood = Wire.open(node.port, "bad", 5), Flood(node, "f", "abcd")
-    wait_until(lambda: received(node) > 1000, 10, "no rate yet")
+    wait_until(lambda: received(node) > 1000, what="no rate yet")
     node.config["guard"] = {"bans": [{"client_id": "bad"}]}
     node.config["listeners"][0].update(client_messages_per_s=1000, burst_ms=200)
     reload(node)
@@ -325,8 +325,8 @@ def test_a_reload_bans_and_limits_those_connected(make_node):
     assert steady_rate(node) == pytest.approx(1000, rel=0.15)
     del node.config["guard"], node.config["listeners"][0]["client_messages_per_s"]
     reload(node)
-    wait_until(lambda: answer(node, "bad") == 0, 10, "the ban is gone")
-    wait_until(lambda: rate_of(node, 0.5) > 3000, 10, "the rate is gone")
+    wait_until(lambda: answer(node, "bad") == 0, what="the ban is gone")
+    wait_until(lambda: rate_of(node, 0.5) > 3000, what="the rate is gone")
     flood.stop()
 
 
@@ -334,9 +334,10 @@ def test_a_client_that_stays_over_is_told_and_cut(make_node):
     node = make_node({"limits": {"client_messages_per_s": 200, "rate_patience_ms": 1500, "rate_burst_ms": 200}})
     began = time.monotonic()
     flood, calm = Flood(node, "f", "t"), Wire.open(node.port, "calm", 5)
-    wait_until(lambda: total(node, "dunlin_disconnects_total", reason="message_rate_too_high") == 1, 10, "cut")
+    # The timeout is below the default of rate_patience_ms.
+    wait_until(lambda: total(node, "dunlin_disconnects_total", reason="message_rate_too_high") == 1, 25, "cut")
     assert time.monotonic() - began > 1
-    flood.join(5)
+    flood.join(WAIT_S)
     assert flood.ended is not None
     calm.ping()
     for _ in range(100):
@@ -362,13 +363,13 @@ def test_short_of_memory_it_refuses_holds_and_recovers(make_node):
         filler.send(subscribe(filler.next_pid(), [(f, 0) for f in deep_filters(batch)], 5))
         filler.expect("suback")
     state = lambda: json.loads(node.api.get("/api/v1/node")[1])["overload"]["state"]
-    wait_until(lambda: state() != "normal", 10, lambda: f"overloaded: {node.api.get('/api/v1/node')}")
+    wait_until(lambda: state() != "normal", what=lambda: f"overloaded: {node.api.get('/api/v1/node')}")
     assert answer(node, "new", 5) == QUOTA and answer(node, "new", 4) == 3
     status, text = node.api.get("/readyz")
     assert status == 503 and "memory" in text, (status, text)
     there.ping()
     assert there.publish_acked("t", "x") in (0, 0x10)
-    wait_until(lambda: state() == "holding", 10, "holding")
+    wait_until(lambda: state() == "holding", what="holding")
     # A publisher that sends much is read only now and then; one that sends little is served.
     stop = time.monotonic() + 3
     while time.monotonic() < stop:
@@ -382,9 +383,9 @@ def test_short_of_memory_it_refuses_holds_and_recovers(make_node):
     for batch in range(80):
         filler.send(unsubscribe(filler.next_pid(), deep_filters(batch), 5))
         filler.expect("unsuback")
-    wait_until(lambda: state() == "normal", 30, lambda: f"well again: {node.api.get('/api/v1/node')}")
+    wait_until(lambda: state() == "normal", what=lambda: f"well again: {node.api.get('/api/v1/node')}")
     assert answer(node, "new", 5) == 0 and node.api.get("/readyz")[0] == 200
-    wait_until(lambda: states_in_log(node) >= {"refusing", "holding", "normal"}, 5, node.log_tail)
+    wait_until(lambda: states_in_log(node) >= {"refusing", "holding", "normal"}, what=node.log_tail)
 
 
 def states_in_log(node):

@@ -9,6 +9,7 @@ import pytest
 from kit.certificates import Authority
 from kit.frames import WebSocket, client_frame
 from kit.node import wait_until
+from kit.slow import WAIT_S
 from kit.wire import Wire, connect, publish
 from test_guard import Flood, answer, listener, states_in_log, steady_rate, total
 
@@ -103,7 +104,7 @@ class Crowd(threading.Thread):
 
     def stop(self):
         self.over = True
-        self.join(20)
+        self.join(WAIT_S)
         for w in self.wires:
             w.socket.close()
 
@@ -116,14 +117,14 @@ def test_a_late_reactor_refuses_and_recovers(make_node):
     while state() == "normal" and len(crowd.wires) < 1000:
         crowd.grow(100)
         time.sleep(1)
-    wait_until(lambda: answer(node, "new", 5) == UNAVAILABLE, 20, lambda: f"refused: {node.api.get('/api/v1/node')}")
+    wait_until(lambda: answer(node, "new", 5) == UNAVAILABLE, what=lambda: f"refused: {node.api.get('/api/v1/node')}")
     assert answer(node, "old", 4) == 3
     status, text = node.api.get("/readyz")
     assert status == 503 and "reactor" in text, (status, text)
     there.ping()
     assert there.publish_acked("t", "x") in (0, 0x10)
     crowd.stop()
-    wait_until(lambda: state() == "normal", 30, lambda: f"well again: {node.api.get('/api/v1/node')}")
+    wait_until(lambda: state() == "normal", what=lambda: f"well again: {node.api.get('/api/v1/node')}")
     assert answer(node, "new", 5) == 0 and node.api.get("/readyz")[0] == 200
     assert total(node, "dunlin_overload_refused_total") >= 2
-    wait_until(lambda: states_in_log(node) >= {"refusing", "normal"}, 5, node.log_tail)
+    wait_until(lambda: states_in_log(node) >= {"refusing", "normal"}, what=node.log_tail)

@@ -13,6 +13,7 @@ from kit.certificates import Authority
 from kit.clients import Paho
 from kit.node import Dunlin, Process, wait_until
 from kit.rocketmq import JAVA
+from kit.slow import WAIT_S
 from test_real_clients import built
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(240)]
@@ -89,7 +90,7 @@ def switch(phone, lamp, topic, to):
         time.sleep(0.2)
         return not phone.empty() and phone.get().payload == to.encode()
 
-    wait_until(reported, 30, lambda: f"the lamp reports {to}: {lamp.log_tail()}")
+    wait_until(reported, what=lambda: f"the lamp reports {to}: {lamp.log_tail()}")
 
 
 @pytest.mark.parametrize("language, name", [(python, "lamp.py"), (javascript, "lamp.js"), (java, "Lamp.java"), (c, "lamp.c")])
@@ -129,7 +130,7 @@ def test_a_device_shows_whether_it_is_online(dunlin_bin, tmp_path, end):
             if end == "killed":
                 running.kill()
             else:
-                running.communicate(b"\n", timeout=20)
+                running.communicate(b"\n", timeout=WAIT_S)
                 assert running.returncode == 0
             assert service.get().payload == b"offline"
     node.stop()
@@ -142,7 +143,7 @@ def test_reports(node, tmp_path):
             sensor.publish("sensors/room1", f"21.{n}", 1)
         sensor.publish("sensors/room1", b"\xff\x00", 1)
         sensor.publish("sensors/room1", "last", 1)
-        wait_until(lambda: "sensors/room1 last" in service.log(), 30, service.log_tail)
+        wait_until(lambda: "sensors/room1 last" in service.log(), what=service.log_tail)
         assert service.log().count("sensor1 sensors/room1 21.") == 3
         assert r"sensor1 sensors/room1 b'\xff\x00'" in service.log()
 
@@ -157,8 +158,8 @@ def test_command(node, tmp_path):
 def test_who_is_online(node, tmp_path):
     with python(Running(tmp_path, "backends.md", "online.py", {"8080": str(node.http_port)})) as service:
         with Paho(node.port, "GID_demo@@@1"):
-            wait_until(lambda: "GID_demo@@@1 is online" in service.log(), 30, service.log_tail)
-        wait_until(lambda: "GID_demo@@@1 is offline" in service.log(), 30, service.log_tail)
+            wait_until(lambda: "GID_demo@@@1 is online" in service.log(), what=service.log_tail)
+        wait_until(lambda: "GID_demo@@@1 is offline" in service.log(), what=service.log_tail)
 
 
 def rocketmq_java(of):

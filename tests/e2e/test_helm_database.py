@@ -91,7 +91,7 @@ def test_a_node_runs_with_the_production_values_of_the_readme(
     environment = {name: local(value) for name, value in variables.items() if value}
     node.launch([node.binary, "serve", "--config", node.config_path], env=os.environ | environment)
     try:
-        wait_until(lambda: "certificate verify failed" in node.log(), 30, node.log_tail)
+        wait_until(lambda: "certificate verify failed" in node.log(), what=node.log_tail)
         assert not node.api.ready()
         secrets["dunlin-postgresql-ca"] = {"ca.crt": ca}
         mount_secrets(made, secrets, tmp_path)
@@ -106,6 +106,6 @@ def test_a_node_runs_with_the_production_values_of_the_readme(
         mount_secrets(made, secrets, tmp_path)
         own = f"FROM pg_stat_activity WHERE usename = '{database.name}'"
         server.sql(f"SELECT pg_terminate_backend(pid, 10000) {own}")
-        wait_until(lambda: server.sql(f"SELECT count(*) {own}") != "0", 30, node.log_tail)
+        wait_until(lambda: server.sql(f"SELECT count(*) {own}") != "0", what=node.log_tail)
     finally:
         node.stop()

@@ -8,13 +8,12 @@ import test_opentelemetry
 from alibabacloud_onsmqtt20200420.client import Client
 from alibabacloud_tea_openapi.models import Config
 from kit import wire
-from kit.node import free_ports, merge, wait_until
+from kit.node import await_equal, free_ports, merge, wait_until
 from kit.operator import dunlin
 from kit.wire import Wire
 from test_client_history import (
     COMMANDS,
     HISTORY,
-    await_equal,
     await_steps,
     command,
     counter,
@@ -110,7 +109,7 @@ def test_losses_keep_their_time_when_the_session_resumes(deploy):
     await_equal(lambda: drops(far, "lamp"), [2, 7])
     resumed = next(e for e in events(far, "lamp") if e["reason"] == "session present")
     assert drops(far, "lamp", untilMs=resumed["atMs"]) == [2]
-    assert get(far, "clients", "lamp", "events")["dropped"] == 9
+    await_equal(lambda: get(far, "clients", "lamp", "events")["dropped"], 9)
 
 
 def test_the_command_line_says_what_events_and_queue_leave_out(deploy):
@@ -123,7 +122,7 @@ def test_the_command_line_says_what_events_and_queue_leave_out(deploy):
     command(far, "away", "c")
     assert "open commands" in text("queue", "away")
     post(far, "home/away", expiryS=1)
-    wait_until(lambda: "expired" in text("queue", "away") + text("events", "away"), 30, "expiry")
+    wait_until(lambda: "expired" in text("queue", "away") + text("events", "away"), what="expiry")
     said = text("events", "away", "--since", "2020-01-31", "--until", "2200-01-31T12:00:00Z")
     assert "disconnected" in said and "--messages" in said and "not recorded" not in said
     assert "no events were found" in text("events", "away", "--until", "1h")
@@ -181,7 +180,7 @@ def test_trace_actions_use_a_trace_and_find_one_event_among_many(deploy):
         lamp.publish_acked("not/selected")
         return act(node, "query_mqtt_trace_message_of_client", **page).total
 
-    wait_until(is_traced, 30, "a traced message")
+    wait_until(is_traced, what="a traced message")
 
     # Each subscription gets the retained message again, which is an event.
     message = post(node, "home/r", retain=True)

@@ -3,13 +3,13 @@ import pytest
 
 import hostile
 from kit.node import Dunlin, free_ports, wait_until
-from kit.slow import SLOW
+from kit.slow import LATENCY, SLOW
 from kit.wire import Wire
 from test_listeners import metric
 
-pytestmark = [pytest.mark.dunlin, pytest.mark.alone, pytest.mark.timeout(120)]
+pytestmark = [pytest.mark.dunlin, pytest.mark.latency]
 
-SECONDS = 4  # of each attack
+SECONDS = 4 if LATENCY else 3  # of each attack; at least output_timeout_s
 # Without protection, devices waited for several seconds, or for ever. On a busy machine they wait without an attack too.
 P99_MS = 1000 * SLOW
 P99_TIMES = 10  # ... what it was before
@@ -28,7 +28,7 @@ def node(dunlin_bin, tmp_path_factory):
         {"name": "proxy", "transport": "tcp", "address": f"127.0.0.1:{proxy}", "proxy_protocol": "on"})
     n.target = hostile.prepare(n, proxy)
     n.start()
-    n.calm = hostile.under([], n.target, SECONDS)
+    n.calm = hostile.under([], n.target, SECONDS) if LATENCY else None
     yield n
     n.stop()
 
@@ -37,7 +37,8 @@ def check(node, names):
     before = hostile.resident_mb(node.process.pid)
     seen = hostile.under(names, node.target, SECONDS, node.process.pid)
     print(names, seen, f"{before:.0f} MB before; without an attack:", node.calm)
-    assert seen["p99_ms"] <= max(P99_MS, P99_TIMES * node.calm["p99_ms"]), seen
+    if LATENCY:
+        assert seen["p99_ms"] <= max(P99_MS, P99_TIMES * node.calm["p99_ms"]), seen
     if SLOW == 1:  # a sanitizer's memory is its own
         assert seen["rss_mb"] - before <= MEMORY_MB, (before, seen)
 
@@ -48,5 +49,5 @@ def test_an_attack(node, name):
 
 
 def test_the_node_is_well_afterwards(node):
-    wait_until(lambda: metric(node, "dunlin_connections") == 0, 30, "all connections have ended")
+    wait_until(lambda: metric(node, "dunlin_connections") == 0, what="all connections have ended")
     Wire.open(node.port, "ann", 5, user="ann", password="right").ping()

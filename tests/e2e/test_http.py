@@ -51,7 +51,7 @@ def test_keys_decide_who_reads_and_who_changes(make_node):
     ban = {"clientId": "c"}
     assert ask(node, "POST", "/api/v1/bans", VIEWER, ban)[0] == 403
     assert ask(node, "POST", "/api/v1/bans", OPERATOR, ban)[0] == 201
-    wait_until(lambda: "http_refused address=127.0.0.1 method=POST path=/api/v1/bans status=403" in node.log(), 5, "it is logged")
+    wait_until(lambda: "http_refused address=127.0.0.1 method=POST path=/api/v1/bans status=403" in node.log(), what="it is logged")
     assert VIEWER not in node.log() and OPERATOR not in node.log()
 
 
@@ -61,11 +61,11 @@ def test_keys_change_without_a_restart(make_node):
     secret.write_text("a" * 32 + "\n")
     rewrite(node, http={**node.config["http"], "keys": [{"name": "new", "role": "operator", "secret_file": str(secret)}]})
     node.process.send_signal(signal.SIGHUP)
-    wait_until(lambda: ask(node, "GET", "/api/v1/node", "a" * 32)[0] == 200, 10, "the new key works")
+    wait_until(lambda: ask(node, "GET", "/api/v1/node", "a" * 32)[0] == 200, what="the new key works")
     assert ask(node, "GET", "/api/v1/node", OPERATOR)[0] == 401
     secret.write_text("b" * 32 + "\n")
     assert ask(node, "POST", "/api/v1/reload", "a" * 32)[0] == 200
-    wait_until(lambda: ask(node, "GET", "/api/v1/node", "b" * 32)[0] == 200, 10, "the file is read again")
+    wait_until(lambda: ask(node, "GET", "/api/v1/node", "b" * 32)[0] == 200, what="the file is read again")
 
 
 @both_clusters
@@ -73,9 +73,9 @@ def test_the_nodes_of_a_cluster_need_no_keys_of_each_other(deploy):
     n1, n2 = deploy(with_keys())
     rewrite(n2, http={**n2.config["http"], "keys": [{"name": "other", "secret": "z" * 32}]})
     n2.process.send_signal(signal.SIGHUP)
-    wait_until(lambda: ask(n2, "GET", "/api/v1/node", "z" * 32)[0] == 200, 10, "the second node has another key")
+    wait_until(lambda: ask(n2, "GET", "/api/v1/node", "z" * 32)[0] == 200, what="the second node has another key")
     n2.client("lamp")
-    wait_until(lambda: ask(n1, "GET", "/api/v1/clients/lamp", VIEWER)[0] == 200, 10, "the first node finds the client")
+    wait_until(lambda: ask(n1, "GET", "/api/v1/clients/lamp", VIEWER)[0] == 200, what="the first node finds the client")
     assert ask(n1, "DELETE", "/api/v1/clients/lamp", VIEWER)[0] == 403
     assert ask(n1, "DELETE", "/api/v1/clients/lamp", OPERATOR) == (200, '{"count":1}\n')
 
@@ -127,7 +127,7 @@ def test_a_probe_is_answered_without_free_file_descriptors(make_node, uid):
     node.launch(["bash", "-c", command_line], cwd=node.folder)
     node.await_ready()
     clients = [Wire(node.port) for _ in range(120)]
-    wait_until(lambda: len(os.listdir(f"/proc/{node.process.pid}/fd")) >= 99, 10, "all descriptors are taken")
+    wait_until(lambda: len(os.listdir(f"/proc/{node.process.pid}/fd")) >= 99, what="all descriptors are taken")
     for _ in range(5):
         assert node.api.get("/healthz", timeout=5)[0] == 200
     for client in clients:

@@ -6,6 +6,7 @@ import pytest
 from kit.api import Api
 from kit.certificates import Authority
 from kit.node import free_ports
+from kit.slow import WAIT_S
 from test_http import OPERATOR, command, with_keys
 
 pytestmark = pytest.mark.dunlin
@@ -21,7 +22,7 @@ def test_https_for_the_api_and_its_commands(make_node, tmp_path):
     node.start()
     url = f"https://localhost:{node.http_port}"
     with urllib.request.urlopen(
-        url + "/healthz", timeout=10, context=authority.client_context()
+        url + "/healthz", timeout=WAIT_S, context=authority.client_context()
     ) as answer:
         assert answer.status == 200
     assert Api(node.http_port).get("/healthz") == (

@@ -77,8 +77,7 @@ def test_a_lock_out_reaches_other_nodes_resumed_sessions_and_restarts(deploy, tm
     run(first, "users", "add", "lamp", "--role", "reader")
     wait_until(
         lambda: "lamp" in run(second, "users", "list") and "plant" in run(second, "ca", "list"),
-        10,
-        "shared",
+        what="shared",
     )
 
     c, reason = connect(second, context)
@@ -87,7 +86,9 @@ def test_a_lock_out_reaches_other_nodes_resumed_sessions_and_restarts(deploy, tm
     session = c.socket.session
     c, reason = connect(second, context, session)
     assert (reason, c.socket.session_reused) == (0, True)
-    wait_until(lambda: "lamp" in run(first, "certificates", "list", "--expiring"), 10, "registered")
+    wait_until(
+        lambda: "lamp" in run(first, "certificates", "list", "--expiring"), what="registered"
+    )
     assert "lamp" not in run(first, "certificates", "list", "--expires-within", "1d")
     (listed,) = json.loads(run(first, "certificates", "list", "--json"))["certificates"]
     assert listed["name"] == "lamp"
@@ -117,7 +118,7 @@ def registry_cluster(deploy, tmp_path):
     deploy.start()
     proof = ca.issue("proof", run(first, "ca", "code").strip())
     run(first, "ca", "register", "plant", ca.certificate, proof.certificate)
-    wait_until(lambda: "plant" in run(second, "ca", "list"), 10, "the CA on the other node")
+    wait_until(lambda: "plant" in run(second, "ca", "list"), what="the CA on the other node")
     return ca, nodes
 
 
@@ -158,7 +159,7 @@ def test_the_certificate_actions_of_the_sdk(make_node, tmp_path):
     assert [a.sn for a in act("list_ca_certificate", **page).data.ca_certificate_vos] == [sn]
     context = ca.client_context(ca.issue("lamp", "lamp"))
     c, _ = connect(node, context)
-    wait_until(lambda: act("list_device_certificate", **page).data.total == 1, 10, "registered")
+    wait_until(lambda: act("list_device_certificate", **page).data.total == 1, what="registered")
     (found,) = act("list_device_certificate_by_ca_sn", ca_sn=sn, **page).data.device_certificate_vos
     device = {"ca_sn": sn, "device_sn": found.device_sn}
     event = json.loads(node.api.queue_get("status", "g")[0].body)
@@ -232,7 +233,7 @@ def test_keys_url_is_refreshed_without_a_login(make_node):
     assert log_in(node, "ann", old.token())[1] == 0
     server.keys = new.keys
     # A known "kid" causes no fetch, so only the periodic one can withdraw the old key.
-    wait_until(lambda: log_in(node, "ann", old.token())[1] == 0x86, 10, "a refresh", every=0.2)
+    wait_until(lambda: log_in(node, "ann", old.token())[1] == 0x86, what="a refresh", every=0.2)
     assert log_in(node, "ann", new.token())[1] == 0
     server.keys, before = "", server.fetches
     node.await_log("jwt_keys_not_refreshed")
@@ -266,7 +267,7 @@ def test_a_changed_keys_file_is_read_again(make_node, tmp_path):
     node = with_jwt(make_node, keys_file=str(file))
     assert log_in(node, "ann", old.token())[1] == 0
     file.write_text(new.keys)
-    wait_until(lambda: log_in(node, "ann", new.token())[1] == 0, 20, "the new key", every=0.5)
+    wait_until(lambda: log_in(node, "ann", new.token())[1] == 0, what="the new key", every=0.5)
     assert log_in(node, "ann", old.token())[1] == 0x86
 
 

@@ -147,7 +147,7 @@ def test_unfinished_bodies_share_one_budget(capped):
             s.sendall(head)
             return b" 100 " in s.recv(4096)
 
-    wait_until(is_invited, 20, "the budget is free again")
+    wait_until(is_invited, what="the budget is free again")
 
 
 def test_tokens_at_login_and_on_system_topics(capped):
@@ -217,10 +217,9 @@ def test_overload_ends_when_the_client_that_caused_it_has_gone(make_node, kept):
         c.send(wire.connect("new", 5))
         return c.expect("connack").reason == 0
 
-    wait_until(is_admitted, 15, node.log_tail)
+    wait_until(is_admitted, what=node.log_tail)
     wait_until(
         lambda: node.api.metrics()["dunlin_overload_state", (("state", "normal"),)] == 1,
-        15,
-        node.log_tail,
+        what=node.log_tail,
     )
     assert peak_mib(node) < 300

@@ -15,7 +15,7 @@ from kit import wire
 from kit.clients import Paho
 from kit.frames import WebSocket, client_frame, upgrade_request
 from kit.node import Dunlin, free_ports, wait_until
-from kit.slow import SLOW
+from kit.slow import SLOW, WAIT_S
 from kit.wire import Wire
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(120)]
@@ -52,7 +52,7 @@ def line_of(node, client_id):
     """The client_connected line of the log."""
     return wait_until(lambda: next((x for x in node.log().splitlines()
                                     if "client_connected" in x and f"client_id={client_id} " in x), None),
-                      10, lambda: node.log_tail())
+                      what=lambda: node.log_tail())
 
 
 def metric(node, name, **labels):
@@ -60,7 +60,7 @@ def metric(node, name, **labels):
 
 
 def samples(node):
-    text = urllib.request.urlopen(f"http://127.0.0.1:{node.http_port}/metrics", timeout=10 * SLOW).read().decode()
+    text = urllib.request.urlopen(f"http://127.0.0.1:{node.http_port}/metrics", timeout=WAIT_S).read().decode()
     for x in text.splitlines():
         if m := re.match(r"(\w+)(?:\{(.*)\})? (\S+)$", x):
             yield m[1], dict(re.findall(r'(\w+)="([^"]*)"', m[2] or "")), float(m[3])
@@ -74,7 +74,7 @@ def exchange(a, b, uid, payload):
             assert a.publish_acked(f"{uid}/{qos}", payload, qos) == 0
         else:
             a.publish(f"{uid}/0", payload)
-    got = {p.topic: (p.qos, p.payload) for p in (b.take(30 * SLOW) for _ in range(3))}
+    got = {p.topic: (p.qos, p.payload) for p in (b.take() for _ in range(3))}
     b.ping()  # the rest of the QoS 2 exchange is over
     assert got == {f"{uid}/{q}": (q, payload) for q in (0, 1, 2)}
 
@@ -199,7 +199,7 @@ def test_slow_reader_over_websocket_loses_nothing(node, uid):
         fast.publish(f"{uid}/t", struct.pack(">I", i) + os.urandom(100_000), 1)
     time.sleep(1)
     for i in range(40):
-        assert struct.unpack(">I", slow.take(30 * SLOW).payload[:4]) == (i,)
+        assert struct.unpack(">I", slow.take().payload[:4]) == (i,)
 
 
 def test_unix_socket_has_its_mode_and_takes_the_place_of_a_dead_one(make_node):
@@ -263,7 +263,7 @@ def test_without_a_proxy_header_the_connection_is_closed(node, raw):
         assert s.recv(100) == b""
     except ConnectionResetError:
         pass
-    wait_until(lambda: metric(node, "dunlin_proxy_headers_refused_total", listener="proxy") == before + 1, 5, "counted")
+    wait_until(lambda: metric(node, "dunlin_proxy_headers_refused_total", listener="proxy") == before + 1, what="counted")
 
 
 def test_connections_are_counted_for_each_listener(node, uid):
@@ -273,4 +273,4 @@ def test_connections_are_counted_for_each_listener(node, uid):
     assert metric(node, "dunlin_listener_connections", listener="ws") == before + 1
     assert metric(node, "dunlin_listener_connections_total", listener="ws") == total + 1
     c.disconnect()
-    wait_until(lambda: metric(node, "dunlin_listener_connections", listener="ws") == before, 5, "closed")
+    wait_until(lambda: metric(node, "dunlin_listener_connections", listener="ws") == before, what="closed")

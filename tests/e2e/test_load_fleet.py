@@ -70,7 +70,7 @@ def nodes(module_deploy, authority, webhook):
     for node in made:
         node.await_ready()
     if len(made) > 1:
-        wait_until(lambda: forwards(made), 30, "messages between the nodes")
+        wait_until(lambda: forwards(made), what="messages between the nodes")
     return made
 
 
@@ -131,7 +131,7 @@ def test_workers_share_a_file_and_leave_no_session(nodes, start, tmp_path, mqtt,
     assert other["exit_code"] == 0 and other["verdict"] != "ok"
     rates = [result["fleet"][f"{kind}_per_s"] for kind in ("reports", "commands", "reconnects")]
     assert rates == [100, 80, 8] and result["sessions_left"] == 0
-    wait_until(lambda: not sessions(nodes), 20, lambda: sessions(nodes))
+    wait_until(lambda: not sessions(nodes), what=lambda: sessions(nodes))
 
 
 def test_each_device_has_its_certificate(nodes, start, authority):
@@ -201,7 +201,7 @@ def test_workers_measure_when_all_are_connected(nodes, start):
         start(nodes, "pairs", targets=f"127.0.0.1:{proxy.port}", **options_of_slow)
         load = start(nodes, "pairs", metrics=metrics.address, **options, **first)
         metrics.reach("connected", 4)
-        wait_until(lambda: len(proxy.sockets) == 8, 30, "the slow worker's four connections")
+        wait_until(lambda: len(proxy.sockets) == 8, what="the slow worker's four connections")
         assert metrics.value("sent_total") == slow.value("connected") == 0
         proxy.heal()
         result = load.result()
@@ -233,7 +233,7 @@ def test_an_interrupted_run_is_not_ok_and_cleans_up(nodes, start):
     load.process.terminate()
     result = load.result()
     assert result["exit_code"] == 6 and "the run was interrupted" in result["not_held"]
-    wait_until(lambda: not sessions(nodes), 20, lambda: sessions(nodes))
+    wait_until(lambda: not sessions(nodes), what=lambda: sessions(nodes))
 
 
 def test_a_broker_that_catches_up_has_not_held_the_load(nodes, start):
@@ -310,7 +310,7 @@ def test_a_run_replaces_the_sessions_of_a_killed_one(nodes, start, mqtt):
     with start(nodes, seconds=600, metrics=metrics.address, mqtt=mqtt):
         metrics.reach("received_total")
     assert start(nodes, mqtt=mqtt).result()["verdict"] == "ok"
-    wait_until(lambda: sessions(nodes) <= before, 20, lambda: sessions(nodes))
+    wait_until(lambda: sessions(nodes) <= before, what=lambda: sessions(nodes))
 
 
 def test_an_unread_disconnect_deletes_no_session(make_node, start):
@@ -372,7 +372,7 @@ def test_worker_0_listens_only_where_it_is_told(make_node, start):
     (port,) = free_ports(1)
     start([make_node()], workers=2, first_worker=f"127.0.0.2:{port}")
     listening = f"0200007F:{port:04X} 00000000:0000 0A"
-    wait_until(lambda: listening in Path("/proc/net/tcp").read_text(), 30, "the listener")
+    wait_until(lambda: listening in Path("/proc/net/tcp").read_text(), what="the listener")
 
 
 def test_the_embedded_queue_verifies_a_team_that_keeps_its_sessions(make_node, start):

@@ -82,8 +82,8 @@ def test_every_message_is_accounted_for(broker, uid):
     lazy.close()        # one with queued and unacknowledged messages: it ends and drops them
     Wire.open(broker.port, f"{uid}p2p", 5).ping()
     p.publish_acked(f"{uid}/p2p/{uid}off", "for the one offline")
-    after = wait_until(lambda: (m := identity(broker.api.metrics())) and m[0] == m[1] and m, 10,
-                       lambda: f"published = sum of all, seen {identity(broker.api.metrics())}")
+    after = wait_until(lambda: (m := identity(broker.api.metrics())) and m[0] == m[1] and m,
+                       what=lambda: f"published = sum of all, seen {identity(broker.api.metrics())}")
     # 60 + 60 nobody's + 1; six subscriptions match each of the 60 (and the p2p one is its own)
     assert after[0] - before[0] >= 60 * 6 + 60 + 1
 
@@ -105,12 +105,12 @@ def events(broker, uid):
 
 def test_one_log_line_for_each_connection_event(broker, uid):
     c = Wire.open(broker.port, uid, 5)
-    wait_until(lambda: len(events(broker, uid)) == 1, 5, lambda: str(log_lines(broker, uid)))
+    wait_until(lambda: len(events(broker, uid)) == 1, what=lambda: str(log_lines(broker, uid)))
     c.disconnect()
-    wait_until(lambda: len(events(broker, uid)) == 2, 5, lambda: str(log_lines(broker, uid)))
+    wait_until(lambda: len(events(broker, uid)) == 2, what=lambda: str(log_lines(broker, uid)))
     c = Wire.open(broker.port, uid, 5)
     c.reset()
-    wait_until(lambda: len(events(broker, uid)) == 4, 5, lambda: str(log_lines(broker, uid)))
+    wait_until(lambda: len(events(broker, uid)) == 4, what=lambda: str(log_lines(broker, uid)))
     seen = events(broker, uid)
     assert seen[0] == seen[2] and "connect" in seen[0] and "disconnect" in seen[1], log_lines(broker, uid)
     pattern = re.compile(r"^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z (debug|info|warn|error) [a-z0-9_]+( [a-z0-9_]+=.*)*$")
@@ -121,7 +121,7 @@ def test_a_client_id_cannot_forge_a_log_line(broker, uid):
     name = f"{uid} level=error\nforged_event client_id={uid}x"
     Wire.open(broker.port, name, 5).disconnect()
     Wire.open(broker.port, f"{uid}end", 5).disconnect()
-    wait_until(lambda: len(events(broker, f"{uid}end")) == 2, 5, "the last line")
+    wait_until(lambda: len(events(broker, f"{uid}end")) == 2, what="the last line")
     assert not any(line.startswith("forged_event") for line in broker.log().splitlines())
 
 
@@ -138,5 +138,9 @@ def test_messages_of_every_qos_are_counted(broker, uid):
     for way in ("received", "sent"):
         for qos in "012":
             name = f"dunlin_messages_{way}_total"
-            wait_until(lambda: total(broker.api.metrics(), name, qos=qos) - total(before, name, qos=qos) == 10, 5,
-                       lambda: f"{name}{{qos={qos}}} + 10")
+            wait_until(
+                lambda: (
+                    total(broker.api.metrics(), name, qos=qos) - total(before, name, qos=qos) == 10
+                ),
+                what=lambda: f"{name}{{qos={qos}}} + 10",
+            )

@@ -41,7 +41,7 @@ def start_join(folder, name, old_port, node):
     text = block("listener 1999").replace("listener 1999", f"listener {free_ports(1)[0]}")
     text = text.replace("192.0.2.1:1883", f"127.0.0.1:{old_port}").replace("SECRET", "all")
     join = mosquitto(folder, name, text.replace("192.0.2.7:1883", f"127.0.0.1:{node.port}"))
-    wait_until(lambda: join.log().count("Received SUBACK") == 2, 20, join.log_tail)
+    wait_until(lambda: join.log().count("Received SUBACK") == 2, what=join.log_tail)
     return join
 
 
@@ -49,7 +49,7 @@ def start_join(folder, name, old_port, node):
 def old_port(tmp_path):
     (port,) = free_ports(1)
     old = mosquitto(tmp_path, "old", f"listener {port} 127.0.0.1\nallow_anonymous true\n")
-    wait_until(lambda: "running" in old.log(), 10, old.log_tail)
+    wait_until(lambda: "running" in old.log(), what=old.log_tail)
     yield port
     old.terminate()
 
@@ -75,7 +75,7 @@ def test_clients_of_both_brokers_reach_each_other_while_they_move(make_node, tmp
     lines = [f"listener {port} 127.0.0.1", "user root", f"password_file {passwords}"]
     lines.append(re.search("`(max_queued_messages .*?)`", PAGE)[1])
     old = mosquitto(tmp_path, "old", "\n".join(lines) + "\n")
-    wait_until(lambda: "running" in old.log(), 10, old.log_tail)
+    wait_until(lambda: "running" in old.log(), what=old.log_tail)
     lamp = {"user": "lamp1", "password": "one"}
     first = Wire.open(port, "first", 5, **lamp)
     for n in range(1500):  # more than Mosquitto queues by default
@@ -83,7 +83,7 @@ def test_clients_of_both_brokers_reach_each_other_while_they_move(make_node, tmp
     first.publish_acked("home/before", "1", retain=True)
 
     join = start_join(tmp_path, "join", port, node)
-    wait_until(lambda: node.api.metrics()["dunlin_retained_messages", ()] == 1501, 30, "all came")
+    wait_until(lambda: node.api.metrics()["dunlin_retained_messages", ()] == 1501, what="all came")
     clients = [Wire.open(node.port, "here", 5, **lamp), Wire.open(port, "there", 5, **lamp)]
     for client in clients:
         client.subscribe("home/#", 1)
@@ -102,7 +102,7 @@ def test_devices_move_first_over_the_built_in_bridge(make_node, old_port):
     backend.publish_acked("commands/mode", "eco", retain=True)
     config = block("connectors:").replace("192.0.2.1:1883", f"127.0.0.1:{old_port}")
     node = make_node(yaml.safe_load(config))
-    wait_until(lambda: node.api.rule("commands")["sent"] == 1, 30, "the retained command")
+    wait_until(lambda: node.api.rule("commands")["sent"] == 1, what="the retained command")
     devices = [stayed, Wire.open(node.port, "moved", 5)]
     for n, device in enumerate(devices):
         device.subscribe("commands/#", 1)

@@ -11,6 +11,7 @@ import pytest
 from conftest import ROOT, missing
 from kit.node import free_ports, wait_until
 from kit.operator import reload
+from kit.slow import WAIT_S
 
 MONITORING = ROOT / "k8s/monitoring"
 pytestmark = pytest.mark.dunlin
@@ -67,7 +68,7 @@ class Prometheus:
                                              f"--web.listen-address=127.0.0.1:{self.port}"], cwd=folder, stdout=log, stderr=log)
 
     def ask(self, path, **parameters):
-        with urllib.request.urlopen(f"http://127.0.0.1:{self.port}/api/v1/{path}?{urllib.parse.urlencode(parameters)}", timeout=10) as reply:
+        with urllib.request.urlopen(f"http://127.0.0.1:{self.port}/api/v1/{path}?{urllib.parse.urlencode(parameters)}", timeout=WAIT_S) as reply:
             return json.loads(reply.read())["data"]
 
     def query(self, text):
@@ -84,18 +85,18 @@ class Prometheus:
 
     def __exit__(self, *_):
         self.process.kill()
-        self.process.wait(10)
+        self.process.wait(WAIT_S)
 
 
 def test_all_queries_work_and_a_lost_node_raises_the_alarm(
     folder, make_cluster, database, make_node
 ):
     with_database = make_node(database.config())
-    wait_until(lambda: "offline_sessions" in with_database.api.get("/metrics")[1], 20, "a count")
+    wait_until(lambda: "offline_sessions" in with_database.api.get("/metrics")[1], what="a count")
     cluster = make_cluster(3, no_database=True)
     with Prometheus(folder, cluster.nodes) as p:
         # Two samples of each node, so that rates exist.
-        wait_until(lambda: len(p.query("count_over_time(dunlin_info[1m]) > 2")) == 3, 30, "Prometheus reads three nodes", every=0.2)
+        wait_until(lambda: len(p.query("count_over_time(dunlin_info[1m]) > 2")) == 3, what="Prometheus reads three nodes", every=0.2)
         known = set(p.ask("metadata"))  # also of metrics that have no sample yet
         known |= set(re.findall(r"# TYPE (\w+)", with_database.api.get("/metrics")[1]))
         shown = {}
@@ -112,4 +113,4 @@ def test_all_queries_work_and_a_lost_node_raises_the_alarm(
 
         cluster.nodes[2].kill9()
         pending = 'ALERTS{alertname=~"DunlinNodeDown|DunlinNodeMissing"}'
-        wait_until(lambda: len({a["metric"]["alertname"] for a in p.query(pending)}) == 2, 20, "both alerts notice the lost node", every=0.2)
+        wait_until(lambda: len({a["metric"]["alertname"] for a in p.query(pending)}) == 2, what="both alerts notice the lost node", every=0.2)

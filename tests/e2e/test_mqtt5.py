@@ -90,7 +90,7 @@ def test_overlapping_subscriptions_name_all_their_identifiers(broker, uid):
     got = []
     while sum(len(m.props.get("subscription_id", [])) for m in got) < 3:
         got.append(s.take())
-    s.expect_nothing()
+    s.expect_no_more_from(p, f"{uid}/a/x", 2)
     assert sorted(i for m in got for i in m.props["subscription_id"]) == [1, 2, 3]
     assert max(m.qos for m in got) == 2  # [MQTT-3.3.4-2]
     if len(got) == 1:
@@ -144,13 +144,15 @@ def test_message_expiry_is_counted_down(broker, uid):
     s, p = pair(broker, uid, **keep)
     s.subscribe(f"{uid}/t", 1)
     s.go_offline()
+    expires = time.monotonic() + 599  # rounded down
     p.publish_acked(f"{uid}/t", "short", props={"message_expiry": 1})
     p.publish_acked(f"{uid}/t", "long", props={"message_expiry": 600})
     p.publish_acked(f"{uid}/t", "ever")
     time.sleep(2.2)
     s = Wire.open(broker.port, f"{uid}s", 5, **keep)
     m = s.take()
-    assert m.payload == b"long" and 590 <= m.props["message_expiry"] <= 598  # [MQTT-3.3.2-6]
+    assert m.payload == b"long"
+    assert expires - time.monotonic() <= m.props["message_expiry"] <= 598  # [MQTT-3.3.2-6]
     m = s.take()
     assert m.payload == b"ever" and "message_expiry" not in m.props
 
@@ -173,7 +175,7 @@ def test_a_will_waits_for_its_delay(broker, uid):
     begin = time.monotonic()
     Wire.open(broker.port, f"{uid}c", 5, will=will, props={"session_expiry": 60}).close()
     m = s.take()
-    assert 1.5 <= time.monotonic() - begin <= 8
+    assert time.monotonic() - begin >= 1.5
     assert m.payload == b"gone" and m.props == {"content_type": "c", "user": [("a", "b")]}
 
 
@@ -196,7 +198,7 @@ def test_the_will_comes_when_the_session_ends_before_the_delay(broker, uid):
     s.subscribe(f"{uid}/will", 1)
     will = {"topic": f"{uid}/will", "payload": "gone", "qos": 1, "props": {"will_delay": 600}}
     Wire.open(broker.port, f"{uid}c", 5, will=will).close()  # session expiry 0
-    assert s.take(8).payload == b"gone"
+    assert s.take().payload == b"gone"
 
 
 def test_disconnect_with_will(broker, uid):

@@ -87,7 +87,7 @@ def test_a_command_has_one_span_and_its_receipt_has_the_context(deploy, collecto
         (span,) = collector.await_spans(trace, 1)
         assert summary([span]) == [("command", "acknowledged", "lamp")]
         assert (span["span"].parent_span_id.hex(), span["span"].status.code) == (PARENT, 0)
-        wait_until(lambda: context["traceparent"] in str(backend.accepted), 30, "the receipt")
+        wait_until(lambda: context["traceparent"] in str(backend.accepted), what="the receipt")
 
 
 def with_rules(collector, up, down, group, **more):

@@ -11,6 +11,7 @@ import pytest
 
 from kit.node import free_ports, port_open, wait_until
 from kit.operator import Traffic, dunlin, reload, rewrite
+from kit.slow import WAIT_S
 from kit.wire import Wire, connect
 
 pytestmark = pytest.mark.dunlin
@@ -72,12 +73,12 @@ def test_sighup_reloads_and_logs_it(make_node, uid):
     client = Wire.open(node.port, f"{uid}c", 5)
     rewrite(node, limits={"payload_bytes_max": 10})
     node.process.send_signal(signal.SIGHUP)
-    wait_until(lambda: " reloaded " in node.log(), 10, node.log_tail)
+    wait_until(lambda: " reloaded " in node.log(), what=node.log_tail)
     node.await_log("key=limits.payload_bytes_max from=0 to=10")
     assert client.publish_acked(f"{uid}/t", "x" * 11) == 0x97
     node.config_path.write_text("limits: {payload_bytes_max: many}\n")
     node.process.send_signal(signal.SIGHUP)
-    wait_until(lambda: "reload_refused" in node.log(), 10, node.log_tail)
+    wait_until(lambda: "reload_refused" in node.log(), what=node.log_tail)
     node.await_log(f"{node.config_path}:1:")
     client.ping()
 
@@ -86,7 +87,7 @@ def test_log_format_and_http_limits_follow(make_node):
     node = make_node()
     rewrite(node, log={"format": "json"}, http={**node.config["http"], "body_bytes_max": 2000})
     assert reload(node)[0] == 200
-    wait_until(lambda: '"event":"reloaded"' in node.log().replace('": "', '":"'), 10, node.log_tail)
+    wait_until(lambda: '"event":"reloaded"' in node.log().replace('": "', '":"'), what=node.log_tail)
     assert node.api.call("POST", "/api/v1/queues/q/messages", {"body": "x" * 3000})[0] == 413
 
 
@@ -113,13 +114,13 @@ class Command:
 
     def wait_for(self, *words):
         """The first line that has all the words."""
-        return wait_until(lambda: next((l for l in self.lines if all(w in l for w in words)), None), 20,
-                          lambda: f"{words} in {self.lines}")
+        return wait_until(lambda: next((l for l in self.lines if all(w in l for w in words)), None),
+                          what=lambda: f"{words} in {self.lines}")
 
     def end(self):
         self.process.send_signal(signal.SIGINT)
-        code = self.process.wait(20)
-        self.reader.join(20)
+        code = self.process.wait(WAIT_S)
+        self.reader.join(WAIT_S)
         return code
 
 
@@ -156,8 +157,8 @@ def test_trace_shows_a_client_that_comes_later(make_node, uid):
 def test_a_trace_ends_by_itself(make_node, uid):
     node = make_node()
     trace = Command(node, "trace", "client", f"{uid}x", "--seconds", "1")
-    assert trace.process.wait(20) == 0
-    trace.reader.join(20)
+    assert trace.process.wait(WAIT_S) == 0
+    trace.reader.join(WAIT_S)
 
 
 def test_traces_are_bounded_and_told(make_node, uid):
@@ -191,7 +192,10 @@ def test_a_reader_that_stopped_tops_the_ranking(make_node, uid):
     for _ in range(200):  # more than the kernel's buffers take
         p.publish_acked(f"{uid}/t", b"x" * 100_000)
         fine.take()
-    worst = wait_until(lambda: json.loads(node.api.get("/api/v1/slow-subscribers")[1])["subscribers"], 10, "a ranking")
+    worst = wait_until(
+        lambda: json.loads(node.api.get("/api/v1/slow-subscribers")[1])["subscribers"],
+        what="a ranking",
+    )
     assert worst[0]["clientId"] == f"{uid}stuck", worst
     assert worst[0]["unsentBytes"] + worst[0]["queuedBytes"] > 1_000_000
     assert worst[0]["held"] >= 1
@@ -204,7 +208,7 @@ def test_an_operator_finds_out_why_a_lamp_missed_messages(make_node, uid):
     node = make_node({"limits": {"queue_messages_max": 2}})
     lamp = Wire.open(node.port, f"{uid}lamp", 5, clean=False, props={"session_expiry": 600})
     lamp.subscribe(f"{uid}/t", 1)
-    lamp.disconnect()
+    lamp.go_offline()
     publisher = Wire.open(node.port, f"{uid}p", 5)
     for _ in range(7):
         assert publisher.publish_acked(f"{uid}/t", "x") == 0
@@ -234,7 +238,7 @@ def test_a_client_is_shown_and_disconnected(make_node, uid):
     assert dunlin(node, "clients", "disconnect", f"{uid}/c 1")[1] == "disconnected\n"
     assert c.expect("disconnect").reason == 0x98
     c.expect_closed()
-    wait_until(lambda: not json.loads(dunlin(node, "clients", "show", f"{uid}/c 1", "--json")[1])["connected"], 5, "offline")
+    wait_until(lambda: not json.loads(dunlin(node, "clients", "show", f"{uid}/c 1", "--json")[1])["connected"], what="offline")
     code, out, err = dunlin(node, "clients", "show", "nobody")
     assert code == 1 and "there is no session" in err
 
@@ -272,7 +276,7 @@ def test_a_changed_listener_keeps_its_port(make_node, uid):
     assert status == 200 and told["changed"][0]["inForce"] == "new connections", told
     before.ping()
     with pytest.raises(urllib.error.HTTPError) as refused:  # HTTP is what is spoken there now
-        urllib.request.urlopen(f"http://127.0.0.1:{node.port}/mqtt", timeout=5)
+        urllib.request.urlopen(f"http://127.0.0.1:{node.port}/mqtt", timeout=WAIT_S)
     assert refused.value.code in (400, 426)
     rewrite(node, listeners=[listener("tcp", node.port)])
     assert reload(node)[0] == 200
@@ -333,7 +337,7 @@ def test_a_changed_file_is_reloaded_by_itself(make_node, dunlin_bin):
     client = Wire.open(node.port, "c")
     assert client.subscribe("a/b/c", 0) == 0
     node.config_path.write_text(json.dumps({**node.config, "limits": {"topic_levels_max": 2}}))
-    wait_until(lambda: client.subscribe("a/b/c", 0) == 0x80, 10, "the new limit is in force")
+    wait_until(lambda: client.subscribe("a/b/c", 0) == 0x80, what="the new limit is in force")
 
 
 def test_health_says_whether_the_node_takes_clients(make_node, dunlin_bin):
@@ -355,7 +359,7 @@ def test_a_stop_says_what_it_loses(make_node, uid):
         assert publisher.publish_acked(f"{uid}/t", "x") == 0
     assert publisher.publish_acked(f"{uid}/kept", "x", retain=True) == 0
     publisher.disconnect()
-    wait_until(lambda: node.api.metrics()["dunlin_sessions", ()] == 1, 10, "its session has ended")
+    wait_until(lambda: node.api.metrics()["dunlin_sessions", ()] == 1, what="its session has ended")
     node.stop()
     assert "memory_lost sessions=1 queued_messages=4 retained_messages=1 " in node.log(), node.log_tail()
 

@@ -327,4 +327,4 @@ def test_the_log_names_the_size_and_the_limit_of_a_packet_that_is_too_large(make
     assert c.expect("disconnect").props["reason_string"] == why
     with pytest.raises(Closed):
         c.recv()
-    wait_until(lambda: why in node.log(), 10, node.log_tail)
+    wait_until(lambda: why in node.log(), what=node.log_tail)

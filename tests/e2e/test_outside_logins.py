@@ -220,7 +220,7 @@ def test_a_right_that_goes_during_a_login_is_gone_after_it(make_node):
     service.answer, service.delay = {"allow": True, "role": "backend"}, 1.5
     c = Wire(node.port, 5)
     c.send(wire.connect("c1", 5, user="ann", password="pw"))
-    wait_until(lambda: service.asked, 10, "the service is asked")
+    wait_until(lambda: service.asked, what="the service is asked")
     rewrite(node, access={**node.config["access"], "roles": ROLES[:1]})
     assert reload(node)[0] == 200
     assert c.expect_closed()[-1].reason == 0x87

@@ -14,6 +14,7 @@ import pytest
 from conftest import ROOT
 from kit.certificates import Authority
 from kit.node import wait_until
+from kit.slow import WAIT_S
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(900)]
 
@@ -64,7 +65,7 @@ class Machine:
         for pid in self.first():  # --kill-child forgets one that has become another user
             os.kill(int(pid), signal.SIGKILL)
         self.process.kill()
-        self.process.wait(10)
+        self.process.wait(WAIT_S)
 
 
 def serves(machine, program):
@@ -83,7 +84,7 @@ def test_the_archive_needs_nothing_but_glibc(packages, tmp_path):
     folder = "/" + next(root.glob("dunlin-*")).name
     with open(tmp_path / "log", "w") as log, \
             Machine(root, f"{folder}/bin/dunlin", "serve", "--config", f"{folder}/dunlin.yaml", "--set", "node.data_dir=/tmp", log=log) as m:
-        wait_until(lambda: serves(m, f"{folder}/bin/dunlin-load"), 20, lambda: (tmp_path / "log").read_text())
+        wait_until(lambda: serves(m, f"{folder}/bin/dunlin-load"), what=lambda: (tmp_path / "log").read_text())
 
 
 def test_the_image_runs_without_rights(dunlin_bin, packages, tmp_path):
@@ -113,7 +114,7 @@ def test_the_image_runs_without_rights(dunlin_bin, packages, tmp_path):
         f"&& mount --bind {folder} etc/dunlin"
     with open(tmp_path / "log", "w") as log, \
             Machine(root, *config["Entrypoint"], *config["Cmd"], log=log, user=config["User"], prepare=read_only) as m:
-        wait_until(lambda: m.run(*config["Healthcheck"]["Test"][1:])[0] == 0, 20, lambda: (tmp_path / "log").read_text())
+        wait_until(lambda: m.run(*config["Healthcheck"]["Test"][1:])[0] == 0, what=lambda: (tmp_path / "log").read_text())
         assert "ann" in m.run("/usr/bin/dunlin", "show-config")[1]
         assert "fan-in" in m.run("/usr/bin/dunlin-load", "--help")[1]
 
@@ -299,7 +300,7 @@ def test_the_checklist_for_production(machine, tmp_path):
     assert "connects_per_s" in says("dunlin show-config | grep limits.address")
 
     says("systemctl kill --signal=KILL dunlin")
-    wait_until(lambda: "lamp1" in says("dunlin clients list"), 30, "the session", every=0.5)
+    wait_until(lambda: "lamp1" in says("dunlin clients list"), what="the session", every=0.5)
     do("""dunlin store backup /backup; systemctl stop dunlin
           find /var/lib/dunlin -mindepth 1 -delete
           cp -a /backup/. /var/lib/dunlin/; chown -R dunlin:dunlin /var/lib/dunlin

@@ -190,7 +190,7 @@ def test_a_trace_does_not_show_a_token(node):
         events = json.dumps(call(node, "GET", f"/traces/{trace}/events"))
         return events.count('"PUBLISH"') >= 4 and events
 
-    assert text[:20] not in wait_until(shown, 10, "the trace has both kinds of upload")
+    assert text[:20] not in wait_until(shown, what="the trace has both kinds of upload")
 
 
 # -- queues --
@@ -246,7 +246,7 @@ def test_a_resumed_session_still_gets_what_needs_no_permission(make_node):
     back.publish("home/p2p/ann", qos=1)
     relabeled = {"mqttSecondTopic": "/p2p/ann", "mqttRealTopic": "any/name", "qoslevel": "1"}
     node.api.queue_put("down", "x", relabeled)
-    wait_until(lambda: call(node, "GET", "/clients/ann")["queuedMessages"] == 3, 10, "3 wait")
+    wait_until(lambda: call(node, "GET", "/clients/ann")["queuedMessages"] == 3, what="3 wait")
     node.stop()
     ann = user(node.start(), "ann", **KEPT)
     assert {ann.take().topic for _ in range(3)} == {"all/1", "home/p2p/ann", "any/name"}
@@ -287,7 +287,7 @@ def test_stored_wills_are_checked_when_they_are_published(node):
     back.subscribe("#", 1)
     call(node, "DELETE", "/users/carl")
     call(node, "POST", "/tokens/revoke", {"key": KEY, "token": revoked})
-    assert {back.take(20).topic for _ in range(2)} == {"home/dora/w", "prod/renewed"}
+    assert {back.take().topic for _ in range(2)} == {"home/dora/w", "prod/renewed"}
     back.expect_nothing(1)
 
 
@@ -305,15 +305,15 @@ def test_a_replicated_will_goes_with_its_user(deploy):
         back.take()
     a.kill9()
     call(b, "DELETE", "/users/carl")
-    assert back.take(30).topic == "home/dora/w"
-    wait_until(lambda: denied_wills(b), 10, "the will of carl is denied")
+    assert back.take().topic == "home/dora/w"
+    wait_until(lambda: denied_wills(b), what="the will of carl is denied")
     back.expect_nothing()
 
 
 def test_a_will_does_not_reach_sys_through_a_prefix(make_node):
     node = make_node({})
     Wire.open(node.port, "c", 5, will=will_to("$delayed/1/$SYS/broker/version")).close()
-    wait_until(lambda: denied_wills(node), 10, "the will is denied")
+    wait_until(lambda: denied_wills(node), what="the will is denied")
 
 
 # -- the configuration --

@@ -127,7 +127,7 @@ def test_a_group_keeps_messages_for_the_first_member_that_returns(database, make
     n1, n2 = make_cluster(2, database.config()).nodes
     for member in ("a", "b"):
         offline(n1, member, "$share/g/jobs")
-    wait_until(lambda: owners(database) == "0", 10, "both sessions are released")
+    wait_until(lambda: owners(database) == "0", what="both sessions are released")
     publisher = clean(n1, "p")
     for n in range(10):
         assert publisher.publish_acked("jobs", str(n)) == 0
@@ -136,7 +136,7 @@ def test_a_group_keeps_messages_for_the_first_member_that_returns(database, make
     b.disconnect()
     visitor = clean(n2, "visitor")
     visitor.subscribe("$share/g/jobs", 1)
-    wait_until(lambda: owners(database) == "2", 10, "only the clean sessions are connected")
+    wait_until(lambda: owners(database) == "2", what="only the clean sessions are connected")
     publisher.publish_acked("jobs", "for a clean member")
     assert visitor.take().payload == b"for a clean member"
     stored(n1, "a").expect_nothing()
@@ -174,7 +174,7 @@ def test_a_full_queue_follows_its_policy(database, make_node, policy, expected):
     limits = {"queue_messages_max": 5, "queue_full": policy}
     node = make_node(database.config() | {"limits": limits})
     offline(node, "s", "t")
-    wait_until(lambda: owners(database) == "0", 10, "the session is released")
+    wait_until(lambda: owners(database) == "0", what="the session is released")
     publisher = clean(node, "p")
     for n in range(12):
         publisher.publish_acked("t", str(n))
@@ -183,7 +183,7 @@ def test_a_full_queue_follows_its_policy(database, make_node, policy, expected):
     subscriber.expect_nothing()
     subscriber.disconnect()
     left = "SELECT (SELECT count(*) FROM dunlin.chunk), (SELECT sum(bytes) FROM dunlin.lane)"
-    wait_until(lambda: database.sql(left) == "0|0", 10, lambda: database.sql(left))
+    wait_until(lambda: database.sql(left) == "0|0", what=lambda: database.sql(left))
 
 
 def test_more_messages_than_packet_identifiers_arrive_in_order(database, make_node):

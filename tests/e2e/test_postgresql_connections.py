@@ -14,6 +14,7 @@ import pytest
 from kit.certificates import Authority
 from kit.node import free_ports, port_open, wait_until
 from kit.postgresql import as_server_user
+from kit.slow import WAIT_S
 from test_postgresql import clean, offline, stored
 from test_postgresql_errors import await_refusal, end_connections, member
 from test_postgresql_operate import troubles
@@ -113,7 +114,7 @@ def test_an_unknown_parameter_of_the_url_is_named(make_node):
     url = "postgresql://u:hidden-word@127.0.0.1/d?ssl_mode=require"
     node = make_node({"store": {"sessions": "postgresql", "postgresql": {"url": url}}}, False)
     node.launch_only()
-    assert node.process.wait(30) == 2
+    assert node.process.wait(WAIT_S) == 2
     assert "ssl_mode" in node.log() and "hidden-word" not in node.log()
 
 
@@ -136,7 +137,7 @@ def pgbouncer(postgresql_cleanup):
         process = subprocess.Popen(as_server_user(program, "--quiet", config))
         postgresql_cleanup.callback(process.wait)
         postgresql_cleanup.callback(process.kill)
-        wait_until(lambda: port_open(port), 20, "PgBouncer listens")
+        wait_until(lambda: port_open(port), what="PgBouncer listens")
         return database.config(url=url_at(database, port))
 
     return start

@@ -3,6 +3,7 @@
 import pytest
 from kit.node import wait_until
 from kit.operator import dunlin
+from kit.slow import WAIT_S
 from kit.wire import Nothing, Wire, connect
 from test_postgresql import STORED, clean, offline, stored
 from test_postgresql_errors import await_refusal, member
@@ -44,14 +45,14 @@ def test_an_error_of_all_sessions_is_reported_and_retried(database, make_node, t
     subscriber.subscribe("t", 1)
     inject(database, "INSERT", table, sqlstate)
     publisher.publish("t", "x", 1, retain=True)
-    wait_until(lambda: sqlstate in troubles(node), 20, lambda: troubles(node))
+    wait_until(lambda: sqlstate in troubles(node), what=lambda: troubles(node))
     with pytest.raises(Nothing):
         publisher.recv(0.3)
     repair(database)
     assert publisher.expect("puback").reason == 0
     assert subscriber.take().payload == b"x"
     assert "session_call_failed" not in node.log()
-    wait_until(lambda: sqlstate not in troubles(node), 20, lambda: troubles(node))
+    wait_until(lambda: sqlstate not in troubles(node), what=lambda: troubles(node))
 
 
 def damage_page(server, database, queue, position):
@@ -94,12 +95,12 @@ def test_a_damaged_page_fails_one_session(make_postgresql, make_node, position):
     assert [connack(node, "victim") for _ in range(2)] == [SERVER_UNAVAILABLE] * 2
     assert stored(node, "bystander").take().payload == b"unharmed"
     node.await_log("session_call_failed")
-    wait_until(lambda: "session of victim" in troubles(node), 20, lambda: troubles(node))
+    wait_until(lambda: "session of victim" in troubles(node), what=lambda: troubles(node))
     assert "XX001" in troubles(node) and queue_of(database, "victim") == queue
 
     assert dunlin(node, "clients", "end", "victim")[0] == 0
     assert not stored(node, "victim").connack.session_present
-    wait_until(lambda: "victim" not in troubles(node), 20, lambda: troubles(node))
+    wait_until(lambda: "victim" not in troubles(node), what=lambda: troubles(node))
 
 
 def test_a_queue_that_cannot_be_written_fails_alone_until_the_repair(database, make_node):
@@ -127,16 +128,18 @@ def test_a_row_that_cannot_be_updated_fails_alone(database, make_node):
     victim = stored(node, "victim")
     for name in ("expired", "stuck"):
         offline(node, name, "t")
-    wait_until(lambda: database.sql("SELECT count(node) FROM dunlin.session") == "1", 10, "offline")
+    wait_until(
+        lambda: database.sql("SELECT count(node) FROM dunlin.session") == "1", what="offline"
+    )
     database.sql("UPDATE dunlin.session SET expires = now() + '1 s', due = now() + '1 s'"
                  " WHERE node IS NULL")
     inject(database, "UPDATE OR DELETE", "session", "22000", "OLD.client_id IN ('victim', 'stuck')")
     victim.disconnect()
     assert connack(node, "victim") == SERVER_UNAVAILABLE
-    wait_until(lambda: queue_of(database, "expired") == "", 20, "the sweep passes the failed row")
+    wait_until(lambda: queue_of(database, "expired") == "", what="the sweep passes the failed row")
     offline(node, "bystander", "t")
     repair(database)
-    wait_until(lambda: connack(node, "victim") == 0, 20, "the session is accepted again")
+    wait_until(lambda: connack(node, "victim") == 0, what="the session is accepted again")
 
 
 def make_unreadable(database, table, when):
@@ -159,14 +162,16 @@ def test_the_will_of_a_damaged_session_is_published_or_counted(database, make_no
     victim.publish("t", "x", 2)
     victim.expect("pubrec")
     victim.close()
-    wait_until(lambda: database.sql("SELECT count(node) FROM dunlin.session") == "1", 30, "offline")
+    wait_until(
+        lambda: database.sql("SELECT count(node) FROM dunlin.session") == "1", what="offline"
+    )
     make_unreadable(database, table, f"queue = {queue_of(database, 'victim')}")
     database.sql("UPDATE dunlin.session SET will_due = now(), due = now() WHERE node IS NULL")
     if table == "subscription":
         assert watcher.take().topic == "will"
     else:
         dropped = "dunlin_messages_dropped_total", (("reason", "session_failed"),)
-        wait_until(lambda: node.api.metrics().get(dropped) == 1, 30, node.log_tail)
+        wait_until(lambda: node.api.metrics().get(dropped) == 1, what=node.log_tail)
 
 
 def test_the_damaged_row_of_a_member_stops_no_other_group(database, make_node):
@@ -182,7 +187,7 @@ def test_the_damaged_row_of_a_member_stops_no_other_group(database, make_node):
     assert victim.take().payload == b"x"
     database.sql("UPDATE dunlin.failed_session SET noted = now() - interval '4 min'")
     listed = "SELECT count(*) FROM dunlin.failed_session"
-    wait_until(lambda: database.sql(listed) == "0", 30, "the group is no longer listed")
+    wait_until(lambda: database.sql(listed) == "0", what="the group is no longer listed")
 
 
 def test_the_schema_installs_without_standard_conforming_strings(database, make_node):
@@ -215,7 +220,7 @@ def backends(database):
 
 def test_a_node_joins_only_with_all_its_connections(database, make_node):
     first = member(make_node, "first", database.config()).await_ready()
-    wait_until(lambda: backends(database) == 7, 20, "the node has all its connections")
+    wait_until(lambda: backends(database) == 7, what="the node has all its connections")
     database.sql(f"ALTER ROLE {database.name} CONNECTION LIMIT 10")
     late = member(make_node, "late", database.config())
     await_refusal(late, "raise max_connections")
@@ -246,7 +251,7 @@ def test_a_node_with_only_its_heartbeat_gives_up_its_lease(database, make_node):
     broken.await_ready()
     lock_out("sessions")
     assert Wire.open(healthy.port, "s", 5, timeout=90, **STORED).connack.session_present
-    assert broken.process.wait(30) == 1
+    assert broken.process.wait(WAIT_S) == 1
 
 
 def test_long_queues_are_deleted_in_steps(database, make_node):
@@ -269,7 +274,7 @@ def test_long_queues_are_deleted_in_steps(database, make_node):
         UPDATE dunlin.session SET expires = now(), due = now() WHERE client_id = 'expires'""")
     clean(node, "starts-clean")
     wait_until(lambda: database.sql("SELECT count(*) FROM dunlin.chunk") == "0", 60, node.log_tail)
-    wait_until(lambda: get(node, "node")["database"]["queuedBytes"] == 0, 10, "nothing counts")
+    wait_until(lambda: get(node, "node")["database"]["queuedBytes"] == 0, what="nothing counts")
 
 
 def test_a_table_lock_is_reported_and_leaves_no_backends(database, make_node):
@@ -280,7 +285,7 @@ def test_a_table_lock_is_reported_and_leaves_no_backends(database, make_node):
         print("BEGIN; LOCK dunlin.chunk; SELECT 'locked';", file=locker.stdin, flush=True)
         assert locker.stdout.readline() == "locked\n"
         publisher.publish("t", "x", 1)
-        wait_until(lambda: "holds a lock" in troubles(node), 30, lambda: troubles(node))
+        wait_until(lambda: "holds a lock" in troubles(node), what=lambda: troubles(node))
         assert backends(database) <= 7 and node.api.ready()
     assert publisher.expect("puback").reason == 0
     assert subscriber.take().payload == b"x"
@@ -303,10 +308,10 @@ def test_a_cancelled_wait_for_the_standby_is_no_commit(make_postgresql, make_nod
                           " WHERE wait_event = 'SyncRep'")
 
     require_standby("absent")
-    wait_until(cancel_waits, 20, "a commit waits")
+    wait_until(cancel_waits, what="a commit waits")
     publisher.publish("t", "x", 1)
-    wait_until(lambda: "dunlin messages" in cancel_waits(), 20, "the message waits")
-    wait_until(lambda: cancel_waits() and "before a standby confirmed" in node.log(), 20, node.log)
+    wait_until(lambda: "dunlin messages" in cancel_waits(), what="the message waits")
+    wait_until(lambda: cancel_waits() and "before a standby confirmed" in node.log(), what=node.log)
     with pytest.raises(Nothing):
         publisher.recv(0.3)
     require_standby("")
@@ -320,6 +325,6 @@ def test_unsafe_settings_are_reported_but_replicated_storage_is_not(database, ma
     database.sql(f"ALTER ROLE {database.name} SET synchronous_commit = remote_write")
     node = make_node(database.config(replicated_storage=True))
     for setting in ("fsync = off", "synchronous_commit = remote_write"):
-        wait_until(lambda s=setting: s in troubles(node), 20, lambda: troubles(node))
+        wait_until(lambda s=setting: s in troubles(node), what=lambda: troubles(node))
         node.await_log(setting)
     assert "standby" not in troubles(node) and "database_without_standby" not in node.log()

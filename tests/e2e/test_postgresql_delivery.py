@@ -35,7 +35,7 @@ def test_making_room_keeps_the_rest_of_a_chunk_that_was_read_in_part(database, m
     first = [subscriber.expect("publish") for _ in range(5)]
     subscriber.send(b"".join(ack("puback", p.pid) for p in first) + packet("disconnect", 0, b""))
     positions = "SELECT acked, sent FROM dunlin.session WHERE client_id = 's' AND node IS NULL"
-    wait_until(lambda: database.sql(positions) == "5|5", 10, lambda: database.sql(positions))
+    wait_until(lambda: database.sql(positions) == "5|5", what=lambda: database.sql(positions))
     for _ in range(2):
         publisher.publish_acked("t", "stale", props={"message_expiry": 1})
     time.sleep(1.1)
@@ -54,7 +54,7 @@ def test_a_plan_made_for_an_empty_table_does_not_scan_it(database, make_node):
         publisher.publish_acked("t", "x")
         subscriber.take()
         acked = "SELECT acked FROM dunlin.session WHERE client_id = 's'"
-        wait_until(lambda: database.sql(acked) == str(number), 10, "its chunk is deleted")
+        wait_until(lambda: database.sql(acked) == str(number), what="its chunk is deleted")
 
     exchange(1)  # the plans are cached now
     database.sql("""INSERT INTO dunlin.chunk(queue, last, expires_ms, count, size, messages)
@@ -66,7 +66,7 @@ def test_a_plan_made_for_an_empty_table_does_not_scan_it(database, make_node):
 def entries_read(database, node, index):
     node.stop()
     backends = f"SELECT count(*) FROM pg_stat_activity WHERE usename = '{database.name}'"
-    wait_until(lambda: database.server.sql(backends) == "0", 10, "they have reported")
+    wait_until(lambda: database.server.sql(backends) == "0", what="they have reported")
     read = f"SELECT idx_tup_read FROM pg_stat_user_indexes WHERE indexrelname = '{index}'"
     return int(database.sql(read))
 
@@ -85,7 +85,7 @@ def test_a_plan_made_for_one_message_moves_a_backlog_in_one_pass(database, make_
         for _ in range(1 + more):
             member.expect("publish")
         member.close()
-        wait_until(lambda: owners(database) == "1", 30, "the messages have returned")
+        wait_until(lambda: owners(database) == "1", what="the messages have returned")
     assert 400 <= entries_read(database, node, "chunk_pkey") < 10_000
 
 
@@ -116,7 +116,7 @@ def test_publishers_of_a_crowded_queue_wait_while_its_client_makes_progress(data
         assert publisher.recv(3).kind == "puback"
     subscriber.take()
     progress = "SELECT acked FROM dunlin.session WHERE client_id = 's'"
-    wait_until(lambda: database.sql(progress) == "1", 10, "the acknowledgement is stored")
+    wait_until(lambda: database.sql(progress) == "1", what="the acknowledgement is stored")
     publisher.publish("t", "15", 1)
     assert [int(subscriber.expect("publish").payload) for _ in range(15)] == list(range(1, 16))
     assert bystander.publish_acked("other", "x") == 0
@@ -143,14 +143,14 @@ def test_a_large_broadcast_is_stored_once_until_the_last_session_has_it(database
     for client in online:
         assert [client.take().payload for _ in expected] == expected
     swept = "SELECT count(*) FROM dunlin.body WHERE due <= now()"
-    wait_until(lambda: database.sql(swept) == "0", 10, "the sweep has looked at the bodies")
+    wait_until(lambda: database.sql(swept) == "0", what="the sweep has looked at the bodies")
     for n in range(5):
         client = stored(n2, f"away{n}")
         assert [client.take().payload for _ in expected] == expected
         client.disconnect()
     left = """UPDATE dunlin.body SET due = now() WHERE due > now();
               SELECT (SELECT count(*) FROM dunlin.body), (SELECT sum(bytes) FROM dunlin.lane)"""
-    wait_until(lambda: database.sql(left) == "0|0", 10, lambda: database.sql(left), every=0.5)
+    wait_until(lambda: database.sql(left) == "0|0", what=lambda: database.sql(left), every=0.5)
 
 
 def take_from_all(members, count):
@@ -164,7 +164,7 @@ def take_from_all(members, count):
                     messages.append(member.take(0.05))
         return sum(map(len, got)) >= count
 
-    wait_until(have_all, 30, lambda: f"{count} messages, not {list(map(len, got))}")
+    wait_until(have_all, what=lambda: f"{count} messages, not {list(map(len, got))}")
     return got
 
 
@@ -176,7 +176,7 @@ def test_a_strategy_keeps_related_messages_with_one_member(database, make_cluste
     members = [stored(n1, "a"), stored(n2, "b"), clean(n2, "c")]
     for number, member in enumerate(members, 300):
         member.subscribe("$share/g/jobs/#", 1, props={"subscription_id": number})
-    wait_until(lambda: owners(database) == "3", 10, "the absent member is released")
+    wait_until(lambda: owners(database) == "3", what="the absent member is released")
     keys, rounds = range(24), range(5)
     by_client = strategy == "hash_client"
     publishers = [clean((n1, n2)[key % 2], f"p{key}") for key in keys]

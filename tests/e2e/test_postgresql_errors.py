@@ -4,8 +4,9 @@ import contextlib
 
 import pytest
 from kit.certificates import Authority, openssl
-from kit.node import free_ports, merge, wait_until
+from kit.node import await_equal, free_ports, merge, wait_until
 from kit.operator import dunlin
+from kit.slow import WAIT_S
 from kit.wire import Nothing, Wire, connect
 from test_identities import BASE, add_registry, run
 from test_identities import connect as connect_with_certificate
@@ -24,7 +25,7 @@ def readiness(node):
 
 def await_refusal(node, text):
     """The node runs, and is not ready for this reason."""
-    wait_until(lambda: text in readiness(node), 30, lambda: readiness(node) + node.log_tail())
+    wait_until(lambda: text in readiness(node), what=lambda: readiness(node) + node.log_tail())
     assert not node.api.ready() and node.api.get("/healthz")[0] == 200
 
 
@@ -87,7 +88,7 @@ def test_a_wrong_url_is_reported_without_its_password(make_node):
     node.stop()
     node = node_with("postgresql://u:hidden-word@127.0.0.1:port/d")
     node.launch_only()
-    assert node.process.wait(30) == 2
+    assert node.process.wait(WAIT_S) == 2
     assert "not a valid connection string" in node.log() and "hidden-word" not in node.log()
 
 
@@ -130,20 +131,20 @@ def test_nothing_is_acknowledged_until_the_repair(database, make_node, fault, re
     database.sql(fault.format(database.name))
     end_connections(database)
     publisher.publish("t", "x", 1)
-    wait_until(lambda: advice in troubles(node), 20, lambda: troubles(node))
-    assert node.api.metrics()["dunlin_database_failing", ()] == 1
+    wait_until(lambda: advice in troubles(node), what=lambda: troubles(node))
+    await_equal(lambda: node.api.metrics()["dunlin_database_failing", ()], 1)
     node.await_log(advice)
     with pytest.raises(Nothing):
         publisher.recv(0.3)
     database.sql(repair.format(database.name))
     assert publisher.expect("puback").reason == 0
     assert subscriber.take().payload == b"x"
-    wait_until(lambda: advice not in troubles(node), 20, lambda: troubles(node))
+    wait_until(lambda: advice not in troubles(node), what=lambda: troubles(node))
     assert_secret_is_hidden(node, database.password)
 
 
 def await_exits(nodes):
-    wait_until(lambda: not any(n.running() for n in nodes), 30, lambda: nodes[-1].log_tail())
+    wait_until(lambda: not any(n.running() for n in nodes), what=lambda: nodes[-1].log_tail())
     assert [node.process.returncode for node in nodes] == [1] * len(nodes)
 
 
@@ -195,7 +196,7 @@ def test_only_a_node_that_alone_has_lost_the_database_is_unready(make_postgresql
     link = database.link()
     nodes = [member(make_node, "n1", link.config()), member(make_node, "n2", database.config())]
     for node in nodes:
-        wait_until(lambda n=node: n.api.ready() and get(n, "cluster")["others"], 30, node.log_tail)
+        wait_until(lambda n=node: n.api.ready() and get(n, "cluster")["others"], what=node.log_tail)
     link.cut()
     await_refusal(nodes[0], "other nodes can")
     assert nodes[1].api.ready()
@@ -208,12 +209,12 @@ def test_only_a_node_that_alone_has_lost_the_database_is_unready(make_postgresql
         assert all(n.api.ready() and n.api.get("/healthz")[0] == 200 for n in nodes)
         return heartbeat_ages(nodes)
 
-    wait_until(lambda: min(ages()) > 6000, 30, "the leases have been over for a while")
-    assert "check that PostgreSQL is running" in troubles(nodes[1])
+    wait_until(lambda: min(ages()) > 6000, what="the leases have been over for a while")
+    wait_until(lambda: "check that PostgreSQL is running" in troubles(nodes[1]), what="the advice")
     code, _, errors = dunlin(nodes[1], "clients", "end", "s")
     assert code == 1 and "the database is unavailable" in errors
     server.start()
-    wait_until(lambda: max(heartbeat_ages(nodes)) < 2000, 30, "the leases are back")
+    wait_until(lambda: max(heartbeat_ages(nodes)) < 2000, what="the leases are back")
     assert get(nodes[1], "clients")["clients"] == []
 
 
@@ -225,7 +226,7 @@ def test_nodes_create_the_schema_at_once_and_find_each_other_without_seeds(datab
     nodes = [member(make_node, f"n{n}", database.config()) for n in range(4)]
     for node in nodes:
         node.await_ready()
-        wait_until(lambda n=node: len(get(n, "cluster")["others"]) == 3, 30, node.log_tail)
+        wait_until(lambda n=node: len(get(n, "cluster")["others"]) == 3, what=node.log_tail)
         assert "database_call_failed" not in node.log()
     assert database.sql("SELECT count(*) FROM dunlin.cluster") == "1"
     subscriber = clean(nodes[0], "s")
@@ -266,7 +267,7 @@ def fill_catalog(node, ca):
     run(node, "ca", "register", "plant", ca.certificate, proof.certificate)
     run(node, "certificates", "lock", "01", serial, "--unregistered")
     assert connect_with_certificate(node, lamp)[1] == 0
-    wait_until(lambda: "lamp" in run(node, "certificates", "list"), 10, "it is registered")
+    wait_until(lambda: "lamp" in run(node, "certificates", "list"), what="it is registered")
     rule = {"type": "outbound", "topic": "plant", "queue": "up"}
     for method, path, body in [
         ("POST", "users", {"name": "ann", "secret": "of-ann"}),

@@ -22,7 +22,9 @@ def test_a_refused_message_that_mqtt_3_repeats_enters_an_inbox_once(database, ma
         publisher = Wire.open(node.port, "p", 4, clean=False)
         publisher.publish("t", "once", 2, retain=True, pid=1, dup=attempt > 0)
         publisher.expect_closed()
-    wait_until(lambda: database.sql("SELECT count(*) FROM dunlin.received") == "1", 10, "a receipt")
+    wait_until(
+        lambda: database.sql("SELECT count(*) FROM dunlin.received") == "1", what="a receipt"
+    )
     Wire.open(node.port, "p", 4, clean=False).publish_acked("t", "last", 2, pid=2)
     subscriber = stored(node, "s")
     assert [subscriber.take().payload for _ in range(2)] == [b"once", b"last"]
@@ -111,7 +113,7 @@ def test_a_client_is_not_read_while_many_subscriptions_await_the_database(databa
     def read():
         return node.api.metrics()["dunlin_packets_received_total", (("type", "subscribe"),)]
 
-    wait_until(lambda: read() >= 1000, 10, read)
+    wait_until(lambda: read() >= 1000, what=read)
     client.expect_nothing()
     assert read() < 3000
     link.heal()
@@ -147,7 +149,7 @@ def test_members_that_come_and_go_do_not_deadlock_with_their_groups(database, ma
     for node in nodes:
         node.stop()
     backends = f"SELECT count(*) FROM pg_stat_activity WHERE usename = '{database.name}'"
-    wait_until(lambda: database.server.sql(backends) == "0", 10, "they have reported")
+    wait_until(lambda: database.server.sql(backends) == "0", what="they have reported")
     deadlocks = f"SELECT deadlocks FROM pg_stat_database WHERE datname = '{database.name}'"
     assert database.server.sql(deadlocks) == "0"
 

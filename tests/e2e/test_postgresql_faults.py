@@ -90,7 +90,7 @@ def test_a_node_is_paused(database, make_cluster, make_fleet):
     expelled = "SELECT count(*) FROM dunlin.node WHERE expelled"
     with fleet.fault("pause", nodes[0].port):
         nodes[0].freeze()
-        wait_until(lambda: database.sql(expelled) == "1", 30, "the expulsion", every=0.5)
+        wait_until(lambda: database.sql(expelled) == "1", what="the expulsion", every=0.5)
         fleet.await_progress()
         nodes[0].thaw()
         await_exit_after_expulsion(nodes[0])

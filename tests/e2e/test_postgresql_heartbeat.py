@@ -110,7 +110,7 @@ def test_a_locked_table_does_not_stop_the_heartbeat(database, make_node):
         maintenance.stdin.flush()
         assert "locked\n" in maintenance.stdout
         before = beats()
-        wait_until(lambda: beats() >= before + 3, 30, "heartbeats", every=0.5)
+        wait_until(lambda: beats() >= before + 3, what="heartbeats", every=0.5)
         assert client.take().payload == b"later"
 
 

@@ -81,7 +81,7 @@ def test_sessions_and_messages_arrive_once_however_often_they_are_imported(datab
     for name in ("exact", "worker"):
         assert dunlin(new, "clients", "end", name)[0] == 0
     size = "SELECT (SELECT bytes FROM dunlin.cluster) + (SELECT sum(bytes) FROM dunlin.lane)"
-    wait_until(lambda: database.sql(size) == "0", 10, lambda: database.sql(size))
+    wait_until(lambda: database.sql(size) == "0", what=lambda: database.sql(size))
 
     new.stop()
     assert [imported(new, old)[0][name] for name in expected] == [0] * len(expected)

@@ -23,7 +23,7 @@ def total(database):
 
 
 def await_offline(database, connected=0):
-    wait_until(lambda: owners(database) == str(connected), 20, "the sessions are released")
+    wait_until(lambda: owners(database) == str(connected), what="the sessions are released")
 
 
 def subscribe_all(client, filters):
@@ -92,7 +92,7 @@ def test_abandoned_sessions_leave_room_for_short_queues(database, make_node, ses
     assert total(database) < bytes_max
     assert get(node, "clients/abandoned0")["lastDropReason"] == "queue_full"
     if sessions > 3:
-        wait_until(lambda: "nearly full" in troubles(node), 20, lambda: troubles(node))
+        wait_until(lambda: "nearly full" in troubles(node), what=lambda: troubles(node))
     assert publisher.publish_acked("orders", "served") == 0
     assert backend.take().payload == b"served"
     assert stored(node, "asleep").take().payload == b"served"
@@ -118,7 +118,7 @@ def test_expired_messages_are_swept_wherever_they_are_in_a_queue(database, make_
         props = {"message_expiry": 1} if payload == "stale" else {}
         publisher.publish_acked("t", payload, props=props)
     chunks = "SELECT count(*) FROM dunlin.chunk"
-    wait_until(lambda: database.sql(chunks) == "7", 30, lambda: database.sql(chunks), every=0.5)
+    wait_until(lambda: database.sql(chunks) == "7", what=lambda: database.sql(chunks), every=0.5)
     assert total(database) > 0
     away = get(node, "clients/away")
     assert (away["dropped"], away["lastDropReason"], away["queuedMessages"]) == (5, "expired", 2)
@@ -131,7 +131,7 @@ def test_expired_messages_are_swept_wherever_they_are_in_a_queue(database, make_
             assert client.expect("pubrel").pid == pid
             client.ack("pubcomp", pid)
         client.disconnect()
-    wait_until(lambda: total(database) == 0, 20, "all is freed", every=0.5)
+    wait_until(lambda: total(database) == 0, what="all is freed", every=0.5)
 
 
 def test_the_sweep_takes_steps_and_passes_what_it_cannot_delete(database, make_node):
@@ -147,7 +147,7 @@ def test_the_sweep_takes_steps_and_passes_what_it_cannot_delete(database, make_n
         UPDATE dunlin.session SET next = 2500, messages = 2500,
           sent = CASE WHEN client_id = 'stuck' THEN 2500 ELSE 0 END""")
     left = "SELECT string_agg(messages::text, ',' ORDER BY client_id) FROM dunlin.session"
-    wait_until(lambda: database.sql(left) == "0,2500", 30, lambda: database.sql(left), every=0.5)
+    wait_until(lambda: database.sql(left) == "0,2500", what=lambda: database.sql(left), every=0.5)
     assert database.sql("SELECT count(*) FROM dunlin.chunk") == "2500"
 
 
@@ -165,7 +165,7 @@ def test_a_chunk_that_cannot_be_deleted_does_not_stop_the_sweep(database, make_n
     publisher.publish_acked("damaged", "x")
     database.sql("UPDATE dunlin.chunk SET expires_ms = 1")
     publisher.publish_acked("t", "x", props={"message_expiry": 2})
-    wait_until(lambda: get(node, "clients/away")["dropped"] == 1, 30, node.log_tail, every=0.5)
+    wait_until(lambda: get(node, "clients/away")["dropped"] == 1, what=node.log_tail, every=0.5)
     assert total(database) > 0
 
 
@@ -198,7 +198,7 @@ def test_a_broadcast_counts_once_whoever_frees_it(database, make_node):
         WITH gone AS (DELETE FROM dunlin.chunk RETURNING size)
           SELECT set_config('dunlin.bytes', (-sum(size))::text, true) FROM gone;
         UPDATE dunlin.cluster SET bytes = bytes + current_setting('dunlin.bytes')::bigint""")
-    wait_until(lambda: total(database) == 0, 20, "the bodies are swept", every=0.5)
+    wait_until(lambda: total(database) == 0, what="the bodies are swept", every=0.5)
 
 
 def test_an_import_stores_a_broadcast_once_and_warns_of_the_limit(database, make_node):
@@ -214,4 +214,4 @@ def test_an_import_stores_a_broadcast_once_and_warns_of_the_limit(database, make
         client = stored(new, f"device{n}")
         assert [client.take().payload for _ in range(6)] == [b"small", *IMAGES, b"last"]
         client.disconnect()
-    wait_until(lambda: total(database) == 0, 20, "all is freed", every=0.5)
+    wait_until(lambda: total(database) == 0, what="all is freed", every=0.5)

@@ -35,7 +35,7 @@ def test_a_lost_node_loses_nothing(database, make_cluster, fault, qos):
     assert failover["resumed"] >= 5 and failover["abandoned"] >= 1
     assert failover["longest_outage_seconds"] > 3  # the others waited for its lease to end
     stored = "SELECT count(*) FROM dunlin.session"
-    wait_until(lambda: int(database.sql(stored)) == failover["abandoned"], 20, "the cleanup")
+    wait_until(lambda: int(database.sql(stored)) == failover["abandoned"], what="the cleanup")
 
 
 def test_lost_sessions_are_reported(make_cluster):

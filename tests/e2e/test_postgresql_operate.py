@@ -6,7 +6,7 @@ from urllib.parse import quote, urlencode
 
 import pytest
 from kit.browser import Browser
-from kit.node import wait_until
+from kit.node import await_equal, wait_until
 from kit.operator import dunlin
 from kit.wire import Wire, connect, publish
 from test_postgresql import clean, offline, owners, stored
@@ -48,12 +48,12 @@ def test_offline_sessions_look_as_in_the_disk_mode(database, make_node):
         offline(node, "worker", "$share/g/jobs/#", 2)
         publisher = clean(node, "p")
         path = "clients/" + quote("lamp/'; --", safe="")
-        wait_until(lambda: ids(node, connected="true") == ["p"], 10, "they have left")
-        wait_until(lambda: len(ids(node, connected="false")) == 2, 10, "they are offline")
+        wait_until(lambda: ids(node, connected="true") == ["p"], what="they have left")
+        wait_until(lambda: len(ids(node, connected="false")) == 2, what="they are offline")
         publisher.publish_acked("home/1/lamp", "stale", props={"message_expiry": 1})
         for n in range(3):
             publisher.publish_acked("home/1/lamp", str(n))
-        wait_until(lambda: get(node, path)["queuedMessages"] == 3, 10, "one has expired")
+        wait_until(lambda: get(node, path)["queuedMessages"] == 3, what="one has expired")
         seen = [get(node, path)]
         assert seen[0]["queuedBytes"] > 0
         for topic in ("home/2/lamp", "news", "jobs/1/2/3/4/5/6/7/8/9", "x/p2p/worker", "none"):
@@ -76,7 +76,7 @@ def test_any_node_lists_shows_and_ends_offline_sessions(database, make_cluster):
         client = stored(first, name, user=f"user{n % 2}")
         client.subscribe("all", 1)
         client.disconnect()
-    wait_until(lambda: owners(database) == "0", 10, "all are released")
+    wait_until(lambda: owners(database) == "0", what="all are released")
     online = [stored(first, "dev-on"), clean(second, "p")]
     online[1].publish_acked("all", "x")
     for size in (1, 2, 3, 100):
@@ -115,13 +115,13 @@ def test_the_gauges_of_all_nodes_add_up(database, make_cluster):
         all_metrics = [node.api.metrics() for node in nodes if node.running()]
         return {name: sum(m[f"dunlin_{name}", ()] for m in all_metrics) for name in expected}
 
-    wait_until(lambda: sums() == expected, 30, sums)
-    assert get(nodes[0], "node", cluster="true")["cluster"]["sessions"] == 5
+    wait_until(lambda: sums() == expected, what=sums)
+    await_equal(lambda: get(nodes[0], "node", cluster="true")["cluster"]["sessions"], 5)
     text = "4 offline sessions, 8 queued and 1 delayed messages"
     for node in nodes:
-        wait_until(lambda node=node: text in dunlin(node, "status")[1], 30, text)
+        wait_until(lambda node=node: text in dunlin(node, "status")[1], what=text)
     max(nodes, key=lambda node: get(node, "node")["sessions"]).stop()
-    wait_until(lambda: sums() == expected, 30, sums)
+    wait_until(lambda: sums() == expected, what=sums)
 
 
 def test_searches_and_counts_go_on_over_many_slices(database, make_node):
@@ -165,13 +165,13 @@ def test_a_full_database_rejects_messages_until_a_queue_is_drained(database, mak
     offline(node, "s", "t")
     publisher = clean(node, "p")
     assert publisher.publish_acked("t", "x" * 10_000) == 0
-    wait_until(lambda: "store.postgresql.bytes_max" in troubles(node), 10, "it is full")
+    wait_until(lambda: "store.postgresql.bytes_max" in troubles(node), what="it is full")
     assert publisher.publish_acked("t", "rejected") == 0x97
     assert publisher.publish_acked("$delayed/1/t", "rejected") == 0x97
     node.await_log("database_full")
     subscriber = Wire.open(node.port, "s", 5, clean=False, props={"session_expiry": 600})
     assert len(subscriber.take().payload) == 10_000
-    wait_until(lambda: "bytes_max" not in troubles(node), 10, "there is room")
+    wait_until(lambda: "bytes_max" not in troubles(node), what="there is room")
     assert publisher.publish_acked("t", "accepted") == 0
     assert subscriber.take().payload == b"accepted"
 
@@ -189,13 +189,13 @@ def test_the_limits_of_offline_sessions_and_delayed_messages_hold(database, make
         totals = get(node, "node")["database"]
         return int(totals["offlineSessions"]), int(totals["delayedMessages"])
 
-    wait_until(lambda: counted() == (2, 2), 15, "they are counted")
+    wait_until(lambda: counted() == (2, 2), what="they are counted")
     retained = (publish(f"r/{n}", "x", 5, 1, n, retain=True) for n in range(1, 9))
     publisher.send(publish("$delayed/600/t", "one too many", 5, 1, 9) + b"".join(retained))
     assert [publisher.expect("puback").reason == 0x97 for _ in range(9)] == [True] + [False] * 8
     offline(node, "c", "t")
     stored(node, "a").disconnect()
-    wait_until(lambda: ids(node, connected="true") == ["p"], 10, "they have left")
+    wait_until(lambda: ids(node, connected="true") == ["p"], what="they have left")
     assert [stored(node, name).connack.session_present for name in "abc"] == [True, True, False]
 
 

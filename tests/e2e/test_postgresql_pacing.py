@@ -98,9 +98,9 @@ def test_a_delivered_report_is_not_written_but_wills_and_delayed_ones_are(
         assert device.publish_acked("up/x", "report") == 0
         assert len(hook.accepted) > n
     assert device.publish_acked("$delayed/1/up/x", "later") == 0
-    wait_until(lambda: "later" in hook.payloads(), 30, "the delayed message")
+    wait_until(lambda: "later" in hook.payloads(), what="the delayed message")
     device.close()
-    wait_until(lambda: "will" in hook.payloads(), 30, "the will")
+    wait_until(lambda: "will" in hook.payloads(), what="the will")
     written = "SELECT count(*) FROM public.written WHERE records LIKE "
     assert database.sql(written + "'%will%'") == database.sql(written + "'%later%'") == "1"
     # Only a report that took a second may have been written.
@@ -118,7 +118,7 @@ def test_held_reports_are_written_while_the_backend_is_down(database, make_node,
     await_rule(node, lag=len(sent))
     if end == "crash":
         spooled = "SELECT min(first_message), sum(count) FROM dunlin.spool"
-        wait_until(lambda: database.sql(spooled) == "1|20", 30, "the entries", every=0.3)
+        wait_until(lambda: database.sql(spooled) == "1|20", what="the entries", every=0.3)
         wipe(node)
     else:
         device.disconnect()

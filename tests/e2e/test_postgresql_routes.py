@@ -19,11 +19,11 @@ def test_routes_that_no_subscription_uses_are_removed(database, make_cluster):
         assert {hoarder.subscribe(f, 1) for f in shapes[first : min(first + 16, 254)]} == {1}
     new = stored(n2, "new")
     assert new.subscribe(shapes[254], 1) == 0x97
-    wait_until(lambda: "route_limit_reached" in n2.log(), 10, "a warning")
+    wait_until(lambda: "route_limit_reached" in n2.log(), what="a warning")
     clean(n2, "hoarder").disconnect()
     routes = "SELECT count(*), count(nullif(group_filter, '')) FROM dunlin.route"
-    wait_until(lambda: database.sql(routes) == "2|1", 30, "its routes are gone", every=0.5)
-    wait_until(lambda: new.subscribe(shapes[254], 1) == 1, 10, "its shapes are free")
+    wait_until(lambda: database.sql(routes) == "2|1", what="its routes are gone", every=0.5)
+    wait_until(lambda: new.subscribe(shapes[254], 1) == 1, what="its shapes are free")
     offline(n2, "again", shapes[0])
     for client_id, topic in [("plain", "é//x"), ("group", "jobs/1/2"), ("again", shapes[0])]:
         clean(n1, "p").publish_acked(topic, "x")

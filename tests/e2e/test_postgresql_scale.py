@@ -36,7 +36,7 @@ def test_other_nodes_forward_exactly_what_a_wildcard_filter_matches(database, ma
     publisher.publish("dev/8", "QoS 0")
     assert persistent.take().payload == b"QoS 0"
     device.unsubscribe(shapes[0])
-    wait_until(lambda: not forwards("dev/7/x/set"), 30, "the other node forgets the filter")
+    wait_until(lambda: not forwards("dev/7/x/set"), what="the other node forgets the filter")
     assert forwards("dev/7/x/x/set")
 
 

@@ -75,7 +75,7 @@ def await_rule(node, rule="up", **expected):
 
 
 def await_empty_tables(database):
-    wait_until(lambda: database.sql(ROWS) == "0", 30, "empty spools", every=0.3)
+    wait_until(lambda: database.sql(ROWS) == "0", what="empty spools", every=0.3)
     assert database.sql(BYTES) == "0"
 
 
@@ -102,7 +102,7 @@ def test_a_survivor_sends_the_spool_of_a_lost_node_across_a_failover(
 
     load = threading.Thread(target=keep_publishing, daemon=True)
     load.start()
-    wait_until(lambda: len(acknowledged) >= 100, 30, "acknowledgements")
+    wait_until(lambda: len(acknowledged) >= 100, what="acknowledgements")
     server.failover()
     before = len(acknowledged)
     wait_until(lambda: len(acknowledged) >= before + 100, 60, "acknowledgements after the failover")
@@ -175,10 +175,10 @@ def test_a_full_database_refuses_messages_until_the_spool_has_drained(database, 
             taken.append(payload)
         return reason
 
-    wait_until(lambda: offer() == 0x97, 30, "a refusal")
+    wait_until(lambda: offer() == 0x97, what="a refusal")
     assert len(taken) >= 10
     backend.status_for = lambda items: 200
-    wait_until(lambda: offer() == 0, 30, "room")
+    wait_until(lambda: offer() == 0, what="room")
     await_rule(node, lag=0)
     assert payloads(backend.accepted) == taken
     await_empty_tables(database)
@@ -244,7 +244,7 @@ def test_presence_closes_although_the_node_that_takes_over_dies_too(
     for name in ("dev-returns", "dev-clean", "dev-stays-away", "unreported"):
         first.client(name, clean=name == "dev-clean")
     leaves = second.client("dev-leaves")
-    wait_until(lambda: len(backend.accepted) == 9, 30, lambda: f"9 events, not {backend.accepted}")
+    wait_until(lambda: len(backend.accepted) == 9, what=lambda: f"9 events, not {backend.accepted}")
     await_empty_tables(database)
 
     # From here on no event reaches a spool, but sessions still change hands.

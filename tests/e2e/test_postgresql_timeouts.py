@@ -59,7 +59,7 @@ def test_claims_and_releases_are_divided_while_the_sweep_takes_wills(database, n
     for client in clients:
         client.close()
     assert sorted(int(watcher.take().payload) for _ in clients) == list(range(24))
-    wait_until(lambda: owners(database) == "1", 30, "all are released")
+    wait_until(lambda: owners(database) == "1", what="all are released")
 
 
 def test_qos_2_arrives_once_if_the_node_fails_between_the_halves(database, node):
@@ -69,7 +69,7 @@ def test_qos_2_arrives_once_if_the_node_fails_between_the_halves(database, node)
     slow_down(database, "INSERT", "chunk", 2, f"NEW.queue = {last}")
     publisher = stored(node, "p")
     pid = publisher.publish("t", "once", 2)
-    wait_until(lambda: database.sql("SELECT count(*) FROM dunlin.chunk") == "1", 30, "a half")
+    wait_until(lambda: database.sql("SELECT count(*) FROM dunlin.chunk") == "1", what="a half")
     node.kill9()
     database.sql("DROP FUNCTION public.slow CASCADE")
     node.start()
@@ -91,7 +91,7 @@ def test_a_member_returns_its_window_with_one_update_of_the_group(database, node
     slow_down(database, "UPDATE", "session", 0.01, "NEW.client_id IS NULL")
     member.close()
     left = "SELECT count(*) FROM dunlin.session WHERE client_id = 'member'"
-    wait_until(lambda: database.sql(left) == "0", 30, "the member is released")
+    wait_until(lambda: database.sql(left) == "0", what="the member is released")
     away = stored(node, "away")
     assert [int(away.take().payload) for _ in range(200)] == list(range(200))
 
@@ -102,7 +102,7 @@ def test_a_burst_for_a_full_group_updates_it_once(database, make_node, policy, f
     limits = {"queue_messages_max": 10, "queue_full": policy}
     node = make_node(database.config() | {"limits": limits})
     offline(node, "away", "$share/g/t")
-    wait_until(lambda: owners(database) == "0", 30, "the member is released")
+    wait_until(lambda: owners(database) == "0", what="the member is released")
     slow_down(database, "UPDATE", "session", 0.02, "NEW.client_id IS NULL")
     burst(clean(node, "p"), numbered("t", 200))
     away = stored(node, "away")

@@ -193,7 +193,7 @@ def test_the_end_of_a_session_is_no_second_disconnect(node):
     login = {"user": f"Signature|{KEY}|{INSTANCE}", "password": sign("lamp", SECRET)}
     Wire.open(node.port, "lamp", 5, props={"session_expiry": 1}, **login).disconnect()
     wait_until(
-        lambda: "session_ended" in node.api.get("/api/v1/clients/lamp/events")[1], 10, "it ends"
+        lambda: "session_ended" in node.api.get("/api/v1/clients/lamp/events")[1], what="it ends"
     )
     window = {"begin_time": 0, "end_time": in_an_hour(), "page_size": 9, "current_page": 1}
     trace = act(node, "query_mqtt_trace_device", client_id="lamp", **window)
@@ -325,7 +325,7 @@ def test_a_device_trace_has_the_channel_of_the_status_events(node):
         trace = act(node, "query_mqtt_trace_device", client_id=name, **window)
         return [event.channel_id for event in trace.device_info_list]
 
-    wait_until(lambda: channels() == [channel] * 3, 10, channels)
+    wait_until(lambda: channels() == [channel] * 3, what=channels)
 
 
 def test_a_key_does_not_lift_the_ban_of_an_operator(node):

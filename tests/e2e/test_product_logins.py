@@ -9,6 +9,7 @@ import subprocess
 import pytest
 
 from kit import wire
+from kit.slow import WAIT_S
 from kit.wire import Wire
 
 pytestmark = pytest.mark.dunlin
@@ -62,7 +63,7 @@ def token(broker, topic, actions="RW", seconds=3600):
         ],
         capture_output=True,
         text=True,
-        timeout=20,
+        timeout=WAIT_S,
     )
     assert done.returncode == 0, done.stderr
     return done.stdout.strip()
@@ -121,7 +122,7 @@ def test_no_secret_is_shown(broker):
         [broker.binary, "show-config", "--config", str(broker.config_path)],
         capture_output=True,
         text=True,
-        timeout=20,
+        timeout=WAIT_S,
     )
     assert "LTAI5tTest" in shown.stdout
     for secret in (SECRET, mosquitto_hash("pw"), sign("mine", "pw")):

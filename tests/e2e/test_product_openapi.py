@@ -83,8 +83,7 @@ def test_a_backend_sends_a_message_and_sees_who_is_online(node, authority, algor
     assert backend.close_connection(closed).body.success is True
     wait_until(
         lambda: backend.query_session_by_client_id(asked).body.online_status is False,
-        5,
-        "it is offline",
+        what="it is offline",
     )
 
 

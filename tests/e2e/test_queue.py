@@ -23,7 +23,7 @@ def test_a_consumer_that_hung_up_takes_no_message(broker, uid):
     with socket.create_connection(("127.0.0.1", broker.http_port), timeout=10) as s:
         path = broker.api.queue_path(uid, "messages")
         s.sendall(f"GET {path}?group=g&wait=60s HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n".encode())
-        wait_until(lambda: "g" in groups(broker, uid), 10, "the poll has begun")
+        wait_until(lambda: "g" in groups(broker, uid), what="the poll has begun")
     # Whether the node has noticed by now or not: the message must come at once, not after `invisible`.
     broker.api.queue_put(uid, "job")
     (got,) = broker.api.queue_get(uid, "g", wait=10)
@@ -58,17 +58,17 @@ def test_damaged_files_do_not_stop_the_node(make_node, uid, folder):
     p = Wire.open(node.port, f"{uid}p")
     for n in range(300):
         p.publish_acked("sensors/a", f"{n}" + "x" * 1000)
-    wait_until(lambda: int(node.api.rule("report")["sent"]) == 300, 20, lambda: str(node.api.rule("report")))
+    wait_until(lambda: int(node.api.rule("report")["sent"]) == 300, what=lambda: str(node.api.rule("report")))
     node.kill9()
     (log,) = sorted((node.data_dir / folder).glob("*.log"), key=lambda f: f.stat().st_size)[-1:]
     with open(log, "r+b") as f:
         f.seek(log.stat().st_size // 2)
         f.write(b"damaged!")
     node.start()
-    wait_until(lambda: "database_repaired" in node.log(), 10, node.log_tail)
+    wait_until(lambda: "database_repaired" in node.log(), what=node.log_tail)
     s, p = Wire.open(node.port, f"{uid}s"), Wire.open(node.port, f"{uid}q")
     s.subscribe("sensors/b", 1)
     p.publish_acked("sensors/b", "after")
     assert s.take().payload == b"after"
-    got = node.api.queue_drain("sensors_up", "g", lambda ms: any(m.body == b"after" for m in ms), 20)
+    got = node.api.queue_drain("sensors_up", "g", lambda ms: any(m.body == b"after" for m in ms))
     assert len({m.body for m in got}) > 200  # a block of the log has 32 KiB

@@ -240,7 +240,7 @@ def sees_retained(broker, name, topic, payload):
 def test_retained_messages(client, broker, uid):
     c, p = client.connect(), Wire.open(broker.port, f"{uid}p", 5)
     c.publish(f"{uid}/mine", "kept", 1, retain=True)
-    s = wait_until(lambda: sees_retained(broker, f"{uid}s", f"{uid}/mine", b"kept"), 15, "the retained message")
+    s = wait_until(lambda: sees_retained(broker, f"{uid}s", f"{uid}/mine", b"kept"), what="the retained message")
     p.publish_acked(f"{uid}/theirs", "kept too", 1, retain=True)
     c.subscribe(f"{uid}/theirs", 1)
     m = c.get()

@@ -77,7 +77,7 @@ def test_a_command_needs_no_subscription_and_ends_in_a_receipt(lamp, connect, ho
         assert got.props["content_type"] == "a/b" and 3500 < got.props["message_expiry"] <= 3600
     assert lamp.outcome(name) == DONE and lamp.get(name) == record and "payload" not in record
     assert record["createdMs"] <= record["sentMs"] <= record["finishedMs"] < record["expiresMs"]
-    found = wait_until(lambda: [m for m in hook.accepted if m["clientId"] == uid], 30, "receipt")
+    found = wait_until(lambda: [m for m in hook.accepted if m["clientId"] == uid], what="receipt")
     assert found[0]["topic"] == "$SYS/receipts/acknowledged/lamp/set"
     assert json.loads(found[0]["payload"]) == record
 

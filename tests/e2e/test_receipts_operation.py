@@ -83,7 +83,7 @@ def test_a_timely_reply_counts_when_its_node_commits_after_the_deadline(make_nod
     link.cut()
     try:
         device.publish("r", "in time")
-        wait_until(lambda: time.time() * 1000 > deadline_ms, 30, "the deadline")
+        wait_until(lambda: time.time() * 1000 > deadline_ms, what="the deadline")
         lamp.put("2")
         lamp.cancel("1", 409)
         assert not lamp.get("1", wait="1s")["final"]

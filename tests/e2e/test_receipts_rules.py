@@ -5,7 +5,7 @@ import json
 import pytest
 
 from kit.commands import Commands
-from kit.node import merge, wait_until
+from kit.node import await_equal, merge, wait_until
 from kit.wire import Wire
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(240)]
@@ -42,12 +42,13 @@ def test_bytes_max_stops_only_submissions_and_retention_makes_room(own_node):
     lamp.put("1", **large)
     assert "commands.bytes_max" in lamp.put("2", 429)["error"]
     lamp.put("1", 200, **large)
-    wait_until(lambda: gauge(node, "dunlin_commands_bytes") > 1024, 30, "the gauge")
+    wait_until(lambda: gauge(node, "dunlin_commands_bytes") > 1024, what="the gauge")
     device = Wire.open(node.port, "lamp")
     device.take()
     assert receipts(node, 1)["1"]["state"] == "acknowledged"
-    wait_until(lambda: gauge(node, "dunlin_commands_bytes") == 0, 30, "the deletion")
-    assert lamp.records() == [] and gauge(node, "dunlin_receipts_pending") == 0
+    wait_until(lambda: gauge(node, "dunlin_commands_bytes") == 0, what="the deletion")
+    assert lamp.records() == []
+    await_equal(lambda: gauge(node, "dunlin_receipts_pending"), 0)
     assert node.api.metrics()["dunlin_commands_total", (("state", "acknowledged"),)] == 1
     lamp.put("1")
     assert device.take().payload == b"1"
@@ -63,11 +64,13 @@ def test_a_full_spool_delays_only_its_own_receipts(own_node):
         device.take()
         device.publish("reply", "x" * 65_000)
     first = receipts(node, 20)
-    wait_until(lambda: 0 < len(lamp.records()) < 10, 30, "only records with owed receipts are left")
+    wait_until(
+        lambda: 0 < len(lamp.records()) < 10, what="only records with owed receipts are left"
+    )
     assert gauge(node, "dunlin_receipts_pending") > 0
     reload(node, {"rules": [small, *others]})
     assert receipts(node, 20, "s") == first
-    wait_until(lambda: not lamp.records(), 30, "the deletion")
+    wait_until(lambda: not lamp.records(), what="the deletion")
     assert node.api.rule("all")["taken"] == 20, "# matches only the replies"
 
 
@@ -95,7 +98,7 @@ def test_an_inbound_rule_makes_commands(own_node):
     ((_, made),) = device.take().props["user"]
     states = {name: r["state"] for name, r in receipts(node, 2).items()}
     assert states == {"1": "replied", made: "acknowledged"}
-    wait_until(lambda: len(node.api.dead_letters("down")) == 2, 30, "two dead letters")
+    wait_until(lambda: len(node.api.dead_letters("down")) == 2, what="two dead letters")
     reasons = str(node.api.dead_letters("down"))
     assert "other content" in reasons and "requires must be" in reasons
 
@@ -134,7 +137,7 @@ def test_a_damaged_record_does_not_stop_an_inbound_rule(make_node, database):
     enqueue(node, "2", mqttSecondTopic="/p2p/broken")
     enqueue(node, "3")
     assert device.take().payload == b"3"
-    (letter,) = wait_until(lambda: node.api.dead_letters("down"), 30, "a dead letter")
+    (letter,) = wait_until(lambda: node.api.dead_letters("down"), what="a dead letter")
     assert "damaged" in letter["reason"]
 
 
@@ -145,7 +148,7 @@ def test_an_inbound_rule_waits_at_the_limit_and_keeps_the_order(own_node):
     lamp.put("large", payload="x" * 1024, requires="nothing")
     keyed = {"dunlinCommandKey": "k", "dunlinCommandRequires": "nothing"}
     enqueue(node, "old", **keyed)
-    wait_until(lambda: "bytes_max" in node.api.rule("down")["lastError"], 30, "the rule waits")
+    wait_until(lambda: "bytes_max" in node.api.rule("down")["lastError"], what="the rule waits")
     enqueue(node, "new", **keyed)
     enqueue(node, "late", mqtt5MsgExpireInterval="1", **keyed)
     lamp.get("large", wait="1100ms")
@@ -155,7 +158,7 @@ def test_an_inbound_rule_waits_at_the_limit_and_keeps_the_order(own_node):
 
     reload(node, {"commands": {"bytes_max": 1024, "retention_s": 1}})
     enqueue(node, "forgotten", **keyed)
-    letters = wait_until(lambda: node.api.dead_letters("down"), 30, "a dead letter")
+    letters = wait_until(lambda: node.api.dead_letters("down"), what="a dead letter")
     assert "retention_s" in letters[0]["reason"]
 
 

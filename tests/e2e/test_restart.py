@@ -38,7 +38,7 @@ def is_online(node, client_id):
 
 def lose(node, client_id, **more):
     persistent(node, client_id, **more).close()
-    wait_until(lambda: not is_online(node, client_id), 10, f"{client_id} is offline")
+    wait_until(lambda: not is_online(node, client_id), what=f"{client_id} is offline")
 
 
 def sync_disk(node):
@@ -58,7 +58,7 @@ def test_exchanges_with_a_subscriber_continue(make_node, topic_filter):
     s.ack("pubrec", sent[2].pid)
     s.expect("pubrel")
     s.disconnect()
-    wait_until(lambda: not is_online(node, "s"), 10, "the subscriber is offline")
+    wait_until(lambda: not is_online(node, "s"), what="the subscriber is offline")
     p.publish_acked("t", "queued", 2)
     restart(node)
     restart(node)
@@ -171,7 +171,7 @@ def test_a_connect_cancels_a_stored_will(make_node):
     restart(node, "kill9")
     Wire.open(node.port, "back", 5).disconnect()
     watcher = persistent(node, "watcher")
-    assert watcher.take(20).topic == "will/z"
+    assert watcher.take().topic == "will/z"
     watcher.expect_nothing()
     for device in devices:
         device.close()

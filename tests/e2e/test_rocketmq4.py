@@ -202,7 +202,7 @@ def test_a_rejected_message_is_a_dead_letter_with_the_brokers_reason(rocketmq4, 
     device = Wire.open(node.port, "device", 5)
     for payload in (b"first", b"x" * (MESSAGE_BYTES_MAX + 1), b"", b"last"):
         assert device.publish_acked("up", payload) == 0
-    await_rule(node, "up", sent=2, deadLetters=2, lag=0)
+    await_rule(node, "up", sent=2, deadLetters=2, deadLettersKept=2, lag=0)
     reasons = " ".join(letter["reason"] for letter in node.api.dead_letters("up"))
     assert "code 13: the message is illegal" in reasons and "empty payload" in reasons
     wait_until(lambda: len(rocketmq4.messages(topic)) >= 2, 60, "the broker's index")

@@ -39,7 +39,7 @@ def test_p2p_to_nobody_is_acknowledged_and_forgotten(broker, uid):
     p = Wire.open(broker.port, f"{uid}p", 5)
     assert p.publish_acked(f"parent/p2p/{uid}", "x") in (0, 0x10)
     s = Wire.open(broker.port, uid, 5)
-    s.expect_nothing()
+    s.expect_no_more_from(p, f"parent/p2p/{uid}")
 
 
 @pytest.mark.dunlin
@@ -74,7 +74,7 @@ def drain(members, count):
                 pass
         return sum(map(len, got.values())) >= count
 
-    wait_until(complete, 10, lambda: f"{count} messages in {got}")
+    wait_until(complete, what=lambda: f"{count} messages in {got}")
     return got
 
 

@@ -104,8 +104,7 @@ def test_a_receiver_that_stops_acknowledging_loses_only_its_own_messages(bridged
     await_rule(owner, "down", sent=60, deadLetters=1)
     wait_until(
         lambda: sum(n.api.metrics()[QUEUE_FULL] for n in {owner, other}) == dropped + 1,
-        30,
-        "counted drops",
+        what="counted drops",
     )
     stuck.close()
 
@@ -115,7 +114,8 @@ def test_each_message_for_a_full_offline_session_is_queued_or_a_dead_letter(brid
     device = subscriber(other, "away", "down/#")
     device.disconnect()
     wait_until(
-        lambda: not json.loads(other.api.get("/api/v1/clients/away")[1])["connected"], 30, "offline"
+        lambda: not json.loads(other.api.get("/api/v1/clients/away")[1])["connected"],
+        what="offline",
     )
     publish_all(backend, "down/a", numbers(120))
     sent = int(await_rule(owner, "down", taken=120, lag=0)["sent"])
@@ -207,7 +207,7 @@ def test_a_dead_letter_of_an_inbound_rule_is_logged_and_its_last_error(bridged):
     owner, _, backend = bridged({"packet_bytes_max": 4096})
     publish_all(backend, "down/large", ["x" * 5000])
     assert "limits.packet_bytes_max" in await_rule(owner, "down", deadLetters=1)["lastError"]
-    wait_until(lambda: "rule_dead_letters" in owner.log(), 30, owner.log)
+    wait_until(lambda: "rule_dead_letters" in owner.log(), what=owner.log)
 
 
 def test_a_backlog_from_before_a_restart_crosses_a_rate_limited_bridge_first(deploy, remote):
@@ -245,7 +245,7 @@ def test_a_webhook_gets_the_user_name_also_of_wills_and_delayed_messages(deploy,
     assert forger.expect("disconnect").reason == 0x81
     ann.publish_acked("$delayed/2/up/x", "delayed")
     ann.close()
-    wait_until(lambda: node.api.rule("up")["lag"] >= 3, 30, "the will")
+    wait_until(lambda: node.api.rule("up")["lag"] >= 3, what="the will")
     node.stop()
     node.config["rules"] = [rule("up")]
     node.start()
@@ -341,7 +341,7 @@ def test_a_bridge_fits_a_hosted_broker(make_node, remote):
     ]
     node = make_node({"connectors": [remote.connector()], "rules": rules})
     device = subscriber(node, "d", "t8/#")
-    wait_until(lambda: len(remote.subscribes) >= 9, 30, "the subscriptions")
+    wait_until(lambda: len(remote.subscribes) >= 9, what="the subscriptions")
     assert remote.subscribes == [[f"$share/g/$aws/{f}"] for f in filters]
     remote.connections[0].sendall(wire.publish("$aws/t8/x", "command", 5))
     assert device.take().topic == "t8/x"
@@ -355,7 +355,7 @@ def test_a_bridge_fits_a_hosted_broker(make_node, remote):
     remote.sessions.clear()
     remote.connections[0].shutdown(socket.SHUT_RDWR)
     warnings = ["for only 3600 s", "only QoS 0", "no longer has the rule's session"]
-    wait_until(lambda: all(w in node.log() for w in warnings), 30, node.log)
+    wait_until(lambda: all(w in node.log() for w in warnings), what=node.log)
 
 
 @both_clusters
@@ -374,22 +374,22 @@ def test_a_3_1_1_broker_gets_no_oversized_message_and_no_second_subscribe(make_n
         connectors = [old.connector(packet_bytes_max=1000)]
         node = make_node({"connectors": connectors, "rules": [rule("up"), rule("down")]})
         confirmed = node.data_dir / "bridges" / "down.subscribed"
-        wait_until(lambda: confirmed.exists() and "#" in confirmed.read_text(), 30, "the SUBACK")
+        wait_until(lambda: confirmed.exists() and "#" in confirmed.read_text(), what="the SUBACK")
         node.stop()
         old.connections.clear()
         node.start()
-        wait_until(lambda: len(old.connections) == 2, 30, "the logins")
+        wait_until(lambda: len(old.connections) == 2, what="the logins")
         publish_all(Wire.open(node.port, "d", 5), "up/x", ["1", "x" * 2000, "2", "fatal", "3"])
         await_rule(node, "up", state="retrying", lag=2)
-        wait_until(lambda: "rules skip" in node.api.rule("up")["lastError"], 30, "the hint")
+        wait_until(lambda: "rules skip" in node.api.rule("up")["lastError"], what="the hint")
         command(node, "rules", "skip", "up")
         await_rule(node, "up", sent=3, deadLetters=2, lag=0)
         assert list(dict.fromkeys(old.payloads())) == ["1", "2", "3"]
         assert old.subscribes == [["down/#"]]
         old.sessions.clear()
         old.connections[1].shutdown(socket.SHUT_RDWR)
-        wait_until(lambda: len(old.subscribes) == 2, 30, "a SUBSCRIBE for the new session")
-        wait_until(lambda: "no longer has" in node.log(), 30, "a warning")
+        wait_until(lambda: len(old.subscribes) == 2, what="a SUBSCRIBE for the new session")
+        wait_until(lambda: "no longer has" in node.log(), what="a warning")
 
 
 def test_a_payload_over_the_limit_of_another_dunlin_is_a_dead_letter(make_node):

@@ -31,7 +31,7 @@ def publish(node, payload):
 
 
 def taken(node, queue):
-    return [m.body for m in node.api.queue_drain(queue, "g", bool, 20)]
+    return [m.body for m in node.api.queue_drain(queue, "g", bool)]
 
 
 def test_the_life_of_a_rule(node):
@@ -52,7 +52,7 @@ def test_the_life_of_a_rule(node):
     assert call(node, "GET", "test")[1]["state"] == "paused"
     assert b"waits" not in [m.body for m in node.api.queue_get("up", "g", wait=0)]
     assert call(node, "POST", "test/resume")[0] == 200
-    node.api.queue_drain("up", "g", lambda got: b"waits" in [m.body for m in got], 20)
+    node.api.queue_drain("up", "g", lambda got: b"waits" in [m.body for m in got])
 
     assert call(node, "PUT", "test", {**made, "queue": "other"})[0] == 200
     rewrite(node, rules=[])
@@ -123,7 +123,7 @@ def test_a_trial_tells_what_the_rule_then_does(node):
     call(node, "PUT", "up", UP)
     assert effects(**message) == [{**told, "rule": "up"}]
     publish(node, "x")
-    (real,) = node.api.queue_drain(told["queue"], "g", bool, 20)
+    (real,) = node.api.queue_drain(told["queue"], "g", bool)
     assert (real.tag, real.properties) == (told["tag"], told["properties"])
     assert effects(queue="down", properties={"mqttSecondTopic": "/a"})[0]["topic"] == "home/a"
     assert effects(queue="down", properties={"mqttSecondTopic": "/#"})[0]["deadLetter"]
@@ -138,13 +138,13 @@ def test_every_node_runs_it_and_one_that_was_away_from_its_first_client_on(deplo
     n1, n2, n3 = deploy(config, count=3)
     n3.stop()
     assert call(n1, "PUT", "up", {**UP, "paused": True})[0] == 200
-    wait_until(lambda: call(n2, "GET", "up")[0] == 200, 10, "n2 runs the rule")
+    wait_until(lambda: call(n2, "GET", "up")[0] == 200, what="n2 runs the rule")
     n3.start()
     for one in (n3, n2, n1):
         publish(one, "x")
         assert call(one, "GET", "up")[1]["taken"] == 1
     assert call(n2, "DELETE", "up")[0] == 200
-    wait_until(lambda: call(n3, "GET", "up/definition")[0] == 404, 10, "n3 knows it")
+    wait_until(lambda: call(n3, "GET", "up/definition")[0] == 404, what="n3 knows it")
 
 
 @both_clusters
@@ -156,7 +156,7 @@ def test_a_node_with_only_a_connector_runs_the_rules_of_others(deploy):
     n2.start()
     rule = {"type": "outbound", "topic": "home", "connector": "hook"}
     assert call(n1, "PUT", "up", rule)[0] == 200
-    wait_until(lambda: call(n2, "GET", "up")[0] == 200, 10, "n2 runs the rule")
+    wait_until(lambda: call(n2, "GET", "up")[0] == 200, what="n2 runs the rule")
 
 
 @both_clusters

@@ -21,7 +21,7 @@ def change(node, **sections):
 
 
 def await_state(node, rule, state):
-    return wait_until(lambda: (r := node.api.rule(rule))["state"] == state and r, 20, lambda: f"{state}: {node.api.rules()}")
+    return wait_until(lambda: (r := node.api.rule(rule))["state"] == state and r, what=lambda: f"{state}: {node.api.rules()}")
 
 
 def drain(node, queue):
@@ -35,7 +35,7 @@ def drain(node, queue):
 
 def more(load, count=1000):
     goal = load.acked_count() + count
-    wait_until(lambda: load.error or load.acked_count() >= goal, 30, "the load goes on")
+    wait_until(lambda: load.error or load.acked_count() >= goal, what="the load goes on")
     assert load.error is None, load.error
 
 
@@ -66,7 +66,7 @@ def test_a_rule_comes_pauses_goes_on_and_goes_under_load(make_node, uid):
         more(load)
         load.stop(settle=10)
     assert load.error is None, f"{load.error!r}\n{node.log_tail()}"
-    wait_until(lambda: node.api.rules() == {}, 20, lambda: f"all is sent: {node.api.rules()}")
+    wait_until(lambda: node.api.rules() == {}, what=lambda: f"all is sent: {node.api.rules()}")
     got = parse(drain(node, "up"))
     assert len(got) == len(set(got)), "each message once"
     missing = {(d, n) for d, n in last if n >= first[d]} - set(got)
@@ -83,7 +83,7 @@ def test_a_paused_inbound_rule_leaves_the_messages_in_the_queue(make_node, uid):
     assert s.take().payload == b"one"
     change(node, rules=[{**COMMAND, "paused": True}])
     node.api.queue_put("down", "two")
-    wait_until(lambda: node.api.rule("command")["state"] == "paused", 10, lambda: str(node.api.rules()))
+    wait_until(lambda: node.api.rule("command")["state"] == "paused", what=lambda: str(node.api.rules()))
     p.publish_acked("commands/x", "of a device")
     assert s.take().payload == b"of a device", "and not the backend's"
     change(node, rules=[COMMAND])
@@ -100,7 +100,7 @@ def test_the_connection_changes_and_no_message_is_lost(make_node, uid):
     assert await_state(node, "report", "retrying")["lag"] == 1
     assert drain(node, "up") == [b"one"], "backends can still read what the node's own queue has"
     assert change(node, rocketmq={}) == ["rocketmq.endpoint"]
-    wait_until(lambda: node.api.rule("report")["lag"] == 0, 20, lambda: str(node.api.rules()))
+    wait_until(lambda: node.api.rule("report")["lag"] == 0, what=lambda: str(node.api.rules()))
     assert drain(node, "up") == [b"two"]
 
 
@@ -120,7 +120,7 @@ def test_what_a_removed_rule_could_not_send_is_told_and_kept(make_node, uid):
     assert left["lag"] == 1 and "add it again" in left["lastError"], left
     node.await_log("spool_without_rule rule=report messages=1")
     change(node, rules=[REPORT])
-    wait_until(lambda: node.api.rule("report")["lag"] == 0, 20, lambda: str(node.api.rules()))
+    wait_until(lambda: node.api.rule("report")["lag"] == 0, what=lambda: str(node.api.rules()))
     assert drain(node, "up") == [b"one"]
 
 

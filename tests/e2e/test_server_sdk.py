@@ -38,15 +38,15 @@ def test_the_official_sdk_sends_receives_and_loses_nothing_in_a_restart(node, ui
     lamp.subscribe("home/cmd", 1)
     with Sdk(node.amqp_port, "--topic", "home", "--status", "GID_lamp").ready() as sdk:
         # To devices: by topic, and to one of them without a subscription. Other topics are refused.
-        assert sdk.send("home/cmd", "on") and lamp.take(10).payload == b"on"
+        assert sdk.send("home/cmd", "on") and lamp.take().payload == b"on"
         assert (
-            sdk.send("home/p2p/GID_lamp@@@1", "only you") and lamp.take(10).payload == b"only you"
+            sdk.send("home/p2p/GID_lamp@@@1", "only you") and lamp.take().payload == b"only you"
         )
         assert not sdk.send("other/cmd", "no")
 
         # From devices, with who has sent it and when. What the program refuses comes again.
         lamp.publish_acked("home/state/lamp", "1")
-        got = wait_until(lambda: sdk.all("body"), 20, "a message of a device")[0]
+        got = wait_until(lambda: sdk.all("body"), what="a message of a device")[0]
         assert (got["topic"], got["client"], got["body"]) == (
             "home/state/lamp",
             "GID_lamp@@@1",
@@ -56,8 +56,7 @@ def test_the_official_sdk_sends_receives_and_loses_nothing_in_a_restart(node, ui
         lamp.close()
         wait_until(
             lambda: "OFFLINE" in [m["status"] for m in sdk.all("status")],
-            20,
-            lambda: str(sdk.lines),
+            what=lambda: str(sdk.lines),
         )
         assert (
             "ONLINE" in [m["status"] for m in sdk.all("status")]
@@ -86,16 +85,16 @@ def test_what_the_program_refuses_comes_again(node, uid):
     with Sdk(node.amqp_port, "--topic", "home").ready() as sdk:
         pub.publish_acked("home/x", "reject me once")
         pub.publish_acked("home/x", "fine")
-        wait_until(lambda: sdk.bodies() == ["fine"], 20, lambda: str(sdk.lines))
-        wait_until(lambda: sdk.bodies() == ["fine", "reject me once"], 20, lambda: str(sdk.lines))
+        wait_until(lambda: sdk.bodies() == ["fine"], what=lambda: str(sdk.lines))
+        wait_until(lambda: sdk.bodies() == ["fine", "reject me once"], what=lambda: str(sdk.lines))
 
 
 def test_a_wrong_secret_and_a_topic_without_a_rule_are_told(node):
     with Sdk(node.amqp_port, secret="wrong") as sdk:
-        wait_until(lambda: sdk.process.poll() is not None, 30, "it gives up")
+        wait_until(lambda: sdk.process.poll() is not None, what="it gives up")
         assert "AuthenticationFailure" in "".join(sdk.errors), sdk.errors
     with Sdk(node.amqp_port, "--topic", "other") as sdk:
-        wait_until(lambda: sdk.process.poll() is not None, 30, "it gives up")
+        wait_until(lambda: sdk.process.poll() is not None, what="it gives up")
         assert sdk.errors, sdk.errors
 
 

@@ -60,4 +60,4 @@ def test_nothing_is_lost_while_each_node_restarts(nodes, uid):
         )
         device = Wire.open(nodes[1].port, f"{uid}d", 4)
         device.subscribe("home/cmd", 1)
-        assert sdk.send("home/cmd", "on") and device.take(10).payload == b"on"
+        assert sdk.send("home/cmd", "on") and device.take().payload == b"on"

@@ -31,7 +31,7 @@ def test_messages_wait_for_an_offline_session_in_order(broker, uid, version, qos
     got = [s.take() for _ in range(50)]
     assert [int(m.payload) for m in got] == list(range(50))
     assert all(m.qos == qos for m in got)
-    s.expect_nothing()
+    s.expect_no_more_from(p, f"{uid}/t", qos)
 
 
 @pytest.mark.parametrize("version", [4, 5])
@@ -125,7 +125,7 @@ def test_a_qos_2_publish_sent_twice_is_delivered_once(broker, uid, version):
     assert p.expect("pubcomp").pid == 7
     p.publish_acked(f"{uid}/t", "twice", 2, pid=7)  # the identifier is free again
     assert [s.take().payload, s.take().payload] == [b"once", b"twice"]
-    s.expect_nothing()
+    s.expect_no_more_from(p, f"{uid}/t", 2)
 
 
 @BOTH
@@ -159,7 +159,8 @@ def test_a_clean_start_discards_the_session(broker, uid, version):
     s = Wire.open(broker.port, f"{uid}s", version, clean=True)
     assert s.connack.session_present is False
     p.publish_acked(f"{uid}/t", "nobody subscribes")
-    s.expect_nothing()
+    s.subscribe(f"{uid}/t", 1)
+    s.expect_no_more_from(p, f"{uid}/t")
     s.disconnect()
     s = keep(broker.port, f"{uid}s", version)
     assert s.connack.session_present is False
@@ -206,13 +207,12 @@ def test_session_expiry_0_ends_with_the_connection(broker, uid):
 
 
 def test_a_session_ends_when_it_expires(broker, uid):
-    s = Wire.open(broker.port, uid, 5, clean=False, props={"session_expiry": 5})
+    s = Wire.open(broker.port, uid, 5, clean=False, props={"session_expiry": 60})
     s.subscribe(f"{uid}/t", 1)
-    s.disconnect()
-    time.sleep(0.2)
+    s.go_offline()
     s = Wire.open(broker.port, uid, 5, clean=False, props={"session_expiry": 1})
     assert s.connack.session_present is True
-    s.disconnect()
+    s.go_offline()
     time.sleep(2.6)
     assert Wire.open(broker.port, uid, 5, clean=False).connack.session_present is False
 
@@ -220,8 +220,7 @@ def test_a_session_ends_when_it_expires(broker, uid):
 def test_disconnect_can_change_the_expiry(broker, uid):
     s = Wire.open(broker.port, uid, 5, clean=False, props={"session_expiry": 600})
     s.subscribe(f"{uid}/t", 1)
-    s.disconnect(0, {"session_expiry": 0})
-    time.sleep(0.1)
+    s.go_offline({"session_expiry": 0})
     assert Wire.open(broker.port, uid, 5, clean=False).connack.session_present is False
 
 
@@ -267,7 +266,7 @@ def test_more_than_the_servers_receive_maximum_is_told(make_node, uid):
 def test_qos_0_is_not_kept_for_an_offline_session(broker, uid):
     s = keep(broker.port, f"{uid}s", 4)
     s.subscribe(f"{uid}/t", 1)
-    s.disconnect()
+    s.go_offline()
     p = Wire.open(broker.port, f"{uid}p")
     p.publish(f"{uid}/t", "qos 0", 0)
     p.publish_acked(f"{uid}/t", "qos 1", 1)
@@ -286,4 +285,5 @@ def test_a_lost_subscription_is_still_there_after_a_reconnect(broker, uid):
     assert s.take().payload == b"x"
     assert s.unsubscribe(f"{uid}/#") == []
     p.publish_acked(f"{uid}/t", "y")
-    s.expect_nothing()
+    s.subscribe(f"{uid}/t", 1)
+    s.expect_no_more_from(p, f"{uid}/t")

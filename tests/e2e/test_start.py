@@ -27,7 +27,7 @@ def test_commands_that_waited_reach_a_stored_session(make_node):
     node.stop()
     node.config["rules"] = [COMMAND]
     node.start()
-    wait_until(lambda: node.api.rule("command")["sent"] == 50, 10, "the rule has taken all")
+    wait_until(lambda: node.api.rule("command")["sent"] == 50, what="the rule has taken all")
     lamp = Wire.open(node.port, "lamp", clean=False)
     assert {lamp.take().payload for _ in commands} == set(commands)
 
@@ -59,7 +59,7 @@ def test_a_node_that_the_others_refuse_keeps_its_delayed_messages(make_cluster):
     n1.config["cluster"]["secret"] = "wrong"
     n1.launch_only()
     wait_until(
-        lambda: port_open(n1.http_port) and "refuse" in n1.api.get("/readyz")[1], 10, n1.log_tail
+        lambda: port_open(n1.http_port) and "refuse" in n1.api.get("/readyz")[1], what=n1.log_tail
     )
     time.sleep(2.5)
     n1.kill9()

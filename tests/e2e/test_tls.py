@@ -74,7 +74,7 @@ def refused(port, context, first=b""):
 
 def counted(node, count, **labels):
     """The client has the alert before the node has counted it."""
-    wait_until(lambda: metric(node, "dunlin_tls_handshakes_failed_total", **labels) == count, 5, f"{count} counted of {labels}")
+    wait_until(lambda: metric(node, "dunlin_tls_handshakes_failed_total", **labels) == count, what=f"{count} counted of {labels}")
 
 
 PROXIED = b"PROXY TCP4 192.0.2.20 198.51.100.1 4711 8883\r\n"
@@ -116,7 +116,7 @@ def test_slow_reader_over_tls_loses_nothing(node, ca, uid):
         fast.publish(f"{uid}/t", struct.pack(">I", i) + os.urandom(100_000), 1)
     time.sleep(1)
     for i in range(80):
-        assert struct.unpack(">I", slow.take(30 * SLOW).payload[:4]) == (i,)
+        assert struct.unpack(">I", slow.take().payload[:4]) == (i,)
 
 
 @pytest.mark.parametrize("version", [ssl.TLSVersion.TLSv1, ssl.TLSVersion.TLSv1_1])
@@ -142,7 +142,7 @@ def test_plain_bytes_on_a_tls_port_are_counted(node, ca):
             pass
     except ConnectionResetError:
         pass
-    wait_until(lambda: metric(node, "dunlin_tls_handshakes_failed_total", listener="tls", reason="not_tls") >= 1, 5, "counted")
+    wait_until(lambda: metric(node, "dunlin_tls_handshakes_failed_total", listener="tls", reason="not_tls") >= 1, what="counted")
 
 
 def test_the_common_name_becomes_the_user_name(node, ca, uid):
@@ -190,7 +190,7 @@ def test_certificates_that_are_refused(node, ca, tmp_path):
 def test_a_stranger_refuses_us(node, tmp_path):
     with pytest.raises(ssl.SSLCertVerificationError):
         connect(TLS, Authority(tmp_path, "other").client_context())
-    wait_until(lambda: metric(node, "dunlin_tls_handshakes_failed_total", listener="tls", reason="refused") >= 1, 5, "counted")
+    wait_until(lambda: metric(node, "dunlin_tls_handshakes_failed_total", listener="tls", reason="refused") >= 1, what="counted")
 
 
 @pytest.mark.parametrize("asked,name", [
@@ -210,14 +210,14 @@ def test_new_files_serve_new_connections_and_old_ones_stay(node, ca, uid):
     old = Wire.open(None, uid, 5, sock=connect(TLS, ca.client_context()))
     before = serial(TLS, ca)
     node.server.replace(ca.server("renewed"))
-    after = wait_until(lambda: (s := serial(TLS, ca)) != before and s, 10, "the new certificate is shown")
-    assert wait_until(lambda: serial(WSS, ca) == after, 10, "by the other listener too")
+    after = wait_until(lambda: (s := serial(TLS, ca)) != before and s, what="the new certificate is shown")
+    assert wait_until(lambda: serial(WSS, ca) == after, what="by the other listener too")
     old.ping()
     node.await_log("certificates_reloaded")
     # A broken one is refused, told, and changes nothing.
     good = node.server.key.read_text()
     node.server.key.write_text("nonsense")
-    wait_until(lambda: "certificates_refused" in node.log(), 10, "told")
+    wait_until(lambda: "certificates_refused" in node.log(), what="told")
     node.await_log("tls.key")
     node.await_log(str(node.server.key))
     assert serial(TLS, ca) == after
@@ -233,7 +233,7 @@ def test_a_new_crl_is_used(make_node, ca, uid):
     Wire.open(None, uid, 5, sock=connect(port, context)).disconnect()
     ca.revoke(device)
     ca.write_crl()
-    wait_until(lambda: refused(port, context), 10, "the revoked certificate is refused")
+    wait_until(lambda: refused(port, context), what="the revoked certificate is refused")
 
 
 def test_session_is_resumed(make_node, ca, uid):
@@ -312,12 +312,12 @@ def test_handshakes_that_stop_are_ended_in_time(make_node, ca, uid):
             assert s.recv(100) == b""
         except ConnectionResetError:
             pass
-    wait_until(lambda: metric(node, "dunlin_disconnects_total", reason="connect_timeout") == len(waiting), 5, "counted")
+    wait_until(lambda: metric(node, "dunlin_disconnects_total", reason="connect_timeout") == len(waiting), what="counted")
 
 
 def test_sighup_reads_the_certificates_again(make_node, ca, uid):
     node = make_node(start=False).add_tls(ca.server(f"h{uid}")).start()
     before = node.log().count("certificates_reloaded")
     node.process.send_signal(signal.SIGHUP)  # no file has changed, so nothing but the signal does it
-    wait_until(lambda: node.log().count("certificates_reloaded") == before + 1, 10, lambda: node.log_tail())
+    wait_until(lambda: node.log().count("certificates_reloaded") == before + 1, what=lambda: node.log_tail())
     assert connect(node.tls_port, ca.client_context()).version() == "TLSv1.3"

@@ -112,14 +112,14 @@ def test_keys_that_leave_keys_url_only_stop_new_logins(make_node):
     def has_no_keys():
         return "access.jwt has no keys" in node.api.get("/api/v1/troubles")[1]
 
-    wait_until(has_no_keys, 10, "the outage among the troubles")
+    wait_until(has_no_keys, what="the outage among the troubles")
     assert "access.jwt has no keys" in run(node, "status")
     server.keys = signer.keys
-    wait_until(lambda: not has_no_keys(), 10, "the keys")
+    wait_until(lambda: not has_no_keys(), what="the keys")
     client, code = log_in(node, "ann", signer.token())
     assert code == 0
     server.keys = '{"keys": []}'
-    wait_until(has_no_keys, 10, "the empty key set")
+    wait_until(has_no_keys, what="the empty key set")
     assert log_in(node, "ann", signer.token(), client_id="c2")[1] == 0x86
     guest = {"name": "anonymous", "client_id": "any", "topics": [{"filter": "#"}]}
     change(node, "access", anonymous=True, roles=[*node.config["access"]["roles"], guest])
@@ -166,7 +166,7 @@ def test_a_waiting_will_goes_with_its_credential(deploy, tmp_path):
     for client in clients:
         client.close()
     connected = "/clients?connected=true"
-    wait_until(lambda: len(call(node, "GET", connected)["clients"]) == 1, 10, "they are offline")
+    wait_until(lambda: len(call(node, "GET", connected)["clients"]) == 1, what="they are offline")
     node.stop()
     back = user(node.start(), "back")
     back.subscribe("home/#", 1)
@@ -206,7 +206,7 @@ def test_a_group_gets_the_messages_of_a_member_that_loses_its_permission(deploy,
         call(node, "DELETE", "/users/one")
     else:
         one.disconnect()
-        wait_until(lambda: not call(node, "GET", "/clients/one/online")["online"], 10, "offline")
+        wait_until(lambda: not call(node, "GET", "/clients/one/online")["online"], what="offline")
     if how != "offline":
         assert is_thrown_out(one)
         assert {int(two.take().payload) for _ in range(10)} == set(range(10))
@@ -233,7 +233,7 @@ def test_a_demoted_member_returns_messages_by_their_own_qos(deploy, last_qos):
     assert one.subscribe("$share/g/jobs", last_qos) == last_qos
     assert two.subscribe("$share/g/jobs", 1) == 1
     one.disconnect()
-    wait_until(lambda: not call(node, "GET", "/clients/one/online")["online"], 10, "offline")
+    wait_until(lambda: not call(node, "GET", "/clients/one/online")["online"], what="offline")
     call(node, "POST", "/users", {"name": "one", "secret": "pw"})
     one = user(node, "one", **KEPT)
     assert two.take().payload == b"QoS 1"
@@ -349,7 +349,7 @@ def test_commands_trust_the_cas_of_the_environment(make_node, tmp_path):
     tls = {"certificate": str(pair.certificate), "key": str(pair.key)}
     node = make_node({"http": {"tls": tls}}, start=False)
     node.launch_only()
-    wait_until(lambda: " ready" in node.log(), 30, "the node")
+    wait_until(lambda: " ready" in node.log(), what="the node")
     command = [node.binary, "bans", "list", "--url", f"https://127.0.0.1:{node.http_port}"]
     plain = {k: v for k, v in os.environ.items() if not k.startswith("SSL_CERT")}
     codes = [

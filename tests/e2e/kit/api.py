@@ -6,13 +6,17 @@ import urllib.error
 import urllib.parse
 import urllib.request
 
+from kit.slow import HANG_S, SLOW, WAIT_S
+
+TEST_DATABASE = re.compile("fsync = off|no synchronous standby")
+
 
 class Api:
     def __init__(self, port):
         self.base = f"http://127.0.0.1:{port}"
         self.key = None  # the secret of one of http.keys, for a node on another machine
 
-    def call(self, method, path, body=None, timeout=30, headers=()):
+    def call(self, method, path, body=None, timeout=WAIT_S, headers=()):
         """-> (status, text)"""
         data = None if body is None else json.dumps(body).encode()
         request = urllib.request.Request(self.base + path, data, method=method, headers=dict(headers))
@@ -26,7 +30,7 @@ class Api:
         except urllib.error.HTTPError as e:
             return e.code, e.read().decode()
 
-    def get(self, path, timeout=30):
+    def get(self, path, timeout=WAIT_S):
         return self.call("GET", path, timeout=timeout)
 
     def ready(self):
@@ -34,6 +38,12 @@ class Api:
             return self.get("/readyz", timeout=2)[0] == 200
         except OSError:
             return False
+
+    def troubles(self):
+        """Without the warnings that every test database causes: no fsync, and no standby."""
+        status, text = self.get("/api/v1/troubles")
+        assert status == 200, (status, text)
+        return [t for t in json.loads(text)["troubles"] if not TEST_DATABASE.search(t["what"])]
 
     def rules(self):
         status, text = self.get("/api/v1/rules")
@@ -64,7 +74,9 @@ class Api:
 
     def queue_get(self, topic, group, count=32, wait=5):
         query = urllib.parse.urlencode({"group": group, "max": count, "wait": f"{wait}s"})
-        status, text = self.get(f"{self.queue_path(topic, 'messages')}?{query}", timeout=wait + 15)
+        status, text = self.get(
+            f"{self.queue_path(topic, 'messages')}?{query}", timeout=wait + WAIT_S
+        )
         assert status == 200, (status, text)
         return [Message(m) for m in json.loads(text).get("messages", [])]
 
@@ -73,10 +85,10 @@ class Api:
         status, text = self.call("POST", self.queue_path(topic, "ack"), {"group": group, "receipts": receipts})
         assert status in (200, 204), (status, text)
 
-    def queue_drain(self, topic, group, enough, seconds):
+    def queue_drain(self, topic, group, enough, seconds=HANG_S):
         """Receives and acks until `enough` (a function of all that came) says so."""
         import time
-        all_of_it, deadline = [], time.monotonic() + seconds
+        all_of_it, deadline = [], time.monotonic() + seconds * SLOW
         while not enough(all_of_it):
             assert time.monotonic() < deadline, f"{topic}: only {len(all_of_it)} messages within {seconds} s"
             batch = self.queue_get(topic, group, count=1000, wait=2)

@@ -13,7 +13,7 @@ import subprocess
 import time
 
 from kit.node import wait_until
-from kit.slow import SLOW
+from kit.slow import HANG_S, SLOW
 
 WIDE, PHONE = (1366, 850), (390, 844)
 KEYS = {"Enter": (13, "\r"), "Tab": (9, ""), "Escape": (27, ""), "ArrowLeft": (37, "")}
@@ -142,7 +142,7 @@ class Browser:
     def text(self):
         return self.run("document.body?.innerText ?? ''")
 
-    def wait(self, expression, what, seconds=20):
+    def wait(self, expression, what, seconds=HANG_S):
         deadline = time.monotonic() + seconds * SLOW
         while not (found := self.run(expression)):
             if time.monotonic() > deadline:
@@ -150,7 +150,7 @@ class Browser:
             time.sleep(0.05)
         return found
 
-    def see(self, words, seconds=20):
+    def see(self, words, seconds=HANG_S):
         shown = f"(document.body?.innerText ?? '').includes({json.dumps(words)})"
         self.wait(shown, repr(words), seconds)
 

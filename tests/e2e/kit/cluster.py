@@ -76,7 +76,7 @@ class Cluster:
                     pass
             return not due
 
-        wait_until(all_came, 10, lambda: f"messages between all nodes; (from, to, topic) without one: {sorted(due)[:5]}")
+        wait_until(all_came, what=lambda: f"messages between all nodes; (from, to, topic) without one: {sorted(due)[:5]}")
         for c in clients:
             c.disconnect()
 

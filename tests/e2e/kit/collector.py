@@ -61,5 +61,5 @@ class Collector(Process):
         def found() -> list[dict[str, Any]]:
             return [s for s in self.spans if s["span"].trace_id.hex() == trace]
 
-        wait_until(lambda: len(found()) >= count, 30, lambda: f"{count} spans: {found()}")
+        wait_until(lambda: len(found()) >= count, what=lambda: f"{count} spans: {found()}")
         return sorted(found(), key=lambda s: s["span"].end_time_unix_nano)

@@ -10,9 +10,8 @@ import urllib.parse
 from dataclasses import dataclass, field
 
 from kit.relay import Relay
-from kit.slow import SLOW
+from kit.slow import WAIT_S
 
-WAIT_S = 20 * SLOW
 
 
 @dataclass

@@ -210,7 +210,7 @@ class Fleet:
         """Returns the violations."""
         self.await_progress()
         self.publishing.clear()
-        wait_until(lambda: not any(p.unfinished for p in self.publishers), 30, "the last PUBACK")
+        wait_until(lambda: not any(p.unfinished for p in self.publishers), what="the last PUBACK")
         found = self.history.lasting_violations("postgresql", 20)
         assert all(device.is_alive() for device in self.subscribers + self.publishers)
         self.ended.set()

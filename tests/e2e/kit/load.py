@@ -7,6 +7,7 @@ import threading
 import time
 
 from kit import wire
+from kit.slow import WAIT_S
 from kit.wire import Closed, Wire
 
 
@@ -98,7 +99,7 @@ class Load:
     def stop(self, settle=0.0):
         """Sends no more, waits up to `settle` seconds for the acknowledgements that are due, closes."""
         self.stopping.set()
-        self.thread.join(10)
+        self.thread.join(WAIT_S)
         deadline = time.monotonic() + settle
         while self.error is None and any(d.pending for d in self.devices) and time.monotonic() < deadline:
             for d in self.devices:

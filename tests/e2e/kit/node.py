@@ -13,12 +13,10 @@ import time
 from pathlib import Path
 
 from kit.api import Api
-from kit.slow import SLOW
+from kit.slow import HANG_S, SLOW, WAIT_S
 
 SESSIONS = os.environ.get("E2E_SESSIONS", "disk")
 assert SESSIONS in ("disk", "postgresql"), f"E2E_SESSIONS is {SESSIONS!r}, not disk or postgresql"
-START_S = 30
-STOP_S = 30 * SLOW
 SANITIZER_MARKS = ("WARNING: ThreadSanitizer", "ERROR: AddressSanitizer", "ERROR: LeakSanitizer", ": runtime error: ")
 
 
@@ -53,7 +51,7 @@ def port_open(port):
         return s.connect_ex(("127.0.0.1", port)) == 0
 
 
-def wait_until(holds, seconds, what, every=0.05):
+def wait_until(holds, seconds=HANG_S, what="the condition", every=0.05):
     """Asks until it holds; returns what it answered."""
     deadline = time.monotonic() + seconds * SLOW
     while True:
@@ -61,8 +59,12 @@ def wait_until(holds, seconds, what, every=0.05):
         if answer:
             return answer
         if time.monotonic() > deadline:
-            raise AssertionError(f"not within {seconds} s: {what() if callable(what) else what}")
+            raise AssertionError(f"not within {seconds * SLOW:g} s: {what() if callable(what) else what}")
         time.sleep(every)
+
+
+def await_equal(read, expected):
+    wait_until(lambda: read() == expected, what=lambda: f"{read()} == {expected}", every=0.1)
 
 
 def merge(base, over):
@@ -91,7 +93,7 @@ class Process:
 
     def await_log(self, text):
         """A thread of the node writes the log, so a line may come a moment after what it tells of."""
-        wait_until(lambda: text in self.log(), 5, lambda: f"a line with {text!r} in the log:\n{self.log_tail()}")
+        wait_until(lambda: text in self.log(), what=lambda: f"a line with {text!r} in the log:\n{self.log_tail()}")
 
     def log_tail(self, lines=40):
         return "\n".join(self.log().splitlines()[-lines:])
@@ -119,7 +121,7 @@ class Process:
     def kill9(self):
         self.killed = True
         self.process.send_signal(signal.SIGKILL)
-        code = self.process.wait(10)
+        code = self.process.wait(WAIT_S)
         crashed = code < 0 and -code not in (signal.SIGKILL, signal.SIGTERM)
         assert not crashed, f"had ended by signal {-code}:\n{self.fault() or self.log_tail()}"
 
@@ -127,10 +129,12 @@ class Process:
         """SIGTERM; returns the exit code."""
         self.process.send_signal(signal.SIGTERM)
         try:
-            return self.process.wait(STOP_S)
+            return self.process.wait(WAIT_S)
         except subprocess.TimeoutExpired:
             self.kill9()
-            raise AssertionError(f"no end within {STOP_S} s after SIGTERM:\n{self.log_tail()}") from None
+            raise AssertionError(
+                f"no end within {WAIT_S} s after SIGTERM:\n{self.log_tail()}"
+            ) from None
 
 
 class Dunlin(Process):
@@ -179,7 +183,7 @@ class Dunlin(Process):
         self.launch([self.binary, "serve", "--config", str(self.config_path)], cwd=self.folder)
 
     def await_ready(self):
-        wait_until(self._ready, START_S, lambda: f"ready\n{self.log_tail()}")
+        wait_until(self._ready, what=lambda: f"ready\n{self.log_tail()}")
         return self
 
     def _ready(self):
@@ -206,7 +210,7 @@ class Mosquitto(Process):
                         "sys_interval 1\nmax_inflight_messages 1000\n")
         binary = "/usr/sbin/mosquitto" if os.path.exists("/usr/sbin/mosquitto") else "mosquitto"
         self.launch([binary, "-c", str(path)])
-        wait_until(lambda: port_open(self.port), START_S, "mosquitto listens")
+        wait_until(lambda: port_open(self.port), what="mosquitto listens")
         return self
 
     def stop(self):

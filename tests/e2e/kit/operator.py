@@ -5,7 +5,7 @@ import threading
 import time
 
 from kit.node import wait_until
-from kit.slow import SLOW
+from kit.slow import SLOW, WAIT_S
 from kit.wire import Wire
 
 
@@ -51,12 +51,12 @@ class Traffic:
 
     def more(self, count=50):
         goal = self.sent + count
-        wait_until(lambda: self.failure or self.sent >= goal, 30, "traffic goes on")
+        wait_until(lambda: self.failure or self.sent >= goal, what="traffic goes on")
         assert self.failure is None, self.failure
 
     def stop(self):
         self.stopping = True
-        self.thread.join(30)
+        self.thread.join(WAIT_S)
         assert self.failure is None, self.failure
         self.s.ping()
         self.p.ping()

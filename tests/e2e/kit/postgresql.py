@@ -159,7 +159,7 @@ class PostgreSQL:
                 proxy.refuse()
         self._signal(pids, signal.SIGKILL)
         self.frozen = [pid for pid in self.frozen if pid not in pids]
-        wait_until(lambda: all(process_state(p) in ("", "Z") for p in pids), 30, "the server ends")
+        wait_until(lambda: all(process_state(p) in ("", "Z") for p in pids), what="the server ends")
         # A postmaster that nobody has reaped yet would pass for a running one.
         (self.folder / f"{port or self.primary}/postmaster.pid").unlink()
 
@@ -198,7 +198,9 @@ class PostgreSQL:
         on(other, f"ALTER SYSTEM SET primary_conninfo = '{upstream} port={new}'")
         on(other, "SELECT pg_reload_conf()")
         follows = "SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming'"
-        wait_until(lambda: on(new, follows) == "1", 30, "the other standby follows the new primary")
+        wait_until(
+            lambda: on(new, follows) == "1", what="the other standby follows the new primary"
+        )
         on(new, "SELECT pg_promote()")
         (self.folder / "primary").write_text(str(new))
         on(

@@ -4,7 +4,7 @@ start().
 
 import getpass
 
-from kit.node import START_S, Mosquitto, port_open, wait_until
+from kit.node import Mosquitto, port_open, wait_until
 
 
 class RemoteBroker(Mosquitto):
@@ -37,7 +37,7 @@ class RemoteBroker(Mosquitto):
         )
         self.launch(["/usr/sbin/mosquitto", "-c", str(path)])
         wait_until(
-            lambda: port_open(self.port), START_S, lambda: f"Mosquitto listens:\n{self.log_tail()}"
+            lambda: port_open(self.port), what=lambda: f"Mosquitto listens:\n{self.log_tail()}"
         )
         return self
 

@@ -53,8 +53,7 @@ class Sdk:
         self.process.stdin.flush()
         line = wait_until(
             lambda: next((m for m in self.all("sent") if m["sent"] == body), None),
-            20,
-            f"{body} is sent",
+            what=f"{body} is sent",
         )
         return line["success"] == "true"
 

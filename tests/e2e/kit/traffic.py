@@ -13,6 +13,7 @@ import time
 from kit import wire
 from kit.checker import History
 from kit.node import wait_until
+from kit.slow import HANG_S, WAIT_S
 from kit.wire import Closed, Wire
 
 WINDOW = 8  # messages of a stream without an acknowledgement
@@ -119,7 +120,7 @@ class Traffic:
             client.log.add("closed")
             del self.clients[client.client.socket]
 
-    def settle(self, seconds=15):
+    def settle(self, seconds=HANG_S):
         """Sends no more, and waits until everything is acknowledged and has come."""
         self.resting.set()
         living = {r.client.socket for r in self.receivers}
@@ -134,7 +135,7 @@ class Traffic:
         wait_until(rests, seconds, lambda: f"all came: {self.summary()}")
         time.sleep(0.3)  # what comes twice comes late
         self.ended.set()
-        self.thread.join(10)
+        self.thread.join(WAIT_S)
 
     def summary(self):
         return {s.name: f"{s.sent} sent, {len(s.acked)} acknowledged, {len(s.came)} came, lost {s.lost()[:5]}" for s in self.streams
@@ -179,6 +180,6 @@ class Traffic:
                 self.settle()
         finally:
             self.ended.set()
-            self.thread.join(10)
+            self.thread.join(WAIT_S)
             for c in self.streams + self.receivers:
                 c.client.close()

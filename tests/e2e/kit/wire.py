@@ -12,7 +12,7 @@ import struct
 import time
 from dataclasses import dataclass, field
 
-from kit.slow import SLOW
+from kit.slow import SLOW, WAIT_S
 
 NAMES = ["", "connect", "connack", "publish", "puback", "pubrec", "pubrel", "pubcomp", "subscribe", "suback",
          "unsubscribe", "unsuback", "pingreq", "pingresp", "disconnect", "auth"]
@@ -236,11 +236,12 @@ def decode(first, body, version):
 class Wire:
     """One connection. Every wait is bounded: Nothing when no packet came, Closed when the broker has closed."""
 
-    def __init__(self, port=None, version=4, timeout=10.0 * SLOW, sock=None):
+    def __init__(self, port=None, version=4, timeout=WAIT_S, sock=None):
         """sock: another way in than TCP to 127.0.0.1 (TLS, a WebSocket, a Unix socket)."""
         self.version, self.timeout, self.last_pid, self.buffer = version, timeout, 0, b""
         self.early = []        # messages that came before the answer to SUBSCRIBE
         self.received = set()  # QoS 2 messages that take() gave and that are not released
+        self.accepted = False  # by a CONNACK
         self.socket = sock or self.dial(port, timeout)
 
     @staticmethod
@@ -251,7 +252,7 @@ class Wire:
         return s
 
     @classmethod
-    def open(cls, port, client_id, version=4, timeout=10.0 * SLOW, sock=None, **connect_arguments):
+    def open(cls, port, client_id, version=4, timeout=WAIT_S, sock=None, **connect_arguments):
         c = cls(port, version, timeout, sock)
         c.send(connect(client_id, version, **connect_arguments))
         c.connack = c.expect("connack")
@@ -274,9 +275,9 @@ class Wire:
         self.send(packet("disconnect", 0, body))
         self.socket.close()
 
-    def go_offline(self):
+    def go_offline(self, props=None):
         """Disconnects, and waits until the broker has noticed."""
-        self.send(packet("disconnect", 0, b""))
+        self.send(packet("disconnect", 0, b"\0" + encode_props(props) if props else b""))
         self.expect_closed()
 
     def next_pid(self):
@@ -327,7 +328,9 @@ class Wire:
                 if len(self.buffer) < end:
                     return None
                 raw, self.buffer = self.buffer[:end], self.buffer[end:]
-                return decode(raw[0], raw[at + 1:], self.version)
+                p = decode(raw[0], raw[at + 1:], self.version)
+                self.accepted |= p.kind == "connack" and p.reason == 0
+                return p
         return None
 
     def expect(self, kind, timeout=None):
@@ -337,6 +340,8 @@ class Wire:
 
     def expect_closed(self, timeout=None):
         """Reads until the broker closes; returns the packets before it (a DISCONNECT, a CONNACK)."""
+        if timeout is None and not self.accepted:
+            timeout = min(self.timeout, 10 * SLOW)  # later, the connect timeout closes it anyway
         deadline = time.monotonic() + (self.timeout if timeout is None else timeout)
         before = []
         while True:
@@ -346,6 +351,16 @@ class Wire:
                 return before
             except Nothing:
                 raise AssertionError(f"the broker keeps the connection open; it sent {before}") from None
+
+    def expect_no_more_from(self, publisher, topic, qos=1):
+        """Publishes a marker, which must be the next message.
+
+        Order is guaranteed only for one publisher, topic and QoS. For wills, retained copies,
+        groups and retransmissions, use expect_nothing.
+        """
+        publisher.publish_acked(topic, "marker", qos)
+        m = self.take()
+        assert (m.topic, m.payload) == (topic, b"marker"), f"expected the marker, got {m}"
 
     def expect_nothing(self, seconds=0.3):
         deadline = time.monotonic() + seconds
