@@ -8,3 +8,10 @@ local_repository(name = "platforms", path = "/usr/share/bazel/tools/platforms")
 local_repository(name = "bazel_skylib", path = "/usr/share/bazel/tools/skylib")
 local_repository(name = "rules_cc", path = "tools/rules_cc")
 local_repository(name = "remote_coverage_tools", path = "tools/remote_coverage_tools")
+
+load("//third_party:installed.bzl", "installed_libraries")
+
+installed_libraries(name = "installed_libraries")
+
+# Runs the check before Bazel looks for the packages above.
+load("@installed_libraries//:check.bzl", "INSTALLED")
