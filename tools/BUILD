@@ -32,3 +32,10 @@ sh_test(
     srcs = ["stage_selftest.sh"],
     data = ["lib.sh"],
 )
+
+[sh_test(
+    name = script + "_test",
+    size = "small",
+    srcs = [script + "_selftest.sh"],
+    data = [script + ".sh", "lib.sh"],
+) for script in ["container", "setup"]]

@@ -187,7 +187,7 @@ if [ "$(id -u)" = 0 ]; then
   # Root may run this for the owner of the tree, who must still be able to write the logs there.
   [ -O . ] || STAGE_LOGS=$(mktemp -d)
 else
-  sudo true 2>/dev/null || fail "packages are missing: $(echo $missing)
+  sudo true 2>/dev/null || fail "packages are missing: $(paste -sd' ' <<<"$missing")
 Run this command as root, and then try again. Nothing else needs root.
   $(printf %q "$PWD/tools/setup.sh") $*"
   ROOT=sudo
@@ -208,4 +208,4 @@ for package in mosquitto etcd-server; do
   fi
 done
 missing=$(missing_of "$wanted")
-[ -z "$missing" ] || fail "still missing after the installation: $(echo $missing)"
+[ -z "$missing" ] || fail "still missing after the installation: $(paste -sd' ' <<<"$missing")"

@@ -1,0 +1,43 @@
+#!/usr/bin/env bash
+# Tests how tools/setup.sh chooses packages on a derivative of Debian, with substitutes for apt, dpkg-query and sudo.
+set -euo pipefail
+. tools/lib.sh
+unset SETUP_DEBIAN
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+export work PATH=$work:$PATH SETUP_OS_RELEASE=$work/os-release STAGE_LOGS=$work
+printf 'ID=ubuntu\nVERSION_ID="24.04"\nID_LIKE=debian\n' >"$SETUP_OS_RELEASE"
+cat >"$work/substitute" <<'S'
+#!/usr/bin/env bash
+declare -A offers=([libcaf-dev]=0.17.6-3)
+for offer in $OFFERS; do offers[${offer%=*}]=${offer#*=}; done
+arguments=$*
+case ${0##*/}:$* in
+  id:*) echo 1000 ;; # so that every change of the system goes to sudo
+  dpkg-query:*) cat "$work/installed" ;;
+  apt-cache:*) for name in ${arguments#*policy}; do printf '%s:\n  Candidate: %s\n' "$name" "${offers[$name]-99999999}"; done ;;
+  sudo:tee*) cat ;;
+  sudo:*' install '*) for name in ${arguments#*recommends}; do echo "installed $name ${offers[$name]-99999999}"; done >>"$work/installed" ;;
+esac
+S
+chmod +x "$work/substitute"
+for name in id dpkg-query apt-cache sudo; do ln -s substitute "$work/$name"; done
+: >"$work/installed"
+has() { [[ $said == *"$1"* ]] || fail "expected '$1' in: $said"; }
+
+export OFFERS='g++=4:11.2.0-1 libcjose-dev=(none) libcaf-dev=1.0.2-1'
+if said=$(tools/setup.sh 2>&1); then fail "accepted: $OFFERS"; fi
+has 'g++>=12: apt offers 11.2.0-1'
+has 'libcjose-dev: apt offers no such package'
+has 'libcaf-dev<0.18: apt offers 1.0.2-1'
+[ ! -s "$work/installed" ]
+
+OFFERS='g++=4:13.2.0-7 libboost-dev=1.74.0.3 binutils-gold=(none) binutils=2.42-4'
+echo 'installed g++ 4:11.2.0-1' >"$work/installed"
+said=$(tools/setup.sh 2>&1) || fail "$said"
+has untested
+grep -q 'g++ 4:13' "$work/installed"
+[ "$(grep -oE '(binutils|libboost)[^ ]*' "$work/installed" | paste -sd' ')" = 'binutils libboost1.83-dev' ]
+
+said=$(tools/setup.sh 2>&1)
+[[ $said != *'package lists'* ]] || fail "the second run called apt: $said"
