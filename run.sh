@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Installs what is missing, builds Dunlin and runs a node here: ./run.sh [--nodes N] [--postgresql] [--rocketmq | --rocketmq4] [--kafka] [--webhook] [--no-build] [-- dunlin's options]
+# Installs what is missing, builds Dunlin and runs a node here: ./run.sh [OPTION...] [-- dunlin's options]
 #   --nodes N   runs a cluster of N nodes, each with its own ports, and with its data and its log below .run
 #   --postgresql  also starts a local PostgreSQL, and keeps the sessions there (store.sessions: postgresql)
 #   --rocketmq  also starts a real local RocketMQ, creates the topics of the configured rules, and connects the rules to it
@@ -7,10 +7,13 @@
 #   --kafka     also starts a real local Kafka, and adds the connector kafka with a rule in each direction
 #   --webhook   also starts an HTTP server that prints what it receives, and adds the connector webhook with a rule
 #   --no-build  runs the program of the last build
+#   --container runs all of it in Podman or Docker, which is the default on systems not based on Debian
 #   for example: ./run.sh -- --set listeners.0.address=127.0.0.1:1884
 # The configuration is ./dunlin.yaml; the script writes one with comments if there is none. Ctrl-C stops everything that it started.
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")" || exit 1
+. tools/container.sh
+run_in_container_if_needed run.sh ${1+"$@"}
 . tools/lib.sh
 . tools/postgresql/run.sh
 . tools/rocketmq4/run.sh
@@ -27,16 +30,14 @@ while [ $# -gt 0 ]; do
     --kafka) kafka=1 ;;
     --webhook) webhook=1 ;;
     --no-build) build=0 ;;
-    -h | --help) sed -n '2,11s/^# //p' "$0"; exit 0 ;;
+    -h | --help) sed -n '2,12s/^# //p' run.sh; exit 0 ;;
     --) shift; options=("$@"); break ;;
-    *) fail "unknown argument '$1' (--nodes N, --postgresql, --rocketmq, --rocketmq4, --kafka, --webhook, --no-build, -- dunlin's options)" ;;
+    *) fail "unknown argument '$1' (--nodes N, --postgresql, --rocketmq, --rocketmq4, --kafka, --webhook, --no-build, --container, -- dunlin's options)" ;;
   esac
   shift
 done
 [[ $nodes =~ ^[1-9]$ ]] || fail "--nodes takes a number from 1 to 9"
 ((!rocketmq || !rocketmq4)) || fail "choose one of --rocketmq and --rocketmq4"
-((nodes == 1 || postgresql)) || options=(--set commands.enabled=false "${options[@]}") # a cluster needs the database for them
-((!build)) || debian_release >/dev/null
 
 STATE=.run
 CONFIG=dunlin.yaml
@@ -75,6 +76,10 @@ stop_all() { # in order: the node drains into RocketMQ, then RocketMQ goes
     tools/rocketmq/stop.sh
   fi
 }
+stop_and_fail() { # message
+  stop_all
+  fail "$1"
+}
 interrupted() {
   stop_all
   say "Stopped."
@@ -93,7 +98,8 @@ install_and_build() {
   local groups=(build run)
   ((rocketmq || rocketmq4 || kafka)) && groups+=(rocketmq)
   ((postgresql)) && groups+=(postgresql)
-  ((build || rocketmq || rocketmq4 || kafka || postgresql)) && { tools/setup.sh "${groups[@]}" </dev/null 9>&- || exit 1; }
+  ((webhook)) && ! command -v python3 >/dev/null && groups+=(python)
+  ((build || ${#groups[@]} > 2)) && { tools/setup.sh "${groups[@]}" </dev/null 9>&- || exit 1; }
   if ((build)); then
     trim_cache
     stage "build (the first one takes about 5 minutes on two cores)" 3600 run_bazel build //broker:dunlin 9>&- || exit 1
@@ -102,11 +108,20 @@ install_and_build() {
   [ -x $NODE ] || fail "nothing is built yet: run ./run.sh without --no-build"
 }
 
+adapt_to_cluster() {
+  local rules database=$postgresql
+  [ "$(setting 'store\.sessions' '')" != postgresql ] || database=1
+  rules=$($NODE show-config --config $CONFIG "${options[@]}" 2>/dev/null |
+    awk -v rocketmq=$((rocketmq || rocketmq4)) -v postgresql="$database" -f tools/cluster_rules.awk)
+  [ -z "$rules" ] || options+=(--set "rules=$rules")
+  ((database)) || options=(--set commands.enabled=false "${options[@]}")
+}
 configure() {
   if [ ! -e $CONFIG ]; then
     cp tools/dunlin.sample.yaml $CONFIG
     say "Wrote $CONFIG: it explains the keys."
   fi
+  ((nodes == 1)) || adapt_to_cluster
   # A fault in the configuration ends here, before anything is started.
   local data=() # the check compares with the protections that the node's data directory records
   ((nodes == 1)) || data=(--set "node.data_dir=$STATE/n1/data")
@@ -120,9 +135,13 @@ setting() { # key default: the effective value, as the node will see it
 }
 
 ours() { # name of a RocketMQ process: whether tools/rocketmq/start.sh has it running
-  local file
-  file=$(. tools/rocketmq/env.sh && echo "$RMQ_RUN/pid/$1")
-  [ -s "$file" ] && kill -0 "$(cat "$file")" 2>/dev/null
+  (. tools/rocketmq/env.sh && rmq_up "$1")
+}
+create_rocketmq_topics() { # and groups: those that `dunlin check` names, which leaves out the rules of other connectors
+  local needed
+  mapfile -t needed < <($NODE check --config $CONFIG "${options[@]}" 2>&1 |
+    sed -n 's/ -a +message.type=/:/; s/.*needs: mqadmin .* -t /--topic\n/p; s/.*needs: mqadmin .* -g /--group\n/p')
+  tools/rocketmq/topics.sh "${needed[@]}" --group try
 }
 start_rocketmq() {
   local port process ports
@@ -130,13 +149,13 @@ start_rocketmq() {
   for process in $ports; do
     port=${process%:*} process=${process#*:}
     if port_open "$port" && ! ours "$process"; then
-      fail "port $port, which RocketMQ needs, is taken by $(port_owner "$port"): stop that, or RMQ_PORT_OFFSET=10000 ./run.sh --rocketmq"
+      stop_and_fail "port $port, which RocketMQ needs, is taken by $(port_owner "$port"): stop that, or RMQ_PORT_OFFSET=10000 ./run.sh --rocketmq"
     fi
   done
   ours broker || rocketmq_started=1
   stage "RocketMQ (the first time fetches 100 MB)" 1200 tools/rocketmq/start.sh 9>&- || { stop_all; exit 1; }
-  stage "topics of the rules" 120 tools/rocketmq/topics.sh $CONFIG --group try || { stop_all; exit 1; }
   options+=(--set "rocketmq.endpoint=127.0.0.1:$(. tools/rocketmq/env.sh && echo "$RMQ_GRPC_PORT")")
+  stage "topics of the rules" 120 create_rocketmq_topics || { stop_all; exit 1; }
 }
 
 # Each node of a cluster has ports that are 10 above those of the node before, so that there is room for several listeners.
@@ -199,7 +218,8 @@ start_nodes() { # at the same time, since a node may wait for the others before 
   local n address
   for n in $(seq "$nodes"); do
     for address in "$(address_at "$n" "$mqtt")" "$(address_at "$n" "$http")"; do
-      [[ $address == */* ]] || ! port_open "${address##*:}" || fail "$address is taken by $(port_owner "${address##*:}"); stop that, or choose another port in $CONFIG"
+      [[ $address == */* ]] || ! port_open "${address##*:}" ||
+        stop_and_fail "$address is taken by $(port_owner "${address##*:}"); stop that, or choose another port in $CONFIG"
     done
   done
   rm -f $STATE/n*/log
@@ -313,7 +333,8 @@ H
 H
   fi
   if ((webhook)); then webhook_hints "$at"; else echo "  device to a webhook, with nothing to install: ./run.sh --webhook"; fi
-  ((nodes > 1 && !rocketmq && !rocketmq4 && !kafka && !webhook)) || printf '  what the rules do\n    %s %s/api/v1/rules\n' "$curl" "$scheme://$http"
+  [ -z "$(setting 'rules\.0\.id' '')" ] || printf '  what the rules do\n    %s %s/api/v1/rules\n' "$curl" "$scheme://$http"
+  [ -z "${CONTAINER_SHELL-}" ] || printf '\nRun these commands in the container: %s\n' "$CONTAINER_SHELL"
   printf '\nThe console is at %s/console/. Ctrl-C stops everything.\n\n' "$scheme://$http"
 }
 
@@ -327,8 +348,6 @@ scheme=http$([ -z "$(setting 'http\.tls\.certificate' '')" ] || echo s)
 ((postgresql)) && start_postgresql
 ((rocketmq)) && start_rocketmq
 ((rocketmq4)) && { start_rocketmq4 || { stop_all; exit 1; }; }
-# The configured rules of a cluster need RocketMQ, since each node has an embedded queue of its own.
-if ((nodes > 1)) && [ -z "$(setting 'rocketmq\.endpoint' '')$(setting 'rocketmq\.name_servers[.0]*' '')" ]; then options+=(--set 'rules=[]'); fi
 ((kafka)) && { start_kafka || { stop_all; exit 1; }; }
 ((webhook)) && { start_webhook || { stop_all; exit 1; }; }
 start_nodes

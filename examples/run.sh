@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
-# Runs an example: examples/run.sh chat|control|reports|commands [--connect HOST:PORT[,HOST:PORT...]]
+# Runs an example: examples/run.sh chat|control|reports|commands [--connect HOST:PORT[,HOST:PORT...] | --fetch]
 # Without --connect, it starts a node with the example's dunlin.yaml, and a local RocketMQ if the example needs one.
 # With it, the programs use nodes that already have that configuration. Ctrl-C stops everything that this script started.
+# --fetch only downloads what the example needs, so that it can then run offline.
 #   PROGRAM   the node; default: dunlin in the PATH, or else the one that Bazel built
 #   PYTHON    an interpreter that has the example's requirements.txt; default: a virtual environment in ~/.cache/dunlin/examples
 #   ROCKETMQ  a RocketMQ 5 proxy that has the example's topic and group; default: 127.0.0.1:8081
@@ -10,10 +11,10 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 . tools/lib.sh
-case "$#:${1-}:${2-}" in
-  1:chat: | 1:control: | 1:reports: | 1:commands: | 3:chat:--connect | 3:control:--connect | 3:reports:--connect | 3:commands:--connect) ;;
-  *) sed -n '2,9s/^# //p' examples/run.sh >&2; exit 2 ;;
-esac
+if ! [[ $#:${2-}:${1-} =~ ^(1:|2:--fetch|3:--connect):(chat|control|reports|commands)$ ]]; then
+  sed -n '2,10s/^# //p' examples/run.sh >&2
+  exit 2
+fi
 example=$1 connect=${3-} folder=examples/$1 cache=$DUNLIN_CACHE/examples
 unset DUNLIN_CACHE DUNLIN_CACHE_GB # a node takes DUNLIN_... for its configuration
 addresses=${connect:-${DUNLIN_LISTENERS_TCP_ADDRESS:-127.0.0.1:1883}}
@@ -54,29 +55,43 @@ start_node() {
 start_rocketmq() {
   [ -z "${ROCKETMQ-}$connect" ] || return 0
   local port=$((8081 + ${RMQ_PORT_OFFSET:-0}))
-  tools/setup.sh rocketmq
+  # The proxy's remoting port would be 8080, which is the node's HTTP port.
+  export RMQ_REMOTING_PORT=${RMQ_REMOTING_PORT:-$((port + 1))}
   port_open "$port" || own_rocketmq=1
   tools/rocketmq/start.sh
   tools/rocketmq/topics.sh --topic meter_readings --group meter_backend
   ROCKETMQ=127.0.0.1:$port
 }
 
+install_rocketmq() {
+  [ -z "${ROCKETMQ-}$connect" ] || return 0
+  tools/setup.sh rocketmq
+  (. tools/rocketmq/env.sh && rmq_fetch tools/rocketmq/pom.xml "$RMQ_LIB" -Drocketmq.version="$RMQ_VERSION")
+}
+
 install_python() {
   [ -z "${PYTHON-}" ] || return 0
   PYTHON=$cache/$example/bin/python
-  [ -x "$PYTHON" ] || python3 -m venv "$cache/$example"
+  if [ ! -x "$cache/$example/bin/pip" ]; then
+    python3 -c 'import ensurepip' 2>/dev/null || tools/setup.sh python
+    python3 -m venv "$cache/$example"
+  fi
   "$PYTHON" -m pip install --quiet --disable-pip-version-check -r "$folder/requirements.txt" -c tests/e2e/requirements.txt
 }
 
+MQTT_JS=5.14.1
+install_mqtt_js() {
+  [ ! -e "$cache/mqtt-$MQTT_JS.tgz" ] || return 0
+  command -v npm >/dev/null || fail "this example needs npm to download MQTT.js: apt install npm"
+  mkdir -p "$cache"
+  npm pack --silent --pack-destination "$work" "mqtt@$MQTT_JS" >/dev/null
+  mv "$work/mqtt-$MQTT_JS.tgz" "$cache/"
+}
+
 run_chat() {
-  local version=5.14.1 port=${WEB_PORT:-8000}
-  if [ ! -e "$cache/mqtt-$version.tgz" ]; then
-    mkdir -p "$cache"
-    npm pack --silent --pack-destination "$work" "mqtt@$version" >/dev/null
-    mv "$work/mqtt-$version.tgz" "$cache/"
-  fi
+  local port=${WEB_PORT:-8000}
   mkdir "$work/site"
-  tar -xzOf "$cache/mqtt-$version.tgz" package/dist/mqtt.min.js >"$work/site/mqtt.min.js"
+  tar -xzOf "$cache/mqtt-$MQTT_JS.tgz" package/dist/mqtt.min.js >"$work/site/mqtt.min.js"
   ln -s "$PWD/$folder"/{index.html,chat.js} "$work/site/"
   start_node
   say "Open http://127.0.0.1:$port/ in two windows. Sign in as ann with ann-demo, and as bob with bob-demo."
@@ -85,7 +100,6 @@ run_chat() {
 }
 
 run_control() {
-  install_python
   start_node
   start env MQTT_PASSWORD=lamp1-demo "$PYTHON" "$folder/lamp.py" "$first" lamp1
   for brightness in 80 0; do
@@ -94,7 +108,6 @@ run_control() {
 }
 
 run_reports() {
-  install_python
   start_rocketmq
   local endpoint=${ROCKETMQ:-127.0.0.1:8081} backend
   start_node --set "rocketmq.endpoint=$endpoint"
@@ -111,7 +124,6 @@ run_reports() {
 }
 
 run_commands() {
-  install_python
   start_node
   local backend
   start env API_KEY=irrigation-demo-key-for-the-example "$PYTHON" "$folder/irrigation.py" "${API:-${DUNLIN_HTTP_ADDRESS:-127.0.0.1:8080}}" valve1 \
@@ -125,4 +137,6 @@ run_commands() {
   wait "$backend"
 }
 
-"run_$example"
+if [ "$example" = chat ]; then install_mqtt_js; else install_python; fi
+[ "$example" != reports ] || install_rocketmq
+[ "${2-}" = --fetch ] || "run_$example"

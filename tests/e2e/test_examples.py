@@ -1,4 +1,7 @@
-"""The applications of examples/ run by their one command, on one node and on a cluster."""
+"""The applications of examples/ run by their one command, on one node and on a cluster.
+
+On one node, they use their default ports in a network namespace; without root, other ports.
+"""
 
 import contextlib
 import json
@@ -14,6 +17,7 @@ import pytest
 import yaml
 
 from kit.browser import Browser
+from kit.checkout import Checkout, can_isolate_network, isolated_network, listening_sockets
 from kit.cluster import Cluster
 from kit.helm import program
 from kit.node import Process, free_ports, port_open, wait_until
@@ -40,11 +44,18 @@ class Example(Process):
     def __init__(self, binary, folder, database):
         super().__init__(folder, "example")
         self.binary, self.database, self.cluster = binary, database, None
+        self.checkout, self.network = Checkout(folder), contextlib.ExitStack()
+        self.as_typed = not database and can_isolate_network()
 
     def start(self, name, **variables):
         variables |= {"PROGRAM": self.binary, "PYTHON": sys.executable}
-        command = [EXAMPLES / "run.sh", name]
-        if self.database:
+        variables |= self.checkout.variables
+        command = [self.checkout.path / "examples/run.sh", name]
+        if self.as_typed:
+            subprocess.run([*command, "--fetch"], env=os.environ | variables, check=True)
+            self.network.enter_context(isolated_network())
+            self.ports, self.web_ports = [1883], [8083]
+        elif self.database:
             self.start_cluster(name, variables.get("ROCKETMQ"))
             command += ["--connect", ",".join(f"127.0.0.1:{port}" for port in self.ports)]
             variables["API"] = f"127.0.0.1:{self.cluster.nodes[0].http_port}"
@@ -93,10 +104,15 @@ class Example(Process):
     def end(self):
         try:
             if self.running():
-                assert self.terminate() == 0, self.log_tail()
+                self.process.terminate()
+                assert self.process.wait(120) == 0, self.log_tail()
             if self.process and not self.cluster:
                 assert not port_open(self.ports[0]), "the script left its node running"
+            if self.process and self.as_typed:
+                wait_until(lambda: not listening_sockets(), 30, listening_sockets)
+            assert not self.checkout.changes()
         finally:
+            self.network.close()
             if self.process:
                 with contextlib.suppress(ProcessLookupError):
                     os.killpg(self.process.pid, signal.SIGKILL)
@@ -113,8 +129,12 @@ def example(request, dunlin_bin, tmp_path):
 
 
 def test_chat(example, tmp_path, chromium):
-    (port,) = free_ports(1)
-    example.start("chat", WEB_PORT=str(port))
+    if example.as_typed:
+        port = 8000
+        example.start("chat")
+    else:
+        (port,) = free_ports(1)
+        example.start("chat", WEB_PORT=str(port))
     example.wait(lambda: port_open(port), 90)
 
     def sign_in(user, node, password=None):
@@ -200,15 +220,29 @@ def test_the_app_reports_errors_and_the_acl_confines_it(make_node, tmp_path):
 
 
 @pytest.mark.timeout(600)  # with the start of RocketMQ
+@pytest.mark.rocketmq
+@pytest.mark.parametrize("example", ["one node"], indirect=True)
+def test_reports_starts_its_own_rocketmq(java_tools, example):
+    if not example.as_typed:
+        pytest.skip("network namespaces need root")
+    example.start("reports")
+    check_reports(example)
+
+
+@pytest.mark.timeout(600)
+@pytest.mark.parametrize("example", ["postgresql cluster"], indirect=True)
 def test_reports(rocketmq, example):
     rocketmq.topics("meter_readings", groups=["meter_backend"])
     example.start("reports", ROCKETMQ=rocketmq.endpoint)
+    check_reports(example)
 
+
+def check_reports(example):
     def batches():
         found = re.findall(r"a batch of (\d+); stored so far: (.*)\n", example.log())
         return [(int(size), json.loads(totals)) for size, totals in found]
 
-    example.wait(lambda: "waiting for readings" in example.log(), 120)
+    example.wait(lambda: "waiting for readings" in example.log(), 300)
     meter = client(example.ports[0], "meter1")
     assert meter.publish_acked("meters/other", "{}") == DENIED
     meter.publish_acked("meters/reading", '{"time_ms": 1e99, "watts": 1}')
