@@ -21,7 +21,7 @@ def test_its_clients_are_sent_away_after_a_minute(link, make_nodes):
     for node in others:
         node.kill9()
     client.expect_nothing(55)
-    assert [p.reason for p in client.expect_closed()] == [0x9C]
+    assert [p.reason for p in client.expect_closed(30)] == [0x9C]
     assert not alone.api.ready()
     link.heal()
     alone.await_ready()

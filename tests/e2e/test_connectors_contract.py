@@ -35,7 +35,7 @@ class Writer(threading.Thread):
     def __init__(self, name, write, pause_s, at_once=1):
         super().__init__(daemon=True)
         self.prefix, self.write, self.at_once = name, write, at_once
-        self.pause_s = pause_s
+        self.pause_s, self.writing = pause_s, threading.Lock()
         self.acked, self.ending, self.error = [], threading.Event(), None
         self.start()
 
@@ -45,8 +45,9 @@ class Writer(threading.Thread):
                 f"{self.prefix}:{len(self.acked) + n}".encode() for n in range(self.at_once)
             ]
             try:
-                self.write(payloads)
-                self.acked += payloads
+                with self.writing:
+                    self.write(payloads)
+                    self.acked += payloads
             except Exception as e:  # each client has errors of its own for a server that is away
                 self.error = e
 
@@ -94,9 +95,15 @@ class Traffic:
         self.delivered |= {m.payload for m in self.reader.get_many(self.reader.messages.qsize())}
         return {p for w in self.commands for p in w.acked} - self.delivered
 
-    def check(self):
-        self.await_progress(self.devices + self.commands)
-        self.end()
+    @contextlib.contextmanager
+    def devices_paused(self):
+        with contextlib.ExitStack() as stack:
+            for writer in self.devices:
+                stack.enter_context(writer.writing)
+            yield
+
+    def await_reports(self):
+        """Until the backend has every acknowledged message; returns all that it has."""
         acked, got = {p for w in self.devices for p in w.acked}, []
 
         def missing():
@@ -109,6 +116,12 @@ class Traffic:
             lambda: f"lost: {sorted(missing())[:10]}; {self.node.api.rules()}",
             every=0.3,
         )
+        return got
+
+    def check(self):
+        self.await_progress(self.devices + self.commands)
+        self.end()
+        got = self.await_reports()
         wait_until(
             lambda: not self.missing_commands(),
             180,
@@ -184,7 +197,14 @@ def test_the_node_is_killed_under_load(backend, deploy, start_traffic):
     traffic = start_traffic(node)
     node.kill9()
     time.sleep(OUTAGE_S)
-    node.start()
+    if deploy.database:
+        # Messages that are sent before the former spool is adopted may overtake it
+        # (docs/operate/rules-with-postgresql.md).
+        with traffic.devices_paused():
+            node.start()
+            traffic.await_reports()
+    else:
+        node.start()
     traffic.check()
 
 
