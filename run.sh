@@ -139,7 +139,7 @@ ours() { # name of a RocketMQ process: whether tools/rocketmq/start.sh has it ru
 }
 create_rocketmq_topics() { # and groups: those that `dunlin check` names, which leaves out the rules of other connectors
   local needed
-  mapfile -t needed < <($NODE check --config $CONFIG "${options[@]}" 2>&1 |
+  mapfile -t needed < <($NODE check --config "$CONFIG" "${options[@]}" 2>&1 |
     sed -n 's/ -a +message.type=/:/; s/.*needs: mqadmin .* -t /--topic\n/p; s/.*needs: mqadmin .* -g /--group\n/p')
   tools/rocketmq/topics.sh "${needed[@]}" --group try
 }
