@@ -1,7 +1,7 @@
 // The main() of a fuzzer where the compiler has no libFuzzer. It runs every input of a corpus and
-// then changed copies of them until the time is over. It does not see which code an input reaches:
-// for that, build the same fuzzer with --config=fuzz.
-//   topic_fuzz -max_total_time=3 -seed=1 -artifact_prefix=/tmp/topic- tests/fuzz/corpus/topic
+// then changed copies of them for a number of runs or a time. It does not see which code an input
+// reaches: for that, build the same fuzzer with --config=fuzz.
+//   topic_fuzz -runs=10000 -seed=1 -artifact_prefix=/tmp/topic- tests/fuzz/corpus/topic
 // These are libFuzzer's options; the driver ignores all others. When an input fails, it is written
 // to /tmp/topic-failed, and `topic_fuzz /tmp/topic-failed` runs it again.
 #include <fcntl.h>
@@ -76,11 +76,13 @@ void change(std::string& text, const std::string& other, std::mt19937_64& random
 
 int main(int argc, char** argv) {
   std::chrono::seconds time{0};
+  uint64_t runs_min = 0;
   uint64_t seed = 1;
   std::vector<std::string> corpus;
   for (const std::string& option : std::vector<std::string>(argv + 1, argv + argc)) {
     const std::string value = option.substr(option.find('=') + 1);
     if (option.starts_with("-max_total_time=")) time = std::chrono::seconds(std::stoi(value));
+    if (option.starts_with("-runs=")) runs_min = std::stoull(value);
     if (option.starts_with("-seed=")) seed = std::stoull(value);
     if (option.starts_with("-artifact_prefix=")) failed = value + "failed";
     if (!option.starts_with("-"))
@@ -94,7 +96,7 @@ int main(int argc, char** argv) {
   uint64_t runs = 0;
   std::mt19937_64 random(seed);
   const auto end = std::chrono::steady_clock::now() + time;
-  for (; !corpus.empty() && std::chrono::steady_clock::now() < end; ++runs) {
+  for (; !corpus.empty() && (runs < runs_min || std::chrono::steady_clock::now() < end); ++runs) {
     input = corpus[random() % corpus.size()];
     for (size_t changes = random() % 4 + 1; changes > 0; --changes)
       change(input, corpus[random() % corpus.size()], random);

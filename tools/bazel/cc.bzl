@@ -137,8 +137,8 @@ def dunlin_test(name, srcs = None, deps = [], copts = [], compute_bound = False,
         **kwargs
     )
 
-def dunlin_fuzz(name, srcs = None, deps = [], copts = [], **kwargs):
-    """A fuzzer NAME_fuzz and a short run of it, NAME_fuzz_test.
+def dunlin_fuzz(name, runs = 20000, srcs = None, deps = [], copts = [], **kwargs):
+    """A fuzzer NAME_fuzz and NAME_fuzz_test, which gives it the corpus and `runs` changed inputs.
 
     The ordinary compiler has no libFuzzer. So the program gets the main() of driver.cpp, which changes the inputs of the
     corpus at random. With --config=fuzz (clang) libFuzzer brings main() and looks for inputs that reach new code.
@@ -156,6 +156,7 @@ def dunlin_fuzz(name, srcs = None, deps = [], copts = [], **kwargs):
         name = name + "_test",
         size = "medium",
         srcs = ["fuzz.sh"],
+        env = {"FUZZ_RUNS": str(runs)},
         args = [name, "$(location :" + name + ")"],
         data = [name, "//proto:config.proto"] + native.glob(["corpus/" + corpus + "/*", "dictionaries/" + corpus + ".dict"], allow_empty = True),
     )
