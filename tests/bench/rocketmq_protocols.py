@@ -19,8 +19,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "e2e"))
 from kit.node import Dunlin
-from kit.remoting import Broker
-from kit.rocketmq import OFFSET, RocketMQ
+from kit.rocketmq import RocketMQ
 from kit.rules import await_rule
 from kit.wire import Wire
 
@@ -54,10 +53,10 @@ def run(options: argparse.Namespace, section: dict[str, object]) -> tuple[float,
 
 
 def compare(options: argparse.Namespace, server: RocketMQ) -> bool:
-    Broker(10911 + OFFSET, server.namesrv_port).topic("reports")
+    server.topic("reports")
     sections: dict[str, dict[str, object]] = {
         "gRPC": {"endpoint": server.endpoint, "batch": "full"},
-        "remoting": {"name_servers": [f"127.0.0.1:{server.namesrv_port}"]},
+        "remoting": {"name_servers": [f"127.0.0.1:{server.name_server}"]},
     }
     results: dict[str, list[tuple[float, float]]] = {name: [] for name in sections}
     for number in range(options.rounds + 1):

@@ -7,7 +7,7 @@ import pytest
 
 from kit.node import wait_until
 from kit.postgresql import shared_server
-from kit.rocketmq import Backend
+from kit.java_clients import Backend
 from test_postgresql import clean, offline, stored
 from test_postgresql_errors import member
 
@@ -44,8 +44,8 @@ def test_independent_clusters_share_one_rocketmq(rocketmq, make_cluster, postgre
     run, names = uuid.uuid4().hex[:8], ("east", "west")
     reports = f"reports_{run}"
     commands = {name: f"commands_{name}_{run}" for name in names}
-    backend = Backend(rocketmq, uid, "Remoting")
-    groups = [backend.group(reports), *(f"DUNLIN_commands_{name}" for name in names)]
+    backend = Backend(rocketmq, "Remoting")
+    groups = [f"DUNLIN_commands_{name}" for name in names]
     rocketmq.topics(reports, *commands.values(), groups=groups)
     nodes = {}
     for name in names:

@@ -96,7 +96,7 @@ def test_commands_and_receipts_over_rocketmq5(make_node, collector, rocketmq, ui
     connector = {"name": "remote", "rocketmq": rocketmq.config()}
 
     def send(messages):
-        rocketmq.send(down, [{"body": "on", "properties": p} for p in messages])
+        rocketmq.java.send(down, [{"body": "on", "properties": p} for p in messages])
 
     def is_reading():
         send([{}])
@@ -105,7 +105,7 @@ def test_commands_and_receipts_over_rocketmq5(make_node, collector, rocketmq, ui
     def receipts():
         return [(m.body, m.properties) for m in consumer.wait(lambda got: len(got) >= 2, 60)]
 
-    with rocketmq.consume_when_there(up, up) as consumer:
+    with rocketmq.java.consume(up, up) as consumer:
         node = make_node(config(collector, connector, up, down, down))
         wait_until(is_reading, 120, "the consumer group reads")
         round_trip(node, collector, send, receipts)

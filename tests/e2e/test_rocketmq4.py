@@ -8,11 +8,11 @@ import pytest
 from kit import scenarios
 from kit.certificates import Authority
 from kit.deployment import both_clusters
+from kit.java_clients import Backend
 from kit.node import free_ports, wait_until
 from kit.operator import reload, rewrite
 from kit.proxy import Proxy
-from kit.remoting import Broker
-from kit.rocketmq4 import ADMIN, MESSAGE_BYTES_MAX, STRANGER, JavaBackend, RocketMQ4
+from kit.rocketmq4 import ADMIN, MESSAGE_BYTES_MAX, STRANGER, RocketMQ4
 from kit.rules import FAST, await_rule, check, command, visible_text
 from kit.wire import Wire
 
@@ -99,7 +99,7 @@ def test_a_backend_on_the_official_client_needs_no_change(rocketmq4, make_node, 
         inbound(down, group),
     ]
     node = make_node({"rocketmq": rocketmq4.section(), "rules": rules})
-    backend = JavaBackend(rocketmq4, up, down)
+    backend = Backend(rocketmq4, "Remoting")
     try:
         rocketmq4.await_members(group, 1)
         scenarios.outbound_message(node, backend, uid, "up", up)
@@ -175,7 +175,7 @@ def test_a_body_that_cannot_be_decompressed_stays_a_dead_letter(rocketmq4, make_
 
 
 def test_rocketmq_5_works_without_its_proxy(rocketmq, make_node):
-    server = Broker(rocketmq.broker_port, rocketmq.namesrv_port)
+    server = rocketmq
     up, down, group = server.topic(), server.topic(queues=1), f"GID_{time.time_ns()}"
     server.put(down, [b"older than the rule"])
     section = {"name_servers": [f"127.0.0.1:{server.name_server}"], "request_timeout_ms": 30_000}

@@ -25,7 +25,8 @@ def brokers(java_tools):
 
 def test_messages_of_all_brokers_arrive(brokers, make_node, uid):
     down, up = f"down_{uid}", f"up_{uid}"
-    brokers[0].topics(down, up, groups=["DUNLIN_command", "E2E"])
+    groups = "--group", "DUNLIN_command", "--group", "E2E"
+    brokers[0].tool("topics.sh", "--topic", down, "--topic", up, *groups)  # on both brokers
     # in_flight_max 4: the rule would ask one broker at a time if nobody told it that there are two.
     node = make_node(
         {
@@ -46,7 +47,7 @@ def test_messages_of_all_brokers_arrive(brokers, make_node, uid):
     device.subscribe("commands/#", 1)
     # The official client spreads them over the queues of both brokers.
     sent = {f"{uid}:{n}".encode() for n in range(24)}
-    brokers[0].send(
+    brokers[0].java.send(
         down, [{"body": body.decode(), "properties": {"mqttSecondTopic": "/x"}} for body in sent]
     )
     begin = time.monotonic()
@@ -61,6 +62,6 @@ def test_messages_of_all_brokers_arrive(brokers, make_node, uid):
 
     for n in range(8):
         device.publish_acked("sensors/x", f"{uid}:{n}")
-    with brokers[0].consume_when_there(up, "E2E") as consumer:
+    with brokers[0].java.consume(up, "E2E") as consumer:
         got = consumer.wait(lambda ms: len(ms) >= 8, 60)
     assert {m.body for m in got} == {f"{uid}:{n}".encode() for n in range(8)}

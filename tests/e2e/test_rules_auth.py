@@ -64,7 +64,7 @@ def test_a_reload_reads_the_secret_key_file_again(guarded, make_node, tmp_path, 
     queue, secret = f"e2e_{key}_{RUN}", tmp_path / "secret"
     guarded.topics(queue, groups=[queue])
     secret.write_text("wrong\n")
-    servers = {"endpoint": guarded.endpoint, "name_servers": [f"127.0.0.1:{guarded.namesrv_port}"]}
+    servers = {"endpoint": guarded.endpoint, "name_servers": [f"127.0.0.1:{guarded.name_server}"]}
     section = {key: servers[key], "access_key": "admin", "secret_key_file": str(secret)}
     rules = [
         {"id": "up", "type": "outbound", "topic": "up", "queue": queue, **FAST},

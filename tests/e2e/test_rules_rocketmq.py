@@ -5,9 +5,9 @@ import time
 import pytest
 
 from kit import scenarios
+from kit.java_clients import Backend
 from kit.load import Load, Pair, check_device_order, check_nothing_lost
 from kit.node import Dunlin, wait_until
-from kit.rocketmq import Backend
 from kit.rules import await_rule
 from kit.wire import Wire
 
@@ -33,8 +33,7 @@ def config(rocketmq, rules):
 @pytest.fixture(scope="module")
 def node(rocketmq, dunlin_bin, tmp_path_factory):
     topics = [r["queue"] + (":FIFO" if r.get("order") else "") for r in RULES]
-    groups = [f"E2E_{c}_{r['queue']}" + (":ordered" if r.get("order") else "") for r in RULES for c in ("Grpc", "Remoting")]
-    groups += [f"DUNLIN_{r['id']}" for r in RULES if r["type"] == "inbound"]
+    groups = [f"DUNLIN_{r['id']}" for r in RULES if r["type"] == "inbound"]
     rocketmq.topics(*topics, groups=groups)
     node = Dunlin(dunlin_bin, tmp_path_factory.mktemp("rocketmq"), config(rocketmq, RULES)).start()
     yield node
@@ -42,16 +41,16 @@ def node(rocketmq, dunlin_bin, tmp_path_factory):
 
 
 @pytest.fixture
-def bulk(rocketmq, uid):
+def bulk(rocketmq):
     """For tens of thousands of messages: the remoting client pulls them in batches."""
-    b = Backend(rocketmq, uid, "Remoting")
+    b = Backend(rocketmq, "Remoting")
     yield b
     b.close()
 
 
 @pytest.fixture
-def backend(rocketmq, uid, request):
-    b = Backend(rocketmq, uid, request.getfixturevalue("client") if "client" in request.fixturenames else "Grpc")
+def backend(rocketmq, request):
+    b = Backend(rocketmq, request.getfixturevalue("client") if "client" in request.fixturenames else "Grpc")
     yield b
     b.close()
 
@@ -93,6 +92,7 @@ def test_order_of_each_device(node, backend, uid):
     with Load(node.port, uid, "ordered", rate=300, devices=5) as load:
         wait_until(lambda: load.acked_count() >= 600, 30, lambda: f"only {load.acked_count()} acknowledged")
         load.stop(settle=10)
+    backend.listen(f"e2e_ordered_{RUN}", ordered=True)
     got = backend.receive(f"e2e_ordered_{RUN}", lambda ms: {m.body for m in ms} >= {f"{d}:{n}".encode() for d, n in load.acked()}, 60)
     bodies = [m.body for m in got]
     check_nothing_lost(load, bodies)
@@ -104,7 +104,7 @@ def test_a_missing_topic_is_told_and_made_good(rocketmq, make_node, bulk, uid):
     late = f"e2e_late_{RUN}"
     rules = [{"id": "late", "type": "outbound", "topic": "late", "queue": late},
              {"id": "fine", "type": "outbound", "topic": "fine", "queue": f"e2e_fine_{RUN}"}]
-    rocketmq.topics(f"e2e_fine_{RUN}", groups=[f"E2E_Remoting_e2e_fine_{RUN}", f"E2E_Remoting_{late}"])
+    rocketmq.topics(f"e2e_fine_{RUN}")
     node = make_node(config(rocketmq, rules))
     p = Wire.open(node.port, f"{uid}p")
     for n in range(5):
@@ -140,10 +140,9 @@ def test_what_rocketmq_never_takes_is_a_dead_letter(node, backend, uid):
 
 
 @pytest.mark.parametrize("process", ["broker", "proxy"])
-@pytest.mark.own_rocketmq
 def test_rocketmq_killed_under_load_loses_nothing(rocketmq, make_node, bulk, uid, fault_seconds, process):
     queue = f"e2e_kill_{process}_{RUN}"
-    rocketmq.topics(queue, groups=[f"E2E_Remoting_{queue}"])
+    rocketmq.topics(queue)
     node = make_node(config(rocketmq, [{"id": "report", "type": "outbound", "topic": "sensors", "queue": queue}]))
     pair = Pair(node.port, uid)
     try:
@@ -173,10 +172,9 @@ def test_rocketmq_killed_under_load_loses_nothing(rocketmq, make_node, bulk, uid
     wait_until(lambda: node.api.rule("report")["state"] == "running", 20, lambda: str(node.api.rule("report")))
 
 
-@pytest.mark.own_rocketmq
 def test_device_order_survives_a_killed_proxy(rocketmq, make_node, backend, uid):
     queue = f"e2e_order_kill_{RUN}"
-    rocketmq.topics(f"{queue}:FIFO", groups=[f"E2E_Grpc_{queue}:ordered"])
+    rocketmq.topics(f"{queue}:FIFO")
     node = make_node(config(rocketmq, [
         {"id": "report", "type": "outbound", "topic": "sensors", "queue": queue, "order": "device"}]))
     try:
@@ -191,16 +189,16 @@ def test_device_order_survives_a_killed_proxy(rocketmq, make_node, backend, uid)
     finally:
         rocketmq.start()
     acked = {f"{d}:{n}".encode() for d, n in load.acked()}
+    backend.listen(queue, ordered=True)
     got = backend.receive(queue, lambda ms: {m.body for m in ms} >= acked, 120)
     bodies = [m.body for m in got]
     check_nothing_lost(load, bodies)
     check_device_order(bodies)
 
 
-@pytest.mark.own_rocketmq
 def test_node_killed_under_load_loses_nothing(rocketmq, make_node, bulk, uid):
     queue = f"e2e_node_kill_{RUN}"
-    rocketmq.topics(queue, groups=[f"E2E_Remoting_{queue}"])
+    rocketmq.topics(queue)
     node = make_node(config(rocketmq, [{"id": "report", "type": "outbound", "topic": "sensors", "queue": queue}]))
     with Load(node.port, uid, "sensors", rate=1000) as load:
         wait_until(lambda: load.acked_count() > 3000, 20, lambda: f"only {load.acked_count()} acknowledged")
@@ -221,7 +219,7 @@ def test_inbound_comes_again_when_the_node_dies_in_between(rocketmq, make_node, 
     s = Wire.open(node.port, f"{uid}s", 4)
     s.subscribe("commands/#", 1)
     bodies = [f"{uid}:{n}".encode() for n in range(count)]
-    sending = threading.Thread(target=rocketmq.send, args=(
+    sending = threading.Thread(target=rocketmq.java.send, args=(
         queue, [{"body": b.decode(), "properties": {"mqttSecondTopic": "/x"}} for b in bodies]))
     sending.start()
     before = {s.take(60).payload}
@@ -231,7 +229,7 @@ def test_inbound_comes_again_when_the_node_dies_in_between(rocketmq, make_node, 
     before |= {m.payload for m in s.rest()}
     sending.join(60)
     # The sessions are gone with the node, so an official client takes over in the rule's consumer group.
-    with rocketmq.consume(queue, "DUNLIN_command") as consumer:
+    with rocketmq.java.consume(queue, "DUNLIN_command") as consumer:
         after = consumer.wait(lambda ms: before | {m.body for m in ms} >= set(bodies), 120)
     assert before | {m.body for m in after} == set(bodies)
     assert after, "all had been delivered before the kill: the test has shown nothing"

@@ -43,7 +43,7 @@ class Common {
 
   static class Outgoing {
     byte[] body;
-    String tag = "", group = "";
+    String topic = "", tag = "", group = "";
     List<String> keys = new ArrayList<>();
     Map<String, String> properties = new LinkedHashMap<>();
   }
@@ -52,7 +52,7 @@ class Common {
     void accept(Outgoing m) throws Exception;
   }
 
-  /** Each body of the command line, or each line of standard input: {"body" or "body_base64", "tag", "keys", "properties", "message_group"}. */
+  /** Each body of the command line, or each line of standard input: {"body" or "body_base64", "topic", "tag", "keys", "properties", "message_group"}. */
   void forEachMessage(Sink sink) throws Exception {
     for (String body : bodies) {
       Outgoing m = new Outgoing();
@@ -67,6 +67,7 @@ class Common {
       Outgoing m = new Outgoing();
       String base64 = o.getString("body_base64");
       m.body = base64 != null ? Base64.getDecoder().decode(base64) : o.getString("body").getBytes(StandardCharsets.UTF_8);
+      if (o.containsKey("topic")) m.topic = o.getString("topic");
       if (o.containsKey("tag")) m.tag = o.getString("tag");
       if (o.containsKey("message_group")) m.group = o.getString("message_group");
       JSONArray keys = o.getJSONArray("keys");
@@ -79,6 +80,7 @@ class Common {
 
   /** What the command line gives for all messages fills what a message does not have. */
   Outgoing complete(Outgoing m) {
+    if (m.topic.isEmpty()) m.topic = get("topic");
     if (m.tag.isEmpty()) m.tag = get("tag", "");
     if (m.group.isEmpty()) m.group = get("message-group", "");
     if (m.keys.isEmpty()) m.keys = keys;

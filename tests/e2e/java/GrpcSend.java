@@ -10,7 +10,7 @@ public class GrpcSend {
       Producer producer = provider.newProducerBuilder().setClientConfiguration(GrpcConsume.configuration(c)).setTopics(c.get("topic")).build();
       c.forEachMessage(given -> {
         Common.Outgoing m = c.complete(given);
-        MessageBuilder b = provider.newMessageBuilder().setTopic(c.get("topic")).setBody(m.body);
+        MessageBuilder b = provider.newMessageBuilder().setTopic(m.topic).setBody(m.body);
         if (!m.tag.isEmpty()) b.setTag(m.tag);
         if (!m.keys.isEmpty()) b.setKeys(m.keys.toArray(new String[0]));
         if (!m.group.isEmpty()) b.setMessageGroup(m.group);

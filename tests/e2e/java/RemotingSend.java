@@ -18,7 +18,7 @@ public class RemotingSend {
       producer.start();
       c.forEachMessage(given -> {
         Common.Outgoing o = c.complete(given);
-        Message m = new Message(c.get("topic"), o.tag, String.join(" ", o.keys), o.body);
+        Message m = new Message(o.topic, o.tag, String.join(" ", o.keys), o.body);
         o.properties.forEach(m::putUserProperty);
         SendResult r = o.group.isEmpty() ? producer.send(m) : producer.send(m, BY_GROUP, o.group);
         if (r.getSendStatus() != SendStatus.SEND_OK) throw new Exception("sent with " + r.getSendStatus());

@@ -9,7 +9,7 @@
 # All take --access-key and --secret-key. A consumer prints one JSON line a message: {"body" (base64), "tag", "keys",
 # "properties", "message_id", "message_group", "attempt", "born_ms"}, and "ready" on standard error once it consumes; its exit
 # code is 1 when fewer than --count came within --seconds (default 20). Without BODY a sender reads JSON lines: {"body" or
-# "body_base64", "tag", "keys", "properties", "message_group"}; it prints {"sent": id} for each.
+# "body_base64", "topic", "tag", "keys", "properties", "message_group"}; it prints {"sent": id} for each.
 # --endpoint and --namesrv default to those of tools/rocketmq/env.sh (RMQ_PORT_OFFSET, RMQ_GRPC_PORT, ...).
 set -euo pipefail
 HERE=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)

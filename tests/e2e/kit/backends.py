@@ -73,7 +73,7 @@ class Rocket(Backend):
         self.server, name = request.getfixturevalue("rocketmq"), f"contract_{time.time_ns()}"
         self.down = f"{name}_down"
         self.server.topics(f"{name}:FIFO", self.down, groups=[f"{name}:ordered", self.down])
-        self.consumer = self.server.consume_when_there(name, name)
+        self.consumer = self.server.java.consume(name, name)
         self.name, self.earlier = name, []
         self.node_config = self.config(
             {"name": "remote", "rocketmq": {"endpoint": self.server.endpoint}},
@@ -89,7 +89,7 @@ class Rocket(Backend):
         wait_until(taken, 120, "the consumer group reads")
 
     def put(self, payloads):
-        self.server.send(self.down, [{"body": p.decode()} for p in payloads])
+        self.server.java.send(self.down, [{"body": p.decode()} for p in payloads])
 
     def received(self):
         return [
@@ -105,7 +105,7 @@ class Rocket(Backend):
         self.consumer.close()
         self.server.start()
         self.earlier += self.consumer.messages
-        self.consumer = self.server.consume_when_there(self.name, self.name)
+        self.consumer = self.server.java.consume(self.name, self.name)
 
     def close(self):
         self.consumer.close()

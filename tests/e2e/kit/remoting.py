@@ -37,6 +37,15 @@ class Broker:
     def __init__(self, port: int, name_server: int, login: tuple[str, str] | None = None):
         self.port, self.name_server, self.login = port, name_server, login
 
+    def section(self, **more: object) -> dict[str, object]:
+        """For the configuration's `rocketmq`."""
+        return {
+            "name_servers": [f"127.0.0.1:{self.name_server}"],
+            **dict(zip(("access_key", "secret_key"), self.login or ())),
+            "request_timeout_ms": 30_000,
+            **more,
+        }
+
     def call(
         self, code: int, body: bytes = b"", port: int = 0, **given: object
     ) -> tuple[int, dict[str, str], bytes]:
@@ -61,7 +70,7 @@ class Broker:
         assert result == 0, (code, result, fields)
         return fields
 
-    def topic(self, name: str = "", queues: int = 4, perm: int = 6) -> str:
+    def topic(self, name: str = "", queues: int = 4, perm: int = 6, kind: str = "NORMAL") -> str:
         """Creates or changes a topic, and waits until the name server knows it."""
         name = name or f"t{time.time_ns()}"
         self.must(
@@ -73,6 +82,7 @@ class Broker:
             perm=perm,
             topicFilterType="SINGLE_TAG",
             order="false",
+            attributes=f"+message.type={kind}",  # RocketMQ 4 ignores it
         )
         self.await_route(name)
         return name
@@ -84,9 +94,9 @@ class Broker:
             f"the route of {topic}",
         )
 
-    def group(self, name: str = "") -> str:
+    def group(self, name: str = "", ordered: bool = False) -> str:
         name = name or f"GID_{time.time_ns()}"
-        self.must(200, json.dumps({"groupName": name}).encode())
+        self.must(200, json.dumps({"groupName": name, "consumeMessageOrderly": ordered}).encode())
         return name
 
     def forget_offsets(self, group: str) -> None:

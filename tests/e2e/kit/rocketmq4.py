@@ -1,20 +1,17 @@
 """A real RocketMQ 4.9.7 with ACL and TLS, and its Java client."""
 
-import base64
-import json
 import os
-import queue
 import subprocess
-import threading
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
 from kit.certificates import Authority
-from kit.node import free_ports, wait_until
+from kit.java_clients import JavaClients
+from kit.node import free_ports
 from kit.remoting import Broker
-from kit.rocketmq import Received
+from kit.rocketmq import QUICK_JAVA
 
 TOOLS = Path(__file__).resolve().parents[3] / "tools" / "rocketmq4"
 ADMIN, STRANGER = ("dunlin-key", "dunlin-secret"), ("stranger-key", "stranger-secret")
@@ -56,6 +53,7 @@ class RocketMQ4(Broker):
         }
         self.env = {
             **os.environ,
+            **QUICK_JAVA,
             "RMQ4_RUN": str(folder),
             "RMQ4_NAMESRV_PORT": str(self.name_server),
             "RMQ4_BROKER_PORT": str(self.port),
@@ -65,6 +63,8 @@ class RocketMQ4(Broker):
             "RMQ4_JAVA_OPTIONS": " ".join(f"-Dtls.{name}={value}" for name, value in tls.items()),
             "SIGNAL": "KILL",
         }
+        login = "--access-key", ADMIN[0], "--secret-key", ADMIN[1]
+        self.java = JavaClients(TOOLS / "client.sh", self.env, *login)
 
     def tool(self, script: str, *arguments: str) -> None:
         done = subprocess.run(
@@ -79,17 +79,8 @@ class RocketMQ4(Broker):
         self.tool("stop.sh", "broker")
 
     def stop(self) -> None:
+        self.java.close_senders()
         self.tool("stop.sh")
-
-    def section(self, **more: object) -> dict[str, object]:
-        """For the configuration's `rocketmq`."""
-        return {
-            "name_servers": [f"127.0.0.1:{self.name_server}"],
-            "access_key": ADMIN[0],
-            "secret_key": ADMIN[1],
-            "request_timeout_ms": 30_000,
-            **more,
-        }
 
 
 @pytest.fixture(scope="session")
@@ -100,60 +91,3 @@ def rocketmq4(java_tools: None, tmp_path_factory: pytest.TempPathFactory) -> Ite
         yield server
     finally:
         server.stop()
-
-
-class JavaBackend:
-    """For kit/scenarios.py: the official client 4.9.7 consumes one topic and sends to another."""
-
-    def __init__(self, server: RocketMQ4, consumes: str, sends: str):
-        self.server = server
-        self.lines: queue.Queue[str] = queue.Queue()
-        group = ("--group", server.group(), "--seconds", "900")
-        self.consumer = self.launch("RemotingConsume", "--topic", consumes, *group)
-        self.sender = self.launch("RemotingSend", "--topic", sends)
-        threading.Thread(target=self.read, daemon=True).start()
-
-    def launch(self, *arguments: str) -> subprocess.Popen[str]:
-        return subprocess.Popen(
-            [TOOLS / "client.sh", *arguments, "--access-key", ADMIN[0], "--secret-key", ADMIN[1]],
-            env=self.server.env,
-            stdin=subprocess.PIPE,
-            stdout=subprocess.PIPE,
-            text=True,
-        )
-
-    def read(self) -> None:
-        for line in self.consumer.stdout or ():
-            if line.startswith("{"):
-                self.lines.put(line)
-
-    def receive(
-        self, topic: str, enough: Callable[[list[Received]], bool], seconds: float
-    ) -> list[Received]:
-        got: list[Received] = []
-
-        def complete() -> bool:
-            got.extend(Received(self.lines.get()) for _ in range(self.lines.qsize()))
-            return enough(got)
-
-        wait_until(complete, seconds + 60, lambda: f"more than {got[-3:]} in {topic}")
-        return got
-
-    def send(
-        self,
-        topic: str,
-        body: str | bytes,
-        properties: dict[str, str],
-        tag: str = "",
-        keys: Iterable[str] = (),
-    ) -> None:
-        encoded = base64.b64encode(body.encode() if isinstance(body, str) else body).decode()
-        message = {"body_base64": encoded, "properties": properties, "tag": tag, "keys": [*keys]}
-        assert self.sender.stdin and self.sender.stdout
-        print(json.dumps(message), file=self.sender.stdin, flush=True)
-        assert any('"sent"' in line for line in self.sender.stdout), f"cannot send to {topic}"
-
-    def close(self) -> None:
-        for process in (self.consumer, self.sender):
-            process.kill()
-            process.wait()
