@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# Long rounds of what ./test.sh tests in a short form: ./test.sh --long [NAME...]
+# Long rounds of what ./test.sh --all tests in a short form: ./test.sh --long [NAME...]
 #   seeds        the unit tests and the random end-to-end tests, with a new seed
+#   latency      the latency percentiles of other clients during attacks and large operations; needs an idle machine
 #   separate     compiles every file by itself, which proves that it includes the project's headers that it uses
 #   newest       the tests of the postgresql mode on the newest PostgreSQL of conda-forge; needs micromamba
 #   model        random clients of one node and of a cluster, against a reference model of MQTT
@@ -32,7 +33,7 @@
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit 1
 . tools/lib.sh
-all=(seeds separate newest model node cluster history unsettled contract commands membership faults crash damage rocketmq queue connectors kubernetes patroni isolation soak debian12 debian13 released keycloak bazel7 bazel8 fuzz)
+all=(seeds latency separate newest model node cluster history unsettled contract commands membership faults crash damage rocketmq queue connectors kubernetes patroni isolation soak debian12 debian13 released keycloak bazel7 bazel8 fuzz)
 [ $# -gt 0 ] || set -- "${all[@]}"
 for name in "$@"; do
   [[ $name != *" "* && " ${all[*]} " = *" $name "* ]] || { sed -n '2,/^set /s/^# //p' "$0"; exit 2; }
@@ -94,6 +95,7 @@ limit_of() { # name -> seconds without output
 long_round() { # name
   case $1 in
     seeds) new_seed ;;
+    latency) DUNLIN_BIN=$bin/../broker/dunlin E2E_STRICT=1 E2E_LATENCY=1 "$(tests/e2e/venv.sh)" -m pytest tests/e2e -m latency -v ;;
     separate) run_bazel build --config=dev --define=separate=all --symlink_prefix=/ --keep_going //... ;;
     newest) DUNLIN_BIN=$bin/../broker/dunlin E2E_STRICT=1 tests/newest_postgresql.sh -n 4 ;;
     model) seeds 200 "$bin/model/model_test" --gtest_filter='*AnotherSeed' ;;

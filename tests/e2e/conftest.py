@@ -20,10 +20,11 @@ from kit.deployment import DEPLOYMENTS, Deployment
 from kit.interruption import tear_down_on_sigterm
 from kit.kafka import Kafka
 from kit.node import Dunlin, Mosquitto
+from kit.parts import assign_parts
 from kit.pool import assign_groups, stop_unused_servers
 from kit.postgresql import PostgreSQL, drop_databases_below, shared_server
 from kit.remote_broker import RemoteBroker
-from kit.rocketmq import OFFSET, RocketMQ
+from kit.rocketmq import RocketMQ
 from kit.rocketmq4 import rocketmq4  # noqa: F401
 from kit.slow import SLOW
 
@@ -50,6 +51,7 @@ def pytest_sessionstart(session):
 @pytest.hookimpl(tryfirst=True)  # before -m and pytest-xdist read the markers
 def pytest_collection_modifyitems(items):
     assign_groups(items)
+    assign_parts(items)
     for item in items:
         if limit := item.get_closest_marker("timeout"):
             item.add_marker(pytest.mark.timeout(limit.args[0] * SLOW), append=False)
@@ -205,10 +207,9 @@ def rocketmq_authority(tmp_path_factory):
 
 
 @pytest.fixture(scope="session")
-def rocketmq(java_tools, rocketmq_authority, worker_id):
+def rocketmq(java_tools, rocketmq_authority):
     """A real RocketMQ of this run's own, in three processes."""
-    offset = OFFSET if worker_id == "master" else OFFSET + 400 + 10 * int(worker_id[2:])
-    server = RocketMQ(offset, tls=rocketmq_authority.server())
+    server = RocketMQ(tls=rocketmq_authority.server())
     if os.environ.get("E2E_RMQ_KEEP") == "1":  # while a test is being written: a start takes half a minute
         yield server.start()
         return

@@ -34,6 +34,7 @@ def test_gmqtt_publishes_and_receives(broker, uid, qos):
 
 @pytest.mark.parametrize("qos", [0, 1, 2])
 @pytest.mark.parametrize("version", ["mqttv31", "mqttv311", "mqttv5"])
+@pytest.mark.part(name="clients")
 def test_mosquitto_clients_publish_and_receive(broker, uid, version, qos):
     with MosquittoSub(broker.port, "-V", version, "-i", f"{uid}s", "-t", f"{uid}/#", "-q", 2) as s:
         mosquitto_pub(broker.port, "-V", version, "-i", f"{uid}p", "-t", f"{uid}/a", "-q", qos, "-m", "hello")

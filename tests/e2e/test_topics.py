@@ -93,6 +93,7 @@ def test_topics_are_rewritten_for_publishers_and_subscribers(broker, uid, versio
         assert s.get().payload == b"z" and c.empty()
 
 
+@pytest.mark.part(name="clients")
 def test_a_delayed_message_comes_in_its_time(broker, uid):
     with MosquittoSub(broker.port, "-t", f"{uid}/#", "-q", "1") as s:
         began = time.monotonic()

@@ -1,7 +1,8 @@
 """Divides the tests among the workers of `pytest -n`.
 
 The tests of a group run in one worker, in the order of their files. A group is a file, or all the
-tests that use one of the Java servers, which then starts only once.
+tests that use one of the Java servers, which then starts only once. Those tests are marked
+`alone`, since a Java server that starts beside other tests exceeds its own timeouts.
 
 Most groups wait, so there are more workers than cores. The CPU-bound groups share one worker per
 core. If more of them ran at once, they would end no sooner, and servers would exceed timeouts.
@@ -15,14 +16,9 @@ import pytest
 SERVERS = ("rocketmq4", "rocketmq", "kafka")
 # With their approximate durations in seconds, the longest first.
 CPU_BOUND = {
-    "rocketmq": 500,
-    "separate-rocketmq": 350,
-    "killed-rocketmq": 230,
     "test_console": 150,
-    "rocketmq4": 130,
     "test_packages": 110,
     "test_cluster_crash": 100,
-    "kafka": 90,
     "test_console_rules": 60,
     "test_console_access": 50,
     "test_generated_clients": 50,
@@ -53,14 +49,12 @@ def servers_of(item: pytest.Item) -> list[str]:
     return [name for name in SERVERS if name in item.fixturenames or name == backend]
 
 
+def has_java_server(item: pytest.Item) -> bool:
+    return bool(servers_of(item)) or any(map(item.get_closest_marker, ("rocketmq", "kafka")))
+
+
 def group_of(item: pytest.Item) -> str:
-    if item.get_closest_marker("own_rocketmq"):  # they take as long as all the others
-        return "killed-rocketmq"
-    if servers := servers_of(item):
-        return servers[0]
-    if item.get_closest_marker("rocketmq"):  # they start servers with other settings
-        return "separate-rocketmq"
-    return item.path.stem
+    return next(iter(servers_of(item)), item.path.stem)
 
 
 def assign_cores() -> dict[str, str]:
@@ -79,7 +73,7 @@ def assign_groups(items: list[pytest.Item]) -> None:
     groups = {item: group_of(item) for item in items}
     for item, group in groups.items():
         # Chromium aborts all its requests when a network interface is added or removed.
-        if "network" in item.fixturenames:
+        if "network" in item.fixturenames or has_java_server(item):
             item.add_marker("alone")
         item.add_marker(pytest.mark.xdist_group(cores.get(group, group)))
         for name in servers_of(item):

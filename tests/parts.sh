@@ -1,0 +1,109 @@
+# The parts of ./test.sh, which sources this file: what each one needs, and what it runs.
+# tests/e2e/kit/parts.py assigns the end-to-end tests, and tests/check_parts.py fails if a test is left over.
+# shellcheck shell=bash disable=SC2034,SC2154
+
+FIRST_TIER=(unit mqtt main-job)
+SECOND_TIER=(lint load features clients packaging faults backends fuzz)
+POOLED=(features clients packaging faults) # those that are selected share one pool of workers
+
+declare -A PACKAGES=( # groups of tools/setup.sh, besides build and e2e
+  [lint]="lint run"
+  [load]="servers"
+  [features]="servers"
+  [clients]="servers clients"
+  [packaging]="servers package"
+  [faults]="servers"
+  [backends]="servers"
+  [fuzz]="sanitize"
+)
+# What the end-to-end tests of the second tier run.
+PROGRAMS=(//broker:dunlin //load:dunlin-load
+  //tests/{history:check,unsettled:drive,broker/modes/postgresql/inbox:contract,broker/commands:random_transitions})
+MQTT_FILES=(tests/e2e/test_{conformance_*,basic,mqtt5,session,routing,topics}.py)
+
+fetch_rocketmq() {
+  ((quick)) && return
+  tests/e2e/java/run.sh --fetch &&
+    (. tools/rocketmq/env.sh && rmq_fetch tools/rocketmq/pom.xml "$RMQ_LIB" -Drocketmq.version="$RMQ_VERSION")
+}
+fetch_kubernetes_programs() { ! command -v micromamba >/dev/null || tests/k8s/programs.sh; }
+fetch_for() { # part: its packages of Python, Node, Go, Rust and Java
+  case $1 in
+    unit | load | fuzz) return 0 ;;
+    mqtt | main-job) tests/e2e/venv.sh --minimal ;;
+    *) tests/e2e/venv.sh ;;
+  esac || return
+  case $1 in
+    main-job) fetch_rocketmq ;;
+    clients)
+      tools/site.sh --version && tests/e2e/clients/fetch.sh && tests/e2e/clients/generated/fetch.sh &&
+        tests/e2e/java/run.sh --fetch && fetch_kubernetes_programs
+      ;;
+    packaging) fetch_kubernetes_programs && { [ "$EUID $release" != "0 12" ] || tests/e2e/debian.sh; } ;;
+    backends) (. tools/kafka/env.sh && kafka_fetch) && fetch_rocketmq && { ((quick)) || tools/rocketmq4/fetch.sh; } ;;
+    node) fetch_for clients && fetch_for backends ;; # of the sanitizers
+  esac
+}
+
+# E2E_SESSIONS holds for a whole process. This mode applies the bounds of delayed messages with a delay.
+mqtt_on_postgresql() { # part, options of pytest...
+  E2E_SESSIONS=postgresql end_to_end "$1-postgresql" "part(name='$1')" -k "not test_the_bounds_of_delayed_messages" \
+    "${@:2}" "${MQTT_FILES[@]}"
+}
+
+pool_has_run=0
+run_pool() {
+  ((pool_has_run++)) && return
+  local part selection=
+  for part in "${POOLED[@]}"; do
+    if selected "$part"; then selection+="${selection:+ or }part(name='$part')"; fi
+  done
+  build pool "${PROGRAMS[@]}"
+  # The last folder's conftest.py is the one that tests import.
+  end_to_end pool "($selection) and not alone" -n "$workers" tests/crash tests/e2e
+}
+
+run_part() { # part
+  case $1 in
+    unit)
+      build unit //broker:dunlin # its files take the longest, so they go first
+      bazel_test unit --build_tests_only -- //tests/... -//tests/{bench,fuzz,load}/...
+      ;;
+    mqtt)
+      build mqtt //broker:dunlin
+      end_to_end mqtt-disk "part(name='mqtt')" -n "$workers" "${MQTT_FILES[@]}"
+      mqtt_on_postgresql mqtt -n "$workers"
+      ;;
+    main-job)
+      build main-job //broker:dunlin
+      end_to_end main-job "part(name='main-job')" tests/e2e/test_main_job.py
+      ;;
+    lint)
+      bazel_test scripts -- //... -//tests/... # also builds the generated headers, for clang-tidy
+      finish_downloads
+      check unassigned-files tests/check_parts.py
+      if [ "$release" = 12 ]; then
+        check linters tools/lint.py
+      else
+        say "Skipped: the linters and the format check, whose findings are those of Debian 12's versions."
+      fi
+      ;;
+    load) bazel_test load //tests/{bench,load}/... ;;
+    features | packaging) run_pool ;;
+    clients)
+      run_pool
+      mqtt_on_postgresql clients
+      ;;
+    faults)
+      run_pool
+      end_to_end faults-alone "part(name='faults') and alone" tests/e2e
+      ;;
+    backends)
+      build backends "${PROGRAMS[@]}" //tests/e2e:rocketmq_queue_e2e
+      end_to_end backends "part(name='backends')" tests/e2e
+      ;;
+    fuzz) # bazel-bin keeps pointing to the optimized build
+      bazel_test fuzz "${sanitizer_options[@]}" --nobuild_tests_only --symlink_prefix=/ //tests/broker/mqtt/... //tests/fuzz/...
+      ;;
+  esac
+}
