@@ -9,7 +9,7 @@
 #   --sanitize-threads [PART...]  instead: the same for what has threads, with the thread sanitizer
 # Name parts to run only those; docs/internals/testing.md describes them.
 #   first tier    unit mqtt main-job
-#   second tier   lint load features clients packaging faults backends fuzz
+#   second tier   lint simulations load features clients packaging faults backends fuzz
 #   sanitizers    unit node postgresql
 # TEST_WORKERS end-to-end tests run at once (default: three more than there are cores, at most 8).
 # The last line is "N passed, N failed"; the exit code is 1 when anything failed. Reports and logs: .run/logs.

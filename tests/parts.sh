@@ -3,7 +3,7 @@
 # shellcheck shell=bash disable=SC2034,SC2154
 
 FIRST_TIER=(unit mqtt main-job)
-SECOND_TIER=(lint load features clients packaging faults backends fuzz)
+SECOND_TIER=(lint simulations load features clients packaging faults backends fuzz)
 POOLED=(features clients packaging faults) # those that are selected share one pool of workers
 
 declare -A PACKAGES=( # groups of tools/setup.sh, besides build and e2e
@@ -19,6 +19,7 @@ declare -A PACKAGES=( # groups of tools/setup.sh, besides build and e2e
 # What the end-to-end tests of the second tier run.
 PROGRAMS=(//broker:dunlin //load:dunlin-load
   //tests/{history:check,unsettled:drive,broker/modes/postgresql/inbox:contract,broker/commands:random_transitions})
+ON_DISKS=(//tests/sim:{cluster,wills}_sim_on_disks_test) # they repeat two simulations in another mode
 MQTT_FILES=(tests/e2e/test_{conformance_*,basic,mqtt5,session,routing,topics}.py)
 
 fetch_rocketmq() {
@@ -29,7 +30,7 @@ fetch_rocketmq() {
 fetch_kubernetes_programs() { ! command -v micromamba >/dev/null || tests/k8s/programs.sh; }
 fetch_for() { # part: its packages of Python, Node, Go, Rust and Java
   case $1 in
-    unit | load | fuzz) return 0 ;;
+    unit | simulations | load | fuzz) return 0 ;;
     mqtt | main-job) tests/e2e/venv.sh --minimal ;;
     *) tests/e2e/venv.sh ;;
   esac || return
@@ -67,7 +68,7 @@ run_part() { # part
   case $1 in
     unit)
       build unit //broker:dunlin # its files take the longest, so they go first
-      bazel_test unit --build_tests_only -- //tests/... -//tests/{bench,fuzz,load}/...
+      bazel_test unit --config=short --build_tests_only -- //tests/... -//tests/{bench,fuzz,load}/... "${ON_DISKS[@]/#/-}"
       ;;
     mqtt)
       build mqtt //broker:dunlin
@@ -88,6 +89,7 @@ run_part() { # part
         say "Skipped: the linters and the format check, whose findings are those of Debian 12's versions."
       fi
       ;;
+    simulations) bazel_test simulations //tests/model/... //tests/sim:{random_history,unsettled}_sim_test "${ON_DISKS[@]}" ;;
     load) bazel_test load //tests/{bench,load}/... ;;
     features | packaging) run_pool ;;
     clients)

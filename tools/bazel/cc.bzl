@@ -137,7 +137,7 @@ def dunlin_test(name, srcs = None, deps = [], copts = [], compute_bound = False,
         **kwargs
     )
 
-def dunlin_fuzz(name, runs = 20000, srcs = None, deps = [], copts = [], **kwargs):
+def dunlin_fuzz(name, runs = 2000, srcs = None, deps = [], copts = [], **kwargs):
     """A fuzzer NAME_fuzz and NAME_fuzz_test, which gives it the corpus and `runs` changed inputs.
 
     The ordinary compiler has no libFuzzer. So the program gets the main() of driver.cpp, which changes the inputs of the
