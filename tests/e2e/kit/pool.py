@@ -25,8 +25,10 @@ CPU_BOUND = {
     "test_real_clients": 50,
     "test_examples": 50,
     "test_crash": 50,
+    "test_hostile": 45,
     "test_api_document": 40,
     "test_helm_chart": 30,
+    "test_slowloris": 15,
 }
 # Of the others, the longest start first, so that all workers end at about the same time.
 LONGEST = (
