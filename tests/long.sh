@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Long rounds of what ./test.sh --all tests in a short form: ./test.sh --long [NAME...]
 #   seeds        the unit tests and the random end-to-end tests, with a new seed
-#   latency      the latency percentiles of other clients during attacks and large operations; needs an idle machine
+#   latency      the latency percentiles of other clients during attacks and node failures; needs an idle machine
 #   separate     compiles every file by itself, which proves that it includes the project's headers that it uses
 #   newest       the tests of the postgresql mode on the newest PostgreSQL of conda-forge; needs micromamba
 #   model        random clients of one node and of a cluster, against a reference model of MQTT
@@ -22,7 +22,7 @@
 #   patroni      Patroni fails the database over while three nodes are under load
 #   isolation    a node that has lost PostgreSQL and its peers disconnects its clients
 #   soak         three hours of load on sessions in PostgreSQL: tables and latency stop growing (SOAK_SECONDS)
-#   debian12     ./run.sh and ./test.sh without root, in a fresh root file system of Debian 12
+#   debian12     ./run.sh and ./test.sh --all without root, in a fresh root file system of Debian 12
 #   debian13     the same for Debian 13
 #   released     version 0.4, built from its commit, opens what this one stores and forms a cluster with it
 #   keycloak     logins with the tokens of a real Keycloak

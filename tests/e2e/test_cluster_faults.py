@@ -11,13 +11,15 @@ import pytest
 from kit.network import Network, RemoteCluster
 from kit.node import wait_until
 from kit.seed import SEED
-from kit.slow import SLOW
+from kit.slow import LATENCY, SLOW
 from kit.traffic import Traffic
 from kit.wire import Wire, connect
 from kit.workload import Workload
 
 pytestmark = pytest.mark.dunlin
-PAUSE = 0.2 * SLOW  # of those who have nothing to do with the fault
+# The longest pause of those who have nothing to do with the fault. If they waited for the failed
+# node, it would be 2 s or more.
+PAUSE = (0.2 if LATENCY else 1.5) * SLOW
 GIVEN_UP = 4 * SLOW  # a silent node is given up after about 3 s
 
 
@@ -71,7 +73,7 @@ def among(traffic, *names):
 
 
 @pytest.mark.parametrize("seconds", [5, 20])
-@pytest.mark.alone
+@pytest.mark.latency
 def test_a_node_that_is_cut_off_gets_later_what_it_missed(cluster, network, seconds):
     """Both sides go on. Who sends across the cut waits until the other side is given up."""
     with Traffic(cluster.nodes) as t:
@@ -85,7 +87,7 @@ def test_a_node_that_is_cut_off_gets_later_what_it_missed(cluster, network, seco
     await_in_step(cluster)
 
 
-@pytest.mark.alone
+@pytest.mark.latency
 def test_nodes_that_only_a_third_one_hears_do_not_hold_their_publishers(cluster, network):
     with Traffic(cluster.nodes) as t:
         time.sleep(1)
@@ -99,7 +101,7 @@ def test_nodes_that_only_a_third_one_hears_do_not_hold_their_publishers(cluster,
     await_in_step(cluster)
 
 
-@pytest.mark.alone
+@pytest.mark.latency
 def test_a_node_that_stands_still_goes_on_where_it_was(cluster):
     with Traffic(cluster.nodes) as t:
         time.sleep(1)
@@ -123,7 +125,7 @@ def hoard(cluster):
     return numbers
 
 
-@pytest.mark.alone
+@pytest.mark.latency
 def test_a_long_queue_moves_to_another_node_while_all_are_served(cluster):
     n2, numbers = cluster.nodes[1], hoard(cluster)
     with Traffic(cluster.nodes) as t:
@@ -241,7 +243,7 @@ def test_short_faults_at_random_lose_nothing(cluster, network, fault_seconds):
     await_in_step(cluster)
 
 
-@pytest.mark.alone
+@pytest.mark.latency
 def test_a_killed_node_holds_up_nobody_and_takes_part_again(cluster):
     n3 = cluster.nodes[2]
     with Traffic(cluster.nodes) as t:
