@@ -9,7 +9,7 @@
 #   --sanitize-threads [PART...]  instead: the same for what has threads, with the thread sanitizer
 # Name parts to run only those; docs/internals/testing.md describes them.
 #   first tier    unit mqtt main-job
-#   second tier   lint simulations load features clients packaging faults backends fuzz
+#   second tier   simulations lint load features clients packaging faults backends fuzz
 #   sanitizers    unit node postgresql
 # TEST_WORKERS end-to-end tests run at once (default: three more than there are cores, at most 8).
 # The last line is "N passed, N failed"; the exit code is 1 when anything failed. Reports and logs: .run/logs.
@@ -29,6 +29,7 @@ for argument in "$@"; do
     --quick) quick=1 ;;
     --sanitize) sanitizer+=asan ;;
     --sanitize-threads) sanitizer+=tsan ;;
+    --long) fail "--long must be the first argument" ;;
     -*) fail "unknown argument '$argument' (see ./test.sh --help)" ;;
     *) parts+=("$argument") ;;
   esac
@@ -75,6 +76,10 @@ report() { # file: the next stage writes it, and the end counts it; one that is 
   rm -f "$1"
   reports+=("$1")
 }
+all_passed() { python3 tools/count_tests.py "$@" >/dev/null; } # reports...
+count_failure() { # name of a failed stage. If it has ended early, its report may show no failure.
+  if all_passed "${reports[-1]}"; then reports+=("$1"); fi
+}
 check() { stage "$1" $stall "${@:2}" || reports+=("$1"); } # name, command...: a stage without a report
 build() { # name, options and targets...: sets DUNLIN_BIN
   [ "$built" != "${*:2}" ] || return 0
@@ -84,14 +89,13 @@ build() { # name, options and targets...: sets DUNLIN_BIN
 }
 bazel_test() { # name, options and targets...
   report "$STAGE_LOGS/$1.json"
-  stage "bazel test: $1" $stall run_bazel test --keep_going --build_event_json_file="$STAGE_LOGS/$1.json" "${@:2}"
-  # Exit code 3: tests have failed, which the report shows. It does not show a package that cannot be loaded.
-  [[ $? = [03] ]] || reports+=("bazel test: $1")
+  stage "bazel test: $1" $stall run_bazel test --keep_going --build_event_json_file="$STAGE_LOGS/$1.json" "${@:2}" ||
+    count_failure "bazel test: $1"
 }
 
 fetch() {
   local part
-  for part in "${parts[@]}"; do fetch_for "$part" || return; done
+  for part in "${tier[@]}"; do fetch_for "$part" || return; done
 }
 start_downloads() { # while the compiler runs
   set -m
@@ -115,9 +119,7 @@ end_to_end() { # name, marker expression, options of pytest...
   report "$STAGE_LOGS/$1.xml"
   STAGE_TAIL=200 stage "$1" $((stall * slow)) env "$mark" E2E_STRICT=1 DUNLIN_BIN="$DUNLIN_BIN" "$(tests/e2e/venv.sh --minimal)" \
     -m pytest -c tests/e2e/pytest.ini --rootdir=tests -v -o console_output_style=count --junitxml="$STAGE_LOGS/$1.xml" \
-    -p no:cacheprovider --durations=8 -o timeout=$((180 * slow)) -m "$selection" "${@:3}"
-  # Above exit code 1, pytest has ended early, and its report may show no failure.
-  (($? <= 1)) || reports+=("$1")
+    -p no:cacheprovider --durations=8 -o timeout=$((180 * slow)) -m "$selection" "${@:3}" || count_failure "$1"
 }
 
 # Bazel caches a test's result by its variables, so the path must change with the content, and not with the checkout.
@@ -158,6 +160,20 @@ sanitized() { # part
   esac
 }
 
+run_tier() { # its parts...
+  local part tier=()
+  for part in "$@"; do
+    if selected "$part"; then tier+=("$part"); fi
+  done
+  ((${#tier[@]})) || return 0
+  start_downloads
+  for part in "${tier[@]}"; do
+    if [ -n "$sanitizer" ]; then sanitized "$part"; else run_part "$part"; fi
+    not_run=${not_run/ $part / }
+  done
+  finish_downloads
+}
+
 say "Testing Dunlin on $(nproc) cores; logs in $STAGE_LOGS"
 if selected packaging && ! command -v micromamba >/dev/null; then
   say "Without micromamba, the tests of the Helm chart are skipped unless helm and kubectl are installed."
@@ -168,24 +184,15 @@ for part in "${parts[@]}"; do groups+=" ${PACKAGES[$part]-}"; done
 # shellcheck disable=SC2086
 tools/setup.sh $groups </dev/null || finish set-up
 trim_cache
-start_downloads
 # Clang rejects a cached precompiled header after a library's upgrade, which Bazel does not notice.
 sanitizer_options=(--config=asan --copt=-DDUNLIN_LIBRARIES="$(dpkg-query -W 'lib*-dev' | cksum | cut -d' ' -f1)")
 [ "$sanitizer" != tsan ] || sanitizer_options=(--config=tsan)
 if [ -n "$sanitizer" ]; then
-  for part in "${parts[@]}"; do sanitized "$part"; done
+  run_tier "${known[@]}"
   finish
 fi
-run_tier() { # parts...
-  local part
-  for part in "$@"; do
-    selected "$part" || continue
-    run_part "$part"
-    not_run=${not_run/ $part / }
-  done
-}
 run_tier "${FIRST_TIER[@]}"
-((${#reports[@]} == 0)) || python3 tools/count_tests.py "${reports[@]}" >/dev/null || finish
+((${#reports[@]} == 0)) || all_passed "${reports[@]}" || finish
 run_tier "${SECOND_TIER[@]}"
 [ "$not_run" != " " ] || check unassigned-tests tests/check_parts.py "${reports[@]}"
 finish

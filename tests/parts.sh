@@ -3,7 +3,7 @@
 # shellcheck shell=bash disable=SC2034,SC2154
 
 FIRST_TIER=(unit mqtt main-job)
-SECOND_TIER=(lint simulations load features clients packaging faults backends fuzz)
+SECOND_TIER=(simulations lint load features clients packaging faults backends fuzz)
 POOLED=(features clients packaging faults) # those that are selected share one pool of workers
 
 declare -A PACKAGES=( # groups of tools/setup.sh, besides build and e2e

@@ -48,7 +48,7 @@ exec_in_container() { # script, its arguments...
       options+=(--publish "127.0.0.1:$port:$relay")
     done
     options+=(--volume "$name-database:/var/tmp" --env "CONTAINER_RELAYS=$relays" --env "CONTAINER_SHELL=$engine exec -it $name bash")
-  elif [ $# -gt 1 ]; then
+  elif echo "$*" | grep -Eq -e '--all|--long|--sanitize|clients|packaging|faults|backends'; then
     echo "The container is privileged, because these tests can create network namespaces and loop devices."
     options+=(--privileged)
   fi

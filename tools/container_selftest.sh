@@ -35,6 +35,8 @@ CONTAINER_PORTS=1884 expect 'exit 7$' run.sh --container
 echo ID=fedora >"$SETUP_OS_RELEASE"
 expect '\[podman].*\[test.sh] exit 7$' test.sh
 [[ $said != *privileged* && $said != *publish* ]]
+expect 'exit 7$' test.sh --quick unit
+[[ $said != *privileged* ]]
 expect '\[--privileged].*\[test.sh]\[--all]' test.sh --all
 expect '^native$' test.sh --help
 SETUP_DEBIAN=12 expect '^native$' run.sh

@@ -35,6 +35,7 @@ jobs:
           - {name: address-sanitizer, command: ./test.sh --sanitize}
           - {name: thread-sanitizer, command: ./test.sh --sanitize-threads}
           - {name: new-seeds, command: ./test.sh --long seeds model node history unsettled contract}
+          - {name: latency, command: ./test.sh --long latency}
           - {name: separate-files, command: ./test.sh --long separate && tools/lint.py --afresh}
           - {name: newest-postgresql, command: ./test.sh --long newest}
           - {name: debian-13, command: ./test.sh --all, image: "debian:13"}

@@ -10,14 +10,14 @@ import pytest
 from kit.cluster import Cluster
 from kit.node import wait_until
 from kit.seed import SEED
-from kit.slow import SLOW
+from kit.slow import LATENCY, SLOW
 from kit.stranger import CLUSTER, INTRODUCTION, NODE, PROOF, PROTOCOL, REFUSAL, STARTED, Stranger, encode, frame
 from kit.traffic import Traffic
 from kit.wire import varint
 
-pytestmark = [pytest.mark.dunlin, pytest.mark.alone]
+pytestmark = [pytest.mark.dunlin, pytest.mark.alone, pytest.mark.latency]
 SECRET = "a secret of this test"
-PAUSE = 0.2 * SLOW
+PAUSE = (0.2 if LATENCY else 1.5) * SLOW
 NO_NODE = "it does not speak the cluster protocol"
 GARBAGE = {
     "http": b"GET / HTTP/1.1\r\nHost: x\r\n\r\n",

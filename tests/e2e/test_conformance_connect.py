@@ -167,7 +167,7 @@ def test_mqtt_3_1_2_8_a_delayed_will_waits(broker, uid):
 
 def test_mqtt_3_1_2_8_the_end_of_the_session_ends_the_delay(broker, uid):
     s = watcher(broker, uid, f"{uid}/will")
-    will = {"topic": f"{uid}/will", "payload": "gone", "props": {"will_delay": 60}}
+    will = {"topic": f"{uid}/will", "payload": "gone", "props": {"will_delay": 3600}}
     Wire.open(broker.port, uid, 5, props={"session_expiry": 1}, will=will).close()
     assert s.take().payload == b"gone"
 

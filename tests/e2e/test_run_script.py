@@ -16,8 +16,9 @@ import tempfile
 import pytest
 import yaml
 
+from kit.api import Api
 from kit.checkout import ROOT, Checkout, isolated_network, listening_sockets
-from kit.node import Process, wait_until
+from kit.node import Process, await_equal, wait_until
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(900)]
 HANG_S = 300
@@ -66,6 +67,16 @@ class Script(Process):
         self.launch(["env", "--default-signal", *line.split()], **self.terminal)
         self.cleanup.callback(self.interrupt)
         self.see("Ctrl-C stops everything.")
+
+    def await_cluster(self, nodes):
+        """A node may be ready before it has found the others."""
+        apis = [Api(8080 + 10 * n) for n in range(nodes)]
+
+        def links():
+            views = [json.loads(api.get("/api/v1/cluster")[1]) for api in apis]
+            return [other.get("link", {}).get("inStep") for v in views for other in v["others"]]
+
+        await_equal(links, [True] * nodes * (nodes - 1))
 
     def see(self, text):
         wait_until(lambda: text in self.log() or not self.running(), HANG_S, self.log_tail)
@@ -131,6 +142,7 @@ def test_one_node(script):
 def test_a_postgresql_cluster_keeps_the_rules_with_a_connector(script):
     script.add_to_sample([OWN_CONNECTOR], [OWN_RULE])
     script.start("./run.sh --nodes 3 --postgresql --webhook")
+    script.await_cluster(3)
     listed = script.follow("what the rules do")
     assert json.dumps(OWN_RULE["topics"][0], ensure_ascii=False) in listed
     assert script.omitted() == ["report", "command", "presence"]
@@ -147,6 +159,7 @@ def test_a_cluster_without_a_database_names_the_rules_that_it_omits(script):
     orders = {"id": "orders", "type": "inbound", "queue": "orders", "topic": "orders"}
     script.add_to_sample([kafka], [orders | {"connector": "own", "commands": True}])
     script.start("./run.sh --nodes 3")
+    script.await_cluster(3)
     assert script.omitted() == ["report", "command", "presence", "orders"]
     script.delivers("subscribe at one node", "chat/room1 hello")
     script.delivers("point-to-point", "chat/p2p/GID_demo@@@phone for you alone")
@@ -172,6 +185,8 @@ def test_rocketmq(script, java_tools, options, fetch):
     script.type(fetch)
     script.add_to_sample([OWN_CONNECTOR], [OWN_RULE])
     script.start(f"./run.sh {options}")
+    if "--nodes" in options:
+        script.await_cluster(2)
     assert not script.omitted()
     publish, consume = script.hint("device to backend")
     assert READING in script.type(f"{publish} && {consume} --seconds {HANG_S}")

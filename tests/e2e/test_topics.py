@@ -113,7 +113,7 @@ def test_the_bounds_of_delayed_messages_are_told(broker, uid):
         p.client.on_publish = lambda c, u, mid, reason, properties: reasons.append(reason.value)
         p.publish("$delayed/soon/t", "x", 1)
         for _ in range(6):  # at once, or a slow disk lets the first one become due
-            p.publish_soon(f"$delayed/1/{uid}", "x", 1)
+            p.publish_soon(f"$delayed/4/{uid}", "x", 1)
         wait_until(lambda: len(reasons) == 7, what="all are answered")
         assert reasons[0] == 0x90 and reasons[-1] == 0x97 and 0x97 not in reasons[:-1], reasons
 
