@@ -21,7 +21,7 @@ import time
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 from kit import wire  # noqa: E402
-from kit.slow import WAIT_S  # noqa: E402
+from kit.slow import SLOW  # noqa: E402
 from kit.wire import Wire  # noqa: E402
 
 FILL = 8               # messages of 16 kB to each that does not read, before the measurement
@@ -204,7 +204,7 @@ async def measure_over(connections, port, prefix, pairs, rate, seconds):
             writers[n].write(wire.publish(f"{prefix}pair/{n}", struct.pack(">d", time.perf_counter()), 4, 1, sent % 65535 + 1))
             sent += 1
         await asyncio.sleep(0.001)
-    deadline = time.monotonic() + WAIT_S
+    deadline = time.monotonic() + 10 * SLOW
     while len(took) < sent and time.monotonic() < deadline:
         await asyncio.sleep(0.1)
     for t in tasks:

@@ -45,6 +45,7 @@ dunlin_library(
 
 dunlin_fuzz(
     name = "topic_fuzz",
+    runs = 250000,
     deps = [
         ":require",
         "//broker/mqtt",
@@ -62,6 +63,7 @@ dunlin_fuzz(
 
 dunlin_fuzz(
     name = "token_fuzz",
+    runs = 40000,
     deps = [
         ":require",
         "//broker/access",
@@ -70,6 +72,7 @@ dunlin_fuzz(
 
 dunlin_fuzz(
     name = "jwt_fuzz",
+    runs = 40000,
     deps = [
         ":require",
         "//broker/access",
@@ -78,6 +81,7 @@ dunlin_fuzz(
 
 dunlin_fuzz(
     name = "user_file_fuzz",
+    runs = 8000,
     deps = [
         ":require",
         "//broker/cli",
@@ -86,6 +90,7 @@ dunlin_fuzz(
 
 dunlin_fuzz(
     name = "request_fuzz",
+    runs = 8000,
     deps = [
         ":require",
         "//base",
@@ -97,6 +102,7 @@ dunlin_fuzz(
 
 dunlin_fuzz(
     name = "record_file_fuzz",
+    runs = 10000,
     deps = [
         ":require",
         "//storage",
@@ -106,6 +112,7 @@ dunlin_fuzz(
 
 dunlin_fuzz(
     name = "catalog_fuzz",
+    runs = 200,
     deps = [
         ":require",
         "//broker/access/catalog",
@@ -115,6 +122,7 @@ dunlin_fuzz(
 
 dunlin_fuzz(
     name = "cluster_fuzz",
+    runs = 10000,
     deps = [
         ":require",
         "//broker/core",
@@ -127,6 +135,7 @@ dunlin_fuzz(
 
 dunlin_fuzz(
     name = "config_fuzz",
+    runs = 1500,
     deps = [
         ":require",
         "//broker/config",
@@ -147,6 +156,7 @@ dunlin_library(
 
 dunlin_fuzz(
     name = "connection_fuzz",
+    runs = 100,
     deps = [
         ":connection_features",
         ":connection_program",
@@ -159,6 +169,7 @@ dunlin_fuzz(
 
 dunlin_fuzz(
     name = "amqp_fuzz",
+    runs = 10000,
     deps = [
         ":require",
         "//broker/product/amqp",
@@ -167,6 +178,7 @@ dunlin_fuzz(
 
 dunlin_fuzz(
     name = "proxy_fuzz",
+    runs = 250000,
     deps = [
         ":require",
         "//net",
@@ -175,6 +187,7 @@ dunlin_fuzz(
 
 dunlin_fuzz(
     name = "websocket_fuzz",
+    runs = 10000,
     deps = [
         ":require",
         "//net",
@@ -183,6 +196,7 @@ dunlin_fuzz(
 
 dunlin_fuzz(
     name = "backend_fuzz",
+    runs = 40000,
     deps = [
         ":require",
         "//broker/mqtt",
@@ -193,6 +207,7 @@ dunlin_fuzz(
 
 dunlin_fuzz(
     name = "remoting_fuzz",
+    runs = 20000,
     deps = [
         ":require",
         "//rules/remoting",

@@ -137,8 +137,10 @@ def dunlin_test(name, srcs = None, deps = [], copts = [], compute_bound = False,
         **kwargs
     )
 
-def dunlin_fuzz(name, runs = 2000, srcs = None, deps = [], copts = [], **kwargs):
+def dunlin_fuzz(name, runs = 100000, srcs = None, deps = [], copts = [], **kwargs):
     """A fuzzer NAME_fuzz and NAME_fuzz_test, which gives it the corpus and `runs` changed inputs.
+
+    Choose as many as take a few seconds with sanitizers.
 
     The ordinary compiler has no libFuzzer. So the program gets the main() of driver.cpp, which changes the inputs of the
     corpus at random. With --config=fuzz (clang) libFuzzer brings main() and looks for inputs that reach new code.

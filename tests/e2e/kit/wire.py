@@ -12,7 +12,7 @@ import struct
 import time
 from dataclasses import dataclass, field
 
-from kit.slow import SLOW, WAIT_S
+from kit.slow import HANG_S, SLOW, WAIT_S
 
 NAMES = ["", "connect", "connack", "publish", "puback", "pubrec", "pubrel", "pubcomp", "subscribe", "suback",
          "unsubscribe", "unsuback", "pingreq", "pingresp", "disconnect", "auth"]
@@ -340,8 +340,8 @@ class Wire:
 
     def expect_closed(self, timeout=None):
         """Reads until the broker closes; returns the packets before it (a DISCONNECT, a CONNACK)."""
-        if timeout is None and not self.accepted:
-            timeout = min(self.timeout, 10 * SLOW)  # later, the connect timeout closes it anyway
+        if timeout is None:  # later, the keep-alive or the connect timeout closes it anyway
+            timeout = min(self.timeout, HANG_S if self.accepted else 10 * SLOW)
         deadline = time.monotonic() + (self.timeout if timeout is None else timeout)
         before = []
         while True:
