@@ -105,7 +105,6 @@ write_proxy_conf() {
   "remotingAccessAddr": "$RMQ_HOST",
   "brokerConfigPath": "$RMQ_RUN/conf/broker.conf",
   "grpcShutdownTimeSeconds": 2,
-  "topicRouteServiceCacheRefreshSeconds": 1,
   "enablePrintJstack": false$tls$auth
 }
 C
