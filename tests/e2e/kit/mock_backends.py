@@ -122,7 +122,7 @@ class MockBroker(socketserver.ThreadingTCPServer):
     def _respond(self, connection: socket.socket, first: int, body: bytes) -> bool:
         kind, r, five = wire.NAMES[first >> 4], wire.Reader(body), self.version == 5
         if kind == "connect":
-            if r.take()[6] != self.version:
+            if r.take(10)[6] != self.version:
                 connection.sendall(b"\x20\x02\x00\x01")
                 return False
             if five:
