@@ -7,6 +7,7 @@ from kit.node import wait_until
 from kit.operator import reload
 from kit.rocketmq import OFFSET, RocketMQ
 from kit.rules import FAST, await_rule
+from kit.slow import HANG_S
 from kit.wire import Wire
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.rocketmq, pytest.mark.timeout(240)]
@@ -32,7 +33,7 @@ def test_a_refused_credential_is_told_and_made_good(guarded, make_node, uid):
     p = Wire.open(node.port, f"{uid}p", 5)
     for n in range(5):
         p.publish_acked("sensors/x", f"{uid}:{n}")  # stored: the device does not feel it
-    rule = wait_until(lambda: (r := node.api.rule("report"))["state"] == "misconfigured" and r, 30,
+    rule = wait_until(lambda: (r := node.api.rule("report"))["state"] == "misconfigured" and r, HANG_S,
                       lambda: f"misconfigured; seen {node.api.rule('report')}")
     assert rule["lag"] == 5 and rule["sent"] == 0 and rule["lastError"], rule
     # Not always the first line: a proxy that has just started may be too slow for a connection.
@@ -52,7 +53,7 @@ def test_a_refused_credential_is_told_and_made_good(guarded, make_node, uid):
         s = Wire.open(node.port, f"{uid}s", 5, **persistent)
         got = {s.take(60).payload for _ in range(5)}
         assert got == {f"{uid}:{n}".encode() for n in range(5)}
-        wait_until(lambda: node.api.rule("report")["state"] == "running" and node.api.rule("report")["lag"] == 0, 20,
+        wait_until(lambda: node.api.rule("report")["state"] == "running" and node.api.rule("report")["lag"] == 0, HANG_S,
                    lambda: f"running again; seen {node.api.rule('report')}")
     finally:
         if s:

@@ -9,6 +9,7 @@ from kit.java_clients import Backend
 from kit.load import Load, Pair, check_device_order, check_nothing_lost
 from kit.node import Dunlin, wait_until
 from kit.rules import await_rule
+from kit.slow import HANG_S
 from kit.wire import Wire
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(600)]
@@ -90,7 +91,7 @@ def test_status(node, backend, uid, client):
 def test_order_of_each_device(node, backend, uid):
     """order: device: a FIFO topic, the device as its message group; each device's messages keep their order."""
     with Load(node.port, uid, "ordered", rate=300, devices=5) as load:
-        wait_until(lambda: load.acked_count() >= 600, 30, lambda: f"only {load.acked_count()} acknowledged")
+        wait_until(lambda: load.acked_count() >= 600, HANG_S, lambda: f"only {load.acked_count()} acknowledged")
         load.stop(settle=10)
     backend.listen(f"e2e_ordered_{RUN}", ordered=True)
     got = backend.receive(f"e2e_ordered_{RUN}", lambda ms: {m.body for m in ms} >= {f"{d}:{n}".encode() for d, n in load.acked()}, 60)
@@ -109,18 +110,18 @@ def test_a_missing_topic_is_told_and_made_good(rocketmq, make_node, bulk, uid):
     p = Wire.open(node.port, f"{uid}p")
     for n in range(5):
         p.publish_acked("late/x", str(n))
-    rule = wait_until(lambda: (r := node.api.rule("late"))["state"] == "misconfigured" and r, 30,
+    rule = wait_until(lambda: (r := node.api.rule("late"))["state"] == "misconfigured" and r, HANG_S,
                       lambda: f"misconfigured; seen {node.api.rule('late')}")
     assert late in rule["lastError"] and rule["lag"] == 5, rule
     wait_until(lambda: "state=misconfigured" in node.log(), 90, node.log_tail)
     told = [line for line in node.log().splitlines() if late in line and line.split()[1] in ("warn", "error")]
     assert 1 <= len(told) <= 3, node.log_tail()  # one clear line, not one for every try
     p.publish_acked("fine/x", uid)  # the others flow
-    bulk.receive(f"e2e_fine_{RUN}", lambda ms: uid.encode() in [m.body for m in ms], 30)
+    bulk.receive(f"e2e_fine_{RUN}", lambda ms: uid.encode() in [m.body for m in ms], HANG_S)
     rocketmq.topics(late)
     got = bulk.receive(late, lambda ms: len(ms) >= 5, REDISCOVERY_S)
     assert sorted(m.body for m in got) == [b"0", b"1", b"2", b"3", b"4"]
-    wait_until(lambda: node.api.rule("late")["state"] == "running" and node.api.rule("late")["lag"] == 0, 20,
+    wait_until(lambda: node.api.rule("late")["state"] == "running" and node.api.rule("late")["lag"] == 0, HANG_S,
                lambda: f"running again; seen {node.api.rule('late')}")
 
 
@@ -130,7 +131,7 @@ def test_what_rocketmq_never_takes_is_a_dead_letter(node, backend, uid):
     p.publish_acked("sensorsGrpc/bad", "x", props={"content_type": "a\tb"})  # a control character in a property
     p.publish_acked("sensorsGrpc/empty", "")                               # no empty bodies
     p.publish_acked("sensorsGrpc/good", uid)
-    backend.receive(f"e2e_up_Grpc_{RUN}", lambda ms: uid.encode() in [m.body for m in ms], 30)
+    backend.receive(f"e2e_up_Grpc_{RUN}", lambda ms: uid.encode() in [m.body for m in ms], HANG_S)
     rule = await_rule(node, "reportGrpc", deadLetters=before + 2, lag=0, state="running")
     assert rule["lastError"], rule
     letters = node.api.dead_letters("reportGrpc")[-2:]  # what it was, and why
@@ -147,7 +148,7 @@ def test_rocketmq_killed_under_load_loses_nothing(rocketmq, make_node, bulk, uid
     pair = Pair(node.port, uid)
     try:
         with Load(node.port, uid, "sensors", rate=1000) as load:
-            wait_until(lambda: node.api.rule("report")["sent"] > 1000, 30, lambda: str(node.api.rule("report")))
+            wait_until(lambda: node.api.rule("report")["sent"] > 1000, HANG_S, lambda: str(node.api.rule("report")))
             rocketmq.kill(process)
             end = time.monotonic() + fault_seconds
             rule = wait_until(lambda: (r := node.api.rule("report"))["state"] == "retrying" and r["lag"] > 1000 and r,
@@ -169,7 +170,7 @@ def test_rocketmq_killed_under_load_loses_nothing(rocketmq, make_node, bulk, uid
     acked = {f"{d}:{n}".encode() for d, n in load.acked()}
     got = bulk.receive(queue, lambda ms: {m.body for m in ms} >= acked, 90)
     check_nothing_lost(load, [m.body for m in got])
-    wait_until(lambda: node.api.rule("report")["state"] == "running", 20, lambda: str(node.api.rule("report")))
+    wait_until(lambda: node.api.rule("report")["state"] == "running", HANG_S, lambda: str(node.api.rule("report")))
 
 
 def test_device_order_survives_a_killed_proxy(rocketmq, make_node, backend, uid):
@@ -179,7 +180,7 @@ def test_device_order_survives_a_killed_proxy(rocketmq, make_node, backend, uid)
         {"id": "report", "type": "outbound", "topic": "sensors", "queue": queue, "order": "device"}]))
     try:
         with Load(node.port, uid, "sensors", rate=200, devices=4) as load:
-            wait_until(lambda: node.api.rule("report")["sent"] > 200, 30, lambda: str(node.api.rule("report")))
+            wait_until(lambda: node.api.rule("report")["sent"] > 200, HANG_S, lambda: str(node.api.rule("report")))
             rocketmq.kill("proxy")
             time.sleep(3)
             with load.paused():
@@ -201,7 +202,7 @@ def test_node_killed_under_load_loses_nothing(rocketmq, make_node, bulk, uid):
     rocketmq.topics(queue)
     node = make_node(config(rocketmq, [{"id": "report", "type": "outbound", "topic": "sensors", "queue": queue}]))
     with Load(node.port, uid, "sensors", rate=1000) as load:
-        wait_until(lambda: load.acked_count() > 3000, 20, lambda: f"only {load.acked_count()} acknowledged")
+        wait_until(lambda: load.acked_count() > 3000, HANG_S, lambda: f"only {load.acked_count()} acknowledged")
         node.kill9()
         load.thread.join(10)
         load.stop()
@@ -224,7 +225,7 @@ def test_inbound_comes_again_when_the_node_dies_in_between(rocketmq, make_node, 
     sending.start()
     before = {s.take(60).payload}
     while len(before) < 50:
-        before.add(s.take(20).payload)
+        before.add(s.take().payload)
     node.kill9()
     before |= {m.payload for m in s.rest()}
     sending.join(60)

@@ -21,7 +21,7 @@ from kit.checkout import ROOT, Checkout, isolated_network, listening_sockets
 from kit.node import Process, await_equal, wait_until
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(900)]
-HANG_S = 300
+HANG_S = 300  # a start includes the Java servers
 READING = base64.b64encode(b"21.5").decode()  # as the Java consumers print it
 OWN_CONNECTOR = {"name": "own", "webhook": {"url": "http://127.0.0.1:8079/"}}
 OWN_RULE = {

@@ -8,6 +8,7 @@ import re
 import time
 
 from kit.envelope import read_envelope
+from kit.slow import HANG_S
 from kit.wire import Wire
 
 USER = [("b", "1"), ("a", "ä \"2\""), ("b", "3")]
@@ -51,7 +52,7 @@ def outbound_envelope(node, backend, uid, topic, queue, count=1000):
     def messages(ms):
         return [d for m in ms for d in read_envelope(m.body)[1]]
 
-    got = backend.receive(queue, lambda ms: len(messages(ms)) >= count, 30)
+    got = backend.receive(queue, lambda ms: len(messages(ms)) >= count, HANG_S)
     assert all(m.tag == "MQTT_ENVELOPE" and m.properties["dunlinFormat"] == "envelope/1" for m in got)
     devices = sorted(messages(got), key=lambda d: d["sequence"])
     assert [d["payload"] for d in devices] == [str(n).encode() for n in range(count)]
@@ -66,20 +67,20 @@ def inbound(node, backend, uid, topic, queue):
     s = Wire.open(node.port, f"{uid}s", 5)
     s.subscribe(f"{topic}/#", 2)
     backend.send(queue, "on", {"mqttSecondTopic": "/room/lamp"})
-    m = s.take(20)
+    m = s.take()
     assert (m.topic, m.payload, m.qos, m.props) == (f"{topic}/room/lamp", b"on", 1, {})  # QoS 1 is the default
     expires = time.monotonic() + 599
     backend.send(queue, b"\x00\xff", {
         "mqttSecondTopic": "/all", "qoslevel": "2", "mqtt5ContentType": "a/b", "mqtt5MsgExpireInterval": "600",
         "mqtt5UserProperty": json.dumps([{"key": k, "value": v} for k, v in USER])})
-    m = s.take(20)
+    m = s.take()
     assert (m.topic, m.payload, m.qos) == (f"{topic}/all", b"\x00\xff", 2)
     assert m.props["user"] == USER and m.props["content_type"] == "a/b"
     assert expires - time.monotonic() <= m.props["message_expiry"] <= 600
     backend.send(queue, "parent", {})
-    assert s.take(20).topic == topic
+    assert s.take().topic == topic
     backend.send(queue, "shown", {"mqttSecondTopic": "/real", "mqttRealTopic": "another/name"})
-    m = s.take(20)
+    m = s.take()
     assert (m.topic, m.payload) == ("another/name", b"shown")
 
 
@@ -98,10 +99,10 @@ def request_and_response(node, backend, uid, up_topic, up_queue, down_topic, dow
 
     backend.send(down_queue, "!", {**expected, "mqttSecondTopic": f"/{uid}",
                                    "mqtt5ResponseTopic": ask})
-    live = device.take(20)
+    live = device.take()
     late = Wire.open(node.port, f"{uid}late", 5)
     late.subscribe(reply, 1)
-    for m, retained in ((live, False), (late.take(20), True)):
+    for m, retained in ((live, False), (late.take(), True)):
         assert (m.topic, m.payload, bool(m.retain)) == (reply, b"!", retained)
         assert m.props == {"response_topic": ask, "correlation_data": data}
     late.disconnect()
@@ -116,11 +117,11 @@ def inbound_p2p(node, backend, uid, topic, queue):
     name = f"GID_{uid}@@@phone"
     s, other = Wire.open(node.port, name, 4), Wire.open(node.port, f"GID_{uid}@@@tv", 4)
     backend.send(queue, "for you", {"mqttSecondTopic": f"/p2p/{name}"}, tag="MQ2MQTT")
-    m = s.take(20)
+    m = s.take()
     assert (m.topic, m.payload, m.qos) == (f"{topic}/p2p/{name}", b"for you", 1)
     backend.send(queue, "renamed", {"mqttSecondTopic": f"/p2p/{name}", "mqttRealTopic": f"{topic}/mine", "qoslevel": "0"},
                  tag="MQ2MQTT")
-    m = s.take(20)
+    m = s.take()
     assert (m.topic, m.payload, m.qos) == (f"{topic}/mine", b"renamed", 0)
     other.expect_nothing(0.2)
 
