@@ -193,11 +193,13 @@ def test_a_broadcast_counts_once_whoever_frees_it(database, make_node):
         clean(node, f"device{n + 4}").disconnect()
     await_offline(database)
     assert 200_000 < total(database) < 201_000
+    node.stop()  # its own deletions could deadlock with the following one
     # As version 0.4 does it: it subtracts the whole size of each chunk.
     database.sql("""
         WITH gone AS (DELETE FROM dunlin.chunk RETURNING size)
           SELECT set_config('dunlin.bytes', (-sum(size))::text, true) FROM gone;
         UPDATE dunlin.cluster SET bytes = bytes + current_setting('dunlin.bytes')::bigint""")
+    node.start()
     wait_until(lambda: total(database) == 0, what="the bodies are swept", every=0.5)
 
 
