@@ -33,12 +33,15 @@ class QueueBackend(Background):
         self.unsent[device % len(self.unsent)].append(message)
 
     def turn(self):
-        largest = 0
+        sent = 0
         with contextlib.suppress(OSError, struct.error):  # RocketMQ is down
-            counts = [self.put(queue) for queue, unsent in enumerate(self.unsent) if unsent]
-            counts += [self.pull(t, queue) for t in self.readers for queue in range(QUEUES[t])]
-            largest = max(counts)
-        if largest < BATCH // 2:
+            sent = sum(self.put(queue) for queue, unsent in enumerate(self.unsent) if unsent)
+            # Sending to a busy RocketMQ takes seconds, so one batch per turn would fall behind.
+            for topic in self.readers:
+                for queue in range(QUEUES[topic]):
+                    while self.pull(topic, queue) >= BATCH // 2:
+                        pass
+        if sent < BATCH // 2:
             self.closed.wait(0.4)
 
     def put(self, queue):
