@@ -11,6 +11,15 @@ void answer(const caf::strong_actor_ptr& publisher, accepted a) {
   caf::anon_send(caf::actor_cast<publisher_actor>(publisher), std::move(a));
 }
 
+// The session gets these from the database. If it left the node before a copy arrived, that copy
+// would count as dropped.
+void omit_inbox_messages(const session_target& t, deliver& d, net::reactor& home) {
+  const size_t omitted =
+      std::erase_if(d.items, [](const core::delivery& i) { return i.qos > 0 && i.share == 0; });
+  home.count().published.sub(omitted);
+  t.status->arriving.fetch_sub(static_cast<uint32_t>(omitted));
+}
+
 }  // namespace
 
 uint64_t batch_end::add_obligation() {
@@ -178,6 +187,7 @@ void outbox::send(session_target& t) {
     d.items.erase(rest, d.items.end());
   }
   t.finished = 0;
+  if (t.has_inbox) omit_inbox_messages(t, d, home_);
   caf::anon_send(t.who, std::move(d));
 }
 
@@ -191,6 +201,7 @@ void outbox::send_pending(session_target& t, uint64_t page, uint32_t shard) {
   deliver d{{}, page, shard, t.generation, std::exchange(t.read_ns, 0)};
   d.items.swap(t.pending);
   d.reports.swap(t.reports);
+  if (t.has_inbox) omit_inbox_messages(t, d, home_);
   caf::anon_send(t.who, std::move(d));
 }
 

@@ -235,8 +235,9 @@ void registry::publish(publish_batch& b, const caf::strong_actor_ptr& from) {
     if (peers_ && item.msg->stamp() == 0) peers_->stamps().put_on(*item.msg);
     const registry_entry* to = find(node_context::p2p_target(item.routed_to()));
     if (to) {
-      outbox_.add(outbox_.target_of(to->who, to->status()), item.msg, item.msg->qos(), false, 0,
-                  expected);
+      session_target& t = outbox_.target_of(to->who, to->status());
+      t.has_inbox = node_.inboxes && t.status->is_stored();
+      outbox_.add(t, item.msg, item.msg->qos(), false, 0, expected);
       continue;
     }
     if (publish_elsewhere(item, b.from)) continue;
