@@ -11,6 +11,7 @@ namespace {
 
 constexpr size_t read_ahead_unit = 256;  // bytes; also the least that a read counts
 constexpr size_t read_ahead_max = (1 << 20) / read_ahead_unit;
+constexpr size_t scarce_read_ahead_max = (16 << 10) / read_ahead_unit;  // near the memory limit
 
 }  // namespace
 
@@ -19,7 +20,9 @@ bool client::may_read_on() const {
   if (answers_.is_full()) return false;
   if (session_.state().from_client.unanswered() < n.limits().batches_outstanding_max()) return true;
   if (size_t{read_ahead_} >= read_ahead_max) return false;
-  if (session_.hook() && session_.hook()->reads_ahead()) return true;
+  if (session_.hook() && session_.hook()->reads_ahead())
+    return size_t{read_ahead_} < scarce_read_ahead_max ||
+           n.guard.kept.bytes() < n.guard.kept.max_bytes() / 4 * 3;
   // What is read ahead must leave memory for the messages that wait in front of the queue.
   return n.crowded_queues.load(std::memory_order_relaxed) > 0 &&
          n.guard.kept.bytes() < n.guard.kept.max_bytes() / 4;
