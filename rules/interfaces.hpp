@@ -66,6 +66,8 @@ struct inject {
   // Set by inbound rules, which get the results `partial` and `rejected`. The broker keeps it while
   // a receiver needs a pause, also after it has answered. The pause ends with its last copy.
   completion_guard pause = {};
+  // A hash of the sender. Its messages keep their order, and those of others may pass them.
+  uint64_t source = 0;
 };
 enum class injection : uint8_t {
   met,          // every receiver has it, or its session keeps it

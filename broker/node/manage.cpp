@@ -3,6 +3,7 @@
 #include <caf/all.hpp>
 #include "broker/node/backends/connector_probe.hpp"
 
+#include "base/stable_hash.hpp"
 #include "broker/node/control.hpp"
 #include "broker/operate/metrics/metrics.hpp"
 #include "runtime/spawn_function.hpp"
@@ -94,6 +95,7 @@ void provide_facts(api::provider& p, node& n) {
     spawn_function(system, [ingress, done = std::move(done),
                             m = to_message(std::move(m))](function_actor* self) mutable {
       rules::inject one;
+      one.source = stable_hash(m.topic);
       one.messages.push_back(std::move(m));
       self->request(ingress, control_timeout, std::move(one))
           .then([done](const rules::injected& i) { done(to_result(i)); },

@@ -43,6 +43,7 @@ struct dead_letters_written {
   dead_letter_count size;
 };
 struct look_for_room {};
+struct check_broker {};
 struct receive_again {
   source_ptr from;
   pacer::time_point at = pacer::time_point::min();  // not earlier
@@ -57,8 +58,9 @@ struct commands_answered {
 };
 struct submit_again {};
 struct stop_now {};
-using event = std::variant<messages_received, ack_answered, dead_letters_written, receive_again,
-                           ack_again, look_for_room, commands_answered, submit_again, stop_now>;
+using event =
+    std::variant<messages_received, ack_answered, dead_letters_written, receive_again, ack_again,
+                 look_for_room, check_broker, commands_answered, submit_again, stop_now>;
 
 struct inbound_progress {
   std::shared_ptr<event> what;

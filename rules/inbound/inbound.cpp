@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "base/log.hpp"
+#include "base/stable_hash.hpp"
 #include "rules/change_rule.hpp"
 #include "rules/definition.hpp"
 #include "rules/inbound/backlog_age.hpp"
@@ -57,6 +58,8 @@ struct inbound_state {
   bool blocked = false;                    // a message needs a dead letter, and they are full
   size_t blocked_calls = 0;                // that begin again when there is room
   bool stopping = false;
+  bool checks_broker = false;                          // a check_broker is scheduled
+  std::chrono::steady_clock::time_point response_due;  // of the broker, while it has batches
   std::chrono::steady_clock::time_point log_after, log_letters_after;
   uint64_t letters_unlogged = 0;
   std::string logged = "running";
@@ -234,10 +237,23 @@ void on_injected(self_ptr self, const source_ptr& from, std::vector<queue_messag
   write_dead_letters(self, from, std::move(v.dead));
 }
 
+// The rule keeps waiting. The broker still delivers the batch, so returning it to the queue would
+// repeat a long broadcast without end.
+void on(self_ptr self, check_broker) {
+  auto& s = self->state;
+  s.checks_broker = s.working > 0;
+  if (!s.checks_broker) return;
+  if (self->clock().now() >= s.response_due)
+    set_state(self, "retrying",
+              "the broker did not respond yet: it waits for its store or writes a large broadcast");
+  post_later(self, blocked_poll, check_broker{});
+}
+
 // The row of calls goes on when both this actor and the broker have let go of `pause`.
 void inject_batch(self_ptr self, const source_ptr& from, sorted_batch b) {
   auto& s = self->state;
-  ++s.working;
+  if (++s.working == 1) s.response_due = self->clock().now() + s.config.inject_timeout;
+  if (!s.checks_broker) on(self, check_broker{});
   s.pace.add(s.config.rule, b.inject.size(), self->clock().now());
   size_t largest = 1;
   for (const auto& m : b.inject) largest = std::max(largest, m.payload.size() + m.topic.size());
@@ -245,12 +261,17 @@ void inject_batch(self_ptr self, const source_ptr& from, sorted_batch b) {
   completion_guard pause([to = self->address(), from, at = s.pace.next()] {
     if (const auto rule = caf::actor_cast<caf::actor>(to)) post(rule, receive_again{from, at});
   });
-  self->request(s.config.ingress, s.config.inject_timeout,
-                inject{std::move(b.inject), from->queue->bridge(), pause})
+  self->request(s.config.ingress, caf::infinite,
+                inject{std::move(b.inject), from->queue->bridge(), pause,
+                       stable_hash(s.config.rule.id())})
       .then(
           [self, from, messages, largest, pause](const injected& answer) {
+            auto& s = self->state;
+            const auto now = self->clock().now();
+            if (now >= std::exchange(s.response_due, now + s.config.inject_timeout))
+              set_state(self, "running", "");
             on_injected(self, from, std::move(*messages), answer, largest);
-            --self->state.working;
+            --s.working;
           },
           [self, from, messages](const caf::error& e) {
             auto& s = self->state;

@@ -39,7 +39,7 @@ struct inbound_config {
   size_t messages_max = 32;          // of one receive
   std::chrono::milliseconds poll{20000};
   std::chrono::milliseconds invisible{60000};
-  // Below `invisible`: otherwise the queue would deliver the messages twice.
+  // After so long without a response from the broker, the rule reports an error.
   std::chrono::milliseconds inject_timeout{30000};
   std::chrono::milliseconds stop_timeout{5000};
   command_sink commands = {};  // for a rule with `commands: true`

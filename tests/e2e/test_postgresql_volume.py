@@ -4,6 +4,7 @@ import re
 import select
 import socket
 import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from urllib.parse import urlsplit
 
@@ -105,6 +106,39 @@ def test_publishers_on_another_node_wait_for_a_clean_session(deploy):
     assert list(map(int, consume([receiver], 2000, lambda: dropped(far)))) == list(range(2000))
 
 
+def test_publishers_wait_for_the_room_in_a_small_database(database, make_node):
+    node = make_node(database.config(bytes_max=12 << 20) | UNLIMITED)
+    worker = stored(node, "worker")
+    worker.subscribe("$share/g/t", 1)
+    senders = [clean(node, f"device{n}") for n in range(200)]
+    slow_down(database, "INSERT", "chunk", 0.001)
+    with ThreadPoolExecutor(1) as pool:
+        got = pool.submit(consume, [worker], 1000, lambda: dropped(node))
+        for sender in senders:
+            send_all(sender, [("t", "x" * 10_000)] * 5)
+        assert len(got.result()) == 1000
+
+
+def test_waiting_publishers_stay_within_the_memory_limit(database, make_node):
+    limit = 64 << 20
+    node = make_node(merge(database.config() | UNLIMITED, {"limits": {"kept_memory_bytes": limit}}))
+    offline(node, "backend", "t")
+    senders = [clean(node, f"device{n}") for n in range(100)]
+    probe = clean(node, "probe")
+    slow_down(database, "INSERT", "chunk", 60)
+    for _ in range(80):
+        for sender in senders:
+            send_all(sender, [("t", "x" * 10_000)])
+        probe.ping()
+
+    def used():
+        return node.api.metrics()["dunlin_kept_memory_bytes", ()]
+
+    wait_until(lambda: used() > limit / 2, what="the node has read ahead")
+    assert used() < limit
+    node.kill9()
+
+
 def test_a_client_may_flood_its_own_queue(deploy):
     limits = {"queue_messages_max": 500, "inflight_max": 50}
     node = deploy.single({"limits": limits})
@@ -137,6 +171,22 @@ def test_a_receiver_on_a_dead_node_does_not_stop_publishers(deploy):
     send_all(waiting, numbered("t", 200))
     assert bystander.publish_acked("other", "x") == 0
     assert all(waiting.expect("puback").reason == 0 for _ in range(200))
+
+
+def test_sessions_that_leave_under_traffic_count_no_drops(deploy):
+    node = deploy.single(UNLIMITED)
+    publisher, devices = clean(node, "p"), [stored(node, f"device{n}") for n in range(200)]
+    for device in devices:
+        device.subscribe("t", 1)
+    for n, device in enumerate(devices):
+        device.close()
+        send_all(publisher, [("t", str(n))])
+        time.sleep(0.0002)  # so that the node reads them one by one
+    assert all(publisher.expect("puback").reason == 0 for _ in devices)
+    device = stored(node, "device0")
+    assert [int(device.take().payload) for _ in devices] == list(range(200))
+    ended = ("dunlin_messages_dropped_total", (("reason", "session_ended"),))
+    assert node.api.metrics().get(ended, 0) == 0
 
 
 # -- broadcasts --
@@ -182,6 +232,32 @@ def test_a_publisher_gets_its_turn_between_two_broadcasts(database, make_node):
     assert bystander.publish_acked("reports", "x") == 0
     node.kill9()
     assert int(database.sql(written)) < 3000 * 200
+
+
+@pytest.mark.parametrize("through", ["api", "rules"])
+def test_backends_get_their_turn_during_a_broadcast(database, make_node, make_mosquitto, through):
+    server, names = make_mosquitto(), ("all", "one")
+    rules = [{"id": n, "type": "inbound", "connector": "remote", "topics": [n]} for n in names]
+    node = make_node(database.config() | {"connectors": [server.connector()], "rules": rules})
+    for name in names:
+        server.await_log(f"site-{name} 1 {name}")
+        offline(node, name, name)
+    copy_session(database, "all", 20_000)
+    slow_down(database, "INSERT", "chunk", 0.0001)
+    backend = Wire.open(server.port, "backend", 5)
+
+    def send(topic, receiver):
+        if through == "api":
+            node.api.call("POST", "/api/v1/messages", {"topic": topic, "payload": "x", "qos": 1})
+        else:
+            backend.publish_acked(topic, "x")
+        has_it = f"SELECT 1 FROM dunlin.session WHERE client_id = '{receiver}' AND messages > 0"
+        wait_until(lambda: database.sql(has_it), HANG_S, f"the message for {receiver}")
+
+    send("all", "copy")
+    send("one", "one")
+    node.kill9()
+    assert int(database.sql("SELECT count(*) FROM dunlin.chunk")) < 20_000
 
 
 def test_topics_share_their_list_of_receivers(database, make_node):

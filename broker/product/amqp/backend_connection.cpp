@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/log.hpp"
+#include "base/stable_hash.hpp"
 #include "base/wall_clock.hpp"
 #include "broker/access/catalog/accounts.hpp"
 #include "broker/guard/failed_logins.hpp"
@@ -143,6 +144,7 @@ void connection::on(event::publish& p) {
 
 void connection::send_published() {
   if (published_.empty()) return;
+  to_devices_.source = stable_hash(conn_->peer());
   unanswered_ += published_.size();
   if (unanswered_ > unanswered_max) conn_->pause_reading();
   auto answer = [self = shared_from_this(), &r = conn_->reactor(),

@@ -14,6 +14,7 @@ class database_connection::store final : public inbox::shared_store {
     return !c_.fenced_ && std::cmp_less(t_.now_ms(), c_.lease_.deadline_ms());
   }
   bool is_full() const override { return false; }
+  uint64_t queued_bytes() const override { return 0; }
   int64_t wall_clock_offset_ms() const override { return offset_ms_; }
   void observe(reply<inbox::cluster_view> on_beat) override { c_.observe(std::move(on_beat)); }
   void beat_now() override { c_.next_beat_ms_ = 0; }

@@ -182,15 +182,17 @@ TEST_F(InboundTest, AnUnreadableBodyIsADeadLetterThatSaysWhy) {
   EXPECT_EQ(acked(), list{"1"});
 }
 
-TEST_F(InboundTest, IngressThatDoesNotAnswerGivesAllBack) {
+TEST_F(InboundTest, ABatchThatTakesLongIsReportedAndNotRepeated) {
   start();
   give({message("1"), message("2")});
   sched_.advance_time(30s);
   sched_.run();
   EXPECT_TRUE(acked().empty());
-  ASSERT_EQ(queue_->nacks.size(), 2u);
-  EXPECT_EQ(queue_->nacks[0].message.receipt, "1");
+  EXPECT_TRUE(queue_->nacks.empty());
   EXPECT_EQ(status().state, "retrying");
+  answer({injection::met, injection::met});
+  EXPECT_EQ(status().state, "running");
+  EXPECT_EQ(acked(), (list{"1", "2"}));
   EXPECT_EQ(queue_->waiting(), 4u);
 }
 

@@ -90,6 +90,7 @@ class postgresql_store : public shared_store {
 
   bool has_lease() const override { return db_.has_lease(); }
   bool is_full() const override { return db_.is_full(); }
+  uint64_t queued_bytes() const override { return db_.health().queued_bytes; }
   int64_t wall_clock_offset_ms() const override {
     const auto now = std::chrono::steady_clock::now().time_since_epoch();
     return wall_clock_ms() - std::chrono::duration_cast<std::chrono::milliseconds>(now).count();

@@ -342,6 +342,7 @@ class shared_store {
   // From any thread.
   virtual bool has_lease() const = 0;
   virtual bool is_full() const = 0;                  // store.postgresql.bytes_max is reached
+  virtual uint64_t queued_bytes() const = 0;         // at the last heartbeat
   virtual int64_t wall_clock_offset_ms() const = 0;  // Unix time when the reactors' clock shows 0
 
   virtual void observe(reply<cluster_view> on_beat) = 0;

@@ -22,6 +22,16 @@ queue_limits writer::limits() const {
           .total_bytes_max = co_.shared().bytes_max};
 }
 
+// The same, with the share of store.postgresql.bytes_max that find_lagging_queues() gives a queue.
+queue_limits writer::limits_within_room() const {
+  constexpr uint64_t room_min = uint64_t{1} << 20;
+  queue_limits l = limits();
+  if (l.total_bytes_max == 0) return l;
+  const uint64_t left = l.total_bytes_max - std::min(l.total_bytes_max, co_.store().queued_bytes());
+  l.bytes_max = std::min(l.bytes_max, std::max(left / 4, room_min));
+  return l;
+}
+
 // -- what comes in --------------------------------------------------------------------------------
 
 void writer::count_unmatched(const job& j) {
@@ -148,7 +158,7 @@ void writer::send_append() {
     appending_ = false;
     appended(*request, r);
     pressure_.add(r.lagging);
-    if (!placed_.empty()) reports_.appended(std::exchange(placed_, {}), r, request->limits);
+    if (!placed_.empty()) reports_.appended(std::exchange(placed_, {}), r, limits_within_room());
     if (!r.crowded.empty()) throttle(jobs, r.crowded);
     finish(std::move(jobs));
   };

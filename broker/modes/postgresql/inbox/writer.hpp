@@ -61,8 +61,8 @@ class writer {
     key through{};                             // the receivers up to this one have it
     bool is_admitted = false, is_done = false;
   };
-  // The sending actor, and whether it sends for inbound rules, which share it with the API.
-  using source_key = std::pair<const void*, bool>;
+  // The sending actor, and core::publisher::source, since one actor sends for all backends.
+  using source_key = std::pair<const void*, uint16_t>;
   struct job {
     caf::strong_actor_ptr from = {};
     publish_batch batch = {};
@@ -71,7 +71,7 @@ class writer {
     accepted response = {};
     session_write extra = {};
     std::function<void()> done = {};
-    source_key sender() const { return {from.get(), batch.from.report != nullptr}; }
+    source_key sender() const { return {from.get(), batch.from.source}; }
     // False: it only awaits the earlier jobs.
     bool writes() const {
       return !batch.items.empty() || !extra.forget.empty() || !extra.own.empty();
@@ -91,6 +91,7 @@ class writer {
   };
   struct turn;
 
+  queue_limits limits_within_room() const;
   void add_unmatched(job j);
   void count_unmatched(const job& j);
   bool may_match();

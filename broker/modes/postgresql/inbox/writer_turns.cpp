@@ -61,7 +61,7 @@ struct writer::turn {
 };
 
 std::vector<writer::job> writer::take_turns(append_builder& b) {
-  const queue_limits l = limits();
+  const queue_limits l = limits_within_room();
   const auto group_share = share_of_call(l.messages_max, l.bytes_max, co_.view());
   const auto session_share =
       l.drops_oldest ? group_share
