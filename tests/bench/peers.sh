@@ -22,8 +22,8 @@ write_deadline: "20s"
 jetstream { store_dir: "$2/data", limits { default_max_consumers: -1 } }
 mqtt {
   listen: "127.0.0.1:$1"
-  # The sum over a client's subscriptions must stay below 65,536, and a backend of the fleet has 500.
-  max_ack_pending: $([ -n "$BROKER_TLS" ] && echo 100 || echo 32767)
+  # The sum over a client's subscriptions must stay below 65,536. A backend of the fleet has 500, and other clients up to five.
+  max_ack_pending: $([ -n "$BROKER_TLS" ] && echo 100 || echo 13000)
   consumer_memory_storage: true
   ${BROKER_TLS:+$tls}
 }
