@@ -7,6 +7,8 @@
 
 #include "base/wall_clock.hpp"
 #include "rules/remoting/messages.hpp"
+#include "rules/remoting/offset_reset.hpp"
+#include "rules/remoting/offset_search.hpp"
 
 namespace dunlin::rules::remoting {
 namespace {
@@ -66,17 +68,22 @@ class group_starter : public std::enable_shared_from_this<group_starter> {
     });
   }
 
-  // Among messages of one millisecond the broker may find any, and RocketMQ 4 finds an older
-  // message if it is nearer to the time.
   void locate_by_time(int32_t queue, int64_t time_ms) {
-    ask({plan_.ask.offset_at(queue, std::max<int64_t>(0, time_ms - 1))},
-        [this, queue, time_ms](const std::vector<frame>& all) {
-          const int64_t found = all[0].number("offset").value_or(0);
-          read_time(queue, found, [this, queue, time_ms, found](std::optional<int64_t> stored_ms) {
-            group_.offsets[queue] = stored_ms && *stored_ms < time_ms ? found + 1 : found;
-            locate(queue + 1);
-          });
+    search_offset(
+        client_, {plan_.about, plan_.ask, queue, time_ms},
+        [self = shared_from_this(), queue, time_ms](queue_result r, const frame& response) {
+          if (r.what != outcome::ok) return self->done_(std::move(r), {});
+          self->skip_if_older(queue, response.number("offset").value_or(0),
+                              reset_in_pull(response) ? 0 : time_ms);
         });
+  }
+
+  // RocketMQ 4 finds an older message if it is nearer to the time.
+  void skip_if_older(int32_t queue, int64_t found, int64_t time_ms) {
+    read_time(queue, found, [this, queue, time_ms, found](std::optional<int64_t> stored_ms) {
+      group_.offsets[queue] = stored_ms && *stored_ms < time_ms ? found + 1 : found;
+      locate(queue + 1);
+    });
   }
 
   void commit() {

@@ -29,4 +29,10 @@ std::vector<offset_reset> parse_offset_resets(std::string_view body) {
   return all;
 }
 
+std::optional<int64_t> reset_in_pull(const frame& response) {
+  if (response.code != response_code::offset_moved || response.remark != "OFFSET_RESET")
+    return std::nullopt;
+  return response.number("nextBeginOffset");
+}
+
 }  // namespace dunlin::rules::remoting

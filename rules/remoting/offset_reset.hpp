@@ -5,9 +5,12 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
+
+#include "rules/remoting/frame.hpp"
 
 namespace dunlin::rules::remoting {
 
@@ -20,5 +23,8 @@ struct offset_reset {
 
 // Empty if the body is malformed.
 std::vector<offset_reset> parse_offset_resets(std::string_view body);
+
+// RocketMQ 5 reports a reset once, to whichever pull of the group it answers next.
+std::optional<int64_t> reset_in_pull(const frame& response);
 
 }  // namespace dunlin::rules::remoting

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "rules/remoting/offset_reset.hpp"
+#include "rules/remoting/offset_search.hpp"
 #include "rules/remoting/retries.hpp"
 
 namespace dunlin::rules::remoting {
@@ -41,8 +43,8 @@ void queue_reader::advance(client::clock::time_point now) {
   if (!pulled_.empty()) return;
   if (lost_) {  // the messages in the window are committed first
     if (times_.empty())
-      fetch(ask_.offset_at(queue_, std::max<int64_t>(0, last_.time_ms - 1)),
-            &queue_reader::on_located);
+      search_offset(context_.calls, {about_, ask_, queue_, last_.time_ms},
+                    begin_fetch(&queue_reader::on_located));
     return;
   }
   // After an error a response at once also shows that it is over.
@@ -70,11 +72,8 @@ void queue_reader::probe(client::clock::time_point now) {
                       });
 }
 
-// RocketMQ 5 reports a reset once, to whichever pull of the group it answers next.
 bool queue_reader::follows_reset(const frame& response) {
-  if (response.code != response_code::offset_moved || response.remark != "OFFSET_RESET")
-    return false;
-  const auto offset = response.number("nextBeginOffset");
+  const auto offset = reset_in_pull(response);
   if (!offset) return false;
   if (retired_)
     warn("the offset was reset while the queue moved to another node: repeat the reset");
@@ -98,22 +97,23 @@ void queue_reader::warn(const std::string& text) const {
 }
 
 void queue_reader::fetch(frame request, handler handle, std::chrono::milliseconds held) {
+  context_.calls.call(about_, std::move(request), begin_fetch(handle), held);
+}
+
+client::on_response queue_reader::begin_fetch(handler handle) {
   fetching_ = true;
   fetched_at_ = client::clock::now();
-  context_.calls.call(
-      about_, std::move(request),
-      [self = shared_from_this(), handle, stream = stream()](queue_result r,
-                                                             const frame& response) {
-        if (self->follows_reset(response) || self->retired_ || stream != self->stream()) return;
-        self->fetching_ = false;
-        if (r.what != outcome::ok && r.code == 0) self->needs_offset_ = true;
-        self->pull_error_ = std::move(r);
-        if (self->pull_error_.what == outcome::ok) ((*self).*handle)(response);
-        if (self->pull_error_.what == outcome::ok) return;
-        self->verify_ = true;
-        self->fetch_at_ = client::clock::now() + retry_pause;
-      },
-      held);
+  return [self = shared_from_this(), handle, stream = stream()](queue_result r,
+                                                                const frame& response) {
+    if (self->follows_reset(response) || self->retired_ || stream != self->stream()) return;
+    self->fetching_ = false;
+    if (r.what != outcome::ok && r.code == 0) self->needs_offset_ = true;
+    self->pull_error_ = std::move(r);
+    if (self->pull_error_.what == outcome::ok) ((*self).*handle)(response);
+    if (self->pull_error_.what == outcome::ok) return;
+    self->verify_ = true;
+    self->fetch_at_ = client::clock::now() + retry_pause;
+  };
 }
 
 // A queue without an offset was added after the group had started, so all of it is new.

@@ -68,6 +68,7 @@ class queue_reader : public std::enable_shared_from_this<queue_reader> {
  private:
   using handler = void (queue_reader::*)(const frame&);
   void fetch(frame request, handler handle, std::chrono::milliseconds held = {});
+  client::on_response begin_fetch(handler handle);
   void on_offset(const frame& response);
   void on_pulled(const frame& response);
   void on_moved(const frame& response, int64_t proposed);

@@ -14,10 +14,16 @@ from kit.remoting import Broker
 
 TOOLS = Path(__file__).resolve().parents[3] / "tools" / "rocketmq4"
 ADMIN, STRANGER = ("dunlin-key", "dunlin-secret"), ("stranger-key", "stranger-secret")
+# This user has only the manual's grants, for topics and groups of these names.
+GRANTED, GRANTED_NAMES = ("granted-key", "granted-secret"), ("granted_disk", "granted_postgresql")
 ACL = f"""accounts:
 - {{accessKey: {ADMIN[0]}, secretKey: {ADMIN[1]}, admin: true}}
 - {{accessKey: {STRANGER[0]}, secretKey: {STRANGER[1]},
    defaultTopicPerm: DENY, defaultGroupPerm: DENY}}
+- {{accessKey: {GRANTED[0]}, secretKey: {GRANTED[1]},
+   defaultTopicPerm: DENY, defaultGroupPerm: DENY,
+   topicPerms: {[f"{name}=PUB|SUB" for name in GRANTED_NAMES]},
+   groupPerms: {[f"{name}=SUB" for name in GRANTED_NAMES]}}}
 """
 MESSAGE_BYTES_MAX = 1 << 20
 # Small files let a test reach retention.
