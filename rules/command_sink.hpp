@@ -24,7 +24,8 @@ struct command_result {
     deferred,  // the rule repeats it before any later command
   };
   kind what = kind::deferred;
-  std::string error = {};  // empty if it only waits for a device or for an earlier command
+  std::string error = {};      // empty if it only waits for an earlier command
+  int64_t device_backlog = 0;  // in commands, if it waits for its device; 0: for something else
 };
 
 // Takes at least one command. Calls back once, on any thread, with one result for each; during an

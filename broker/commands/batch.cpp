@@ -6,10 +6,10 @@
 namespace dunlin::command {
 namespace {
 
-std::string explain(const operation& o, outcome what, const snapshot& from) {
+std::string explain(const operation& o, const result& r, const snapshot& from) {
   const auto* s = std::get_if<submission>(&o.what);
   if (!s) return {};
-  switch (what) {
+  switch (r.what) {
     case outcome::invalid:
       return s->over_limit;
     case outcome::conflict:
@@ -19,6 +19,9 @@ std::string explain(const operation& o, outcome what, const snapshot& from) {
     case outcome::full:
       return from.has_room ? "the command store has reached commands.bytes_max"
                            : "the disk has less free space than store.reserve_bytes";
+    case outcome::busy:
+      return "waiting for the client \"" + o.client_id + "\", which has " +
+             std::to_string(r.queue_length) + " unacknowledged commands";
     default:
       return {};
   }
@@ -50,7 +53,9 @@ void service::add_to_batch(operation o, client_work& to) {
   s.first |= asks_for_next(o) || o.is<submission>();
   s.session |= o.is<submission, cancel, sweep>();
   s.count |= o.is<submission>();
-  if (const auto* n = std::get_if<submission>(&o.what)) s.open |= n->record.has_key();
+  if (const auto* n = std::get_if<submission>(&o.what); n && n->record.has_key())
+    to.keys.insert(n->record.key());
+  s.open = !to.keys.empty();
   if (const auto* f = std::get_if<find_next>(&o.what)) s.awaiting_reply |= f->with_awaited;
   // Commands leave in order, so none before these is deliverable.
   if (const auto* a = std::get_if<acknowledge>(&o.what)) s.after = a->number;
@@ -64,6 +69,7 @@ void service::execute(std::vector<client_work> batch) {
   bool confirmed = !store_->is_shared();
   for (const client_work& w : batch) {
     wanted.push_back(w.wanted);
+    if (w.wanted.open) keys_.narrow(wanted.back(), w.keys);
     confirmed |= std::ranges::any_of(w.operations, &operation::needs_confirmed_load);
   }
   const clock::time_point began = clock::now();
@@ -79,10 +85,13 @@ void service::execute(std::vector<client_work> batch) {
   batch_output out{host_.receipt_rules()};
   const auto settings = host_.settings();
   const context x{
-      loaded->now_ms, *settings, out.rules,
+      loaded->now_ms,
+      *settings,
+      out.rules,
       !loaded->has_room || std::cmp_greater_equal(loaded->total.bytes, settings->bytes_max()),
-      host_.limits()->receiver_stall_ms()};
-  prune_full_queues(x.now_ms);
+      host_.limits()->receiver_stall_ms(),
+      std::cmp_greater_equal(loaded->total.bytes, settings->bytes_max() / 2)};
+  prune_caches(x.now_ms);
   for (size_t i = 0; i < batch.size(); ++i)
     perform_all(batch[i], loaded->clients[i], *loaded, x, began);
 
@@ -107,11 +116,13 @@ void service::perform_all(client_work& w, client_state& c, const snapshot& from,
                           clock::time_point loaded_at) {
   if (const auto kept = full_queues_.find(c.client_id); kept != full_queues_.end())
     c.full = kept->second;
+  if (w.wanted.open) keys_.update(c, x.now_ms);
   w.results.clear();
   for (const operation& o : w.operations) {
     result r{perform(c, o.id, o.what, x)};
     if (const entry* e = c.find(o.id)) r.record = e->record;
-    r.error = explain(o, r.what, from);
+    if (r.what == outcome::busy) r.queue_length = c.count_deliverable();
+    r.error = explain(o, r, from);
     r.deadline = deadline_of(r.record, loaded_at, x.now_ms);
     if (const auto* f = std::get_if<find_next>(&o.what); f && f->with_awaited)
       r.awaited = awaited_of(c, loaded_at, x.now_ms);
@@ -121,10 +132,11 @@ void service::perform_all(client_work& w, client_state& c, const snapshot& from,
 }
 
 // A stalled client is remembered beyond its first deadline, or it would pause the rule again.
-void service::prune_full_queues(int64_t now_ms) {
+void service::prune_caches(int64_t now_ms) {
   constexpr int64_t interval_ms = 60'000;
   if (now_ms < prune_at_ms_) return;
   prune_at_ms_ = now_ms + interval_ms;
+  keys_.forget_unused_since(now_ms - interval_ms);
   std::erase_if(full_queues_,
                 [now_ms](const auto& q) { return q.second.expires_ms + interval_ms < now_ms; });
 }

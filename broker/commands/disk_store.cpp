@@ -179,10 +179,9 @@ client_state disk_store::load_client(const selection& s, int64_t& content_bytes)
   const auto add = [&](char kind, int64_t from, int64_t most) {
     for (auto& [number, id] : scan_ids(kind + client, from, most)) ids.insert(std::move(id));
   };
-  if (s.open || s.awaiting_reply) add('r', 0, index.awaiting_reply());
-  if (s.open)
-    add('q', index.deliverable_from(), index.deliverable());
-  else if (s.first && index.deliverable() > 0)
+  if (s.open || s.awaiting_reply) add('r', s.open_after + 1, index.awaiting_reply());
+  if (s.open) add('q', std::max(index.deliverable_from(), s.open_after + 1), index.deliverable());
+  if (s.first && index.deliverable() > 0)
     add('q', std::max(index.deliverable_from(), s.after + 1), 1);
   for (const std::string& id : ids)
     if (const auto r = get_as<Record>(records + id)) c.entries.push_back({*r, r});

@@ -29,6 +29,7 @@ struct result {
   clock::time_point deadline = {};  // not later than the record's, whatever the store's clock says
   bool is_damaged = false;          // why it is `unknown`: a repetition fails too, until a repair
   std::vector<awaited_reply> awaited = {};  // by number
+  int64_t queue_length = 0;                 // of a client that is `busy`
 };
 
 using abandon_flag = std::shared_ptr<std::atomic<bool>>;

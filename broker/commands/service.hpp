@@ -14,6 +14,7 @@
 #include <span>
 #include <thread>
 
+#include "broker/commands/key_cache.hpp"
 #include "broker/commands/operation.hpp"
 #include "broker/commands/store.hpp"
 
@@ -68,6 +69,7 @@ class service {
   // The operations of one client in a batch.
   struct client_work {
     selection wanted = {};
+    std::set<std::string> keys = {};  // of its submissions
     std::vector<operation> operations = {};
     std::vector<result> results = {};
   };
@@ -96,7 +98,7 @@ class service {
   void perform_all(client_work& w, client_state& c, const snapshot& from, const context& x,
                    clock::time_point loaded_at);
   void fail(std::vector<client_work> batch, const absl::Status& why);
-  void prune_full_queues(int64_t now_ms);
+  void prune_caches(int64_t now_ms);
   void announce(const client_state& c, batch_output& out);
   void respond(client_state& c, client_work& w, bool confirmed);
   void offer_next(const client_state& c, const client_work& w, batch_output& out);
@@ -121,6 +123,7 @@ class service {
   std::multimap<std::pair<std::string, std::string>, operation> waiting_;  // by client and ID
   std::map<std::string, full_queue> full_queues_;                          // by client
   int64_t prune_at_ms_ = 0;                                                // by the store's clock
+  key_cache keys_;
   clock::time_point sweep_at_, poll_at_, resume_at_, log_at_;
   bool load_was_slow_ = false;
   std::thread thread_;

@@ -16,13 +16,14 @@ namespace dunlin::command {
 struct selection {
   std::string client_id = {};
   std::set<std::string> ids = {};
-  bool open = false;            // also all its open records
+  bool open = false;            // also its open records with a number above `open_after`
   bool awaiting_reply = false;  // also those in this state, which precede the deliverable ones
   bool first = false;           // also the first deliverable one with a number above `after`
   bool content = false;         // of that one
   int64_t after = 0;
-  bool session = false;  // and the next number
-  bool count = false;    // with `session`: client_state::stored_deliverable
+  bool session = false;    // and the next number
+  bool count = false;      // with `session`: client_state::stored_deliverable
+  int64_t open_after = 0;  // 0 with `awaiting_reply`
 };
 
 struct totals {

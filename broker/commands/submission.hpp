@@ -26,7 +26,7 @@ struct request {
   std::optional<std::string> correlation_data = {};
   std::string route = {};  // as in Content
   int64_t born_ms = 0;     // when it entered the queue; its expiry counts from then
-  bool can_wait = false;   // for room below commands.open_max
+  bool can_wait = false;   // for room in the client's queue
 };
 
 enum class requirement : uint8_t { session, connection, nothing };

@@ -73,10 +73,18 @@ bool replaces(const Record& r, const Record& old) {
   return r.has_key() && old.key() == r.key() && is_deliverable(old) && !old.has_withdrawn();
 }
 
-bool has_room_for(const Record& r, const client_state& c, const context& x) {
-  const auto replaced = std::ranges::count_if(
-      c.entries, [&](const entry& e) { return e.record.attempts() == 0 && replaces(r, e.record); });
-  return c.count_deliverable() - replaced < int64_t{x.settings.open_max()};
+// A replacement does not lengthen the queue, so it also fits if a rule has exceeded the limit.
+bool has_room_for(const Record& r, const client_state& c, int64_t limit) {
+  return c.count_deliverable() < limit || std::ranges::any_of(c.entries, [&](const entry& e) {
+           return e.record.attempts() == 0 && replaces(r, e.record);
+         });
+}
+
+// A rule that waits for one client delays all others, so it first stores more than open_max.
+int64_t limit_before_rule_waits(const context& x) {
+  constexpr int64_t backlog_max = 10'000;
+  const bool is_lowered = x.settings.open_max() < proto::Commands::default_instance().open_max();
+  return is_lowered || x.is_half_full ? x.settings.open_max() : backlog_max;
 }
 
 // The client may be on another node, so its progress is read from its records: the first one has
@@ -97,7 +105,9 @@ bool makes_progress(client_state& c, const context& x) {
 }
 
 // Replaces the commands with the key of `r`. Returns why `r` is dropped; empty: it is queued.
-std::string_view make_room(client_state& c, const Record& r, requirement needs, const context& x) {
+std::string_view make_room(client_state& c, const Record& r, requirement needs, int64_t limit,
+                           const context& x) {
+  const bool has_room = has_room_for(r, c, limit);
   for (entry& e : c.entries) {
     if (!replaces(r, e.record) || !check_deadline(e, x)) continue;
     e.record.set_replaced_by(r.id());
@@ -105,7 +115,7 @@ std::string_view make_room(client_state& c, const Record& r, requirement needs, 
   }
   if (needs == requirement::session && !c.session.exists) return "no_session";
   if (needs == requirement::connection && !c.session.connected) return "not_connected";
-  return has_room_for(r, c, x) ? "" : "queue_full";
+  return has_room ? "" : "queue_full";
 }
 
 outcome create(client_state& c, const submission& s, const context& x) {
@@ -113,9 +123,13 @@ outcome create(client_state& c, const submission& s, const context& x) {
   if (!s.over_limit.empty()) return outcome::invalid;
   if (x.now_ms - born_ms >= retention_ms(x)) return outcome::too_old;
   if (x.is_full) return outcome::full;
-  if (s.can_wait && c.session.connected) {
-    c.is_busy = c.is_busy || (!has_room_for(s.record, c, x) && makes_progress(c, x));
-    if (c.is_busy) return outcome::busy;
+  if (s.can_wait && c.is_busy) return outcome::busy;
+  const bool is_excess = s.can_wait && c.session.connected &&
+                         !has_room_for(s.record, c, x.settings.open_max()) && makes_progress(c, x);
+  const int64_t limit = is_excess ? limit_before_rule_waits(x) : x.settings.open_max();
+  if (is_excess && !has_room_for(s.record, c, limit)) {
+    c.is_busy = true;
+    return outcome::busy;
   }
   entry e{.record = s.record, .content = s.content, .changed = true};
   Record& r = e.record;
@@ -125,10 +139,11 @@ outcome create(client_state& c, const submission& s, const context& x) {
   if (!r.has_user() && !c.session.user.empty()) r.set_user(c.session.user);
   r.set_created_ms(x.now_ms);
   r.set_expires_ms(born_ms + int64_t{s.expiry_s} * 1000);
-  r.set_due_ms(std::min(r.expires_ms(), x.now_ms + first_sweep_ms));
+  // The sweeps of the commands before the excess already wake the client.
+  r.set_due_ms(std::min(r.expires_ms(), x.now_ms + (is_excess ? retry_ms_max : first_sweep_ms)));
   expire_if_late(e, x);
   if (!is_final(r))
-    if (const std::string_view why = make_room(c, r, s.needs, x); !why.empty())
+    if (const std::string_view why = make_room(c, r, s.needs, limit, x); !why.empty())
       finish_undelivered(e, Record::DROPPED, why, x);
   c.entries.push_back(std::move(e));
   return outcome::applied;

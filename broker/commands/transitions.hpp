@@ -66,8 +66,9 @@ struct context {
   int64_t now_ms;
   const proto::Commands& settings;
   const std::vector<receipt_rule>& rules;
-  bool is_full = false;  // the store takes no new commands
-  int64_t stall_ms = 0;  // limits.receiver_stall_ms
+  bool is_full = false;       // the store takes no new commands
+  int64_t stall_ms = 0;       // limits.receiver_stall_ms
+  bool is_half_full = false;  // by commands.bytes_max
 };
 
 // -- from backends, beside `submission` --
@@ -114,12 +115,12 @@ enum class outcome : uint8_t {
   invalid,   // submission::over_limit
   too_old,   // it may have had a record that is deleted by now
   full,
-  busy,     // submission::can_wait: the client is at commands.open_max, and makes progress
+  busy,     // submission::can_wait: the client's queue is full, but it makes progress
   unknown,  // only from the service: the store has failed, or has not been asked
 };
 
 // `c` has the record `id` if it exists. A sweep also needs the session. A submission needs the
-// session, the count, the first deliverable record, and with a key all deliverable ones.
+// session, the count, the first deliverable record, and the deliverable ones with its key.
 outcome perform(client_state& c, std::string_view id, const transition& t, const context& x);
 
 }  // namespace dunlin::command

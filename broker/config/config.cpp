@@ -78,6 +78,13 @@ void apply_preset(config& c, conf::origins& from) {
   }
 }
 
+void derive_awaited_replies_max(config& c, conf::origins& from) {
+  const proto::Commands& given = c.commands();
+  if (given.has_awaited_replies_max() || given.open_max() <= given.awaited_replies_max()) return;
+  c.mutable_commands()->set_awaited_replies_max(given.open_max());
+  from["commands.awaited_replies_max"] = {"commands.open_max"};
+}
+
 // Whether the file says anything: a section whose keys are all commented out does not.
 bool sets_anything(const conf::node& n) {
   if (n.what == conf::node::kind::null) return false;
@@ -107,6 +114,7 @@ absl::StatusOr<loaded_config> to_config(conf::node tree, const config_source& fr
   conf::fill(tree, out.values, {where, wrong, out.warnings});
   if (!wrong.empty()) return wrong.status();
   apply_preset(out.values, where);
+  derive_awaited_replies_max(out.values, where);
   complete_rights(out.values);
   conf::check({out.values, where, tree, wrong, out.warnings});
   if (!wrong.empty()) return wrong.status();

@@ -63,7 +63,9 @@ verdict settle(command_batch& b, const std::vector<command_result>& results, con
       case command_result::kind::deferred:
         b.commands.push_back(std::move(all.commands[i]));
         b.deliveries.push_back(std::move(m));
-        if (b.error.empty()) b.error = results[i].error;
+        if (!b.error.empty()) break;
+        b.error = results[i].error;
+        b.device_backlog = results[i].device_backlog;
     }
   }
   return v;

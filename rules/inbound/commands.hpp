@@ -15,10 +15,17 @@ struct command_batch {
   std::vector<inbound_command> commands = {};
   std::vector<queue_message> deliveries = {};  // in the same order
   std::string error = {};                      // why they wait
+  int64_t device_backlog = 0;                  // of the command_result with that error
 };
 
 // Also takes expired ones, which need a receipt.
 command_batch take_commands(std::vector<queue_message>& messages, const proto::Rule& r);
+
+// The pause before the rule submits a batch again that waits for a device. The device must not run
+// out of commands meanwhile, but each attempt makes the store count them.
+inline std::chrono::milliseconds busy_device_poll(const command_batch& b) {
+  return std::chrono::milliseconds(25 + b.device_backlog / 50);
+}
 
 verdict settle(command_batch& b, const std::vector<command_result>& results, const proto::Rule& r,
                int64_t now_ms);

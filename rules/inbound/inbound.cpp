@@ -29,7 +29,6 @@ using inbound_impl =
 constexpr uint32_t ack_attempts_max = 5;
 constexpr std::chrono::seconds inbound_log_interval{10};
 constexpr std::chrono::milliseconds blocked_poll{500};
-constexpr std::chrono::milliseconds busy_device_poll{25};
 constexpr size_t reported_reason_bytes_max = 300;
 
 // The result of a receive() call that has commands.
@@ -314,10 +313,11 @@ void on(self_ptr self, commands_answered& a) {
   s.pace.add(s.config.rule, v.met, self->clock().now());
   ack(self, first.from, std::move(v.ack));
   write_dead_letters(self, first.from, std::move(v.dead));
-  const bool has_failed = !first.batch.error.empty();
+  const bool has_failed = !first.batch.error.empty() && first.batch.device_backlog == 0;
   set_state(self, has_failed ? "retrying" : "running", first.batch.error);
   if (!first.batch.commands.empty())
-    return post_later(self, has_failed ? blocked_poll : busy_device_poll, submit_again{});
+    return post_later(self, has_failed ? blocked_poll : busy_device_poll(first.batch),
+                      submit_again{});
   if (first.others.empty() && !s.has_window)
     inject_batch(self, first.from, {});  // to learn it, since messages may follow the commands
   else if (first.others.empty())

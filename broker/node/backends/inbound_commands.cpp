@@ -59,7 +59,8 @@ rules::command_sink make_command_sink(command::service* to) {
     for (size_t i = 0; i < all.size(); ++i)
       to->submit(to_command_request(all[i]), deferred,
                  [found, left, deferred, done, i](const command::result& r) {
-                   (*found)[i] = {r.is_damaged ? kind::rejected : kind_of_result(r.what), r.error};
+                   (*found)[i] = {r.is_damaged ? kind::rejected : kind_of_result(r.what), r.error,
+                                  r.queue_length};
                    if ((*found)[i].what == kind::deferred) *deferred = true;
                    if (--*left == 0) done(std::move(*found));
                  });

@@ -61,13 +61,13 @@ absl::Status damaged_record() {
 
 pg::parameters load_parameters(const std::vector<selection>& all) {
   pg::array<pg::key> clients, ids;
-  pg::array<bool> with_open, with_awaiting, with_content, with_session, with_count;
-  pg::array<int64_t> firsts_after;
+  pg::array<bool> with_awaiting, with_content, with_session, with_count;
+  pg::array<int64_t> opens_after, firsts_after;
   pg::array<int32_t> id_clients;
   for (const selection& s : all) {
     const pg::key client = pg::key_of(s.client_id);
     clients.push_back(client);
-    with_open.push_back(s.open);
+    s.open ? opens_after.push_back(s.open_after) : opens_after.push_null();
     with_session.push_back(s.session);
     with_awaiting.push_back(s.awaiting_reply);
     with_content.push_back(s.content);
@@ -78,8 +78,9 @@ pg::parameters load_parameters(const std::vector<selection>& all) {
       ids.push_back(command_key(client, id));
     }
   }
-  return pg::parameters(clients, with_open, with_awaiting, firsts_after, with_content, with_session,
-                        with_count, id_clients, ids, command_store::content_bytes_max);
+  return pg::parameters(clients, opens_after, with_awaiting, firsts_after, with_content,
+                        with_session, with_count, id_clients, ids,
+                        command_store::content_bytes_max);
 }
 
 // The values of the column is_open that a list includes.

@@ -48,7 +48,7 @@ END $$;
 --             data = the user; NULL: no session
 --   kind 'r': a = the version, data = the record; it may come twice
 --   kind 'm': a = the number, data = the content
-CREATE FUNCTION load_commands(clients uuid[], with_open bool[], with_awaiting bool[],
+CREATE FUNCTION load_commands(clients uuid[], opens_after bigint[], with_awaiting bool[],
                               firsts_after bigint[], with_content bool[], with_session bool[],
                               with_count bool[], id_clients int[], ids uuid[], content_bytes_max bigint)
 RETURNS TABLE(kind text, at int, a bigint, b bigint, c bigint, data bytea)
@@ -73,16 +73,16 @@ BEGIN
       FROM unnest(id_clients, ids) u(at, id), LATERAL (
         SELECT x.version, x.record FROM command x WHERE x.id = u.id LIMIT 1) m;
   END IF;
-  IF true = ANY(with_open) OR true = ANY(with_awaiting) THEN
+  IF 0 <= ANY(opens_after) OR true = ANY(with_awaiting) THEN
     RETURN QUERY SELECT 'r', u.at::int, m.version, 0::bigint, 0::bigint, m.record
-      FROM unnest(clients, with_open, with_awaiting) WITH ORDINALITY u(id, every, awaiting, at), LATERAL (
+      FROM unnest(clients, opens_after, with_awaiting) WITH ORDINALITY u(id, after, awaiting, at), LATERAL (
         SELECT x.version, x.record FROM command x
-        WHERE x.is_open AND x.client = u.id AND x.number < coalesce((
+        WHERE x.is_open AND x.client = u.id AND x.number > coalesce(u.after, 0) AND x.number < coalesce((
           SELECT y.number FROM command y
-          WHERE NOT u.every AND y.is_open AND y.client = u.id AND y.content IS NOT NULL
+          WHERE u.after IS NULL AND y.is_open AND y.client = u.id AND y.content IS NOT NULL
           ORDER BY y.number LIMIT 1), 9223372036854775807)
         ORDER BY x.number) m
-      WHERE u.every OR u.awaiting;
+      WHERE u.after IS NOT NULL OR u.awaiting;
   END IF;
   IF cardinality(array_remove(firsts_after, NULL)) = 0 THEN RETURN; END IF;
   RETURN QUERY SELECT 'r', u.at::int, m.version, 0::bigint, 0::bigint, m.record
