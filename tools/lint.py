@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs the linters over all files: tools/lint.py [--shrink | --record | --afresh] [LINTER...]
+"""Runs the linters over all files: tools/lint.py [--shrink | --afresh] [LINTER...]
 
     ruff   Python (ruff.toml)                    shellcheck   shell (.shellcheckrc)
     mypy   the types of Python, without tests    yamllint     YAML (.yamllint)
@@ -11,8 +11,8 @@ nobody needs any more is a fault, and --shrink removes it and lowers the others.
 
 clang-tidy spends most of its time on headers. So it checks the changed files of a group of folders
 as one file, and only their new lines. It needs the generated headers in bazel-bin. A file that has
-passed is not checked again until it changes: its digest is in ~/.cache/dunlin/clang-tidy, and
---record copies the digests to tools/clang_tidy_passed.txt for fresh clones. --afresh ignores both.
+passed is not checked again until it changes: its digest is in ~/.cache/dunlin/clang-tidy. A digest
+does not cover the included headers; --afresh ignores the digests.
 """
 
 import collections
@@ -31,8 +31,7 @@ ROOT = Path(__file__).resolve().parent.parent
 BASELINE = ROOT / "tools/lint_baseline.txt"
 
 TIDY = "clang-tidy-19"
-TIDY_SINCE = "77f10769"  # version 0.4
-TIDY_RECORD = ROOT / "tools/clang_tidy_passed.txt"
+TIDY_SINCE = "e9129019"  # version 0.6
 TIDY_CLEAN = Path(os.environ.get("DUNLIN_CACHE", Path.home() / ".cache/dunlin")) / "clang-tidy"
 
 Changes = dict[str, list[list[int]]]  # the first and last lines of each change, by file
@@ -182,15 +181,13 @@ def tidy_unit(changed: Changes) -> list[str]:
 def clang_tidy() -> Findings:
     changes = new_lines()
     digests = {name: digest(name, lines) for name, lines in changes.items()}
-    passed = {*TIDY_RECORD.read_text().split(), *(path.name for path in TIDY_CLEAN.glob("*"))}
+    passed = {path.name for path in TIDY_CLEAN.glob("*")}
     units: dict[str, Changes] = collections.defaultdict(dict)
     for name, lines in sorted(changes.items()):
         if "--afresh" in sys.argv or digests[name] not in passed:
             units[unit_of(name)][name] = lines
     with concurrent.futures.ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
         lines_found = [line for result in pool.map(tidy_unit, units.values()) for line in result]
-    if "--record" in sys.argv and not lines_found:
-        TIDY_RECORD.write_text("".join(f"{each}\n" for each in sorted(digests.values())))
     found: Findings = collections.defaultdict(list)
     for line in lines_found:
         file = os.path.relpath(ROOT / line.split(":")[0], ROOT)
@@ -229,7 +226,7 @@ def find(names: list[str]) -> Findings:
 
 
 def main() -> int:
-    options = "--shrink", "--record", "--afresh"
+    options = "--shrink", "--afresh"
     names = [word for word in sys.argv[1:] if word not in options] or list(LINTERS)
     if not set(names) <= LINTERS.keys():
         print(__doc__)

@@ -8,6 +8,8 @@ import re
 import subprocess
 import sys
 
+from function_lengths import function_lengths
+
 LINES_MAX = 500
 FUNCTION_LINES_MAX = 70
 COLUMNS_MAX = 100
@@ -54,9 +56,6 @@ MODE_USERS = {
 }
 LAYER_OF = {folder: row for row, folders in enumerate(LAYERS) for folder in folders}
 
-# A definition at the left margin, up to the brace that closes it there; namespaces, types and tables of data are not functions.
-NOT_A_FUNCTION = re.compile(r"^(namespace|struct|class|enum|union|extern|using|const|constexpr|static const|inline const)\b")
-
 # Bazel runs this file through a symbolic link, which leads to the real source tree with its git repository. Git refuses
 # the tree of another user, and Bazel hides the user's own settings, so the permission is given here.
 root = pathlib.Path(__file__).resolve().parent.parent
@@ -71,25 +70,11 @@ def check_columns(name: str, lines: list[str]) -> None:
             faults.append(f"{name}:{number}: {len(line)} columns, more than {COLUMNS_MAX}")
 
 
-def functions(lines):
-    start = None
-    for number, line in enumerate(lines, 1):
-        if start is None and line.endswith("{") and not line.startswith((" ", "}", "/")):
-            head = number
-            while head > 1 and lines[head - 2] and not lines[head - 2].endswith((";", "}", ":")) and lines[head - 2][0] not in "/# ":
-                head -= 1
-            start = None if any(NOT_A_FUNCTION.match(l) for l in lines[head - 1 : number]) else number
-        elif start is not None and line.startswith("}"):
-            code = [text.strip() for text in lines[start - 1 : number]]
-            yield start, sum(1 for text in code if text and not text.startswith("//"))
-            start = None
-
-
 def check_sizes(name, lines):
     if len(lines) > LINES_MAX and not name.endswith("_test.cpp"):
         faults.append(f"{name}: {len(lines)} lines, more than {LINES_MAX}: split it by concept")
     check_columns(name, lines)
-    for number, length in functions(lines):
+    for number, length in function_lengths(lines):
         if length > FUNCTION_LINES_MAX:
             faults.append(f"{name}:{number}: a function of {length} lines of code, more than {FUNCTION_LINES_MAX}")
 

@@ -97,9 +97,9 @@ std::vector<series> forbidden() {
   return out;
 }
 
-const std::vector<family>& table() {
+std::vector<family> network_families() {
   constexpr auto counter = metric_type::counter, gauge = metric_type::gauge;
-  static const std::vector<family> all = {
+  return {
       {"dunlin_connections", gauge, "Open network connections.", "", plain(&counters::connections)},
       {"dunlin_connections_total", counter, "Network connections accepted.", "",
        plain(&counters::connections_total)},
@@ -123,6 +123,12 @@ const std::vector<family>& table() {
        plain(&counters::bytes_received)},
       {"dunlin_bytes_sent_total", counter, "MQTT bytes sent to clients.", "",
        plain(&counters::bytes_sent)},
+  };
+}
+
+std::vector<family> message_families() {
+  constexpr auto counter = metric_type::counter, gauge = metric_type::gauge;
+  return {
       {"dunlin_messages_received_total", counter, "PUBLISH packets from clients.", "qos",
        by_qos(&counters::received)},
       {"dunlin_messages_sent_total", counter, "PUBLISH packets to clients.", "qos",
@@ -188,6 +194,14 @@ const std::vector<family>& table() {
        "Times a busy publisher was throttled by overload protection.", "",
        plain(&counters::overload_holds)},
   };
+}
+
+const std::vector<family>& table() {
+  static const std::vector<family> all = [] {
+    std::vector<family> both = network_families();
+    for (family& f : message_families()) both.push_back(std::move(f));
+    return both;
+  }();
   return all;
 }
 
