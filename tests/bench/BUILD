@@ -17,34 +17,6 @@ dunlin_binary(
     ],
 )
 
-# Sending to RocketMQ: the bare gRPC sender and the same through rocketmq_queue.
-dunlin_library(
-    name = "send_bench",
-    testonly = True,
-    hdrs = ["send_bench.hpp"],
-)
-
-dunlin_binary(
-    name = "rocketmq_sender",
-    testonly = True,
-    srcs = ["rocketmq_sender.cpp"],
-    deps = [
-        ":send_bench",
-        "//proto:rocketmq",
-        "//third_party:grpc",
-    ],
-)
-
-dunlin_binary(
-    name = "rocketmq_queue_bench",
-    testonly = True,
-    srcs = ["rocketmq_queue_bench.cpp"],
-    deps = [
-        ":send_bench",
-        "//rules/rocketmq",
-    ],
-)
-
 dunlin_binary(
     name = "codec_bench",
     testonly = True,
@@ -53,19 +25,6 @@ dunlin_binary(
         "//broker/mqtt",
         "//tests/broker/mqtt:allocations",
         "//third_party:benchmark",
-    ],
-)
-
-dunlin_binary(
-    name = "rules_bench",
-    testonly = True,
-    srcs = ["rules_bench.cpp"],
-    deps = [
-        "//rules/outbound",
-        "//rules/queue",
-        "//rules:common",
-        "//third_party:benchmark",
-        "//third_party:caf",
     ],
 )
 
