@@ -10,6 +10,7 @@
 # Name parts to run only those; docs/internals/testing.md describes them.
 #   first tier    unit mqtt main-job
 #   second tier   simulations lint load features clients packaging faults backends fuzz
+#   long tests    no-database combinations fuzz-asan
 #   sanitizers    unit node postgresql
 # TEST_WORKERS end-to-end tests run at once (default: three more than there are cores, at most 8).
 # The last line is "N passed, N failed"; the exit code is 1 when anything failed. Reports and logs: .run/logs.
@@ -35,9 +36,9 @@ for argument in "$@"; do
   esac
 done
 [[ $sanitizer != *san*san ]] || fail "give one of --sanitize and --sanitize-threads at a time"
-[ -z "$sanitizer" ] || quick=1 all=1 known=(unit node postgresql)
+[ -z "$sanitizer" ] || quick=1 all=1 known=(unit node postgresql) ORDER=(unit node postgresql)
 for part in "${parts[@]}"; do
-  [[ $part != *" "* && " ${known[*]} " = *" $part "* ]] || fail "unknown part '$part' (${known[*]})"
+  [[ $part != *" "* && " ${ORDER[*]} " = *" $part "* ]] || fail "unknown part '$part' (${ORDER[*]})"
 done
 if ((${#parts[@]} == 0)); then
   if ((all)); then parts=("${known[@]}"); else parts=("${FIRST_TIER[@]}"); fi
@@ -49,12 +50,15 @@ release=$(debian_release) || exit 1
 workers=${TEST_WORKERS:-$(($(nproc) < 5 ? $(nproc) + 3 : 8))}
 [[ $workers =~ ^[1-9][0-9]*$ ]] || fail "TEST_WORKERS must be a positive integer, not '$workers'"
 
-not_run=" ${known[*]} " built='' downloads='' mark=E2E_RUN=$$-$RANDOM
+not_run=" ${known[*]} " built='' downloads='' compiler='' mark=E2E_RUN=$$-$RANDOM
 finish() { # [why it ends early]
   trap '' HUP INT TERM
   end_stage
   kill_marked "$mark" # an interrupted pool does not wait for its workers to stop their servers
   [ -z "$downloads" ] || kill -TERM -- "-$downloads" 2>/dev/null
+  stop_compiling
+  slowest_stages 10
+  python3 tools/slowest_tests.py "${reports[@]}"
   say "All of it took $(elapsed $SECONDS) (CPU time $(elapsed $(($(cpu_seconds) - cpu_at_start))))."
   local summary result
   summary=$(python3 tools/count_tests.py "${reports[@]}" "$@")
@@ -67,6 +71,20 @@ finish() { # [why it ends early]
   fi
   tail -n 1 <<<"$summary"
   exit "$result"
+}
+# Compiles in the background, and leaves a core to the tests. The part that needs a target reports its errors.
+compile_ahead() { # targets...
+  local cores=$(($(nproc) - 1)) fitting
+  fitting=$(awk '/^MemTotal/ { print int($2 / 4e6) - 1 }' /proc/meminfo) # 4 GB for each compiler, and for the servers
+  ((cores > 0 && fitting > 0)) || return 0
+  set -m
+  run_bazel build --jobs=$((cores < fitting ? cores : fitting)) -- "$@" >"$STAGE_LOGS/compile-ahead.log" 2>&1 </dev/null &
+  compiler=$!
+  set +m
+}
+stop_compiling() {
+  [ -z "$compiler" ] || { kill -TERM -- "-$compiler" && wait "$compiler"; } 2>/dev/null
+  compiler=
 }
 cpu_at_start=$(cpu_seconds)
 trap 'finish interrupted' HUP INT TERM
@@ -95,7 +113,7 @@ bazel_test() { # name, options and targets...
 
 fetch() {
   local part
-  for part in "${tier[@]}"; do fetch_for "$part" || return; done
+  for part in "${parts[@]}"; do fetch_for "$part" || return; done
 }
 start_downloads() { # while the compiler runs
   set -m
@@ -160,20 +178,6 @@ sanitized() { # part
   esac
 }
 
-run_tier() { # its parts...
-  local part tier=()
-  for part in "$@"; do
-    if selected "$part"; then tier+=("$part"); fi
-  done
-  ((${#tier[@]})) || return 0
-  start_downloads
-  for part in "${tier[@]}"; do
-    if [ -n "$sanitizer" ]; then sanitized "$part"; else run_part "$part"; fi
-    not_run=${not_run/ $part / }
-  done
-  finish_downloads
-}
-
 say "Testing Dunlin on $(nproc) cores; logs in $STAGE_LOGS"
 if selected packaging && ! command -v micromamba >/dev/null; then
   say "Without micromamba, the tests of the Helm chart are skipped unless helm and kubectl are installed."
@@ -187,12 +191,15 @@ trim_cache
 # Clang rejects a cached precompiled header after a library's upgrade, which Bazel does not notice.
 sanitizer_options=(--config=asan --copt=-DDUNLIN_LIBRARIES="$(dpkg-query -W 'lib*-dev' | cksum | cut -d' ' -f1)")
 [ "$sanitizer" != tsan ] || sanitizer_options=(--config=tsan)
-if [ -n "$sanitizer" ]; then
-  run_tier "${known[@]}"
-  finish
-fi
-run_tier "${FIRST_TIER[@]}"
-((${#reports[@]} == 0)) || all_passed "${reports[@]}" || finish
-run_tier "${SECOND_TIER[@]}"
+start_downloads
+for part in "${ORDER[@]}"; do
+  selected "$part" || continue
+  if [ -n "$sanitizer" ]; then sanitized "$part"; else run_part "$part"; fi
+  not_run=${not_run/ $part / }
+  # If plain MQTT fails, most other tests would only wait for their timeouts.
+  [ "$part" != mqtt ] || all_passed "${reports[@]}" || finish
+done
+finish_downloads
+[ -z "$sanitizer" ] || finish
 [ "$not_run" != " " ] || check unassigned-tests tests/check_parts.py "${reports[@]}"
 finish

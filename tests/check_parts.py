@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
-"""Fails if a test belongs to no part of ./test.sh --all: tests/check_parts.py [REPORT...]
+"""Fails if a test belongs to no part of ./test.sh: tests/check_parts.py [REPORT...]
 
 Every test file must be in a Bazel test, in a folder of the end-to-end tests, or in a long test.
-With the reports of a whole run, every test that Bazel or pytest knows must also be in one of them.
+With the reports of a whole run, every test that Bazel or pytest knows must also be in one of them,
+unless a part of ./test.sh --long has it.
 """
 
 import json
@@ -17,6 +18,7 @@ ROOT = Path(__file__).resolve().parent.parent
 TEST_FILE = re.compile(r"(^|/)test_\w+\.py$|_(self)?test\.(cpp|py|sh)$|_fuzz\.cpp$")
 END_TO_END = ("tests/crash/", "tests/e2e/")
 LONG = ("tests/k8s/", "tests/keycloak/")  # each has a script that runs its tests
+NOT_IN_LONG_PARTS = "not part(name='no-database') and not part(name='combinations')"
 
 
 def lines_of(*command: str) -> list[str]:
@@ -42,8 +44,9 @@ def known_tests() -> set[str]:
     """Bazel's labels, and pytest's tests as its reports name them: e2e.test_basic.test_ping[4]"""
     (python,) = lines_of("tests/e2e/venv.sh")
     options = "-c tests/e2e/pytest.ini --rootdir=tests -p no:cacheprovider --collect-only -q"
-    found = set(query("tests(//...)"))
-    for line in lines_of(python, "-m", "pytest", *options.split(), *END_TO_END):
+    found = set(query("tests(//...) except attr(tags, no-database, //tests/sim/...)"))
+    selection = "-m", NOT_IN_LONG_PARTS, *END_TO_END
+    for line in lines_of(python, "-m", "pytest", *options.split(), *selection):
         if match := re.fullmatch(r"([\w/]+)\.py(::[\w:]+)(.*)", line):
             found.add(re.sub("/|::", ".", match[1] + match[2]) + match[3])
     return found
@@ -60,13 +63,23 @@ def reported_tests(report: Path) -> set[str]:
     return {re.sub(r"@[\w-]+$", "", name) for name in names}  # without pytest-xdist's group
 
 
+def parts_without_job() -> set[str]:
+    """The hosted workflow names the parts of ./test.sh --all one by one."""
+    tiers = re.findall(r"^\w+_TIER=\((.*)\)", (ROOT / "tests/parts.sh").read_text(), re.M)
+    jobs = re.findall(r"parts: (.*)}", (ROOT / ".github/workflows/ci.yml").read_text())
+    return set(" ".join(tiers).split()) - set(" ".join(jobs).split())
+
+
 def main(reports: list[str]) -> int:
     left = unassigned_files()
     if reports:
         left |= known_tests().difference(*(reported_tests(Path(name)) for name in reports))
     for name in sorted(left):
         print(f"{name}: no part runs this test; see tests/parts.sh")
-    return 1 if left else 0
+    parts = parts_without_job()
+    for name in sorted(parts):
+        print(f"{name}: no job runs this part; see .github/workflows/ci.yml")
+    return 1 if left or parts else 0
 
 
 if __name__ == "__main__":

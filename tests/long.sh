@@ -1,5 +1,8 @@
 #!/usr/bin/env bash
 # Long rounds of what ./test.sh --all tests in a short form: ./test.sh --long [NAME...]
+#   no-database  the faults and random simulations of the cluster without a database
+#   combinations the combinations of backend and deployment that --all leaves out
+#   fuzz-asan    every fuzzer for a fixed number of inputs, and the codec's tests, with sanitizers
 #   seeds        the unit tests and the random end-to-end tests, with a new seed
 #   latency      the latency percentiles of other clients during attacks and node failures; needs an idle machine
 #   separate     compiles every file by itself, which proves that it includes the project's headers that it uses
@@ -25,7 +28,8 @@
 #   soak         three hours of load on sessions in PostgreSQL: tables and latency stop growing (SOAK_SECONDS)
 #   debian12     ./run.sh and ./test.sh --all without root, in a fresh root file system of Debian 12
 #   debian13     the same for Debian 13
-#   released     version 0.5, built from its commit, opens what this one stores and runs beside it; its chart values and load tests work
+#   released     version 0.6, built from its commit, opens what this one stores and runs beside it; its chart values and load tests work
+#   migrations   the schema, commands and rule positions of version 0.5, whose forms have changed since
 #   keycloak     logins with the tokens of a real Keycloak
 #   bazel7       the build, the unit tests and tools/compile_commands.py with Bazel 7; needs micromamba
 #   bazel8       the same with Bazel 8
@@ -34,7 +38,7 @@
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit 1
 . tools/lib.sh
-all=(seeds latency separate newest model node cluster history unsettled contract commands fleet membership faults crash damage rocketmq queue connectors kubernetes patroni isolation soak debian12 debian13 released keycloak bazel7 bazel8 fuzz)
+all=(no-database combinations fuzz-asan seeds latency separate newest model node cluster history unsettled contract commands fleet membership faults crash damage rocketmq queue connectors kubernetes patroni isolation soak debian12 debian13 released migrations keycloak bazel7 bazel8 fuzz)
 [ $# -gt 0 ] || set -- "${all[@]}"
 for name in "$@"; do
   [[ $name != *" "* && " ${all[*]} " = *" $name "* ]] || { sed -n '2,/^set /s/^# //p' "$0"; exit 2; }
@@ -53,11 +57,10 @@ new_seed() {
   run_bazel test --test_env=DUNLIN_SEED="$E2E_SEED" //tests/... &&
     DUNLIN_BIN=$bin/../broker/dunlin E2E_STRICT=1 "$(tests/e2e/venv.sh)" -m pytest -c tests/e2e/pytest.ini --rootdir=tests -q "${files[@]}"
 }
-released() {
+beside_release() { # version, test files...
   local kept
-  kept=$(tests/released.sh) || return
-  RELEASED_PROGRAM=$kept/dunlin DUNLIN_BIN=$bin/../broker/dunlin "$(tests/e2e/venv.sh)" -m pytest -q \
-    tests/e2e/test_{released{,_load},postgresql_{upgrade,heartbeat},{receipts,rocketmq}_upgrade,helm_chart}.py
+  kept=$(tests/released.sh "$1") || return
+  RELEASED_PROGRAM=$kept/dunlin DUNLIN_BIN=$bin/../broker/dunlin "$(tests/e2e/venv.sh)" -m pytest -q "${@:2}"
 }
 bazel7() {
   local home=$DUNLIN_CACHE/bazel-7.7.1
@@ -125,7 +128,9 @@ long_round() { # name
     isolation) availability test_isolation.py ;;
     soak) availability test_soak.py ;;
     debian12 | debian13) tests/fresh_system.sh "${1#debian}" ;;
-    released) released ;;
+    released) beside_release 0.6 tests/e2e/test_{released{,_load},postgresql_{upgrade,heartbeat},{receipts,rocketmq}_upgrade,helm_chart}.py ;;
+    migrations) beside_release 0.5 tests/e2e/test_{postgresql,receipts,rocketmq}_upgrade.py ;;
+    no-database | combinations | fuzz-asan) ./test.sh "$1" ;;
     keycloak) tests/keycloak/run.sh "$bin/../broker/dunlin" ;;
     bazel7 | bazel8) $1 ;;
     fuzz) tests/fuzz/long.sh 600 ;;

@@ -4,6 +4,9 @@
 
 FIRST_TIER=(unit mqtt main-job)
 SECOND_TIER=(simulations lint load features clients packaging faults backends fuzz)
+LONG_PARTS=(no-database combinations fuzz-asan) # ./test.sh --long runs them
+# The tests with Java servers come early: they mostly wait, so the later parts compile meanwhile.
+ORDER=(mqtt main-job backends unit simulations lint load fuzz features clients packaging faults "${LONG_PARTS[@]}")
 POOLED=(features clients packaging faults) # those that are selected share one pool of workers
 
 declare -A PACKAGES=( # groups of tools/setup.sh, besides build and e2e
@@ -14,12 +17,15 @@ declare -A PACKAGES=( # groups of tools/setup.sh, besides build and e2e
   [packaging]="servers package"
   [faults]="servers"
   [backends]="servers"
-  [fuzz]="sanitize"
+  [no-database]="servers"
+  [combinations]="servers clients"
+  [fuzz-asan]="sanitize"
 )
 # What the end-to-end tests of the second tier run.
 PROGRAMS=(//broker:dunlin //load:dunlin-load
   //tests/{history:check,unsettled:drive,broker/modes/postgresql/inbox:contract,broker/commands:random_transitions})
-ON_DISKS=(//tests/sim:{cluster,wills}_sim_on_disks_test) # they repeat two simulations in another mode
+UNIT_TESTS=(//tests/... -//tests/{bench,fuzz,load}/...)
+NO_DATABASE_SIMULATIONS='RandomHistory.Memory*:RandomHistory.DiskNoFaults:RandomHistory.DiskOneFault:RandomHistory.DiskOverlapping'
 MQTT_FILES=(tests/e2e/test_{conformance_*,basic,mqtt5,session,routing,topics}.py)
 
 fetch_rocketmq() {
@@ -30,7 +36,7 @@ fetch_rocketmq() {
 fetch_kubernetes_programs() { ! command -v micromamba >/dev/null || tests/k8s/programs.sh; }
 fetch_for() { # part: its packages of Python, Node, Go, Rust and Java
   case $1 in
-    unit | simulations | load | fuzz) return 0 ;;
+    unit | simulations | load | fuzz | fuzz-asan) return 0 ;;
     mqtt | main-job) tests/e2e/venv.sh --minimal ;;
     *) tests/e2e/venv.sh ;;
   esac || return
@@ -41,7 +47,7 @@ fetch_for() { # part: its packages of Python, Node, Go, Rust and Java
         tests/e2e/java/run.sh --fetch && fetch_kubernetes_programs
       ;;
     packaging) fetch_kubernetes_programs && { [ "$EUID $release" != "0 12" ] || tests/e2e/debian.sh; } ;;
-    backends) (. tools/kafka/env.sh && kafka_fetch) && fetch_rocketmq && { ((quick)) || tools/rocketmq4/fetch.sh; } ;;
+    backends | no-database | combinations) (. tools/kafka/env.sh && kafka_fetch) && fetch_rocketmq && { ((quick)) || tools/rocketmq4/fetch.sh; } ;;
     node) fetch_for clients && fetch_for backends ;; # of the sanitizers
   esac
 }
@@ -52,33 +58,62 @@ mqtt_on_postgresql() { # part, options of pytest...
     "${@:2}" "${MQTT_FILES[@]}"
 }
 
+# One build for all selected parts, because Bazel may be busy with compile_ahead later.
+build_programs() {
+  local part targets=(//broker:dunlin)
+  for part in "${POOLED[@]}" backends no-database combinations; do
+    if selected "$part"; then targets=("${PROGRAMS[@]}"); fi
+  done
+  if selected backends; then targets+=(//tests/e2e:rocketmq_queue_e2e); fi
+  build programs "${targets[@]}"
+}
+
+# If both parts are selected, they share their RocketMQ.
+java_tests_have_run=0
+run_java_tests() {
+  ((java_tests_have_run++)) && return
+  local later=()
+  build_programs
+  if selected unit; then later+=("${UNIT_TESTS[@]}"); fi
+  if selected load; then later+=(//tests/{bench,load}/...); fi
+  if selected fuzz; then later+=(//tests/fuzz/...); fi
+  ((${#later[@]} == 0)) || compile_ahead "${later[@]}"
+  if selected backends; then
+    end_to_end backends "$(selection_of main-job backends)" tests/e2e
+  else
+    end_to_end main-job "part(name='main-job')" tests/e2e/test_main_job.py
+  fi
+  stop_compiling
+}
+
+selection_of() { # parts... -> the marker expression for the selected ones
+  local part selection=
+  for part in "$@"; do
+    if selected "$part"; then selection+="${selection:+ or }part(name='$part')"; fi
+  done
+  echo "$selection"
+}
+
 pool_has_run=0
 run_pool() {
   ((pool_has_run++)) && return
-  local part selection=
-  for part in "${POOLED[@]}"; do
-    if selected "$part"; then selection+="${selection:+ or }part(name='$part')"; fi
-  done
-  build pool "${PROGRAMS[@]}"
+  build_programs
   # The last folder's conftest.py is the one that tests import.
-  end_to_end pool "($selection) and not alone" -n "$workers" tests/crash tests/e2e
+  end_to_end pool "($(selection_of "${POOLED[@]}")) and not alone" -n "$workers" tests/crash tests/e2e
 }
 
 run_part() { # part
   case $1 in
     unit)
-      build unit //broker:dunlin # its files take the longest, so they go first
-      bazel_test unit --config=short --build_tests_only -- //tests/... -//tests/{bench,fuzz,load}/... "${ON_DISKS[@]/#/-}"
+      build_programs # the node's files take the longest, so they go first
+      bazel_test unit --config=short --build_tests_only --test_tag_filters=-no-database -- "${UNIT_TESTS[@]}"
       ;;
     mqtt)
-      build mqtt //broker:dunlin
+      build_programs
       end_to_end mqtt-disk "part(name='mqtt')" -n "$workers" "${MQTT_FILES[@]}"
       mqtt_on_postgresql mqtt -n "$workers"
       ;;
-    main-job)
-      build main-job //broker:dunlin
-      end_to_end main-job "part(name='main-job')" tests/e2e/test_main_job.py
-      ;;
+    main-job | backends) run_java_tests ;;
     lint)
       bazel_test scripts -- //... -//tests/... # also builds the generated headers, for clang-tidy
       finish_downloads
@@ -89,7 +124,10 @@ run_part() { # part
         say "Skipped: the linters and the format check, whose findings are those of Debian 12's versions."
       fi
       ;;
-    simulations) bazel_test simulations //tests/model/... //tests/sim:{random_history,unsettled}_sim_test "${ON_DISKS[@]}" ;;
+    simulations)
+      bazel_test simulations --test_arg="--gtest_filter=-$NO_DATABASE_SIMULATIONS" \
+        //tests/model/... //tests/sim:{random_history,unsettled}_sim_test
+      ;;
     load) bazel_test load //tests/{bench,load}/... ;;
     features | packaging) run_pool ;;
     clients)
@@ -100,12 +138,17 @@ run_part() { # part
       run_pool
       end_to_end faults-alone "part(name='faults') and alone" tests/e2e
       ;;
-    backends)
-      build backends "${PROGRAMS[@]}" //tests/e2e:rocketmq_queue_e2e
-      end_to_end backends "part(name='backends')" tests/e2e
+    fuzz) bazel_test fuzz //tests/fuzz/... ;;
+    no-database)
+      bazel_test simulations-on-disks --build_tests_only --test_tag_filters=no-database //tests/sim/...
+      bazel_test simulations-no-database --test_arg="--gtest_filter=$NO_DATABASE_SIMULATIONS" //tests/sim:random_history_sim_test
+      ;&
+    combinations)
+      build_programs
+      end_to_end "$1" "part(name='$1')" tests/crash tests/e2e
       ;;
-    fuzz) # bazel-bin keeps pointing to the optimized build
-      bazel_test fuzz "${sanitizer_options[@]}" --nobuild_tests_only --symlink_prefix=/ //tests/broker/mqtt/... //tests/fuzz/...
+    fuzz-asan) # bazel-bin keeps pointing to the optimized build
+      bazel_test fuzz-asan "${sanitizer_options[@]}" --nobuild_tests_only --symlink_prefix=/ //tests/broker/mqtt/... //tests/fuzz/...
       ;;
   esac
 }

@@ -12,6 +12,13 @@ sh_test(
     tags = ["external"],
 )
 
+[sh_test(
+    name = module + "_test",
+    size = "small",
+    srcs = [module + "_selftest.py"],
+    data = [module + ".py"],
+) for module in ["function_lengths", "slowest_tests"]]
+
 sh_test(
     name = "debian_release_test",
     size = "small",

@@ -7,6 +7,7 @@ DUNLIN_CACHE=${DUNLIN_CACHE:-$HOME/.cache/dunlin}
 DUNLIN_CACHE_GB=${DUNLIN_CACHE_GB:-10}  # for Bazel's disk cache, see trim_cache
 STAGE_LOGS=${STAGE_LOGS:-$PWD/.run/logs}  # each source tree has its own
 STAGE_PID=
+STAGE_TIMES=() # "SECONDS CPU_SECONDS NAME" of each stage that has ended
 SECONDS_BETWEEN_PROGRESS=${SECONDS_BETWEEN_PROGRESS:-10}
 
 say() { printf '%s\n' "$*"; }
@@ -94,13 +95,24 @@ stage() { # name, limit in seconds, command...
   done
   wait "$STAGE_PID" 2>/dev/null || rc=$((rc ? rc : $?))
   STAGE_PID=
+  cpu=$(($(cpu_seconds) - cpu))
+  STAGE_TIMES+=("$now $cpu $name")
   if ((rc == 0)); then
-    say "-- $name: done in $(elapsed "$now") (CPU time $(elapsed $(($(cpu_seconds) - cpu))))"
+    say "-- $name: done in $(elapsed "$now") (CPU time $(elapsed "$cpu"))"
   else
-    say "-- $name: FAILED after $(elapsed "$now") (CPU time $(elapsed $(($(cpu_seconds) - cpu))), exit $rc); the end of $log:"
+    say "-- $name: FAILED after $(elapsed "$now") (CPU time $(elapsed "$cpu"), exit $rc); the end of $log:"
     tail -n "${STAGE_TAIL:-60}" "$log" | sed 's/^/   | /'
   fi
   return "$rc"
+}
+
+slowest_stages() { # count
+  local seconds cpu name
+  ((${#STAGE_TIMES[@]})) || return 0
+  say "Slowest stages:"
+  printf '%s\n' "${STAGE_TIMES[@]}" | sort -rn | head -n "$1" | while read -r seconds cpu name; do
+    printf '%8s  %s (CPU time %s)\n' "$(elapsed "$seconds")" "$name" "$(elapsed "$cpu")"
+  done
 }
 
 # Ends the command that stage runs now, with all its children. Call it from a trap.

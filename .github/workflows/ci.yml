@@ -20,10 +20,18 @@ concurrency:
 jobs:
   test:
     if: github.event_name == 'pull_request' || github.event_name == 'push'
+    strategy:
+      fail-fast: false
+      matrix:
+        include:  # together, the parts of ./test.sh --all
+          - {name: unit, parts: unit simulations}
+          - {name: lint, parts: lint load fuzz}
+          - {name: features, parts: mqtt features clients packaging faults}
+          - {name: backends, parts: main-job backends}
     uses: ./.github/workflows/script.yml
     with:
-      name: test
-      command: ./test.sh --all
+      name: ${{ matrix.name }}
+      command: ./test.sh ${{ matrix.parts }}
       cache: true
 
   nightly:
@@ -35,6 +43,7 @@ jobs:
           - {name: address-sanitizer, command: ./test.sh --sanitize}
           - {name: thread-sanitizer, command: ./test.sh --sanitize-threads}
           - {name: new-seeds, command: ./test.sh --long seeds model node history unsettled contract}
+          - {name: long-parts, command: ./test.sh --long no-database combinations fuzz-asan}
           - {name: latency, command: ./test.sh --long latency}
           - {name: separate-files, command: ./test.sh --long separate && tools/lint.py --afresh}
           - {name: newest-postgresql, command: ./test.sh --long newest}

@@ -19,7 +19,7 @@ jobs:
       # The tests make network namespaces and loop devices, and servers leave orphans to reap.
       options: --privileged --init --shm-size=1g
     env:
-      DUNLIN_CACHE_GB: "4"
+      DUNLIN_CACHE_GB: "2"
     steps:
       - run: |
           apt-get update

@@ -325,6 +325,7 @@ dunlin_test(
     srcs = [name],
     args = ["--gtest_filter=-*.ClientsGoOneAfterTheOther:*.ASessionWithManyLongSubscriptionsFollowsItsClient"],
     env = {"SIM_DISKS": "1"},
+    tags = ["no-database"],  # its part of ./test.sh
 ) for name in [
     "cluster_sim_test",
     "wills_sim_test",

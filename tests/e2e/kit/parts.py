@@ -1,7 +1,9 @@
-"""Gives each end-to-end test one part of ./test.sh --all: pytest -m "part(name='mqtt')"
+"""Gives each end-to-end test one part of ./test.sh: pytest -m "part(name='mqtt')"
 
 tests/parts.sh says what each part installs, so a test belongs to the part that has its tools.
 """
+
+import re
 
 import pytest
 
@@ -37,9 +39,31 @@ FILES = {
         "test_postgresql_restore",
     ),
 }
+# The parts of ./test.sh --long, as regular expressions for FILE::TEST. Each of their features must
+# keep a test in another part.
+LONG = {
+    "no-database": (
+        r"test_cluster_faults::(?!test_a_killed_node_holds|test_clients_that_move_during)",
+        r"test_cluster_crash::",
+        r"test_(connectors_(contract|kafka)|rocketmq4|server_sdk_cluster)::.*without-database",
+    ),
+    "combinations": (
+        r"test_connectors_contract::.*\[(postgresql-kafka|disk-rocketmq4)]",
+        r"test_connectors_kafka::test_a_rule_resumes_and_warns.*\[postgresql]",
+        r"test_rocketmq_operations::.*\[(postgresql-rocketmq4|disk-rocketmq)]",
+        r"test_rocketmq_operations::test_a_redelivery_or_a_retry.*\[disk]",
+        r"test_server_sdk_remoting::test_the_official_sdk_loses_nothing.*\[disk]",
+        r"test_examples::test_reports_starts_its_own_rocketmq",
+        r"test_rehearsal::(.*\[disk]|test_a_node_that_drops)",
+        r"test_run_script::(test_rocketmq\[4]|test_kafka)",
+    ),
+}
 
 
 def part_of(item: pytest.Item) -> str:
+    for part, patterns in LONG.items():
+        if any(re.match(pattern, f"{item.path.stem}::{item.name}") for pattern in patterns):
+            return part
     if has_java_server(item):
         return "backends"
     if item.get_closest_marker("alone"):
