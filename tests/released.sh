@@ -1,9 +1,14 @@
 #!/usr/bin/env bash
-# Builds release 0.5 from its commit, once, and prints the folder that has its program `dunlin` and its `source`.
+# Builds a release from its commit, once: tests/released.sh [VERSION]   (default: the last one)
+# It prints the folder that has the program `dunlin` and its `source`.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 . tools/lib.sh
-commit=34d97fd0
+case ${1:-0.6} in
+  0.5) commit=34d97fd0 ;;
+  0.6) commit=e9129019 ;;
+  *) fail "unknown release '$1' (0.5, 0.6)" ;;
+esac
 kept=$DUNLIN_CACHE/released/$commit
 if [ ! -x "$kept/dunlin" ]; then
   mkdir -p "$kept/source"

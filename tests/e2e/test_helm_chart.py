@@ -97,6 +97,7 @@ def test_the_chart_has_what_the_manifests_have(overlay, tmp_path):
 
 
 CHART_0_4 = ROOT / "tests/k8s/chart-0.4.0.tgz"
+CHART_0_5 = ROOT / "tests/k8s/chart-0.5.0.tgz"
 RELEASED_VALUES = [
     {},
     {"components": [], "image": "registry.example:5000/dunlin:1", "storage": "5Gi"},
@@ -136,18 +137,25 @@ def production_values_of(released):
     return yaml.safe_load(re.search(r"```yaml(.*?)```", readme, re.S)[1])
 
 
-@pytest.mark.parametrize("values", [*RELEASED_VALUES, production_values_of(RELEASED_CHART)])
-def test_released_values_give_the_objects_of_0_5(values, tmp_path):
+@pytest.mark.parametrize(
+    "release, archive, values",
+    [
+        (release, archive, values)
+        for release, archive in (("0.5.0", CHART_0_5), ("0.6.0", RELEASED_CHART))
+        for values in (*RELEASED_VALUES, production_values_of(archive))
+    ],
+)
+def test_released_values_give_the_objects_of_their_release(release, archive, values, tmp_path):
     """Only the version may differ."""
     version = yaml.safe_load((CHART / "Chart.yaml").read_text())["appVersion"]
 
     def comparable(chart):
         made = render(chart, **values)
         made.get("Secret dunlin-cluster", {}).pop("data", None)  # random
-        return json.loads(json.dumps(made).replace(version, "0.5.0"))
+        return json.loads(json.dumps(made).replace(version, release))
 
-    released = comparable(RELEASED_CHART)
-    for chart in (CHART, with_defaults_of(RELEASED_CHART, tmp_path)):
+    released = comparable(archive)
+    for chart in (CHART, with_defaults_of(archive, tmp_path)):
         assert comparable(chart) == released
 
 

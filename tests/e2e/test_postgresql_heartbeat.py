@@ -8,7 +8,7 @@ from kit.node import wait_until
 from kit.postgresql import TEST_SETTINGS
 from test_postgresql import clean, offline, stored
 from test_postgresql_errors import await_refusal, member
-from test_postgresql_upgrade import RELEASE_0_5
+from test_postgresql_upgrade import RELEASED
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(150)]
 
@@ -54,9 +54,9 @@ def test_a_long_lease_and_a_node_of_0_4_exclude_each_other(database, make_node):
     database.sql(JOIN_AS_0_4)
 
 
-@pytest.mark.skipif(not RELEASE_0_5, reason="RELEASED_PROGRAM names no program of version 0.5")
-def test_release_0_5_expels_a_node_with_another_lease(database, make_node):
-    old = member(make_node, "old", database.config(lease_ms="8s"), RELEASE_0_5).await_ready()
+@pytest.mark.skipif(not RELEASED, reason="RELEASED_PROGRAM is not set")
+def test_the_release_expels_a_node_with_another_lease(database, make_node):
+    old = member(make_node, "old", database.config(lease_ms="8s"), RELEASED).await_ready()
     short = member(make_node, "short", database.config(lease_ms="2s")).await_ready()
     for name, here, there in ("a", old, short), ("b", short, old):
         device = clean(here, name)

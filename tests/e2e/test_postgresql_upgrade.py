@@ -21,7 +21,7 @@ NEXT_RELEASE = {
 }
 SCHEMAS = "SELECT count(*) FROM pg_namespace WHERE nspname LIKE 'dunlin\\_v%'"
 MEMBERS = "SELECT count(*) FROM dunlin.node"
-RELEASE_0_5 = os.environ.get("RELEASED_PROGRAM")
+RELEASED = os.environ.get("RELEASED_PROGRAM")
 
 
 @pytest.fixture
@@ -108,14 +108,14 @@ def test_an_incompatible_schema_is_refused(database, make_node, change, repair, 
     node.await_ready()
 
 
-@pytest.mark.skipif(not RELEASE_0_5, reason="RELEASED_PROGRAM names no program of version 0.5")
-def test_release_0_5_runs_beside_this_one_and_starts_on_its_schema(database, dunlin_bin, make_node):
-    nodes = [member(make_node, name, database.config(), RELEASE_0_5) for name in ("n1", "n2")]
+@pytest.mark.skipif(not RELEASED, reason="RELEASED_PROGRAM is not set")
+def test_the_release_runs_beside_this_one_and_starts_on_its_schema(database, dunlin_bin, make_node):
+    nodes = [member(make_node, name, database.config(), RELEASED) for name in ("n1", "n2")]
     for node in nodes:
         node.await_ready()
     fleet = Fleet(lambda: [node.port for node in nodes], pairs=4, wills=True).start()
     try:
-        for node, binary in (nodes[1], dunlin_bin), (nodes[0], RELEASE_0_5):
+        for node, binary in (nodes[1], dunlin_bin), (nodes[0], RELEASED):
             with fleet.fault("stop", node.port):
                 node.stop()
                 node.binary = str(binary)

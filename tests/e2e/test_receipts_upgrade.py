@@ -1,4 +1,4 @@
-"""Commands beside a node of release 0.5, and in a data directory that both releases open."""
+"""Commands beside a node of an earlier release, and in a data directory that both releases open."""
 
 import os
 import subprocess
@@ -19,8 +19,8 @@ FIELDS = {"requires": "nothing", "contentType": "a/b", "properties": {"k": "v"},
 @pytest.fixture
 def released():
     program = os.environ.get("RELEASED_PROGRAM")
-    if not program or " 0.5." not in subprocess.check_output([program, "--version"], text=True):
-        pytest.skip("RELEASED_PROGRAM names no program of version 0.5")
+    if not program:
+        pytest.skip("RELEASED_PROGRAM is not set")
     return program
 
 
@@ -42,12 +42,15 @@ def test_each_release_repeats_and_delivers_the_commands_of_the_other(released, d
     at[1].put("once", attemptsMax=1, **FIELDS)
     device = Wire.open(new.port, "lamp", 5)
     assert [device.take().payload, device.expect("publish").payload] == [b"ask", b"once"]
-    # The old release ignores the limit, but keeps it in the record.
-    assert Wire.open(old.port, "lamp", 5).expect("publish").payload == b"once"
+    device, attempts = Wire.open(old.port, "lamp", 5), 1
+    if " 0.5." in subprocess.check_output([released, "--version"], text=True):
+        # That release ignores the limit, but keeps it in the record.
+        assert device.expect("publish").payload == b"once"
+        attempts = 2
     device = Wire.open(new.port, "lamp", 5)
     device.publish("r", "done")
     assert at[0].outcome("ask") == REPLIED
-    assert at[0].outcome("once") == ("unconfirmed", "attempts_max", 2)
+    assert at[0].outcome("once") == ("unconfirmed", "attempts_max", attempts)
     assert at[0].records() == at[1].records()
     assert not any("database_call_failed" in node.log() for node in (old, new))
 

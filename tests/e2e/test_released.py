@@ -1,6 +1,6 @@
 """What was written for a released version, and what it has stored, works with this one.
 
-RELEASED_PROGRAM names a program of version 0.5, to which somebody may have to go back: it has to
+RELEASED_PROGRAM names a program of version 0.6, to which somebody may have to go back: it has to
 open what this one stores, too, and its nodes and commands have to work with those of this version.
 """
 
@@ -54,7 +54,7 @@ def test_data_of_a_released_version_are_opened(dunlin_bin, tmp_path, version, en
 
 
 @pytest.mark.parametrize("folder", ["stop", "kill", "sessions-stop", "sessions-kill"])
-@pytest.mark.parametrize("version", ["0.3-release", "0.5"])
+@pytest.mark.parametrize("version", ["0.3-release", "0.5", "0.6"])
 def test_data_and_sessions_of_a_release_are_opened(dunlin_bin, tmp_path, version, folder):
     with tarfile.open(HERE / f"data-{version}.tar.gz") as archive:
         archive.extractall(tmp_path)

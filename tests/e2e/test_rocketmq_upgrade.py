@@ -1,4 +1,4 @@
-"""Inbound rules that ran under release 0.5 keep their positions in a real RocketMQ 4."""
+"""Inbound rules that ran under a release keep their positions in a real RocketMQ 4."""
 
 from collections import Counter
 
@@ -7,16 +7,16 @@ import pytest
 from kit.deployment import POSTGRESQL, deployments
 from kit.node import await_equal
 from kit.rules import await_rule
-from test_postgresql_upgrade import RELEASE_0_5
+from test_postgresql_upgrade import RELEASED
 from test_rocketmq_operations import inbound
 
 pytestmark = [
     pytest.mark.dunlin,
     pytest.mark.timeout(600),
-    pytest.mark.skipif(not RELEASE_0_5, reason="RELEASED_PROGRAM names no program of version 0.5"),
+    pytest.mark.skipif(not RELEASED, reason="RELEASED_PROGRAM is not set"),
 ]
-# "empty" has no message under 0.5, so all its offsets are 0, like those of an unknown group.
-# "forgotten" loses its offsets during the upgrade, so only what 0.5 has stored tells its position.
+# "empty" has no message before the upgrade, so its offsets are 0, like those of an unknown group.
+# "forgotten" loses its offsets during the upgrade, so only the stored mark tells its position.
 RULES = ("used", "empty", "forgotten")
 QUEUES = range(4)
 
@@ -62,12 +62,12 @@ class Traffic:
 
 @pytest.fixture
 def traffic(rocketmq4, deploy):
-    """The first node runs 0.5, and has consumed all but the history from before its rules."""
+    """The first node runs the release, and has consumed all but the history from before its rules."""
     traffic = Traffic(rocketmq4)
     traffic.put("history", ("used", "forgotten"), (0, 1))
     config = {"rocketmq": rocketmq4.section(), "rules": list(traffic.rules.values())}
     for node in deploy(config, start=False):
-        node.binary = RELEASE_0_5
+        node.binary = RELEASED
     first = deploy.nodes[0]
     device = first.start().client("lamp", clean=False)
     for name in RULES:
@@ -95,12 +95,12 @@ def test_queues_move_between_the_releases_in_a_rolling_upgrade(traffic, deploy, 
     first, second = deploy.nodes
     traffic.await_readers(first, second.start())
     first.stop()
-    traffic.send("only 0.5", ["used"], (0, 2))
+    traffic.send("only old", ["used"], (0, 2))
     traffic.receive(second)
 
     first.binary = dunlin_bin
     traffic.await_readers(first.start(), second)
-    traffic.send("joined 0.5", ["used"], (0, 1))  # one queue of each node
+    traffic.send("joined old", ["used"], (0, 1))  # one queue of each node
     traffic.receive(first)
 
     first.stop()
@@ -109,5 +109,5 @@ def test_queues_move_between_the_releases_in_a_rolling_upgrade(traffic, deploy, 
     second.binary = dunlin_bin
     traffic.receive(second.start())
     traffic.await_readers(first.start(), second)
-    traffic.send("joined 0.6")
+    traffic.send("joined new")
     traffic.receive(first)
