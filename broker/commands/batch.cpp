@@ -91,9 +91,9 @@ void service::execute(std::vector<client_work> batch) {
       !loaded->has_room || std::cmp_greater_equal(loaded->total.bytes, settings->bytes_max()),
       host_.limits()->receiver_stall_ms(),
       std::cmp_greater_equal(loaded->total.bytes, settings->bytes_max() / 2)};
-  prune_caches(x.now_ms);
   for (size_t i = 0; i < batch.size(); ++i)
     perform_all(batch[i], loaded->clients[i], *loaded, x, began);
+  prune_caches(x.now_ms);
 
   absl::StatusOr<std::set<size_t>> outdated = std::set<size_t>();
   if (std::ranges::any_of(loaded->clients, &client_state::has_changes))

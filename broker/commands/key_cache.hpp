@@ -18,6 +18,7 @@ class key_cache {
   // `s` selects the client's open records. Afterwards it omits known ones that have other keys.
   void narrow(selection& s, const std::set<std::string>& keys) const;
   void update(const client_state& loaded, int64_t now_ms);
+  // Not between the two calls above: update() would take a narrowed load for the whole queue.
   void forget_unused_since(int64_t time_ms);
 
  private:
