@@ -21,6 +21,11 @@ metrics::relaxed_counter& open_connections(reactor& r, peer_kind kind) {
   return kind == peer_kind::client ? r.count().connections : r.count().peer_connections;
 }
 
+// A node whose heartbeats waited behind its clients would be declared dead.
+polling polling_of(peer_kind kind) {
+  return kind == peer_kind::node ? polling::every_turn : polling::in_rotation;
+}
+
 }  // namespace
 
 connection::connection(net::reactor& r, int fd, std::string peer,
@@ -36,7 +41,7 @@ connection::connection(net::reactor& r, int fd, std::string peer,
   open_connections(*reactor_, kind_).add();
   if (kind_ == peer_kind::client) reactor_->count().connections_total.add();
   if (open_) open_->fetch_add(1, std::memory_order_relaxed);
-  reactor_->sockets().watch(fd_, *this);
+  reactor_->sockets().watch(fd_, *this, polling_of(kind_));
 }
 
 connection::~connection() {
@@ -53,7 +58,7 @@ const tls_details& connection::tls() const {
 void connection::leave() {
   assert(net::reactor::current() == reactor_ && !input_.reading);
   moving_ = true;
-  reactor_->sockets().unwatch(fd_, *this);
+  reactor_->sockets().unwatch(fd_, *this, polling_of(kind_));
   reactor_->forget(*this);
 }
 
@@ -61,7 +66,7 @@ void connection::arrive(net::reactor& r) {
   assert(net::reactor::current() == &r);
   moving_ = false;
   reactor_ = &r;
-  reactor_->sockets().watch(fd_, *this);  // reports what has come meanwhile
+  reactor_->sockets().watch(fd_, *this, polling_of(kind_));  // reports what has come meanwhile
   if (flush_queued_) reactor_->flush_later(*this);
   if (input_.queued) reactor_->read_later(*this);
 }
@@ -242,7 +247,7 @@ void connection::close(ending how) {
 
 void connection::release(ending how) {
   closed_ = true;
-  reactor_->sockets().unwatch(fd_, *this);
+  reactor_->sockets().unwatch(fd_, *this, polling_of(kind_));
   if (layers_) fd_ = layers_->end();
   layers_.reset();
   if (fd_ >= 0) {

@@ -153,7 +153,7 @@ tcp_listener::tcp_listener(int fd, std::vector<reactor*> reactors, accepted on_a
       reactors_(std::move(reactors)),
       on_accept_(std::move(on_accept)) {}
 
-void tcp_listener::go_on() { reactors_[0]->sockets().watch_level(fd_, *this); }
+void tcp_listener::go_on() { reactors_[0]->sockets().watch_level(fd_, *this, polling::every_turn); }
 
 tcp_listener::~tcp_listener() {
   if (fd_ >= 0) ::close(fd_);
@@ -162,12 +162,12 @@ tcp_listener::~tcp_listener() {
 absl::Status tcp_listener::start() {
   if (::listen(fd_, backlog) != 0) return cannot_listen(local_address(fd_), errno);
   watched_ = true;
-  reactors_[0]->sockets().watch_level(fd_, *this);
+  reactors_[0]->sockets().watch_level(fd_, *this, polling::every_turn);
   return absl::OkStatus();
 }
 
 void tcp_listener::unwatch() {
-  if (watched_) reactors_[0]->sockets().unwatch(fd_, *this);
+  if (watched_) reactors_[0]->sockets().unwatch(fd_, *this, polling::every_turn);
   watched_ = false;
   pause_.cancel();
 }
@@ -227,7 +227,7 @@ void tcp_listener::pause(int error) {
 }
 
 void tcp_listener::pause_for(uint64_t ms) {
-  reactors_[0]->sockets().unwatch(fd_, *this);
+  reactors_[0]->sockets().unwatch(fd_, *this, polling::every_turn);
   reactors_[0]->timers().set(pause_, reactors_[0]->now_ms() + ms);
 }
 

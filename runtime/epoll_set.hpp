@@ -1,4 +1,4 @@
-// The sockets that one reactor waits for, each registered once with the kernel's epoll.
+// The sockets that one reactor waits for, registered with the kernel's epoll.
 //
 // Connections and listeners are pollable. All but wake() belongs to the reactor's thread:
 //   r.sockets().watch(fd, connection);      // connection.on_events(...) is called from now on
@@ -7,7 +7,9 @@
 
 #include <sys/epoll.h>
 
+#include <atomic>
 #include <cstdint>
+#include <mutex>
 
 namespace dunlin::net {
 
@@ -20,6 +22,10 @@ class pollable {
   ~pollable() = default;
 };
 
+// Ready sockets are served in rotation, which can take seconds when thousands of clients are busy.
+// A socket that is polled in every turn can get an event twice.
+enum class polling : uint8_t { in_rotation, every_turn };
+
 class epoll_set {
  public:
   epoll_set();
@@ -28,13 +34,18 @@ class epoll_set {
   epoll_set& operator=(const epoll_set&) = delete;
 
   // Reports each change once (edge-triggered), so that a read costs no epoll_ctl.
-  void watch(int fd, pollable& p) { add(fd, &p, EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET); }
+  void watch(int fd, pollable& p, polling when = polling::in_rotation) {
+    add(fd, &p, EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET, when);
+  }
   // Reports input until it has been read (level-triggered): for listeners.
-  void watch_level(int fd, pollable& p) { add(fd, &p, EPOLLIN); }
-  void unwatch(int fd, pollable& p);
+  void watch_level(int fd, pollable& p, polling when = polling::in_rotation) {
+    add(fd, &p, EPOLLIN, when);
+  }
+  // `when` is as in the call that has watched it.
+  void unwatch(int fd, pollable& p, polling when = polling::in_rotation);
 
   // Waits for events: 0 ms does not wait, -1 waits for as long as it takes.
-  void wait(int timeout_ms) { count_ = ::epoll_wait(fd_, events_, events_max, timeout_ms); }
+  void wait(int timeout_ms);
   void wake();  // ends wait(); from any thread
   // Calls on_events() for what the last wait() returned; false when that was nothing.
   bool dispatch();
@@ -43,11 +54,14 @@ class epoll_set {
   // In one turn: the other sockets wait while these are served, a fraction of a millisecond.
   static constexpr int events_max = 64;
 
-  void add(int fd, pollable* p, uint32_t events);
+  int open_every_turn_fd();
+  void add(int fd, pollable* p, uint32_t events, polling when);
 
   const int fd_, wake_fd_;
+  std::mutex opening_;
+  std::atomic<int> every_turn_fd_ = -1;  // a second epoll instance; its sockets are also in fd_
   int count_ = 0;
-  epoll_event events_[events_max];
+  epoll_event events_[2 * events_max];
 };
 
 }  // namespace dunlin::net
