@@ -55,7 +55,8 @@ bool retained::set(const mqtt::message_ptr& m) {
     const_cast<mqtt::message_ptr&>(*it) = m;  // same topic, so it keeps its place in the order
     return true;
   }
-  if (by_topic_.size() >= limits_.messages_max || bytes_ + size > limits_.bytes_max) return false;
+  if (messages() >= limits_.messages_max && !is_own(*m)) return false;
+  if (bytes_ + size > limits_.bytes_max) return false;
   bytes_ += size;
   by_topic_.insert(m);
   own_ += is_own(*m);

@@ -86,6 +86,10 @@ struct routing_context : present_settings, node_topology {
   guard::node_guard guard;
   operate::traces traces;
   operate::observer* observer = nullptr;  // null unless history or OpenTelemetry is on
+  // Of all shards. They change often, so they share no cache line with other members.
+  struct alignas(64) retained_totals {
+    std::atomic<uint64_t> messages{0}, bytes{0};
+  } retained;
 
   // Publishers wait while more messages are on their way to a session. These must fit into the
   // second half of its queue.

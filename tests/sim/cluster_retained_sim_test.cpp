@@ -74,7 +74,6 @@ TEST_F(ClusterSim, ANodeThatJoinsLaterHasTheRetainedMessages) {
   EXPECT_EQ(s.take_packets().size(), 101u);
 }
 
-// Each shard has a part of the limit, so a node with more of them refuses other messages.
 TEST_F(ClusterSim, ARetainedMessageThatOneNodeRefusesIsKeptByNone) {
   proto::Limits limits;
   limits.set_retained_messages_max(9);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/log.hpp"
 #include "broker/core/forwarded.hpp"
 #include "broker/routing/store/kept_records.hpp"
 
@@ -36,15 +37,32 @@ retained_part::retained_part(net::reactor& home, routing_context& n, outbox& o,
     : home_(home),
       node_(n),
       disk_(home, n, o),
-      messages_(limits()),
+      messages_(core::retained::limits{}),
       next_copies_(home, [this] { send_copies(); }),
       outdated_(home, std::move(r)),
       fence_(home, n, o, [this, &o](const auto& all) { forward_withheld(all, o); }) {}
 
+// Shards that add a message at the same moment can exceed a limit by that message.
 core::retained::limits retained_part::limits() const {
-  const uint64_t parts = std::max<size_t>(1, node_.reactors.size());
-  return {node_.limits().retained_messages_max() / parts,
-          node_.limits().retained_bytes_max() / parts};
+  const auto left = [](uint64_t limit, const std::atomic<uint64_t>& total, uint64_t own) {
+    return limit - std::min(limit, total.load(std::memory_order_relaxed) - own);
+  };
+  return {left(node_.limits().retained_messages_max(), node_.retained.messages, counted_messages_),
+          left(node_.limits().retained_bytes_max(), node_.retained.bytes, counted_bytes_)};
+}
+
+void retained_part::log_refusal(const mqtt::message& m, const core::publisher& from) {
+  constexpr uint64_t interval_ms = 10'000;
+  if (home_.now_ms() < log_after_ms_ || core::retained::is_own(m)) return;
+  log_after_ms_ = home_.now_ms() + interval_ms;
+  const char* key = "limits.retained_bytes_max";
+  if (messages_.messages() >= limits().messages_max && !messages_.find(m.topic()))
+    key = "limits.retained_messages_max";
+  else if (node_.guard.kept.is_short())
+    key = node_.limits().kept_memory_bytes() ? "limits.kept_memory_bytes"
+                                             : "limits.kept_memory_percent";
+  log::warn("retained_refused",
+            {{"client_id", from.client_id.view()}, {"topic", m.topic()}, {"limit", key}});
 }
 
 bool retained_part::keep(const publish_item& item, const core::publisher& from,
@@ -71,6 +89,7 @@ bool retained_part::keep(const publish_item& item, const core::publisher& from,
   const bool kept = messages_.set(item.msg);
   if (!kept) {
     home_.count().retained_refused.add();
+    log_refusal(m, from);
     if (item.slot != core::incoming::no_slot)
       refusals.push_back(
           {item.slot, from.report ? refused_by_receiver : mqtt::reason::quota_exceeded});
@@ -87,8 +106,14 @@ bool retained_part::keep(const publish_item& item, const core::publisher& from,
 
 void retained_part::count() {
   auto& c = home_.count();
-  c.retained_messages.add(messages_.messages() - counted_messages_);
-  c.retained_bytes.add(messages_.bytes() - counted_bytes_);
+  if (const uint64_t more = messages_.messages() - counted_messages_) {
+    c.retained_messages.add(more);
+    node_.retained.messages.fetch_add(more, std::memory_order_relaxed);
+  }
+  if (const uint64_t more = messages_.bytes() - counted_bytes_) {
+    c.retained_bytes.add(more);
+    node_.retained.bytes.fetch_add(more, std::memory_order_relaxed);
+  }
   counted_messages_ = messages_.messages();
   counted_bytes_ = messages_.bytes();
   const auto expired = messages_.take_expired();

@@ -74,7 +74,8 @@ class retained_part {
     uint64_t unanswered = 0;  // the last page, until the node has taken it
   };
 
-  core::retained::limits limits() const;  // this shard's part of the node's
+  core::retained::limits limits() const;  // what the other shards leave of the node's
+  void log_refusal(const mqtt::message& m, const core::publisher& from);
   void write_down(const publish_item& item, bool awaited);
   void forget(const std::vector<std::string>& topics);  // on the disk
   void add_sums(proto::Interests& i, uint32_t first_slot, uint32_t last_slot) const;
@@ -88,6 +89,7 @@ class retained_part {
   kept_target disk_;
   core::retained messages_;
   uint64_t counted_messages_ = 0, counted_bytes_ = 0;
+  uint64_t log_after_ms_ = 0;
   peer_routes* peers_ = nullptr;  // null: this node is alone
   std::deque<copying> copying_;
   uint64_t last_page_ = 1ull << 63;  // other batches have smaller numbers
