@@ -184,9 +184,15 @@ std::string_view command_link::why_withheld() const {
   const client& c = session_.client_side();
   if (user_is_named_ && user_ != c.checked_user().user_name)
     return "the client has not authenticated as the command's user";
-  if (!user_.empty() || !c.login()) return {};
+  if (!c.login()) return {};
   const bool is_p2p = node_context::p2p_target(route_) == session_.client_id();
-  if (c.login()->may_receive(route_, is_p2p) || c.login()->binds_client_id()) return {};
+  // All tokens of an access key share its user name, so that name proves nothing.
+  if (c.login()->has_product_tokens())
+    return c.login()->may_receive(route_, is_p2p)
+               ? ""
+               : "the client's tokens do not allow it to read the topic";
+  if (!user_.empty() || c.login()->may_receive(route_, is_p2p) || c.login()->binds_client_id())
+    return {};
   return "the command names no user, and the client may not subscribe to its topic";
 }
 

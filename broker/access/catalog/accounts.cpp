@@ -216,6 +216,14 @@ verdict check_id_is_free(std::string_view owner_of_id, const store& items) {
   return {reason::not_authorized, std::string(id_of_a_user)};
 }
 
+verdict check_id_has_no_credential(std::string_view client_id, const store& items) {
+  const auto found = items.find("device/" + std::string(client_id));
+  if (!found.ok()) return refuse_for_fault(found.status());
+  if (!found->has_value() || !(*found)->has_device()) return {};
+  return {reason::not_authorized,
+          "the client ID has a device credential, and product.reserve_credential_ids is on"};
+}
+
 bool has_sources() { return any_sources.load(std::memory_order_relaxed); }
 sources sources_of_this_node() {
   const std::lock_guard lock(mutex);

@@ -93,6 +93,8 @@ verdict find_present_role(const login& l, const store& items, bool is_device);
 // Refuses a client of the product if the name is that of a user in the catalog. Reads the disk.
 verdict check_id_is_free(std::string_view owner_of_id, const store& items);
 inline constexpr std::string_view id_of_a_user = "the client ID belongs to a user";
+// For product.reserve_credential_ids. Reads the disk.
+verdict check_id_has_no_credential(std::string_view client_id, const store& items);
 
 // Changes when the item is replaced, but not with its grants.
 uint64_t credential_version(const Item& i);

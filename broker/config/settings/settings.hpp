@@ -26,6 +26,7 @@ struct settings {
   proto::Limits limits = {};
   proto::Mqtt mqtt = {};
   proto::Commands commands = {};
+  bool reserves_credential_ids = false;
   proto::Trace trace = {};
   bool anonymous = true;                          // clients without credentials are let in
   std::map<std::string, bool> anonymous_at = {};  // the same for one listener, where it differs

@@ -359,13 +359,17 @@ class handshake final : public net::consumer {
 
   // A client of the product must not take the ID, and so the session, of a user in the catalog.
   void check_client_id(const std::shared_ptr<connect_request>& r, const catalog::store& items) {
+    const bool has_tokens = r->with && !r->with->all().empty();
+    const bool checks_credential = has_tokens && node_.in_force().reserves_credential_ids;
     check_ = std::make_shared<late_check>();
     check_->owner = this;
     conn_->pause_reading();
     node_.workers.run(
         conn_->reactor(),
-        [x = check_, r, &items] {
+        [x = check_, r, &items, checks_credential] {
           x->verdict = catalog::check_id_is_free(access::owner_of(r->client_id), items);
+          if (checks_credential && x->verdict.code == reason::success)
+            x->verdict = catalog::check_id_has_no_credential(r->client_id, items);
         },
         [x = check_, r] {
           handshake* h = x->owner;

@@ -152,7 +152,7 @@ bool login::passes(access::act what, std::string_view topic, const access::decis
 bool login::take(const mqtt::publish& p) {
   if (!ends_connection()) return false;
   if (p.topic == "$SYS/enableOrderMsg") return true;  // the rule decides about the order
-  if (!tokens_ || tokens_->all().empty() || p.topic != "$SYS/uploadToken") return false;
+  if (!has_product_tokens() || p.topic != "$SYS/uploadToken") return false;
   google::protobuf::Struct json;
   if (exceeded_json_limit(p.payload, json_token_limits) ||
       !google::protobuf::util::JsonStringToMessage(std::string(p.payload), &json).ok())

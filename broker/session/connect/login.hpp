@@ -64,6 +64,7 @@ class login final : public core::delivery_gate {
   void set_entry(std::shared_ptr<const catalog::User> e) { entry_ = std::move(e); }
 
   // -- clients of the product --
+  bool has_product_tokens() const { return tokens_ && !tokens_->all().empty(); }
   // Takes a message that is for the node: a new token, or $SYS/enableOrderMsg. False: it is for
   // others.
   bool take(const mqtt::publish& p);
