@@ -197,7 +197,7 @@ for part in "${ORDER[@]}"; do
   if [ -n "$sanitizer" ]; then sanitized "$part"; else run_part "$part"; fi
   not_run=${not_run/ $part / }
   # If plain MQTT fails, most other tests would only wait for their timeouts.
-  [ "$part" != mqtt ] || all_passed "${reports[@]}" || finish
+  [ "$part" != mqtt ] || all_passed "$STAGE_LOGS"/mqtt-{disk,postgresql}.xml || finish
 done
 finish_downloads
 [ -z "$sanitizer" ] || finish

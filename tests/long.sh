@@ -29,7 +29,7 @@
 #   debian12     ./run.sh and ./test.sh --all without root, in a fresh root file system of Debian 12
 #   debian13     the same for Debian 13
 #   released     version 0.6, built from its commit, opens what this one stores and runs beside it; its chart values and load tests work
-#   migrations   the schema, commands and rule positions of version 0.5, whose forms have changed since
+#   migrations   the same with version 0.5, whose schema, command indexes and rule positions differ
 #   keycloak     logins with the tokens of a real Keycloak
 #   bazel7       the build, the unit tests and tools/compile_commands.py with Bazel 7; needs micromamba
 #   bazel8       the same with Bazel 8
@@ -57,10 +57,11 @@ new_seed() {
   run_bazel test --test_env=DUNLIN_SEED="$E2E_SEED" //tests/... &&
     DUNLIN_BIN=$bin/../broker/dunlin E2E_STRICT=1 "$(tests/e2e/venv.sh)" -m pytest -c tests/e2e/pytest.ini --rootdir=tests -q "${files[@]}"
 }
-beside_release() { # version, test files...
+beside_release() { # version
   local kept
   kept=$(tests/released.sh "$1") || return
-  RELEASED_PROGRAM=$kept/dunlin DUNLIN_BIN=$bin/../broker/dunlin "$(tests/e2e/venv.sh)" -m pytest -q "${@:2}"
+  RELEASED_PROGRAM=$kept/dunlin DUNLIN_BIN=$bin/../broker/dunlin "$(tests/e2e/venv.sh)" -m pytest -q \
+    tests/e2e/test_{released{,_load},postgresql_{upgrade,heartbeat},{receipts,rocketmq}_upgrade,helm_chart}.py
 }
 bazel7() {
   local home=$DUNLIN_CACHE/bazel-7.7.1
@@ -128,8 +129,8 @@ long_round() { # name
     isolation) availability test_isolation.py ;;
     soak) availability test_soak.py ;;
     debian12 | debian13) tests/fresh_system.sh "${1#debian}" ;;
-    released) beside_release 0.6 tests/e2e/test_{released{,_load},postgresql_{upgrade,heartbeat},{receipts,rocketmq}_upgrade,helm_chart}.py ;;
-    migrations) beside_release 0.5 tests/e2e/test_{postgresql,receipts,rocketmq}_upgrade.py ;;
+    released) beside_release 0.6 ;;
+    migrations) beside_release 0.5 ;;
     no-database | combinations | fuzz-asan) ./test.sh "$1" ;;
     keycloak) tests/keycloak/run.sh "$bin/../broker/dunlin" ;;
     bazel7 | bazel8) $1 ;;

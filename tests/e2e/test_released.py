@@ -1,6 +1,6 @@
 """What was written for a released version, and what it has stored, works with this one.
 
-RELEASED_PROGRAM names a program of version 0.6, to which somebody may have to go back: it has to
+RELEASED_PROGRAM names a program of a release, to which somebody may have to go back: it has to
 open what this one stores, too, and its nodes and commands have to work with those of this version.
 """
 

@@ -23,8 +23,8 @@ def rocketmq5(guarded_rocketmq):
     """Runs the manual's commands, for the tests' user, topics and groups."""
 
     def mqadmin(line):  # on a busy machine it gives up, and still exits with 0
-        words = line.split()
-        wait_until(lambda: re.search("success|existed", guarded_rocketmq.mqadmin(*words)), 120, line)
+        run = guarded_rocketmq.mqadmin
+        wait_until(lambda: re.search("success|existed", run(*line.split())), 120, line)
 
     mqadmin(f"createUser -c DefaultCluster -u {GRANTED[0]} -p {GRANTED[1]} -t Normal")
     grants = re.findall(r"^mqadmin createAcl .* -r (\w+):\w+ (.*)", MANUAL, re.M)

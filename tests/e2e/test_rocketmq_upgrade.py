@@ -62,7 +62,7 @@ class Traffic:
 
 @pytest.fixture
 def traffic(rocketmq4, deploy):
-    """The first node runs the release, and has consumed all but the history from before its rules."""
+    """The first node runs the release, and has consumed all but the history before its rules."""
     traffic = Traffic(rocketmq4)
     traffic.put("history", ("used", "forgotten"), (0, 1))
     config = {"rocketmq": rocketmq4.section(), "rules": list(traffic.rules.values())}
