@@ -1,5 +1,6 @@
 #include "base/log.hpp"
 
+#include <pthread.h>
 #include <unistd.h>
 
 #include <atomic>
@@ -88,6 +89,7 @@ class writer {
   }
 
   void run() {
+    ::pthread_setname_np(::pthread_self(), "log");
     auto told = std::chrono::steady_clock::now();
     uint64_t dropped_told = 0;
     std::unique_lock lock(mutex_);

@@ -2,6 +2,7 @@
 
 #include <absl/strings/str_cat.h>
 #include <netdb.h>
+#include <pthread.h>
 #include <sys/socket.h>
 
 #include <algorithm>
@@ -59,6 +60,7 @@ struct resolver::shared : std::enable_shared_from_this<resolver::shared> {
   };
 
   void run() {
+    ::pthread_setname_np(::pthread_self(), "resolver");
     std::unique_lock lock(mutex);
     for (;;) {
       wake.wait(lock, [this] { return ended || !questions.empty(); });

@@ -1,5 +1,7 @@
 #include "net/certificate_watcher.hpp"
 
+#include <pthread.h>
+
 #include <chrono>
 
 #include "base/log.hpp"
@@ -47,6 +49,7 @@ void certificate_watcher::stop() {
 }
 
 void certificate_watcher::run() {
+  ::pthread_setname_np(::pthread_self(), "certificates");
   std::unique_lock lock(mutex_);
   while (!wake_.wait_for(lock, look_every, [this] { return stopping_; })) {
     lock.unlock();

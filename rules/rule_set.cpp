@@ -148,6 +148,7 @@ void rule_set::start(running_rule& r, const spool_state& state) {
     case proto::Rule::INBOUND: {
       inbound_config config = inbound_of(r, r.queue, ingress_, serving_);
       config.commands = options_.commands;
+      config.is_cut_off = options_.is_cut_off;
       r.inbound = spawn_inbound(system_, std::move(config));
       break;
     }

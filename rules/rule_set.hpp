@@ -49,6 +49,7 @@ class rule_set {
     proto::Store sync = {};
     std::shared_ptr<spool> shared = {};  // used instead of a spool in data_dir
     command_sink commands = {};
+    std::function<bool()> is_cut_off = {};  // as in inbound_config
   };
   // Inbound rules give their messages to `ingress`.
   rule_set(caf::actor_system& system, options o, ingress_actor ingress)

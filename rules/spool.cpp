@@ -107,12 +107,13 @@ struct disk_spool::threads {
 };
 
 disk_spool::disk_spool(std::shared_ptr<impl> i) : impl_(std::move(i)) {
-  threads_.reset(new threads{std::make_shared<writer_thread>(
-                                 [i = impl_](std::vector<write_op>& ops) { return i->write(ops); }),
-                             reader_thread{[](std::vector<std::function<void()>>& jobs) {
-                               for (auto& job : jobs) job();
-                               return reader_thread::no_wake;
-                             }}});
+  threads_.reset(new threads{
+      std::make_shared<writer_thread>(
+          "spool-writer", [i = impl_](std::vector<write_op>& ops) { return i->write(ops); }),
+      reader_thread{"spool-reader", [](std::vector<std::function<void()>>& jobs) {
+                      for (auto& job : jobs) job();
+                      return reader_thread::no_wake;
+                    }}});
 }
 
 absl::StatusOr<std::shared_ptr<spool>> spool::open(spool_options options) {

@@ -1,5 +1,7 @@
 #include "runtime/reactor.hpp"
 
+#include <pthread.h>
+
 #include <algorithm>
 
 namespace dunlin::net {
@@ -50,6 +52,7 @@ void reactor::drop_actors() {
 }
 
 void reactor::run(std::stop_token stopping) {
+  ::pthread_setname_np(::pthread_self(), ("reactor-" + std::to_string(index_)).c_str());
   while (!stopping.stop_requested()) {
     meter_.begin();
     turn(true);

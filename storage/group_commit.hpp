@@ -4,7 +4,7 @@
 //
 // Used by every store of the node for work that may block on the disk. Items keep their order.
 //
-//   storage::group_commit<std::string> writer([&](std::vector<std::string>& lines) {
+//   storage::group_commit<std::string> writer("lines", [&](std::vector<std::string>& lines) {
 //     for (const auto& line : lines) file << line;
 //     sync(file);
 //     return storage::group_commit<std::string>::no_wake;
@@ -16,6 +16,8 @@
 // The destructor handles the items that are left and waits for the thread. When the handler itself
 // destroys the object (an item held the last reference to it), the destructor does not wait.
 #pragma once
+
+#include <pthread.h>
 
 #include <algorithm>
 #include <chrono>
@@ -43,12 +45,18 @@ class group_commit {
   // There are no items when that time has come before the next push.
   using handler = std::function<clock::time_point(std::vector<Item>&)>;
 
-  explicit group_commit(handler handle, uint64_t batch_interval_ms = 0)
+  // `name` is the name of the thread: a literal of at most 15 characters.
+  group_commit(const char* name, handler handle, uint64_t batch_interval_ms = 0)
       : shared_(std::make_shared<shared>()) {
     shared_->handle = std::move(handle);
     shared_->batch_interval_ms = batch_interval_ms;
-    thread_ = std::thread([s = shared_] { run(*s); });
+    thread_ = std::thread([name, s = shared_] {
+      ::pthread_setname_np(::pthread_self(), name);
+      run(*s);
+    });
   }
+  explicit group_commit(handler handle, uint64_t batch_interval_ms = 0)
+      : group_commit("store", std::move(handle), batch_interval_ms) {}
   group_commit(const group_commit&) = delete;
   group_commit& operator=(const group_commit&) = delete;
   ~group_commit() {

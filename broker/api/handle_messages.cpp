@@ -43,6 +43,15 @@ std::optional<std::string> read(const Publish& in, operate::publication& out) {
   return {};
 }
 
+// The text also has the ID, for callers that get or log only the oldest fields.
+response unconfirmed_publish(const std::string& id) {
+  Error e;
+  e.set_error("the receivers did not respond in time");
+  e.set_hint("message " + id + " may still arrive; a second request can duplicate it");
+  e.set_message_id(id);
+  return json_response(e, 503);
+}
+
 void publish_message(const client_provider& p, const request& r, const respond& done) {
   Publish in;
   operate::publication m;
@@ -50,9 +59,9 @@ void publish_message(const client_provider& p, const request& r, const respond& 
   if (const auto wrong = read(in, m)) return done(error_response(400, *wrong, form));
   rules::copy_trace_context(r.headers, m.user_properties);
   const std::string id = m.id = p.new_message_id();
+  if (r.early_response) *r.early_response = [id] { return unconfirmed_publish(id); };
   p.publish(std::move(m), [done, id](operate::published what) {
-    if (what == operate::published::no_answer)
-      return done(error_response(503, "the receivers did not respond in time", "try again"));
+    if (what == operate::published::no_answer) return done(unconfirmed_publish(id));
     if (what == operate::published::refused)
       return done(error_response(422, "a receiver's queue is full, or the message is too long",
                                  "see limits.packet_bytes_max and limits.queue_messages_max"));
@@ -133,7 +142,8 @@ void show_user_online(const std::shared_ptr<const client_provider>& p, const req
 void add_messages(router& r, const std::shared_ptr<const client_provider>& p) {
   r.add("POST", "/api/v1/messages", right::exchange, with(p, publish_message))
       .describe<Published>("Publishes a message.")
-      .body<Publish>();
+      .body<Publish>()
+      .publishes([](const request&) { return true; });
   r.add("GET", "/api/v1/clients/{id}/online", right::exchange, with(p, show_client_online))
       .describe<Online>("Whether a client is connected.");
   r.add("GET", "/api/v1/users/{name}/online", right::exchange, with(p, show_user_online))

@@ -2,6 +2,7 @@
 
 #include <absl/strings/str_cat.h>
 #include <fcntl.h>
+#include <pthread.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -85,6 +86,7 @@ void ban_writer::write_soon() {
 }
 
 void ban_writer::run() {
+  ::pthread_setname_np(::pthread_self(), "ban-writer");
   std::unique_lock lock(mutex_);
   for (;;) {
     wake_.wait(lock, [this] { return ending_ || dirty_ || !waiting_.empty(); });

@@ -11,6 +11,9 @@
 namespace dunlin {
 namespace {
 
+// Below the 10 s after which many HTTP clients and the product's SDKs give up.
+constexpr std::chrono::seconds publish_timeout{8};
+
 template <size_t N>
 uint64_t sum(const metrics::counters_by<N>& of, size_t from = 0) {
   uint64_t all = 0;
@@ -97,7 +100,7 @@ void provide_facts(api::provider& p, node& n) {
       rules::inject one;
       one.source = stable_hash(m.topic);
       one.messages.push_back(std::move(m));
-      self->request(ingress, control_timeout, std::move(one))
+      self->request(ingress, publish_timeout, std::move(one))
           .then([done](const rules::injected& i) { done(to_result(i)); },
                 [done](const caf::error&) { done(operate::published::no_answer); });
     });

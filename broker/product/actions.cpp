@@ -15,7 +15,7 @@ fault to_fault(const api::response& r) {
   if (api::from_answer(r.body, e))
     e.set_error("the node responded with " + std::to_string(r.status));
   const std::string text = e.error() + (e.hint().empty() ? "" : ". Hint: " + e.hint());
-  if (r.status >= 500) return {503, "ServiceUnavailable", text};
+  if (r.status >= 500) return {503, "ServiceUnavailable", text, e.message_id()};
   if (r.status == 403) return {400, "PermissionCheckFailed", text};
   if (r.status == 429) return {429, "Throttling", text};
   return {400, "ParameterCheckFailed", text};
@@ -36,6 +36,7 @@ api::response to_response(const fault& f, const std::string& request_id) {
   e.set_message(api::clean(api::shortened(f.message)));
   e.set_request_id(request_id);
   e.set_host_id("dunlin");
+  if (!f.message_id.empty()) e.set_msg_id(f.message_id);
   return api::json_response(e, f.status);
 }
 
@@ -58,11 +59,16 @@ void exchange::look_for(const std::string& method, const std::string& path, go_o
 }
 
 void exchange::send(api::request r, go_on then) const {
+  r.early_response = early_response;
   r.by = {given.key, api::role::backend, address};
   node->ask(std::move(r), [self = *this, then = std::move(then)](const api::response& a) {
     if (a.status >= 300) return pass_refusal_on(self, a);
     then(a.body);
   });
+  if (!early_response || !*early_response) return;
+  *early_response = [of_route = std::move(*early_response), id = request_id] {
+    return to_response(to_fault(of_route()), id);
+  };
 }
 
 void exchange::ask(const std::string& method, const std::string& path, const std::string& body,

@@ -40,6 +40,7 @@ struct exchange {
   std::string request_id;
   std::string address;  // of the caller
   api::respond done;
+  api::early_response_ptr early_response = {};  // as in api::request
 
   // A parameter as UTF-8, which all names of MQTT are.
   std::string operator[](std::string_view name) const { return api::clean(given[name]); }

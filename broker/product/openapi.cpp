@@ -33,6 +33,11 @@ std::optional<fault> find_misspelt(const action& a, const parameters& given) {
   return {};
 }
 
+bool is_send_message(const api::request& r) {
+  const auto c = read_call(r);
+  return c && c->action == "SendMessage";
+}
+
 // Runs calls one after the other. Each has its connection, so http.connections_max limits them.
 class turns {
  public:
@@ -95,7 +100,8 @@ class front {
       return done(refusal);
     }
     const auto& a = *find_action(c->action);
-    const auto x = std::make_shared<exchange>(exchange{*c, node_, keys, id, r.by.address, done});
+    const auto x = std::make_shared<exchange>(
+        exchange{*c, node_, keys, id, r.by.address, done, r.early_response});
     if (!a.takes_turns) return a.run(x);
     x->done = [this, done](api::response answer) {
       done(std::move(answer));
@@ -165,8 +171,9 @@ api::router make_openapi(node_side node) {
   const auto f = std::make_shared<front>(std::move(node));
   api::router r;
   for (const char* method : {"GET", "POST"})
-    r.add(method, "/", api::right::none,
-          [f](const api::request& q, api::respond done) { f->answer(q, done); });
+    r.add(method, "/", api::right::none, [f](const api::request& q, api::respond done) {
+       f->answer(q, done);
+     }).publishes(is_send_message);
   return r;
 }
 

@@ -37,6 +37,7 @@ struct call {
 struct fault {
   int status = 400;
   std::string code, message;
+  std::string message_id = {};  // of a message that may still arrive
 };
 
 // A call without a signature has no key.

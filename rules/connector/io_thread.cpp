@@ -1,5 +1,6 @@
 #include "rules/connector/io_thread.hpp"
 
+#include <pthread.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
 
@@ -55,6 +56,7 @@ void io_thread::stop_and_wait() {
 }
 
 void io_thread::run() {
+  ::pthread_setname_np(::pthread_self(), "connector");
   for (std::vector<task> due;;) {
     std::unique_lock lock(mutex_);
     due.swap(tasks_);

@@ -1,6 +1,7 @@
 #include "rules/inbound/inbound.hpp"
 
 #include <algorithm>
+#include <atomic>
 #include <deque>
 #include <string>
 #include <utility>
@@ -45,6 +46,8 @@ struct inbound_state {
   source_ptr from;  // null: the rule receives nothing, since it is paused, removed or waiting
   backlog_age age;  // of `from`
   std::shared_ptr<spooled_commits> commits;
+  std::shared_ptr<std::atomic<bool>> runs = std::make_shared<std::atomic<bool>>(false);
+  std::shared_ptr<const std::function<bool()>> renews;  // as in receive_request
   rate sent;
   uint32_t failures = 0;    // receives in a row
   uint32_t working = 0;     // batches that the broker has
@@ -394,7 +397,7 @@ void receive_next(self_ptr self, const source_ptr& from) {
       {c.messages_max, s.per_call, std::max<size_t>(1, pacer::batch_max(c.rule) / s.calls)});
   s.age.called(c.wall_ms());
   from->queue->receive({from->topic, from->group, most, s.blocked ? blocked_poll : c.poll,
-                        c.invisible, s.calls, 0, from->commits, s.blocked, from->gauge},
+                        c.invisible, s.calls, 0, from->commits, s.blocked, from->gauge, s.renews},
                        [to = caf::actor_cast<caf::actor>(self), from](received r) {
                          post(to, messages_received{from, std::move(r)});
                        });
@@ -420,6 +423,7 @@ void begin(self_ptr self, bool removed) {
                      : s.config.serving ? "running"
                                         : "waiting";
   const bool runs = s.counters.state == "running";
+  *s.runs = runs;
   if (before && (!runs || before->queue != s.config.queue)) before->queue->release();
   if (!runs) return;
   s.from = std::make_shared<source>(source{s.config.queue, r.queue(), r.group(), s.commits});
@@ -442,6 +446,7 @@ void on_stop(self_ptr self) {
   auto& s = self->state;
   if (s.stopping) return;
   s.stopping = true;
+  *s.runs = false;
   s.counters.state = "stopped";
   post_later(self, s.config.stop_timeout, stop_now{});
   receive_next(self, s.from);
@@ -464,6 +469,11 @@ rule_status status_of(self_ptr self) {
 
 inbound_impl::behavior_type inbound(self_ptr self, std::shared_ptr<inbound_config> config) {
   self->state.config = std::move(*config);
+  // Other nodes must get the messages that this rule holds but cannot deliver.
+  self->state.renews = std::make_shared<std::function<bool()>>(
+      [runs = self->state.runs, is_cut_off = self->state.config.is_cut_off] {
+        return *runs && !(is_cut_off && is_cut_off());
+      });
   begin(self, false);
   return {
       [self](const describe&) { return status_of(self); },

@@ -44,6 +44,8 @@ struct inbound_config {
   std::chrono::milliseconds stop_timeout{5000};
   command_sink commands = {};  // for a rule with `commands: true`
   int64_t changed_ms = 0;      // when `rule` was put in force
+  // Whether the node has lost the database of its cluster. Thread-safe; may be null.
+  std::function<bool()> is_cut_off = {};
 };
 
 inbound_actor spawn_inbound(caf::actor_system& system, inbound_config config);

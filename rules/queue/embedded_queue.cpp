@@ -278,9 +278,8 @@ class queue_on_disk : public embedded_queue {
                 .body_bytes_max = std::min<size_t>(batch_bytes_max, limits.bytes_max()),
                 .mixed_properties = true,
                 .empty_bodies = true},
-        thread_([w = std::make_shared<worker>(std::move(store))](std::vector<op>& ops) {
-          return w->handle(ops);
-        }) {}
+        thread_("embedded-queue", [w = std::make_shared<worker>(std::move(store))](
+                                      std::vector<op>& ops) { return w->handle(ops); }) {}
   ~queue_on_disk() override { thread_.push(close_op{}); }
 
   send_limits limits() const override { return limits_; }

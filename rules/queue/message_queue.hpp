@@ -166,6 +166,10 @@ struct receive_request {
   std::shared_ptr<commit_log> commits = {};   // null: the caller is no rule
   bool letters_only = false;                  // see message_queue::returns_letters()
   std::shared_ptr<backlog_gauge> gauge = {};  // null: the caller is no rule
+  // While it exists and returns true, RocketMQ's gRPC client renews `invisible` for the messages
+  // of this call until ack() or nack(). Their first receipts stay valid for the caller.
+  // The function runs on the queue's thread.
+  std::weak_ptr<const std::function<bool()>> renews = {};
 };
 
 class message_queue {

@@ -1,5 +1,7 @@
 #include "rules/rocketmq/event_loop.hpp"
 
+#include <pthread.h>
+
 #include <chrono>
 #include <utility>
 
@@ -56,6 +58,7 @@ void rocketmq_event_loop::set_tick() {
 }
 
 void rocketmq_event_loop::run() {
+  ::pthread_setname_np(::pthread_self(), "rocketmq-grpc");
   void* tag = nullptr;
   bool ok = false;
   bool ended = false;

@@ -14,6 +14,7 @@
 #include "rules/rocketmq/calls.hpp"
 #include "rules/rocketmq/consumer.hpp"
 #include "rules/rocketmq/convert.hpp"
+#include "rules/rocketmq/held_messages.hpp"
 #include "rules/rocketmq/message_limits.hpp"
 #include "rules/rocketmq/topic_routes.hpp"
 
@@ -86,12 +87,18 @@ class rocketmq_queue final : public message_queue {
                  const std::vector<queue_message>& messages, result_function done);
   void start_nack(const std::string& topic, const std::string& group, const queue_message& message,
                   milliseconds delay, result_function done);
+  void renew_held();
+  void change_invisible_time(const std::string& topic, const std::string& group,
+                             const std::string& receipt, const std::string& message_id,
+                             milliseconds time, result_function done);
   void send_acks(const std::string& topic, const std::string& group, size_t server,
                  const std::vector<queue_message>& messages, result_function done);
   rocketmq_consumer& consumer_of(rocketmq_server& server, const std::string& group);
 
   // By proxy and group. On the thread.
   std::map<std::pair<size_t, std::string>, std::unique_ptr<rocketmq_consumer>> consumers_;
+  // By topic and group; entries stay. On the thread.
+  std::map<std::pair<std::string, std::string>, held_messages> held_;
   // By ID, the available_ms of messages that were given back, which a redelivery lacks. Those that
   // return to other nodes stay, so it is emptied when it is full. On the thread.
   std::map<std::string, int64_t> returned_;
@@ -154,6 +161,7 @@ rocketmq_consumer& rocketmq_queue::consumer_of(rocketmq_server& server, const st
         client_, server, group, client_.client_id() + "@" + std::to_string(consumers_.size()));
     client_.loop().start_ticking([this] {
       for (auto& [key, c] : consumers_) c->tick();
+      renew_held();
     });
   }
   return *consumer;
@@ -183,11 +191,14 @@ void rocketmq_queue::start_receive(const receive_request& what,
             servers, {}, [&](auto* s) { return consumer_of(*s, what.group).load(what.topic); });
         consumer_of(*server, what.group)
             .receive(what, brokers,
-                     [this, server, done,
+                     [this, server, what, done,
                       warning = report_lost_brokers(what, servers, brokers)](received r) {
+                       held_messages& held = held_[{what.topic, what.group}];
+                       const auto now = std::chrono::steady_clock::now();
                        for (auto& m : r.messages) {
                          m.receipt = own_receipt(*server, m.receipt);
                          if (m.attempt > 1) restore_time(m);
+                         held.add(what, m, now);
                        }
                        r.result.warning = warning;
                        done(std::move(r));
@@ -235,6 +246,12 @@ void rocketmq_queue::ack(const std::string& topic, const std::string& group,
 void rocketmq_queue::start_ack(const std::string& topic, const std::string& group,
                                const std::vector<queue_message>& messages, result_function done) {
   if (messages.empty()) return done({});
+  if (client_.loop().closing()) return done(closed());
+  held_messages& held = held_[{topic, group}];
+  for (const auto& m : messages)
+    if (!held.stop_renewing(m.receipt))
+      return held.after_renewal(m.receipt, [=, this] { start_ack(topic, group, messages, done); });
+
   std::map<size_t, std::vector<queue_message>> by_server;
   for (const auto& m : messages) by_server[server_of(m.receipt)].push_back(m);
   // The result is that of the last part that failed.
@@ -256,10 +273,14 @@ void rocketmq_queue::send_acks(const std::string& topic, const std::string& grou
   wire::AckMessageRequest request;
   client_.name_resource(*request.mutable_group(), group);
   client_.name_resource(*request.mutable_topic(), topic);
+  held_messages& held = held_[{topic, group}];
   for (const auto& m : messages) {
     auto* entry = request.add_entries();
     entry->set_message_id(m.message_id);
-    entry->set_receipt_handle(wire_receipt(m.receipt));
+    const std::string& receipt = held.current(m.receipt);
+    entry->set_receipt_handle(wire_receipt(receipt));
+    // A replaced receipt stays until it expires, because the rule repeats a failed acknowledgement.
+    if (receipt == m.receipt) held.forget(m.receipt);
   }
   client_.unary<wire::AckMessageResponse>(
       consumer_of(server, group).client_id(), client_.request_timeout(),
@@ -298,17 +319,41 @@ void rocketmq_queue::nack(const std::string& topic, const std::string& group, qu
 void rocketmq_queue::start_nack(const std::string& topic, const std::string& group,
                                 const queue_message& message, milliseconds delay,
                                 result_function done) {
-  rocketmq_server& server = client_.server(server_of(message.receipt));
+  if (client_.loop().closing()) return done(closed());
+  held_messages& held = held_[{topic, group}];
+  if (!held.stop_renewing(message.receipt))
+    return held.after_renewal(message.receipt,
+                              [=, this] { start_nack(topic, group, message, delay, done); });
+
   if (returned_.size() >= returned_messages_max) returned_.clear();
   returned_[message.message_id] = message.available_ms;
-  delay = std::clamp(delay, nack_delay_min, nack_delay_max);
+  change_invisible_time(topic, group, held.current(message.receipt), message.message_id,
+                        std::clamp(delay, nack_delay_min, nack_delay_max), std::move(done));
+  held.forget(message.receipt);
+}
+
+// If all attempts fail, RocketMQ redelivers the message, and the rule reports its expired receipt.
+void rocketmq_queue::renew_held() {
+  for (auto& [names, held] : held_)
+    for (const auto& r : held.take_due(std::chrono::steady_clock::now()))
+      change_invisible_time(names.first, names.second, held.current(r.receipt), r.message_id,
+                            r.invisible, [table = &held, r](const queue_result& result) {
+                              table->renewed(r, result, std::chrono::steady_clock::now());
+                            });
+}
+
+void rocketmq_queue::change_invisible_time(const std::string& topic, const std::string& group,
+                                           const std::string& receipt,
+                                           const std::string& message_id, milliseconds time,
+                                           result_function done) {
+  rocketmq_server& server = client_.server(server_of(receipt));
   wire::ChangeInvisibleDurationRequest request;
   client_.name_resource(*request.mutable_group(), group);
   client_.name_resource(*request.mutable_topic(), topic);
-  request.set_receipt_handle(wire_receipt(message.receipt));
-  request.set_message_id(message.message_id);
-  request.mutable_invisible_duration()->set_seconds(delay.count() / 1000);
-  request.mutable_invisible_duration()->set_nanos(static_cast<int32_t>(delay.count() % 1000) *
+  request.set_receipt_handle(wire_receipt(receipt));
+  request.set_message_id(message_id);
+  request.mutable_invisible_duration()->set_seconds(time.count() / 1000);
+  request.mutable_invisible_duration()->set_nanos(static_cast<int32_t>(time.count() % 1000) *
                                                   1'000'000);
   client_.unary<wire::ChangeInvisibleDurationResponse>(
       consumer_of(server, group).client_id(), client_.request_timeout(),

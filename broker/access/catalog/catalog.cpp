@@ -129,7 +129,7 @@ absl::Status disk_catalog::open() {
     if (auto s = sum_again(); !s.ok()) return s;
   version_ = stamps_.last();
   writer_ = std::make_unique<storage::group_commit<change>>(
-      [this](std::vector<change>& changes) { return handle(changes); });
+      "catalog", [this](std::vector<change>& changes) { return handle(changes); });
   return absl::OkStatus();
 }
 

@@ -36,6 +36,9 @@ struct argument {
   uint64_t number = 0;
 };
 
+struct response;
+using early_response_ptr = std::shared_ptr<std::function<response()>>;
+
 struct request {
   std::string method;
   std::string path;                                 // as it came, without the query
@@ -52,6 +55,9 @@ struct request {
   // closes the connection before the response.
   std::shared_ptr<std::function<void()>> on_hang_up = std::make_shared<std::function<void()>>();
   std::map<std::string, argument> arguments = {};  // the router fills in one for each parameter
+  // Null unless the request publishes (route::publishes). The handler may set the function before
+  // it returns. If other requests need the room, the server sends its result and stops waiting.
+  early_response_ptr early_response = {};
 
   // A parameter that was not given is empty, false, or its default number.
   const std::string& text(const char* name) const { return arguments.at(name).text; }

@@ -40,6 +40,8 @@ struct route {
   }
   // Also admits a backend's key if its `retained` filters cover this query parameter.
   void reads_retained(const char* parameter) { retained_parameter = parameter; }
+  // Marks the requests that wait for the receivers of a message: see request_limits.hpp.
+  void publishes(bool (*which)(const request&)) { is_publish = which; }
 
   std::string method, pattern;  // "GET", "/api/v1/rules/{id}"
   right needs;
@@ -48,6 +50,7 @@ struct route {
   bool rejects_unknown_parameters = false;
   const google::protobuf::Descriptor *request_type = nullptr, *response_type = nullptr;
   std::vector<int> statuses = {};
+  bool (*is_publish)(const request&) = nullptr;
 };
 
 // Makes a handler of a function whose first parameter is `context`, or the object behind it.

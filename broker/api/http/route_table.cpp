@@ -3,6 +3,7 @@
 #include <exception>
 
 #include "base/log.hpp"
+#include "broker/api/http/request_limits.hpp"
 
 namespace dunlin::api {
 
@@ -85,7 +86,9 @@ std::optional<size_t> router::match(const entry& r, const std::vector<std::strin
 
 const router::entry* router::find(const request& r, std::set<std::string>& methods) const {
   const auto path = split(r.path);
-  const std::string method = r.method == "HEAD" ? "GET" : r.method;
+  // HAProxy's health check sends OPTIONS by default.
+  const bool is_check = r.method == "OPTIONS" && (r.path == "/healthz" || r.path == "/readyz");
+  const std::string method = r.method == "HEAD" || is_check ? "GET" : r.method;
   const entry* best = nullptr;
   size_t best_literal = 0;
   for (const auto& candidate : routes_) {
@@ -101,10 +104,12 @@ const router::entry* router::find(const request& r, std::set<std::string>& metho
   return best;
 }
 
-std::string router::route_of(const request& r) const {
+std::string router::group_of(const request& r) const {
   std::set<std::string> methods;
   const entry* found = find(r, methods);
-  return found == nullptr ? "" : found->method + ' ' + found->pattern;
+  if (found == nullptr) return "";
+  if (found->is_publish && found->is_publish(r)) return request_limits::publishes;
+  return found->method + ' ' + found->pattern;
 }
 
 demand router::needs(const request& r) const {

@@ -37,8 +37,8 @@ class router {
   std::vector<route> routes() const;
   // What the route of this request needs. Anybody may learn that there is none.
   demand needs(const request& r) const;
-  // For example "GET /api/v1/rules/{id}"; empty if the request has no route.
-  std::string route_of(const request& r) const;
+  // Its group in request_limits, such as "GET /api/v1/rules/{id}"; empty if it has no route.
+  std::string group_of(const request& r) const;
   // Gets each request that needs the right to operate or more, with the status of its answer; but
   // not those of other nodes, which have told it themselves.
   void on_change(std::function<void(const request&, int status)> f) { changed_ = std::move(f); }

@@ -1,6 +1,7 @@
 #include "broker/api/http/server.hpp"
 
 #include <fcntl.h>
+#include <pthread.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -28,6 +29,8 @@ namespace {
 constexpr auto stop_grace = std::chrono::seconds(1);
 constexpr auto accept_pause = std::chrono::milliseconds(100);  // after an error
 constexpr auto certificates_every = std::chrono::milliseconds(500);
+// A message stays in the node after an early response, so this limits how fast callers add more.
+constexpr auto publish_wait_min = std::chrono::seconds(2);
 
 std::string own_name() {
   char name[256] = {};
@@ -51,6 +54,18 @@ struct http_server::core final : session_host, std::enable_shared_from_this<core
     return form && r.status >= 400 ? form(std::move(r)) : std::move(r);
   }
   request_limits& requests() override { return in_progress; }
+  bool end_longest_publish(bool for_body) override {
+    http_session* longest = nullptr;
+    auto oldest = std::chrono::steady_clock::now() - publish_wait_min;
+    for (auto* s : sessions) {
+      const auto since = s->publishes_since();
+      if (!since || *since > oldest || (for_body && !s->holds_body())) continue;
+      longest = s;
+      oldest = *since;
+    }
+    if (longest) longest->end_publish();
+    return longest != nullptr;
+  }
   completion_guard reserve_body(uint64_t bytes) override {
     if (const uint64_t held = *body_bytes; held > 0 && held + bytes > options.bodies_bytes_max())
       return {};
@@ -210,6 +225,7 @@ struct http_server::core final : session_host, std::enable_shared_from_this<core
   }
 
   void run() {
+    ::pthread_setname_np(::pthread_self(), "http-server");
     io.run();
     const std::lock_guard lock(mutex);
     stopped = true;

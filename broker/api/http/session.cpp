@@ -203,7 +203,9 @@ bool http_session::reserve_body() {
   if (parser_->is_done()) return true;
   const uint64_t bytes = parser_->content_length().value_or(host_->limits().body_bytes_max());
   if (bytes <= unreserved_bytes_max) return true;
-  body_reservation_ = host_->reserve_body(bytes);
+  do {
+    body_reservation_ = host_->reserve_body(bytes);
+  } while (!body_reservation_ && host_->end_longest_publish(true));
   if (!body_reservation_) return false;
   // Other threads have freed earlier bodies, which stay in this thread's heap until it collects.
   constexpr uint64_t collect_bytes_min = 512 << 10;
@@ -311,29 +313,64 @@ void http_session::refuse(response r) {
   write(std::move(r));
 }
 
+bool http_session::enter_group(const std::string& group) {
+  request_limits& all = host_->requests();
+  const uint32_t most = host_->limits().connections_max();
+  if (group != request_limits::publishes && all.is_full(group, most)) return false;
+  while (!all.begin(group, most))
+    if (!host_->end_longest_publish(false)) return false;
+  group_ = group;
+  return true;
+}
+
+void http_session::leave_group() {
+  if (group_) host_->requests().end(*group_);
+  group_.reset();
+  respond_early_ = nullptr;
+}
+
+std::optional<std::chrono::steady_clock::time_point> http_session::publishes_since() const {
+  if (!respond_early_) return {};
+  return dispatched_;
+}
+
+void http_session::end_publish() {
+  respond_early_();
+  leave_group();
+  body_reservation_.reset();
+}
+
 void http_session::dispatch() {
   request r = std::move(request_);
   r.body = std::move(parser_->get().body());
   parser_.reset();
   const bool long_poll = is_long_poll(r);
-  std::string group = long_poll ? "long polls" : host_->routes().route_of(r);
+  const std::string group = long_poll ? request_limits::long_polls : host_->routes().group_of(r);
   if (!is_probe(r)) {
-    if (!host_->requests().begin(group, host_->limits().connections_max()))
-      return write(too_many_requests(long_poll));
+    if (!enter_group(group)) return write(too_many_requests(long_poll));
     at_work_ = true;
   }
   stream_.tcp().expires_never();  // a long poll takes its time; its handler bounds it
   log::debug("http_request", {{"method", r.method}, {"path", r.path}});
-  const auto back =
-      std::make_shared<answer>(host_, [self = shared_from_this(), all = r.takes_new_fields,
-                                       group = std::move(group)](response answered) {
-        if (std::exchange(self->at_work_, false)) self->host_->requests().end(group);
+  const auto back = std::make_shared<answer>(
+      host_, [self = shared_from_this(), all = r.takes_new_fields](response answered) {
+        self->at_work_ = false;
+        self->leave_group();
         if (!all) answered.body = without_new_fields(answered.body, answered.type);
         self->write(std::move(answered));
       });
   on_hang_up_ = r.on_hang_up;
+  if (group == request_limits::publishes)
+    r.early_response = std::make_shared<std::function<response()>>();
+  const early_response_ptr early = r.early_response;
   host_->routes().dispatch(std::move(r),
                            [back](response answered) { back->give(std::move(answered)); });
+  if (early && *early) {
+    dispatched_ = std::chrono::steady_clock::now();
+    respond_early_ = [early, weak = std::weak_ptr(back)] {
+      if (const auto pending = weak.lock()) pending->give((*early)());
+    };
+  }
   if (!*on_hang_up_) return;
   // A handler that waits keeps no body, and must not use up the memory for those of other requests.
   body_reservation_.reset();

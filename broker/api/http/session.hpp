@@ -33,6 +33,9 @@ class session_host {
   virtual const gate& access() const = 0;
   virtual response shape(response r) const = 0;  // gives an error the form of this server
   virtual request_limits& requests() = 0;
+  // Makes room by responding early to the publish that has waited longest; with `for_body`, to one
+  // that holds memory for bodies. False: none has waited long enough.
+  virtual bool end_longest_publish(bool for_body) = 0;
   // Reserves memory for a request body (http.bodies_bytes_max) until the result is destroyed, on
   // any thread. Empty when there is no room.
   virtual completion_guard reserve_body(uint64_t bytes) = 0;
@@ -59,6 +62,10 @@ class http_session : public std::enable_shared_from_this<http_session> {
   // Since when the node waits for the client, which has to send a request or to read a response.
   // Nothing while a handler is in progress, and when the connection is closed.
   std::optional<std::chrono::steady_clock::time_point> waits_since() const;
+  // Since when a publish has waited for its receivers; nothing if none does.
+  std::optional<std::chrono::steady_clock::time_point> publishes_since() const;
+  bool holds_body() const { return static_cast<bool>(body_reservation_); }
+  void end_publish();  // needs publishes_since()
 
  private:
   using error_code = boost::beast::error_code;
@@ -70,6 +77,8 @@ class http_session : public std::enable_shared_from_this<http_session> {
   void on_parse_error(error_code ec);
   std::optional<response> prepare(request& into);
   bool reserve_body();
+  bool enter_group(const std::string& group);
+  void leave_group();
   bool is_refused_page(const request& r) const;
   std::optional<response> check_access(request& r) const;
   void refuse(response r);
@@ -90,6 +99,9 @@ class http_session : public std::enable_shared_from_this<http_session> {
   boost::beast::flat_buffer buffer_;
   std::optional<http_parser<true>> parser_;
   request request_;
+  std::optional<std::string> group_;     // in which request_limits counts the request
+  std::function<void()> respond_early_;  // set while a publish waits
+  std::chrono::steady_clock::time_point dispatched_;
   completion_guard body_reservation_;                  // until the request is answered
   std::shared_ptr<std::function<void()>> on_hang_up_;  // of the request in progress
   std::chrono::steady_clock::time_point waits_since_;

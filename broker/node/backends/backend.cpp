@@ -17,6 +17,7 @@
 #include "broker/config/connectors.hpp"
 #include "broker/node/backends/bridge_owner.hpp"
 #include "broker/node/backends/inbound_commands.hpp"
+#include "broker/routing/inbox_gate.hpp"
 #include "rules/definition.hpp"
 #include "rules/rocketmq/queue.hpp"
 #include "rules/spool_messages.hpp"
@@ -97,7 +98,10 @@ backend::backend(const config& started, node_context& n, caf::actor_system& syst
       amqp_(n, system, ingress),
       rules_(system,
              {started.node().data_dir(), started.store(), std::move(shared_spool),
-              make_command_sink(n.commands)},
+              make_command_sink(n.commands),
+              [&n, is_clustered = started.has_cluster()] {
+                return is_clustered && n.inboxes && !n.inboxes->has_lease();
+              }},
              std::move(ingress)) {}
 
 backend::connection backend::connection_of(const config& c) {

@@ -1,5 +1,7 @@
 #include "broker/node/identity/token_keys.hpp"
 
+#include <pthread.h>
+
 #include <fstream>
 #include <iterator>
 #include <utility>
@@ -37,6 +39,7 @@ absl::StatusOr<std::shared_ptr<token_keys>> token_keys::start(const proto::Jwt& 
   }
   k->thread_ = std::jthread(
       [self = k.get(), file, changed = std::move(file_changed)](std::stop_token stopping) mutable {
+        ::pthread_setname_np(::pthread_self(), "jwt-keys");
         std::mutex idle;
         std::unique_lock lock(idle);
         std::condition_variable_any wake;
