@@ -11,12 +11,14 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "load/channel.hpp"
 #include "load/identity.hpp"
 #include "load/inbox.hpp"
 #include "load/message.hpp"
+#include "load/unanswered.hpp"
 
 namespace dunlin::load {
 
@@ -96,7 +98,9 @@ struct client {
   std::unique_ptr<publisher> pub;
   std::unique_ptr<subscriber> sub;
   std::unique_ptr<inbox> in;
-  uint64_t will = 0;  // its sequence number (failover.hpp); 0: none
+  uint64_t will = 0;                    // its sequence number (failover.hpp); 0: none
+  std::string_view will_topic;          // of a device; it outlives the engine
+  std::unique_ptr<unanswered> awaited;  // null: the client waits patiently
 
   bool has_session = false;  // the broker may store one
   planned_absence absence;

@@ -35,18 +35,31 @@ void set_fleet_defaults(const CLI::App& app, options& o) {
 
 std::string check_patterns(const options& o) {
   const fleet_options& f = o.fleet;
-  const std::pair<const char*, std::string_view> patterns[] = {
-      {"--user", o.user},
-      {"--password", o.password},
-      {"--client-id", f.client_id},
-      {"--cert", f.cert},
-      {"--key", f.key},
-      {"--report-topic", f.report_topic},
-      {"--command-topic", f.command_topic}};
+  const std::pair<const char*, std::string_view> patterns[] = {{"--user", o.user},
+                                                               {"--password", o.password},
+                                                               {"--client-id", f.client_id},
+                                                               {"--cert", f.cert},
+                                                               {"--key", f.key},
+                                                               {"--report-topic", f.report_topic},
+                                                               {"--command-topic", f.command_topic},
+                                                               {"--will-topic", f.will_topic}};
   for (const auto& [name, pattern] : patterns) {
     if (!expand(pattern, {0, "", ""}))
       return std::string(name) + ": unknown placeholder; use %n, %06n, %u, %c, or %% for a %";
   }
+  return {};
+}
+
+std::string check_impatience(const options& o) {
+  const fleet_options& f = o.fleet;
+  if (f.ack_timeout > 0 && o.qos == 0) return "--ack-timeout needs --qos 1 or 2";
+  if (f.ping_timeout > 0 && o.keep_alive_s == 0)
+    return "--ping-timeout needs a --keep-alive above 0";
+  if (f.retransmit > 0 && o.qos != 1) return "--retransmit needs --qos 1";
+  // Otherwise the PUBACK of a copy could have the packet identifier of a newer message.
+  if (f.retransmit > 0 && o.window > 32'767) return "--retransmit needs a --window below 32768";
+  if (f.retry_delay > 0 && !o.reconnect && o.what == scenario::fleet)
+    return "--retry-delay needs --reconnect";
   return {};
 }
 
@@ -93,6 +106,21 @@ void add_fleet_options(CLI::App& app, fleet_options& f) {
       ->envname("MQTT_BACKEND_PASSWORD");
   option("--backend-cert", f.backend_cert, "their certificate, PEM");
   option("--backend-key", f.backend_key, "their key, PEM");
+
+  const auto seconds = CLI::Range(0.1, 1e6);
+  option("--ack-timeout", f.ack_timeout,
+         "seconds until a device with an unacknowledged report closes its connection")
+      ->check(seconds);
+  option("--ping-timeout", f.ping_timeout,
+         "seconds until a device without a PINGRESP closes its connection")
+      ->check(seconds);
+  option("--retry-delay", f.retry_delay,
+         "seconds from a device's failed connection to its next attempt, without jitter")
+      ->check(seconds);
+  option("--retransmit", f.retransmit,
+         "seconds until a device repeats an unacknowledged report on the same connection")
+      ->check(seconds);
+  option("--will-topic", f.will_topic, "pattern (default: devices have no will)");
 }
 
 std::string complete_fleet(const CLI::App& app, options& o) {
@@ -109,6 +137,7 @@ std::string complete_fleet(const CLI::App& app, options& o) {
       return std::string(name_of(o.what)) + ": " + name + " does not apply (see --help)";
   }
   set_fleet_defaults(app, o);
+  if (std::string wrong = check_impatience(o); !wrong.empty()) return wrong;
   if (o.what == scenario::driven) return complete_driven(app, o);
   const fleet_options& f = o.fleet;
   if (!f.broadcast_topic.empty()) return "--broadcast-topic applies only to the scenario driven";

@@ -83,6 +83,9 @@ std::string make_device(const options& o, const std::string& prefix, uint64_t nu
   d.command_topic = value(o.fleet.command_topic);
   for (const std::string* topic : {&d.report_topic, &d.command_topic})
     if (!mqtt::valid_topic_name(*topic)) return "\"" + *topic + "\" is not a valid topic name";
+  d.will_topic = value(o.fleet.will_topic);
+  if (!o.fleet.will_topic.empty() && !mqtt::valid_topic_name(d.will_topic))
+    return "--will-topic: \"" + d.will_topic + "\" is not a valid topic name";
   std::string wrong;
   if (const std::string cert = value(o.fleet.cert, "cert"); !cert.empty()) {
     if (!o.tls) return "a certificate needs a tls:// or wss:// target";

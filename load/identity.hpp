@@ -22,6 +22,7 @@ struct credentials {
 
 struct device {
   std::string client_id, report_topic, command_topic;
+  std::string will_topic;  // empty: no will
   credentials login;
 };
 

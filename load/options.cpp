@@ -292,9 +292,9 @@ std::string complete(const CLI::App& app, const raw& r, options& o) {
   if (o.topics > 1 && o.what != scenario::fan_out)
     return "--topics applies only to the scenario fan-out";
   if (o.one_way && o.what != scenario::pairs) return "--one-way applies only to the scenario pairs";
+  o.window = r.window >= 0 ? uint32_t(r.window) : o.what == scenario::subscribe ? 16 : 32;
   if (std::string wrong = complete_fleet(app, o); !wrong.empty()) return wrong;
   if (std::string wrong = complete_setup_max(app, o); !wrong.empty()) return wrong;
-  o.window = r.window >= 0 ? uint32_t(r.window) : o.what == scenario::subscribe ? 16 : 32;
   if (o.what == scenario::retained && r.outstanding > 0)
     return "retained: without --outstanding, since nobody receives the messages yet";
   const bool bound = o.rate == 0 && std::min(o.qos, o.subscribe_qos) == 0 &&

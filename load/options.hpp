@@ -42,6 +42,12 @@ struct fleet_options {
   double offline = 1;                           // seconds
   uint32_t backends = 1;
   std::string backend_user, backend_password, backend_cert, backend_key;
+
+  // Impatient devices. In seconds; 0: off.
+  double ack_timeout = 0, ping_timeout = 0, retransmit = 0, retry_delay = 0;
+  std::string will_topic;  // a pattern; empty: no will
+
+  bool times_responses() const { return ack_timeout > 0 || ping_timeout > 0 || retransmit > 0; }
 };
 
 struct options {

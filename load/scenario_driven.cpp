@@ -17,6 +17,7 @@ std::unique_ptr<client> make_driven_device(const options& o, uint32_t number, co
   c->is = role::device;
   c->id = d.client_id;
   c->login = &d.login;
+  c->will_topic = d.will_topic;
   c->pub = make_publisher(number, d.report_topic);
   c->pub->limit = 0;
   c->pub->window = o.window;

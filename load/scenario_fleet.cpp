@@ -41,6 +41,7 @@ void add_devices(const fleet_plan& plan, uint32_t backend, engine& e) {
     c->is = role::device;
     c->id = d.client_id;
     c->login = &d.login;
+    c->will_topic = d.will_topic;
     c->pub = make_publisher(i, d.report_topic);
     c->pub->pace = {plan.report_moments[i], o.fleet.devices, o.rate};
     c->sub = make_subscriber(d.command_topic);

@@ -47,7 +47,12 @@ worker::~worker() {
 
 void worker::add(std::unique_ptr<client> c) {
   if (c->pub) publishers_.push_back(c.get());
-  if (c->is == role::device) devices_.push_back(c.get());
+  if (c->is == role::device) {
+    devices_.push_back(c.get());
+    if (!c->will_topic.empty()) c->will = will_of_returning;
+    if (options_.fleet.times_responses())
+      c->awaited = std::make_unique<unanswered>(options_.window);
+  }
   clients_.push_back(std::move(c));
 }
 
@@ -71,6 +76,9 @@ void worker::run() {
     poll(wait);
     if (now_ >= next_ping_) has_devices(options_) ? ping_in_turn() : keep_alive();
     if (now_ >= next_silence_check_) drop_silent();
+    if (options_.fleet.times_responses() && phase_ == phase::publish &&
+        now_ >= next_unanswered_check_)
+      check_unanswered();
     publish_counters();
   }
 }
@@ -175,10 +183,12 @@ void worker::say_connect(client& c) {
   if (p.user_name && !password.empty()) p.password = password;
   if (options_.persistent) p.props.session_expiry_interval = session_expiry_s(options_, c);
   const stamp will{state_.run_id, c.index, c.will, ++c.connects};
-  const std::string topic = c.will != 0 ? will_topic(options_) : std::string();
+  const std::string topic =
+      c.will != 0 && c.is == role::plain ? will_topic(options_) : std::string(c.will_topic);
   if (c.will != 0) {
-    p.will = {
-        .topic = topic, .payload = {reinterpret_cast<const char*>(&will), sizeof will}, .qos = 2};
+    p.will = {.topic = topic,
+              .payload = {reinterpret_cast<const char*>(&will), sizeof will},
+              .qos = c.is == role::plain ? uint8_t{2} : options_.qos};
   }
   mqtt::encode(p, c.out);
   c.state = link::handshake;

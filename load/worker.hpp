@@ -123,6 +123,11 @@ class worker {
   bool settled() const;
   void ping_in_turn();
 
+  // worker_impatient.cpp
+  void check_unanswered();
+  const char* overdue(const client& c) const;
+  void retransmit(client& c);
+
   // worker_driven.cpp
   void drive();
   void follow(const instruction& what);
@@ -144,6 +149,7 @@ class worker {
   uint64_t allowance() const;
   void emit(client& c, uint64_t time_ns);
   void append(client& c, uint64_t sequence, uint64_t time_ns);
+  void append_duplicate(client& c, uint64_t sequence);
   void send_again(client& c);
   uint64_t due(const publisher& p, uint64_t sequence) const;
   bool flooding(const client& c) const;
@@ -173,7 +179,8 @@ class worker {
   uint64_t next_top_up_ = 0;
   uint64_t arrived_ = 0;  // messages of the read at hand
   uint64_t next_ping_ = 0;
-  uint64_t next_silence_check_ = 0;
+  uint64_t next_silence_check_ = 0, next_unanswered_check_ = 0;
+  uint64_t timeouts_ = 0, retransmissions_ = 0;  // of connected devices
   static constexpr size_t read_bytes = 256 << 10;
   std::string read_buffer_;
   uint64_t in_flight_ = 0;  // unacknowledged, of publishers still connected

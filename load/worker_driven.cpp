@@ -91,6 +91,10 @@ std::string worker::driven_counts() const {
   add("sessions_lost", results.fleet.sessions_lost);
   add("subscriptions_denied", denied_);
   add("unexpected", results.misrouted + results.foreign + results.malformed);
+  if (options_.fleet.times_responses()) {
+    add("timeouts", timeouts_);
+    add("retransmissions", retransmissions_);
+  }
   for (size_t i = 0; i < driven_streams; ++i) {
     add("received_" + std::to_string(i), driven_.received[i]);
     add("reordered_" + std::to_string(i), driven_.reordered[i]);

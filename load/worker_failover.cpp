@@ -44,7 +44,8 @@ void worker::plan_return(client& c) {
   const uint32_t doublings = options_.what == scenario::driven ? std::min(c.failures, 6U) : 0;
   ++c.failures;
   std::uniform_int_distribution<uint64_t> delay(retry_ns, retry_ns << doublings);
-  movers_.emplace(now_ + delay(random_), &c);
+  const bool fixed = c.is == role::device && options_.fleet.retry_delay > 0;
+  movers_.emplace(now_ + (fixed ? to_ns(options_.fleet.retry_delay) : delay(random_)), &c);
 }
 
 // The clients of a failed target take the others in turn. Further attempts choose at random, since

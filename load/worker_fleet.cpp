@@ -119,6 +119,7 @@ void worker::ping_in_turn() {
   for (; next_ping_ <= now_; next_ping_ += every / clients_.size()) {
     client& c = *clients_[pings_++ % clients_.size()];
     if (c.state != link::ready) continue;
+    if (options_.fleet.ping_timeout > 0 && c.awaited) c.awaited->pinged(now_);
     mqtt::encode(mqtt::pingreq{}, options_.version, c.out);
     flush(c);
   }

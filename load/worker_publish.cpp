@@ -143,6 +143,7 @@ void worker::emit(client& c, uint64_t time_ns) {
   publisher& p = *c.pub;
   append(c, p.sent, time_ns);
   if (options_.qos > 0) p.sent_at[p.sent % p.sent_at.size()] = time_ns;
+  if (c.awaited) c.awaited->published(p.sent, now_);
   ++p.sent;
 }
 
@@ -157,6 +158,12 @@ void worker::append(client& c, uint64_t sequence, uint64_t time_ns) {
   p.message.append(publisher::packet_id_of(sequence), sequence, time_ns, c.out);
 }
 
+void worker::append_duplicate(client& c, uint64_t sequence) {
+  const size_t header = c.out.size();
+  append(c, sequence, c.pub->sent_at[sequence % c.pub->sent_at.size()]);
+  c.out[header] |= 0x08;  // DUP [MQTT-3.3.1-1]
+}
+
 // After a move: the messages that the former node did not acknowledge, in their order.
 void worker::send_again(client& c) {
   publisher& p = *c.pub;
@@ -164,14 +171,13 @@ void worker::send_again(client& c) {
   if (options_.qos == 0) return;
   p.window = std::min(p.window, uint32_t(p.sent_at.size() - 1));
   for (uint64_t k = p.acknowledged; k < p.sent; ++k) {
+    if (c.awaited) c.awaited->published(k, now_);
     if (k < p.released) {  // the PUBLISH must not be repeated after its PUBREC [MQTT-4.3.3-6]
       mqtt::encode_ack(mqtt::packet_type::pubrel, publisher::packet_id_of(k), mqtt::reason::success,
                        options_.version, c.out);
       continue;
     }
-    const size_t header = c.out.size();
-    append(c, k, p.sent_at[k % p.sent_at.size()]);
-    c.out[header] |= 0x08;  // DUP [MQTT-3.3.1-1]
+    append_duplicate(c, k);
   }
 }
 

@@ -94,7 +94,10 @@ void worker::packet(client& c, uint8_t first, std::string_view body) {
   if (type == publish) return message(c, first & 15, body);
   if (type == connack && c.state == link::handshake) return handshake_done(c, body);
   if (type == suback) return subscribed(c, body);
-  if (type == pingresp) return;
+  if (type == pingresp) {
+    if (c.awaited) c.awaited->ping_answered();
+    return;
+  }
   if (type == disconnect) {
     const int code = body.empty() ? 0 : uint8_t(body[0]);
     return lose(c, "DISCONNECT from the broker, reason " + std::to_string(code));
@@ -164,6 +167,7 @@ void worker::time_delivery(const client& c, const stamp& s) {
 
 void worker::acknowledged(client& c, std::string_view body) {
   publisher& p = *c.pub;
+  if (c.awaited && p.sequence_of(id_of(body)) >= p.sent && c.awaited->copy_answered()) return;
   if (p.in_flight() == 0) {
     ++results.malformed;
     return;
@@ -211,6 +215,7 @@ void worker::handshake_done(client& c, std::string_view body) {
   }
   c.state = link::ready;
   c.failures = 0;
+  if (c.awaited) c.awaited->connected();
   results.connect.add(now_ - c.opened_at);
   ++ready_;
   ++done_opening_;

@@ -447,3 +447,9 @@ def test_another_broker_passes_unless_it_drops(dunlin_bin, make_mosquitto, start
     assert result["exit_code"] == (2 if lost else 0)
     assert result["fleet"]["reports_missing"] == (5 if lost == "reports" else 0)
     assert result["fleet"]["commands_missing"] == (4 if lost == "commands" else 0)
+
+
+def test_impatient_devices_stay_with_a_broker_that_responds(nodes, start):
+    impatient = {"ack_timeout": 50, "ping_timeout": 50, "retransmit": 0.1, "will_topic": "will/%u"}
+    result = start(nodes, **impatient).result()
+    assert (result["exit_code"], result["fleet"]["unplanned_disconnects"]) == (0, 0)

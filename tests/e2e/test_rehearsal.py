@@ -31,7 +31,8 @@ def rehearse(dunlin_bin, java_tools, tmp_path):
 @pytest.mark.parametrize("size", ["hundredth", "disk"])
 def test_a_fleet_survives_its_bad_day(rehearse, size):
     code, faults = rehearse(size)
-    assert faults == dict.fromkeys(faults, []) and len(faults) == 9 and code == 0
+    assert faults == dict.fromkeys(faults, []) and code == 0
+    assert len(faults) == {"hundredth": 11, "disk": 10}[size]
 
 
 def test_a_node_that_drops_fails_each_phase(rehearse):

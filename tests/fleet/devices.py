@@ -19,6 +19,11 @@ OPTIONS = {
 }
 
 
+def impatience(timeout_s: float) -> dict[str, object]:
+    timeouts = dict.fromkeys(("connect-timeout", "ack-timeout", "ping-timeout"), timeout_s)
+    return timeouts | {"retry-delay": 1, "retransmit": timeout_s / 2, "will-topic": "will/%c"}
+
+
 class Devices:
     def __init__(self, program):
         self.program = program

@@ -8,14 +8,16 @@ import sys
 import threading
 import time
 from collections import Counter
+from collections.abc import Iterator
 from pathlib import Path
 
 from costs import cpu_seconds, machine_cpu_seconds
-from devices import Devices
+from devices import Devices, impatience
 from kit.certificates import Authority
 from kit.node import free_ports, merge, port_open, wait_until
 from kit.rocketmq4 import RocketMQ4
-from ledger import COMMANDS, FROM_MQTT, FROM_ROCKETMQ, STREAMS, Receipts, Reports, Stream
+from kit.slow import SLOW
+from ledger import COMMANDS, FROM_MQTT, FROM_ROCKETMQ, STAMP, STREAMS, Receipts, Reports, Stream
 from mqtt_backends import Bystander, Client
 from nodes import make_nodes
 from plan import ROUND_TRIP_S
@@ -32,6 +34,7 @@ REPORTS_PER_MESSAGE = 25  # for each of the three streams to single devices
 START_S = 600
 GROUP_ORDER, RULE_ORDER = "reports out of order in the group", "reports out of order in RocketMQ"
 MESSAGE_ORDER, DISCONNECTS = "MQTT messages out of order", "connections lost"
+TIMEOUTS = "timeouts of connected devices"
 
 
 class Fleet(contextlib.ExitStack):
@@ -44,6 +47,8 @@ class Fleet(contextlib.ExitStack):
         self.in_rocketmq = Reports(self.size.devices, per_connection=plan.clustered)
         self.database = self.traffic_at = None
         self.clients = []
+        self.further_receivers = {}
+        self.wills = set()  # the devices whose will has arrived
         self.random = random.Random(1)
 
     def own(self, thing):
@@ -53,7 +58,8 @@ class Fleet(contextlib.ExitStack):
         store = self.start_database() if self.plan.clustered else {}
         self.start_rocketmq()
         rules = [rule | {"queue": rule["id"]} for rule in RULES]
-        self.start_nodes(store | {"rocketmq": self.rocketmq.section(), "rules": rules})
+        limits = {"limits": {"queue_messages_max": self.size.queue_messages}}
+        self.start_nodes(store | limits | {"rocketmq": self.rocketmq.section(), "rules": rules})
         self.start_backends()
         self.devices = self.own(Devices(self.plan.load))
 
@@ -104,10 +110,24 @@ class Fleet(contextlib.ExitStack):
             self.add(Client(f"member{n}", self.ports, -1 - n, "$share/backends/up/#", note))
         self.sender = self.add(Client("sender", self.ports, -1))
         self.broadcasters = [self.add(Client(f"broadcaster{n}", self.ports)) for n in range(2)]
+        self.add(Client("presence", self.ports, 0, "will/#", self.note_will))
         self.bystander = self.add(Bystander(self.ports))
         self.queue = self.own(QueueBackend(self.rocketmq, self.in_rocketmq, self.receipts))
         self.queue.start()
         wait_until(lambda: all(client.ready for client in self.clients), what="the MQTT backends")
+
+    def note_will(self, data: bytes, at: int) -> None:
+        first, index, _, _ = STAMP.unpack_from(data, at)
+        self.wills.add(first + index)
+
+    @contextlib.contextmanager
+    def expecting(self, name: str, ledger: Reports, offset: int) -> Iterator[None]:
+        """Adds a row to the balance: `ledger` is due the number of all reports, plus `offset`."""
+        self.further_receivers[name] = ledger, offset
+        try:
+            yield
+        finally:
+            del self.further_receivers[name]
 
     def add(self, client):
         self.clients.append(self.own(client))
@@ -116,6 +136,8 @@ class Fleet(contextlib.ExitStack):
 
     def connect_devices(self):
         options = {"broadcast-topic": "all/news", "ca": self.authority.certificate}
+        if self.size.timeout_s:
+            options |= impatience(self.size.timeout_s * SLOW)
         tls = self.size.devices // 10
         self.devices.add(self.size.devices - tls, [f"127.0.0.1:{p}" for p in self.ports], options)
         options["connecting"] = 64  # one process computes the handshakes of all these devices
@@ -164,6 +186,8 @@ class Fleet(contextlib.ExitStack):
             "reports in RocketMQ": (reports - devices["refused"], self.in_rocketmq.arrived),
             "receipts": (self.streams[COMMANDS].due, self.receipts.arrived),
         }
+        for name, (ledger, offset) in self.further_receivers.items():
+            rows[name] = reports + offset, ledger.arrived
         for name, stream in zip(STREAMS, self.streams):
             rows[name] = stream.due, devices[f"received_{stream.number}"]
         return [Counter({name: row[side] for name, row in rows.items()}) for side in (0, 1)]
@@ -179,7 +203,8 @@ class Fleet(contextlib.ExitStack):
             "subscriptions denied": counts["subscriptions_denied"],
             "misrouted or malformed messages": counts["unexpected"],
             "receipts that are not `acknowledged`": self.receipts.wrong,
-            DISCONNECTS: counts["disconnects"],
+            DISCONNECTS: counts["disconnects"] - counts["timeouts"],
+            TIMEOUTS: counts["timeouts"],
             MESSAGE_ORDER: counts[f"reordered_{FROM_MQTT}"],
             GROUP_ORDER: self.in_group.reordered,
             RULE_ORDER: self.in_rocketmq.reordered,

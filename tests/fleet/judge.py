@@ -5,9 +5,10 @@ import threading
 import time
 import traceback
 from collections import Counter
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 
-from fleet import DISCONNECTS, START_S
+from fleet import DISCONNECTS, START_S, TIMEOUTS
 from kit.slow import HANG_S, SLOW
 from mqtt_backends import Client
 
@@ -139,6 +140,17 @@ class Judge:
         with contextlib.closing(fleet.add(client)):
             self.wait(f"the message for the stored session {name}", arrived.is_set)
 
+    @contextlib.contextmanager
+    def expecting_wills(self) -> Iterator[None]:
+        """Around an event in which every connected device closes its connection."""
+        wills = self.fleet.wills
+        wills.clear()
+        due = self.fleet.devices.instruct()["ready"] if self.size.timeout_s else 0
+        yield
+        self.catch_up(only=("connected devices",))
+        if not self.wait(f"the wills of {due:,} devices", lambda: len(wills) >= due):
+            self.say(f"{len(wills):,} wills have arrived")
+
     def check_bystander(self, asked, seconds):
         bystander = self.fleet.bystander
         self.wait("a round trip of the bystander", lambda: bystander.served > asked)
@@ -156,6 +168,8 @@ class Judge:
     def check_incidents(self):
         before, self.incidents = self.incidents, self.fleet.incidents()
         new = self.incidents - before
+        if self.restarts_nodes or self.size.stall_s > self.size.timeout_s:
+            self.allowed.add(TIMEOUTS)  # the bystander may wait that long, too
         for name, count in new.items():
             if name in self.allowed:
                 self.say(f"allowed: {name}: {count:,}")

@@ -5,6 +5,7 @@ import select
 import threading
 import time
 from collections import deque
+from collections.abc import Callable, Iterator
 
 from kit import wire
 
@@ -30,6 +31,8 @@ class Background(threading.Thread):
 
 
 class Client(Background):
+    READ_BYTES = 1 << 20
+
     def __init__(self, name, ports, home=0, topic=None, on_message=None, has_session=False):
         """on_message takes a buffer, and the offset of the payload in it."""
         super().__init__(name)
@@ -79,7 +82,7 @@ class Client(Background):
             if out:
                 socket.sendall(b"".join(out))
             if select.select([socket], [], [], TURN_S)[0]:
-                if not (more := socket.recv(1 << 20)):
+                if not (more := socket.recv(self.READ_BYTES)):
                     return
                 data += more
 
@@ -140,3 +143,38 @@ class Bystander(Client):
             self.sent_at = now
             self.publish(self.topic, b"%010d" % (self.published + 1))
         super().write_messages(out)
+
+
+class Archive(Client):
+    """A further receiver of all reports, which handles `per_s` messages a second, if set."""
+
+    READ_BYTES = 4096  # so that its PUBACKs flow evenly
+    CATCH_UP_S = 0.5
+
+    def __init__(self, ports: list[int], note: Callable[[bytes, int], None], per_s: int) -> None:
+        super().__init__("archive", ports, -1, on_message=self.take, has_session=True)
+        self.note, self.free_at = note, 0.0
+        self.per_s: int | None = per_s
+
+    @contextlib.contextmanager
+    def session(self) -> Iterator[None]:
+        """Creates the session, which is offline until start(), and finally deletes it."""
+        props = {"session_expiry": NEVER}
+        link = wire.Wire.open(self.ports[-1], self.name, 5, props=props, **LOGIN)
+        assert [link.subscribe(topic, 1) for topic in ("up/#", "archive")] == [1, 1]
+        link.go_offline()
+        try:
+            yield
+        finally:
+            self.close()
+            if self.is_alive():
+                self.join()
+            wire.Wire.open(self.ports[-1], self.name, 5, **LOGIN).go_offline()
+
+    def take(self, data: bytes, at: int) -> None:
+        self.note(data, at)
+        if per_s := self.per_s:
+            now = time.monotonic()
+            self.free_at = max(self.free_at, now - self.CATCH_UP_S) + 1 / per_s
+            if self.free_at > now + TURN_S:
+                time.sleep(self.free_at - now)

@@ -4,6 +4,7 @@ import signal
 
 from fleet import DISCONNECTS, GROUP_ORDER, MESSAGE_ORDER, START_S
 from ledger import BROADCASTS, EVERY_DEVICE
+from overload import backlog, slow_database
 from plan import UPLOAD_REPORTS
 
 
@@ -77,8 +78,11 @@ def rolling(judge):
 def reconnect(judge):
     judge.allowed.add(DISCONNECTS)
     put_reports_in_flight(judge)
-    judge.fleet.devices.instruct("reconnect")
+    with judge.expecting_wills():
+        judge.fleet.devices.instruct("reconnect")
 
 
 ALWAYS = (connect, steady)
-PHASES = (*ALWAYS, upload, broadcast, commands, kill, rocketmq, rolling, reconnect)
+EVENTS = (upload, broadcast, commands, backlog, kill, rocketmq, rolling, reconnect)
+WITH_DATABASE = (slow_database,)  # last, because its trigger stays
+PHASES = (*ALWAYS, *EVENTS, *WITH_DATABASE)

@@ -16,7 +16,7 @@ from costs import cost_table, growth_table, less_steady
 from fleet import Fleet
 from judge import Judge
 from kit.interruption import tear_down_on_sigterm
-from phases import ALWAYS, PHASES
+from phases import ALWAYS, PHASES, WITH_DATABASE
 from plan import SIZES, Plan, Size
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -73,11 +73,12 @@ def saved_results(folder, name):
 
 
 def rehearse(name, given, phases):
-    """Returns the number of phases that have passed."""
+    """Returns the numbers of phases that have passed, and that apply to this size."""
     changed = {key: value for key in SIZE_FIELDS if (value := getattr(given, key)) is not None}
     size, folder = dataclasses.replace(SIZES[name], **changed), given.folder
     template = folder / f"{name}-template"
     plan = Plan(size, given.dunlin, given.load, folder / name, template, given.config)
+    phases = [phase for phase in phases if plan.clustered or phase not in WITH_DATABASE]
     print(f"{name}: {size}; logs in {plan.folder}")
     saved, results = saved_results(folder, name), {}
     earlier = saved["phases"] if saved["size"] == str(size) else {}
@@ -93,19 +94,19 @@ def rehearse(name, given, phases):
     if results:
         print(f"\n{name}: after `steady`, CPU times and `nodes, MiB` exclude steady traffic.")
         print(cost_table(results), end="\n\n")
-    return sum(not result["faults"] for result in results.values())
+    return sum(not result["faults"] for result in results.values()), len(phases)
 
 
 def main():
     given = parse_arguments()
     prepare_process()
     phases = [phase for phase in PHASES if phase in ALWAYS or phase.__name__ in given.phases]
-    passed = sum(rehearse(name, given, phases) for name in given.sizes)
+    passed, planned = map(sum, zip(*(rehearse(name, given, phases) for name in given.sizes)))
     tenth, full = (saved_results(given.folder, name)["phases"] for name in ("tenth", "full"))
     if tenth and full and {"tenth", "full"} & set(given.sizes):
         print("Growth from a tenth to full size, by the latest run of each phase:")
         print(growth_table(tenth, full))
-    failed = len(given.sizes) * len(phases) - passed
+    failed = planned - passed
     print(f"{passed} passed, {failed} failed")
     return 1 if failed else 0
 

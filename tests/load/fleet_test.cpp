@@ -12,6 +12,7 @@
 #include "load/identity.hpp"
 #include "load/merge.hpp"
 #include "load/rule_log.hpp"
+#include "load/unanswered.hpp"
 
 namespace dunlin::load {
 namespace {
@@ -35,6 +36,41 @@ TEST(FleetOptions, RejectWhatCannotBeVerified) {
   EXPECT_THAT(parse_fleet({"--password=5%"}).message, HasSubstr("--password: unknown"));
   const char* other[] = {"dunlin-load", "pairs", "--devices=5"};
   EXPECT_THAT(parse(3, other).message, HasSubstr("--devices applies only"));
+}
+
+TEST(FleetOptions, RejectImpatienceThatCannotWork) {
+  EXPECT_FALSE(fleet_with({}).fleet.times_responses());
+  EXPECT_THAT(parse_fleet({"--ack-timeout=1", "--qos=0"}).message, HasSubstr("needs --qos"));
+  EXPECT_THAT(parse_fleet({"--ping-timeout=1", "--keep-alive=0"}).message, HasSubstr("above 0"));
+  EXPECT_THAT(parse_fleet({"--retransmit=1", "--qos=2"}).message, HasSubstr("needs --qos 1"));
+  EXPECT_THAT(parse_fleet({"--retransmit=1", "--window=32768"}).message, HasSubstr("below"));
+  EXPECT_THAT(parse_fleet({"--retry-delay=1"}).message, HasSubstr("needs --reconnect"));
+  EXPECT_THAT(parse_fleet({"--will-topic=%x"}).message, HasSubstr("--will-topic: unknown"));
+  std::vector<device> devices;
+  EXPECT_THAT(make_devices(fleet_with({"--will-topic=#"}), "d", devices), HasSubstr("not a valid"));
+}
+
+TEST(Unanswered, ARetransmissionDoesNotRestartTheWait) {
+  unanswered u(2);
+  u.published(7, 100);
+  u.published(8, 105);
+  EXPECT_TRUE(u.retransmit(7, 110, 10));
+  EXPECT_FALSE(u.retransmit(8, 110, 10));
+  EXPECT_FALSE(u.retransmit(7, 119, 10));
+  EXPECT_EQ(u.message_wait(7, 119), 19U);
+  EXPECT_TRUE(u.copy_answered());
+  EXPECT_FALSE(u.copy_answered());
+}
+
+TEST(Unanswered, TheOldestPingOfTheConnectionCounts) {
+  unanswered u(1);
+  u.pinged(100);
+  u.pinged(130);
+  EXPECT_EQ(u.ping_wait(140), 40U);
+  u.ping_answered();
+  EXPECT_EQ(u.ping_wait(140), 10U);
+  u.connected();
+  EXPECT_EQ(u.ping_wait(140), 0U);
 }
 
 TEST(FleetOptions, LeaveTimeToConnect) {
