@@ -74,7 +74,10 @@ void connection::arrive(net::reactor& r) {
 void connection::on_events(uint32_t events) {
   connection_ptr alive(this);
   constexpr uint32_t hang_up = EPOLLRDHUP | EPOLLHUP | EPOLLERR;
-  if (events & hang_up) input_.hang_up.store(true, std::memory_order_relaxed);
+  if (events & hang_up && !has_hung_up()) {
+    input_.early_hang_up.store(wall_clock_ms() < opened_ms + 1000, std::memory_order_relaxed);
+    input_.hang_up.store(true, std::memory_order_relaxed);
+  }
   if (layers_) {
     // An event of one direction may be what the other waits for: a TLS handshake writes while it
     // reads.
@@ -119,8 +122,14 @@ void connection::detach() {
 // Only a read can tell whether input precedes the hang-up, because TLS and WebSocket send a closing
 // message of their own. What it reads stays in `partial`.
 void connection::check_abandoned() {
-  if (consumer_ || !has_hung_up() || closed_ || input_.reading || !input_.partial.empty()) return;
-  if (!read_socket_once()) input_.abandoned.store(true, std::memory_order_relaxed);
+  if (!has_hung_up() || closed_ || input_.reading || !input_.partial.empty()) return;
+  if (consumer_ && !consumer_->ends_while_paused()) return;
+  consumer* const paused = std::exchange(consumer_, nullptr);
+  const bool is_open = read_socket_once();
+  consumer_ = paused;
+  if (is_open) return;
+  input_.abandoned.store(true, std::memory_order_relaxed);
+  if (consumer_) lost();
 }
 
 void connection::read_later() {
@@ -178,6 +187,8 @@ bool connection::read_socket_once() {
   input_.readable = !emptied || hang_up;
   input_.ended = emptied && hang_up;
   if (partial.size() + got < input_.awaited) {
+    if (consumer_ && partial.size() % consumer::progress_bytes + got >= consumer::progress_bytes)
+      consumer_->on_progress();
     partial.append(buffer + offset, got);
   } else if (in_front) {
     std::memcpy(buffer, partial.data(), offset);

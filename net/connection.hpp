@@ -37,6 +37,11 @@ class consumer {
   virtual void on_drained() = 0;
   // There is output that the peer does not take now.
   virtual void on_blocked() {}
+  // Another progress_bytes of an awaited packet have arrived.
+  static constexpr size_t progress_bytes = 4096;
+  virtual void on_progress() {}
+  // True: on_closed() is also called while reading is paused, if the peer has left no input.
+  virtual bool ends_while_paused() const { return false; }
 
  protected:
   ~consumer() = default;
@@ -66,6 +71,8 @@ class connection : public connection_base, public pollable {
   bool closed() const { return closed_; }
   // The peer sends nothing more than it has sent by now. Any thread.
   bool has_hung_up() const { return input_.hang_up.load(std::memory_order_relaxed); }
+  // It has done so within a second of connecting, and so without waiting for a response.
+  bool has_hung_up_at_once() const { return input_.early_hang_up.load(std::memory_order_relaxed); }
   // The peer has hung up after detach(), or before, and has left no input to consume. Any thread.
   bool is_abandoned() const { return input_.abandoned.load(std::memory_order_relaxed); }
 
@@ -133,7 +140,7 @@ class connection : public connection_base, public pollable {
     bool readable = false;             // the socket may have more
     std::atomic<bool> hang_up{false};  // the peer sends nothing more than what the socket has
     bool ended = false;                // ... and that has been read
-    std::atomic<bool> abandoned{false};
+    std::atomic<bool> abandoned{false}, early_hang_up{false};
     bool paused = true;
     bool reading = false;  // read_now() runs
     bool queued = false;   // the reactor will call read_now()

@@ -66,7 +66,7 @@ void set_options(int fd) {
   // for a while. For output that is not acknowledged it takes a quarter of an hour by itself.
   const int silent_s = 300, between_s = 30, times = 4;
   ::setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);
-  ::setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &silent_s, sizeof silent_s);
+  set_keep_alive_idle(fd, silent_s);
   ::setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &between_s, sizeof between_s);
   ::setsockopt(fd, IPPROTO_TCP, TCP_KEEPCNT, &times, sizeof times);
 }
@@ -85,6 +85,10 @@ bool has_backlog(int listening) {
 }
 
 }  // namespace
+
+void set_keep_alive_idle(int fd, uint32_t seconds) {
+  ::setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &seconds, sizeof seconds);
+}
 
 absl::StatusOr<int> bind_tcp(const std::string& address) {
   const auto parts = split_host_port(address);

@@ -24,6 +24,8 @@ namespace dunlin::net {
 absl::StatusOr<int> bind_tcp(const std::string& address);
 // Binds a Unix socket whose file gets that mode. Replaces a file that no process listens on.
 absl::StatusOr<int> bind_unix(const std::string& path, uint32_t mode);
+// The idle time before TCP probes the connections that this socket accepts from now on.
+void set_keep_alive_idle(int fd, uint32_t seconds);
 // The address that a socket is bound to ("127.0.0.1:1883"). After a bind to port 0 it has the port
 // that the system chose.
 std::string local_address(int fd);

@@ -143,6 +143,7 @@ class loader {
                                 SSL_OP_PRIORITIZE_CHACHA);
     SSL_CTX_set_mode(&c, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER |
                              SSL_MODE_RELEASE_BUFFERS);
+    SSL_CTX_set_max_send_fragment(&c, o_.record_bytes_max);
     // OpenSSL reads several records with one recv().
     constexpr size_t read_buffer_bytes = 64 << 10;
     SSL_CTX_set_read_ahead(&c, 1);

@@ -2,6 +2,7 @@
 
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
+#include <poll.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -160,27 +161,45 @@ void tls_stream::compute_on(work_pool& pool, reactor& home, ready on_ready) {
   remote_ = std::make_unique<remote>(remote{pool, home, on_ready});
 }
 
+// Without the node's first response, the peer can have sent nothing but the start of a handshake.
+bool tls_stream::has_left_unserved() {
+  constexpr char handshake_record = 0x16;
+  pollfd closed{session_->fd, POLLRDHUP, 0};
+  if (session_->has_begun || ::poll(&closed, 1, 0) <= 0) return false;
+  char first = handshake_record;
+  remote_->was_silent = ::recv(session_->fd, &first, 1, MSG_PEEK | MSG_DONTWAIT) <= 0;
+  return first == handshake_record;  // OpenSSL names the fault in anything else
+}
+
 // Has the next step computed when the client has sent something.
 void tls_stream::advance_handshake() {
+  char first;
+  if (!remote_->computing && session_->result == SSL_ERROR_WANT_READ &&
+      ::recv(session_->fd, &first, 1, MSG_PEEK | MSG_DONTWAIT) < 0 && errno == EAGAIN)
+    return;
+  if (has_left_unserved()) {
+    if (remote_->computing) metrics::count_abandoned(metrics::wait_cause::tls);
+    remote_->is_excused = true;
+    return handshake_ended_badly({tls_failure::closed, "the peer closed"});
+  }
   if (remote_->computing) {
     remote_->again = true;
     return;
   }
-  char first;
-  if (session_->result == SSL_ERROR_WANT_READ &&
-      ::recv(session_->fd, &first, 1, MSG_PEEK | MSG_DONTWAIT) < 0 && errno == EAGAIN)
-    return;
   remote_->computing = true;
+  remote_->queued_ms = remote_->home.now_ms();
   remote_->pool.run(
       remote_->home, [s = session_] { s->compute(); },
       [s = session_] {
         if (tls_stream* t = s->stream) t->step_done();
       },
-      std::exchange(remote_->stage, work_pool::stage::later));
+      work_pool::admission{metrics::wait_cause::tls, session_->has_begun,
+                           [s = session_.get()] { return s->stream == nullptr; }});
 }
 
 void tls_stream::session::compute() {
   if (stream == nullptr) return;  // it had to wait for too long
+  has_begun = true;
   ERR_clear_error();
   result = SSL_get_error(ssl.get(), SSL_do_handshake(ssl.get()));
   if (result == SSL_ERROR_NONE || result == SSL_ERROR_WANT_READ || result == SSL_ERROR_WANT_WRITE)
@@ -192,7 +211,9 @@ void tls_stream::session::compute() {
 
 void tls_stream::step_done() {
   const ready on_ready = remote_->on_ready;
+  constexpr uint64_t prompt_ms = 500;
   remote_->computing = false;
+  if (remote_->home.now_ms() > remote_->queued_ms + prompt_ms) remote_->is_excused = true;
   switch (session_->result) {
     case SSL_ERROR_WANT_READ:
     case SSL_ERROR_WANT_WRITE:
@@ -227,7 +248,7 @@ long tls_stream::read_some(char* into, size_t max) {
   if (remote_) {
     advance_handshake();
     emptied_ = true;
-    return would_block;
+    return broken_ ? failed : would_block;
   }
   size_t got = 0;
   session_->read_was_short = false;  // more may have arrived since

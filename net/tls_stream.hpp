@@ -54,6 +54,11 @@ class tls_stream final : public byte_stream {
   using ready = void (*)(void* context);
   void compute_on(work_pool& pool, reactor& home, ready on_ready);
 
+  // The peer has closed before the node began its handshake, or after the node had kept it waiting.
+  bool has_given_up() const { return remote_ && remote_->is_excused; }
+  // It has closed without sending a byte, as a TCP health check does.
+  bool was_silent() const { return remote_ && remote_->was_silent; }
+
   long read_some(char* into, size_t max) override;
   long write_some(const char* from, size_t size) override;
   bool emptied() const override { return emptied_; }
@@ -89,20 +94,24 @@ class tls_stream final : public byte_stream {
     std::atomic<tls_stream*> stream{nullptr};  // null: it has ended
     int result = SSL_ERROR_WANT_READ;          // of the last step; SSL_ERROR_NONE: it was the last
     failure failed{};
-    bool read_was_short = false;  // OpenSSL's last read has emptied the socket
+    std::atomic<bool> has_begun{false};  // its first step
+    bool read_was_short = false;         // OpenSSL's last read has emptied the socket
   };
   // The computing of a handshake by the pool.
   struct remote {
     work_pool& pool;
     reactor& home;
     ready on_ready;
-    work_pool::stage stage = work_pool::stage::first;
+    uint64_t queued_ms = 0;   // of the last step
+    bool is_excused = false;  // see has_given_up()
+    bool was_silent = false;
     bool computing = false;
     bool again = false;  // an event of the socket has come meanwhile
   };
 
   SSL* ssl() const { return session_->ssl.get(); }
   void advance_handshake();
+  bool has_left_unserved();
   void step_done();
   long fault(int ssl_error);
   void handshake_ended_badly(failure f);

@@ -102,9 +102,12 @@ class layered_stream final : public byte_stream {
   }
   static void on_handshake_failed(void* self, tls_failure why, const char* text) {
     auto* s = static_cast<layered_stream*>(self);
-    if (const auto& tell = s->transport_.hooks().handshake_failed) tell(s->connection_->peer());
+    const bool is_excused = why == tls_failure::closed && s->tls_->has_given_up();
+    if (const auto& tell = s->transport_.hooks().handshake_failed; tell && !is_excused)
+      tell(s->connection_->peer());
     s->transport_.count().tls_failed[static_cast<size_t>(why)].fetch_add(1,
                                                                          std::memory_order_relaxed);
+    if (s->tls_->was_silent()) return;
     log::warn("tls_handshake_failed", {{"listener", s->transport_.name()},
                                        {"address", s->connection_->peer()},
                                        {"reason", to_string(why)},

@@ -27,6 +27,7 @@ struct tls_options {
   user_name_from user_name = user_name_from::none;
   bool registry = false;  // instead of `ca`: client_authorities.hpp
   bool tls1_3_only = false;
+  uint32_t record_bytes_max = 16384;
   // OpenSSL's lists for 1.2 and 1.3. Empty: ECDHE with AES-GCM or ChaCha20, and OpenSSL's default.
   std::string ciphers, cipher_suites;
   std::vector<host_certificate> sni;
@@ -43,6 +44,7 @@ struct transport_options {
   bool subprotocol_required = true;  // websocket
   uint32_t mode = 0660;              // of the file of a unix socket
   std::optional<tls_options> tls;    // tls, websocket_tls
+  uint32_t tcp_keep_alive_s = 300;
   bool operator==(const transport_options&) const = default;
 };
 

@@ -1,7 +1,8 @@
 // A WebSocket on top of another stream; transport.cpp puts it there.
 //
-// Each write becomes frames of up to frame_bytes_max. What the lower stream does not take of a
-// frame is kept here, so a connection keeps at most one frame.
+// Each MQTT packet starts a frame, because some clients read only one packet of each. The frames
+// for about frame_bytes_max are written together, and what the lower stream does not take of them
+// is kept here.
 #pragma once
 
 #include <functional>
@@ -36,6 +37,7 @@ class websocket_stream final : public byte_stream {
   std::unique_ptr<byte_stream> below_;
   websocket_server ws_;
   std::string pending_;  // frames that the lower stream has yet to take, the first perhaps in part
+  size_t packet_left_ = 0;  // bytes of the packet that the last frame has begun
   refused on_refused_;
   void* context_;
   bool failed_ = false, told_ = false;

@@ -7,15 +7,17 @@
 //   pool.run(reactor, [x] { x->compute(); }, [x] { x->use(); });   ...   pool.stop();
 #pragma once
 
-#include <chrono>
 #include <condition_variable>
 #include <deque>
 #include <functional>
 #include <mutex>
+#include <optional>
 #include <thread>
 #include <vector>
 
+#include "runtime/admission_queue.hpp"
 #include "runtime/reactor.hpp"
+#include "runtime/waits.hpp"
 
 namespace dunlin::net {
 
@@ -26,13 +28,17 @@ class work_pool {
   work_pool(const work_pool&) = delete;
   work_pool& operator=(const work_pool&) = delete;
 
-  // Whether a job is the first one of a new connection. All other jobs go before those, so that the
-  // pool finishes what it has begun.
-  enum class stage { first, later };
+  // A job of a client that is connecting.
+  struct admission {
+    metrics::wait_cause stage = metrics::wait_cause::password;
+    // The pool has worked for this connection before. It finishes those before it begins others.
+    bool has_begun = false;
+    // From any thread. The job then only has to release what it holds.
+    std::function<bool()> has_left = {};
+    uint64_t client = 0;  // as in admission_queue
+  };
 
   void start(size_t threads);
-  // How long a new connection may take to log in.
-  void set_timeout(std::chrono::milliseconds timeout);
   // When the reactors' threads have ended. What still waits is not computed.
   void stop();
 
@@ -42,21 +48,25 @@ class work_pool {
   // The queue has no limit of its own: each connection has at most one piece of work in it, and
   // does not wait longer than limits.connect_timeout_ms.
   void run(reactor& r, std::function<void()> work, std::function<void()> done,
-           stage s = stage::later);
+           std::optional<admission> of = std::nullopt);
 
  private:
   struct job {
     reactor* home;
     std::function<void()> work, done;
-    std::chrono::steady_clock::time_point queued_at;
+    std::optional<admission> of;
   };
   job take_next();
+  void count(const admission& a, int change, uint64_t now_ms);
   void work_on(std::stop_token stopping);
 
-  std::mutex mutex_;  // of both queues and timeout_
+  std::mutex mutex_;  // of the queues and gauges
   std::condition_variable_any wake_;
-  std::deque<job> first_jobs_, later_jobs_;
-  std::chrono::milliseconds timeout_{};
+  std::deque<job> other_jobs_;  // for connected clients and the node itself; they go first
+  admission_queue<job> begun_jobs_, first_jobs_;
+  size_t waiting_tls_ = 0, waiting_passwords_ = 0;
+  metrics::wait_gauge tls_gauge_{metrics::wait_cause::tls};
+  metrics::wait_gauge password_gauge_{metrics::wait_cause::password};
   std::vector<std::jthread> threads_;
 };
 

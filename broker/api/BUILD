@@ -27,6 +27,7 @@ dunlin_library(
         "//rules/kafka",
         "//rules/queue",
         "//rules:common",
+        "//runtime",
         "//third_party:absl_status",
         "//third_party:boost",
         "//third_party:cjose",

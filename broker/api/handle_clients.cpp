@@ -160,10 +160,12 @@ void show_client(const std::shared_ptr<const client_provider>& p, const request&
 
 void disconnect_client(const std::shared_ptr<const client_provider>& p, const request& r,
                        const respond& done) {
-  with_client(p, r, done, [p, done](const operate::session_facts& f) {
-    if (f.connected) p->disconnect_client(f.client_id, "disconnected by an operator");
-    done(count_response(f.connected ? 1 : 0));
-  });
+  with_client(p, r, done,
+              [p, done, delays_will = r.is_true("delayWill")](const operate::session_facts& f) {
+                if (f.connected)
+                  p->disconnect_client(f.client_id, "disconnected by an operator", delays_will);
+                done(count_response(f.connected ? 1 : 0));
+              });
 }
 
 void end_session(const std::shared_ptr<const client_provider>& p, const request& r,
@@ -187,7 +189,8 @@ void add_clients(router& r, const std::shared_ptr<const client_provider>& p) {
       .describe<PendingMessages>("The first messages in a client's queue.")
       .query({param::page_size()});
   r.add("DELETE", "/api/v1/clients/{id}", right::operate, with(p, disconnect_client))
-      .describe<Done>("Disconnects a client.");
+      .describe<Done>("Disconnects a client.")
+      .query({param::boolean("delayWill")});
   r.add("DELETE", "/api/v1/clients/{id}/session", right::operate, with(p, end_session))
       .describe<Done>("Ends the session of a client.");
 }

@@ -36,6 +36,7 @@ void list_troubles(const std::shared_ptr<const node_provider>& p, const request&
       Cluster cluster;
       if (facts) cluster = describe_cluster(*facts, p->now_ms());
       Troubles own = find_troubles(describe_node(*p), rules, facts ? &cluster : nullptr);
+      add_wait_troubles(metrics::wait_gauge::totals().lasting, own);
       if (p->commands)
         add_command_troubles(p->commands->last_totals().bytes,
                              p->configuration()->values.commands().bytes_max(), own);

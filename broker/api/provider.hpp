@@ -145,7 +145,7 @@ struct client_provider : virtual cluster_provider {
   std::function<void(operate::rank by, size_t most,
                      std::function<void(std::vector<operate::slow_subscriber>)>)>
       slow_subscribers;
-  std::function<void(std::string id, std::string why)> disconnect_client;
+  std::function<void(std::string id, std::string why, bool delays_will)> disconnect_client;
   // Also ends the client's connection.
   std::function<void(std::string id)> end_session;
   // Publishes a message as an inbound rule does.

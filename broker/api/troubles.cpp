@@ -126,6 +126,30 @@ void add_command_troubles(int64_t bytes, uint64_t bytes_max, Troubles& to) {
       "later");
 }
 
+void add_wait_troubles(const std::vector<metrics::lasting_wait>& all, Troubles& to) {
+  using metrics::wait_cause;
+  for (const metrics::lasting_wait& w : all) switch (w.cause) {
+      case wait_cause::subscriber:
+        add(to, "waits", "publishers wait for the long queue of subscriber " + w.subscriber,
+            "make the subscriber faster, or see limits.back_pressure");
+        break;
+      case wait_cause::tls:
+        add(to, "waits", "CONNECTs wait for TLS handshakes",
+            "add cores, or use an ECDSA certificate");
+        break;
+      case wait_cause::password:
+        add(to, "waits", "CONNECTs wait for password checks", "add cores, or use cheaper hashes");
+        break;
+      case wait_cause::login_service:
+        add(to, "waits", "CONNECTs wait for the authentication service (access.http)",
+            "make the service faster, or raise access.http.connections_max");
+        break;
+      case wait_cause::session:
+        add(to, "waits", "CONNECTs wait for their sessions in the database",
+            "check the load and the disks of the primary");
+    }
+}
+
 void add_troubles_of(const std::string& node, const Troubles& found, Troubles& to) {
   const std::string name = "node " + node;
   for (Trouble t : found.troubles()) {

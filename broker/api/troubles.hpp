@@ -6,8 +6,10 @@
 #pragma once
 
 #include <string>
+#include <vector>
 
 #include "proto/api.pb.h"
+#include "runtime/waits.hpp"
 
 namespace dunlin::api {
 
@@ -16,6 +18,9 @@ Troubles find_troubles(const Node& node, const Rules& rules, const Cluster* clus
 
 // Warns before the stored commands reach commands.bytes_max.
 void add_command_troubles(int64_t bytes, uint64_t bytes_max, Troubles& to);
+
+// Names the subscribers and stages that have kept clients waiting for some seconds.
+void add_wait_troubles(const std::vector<metrics::lasting_wait>& all, Troubles& to);
 
 // Adds what another node has found. A problem that several nodes report is listed once.
 void add_troubles_of(const std::string& node, const Troubles& found, Troubles& to);

@@ -270,7 +270,7 @@ void import_writer::add_wills(const store::kept_messages& kept) {
   for (const store::kept_will& w : kept.wills) {
     const std::string packed = inbox::pack_will(w.what);
     const int64_t left_s = w.due_ms != 0 ? (w.due_ms - now_ms_ + 999) / 1000 : w.what.delay_s;
-    const int64_t delay_s = std::max<int64_t>(left_s, inbox::shared_store::will_grace_s);
+    const int64_t delay_s = std::max<int64_t>(left_s, inbox::shared_store::default_will_grace_s);
     const pg::rows added =
         call("import_will",
              pg::parameters(

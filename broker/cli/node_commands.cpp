@@ -114,7 +114,9 @@ int show_status(const node_command& c) {
   const auto cluster = ask(c, "GET", "/api/v1/cluster");
   if (!cluster) return failed;
   if (cluster->status != 404 && !understood(cluster, s.cluster.emplace())) return failed;
-  if (s.cluster && !understood(ask(c, "GET", "/api/v1/troubles"), s.of_all_nodes)) return failed;
+  const auto troubles = ask(c, "GET", "/api/v1/troubles");
+  if (!troubles || (troubles->status != 404 && !understood(troubles, s.of_all_nodes)))
+    return failed;
   const auto before = ask(c, "GET", "/metrics");
   std::this_thread::sleep_for(std::chrono::seconds(1));
   const auto after = ask(c, "GET", "/metrics");
@@ -180,10 +182,13 @@ void add_node_commands(command_line& c) {
   CLI::App& cluster = c.group("cluster", "inspect and manage the cluster that a node belongs to");
   c.ask(cluster, "status", "list the cluster's nodes and links, as seen from the contacted node",
         show_cluster);
+  const auto rate = std::make_shared<uint32_t>(1000);
   c.ask(cluster, "rebalance",
         "disconnect some clients of the busiest nodes, so that they reconnect to others; their "
         "sessions follow them",
-        rebalance);
+        [rate](const node_command& node) { return rebalance(node, *rate); })
+      .add_option("--rate", *rate, "the most clients to disconnect per second (default 1000)")
+      ->check(CLI::Range(1, 1'000'000));
   const auto name = std::make_shared<std::string>();
   c.ask(cluster, "remove",
         "remove a node permanently: a running node hands all its sessions to the others; a dead "

@@ -11,8 +11,6 @@ namespace {
 
 using namespace std::chrono_literals;
 
-// As many as a node that is stopped.
-constexpr auto time_for_each = 1ms;
 // Some clients come back to a full node, so one round is not enough.
 constexpr int rounds_max = 10;
 constexpr auto time_to_come_back = 5s;
@@ -69,7 +67,8 @@ std::vector<std::string> surplus(const clients_of_nodes& clients) {
   return out;
 }
 
-int rebalance(const node_command& c) {
+int rebalance(const node_command& c, uint32_t clients_per_s) {
+  const auto time_for_each = std::chrono::nanoseconds(1s) / clients_per_s;
   for (int round = 0;; ++round) {
     clients_of_nodes clients;
     if (!read_clients(c, clients)) return failed;
@@ -78,10 +77,12 @@ int rebalance(const node_command& c) {
     if (moving.empty()) return ok;
     if (round == rounds_max) break;
     for (const std::string& id : moving) {
-      const auto reply = ask(c, "DELETE", "/api/v1/clients/" + api::percent_encode(id));
+      const auto next = std::chrono::steady_clock::now() + time_for_each;
+      const std::string path = "/api/v1/clients/" + api::percent_encode(id);
+      const auto reply = ask(c, "DELETE", path + "?delayWill=true");
       if (!reply) return failed;
       if (reply->status != 200 && reply->status != 404) return refused(*reply);  // 404: it has gone
-      std::this_thread::sleep_for(time_for_each);
+      std::this_thread::sleep_until(next);
     }
     std::this_thread::sleep_for(time_to_come_back);
   }

@@ -17,6 +17,6 @@ using clients_of_nodes = std::map<std::string, std::vector<std::string>>;  // cl
 std::vector<std::string> surplus(const clients_of_nodes& clients);
 
 // Returns the exit code.
-int rebalance(const node_command& c);
+int rebalance(const node_command& c, uint32_t clients_per_s);
 
 }  // namespace dunlin::commands

@@ -78,6 +78,8 @@ std::string hints(const node_status& s) {
   for (const auto& t : s.of_all_nodes.troubles())
     if (!t.nodes().empty() && t.nodes(0) != s.node.name())  // the asked node is named first
       add("on " + printable(absl::StrJoin(t.nodes(), ", ")) + ": ", t);
+    else if (t.subject() == "waits")
+      add("", t);
   return out;
 }
 

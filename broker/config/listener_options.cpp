@@ -27,6 +27,7 @@ net::tls_options to_tls_options(const proto::Tls& t) {
   o.client = static_cast<net::tls_options::client_certificate>(t.client_certificate());
   o.user_name = static_cast<net::tls_options::user_name_from>(t.user_name_from());
   o.tls1_3_only = t.version_min() == proto::Tls::TLS1_3;
+  o.record_bytes_max = t.record_bytes_max();
   o.ciphers = t.ciphers();
   o.cipher_suites = t.cipher_suites();
   for (const auto& s : t.sni())
@@ -50,6 +51,7 @@ net::transport_options to_transport_options(const Listener& l) {
            : l.transport() == Listener::AMQP_TLS ? net::transport_kind::tls
                                                  : static_cast<net::transport_kind>(l.transport());
   o.proxy_protocol = l.proxy_protocol() == Listener::ON;
+  o.tcp_keep_alive_s = l.tcp_keep_alive_s();
   o.path = l.path();
   o.subprotocol_required = l.subprotocol_required();
   o.mode = static_cast<uint32_t>(std::strtoul(l.mode().c_str(), nullptr, 8));

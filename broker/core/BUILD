@@ -7,6 +7,7 @@ dunlin_library(
     visibility = ["//visibility:public"],
     deps = [
         "//base",
+        "//base:completion_guard",
         "//broker/mqtt",
         "//third_party:absl_hash",
         "//third_party:absl_status",

@@ -17,9 +17,18 @@ uint64_t client_pace::round_trip_ms(const sample& s, uint64_t messages) {
          busy_ms * own_turns / std::max(turns, own_turns);
 }
 
+// Every acknowledgement takes a moment, which must not excuse a slow client that also publishes.
+void client_pace::update_excuse(const sample& s, uint64_t passed_ms) {
+  constexpr uint32_t withheld_after_ms = 250;
+  const auto progress = static_cast<uint8_t>(s.own_progress << 1 | (s.awaits_own ? 1 : 0));
+  const bool stands = std::exchange(own_progress_, progress) == progress && s.awaits_own;
+  unanswered_ms_ = stands ? unanswered_ms_ + static_cast<uint32_t>(passed_ms) : 0;
+  is_excused_ = s.awaits_own && unanswered_ms_ < s.stall_ms &&
+                (paced_ms_ > 0 || unanswered_ms_ >= withheld_after_ms);
+  paced_ms_ -= static_cast<uint16_t>(std::min<uint64_t>(paced_ms_, passed_ms));
+}
+
 void client_pace::update(const sample& s) {
-  // A client keeps up with one message in a millisecond, or with this many bytes.
-  constexpr uint64_t bytes_per_ms = 4096;
   constexpr uint64_t slow_after_ms = 2000;
   constexpr float ahead_ms = 250;
   constexpr uint64_t step_max_ms = 500;  // a longer gap means that the node was paused
@@ -27,9 +36,12 @@ void client_pace::update(const sample& s) {
   const uint64_t passed_ms = s.now_ms - std::exchange(at_ms_, s.now_ms);
   const uint64_t waited_ms = waits_ ? std::min(passed_ms, step_max_ms) : 0;
   const uint64_t messages = std::min(s.acked, sent_) - std::min(acked_, sent_);
-  uint64_t excused_ms = std::max(messages, messages * s.message_bytes / bytes_per_ms);
+  const uint64_t counted = s.may_set_pace ? messages : 0;
+  uint64_t excused_ms = std::max(counted, counted * s.message_bytes / bytes_per_ms_min);
+  update_excuse(s, std::min(passed_ms, step_max_ms));
+  if (is_excused_ && !is_slow_ && s.may_set_pace) excused_ms += waited_ms;
   if (!waits_) excused_ms += passed_ms;
-  if (messages > 0 && s.acked >= sent_) excused_ms += round_trip_ms(s, messages);
+  if (messages > 0 && s.acked >= sent_) excused_ms += round_trip_ms(s, counted);
 
   const uint64_t late_ms = late_ms_ + waited_ms;
   late_ms_ =

@@ -15,6 +15,8 @@ class client_pace {
  public:
   // As much as one append writes.
   static constexpr uint32_t ahead_messages_max = 8192, ahead_bytes_max = 4 << 20;
+  // A client keeps up with one message in a millisecond, or with this many bytes.
+  static constexpr uint64_t bytes_per_ms_min = 4096;
 
   struct sample {
     uint64_t now_ms = 0;
@@ -22,8 +24,18 @@ class client_pace {
     uint32_t message_bytes = 1;       // on average
     bool waits = false;               // from now on, delivery waits for the client
     uint64_t turns = 0, busy_ns = 0;  // the counters of the session's reactor
+    bool may_set_pace = true;         // false: its messages excuse nothing (limits.back_pressure)
+    // Of what the client itself publishes: whether it awaits acknowledgements, and a number that
+    // changes when it gets some.
+    bool awaits_own = false;
+    uint32_t own_progress = 0;
+    uint32_t stall_ms = 0;  // limits.receiver_stall_ms
   };
   void update(const sample& s);
+  // A long queue has delayed one of the client's own acknowledgements. update() follows.
+  void note_paced() { paced_ms_ = 1000; }
+  // The node withholds the client's own acknowledgements, for which a service may be waiting.
+  bool is_excused() const { return is_excused_; }
 
   bool is_slow() const { return is_slow_; }
   // Time alone would change is_slow(), so update() is due a few times a second.
@@ -33,12 +45,15 @@ class client_pace {
 
  private:
   uint64_t round_trip_ms(const sample& s, uint64_t messages);
+  void update_excuse(const sample& s, uint64_t passed_ms);
 
   uint64_t at_ms_ = 0, acked_ = 0, sent_ = 0;
   uint32_t turns_ = 0, busy_ms_ = 0;  // when it last had acknowledged everything; both wrap around
   float ahead_ = 0;
-  uint16_t late_ms_ = 0;
-  bool waits_ = false, is_slow_ = false;
+  uint32_t unanswered_ms_ = 0;  // since own_progress_ changed
+  uint16_t late_ms_ = 0, paced_ms_ = 0;
+  uint8_t own_progress_ = 0;
+  bool is_excused_ = false, waits_ = false, is_slow_ = false;
 };
 
 }  // namespace dunlin::core

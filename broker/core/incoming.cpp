@@ -1,5 +1,7 @@
 #include "broker/core/incoming.hpp"
 
+#include <algorithm>
+
 #include "broker/mqtt/encode.hpp"
 
 namespace dunlin::core {
@@ -7,8 +9,9 @@ namespace dunlin::core {
 using mqtt::packet_type;
 using mqtt::reason;
 
-uint32_t incoming::add(uint16_t id, uint8_t qos) {
-  slots_.emplace_back(slot{id, qos, reason::success, qos == 2 ? id : uint16_t{0}, qos == 1});
+uint32_t incoming::add(uint16_t id, uint8_t qos, uint64_t fingerprint) {
+  slots_.emplace_back(
+      slot{id, qos, reason::success, qos == 2 ? id : uint16_t{0}, qos == 1, false, fingerprint});
   ++unacknowledged_;
   if (qos == 2) {
     if (!qos2_) qos2_ = std::make_unique<absl::flat_hash_map<uint16_t, incoming::qos2>>();
@@ -22,6 +25,67 @@ void incoming::add_answer(uint16_t id, uint8_t qos, reason code) {
   slots_.emplace_back(slot{id, qos, code, 0, !resent});
   ++read_slots_;
   if (!resent) ++unacknowledged_;
+}
+
+// Acknowledgements leave in order, so a retransmission's cannot precede that of its original.
+bool incoming::check_repeated(bool dup, bool retain, uint64_t fingerprint) {
+  constexpr size_t slots_max = size_t{1} << 18;  // beyond it, routing makes the client wait
+  if (!dup) {
+    originals_->accepted.clear();  // a client retransmits before it sends anything new
+    return false;
+  }
+  if (slots_.size() >= slots_max) return false;
+  if (!originals_) originals_ = std::make_unique<originals>();
+  originals& o = *originals_;
+  const uint64_t end = o.first_slot + slots_.size();
+  for (o.indexed_end = std::max(o.indexed_end, o.first_slot); o.indexed_end < end; ++o.indexed_end)
+    if (const uint64_t f = slots_[o.indexed_end - o.first_slot].fingerprint)
+      o.open[static_cast<uint16_t>(f)] = {f, o.indexed_end};
+
+  const auto id = static_cast<uint16_t>(fingerprint);
+  const auto accepted = o.accepted.extract(id);
+  const auto open = o.open.find(id);
+  const bool is_open = open != o.open.end() && open->second.fingerprint == fingerprint;
+  if (!is_open && !(accepted && accepted.mapped().fingerprint == fingerprint)) {
+    if (retain) o.retained_from = end;
+    return false;
+  }
+  const uint64_t original = is_open ? open->second.slot : accepted.mapped().slot;
+  if (retain && original < o.retained_from) return false;
+  add(id, 1, fingerprint);
+  if (is_open)
+    o.next_repeat[original] = end;
+  else
+    slots_.back().code = accepted.mapped().code;
+  return true;
+}
+
+// For the first slot, before it is removed.
+void incoming::pass_on_outcome(const slot& s) {
+  if (!originals_) originals_ = std::make_unique<originals>();
+  originals& o = *originals_;
+  const auto id = static_cast<uint16_t>(s.fingerprint);
+  if (const auto next = o.next_repeat.extract(o.first_slot)) {
+    slot& repeat = slots_[next.mapped() - o.first_slot];
+    repeat.code = s.code;
+    // Once it has an acknowledgement, the client may use the identifier for a new message.
+    if (s.id != 0 && s.fingerprint != 0) {
+      repeat.fingerprint = 0;
+      for (auto i = o.next_repeat.find(next.mapped()); i != o.next_repeat.end();
+           i = o.next_repeat.find(i->second))
+        slots_[i->second - o.first_slot].fingerprint = 0;
+      o.open.erase(id);
+    }
+  } else if (s.fingerprint != 0) {
+    if (const auto i = o.open.find(id); i != o.open.end() && i->second.slot == o.first_slot)
+      o.open.erase(i);
+    if (s.id == 0 && !is_error(s.code))
+      o.accepted[id] = {s.fingerprint, o.first_slot, s.code};
+    else
+      o.accepted.erase(id);
+  }
+  ++o.first_slot;
+  if (slots_.size() == 1 && o.accepted.empty()) originals_.reset();
 }
 
 uint32_t incoming::end_read(uint32_t batches) {
@@ -113,6 +177,8 @@ mqtt::reason incoming::drain(mqtt::version v, std::string& out, uint64_t* puback
     for (; r.slots > 0; --r.slots) {
       slot s = slots_.front();
       if (s.qos2_id != 0) settle(s);
+      if (originals_ || s.id == 0) [[unlikely]]
+        pass_on_outcome(s);
       slots_.pop_front();
       if (s.id == 0) continue;
       if (s.counted) --unacknowledged_;
@@ -194,6 +260,7 @@ void incoming::clear() {
   slots_.clear();
   reads_.clear();
   qos2_.reset();
+  originals_.reset();
   unacknowledged_ = 0;
   read_slots_ = 0;
 }

@@ -20,6 +20,7 @@
 #include <string>
 #include <vector>
 
+#include "broker/core/originals.hpp"
 #include "broker/core/ring.hpp"
 #include "broker/mqtt/packet.hpp"
 
@@ -41,7 +42,13 @@ class incoming {
 
   void begin_read() { read_slots_ = 0; }
   // Adds a QoS 1 or 2 PUBLISH of this read. Returns its slot, by which a refusal names it.
-  uint32_t add(uint16_t id, uint8_t qos);
+  // `fingerprint`: of a QoS 1 message; 0: its retransmissions are routed again.
+  uint32_t add(uint16_t id, uint8_t qos, uint64_t fingerprint = 0);
+  // For each QoS 1 PUBLISH. True: it repeats one that has had no PUBACK yet. It is then added, and
+  // gets the outcome of that one.
+  bool add_if_repeated(bool dup, bool retain, uint64_t fingerprint) {
+    return (dup || originals_) && check_repeated(dup, retain, fingerprint);
+  }
   // Adds a packet of this read that goes to no shard: it was sent again, or the session refuses it.
   void add_answer(uint16_t id, uint8_t qos, mqtt::reason code);
   // Ends the read, which waits for `batches` answers. Returns its number, for answered().
@@ -91,6 +98,7 @@ class incoming {
     uint16_t qos2_id = 0;  // not 0: the shard's answer decides about this QoS 2 identifier
     bool counted = false;  // counts as unacknowledged until it is answered
     bool has_subscriber = false;
+    uint64_t fingerprint = 0;
   };
   struct read {
     uint32_t slots = 0, answers_due = 0;
@@ -104,12 +112,16 @@ class incoming {
                          refusal_texts* texts, std::string& out);
   void receive_again(qos2& q);
   void settle(slot& s);
+  bool check_repeated(bool dup, bool retain, uint64_t fingerprint);
+  void pass_on_outcome(const slot& s);
 
-  ring<slot> slots_;
-  ring<read> reads_;
-  uint32_t first_read_ = 0;
+  // Packed, because a session just fits into a block of the allocator.
+  [[no_unique_address]] ring<slot> slots_;
   uint32_t read_slots_ = 0;
+  [[no_unique_address]] ring<read> reads_;
+  uint32_t first_read_ = 0;
   std::unique_ptr<absl::flat_hash_map<uint16_t, qos2>> qos2_;
+  std::unique_ptr<originals> originals_;  // null: no retransmission has come or is expected
   uint32_t unacknowledged_ = 0;
   uint32_t unanswered_ = 0;
 };

@@ -43,7 +43,10 @@ void address_limits::failed(std::string_view peer, const address_rates& r, uint6
   const auto a = limited_address(peer);
   if (!a) return;
   const std::lock_guard lock(mutex_);
-  find(*a, now_ms).failures.take(1, r.failures(), now_ms);
+  // Connections that were open already can all fail at once.
+  constexpr uint64_t refused_ms_max = 10'000;
+  token_bucket& failures = find(*a, now_ms).failures;
+  if (failures.wait(r.failures(), now_ms) < refused_ms_max) failures.take(1, r.failures(), now_ms);
 }
 
 // When its set is full, the address that was seen longest ago makes room.

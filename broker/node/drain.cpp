@@ -38,7 +38,8 @@ class drainage {
     context.drain_began_ms = monotonic_ms();
     node_.listeners().stop();
     for (const auto& r : context.registries) caf::anon_send(r, shut_down{});
-    wait(others ? std::min(at_most_, registry::goodbyes_max + closing_max) : closing_max,
+    wait(others ? std::min(at_most_, milliseconds(context.drain_spread_ms) + closing_max)
+                : closing_max,
          [this] { return clients() == 0; });
     if (context.disk) await_publishes(others ? answer_max : closing_max);
     if (context.inboxes)

@@ -87,6 +87,7 @@ void listeners::make_socket(entry& e) {
       descriptors_.refuse(std::move(c), profile);
     return true;
   };
+  if (!is_file(e.config)) net::set_keep_alive_idle(e.fd, e.config.transport.tcp_keep_alive_s);
   e.socket =
       std::make_unique<net::tcp_listener>(std::exchange(e.fd, -1), node_.reactors, begin,
                                           is_file(e.config) ? e.config.address : std::string());
@@ -116,7 +117,8 @@ absl::Status listeners::start() {
 std::unique_ptr<listeners::entry> listeners::take_same(const listener_config& wanted) {
   for (auto& e : all_)
     if (e && e->config.profile->name == wanted.profile->name && same_socket(e->config, wanted) &&
-        e->config.transport == wanted.transport)
+        e->config.transport == wanted.transport &&
+        e->config.profile->inflight_max == wanted.profile->inflight_max)
       return std::move(e);
   return nullptr;
 }

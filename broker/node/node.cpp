@@ -69,6 +69,8 @@ absl::Status node::open() {
 
 void node::start_core() {
   node_.name = config_.name;
+  node_.drain_clients_per_s = config_.drain_clients_per_s;
+  node_.drain_spread_ms = config_.drain_spread_ms;
   node_.clustered = config_.cluster.has_value();
   if (!node_.ownership) use_node_local_sessions(node_);
   for (auto& r : reactors_) {
@@ -81,7 +83,6 @@ void node::start_core() {
   if (cluster_) cluster_->make_others();
   running_ = true;
   sys_topics_.start();
-  node_.workers.set_timeout(std::chrono::milliseconds(node_.limits().connect_timeout_ms()));
   node_.workers.start(config_.reactors);
   for (auto& r : reactors_) r->start();
 }
@@ -96,6 +97,7 @@ void node::restore_sessions() {
 
 void node::bind(const std::vector<rules::running_rule>& rules) {
   decltype(node_.status_rules) status_rules;
+  std::vector<std::string> ordered_filters;
   const auto wants_user_names = [](const rules::running_rule& r) {
     return r.outbound && !r.removed &&
            (r.config.format() == proto::Rule::ENVELOPE ||
@@ -110,12 +112,17 @@ void node::bind(const std::vector<rules::running_rule>& rules) {
     if (r.outbound)
       for (const auto& s : node_.shards)
         caf::anon_send(s, bind_rule{filters, r.outbound, to_bridge, wants_user_names(r)});
+    if (r.outbound && r.config.order() == proto::Rule::DEVICE && node_.shards.size() > 1)
+      ordered_filters.insert(ordered_filters.end(), filters.begin(), filters.end());
     if (r.status && !r.removed)
       status_rules.add(r.config.group(), {r.config.clients().begin(), r.config.clients().end()},
                        r.status);
   }
-  if (status_rules == node_.status_rules) return;
-  while_reactors_wait([&] { node_.status_rules = std::move(status_rules); });
+  if (status_rules == node_.status_rules && ordered_filters == node_.ordered_filters) return;
+  while_reactors_wait([&] {
+    node_.status_rules = std::move(status_rules);
+    node_.ordered_filters = std::move(ordered_filters);
+  });
 }
 
 // For what reactors read without a lock.
@@ -138,7 +145,6 @@ void node::put(settings s) {
   const auto& meters = node_.in_force().topics.meters;
   if (meters && s.topics.meters && meters->filters() == s.topics.meters->filters())
     s.topics.meters = meters;
-  node_.workers.set_timeout(std::chrono::milliseconds(s.limits.connect_timeout_ms()));
   node_.put(std::move(s));
   if (other_interval) sys_topics_.interval_changed();
 }

@@ -35,7 +35,8 @@ struct node_config {
   std::string version;  // shown in $SYS/broker/version
   std::string name;
   std::optional<cluster_config> cluster;  // none: this node is alone
-  api_server serve_api;                   // of the cluster
+  uint32_t drain_clients_per_s = 1000, drain_spread_ms = 10'000;
+  api_server serve_api;  // of the cluster
 };
 
 class node {

@@ -152,9 +152,12 @@ void other_nodes::tick() {
   const bool is_cut = std::ranges::any_of(
       others_, [](const auto& o) { return o.second.alive && !o.second.reachable; });
   if (node_.hook) node_.hook->membership_checked(is_cut, now_ms());
-  if (node_.inboxes)
+  if (node_.inboxes) {
+    node_.inboxes->has_unpaced_peer = std::ranges::any_of(
+        others_, [](const auto& o) { return o.second.alive && !o.second.paces_publishers; });
     node_.inboxes->reachable_peers =
         std::ranges::count_if(others_, [](const auto& o) { return o.second.is_heard(); });
+  }
   ask_for_backlogs();
   update_ready();
   if (asking_ == 0 && now_ms() >= next_find_ms_) find();
@@ -284,6 +287,7 @@ void other_nodes::join(net::connection_ptr c, const proto::Hello& theirs, proto:
   meet(theirs);
   const auto it = others_.find(theirs.node().name());
   if (it == others_.end()) return c->close();
+  it->second.paces_publishers = theirs.paces_publishers();
   caf::anon_send(it->second.actor,
                  attach_peer{std::move(c), std::make_shared<const proto::Hello>(theirs),
                              std::make_shared<proto::Hello>(std::move(ours))});

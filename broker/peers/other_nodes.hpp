@@ -113,6 +113,7 @@ class other_nodes {
     bool caught_up = false;     // that has come
     bool may_be_alive = false;  // alive or suspected
 
+    bool paces_publishers = true;  // as in its Hello
     bool is_heard() const { return alive && reachable; }
   };
 

@@ -25,6 +25,7 @@
 #include "base/completion_guard.hpp"
 #include "broker/access/rights.hpp"
 #include "broker/config/settings/listener_profile.hpp"
+#include "broker/core/amount.hpp"
 #include "broker/core/delivery.hpp"
 #include "broker/core/filter.hpp"
 #include "broker/core/incoming.hpp"
@@ -78,6 +79,7 @@ struct publish_item {
   // The inbox writer stores only its QoS 2 receipt. It must not match a route that is added later,
   // because the publisher's next QoS 0 message does not wait for it.
   bool only_receipt = false;
+  bool skips_rules = false;  // they get it from another batch; see publish_batch::only_rules
 
   bool may_be_passed_on() const { return slot != core::incoming::no_slot && slot & sole_receiver; }
   bool is_awaited() const { return (slot & ~sole_receiver) < unawaited; }
@@ -95,14 +97,32 @@ struct publish_batch {
   std::shared_ptr<const core::route_table> routes = {};
   // For the inbox writer: the messages return to this "$share/name/filter", and go to nobody else.
   core::shared_text only_group = {};
+  // The messages go to outbound rules, and to nobody else. A publisher sends all that an ordered
+  // rule matches to one shard, so that they keep their order across topics.
+  bool only_rules = false;
 };
 // Every receiver has the messages of the batch, but for those that are refused.
 struct accepted {
   uint32_t read = 0;
   std::vector<core::refusal> refusals;
-  uint64_t read_ns = 0;  // of the batch
+  uint64_t read_ns = 0;    // of the batch
+  bool was_paced = false;  // it has waited for the rate of a long queue
 };
 using publisher_actor = caf::typed_actor<caf::reacts_to<accepted>>;
+
+// Keeps a publisher's batch unanswered until the receiving session destroys it.
+struct held_batch {
+  held_batch(caf::actor_addr sender, uint64_t id) : outbox(std::move(sender)), obligation(id) {}
+  held_batch(const held_batch&) = delete;
+  ~held_batch();
+
+  const caf::actor_addr outbox;  // the shard or registry
+  const uint64_t obligation;
+  uint64_t source = 0;  // the same for all batches of a publisher
+  core::amount cost = {};
+  bool has_waited = false;
+};
+using held_batches = std::vector<std::shared_ptr<held_batch>>;
 
 struct deliver {
   std::vector<core::delivery> items;
@@ -112,10 +132,13 @@ struct deliver {
   uint16_t generation = 0;  // as in subscribe_to; 0: for the client ID, not for a subscription
   uint64_t read_ns = 0;     // of the last of its batches that was measured
   delivery_reports reports = {};  // of the inbound rules that have brought some of the items
+  held_batches held = {};         // see receiver_status::paced
 };
 // The session can take messages again: its publishers need not wait any longer.
 struct drained {
-  receiver_status* receiver = nullptr;
+  receiver_status* receiver = nullptr;  // null: only one held_batch has ended
+  uint64_t obligation = 0;
+  bool has_waited = false;
 };
 
 // The part of a session that waits for a response, and its own number for the request.
@@ -225,6 +248,7 @@ struct disconnect_client {
   std::string client_id = {};
   mqtt::reason code = mqtt::reason::administrative_action;
   std::string why;
+  bool delays_will = false;  // as a shutdown does
 };
 struct describe_client {
   std::string client_id;

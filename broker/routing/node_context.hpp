@@ -2,8 +2,8 @@
 // needs.
 //
 // The node fills it in before any listener starts. After that, the plain members are constant,
-// except status_rules, which changes while all reactors wait (node::bind). The others are
-// thread-safe.
+// except status_rules and ordered_filters, which change while all reactors wait (node::bind). The
+// others are thread-safe.
 #pragma once
 
 #include <absl/container/flat_hash_map.h>
@@ -24,6 +24,7 @@
 #include "broker/operate/client_events.hpp"
 #include "broker/operate/traces.hpp"
 #include "broker/routing/actors.hpp"
+#include "broker/routing/connect_order.hpp"
 #include "broker/routing/store/node_store.hpp"
 #include "rules/status_routes.hpp"
 #include "runtime/work_pool.hpp"
@@ -44,9 +45,10 @@ struct inbox_gate;
 // Which actor is responsible for a topic or a client ID. For the router.
 struct node_topology {
   std::vector<net::reactor*> reactors;
-  std::vector<shard_actor> shards;         // one for each reactor
-  std::vector<registry_actor> registries;  // one for each reactor
-  std::shared_ptr<inbox_gate> inboxes;     // null unless sessions are in PostgreSQL
+  std::vector<shard_actor> shards;           // one for each reactor
+  std::vector<registry_actor> registries;    // one for each reactor
+  std::shared_ptr<inbox_gate> inboxes;       // null unless sessions are in PostgreSQL
+  std::vector<std::string> ordered_filters;  // of the outbound rules with `order: device`
 
   size_t shard_of(std::string_view topic) const {
     return shards.size() == 1 ? 0 : part_of(mqtt::first_two_levels(topic), shards.size());
@@ -110,10 +112,12 @@ struct node_context : routing_context {
   std::atomic<uint32_t> sessions_lost{0};  // with their node, which shuts down
   std::atomic<int32_t> crowded_queues{0};  // over half full, so that their publishers wait
   std::atomic<bool> draining{false};
+  uint32_t drain_clients_per_s = 1000, drain_spread_ms = 10'000;  // see registry::begin_goodbyes()
   uint64_t drain_began_ms = 0;  // on the monotonic clock; belongs to the main thread
   access::login_changes login_changes;
   reactor_watch::all watches;  // by the reactor's index
   operate::client_events events;
+  connect_order connects;
   net::work_pool workers;  // for passwords and TLS handshakes
 
   // Activates new settings. The former ones are freed with their last reference.

@@ -20,13 +20,28 @@ void omit_inbox_messages(const session_target& t, deliver& d, net::reactor& home
   t.status->arriving.fetch_sub(static_cast<uint32_t>(omitted));
 }
 
+// The last `count` deliveries.
+core::amount cost_of(const session_target& t, size_t count) {
+  core::amount sum;
+  for (const core::delivery& d : std::span(t.pending).last(count)) sum += {1, d.msg->footprint()};
+  return sum;
+}
+
 }  // namespace
+
+held_batch::~held_batch() {
+  if (const auto to = caf::actor_cast<caf::actor>(outbox))
+    caf::anon_send(to, drained{nullptr, obligation, has_waited});
+}
 
 uint64_t batch_end::add_obligation() {
   if (!publisher_) return 0;
   if (id_ == 0) {
     id_ = ++outbox_.last_id_;
-    outbox_.waiting_[id_].publisher = publisher_;
+    outbox::waiting& w = outbox_.waiting_[id_];
+    w.publisher = publisher_;
+    w.source = outbox_.source_;
+    w.is_of_rule = report_ != nullptr;
   }
   ++outbox_.waiting_[id_].obligations;
   return id_;
@@ -123,17 +138,31 @@ void outbox::end_batch_of(session_target& t, batch_end& b) {
   t.status->arriving.fetch_add(n);
   if (t.finished == 0) due_.push_back({&t});
   t.finished += n;
-  if (is_full_until_drained(t))
-    if (const uint64_t id = b.add_obligation()) full_[t.status].push_back(id);
+  if (holds_publishers(t)) [[unlikely]]
+    if (const uint64_t id = b.add_obligation()) block(t, {id, cost_of(t, n)});
   if (t.finished >= deliveries_max) send(t);
 }
 
-// Returns whether the session is full. Then it says `drained` when it has room.
-bool outbox::is_full_until_drained(const session_target& t) {
+bool outbox::holds_publishers(const session_target& t) {
+  return t.status->is_full(node_.arriving_max()) || t.status->paced.load();
+}
+
+// A full session says `drained` when it has room, or begins to pace its publishers.
+void outbox::block(session_target& t, const blocked_batch& b) {
   const uint32_t most = node_.arriving_max();
-  if (!t.status->is_full(most)) return false;
-  t.status->publishers_wait.store(true);
-  return t.status->is_full(most);
+  if (t.status->is_full(most)) {
+    t.status->publishers_wait.store(true);
+    if (t.status->is_full(most)) return full_[t.status].push_back(b);
+  }
+  hand_over(t, b);
+}
+
+// An inbound rule pays with a pause before its next batch (rule_deliveries.cpp).
+void outbox::hand_over(session_target& t, const blocked_batch& b) {
+  const waiting& w = waiting_.at(b.id);
+  held_batch& held = *t.held.emplace_back(std::make_shared<held_batch>(owner_, b.id));
+  held.source = w.publisher->id() << 16 | w.source;
+  if (!w.is_of_rule) held.cost = b.cost;
 }
 
 void outbox::obligation_met(uint64_t id, const std::vector<core::refusal>& refused) {
@@ -149,9 +178,21 @@ void outbox::obligation_met(uint64_t id, const std::vector<core::refusal>& refus
 void outbox::session_drained(const receiver_status* status) {
   const auto it = full_.find(status);
   if (it == full_.end()) return;
-  const auto ids = std::move(it->second);
+  const auto batches = std::move(it->second);
   full_.erase(it);
-  for (uint64_t id : ids) obligation_met(id);
+  session_target* t = find(status);
+  if (!t || !t->status->paced.load()) {
+    for (const blocked_batch& b : batches) obligation_met(b.id);
+    return;
+  }
+  for (const blocked_batch& b : batches) hand_over(*t, b);
+  caf::anon_send(t->who, deliver{.items = {}, .held = std::exchange(t->held, {})});
+}
+
+void outbox::on(const drained& d) {
+  if (d.receiver) return session_drained(d.receiver);
+  waiting_.at(d.obligation).answer.was_paced |= d.has_waited;
+  obligation_met(d.obligation);
 }
 
 // -- sending ------------------------------------------------------------------
@@ -161,7 +202,7 @@ void outbox::flush() {
     if (!d.to) {
       answer(d.publisher, std::move(d.answer));
     } else if (d.to->what == destination::kind::session) {
-      if (auto& t = static_cast<session_target&>(*d.to); t.finished > 0) send(t);
+      if (auto& t = static_cast<session_target&>(*d.to); t.finished > 0 || !t.held.empty()) send(t);
     } else {
       auto& r = static_cast<relay&>(*d.to);
       r.due_ = false;
@@ -179,6 +220,7 @@ void outbox::send(session_target& t) {
   d.read_ns = std::exchange(t.read_ns, 0);
   d.generation = t.generation;
   d.reports.swap(t.reports);
+  d.held.swap(t.held);
   t.usual = t.finished;
   if (d.items.size() > t.finished) {
     t.reports = d.reports;
@@ -201,6 +243,7 @@ void outbox::send_pending(session_target& t, uint64_t page, uint32_t shard) {
   deliver d{{}, page, shard, t.generation, std::exchange(t.read_ns, 0)};
   d.items.swap(t.pending);
   d.reports.swap(t.reports);
+  d.held.swap(t.held);
   if (t.has_inbox) omit_inbox_messages(t, d, home_);
   caf::anon_send(t.who, std::move(d));
 }
@@ -238,11 +281,11 @@ void outbox::send_chunk() {
     session_target* t = find(c.status);
     if (!t) continue;  // it has gone
     t->in_chunk = false;
-    if (!t->pending.empty()) send_pending(*t, 0, 0);
-    const auto w = c.id ? waiting_.find(c.id) : waiting_.end();
-    if (w == waiting_.end() || !is_full_until_drained(*t)) continue;
-    ++w->second.obligations;
-    full_[c.status].push_back(c.id);
+    if (const auto w = waiting_.find(c.id); w != waiting_.end() && holds_publishers(*t)) {
+      ++w->second.obligations;
+      block(*t, {c.id, cost_of(*t, t->pending.size())});
+    }
+    if (!t->pending.empty() || !t->held.empty()) send_pending(*t, 0, 0);
   }
   if (!chunks_.empty()) next_chunk_.ask();
 }

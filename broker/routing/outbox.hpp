@@ -54,6 +54,7 @@ struct session_target final : destination {
   receiver_status* status;
   std::vector<core::delivery> pending;  // those of finished batches, then those of the present one
   delivery_reports reports;             // as in deliver
+  held_batches held;                    // likewise
   uint32_t finished = 0;                // how many of them belong to finished batches
   uint32_t usual = 0;                   // how many the last message to it had
   uint32_t uses = 0;                    // subscriptions that lead to it
@@ -109,8 +110,9 @@ class relay : public destination {
 
 class outbox {
  public:
-  outbox(net::reactor& home, routing_context& n)
-      : home_(home),
+  outbox(net::reactor& home, routing_context& n, caf::actor_addr owner)
+      : owner_(std::move(owner)),
+        home_(home),
         node_(n),
         to_store_(home, n, *this),
         next_chunk_(home, [this] { send_chunk(); }) {}
@@ -164,9 +166,13 @@ class outbox {
   // has for stored sessions.
   void end_batch_with(std::vector<store::change> changes);
 
-  // Before end_batch(), for a batch whose commit may wait.
-  void allow_pacing() { may_wait_ = true; }
-  // Before end_batch(), for a batch of an inbound rule.
+  // Before end_batch().
+  void set_publisher(const core::publisher& from) {
+    may_wait_ = from.was_idle;
+    source_ = from.source;
+    if (from.report) [[unlikely]]
+      report_to(from.report);
+  }
   void report_to(const std::shared_ptr<delivery_report>& report);
 
   // All messages of the batch have been added. `publisher` gets `accepted` when nothing blocks the
@@ -177,8 +183,7 @@ class outbox {
                  uint64_t read_ns = 0);
   // `refused`: what the receiver did not take of the batch.
   void obligation_met(uint64_t id, const std::vector<core::refusal>& refused = {});
-  // The session has room again, or it has ended.
-  void session_drained(const receiver_status* status);
+  void on(const drained& d);
   // Sends what finished batches have brought, and each answer after its batch: so sessions that
   // talk to each other run one after the other, while their messages are still in the processor's
   // cache.
@@ -194,6 +199,13 @@ class outbox {
     caf::strong_actor_ptr publisher;
     accepted answer;
     uint32_t obligations = 0;
+    uint16_t source = 0;  // as in core::publisher
+    bool is_of_rule = false;
+  };
+  // An obligation of a session without room, and what the batch has brought for that session.
+  struct blocked_batch {
+    uint64_t id = 0;
+    core::amount cost = {};
   };
   // What flush() sends next: a receiver's messages or a publisher's answer.
   struct due {
@@ -227,12 +239,16 @@ class outbox {
   [[gnu::noinline]] static void add_id(core::shared_text& ids, uint32_t id);
 
   void end_batch_of(session_target& t, batch_end& b);
-  bool is_full_until_drained(const session_target& t);
+  bool holds_publishers(const session_target& t);
+  void block(session_target& t, const blocked_batch& b);
+  void hand_over(session_target& t, const blocked_batch& b);
+  void session_drained(const receiver_status* status);
   void queue_chunks(batch_end& b);
   void send_chunk();
   void send(session_target& t);
   void forget_batch();
 
+  const caf::actor_addr owner_;
   net::reactor& home_;
   routing_context& node_;
   store_target to_store_;
@@ -243,11 +259,12 @@ class outbox {
   bool behind_chunks_ = false;
   std::shared_ptr<delivery_report> report_;  // of the present batch
   bool may_wait_ = false;                    // likewise
+  uint16_t source_ = 0;                      // likewise
   std::vector<due> due_;
   absl::flat_hash_map<uint64_t, waiting> waiting_;  // by the ID of the obligations
   uint64_t last_id_ = 0;
   // Obligations of sessions without room.
-  absl::flat_hash_map<const receiver_status*, std::vector<uint64_t>> full_;
+  absl::flat_hash_map<const receiver_status*, std::vector<blocked_batch>> full_;
   std::deque<chunk_entry> chunks_;
   next_turn next_chunk_;
 };

@@ -23,6 +23,8 @@ struct receiver_status {
   std::atomic<bool> window_full{false};  // messages wait for acknowledgements; kept as above
   // Its output or queue is full, and it holds back its publishers.
   std::atomic<bool> congested{false};
+  // Its queue is long, so the session itself decides when each batch is answered (held_batch).
+  std::atomic<bool> paced{false};
   std::atomic<bool> slow{false};    // its output was full for too long: it holds back nobody
   std::atomic<bool> online{false};  // it has a connection
   std::atomic<bool> publishers_wait{false};  // somebody waits for `drained`
@@ -30,7 +32,7 @@ struct receiver_status {
 
   bool is_stored() const { return queue.load(std::memory_order_relaxed) != 0; }
   bool is_full(uint32_t arriving_max) const {
-    return congested.load() || arriving.load() > arriving_max;
+    return (congested.load() || arriving.load() > arriving_max) && !paced.load();
   }
 };
 

@@ -10,6 +10,16 @@ bool router::reaches_inboxes(const node_topology& n, std::string_view topic) {
          (!node_topology::p2p_target(topic).empty() || n.inboxes->routes.load()->matches(topic));
 }
 
+void router::copy_if_ordered(const node_topology& n, publish_item& item) {
+  const std::string_view topic = item.routed_to();
+  const auto matches = [topic](const std::string& filter) { return mqtt::matches(filter, topic); };
+  if (item.delay_s != 0 || !node_topology::p2p_target(topic).empty() ||
+      std::ranges::none_of(n.ordered_filters, matches))
+    return;
+  ordered_.push_back(item);
+  item.skips_rules = true;
+}
+
 bool router::select_for_inboxes(const node_topology& n) {
   const inbox_gate& gate = *n.inboxes;
   bool checked = false, leased = true, wanted = false;

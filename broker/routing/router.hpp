@@ -21,6 +21,7 @@ namespace dunlin {
 class router {
  public:
   void add(const node_topology& n, publish_item&& item) {
+    if (!n.ordered_filters.empty()) copy_if_ordered(n, item);
     batch(n, item.routed_to(), item.delay_s != 0).push_back(std::move(item));
   }
   // Whether the last message of this read had the same topic, as most have. Then its name is looked
@@ -36,6 +37,8 @@ class router {
     auto& item = items.emplace_back();  // clang 14 cannot make it from its parts
     item.msg = std::move(msg);
     item.slot = slot;
+    if (!n.ordered_filters.empty()) [[unlikely]]
+      copy_if_ordered(n, item);
   }
   // A cheap test. If it is false, the topic has no stored subscriber. Needs n.inboxes.
   bool may_reach_inboxes(const node_topology& n, std::string_view topic) {
@@ -72,6 +75,14 @@ class router {
       else
         sender.send(n.registries[to - n.shards.size()], std::move(b));
     }
+    if (!ordered_.empty()) [[unlikely]] {
+      publish_batch b{
+          .read = read, .items = std::exchange(ordered_, {}), .from = from, .only_rules = true};
+      if (from.what == core::publisher::kind::client || from.what == core::publisher::kind::rule) {
+        sender.send(n.shards[part_of(from.client_id.view(), n.shards.size())], std::move(b));
+        ++sent;
+      }
+    }
     // Last, so that the shards have every message that a new stored subscription has missed.
     if (to_inboxes) [[unlikely]] {
       sender.send(n.inboxes->writer,
@@ -105,6 +116,7 @@ class router {
   // Copies the items that may have stored subscribers, or whose acknowledgement needs the lease,
   // to for_inboxes_. False: there are none.
   bool select_for_inboxes(const node_topology& n);
+  void copy_if_ordered(const node_topology& n, publish_item& item);
 
   std::vector<publish_item>& batch(const node_topology& n, std::string_view topic, bool delayed) {
     const size_t shards = n.shards.size();
@@ -125,7 +137,7 @@ class router {
   std::string_view last_topic_;                     // of the last message; empty: none
   std::vector<publish_item>* last_ = nullptr;       // its batch
   bool may_have_left_ = false;
-  std::vector<publish_item> for_inboxes_;
+  std::vector<publish_item> for_inboxes_, ordered_;
   std::shared_ptr<const core::route_table> routes_;  // a copy of inbox_gate::routes
 };
 

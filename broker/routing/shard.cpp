@@ -31,7 +31,7 @@ publish_item without_retain(const publish_item& item) {
 shard::shard(caf::actor_config& c, routing_context& n)
     : pinned(c),
       node_(n),
-      outbox_(home(), n),
+      outbox_(home(), n, address()),
       groups_((home().index() + 1) * 0x9e3779b97f4a7c15ull + home().now_ms()),
       retained_(home(), n, outbox_, [this](const auto& topics) { repeat_retained(topics); }),
       delayed_(home(), n, retained_.disk(), [this] { publish_delayed(); }),
@@ -57,7 +57,7 @@ shard::behavior_type shard::make_behavior() {
       [this](publish_batch& b) { take(b); },
       [this](const subscribe_to& s) { subscribe(s); },
       [this](unsubscribe_from& u) { unsubscribe(u); },
-      [this](const drained& d) { outbox_.session_drained(d.receiver); },
+      [this](const drained& d) { outbox_.on(d); },
       [this](const bind_rule& b) { bind(b); },
       [this](const more_retained& m) {
         feeds_.credit(m.status, m.page);
@@ -175,7 +175,9 @@ void shard::publish(publish_batch& b, const caf::strong_actor_ptr& from) {
     if (large && (b.items.size() - left) % index_.prefetched_at_once == 0)
       index_.prefetch(left, [&](size_t i) { return (&item)[i].routed_to(); });
     const size_t expected = std::min(left--, expected_max);
-    if (item.delay_s == 0) {
+    if (b.only_rules) [[unlikely]] {
+      publish_to_rules(item, b.from);
+    } else if (item.delay_s == 0) {
       publish_one(item, b.from, expected, refusals);
     } else if (!delayed_.keep(item, b.from)) {
       home().count().published.add();
@@ -188,9 +190,7 @@ void shard::publish(publish_batch& b, const caf::strong_actor_ptr& from) {
   // Copies come from the actor of a peer, or without a sender from the database.
   if (b.from.what == core::publisher::kind::copy && !from) [[unlikely]]
     retained_.committed(b);
-  if (b.from.was_idle) outbox_.allow_pacing();
-  if (b.from.report) [[unlikely]]
-    outbox_.report_to(b.from.report);
+  outbox_.set_publisher(b.from);
   outbox_.end_batch(from, b.read, std::move(refusals), b.items, b.read_ns);
 }
 
@@ -246,6 +246,14 @@ void shard::publish(publish_batch& b, const caf::strong_actor_ptr& from) {
     tell_feeds(item, from);
 }
 
+// Every shard has the filters of all rules.
+void shard::publish_to_rules(const publish_item& item, const core::publisher& from) {
+  if (!last_.valid || item.routed_to() != last_.topic) match(item.routed_to());
+  for (const entry& e : last_.entries)
+    if (e.to->what == destination::kind::rule && takes(e, from))
+      route_to_rule(static_cast<rule_target&>(*e.to), item, from);
+}
+
 void shard::nobody_subscribes(const publish_item& item, const core::publisher& from) {
   // What the node says of itself is no message that somebody misses.
   if (item.msg->topic().starts_with("$SYS/")) return;
@@ -285,7 +293,8 @@ void shard::nobody_subscribes(const publish_item& item, const core::publisher& f
     case destination::kind::shared_group:
       return route_to_group(static_cast<group&>(*e.to), item, from, expected, false);
     case destination::kind::rule:
-      return route_to_rule(static_cast<rule_target&>(*e.to), item, from);
+      if (!item.skips_rules) route_to_rule(static_cast<rule_target&>(*e.to), item, from);
+      return;
     case destination::kind::peer:
       return;
   }

@@ -32,6 +32,12 @@ uint16_t plain_puback(const mqtt::frame& f) {
 mqtt::version version_of(session_base& s) { return s.state().to_client.client().ver; }
 bool is_v5(session_base& s) { return version_of(s) == mqtt::version::v5; }
 
+// A will may come between a message and its retransmission, and must not be the last on its topic.
+uint64_t fingerprint_of(const mqtt::publish& p, const core::session_state& s) {
+  if (s.has_will() && s.last_will().msg->topic() == p.topic) return 0;
+  return core::fingerprint_of(p.packet_id, p.topic, p.payload);
+}
+
 reason refused_by_policy(const mqtt::publish& p, const node_context& n) {
   const proto::Limits& limits = n.limits();
   if (p.topic.front() == '$' && p.topic.substr(0, 5) == "$SYS/") return reason::not_authorized;
@@ -125,7 +131,7 @@ size_t client::consume(std::string_view bytes) {
   const bool observed = session_.trace() || rate_;
   size_t used = 0;
   core::packet_order* const o = order();
-  read_acks acks;
+  read_acks acks{.first_read = incoming.next_read()};
   while (used < bytes.size()) {
     const auto result = mqtt::next_frame(bytes.substr(used), promised().packet_bytes_max());
     if (const auto* f = std::get_if<mqtt::frame>(&result)) {
@@ -146,7 +152,7 @@ size_t client::consume(std::string_view bytes) {
       break;
     }
   }
-  if (used > 0) last_packet_ms_ = session_.home().now_ms();  // a part of a packet does not count
+  if (used > 0 || bytes.size() >= progress_bytes) on_progress();  // a trickle does not count
   session_.node().guard.kept.note_input(used);
   end_read(acks, used, began_ns, was_idle);
   if (o && o->stops_reading()) [[unlikely]] {
@@ -164,10 +170,10 @@ void client::end_read(read_acks& acks, size_t bytes, uint64_t began_ns, bool was
   send_batches(began_ns, was_idle);
   const uint32_t batches = std::exchange(batches_sent_, 0);
   auto& incoming = session_.state().from_client;
-  const uint32_t read = incoming.next_read();
   if (incoming.unanswered() < session_.node().limits().batches_outstanding_max()) read_ahead_ = 0;
   incoming.end_read(batches);
-  if (incoming.next_read() != read) count_read_ahead(bytes);  // acknowledgements take no memory
+  if (incoming.next_read() != acks.first_read)
+    count_read_ahead(bytes);  // acknowledgements take no memory
   if (!session_.connection()) return incoming.disconnect();
   if (batches == 0) send_acks();
   if (session_.connection() && !may_read_on()) wait_for_answers();
@@ -233,6 +239,8 @@ inline bool client::on_publish(const mqtt::frame& f) {
     if (seen == core::incoming::seen::answer) incoming.add_answer(p.packet_id, 2, reason::success);
     if (seen != core::incoming::seen::no) return true;
   }
+  const uint64_t fingerprint = p.qos == 1 ? fingerprint_of(p, session_.state()) : 0;
+  if (fingerprint != 0 && incoming.add_if_repeated(p.dup, p.retain, fingerprint)) return true;
   const std::string_view given_topic = p.topic;
   uint32_t delay_s = 0;
   reason r = reason::success;
@@ -257,7 +265,7 @@ inline bool client::on_publish(const mqtt::frame& f) {
       o && delay_s == 0 && (p.qos > 0 || o->has_uncommitted()) && waits_for_commit(*o, msg))
     return true;
   const uint32_t slot =
-      p.qos ? incoming.add(p.packet_id, p.qos) : uint32_t{core::incoming::no_slot};
+      p.qos ? incoming.add(p.packet_id, p.qos, fingerprint) : uint32_t{core::incoming::no_slot};
   if (delay_s || (p.qos == 2 && session_.status().is_stored())) [[unlikely]]
     to.add(session_.node(),
            {std::move(msg),
@@ -267,6 +275,8 @@ inline bool client::on_publish(const mqtt::frame& f) {
             p.qos == 2 && session_.status().is_stored() ? p.packet_id : uint16_t{0}});
   else
     to.add(session_.node(), std::move(msg), slot, repeats);
+  if (p.qos && slot % paced_read_messages_max == paced_read_messages_max - 1) [[unlikely]]
+    divide_read_if_paced();
   return true;
 }
 
@@ -344,91 +354,6 @@ void client::send_acks() {
   }
   if (session_.connection()->unsent() > 0) session_.connection()->changed();
   if (waits_for_answers_) resume_reading();
-}
-
-// -- SUBSCRIBE and UNSUBSCRIBE ------------------------------------------------
-
-bool client::on_subscribe(const mqtt::frame& f) {
-  auto result = mqtt::decode_subscribe(f, version_of(session_));
-  if (const auto* m = std::get_if<mqtt::malformed>(&result)) return fail(m->code, m->why);
-  const mqtt::subscribe& s = *std::get_if<mqtt::subscribe>(&result);
-  send_batches();  // the shards see what the client sent before first
-  const reply_to token{reply_to::part::client, answers_.next_token()};
-  pending_answers::answer a{packet_type::suback, s.packet_id};
-  const uint32_t id = s.props.subscription_identifier.value_or(0);
-  for (auto e : s.entries) {
-    std::string buffer;
-    reason code = reason::success;
-    if (!change_filter(session_.node().in_force(), session_.user(), e.filter, buffer)) {
-      code = reason::topic_filter_invalid;
-    } else if (login_ && !login_->may_subscribe(e.filter)) {
-      code = reason::not_authorized;
-      if (a.forbidden.empty()) a.forbidden = e.filter;
-    }
-    // A bridge passes on what it gets: its own messages would go round for ever, and the other
-    // broker wants to know which ones are retained.
-    if (is_bridge_) e.options.no_local = e.options.retain_as_published = true;
-    if (!is_error(code)) code = subscribe(session_, e, id, token, promised(), a.shards_due);
-    if (has_commands_ && !is_error(code)) command_link::of(session_)->on_subscribe(e.filter);
-    a.codes.push_back(code);
-  }
-  if (!a.forbidden.empty() && login_->ends_connection())
-    return fail(reason::not_authorized, "it may not subscribe to this topic");
-  return answer_later(token, std::move(a));
-}
-
-bool client::on_unsubscribe(const mqtt::frame& f) {
-  auto result = mqtt::decode_unsubscribe(f, version_of(session_));
-  if (const auto* m = std::get_if<mqtt::malformed>(&result)) return fail(m->code, m->why);
-  const mqtt::unsubscribe& u = *std::get_if<mqtt::unsubscribe>(&result);
-  send_batches();
-  const reply_to token{reply_to::part::client, answers_.next_token()};
-  pending_answers::answer a{packet_type::unsuback, u.packet_id};
-  for (const auto& asked : u.filters) {
-    std::string buffer;
-    std::string_view filter = asked;
-    // A subscription that is older than the rule that rewrites it has its filter as it was asked
-    // for.
-    if (change_filter(session_.node().in_force(), session_.user(), filter, buffer) &&
-        !session_.state().subscriptions().contains(filter))
-      filter = asked;
-    if (has_commands_) command_link::of(session_)->on_unsubscribe(filter);
-    a.codes.push_back(unsubscribe(session_, session_.deliveries(), filter, token, a.shards_due)
-                          ? reason::success
-                          : reason::no_subscription_existed);
-  }
-  return answer_later(token, std::move(a));
-}
-
-bool client::answer_later(reply_to token, pending_answers::answer a) {
-  if (session_.storage().stores_subscriptions(session_)) {
-    ++a.shards_due;
-    session_.storage().when_stored(session_, subscribed{token});
-  }
-  if (a.shards_due == 0) {
-    answer(a);
-  } else {
-    if (order()) order()->begin_change(a.type == packet_type::suback);
-    answers_.add(token.request, std::move(a));
-  }
-  return session_.connection() != nullptr;
-}
-
-void client::shard_answered(uint32_t token) {
-  if (const auto a = answers_.shard_answered(token)) {
-    answer(*a);
-    if (order()) order()->end_change();
-    resume_held();
-    if (has_commands_) command_link::of(session_)->proceed();
-  }
-  if (waits_for_answers_) resume_reading();
-}
-
-void client::answer(const pending_answers::answer& a) {
-  if (send_answer(session_, a, problem_information_))
-    session_.connection()->changed();
-  else
-    fail(reason::packet_too_large, "the response exceeds the client's maximum packet size");
 }
 
 // -- AUTH and DISCONNECT ------------------------------------------------------

@@ -42,6 +42,7 @@ class client final : public net::consumer {
   void on_closed() override;
   void on_drained() override;
   void on_blocked() override;
+  void on_progress() override { last_packet_ms_ = session_.home().now_ms(); }
 
   // -- from the session --
   // What the client was told in CONNACK. It holds as long as the connection, whatever is reloaded.
@@ -87,8 +88,9 @@ class client final : public net::consumer {
  private:
   // What the acknowledgements of one read did.
   struct read_acks {
-    core::tally tally;
+    core::tally tally = {};
     bool any = false;
+    uint32_t first_read = 0;  // see divide_read_if_paced()
   };
 
   core::packet_order* order() const { return session_.hook() ? session_.hook()->order() : nullptr; }
@@ -101,6 +103,8 @@ class client final : public net::consumer {
   // -- read_ahead.cpp --
   // Whether the batches that wait for their responses allow another read.
   bool may_read_on() const;
+  static constexpr uint32_t paced_read_messages_max = 64;
+  void divide_read_if_paced();
   void count_read_ahead(size_t bytes);
   void wait_for_answers();
 

@@ -41,9 +41,9 @@ void deliveries::connect(const connect_request& r) {
   const proto::Limits& limits = s.node().limits();
   std::string& out = s.connection()->out();
   core::tally t;
-  s.state().to_client.connect({r.ver, lower(limits.inflight_max(), r.receive_max),
-                               r.packet_bytes_max,
-                               lower(limits.topic_alias_client_max(), r.topic_alias_max)});
+  s.state().to_client.connect(
+      {r.ver, lower(limits.inflight_max(), std::min(r.receive_max, r.listener->inflight_max)),
+       r.packet_bytes_max, lower(limits.topic_alias_client_max(), r.topic_alias_max)});
   if (s.status().is_stored()) s.storage().refill(s);
   // The first part of what waits: many clients that come back together must not hold up others. The
   // rest follows as the client takes it.
@@ -60,11 +60,20 @@ void deliveries::disconnect() {
   session_.state().to_client.disconnect();
   if (watch_) {
     admit_waiting();
-    set_crowded(false);
-    watch_.reset();
+    watch_->grace_period.cancel();
+    watch_->pace = {};
+    if (!gate() || !gate()->is_slowing(session_.home().now_ms()) || !may_pace_offline()) {
+      set_paced(false);
+      watch_.reset();
+    }
   }
   lag_ && lag_->dropped() > 0 ? lag_->end_connection() : lag_.reset();
   release_publishers();
+}
+
+void deliveries::end() {
+  lag_.reset();
+  if (watch_) set_paced(false);
 }
 
 void deliveries::take(deliver& d, bool ended) {

@@ -4,9 +4,10 @@
 // A part of the session, online or not. Which message is sent when is decided by core::outgoing;
 // this class joins it to the connection and to the shards.
 //
-// While a client's output is full or its queue half full, its publishers wait for their
-// acknowledgements. What they have sent by then, and does not fit, waits in front of the queue. So
-// a client that keeps up loses nothing, however many publishers it has (publisher_flow.cpp).
+// While a client's output is full, its publishers wait for their acknowledgements. While its queue
+// is half full, they get them at the rate of a core::queue_gate (paced_publishers.cpp). What does
+// not fit waits in front of the queue. So a client that keeps up loses nothing, however many
+// publishers it has (publisher_flow.cpp).
 //
 // A client keeps up if it takes limits.output_low_bytes in every limits.slow_grace_ms. With a long
 // queue, core::client_pace is enough. Any other client is slow: nobody waits for it, and the loss
@@ -16,6 +17,8 @@
 #include <memory>
 #include <vector>
 
+#include "broker/core/client_pace.hpp"
+#include "broker/core/queue_gate.hpp"
 #include "broker/operate/lag.hpp"
 #include "broker/routing/actors.hpp"
 #include "broker/session/storage/session_storage.hpp"
@@ -34,7 +37,7 @@ class deliveries {
   void disconnect();
 
   // `ended`: the session has, and only other members of its shared subscriptions want them.
-  void receive(deliver& d, bool ended);
+  void receive(deliver& d, bool ended, const held_batches& held = {});
   // Sends what waits and has room.
   void pump();
   // The client's acknowledgements of one read made room.
@@ -45,6 +48,12 @@ class deliveries {
   void update_flow();
   // How many messages of a long queue the client will soon need; 0: not known.
   size_t read_ahead() const;
+  // A long queue has delayed a batch of this session's client.
+  void note_paced();
+  // Fills in what does not depend on where the queue is.
+  core::client_pace::sample complete(core::client_pace::sample s) const;
+  // Null unless the publishers are paced.
+  core::queue_gate* gate() const;
   // Adds to the counters what has become of messages, and tells the store.
   void count(core::tally& t);
 
@@ -65,7 +74,7 @@ class deliveries {
   void look_at_silent_client();
   void describe(operate::session_facts& f) const;
   // The session ends here, or begins anew.
-  void forget_drops() { lag_.reset(); }
+  void end();
 
  private:
   struct page_due {
@@ -73,6 +82,7 @@ class deliveries {
     uint64_t page;  // 0: see note_lost_retained()
   };
   struct queue_watch;
+  struct pacing;
   using amount = session_storage::amount;
 
   amount backlog() const;
@@ -98,13 +108,21 @@ class deliveries {
   void update_status();
   void update_congestion(size_t unsent, amount now);
   void measure_pace(amount now);
-  void set_crowded(bool is_crowded);
   void begin_grace_period();
   void end_grace_period();
   void mark_slow();
   void release_publishers();
 
-  bool is_over_half() const;
+  // -- paced_publishers.cpp --
+  amount length() const;  // with the messages in front of the queue
+  bool is_flooded() const;
+  void set_paced(bool is_paced);
+  void pace(const held_batches& held);
+  void update_gate();
+  bool may_pace_offline() const;
+  void on_pacing_timer();
+
+  bool pauses_rules() const;
   void resume_rules_if_drained();
   void dispatch_again(std::vector<core::delivery> messages,
                       const std::vector<core::filter_parts>& shared);

@@ -37,6 +37,10 @@ deliveries::queue_watch& deliveries::watch() {
 
 bool deliveries::has_waiting() const { return watch_ && !watch_->waiting.empty(); }
 
+core::queue_gate* deliveries::gate() const {
+  return watch_ && watch_->paced ? &watch_->paced->gate : nullptr;
+}
+
 size_t deliveries::read_ahead() const { return watch_ ? watch_->pace.ahead() : 0; }
 
 bool deliveries::keeps_up() const {
@@ -46,13 +50,18 @@ bool deliveries::keeps_up() const {
 
 // -- messages that wait for room ----------------------------------------------
 
-void deliveries::receive(deliver& d, bool ended) {
+void deliveries::receive(deliver& d, bool ended, const held_batches& held) {
+  if (gate()) [[unlikely]]
+    for (const core::delivery& item : d.items)
+      watch_->paced->undrained += {1, item.msg->footprint()};
   const bool waits = !ended && must_wait(d);
   if (waits) [[unlikely]]
     set_aside(d);
   d.reports.empty() ? take(d, ended) : take_reported(d, ended);
   if (waits) [[unlikely]]
     update_flow();
+  if (!held.empty()) [[unlikely]]
+    pace(held);
 }
 
 bool deliveries::must_wait(const deliver& d) const {
@@ -137,6 +146,8 @@ void deliveries::update_flow() {
   if (has_waiting()) [[unlikely]]
     admit_waiting();
   update_status();
+  if (gate()) [[unlikely]]
+    update_gate();
 }
 
 void deliveries::update_status() {
@@ -152,11 +163,9 @@ void deliveries::update_status() {
 }
 
 void deliveries::update_congestion(size_t unsent, amount now) {
-  const amount most = capacity(), half{most.messages / 2, most.bytes / 2};
+  const amount most = capacity(), half = most / 2;
   const bool output_is_full = unsent > output_max();
-  if (!watch_ && !output_is_full && now.messages <= half.messages / 2 &&
-      now.bytes <= half.bytes / 2)
-    return;
+  if (!watch_ && !output_is_full && !now.exceeds(half / 2)) return;
   queue_watch& w = watch();
   measure_pace(now);
 
@@ -164,22 +173,17 @@ void deliveries::update_congestion(size_t unsent, amount now) {
   receiver_status& status = session_.status();
   const bool was_slow = status.slow.load(std::memory_order_relaxed);
   const bool was_congested = status.congested.load(std::memory_order_relaxed);
-  // To drain a quarter of a large queue could take longer than the publishers' keep alive.
-  constexpr size_t drained_messages_max = 4096;
-  const size_t low_messages =
-      was_slow ? half.messages / 2
-               : half.messages - std::min((half.messages + 1) / 2, drained_messages_max);
-  const uint64_t low_bytes =
-      half.bytes - std::min<uint64_t>(half.bytes / 2, limits.output_high_bytes());
-  const bool is_long = has_waiting() || now.messages > half.messages || now.bytes > half.bytes;
-  const bool is_short = !is_long && now.messages <= low_messages && now.bytes <= low_bytes;
-  set_crowded((w.is_crowded ? !is_short : is_long) && has_local_queue() && keeps_up());
+  amount low = core::low_mark(most);
+  if (was_slow) low.messages = half.messages / 2;
+  const bool is_long = has_waiting() || now.exceeds(half);
+  const bool is_short = !is_long && !now.exceeds(low);
+  set_paced((w.paced ? !is_short : is_long) && has_local_queue() && keeps_up());
 
   if (is_short && unsent <= limits.output_low_bytes()) {
     if (was_slow) status.slow.store(false);
     if (was_congested) status.congested.store(false);
     w.grace_period.cancel();
-  } else if (!was_congested && (w.is_crowded || (!was_slow && (is_long || output_is_full)))) {
+  } else if (!was_congested && (w.paced || (!was_slow && (is_long || output_is_full)))) {
     status.congested.store(true);
     status.slow.store(false);
     session_.home().count().publishers_held.add();
@@ -192,20 +196,33 @@ void deliveries::update_congestion(size_t unsent, amount now) {
 
 void deliveries::measure_pace(amount now) {
   const core::outgoing& o = session_.state().to_client;
-  const auto& counters = session_.home().count();
   const uint64_t average_bytes = now.messages > 0 ? now.bytes / now.messages : 0;
-  watch_->pace.update({.now_ms = session_.home().now_ms(),
-                       .acked = o.end_sequence() - o.in_flight(),
-                       .sent = o.end_sequence(),
-                       .message_bytes = static_cast<uint32_t>(std::max<uint64_t>(average_bytes, 1)),
-                       .waits = now.messages > 0 && (o.in_flight() > 0 || o.window_full()),
-                       .turns = counters.turns.value(),
-                       .busy_ns = counters.busy_ns.value()});
+  watch_->pace.update(
+      complete({.acked = o.end_sequence() - o.in_flight(),
+                .sent = o.end_sequence(),
+                .message_bytes = static_cast<uint32_t>(std::max<uint64_t>(average_bytes, 1)),
+                .waits = now.messages > 0 && (o.in_flight() > 0 || o.window_full())}));
 }
 
-void deliveries::set_crowded(bool is_crowded) {
-  if (std::exchange(watch_->is_crowded, is_crowded) != is_crowded)
-    session_.node().crowded_queues.fetch_add(is_crowded ? 1 : -1, std::memory_order_relaxed);
+core::client_pace::sample deliveries::complete(core::client_pace::sample s) const {
+  const proto::Limits& limits = session_.node().limits();
+  const core::session_state& state = session_.state();
+  s.now_ms = session_.home().now_ms();
+  s.turns = session_.home().count().turns.value();
+  s.busy_ns = session_.home().count().busy_ns.value();
+  s.may_set_pace = limits.back_pressure() == proto::Limits::ALL ||
+                   (limits.back_pressure() == proto::Limits::PERSISTENT &&
+                    (state.expiry_s() > 0 || state.shares()));
+  s.awaits_own = state.from_client.unanswered() > 0 && state.from_client.unacknowledged() > 0;
+  s.own_progress = state.from_client.next_read() - state.from_client.waiting();
+  s.stall_ms = limits.receiver_stall_ms();
+  return s;
+}
+
+void deliveries::note_paced() {
+  if (!watch_ || !session_.connection()) return;
+  watch_->pace.note_paced();
+  measure_pace(queued());
 }
 
 void deliveries::begin_grace_period() {
@@ -219,7 +236,7 @@ void deliveries::end_grace_period() {
   const net::connection& c = *session_.connection();
   const bool is_fast =
       c.bytes_out() - watch_->taken >= session_.node().limits().output_low_bytes() ||
-      (watch_->is_crowded && !watch_->pace.is_slow());
+      (watch_->paced && !watch_->pace.is_slow());
   if (session_.status().congested.load(std::memory_order_relaxed))
     is_fast ? begin_grace_period() : mark_slow();
   session_.end_call();

@@ -5,11 +5,29 @@
 #include <cstdint>
 #include <deque>
 #include <memory>
+#include <optional>
+#include <string>
 
 #include "broker/core/client_pace.hpp"
 #include "broker/session/deliveries.hpp"
+#include "runtime/waits.hpp"
 
 namespace dunlin {
+
+// While the queue sets the rate of its publishers. It can outlast the connection.
+struct deliveries::pacing {
+  pacing(deliveries& d, const core::queue_gate::sample& first, std::string_view client_id)
+      : gate(first),
+        gauge(metrics::wait_cause::subscriber, std::string(client_id)),
+        timer(d),
+        undrained(first.length) {}
+
+  core::queue_gate gate;
+  metrics::wait_gauge gauge;
+  net::member_timer<&deliveries::on_pacing_timer> timer;
+  amount undrained;                // the length at the last sample, and what has arrived since
+  uint64_t sent = 0, sent_ms = 0;  // messages from the queue, and when the last one left
+};
 
 struct deliveries::queue_watch {
   explicit queue_watch(deliveries& d) : grace_period(d) {}
@@ -18,7 +36,7 @@ struct deliveries::queue_watch {
   net::member_timer<&deliveries::end_grace_period> grace_period;
   uint64_t taken = 0;  // bytes that the connection had taken when it began
   core::client_pace pace;
-  bool is_crowded = false;  // the queue makes publishers wait; see node_context::crowded_queues
+  std::optional<pacing> paced;  // counts in node_context::crowded_queues
 
   // Messages that wait for room in the queue. They still count in receiver_status::arriving.
   struct arrival {

@@ -3,6 +3,7 @@
 // Normally it stops at limits.batches_outstanding_max. A wait for a long queue or for the database
 // can last for seconds. The node then reads ahead, so that acknowledgements and PINGREQs pass.
 #include <algorithm>
+#include <utility>
 
 #include "broker/session/client.hpp"
 
@@ -26,6 +27,17 @@ bool client::may_read_on() const {
   // What is read ahead must leave memory for the messages that wait in front of the queue.
   return n.crowded_queues.load(std::memory_order_relaxed) > 0 &&
          n.guard.kept.bytes() < n.guard.kept.max_bytes() / 4;
+}
+
+// The messages of a read are acknowledged together. At a gateway's share of a queue's rate, a whole
+// window could take longer than the gateway waits for its first PUBACK.
+void client::divide_read_if_paced() {
+  const node_context& n = session_.node();
+  if (n.crowded_queues.load(std::memory_order_relaxed) == 0) return;
+  core::incoming& incoming = session_.state().from_client;
+  if (incoming.unanswered() < n.limits().batches_outstanding_max()) read_ahead_ = 0;
+  send_batches();
+  incoming.end_read(std::exchange(batches_sent_, 0));
 }
 
 void client::count_read_ahead(size_t bytes) {

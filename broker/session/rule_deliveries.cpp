@@ -1,5 +1,6 @@
 // A session as the receiver of inbound rules: it reports which of their messages it has taken, and
-// pauses them while its queue is over half full and its client still acknowledges.
+// pauses them while its queue is over half full and its client still acknowledges. If the queue has
+// a gate, a pause ends when that admits the rule's batch.
 #include <utility>
 
 #include "broker/session/client_host.hpp"
@@ -13,9 +14,11 @@ class paused_rules {
   explicit paused_rules(client_host& s)
       : session_(s), finished_(finished()), progress_ms_(s.home().now_ms()) {}
 
-  void add(const rule_pause& p) {
+  void add(const rule_pause& p, const core::amount& cost) {
     if (has_stalled()) return;
-    pauses_.push_back({p, session_.home().now_ms()});
+    pauses_.push_back({std::make_shared<core::held_rule>(core::held_rule{p.hold, cost}),
+                       p.is_remote, session_.home().now_ms()});
+    if (core::queue_gate* gate = session_.deliveries().gate()) gate->hold(pauses_.back().rule);
     if (!timer_.armed()) arm();
   }
 
@@ -23,7 +26,8 @@ class paused_rules {
   static constexpr uint64_t look_every_ms = 250;
   static constexpr uint64_t remote_pause_ms_max = 20'000;  // below inbound_config::inject_timeout
   struct pause {
-    rule_pause of;
+    std::shared_ptr<core::held_rule> rule;
+    bool is_remote = false;
     uint64_t since_ms = 0;
   };
 
@@ -40,8 +44,10 @@ class paused_rules {
   void look() {
     if (has_stalled()) pauses_.clear();
     std::erase_if(pauses_, [now_ms = session_.home().now_ms()](const pause& p) {
-      return p.of.is_remote && now_ms - p.since_ms >= remote_pause_ms_max;
+      return !p.rule->hold || (p.is_remote && now_ms - p.since_ms >= remote_pause_ms_max);
     });
+    if (core::queue_gate* gate = session_.deliveries().gate())
+      for (const pause& p : pauses_) gate->hold(p.rule);
     if (!pauses_.empty()) arm();
   }
 
@@ -64,6 +70,7 @@ void deliveries::take_reported(deliver& d, bool ended) {
   std::vector<core::delivery> all = std::exchange(d.items, {});
   if (all.empty() || d.page != 0) take(d, false);
   deliver one{.items = {}, .generation = d.generation};
+  std::vector<amount> costs(d.reports.size());
   for (core::delivery& item : all) {
     const mqtt::message_ptr msg = item.msg;
     const uint64_t before = dropped();
@@ -72,21 +79,24 @@ void deliveries::take_reported(deliver& d, bool ended) {
     take(one, false);
     const bool taken =
         dropped() == before || (displaces && msg->footprint() <= limits.queue_bytes_max());
-    for (const auto& report : d.reports)
-      if (report->note(*msg, taken)) break;
+    for (size_t i = 0; i < d.reports.size(); ++i)
+      if (d.reports[i]->note(*msg, taken)) {
+        costs[i] += {1, msg->footprint()};
+        break;
+      }
   }
-  if (!session_.connection() || !lag_ || !is_over_half()) return;
+  if (!session_.connection() || !lag_ || !pauses_rules()) return;
   if (!lag_->paused) lag_->paused = std::make_shared<paused_rules>(session_);
-  for (const auto& report : d.reports) lag_->paused->add(report->pause());
+  for (size_t i = 0; i < d.reports.size(); ++i) lag_->paused->add(d.reports[i]->pause(), costs[i]);
 }
 
-bool deliveries::is_over_half() const {
-  const amount now = queued(), most = capacity();
-  return now.messages > most.messages / 2 || now.bytes > most.bytes / 2;
+// For an inbox, the node that writes to it pauses them.
+bool deliveries::pauses_rules() const {
+  return gate() || (has_local_queue() && queued().exceeds(capacity() / 2));
 }
 
 void deliveries::resume_rules_if_drained() {
-  if (!is_over_half()) lag_->paused.reset();
+  if (!pauses_rules()) lag_->paused.reset();
 }
 
 }  // namespace dunlin

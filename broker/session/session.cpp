@@ -116,6 +116,8 @@ session::behavior_type session::handlers() {
           [](begin_trace& b) { running_->on(b); },
           [](disconnect_client& d) {
             if (d.code == reason::not_authorized) drop_will(*running_);  // it may be forbidden now
+            if (d.delays_will && running_->connection())
+              running_->ownership().delay_will(*running_);
             running_->disconnect(departure::by_server, d.code, d.why);
           },
           [](const describe_client&) { return running_->facts(); },
@@ -142,13 +144,16 @@ caf::invoke_message_result session::consume(caf::mailbox_element& m) {
 }
 
 void session::take(deliver& d) {
+  const held_batches held = std::move(d.held);
   if (hook_ && hook_->intercept(d)) return;
-  deliveries_.receive(d, phase_ == phase::forgotten);
+  deliveries_.receive(d, phase_ == phase::forgotten, held);
   if (hook_) hook_->delivered();
 }
 
 void session::take(accepted& a) {
   if (hook_ && hook_->intercept(a)) return;
+  if (a.was_paced) [[unlikely]]
+    deliveries_.note_paced();
   state_.from_client.answered(a.read, a.refusals);
   // This settles the identifiers of QoS 2 messages, before the hook gives the session away.
   if (!connection()) {
@@ -415,7 +420,7 @@ void session::moved_away() {
   enter(phase::forgotten);
   timer_.cancel();
   hook_.reset();
-  deliveries_.forget_drops();
+  deliveries_.end();
   if (!past_.are_awaited()) quit();
 }
 
@@ -449,7 +454,7 @@ void session::discard_state(bool is_kept) {
   else if (node_.observer && !has_end_event)
     node_.observer->count_drops(client_id(), "session_ended", t.session_ended);
   deliveries_.count(t);
-  deliveries_.forget_drops();
+  deliveries_.end();
 }
 
 // -- for operators ------------------------------------------------------------

@@ -49,6 +49,8 @@ ROWS = [
         ("Subscriptions", "short", [(now("dunlin_subscriptions"), "{{pod}}")]),
         ("Retained messages", "short", [(now("dunlin_retained_messages"), "{{pod}}")]),
         ("Back-pressure on publishers", "ops", [(rate("dunlin_publishers_held_total"), "{{pod}}")]),
+        ("Waiting publishers", "short", [(now("dunlin_publishers_waiting"), "{{pod}}")]),
+        ("Waiting CONNECTs", "short", [(now("dunlin_connects_waiting", "stage"), "{{stage}}")]),
     ]),
     ("Links between the nodes", [
         ("Connected", "none", [(now("dunlin_peer_connected", "pod, node"), "{{pod}} with {{node}}")]),

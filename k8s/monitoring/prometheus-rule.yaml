@@ -56,6 +56,16 @@ spec:
       annotations:
         summary: "A commit of {{ or $labels.pod $labels.instance }} takes more than 500 ms."
         runbook: "Check CPU, disk latency and replication lag of the primary and its standbys."
+    - alert: DunlinDatabaseConnectionBusy
+      # Batching keeps a connection busy at moderate load too, but its calls are then short.
+      expr: >-
+        rate(dunlin_database_call_seconds_sum[5m]) > 0.9
+        and rate(dunlin_database_call_seconds_sum[5m]) / rate(dunlin_database_call_seconds_count[5m]) > 0.05
+      for: 10m
+      labels: {severity: warning}
+      annotations:
+        summary: "The database connection `{{ $labels.lane }}` of {{ or $labels.pod $labels.instance }} is saturated."
+        runbook: "If the primary has idle cores, add nodes. Otherwise check its CPU and disks."
     - alert: DunlinDatabaseWithoutStandby
       expr: min by (namespace, job) (dunlin_database_synchronous_standby and dunlin_database_lease == 1) == 0
       for: 5m
@@ -155,6 +165,29 @@ spec:
       annotations:
         summary: "The reactors of {{ or $labels.pod $labels.instance }} are busy {{ $value | humanizePercentage }} of the time."
         runbook: "Add nodes, or request more CPU for each."
+    - alert: DunlinReactorHot
+      expr: >-
+        max by (namespace, pod, instance) (rate(dunlin_reactor_busy_seconds_total[5m])) > 0.9
+        unless avg by (namespace, pod, instance) (rate(dunlin_reactor_busy_seconds_total[5m])) > 0.85
+      for: 10m
+      labels: {severity: warning}
+      annotations:
+        summary: "One reactor of {{ or $labels.pod $labels.instance }} is busy {{ $value | humanizePercentage }} of the time."
+        runbook: "More cores do not help. Spread the traffic over more topic prefixes, subscribers or nodes."
+    - alert: DunlinPublishersWaiting
+      expr: avg_over_time(dunlin_publishers_waiting[2m]) > 0.5
+      for: 3m
+      labels: {severity: warning}
+      annotations:
+        summary: "A subscriber with a long queue slows the publishers on {{ or $labels.pod $labels.instance }}."
+        runbook: "`dunlin status` names the subscriber. Make it faster, or disconnect it if it is not needed."
+    - alert: DunlinConnectsWaiting
+      expr: min_over_time(dunlin_connects_waiting[1m]) > 100 or rate(dunlin_connects_abandoned_total[2m]) > 1
+      for: 3m
+      labels: {severity: warning}
+      annotations:
+        summary: "Connecting clients wait or give up on {{ or $labels.pod $labels.instance }} (stage {{ $labels.stage }})."
+        runbook: "More clients connect than this stage can serve. `dunlin status` says what to scale."
     - alert: DunlinConnectsRefused
       expr: sum by (namespace, pod, instance, reason) (rate(dunlin_connects_refused_total[5m])) > 1
       for: 5m

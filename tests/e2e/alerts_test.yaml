@@ -160,3 +160,25 @@ tests:
     - {labels: '{alertname="DunlinDeviceCertificatesExpire"}', value: 1}
     - {labels: '{alertname="DunlinCaExpires"}', value: 1}
     - {labels: '{alertname="DunlinJwtKeysNotRefreshed"}', value: 1}
+- name: waits and single bottlenecks
+  interval: 30s
+  input_series:
+  - {series: 'dunlin_publishers_waiting{pod="dunlin-0"}', values: 1x60}
+  - {series: 'dunlin_publishers_waiting{pod="dunlin-1"}', values: 0x38 500 0x20}
+  - {series: 'dunlin_connects_waiting{pod="dunlin-0", stage="session"}', values: 2000x60}
+  - {series: 'dunlin_connects_waiting{pod="dunlin-1", stage="session"}', values: 3x60}
+  - {series: 'dunlin_connects_abandoned_total{pod="dunlin-0", stage="tls"}', values: 0+100x60}
+  - {series: 'dunlin_reactor_busy_seconds_total{pod="dunlin-0", reactor="0"}', values: 0+29x60}
+  - {series: 'dunlin_reactor_busy_seconds_total{pod="dunlin-0", reactor="1"}', values: 0+3x60}
+  - {series: 'dunlin_database_call_seconds_sum{pod="dunlin-0", lane="messages"}', values: 0+29x60}
+  - {series: 'dunlin_database_call_seconds_count{pod="dunlin-0", lane="messages"}', values: 0+100x60}
+  - {series: 'dunlin_database_call_seconds_sum{pod="dunlin-1", lane="messages"}', values: 0+29x60}
+  - {series: 'dunlin_database_call_seconds_count{pod="dunlin-1", lane="messages"}', values: 0+5000x60}
+  promql_expr_test:
+  - expr: count by (alertname) (ALERTS{alertstate="firing", alertname=~".*(Waiting|Hot|Busy)"})
+    eval_time: 20m
+    exp_samples:
+    - {labels: '{alertname="DunlinPublishersWaiting"}', value: 1}
+    - {labels: '{alertname="DunlinConnectsWaiting"}', value: 2}
+    - {labels: '{alertname="DunlinReactorHot"}', value: 1}
+    - {labels: '{alertname="DunlinDatabaseConnectionBusy"}', value: 1}

@@ -286,6 +286,16 @@ dunlin_test(
     ],
 )
 
+dunlin_test(
+    name = "overload_sim_test",
+    size = "medium",
+    srcs = [
+        "impatient_client.hpp",
+        "overload_sim_test.cpp",
+    ],
+    deps = [":nodes"],
+)
+
 sh_test(
     name = "replay_test",
     size = "medium",

@@ -29,7 +29,8 @@ struct login {
   std::shared_ptr<const access::user_table> users = {};
   std::shared_ptr<const access::role_table> roles = {};
   std::shared_ptr<const access::product_keys> product = {};
-  bool by_certificate = false;  // user_name is that of a verified certificate
+  bool by_certificate = false;          // user_name is that of a verified certificate
+  std::function<bool()> has_left = {};  // the client, so nobody needs the verdict; may be empty
 };
 
 // What a login has relied on besides its user and role. The node records it, and compares it with

@@ -55,6 +55,9 @@ class remembered {
     next_try_ms_ = now_ms + pause_ms();  // one client tries for all
     return true;
   }
+  bool is_paused(uint64_t now_ms) const {
+    return faults_ >= faults_in_row && now_ms < next_try_ms_;
+  }
   bool fails() const { return faults_ > 0; }
   // Only tries lengthen the pause, not the many open requests that one outage fails together.
   void failed(uint64_t now_ms) {

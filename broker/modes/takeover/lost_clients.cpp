@@ -149,6 +149,10 @@ bool lost_clients::has_connected_since(const std::string& client_id, uint32_t ep
   return epoch != 0 && epochs_.number_of(client_key(client_id)) > epoch;
 }
 
+void lost_clients::sent_away(const std::string& client_id) {
+  connects_.forget(client_key(client_id));
+}
+
 void lost_clients::went(std::string_view client_id, uint32_t peer) {
   connects_.add(client_key(client_id), peer, registry_.home().now_ms());
 }

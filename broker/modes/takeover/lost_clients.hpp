@@ -53,6 +53,8 @@ class lost_clients {
   // Other nodes may have counted this one as silent.
   void recheck_soon();
   void went(std::string_view client_id, uint32_t peer);
+  // The client is told to reconnect, so its connection so far does not count as a return.
+  void sent_away(const std::string& client_id);
   // The client's node has died. The node that has had the client since, or `here`.
   std::optional<uint32_t> came_back(const std::string& client_id) const;
   bool has_connected_since(const std::string& client_id, uint32_t epoch) const;

@@ -22,6 +22,13 @@ void peer_ownership::connecting(session& s, const attach_connection& a) {
   if (a.has_another) session_move::attach_to(s).expect_another();
 }
 
+void peer_ownership::delay_will(session_base& s) {
+  if (!s.state().has_will()) return;
+  auto forget = [id = std::string(s.client_id())](peer_registry& r) { r.lost().sent_away(id); };
+  s.send(s.node().registry_for(s.client_id()), peer_registry::task(std::move(forget)));
+  session_ownership::delay_will(s);
+}
+
 void peer_ownership::will_changed(session_base& s) {
   auto change = [id = std::string(s.client_id()), will = copy_will(s)](peer_registry& r) {
     will ? r.wills().set(id, will) : r.wills().clear(id);

@@ -22,6 +22,7 @@ class peer_ownership final : public session_ownership {
  public:
   std::unique_ptr<registry_ownership> for_registry(registry& r) override;
   void connecting(session& s, const attach_connection& a) override;
+  void delay_will(session_base& s) override;
   void will_changed(session_base& s) override;
   void will_is_due(session_base& s, will_cause cause) override;
   uint64_t version_of_will(session_base& s, int64_t late_ms) override;

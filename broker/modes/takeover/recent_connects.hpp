@@ -34,6 +34,10 @@ class recent_connects {
   void visit_is_over(uint64_t client, uint32_t node, uint64_t now_ms) {
     add(client, node | is_over, now_ms);
   }
+  void forget(uint64_t client) {
+    old_.erase(client);
+    new_.erase(client);
+  }
   void node_left(uint32_t node) {
     for (clients* all : {&old_, &new_})
       for (auto c = all->begin(); c != all->end();) c->second == node ? c = all->erase(c) : ++c;

@@ -41,10 +41,10 @@ class replica_table {
   void keep(const std::string& client_id, will_ptr w) { kept_[client_id] = std::move(w); }
   void forget(const std::string& client_id) { kept_.erase(client_id); }
 
-  void owner_died(uint64_t now_ms) {
+  void owner_died(uint64_t now_ms, uint64_t wait_ms = grace_ms) {
     for (auto& [client_id, w] : std::exchange(kept_, {}))
       orphans_.push_back(
-          {client_id, w, now_ms + std::max<uint64_t>(grace_ms, w->delay_s * 1000ull)});
+          {client_id, w, now_ms + std::max<uint64_t>(wait_ms, w->delay_s * 1000ull)});
   }
   // The client's node is dead already, and another node has kept the will until now.
   void adopt(const std::string& client_id, will_ptr w, uint64_t now_ms) {

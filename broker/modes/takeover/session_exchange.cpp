@@ -108,7 +108,7 @@ void session_exchange::set_unresponsive(bool missed) {
 }
 
 void session_exchange::evicted() {
-  wills_.owner_died(now_ms());
+  wills_.owner_died(now_ms(), parts_.node.limits().will_grace_s() * uint64_t{1000});
   publish_orphans();
 }
 
@@ -169,7 +169,8 @@ void session_exchange::publish_orphans() {
 
 void session_exchange::on(const hand_over_wills& h) {
   const uint64_t now = now_ms();
-  if (is_leaving()) wills_.owner_died(now);  // nobody else knows them when both nodes are gone
+  // Nobody else knows them when both nodes are gone.
+  if (is_leaving()) wills_.owner_died(now, parts_.node.limits().will_grace_s() * uint64_t{1000});
   for (auto& o : wills_.take_due(~0ull)) {
     auto what = std::make_shared<core::will>(*o.what);
     what->delay_s = static_cast<uint32_t>((o.due_ms - std::min(now, o.due_ms) + 999) / 1000);

@@ -10,6 +10,7 @@
 #include "base/crypto.hpp"
 #include "base/json_string.hpp"
 #include "base/log.hpp"
+#include "base/stable_hash.hpp"
 #include "broker/access/catalog/simple_admission.hpp"
 #include "broker/api/http/proto_json.hpp"
 
@@ -120,6 +121,9 @@ login_service::login_service(proto::LoginService options, std::vector<http_clien
     : options_(std::move(options)),
       secret_(crypto::random_bytes(32)),
       headers_(std::move(headers)),
+      limit_({.least = 4,
+              .most = options_.connections_max(),
+              .added_ms = options_.timeout_ms() / 2.0}),
       client_({.ca_file = options_.ca(),
                .certificate_file = options_.certificate(),
                .key_file = options_.key(),
@@ -128,22 +132,85 @@ login_service::login_service(proto::LoginService options, std::vector<http_clien
   headers_.emplace_back("Content-Type", "application/json");
 }
 
+login_service::~login_service() {
+  {
+    const std::lock_guard lock(mutex_);
+    is_closed_ = true;
+  }
+  start_waiting();
+}
+
 void login_service::ask(const catalog::login& l, std::function<void(catalog::verdict)> done) {
   question q{crypto::hmac_sha256(secret_, cache_key(l)), l, std::move(done)};
   std::unique_lock lock(mutex_);
-  std::optional<catalog::verdict> now;
-  if (const auto* known = remembered_.fresh(q.key, now_ms()))
-    now = to_verdict(*known, l);
-  else if (!remembered_.may_ask(now_ms()))
-    now = without_service(q);
+  const auto* known = remembered_.fresh(q.key, now_ms());
+  if (known || waiting_.size() >= waiting_max || remembered_.is_paused(now_ms())) {
+    catalog::verdict v = known ? to_verdict(*known, l) : without_service(q);
+    lock.unlock();
+    return q.done(std::move(v));
+  }
+  waiting_.push(std::move(q), now_ms(), l.client_id.empty() ? 0 : stable_hash(l.client_id));
   lock.unlock();
-  if (now) return q.done(std::move(*now));
-  client_.send({.method = "POST",
-                .url = options_.url(),
-                .headers = headers_,
-                .body = to_json(l),
-                .timeout = std::chrono::milliseconds(options_.timeout_ms())},
-               [this, q = std::move(q)](const http_client::response& r) { q.done(answer(q, r)); });
+  start_waiting();
+}
+
+// Also responds to the logins that can wait no longer.
+void login_service::start_waiting() {
+  const auto has_left = [](const question& q) { return q.who.has_left && q.who.has_left(); };
+  while (true) {
+    std::unique_lock lock(mutex_);
+    const uint64_t now = now_ms();
+    gauge_.set(waiting_.size(), waiting_.stands(now), now);
+    auto q = waiting_.pop_before(is_closed_ || remembered_.is_paused(now)
+                                     ? now + 1
+                                     : now - std::min<uint64_t>(now, options_.timeout_ms()));
+    const bool is_late = q.has_value();
+    if (!q && running_ < limit_.value()) q = waiting_.pop(now, has_left);
+    if (!q) return;
+    if (is_late || has_left(*q) || !remembered_.may_ask(now)) {
+      catalog::verdict v = without_service(*q);
+      lock.unlock();
+      q->done(std::move(v));
+      continue;
+    }
+    const size_t concurrency = ++running_;
+    lock.unlock();
+    send(std::move(*q), concurrency);
+  }
+}
+
+void login_service::send(question q, size_t concurrency) {
+  http_client::request r{.method = "POST",
+                         .url = options_.url(),
+                         .headers = headers_,
+                         .body = to_json(q.who),
+                         .timeout = std::chrono::milliseconds(options_.timeout_ms())};
+  client_.send(std::move(r), [this, q = std::move(q), concurrency,
+                              sent_ms = now_ms()](const http_client::response& reply) {
+    q.done(answer(q, reply));
+    note_response(concurrency, sent_ms, reply.failed);
+    start_waiting();
+  });
+}
+
+// Single requests vary too much, so the limit follows averages.
+void login_service::note_response(size_t concurrency, uint64_t sent_ms,
+                                  http_client::failure failed) {
+  const std::lock_guard lock(mutex_);
+  --running_;
+  window& w = window_;
+  if (sent_ms < w.began_ms) return;
+  ++w.requests;
+  w.concurrency += static_cast<double>(concurrency);
+  w.delay_ms += static_cast<double>(now_ms() - sent_ms);
+  if (failed == http_client::failure::timeout) ++w.timeouts;
+  const size_t before = limit_.value();
+  if (w.requests < static_cast<double>(before)) return;
+  if (w.timeouts > w.requests / 2)
+    limit_.record_timeouts();
+  else
+    limit_.record(w.concurrency / w.requests, w.delay_ms / w.requests);
+  w = {.began_ms = limit_.value() == before ? w.began_ms : now_ms()};
 }
 
 bool login_service::fails() {

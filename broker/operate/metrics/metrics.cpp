@@ -7,6 +7,7 @@
 #include "broker/mqtt/packet.hpp"
 #include "broker/mqtt/reason.hpp"
 #include "broker/operate/metrics/prometheus_text.hpp"
+#include "runtime/waits.hpp"
 #include "storage/repair_count.hpp"
 #include "storage/sync_times.hpp"
 
@@ -245,6 +246,24 @@ void write_reactors(text_writer& w, const blocks& reactors) {
        &counters::turn_max_ns, 1e-9);
 }
 
+void write_waits(text_writer& w) {
+  const wait_totals t = wait_gauge::totals();
+  w.family("dunlin_publishers_waiting", metric_type::gauge,
+           "Publishers, nodes and inbound rules that wait for the rate of a long queue.");
+  w.sample({}, static_cast<int64_t>(t.waiting[static_cast<size_t>(wait_cause::subscriber)]));
+  const auto by_stage = [&w](const auto& counts) {
+    for (auto i = static_cast<size_t>(wait_cause::tls); i < counts.size(); ++i)
+      w.sample({{"stage", wait_cause_names[i]}}, static_cast<int64_t>(counts[i]));
+  };
+  w.family("dunlin_connects_waiting", metric_type::gauge,
+           "Connecting clients that wait for a TLS handshake, a password check, the "
+           "authentication service or their session.");
+  by_stage(t.waiting);
+  w.family("dunlin_connects_abandoned_total", metric_type::counter,
+           "Connecting clients that gave up while they waited in a stage.");
+  by_stage(t.abandoned);
+}
+
 // Names of version 0.1, when a reactor could be switched off.
 void write_former(text_writer& w, size_t reactors) {
   w.family("dunlin_reactors_in_use", metric_type::gauge,
@@ -353,6 +372,7 @@ std::string render(const blocks& reactors, const std::vector<rules::rule_status>
   write_table(w, all);
   write_reactors(w, reactors);
   write_former(w, reactors.size());
+  write_waits(w);
   write_times(w, reactors);
   write_rules(w, rules);
   write_process(w, process);

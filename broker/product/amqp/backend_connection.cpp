@@ -71,6 +71,8 @@ void connection::check_login() {
   if (!login_.sent.custom) return on_checked(amqp::log_in(login_.sent, n.in_force()));
   if (std::exchange(login_.is_at_worker, true)) return;
   const auto who = std::make_shared<std::optional<backend>>();
+  std::optional<net::work_pool::admission> of;
+  if (!who_) of = {.has_left = [weak = weak_from_this()] { return weak.expired(); }};
   n.workers.run(
       conn_->reactor(),
       [who, sent = login_.sent, s = n.shared_settings(), weak = weak_from_this()] {
@@ -80,7 +82,7 @@ void connection::check_login() {
       [who, weak = weak_from_this()] {
         if (const auto self = weak.lock(); self && !self->over_) self->on_checked(std::move(*who));
       },
-      who_ ? net::work_pool::stage::later : net::work_pool::stage::first);
+      std::move(of));
 }
 
 void connection::on_checked(std::optional<backend> who) {

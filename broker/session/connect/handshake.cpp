@@ -35,6 +35,7 @@ class handshake final : public net::consumer {
   ~handshake() {
     if (check_) check_->owner = nullptr;
     if (exchange_) exchange_->owner = nullptr;
+    node_.connects.end(client_id_, number_);
   }
 
   size_t consume(std::string_view bytes) override {
@@ -70,11 +71,16 @@ class handshake final : public net::consumer {
     on_connect(f);
     return used;
   }
-  void on_closed() override { delete this; }
+  void on_closed() override {
+    if (check_) metrics::count_abandoned(stage_);
+    delete this;
+  }
+  bool ends_while_paused() const override { return !late_; }
   void on_drained() override {}
 
  private:
-  static constexpr uint64_t look_every_ms = 1000;  // whether the node shuts down
+  static constexpr uint64_t look_every_ms = 1000;        // whether the node shuts down
+  static constexpr uint64_t older_input_wait_ms = 1000;  // see connect_order::has_older_input()
 
   // A client's CONNECT while AUTH packets go to and fro.
   struct exchange {
@@ -105,6 +111,7 @@ class handshake final : public net::consumer {
     r.timers().set(timer_, std::min(due_ms_, r.now_ms() + look_every_ms));
   }
   void look_at_time() {
+    if (accepted_) return send_to_registry();
     if (conn_->reactor().now_ms() < due_ms_ && !node_.draining) return wait();
     if (late_) return refuse(late_->ver, late_->code, late_->why, true);
     const net::connection_ptr c = conn_;
@@ -207,9 +214,14 @@ class handshake final : public net::consumer {
 
   // -- a login that takes long to check --
 
-  net::work_pool::stage login_stage() const {
-    using stage = net::work_pool::stage;
-    return conn_->tls().tls_version().empty() ? stage::first : stage::later;
+  // Pauses the connection for a job of the pool, which keeps `owner` alive.
+  net::work_pool::admission await_pool(const std::atomic<handshake*>& owner) {
+    const bool has_number = number_ != connect_order::unchecked;
+    if (!has_number) number_ = node_.connects.begin(client_id_, *conn_);
+    conn_->pause_reading();
+    return {.has_begun = has_number || !conn_->tls().tls_version().empty(),
+            .has_left = [&owner] { return owner == nullptr; },
+            .client = client_id_.empty() ? 0 : stable_hash(client_id_)};
   }
 
   void begin_check(const mqtt::connect& c, const mqtt::frame& f,
@@ -228,7 +240,6 @@ class handshake final : public net::consumer {
                      s->roles,
                      s->product,
                      !certified.empty()};
-    conn_->pause_reading();
     node_.workers.run(
         conn_->reactor(),
         [x = check_] {
@@ -238,7 +249,7 @@ class handshake final : public net::consumer {
         [x = check_] {
           if (handshake* h = x->owner) h->end_check();
         },
-        login_stage());
+        await_pool(check_->owner));
   }
   void end_check() {
     if (check_->verdict.ask_service || check_->verdict.ask_keys) return ask_service();
@@ -259,6 +270,8 @@ class handshake final : public net::consumer {
     const catalog::sources all = catalog::sources_of_this_node();
     const auto service = check_->verdict.ask_keys ? all.tokens : all.service;
     if (!service) return close();  // a reload has removed it
+    stage_ = metrics::wait_cause::login_service;
+    check_->login.has_left = [x = check_.get()] { return x->owner == nullptr; };
     service->ask(check_->login, [x = check_, home = &conn_->reactor()](catalog::verdict v) {
       home->post([x, v = std::move(v)]() mutable {
         x->verdict = std::move(v);
@@ -275,7 +288,6 @@ class handshake final : public net::consumer {
     exchange_->users = node_.in_force().users;
     exchange_->connect = bytes_of(f);
     exchange_->client_first = c.props.authentication_data.value_or("");
-    conn_->pause_reading();
     node_.workers.run(
         conn_->reactor(),
         [x = exchange_] {
@@ -287,7 +299,7 @@ class handshake final : public net::consumer {
         [x = exchange_] {
           if (handshake* h = x->owner) h->send_challenge();
         },
-        login_stage());
+        await_pool(exchange_->owner));
   }
 
   void send_challenge() {
@@ -363,7 +375,6 @@ class handshake final : public net::consumer {
     const bool checks_credential = has_tokens && node_.in_force().reserves_credential_ids;
     check_ = std::make_shared<late_check>();
     check_->owner = this;
-    conn_->pause_reading();
     node_.workers.run(
         conn_->reactor(),
         [x = check_, r, &items, checks_credential] {
@@ -377,7 +388,8 @@ class handshake final : public net::consumer {
           if (x->verdict.code == reason::success) return h->hand_over(r);
           h->conn_->reactor().count().forbidden[access::act::connect].add();
           h->refuse(r->ver, x->verdict.code, x->verdict.why, true);
-        });
+        },
+        await_pool(check_->owner));
   }
 
   void hand_over(std::shared_ptr<connect_request> r) {
@@ -391,10 +403,24 @@ class handshake final : public net::consumer {
       if (const char* why = r->certificate->revoked)
         return refuse(r->ver, reason::not_authorized, why, true);
     }
-    const auto& to = node_.registry_for(r->client_id);
+    accepted_ = std::move(r);
+    due_ms_ = conn_->reactor().now_ms() + older_input_wait_ms;
+    send_to_registry();
+  }
+  void send_to_registry() {
+    net::reactor& home = conn_->reactor();
+    if (home.now_ms() < due_ms_ && node_.connects.has_older_input(client_id_, number_)) {
+      if (number_ == connect_order::unchecked) number_ = node_.connects.begin(client_id_, *conn_);
+      conn_->pause_reading();
+      return home.timers().set(timer_, home.now_ms() + 1);
+    }
     // What the client sent behind its CONNECT waits in the connection until the session begins.
     conn_->detach();
-    caf::anon_send(to, open_session{std::move(conn_), std::move(r)});
+    const auto send = [this] {
+      const auto& to = node_.registry_for(accepted_->client_id);
+      caf::anon_send(to, open_session{std::move(conn_), std::move(accepted_)});
+    };
+    if (!node_.connects.accept(client_id_, number_, send)) return close();
     delete this;
   }
 
@@ -419,6 +445,9 @@ class handshake final : public net::consumer {
   net::member_timer<&handshake::look_at_time> timer_{*this};
   std::shared_ptr<exchange> exchange_;
   std::shared_ptr<late_check> check_;
+  metrics::wait_cause stage_ = metrics::wait_cause::password;  // of check_
+  uint64_t number_ = connect_order::unchecked;
+  std::shared_ptr<connect_request> accepted_;
   std::optional<late_refusal> late_;  // of a login that has failed
   uint32_t packet_bytes_max_ = ~0u;   // the client's
 };

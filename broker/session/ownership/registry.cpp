@@ -11,7 +11,7 @@
 namespace dunlin {
 
 registry::registry(caf::actor_config& c, node_context& n)
-    : pinned(c), node_(n), outbox_(home(), n) {
+    : pinned(c), node_(n), outbox_(home(), n, address()) {
   const auto count = static_cast<uint32_t>(n.reactors.size());
   if (n.clustered)
     peers_ = std::make_unique<peer_interests>(
@@ -33,7 +33,7 @@ registry::behavior_type registry::make_behavior() {
           },
           [this](open_session& o) { open(o); },
           [this](const forget_session& f) { ownership_->release(f); },
-          [this](const drained& d) { outbox_.session_drained(d.receiver); },
+          [this](const drained& d) { outbox_.on(d); },
           [this](const check_bans& c) { check(c); },
           [this](const shut_down&) { begin_goodbyes(); },
           [this](const begin_trace& b) {
@@ -87,6 +87,11 @@ caf::invoke_message_result registry::consume(caf::mailbox_element& m) {
 }
 
 void registry::open(open_session& o) {
+  // It may have waited in the kernel, and its client may have connected again since.
+  if (o.connection->is_abandoned() && find(o.request->client_id)) {
+    metrics::count_abandoned(metrics::wait_cause::session);
+    return drop_connect(std::move(o.connection));
+  }
   if (!find(o.request->client_id))
     if (auto no = node_.guard.admit_new_session())
       return refuse_connect(std::move(o.connection), node_, std::move(o.request), std::move(*no));
@@ -161,14 +166,15 @@ void registry::remove(const registry_entry& e) {
 
 // -- the node shuts down ------------------------------------------------------
 
+// The clients leave at a limited rate, because the other nodes have to let them in.
 void registry::begin_goodbyes() {
   sessions_.for_each([this](const registry_entry& e) {
     if (e.status()->online) no_goodbye_yet_.push_back(e.who);
   });
   const size_t clients = no_goodbye_yet_.size();
-  const uint64_t slowly_ms = clients * node_.registries.size() * 1000 / goodbyes_per_s;
+  const uint64_t slowly_ms = clients * node_.registries.size() * 1000 / node_.drain_clients_per_s;
   const bool alone = !peers_ || peers_->none();
-  goodbyes_ = {home().now_ms(), alone ? 0 : std::min<uint64_t>(slowly_ms, goodbyes_max.count()),
+  goodbyes_ = {home().now_ms(), alone ? 0 : std::min<uint64_t>(slowly_ms, node_.drain_spread_ms),
                clients};
   say_goodbyes();
 }
@@ -251,9 +257,7 @@ void registry::publish(publish_batch& b, const caf::strong_actor_ptr& from) {
     if (item.slot != core::incoming::no_slot)
       refusals.push_back({item.slot, mqtt::reason::no_matching_subscribers});
   }
-  if (b.from.was_idle) outbox_.allow_pacing();
-  if (b.from.report) [[unlikely]]
-    outbox_.report_to(b.from.report);
+  outbox_.set_publisher(b.from);
   outbox_.end_batch(from, b.read, std::move(refusals), b.items, b.read_ns);
 }
 

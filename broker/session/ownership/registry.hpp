@@ -62,11 +62,6 @@ class registry : public pinned<registry_actor::base> {
   // Forgets the session, and tells the other nodes. The caller ends it.
   void remove(const registry_entry& e);
 
-  // When the node shuts down, at most so many of its clients have to go in a second, because the
-  // other nodes have to let them in. More go only when it would take longer than goodbyes_max.
-  static constexpr uint64_t goodbyes_per_s = 1000;
-  static constexpr std::chrono::milliseconds goodbyes_max{10'000};
-
   // -- for operators, on this registry's thread --
   const session_table& sessions() const { return sessions_; }
   // Ends the client's session and its connection.

@@ -1,7 +1,10 @@
 #include "broker/session/ownership/session_ownership.hpp"
 
+#include <algorithm>
+#include <chrono>
 #include <utility>
 
+#include "base/wall_clock.hpp"
 #include "broker/session/ownership/registry.hpp"
 #include "broker/session/ownership/wills.hpp"
 
@@ -32,6 +35,19 @@ std::unique_ptr<registry_ownership> session_ownership::for_registry(registry& r)
 }
 
 void session_ownership::disconnected(session& s, bool beyond_limit) { s.keep_or_end(beyond_limit); }
+
+void session_ownership::delay_will(session_base& s) {
+  const auto copy = copy_will(s);
+  if (!copy) return;
+  drop_will(s);
+  auto will = std::make_shared<core::will>(*copy);
+  ++will->epoch;  // only a later connection cancels it
+  const std::chrono::seconds delay(std::max(will->delay_s, s.node().limits().will_grace_s()));
+  s.delayed_anon_send(s.node().registry_for(s.client_id()), delay,
+                      publish_orphan{.client_id = std::string(s.client_id()),
+                                     .what = std::move(will),
+                                     .silent_since_ms = wall_clock_ms()});
+}
 
 void session_ownership::will_changed(session_base& s) {
   if (s.storage().is_durable()) s.storage().will_changed(s.client_id(), copy_will(s).get());

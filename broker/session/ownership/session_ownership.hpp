@@ -66,6 +66,9 @@ class session_ownership {
   // The connection has ended. `beyond_limit`: limits.offline_sessions_max does not apply.
   virtual void disconnected(session& s, bool beyond_limit);
 
+  // Before a planned disconnect. The will is published only if the client does not return within
+  // limits.will_grace_s.
+  virtual void delay_will(session_base& s);
   virtual void will_changed(session_base& s);
   // MQTT 5.0 section 3.1.2.5 asks for the session's will, as far as this node can tell.
   virtual void will_is_due(session_base& s, will_cause);

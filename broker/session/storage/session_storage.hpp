@@ -22,10 +22,7 @@ class session_base;
 
 class session_storage {
  public:
-  struct amount {
-    size_t messages = 0;
-    uint64_t bytes = 0;
-  };
+  using amount = core::amount;
   using topic_filter = std::function<bool(std::string_view topic)>;
 
   virtual ~session_storage() = default;

@@ -285,5 +285,71 @@ TEST_F(IncomingTest, AcknowledgesEveryPublishOnceAndInOrderWhateverIsAnsweredFir
   EXPECT_EQ(in_.waiting(), 0u);
 }
 
+class RetransmissionTest : public IncomingTest {
+ protected:
+  // One read. Returns whether the message is routed.
+  bool publish(uint16_t id, std::string_view payload, bool dup, bool retain = false) {
+    const uint64_t fingerprint = fingerprint_of(id, "t", payload);
+    in_.begin_read();
+    const bool is_routed = !in_.add_if_repeated(dup, retain, fingerprint);
+    if (is_routed) in_.add(id, 1, fingerprint);
+    in_.end_read(is_routed ? 1 : 0);
+    return is_routed;
+  }
+};
+
+TEST_F(RetransmissionTest, GetsTheRefusalOfItsOriginalAndNoEarlier) {
+  publish(1, "a", false);
+  EXPECT_FALSE(publish(1, "a", true));
+  EXPECT_FALSE(publish(1, "a", true));
+  EXPECT_EQ(drain(), "");
+  in_.answered(0, {{0, reason::quota_exceeded}});
+  EXPECT_EQ(drain(), "1! 1! 1!");
+  EXPECT_TRUE(publish(1, "a", true));
+}
+
+TEST_F(RetransmissionTest, NeedsDupAndTheSameIdentifierAndPayload) {
+  publish(1, "a", false);
+  EXPECT_TRUE(publish(1, "a", false));
+  EXPECT_TRUE(publish(2, "a", true));
+  EXPECT_TRUE(publish(1, "b", true));
+}
+
+TEST_F(RetransmissionTest, AnAcknowledgedIdentifierMayBeANewMessage) {
+  publish(1, "a", false);
+  publish(2, "b", false);
+  publish(1, "a", true);
+  in_.answered(0, {});
+  EXPECT_EQ(drain(), "1");
+  EXPECT_TRUE(publish(1, "a", true));
+}
+
+TEST_F(RetransmissionTest, ALostPubackDoesNotLeaveAnOlderMessageRetained) {
+  publish(1, "old", false, true);
+  publish(2, "new", false, true);
+  in_.answered(0, {});
+  EXPECT_EQ(drain(), "1");
+  for (const bool is_routed : {true, false}) {
+    in_.disconnect();
+    EXPECT_EQ(publish(1, "old", true, true), is_routed);
+    EXPECT_EQ(publish(2, "new", true, true), is_routed);
+  }
+}
+
+TEST_F(RetransmissionTest, OutlastsTheConnectionButNotTheSession) {
+  for (const uint16_t id : {1, 2, 3}) publish(id, "a", false);
+  in_.disconnect();
+  in_.answered(0, {});
+  in_.answered(1, {{0, reason::quota_exceeded}});
+  EXPECT_EQ(drain(), "");
+  EXPECT_FALSE(publish(1, "a", true));
+  EXPECT_TRUE(publish(2, "a", true)) << "it was refused";
+  EXPECT_FALSE(publish(3, "a", true));
+  in_.answered(2, {});
+  EXPECT_EQ(drain(), "1");
+  in_.clear();
+  EXPECT_TRUE(publish(3, "a", true));
+}
+
 }  // namespace
 }  // namespace dunlin::core

@@ -28,6 +28,7 @@ FILES = {
         "test_receipts_clients",
         "test_run_script",
         "test_server_sdk",
+        "test_small_devices",
     ),
     "packaging": ("test_helm_*", "test_manifests", "test_packages", "test_released"),
     "faults": (

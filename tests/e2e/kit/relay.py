@@ -8,8 +8,8 @@ import time
 class Relay:
     """Relay(port).port leads to port until cut()."""
 
-    def __init__(self, to, delay_s=0):
-        self.delay_s = delay_s
+    def __init__(self, to, delay_s=0, bytes_per_s=None):
+        self.delay_s, self.bytes_per_s = delay_s, bytes_per_s
         self.to, self.sockets, self.pumps, self.is_cut = to, [], [], False
         self.lock = threading.Lock()
         self.listener = socket.create_server(("127.0.0.1", 0))
@@ -37,8 +37,8 @@ class Relay:
 
     def _pump(self, a, b):
         with contextlib.suppress(OSError):
-            while data := a.recv(1 << 16):
-                time.sleep(self.delay_s)
+            while data := a.recv(1400 if self.bytes_per_s else 1 << 16):
+                time.sleep(self.delay_s + (len(data) / self.bytes_per_s if self.bytes_per_s else 0))
                 b.sendall(data)
         for s in (a, b):
             with contextlib.suppress(OSError):

@@ -17,6 +17,7 @@ class database_connection::store final : public inbox::shared_store {
   uint64_t queued_bytes() const override { return 0; }
   int64_t wall_clock_offset_ms() const override { return offset_ms_; }
   void observe(reply<inbox::cluster_view> on_beat) override { c_.observe(std::move(on_beat)); }
+  void set_will_grace(int32_t) override {}  // the tables keep the default
   void beat_now() override { c_.next_beat_ms_ = 0; }
   void set_routes_seen(int64_t version) override {
     if (version <= c_.routes_seen_) return;
@@ -32,12 +33,14 @@ class database_connection::store final : public inbox::shared_store {
       for (const inbox::claim_request& r : all) results.push_back(t.claim(n, r));
       return results;
     });
+    set_rows(all.size());
   }
   void load(std::vector<inbox::key> ids, reply<std::vector<inbox::session_row>> done) override {
     read(loads, std::move(done), [ids](tables& t, int32_t) { return t.load(ids); });
   }
   void release(std::vector<inbox::release_request> all, reply<std::vector<int32_t>> done) override {
     write(sessions, std::move(done), [all](tables& t, int32_t n) { return t.release(n, all); });
+    set_rows(all.size());
   }
   void sweep(reply<inbox::sweep_result> done) override {
     write(sessions, std::move(done), [](tables& t, int32_t n) { return t.sweep(n); });
@@ -105,7 +108,7 @@ class database_connection::store final : public inbox::shared_store {
          [ids, l](tables& t, int32_t) { return t.find_long_queues(ids, l); });
   }
   void find_lagging_queues(std::vector<inbox::key> ids, inbox::queue_limits l,
-                           reply<std::vector<inbox::long_queue>> done) override {
+                           reply<std::vector<inbox::lagging_queue>> done) override {
     read(matches, std::move(done),
          [ids, l](tables& t, int32_t) { return t.find_lagging_queues(ids, l); });
   }
@@ -114,6 +117,9 @@ class database_connection::store final : public inbox::shared_store {
   }
 
  private:
+  void set_rows(size_t rows) {
+    if (!c_.ended_) c_.lanes_[sessions].calls.back().rows = rows;
+  }
   template <class T, class F>
   void write(lane_number l, reply<T> done, F f, bool writes = true) {
     if (c_.ended_) return;
@@ -159,7 +165,7 @@ void database_connection::advance(lane& l) {
   if (l.at == stage::idle && runs && (&l == &lanes_[beats] || beats_ > l.after_beats)) {
     l.at = stage::requested;
     l.sent_ms = now_ms;
-    l.due_ms = now_ms + latency();
+    l.due_ms = now_ms + latency() + fault.row_ms * static_cast<int64_t>(c.rows);
   }
   if (l.at == stage::requested && now_ms >= l.due_ms && !fault.holds_requests) {
     if (c.writes && tables_.is_expelled(id_))

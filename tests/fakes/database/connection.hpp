@@ -33,6 +33,7 @@ class database_connection {
     // Now and then a request takes seconds, or a connection breaks before the response.
     bool flaky = false;
     bool paused = false;  // the process; what it has sent still arrives
+    int64_t row_ms = 0;   // added to a claim or a release, for each session
   };
   faults fault;
   std::set<int32_t> reachable;  // as database::set_reachable()
@@ -65,6 +66,7 @@ class database_connection {
     bool writes = false;
     std::function<std::function<void()>()> execute = {};  // returns the response
     std::function<void()> response = {};
+    size_t rows = 0;
   };
   enum class stage : uint8_t { idle, requested, executed };
   struct lane {

@@ -155,9 +155,10 @@ inbox::append_result tables::append(int32_t n, const inbox::append_request& r) {
   std::set<key> lagging;
   for (const auto* changes : {&r.queues, &r.groups})
     for (const inbox::queue_change& c : *changes)
-      if (const session* s = find(c.id, c.queue);
-          s && s->stored && c.count > 0 && lags(*s, r.limits, room_))
-        lagging.insert(c.id);
+      if (const session* s = find(c.id, c.queue); s && s->stored && c.count > 0)
+        if (const auto q = lag_of(*s, r.limits, room_);
+            q && !q->is_away && q->stored.exceeds(q->capacity / 2))
+          lagging.insert(c.id);
   result.lagging.assign(lagging.begin(), lagging.end());
   for (const inbox::receipt_change& c : r.receipts) {
     if (c.through)
@@ -296,26 +297,37 @@ std::vector<inbox::long_queue> tables::find_long_queues(const std::vector<key>& 
 }
 
 // Messages have no affinity here, so no member blocks a group.
-bool tables::lags(const session& s, const inbox::queue_limits& l, const queue_room& room) const {
+std::optional<inbox::lagging_queue> tables::lag_of(const session& s, const inbox::queue_limits& l,
+                                                   const queue_room& room) const {
   const uint64_t bytes_max = std::min(l.bytes_max, std::max<uint64_t>(room.connected, 1 << 20));
-  const uint64_t messages_max = l.messages_max + (s.is_group || l.drops_oldest ? 0 : l.window_max);
-  if (s.bytes <= bytes_max / 2 && s.messages <= messages_max / 2) return false;
-  const auto keeps_up = [this](const session& i) {
-    return i.pace == i.claim && i.node != 0 && !is_expelled(i.node);
+  if (s.bytes <= bytes_max / 4 && s.messages <= l.messages_max / 4) return std::nullopt;
+  bool is_away = true, keeps_up = false;
+  const auto add_receiver = [&](const session& i) {
+    if (i.node == 0 || is_expelled(i.node)) return;
+    is_away = false;
+    keeps_up = keeps_up || i.pace == i.claim;
   };
-  if (!s.is_group) return keeps_up(s);
-  return std::ranges::any_of(subscriptions_, [&](const auto& i) {
-    return i.first.first == s.id && keeps_up(sessions_.at(i.first.second));
-  });
+  add_receiver(s);
+  for (const auto& [of, subscription] : subscriptions_)
+    if (s.is_group && of.first == s.id) add_receiver(sessions_.at(of.second));
+  if (!is_away && !keeps_up) return std::nullopt;
+  const uint64_t removed = std::max(s.at.acked, s.at.next - s.messages);
+  return inbox::lagging_queue{
+      .removed = removed,
+      .unfinished = s.at.next - removed,
+      .stored = {s.messages, s.bytes},
+      .capacity = {l.messages_max + (s.node == 0 || l.drops_oldest ? 0 : l.window_max), bytes_max},
+      .is_away = is_away,
+      .name = s.client_id};
 }
 
-std::vector<inbox::long_queue> tables::find_lagging_queues(const std::vector<key>& ids,
-                                                           const inbox::queue_limits& l) const {
+std::vector<inbox::lagging_queue> tables::find_lagging_queues(const std::vector<key>& ids,
+                                                              const inbox::queue_limits& l) const {
   const queue_room room = room_of_queues(l);
-  std::vector<inbox::long_queue> found;
+  std::vector<inbox::lagging_queue> found;
   for (size_t i = 0; i < ids.size(); ++i)
-    if (const auto s = sessions_.find(ids[i]); s != sessions_.end() && lags(s->second, l, room))
-      found.push_back({i, s->second.at.acked});
+    if (const auto s = sessions_.find(ids[i]); s != sessions_.end())
+      if (auto q = lag_of(s->second, l, room)) found.emplace_back(std::move(*q)).index = i;
   return found;
 }
 

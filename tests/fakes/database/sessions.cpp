@@ -8,7 +8,7 @@ namespace dunlin::fakes {
 
 using inbox::claim_outcome;
 
-constexpr int64_t will_grace_ms = int64_t{inbox::shared_store::will_grace_s} * 1000;
+constexpr int64_t will_grace_ms = int64_t{inbox::shared_store::default_will_grace_s} * 1000;
 
 int32_t tables::join(std::string name) {
   nodes_.push_back({.id = static_cast<int32_t>(nodes_.size() + 1), .name = std::move(name)});

@@ -59,8 +59,8 @@ class tables {
   std::vector<int64_t> claim_delayed(int32_t n, const std::vector<int64_t>& published, bool more);
   std::vector<inbox::long_queue> find_long_queues(const std::vector<key>& ids,
                                                   const inbox::queue_limits& l) const;
-  std::vector<inbox::long_queue> find_lagging_queues(const std::vector<key>& ids,
-                                                     const inbox::queue_limits& l) const;
+  std::vector<inbox::lagging_queue> find_lagging_queues(const std::vector<key>& ids,
+                                                        const inbox::queue_limits& l) const;
   std::vector<std::string> load_delayed(const std::vector<int64_t>& ids) const;
 
   // Empty if each session's counters agree with its chunks, and every chunk has a session.
@@ -125,7 +125,8 @@ class tables {
   queue_room room_of_queues(const inbox::queue_limits& l) const;
   bool is_read(const session& s) const;
   void note_session_end(const session& s);
-  bool lags(const session& s, const inbox::queue_limits& l, const queue_room& room) const;
+  std::optional<inbox::lagging_queue> lag_of(const session& s, const inbox::queue_limits& l,
+                                             const queue_room& room) const;
   void return_to_group(session& member, const std::vector<uint64_t>& lasts, session& group,
                        bool to_front);
   void give_back(session& s, bool ends);

@@ -12,8 +12,6 @@
 namespace dunlin {
 namespace {
 
-constexpr uint64_t patience_ms = 5000;  // as for clients of a node that has died
-
 publish_orphan to_orphan(const store::kept_will& w) {
   return {w.client_id, std::make_shared<const core::will>(w.what)};
 }
@@ -40,6 +38,7 @@ void stored_wills::begin() {
 void stored_wills::schedule() {
   const uint64_t now_ms = node_.reactors[0]->now_ms();
   const int64_t clock_ms = node_.disk->clock_ms();
+  const uint64_t grace_ms = node_.limits().will_grace_s() * uint64_t{1000};
   const std::lock_guard lock(mutex_);
   store::request r;
   for (auto& [client_id, w] : wills_) {
@@ -48,7 +47,7 @@ void stored_wills::schedule() {
       r.changes.push_back(store::put_orphan(w, clock_ms));
     }
     // In a cluster the client may be at another node, or that node may have published the will.
-    const uint64_t earliest_ms = now_ms + (w.was_lost && !node_.clustered ? 0 : patience_ms);
+    const uint64_t earliest_ms = now_ms + (w.was_lost && !node_.clustered ? 0 : grace_ms);
     const auto due_ms = static_cast<uint64_t>(std::max<int64_t>(w.due_ms - clock_ms, 0));
     due_.emplace(std::max(due_ms, earliest_ms), std::pair(client_id, w.key));
   }

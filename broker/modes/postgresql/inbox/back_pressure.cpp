@@ -5,54 +5,132 @@
 
 namespace dunlin::inbox {
 
-void back_pressure::add(const std::vector<key>& lagging) {
-  for (const key& id : lagging) queues_.try_emplace(id);
+void back_pressure::committed(const std::vector<key>& lagging) {
+  for (auto& [id, q] : queues_) q.written += std::exchange(q.writing, {});
+  for (const key& id : lagging)
+    if (queues_.try_emplace(id).second) {
+      co_.home().count().publishers_held.add();
+      ++co_.node().crowded_queues;
+      is_awaited_ = true;
+    }
 }
 
 // Whatever keeps a queue from moving must not stop its publishers for ever.
-bool back_pressure::holds(const key& id) const {
-  if (queues_.empty()) return false;
+bool back_pressure::is_held(const key& id) const {
   const auto found = queues_.find(id);
   return found != queues_.end() && found->second.stood_ms < co_.node().limits().receiver_stall_ms();
 }
 
-void back_pressure::wait(const key& id, std::function<void()> resume) {
+bool back_pressure::try_add(const key& id, uint64_t bytes, bool needs_credit) {
   lag& q = queues_.at(id);
-  if (q.waiting.empty()) co_.home().count().publishers_held.add();
-  q.waiting.push_back(std::move(resume));
-  ++waiting_;
+  const core::amount cost{1, bytes};
+  if (!q.has_room() || (needs_credit && !q.gate->try_pass(cost))) return false;
+  q.room = q.room - cost;
+  q.writing += cost;
+  return true;
+}
+
+bool back_pressure::is_nearly_full(const key& id) const {
+  const lagging_queue& q = queues_.at(id).last;
+  return q.stored.exceeds(q.capacity - q.capacity / 16);
+}
+
+void back_pressure::wait(const key& id, uint64_t source, const core::amount& cost,
+                         core::queue_gate::resume then) {
+  lag& q = queues_.at(id);
+  is_awaited_ = true;
+  if (q.gate && cost.messages > 0)
+    q.gate->wait(source, cost, std::move(then));
+  else
+    q.awaiting_room.push_back({source, std::move(then)});
+}
+
+void back_pressure::hold(const key& id, const std::shared_ptr<core::held_rule>& rule) {
+  is_awaited_ = true;
+  if (auto& gate = queues_.at(id).gate) gate->hold(rule);
+}
+
+void back_pressure::dismiss(const key& id, uint64_t source) {
+  const auto found = queues_.find(id);
+  if (found == queues_.end()) return;
+  lag& q = found->second;
+  if (q.gate) q.gate->dismiss(source);
+  const auto own = std::ranges::find(q.awaiting_room, source, &waiter::source);
+  if (own == q.awaiting_room.end()) return;
+  own->resume(false);
+  q.awaiting_room.erase(own);
 }
 
 void back_pressure::flush(const queue_limits& limits) {
-  const uint64_t interval_ms = waiting_ > 0 ? probe_interval_ms : unawaited_probe_interval_ms;
+  const uint64_t interval_ms = is_awaited_ ? probe_interval_ms : unawaited_probe_interval_ms;
   if (queues_.empty() || is_probing_ || co_.home().now_ms() < probed_ms_ + interval_ms) return;
   std::vector<key> ids;
   ids.reserve(queues_.size());
   for (const auto& [id, q] : queues_) ids.push_back(id);
   is_probing_ = true;
-  auto done = co_.reply<std::vector<long_queue>>(
-      [this, ids](const std::vector<long_queue>& found) { probed(ids, found); });
+  auto done = co_.reply<std::vector<lagging_queue>>(
+      [this, ids](const std::vector<lagging_queue>& found) { probed(ids, found); });
   co_.store().find_lagging_queues(std::move(ids), limits, std::move(done));
 }
 
-void back_pressure::probed(const std::vector<key>& ids, const std::vector<long_queue>& found) {
+// False: the queue no longer sets the rate of its publishers.
+bool back_pressure::update(lag& q, const lagging_queue& found, uint64_t step_ms) {
+  // The publishers on a node of version 0.6 resume only below half, so the queue has to get there.
+  constexpr double share_beside_old_nodes = 0.25;
+  const auto nodes = static_cast<uint32_t>(std::max<int64_t>(
+      std::ranges::count(co_.view().nodes, false, &postgresql::node_row::expelled), 1));
+  core::queue_gate::sample s{.now_ms = co_.home().now_ms(),
+                             .length = {found.unfinished, found.stored.bytes},
+                             .capacity = found.capacity,
+                             .is_away = found.is_away,
+                             .nodes = nodes,
+                             .own_added = std::exchange(q.written, {})};
+  if (co_.node().inboxes->has_unpaced_peer) s.share = share_beside_old_nodes;
+  if (!q.gate) {
+    q.gate.emplace(s);
+    q.gauge.emplace(metrics::wait_cause::subscriber, found.name);
+    q.last = found;
+  }
+  if (!found.stored.exceeds(core::low_mark(found.capacity))) return false;
+  if (found.is_away && !q.last.is_away && !q.gate->is_slowing(s.now_ms)) return false;
+
+  // The row has no count of the bytes that have left.
+  const uint64_t drained = found.removed - std::min(found.removed, q.last.removed);
+  s.drained = {drained,
+               drained * q.last.stored.bytes / std::max<uint64_t>(q.last.stored.messages, 1)};
+  q.stood_ms = drained > 0 || found.is_away ? 0 : q.stood_ms + step_ms;
+  q.last = found;
+  // Every node may write once more before a probe shows what the others have written.
+  const core::amount room = (found.capacity - found.stored) / (uint64_t{2} * nodes);
+  q.room = room - q.writing;
+  q.gate->update(s);
+  return !found.is_away || (room.messages > 0 && room.bytes > 0 &&
+                            q.gate->away_ms() < co_.node().limits().receiver_stall_ms());
+}
+
+void back_pressure::probed(const std::vector<key>& ids, const std::vector<lagging_queue>& found) {
   constexpr uint64_t step_max_ms = 100;  // an outage of the database does not count
   const uint64_t now_ms = co_.home().now_ms();
   const uint64_t step_ms = std::min(now_ms - std::exchange(probed_ms_, now_ms), step_max_ms);
   is_probing_ = false;
+  is_awaited_ = queues_.size() > ids.size();
 
   std::vector<bool> lags(ids.size());
-  for (const long_queue& f : found) {
-    lags[f.index] = true;
-    lag& q = queues_.at(ids[f.index]);
-    q.stood_ms = std::exchange(q.removed, f.removed) == f.removed ? q.stood_ms + step_ms : 0;
-  }
+  for (const lagging_queue& f : found) lags[f.index] = update(queues_.at(ids[f.index]), f, step_ms);
   for (size_t i = 0; i < ids.size(); ++i) {
-    if (lags[i] && holds(ids[i])) continue;
-    const auto waiting = std::exchange(queues_.at(ids[i]).waiting, {});
-    if (!lags[i]) queues_.erase(ids[i]);
-    waiting_ -= waiting.size();
-    for (const auto& resume : waiting) resume();
+    lag& q = queues_.at(ids[i]);
+    const bool is_open = !lags[i] || !holds(ids[i]);
+    if (is_open && q.gate) q.gate->dismiss_all();
+    if (is_open || q.has_room())
+      for (const waiter& w : std::exchange(q.awaiting_room, {})) w.resume(false);
+    if (!lags[i]) {
+      queues_.erase(ids[i]);
+      --co_.node().crowded_queues;
+      continue;
+    }
+    const size_t waiting = q.gate->waiting() + q.awaiting_room.size();
+    q.gauge->set(waiting, waiting > 0 || q.gate->is_slowing(now_ms), now_ms);
+    is_awaited_ = is_awaited_ || waiting > 0;
   }
 }
 

@@ -1,15 +1,18 @@
-// The queues and groups that lag: they are over half full, and only the broker delays delivery.
-// The writer adds nothing to them, so their publishers wait. A part of the writer.
+// The queues and groups that lag: they are over half full, and their receivers keep up. The writer
+// adds to each at the rate of a core::queue_gate, so its publishers wait. A part of the writer.
 //
-// An append reports that a queue lags, and probes find out when it has stopped.
+// An append reports that a queue lags. Probes then measure what it drains, until it is short again.
 #pragma once
 
-#include <absl/container/btree_map.h>
-
 #include <functional>
+#include <map>
+#include <memory>
+#include <optional>
 #include <vector>
 
+#include "broker/core/queue_gate.hpp"
 #include "broker/modes/postgresql/inbox/coordinator.hpp"
+#include "runtime/waits.hpp"
 
 namespace dunlin::inbox {
 
@@ -17,27 +20,49 @@ class back_pressure {
  public:
   explicit back_pressure(coordinator& c) : co_(c) {}
 
-  void add(const std::vector<key>& lagging);
-  bool holds(const key& id) const;
-  // Needs holds(id). Publishers resume in the order in which they began to wait.
-  void wait(const key& id, std::function<void()> resume);
+  // After each append.
+  void committed(const std::vector<key>& lagging);
+  bool holds(const key& id) const { return !queues_.empty() && is_held(id); }
   void flush(const queue_limits& limits);
+  // Resumes the source at once, if it waits for this queue.
+  void dismiss(const key& id, uint64_t source);
+
+  // -- these need holds(id) --
+  // Whether one message may go into the present append.
+  bool try_add(const key& id, uint64_t bytes, bool needs_credit);
+  bool is_nearly_full(const key& id) const;
+  // Without a cost, the source waits only for room.
+  void wait(const key& id, uint64_t source, const core::amount& cost,
+            core::queue_gate::resume then);
+  void hold(const key& id, const std::shared_ptr<core::held_rule>& rule);
 
  private:
   static constexpr uint64_t probe_interval_ms = 10, unawaited_probe_interval_ms = 1000;
 
-  struct lag {
-    uint64_t removed = 0;   // as in long_queue
-    uint64_t stood_ms = 0;  // since that changed
-    std::vector<std::function<void()>> waiting = {};
+  struct waiter {
+    uint64_t source = 0;
+    core::queue_gate::resume resume;
   };
-  void probed(const std::vector<key>& ids, const std::vector<long_queue>& found);
+  struct lag {
+    lagging_queue last = {};
+    std::optional<core::queue_gate> gate = {};  // from the first probe on, as the next one
+    std::optional<metrics::wait_gauge> gauge = {};
+    uint64_t stood_ms = 0;      // since it last drained
+    core::amount room = {};     // for this node, until the next probe
+    core::amount writing = {};  // in the present append
+    core::amount written = {};  // committed since the last probe
+    std::vector<waiter> awaiting_room = {};
+
+    bool has_room() const { return room.messages > 0 && room.bytes > 0; }
+  };
+  bool is_held(const key& id) const;
+  void probed(const std::vector<key>& ids, const std::vector<lagging_queue>& found);
+  bool update(lag& q, const lagging_queue& found, uint64_t step_ms);
 
   coordinator& co_;
-  absl::btree_map<key, lag> queues_;
-  size_t waiting_ = 0;
+  std::map<key, lag> queues_;
   uint64_t probed_ms_ = 0;
-  bool is_probing_ = false;
+  bool is_probing_ = false, is_awaited_ = false;
 };
 
 }  // namespace dunlin::inbox

@@ -17,8 +17,8 @@
 namespace dunlin::inbox {
 namespace {
 
-// A client may send its packets and close without waiting for CONNACK. One that has closed after
-// waiting this long has given up, and may be connected elsewhere.
+// A client may send its packets and close without waiting for CONNACK. One that has waited, and
+// then closed, has given up. After this long it may be connected elsewhere.
 constexpr uint64_t impatient_after_ms = 1000;
 
 claim_request to_request(const key& id, const pending_connect& c, int64_t known_claim) {
@@ -35,9 +35,14 @@ claim_request to_request(const key& id, const pending_connect& c, int64_t known_
           .known_claim = known_claim};
 }
 
+void drop_abandoned(pending_connect& c) {
+  if (c.what.connection) metrics::count_abandoned(metrics::wait_cause::session);
+  drop_connect(std::move(c.what.connection));
+}
+
 void supersede(pending_connect& earlier, pending_connect& later) {
   later.ends_session |= earlier.ends_session;
-  drop_connect(std::move(earlier.what.connection));
+  drop_abandoned(earlier);
 }
 
 void refuse_failed(pending_connect& c, node_context& node) {
@@ -70,7 +75,7 @@ std::vector<T> take_front(std::vector<T>& all, size_t most) {
 
 void claims::connect(const std::shared_ptr<pending_connect>& c) {
   c->since_ms = co_.home().now_ms();
-  if (is_abandoned(*c)) return drop_connect(std::move(c->what.connection));
+  if (is_abandoned(*c)) return drop_abandoned(*c);
   if (waiting_connects_ >= waiting_connects_max && c->what.connection)
     return refuse_connect(std::move(c->what.connection), co_.node(), c->what.request,
                           {mqtt::reason::server_busy, "too many CONNECTs wait for the database"});
@@ -96,8 +101,11 @@ void claims::requeue(entry& e, std::shared_ptr<pending_connect> c) {
 bool claims::is_abandoned(const pending_connect& c) const {
   const auto& connection = c.what.connection;
   if (!connection || c.ends_session) return false;
-  return co_.node().draining || connection->is_abandoned() ||
-         (connection->has_hung_up() && co_.home().now_ms() >= c.since_ms + impatient_after_ms);
+  if (co_.node().draining || connection->is_abandoned()) return true;
+  if (!connection->has_hung_up()) return false;
+  const bool is_patient = connection->has_hung_up_at_once() && co_.store().has_lease();
+  return co_.home().now_ms() >=
+         c.since_ms + (is_patient ? co_.node().limits().connect_timeout_ms() : impatient_after_ms);
 }
 
 // Does what is next for this client ID.
@@ -105,7 +113,7 @@ void claims::advance(const key& id) {
   const auto found = entries_.find(id);
   entry& e = found->second;
   if (e.waiting && is_abandoned(*e.waiting)) {
-    drop_connect(std::move(std::exchange(e.waiting, nullptr)->what.connection));
+    drop_abandoned(*std::exchange(e.waiting, nullptr));
     --waiting_connects_;
   }
   if (e.release_is_awaited() && !to_release_.empty()) has_awaited_release_ = true;
@@ -113,21 +121,34 @@ void claims::advance(const key& id) {
     case claim_state::action::none:
       return;
     case claim_state::action::claim:
-      to_claim_.insert(id);
+      to_claim_.erase(e.queued_at);
+      e.queued_at = to_claim_.push(id, e.waiting->since_ms);
       return;
     case claim_state::action::revoke:
       return to_session(e.who, events::revoked{});
     case claim_state::action::forget:
-      to_claim_.erase(id);
+      to_claim_.erase(e.queued_at);
       blocked_.erase(id);
       entries_.erase(found);
   }
 }
 
+// A batch begins when the one before it has ended.
+void claims::record_delay(net::concurrency_limit& limit, size_t rows, uint64_t sent_ms) {
+  const uint64_t now_ms = co_.home().now_ms();
+  const uint64_t began_ms = std::max(sent_ms, std::exchange(last_reply_ms_, now_ms));
+  limit.record(static_cast<double>(rows), static_cast<double>(now_ms - began_ms));
+}
+
 void claims::send_claims() {
+  const uint64_t now_ms = co_.home().now_ms();
+  const auto has_left = [this](const key& id) {
+    const entry& e = entries_.at(id);
+    return !e.waiting || is_abandoned(*e.waiting);
+  };
   std::vector<claim_request> requests;
-  while (!to_claim_.empty() && requests.size() < batch_max) {
-    const key id = to_claim_.extract(to_claim_.begin()).value();
+  while (!to_claim_.empty() && requests.size() < claim_limit_.value()) {
+    const key id = to_claim_.pop(now_ms, has_left).value();
     entry& e = entries_.at(id);
     // The sweep may have claimed it meanwhile.
     if (e.state.next(e.waiting != nullptr) != claim_state::action::claim) continue;
@@ -141,10 +162,12 @@ void claims::send_claims() {
     requests.push_back(to_request(id, *e.admitted, known_claim_));
   }
   if (requests.empty()) return;
+  std::ranges::sort(requests, {}, &claim_request::id);
   claiming_ = true;
   co_.store().claim(std::move(requests),
-                    co_.reply<std::vector<claim_result>>([this](const auto& results) {
+                    co_.reply<std::vector<claim_result>>([this, now_ms](const auto& results) {
                       claiming_ = false;
+                      record_delay(claim_limit_, results.size(), now_ms);
                       for (const claim_result& r : results) claimed(r);
                       co_.reader().forget_early();
                     }));
@@ -213,7 +236,7 @@ void claims::open(const key& id, const std::shared_ptr<const session_row>& row) 
     return release({.of = setup.granted});
   }
   if (c && is_abandoned(*c)) {
-    drop_connect(std::move(c->what.connection));
+    drop_abandoned(*c);
     return release({.of = setup.granted});
   }
   if (c && !c->what.connection) return release({.of = setup.granted, .had_client = true});
@@ -277,16 +300,17 @@ void claims::queue_release(release_request r) {
 }
 
 void claims::send_releases() {
-  auto requests = take_front(to_release_, batch_max);
+  auto requests = take_front(to_release_, release_limit_.value());
   if (to_release_.empty()) has_awaited_release_ = false;
   std::ranges::sort(requests, {}, [](const release_request& r) { return r.of.id; });
   std::vector<grant> grants;
   grants.reserve(requests.size());
   for (const release_request& r : requests) grants.push_back(r.of);
   releasing_ = true;
-  const auto released = [this,
+  const auto released = [this, sent_ms = co_.home().now_ms(),
                          grants = std::move(grants)](const std::vector<int32_t>& waiting_nodes) {
     releasing_ = false;
+    record_delay(release_limit_, grants.size(), sent_ms);
     for (const grant& g : grants) {
       entry& e = entries_.at(g.id);
       if (e.state.held().claim != g.claim) continue;
@@ -336,11 +360,18 @@ void claims::on_beat() {
 }
 
 void claims::tick() {
+  const uint64_t now_ms = co_.home().now_ms();
+  gauge_.set(waiting_connects_,
+             to_claim_.stands(now_ms) ||
+                 (has_awaited_release_ && to_release_.size() > release_limit_.value()),
+             now_ms);
   if (co_.home().now_ms() < next_sweep_ms_) return;
   next_sweep_ms_ = co_.home().now_ms() + sweep_interval_ms;
   // Drops the CONNECTs whose clients have given up.
   std::vector<key> waiting(blocked_.begin(), blocked_.end());
-  waiting.insert(waiting.end(), to_claim_.begin(), to_claim_.end());
+  to_claim_.for_each([&](const key& id) {
+    if (const auto& c = entries_.at(id).waiting; !c || is_abandoned(*c)) waiting.push_back(id);
+  });
   for (const key& id : waiting)
     if (entries_.contains(id)) advance(id);
   send_sweep();

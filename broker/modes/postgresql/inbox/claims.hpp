@@ -9,7 +9,6 @@
 //                `-> busy: the owner gets mail, releases, and this node gets mail -> claim
 #pragma once
 
-#include <absl/container/btree_set.h>
 #include <absl/container/flat_hash_set.h>
 #include <absl/container/node_hash_map.h>
 
@@ -20,6 +19,9 @@
 #include "broker/modes/postgresql/inbox/claim_state.hpp"
 #include "broker/modes/postgresql/inbox/coordinator.hpp"
 #include "broker/modes/postgresql/inbox/paced_call.hpp"
+#include "runtime/admission_queue.hpp"
+#include "runtime/concurrency_limit.hpp"
+#include "runtime/waits.hpp"
 
 namespace dunlin::inbox {
 
@@ -54,6 +56,8 @@ class claims {
 
  private:
   static constexpr size_t batch_max = 1000;
+  static constexpr net::concurrency_limit::bounds batch_bounds{
+      .least = 8, .most = batch_max, .added_ms = 400};
   // So many sessions cost the database more than their call does, and do not wait for more.
   static constexpr size_t full_batch = 32;
   static constexpr uint64_t sweep_interval_ms = 1000;
@@ -65,12 +69,14 @@ class claims {
     session_actor who;
     net::connection_ptr closing;
     claim_state state;
+    net::admission_queue<key>::place queued_at;  // in to_claim_, if it is there
     bool release_is_awaited() const { return state.release_is_awaited(waiting != nullptr); }
   };
 
   void advance(const key& id);
   void requeue(entry& e, std::shared_ptr<pending_connect> c);
   bool is_abandoned(const pending_connect& c) const;
+  void record_delay(net::concurrency_limit& limit, size_t rows, uint64_t sent_ms);
   void send_claims();
   void claimed(const claim_result& r);
   void hold(const grant& g);
@@ -84,11 +90,15 @@ class claims {
 
   coordinator& co_;
   absl::node_hash_map<key, entry> entries_;
-  absl::btree_set<key> to_claim_;
+  net::admission_queue<key> to_claim_;
   absl::flat_hash_set<key> blocked_;
   std::vector<key> to_load_;
   std::vector<release_request> to_release_;
   paced_call claim_pace_{co_}, release_pace_{co_};
+  // One batch of each is under way, on the same connection. So they alternate.
+  net::concurrency_limit claim_limit_{batch_bounds}, release_limit_{batch_bounds};
+  uint64_t last_reply_ms_ = 0;
+  metrics::wait_gauge gauge_{metrics::wait_cause::session};
   bool has_awaited_release_ = false;
   size_t waiting_connects_ = 0;
   int64_t known_claim_ = 0;  // the highest one in any result

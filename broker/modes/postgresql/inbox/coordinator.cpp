@@ -43,6 +43,7 @@ caf::invoke_message_result coordinator::consume(caf::mailbox_element& m) {
 
 void coordinator::on_beat(cluster_view v) {
   view_ = std::move(v);
+  store().set_will_grace(static_cast<int32_t>(node_.limits().will_grace_s()));
   if (store().has_lease())
     for (const auto& f : std::exchange(awaiting_lease_, {})) f();
   subscriptions_->version_exists(view_.routes_version);

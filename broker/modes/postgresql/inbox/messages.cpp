@@ -81,7 +81,9 @@ struct request_server {
     co.writer().write(who, {.of = r.of, .is_last = true, .is_urgent = r.is_urgent},
                       [*this] { co.subscriptions().when_written(reply_with(events::flushed{})); });
   }
+  void operator()(const requests::note_leaving& r) const { co.writer().note_leaving(who, r); }
   void operator()(requests::release_session& r) const {
+    co.writer().note_released(who);
     co.claims().release(std::move(r.what), std::move(r.closing));
   }
 };

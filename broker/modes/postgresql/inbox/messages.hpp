@@ -139,6 +139,13 @@ struct flush_session {
   grant of;
   bool is_urgent = false;  // as in session_write
 };
+// The connection ends while it has unanswered messages. The release has to wait for those.
+struct note_leaving {
+  key id{};
+  bool is_stored = false, is_member = false;
+  bool is_awaited = false;  // by a CONNECT
+  bool has_ended = false;   // so the client gets no more acknowledgements
+};
 // As claims::release().
 struct release_session {
   release_request what;
@@ -151,7 +158,7 @@ using session_request =
     std::variant<requests::write_in_order, requests::change_subscriptions, requests::join_group,
                  requests::offer_room, requests::fetch_chunks, requests::report_progress,
                  requests::flush_peers, requests::await_lease, requests::flush_session,
-                 requests::release_session>;
+                 requests::note_leaving, requests::release_session>;
 
 struct service;
 void to_coordinator(const service& shared, const session_actor& from, session_request r);

@@ -63,6 +63,8 @@ class leased_ownership final : public session_ownership {
   }
   void disconnected(session& s, bool) override { session_link::of(s)->disconnected(); }
   void will_is_due(session_base& s, will_cause) override { session_link::of(s)->will_is_due(); }
+  // The row still has it.
+  void delay_will(session_base& s) override { s.state().forget_will(); }
   void will_changed(session_base& s) override { session_link::of(s)->will_changed(); }
 
  private:

@@ -64,4 +64,10 @@ std::string pack_presence(const presence& p);
 // `bytes` has the claim in 8 bytes, big-endian, then the presence.
 std::optional<presence> unpack_lost_presence(std::string_view bytes);
 
+// About what a delivery of this message adds to its queue.
+inline uint64_t packed_size(const mqtt::message& m) {
+  constexpr uint64_t head_bytes = 6;
+  return head_bytes + m.bytes().size();
+}
+
 }  // namespace dunlin::inbox

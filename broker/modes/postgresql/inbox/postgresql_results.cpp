@@ -68,6 +68,19 @@ append_result to_append_result(result_reader& in) {
   return r;
 }
 
+std::vector<lagging_queue> to_lagging_queues(const postgresql::rows& all) {
+  std::vector<lagging_queue> found;
+  for (const postgresql::row r : all)
+    found.push_back({.index = static_cast<size_t>(r[0].int32() - 1),
+                     .removed = unsigned_of(r[1]),
+                     .unfinished = unsigned_of(r[2]),
+                     .stored = {unsigned_of(r[3]), unsigned_of(r[4])},
+                     .capacity = {unsigned_of(r[5]), unsigned_of(r[6])},
+                     .is_away = r[7].boolean(),
+                     .name = postgresql::to_label(r[8].bytes())});
+  return found;
+}
+
 std::vector<long_queue> to_long_queues(const postgresql::rows& all) {
   std::vector<long_queue> found;
   for (const postgresql::row r : all)

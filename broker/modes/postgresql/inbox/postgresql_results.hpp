@@ -34,6 +34,7 @@ inline uint64_t unsigned_of(const postgresql::field& f) { return static_cast<uin
 session_row to_session_row(const postgresql::row& r);
 poll_result to_poll_result(const postgresql::rows& all);
 append_result to_append_result(result_reader& in);
+std::vector<lagging_queue> to_lagging_queues(const postgresql::rows& all);
 std::vector<long_queue> to_long_queues(const postgresql::rows& all);
 settled_drops to_settled_drops(result_reader& in);
 

@@ -12,7 +12,6 @@
 #include "broker/modes/postgresql/inbox/containing_store.hpp"
 #include "broker/modes/postgresql/inbox/dividing_store.hpp"
 #include "broker/modes/postgresql/inbox/postgresql_results.hpp"
-#include "broker/mqtt/topic.hpp"
 
 namespace dunlin::inbox {
 namespace {
@@ -25,7 +24,6 @@ using postgresql::row;
 using postgresql::rows;
 using postgresql::sql_constant;
 
-constexpr int32_t member_option = sql_constant("option_member");
 constexpr int32_t sweep_max = 1000, delayed_max = 64;
 constexpr int32_t retained_page_rows = 5000, retained_page_bytes = 4 << 20;
 
@@ -40,10 +38,6 @@ static_assert(sql_constant("flag_out_of_step") == out_of_step);
 static_assert(sql_constant("flag_sent_is_estimate") == sent_is_estimate);
 static_assert(sql_constant("flag_will_is_soft") == will_is_soft);
 static_assert(sql_constant("flag_has_left_group") == has_left_group);
-
-int32_t encode_options(const mqtt::subscription_options& o) {
-  return o.qos | (o.no_local ? 4 : 0) | (o.retain_as_published ? 8 : 0) | o.retain_handling << 4;
-}
 
 // A call has no reply if the node stops, if it has failed, or if it was a trial.
 template <class Result, class F>
@@ -96,6 +90,7 @@ class postgresql_store : public shared_store {
     return wall_clock_ms() - std::chrono::duration_cast<std::chrono::milliseconds>(now).count();
   }
   void observe(reply<cluster_view> on_beat) override { db_.observe(std::move(on_beat)); }
+  void set_will_grace(int32_t seconds) override { *will_grace_s_ = seconds; }
   void beat_now() override { db_.beat_now(); }
   void set_routes_seen(int64_t version) override { db_.set_routes_seen(version); }
 
@@ -122,7 +117,7 @@ class postgresql_store : public shared_store {
   void find_long_queues(std::vector<key> ids, queue_limits l,
                         reply<std::vector<long_queue>> done) override;
   void find_lagging_queues(std::vector<key> ids, queue_limits l,
-                           reply<std::vector<long_queue>> done) override;
+                           reply<std::vector<lagging_queue>> done) override;
 
  private:
   postgresql::lane& match_reader() { return db_.reader(0); }
@@ -144,6 +139,8 @@ class postgresql_store : public shared_store {
 
   postgresql::database& db_;
   attempt how_;
+  std::shared_ptr<std::atomic<int32_t>> will_grace_s_ =
+      std::make_shared<std::atomic<int32_t>>(default_will_grace_s);
   // Of the last load_routes(). The lane may outlive the store.
   struct loaded_routes {
     std::atomic<int64_t> version{-1}, server{0};
@@ -216,7 +213,8 @@ void postgresql_store::release(std::vector<release_request> all, reply<std::vect
       named("releases", column<int64_t>(all, [](const request& r) { return r.at.released; })),
       named("sents", column<int64_t>(all, [](const request& r) { return r.at.sent; })),
       named("routed_queues", std::move(routed_queues)),
-      named("routed_packets", std::move(routed_packets)), named("will_grace_s", will_grace_s),
+      named("routed_packets", std::move(routed_packets)),
+      named("will_grace_s", will_grace_s_->load()),
       named("finished_counts",
             column<int32_t>(all, [](const request& r) { return r.finished.size(); })),
       named("finished_froms", std::move(finished_froms)),
@@ -236,9 +234,9 @@ void postgresql_store::sweep(reply<sweep_result> done) {
     while (!in.at_end()) r.claimed.push_back({in.uuid(), in.int64(), in.int64()});
     return r;
   };
-  db_.sessions().write("sweep",
-                       parameters(named("grace_s", will_grace_s), named("most", sweep_max)),
-                       decoded_write(std::move(done), decode));
+  db_.sessions().write(
+      "sweep", parameters(named("grace_s", will_grace_s_->load()), named("most", sweep_max)),
+      decoded_write(std::move(done), decode));
 }
 
 void postgresql_store::subscribe(std::vector<subscription_change> changes, reply<int64_t> done) {
@@ -452,11 +450,11 @@ void postgresql_store::find_long_queues(std::vector<key> ids, queue_limits l,
 }
 
 void postgresql_store::find_lagging_queues(std::vector<key> ids, queue_limits l,
-                                           reply<std::vector<long_queue>> done) {
+                                           reply<std::vector<lagging_queue>> done) {
   parameters p(named("ids", column(ids)));
   p.add(limit_parameters(l));
   match_reader().read_unconfirmed("find_lagging_queues", std::move(p),
-                                  decoded_read(std::move(done), &to_long_queues));
+                                  decoded_read(std::move(done), &to_lagging_queues));
 }
 
 }  // namespace
@@ -465,35 +463,6 @@ std::unique_ptr<shared_store> make_postgresql_store(postgresql::database& db,
                                                     failure_handler on_failure) {
   return std::make_unique<dividing_store<containing_store<postgresql_store>>>(
       db, std::move(on_failure));
-}
-
-parameters subscribe_parameters(const std::vector<subscription_change>& changes) {
-  using change = subscription_change;
-  array<key> keys, group_keys, routes;
-  array<int32_t> options;
-  for (const change& c : changes) {
-    const auto shared = mqtt::parse_shared(c.filter);
-    keys.push_back(shared ? group_key(c.filter) : postgresql::key_of(c.filter));
-    shared ? group_keys.push_back(postgresql::key_of(shared->filter)) : group_keys.push_null();
-    c.route ? routes.push_back(route_key(*c.route)) : routes.push_null();
-    options.push_back(c.wanted ? encode_options(c.wanted->options) | (shared ? member_option : 0)
-                               : -1);
-  }
-  return parameters(
-      named("keys", std::move(keys)),
-      named("sessions", column<key>(changes, [](const change& c) { return c.of.id; })),
-      named("queues", column<int64_t>(changes, [](const change& c) { return c.of.queue; })),
-      named("option_sets", std::move(options)),
-      named("identifiers",
-            column<int32_t>(changes, [](const change& c) { return c.wanted ? c.wanted->id : 0; })),
-      named("filters", column<bytea>(changes, &change::filter)),
-      named("group_keys", std::move(group_keys)), named("routes", std::move(routes)),
-      named(
-          "patterns",
-          column<bytea>(changes, [](const change& c) { return c.route ? c.route->pattern : ""; })),
-      named("shapes",
-            column<bytea>(changes, [](const change& c) { return c.route ? c.route->shape : ""; })),
-      named("unsent_froms", column<int64_t>(changes, &change::unsent_from)));
 }
 
 }  // namespace dunlin::inbox

@@ -32,6 +32,12 @@ bool receivers::is_complete() const {
   return std::ranges::all_of(lookups, [](const auto& l) { return l->is_complete; });
 }
 
+bool receivers::contains(const key& id) const {
+  return std::ranges::any_of(lookups, [&id](const auto& l) {
+    return l->found && std::ranges::binary_search(l->found->all(), id, {}, &subscriber::id);
+  });
+}
+
 size_t receivers::size() const {
   size_t sum = 0;
   for (const auto& l : lookups)

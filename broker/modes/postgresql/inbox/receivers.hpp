@@ -43,6 +43,7 @@ struct receivers {
   absl::InlinedVector<std::shared_ptr<const lookup>, 2> lookups = {};
 
   bool is_complete() const;
+  bool contains(const key& id) const;
   size_t size() const;  // a session counts once for each matching subscription
 };
 

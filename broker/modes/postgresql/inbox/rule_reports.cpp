@@ -27,9 +27,9 @@ void rule_reports::appended(const std::vector<placement>& all, const append_resu
     p.report->note(p.slot, full == taken.end() || p.index < full->second);
     waiting& w = by_report[p.report.get()];
     w.pause = p.report->pause();
-    w.ids.insert(p.id);
+    w.added[p.id] += {1, p.bytes};
     unprobed_.insert(p.id);
-    has_backlog = has_backlog || backlogs_.contains(p.id);
+    has_backlog = has_backlog || backlogs_.contains(p.id) || pressure_.holds(p.id);
     ++messages_;
     bytes_ += p.bytes;
   }
@@ -44,7 +44,10 @@ void rule_reports::probe() {
   is_probing_ = !next_.empty();
   if (!is_probing_) return;
   probing_ = std::exchange(next_, {});
-  for (const waiting& w : probing_) unprobed_.insert(w.ids.begin(), w.ids.end());
+  for (const waiting& w : probing_) {
+    for (const auto& [id, cost] : w.added) unprobed_.insert(id);
+    for (const auto& [id, rule] : w.held_by) unprobed_.insert(id);
+  }
   const std::vector<key> ids(unprobed_.begin(), unprobed_.end());
   unprobed_.clear();
   messages_ = bytes_ = 0;
@@ -70,12 +73,24 @@ void rule_reports::probed(const std::vector<key>& ids, const std::vector<long_qu
   for (const key& id : ids) backlogs_.erase(id);
   backlogs_.insert(still.begin(), still.end());
   const bool has_new = !next_.empty();
+  const auto holds = [&](const key& id) { return moving.contains(id) || pressure_.holds(id); };
   for (waiting& w : std::exchange(probing_, {})) {
-    absl::erase_if(w.ids, [&](const key& id) { return !moving.contains(id); });
-    if (!w.ids.empty()) next_.push_back(std::move(w));
+    for (const auto& [id, cost] : w.added)
+      if (holds(id))
+        w.held_by[id] = std::make_shared<core::held_rule>(core::held_rule{w.pause.hold, cost});
+    absl::erase_if(w.held_by, [&](const auto& i) {
+      if (pressure_.holds(i.first)) pressure_.hold(i.first, i.second);
+      return !i.second->hold || !holds(i.first);
+    });
+    if (!w.held_by.empty()) next_.push_back({{}, {}, std::move(w.held_by)});
   }
   if (has_new || next_.empty()) return probe();
-  co_.after(probe_again_ms, [this] { probe(); });
+  is_probing_ = false;
+  if (std::exchange(has_timer_, true)) return;
+  co_.after(probe_again_ms, [this] {
+    has_timer_ = false;
+    if (!is_probing_) probe();
+  });
 }
 
 }  // namespace dunlin::inbox

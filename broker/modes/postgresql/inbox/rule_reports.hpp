@@ -1,6 +1,6 @@
 // Inboxes as the receivers of inbound rules: tells their reports which messages an append has
 // taken, and pauses the rules while such an inbox is over half full and its client acknowledges.
-// A part of the writer.
+// If the inbox has a gate, a pause ends when that admits the batch. A part of the writer.
 #pragma once
 
 #include <absl/container/flat_hash_map.h>
@@ -9,6 +9,7 @@
 #include <memory>
 #include <vector>
 
+#include "broker/modes/postgresql/inbox/back_pressure.hpp"
 #include "broker/modes/postgresql/inbox/coordinator.hpp"
 
 namespace dunlin::inbox {
@@ -25,7 +26,7 @@ class rule_reports {
     size_t bytes = 0;
   };
 
-  explicit rule_reports(coordinator& c) : co_(c) {}
+  rule_reports(coordinator& c, back_pressure& p) : co_(c), pressure_(p) {}
 
   void appended(const std::vector<placement>& all, const append_result& result,
                 const queue_limits& limits);
@@ -39,6 +40,7 @@ class rule_reports {
   void probed(const std::vector<key>& ids, const std::vector<long_queue>& found);
 
   coordinator& co_;
+  back_pressure& pressure_;
   queue_limits limits_;
   // What has been appended since the last probe.
   absl::flat_hash_set<key> unprobed_;
@@ -46,11 +48,12 @@ class rule_reports {
   absl::flat_hash_map<key, backlog> backlogs_;  // as the probes have found them
   // The rules wait for the next probe, or for the one under way.
   struct waiting {
-    rule_pause pause;
-    absl::flat_hash_set<key> ids;  // its receivers
+    rule_pause pause;                              // until the first probe
+    absl::flat_hash_map<key, core::amount> added;  // by receiver; likewise
+    absl::flat_hash_map<key, std::shared_ptr<core::held_rule>> held_by;
   };
   std::vector<waiting> next_, probing_;
-  bool is_probing_ = false;
+  bool is_probing_ = false, has_timer_ = false;
 };
 
 }  // namespace dunlin::inbox

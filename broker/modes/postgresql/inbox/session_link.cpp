@@ -190,6 +190,10 @@ void session_link::check_waits() {
 // An MQTT 5 client reuses the identifier of a refused message, so its receipt has to be gone first.
 // An older client is disconnected and repeats the message, which the receipt keeps out of inboxes.
 bool session_link::intercept(accepted& a) {
+  if (a.was_paced) [[unlikely]] {
+    pace_.note_paced();
+    measure_pace();
+  }
   if (!stored_ || a.refusals.empty() || passes_response_ || !phase_.is_connected() ||
       session_.state().to_client.client().ver != mqtt::version::v5)
     return false;
@@ -238,11 +242,23 @@ void session_link::on(events::revoked) {
   phase_.note_revoked();
   if (session_.connection() && order_.holds()) {
     order_.end_after_held(core::packet_order::ending::taken_over);
+    report_leaving();
     return session_.connection()->pause_reading();
   }
   session_.disconnect(departure::taken_over, reason::session_taken_over,
                       "the client connected again");
+  report_leaving();
   release_if_done();
+}
+
+void session_link::report_leaving() const {
+  if (phase_.is_released() || (session_.state().from_client.unanswered() == 0 && !order_.holds()))
+    return;
+  request(requests::note_leaving{.id = granted_.id,
+                                 .is_stored = stored_,
+                                 .is_member = was_member_,
+                                 .is_awaited = phase_.is_revoked(),
+                                 .has_ended = phase_.has_ended()});
 }
 
 // Until the release commits, a failure of this node would publish the will. MQTT does not
@@ -283,9 +299,7 @@ void session_link::disconnected() {
 
 void session_link::on(events::connection_ended) {
   abandon_rounds();
-  // The release waits for the client's messages, which must not wait for its own queue.
-  if (session_.state().from_client.unanswered() > 0 && (cursor_.has_unfinished() || was_member_))
-    report_pace(true);
+  report_leaving();
   if (phase_.end_reading()) return request(requests::flush_session{granted_, phase_.is_revoked()});
   write({.is_urgent = true}, events::will_may_follow{});
   check_later();

@@ -103,6 +103,7 @@ class session_link final : public session_hook, private subscription_rounds::eff
   void check_later();
   void check_waits();
   void watch_for_close();
+  void report_leaving() const;
   void release_if_done();
   std::string pack_resume_state(const std::vector<position_range>& finished);
   bool unpack_resume_state(std::string_view bytes);

@@ -125,14 +125,10 @@ bool session_link::waits_for_client() const {
 void session_link::measure_pace() {
   if (!phase_.is_connected() || !session_.connection()) return;
   const bool was_slow = pace_.is_slow();
-  const auto& counters = session_.home().count();
-  pace_.update({.now_ms = session_.home().now_ms(),
-                .acked = cursor_.acked(),
-                .sent = cursor_.position(),
-                .message_bytes = cursor_.message_bytes(),
-                .waits = waits_for_client(),
-                .turns = counters.turns.value(),
-                .busy_ns = counters.busy_ns.value()});
+  pace_.update(session_.deliveries().complete({.acked = cursor_.acked(),
+                                               .sent = cursor_.position(),
+                                               .message_bytes = cursor_.message_bytes(),
+                                               .waits = waits_for_client()}));
   if (pace_.is_slow() != was_slow) report_pace(!was_slow);
   if (pace_.is_changing()) check_later();
 

@@ -53,6 +53,7 @@ class session_phase {
 
   bool is_connected() const { return at_ == step::connected; }
   bool has_ended() const { return at_ > step::connected; }
+  bool is_released() const { return at_ == step::released; }
   bool will_waits() const { return at_ == step::will_waits; }
   bool has_deferred_will() const { return will_deferred_; }
   bool is_registered() const { return registered_; }

@@ -19,6 +19,7 @@
 #include <utility>
 #include <vector>
 
+#include "broker/core/amount.hpp"
 #include "broker/core/route_table.hpp"
 #include "broker/core/session_state.hpp"
 #include "broker/modes/postgresql/client/database.hpp"
@@ -212,6 +213,14 @@ struct long_queue {
   size_t index = 0;      // in the request
   uint64_t removed = 0;  // rises as its messages are acknowledged
 };
+struct lagging_queue {
+  size_t index = 0;         // in the request
+  uint64_t removed = 0;     // rises as its messages are acknowledged
+  uint64_t unfinished = 0;  // messages; `stored` includes the finished part of a chunk
+  core::amount stored = {}, capacity = {};
+  bool is_away = false;   // its client, or all its members
+  std::string name = {};  // the client ID, or the filter of a group
+};
 struct append_result {
   struct appended {
     size_t index = 0;  // in `queues`
@@ -233,7 +242,7 @@ struct append_result {
   // Queues that have taken messages and are over half of a limit, while their clients have
   // acknowledged something within queue_limits::grace_ms.
   std::vector<int64_t> crowded = {};
-  std::vector<key> lagging = {};  // of the receivers, as in find_lagging_queues()
+  std::vector<key> lagging = {};  // connected receivers that keep up, and are over half full
   // Owners, and the IDs of mails to them that say no more than `owned` does.
   std::vector<std::pair<int32_t, int64_t>> mail = {};
 };
@@ -330,14 +339,16 @@ class shared_store {
  public:
   template <class T>
   using reply = std::function<void(T)>;
-  // A will waits so long for the client of an expelled node, or of one that has shut down.
-  static constexpr int32_t will_grace_s = 5;
+  static constexpr int32_t default_will_grace_s = 5;
   // Of a page. A fetch may exceed its pages by one chunk.
   static constexpr int32_t page_messages = 256, page_bytes = 128 << 10;
   // Of all fetches of a poll, likewise. The chunks beyond it come without their messages.
   static constexpr int32_t poll_bytes = 16 << 20;
 
   virtual ~shared_store() = default;
+
+  // A will waits so long for the client of an expelled node, or of one that has shut down.
+  virtual void set_will_grace(int32_t seconds) = 0;
 
   // From any thread.
   virtual bool has_lease() const = 0;
@@ -386,10 +397,10 @@ class shared_store {
 
   virtual void find_long_queues(std::vector<key> ids, queue_limits limits,
                                 reply<std::vector<long_queue>> done) = 0;
-  // The long queues whose delivery only the broker delays. A session lags if its client keeps up. A
-  // group lags if a member keeps up, and no slow member blocks it.
+  // The queues over a quarter full whose receivers keep up or are away. A group keeps up if a
+  // member does, and no slow member blocks it.
   virtual void find_lagging_queues(std::vector<key> ids, queue_limits limits,
-                                   reply<std::vector<long_queue>> done) = 0;
+                                   reply<std::vector<lagging_queue>> done) = 0;
 };
 
 }  // namespace dunlin::inbox

@@ -44,7 +44,10 @@ void writer::add_unmatched(job j) { count_unmatched(unmatched_.emplace_back(std:
 void writer::publish(publish_batch b, const caf::strong_actor_ptr& from) {
   co_.note_client(b.from.client_id.view());
   accepted response{.read = b.read, .refusals = {}};
-  add_unmatched({.from = from, .batch = std::move(b), .response = std::move(response)});
+  add_unmatched({.from = from,
+                 .batch = std::move(b),
+                 .response = std::move(response),
+                 .since_ms = co_.home().now_ms()});
 }
 
 void writer::write(const session_actor& from, session_write w, std::function<void()> done) {
@@ -157,7 +160,7 @@ void writer::send_append() {
   auto committed = [this, request, jobs = std::move(complete)](const append_result& r) mutable {
     appending_ = false;
     appended(*request, r);
-    pressure_.add(r.lagging);
+    pressure_.committed(r.lagging);
     if (!placed_.empty()) reports_.appended(std::exchange(placed_, {}), r, limits_within_room());
     if (!r.crowded.empty()) throttle(jobs, r.crowded);
     finish(std::move(jobs));

@@ -48,6 +48,10 @@ class writer {
   void add_publisher(const std::string& client_id, int64_t queue, const std::vector<receipt>& all);
   void remove_publisher(const std::string& client_id) { publishers_.erase(client_id); }
 
+  // Neither a CONNECT nor the session's own queue may wait for the rate of a queue.
+  void note_leaving(const session_actor& who, const requests::note_leaving& r);
+  void note_released(const session_actor& who);
+
   void tick() { lazy_is_due_ = true; }
   void flush();
 
@@ -71,6 +75,7 @@ class writer {
     accepted response = {};
     session_write extra = {};
     std::function<void()> done = {};
+    uint64_t since_ms = 0;
     source_key sender() const { return {from.get(), batch.from.source}; }
     // False: it only awaits the earlier jobs.
     bool writes() const {
@@ -88,7 +93,16 @@ class writer {
     // and share their lists and rows.
     std::list<job> deferred = {};
     bool defers = false, is_broadcasting = false;
+    absl::flat_hash_map<key, uint64_t> paid = {};  // messages that lagging queues have admitted
+    key waits_for{};                               // the last such queue that it had to wait for
+    bool needs_credit = false;                     // there; else only room
   };
+  struct leaving_session {
+    requests::note_leaving said = {};
+    uint64_t ended_ms = 0;     // 0: it still has its connection
+    bool retransmits = false;  // its client will, so its QoS 1 messages are not written
+  };
+  enum class passage : uint8_t { passes, waits, omitted };
   struct turn;
 
   queue_limits limits_within_room() const;
@@ -106,10 +120,17 @@ class writer {
   bool add_items(job& j, turn& t);
   bool admit(job& j, const publish_item& item, size_t receiver_count);
   void add_item(job& j, size_t index, turn& t);
-  bool may_add(const job& j, const subscriber& s, turn& t) const;
+  passage may_add(const job& j, const publish_item& item, const subscriber& s, turn& t);
   void add_delivery(const job& j, const publish_item& item, const subscriber& s,
                     const core::delivery& d, turn& t);
   void add_session_write(const session_write& w, append_builder& b);
+
+  // -- writer_pacing.cpp --
+  leaving_session* find_leaving(const job& j);
+  bool is_left_to_client(const job& j, const publish_item& item);
+  passage ask_gate(source& s, const job& j, const publish_item& item, const subscriber& to);
+  static core::amount next_slice(const source& s, const key& id);
+  void wait_at_gate(source& s, const key& id);
 
   void send_append();
   void appended(const append_request& request, const append_result& result);
@@ -125,6 +146,7 @@ class writer {
   std::vector<source*> served_;  // by the last append, so those that come meanwhile go first
   std::vector<source*> paging_;  // their lists of receivers are incomplete
   back_pressure pressure_{co_};
+  absl::flat_hash_map<const void*, leaving_session> leaving_;
   bool has_broadcast_ = false;  // in the last append
   bool is_matching_ = false, pages_are_next_ = false;
   bool appending_ = false, append_is_due_ = false, lazy_is_due_ = false;
@@ -133,7 +155,7 @@ class writer {
   paced_call pace_{co_};
   absl::flat_hash_map<std::string, publisher, core::text_hash, core::text_equal> publishers_;
   progress_buffer progress_;
-  rule_reports reports_{co_};
+  rule_reports reports_{co_, pressure_};
   std::vector<rule_reports::placement> placed_;  // in the append that is being built or sent
   std::vector<std::function<void()>> await_progress_;
   std::vector<int64_t> read_mail_;

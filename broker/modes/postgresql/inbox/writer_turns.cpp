@@ -50,6 +50,7 @@ bool goes_to_group(const publish_batch& b, const publish_item& item, const std::
 
 struct writer::turn {
   append_builder& call;
+  source& of;
   append_builder::share session_share = {}, group_share = {};
   size_t rows_end = 0, bytes_end = 0;  // of `call`
   // This receiver lacks an earlier message, so later ones go only to the receivers before it.
@@ -79,7 +80,11 @@ std::vector<writer::job> writer::take_turns(append_builder& b) {
       continue;
     }
     const source_key sender = s->jobs.front().sender();
-    turn t{b, session_share, group_share, has_rows ? b.rows() + rows_max / 2 : 0,
+    turn t{b,
+           *s,
+           session_share,
+           group_share,
+           has_rows ? b.rows() + rows_max / 2 : 0,
            b.bytes() + bytes_max / 2};
     take_turn(*s, t, complete);
     s->is_broadcasting = t.bound || t.needs_pages || t.receiver_count >= matcher::first_page;
@@ -94,7 +99,7 @@ std::vector<writer::job> writer::take_turns(append_builder& b) {
     if (t.has_added)
       served_.push_back(s);
     else if (t.held_by)
-      pressure_.wait(*t.held_by, [this, s] { ready_.push_back(s); });
+      wait_at_gate(*s, *t.held_by);
     else
       (t.needs_pages ? paging_ : ready_).push_back(s);
   }
@@ -151,6 +156,7 @@ void writer::add_item(job& j, size_t index, turn& t) {
   t.receiver_count = to.size();
   t.added = 0;
   p.is_done = true;
+  if (!leaving_.empty() && is_left_to_client(j, item)) return;
   if (!std::exchange(p.is_admitted, true) && !admit(j, item, t.receiver_count)) return;
 
   const publisher* from = nullptr;  // if the message has a receipt
@@ -172,32 +178,36 @@ void writer::add_item(job& j, size_t index, turn& t) {
         s.id == postgresql::key_of(j.batch.from.client_id.view());
     const core::delivery d = merge_subscriptions(item.msg, session, is_publisher);
     if (s.group.empty() ? d.qos == 0 : !goes_to_group(j.batch, item, s.group)) continue;
-    p.is_done = may_add(j, s, t);
+    const passage verdict = may_add(j, item, s, t);
+    p.is_done = verdict != passage::waits;
     if (!p.is_done) break;
-    add_delivery(j, item, s, d, t);
+    if (verdict == passage::passes) add_delivery(j, item, s, d, t);
     p.through = s.id;
   }
   if (from && (p.is_done || t.added > 0))
     t.call.set_receipt(from->queue, item.qos2_id, p.is_done ? last_key : p.through, before);
 }
 
-// False: the message stops before this receiver. The turn notes what that means for later ones.
-bool writer::may_add(const job& j, const subscriber& s, turn& t) const {
-  if (t.bound && s.id >= *t.bound) return false;
+// If the message stops before this receiver, the turn notes what that means for later ones.
+writer::passage writer::may_add(const job& j, const publish_item& item, const subscriber& s,
+                                turn& t) {
+  if (t.bound && s.id >= *t.bound) return passage::waits;
   const bool is_group = !s.group.empty();
-  // Inbound rules pause instead (rule_reports.hpp).
-  if (!j.batch.from.report && pressure_.holds(s.id)) t.held_by = s.id;
   // The later messages of a burst may have a few receivers of their own.
   const size_t rows_end = t.rows_end + (t.bound ? rows_max / 4 : 0);
   const bool lacks_row = t.call.rows() >= rows_end && (is_group || t.call.count_of(s.queue) == 0);
   // Equal slices keep the broadcasts of several publishers on the same rows.
   const bool ends_slice = !t.bound && t.added >= rows_max / 2;
-  if (t.held_by != s.id && !lacks_row && !ends_slice && t.call.bytes() < t.bytes_end &&
-      !t.call.is_complete(s.queue, is_group ? t.group_share : t.session_share))
-    return true;
+  if (!lacks_row && !ends_slice && t.call.bytes() < t.bytes_end &&
+      !t.call.is_complete(s.queue, is_group ? t.group_share : t.session_share)) {
+    // Inbound rules pause instead (rule_reports.hpp).
+    if (j.batch.from.report || !pressure_.holds(s.id)) return passage::passes;
+    if (const passage p = ask_gate(t.of, j, item, s); p != passage::waits) return p;
+    t.held_by = s.id;
+  }
   t.is_over = t.added == 0 || t.receiver_count < matcher::first_page;
   if (!t.is_over) t.bound = s.id;
-  return false;
+  return passage::waits;
 }
 
 void writer::add_delivery(const job& j, const publish_item& item, const subscriber& s,

@@ -210,7 +210,9 @@ BEGIN
   IF cardinality(long_ids) > 0 THEN
     SELECT coalesce(string_agg(uuid_send(long_ids[q.at]), ''), '') INTO lagging
       FROM find_lagging_queues(long_ids, messages_max, window_max, bytes_max, drops_oldest,
-                               total_bytes_max) q;
+                               total_bytes_max) q
+      WHERE NOT q.is_away
+        AND (q.stored_messages > q.capacity_messages / 2 OR q.stored_bytes > q.capacity_bytes / 2);
   END IF;
 
   IF cardinality(receipt_queues) > 0 THEN

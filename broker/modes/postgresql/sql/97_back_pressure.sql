@@ -11,7 +11,10 @@ ALTER TABLE session
 -- delivery. `removed` rises as their messages leave.
 CREATE FUNCTION find_lagging_queues(ids uuid[], messages_max bigint, window_max bigint, bytes_max bigint,
                                     drops_oldest bool, total_bytes_max bigint)
-RETURNS TABLE(at int, removed bigint)
+-- The columns are those of lagging_queue in store.hpp. Back-pressure ends below half, and outlasts a
+-- connection, so the result also has shorter queues and those whose receivers are away.
+RETURNS TABLE(at int, removed bigint, unfinished bigint, stored_messages bigint, stored_bytes bigint,
+              capacity_messages bigint, capacity_bytes bigint, is_away bool, name bytea)
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET enable_hashjoin = off
 SET enable_mergejoin = off SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
@@ -19,25 +22,31 @@ DECLARE
   -- A slow client is recognized only when it has fallen behind by a part of 1 MiB.
   room bigint := least(bytes_max, greatest((room_of_queues(total_bytes_max, 0)).connected, 1 << 20));
 BEGIN
-  FOR q IN SELECT u.at, s.id, s.queue, s.acked, s.node, s.pace = s.claim AS keeps_up,
-        s.client_id IS NULL AS is_group
+  FOR q IN SELECT u.at, s.id, s.queue, s.acked, s.next, s.messages, s.bytes, s.node, s.client_id,
+        s.pace = s.claim AS keeps_up
       FROM unnest(ids) WITH ORDINALITY u(id, at) JOIN session s ON s.id = ANY(ARRAY[u.id])
-      WHERE s.bytes > room / 2 OR s.messages
-        > (messages_max + CASE WHEN s.client_id IS NULL OR drops_oldest THEN 0 ELSE window_max END) / 2
+      WHERE s.bytes > room / 4 OR s.messages > messages_max / 4
   LOOP
     IF gone IS NULL THEN gone := ARRAY(SELECT id FROM node WHERE expelled); END IF;
-    at := q.at; removed := q.acked;
-    IF NOT q.is_group THEN
-      IF q.keeps_up AND q.node IS NOT NULL AND q.node <> ALL(gone) THEN RETURN NEXT; END IF;
+    at := q.at; removed := greatest(q.acked, q.next - q.messages); unfinished := q.next - removed;
+    stored_messages := q.messages; stored_bytes := q.bytes;
+    capacity_messages := messages_max + CASE WHEN q.node IS NULL OR drops_oldest THEN 0 ELSE window_max END;
+    capacity_bytes := room;
+    IF q.client_id IS NOT NULL THEN
+      is_away := q.node IS NULL OR q.node = ANY(gone);
+      name := q.client_id;
+      IF q.keeps_up OR is_away THEN RETURN NEXT; END IF;
       CONTINUE;
     END IF;
     dealt := dealt_max(messages_max, window_max, bytes_max, drops_oldest, total_bytes_max);
-    SELECT bool_or(s.pace = s.claim) AS one_keeps_up,
+    SELECT count(*) = 0 AS are_away, bool_or(s.pace = s.claim) AS one_keeps_up,
         bool_or(s.pace IS DISTINCT FROM s.claim
                 AND (s.messages > dealt.messages / 2 OR s.bytes > dealt.bytes / 2)) AS one_is_behind
       INTO members FROM subscription b JOIN session s ON s.id = ANY(ARRAY[b.session])
       WHERE b.key = q.id AND s.node + 0 IS NOT NULL AND s.node + 0 <> ALL(gone);
-    IF members.one_keeps_up AND NOT (members.one_is_behind AND has_affinity(q.queue, q.acked)) THEN
+    is_away := members.are_away;
+    name := coalesce((SELECT b.filter FROM subscription b WHERE b.queue = q.queue LIMIT 1), '');
+    IF is_away OR members.one_keeps_up AND NOT (members.one_is_behind AND has_affinity(q.queue, q.acked)) THEN
       RETURN NEXT;
     END IF;
   END LOOP;

@@ -319,9 +319,10 @@ class random_caller {
     for (const key& id : result.lagging) owned.insert("lagging " + name(id));
     std::vector<key> ids{group_key(filters[2]), group_key(filters[3])};
     for (const auto& [id, queue] : known_queues_) ids.push_back(id);
-    for (const long_queue& q :
-         ask<std::vector<long_queue>>(&shared_store::find_lagging_queues, ids, r->limits))
-      owned.insert(absl::StrCat("probed ", name(ids[q.index]), "@", q.removed));
+    for (const lagging_queue& q :
+         ask<std::vector<lagging_queue>>(&shared_store::find_lagging_queues, ids, r->limits))
+      owned.insert(absl::StrCat("probed ", name(ids[q.index]), "@", q.removed, "+", q.unfinished,
+                                " of ", q.capacity.messages, q.is_away ? " away" : ""));
     return absl::StrCat("append", matched, " owned ", list(owned), " expired ", result.expired,
                         " dropped ", result.dropped);
   }

@@ -1,0 +1,73 @@
+#include "runtime/waits.hpp"
+
+#include <algorithm>
+#include <mutex>
+#include <unordered_set>
+#include <utility>
+
+#include "base/log.hpp"
+
+namespace dunlin::metrics {
+namespace {
+
+constexpr uint64_t lasting_wait_ms = 3000;
+
+struct all_waits {
+  std::mutex mutex;
+  std::unordered_set<const wait_gauge*> gauges;
+  std::array<std::atomic<uint64_t>, wait_cause_names.size()> abandoned{};
+};
+all_waits& waits_of_process() {
+  static auto& all = *new all_waits;
+  return all;
+}
+
+}  // namespace
+
+wait_gauge::wait_gauge(wait_cause cause, std::string subscriber)
+    : cause_(cause), subscriber_(std::move(subscriber)) {
+  const std::lock_guard lock(waits_of_process().mutex);
+  waits_of_process().gauges.insert(this);
+}
+
+wait_gauge::~wait_gauge() {
+  const std::lock_guard lock(waits_of_process().mutex);
+  waits_of_process().gauges.erase(this);
+}
+
+void wait_gauge::set(size_t waiting, bool is_delayed, uint64_t now_ms) {
+  constexpr uint64_t log_interval_ms = 60'000;
+  if (!is_delayed || since_ms_ == 0) since_ms_ = is_delayed ? now_ms : 0;
+  const uint64_t lasted_ms = is_delayed ? now_ms - since_ms_ : 0;
+  waiting_.store(waiting, std::memory_order_relaxed);
+  lasted_ms_.store(lasted_ms, std::memory_order_relaxed);
+  if (lasted_ms < lasting_wait_ms || waiting == 0 || now_ms < next_log_ms_) return;
+  next_log_ms_ = now_ms + log_interval_ms;
+  if (cause_ == wait_cause::subscriber)
+    log::warn("publishers_waiting", {{"subscriber", subscriber_}, {"publishers", waiting}});
+  else
+    log::warn("connects_waiting",
+              {{"stage", wait_cause_names[static_cast<size_t>(cause_)]}, {"connects", waiting}});
+}
+
+wait_totals wait_gauge::totals() {
+  constexpr size_t listed_max = 10;
+  all_waits& all = waits_of_process();
+  wait_totals t;
+  std::ranges::copy(all.abandoned, t.abandoned.begin());
+  const std::lock_guard lock(all.mutex);
+  for (const wait_gauge* g : all.gauges) {
+    t.waiting[static_cast<size_t>(g->cause_)] += g->waiting_;
+    if (g->lasted_ms_ >= lasting_wait_ms)
+      t.lasting.push_back({g->cause_, g->subscriber_, g->waiting_, g->lasted_ms_ / 1000});
+  }
+  std::ranges::sort(t.lasting, std::greater(), &lasting_wait::seconds);
+  t.lasting.resize(std::min(t.lasting.size(), listed_max));
+  return t;
+}
+
+void count_abandoned(wait_cause stage) {
+  ++waits_of_process().abandoned[static_cast<size_t>(stage)];
+}
+
+}  // namespace dunlin::metrics

@@ -1,0 +1,111 @@
+"""A backend works off a long queue. tests/sim/overload_sim_test.cpp checks the rates and times."""
+
+import threading
+import time
+from contextlib import contextmanager, suppress
+
+import pytest
+
+from kit import wire
+from kit.mock_backends import MockWebhook
+from kit.node import wait_until
+from kit.rules import FAST, command
+from kit.wire import Wire
+
+pytestmark = pytest.mark.dunlin
+QUEUE_MAX = 40_000
+BURST = b"".join(wire.publish("up/old", "x", 4, 1, n + 1) for n in range(1000))
+
+
+def upload(client):
+    client.send(BURST)
+    for _ in range(1000):
+        client.expect("puback")
+
+
+@contextmanager
+def repeating(step):
+    stop = threading.Event()
+
+    def run():
+        while not stop.is_set():
+            step()
+
+    thread = threading.Thread(target=run, daemon=True)
+    thread.start()
+    try:
+        yield
+    finally:
+        stop.set()
+        thread.join()
+
+
+class Backend:
+    """Takes 1,300 messages per second."""
+
+    def __init__(self, node, clean=False):
+        self.wire = Wire.open(node.port, "backend", clean=clean)
+        self.began, self.taken = time.monotonic(), 0
+
+    def step(self):
+        time.sleep(0.02)
+        with suppress(wire.Nothing):
+            while self.taken < 1300 * (time.monotonic() - self.began):
+                self.wire.take(0.2)
+                self.taken += 1
+
+
+def test_devices_and_rules_pass_an_upload_to_a_long_queue(deploy, make_mosquitto):
+    server = make_mosquitto()
+    rule = {"id": "down", "type": "inbound", "connector": "remote", "topics": ["up/door"]}
+    config = {"connectors": [server.connector()], "rules": [rule]}
+    near, far = deploy.pair(config | {"limits": {"queue_messages_max": QUEUE_MAX}})
+    server.await_log("site-down 1 up/door")
+    away = Wire.open(far.port, "backend", clean=False)
+    away.subscribe("up/#", 1)
+    away.go_offline()
+    gateway, door = Wire.open(near.port, "gateway"), near.client("door")
+    door.subscribe("up/door", 1)
+    remote = Wire.open(server.port, "remote", 5)
+    for _ in range(38):
+        upload(gateway)
+
+    backend = Backend(far)
+    with repeating(backend.step), repeating(lambda: upload(gateway)):
+        for n in range(8):
+            assert door.publish_acked("up/state", "open") == 0
+            remote.publish_acked("up/door", str(n))
+            assert int(door.take().payload) == n
+        assert backend.taken < 13_000, "they have waited until the queue was half empty"
+        near.await_log("publishers_waiting")
+        assert "long queue of subscriber backend" in command(far, "status")
+        wait_until(lambda: near.api.metrics()["dunlin_publishers_waiting", ()] > 0)
+    assert near.api.metrics()["dunlin_messages_dropped_total", (("reason", "queue_full"),)] == 0
+
+
+@pytest.mark.parametrize(("who", "clean"), [("persistent", True), ("none", False)])
+def test_an_excluded_subscriber_does_not_set_the_pace(deploy, who, clean):
+    limits = {"back_pressure": who, "queue_messages_max": 4000, "inflight_max": 500}
+    near, far = deploy.pair({"limits": limits})
+    watcher, gateway = Backend(far, clean), Wire.open(near.port, "gateway")
+    watcher.wire.subscribe("#", 1)
+    dropped = "dunlin_messages_dropped_total", (("reason", "queue_full"),)
+    with repeating(watcher.step), repeating(lambda: upload(gateway)):
+        wait_until(lambda: any(n.api.metrics()[dropped] for n in (near, far)), every=0.3)
+
+
+def test_a_retransmission_of_a_waiting_message_is_not_routed_again(deploy):
+    with MockWebhook() as hook:
+        hook.answer = lambda payloads: 503
+        rule = {"id": "up", "type": "outbound", "connector": "remote", "topics": ["t"]}
+        rules = [rule | FAST | {"acknowledge": "delivered"}]
+        node = deploy.single({"connectors": [hook.connector()], "rules": rules})
+        subscriber, device = node.client("subscriber"), node.client("device")
+        subscriber.subscribe("t", 1)
+        for dup in (False, True, True):
+            device.publish("t", "report", 1, dup=dup, pid=7)
+        device.publish("t", "next", 1, dup=True, pid=8)
+        assert [subscriber.take().payload for _ in range(2)] == [b"report", b"next"]
+        device.expect_nothing()
+        hook.answer = lambda payloads: 200
+        assert [device.expect("puback").pid for _ in range(4)] == [7, 7, 7, 8]

@@ -1,0 +1,271 @@
+// Overload with impatient clients, on one disk node and in a PostgreSQL cluster. Besides safety,
+// the tests judge progress during the overload and recovery after it.
+#include <gtest/gtest.h>
+
+#include <cstdlib>
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "tests/sim/database.hpp"
+#include "tests/sim/impatient_client.hpp"
+
+namespace dunlin::sim {
+namespace {
+
+using crowd = std::vector<impatient_client*>;
+constexpr uint64_t queue_max = 12'000, backend_per_s = 1200, for_ever = 3'600'000;
+
+uint64_t sum_of(const crowd& all, uint64_t impatient_client::*figure) {
+  uint64_t sum = 0;
+  for (const impatient_client* c : all) sum += c->*figure;
+  return sum;
+}
+uint64_t acknowledged(const crowd& all) { return sum_of(all, &impatient_client::acknowledged); }
+uint64_t longest_wait_ms(const crowd& all) {
+  return std::ranges::max(all, {}, &impatient_client::longest_wait_ms)->longest_wait_ms;
+}
+
+// A backend on up/#, and a bystander that talks to itself on another topic.
+class site {
+ public:
+  site(bool has_database, uint64_t seed, proto::Limits limits = {},
+       const std::string& filter = "up/#")
+      : random(seed),
+        cluster(random, has_database ? std::vector<size_t>{2, 1, 1} : std::vector<size_t>{3},
+                with_small_queues(std::move(limits)), store_of(has_database)) {
+    backend = add("backend", 1, {.filter = filter, .takes_per_s = backend_per_s})[0];
+    backend->on_message = [this](const received& r) { note(r); };
+    add("mourner", 1, {.filter = "wills"})[0]->on_message = [this](const received& r) {
+      EXPECT_TRUE(wills_.insert(r.payload).second) << "a second will of " << r.payload;
+    };
+    bystander_ = add("bystander", 1, {.topic = "aside", .filter = "aside"})[0];
+    run(2000);
+    bystander_->longest_wait_ms = 0;
+  }
+
+  crowd add(const std::string& name, size_t count, const impatient_client::habits& h) {
+    crowd added;
+    for (size_t i = 0; i < count; ++i)
+      added.push_back(
+          &all_.emplace_back(cluster, all_.size() % cluster.size(), name + std::to_string(i), h));
+    if (h.topic.starts_with("up/")) senders_.insert(senders_.end(), added.begin(), added.end());
+    return added;
+  }
+  // The backend returns to a queue of this length.
+  void make_backlog(uint64_t count) {
+    backend->leave(for_ever);
+    impatient_client& filler = *add("filler", 1, {.topic = "up/old", .window = 1000})[0];
+    run(1000);
+    filler.produce(count);
+    run(20'000, [&] { return filler.is_done(); });
+    backend->leave(0);
+    run(5000, [this] { return backend->is_up(); });
+  }
+  void slow_rows(int64_t ms) {
+    for (size_t i = 0; cluster.has_database() && i < cluster.size(); ++i)
+      cluster.db().of(i).fault.row_ms = ms;
+  }
+  // Each sensor publishes ten messages a second, and each uploader as many as it can.
+  bool run(
+      uint64_t ms, const std::function<bool()>& until = [] { return false; }) {
+    for (uint64_t passed = 0; passed < ms; passed += 10) {
+      if (cluster.now_ms() % 100 == 0) {
+        for (impatient_client* c : sensors) c->produce(1);
+        if (bystander_->is_done()) bystander_->produce(1);
+      }
+      for (impatient_client* c : uploaders) c->produced = c->acknowledged + 1000;
+      for (impatient_client& c : all_) c.step();
+      cluster.advance(10);
+      if (until()) return true;
+    }
+    return false;
+  }
+  int64_t backlog() const { return static_cast<int64_t>(acknowledged(senders_) - received_once); }
+
+  // The load ends.
+  void expect_recovery() {
+    sensors.clear();
+    uploaders.clear();
+    slow_rows(0);
+    EXPECT_TRUE(run(
+        30'000,
+        [this] { return backlog() == 0 && std::ranges::all_of(all_, &impatient_client::is_done); }))
+        << "no recovery; the backend lacks " << backlog() << " acknowledged messages";
+    EXPECT_EQ(gaps_, 0u) << "messages were lost or reordered";
+    EXPECT_LT(bystander_->longest_wait_ms, 1000u);
+    EXPECT_EQ(bystander_->lost_connections, 0u);
+    for (const impatient_client& c : all_)
+      EXPECT_FALSE(c.is_up() && wills_.contains(c.will())) << "the will of live " << c.will();
+  }
+
+  fakes::seeded_random random;
+  nodes cluster;
+  impatient_client* backend = nullptr;
+  crowd sensors, uploaders;
+  uint64_t received_once = 0, duplicates = 0;
+
+ private:
+  static proto::Limits with_small_queues(proto::Limits l) {
+    l.set_queue_messages_max(queue_max);
+    l.set_inflight_max(200);
+    return l;
+  }
+  static proto::Store store_of(bool has_database) {
+    proto::Store s;
+    s.set_sessions(has_database ? proto::Store::POSTGRESQL : proto::Store::DISK);
+    return s;
+  }
+  void note(const received& r) {
+    const size_t space = r.payload.find(' ');
+    const uint64_t number = std::stoull(r.payload.substr(space));
+    uint64_t& next = next_[r.payload.substr(0, space)];
+    if (number > next) ++gaps_;
+    ++(number < next ? duplicates : received_once);
+    next = std::max(next, number + 1);
+  }
+
+  std::deque<impatient_client> all_;
+  crowd senders_;
+  impatient_client* bystander_ = nullptr;
+  std::map<std::string, uint64_t> next_;
+  std::set<std::string> wills_;
+  uint64_t gaps_ = 0;
+};
+
+class Overload : public testing::TestWithParam<bool> {};
+INSTANTIATE_TEST_SUITE_P(, Overload, testing::Bool(),
+                         [](const auto& i) { return i.param ? "Postgresql" : "Disk"; });
+
+TEST_P(Overload, AFleetBelowTheRateOfItsBackendWaitsUnderASecond) {
+  for (const char* filter : {"up/#", "$share/g/up/#"}) {
+    site s(GetParam(), 1, {}, filter);
+    const crowd fleet = s.add("sensor", 90, {.topic = "up/x"});
+    s.make_backlog(11'000);
+    s.sensors = fleet;
+    s.run(10'000);
+    EXPECT_LT(longest_wait_ms(fleet), 1000u) << filter;
+    s.expect_recovery();
+  }
+}
+
+TEST_P(Overload, OneEndlessUploadGetsMostOfTheRateAndTheQueueReachesHalf) {
+  site s(GetParam(), 2);
+  const crowd gateway = s.add("gateway", 1, {.topic = "up/x", .window = 500});
+  s.make_backlog(8000);
+  s.uploaders = gateway;
+  s.run(10'000);
+  EXPECT_GT(acknowledged(gateway), 10 * backend_per_s * 3 / 4);
+  EXPECT_TRUE(s.run(20'000, [&] { return std::cmp_less(s.backlog(), queue_max / 2); }));
+  s.expect_recovery();
+}
+
+TEST_P(Overload, GatewaysThatTimeOutCreateNoWork) {
+  site s(GetParam(), 3);
+  const crowd gateways = s.add("gateway", 6, {.topic = "up/x", .window = 1000, .repeats = true});
+  s.make_backlog(7000);
+  s.uploaders = gateways;
+  s.run(30'000);
+  EXPECT_GT(sum_of(gateways, &impatient_client::lost_connections), 0u);
+  EXPECT_EQ(sum_of(gateways, &impatient_client::failed_connects), 0u);
+  EXPECT_GT(acknowledged(gateways), 30 * backend_per_s / 2);
+  EXPECT_LE(s.duplicates, GetParam() ? s.received_once / 10 : 0);
+  s.expect_recovery();
+}
+
+TEST_P(Overload, PublishersKeepTheirRateWhileTheBackendRestarts) {
+  site s(GetParam(), 4);
+  s.uploaders = s.add("gateway", 3, {.topic = "up/x", .window = 200});
+  s.run(12'000);
+  const uint64_t before = acknowledged(s.uploaders);
+  s.backend->leave(3000);
+  s.run(3000);
+  EXPECT_GT(acknowledged(s.uploaders) - before, 2 * backend_per_s);
+  EXPECT_LT(acknowledged(s.uploaders) - before, 4 * backend_per_s);
+  s.run(3000);
+  s.expect_recovery();
+}
+
+TEST_P(Overload, ABackendThatStaysAwayStopsSettingTheRate) {
+  proto::Limits limits;
+  limits.set_receiver_stall_ms(1000);
+  site s(GetParam(), 5, limits);
+  s.uploaders = s.add("gateway", 3, {.topic = "up/x", .window = 200});
+  s.run(12'000);
+  s.backend->leave(for_ever);
+  s.run(1500);
+  const uint64_t before = acknowledged(s.uploaders);
+  s.run(2000);
+  EXPECT_GT(acknowledged(s.uploaders) - before, 4 * backend_per_s);
+}
+
+// It shares the backend with a gateway, and so stays below the minimum rate.
+TEST_P(Overload, AServiceIsNotBlamedForItsOwnBackend) {
+  site s(GetParam(), 6);
+  const crowd service =
+      s.add("service", 1, {.topic = "up/x", .filter = "raw", .window = 200, .forwards = true});
+  const crowd raw = s.add("device", 3, {.topic = "raw", .window = 200});
+  const crowd gateway = s.add("gateway", 1, {.topic = "up/x", .window = 200});
+  s.make_backlog(9000);
+  s.uploaders = {raw[0], raw[1], raw[2], gateway[0]};
+  s.run(20'000);
+  s.expect_recovery();
+  EXPECT_EQ(acknowledged(service), acknowledged(raw));
+}
+
+TEST_P(Overload, AServiceThatFeedsItselfKeepsMoving) {
+  site s(GetParam(), 7);
+  const crowd service =
+      s.add("service", 1, {.topic = "loop", .filter = "loop", .window = 200, .forwards = true});
+  const crowd starter = s.add("starter", 1, {.topic = "loop", .window = 1000});
+  s.run(2000);
+  starter[0]->produce(7000);
+  s.run(5000);
+  const uint64_t before = acknowledged(service);
+  s.run(10'000);
+  EXPECT_GT(acknowledged(service) - before, 5000u);
+  EXPECT_EQ(service[0]->lost_connections, 0u);
+}
+
+// The bits of the seed select the causes, and the rest is random.
+void run_combination(bool has_database, uint64_t seed) {
+  const bool has_backlog = seed & 1, has_storm = seed & 2, has_slow_subscriber = seed & 4;
+  constexpr uint64_t seconds = 10;
+  site s(has_database, seed);
+  const crowd sensors = s.add("sensor", 12, {.topic = "up/x", .repeats = s.random.one_in(2)});
+  const crowd gateways = s.add("gateway", 1 + s.random.below(3),
+                               {.topic = "up/y", .window = 100 + s.random.below(200)});
+  s.make_backlog(has_backlog ? 9000 + s.random.below(2000) : 0);
+  if (has_slow_subscriber)
+    s.add("viewer", 1, {.filter = "up/#", .takes_per_s = 50, .clean = s.random.one_in(2)});
+  s.run(200);
+
+  const uint64_t row_ms = 30 + s.random.below(30);
+  s.slow_rows(static_cast<int64_t>(row_ms));
+  const crowd storm = s.add("returning", has_storm ? 1200 : 0, {});
+  for (impatient_client* c : storm) c->leave(s.random.below(impatient_client::timeout_ms));
+  s.sensors = sensors;
+  s.uploaders = gateways;
+  s.run(seconds * 1000);
+
+  EXPECT_LT(longest_wait_ms(sensors), has_slow_subscriber ? 2500u : 1000u);
+  EXPECT_GT(acknowledged(gateways), seconds * backend_per_s / (has_slow_subscriber ? 5 : 3));
+  const uint64_t capacity = has_database ? s.cluster.size() * seconds * 1000 / row_ms : for_ever;
+  EXPECT_GE(static_cast<uint64_t>(std::ranges::count_if(storm, &impatient_client::is_up)),
+            std::min<uint64_t>(storm.size(), capacity * 6 / 10));
+  EXPECT_EQ(s.duplicates, 0u);
+  s.expect_recovery();
+}
+
+TEST_P(Overload, SeededCombinations) {
+  const char* seeds = std::getenv("SIM_SEEDS");
+  for (uint64_t seed = 0; seed < (seeds ? std::stoull(seeds) : 32); ++seed) {
+    SCOPED_TRACE("seed " + std::to_string(seed));
+    run_combination(GetParam(), seed);
+  }
+}
+
+}  // namespace
+}  // namespace dunlin::sim
