@@ -55,10 +55,14 @@ void queue_gate::update(const sample& s) {
   constexpr double rate_window_ms = 3000;
   const uint64_t passed_ms = s.now_ms - last_.now_ms;
   uint64_t loan_ms = 0;
-  if ((s.drained.messages > 0 && !s.stands) || s.is_away || sources_.empty())
+  if ((s.drained.messages > 0 && !s.stands) || s.is_away || sources_.empty()) {
     drained_ms_ = s.now_ms;
-  else if (s.now_ms >= drained_ms_ + lends_after_ms)
-    loan_ms = std::min(s.now_ms - std::exchange(drained_ms_, s.now_ms), loan_step_max_ms);
+  } else if (s.now_ms >= drained_ms_ + lends_after_ms) {
+    // In a cycle, the queue has drained only what the last loan has admitted.
+    const uint64_t since_ms = s.now_ms < lent_ms_ + 2 * loan_step_max_ms ? lent_ms_ : drained_ms_;
+    loan_ms = std::min(s.now_ms - since_ms, loan_step_max_ms);
+    drained_ms_ = lent_ms_ = s.now_ms;
+  }
   earn(messages_, &amount::messages, s, loan_ms);
   earn(bytes_, &amount::bytes, s, loan_ms);
 

@@ -93,7 +93,7 @@ class queue_gate {
   account messages_, bytes_;
   double measured_ms_ = 0;
   uint64_t drained_ms_;  // when it last drained or lent
-  uint64_t away_ms_ = 0, slows_until_ms_ = 0;
+  uint64_t lent_ms_ = 0, away_ms_ = 0, slows_until_ms_ = 0;
   absl::node_hash_map<uint64_t, std::list<request>> sources_;
   std::deque<uint64_t> turns_;
   std::vector<std::weak_ptr<held_rule>> paid_rules_;

@@ -99,6 +99,7 @@ def test_all_queries_work_and_a_lost_node_raises_the_alarm(
         wait_until(lambda: len(p.query("count_over_time(dunlin_info[1m]) > 2")) == 3, what="Prometheus reads three nodes", every=0.2)
         known = set(p.ask("metadata"))  # also of metrics that have no sample yet
         known |= set(re.findall(r"# TYPE (\w+)", with_database.api.get("/metrics")[1]))
+        known |= {name for name, _ in with_database.api.metrics()}  # the parts of histograms
         shown = {}
         for panel in json.loads((MONITORING / "dashboard.json").read_text())["panels"]:
             for target in panel.get("targets", []):

@@ -251,17 +251,16 @@ void write_waits(text_writer& w) {
   w.family("dunlin_publishers_waiting", metric_type::gauge,
            "Publishers, nodes and inbound rules that wait for the rate of a long queue.");
   w.sample({}, static_cast<int64_t>(t.waiting[static_cast<size_t>(wait_cause::subscriber)]));
-  const auto by_stage = [&w](const auto& counts) {
-    for (auto i = static_cast<size_t>(wait_cause::tls); i < counts.size(); ++i)
-      w.sample({{"stage", wait_cause_names[i]}}, static_cast<int64_t>(counts[i]));
-  };
+  constexpr auto first_stage = static_cast<size_t>(wait_cause::tls);
   w.family("dunlin_connects_waiting", metric_type::gauge,
            "Connecting clients that wait for a TLS handshake, a password check, the "
            "authentication service or their session.");
-  by_stage(t.waiting);
+  for (size_t i = first_stage; i < wait_cause_names.size(); ++i)
+    w.sample({{"stage", wait_cause_names[i]}}, static_cast<int64_t>(t.waiting[i]));
   w.family("dunlin_connects_abandoned_total", metric_type::counter,
            "Connecting clients that gave up while they waited in a stage.");
-  by_stage(t.abandoned);
+  for (size_t i = first_stage; i < wait_cause_names.size(); ++i)
+    w.sample({{"stage", wait_cause_names[i]}}, static_cast<int64_t>(t.abandoned[i]));
 }
 
 // Names of version 0.1, when a reactor could be switched off.
