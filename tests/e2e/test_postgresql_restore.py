@@ -10,6 +10,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
+from kit.mock_backends import MockWebhook
 from kit.node import wait_until
 from kit.operator import dunlin
 from kit.postgresql import TEST_SETTINGS, as_server_user, programs
@@ -79,6 +80,33 @@ def test_restoring_a_dump(database, make_node, tmp_path):
     assert stored(node, "meter").publish_acked("meter", "second", 2, pid=reused) == 0
     backend = stored(node, "backend")
     assert [backend.take().payload for _ in range(2)] == [b"first", b"second"]
+
+
+@pytest.mark.parametrize("how", ["restore", "move"])
+def test_the_sequence_of_status_events_never_goes_back(database, make_node, tmp_path, how):
+    with MockWebhook() as hook:
+        rule = {"id": "status", "type": "status", "connector": "remote", "clients": ["*"]}
+        node = make_node(database.config() | {"connectors": [hook.connector()], "rules": [rule]})
+        database.server.client("pg_dump", "-Fc", "--file", tmp_path / "dump", database.name)
+
+        def visit():
+            hook.accepted.clear()
+            clean(node, "lamp").disconnect()
+            wait_until(lambda: len(hook.accepted) == 3, what="its three events")
+            return [event["sequence"] for event in hook.accepted]
+
+        for _ in range(2):
+            before = visit() + visit()
+            node.stop()
+            if how == "restore":
+                recreate(database)
+                database.server.client("pg_restore", "--dbname", database.name, tmp_path / "dump")
+                assert dunlin(node, "database", "restored")[0] == 0
+            else:  # logical replication copies no sequences
+                for name in ("claim_number", "node_id_seq"):
+                    database.sql(f"ALTER SEQUENCE dunlin.{name} RESTART")
+            node.start()
+            assert all(isinstance(n, int) and max(before) < n < 2**53 for n in visit())
 
 
 def test_a_new_node_waits_for_the_end_of_a_restore(database, make_node, tmp_path):

@@ -6,6 +6,9 @@ from pathlib import Path
 import pytest
 
 from kit.history import Fleet
+from kit.node import wait_until
+from kit.wire import Wire
+from test_back_pressure import Backend, repeating, upload
 from test_postgresql import clean, offline, stored
 from test_postgresql_errors import await_refusal, member
 
@@ -127,3 +130,22 @@ def test_the_release_runs_beside_this_one_and_starts_on_its_schema(database, dun
     finally:
         fleet.ended.set()
     assert not any("call_failed" in node.log() for node in nodes)
+
+
+@pytest.mark.skipif(not RELEASED, reason="RELEASED_PROGRAM is not set")
+def test_an_upload_does_not_starve_the_publishers_of_the_release(database, make_cluster):
+    old, new = make_cluster(2, database.config() | {"limits": {"queue_messages_max": 40_000}}).nodes
+    old.stop()
+    old.binary = RELEASED
+    old.start()
+    offline(new, "backend", "up/#")
+    gateway, device = Wire.open(new.port, "gateway"), clean(old, "device")
+    for _ in range(30):
+        upload(gateway)
+    backend = Backend(new)
+    with repeating(backend.step), repeating(lambda: upload(gateway)):
+        wait_until(lambda: backend.taken > 1000)
+        assert [device.publish_acked("up/x", "x") for _ in range(3)] == [0, 0, 0]
+        assert backend.taken < 20_000  # with nine tenths, it would be 80,000
+    dropped = "dunlin_messages_dropped_total", (("reason", "queue_full"),)
+    assert [node.api.metrics()[dropped] for node in (old, new)] == [0, 0]

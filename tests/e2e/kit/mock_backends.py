@@ -65,9 +65,10 @@ class _WebhookHandler(BaseHTTPRequestHandler):
 
     def do_POST(self) -> None:
         body = self.rfile.read(int(self.headers["Content-Length"]))
-        messages = json.loads(body)["messages"]
+        posted = json.loads(body)
+        messages = posted.get("events") or posted["messages"]
         self.server.requests.append((self.headers, body))
-        status = self.server.answer([m["payload"] for m in messages])
+        status = self.server.answer([m["payload"] for m in posted.get("messages", [])])
         text = b"" if status == 200 else self.server.explanation
         if status == 200:
             self.server.accepted += messages

@@ -251,7 +251,11 @@ END $$;
 
 -- Runs before each join, and scans whole tables only after a restore or a logical migration.
 CREATE FUNCTION repair_restore() RETURNS void LANGUAGE plpgsql AS $$
-DECLARE used bigint; nodes bigint;
+DECLARE
+  used bigint; nodes bigint;
+  -- Status events have had claims that no row shows. No database gives out a million in a second,
+  -- and four times this number stays below 2^53 until 2097.
+  unused_claim bigint := extract(epoch FROM now() - timestamptz '2026-01-01 00:00+00') * 1000000;
 BEGIN
   PERFORM check_settings();
   PERFORM pg_advisory_xact_lock(1685417580, -2);
@@ -262,7 +266,7 @@ BEGIN
     (SELECT max(greatest(queue, claim)) FROM (SELECT queue, claim FROM session LIMIT 10000) s));
   IF used > coalesce(pg_sequence_last_value('claim_number'), 0)
       OR nodes > coalesce(pg_sequence_last_value(pg_get_serial_sequence('node', 'id')), 0) THEN
-    PERFORM advance_sequence('claim_number', greatest(used, (SELECT max(queue) FROM chunk),
+    PERFORM advance_sequence('claim_number', greatest(used, unused_claim, (SELECT max(queue) FROM chunk),
       (SELECT max(greatest(queue, claim)) FROM session)));
     PERFORM advance_sequence(pg_get_serial_sequence('node', 'id'), nodes);
   END IF;
@@ -274,6 +278,7 @@ BEGIN
   IF NOT expel_all() THEN
     RAISE 'the database was restored, and a node is still writing to it' USING ERRCODE = 'DN003';
   END IF;
+  PERFORM advance_sequence('claim_number', unused_claim);
   -- The next CONNACK says that there is no session, and that CONNECT drops the QoS 2 receipts.
   UPDATE session SET flags = flags | flag_out_of_step()
     WHERE stored AND client_id IS NOT NULL AND flags & flag_out_of_step() = 0;
