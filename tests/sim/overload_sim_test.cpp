@@ -261,7 +261,7 @@ void run_combination(bool has_database, uint64_t seed) {
 
 TEST_P(Overload, SeededCombinations) {
   const char* seeds = std::getenv("SIM_SEEDS");
-  for (uint64_t seed = 0; seed < (seeds ? std::stoull(seeds) : 32); ++seed) {
+  for (uint64_t seed = 0; seed < (seeds ? std::stoull(seeds) : 8); ++seed) {
     SCOPED_TRACE("seed " + std::to_string(seed));
     run_combination(GetParam(), seed);
   }

@@ -10,7 +10,6 @@ void back_pressure::committed(const std::vector<key>& lagging) {
   for (const key& id : lagging)
     if (queues_.try_emplace(id).second) {
       co_.home().count().publishers_held.add();
-      ++co_.node().crowded_queues;
       is_awaited_ = true;
     }
 }
@@ -73,6 +72,23 @@ void back_pressure::flush(const queue_limits& limits) {
   co_.store().find_lagging_queues(std::move(ids), limits, std::move(done));
 }
 
+void back_pressure::set_crowded(lag& q, bool is_crowded) {
+  if (std::exchange(q.is_crowded, is_crowded) != is_crowded)
+    co_.node().crowded_queues += is_crowded ? 1 : -1;
+}
+
+// While a queue counts as crowded, sessions send small batches (client::divide_read_if_paced()).
+// Those cost throughput, and help only if a publisher's share is small.
+void back_pressure::measure_shares(lag& q, uint64_t drained) {
+  constexpr uint64_t interval_ms = 250, small_share_per_ms = 2;
+  const uint64_t passed_ms = co_.home().now_ms() - q.measured_ms;
+  q.drained += drained;
+  if (passed_ms < interval_ms) return;
+  q.measured_ms += passed_ms;
+  set_crowded(q, std::exchange(q.drained, 0) <
+                     passed_ms * small_share_per_ms * std::max<size_t>(q.gate->waiting(), 1));
+}
+
 // False: the queue no longer sets the rate of its publishers.
 bool back_pressure::update(lag& q, const lagging_queue& found, uint64_t step_ms) {
   // The publishers on a node of version 0.6 resume only below half, so the queue has to get there.
@@ -90,6 +106,7 @@ bool back_pressure::update(lag& q, const lagging_queue& found, uint64_t step_ms)
     q.gate.emplace(s);
     q.gauge.emplace(metrics::wait_cause::subscriber, found.name);
     q.last = found;
+    q.measured_ms = s.now_ms;
   }
   if (!found.stored.exceeds(core::low_mark(found.capacity))) return false;
   if (found.is_away && !q.last.is_away && !q.gate->is_slowing(s.now_ms)) return false;
@@ -103,6 +120,7 @@ bool back_pressure::update(lag& q, const lagging_queue& found, uint64_t step_ms)
   // Every node may write once more before a probe shows what the others have written.
   const core::amount room = (found.capacity - found.stored) / (uint64_t{2} * nodes);
   q.room = room - q.writing;
+  measure_shares(q, drained);
   q.gate->update(s);
   return !found.is_away || (room.messages > 0 && room.bytes > 0 &&
                             q.gate->away_ms() < co_.node().limits().receiver_stall_ms());
@@ -124,8 +142,8 @@ void back_pressure::probed(const std::vector<key>& ids, const std::vector<laggin
     if (is_open || q.has_room())
       for (const waiter& w : std::exchange(q.awaiting_room, {})) w.resume(false);
     if (!lags[i]) {
+      set_crowded(q, false);
       queues_.erase(ids[i]);
-      --co_.node().crowded_queues;
       continue;
     }
     const size_t waiting = q.gate->waiting() + q.awaiting_room.size();

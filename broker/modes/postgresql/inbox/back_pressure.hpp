@@ -52,11 +52,15 @@ class back_pressure {
     core::amount writing = {};  // in the present append
     core::amount written = {};  // committed since the last probe
     std::vector<waiter> awaiting_room = {};
+    uint64_t measured_ms = 0, drained = 0;  // messages since then
+    bool is_crowded = false;                // see node_context::crowded_queues
 
     bool has_room() const { return room.messages > 0 && room.bytes > 0; }
   };
   bool is_held(const key& id) const;
   void probed(const std::vector<key>& ids, const std::vector<lagging_queue>& found);
+  void measure_shares(lag& q, uint64_t drained);
+  void set_crowded(lag& q, bool is_crowded);
   bool update(lag& q, const lagging_queue& found, uint64_t step_ms);
 
   coordinator& co_;
