@@ -24,7 +24,8 @@ void queue_gate::account::spend(double cost) {
 }
 
 void queue_gate::earn(account& a, uint64_t amount::*unit, const sample& s, uint64_t loan_ms) const {
-  constexpr double loan_ms_max = 4000, repaid_share = 0.9, saved_share = 1.0 / 8;
+  constexpr double loan_ms_max = 4000, saved_share = 1.0 / 8;
+  constexpr uint64_t burst_within_ms = 500;
   const auto of = [unit](const amount& i) { return static_cast<double>(i.*unit); };
   double income = s.share * of(s.drained);
   if (s.is_away) {
@@ -32,6 +33,8 @@ void queue_gate::earn(account& a, uint64_t amount::*unit, const sample& s, uint6
     income = std::max(income, rate * static_cast<double>(s.now_ms - last_.now_ms));
   } else {
     a.earned += income;
+    // A burst repays the pause before it. A queue that drains steadily again repays gently.
+    const double repaid_share = s.now_ms < lent_ms_ + burst_within_ms ? 0.9 : 0.25;
     const double repaid = std::min(a.loan, repaid_share * income);
     double lent = of(minimum_rate) * static_cast<double>(loan_ms);
     if (a.loan == 0) a.ceiling = std::min(of(s.length) + of(s.capacity) / 4, of(s.capacity));

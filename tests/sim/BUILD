@@ -293,7 +293,10 @@ dunlin_test(
         "impatient_client.hpp",
         "overload_sim_test.cpp",
     ],
-    deps = [":nodes"],
+    deps = [
+        ":nodes",
+        ":replay",
+    ],
 )
 
 sh_test(

@@ -10,6 +10,7 @@ void back_pressure::committed(const std::vector<key>& lagging) {
   for (const key& id : lagging)
     if (queues_.try_emplace(id).second) {
       co_.home().count().publishers_held.add();
+      set_crowded(queues_.at(id), had_small_shares_);
       is_awaited_ = true;
     }
 }
@@ -80,13 +81,14 @@ void back_pressure::set_crowded(lag& q, bool is_crowded) {
 // While a queue counts as crowded, sessions send small batches (client::divide_read_if_paced()).
 // Those cost throughput, and help only if a publisher's share is small.
 void back_pressure::measure_shares(lag& q, uint64_t drained) {
-  constexpr uint64_t interval_ms = 250, small_share_per_ms = 2;
+  constexpr uint64_t interval_ms = 100, small_share_per_ms = 2;
   const uint64_t passed_ms = co_.home().now_ms() - q.measured_ms;
   q.drained += drained;
   if (passed_ms < interval_ms) return;
   q.measured_ms += passed_ms;
-  set_crowded(q, std::exchange(q.drained, 0) <
-                     passed_ms * small_share_per_ms * std::max<size_t>(q.gate->waiting(), 1));
+  had_small_shares_ = std::exchange(q.drained, 0) <
+                      passed_ms * small_share_per_ms * std::max<size_t>(q.gate->waiting(), 1);
+  set_crowded(q, had_small_shares_);
 }
 
 // False: the queue no longer sets the rate of its publishers.

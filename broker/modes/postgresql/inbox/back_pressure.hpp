@@ -67,6 +67,7 @@ class back_pressure {
   std::map<key, lag> queues_;
   uint64_t probed_ms_ = 0;
   bool is_probing_ = false, is_awaited_ = false;
+  bool had_small_shares_ = true;  // at the last measurement; assumed for the next queue that lags
 };
 
 }  // namespace dunlin::inbox
