@@ -15,7 +15,10 @@ void concurrency_limit::estimate_constant_delay(const measurement& m) {
     valid_for_ = low.delay_ms > distinct_ratio * high.delay_ms ? 0 : lifetime;
     constant_ms_ = std::clamp(low.delay_ms - slope * low.concurrency, 0.0, low.delay_ms);
     reference_ = m;
-  } else if (valid_for_ == 0 || --valid_for_ == 0) {
+  } else if (valid_for_ > 1) {
+    --valid_for_;
+  } else {
+    valid_for_ = 0;
     reference_ = m;
   }
   constant_ms_ = valid_for_ > 0 ? std::min(constant_ms_, m.delay_ms) : 0;

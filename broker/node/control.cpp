@@ -164,7 +164,7 @@ void provide_control(api::provider& p, node& n) {
   p.delete_retained = [&context](const operate::retained_page& r, std::function<void()> done) {
     delete_retained(context, r, std::move(done));
   };
-  p.disconnect_client = [&context](std::string id, std::string why, bool delays_will) {
+  p.disconnect_client = [&context](const std::string& id, std::string why, bool delays_will) {
     caf::anon_send(
         context.registry_for(id),
         disconnect_client{id, mqtt::reason::administrative_action, std::move(why), delays_will});

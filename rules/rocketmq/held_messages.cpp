@@ -51,7 +51,7 @@ void held_messages::after_renewal(const std::string& receipt, std::function<void
   by_receipt_.at(receipt).waiting.push_back(std::move(f));
 }
 
-const std::string& held_messages::current(const std::string& receipt) const {
+std::string held_messages::current(const std::string& receipt) const {
   const auto at = by_receipt_.find(receipt);
   if (at == by_receipt_.end() || at->second.latest_receipt.empty()) return receipt;
   return at->second.latest_receipt;

@@ -38,7 +38,7 @@ class held_messages {
   bool stop_renewing(const std::string& receipt);
   void after_renewal(const std::string& receipt, std::function<void()> f);
   // The receipt that RocketMQ accepts now.
-  const std::string& current(const std::string& receipt) const;
+  std::string current(const std::string& receipt) const;
   void forget(const std::string& receipt);
 
  private:
