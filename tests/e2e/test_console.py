@@ -486,7 +486,7 @@ def test_listeners_certificates_and_configuration(make_node, page, tmp_path):
     show(page, tmp_path, "configuration")
     assert SECRET not in page.text() and "default" not in column(page, "Source")
     page.write("Search all keys", "drain_s")
-    await_column(page, "Key", ["node.drain_s"])
+    await_column(page, "Key", ["node.drain_s", "node.drain_spread_s"])
 
     page.click("Overview")
     page.click("Log out")
