@@ -68,9 +68,13 @@ def check(version, rows, expected):
 def main():
     expected = numbers_expected()
     text = (ROOT / "docs/internals/conformance.md").read_text()
+    tables = {v: rows_of(text.split(f"## MQTT {v}\n", 1)[1].split("\n## ", 1)[0]) for v in expected}
+    for row in tables["5.0"]:
+        if both := re.fullmatch(r"(\S+) \((\S+)\)", row[0]):  # also a statement of 3.1.1
+            row[0] = both[1]
+            tables["3.1.1"].append([both[2], *row[1:]])
     for version, wanted in expected.items():
-        part = text.split(f"## MQTT {version}\n", 1)[1].split("\n## ", 1)[0]
-        rows = rows_of(part)
+        rows = tables[version]
         check(version, rows, wanted)
         print(f"MQTT {version}: {len(rows)} rows, {len(wanted)} statements")
     for fault in faults:

@@ -15,6 +15,7 @@ nothing is written: the differences are printed, and the exit code is 1 if a pag
 import argparse
 import dataclasses
 import difflib
+import itertools
 import json
 import os
 import re
@@ -119,14 +120,33 @@ def key_row(key: Json) -> list[str]:
     return [code(key["key"]), kind, code(key["default"]), reload, description]
 
 
+def key_rows(keys: list[Json], described: dict[tuple[str, ...], str]) -> Iterator[list[str]]:
+    """Consecutive keys that an earlier section has too, as in each `tls`, share one row.
+
+    `described` maps the name, type, default and description of a key to its first section.
+    """
+
+    def origin(row: list[str]) -> tuple[str, str, str]:
+        section, name = row[0].strip("`").rsplit(".", 1)
+        return section, described.setdefault((name, row[1], row[2], row[4]), section), row[3]
+
+    for (section, first, reload), group in itertools.groupby(map(key_row, keys), origin):
+        rows = list(group)
+        if first == section or len(rows) == 1:
+            yield from rows
+        else:
+            yield [" <br>".join(row[0] for row in rows), "", "", reload, f"As in `{first}`."]
+
+
 def configuration_page(keys: list[Json]) -> str:
     blocks = [CONFIGURATION]
+    described: dict[tuple[str, ...], str] = {}
     for section in (key for key in keys if "." not in key["key"]):
         inside = [key for key in keys if key["key"].startswith(section["key"] + ".")]
         blocks += [
             f"## {section['key'].removesuffix('[]')}",
             paragraph(sentence(section["description"])),
-            table(["Key", "Type", "Default", "Reload", "Description"], map(key_row, inside)),
+            table(["Key", "Type", "Default", "Reload", "Description"], key_rows(inside, described)),
         ]
     return page("Configuration reference", blocks)
 
@@ -156,15 +176,18 @@ def cli_page(commands: list[Json]) -> str:
         if option["name"][0] == "-" and option not in shared:
             shared += [option] if every.count(option) >= SHARED_BY_MIN else []
     header = ["Argument", "Value", "Description"]
-    blocks = [COMMANDS, "## Common options", table(header, map(option_row, shared))]
+    note = "A command takes all of these, unless its section lists its common options."
+    blocks = [COMMANDS, "## Common options", note, table(header, map(option_row, shared))]
     for command in commands[1:]:
         options = command["options"]
         common = [code(o["name"].split(",")[-1]) for o in options if o in shared]
+        is_group = any(c["command"].startswith(command["command"] + " ") for c in commands)
+        differs = len(common) < len(shared) and (options or not is_group)
         blocks += [
             f"{'#' * len(command['command'].split())} {command['command']}",
             paragraph(sentence(command["description"])),
             table(header, (option_row(o) for o in options if o not in shared)),
-            f"Common options: {', '.join(common)}." if common else "",
+            f"Common options: {', '.join(common) or 'none'}." if differs else "",
         ]
     return page("Command reference", blocks)
 
@@ -174,7 +197,7 @@ def cli_page(commands: list[Json]) -> str:
 ROUTES = """\
 This page lists every route and JSON object of the HTTP API. A node serves the same information as
 OpenAPI 3 at `/api/v1/openapi.json`. The [HTTP API guide](../develop/http-api.md) explains
-authentication, permissions, errors and pagination, and has an example for each route."""
+authentication, permissions, errors and pagination."""
 
 
 def fetch_openapi(program: Path) -> Json:

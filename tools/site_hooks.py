@@ -23,7 +23,7 @@ def linked_from(name: str) -> list[str]:
 def navigation() -> list[Any]:
     """One section for each heading of the table of contents, with the pages that it links to."""
     sections: list[Any] = [{"Overview": "README.md"}, {"Contents": "docs/README.md"}]
-    listed = set()
+    listed = {"docs/concepts/clustering.md"}  # only a link, for the alerts of earlier releases
     for part in (ROOT / "docs/README.md").read_text().split("\n## ")[1:]:
         pages = []
         for title, target in re.findall(r"^\| \[([^\]]+)\]\(([^)#]+\.md)\)", part, re.M):
@@ -50,7 +50,7 @@ def on_files(files: Any, config: Any) -> None:
     waiting = ["README.md"]
     for file in [file for file in files if file.src_dir == config.docs_dir]:
         files.remove(file)
-        waiting += [f"docs/{file.src_uri}"] if file.name != "BUILD" else []
+        waiting.append(f"docs/{file.src_uri}")
     while waiting:
         name = waiting.pop()
         if files.get_file_from_path(name) is None and (ROOT / name).is_file():

@@ -123,7 +123,7 @@ spec:
       labels: {severity: warning}
       annotations:
         summary: "{{ $value | humanize1024 }}B from {{ or $labels.pod $labels.instance }} wait for {{ $labels.node }}."
-        runbook: "{{ $labels.node }} is down, or cannot keep up with its messages. docs/concepts/clustering.md has the limits at which messages are lost."
+        runbook: "{{ $labels.node }} is down, or cannot keep up with its messages. docs/operate/cluster-without-database.md has the limits at which messages are lost."
     - alert: DunlinMessagesLost
       expr: increase(dunlin_forwards_lost_total[5m]) > 0
       labels: {severity: critical}
@@ -222,6 +222,12 @@ spec:
       annotations:
         summary: "The rule {{ $labels.rule }} at {{ or $labels.pod $labels.instance }} has stored {{ $value | humanize }} messages as dead letters."
         runbook: "GET /api/v1/rules/{{ $labels.rule }}/dead-letters shows them and the reason."
+    - alert: DunlinAmqpDeadLetters
+      expr: increase(dunlin_amqp_dead_letters_total[10m]) > 0
+      labels: {severity: warning}
+      annotations:
+        summary: "{{ $value | humanize }} messages for AMQP backends at {{ or $labels.pod $labels.instance }} have become dead letters."
+        runbook: "The log event amqp_dead_letter names them. Fix the program, then replay them."
     - alert: DunlinDeadLettersFull
       expr: dunlin_rule_state{state="blocked"} == 1
       labels: {severity: critical}

@@ -20,6 +20,7 @@ from kit.wire import Wire
 
 pytestmark = pytest.mark.dunlin
 DOC = Path(__file__).resolve().parents[2] / "docs/develop/http-api.md"
+OTHER_REQUESTS = Path(__file__).with_name("api_requests.txt")
 VIEWER, OPERATOR, ADMIN = "v" * 32, "o" * 32, "a" * 32
 
 
@@ -135,9 +136,9 @@ def test_a_probe_is_answered_without_free_file_descriptors(make_node, uid):
 
 
 def examples():
-    """The curl lines of docs/develop/http-api.md -> [(method, path, body)]"""
+    """The curl lines of the guide and of api_requests.txt -> [(method, path, body)]"""
     found = []
-    for line in DOC.read_text().splitlines():
+    for line in (DOC.read_text() + OTHER_REQUESTS.read_text()).splitlines():
         if line.startswith("curl ") and "127.0.0.1:8080" in line:
             words = shlex.split(line)[1:]
             method = words.pop(words.index("-X") + 1) if "-X" in words else "POST" if "-d" in words else "GET"
@@ -181,6 +182,6 @@ def test_every_route_has_an_example_that_works(make_node):
                 and re.fullmatch(re.sub(r"\{\w+\}", "[^/]+", r["path"]), path.split("?")[0])]
         shown |= {(method, p) for p in fits}
     missing = [f"{r['method']} {r['path']}" for r in routes if (r["method"], r["path"]) not in shown]
-    assert not missing, f"docs/develop/http-api.md has no example for {missing}"
+    assert not missing, f"{OTHER_REQUESTS.name} has no example for {missing}"
     lamp.close()
     door.close()

@@ -35,6 +35,6 @@ dunlin_test(
         "exemptions_test.cpp",
         "order_rules_test.cpp",
     ],
-    data = ["//docs:reference/limitations.md"],
+    data = ["exemptions.md"],
     deps = [":history"],
 )

@@ -1,5 +1,5 @@
 // The documented limitations of the memory and disk modes, as conditions on a history. Each is a
-// named row of docs/reference/limitations.md. The other modes have none.
+// named row of exemptions.md. The other modes have none.
 #pragma once
 
 #include <string_view>

@@ -1,5 +1,5 @@
 // Which failures could affect a client or a message. The exemptions are written in these terms,
-// and docs/reference/limitations.md defines them.
+// and exemptions.md defines them.
 #pragma once
 
 #include <algorithm>
@@ -15,7 +15,7 @@ namespace dunlin::history {
 constexpr uint64_t recovery_ms = 5000;
 // What happened this shortly before a failure may not have reached the disk or the other nodes.
 constexpr uint64_t in_flight_ms = 500;
-// docs/concepts/clustering.md, "Failure detection".
+// docs/operate/cluster-without-database.md, "Failure detection".
 constexpr uint64_t eviction_ms = 60'000;
 
 using node_set = std::set<std::string>;

@@ -237,7 +237,7 @@ void check_retained(const facts& f, verdict& out) {
 }
 
 // A subscriber that has stayed connected agrees with its node on whether a will is the last word
-// (docs/concepts/clustering.md, "Retained messages").
+// (docs/operate/cluster-without-database.md, "Retained messages").
 void check_last_presence(const facts& f, verdict& out) {
   for (const auto& [id, c] : f.clients) {
     const connection& on = c.connections.back();
