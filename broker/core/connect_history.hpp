@@ -52,11 +52,12 @@ class connect_history {
   }
   // Another session of the client has had a CONNECT with this epoch. If the client used it after it
   // had used this one, and then believed that it went on with this one, it is out of step: returns
-  // true.
-  bool note_other_session(uint32_t epoch, bool is_connected) {
+  // true. It may also have missed the CONNACK that began this session. Then it still holds the
+  // identifiers of the other one's QoS 2 messages, and would ignore new messages that have them.
+  bool note_other_session(uint32_t epoch, bool is_connected, bool has_qos2_in_flight = false) {
     const bool used_last = epoch >= epoch_ && !is_connected;
-    const bool used_between = epoch >= former_epoch_ && told_present_;
-    if (epoch == 0 || (!used_last && !used_between)) return false;
+    const bool may_confuse = (epoch >= former_epoch_ || has_qos2_in_flight) && told_present_;
+    if (epoch == 0 || (!used_last && !may_confuse)) return false;
     told_present_ = false;
     out_of_step_ = true;
     return true;

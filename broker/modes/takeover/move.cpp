@@ -303,11 +303,13 @@ void session_move::merge(session& s, const transfer& t) {
   }
   std::string_view rest = t.messages;
   deliver d;
+  bool has_qos2_in_flight = false;
   for (core::copied c; !rest.empty();) {
     if (!core::take_copied(rest, s.home().now_ms(), c)) {
       log::error("session_damaged", {{"client_id", s.client_id()}});
       break;
     }
+    has_qos2_in_flight |= c.in_flight && c.d.qos == 2 && c.at != core::outgoing::stage::done;
     if (c.d.msg && may_have(c.d.msg->topic())) d.items.push_back(std::move(c.d));
   }
   ask_for_later_retained(s, d.items);
@@ -315,7 +317,7 @@ void session_move::merge(session& s, const transfer& t) {
   s.status().arriving.fetch_add(static_cast<uint32_t>(d.items.size()));
   s.take(d);
   if (!s.connection() && s.state().shares()) s.deliveries().return_unsent(0);
-  if (s.connects().note_other_session(epoch, s.connection() != nullptr))
+  if (s.connects().note_other_session(epoch, s.connection() != nullptr, has_qos2_in_flight))
     s.disconnect(departure::by_server, reason::unspecified_error,
                  "the client had two sessions, and must reconnect");
 }

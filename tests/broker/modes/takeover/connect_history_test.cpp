@@ -44,5 +44,15 @@ TEST(ConnectHistory, AClientThatUsedAnotherSessionIsOutOfStep) {
   EXPECT_FALSE(h.out_of_step()) << "the client has heard that it begins anew";
 }
 
+TEST(ConnectHistory, AClientMayHoldTheQos2IdentifiersOfAnEarlierSession) {
+  connect_history h;
+  h.add(10, false);
+  h.answered(false);
+  EXPECT_FALSE(h.note_other_session(5, true, /*has_qos2_in_flight=*/true));
+  h.add(30, false);  // perhaps without having read the first CONNACK
+  h.answered(true);
+  EXPECT_TRUE(h.note_other_session(5, true, /*has_qos2_in_flight=*/true));
+}
+
 }  // namespace
 }  // namespace dunlin
