@@ -2,7 +2,7 @@
 # Installs what is missing, builds Dunlin and runs a node here: ./run.sh [OPTION...] [-- dunlin's options]
 #   --nodes N   runs a cluster of N nodes, each with its own ports, and with its data and its log below .run
 #   --postgresql  also starts a local PostgreSQL, and keeps the sessions there (store.sessions: postgresql)
-#   --rocketmq  also starts a real local RocketMQ, creates the topics of the configured rules, and connects the rules to it
+#   --rocketmq  also starts a real local RocketMQ, creates the topics of the configured rules, and connects the rules to it (not on arm64)
 #   --rocketmq4 the same with RocketMQ 4, which has no proxy
 #   --kafka     also starts a real local Kafka, and adds the connector kafka with a rule in each direction
 #   --webhook   also starts an HTTP server that prints what it receives, and adds the connector webhook with a rule
@@ -106,6 +106,7 @@ install_and_build() {
     ln -sfn "$(bazel_info bazel-bin)/broker/dunlin" $NODE
   fi
   [ -x $NODE ] || fail "nothing is built yet: run ./run.sh without --no-build"
+  ln -sfn dunlin $NODE-load # see broker/main.cpp
 }
 
 adapt_to_cluster() {
@@ -186,14 +187,14 @@ launch() { # number of the node
   options_of "$1"
   # An own session: Ctrl-C reaches this script alone, which then stops everything in order.
   command=(env -u DUNLIN_CACHE -u DUNLIN_CACHE_GB -u DUNLIN_BAZEL_STARTUP setsid $NODE serve --config $CONFIG "${options[@]}" "${own[@]}")
+  mkdir -p "$STATE/n$1"
   if ((nodes > 1)); then
-    mkdir -p "$STATE/n$1"
     "${command[@]}" 2>>"$STATE/n$1/log" 9>&- &
-    echo $! >"$STATE/n$1/pid"
   else
     "${command[@]}" 9>&- &
   fi
   pids[$1]=$!
+  echo $! >"$STATE/n$1/pid"
 }
 await_ready() { # number of the node
   local deadline=$((SECONDS + 60)) at

@@ -1,5 +1,5 @@
 # Metrics, alerts and a dashboard for Prometheus and Grafana, as the Helm chart kube-prometheus-stack installs them in the namespace
-# "monitoring". docs/operate/kubernetes.md says how to use the files without that chart.
+# "monitoring". docs/reference/kubernetes.md says how to use the files without that chart.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: monitoring

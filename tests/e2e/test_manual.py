@@ -8,35 +8,22 @@ from pathlib import Path
 
 import pytest
 import yaml
-from conftest import missing
 
 from kit.deployment import both_clusters
+from kit.manual import console_steps, matches
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(180)]
 ROOT = Path(__file__).resolve().parents[2]
 REFERENCE = ROOT / "docs/reference"
 PAGES = [ROOT / "README.md", *sorted(ROOT.glob("docs/*/*.md"))]
-COMMANDS_GUIDE = (ROOT / "docs/develop/commands.md").read_text()
+# test_tutorial.py runs the first ten pages.
 GUIDES = [
-    "start/quick-start.md",
     "operate/administration.md",
     "develop/embedded-queue.md",
-    "develop/commands.md",
     "develop/fleet-commands.md",
     "security/rate-limits.md",
-    "concepts/rules.md",
-    "concepts/sessions.md",
     "operate/backup.md",
-    "operate/load-testing.md",
 ]
-# The configuration that a guide assumes in addition to the sample.
-ASSUMED = {
-    "develop/commands.md": yaml.safe_load(
-        "".join(re.findall(r"```yaml(.*?)```", COMMANDS_GUIDE, re.S))
-    ),
-    "develop/fleet-commands.md": {"commands": {"enabled": True}},
-    "concepts/rules.md": {"http": {"keys": [{"name": "a", "role": "admin", "secret": "s" * 32}]}},
-}
 
 
 def run(*command, **more):
@@ -87,29 +74,18 @@ def test_the_references_have_what_running_nodes_emit(make_node, deploy):
 def test_the_commands_of_a_guide_print_what_it_shows(guide, make_node, dunlin_bin, tmp_path):
     sample = yaml.safe_load((ROOT / "tools/dunlin.sample.yaml").read_text())
     node = make_node({"node": {"name": "n1"}, "access": sample["access"], "rules": sample["rules"],
-                      "commands": sample["commands"], **ASSUMED.get(guide, {})})
+                      "commands": sample["commands"]})
     (tmp_path / "dunlin").symlink_to(Path(dunlin_bin).resolve())
-    load_tool = Path(dunlin_bin).absolute().parents[1] / "load/dunlin-load"
-    (tmp_path / "dunlin-load").symlink_to(load_tool)
     path = f"{tmp_path}:{Path(sys.executable).parent}:{os.environ['PATH']}"
     environment = {**os.environ, "PATH": path}
-    page = (ROOT / "docs" / guide).read_text()
-    for program, name in re.findall(r"^```python\n(# (\w+\.py).*?)^```$", page, re.M | re.S):
-        (node.folder / name).write_text(program)
     ports = {"1883": str(node.port), "8080": str(node.http_port)}
-    blocks = re.findall(r"^```console\n(.*?)^```$", (ROOT / "docs" / guide).read_text(),
-                        re.M | re.S)
-    steps = re.findall(r"^\$ (.*)\n((?:[^$].*\n)*)", "".join(blocks), re.M)
+    steps = console_steps(guide)
     assert steps
-    if "$ dunlin-load" in "".join(blocks) and not load_tool.exists():
-        missing("no load generator: bazel build //load:dunlin-load")
     for command, shown in steps:
         done = run("bash", "-c", re.sub("1883|8080", lambda m: ports[m[0]], command),
                    cwd=node.folder, env=environment, timeout=60)
         assert done.returncode == 0, f"{command}\n{done.stderr}"
-        pattern = ".*".join(map(re.escape, " ".join(shown.split()).split("...")))
-        pattern = pattern.replace(r"\ .*", ".*").replace(r".*\ ", ".*")
-        assert re.fullmatch(pattern, " ".join(done.stdout.split())), f"{command}\n{done.stdout}"
+        assert matches(shown, done.stdout), f"{command}\n{done.stdout}"
 
 
 def test_pages_name_only_commands_and_options_that_exist(dunlin_bin):

@@ -1,7 +1,8 @@
-"""Role permissions: the table of docs/security/access-control.md, in every MQTT version."""
+"""Role permissions: the roles of docs/security/access-control.md, in every MQTT version."""
 
 import json
 import re
+import subprocess
 from pathlib import Path
 
 import pytest
@@ -14,8 +15,33 @@ pytestmark = pytest.mark.dunlin
 PAGE = (Path(__file__).resolve().parents[2] / "docs/security/access-control.md").read_text()
 ACCESS = re.search(r"```yaml\n(access:.*?)```", PAGE, re.S).group(1)
 PASSWORDS = dict(re.findall(r"name: (\w+), password: (\w+)", ACCESS))
-TABLE = PAGE.split("| user | client ID |")[1].split("\n\n")[0].splitlines()[2:]
-ROWS = [[cell.strip().strip("`") for cell in line.strip("|").split("|")] for line in TABLE]
+ROWS = [  # user, client ID, operation, topic, decision
+    ("lamp1", "lamp1", "connect", "", "allowed"),
+    ("lamp1", "GID_lamps@@@lamp1", "connect", "", "allowed"),
+    ("lamp1", "lamp2", "connect", "", "refused"),
+    ("lamp1", "lamp1", "publish", "home/lamp1/on", "allowed"),
+    ("lamp1", "lamp1", "publish", "home/lamp2/on", "refused"),
+    ("lamp1", "lamp1", "publish", "news/today", "refused"),
+    ("lamp1", "lamp1", "publish", "home/p2p/lamp2", "refused"),
+    ("lamp1", "lamp1", "publish", "log/lamps/lamp1", "allowed"),
+    ("lamp1", "lamp1", "publish --retain", "log/lamps/lamp1", "refused"),
+    ("lamp1", "lamp1", "publish --qos 2", "log/lamps/lamp1", "refused"),
+    ("lamp1", "lamp1", "subscribe", "home/lamp1/#", "allowed"),
+    ("lamp1", "lamp1", "subscribe", "+/lamp1/on", "allowed"),
+    ("lamp1", "lamp1", "subscribe", "home/+/on", "refused"),
+    ("lamp1", "lamp1", "subscribe", "#", "refused"),
+    ("lamp1", "lamp1", "subscribe", "news/today", "allowed"),
+    ("lamp1", "lamp1", "subscribe", "$share/lamps/home/lamp1/on", "allowed"),
+    ("lamp1", "lamp1", "subscribe", "$share/reports/home/lamp1/on", "refused"),
+    ("reports", "r7", "connect", "", "allowed"),
+    ("reports", "r7", "publish", "home/lamp1/on", "allowed"),
+    ("reports", "r7", "publish", "home/lamp1/pin", "refused"),
+    ("reports", "r7", "publish", "home/p2p/lamp1", "allowed"),
+    ("reports", "r7", "subscribe", "#", "allowed"),
+    ("reports", "r7", "subscribe", "home/lamp1/pin", "allowed"),
+    ("reports", "r7", "subscribe", "$SYS/#", "allowed"),
+    ("reports", "r7", "subscribe", "$share/reports/home/#", "allowed"),
+]
 
 
 @pytest.fixture(scope="module")
@@ -66,7 +92,6 @@ def test_a_refused_message_is_told_to_operators(site):
 
 @pytest.mark.parametrize("version", [3, 4, 5])
 def test_the_table_of_the_guide(site, version):
-    assert len(ROWS) > 20
     for user, client_id, act, topic, answer in ROWS:
         if "/p2p/" in topic and version < 5:
             continue  # nobody but that client sees whether the message arrives
@@ -82,3 +107,12 @@ def test_the_table_of_the_guide(site, version):
             got = publish(site, c, version, topic, act)
         assert got == (answer == "allowed"), (version, user, client_id, act, topic)
         c.close()
+
+
+def test_access_test_makes_the_same_decisions(site):
+    for user, client_id, act, topic, answer in ROWS:
+        command = [site.binary, "access", "test", "--offline", "--config", site.config_path]
+        command += f"{user} {client_id} {act} {topic}".split()
+        done = subprocess.run(command, capture_output=True, text=True)
+        assert done.stdout.startswith(f"{answer}: "), done
+        assert done.returncode == (0 if answer == "allowed" else 1), done

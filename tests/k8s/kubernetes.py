@@ -2,6 +2,7 @@
 import json
 import os
 import re
+import shutil
 import subprocess
 import time
 from pathlib import Path
@@ -21,13 +22,35 @@ def kubectl(*arguments, stdin=None, timeout=150, check=True, namespace=NAMESPACE
     return done.stdout if check else done
 
 
-def as_the_manual_says(beginning, name="kubernetes.md"):
+def as_the_manual_says(beginning, name="../reference/kubernetes.md"):
     """Runs the block of commands in a page of docs/operate that begins like this."""
     page = (ROOT / "docs/operate" / name).read_text()
     steps = re.search(rf"```\n({beginning}.*?)```", page, re.S)[1]
     steps = steps.replace("-n dunlin", f"-n {NAMESPACE}")
     done = subprocess.run(["bash", "-ec", steps], capture_output=True, text=True, timeout=170)
     assert done.returncode == 0, done.stdout + done.stderr
+
+
+def copy_smaller_manifests(folder):
+    """Copies k8s/ into the folder, with lower CPU requests and a shorter load test."""
+    shutil.copytree(ROOT / "k8s", folder / "k8s")
+    smaller = {
+        "load/job.yaml": {
+            "--devices=2500": "--devices=39",
+            "--rate=250": "--rate=100",
+            "--seconds=60": "--seconds=2",
+            "--late-max=1": "--late-max=30",
+            "cpu: 250m": "cpu: 10m",
+        },
+        "base/statefulset.yaml": {'cpu: "1"': "cpu: 100m"},
+        "trial-database.yaml": {"cpu: 500m": "cpu: 100m"},
+    }
+    for file, changes in smaller.items():
+        text = (folder / "k8s" / file).read_text()
+        for before, after in changes.items():
+            assert before in text
+            text = text.replace(before, after)
+        (folder / "k8s" / file).write_text(text)
 
 
 def get(*arguments):

@@ -1,14 +1,13 @@
 """How people install Dunlin: by the commands of the manual, or by the Helm chart."""
 
 import json
-import re
-import shutil
 import subprocess
 
 import pytest
 import yaml
 
-from kubernetes import ROOT, kubectl
+from kit.manual import commands
+from kubernetes import ROOT, copy_smaller_manifests, kubectl
 from release import SMALL
 
 
@@ -31,28 +30,10 @@ def place(request):
 @pytest.mark.parametrize("place", ["dunlin"], indirect=True)
 def test_the_commands_of_the_manual_start_a_cluster_and_load_it(place, tmp_path):
     """As they stand there, all pasted at once. Only the pods and the load are smaller."""
-    page = (ROOT / "docs/operate/kubernetes.md").read_text()
-    commands = re.search(
-        r"```\n(kubectl create namespace dunlin\n.*?)```", page, re.S
-    )[1]
-    shutil.copytree(ROOT / "k8s", tmp_path / "k8s")
-    smaller = {
-        "load/job.yaml": {
-            "--devices=2500": "--devices=39",
-            "--rate=250": "--rate=100",
-            "--seconds=60": "--seconds=2",
-            "--late-max=1": "--late-max=30",
-            "cpu: 250m": "cpu: 10m",
-        },
-        "base/statefulset.yaml": {'cpu: "1"': "cpu: 100m"},
-    }
-    for file, changes in smaller.items():
-        text = (tmp_path / "k8s" / file).read_text()
-        for before, after in changes.items():
-            assert before in text
-            text = text.replace(before, after)
-        (tmp_path / "k8s" / file).write_text(text)
-    told = run("bash", input=commands, cwd=tmp_path)
+    [install] = commands("reference/kubernetes.md", "Without a database")
+    [load] = commands("operate/kubernetes.md", "Run a load test")
+    copy_smaller_manifests(tmp_path)
+    told = run("bash", input=install + load, cwd=tmp_path)
     assert (
         "connected      160 of 160" in told and "0 lost" in told and "verdict        ok" in told
     ), told

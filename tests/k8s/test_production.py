@@ -68,7 +68,7 @@ def production(release, postgresql, tmp_path_factory):
     (folder / "access.yaml").write_text(json.dumps(ACCESS))
     readme = (CHART / "README.md").read_text().replace("PASSWORD", database.password)
     paste(release, readme, "kubectl -n dunlin create secret .*", folder)
-    manual = (ROOT / "docs/operate/kubernetes.md").read_text()
+    manual = (ROOT / "docs/reference/kubernetes.md").read_text()
     paste(release, manual, "openssl req -x509[^`]*", devices)
     values = {k: v for k, v in PRODUCTION.items() if k not in ("image", "tls", "podMonitor")} | {
         "components": [c for c in PRODUCTION["components"] if c != "cert-manager"],

@@ -1,4 +1,4 @@
-# Made by k8s/chart.py from the manifests in k8s, whose sum is 6552f1e5460a0c0f.
+# Made by k8s/chart.py from the manifests in k8s, whose sum is 231273409e5c80cd.
 {{- include "dunlin.require" (list .Values "autoscaler" "cluster") }}
 {{- include "dunlin.require" (list .Values "client-address" "cluster") }}
 {{- include "dunlin.require" (list .Values "postgresql" "cluster") }}

@@ -16,8 +16,7 @@ bool may_publish(const rights& r, std::string_view topic) {
   return r.may_publish(topic, 0, false).allowed;
 }
 
-// docs/security/access-control.md has a table of what ordinary names may do, which
-// tests/broker/cli/access_test.cpp checks.
+// tests/e2e/test_rights.py checks what ordinary names may do.
 
 TEST(Rights, ANameThatIsNoLevelOfATopicOpensNothing) {
   for (const char* name : {"", "+", "#", "a/b", "home/+", "x#"}) {

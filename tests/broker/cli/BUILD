@@ -7,7 +7,6 @@ dunlin_test(
     size = "medium",
     srcs = glob(["*_test.cpp"]),
     data = [
-        "//docs:security/access-control.md",
         "//tools:dunlin.sample.yaml",
     ],
     deps = [

@@ -1,4 +1,4 @@
-// Faults of access.roles, and what becomes of its keys. tests/broker/cli/access_test.cpp checks the
+// Faults of access.roles, and what becomes of its keys. tests/e2e/test_rights.py checks the
 // meaning of a whole configuration.
 #include <gtest/gtest.h>
 

@@ -29,6 +29,7 @@ FILES = {
         "test_run_script",
         "test_server_sdk",
         "test_small_devices",
+        "test_tutorial",
     ),
     "packaging": ("test_helm_*", "test_manifests", "test_packages", "test_released"),
     "faults": (
@@ -49,14 +50,16 @@ LONG = {
         r"test_(connectors_(contract|kafka)|rocketmq4|server_sdk_cluster)::.*without-database",
     ),
     "combinations": (
+        r"test_cleanup::.*\[(postgresql-kafka|disk-rocketmq4)]",
         r"test_connectors_contract::.*\[(postgresql-kafka|disk-rocketmq4)]",
         r"test_connectors_kafka::test_a_rule_resumes_and_warns.*\[postgresql]",
         r"test_rocketmq_operations::.*\[(postgresql-rocketmq4|disk-rocketmq)]",
         r"test_rocketmq_operations::test_a_redelivery_or_a_retry.*\[disk]",
         r"test_server_sdk_remoting::test_the_official_sdk_loses_nothing.*\[disk]",
         r"test_examples::test_reports_starts_its_own_rocketmq",
+        r"test_procedures::(?!test_restore|test_reload_and_drain\[disk)",
         r"test_rehearsal::(.*\[disk]|test_a_node_that_drops)",
-        r"test_run_script::(test_rocketmq\[4]|test_kafka)",
+        r"test_run_script::(test_rocketmq|test_kafka)",
     ),
 }
 

@@ -44,7 +44,7 @@ part dns "$pki/admin.conf" $control:53
 part metrics "$pki/admin.conf" $control:4443 "$pki/apiserver.crt" "$pki/apiserver.key"
 wait_for 30 kubectl apply -f "$here/metrics.yaml" # its namespace comes a moment after the API server
 
-# Six volumes on each node, which are folders there.
+# Eight volumes on each node, which are folders there.
 {
   cat <<V
 apiVersion: storage.k8s.io/v1
@@ -54,7 +54,7 @@ provisioner: kubernetes.io/no-provisioner
 volumeBindingMode: WaitForFirstConsumer
 V
   for ((i = 1; i <= NODES; ++i)); do
-    for volume in a b c d e f; do
+    for volume in a b c d e f g h; do
       mkdir -p "$K8S_RUN/nodes/n$i/volumes/$volume"
       cat <<V
 ---
