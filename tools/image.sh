@@ -43,6 +43,9 @@ for library in c m dl rt pthread resolv nss_dns nss_files; do
     if [ -e "$file" ]; then cp -L "$file" "$root/usr/lib/"; fi
   done
 done
+# iconv loads this module to read a spreadsheet's UTF-16 export.
+modules=/usr/lib/$(basename "$libraries")/gconv
+install -D -m 644 -t "$root$modules" "$modules"/{gconv-modules,UTF-16.so}
 cp -L /etc/ssl/certs/ca-certificates.crt "$root/etc/ssl/certs/"
 mkdir "$root/usr/lib/ssl" # where OpenSSL, and so librdkafka, looks for the system's CAs
 ln -s ../../../etc/ssl/certs/ca-certificates.crt "$root/usr/lib/ssl/cert.pem"

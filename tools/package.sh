@@ -17,15 +17,16 @@ work=$(mktemp -d "$to/.new.XXXXXX") # beside the packages, so that each appears 
 trap 'rm -rf "$work"' EXIT
 umask 022
 
-# The sample configuration, with another place for data and without its rules and commands, which would stop a node of a cluster.
+sample() { sed "s|data_dir: ./data          #|data_dir: $1   #|" tools/dunlin.sample.yaml; } # data folder
+# The sample without its rules and commands, which would stop a node of a cluster.
 configuration() { # data folder
-  sed -e "s|data_dir: ./data          #|data_dir: $1   #|" -e '/^rules:/,/^limits:/s/^  \([^#]\)/  # \1/' \
-    -e '/^commands:/,/^$/s/^  enabled: true  /  # enabled: true/' tools/dunlin.sample.yaml
+  sample "$1" | sed -e '/^rules:/,/^limits:/s/^  \([^#]\)/  # \1/' -e '/^commands:/,/^$/s/^  enabled: true  /  # enabled: true/'
 }
-# What the README and the configuration refer to.
+# What the README and the configuration refer to, except what runs only in the repository, and the user's own overlay.
 documents() { # folder
   mkdir -p "$1/proto"
-  cp -r ./*.md docs examples k8s "$1/"
+  cp -r ./*.md decisions docs examples k8s "$1/"
+  rm -rf "$1"/examples/{run.sh,compose.yaml} "$1"/k8s/{chart.py,mine}
   cp proto/*.proto "$1/proto/"
 }
 man_page() { # program, its argument for help
@@ -53,12 +54,13 @@ changelog() { # in Debian's format
 name=dunlin-$version-linux-$architecture
 tools/bundle.sh "$work/$name"
 configuration ./data >"$work/$name/dunlin.yaml"
+sample ./data >"$work/$name/quick-start.yaml"
 cp LICENSE "$work/$name/"
 documents "$work/$name"
 tar -C "$work" --sort=name --owner=0 --group=0 --numeric-owner --mtime=@0 -c "$name" | gzip -n >"$work/$name.tar.gz"
 
 root=$work/deb
-mkdir -p "$root"/{DEBIAN,etc/dunlin,usr/lib/systemd/system}
+mkdir -p "$root"/{DEBIAN,etc/dunlin,usr/lib/systemd/system,usr/share/dunlin}
 mv "$work/$name/bin" "$root/usr/bin"
 mv "$work/$name/lib/dunlin" "$root/usr/lib/dunlin"
 documents "$root/usr/share/doc/dunlin"
@@ -70,6 +72,7 @@ changelog | gzip -9n >"$root/usr/share/doc/dunlin/changelog.gz"
 gzip -9n <CHANGELOG.md >"$root/usr/share/doc/dunlin/NEWS.gz"
 rm "$root"/usr/lib/dunlin/lib{ssl,crypto}.so.3 # Debian's own, which gets its security updates
 configuration /var/lib/dunlin >"$root/etc/dunlin/dunlin.yaml"
+sample /var/lib/dunlin >"$root/usr/share/dunlin/quick-start.yaml"
 cp tools/package/dunlin.service "$root/usr/lib/systemd/system/"
 cp tools/package/{preinst,postinst,prerm,postrm} "$root/DEBIAN/"
 chmod 755 "$root"/DEBIAN/*

@@ -13,7 +13,9 @@ import pytest
 
 from conftest import ROOT
 from kit.certificates import Authority
-from kit.node import wait_until
+from kit.checkout import isolated_network
+from kit.manual import commands, console_steps, matches
+from kit.node import Process, wait_until
 from kit.slow import WAIT_S
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(900)]
@@ -87,6 +89,36 @@ def test_the_archive_needs_nothing_but_glibc(packages, tmp_path):
         wait_until(lambda: serves(m, f"{folder}/bin/dunlin-load"), what=lambda: (tmp_path / "log").read_text())
 
 
+def follow_the_quick_start(output_of):
+    for command, shown in console_steps("start/quick-start.md"):
+        output = output_of(command)
+        assert matches(shown, output), f"{command}\n{output}"
+
+
+def run_every_script(folder):
+    scripts = [f for f in folder.rglob("*") if f.is_file() and f.read_bytes().startswith(b"#!")]
+    assert scripts
+    for script in scripts:
+        run(script, cwd=folder, env={"PATH": os.defpath})
+
+
+def test_the_archive_runs_the_quick_start_and_its_scripts(packages, tmp_path):
+    run("tar", "--extract", "--file", next(packages.glob("*.tar.gz")), "--directory", tmp_path)
+    folder = next(tmp_path.glob("dunlin-*"))
+    run_every_script(folder)
+    page = (ROOT / "docs/start/installation.md").read_text()
+    terminal = {"cwd": folder, "env": {"PATH": f"{folder}/bin:{os.defpath}"}}
+    run(*re.search("`(cp .*?)`", page)[1].split(), **terminal)
+    node = Process(tmp_path, "node")
+    with isolated_network():
+        node.launch(re.search("`(bin/dunlin serve.*?)`", page)[1].split(), **terminal)
+        try:
+            node.await_log(" ready ")
+            follow_the_quick_start(lambda command: run("sh", "-c", command, **terminal))
+        finally:
+            node.kill9()
+
+
 def test_the_image_runs_without_rights(dunlin_bin, packages, tmp_path):
     """As its user, on a file system that it cannot write to, except for its data. It has the
     configuration that docs/start/installation.md shows."""
@@ -117,6 +149,17 @@ def test_the_image_runs_without_rights(dunlin_bin, packages, tmp_path):
         wait_until(lambda: m.run(*config["Healthcheck"]["Test"][1:])[0] == 0, what=lambda: (tmp_path / "log").read_text())
         assert "ann" in m.run("/usr/bin/dunlin", "show-config")[1]
         assert "fan-in" in m.run("/usr/bin/dunlin-load", "--help")[1]
+
+        (folder / "dunlin.yaml").write_text(shown.replace("...", scram).replace(
+            "http: {", f"http: {{keys: [{{name: ops, role: admin, secret: {'s' * 32}}}], "
+        ) + "  roles: [{name: default, topics: [{filter: '+/%u/#'}]}]\n")
+        assert m.run("/usr/bin/dunlin", "reload")[0] == 0
+        for encoding in ("utf-8", "utf-16-le", "utf-16-be"):
+            users = f"\ufeffname,password\nzoë-{encoding},one\n"
+            (folder / "users.csv").write_text(users, encoding)
+            code, told = m.run("/usr/bin/dunlin", "users", "import", "/etc/dunlin/users.csv")
+            assert code == 0, told
+            assert f"zoë-{encoding}" in m.run("/usr/bin/dunlin", "users", "list")[1]
 
 
 @pytest.fixture(scope="module")
@@ -217,11 +260,21 @@ def test_the_debian_package_brings_a_service_and_its_manual(machine):
     shown = machine.run("systemctl", "show", "dunlin", "--property", "User,Type,LimitNOFILE,StateDirectory")[1]
     assert "User=dunlin" in shown and "Type=notify" in shown and "StateDirectory=dunlin" in shown, shown
     assert machine.run("systemctl", "reload", "dunlin")[0] == 0 and service(machine)[1] == "active"
+    [step] = [c for c in commands("start/installation.md", "Debian") if "quick-start" in c]
+    assert machine.run("sh", "-c", step)[0] == 0
+
+    def output_of(command):
+        if command.startswith("dunlin"):
+            return machine.run("sh", "-c", command)[1]
+        return run("nsenter", "--net", "--target", machine.first()[0], "sh", "-c", command)
+
+    follow_the_quick_start(output_of)
     began = time.monotonic()
     assert machine.run("systemctl", "stop", "dunlin")[0] == 0 and time.monotonic() - began < 15
     assert "Result=success" in machine.run("systemctl", "show", "dunlin", "--property", "Result")[1]
 
     documents = machine.root / "usr/share/doc/dunlin"
+    run_every_script(documents)
     for file in ("README.md", "docs/README.md", "k8s/monitoring/alerts.yaml",
                  "proto/api.proto"):
         assert (documents / file).is_file(), file
