@@ -1,6 +1,7 @@
 #include "runtime/waits.hpp"
 
 #include <algorithm>
+#include <chrono>
 #include <mutex>
 #include <unordered_set>
 #include <utility>
@@ -12,8 +13,23 @@ namespace {
 
 constexpr uint64_t lasting_wait_ms = 3000;
 
+constexpr size_t listed_max = 10;
+
+struct ended_wait {
+  lasting_wait wait;
+  uint64_t since_ms = 0, next_log_ms = 0;
+  std::chrono::steady_clock::time_point ended;
+};
+
 struct all_waits {
+  std::vector<ended_wait>& recently_ended() {
+    const auto oldest = std::chrono::steady_clock::now() - std::chrono::seconds(1);
+    std::erase_if(ended, [oldest](const ended_wait& e) { return e.ended < oldest; });
+    return ended;
+  }
+
   std::mutex mutex;
+  std::vector<ended_wait> ended;
   std::unordered_set<const wait_gauge*> gauges;
   std::array<std::atomic<uint64_t>, wait_cause_names.size()> abandoned{};
 };
@@ -31,13 +47,34 @@ wait_gauge::wait_gauge(wait_cause cause, std::string subscriber)
 }
 
 wait_gauge::~wait_gauge() {
+  all_waits& all = waits_of_process();
+  const std::lock_guard lock(all.mutex);
+  all.gauges.erase(this);
+  if (cause_ != wait_cause::subscriber || since_ms_ == 0) return;
+  if (auto& ended = all.recently_ended(); ended.size() < listed_max)
+    ended.push_back({{cause_, subscriber_, waiting_, lasted_ms_ / 1000},
+                     since_ms_,
+                     next_log_ms_,
+                     std::chrono::steady_clock::now()});
+}
+
+void wait_gauge::begin(uint64_t now_ms) {
+  since_ms_ = now_ms;
+  if (cause_ != wait_cause::subscriber) return;
   const std::lock_guard lock(waits_of_process().mutex);
-  waits_of_process().gauges.erase(this);
+  auto& ended = waits_of_process().recently_ended();
+  const auto previous = std::ranges::find_if(
+      ended, [this](const ended_wait& e) { return e.wait.subscriber == subscriber_; });
+  if (previous == ended.end()) return;
+  since_ms_ = std::min(previous->since_ms, now_ms);
+  next_log_ms_ = previous->next_log_ms;
+  ended.erase(previous);
 }
 
 void wait_gauge::set(size_t waiting, bool is_delayed, uint64_t now_ms) {
   constexpr uint64_t log_interval_ms = 60'000;
-  if (!is_delayed || since_ms_ == 0) since_ms_ = is_delayed ? now_ms : 0;
+  if (!is_delayed) since_ms_ = 0;
+  if (is_delayed && since_ms_ == 0) begin(now_ms);
   const uint64_t lasted_ms = is_delayed ? now_ms - since_ms_ : 0;
   waiting_.store(waiting, std::memory_order_relaxed);
   lasted_ms_.store(lasted_ms, std::memory_order_relaxed);
@@ -51,7 +88,6 @@ void wait_gauge::set(size_t waiting, bool is_delayed, uint64_t now_ms) {
 }
 
 wait_totals wait_gauge::totals() {
-  constexpr size_t listed_max = 10;
   all_waits& all = waits_of_process();
   wait_totals t;
   std::ranges::copy(all.abandoned, t.abandoned.begin());
@@ -61,6 +97,8 @@ wait_totals wait_gauge::totals() {
     if (g->lasted_ms_ >= lasting_wait_ms)
       t.lasting.push_back({g->cause_, g->subscriber_, g->waiting_, g->lasted_ms_ / 1000});
   }
+  for (const ended_wait& e : all.recently_ended())
+    if (e.wait.seconds * 1000 >= lasting_wait_ms) t.lasting.push_back(e.wait);
   std::ranges::sort(t.lasting, std::greater(), &lasting_wait::seconds);
   t.lasting.resize(std::min(t.lasting.size(), listed_max));
   return t;

@@ -27,7 +27,8 @@ struct wait_totals {
   std::vector<lasting_wait> lasting = {};  // the longest few
 };
 
-// One thread at a time may write it.
+// One thread at a time may write it. A short queue falls below its mark again and again, so a gauge
+// continues the wait of the subscriber's previous gauge, if that ended within the last second.
 class wait_gauge {
  public:
   explicit wait_gauge(wait_cause cause, std::string subscriber = {});
@@ -45,6 +46,8 @@ class wait_gauge {
   const std::string subscriber_;
   std::atomic<uint64_t> waiting_{0}, lasted_ms_{0};
   uint64_t since_ms_ = 0, next_log_ms_ = 0;
+
+  void begin(uint64_t now_ms);
 };
 
 // A client has closed its connection while it waited in this stage.

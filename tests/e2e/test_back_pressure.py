@@ -83,6 +83,15 @@ def test_devices_and_rules_pass_an_upload_to_a_long_queue(deploy, make_mosquitto
     assert near.api.metrics()["dunlin_messages_dropped_total", (("reason", "queue_full"),)] == 0
 
 
+def test_the_subscriber_of_a_short_queue_is_named(deploy):
+    node = deploy.single({"limits": {"queue_messages_max": 1000}})
+    backend, gateway = Backend(node), Wire.open(node.port, "gateway")
+    backend.wire.subscribe("up/#", 1)
+    with repeating(backend.step), repeating(lambda: upload(gateway)):
+        node.await_log("publishers_waiting")
+        wait_until(lambda: "long queue of subscriber backend" in command(node, "status"))
+
+
 @pytest.mark.parametrize(("who", "clean"), [("persistent", True), ("none", False)])
 def test_an_excluded_subscriber_does_not_set_the_pace(deploy, who, clean):
     limits = {"back_pressure": who, "queue_messages_max": 4000, "inflight_max": 500}

@@ -140,6 +140,7 @@ void back_pressure::probed(const std::vector<key>& ids, const std::vector<laggin
   for (size_t i = 0; i < ids.size(); ++i) {
     lag& q = queues_.at(ids[i]);
     const bool is_open = !lags[i] || !holds(ids[i]);
+    const bool has_waited = !q.awaiting_room.empty();
     if (is_open && q.gate) q.gate->dismiss_all();
     if (is_open || q.has_room())
       for (const waiter& w : std::exchange(q.awaiting_room, {})) w.resume(false);
@@ -149,7 +150,7 @@ void back_pressure::probed(const std::vector<key>& ids, const std::vector<laggin
       continue;
     }
     const size_t waiting = q.gate->waiting() + q.awaiting_room.size();
-    q.gauge->set(waiting, waiting > 0 || q.gate->is_slowing(now_ms), now_ms);
+    q.gauge->set(waiting, has_waited || q.gate->is_slowing(now_ms), now_ms);
     is_awaited_ = is_awaited_ || waiting > 0;
   }
 }
