@@ -3,10 +3,9 @@
 #include <absl/strings/ascii.h>
 
 #include <algorithm>
-#include <unordered_set>
 
 #include "base/control_characters.hpp"
-#include "base/utf8.hpp"
+#include "broker/cli/client_listing.hpp"
 #include "broker/cli/csv.hpp"
 
 namespace dunlin::commands {
@@ -16,6 +15,7 @@ namespace {
 struct id_column {
   char delimiter = ',';
   size_t index = 0, header_line = 0, header_cells = 1;
+  csv_cell heading = {};
 };
 
 // Copying and concatenating also leave no-break spaces, zero-width spaces and byte order marks.
@@ -37,12 +37,8 @@ bool is_comment_row(const csv_record& r) {
   return !r.cells[0].quoted && unpadded(r.cells[0]).starts_with('#');
 }
 
-// "Client ID" and "client_id" become "clientid".
-std::string folded_heading(std::string_view text) {
-  std::string s(text);
-  std::erase_if(s, [](char c) { return c == ' ' || c == '_' || c == '-'; });
-  absl::AsciiStrToLower(&s);
-  return s;
+bool is_id_heading(std::string_view text) {
+  return std::ranges::count(id_headings, folded_heading(text)) > 0;
 }
 
 // Titles may precede a header. A row with one cell counts only if no delimiter divides it.
@@ -57,7 +53,7 @@ std::optional<id_column> find_id_column(std::string_view text, std::string_view 
           r->cells, [&](const csv_cell& c) { return folded_heading(unpadded(c)) == heading; });
       if (at != r->cells.end() && r->error.empty() && (r->cells.size() > 1 || delimiter == ','))
         return id_column{delimiter, static_cast<size_t>(at - r->cells.begin()), r->line,
-                         r->cells.size()};
+                         r->cells.size(), *at};
       if (!is_comment_row(*r) && std::ranges::any_of(r->cells, has_cell_text)) ++rows;
     }
   }
@@ -65,9 +61,9 @@ std::optional<id_column> find_id_column(std::string_view text, std::string_view 
 }
 
 std::optional<id_column> choose_id_column(std::string_view text, const std::string& column) {
-  constexpr size_t header_row_max = 20;
+  constexpr size_t header_row_max = client_file::header_row_max;
   if (!column.empty()) return find_id_column(text, folded_heading(column), header_row_max);
-  for (const char* heading : {"clientid", "clientids", "deviceid"})
+  for (const std::string_view heading : id_headings)
     if (const auto found = find_id_column(text, heading, header_row_max)) return found;
   // Below the first row, these are client IDs. In a table, they may well mean something else.
   for (const char* heading : {"client", "clients", "device", "devices", "id"})
@@ -76,63 +72,227 @@ std::optional<id_column> choose_id_column(std::string_view text, const std::stri
   return id_column{};
 }
 
-// Null: the row has a usable client ID.
+std::string_view id_in_row(const csv_record& r, const id_column& column) {
+  return column.index < r.cells.size() ? unpadded(r.cells[column.index]) : "";
+}
+
+// Empty: the row is empty.
+std::string_view first_text_in_row(const csv_record& r) {
+  const auto first = std::ranges::find_if(r.cells, has_cell_text);
+  return first == r.cells.end() ? "" : unpadded(*first);
+}
+
+bool exceeds_header(const csv_record& r, const id_column& column) {
+  for (size_t i = column.header_cells; i < r.cells.size(); ++i)
+    if (has_cell_text(r.cells[i])) return true;
+  return false;
+}
+
+// What distinguishes titles and notes from the rows of a table.
+enum class row_form : uint8_t { data, phrase, word, lone_cell, lone_phrase, short_row, other };
+
+row_form form_of_row(const csv_record& r, const id_column& column) {
+  const std::string_view id = id_in_row(r, column);
+  if (id.empty() || id.starts_with("sep=") || is_table_border(id) || exceeds_header(r, column))
+    return row_form::other;
+  const bool is_phrase = id.find(' ') != id.npos || first_text_in_row(r).ends_with(':') ||
+                         (r.cells[column.index].spaced && !column.heading.spaced);
+  if (column.header_cells > 1 && std::ranges::count_if(r.cells, has_cell_text) == 1)
+    return is_phrase ? row_form::lone_phrase : row_form::lone_cell;
+  if (r.cells.size() < column.header_cells) return row_form::short_row;
+  if (is_phrase) return row_form::phrase;
+  const bool is_word =
+      !absl::ascii_islower(id[0]) && id.find_first_of("0123456789-_@/.:") == id.npos;
+  return is_word ? row_form::word : row_form::data;
+}
+
+// "(2 rows)" of psql and sqlcmd, or "2 rows in set" of mysql.
+bool is_row_count(std::string_view s) {
+  if (s.starts_with('(')) s.remove_prefix(1);
+  const size_t digits = s.find_first_not_of("0123456789");
+  if (digits == 0 || digits == s.npos || !s.substr(digits).starts_with(" row")) return false;
+  return s.ends_with(')') || s.ends_with(" selected.");
+}
+
+// "Total", or "Total: 12".
+bool is_total_text(std::string_view s) {
+  const std::string_view label = s.substr(0, s.find_last_not_of("0123456789") + 1);
+  return is_total_label(std::string(label.ends_with(' ') ? label.substr(0, label.size() - 1) : s));
+}
+
+bool resembles_heading(std::string_view text) {
+  static constexpr std::string_view usual[] = {
+      "client", "clients", "device",   "devices",      "deviceids", "devicename", "id",  "ids",
+      "name",   "serial",  "serialno", "serialnumber", "sn",        "imei",       "mac", "uuid"};
+  return is_id_heading(text) || std::ranges::count(usual, folded_heading(text)) > 0;
+}
+
+// Null: the row is not ambiguous.
 const char* client_row_error(const csv_record& r, const id_column& column) {
-  constexpr size_t id_bytes_max = UINT16_MAX;
   constexpr const char* ambiguous =
       "expected one client ID. Hint: give a table a header, and name its column with --column; put "
-      "an ID with a comma or a semicolon in double quotes";
-  for (size_t i = column.header_cells; i < r.cells.size(); ++i)
-    if (has_cell_text(r.cells[i])) return ambiguous;
-  if (column.index >= r.cells.size() || !has_cell_text(r.cells[column.index]))
-    return "the client ID is missing. Hint: add it, or delete the row";
-
-  const std::string_view id = unpadded(r.cells[column.index]);
-  if (!utf8_valid(id) || id.find('\0') != id.npos)
-    return "this is not UTF-8 text. Hint: save the file as text or CSV in UTF-8";
+      "an ID with a comma, a semicolon or consecutive spaces in double quotes";
+  if (exceeds_header(r, column)) return ambiguous;
+  const std::string_view id = id_in_row(r, column);
+  if (id.empty() || id.find('\0') != id.npos) return nullptr;  // client_ids::add() rejects these
   if (!r.cells[column.index].quoted) {
-    if (column.header_cells == 1 && (id.find_first_of(";\t\"") != id.npos || id == "["))
+    if (column.header_cells == 1 && (id.find_first_of(";\t\"") != id.npos || id == "[" ||
+                                     id.find("  ") != id.npos || id.find(" | ") != id.npos))
       return ambiguous;
+    if (is_table_border(id))
+      return "this is the border of a table with an unknown header. Hint: name the column with "
+             "--column";
     if (id.find("E+") != id.npos && id.find_first_not_of("0123456789.,E+") == id.npos)
       return "a spreadsheet has rounded this client ID. Hint: format the column as text";
   }
-  if (has_control_character(id)) return "the client ID has a control character. Hint: remove it";
-  return id.size() > id_bytes_max ? "the client ID is longer than 65,535 bytes" : nullptr;
+  return has_control_character(id) ? "the client ID has a control character. Hint: remove it"
+                                   : nullptr;
 }
 
-absl::Status client_file_error(size_t line, const std::string& what) {
-  return absl::InvalidArgumentError(std::to_string(line) + ": " + what);
-}
+// Reads a plain list or a CSV table.
+class client_rows {
+ public:
+  client_rows(std::string_view text, id_column column, client_ids& to)
+      : text_(text), column_(std::move(column)), to_(to) {}
+
+  absl::Status read() {
+    to_.file.header_line = column_.header_line;
+    sample();
+    csv_reader reader(text_, column_.delimiter);
+    while (const auto r = reader.next())
+      if (auto taken = take(*r); !taken.ok()) return taken;
+    return absl::OkStatus();
+  }
+
+ private:
+  void sample() {
+    constexpr size_t sample_rows = 100;
+    csv_reader reader(text_, column_.delimiter);
+    for (auto r = reader.next(); r && forms_.size() < sample_rows; r = reader.next()) {
+      if (first_text_in_row(*r).empty()) {
+        has_gap_ |= r->line + 1 == column_.header_line;
+      } else if (!is_comment(*r) && r->line != column_.header_line) {
+        const row_form form = form_of_row(*r, column_);
+        if (r->line > column_.header_line)
+          forms_.push_back(form);
+        else if (form == row_form::data)
+          ++data_rows_above_;
+      }
+    }
+  }
+
+  bool is_usual(row_form form) const {
+    return form != row_form::other && 2 * std::ranges::count(forms_, form) > std::ssize(forms_);
+  }
+
+  // In a table, another column's value may begin with #.
+  bool is_comment(const csv_record& r) const {
+    return is_comment_row(r) && (column_.index == 0 || r.cells.size() < column_.header_cells ||
+                                 r.line < column_.header_line);
+  }
+
+  // Sorting leaves no empty line above the header.
+  bool is_title(const csv_record& r) const {
+    const row_form form = form_of_row(r, column_);
+    if (has_gap_) return form != row_form::data || data_rows_above_ == 1;
+    return form != row_form::data && !is_usual(form);
+  }
+
+  // What an export has added to its data. Null: the row is data.
+  const char* why_skipped(const csv_record& r) const {
+    const std::string_view id = id_in_row(r, column_), first = first_text_in_row(r);
+    const bool is_quoted = !id.empty() && r.cells[column_.index].quoted;
+    if (!is_quoted && is_row_count(first)) return "a row count";
+    if (!is_quoted && is_empty_listing(first)) return "an empty listing";
+    if (column_.header_line == 0 || (is_quoted && !column_.heading.quoted)) return nullptr;
+
+    if (id == unpadded(column_.heading) || is_id_heading(id)) return "a repeated header";
+    if (is_quoted) return nullptr;
+    if (is_placeholder(std::string(id))) return "a missing value";
+    if (is_table_border(id.empty() ? first : id)) return "a border";
+    const size_t rows = to_.file.ids.size() + to_.file.duplicates;
+    if (is_total_text(first) && (id.empty() || id == first || id == std::to_string(rows)))
+      return "a total";
+    return nullptr;
+  }
+
+  // A plain list has no rows to skip: devices do call themselves "null".
+  bool is_doubtful(const csv_record& r) const {
+    const std::string id(id_in_row(r, column_));
+    if (id.empty() || (r.cells[column_.index].quoted && !column_.heading.quoted)) return false;
+    const row_form form = form_of_row(r, column_);
+    return is_placeholder(id) || is_total_text(id) || resembles_heading(id) ||
+           (id.find(' ') != id.npos && !is_usual(form));
+  }
+
+  absl::Status take(const csv_record& r) {
+    if (r.line > column_.header_line && !r.error.empty()) return client_file_error(r.line, r.error);
+    const std::string_view id = id_in_row(r, column_), first = first_text_in_row(r);
+    if (first.empty() || r.line == column_.header_line) return absl::OkStatus();
+    if (is_comment(r)) {
+      to_.skip_comment(r.line, first);
+    } else if (r.line < column_.header_line) {
+      if (!is_title(r)) return row_above_header(r.line, column_.header_line);
+      to_.skip(r.line, is_table_border(first) ? "a border" : "a title", first);
+    } else if (const char* what = why_skipped(r)) {
+      to_.skip(r.line, what, id.empty() ? first : id);
+    } else {
+      return add(r);
+    }
+    return absl::OkStatus();
+  }
+
+  absl::Status add(const csv_record& r) {
+    const std::string id(id_in_row(r, column_));
+    if (const char* error = client_row_error(r, column_)) return client_file_error(r.line, error);
+    if (first_id_line_ == 0) first_id_line_ = r.line;
+    if (column_.header_line == 0 && is_id_heading(id))
+      return row_above_header(first_id_line_, r.line);
+    if (is_doubtful(r)) {
+      if (form_of_row(r, column_) == row_form::lone_phrase && !r.cells[column_.index].quoted)
+        return client_file_error(r.line,
+                                 "this may be a note or a client ID. Hint: delete a note, or put "
+                                 "an ID in double quotes");
+      to_.report(r.line, "warning: \"" + id +
+                             "\" is taken as a client ID. Hint: if it is not one, delete the line");
+    }
+    return to_.add(r.line, id);
+  }
+
+  const std::string_view text_;
+  const id_column column_;
+  client_ids& to_;
+  std::vector<row_form> forms_;  // of the first rows below the header
+  size_t data_rows_above_ = 0, first_id_line_ = 0;
+  bool has_gap_ = false;  // the line above the header is empty
+};
 
 }  // namespace
 
-absl::StatusOr<client_file> read_client_file(std::string bytes, const std::string& column) {
+absl::StatusOr<client_file> read_client_file(std::string bytes, const std::string& column,
+                                             const line_reporter& report) {
   if (bytes.starts_with("PK\3\4"))
     return client_file_error(1, "this is a workbook or an archive. Hint: save it as CSV in UTF-8");
   const std::string text = to_utf8(std::move(bytes));
-  const auto where = choose_id_column(text, column);
-  if (!where) return client_file_error(1, "no header has the column \"" + column + '"');
-
-  client_file file{.header_line = where->header_line};
-  std::unordered_set<std::string> seen;
-  csv_reader reader(text, where->delimiter);
-  while (const auto r = reader.next()) {
-    if (r->line <= where->header_line) continue;
-    if (!r->error.empty()) return client_file_error(r->line, r->error);
-    // In a table, another column's value may begin with #.
-    if (is_comment_row(*r) && (where->index == 0 || r->cells.size() < where->header_cells)) {
-      ++file.comments;
-      continue;
-    }
-    if (std::ranges::none_of(r->cells, has_cell_text)) continue;
-    if (const char* error = client_row_error(*r, *where)) return client_file_error(r->line, error);
-    if (const auto [id, is_new] = seen.emplace(unpadded(r->cells[where->index])); is_new)
-      file.ids.push_back(*id);
-    else
-      ++file.duplicates;
+  client_ids found{report};
+  auto status = read_client_listing(text, column, found);
+  if (!status) {
+    const auto where = choose_id_column(text, column);
+    if (!where) return client_file_error(1, "no header has the column \"" + column + '"');
+    status = client_rows(text, *where, found).read();
   }
-  if (file.ids.empty()) return client_file_error(1, "the file has no client IDs");
-  return file;
+  if (!status->ok()) return *status;
+  if (found.file.ids.empty()) return client_file_error(1, "the file has no client IDs");
+  return std::move(found.file);
+}
+
+std::string client_file_line(const std::string& id) {
+  const csv_record row{.cells = {csv_cell{id}}};
+  if (id.find(',') == id.npos && unpadded(row.cells[0]) == id && !is_comment_row(row) &&
+      !client_row_error(row, {}))
+    return id;
+  const std::string quoted = csv_quoted(id);
+  return quoted == id ? '"' + id + '"' : quoted;
 }
 
 }  // namespace dunlin::commands

@@ -1,5 +1,6 @@
 #include "broker/cli/csv.hpp"
 
+#include <absl/strings/ascii.h>
 #include <iconv.h>
 
 #include <algorithm>
@@ -23,6 +24,10 @@ std::string rewrite_formulas(std::string_view text, F at_formula) {
     text.remove_prefix(1);
   }
   return out;
+}
+
+bool is_one_of(const std::string& text, std::initializer_list<std::string_view> words) {
+  return std::ranges::find(words, absl::AsciiStrToLower(text)) != words.end();
 }
 
 }  // namespace
@@ -87,6 +92,15 @@ std::string to_utf8(std::string bytes) {
   iconv_close(converter);
   out.resize(out.size() - to_left);
   return from_left == 0 ? out : bytes;
+}
+
+bool is_placeholder(const std::string& text) {
+  return is_one_of(
+      text, {"null", "\\n", "(null)", "<null>", "none", "nil", "nan", "n/a", "undefined", "false"});
+}
+
+bool is_total_label(const std::string& text) {
+  return is_one_of(text, {"total", "total:", "totals", "subtotal", "grand total", "sum", "count"});
 }
 
 std::string csv_quoted(std::string_view text) {

@@ -39,6 +39,11 @@ class csv_reader {
 // Without a byte order mark, and converted from UTF-16 if the mark says so.
 std::string to_utf8(std::string bytes);
 
+// What databases and scripts write for a missing value.
+bool is_placeholder(const std::string& text);
+// The label of a spreadsheet's row of sums.
+bool is_total_label(const std::string& text);
+
 std::string csv_quoted(std::string_view text);
 // Puts an apostrophe before whatever a spreadsheet could take for a formula, also if it splits the
 // line at another delimiter. unescape_formulas() is its exact inverse.

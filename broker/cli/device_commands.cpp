@@ -84,17 +84,19 @@ int send_command(const node_command& c, command_options o, bool has_message) {
   return failed;
 }
 
+int usage_error(const char* what) {
+  std::cerr << what << '\n';
+  return wrong_configuration;
+}
+
 // With --clients there is no CLIENT, so the parser has put each argument one place too early.
 int check_and_send(const node_command& c, command_options o, const CLI::App& send) {
-  const auto usage_error = [](const char* what) {
-    std::cerr << what << '\n';
-    return wrong_configuration;
-  };
   const size_t arguments = send.count("CLIENT") + send.count("TOPIC") + send.count("MESSAGE");
   if (send.count("--clients") == 0) {
     if (arguments < 2) return usage_error("CLIENT and TOPIC are required");
     return send_command(c, std::move(o), arguments == 3);
   }
+  if (o.fleet.dry_run && arguments < 3) return show_fleet(c, o.fleet);
   if (arguments == 0 || arguments == 3 || o.fleet.file.empty())
     return usage_error("write --clients FILE TOPIC [MESSAGE], without a CLIENT");
   if (o.id.empty())
@@ -116,6 +118,16 @@ int cancel_command(const node_command& c, const command_options& o) {
                       ? "cancelled\n"
                       : "withdrawn: it will not be sent again, but the client may have it\n");
   return ok;
+}
+
+int check_and_cancel(const node_command& c, const command_options& o, const CLI::App& cancel) {
+  const size_t arguments = cancel.count("CLIENT") + cancel.count("ID") + cancel.count("--id");
+  if (cancel.count("--clients") == 0)
+    return arguments == 2 ? cancel_command(c, o) : usage_error("CLIENT and ID are required");
+  const std::string& id = cancel.count("--id") > 0 ? o.id : o.client;
+  if (arguments != 1 || id.empty() || o.fleet.file.empty())
+    return usage_error("write --clients FILE --id ID, without a CLIENT");
+  return o.fleet.dry_run ? show_fleet(c, o.fleet) : cancel_for_fleet(c, o.fleet, id);
 }
 
 // Reads all pages, or the first `most` commands. False: it has printed an error.
@@ -156,19 +168,22 @@ int list_stored_commands(const node_command& c, const command_options& o) {
   return ok;
 }
 
-// `send` and `list` concern one client or many.
-void add_client_selection(CLI::App& send, CLI::App& list, command_options& o) {
-  send.add_option("CLIENT", o.client, "the client ID; omit it with --clients");
-  CLI::Option* file = send.add_option("--clients", o.fleet.file,
-                                      "send to all clients in this file (one ID per line, or CSV; "
-                                      "-: standard input); needs --id")
+void add_client_selection(CLI::App& to, command_options& o) {
+  to.add_option("CLIENT", o.client, "the client ID; omit it with --clients");
+  CLI::Option* file = to.add_option("--clients", o.fleet.file,
+                                    "address all clients in this file (one ID per line, CSV, or a "
+                                    "saved listing; -: standard input); needs --id")
                           ->type_name("FILE");
-  send.add_option("--column", o.fleet.column, "the CSV column with the IDs (default: client_id)")
+  to.add_option("--column", o.fleet.column, "the column with the IDs (default: client_id)")
       ->needs(file);
-  send.add_option("--parallel", o.fleet.parallel, "concurrent requests for --clients (default: 32)")
+  to.add_option("--parallel", o.fleet.parallel, "concurrent requests for --clients (default: 32)")
       ->check(CLI::Range(1, 1000))
       ->needs(file);
+  to.add_flag("--dry-run", o.fleet.dry_run, "only print the client IDs that --clients addresses")
+      ->needs(file);
+}
 
+void add_command_filters(CLI::App& list, command_options& o) {
   CLI::Option* client = list.add_option("CLIENT", o.client, "the client ID (default: all clients)");
   list.add_option("--state", o.state, "without CLIENT: only commands in this state")
       ->excludes(client);
@@ -190,16 +205,20 @@ void add_commands_for_devices(command_line& c) {
                          });
   CLI::App& one = c.ask(group, "show", "show the state of a command",
                         [o](const node_command& n) { return show(n, o->path(), command_text); });
-  CLI::App& list =
-      c.ask(group, "list", "list the commands of all clients, or those of one, oldest first",
-            [o](const node_command& n) { return list_stored_commands(n, *o); });
+  CLI::App& list = c.ask(
+      group, "list", "list the commands of all clients, grouped by client, or those of one by age",
+      [o](const node_command& n) { return list_stored_commands(n, *o); });
   CLI::App& cancel = c.ask(group, "cancel", "cancel a queued command, or withdraw a sent one",
-                           [o](const node_command& n) { return cancel_command(n, *o); });
-  for (CLI::App* each : {&one, &cancel})
-    each->add_option("CLIENT", o->client, "the client ID")->required();
-  for (CLI::App* each : {&one, &cancel})
-    each->add_option("ID", o->id, "the command ID")->required();
-  add_client_selection(send, list, *o);
+                           [o, &group](const node_command& n) {
+                             return check_and_cancel(n, *o, *group.get_subcommand("cancel"));
+                           });
+  one.add_option("CLIENT", o->client, "the client ID")->required();
+  one.add_option("ID", o->id, "the command ID")->required();
+  add_client_selection(send, *o);
+  add_client_selection(cancel, *o);
+  cancel.add_option("ID", o->id, "the command ID");
+  cancel.add_option("--id", o->id, "the command ID, in place of the argument");
+  add_command_filters(list, *o);
   list.add_flag("--open", o->only_open, "only commands that have no final state yet");
   send.add_option("TOPIC", o->topic, "the topic that the client sees (required)");
   send.add_option("MESSAGE", o->message, "the payload (default: standard input)");

@@ -24,7 +24,10 @@ std::optional<client_file> load_client_file(const fleet_options& o) {
               << " MiB\n";
     return {};
   }
-  auto file = read_client_file(std::move(*bytes), o.column);
+  auto file =
+      read_client_file(std::move(*bytes), o.column, [&name](size_t line, const std::string& what) {
+        std::cerr << name + ':' + std::to_string(line) + ": " + printable(what) + '\n';
+      });
   if (!file.ok()) {
     std::cerr << name << ':' << printable(std::string(file.status().message())) << '\n';
     return {};
@@ -33,6 +36,7 @@ std::optional<client_file> load_client_file(const fleet_options& o) {
   if (file->header_line > 0) std::cerr << " below the header in line " << file->header_line;
   if (file->duplicates > 0) std::cerr << "; duplicates skipped: " << file->duplicates;
   if (file->comments > 0) std::cerr << "; comments skipped: " << file->comments;
+  if (file->other_skipped > 0) std::cerr << "; other lines skipped: " << file->other_skipped;
   std::cerr << '\n';
   return *std::move(file);
 }
@@ -48,16 +52,23 @@ class fleet_run {
     for (std::string& client : clients) targets_.push_back({std::move(client)});
   }
 
-  void submit(const std::string& body) {
-    // The first request goes alone. It finds the API key, and errors that all others would share.
-    target& first = targets_.front();
-    const auto reply = ask(node_, "PUT", path_of(first), body);
-    if (!node_.guessed) first.state = "unknown";
-    if (!reply)
-      stopped_ = true;
-    else if (reply->status < 500)
-      take(first, *reply);
-    request_all(phase::unsubmitted, "PUT", body);
+  void submit(api::CommandRequest request) {
+    request.set_keep_until_deadline(true);
+    change_all("PUT", api::to_request_json(request));
+    if (stopped_ || in_phase(phase::unsubmitted).empty()) return;
+    std::cerr << "warning: a node is older than 0.7, so a repetition is safe only for "
+                 "commands.retention_s\n";
+    request.clear_keep_until_deadline();
+    change_all("PUT", api::to_request_json(request));
+  }
+
+  // Returns whether any client has the command.
+  bool cancel() {
+    is_cancelling_ = true;
+    for (target& t : targets_) t.state = "not_cancelled";
+    change_all("DELETE", "");
+    request_all(phase::open, "GET", "");
+    return std::ranges::any_of(targets_, [](const target& t) { return t.state != "not_found"; });
   }
 
   // It polls, because a long poll for each client would need as many connections.
@@ -72,22 +83,24 @@ class fleet_run {
     }
   }
 
-  int report(const api::CommandRequest& request, bool has_waited) const {
+  int report(const std::function<bool(const std::string& state)>& is_success) const {
     bool succeeded = !stopped_ && refusals_ == 0;
     std::vector<row> rows{{"state", "clients"}};
     std::vector<json_object> states;
     for (const auto& [outcome, count] : counts()) {
       const auto& [state, reason] = outcome;
-      succeeded &= is_send_success(state, request, has_waited);
+      succeeded &= is_success(state);
       rows.push_back({label_of(state, reason), std::to_string(count)});
       states.emplace_back().text("state", state).text("reason", reason).count("count", count);
     }
     json_object json;
-    json.text("commandId", id_).count("clients", targets_.size()).count("repeated", repeated_);
+    json.text("commandId", id_).count("clients", targets_.size());
+    if (!is_cancelling_) json.count("repeated", repeated_);
     if (repeated_ > 0)
       std::cerr << repeated_ << " of " << targets_.size() << " already had this command\n";
     if (stopped_)
-      std::cerr << "Stopped early. Repeat the run with the same --id; it skips stored commands.\n";
+      std::cerr << "Stopped early. Repeat the run with the same --id"
+                << (is_cancelling_ ? ".\n" : "; it skips stored commands.\n");
     std::cout << (node_.json ? json.objects("states", states).line() : table(rows));
     return succeeded ? ok : failed;
   }
@@ -126,16 +139,41 @@ class fleet_run {
   }
 
   void show_progress(phase p) {
+    if (is_cancelling_ && p == phase::open) return;
     progress_at_ = clock::now() + progress_interval;
     const size_t done = targets_.size() - in_phase(p).size();
     if (std::exchange(shown_, {p, done}) == std::pair(p, done)) return;
     std::cerr << done << " of " << targets_.size()
-              << (p == phase::open ? " finished\n" : " submitted\n");
+              << (p == phase::open ? " finished\n"
+                  : is_cancelling_ ? " processed\n"
+                                   : " submitted\n");
+  }
+
+  static bool has_error(const api::http_reply& r, std::string_view text) {
+    api::Error e;
+    return !api::from_answer(r.body, e) && e.error() == text;
+  }
+
+  // False: it is an error.
+  static bool take_cancellation(target& t, const api::http_reply& r) {
+    if (r.status == 409) {  // too late; a query tells what became of it
+      t.state = "unknown";
+      t.is = phase::open;
+      return true;
+    }
+    const bool is_absent = has_error(r, "the client has no command with this ID");
+    if (api::Command now; !is_absent && (r.status / 100 != 2 || api::from_answer(r.body, now)))
+      return false;
+    t.state = is_absent ? "not_found" : r.status == 202 ? "withdrawn" : "cancelled";
+    t.is = phase::ended;
+    return true;
   }
 
   // Takes a response that a repetition would not change.
   void take(target& t, const api::http_reply& r) {
     const bool is_submission = t.is == phase::unsubmitted;
+    const char* unchanged = is_cancelling_ ? "not_cancelled" : "not_submitted";
+    if (is_submission && is_cancelling_ && take_cancellation(t, r)) return;
     if (api::Command now; r.status / 100 == 2 && !api::from_answer(r.body, now)) {
       if (is_submission && r.status == 200) ++repeated_;
       t.state = now.state();
@@ -145,15 +183,30 @@ class fleet_run {
     }
     // These concern one client: other content, a client ID that is too long, a deleted record.
     if (r.status == 409 || r.status == 431 || (r.status == 404 && !is_submission)) {
-      t.state = r.status == 409 ? "conflict" : is_submission ? "not_submitted" : "unknown";
+      t.state = r.status == 409 ? "conflict" : is_submission ? unchanged : "unknown";
       t.is = phase::ended;
       if (++refusals_ > refusals_shown_max) return;
       std::cerr << printable(t.client) << ": ";
       refused(r);
       return;
     }
-    if (is_submission) t.state = "not_submitted";
+    if (is_submission) t.state = unchanged;
+    if (has_error(r, R"(there is no field "keepUntilDeadline")")) return;  // see submit()
     if (!std::exchange(stopped_, true)) refused(r);
+  }
+
+  void change_all(const std::string& method, const std::string& body) {
+    // The first request goes alone. It finds the API key, and errors that all others would share.
+    target& first = targets_[in_phase(phase::unsubmitted).front()];
+    const auto reply = ask(node_, method, path_of(first), body);
+    if (!node_.guessed) first.state = "unknown";
+    if (!reply) {
+      stopped_ = true;
+    } else if (reply->status < 500) {
+      take(first, *reply);
+      if (first.is == phase::unsubmitted) return;
+    }
+    request_all(phase::unsubmitted, method, body);
   }
 
   // Sends the request for each target in that phase, and repeats it through a short outage.
@@ -195,7 +248,7 @@ class fleet_run {
   const size_t parallel_;
   std::vector<target> targets_;
   size_t repeated_ = 0, refusals_ = 0;
-  bool stopped_ = false;
+  bool stopped_ = false, is_cancelling_ = false;
   clock::time_point progress_at_ = clock::now() + progress_interval;
   std::pair<phase, size_t> shown_{phase::unsubmitted, 0};  // the last line of progress
 };
@@ -212,9 +265,33 @@ int send_to_fleet(const node_command& c, const fleet_options& o, const std::stri
   auto file = load_client_file(o);
   if (!file) return wrong_configuration;
   fleet_run run(c, std::move(file->ids), id, o.parallel);
-  run.submit(api::to_request_json(request));
+  run.submit(request);
   run.await(fleet_run::clock::now() + wait);
-  return run.report(request, wait.count() > 0);
+  return run.report(
+      [&](const std::string& state) { return is_send_success(state, request, wait.count() > 0); });
+}
+
+int cancel_for_fleet(const node_command& c, const fleet_options& o, const std::string& id) {
+  auto file = load_client_file(o);
+  if (!file) return wrong_configuration;
+  fleet_run run(c, std::move(file->ids), id, o.parallel);
+  const bool is_known = run.cancel();
+  if (!is_known)
+    std::cerr << "none of these clients has the command " << printable(id)
+              << ". Hint: dunlin commands list --open\n";
+  return run.report([is_known](const std::string&) { return is_known; });
+}
+
+int show_fleet(const node_command& c, const fleet_options& o) {
+  const auto file = load_client_file(o);
+  if (!file) return wrong_configuration;
+  if (c.json)
+    std::cout
+        << json_object().count("clients", file->ids.size()).texts("clientIds", file->ids).line();
+  else
+    for (const std::string& id : file->ids) std::cout << printable(client_file_line(id)) << '\n';
+  std::cerr << "dry run: nothing was changed\n";
+  return ok;
 }
 
 }  // namespace dunlin::commands

@@ -1,5 +1,5 @@
-// `dunlin commands send --clients FILE`: one PUT for each client, all with the same command ID.
-// That ID makes a repetition safe, so a run keeps no state.
+// `dunlin commands send` and `cancel` with --clients FILE: one request for each client, all with
+// the same command ID. That ID makes a repetition safe, so a run keeps no state.
 #pragma once
 
 #include <chrono>
@@ -13,11 +13,18 @@ struct fleet_options {
   std::string file = {};    // "-": standard input
   std::string column = {};  // see client_file.hpp
   uint32_t parallel = 32;   // half of the connections that long polls leave free by default
+  bool dry_run = false;
 };
 
 // Prints the progress to standard error, and then a count for each state. Returns the exit code.
 int send_to_fleet(const node_command& c, const fleet_options& o, const std::string& id,
                   const api::CommandRequest& request, std::chrono::seconds wait);
+
+// The same for a cancellation. It succeeds if a client has the command, and none will be sent it.
+int cancel_for_fleet(const node_command& c, const fleet_options& o, const std::string& id);
+
+// For --dry-run: prints the client IDs, without a request.
+int show_fleet(const node_command& c, const fleet_options& o);
 
 // Whether `commands send` succeeds for a command in this state.
 bool is_send_success(std::string_view state, const api::CommandRequest& request, bool has_waited);

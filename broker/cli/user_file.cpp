@@ -81,21 +81,6 @@ bool is_formatted_number(const std::string& text) {
          (text.size() - digits) == 4 * static_cast<size_t>(std::ranges::count(text, text[digits]));
 }
 
-bool is_one_of(const std::string& text, std::initializer_list<std::string_view> words) {
-  return std::ranges::find(words, absl::AsciiStrToLower(text)) != words.end();
-}
-
-// What databases and scripts write for a missing value.
-bool is_placeholder(const std::string& text) {
-  return is_one_of(
-      text, {"null", "\\n", "(null)", "<null>", "none", "nil", "nan", "n/a", "undefined", "false"});
-}
-
-// The label of a spreadsheet's row of sums.
-bool is_total_label(const std::string& text) {
-  return is_one_of(text, {"total", "total:", "totals", "subtotal", "grand total", "sum", "count"});
-}
-
 std::optional<bool> truth_in_cell(const std::string& text) {
   const std::string word = absl::AsciiStrToLower(text);
   if (word == "true" || word == "yes" || word == "1") return true;

@@ -99,6 +99,7 @@ absl::StatusOr<submission> prepare(request r, const proto::Commands& settings,
   if (!r.key.empty()) s.record.set_key(r.key);
   if (!r.response_topic.empty()) s.record.set_wants_reply(true);
   if (r.attempts_max) s.record.set_attempts_max(*r.attempts_max);
+  if (r.keep_until_deadline) s.record.set_keep_until_deadline(true);
   if (r.user) {
     s.record.set_user(*r.user);
     s.record.set_user_is_named(true);

@@ -21,6 +21,7 @@ struct request {
   std::string key = {}, requirement = {}, response_topic = {};
   std::optional<uint32_t> attempts_max = {};
   std::optional<std::string> user = {};
+  bool keep_until_deadline = false;  // a repetition may differ in this
 
   // Only inbound rules set these.
   std::optional<std::string> correlation_data = {};

@@ -21,6 +21,10 @@ int64_t retry_at(int64_t since_ms, const context& x) {
 
 int64_t retention_ms(const context& x) { return int64_t{x.settings.retention_s()} * 1000; }
 
+int64_t removal_ms(const Record& r, const context& x) {
+  return std::max(r.finished_ms() + retention_ms(x), r.keep_until_deadline() ? r.expires_ms() : 0);
+}
+
 // Returns whether a rule still lacks the receipt.
 bool update_receipt(Record& r, const context& x) {
   if (std::ranges::any_of(x.rules, [&](const receipt_rule& rule) { return rule.is_owed(r); })) {
@@ -30,7 +34,7 @@ bool update_receipt(Record& r, const context& x) {
   }
   r.clear_owes_receipt();
   r.clear_spooled_by();
-  r.set_due_ms(r.finished_ms() + retention_ms(x));
+  r.set_due_ms(removal_ms(r, x));
   return false;
 }
 
@@ -157,7 +161,13 @@ struct record_change {
   const context& x;
 
   outcome operator()(const submission& s) const {
-    return r.digest() == s.record.digest() ? outcome::unchanged : outcome::conflict;
+    if (r.digest() != s.record.digest()) return outcome::conflict;
+    // A campaign can include a client that got the command earlier, as a trial.
+    if (s.record.keep_until_deadline() && !r.keep_until_deadline()) {
+      r.set_keep_until_deadline(true);
+      e.changed = true;
+    }
+    return outcome::unchanged;
   }
   outcome operator()(query) const { return outcome::unchanged; }
   outcome operator()(find_next) const { return outcome::unchanged; }
@@ -229,7 +239,7 @@ struct record_change {
     if (r.owes_receipt()) {
       e.sends_receipt = update_receipt(r, x);
     } else if (is_final(r)) {
-      r.set_due_ms(r.finished_ms() + retention_ms(x));  // which may have been raised
+      r.set_due_ms(removal_ms(r, x));  // the retention may have been raised
       e.removed = x.now_ms >= r.due_ms();
     } else {
       // Only a wake-up for another node can be lost. A later connection looks for itself.

@@ -1,6 +1,7 @@
 """One command for many clients, the list across clients, and the alert for a full store."""
 
 import json
+import re
 import subprocess
 
 import pytest
@@ -110,6 +111,16 @@ def test_files_are_read_as_people_save_them(make_node):
         (b"a\n8.61234E+14\n", ":2: a spreadsheet has rounded"),
         (b'a\n"b\nc\n', ":2: a quotation mark is not closed"),
         (b"client_id\n", "no client IDs"),
+        (b"a-1\nclient_id\nd-1\n", ":1: this may be a client"),
+        (b"Attic\nclient_id\nHall\n", ":1: this may be a client"),
+        (b"a 1,Oslo\nclient_id,site\nd 1,Rome\n", ":1: this may be a client"),
+        (b"a\n" * 30 + b"client_id\n", "above the header in line 31"),
+        (b"a       n1    yes\nclient  node  connected\n", ":1: this may be a client"),
+        (b"client  node  connected\nlong-name  n1  yes\n", ":2: this row is not aligned"),
+        (b"a  update  dropped\n", ":1: expected one client ID"),
+        (b" serial\n--------\n a\n", ":2: this is the border"),
+        (b"client_id,site\na,Oslo\nExported by Ann\n", ":3: this may be a note"),
+        (b'{"clients":[{"clientId":"a"},', "no client IDs in this JSON"),
     ]:
         done = send(node, content)
         assert done.returncode == 2 and error in done.stderr, done
@@ -117,6 +128,86 @@ def test_files_are_read_as_people_save_them(make_node):
     assert "without a CLIENT" in send(node, ["a"], "third").stderr
     assert dunlin(node, "commands", "send", "lamp").returncode == 2
     assert len(search(node.api)) == 12
+
+
+def test_a_dry_run_shows_the_clients_and_each_skipped_line(make_node):
+    node = make_node(ON)
+    for text, skipped in [
+        ("Lamps\nclient_id\na\nNULL\nclient_id\nb\na\n# c\nTotal\n", [1, 4, 5, 7, 8, 9]),
+        ("Fleet, north\nsite,client_id\nOslo,a\nRome,b\nTotal,2\n", [1, 5]),
+        ("```\nby,ann\nn,client_id,site\n1,a,x\n2,b,y\n```\n", [1, 2, 6]),
+        ("export-7\n\nclient_id\na\nb\n", [1]),
+        (" client_id | n\n-----------+---\n a         | 1\n b         | 2\n(2 rows)\n", [2, 5]),
+        ("client    node  user\na         n1    -\nclient  user  node\nb       n1    -\n", [3]),
+        ("client  filter  QoS\na       t       1\nb       t       1\nrule r  t/#\n", [4]),
+        ("a  key K1\nb  key K2\n", []),
+    ]:
+        done = send(node, text.encode(), "--dry-run")
+        assert json.loads(done.stdout)["clientIds"] == ["a", "b"], done
+        assert list(map(int, re.findall(r":(\d+): skipped", done.stderr))) == skipped, done
+
+    plain = ["serial", "null", "Total", "{1-2}", '"a  b"', '"#1"']
+    words = [word for word in send_words(node, plain, "--dry-run") if word != "--json"]
+    done = dunlin(node, *words)
+    assert done.stdout.splitlines() == plain
+    assert re.findall(r":(\d+): warning", done.stderr) == ["1", "2", "3"]
+    assert search(node.api) == []
+
+
+def test_the_programs_own_listings_are_read(deploy):
+    node, ids = deploy.single(ON), sorted(["#1", 'a,"b"', "client", "rule 1", "üü  ü 12345"])
+    listings = [("clients", "list"), ("subscribers", "t"), ("commands", "list", "--id", "first")]
+    for words in listings:
+        done = send(node, dunlin(node, *words).stdout.encode())
+        assert done.returncode == 2 and "no client IDs" in done.stderr, done
+    devices = [node.client(name, 5, keep_alive=0) for name in ids]
+    for name, device in zip(ids, devices):
+        device.subscribe("t")
+        Commands(node.api, name).put("first")
+    for n, words in enumerate(listings + [(*words, "--json") for words in listings]):
+        done = send(node, dunlin(node, *words).stdout.encode("utf-16"), name=n)
+        assert names(search(node.api, commandId=n)) == [(name, str(n)) for name in ids], done
+
+
+def test_a_campaign_is_withdrawn(deploy):
+    (near, far), ids = deploy.pair(ON), ["done", "silent", "offline"]
+    devices = [far.client(name, 5, keep_alive=0) for name in ids[:2]]
+    for device in devices:
+        device.subscribe("fw/set", 1)
+    send(near, [*ids, "unlisted"], *OFFLINE)
+    devices[0].take()
+    Commands(near.api, "done").outcome("update")
+    wait_until(lambda: Commands(near.api, "silent").get("update")["attempts"], what="the attempt")
+
+    file = near.folder / "cancel.txt"
+    file.write_text("\n".join(["absent", *ids]))
+    cancel = ["commands", "cancel", "--clients", file, "--json"]
+    assert dunlin(near, *cancel, "update", "--dry-run").returncode == 0
+    assert dunlin(near, *cancel, "mistyped").returncode == 1
+    assert dunlin(near, *cancel, "offline", "update").returncode == 2
+    assert dunlin(near, *cancel).returncode == 2
+    assert len(search(near.api, state="queued")) == 2
+    expected = {"acknowledged": 1, "withdrawn": 1, "cancelled": 1, "not_found": 1}
+    for name in (["--id", "update"], ["update"]):
+        done = dunlin(near, *cancel, *name)
+        assert (done.returncode, counts(done.stdout)) == (0, expected), done
+    assert names(search(far.api, state="queued")) == [("unlisted", "update")]
+
+
+def test_only_a_campaign_keeps_its_records_until_the_deadline(deploy):
+    near, far = deploy.pair(merge(ON, {"commands": {"retention_s": 1}}))
+    ids = ["lamp", "trial"]
+    Commands(near.api, "trial").put("update", topic="fw/set", payload="v2", requires="nothing")
+    send(near, ids, *OFFLINE)
+    for name in ids:
+        device = far.client(name, 5, keep_alive=0)
+        device.subscribe("fw/set", 1)
+        assert device.take().payload == b"v2"
+        assert Commands(near.api, name).outcome("update")[0] == "acknowledged"
+    Commands(near.api, "absent").put("single")
+    assert counts(send(near, ["absent"], "--expiry", "2s").stdout) == {"dropped": 1}
+    wait_until(lambda: not Commands(near.api, "absent").records(), 60, "the deletion")
+    assert counts(send(far, ids, *OFFLINE).stdout) == {"acknowledged": 2}
 
 
 def test_the_list_pages_through_all_clients(deploy):
