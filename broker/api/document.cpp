@@ -9,6 +9,7 @@
 #include <map>
 #include <utility>
 
+#include "base/json_string.hpp"
 #include "base/version.hpp"
 #include "broker/api/http/proto_json.hpp"
 #include "broker/config/commented_schemas.hpp"
@@ -66,6 +67,12 @@ std::string reference(const Descriptor& m) {
   return R"({"$ref":"#/components/schemas/)" + name_of(m) + "\"}";
 }
 
+bool rejects_zero(const FieldDescriptor& f) {
+  return f.containing_type() == CommandRequest::descriptor() &&
+         (f.number() == CommandRequest::kAttemptsMaxFieldNumber ||
+          f.number() == CommandRequest::kExpirySFieldNumber);
+}
+
 std::string schema(const FieldDescriptor& f) {
   switch (f.cpp_type()) {
     case FieldDescriptor::CPPTYPE_MESSAGE:
@@ -78,11 +85,14 @@ std::string schema(const FieldDescriptor& f) {
       return f.type() == FieldDescriptor::TYPE_BYTES ? R"({"type":"string","format":"byte"})"
                                                      : R"({"type":"string"})";
     case FieldDescriptor::CPPTYPE_DOUBLE:
+      if (rejects_zero(f))
+        return R"({"type":"number","format":"double","minimum":0,"exclusiveMinimum":true})";
       return R"({"type":"number","format":"double"})";  // generators default to 32 bits
     case FieldDescriptor::CPPTYPE_INT32:
       return R"({"type":"integer","format":"int32"})";
     case FieldDescriptor::CPPTYPE_UINT32:
-      return R"({"type":"integer","format":"int64","minimum":0,"maximum":4294967295})";
+      return std::string(R"({"type":"integer","format":"int64","minimum":)") +
+             (rejects_zero(f) ? '1' : '0') + R"(,"maximum":4294967295})";
     default:  // protobuf writes the 64 bits of a sum as text
       return f.type() == FieldDescriptor::TYPE_FIXED64 ? R"({"type":"string"})"
                                                        : R"({"type":"integer","format":"int64"})";
@@ -128,9 +138,37 @@ void describe(const Descriptor& m, bool in_requests, const comments& said,
 }
 
 std::string parameter(const std::string& name, const char* in, bool required,
-                      const std::string& type) {
+                      const std::string& type, std::string_view description) {
+  std::string text;
+  append_json_string(text, description);
   return R"({"name":")" + name + R"(","in":")" + in + R"(","required":)" +
-         (required ? "true" : "false") + R"(,"schema":)" + type + '}';
+         (required ? "true" : "false") + R"(,"schema":)" + type + R"(,"description":)" + text + '}';
+}
+
+// By the level of the path before the parameter.
+std::string_view path_parameter_meaning(std::string_view before) {
+  static constexpr std::pair<std::string_view, std::string_view> meanings[] = {
+      {"/authorities/", "The ID or serial number of the CA."},
+      {"/bans/", "One of clientId, userName, address."},
+      {"/{kind}/", "The banned client ID, user name, address or network."},
+      {"/certificates/", "The ID or serial number of the issuing CA."},
+      {"/{ca}/", "The serial number of the certificate, in hexadecimal."},
+      {"/clients/", "The client ID."},
+      {"/commands/", "The command ID, which the sender chooses: 1 to 320 bytes."},
+      {"/connectors/", "The name of the connector."},
+      {"/devices/", "The client ID."},
+      {"/groups/", "The name of the consumer group."},
+      {"/identities/", "The client ID."},
+      {"/messages/", "The ID of the message or command."},
+      {"/nodes/", "The name of the node."},
+      {"/queues/", "The name of the queue."},
+      {"/resources/", "The ID of the group."},
+      {"/rules/", "The ID of the rule."},
+      {"/traces/", "The ID of the trace."},
+      {"/users/", "The user name."}};
+  for (const auto& [level, meaning] : meanings)
+    if (before.ends_with(level)) return meaning;
+  return "";
 }
 
 std::string parameters_of(const route& r) {
@@ -138,9 +176,10 @@ std::string parameters_of(const route& r) {
   const auto add = [&out](const std::string& one) { out += (out.empty() ? "" : ",") + one; };
   for (size_t at = r.pattern.find('{'); at != std::string::npos; at = r.pattern.find('{', at + 1))
     add(parameter(r.pattern.substr(at + 1, r.pattern.find('}', at) - at - 1), "path", true,
-                  R"({"type":"string","minLength":1})"));
+                  R"({"type":"string","minLength":1})",
+                  path_parameter_meaning(r.pattern.substr(0, at))));
   for (const query_parameter& p : r.parameters)
-    add(parameter(p.name, "query", p.required, p.schema));
+    add(parameter(p.name, "query", p.required, p.schema, p.description));
   return out;
 }
 
@@ -168,11 +207,17 @@ std::string operation(const route& r) {
                     R"(","description":"Permission: )" + to_string(r.needs) + R"(","tags":[")" +
                     tag_of(r) + R"("],"parameters":[)" + parameters_of(r) + ']';
   if (r.request_type != nullptr)
-    out += R"(,"requestBody":{"required":true,"content":)" + content(r.request_type) + '}';
+    out +=
+        R"(,"requestBody":{"required":true,"content":)" + content(r.request_type) +
+        (r.required_fields.empty() ? "}"
+                                   : R"(,"description":"Requires )" + r.required_fields + ".\"}");
   out += R"(,"responses":{)";
   for (const int status : r.statuses)
     out += '"' + std::to_string(status) + R"(":{"description":"done","content":)" +
            content(r.response_type) + "},";
+  for (const route::failure& f : r.failures)
+    out += '"' + std::to_string(f.status) + R"(":{"description":")" + f.meaning +
+           R"(","content":)" + content(f.type) + "},";
   out += R"("default":{"description":"an error","content":)" + content(Error::descriptor()) + "}}";
   return out + (r.needs == right::none ? R"(,"security":[]})" : "}");
 }
@@ -188,6 +233,8 @@ std::string openapi_document(const std::vector<route>& routes) {
   for (const auto& r : routes) {
     if (r.response_type != nullptr)
       describe(*r.response_type, /*in_requests=*/false, said, schemas);
+    for (const route::failure& f : r.failures)
+      describe(*f.type, /*in_requests=*/false, said, schemas);
     const std::string method = absl::AsciiStrToLower(r.method);
     auto& path = paths[r.pattern];
     path += (path.empty() ? "\"" : ",\"") + method + "\":" + operation(r);

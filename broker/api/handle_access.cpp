@@ -31,10 +31,14 @@ bool is_action(std::string_view s) { return s == "connect" || s == "publish" || 
 void add_access(router& r, const catalog_ptr& c) {
   r.add("GET", "/api/v1/access", right::operate, with(c, decide_access))
       .describe<AccessDecision>("Whether a client would be allowed an operation.")
-      .query({param::text("userName"), param::text("clientId"),
-              param::required_text("action", is_action, "must be connect, publish or subscribe"),
-              param::text("topic"), param::text("role"), param::number("qos", 0, 0, 2),
-              param::boolean("retain")});
+      .query({param::text("userName").about("The user name of the client."),
+              param::text("clientId").about("The client ID."),
+              param::required_text("action", is_action, "must be connect, publish or subscribe")
+                  .about("One of connect, publish, subscribe."),
+              param::text("topic").about("The topic to publish to, or the filter to subscribe to."),
+              param::text("role").about("A role to assume for the user."),
+              param::number("qos", 0, 0, 2).about("The QoS of the operation."),
+              param::boolean("retain").about("Whether the message is retained.")});
 }
 
 }  // namespace dunlin::api

@@ -59,8 +59,10 @@ void add_audit(router& r, const std::shared_ptr<const node_provider>& p) {
       .describe<Audit>(
           "The audit log: changes, secret reads and issued tokens; with cluster=true those of all "
           "nodes.")
-      .lenient_query({param::boolean("cluster"), param::text("kind"), param::text("contains"),
-                      param::page_size(), param::text("from")});
+      .lenient_query({param::whole_cluster(),
+                      param::text("kind").about("One of change, secret_read, token."),
+                      param::text("contains").about("Only entries that contain this text."),
+                      param::page_size(), param::cursor()});
 }
 
 }  // namespace dunlin::api

@@ -149,10 +149,11 @@ void add_bans(router& r, const std::shared_ptr<const ban_provider>& p) {
   if (p->bans == nullptr) return;
   r.add("GET", "/api/v1/bans", right::read, with(p, list_bans))
       .describe<Bans>("The active bans; contains searches their values and reasons.")
-      .lenient_query({param::text("contains"), param::page_size(SIZE_MAX), param::text("from")});
+      .lenient_query({param::text("contains").about("A part of the value or reason."),
+                      param::page_size(SIZE_MAX), param::cursor()});
   r.add("POST", "/api/v1/bans", right::operate, with(p, add_ban))
       .describe<Ban>("Adds a ban.", {201})
-      .body<Ban>();
+      .body<Ban>("exactly one of clientId, userName and address");
   r.add("DELETE", "/api/v1/bans/{kind}/{value}", right::operate, with(p, remove_ban))
       .describe<Done>("Removes a ban.");
 }

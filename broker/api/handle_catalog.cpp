@@ -376,8 +376,9 @@ void change_item(const catalog_ptr& c, std::string key, const respond& done, cat
 }
 
 void add_catalog(router& r, const catalog_ptr& c) {
-  const std::vector search{param::text("prefix"), param::text("contains"), param::page_size(),
-                           param::text("from")};
+  const std::vector search{param::text("prefix").about("The beginning of the name or ID."),
+                           param::text("contains").about("A part of the name or ID."),
+                           param::page_size(), param::cursor()};
   r.add("GET", "/api/v1/users", right::administer, with(c, list_items<User, Users>))
       .describe<Users>(
           "Users in the catalog, without those of access.users. With prefix, contains or max they "
@@ -385,8 +386,8 @@ void add_catalog(router& r, const catalog_ptr& c) {
       .query(search);
   r.add("POST", "/api/v1/users", right::administer, with(c, add_item<User>))
       .describe<User>("Adds or replaces a user.", {201})
-      .body<User>()
-      .lenient_query({param::boolean("keepGrants")});
+      .body<User>("name")
+      .lenient_query({param::boolean("keepGrants").about("Keeps the grants of a replaced user.")});
   r.add("GET", "/api/v1/users/{name}", right::administer, with(c, show_item<User>))
       .describe<User>("One user, with its secret.");
   r.add("DELETE", "/api/v1/users/{name}", right::administer, with(c, remove_item<User>))
@@ -404,7 +405,7 @@ void add_catalog(router& r, const catalog_ptr& c) {
       .query(search);
   r.add("POST", "/api/v1/devices", right::administer, with(c, add_item<Device>))
       .describe<Device>("Creates a device credential, or rotates its secret.", {201})
-      .body<Device>();
+      .body<Device>("clientId");
   r.add("GET", "/api/v1/devices/{id}", right::administer, with(c, show_item<Device>))
       .describe<Device>("One device, with its secret.");
   r.add("DELETE", "/api/v1/devices/{id}", right::administer, with(c, remove_item<Device>))
@@ -415,7 +416,7 @@ void add_catalog(router& r, const catalog_ptr& c) {
       .query(search);
   r.add("POST", "/api/v1/identities", right::administer, with(c, add_item<of_client_id>))
       .describe<User>("Adds or replaces the custom identity of a client ID.", {201})
-      .body<User>();
+      .body<User>("clientId");
   r.add("GET", "/api/v1/identities/{id}", right::administer, with(c, show_item<of_client_id>))
       .describe<User>("The custom identity of one client ID.");
   r.add("DELETE", "/api/v1/identities/{id}", right::administer, with(c, remove_item<of_client_id>))
@@ -427,7 +428,7 @@ void add_catalog(router& r, const catalog_ptr& c) {
       .query(search);
   r.add("POST", "/api/v1/resources", right::administer, with(c, add_item<Resource>))
       .describe<Resource>("Adds or replaces a group.", {201})
-      .body<Resource>();
+      .body<Resource>("id");
   r.add("GET", "/api/v1/resources/{id}", right::administer, with(c, show_item<Resource>))
       .describe<Resource>("One group.");
   r.add("DELETE", "/api/v1/resources/{id}", right::administer, with(c, remove_item<Resource>))
@@ -435,10 +436,12 @@ void add_catalog(router& r, const catalog_ptr& c) {
 
   r.add("GET", "/api/v1/catalog/sums", right::administer, with(c, show_sums))
       .describe<catalog::Sums>("Checksums of the catalog, for comparing nodes.")
-      .lenient_query({param::text("known")});
+      .lenient_query({param::text("known").about(
+          "Between nodes: the caller's total checksum. A match gets 304.")});
   r.add("GET", "/api/v1/catalog/items", right::administer, with(c, show_page))
       .describe<catalog::Page>("All users and devices as they are stored.")
-      .query({param::text("from"), param::text("within")});
+      .query({param::cursor(),
+              param::text("within").about("Between nodes: a prefix of the stored keys.")});
   r.add("POST", "/api/v1/catalog/items", right::administer, with(c, import_page))
       .describe<Done>("Imports catalog items that are newer than the node's.")
       .body<catalog::Page>();

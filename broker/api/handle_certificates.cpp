@@ -305,7 +305,7 @@ void add_certificates(router& to, const catalog_ptr& c) {
       .describe<catalog::Authorities>("The registered CAs.");
   r.add("POST", "/api/v1/authorities", right::administer, serve(register_authority))
       .describe<catalog::Authority>("Registers a CA, or its renewed certificate.", {201})
-      .body<catalog::Authority>();
+      .body<catalog::Authority>("name, certificate and verification");
   r.add("GET", "/api/v1/authorities/{ca}", right::administer, serve(show_authority))
       .describe<catalog::Authority>("One CA, by its ID or serial number.");
   r.add("DELETE", "/api/v1/authorities/{ca}", right::administer, serve(delete_authority))
@@ -319,9 +319,15 @@ void add_certificates(router& to, const catalog_ptr& c) {
       .describe<catalog::Certificates>(
           "Device certificates. contains searches subjects and serial numbers, and does not affect "
           "total.")
-      .query({param::text("ca"), param::text("contains"), param::boolean("locked"),
-              param::boolean("expiring"), param::duration_ms("expiresWithin", 0, 1, century_ms),
-              param::text("from"), param::number("skip", 0, 0, UINT32_MAX), param::page_size()});
+      .query({param::text("ca").about("The ID or serial number of the issuing CA."),
+              param::text("contains").about("A part of the subject or serial number."),
+              param::boolean("locked").about("Whether the certificate is locked out."),
+              param::boolean("expiring").about("Only those that are due for renewal."),
+              param::duration_ms("expiresWithin", 0, 1, century_ms)
+                  .about("Only those that expire within this time, such as 30d."),
+              param::cursor(),
+              param::number("skip", 0, 0, UINT32_MAX).about("The number of certificates to omit."),
+              param::page_size()});
   r.add("GET", "/api/v1/certificates/{ca}/{serial}", right::administer, serve(show_certificate))
       .describe<catalog::Certificate>("One device certificate.");
   r.add("DELETE", "/api/v1/certificates/{ca}/{serial}", right::administer,
@@ -330,7 +336,7 @@ void add_certificates(router& to, const catalog_ptr& c) {
   r.add("POST", "/api/v1/certificates/{ca}/{serial}/lock", right::administer,
         serve(set_locked<true>))
       .describe<catalog::Certificate>("Locks a certificate out, and disconnects it.")
-      .query({param::boolean("unregistered")});
+      .query({param::boolean("unregistered").about("Also accepts an unregistered serial number.")});
   r.add("POST", "/api/v1/certificates/{ca}/{serial}/unlock", right::administer,
         serve(set_locked<false>))
       .describe<catalog::Certificate>("Lifts a lock-out.")

@@ -159,7 +159,10 @@ query_parameter event_cursor() {
   const auto parse = [number = param::position("from", 0, INT64_MAX).parse](argument& a) {
     return a.text.empty() ? std::nullopt : number(a);
   };
-  return {.name = "from", .default_number = INT64_MAX, .parse = parse};
+  return {.name = "from",
+          .description = param::cursor().description,
+          .default_number = INT64_MAX,
+          .parse = parse};
 }
 
 operate::history_query read_history_query(const request& r) {
@@ -230,11 +233,13 @@ void list_message_events(const std::shared_ptr<const client_provider>& p, const 
 }  // namespace
 
 void add_client_events(router& r, const std::shared_ptr<const client_provider>& p) {
-  const query_parameter since = param::timestamp_ms("sinceMs", 0);
-  const query_parameter until = param::timestamp_ms("untilMs", INT64_MAX);
+  const query_parameter since = param::timestamp_ms("sinceMs", 0).about("The start of the period.");
+  const query_parameter until =
+      param::timestamp_ms("untilMs", INT64_MAX).about("The end of the period.");
   r.add("GET", "/api/v1/clients/{id}/events", right::read, with(p, list_client_events))
       .describe<ClientEvents>("The latest events of a client.")
-      .query({param::page_size(), since, until, event_cursor(), param::boolean("messages")});
+      .query({param::page_size(), since, until, event_cursor(),
+              param::boolean("messages").about("Includes the events of messages.")});
   r.add("GET", "/api/v1/messages/{id}/events", right::read, with(p, list_message_events))
       .describe<ClientEvents>("The history of a message or command.")
       .query({param::page_size(), since, until, event_cursor()});

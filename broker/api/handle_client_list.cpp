@@ -75,10 +75,15 @@ void add_client_list(router& r, const std::shared_ptr<const client_provider>& p)
       .describe<Clients>(
           "The clients of all nodes. topic selects its subscribers, and filter those of any topic "
           "that it matches.")
-      .query({param::text("prefix"), param::text("contains"), param::text("userName"),
-              param::text("listener"), param::text("address"), param::boolean("connected"),
-              param::text("topic"), param::text("filter"), param::page_size(),
-              param::text("from")});
+      .query({param::text("prefix").about("The beginning of the client ID."),
+              param::text("contains").about("A part of the client ID."),
+              param::text("userName").about("Only clients of this user."),
+              param::text("listener").about("Only clients on this listener."),
+              param::text("address").about("An IP address, or a network such as 10.0.0.0/8."),
+              param::boolean("connected").about("Whether the client is connected."),
+              param::text("topic").about("Only subscribers of this topic."),
+              param::text("filter").about("Only subscribers of a topic that this filter matches."),
+              param::page_size(), param::cursor()});
 }
 
 }  // namespace dunlin::api

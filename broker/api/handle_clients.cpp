@@ -182,7 +182,9 @@ void end_session(const std::shared_ptr<const client_provider>& p, const request&
 void add_clients(router& r, const std::shared_ptr<const client_provider>& p) {
   r.add("GET", "/api/v1/slow-subscribers", right::read, with(p, list_slow_subscribers))
       .describe<SlowSubscribers>("Subscribers of all nodes that do not keep up.")
-      .query({param::text("by"), param::page_size(20)});
+      .query({param::text("by").about(
+                  "The ranking: bytes (default), messages, latency, behind, held or dropped."),
+              param::page_size(20)});
   r.add("GET", "/api/v1/clients/{id}", right::read, with(p, show_client))
       .describe<Client>("One client.");
   r.add("GET", "/api/v1/clients/{id}/queue", right::read, with(p, list_pending))
@@ -190,7 +192,8 @@ void add_clients(router& r, const std::shared_ptr<const client_provider>& p) {
       .query({param::page_size()});
   r.add("DELETE", "/api/v1/clients/{id}", right::operate, with(p, disconnect_client))
       .describe<Done>("Disconnects a client.")
-      .query({param::boolean("delayWill")});
+      .query({param::boolean("delayWill")
+                  .about("Publishes no will if the client returns within limits.will_grace_s.")});
   r.add("DELETE", "/api/v1/clients/{id}/session", right::operate, with(p, end_session))
       .describe<Done>("Ends the session of a client.");
 }

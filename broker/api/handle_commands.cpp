@@ -99,7 +99,8 @@ std::optional<std::string> read_command(const request& q, command::request& out)
          .expiry_s = static_cast<uint32_t>(std::ceil(in.expiry_s())),
          .key = in.key(),
          .requirement = in.requirement(),
-         .response_topic = in.response_topic()};
+         .response_topic = in.response_topic(),
+         .keep_until_deadline = in.keep_until_deadline()};
   if (in.has_attempts_max()) out.attempts_max = in.attempts_max();
   if (in.has_user()) out.user = in.user();
   for (const auto& [name, value] : in.properties()) out.properties.emplace_back(name, value);
@@ -169,16 +170,21 @@ void list_commands(const command_provider& p, const request& q, const respond& d
                    });
 }
 
+std::string command_state_names() {
+  std::string all;
+  for (int i = 0; i < command::Record::State_ARRAYSIZE; ++i)
+    all.append(i > 0 ? ", " : "").append(command::name_of(static_cast<command::Record::State>(i)));
+  return all;
+}
+
 std::optional<std::string> parse_command_state(argument& a) {
   if (a.text.empty()) return {};
-  std::string known;
   for (int i = 0; i < command::Record::State_ARRAYSIZE; ++i) {
     const auto state = static_cast<command::Record::State>(i);
     a.number = state;
     if (command::name_of(state) == a.text) return {};
-    known.append(i > 0 ? ", " : "").append(command::name_of(state));
   }
-  return "must be one of " + known;
+  return "must be one of " + command_state_names();
 }
 
 response command_search_response(const absl::StatusOr<command::search_page>& page) {
@@ -207,19 +213,23 @@ void search_commands(const command_provider& p, const request& q, const respond&
 }  // namespace
 
 void add_commands(router& to, const std::shared_ptr<const command_provider>& p) {
-  const query_parameter state{.name = "state", .parse = parse_command_state};
+  const query_parameter state{.name = "state",
+                              .description = "One of " + command_state_names() + '.',
+                              .parse = parse_command_state};
   router r;
   r.add("GET", "/api/v1/commands", right::exchange, with(p, search_commands))
       .describe<CommandList>("The commands of all clients, grouped by client.")
-      .query({state, param::text("commandId"), param::boolean("open"), param::page_size(),
-              param::text("from")});
+      .query({state, param::text("commandId").about("Only commands with this ID."),
+              param::boolean("open").about("Only open commands, or with false only final ones."),
+              param::page_size(), param::cursor()});
   r.add("GET", "/api/v1/clients/{id}/commands", right::exchange, with(p, list_commands))
       .describe<CommandList>("The commands of a client, oldest first.")
-      .query({param::boolean("open"), param::page_size(), param::text("from")});
+      .query({param::boolean("open").about("Only open commands, or with false only final ones."),
+              param::page_size(), param::cursor()});
   r.add("PUT", "/api/v1/clients/{id}/commands/{commandId}", right::exchange, with(p, put_command))
       .describe<Command>("Submits a command. A repetition changes nothing, and gets 200.",
                          {201, 200})
-      .body<CommandRequest>()
+      .body<CommandRequest>("topic, and either payload or payloadBase64")
       .query({param::wait_ms(command_wait_ms_max)});
   r.add("GET", "/api/v1/clients/{id}/commands/{commandId}", right::exchange, with(p, get_command))
       .describe<Command>("One command; wait awaits its final state.")

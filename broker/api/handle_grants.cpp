@@ -136,10 +136,12 @@ void add_grants(router& r, const catalog_ptr& c) {
       .describe<catalog::Grants>("The grants of a user that the caller may manage.");
   r.add("POST", "/api/v1/users/{name}/grants", right::grant, with(c, add_grant))
       .describe<catalog::Right>("Adds a grant, or changes what it allows or denies.", {201})
-      .body<catalog::Right>();
+      .body<catalog::Right>("filter");
   r.add("DELETE", "/api/v1/users/{name}/grants", right::grant, with(c, remove_grant))
       .describe<Done>("Removes a grant.")
-      .query({param::required_text("filter", is_not_empty, "is missing"), param::boolean("deny")});
+      .query({param::required_text("filter", is_not_empty, "is missing")
+                  .about("The topic filter of the grant."),
+              param::boolean("deny").about("Selects the grant that denies.")});
 }
 
 }  // namespace dunlin::api

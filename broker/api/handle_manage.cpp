@@ -12,6 +12,7 @@
 #include "broker/commands/service.hpp"
 #include "broker/config/connectors.hpp"
 #include "broker/config/show.hpp"
+#include "broker/operate/metrics/amqp_dead_letters.hpp"
 
 namespace dunlin::api {
 
@@ -37,6 +38,7 @@ void list_troubles(const std::shared_ptr<const node_provider>& p, const request&
       if (facts) cluster = describe_cluster(*facts, p->now_ms());
       Troubles own = find_troubles(describe_node(*p), rules, facts ? &cluster : nullptr);
       add_wait_troubles(metrics::wait_gauge::totals().lasting, own);
+      if (metrics::has_recent_amqp_dead_letters()) add_amqp_dead_letters(own);
       if (p->commands)
         add_command_troubles(p->commands->last_totals().bytes,
                              p->configuration()->values.commands().bytes_max(), own);
@@ -185,10 +187,10 @@ void add_manage(router& r, const std::shared_ptr<const node_provider>& p) {
       .describe<Troubles>("Current problems of all nodes.");
   r.add("GET", "/api/v1/history", right::read, with(p, show_last_hour))
       .describe<History>("Statistics of the last hour; with cluster=true the sums of all nodes.")
-      .lenient_query({param::boolean("cluster"), param::page_size(history::samples_max)});
+      .lenient_query({param::whole_cluster(), param::page_size(history::samples_max)});
   r.add("GET", "/api/v1/listeners", right::read, with(p, list_listeners))
       .describe<Listeners>("The listeners; with cluster=true those of all nodes.")
-      .lenient_query({param::boolean("cluster")});
+      .lenient_query({param::whole_cluster()});
   r.add("GET", "/api/v1/config", right::operate, with(p, show_configuration))
       .describe<Configuration>("The active configuration.");
   r.add("GET", "/api/v1/roles", right::read, with(p, list_roles))

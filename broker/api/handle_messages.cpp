@@ -142,7 +142,7 @@ void show_user_online(const std::shared_ptr<const client_provider>& p, const req
 void add_messages(router& r, const std::shared_ptr<const client_provider>& p) {
   r.add("POST", "/api/v1/messages", right::exchange, with(p, publish_message))
       .describe<Published>("Publishes a message.")
-      .body<Publish>()
+      .body<Publish>("topic, and either payload or payloadBase64")
       .publishes([](const request&) { return true; });
   r.add("GET", "/api/v1/clients/{id}/online", right::exchange, with(p, show_client_online))
       .describe<Online>("Whether a client is connected.");

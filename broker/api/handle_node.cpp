@@ -224,15 +224,18 @@ void drain_node(const node_provider& p, const request&, const respond& done) {
 }  // namespace
 
 void add_health(router& r, const std::shared_ptr<const node_provider>& p) {
-  r.add("GET", "/healthz", right::none, with(p, show_liveness)).describe<Health>("Liveness check.");
+  r.add("GET", "/healthz", right::none, with(p, show_liveness))
+      .describe<Health>("Liveness check.")
+      .fails_with<Health>(503, "the node is faulty");
   r.add("GET", "/readyz", right::none, with(p, show_readiness))
-      .describe<Health>("Readiness check: whether the node accepts clients.");
+      .describe<Health>("Readiness check: whether the node accepts clients.")
+      .fails_with<Health>(503, "the node is not ready");
   r.add("GET", "/metrics", right::none, with(p, show_metrics))
       .describe<void>("Metrics for Prometheus.");
 }
 
 void add_node(router& r, const std::shared_ptr<const node_provider>& p) {
-  query_parameter cluster = param::boolean("cluster");
+  query_parameter cluster = param::whole_cluster();
   cluster.parse = nullptr;  // as released, any value but "true" means false
   r.add("GET", "/api/v1/node", right::read, with(p, show_node))
       .describe<Node>("The node's status; with cluster=true also the cluster's totals.")
@@ -240,7 +243,8 @@ void add_node(router& r, const std::shared_ptr<const node_provider>& p) {
   r.add("GET", "/api/v1/topics", right::read, with(p, show_topics))
       .describe<Topics>("The counters of topics.metrics.");
   r.add("POST", "/api/v1/reload", right::operate, with(p, reload_node))
-      .describe<Reloaded>("Reloads the configuration.");
+      .describe<Reloaded>("Reloads the configuration.")
+      .fails_with<Faults>(422, "the configuration is invalid");
   r.add("POST", "/api/v1/drain", right::operate, with(p, drain_node))
       .describe<Health>("Drains the node and shuts it down.", {202});
 }

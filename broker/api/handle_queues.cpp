@@ -299,22 +299,30 @@ void add_queues(router& to, const std::shared_ptr<const queue_provider>& p) {
       .describe<Done>("Deletes a queue with its messages and consumer groups.");
   r.add("GET", "/api/v1/queues/{topic}/peek", right::exchange, with(p, peek_messages))
       .describe<Messages>("Reads messages without consuming them.")
-      .query({param::number("offset", 0, 0, 1ull << 53), param::page_size(32)}, "?offset=0&max=32");
+      .query({param::number("offset", 0, 0, 1ull << 53).about("The first offset to read."),
+              param::page_size(32)},
+             "?offset=0&max=32");
   // To receive is to change: other consumers of the group do not get the message.
   r.add("GET", "/api/v1/queues/{topic}/messages", right::exchange, with(p, receive_messages))
       .describe<Messages>("Receives messages.")
-      .query({param::required_name("group"), param::page_size(32), param::wait_ms(60'000),
-              param::duration_ms("invisible", 30'000, 1'000, 12ull * 3'600'000)},
-             "?group=G&max=32&wait=10s&invisible=30s");
+      .query(
+          {param::required_name("group").about(
+               "The consumer group: up to 127 of A-Z a-z 0-9 _ - %."),
+           param::page_size(32), param::wait_ms(60'000),
+           param::duration_ms("invisible", 30'000, 1'000, 12ull * 3'600'000)
+               .about("The time until an unacknowledged message is redelivered; by default 30s.")},
+          "?group=G&max=32&wait=10s&invisible=30s");
   r.add("POST", "/api/v1/queues/{topic}/messages", right::exchange, with(p, put_messages))
       .describe<Stored>("Stores messages.")
-      .body<Put>();
+      .body<Put>("one of body, bodyBase64 and messages");
   r.add("POST", "/api/v1/queues/{topic}/ack", right::exchange, with(p, ack))
       .describe<Settled>("Acknowledges messages.")
-      .body<Ack>();
+      .fails_with<Settled>(422, "all receipts were refused")
+      .body<Ack>("group and receipts");
   r.add("POST", "/api/v1/queues/{topic}/nack", right::exchange, with(p, nack))
       .describe<Settled>("Returns messages to the queue for redelivery.")
-      .body<Ack>();
+      .fails_with<Settled>(422, "all receipts were refused")
+      .body<Ack>("group and receipts");
   to.add_all(std::move(r), [p](const request& q) { return check_queue(*p, q); });
 }
 

@@ -73,18 +73,21 @@ void show_retained_message(const retained_provider& p, const request& r, const r
 void add_retained(router& r, const std::shared_ptr<const retained_provider>& p) {
   r.add("GET", "/api/v1/retained", right::read, with(p, list_retained))
       .describe<RetainedMessages>("Retained messages.")
-      .query({param::text("filter"), param::page_size(), param::text("from")})
+      .query({param::text("filter").about("A topic filter that selects the messages."),
+              param::page_size(), param::cursor()})
       .reads_retained("filter");
   // Payloads need the same right as a trace.
   r.add("GET", "/api/v1/retained/message", right::operate, with(p, show_retained_message))
       .describe<RetainedMessage>("One retained message, with its payload.")
       .query({param::required_text("topic", mqtt::valid_topic_name,
-                                   "must be a topic name, without wildcards")})
+                                   "must be a topic name, without wildcards")
+                  .about("The topic of the message.")})
       .reads_retained("topic");
   r.add("DELETE", "/api/v1/retained", right::operate, with(p, delete_retained))
       .describe<RetainedMessages>("Deletes retained messages.")
-      .query({param::required_text("filter", is_plain_filter, not_a_filter), param::page_size(),
-              param::text("from")});
+      .query({param::required_text("filter", is_plain_filter, not_a_filter)
+                  .about("A topic filter that selects the messages."),
+              param::page_size(), param::cursor()});
 }
 
 }  // namespace dunlin::api

@@ -112,7 +112,7 @@ void add_rule_changes(router& r, const std::shared_ptr<const config_provider>& p
       .describe<proto::Rule>("The definition of a rule.");
   r.add("PUT", "/api/v1/rules/{id}", right::administer, with_rule(p, c, put_rule))
       .describe<proto::Rule>("Creates or replaces a rule.")
-      .body<proto::Rule>();
+      .body<proto::Rule>("type, and the fields that this type needs");
   r.add("DELETE", "/api/v1/rules/{id}", right::administer, with_rule(p, c, remove_rule))
       .describe<Done>("Removes a rule.");
   r.add("POST", "/api/v1/rules/{id}/pause", right::administer, with_rule(p, c, set_paused<true>))

@@ -122,7 +122,7 @@ void add_rule_trial(router& r, const std::shared_ptr<const config_provider>& p,
   };
   r.add("POST", "/api/v1/rules/test", right::operate, test_rules)
       .describe<RuleEffects>("Dry run: what the rules would do with a message.")
-      .body<RuleTrial>();
+      .body<RuleTrial>("either topic or queue");
 }
 
 }  // namespace dunlin::api

@@ -118,13 +118,13 @@ handler with_key(const catalog_ptr& node, void (*then)(const token_call&, const 
 void add_tokens(router& r, const catalog_ptr& c) {
   r.add("POST", "/api/v1/tokens", right::administer, with_key(c, issue_token))
       .describe<Token>("Issues a token.", {201})
-      .body<Token>();
+      .body<Token>("key, filters, untilMs, and publish or subscribe");
   r.add("POST", "/api/v1/tokens/check", right::administer, with_key(c, check_token))
       .describe<Token>("The permissions and state of a token.")
-      .body<Token>();
+      .body<Token>("key and token");
   r.add("POST", "/api/v1/tokens/revoke", right::administer, with_key(c, revoke_token))
       .describe<Token>("Revokes a token.")
-      .body<Token>();
+      .body<Token>("key and token");
 }
 
 }  // namespace dunlin::api

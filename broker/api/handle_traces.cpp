@@ -134,11 +134,13 @@ void end_trace(const trace_provider& p, const request& r, const respond& done) {
 void add_traces(router& r, const std::shared_ptr<const trace_provider>& p) {
   r.add("POST", "/api/v1/traces", right::operate, with(p, start_trace))
       .describe<Trace>("Starts a trace.", {201})
-      .body<TraceRequest>();
+      .body<TraceRequest>("clientId");
   r.add("GET", "/api/v1/traces", right::read, with(p, list_traces)).describe<Traces>("The traces.");
   r.add("GET", "/api/v1/traces/{id}/events", right::read, with(p, list_trace_events))
       .describe<TraceEvents>("The events of a trace.")
-      .query({param::position("after", 0, 1ull << 53), param::page_size(), param::wait_ms(30'000)});
+      .query({param::position("after", 0, 1ull << 53)
+                  .about("Only events with a higher sequence number."),
+              param::page_size(), param::wait_ms(30'000)});
   r.add("DELETE", "/api/v1/traces/{id}", right::operate, with(p, end_trace))
       .describe<Done>("Ends a trace.");
 }

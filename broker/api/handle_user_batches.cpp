@@ -152,7 +152,7 @@ void add_user_batches(router& r, const std::shared_ptr<const provider>& p, const
       .body<catalog::UserBatch>();
   r.add("GET", "/api/v1/export/users", right::administer, with(c, export_users))
       .describe<catalog::Users>("Users with their passwords or hashes.")
-      .query({param::text("from")});
+      .query({param::cursor()});
 }
 
 }  // namespace dunlin::api

@@ -68,3 +68,39 @@ def test_types_are_exact_and_responses_have_their_required_fields(make_node):
     assert {"name", "connections"} <= set(schemas["Node"]["required"])
     assert "required" not in schemas["User"]  # it is also a request
     assert all(o["tags"] for path in document["paths"].values() for o in path.values())
+
+
+def test_parameters_and_failures_are_declared_as_the_node_treats_them(make_node):
+    node = make_node()
+    document = json.loads(node.api.get("/api/v1/openapi.json")[1])
+    checked = set()
+    for path, methods in document["paths"].items():
+        for method, operation in methods.items():
+            for p in operation["parameters"]:
+                assert p["description"] and "enum" not in p["schema"], (path, p)
+                if method != "get" or "minimum" not in p["schema"]:
+                    continue
+                query = "".join(
+                    f"{q['name']}=connect&"
+                    for q in operation["parameters"]
+                    if q["required"] and q["in"] == "query"
+                )
+                url = f"{path.format(id=1, topic='a')}?{query}{p['name']}="
+                if node.api.get(url + "x")[0] != 400:  # the feature is disabled
+                    continue
+                checked.add(p["name"])
+                least, most = p["schema"]["minimum"], p["schema"].get("maximum", 2**31)
+                for n in (least - 1, least, most, min(most + 1, 2**31)):
+                    is_refused = "must be from" in node.api.get(f"{url}{n}")[1]
+                    assert is_refused != (least <= n <= most), (url, n)
+    assert checked >= {"qos", "offset", "max"}
+
+    def fields(method, path, status):
+        content = document["paths"][path][method]["responses"][str(status)]["content"]
+        name = content["application/json"]["schema"]["$ref"].rpartition("/")[2]
+        return set(document["components"]["schemas"][name]["properties"])
+
+    assert fields("get", "/readyz", 503) == fields("get", "/healthz", 503) == {"status", "reasons"}
+    node.config_path.write_text("nonsense: 1")
+    status, body = node.api.call("POST", "/api/v1/reload")
+    assert status == 422 and set(json.loads(body)) == fields("post", "/api/v1/reload", 422)

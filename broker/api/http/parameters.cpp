@@ -1,5 +1,7 @@
 #include "broker/api/http/parameters.hpp"
 
+#include <absl/strings/str_cat.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -21,6 +23,16 @@ auto number_parser(unit in, uint64_t least, uint64_t most) {
     a.number = *n;
     return {};
   };
+}
+
+// Generators copy a maximum into code, where it must fit the type.
+std::string range_schema(uint64_t least, uint64_t most) {
+  return absl::StrCat(R"({"type":"integer","minimum":)", least,
+                      most <= INT32_MAX ? absl::StrCat(R"(,"maximum":)", most) : "", "}");
+}
+
+std::string duration_form(uint64_t least, uint64_t most) {
+  return absl::StrCat("A duration such as 1500ms or 10s, from ", least, " to ", most, " ms.");
 }
 
 }  // namespace
@@ -48,24 +60,35 @@ query_parameter boolean(std::string name) {
   return {.name = std::move(name), .schema = R"({"type":"boolean"})", .parse = parse};
 }
 
-// The published schema has the range of a page size, whatever `least` and `most` are.
 query_parameter number(std::string name, uint64_t otherwise, uint64_t least, uint64_t most) {
   return {.name = std::move(name),
-          .schema = R"({"type":"integer","minimum":1,"maximum":1000})",
+          .schema = range_schema(least, most),
+          .description = otherwise <= most ? absl::StrCat("Default: ", otherwise, ".") : "",
           .default_number = otherwise,
           .parse = number_parser(unit::plain, least, most)};
 }
 
-query_parameter page_size(uint64_t otherwise) { return number("max", otherwise, 1, 1000); }
+query_parameter page_size(uint64_t otherwise) {
+  return number("max", otherwise, 1, 1000).about("The maximum number of entries.");
+}
+
+query_parameter cursor() {
+  return text("from").about(
+      "The value of next in the previous response. Omit it for the first page.");
+}
+
+query_parameter whole_cluster() { return boolean("cluster").about("Includes all nodes."); }
 
 query_parameter position(std::string name, uint64_t otherwise, uint64_t most) {
   query_parameter p = number(std::move(name), otherwise, 0, most);
-  p.schema = R"({"type":"integer","format":"int64","minimum":0,"maximum":9007199254740992})";
+  p.schema = R"({"type":"integer","format":"int64","minimum":0})";
   return p;
 }
 
 query_parameter timestamp_ms(std::string name, uint64_t otherwise) {
   query_parameter p = position(std::move(name), otherwise, INT64_MAX);
+  p.description =
+      "In milliseconds since the epoch. A time such as 2027-01-31T12:00:00Z also works.";
   p.parse = [parse_number = p.parse](argument& a) {
     // Other nodes get the rewritten text: version 0.5 accepts only a number.
     if (const auto ms = configuration::parse_utc(a.text))
@@ -77,7 +100,10 @@ query_parameter timestamp_ms(std::string name, uint64_t otherwise) {
 
 query_parameter duration_ms(std::string name, uint64_t otherwise, uint64_t least, uint64_t most) {
   const auto parse = number_parser(unit::milliseconds, least, most);
-  return {.name = std::move(name), .default_number = otherwise, .parse = parse};
+  return {.name = std::move(name),
+          .description = duration_form(least, most),
+          .default_number = otherwise,
+          .parse = parse};
 }
 
 // "wait=30" has always been meant as seconds. A wait of less than a tenth of a second would only make
@@ -90,10 +116,19 @@ query_parameter wait_ms(uint64_t most) {
     if (is_bare && a.number <= seconds_max) a.number = std::min(a.number * 1000, most);
     return error;
   };
-  return {.name = "wait", .parse = parse};
+  return {.name = "wait",
+          .description = "How long to wait for a result. " + duration_form(0, most) +
+                         " A bare number up to 60 means seconds. Default: 0.",
+          .parse = parse};
 }
 
 }  // namespace param
+
+query_parameter query_parameter::about(const char* meaning) const {
+  query_parameter p = *this;
+  p.description = absl::StrCat(meaning, description.empty() ? "" : " ", description);
+  return p;
+}
 
 bool good_name(std::string_view s) {
   return !s.empty() && s.size() <= 127 && std::all_of(s.begin(), s.end(), [](char c) {

@@ -12,8 +12,13 @@
 namespace dunlin::api {
 
 struct query_parameter {
+  // Returns a copy whose description begins with this sentence.
+  query_parameter about(const char* meaning) const;
+
   std::string name;
-  const char* schema = R"({"type":"string"})";  // for OpenAPI
+  // For OpenAPI. An enum or another format would change the signatures of generated clients.
+  std::string schema = R"({"type":"string"})";
+  std::string description = {};
   bool required = false;
   uint64_t default_number = 0;
   // Checks the text and sets the number. Returns what is wrong, such as "must be true or false".
@@ -32,6 +37,10 @@ query_parameter boolean(std::string name);
 query_parameter number(std::string name, uint64_t otherwise, uint64_t least, uint64_t most);
 // "max", from 1 to 1000.
 query_parameter page_size(uint64_t otherwise = 100);
+// "from": the `next` of the previous page.
+query_parameter cursor();
+// "cluster"
+query_parameter whole_cluster();
 // A 64-bit sequence number.
 query_parameter position(std::string name, uint64_t otherwise, uint64_t most);
 // Milliseconds since the epoch, or a time such as "2027-01-31 12:00:00+08:00".

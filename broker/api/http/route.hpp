@@ -13,6 +13,12 @@
 namespace dunlin::api {
 
 struct route {
+  struct failure {
+    int status;
+    const char* meaning;
+    const google::protobuf::Descriptor* type;
+  };
+
   // `Response` is a protobuf message, or void for plain text.
   template <class Response>
   route& describe(const char* text, std::vector<int> success_statuses = {200}) {
@@ -21,10 +27,18 @@ struct route {
     statuses = std::move(success_statuses);
     return *this;
   }
-  // For the OpenAPI document. The handler parses the body.
+  // For the OpenAPI document. The handler parses the body. `fields` names the required ones in
+  // words: declaring them in the schema would change the signatures of generated clients.
   template <class Request>
-  route& body() {
+  route& body(const char* fields = "") {
+    required_fields = fields;
     request_type = Request::descriptor();
+    return *this;
+  }
+  // For the OpenAPI document: a status of failure whose body is not an Error.
+  template <class Response>
+  route& fails_with(int status, const char* meaning) {
+    failures.push_back({status, meaning, Response::descriptor()});
     return *this;
   }
   // An invalid or unknown parameter gets 400 with the hint. By default, the query is ignored.
@@ -45,11 +59,12 @@ struct route {
 
   std::string method, pattern;  // "GET", "/api/v1/rules/{id}"
   right needs;
-  std::string summary = {}, query_hint = {}, retained_parameter = {};
+  std::string summary = {}, query_hint = {}, retained_parameter = {}, required_fields = {};
   std::vector<query_parameter> parameters = {};
   bool rejects_unknown_parameters = false;
   const google::protobuf::Descriptor *request_type = nullptr, *response_type = nullptr;
   std::vector<int> statuses = {};
+  std::vector<failure> failures = {};
   bool (*is_publish)(const request&) = nullptr;
 };
 
