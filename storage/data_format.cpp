@@ -10,6 +10,8 @@ absl::Status check_format(const std::string& data_dir) {
   const std::string path = data_dir + "/format";
   std::ifstream in(path);
   if (!in) return absl::OkStatus();  // a new folder, or that of version 0.1 or 0.2
+  if (std::string line; std::getline(std::ifstream(path), line) && line + '\n' == incomplete_line)
+    return absl::DataLossError(data_dir + ": is an incomplete backup. Hint: use another backup");
   int found = 0;
   std::string since;
   if (!(in >> found >> since) || found < 1)

@@ -34,7 +34,7 @@ ROCKETMQ=('default-jdk-headless>=1.17' maven gcc libc6-dev curl iproute2 procps)
 POSTGRESQL='postgresql>=15'
 PYTHON=('python3>=3.11' python3-venv)
 E2E=("${PYTHON[@]}" "${ROCKETMQ[@]}" "$POSTGRESQL" openssl python-is-python3) # Bazel 4 starts tests with `python`
-SERVERS=("${RUN[@]}" pgbouncer haproxy mosquitto prometheus e2fsprogs)
+SERVERS=("${RUN[@]}" pgbouncer haproxy mosquitto prometheus e2fsprogs strace)
 # The tools that build and run the real clients of the end-to-end tests: the command, the oldest version that works, and Debian's
 # package, which is installed when the PATH has no such command.
 TEST_TOOLS=("node 18 nodejs" "npm 8 npm" "go 1.19 golang-go" "chromium 100 chromium" "chromium 100 chromium-sandbox")

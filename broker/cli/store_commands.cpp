@@ -11,17 +11,18 @@
 #include "base/json_string.hpp"
 #include "base/utf8.hpp"
 #include "broker/cli/json_object.hpp"
+#include "broker/cli/store_backup.hpp"
 #include "broker/cli/store_import.hpp"
 #include "broker/cli/store_repair.hpp"
 #include "broker/cli/text.hpp"
 #include "broker/modes/disk/store/inspection.hpp"
+#include "broker/modes/disk/store/restore_mark.hpp"
 #include "storage/copy_database.hpp"
 #include "storage/data_format.hpp"
 
 namespace dunlin::commands {
 namespace {
 
-namespace fs = std::filesystem;
 using store_ptr = std::unique_ptr<store::inspection>;
 
 // Null: it has said why.
@@ -219,62 +220,33 @@ int export_all(const loaded_config& c, const std::string& client_id) {
   return result();
 }
 
-// -- backup -------------------------------------------------------------------
+// -- restored -----------------------------------------------------------------
 
-// Everything in node.data_dir. A folder with a database in it is copied as one.
-absl::Status copy_all(const fs::path& from, const fs::path& to) {
-  std::error_code fault;
-  const fs::directory_iterator files(from, fault);
-  if (!fault) fs::create_directories(to, fault);
-  if (!fault) fs::permissions(to, fs::perms::owner_all, fault);
-  if (fault)
-    return absl::UnavailableError(from.string() + " to " + to.string() + ": " + fault.message());
-  for (const auto& f : files) {
-    const std::string name = f.path().filename().string();
-    if (name.find(".copy-") != name.npos || name.find(".read-") != name.npos) continue;  // a tool's
-    if (name.find(".repair") != name.npos || name == "lost") continue;
-    const fs::path there = to / name;
-    absl::Status s;
-    if (fs::exists(f.path() / "CURRENT", fault)) {
-      s = storage::copy_database(f.path(), there);
-      if (s.ok()) fs::permissions(there, fs::perms::owner_all, fault);
-    } else if (f.is_directory(fault)) {
-      s = copy_all(f.path(), there);
-    } else if (f.is_regular_file(fault)) {
-      fs::copy_file(f.path(), there, fault);
-    }
-    if (!s.ok()) return s;
-    if (fault) break;
-  }
-  if (fault) return absl::UnavailableError(from.string() + ": " + fault.message());
-  return absl::OkStatus();
+absl::Status mark_stopped_store(const proto::Config& config) {
+  const std::string path = config.node().data_dir() + "/" + store::folder_name;
+  if (config.store().sessions() == proto::Store::POSTGRESQL)
+    return absl::FailedPreconditionError(
+        "store.sessions is postgresql. Hint: run `dunlin database restored`");
+  if (std::error_code none; !std::filesystem::exists(path + "/CURRENT", none))
+    return absl::NotFoundError(path +
+                               ": there is no store. Hint: name the data directory with "
+                               "--config FILE or --set node.data_dir=DIRECTORY");
+  if (is_open_elsewhere(path))
+    return absl::FailedPreconditionError(path +
+                                         ": a node uses this directory. Hint: stop it first");
+  return store::add_restore_mark(path);
 }
 
-int backup(const loaded_config& c, const std::string& to, bool json) {
-  std::error_code none;
-  if (fs::exists(to, none)) {
-    std::cerr << to << ": already exists. Hint: name a new directory\n";
-    return failed;
-  }
-  const auto whole = [&](const std::string& p) {
-    return (fs::weakly_canonical(fs::absolute(p, none), none) / "").string();
-  };
-  if (whole(to).starts_with(whole(c.values.node().data_dir()))) {
-    std::cerr << to << ": is inside node.data_dir. Hint: name a directory outside it\n";
-    return failed;
-  }
-  if (const auto s = copy_all(c.values.node().data_dir(), to); !s.ok()) {
+int mark_store_restored(const proto::Config& config, bool json) {
+  if (const auto s = mark_stopped_store(config); !s.ok()) {
     std::cerr << s.message() << '\n';
     return failed;
   }
-  if (c.values.store().sessions() == proto::Store::POSTGRESQL)
-    std::cerr
-        << "store.sessions is postgresql: this backup contains no sessions, messages or users. "
-           "Hint: back up the database\n";
   if (json)
-    std::cout << json_object().text("from", c.values.node().data_dir()).text("to", to).line();
+    std::cout << json_object().text("marked", config.node().data_dir()).line();
   else
-    std::cout << "everything in " << c.values.node().data_dir() << " was copied to " << to << '\n';
+    std::cout << config.node().data_dir()
+              << " is marked as restored: each client will get Session Present 0 once\n";
   return ok;
 }
 
@@ -283,9 +255,12 @@ CLI::App& add_command(command_line& c, CLI::App& store, const char* name, const 
                       std::function<int(const loaded_config&)> run) {
   return c.configured(store, name, help, [run = std::move(run)](const loaded_config& l) {
     const auto s = storage::check_format(l.values.node().data_dir());
-    if (s.ok()) return run(l);
-    std::cerr << s.message() << '\n';
-    return wrong_configuration;
+    if (!s.ok()) {
+      std::cerr << s.message() << '\n';
+      return wrong_configuration;
+    }
+    const storage::copies_in_use in_use(l.values.node().data_dir());
+    return run(l);
   });
 }
 
@@ -307,11 +282,15 @@ void add_store_commands(command_line& c) {
       c, store, "repair", "rebuild the damaged databases of a stopped node, and print what is lost",
       [&c](const loaded_config& l) { return repair_databases(l.values, c.json()); }));
   const auto to = std::make_shared<std::string>();
-  c.with_json(add_command(c, store, "backup",
-                          "copy everything in node.data_dir while the node runs",
-                          [&c, to](const loaded_config& l) { return backup(l, *to, c.json()); }))
+  c.with_json(
+       add_command(c, store, "backup", "copy everything in node.data_dir while the node runs",
+                   [&c, to](const loaded_config& l) { return back_up(l.values, *to, c.json()); }))
       .add_option("DIRECTORY", *to, "a new directory")
       ->required();
+  c.with_json(add_command(
+      c, store, "restored",
+      "after restoring a snapshot or an archive: make clients subscribe again",
+      [&c](const loaded_config& l) { return mark_store_restored(l.values, c.json()); }));
   const auto folders = std::make_shared<std::vector<std::string>>();
   const auto force = std::make_shared<bool>(false);
   CLI::App& import = c.with_json(c.configured(

@@ -10,6 +10,7 @@
 #include <sstream>
 
 #include "broker/access/catalog/catalog.hpp"
+#include "broker/access/catalog/outdated.hpp"
 #include "broker/cli/ask.hpp"
 #include "broker/cli/import_writer.hpp"
 #include "broker/cli/json_object.hpp"
@@ -32,7 +33,8 @@ bool path_exists(const std::string& path) {
 class linked_copy {
  public:
   explicit linked_copy(const std::string& of)
-      : path_(of + ".read-" + std::to_string(::getpid())),
+      : in_use_(std::filesystem::path(of).parent_path()),
+        path_(of + ".read-" + std::to_string(::getpid())),
         status_(storage::link_database(of, path_)) {}
   linked_copy(const linked_copy&) = delete;
   ~linked_copy() {
@@ -43,19 +45,10 @@ class linked_copy {
   const absl::Status& status() const { return status_; }
 
  private:
+  const storage::copies_in_use in_use_;
   const std::string path_;
   const absl::Status status_;
 };
-
-bool is_open_elsewhere(const std::string& rocksdb_path) {
-  const int fd = ::open((rocksdb_path + "/LOCK").c_str(), O_RDONLY | O_CLOEXEC);
-  if (fd < 0) return false;
-  struct flock lock {};
-  lock.l_type = F_WRLCK;
-  const bool locked = ::fcntl(fd, F_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
-  ::close(fd);
-  return locked;
-}
 
 // Backlogs for other nodes are stored as spools are.
 absl::Status check_drained(const std::string& path, const char* receivers) {
@@ -100,7 +93,8 @@ absl::Status import_catalog(const std::string& path, import_writer& to) {
     if (!page.ok()) return page.status();
     std::vector<shared_items::item> all;
     for (const std::string& item : page->items())
-      if (catalog::Item i; i.ParseFromString(item)) all.push_back({i.key(), i.stamp(), 0, item});
+      if (catalog::Item i; i.ParseFromString(item))
+        all.push_back({i.key(), i.stamp(), catalog::expiry_ms(i), item});
     to.add_items(shared_items::family::catalog, all);
     from = page->next();
   } while (!from.empty() && to.status().ok());
@@ -201,6 +195,16 @@ void warn_if_full(uint64_t queued, uint64_t bytes_max) {
 }
 
 }  // namespace
+
+bool is_open_elsewhere(const std::string& rocksdb_path) {
+  const int fd = ::open((rocksdb_path + "/LOCK").c_str(), O_RDONLY | O_CLOEXEC);
+  if (fd < 0) return false;
+  struct flock lock {};
+  lock.l_type = F_WRLCK;
+  const bool locked = ::fcntl(fd, F_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
+  ::close(fd);
+  return locked;
+}
 
 int import_folders(const proto::Config& c, const std::vector<std::string>& folders,
                    const import_options& how) {

@@ -2,8 +2,6 @@
 
 #include <unistd.h>
 
-#include <csignal>
-#include <cstdlib>
 #include <filesystem>
 #include <optional>
 #include <system_error>
@@ -11,6 +9,7 @@
 
 #include "broker/modes/disk/store/database_files.hpp"
 #include "broker/modes/disk/store/ledger.hpp"
+#include "broker/modes/disk/store/restore_mark.hpp"
 #include "storage/copy_database.hpp"
 
 namespace dunlin::store {
@@ -34,7 +33,7 @@ class copied_store final : public inspection {
     std::filesystem::remove_all(path_, ignored);
   }
 
-  absl::Status read();
+  absl::Status read(bool was_restored);
   std::vector<mqtt::message_ptr> messages(const stored_session& s) override;
 
  private:
@@ -47,7 +46,7 @@ class copied_store final : public inspection {
                  }};
 };
 
-absl::Status copied_store::read() {
+absl::Status copied_store::read(bool was_restored) {
   if (auto s = db_->open(); !s.ok()) return s;
   if (db_->was_repaired())
     faults_.emplace_back("files were damaged; their contents may be missing");
@@ -56,7 +55,7 @@ absl::Status copied_store::read() {
   read(family::sessions, "sessions");
   read(family::groups, "queues");
   read(kept_family, "retained and delayed messages and wills");
-  sessions_ = ledger_.start();
+  sessions_ = ledger_.start({.was_restored = was_restored});
   kept_ = &ledger_.kept();
   return absl::OkStatus();
 }
@@ -83,17 +82,6 @@ std::vector<mqtt::message_ptr> copied_store::messages(const stored_session& s) {
   return all;
 }
 
-// Copies of tools that were killed.
-void remove_old_copies(const std::string& begin) {
-  const std::filesystem::path first(begin);
-  std::error_code ignored;
-  for (const auto& f : std::filesystem::directory_iterator(first.parent_path(), ignored)) {
-    const std::string name = f.path().filename().string(), prefix = first.filename().string();
-    if (name.starts_with(prefix) && ::kill(std::atoi(name.c_str() + prefix.size()), 0) != 0)
-      std::filesystem::remove_all(f.path(), ignored);
-  }
-}
-
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<inspection>> inspection::of(const std::string& path) {
@@ -102,12 +90,10 @@ absl::StatusOr<std::unique_ptr<inspection>> inspection::of(const std::string& pa
     return absl::NotFoundError(path +
                                ": there is no store. Hint: name the data directory with "
                                "--config FILE or --set node.data_dir=DIRECTORY");
-  const std::string begin = path + ".read-";
-  remove_old_copies(begin);
-  const std::string copy = begin + std::to_string(::getpid());
+  const std::string copy = path + ".read-" + std::to_string(::getpid());
   if (auto s = storage::link_database(path, copy); !s.ok()) return s;
   auto made = std::make_unique<copied_store>(copy);
-  if (auto s = made->read(); !s.ok()) return s;
+  if (auto s = made->read(has_restore_mark(path)); !s.ok()) return s;
   return made;
 }
 
