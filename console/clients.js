@@ -132,7 +132,7 @@ export async function client(page, id) {
   const [said_of, now, events, commands, queue, trace] = Array.from({length: 6}, () => el('section'));
   const load_events = timeline(page, events, `${here}/events`, true);
   const said = el('p', {role: 'status'});
-  const done = (words) => { fill(said, words); page.refresh(); };
+  const done = (words) => { if (words) fill(said, words); page.refresh(); };
   const load_commands = client_commands(commands, `${here}/commands`, done);
   const act = (name, question, action) => button(name, async () => {
     if (await sure(question, name)) done(await action().catch(failure));

@@ -1,6 +1,6 @@
 // Commands: the list across clients, those of one client, sending and cancelling.
 
-import {call, get, has, may, path} from './api.js';
+import {call, get, has, may, path, Refusal} from './api.js';
 import {button, choice, el, failure, field, fill, form_dialog, labeled, sure, table, text} from './dom.js';
 import {number, time} from './format.js';
 import {outcome, why} from './history.js';
@@ -8,7 +8,7 @@ import {client_link, message_link} from './links.js';
 import {paged_list, search_field} from './list.js';
 import {message_dialog} from './payload.js';
 
-const commands_max = 10, command_pages_max = 10;
+const commands_max = 10, command_pages_max = 10, follow_ms = 1000;
 const states = ['queued', 'sent', 'awaiting_reply', 'acknowledged', 'replied', 'rejected', 'unconfirmed', 'expired',
   'cancelled', 'replaced', 'dropped'];
 
@@ -19,6 +19,35 @@ const name_of = (c) => ['Command ', text(c.commandId), ' for ', client_link(c.cl
 
 // crypto.randomUUID() needs HTTPS.
 const random_id = () => Array.from(crypto.getRandomValues(new Uint8Array(8)), (b) => b.toString(16).padStart(2, '0')).join('');
+
+function progress_of(c) {
+  const spaces = c.state === 'dropped' && c.clientId !== c.clientId.trim() && ' The client ID begins or ends with a space.';
+  return [name_of(c), c.final ? ' has ended. ' : ' is submitted. ', state_of(c), '.', spaces];
+}
+
+// Reports each change of the command, until it ends or the page shows something else. A long poll
+// would report only the final state.
+async function follow(c, done) {
+  const line = el('span');
+  const show = (...more) => fill(line, progress_of(c), ' ', action(c, done), more);
+  done(line);
+  show();
+  while (!c.final) {
+    await new Promise((resume) => { setTimeout(resume, follow_ms); });
+    if (!line.isConnected) return;
+    if (document.hidden) continue;
+    try {
+      const before = c.state;
+      c = await get(path_of(c));
+      show();
+      if (c.state !== before && line.isConnected) done();
+    } catch (e) {
+      if (!(e instanceof Refusal) || e.status === 401) throw e;
+      show(' ', failure(e));
+      if (e.status === 403 || e.status === 404) return;
+    }
+  }
+}
 
 // The form has its command ID from the start, so sending it again after an error is safe.
 function send_dialog(client_id, done) {
@@ -34,11 +63,11 @@ function send_dialog(client_id, done) {
   }, 'Send', async ({clientId, commandId, payload, expiryS, attemptsMax, ...texts}) => {
     const given = Object.entries({...texts, expiryS: Number(expiryS), attemptsMax: Number(attemptsMax)}).filter(([, v]) => v);
     const c = await call('PUT', path_of({clientId, commandId}), {payload, ...Object.fromEntries(given)});
-    done([name_of(c), c.final ? [' has ended. ', state_of(c), '.'] : ' is submitted.']);
+    follow(c, done);
   }, {wide: true});
 }
 
-// Here and below, `done` gets a sentence about the result.
+// Here and below, `done` gets a sentence about the result, or nothing if it should only refresh.
 export const send_button = (client_id, done) => available() && button('Send command', () => send_dialog(client_id, done));
 
 async function cancel(c) {
@@ -66,7 +95,7 @@ export async function commands(page) {
   if (!has('commands'))
     return fill(page.place, el('h1', 'Commands'), el('p.hint', 'Commands are disabled. Set commands.enabled: true, and restart the node.'));
   const said = el('p', {role: 'status'});
-  const done = (words) => { fill(said, words); list.reload(); };
+  const done = (words) => { if (words) fill(said, words); list.reload(); };
   const fields = {commandId: search_field('Command ID'),
     state: choice('State', [['', 'all'], ['open', 'all open states'], ...states.map((s) => [s, why(s)])])};
   const list = paged_list(page, {fields, items: 'commands', empty: 'No command matches.',

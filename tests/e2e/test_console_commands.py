@@ -61,6 +61,19 @@ def test_commands_are_sent_listed_and_cancelled(deploy, browser, tmp_path):
     await_column(page, "State", ["Cancelled"])
     assert page.run("document.querySelectorAll('main img').length") == 0
 
+    # The page follows a sent command, although the list's filter hides it.
+    fill_in(page, {"Client ID": "lamp", "Topic": "lamp/set", "Response topic": "lamp/reply"})
+    page.click("Send")
+    page.see("is submitted. Sent.")
+    lamp.take()
+    page.see("is submitted. Awaiting reply.")
+    lamp.publish_acked("lamp/reply", "done")
+    page.see("has ended. Replied.")
+    show(page, tmp_path, "followed", LAPTOP)
+    fill_in(page, {"Client ID": "lamp ", "Topic": "lamp/set"})
+    page.click("Send")
+    page.see("The client ID begins or ends with a space.")
+
 
 def test_alerts_and_the_navigation_fit_and_a_configured_user_is_known(make_node, browser, tmp_path):
     rules = [WITH_USERS["rules"][0] | {"id": f"r{i}", "queue": f"q{i}"} for i in range(5)]
