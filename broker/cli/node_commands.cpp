@@ -1,7 +1,10 @@
 // dunlin status, health, reload, drain, cluster.
 #include <algorithm>
 #include <chrono>
+#include <csignal>
+#include <cstdio>
 #include <iostream>
+#include <limits>
 #include <thread>
 #include <utility>
 
@@ -9,6 +12,7 @@
 #include "broker/cli/command_line.hpp"
 #include "broker/cli/rebalance.hpp"
 #include "broker/cli/status_text.hpp"
+#include "broker/config/last_run.hpp"
 
 namespace dunlin::commands {
 namespace {
@@ -19,8 +23,11 @@ void print_changes(const google::protobuf::RepeatedPtrField<api::Change>& change
               << (c.to().empty() ? "(none)" : c.to()) << "  (" << c.in_force() << ")\n";
 }
 
-int reload_node(const node_command& c) {
-  const auto reply = ask(c, "POST", "/api/v1/reload");
+bool denies_key(const std::optional<api::http_reply>& r) {
+  return r && (r->status == 401 || r->status == 403);
+}
+
+int print_reload(const node_command& c, const std::optional<api::http_reply>& reply) {
   if (!reply) return failed;
   if (c.json && (reply->status == 200 || reply->status == 422)) {
     std::cout << reply->body;
@@ -43,6 +50,43 @@ int reload_node(const node_command& c) {
   return ok;
 }
 
+// A signal has no response, so this checks the file first.
+int signal_reload(command_line& line, pid_t pid) {
+  const auto loaded = line.load();
+  const auto errors = loaded.ok() ? configuration::objections(*loaded)
+                                  : std::vector{std::string(loaded.status().message())};
+  for (const std::string& error : errors) std::cerr << error << '\n';
+  if (!errors.empty()) return wrong_configuration;
+  if (::kill(pid, SIGHUP) != 0) {
+    std::perror("--pid: cannot send SIGHUP");
+    return failed;
+  }
+  std::cerr
+      << "the node does not accept the key yet, so it was sent SIGHUP; its log lists the changes\n";
+  return ok;
+}
+
+// The command logs in with the keys of the new file, which the node may not have yet. `pid`: 0 if
+// it is unknown.
+int reload_node(command_line& line, const node_command& c, pid_t pid) {
+  const auto request = [&c] { return ask(c, "POST", "/api/v1/reload"); };
+  auto reply = request();
+  if (denies_key(reply) && pid != 0) {
+    if (const int code = signal_reload(line, pid); code != ok) return code;
+    // A second reload confirms the first, and reports what needs a restart.
+    constexpr std::chrono::seconds pause_max{7};
+    for (std::chrono::milliseconds pause{100}; denies_key(reply) && pause < pause_max; pause *= 2) {
+      std::this_thread::sleep_for(pause);
+      reply = request();
+    }
+  }
+  const int code = print_reload(c, reply);
+  if (denies_key(reply))
+    std::cerr << (pid == 0 ? "If http.keys has changed, add --pid PID or send the node SIGHUP\n"
+                           : "The reload is not confirmed: see the node's log\n");
+  return code;
+}
+
 bool has_company(const node_command& c) {
   api::Cluster cluster;
   const auto reply =
@@ -52,11 +96,18 @@ bool has_company(const node_command& c) {
                      [](const api::ClusterNode& n) { return n.standing() == "alive"; });
 }
 
+// Only such a node has the metrics of a store.
+bool has_disk_store(const node_command& c) {
+  const auto reply = try_to_ask(c, "GET", "/metrics");
+  return reply.ok() && reply->body.find("\ndunlin_store_refuses ") != std::string::npos;
+}
+
 // Returns when the node has ended, and tells now and then how far it is.
 int drain_node(const node_command& c) {
   api::Node before;
   if (!understood(ask(c, "GET", "/api/v1/node"), before)) return failed;
   const bool alone = !has_company(c);
+  const bool keeps_sessions = alone && has_disk_store(c);
   const auto accepted = ask(c, "POST", "/api/v1/drain");
   if (!accepted) return failed;
   if (accepted->status != 202) return refused(*accepted);
@@ -76,6 +127,8 @@ int drain_node(const node_command& c) {
   if (c.json) return ok;
   if (before.has_database())
     std::cout << "the node has stopped, and its sessions are in the database\n";
+  else if (keeps_sessions)
+    std::cout << "the node has stopped, and its sessions are on its disk\n";
   else if (!alone)
     std::cout << "the node has stopped, and the other nodes have its sessions, unless its log says "
                  "sessions_lost\n";
@@ -173,8 +226,13 @@ void add_node_commands(command_line& c) {
         "check whether a running node accepts clients; the exit code is 1 if it does not",
         show_health);
   add_rule_commands(c);
+  const auto pid = std::make_shared<pid_t>(0);
   c.ask(c.top(), "reload",
-        "make a running node reload its configuration file, and print what changed", reload_node);
+        "make a running node reload its configuration file, and print what changed",
+        [&c, pid](const node_command& n) { return reload_node(c, n, *pid); })
+      .add_option("--pid", *pid,
+                  "the node's process ID; it is sent SIGHUP if it does not accept the API key yet")
+      ->check(CLI::Range(1, std::numeric_limits<pid_t>::max()));
   c.ask(c.top(), "drain",
         "shut a running node down after moving its clients and sessions to the other nodes. "
         "Without another node, sessions stay on its disk",
