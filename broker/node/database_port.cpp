@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/log.hpp"
+#include "broker/access/catalog/outdated.hpp"
 #include "broker/guard/ban_file.hpp"
 #include "broker/guard/ban_writer.hpp"
 #include "broker/modes/postgresql/inbox/mode.hpp"
@@ -27,8 +28,14 @@ shared_items::apply into_catalog(catalog_service& port) {
 std::vector<shared_items::item> to_shared_items(const std::vector<std::string>& changed) {
   std::vector<shared_items::item> all;
   for (const std::string& bytes : changed)
-    if (catalog::Item i; i.ParseFromString(bytes)) all.push_back({i.key(), i.stamp(), 0, bytes});
+    if (catalog::Item i; i.ParseFromString(bytes))
+      all.push_back({i.key(), i.stamp(), catalog::expiry_ms(i), bytes});
   return all;
+}
+
+int64_t expiry_of_catalog_item(const std::string& bytes) {
+  catalog::Item i;
+  return i.ParseFromString(bytes) ? catalog::expiry_ms(i) : 0;
 }
 
 shared_items::apply into_bans(guard::bans& list) {
@@ -39,10 +46,10 @@ shared_items::apply into_bans(guard::bans& list) {
   };
 }
 
-std::vector<std::string> addresses_of_others(const postgresql::cluster_view& view) {
-  std::vector<std::string> all;
+std::vector<other_nodes::registration> registered_others(const postgresql::cluster_view& view) {
+  std::vector<other_nodes::registration> all;
   for (const postgresql::node_row& row : view.nodes)
-    if (row.id != view.self && !row.expelled && !row.address.empty()) all.push_back(row.address);
+    if (row.id != view.self && !row.expelled) all.push_back({row.name, row.address});
   return all;
 }
 
@@ -75,7 +82,8 @@ database_port::database_port(node& n, catalog_service& catalog, const proto::Con
                  .times = {c.store().postgresql().lease_ms()}}),
       id_file_(identity_of(c).id_file),
       status_(n.context(), n.database_counts(), database_, c.store().postgresql()),
-      catalog_items_(database_, shared_items::family::catalog, into_catalog(catalog)),
+      catalog_items_(database_, shared_items::family::catalog, into_catalog(catalog),
+                     expiry_of_catalog_item),
       bans_(database_, shared_items::family::bans, into_bans(n.guard().ban_list)),
       spool_(std::make_shared<spool::database_spool>(database_,
                                                      c.store().postgresql().batch_interval_ms())) {
@@ -160,7 +168,7 @@ bool database_port::await_first_lease() {
   if (!others) return true;
   // Nodes without this database share no authority with this one, so they must refuse each other.
   others->use_database(id.substr(0, 12));
-  others->set_registered(addresses_of_others(database_.view()));
+  others->set_registered(registered_others(database_.view()));
   return true;
 }
 
@@ -177,7 +185,7 @@ void database_port::follow() {
 void database_port::watch_nodes(const postgresql::cluster_view& view) {
   other_nodes* others = node_.others();
   if (!others) return;
-  others->set_registered(addresses_of_others(view));
+  others->set_registered(registered_others(view));
   std::map<std::string, int32_t> live;  // the latest process of each name
   for (const postgresql::node_row& row : view.nodes) {
     if (row.expelled) others->report(row.name, report_expulsion{row.id});

@@ -33,6 +33,7 @@ struct member_facts {
   bool reachable = true;                // false: others hear it and this node does not
   std::optional<peer_facts> link = {};  // nothing: it was not told in time
   bool other_roles = false;             // its access.roles differ from those of this node
+  bool expelled = false;                // dead or left, and no longer registered in the database
 };
 
 // The node at this address and the one that tells it do not accept each other.

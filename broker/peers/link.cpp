@@ -94,6 +94,7 @@ void node_link::heard() {
 // -- dialling and greeting ----------------------------------------------------
 
 void node_link::dial() {
+  if (expelled_ && !theirs.connection) return;
   if (ours.connection || other_.address().empty() || std::exchange(dialling_, true)) return;
   // The peer lives until the call has ended.
   options_.dial(
@@ -200,6 +201,7 @@ void node_link::attach(half& h, net::connection_ptr c, const proto::Hello& said,
 
 void node_link::stand(const peer_standing& s) {
   other_ = s.process;
+  expelled_ = s.expelled;
   if (s.gone) give_up();
   if (std::exchange(alive_, s.alive) && !s.alive) {
     // A dead connection may never report an error.

@@ -159,6 +159,7 @@ class node_link {
   greeting greeting_;
   bool dialling_ = false, silent_ = false;
   bool alive_ = false;  // so say the nodes that hear it
+  bool expelled_ = false;
   uint64_t heard_ms_ = 0;
   round_trip round_trip_;
   net::member_timer<&node_link::dial> redial_timer_{*this};

@@ -72,6 +72,7 @@ void other_nodes::describe(std::function<void(operate::cluster_facts)> done) {
       f.standing = to_text(m.standing);
       f.leaving = m.standing == cluster::standing::alive && m.process.leaving();
       f.reachable = m.reachable;
+      f.expelled = others_.at(f.name).expelled;
       q->peers.push_back(others_.at(f.name).actor);
     }
     ask_peers(system_, std::move(q));
@@ -91,13 +92,6 @@ void other_nodes::call(const std::string& node, proto::ApiCall c, api_answered d
     const auto it = others_.find(node);
     if (it == others_.end()) return done({});
     caf::anon_send(it->second.actor, call_api{std::move(c), std::move(done)});
-  });
-}
-
-void other_nodes::report(const std::string& node, report_expulsion e) {
-  first().post([this, node, e] {
-    if (const auto found = others_.find(node); found != others_.end())
-      caf::anon_send(found->second.actor, e);
   });
 }
 

@@ -85,7 +85,9 @@ peer_events other_nodes::make_events() {
           .reached =
               [this](const std::string& name) {
                 first().post([this, name] {
-                  others_[name].reached = true;
+                  entry& e = others_[name];
+                  e.reached = true;
+                  if (e.last_expulsion.process != 0) caf::anon_send(e.actor, e.last_expulsion);
                   update_ready();
                 });
               },
@@ -186,10 +188,6 @@ void other_nodes::use_database(const std::string& id) {
   first().post([this, id] { self_.cluster = options_.config.name() + " (postgresql " + id + ')'; });
 }
 
-void other_nodes::set_registered(std::vector<std::string> addresses) {
-  first().post([this, addresses = std::move(addresses)] { registered_ = addresses; });
-}
-
 void other_nodes::ask_registered() {
   for (const std::string& address : std::exchange(asked_registered_, registered_))
     if (std::ranges::find(registered_, address) == registered_.end()) refusals_.erase(address);
@@ -206,7 +204,7 @@ bool other_nodes::is_known(const std::string& address) const {
 
 // Asks the node at this address who the others are.
 void other_nodes::ask(const std::string& address, bool is_seed) {
-  if (is_known(address)) {
+  if (is_known(address) || (is_seed && is_expelled_seed(address))) {
     absent_.erase(address);
     refusals_.erase(address);
     return;
@@ -330,6 +328,9 @@ void other_nodes::act_on(const cluster::membership_effects::change& c) {
   entry& e = others_[c.process.name()];
   e.alive = alive;
   e.may_be_alive = alive || c.standing == cluster::standing::suspected;
+  if (e.may_be_alive) e.expelled = false;
+  if (e.process.incarnation() != c.process.incarnation()) e.last_expulsion = {};
+  e.process = c.process;
   if (c.gone) e.reached = e.told = e.caught_up = false;
   company_ = std::any_of(others_.begin(), others_.end(),
                          [](const auto& o) { return o.second.may_be_alive; });
@@ -341,7 +342,8 @@ void other_nodes::act_on(const cluster::membership_effects::change& c) {
         peer_options{number, parts, &self_, c.process, options_.dial, &events_, &options_.away});
   }
   if (c.standing != cluster::standing::suspected)
-    caf::anon_send(e.actor, peer_standing{c.process, alive && e.reachable, c.gone, c.removed});
+    caf::anon_send(e.actor,
+                   peer_standing{c.process, alive && e.reachable, c.gone, c.removed, e.expelled});
 }
 
 // Other nodes may hear a node that this one does not. Then nobody here waits for that node.

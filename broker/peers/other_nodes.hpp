@@ -50,9 +50,12 @@ class other_nodes {
   // With store.sessions: postgresql; any thread. Before start(): only nodes of the database with
   // this ID belong to the cluster.
   void use_database(const std::string& id);
-  // The addresses of the other nodes that the database knows. They are asked like seeds, but nobody
-  // waits for one that does not respond.
-  void set_registered(std::vector<std::string> addresses);
+  // The other nodes that the database has not expelled. They are asked like seeds, but nobody waits
+  // for one that does not respond. A dead node that is not among them is no longer dialed.
+  struct registration {
+    std::string name, address;
+  };
+  void set_registered(std::vector<registration> nodes);
   const std::string& address() const { return options_.address; }
 
   // Calls `done`, on any thread, when the shards have every message that the responsive nodes have
@@ -106,12 +109,15 @@ class other_nodes {
 
   struct entry {
     peer_actor actor;
+    proto::Member process;
     bool alive = false, reachable = true;
-    bool reached = false;       // this node has connected to it
-    bool told = false;          // what its clients want
-    bool asked = false;         // for what has waited on its disk
-    bool caught_up = false;     // that has come
-    bool may_be_alive = false;  // alive or suspected
+    bool reached = false;             // this node has connected to it
+    bool told = false;                // what its clients want
+    bool asked = false;               // for what has waited on its disk
+    bool caught_up = false;           // that has come
+    bool may_be_alive = false;        // alive or suspected
+    bool expelled = false;            // neither that, nor registered in the database
+    report_expulsion last_expulsion;  // the database forgets it after an hour
 
     bool paces_publishers = true;  // as in its Hello
     bool is_heard() const { return alive && reachable; }
@@ -120,6 +126,8 @@ class other_nodes {
   void tick();
   void find();
   void ask_registered();
+  void note_expelled(const absl::btree_set<std::string>& registered);
+  bool is_expelled_seed(const std::string& address) const;
   void ask(const std::string& address, bool is_seed = true);
   bool is_known(const std::string& address) const;
   void meet(const proto::Hello& h);
@@ -147,7 +155,8 @@ class other_nodes {
   absl::btree_map<std::string, entry> others_;  // by name
   absl::btree_set<std::string> absent_;         // addresses of seeds that did not answer
   std::vector<std::string> registered_, asked_registered_;
-  size_t asking_ = 0;  // questions to seeds without an answer
+  bool knows_all_registered_ = false;  // false without a database
+  size_t asking_ = 0;                  // questions to seeds without an answer
   uint64_t started_ms_ = 0, next_find_ms_ = 0;
   struct refusal {
     uint64_t until_ms = 0;  // then it is asked again

@@ -17,7 +17,7 @@ void release(const std::vector<want_fence>& waiting) {
 void report(node_link& link, const report_expulsion& e) {
   proto::Frame f;
   f.set_expelled(e.process);
-  link.ours.say(f);
+  (link.ours.connection ? link.ours : link.theirs).say(f);
 }
 
 void poke(node_link& link, poke_peer p) {

@@ -19,11 +19,12 @@ std::string render_cluster(const operate::cluster_facts& c) {
                                  [&](const member_facts& m) { return m.standing == standing; });
     w.sample({{"standing", standing}}, static_cast<int64_t>(n + (c.self.standing == standing)));
   }
-  // A node that left gracefully is not missing, unless something waits for it.
+  // A node that left or was expelled needs no link, unless something waits for it.
   const auto each = [&](const char* name, const char* help, const auto& sample) {
     w.family(name, metric_type::gauge, help);
     for (const member_facts& m : c.others)
-      if (m.link && (m.standing != "left" || m.link->backlog_messages > 0)) sample(m.name, *m.link);
+      if (m.link && ((m.standing != "left" && !m.expelled) || m.link->backlog_messages > 0))
+        sample(m.name, *m.link);
   };
   each("dunlin_peer_connected", "1 while the peer is connected to this node in both directions.",
        [&](const std::string& node, const peer_facts& p) {

@@ -103,8 +103,9 @@ struct attach_peer {
 struct peer_standing {
   proto::Member process;
   bool alive = true;
-  bool gone = false;     // its process has ended
-  bool removed = false;  // an operator says that the node does not come back
+  bool gone = false;      // its process has ended
+  bool removed = false;   // an operator says that the node does not come back
+  bool expelled = false;  // by the database: it is dialed only after it has made contact
 };
 struct say_gossip {
   proto::Gossip what;

@@ -148,7 +148,8 @@ void database_status::ask_for_leases() {
 
 // An isolated node cannot learn of its expulsion, and would keep its clients for ever.
 void database_status::check_isolation(const operate::cluster_facts& c) {
-  const auto known = std::ranges::count_if(c.others, [](auto& m) { return m.standing != "left"; });
+  const auto known =
+      std::ranges::count_if(c.others, [](auto& m) { return m.standing != "left" && !m.expelled; });
   const auto reached =
       std::ranges::count_if(c.others, [](auto& m) { return m.standing == "alive" && m.reachable; });
   const bool isolated = 2 * (reached + 1) <= known + 1 &&
