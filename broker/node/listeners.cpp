@@ -224,6 +224,10 @@ void listeners::tell_transports() {
   transports_.swap(now);
 }
 
+std::string listeners::tls_key(const net::transport_ptr& t) const {
+  return t == cluster_ ? "cluster.tls" : absl::StrCat("listeners.", t->name(), ".tls");
+}
+
 listeners::certificates_report listeners::reload_certificates() {
   certificates_report report;
   const auto all = transports();
@@ -231,9 +235,7 @@ listeners::certificates_report listeners::reload_certificates() {
     if (!all[i]->tls()) continue;
     const bool of_cluster = all[i] == cluster_;
     std::vector<net::tls_fault> wrong;
-    if (net::reload_certificates(*all[i], wrong))
-      report.reloaded.push_back(of_cluster ? "cluster.tls"
-                                           : absl::StrCat("listeners.", all[i]->name(), ".tls"));
+    if (net::reload_certificates(*all[i], wrong)) report.reloaded.push_back(tls_key(all[i]));
     for (const auto& f : wrong)
       report.wrong.push_back(of_cluster ? absl::StrCat("cluster.tls.", net::to_line(f))
                                         : absl::StrCat("listeners.", i, ".tls.", net::to_line(f)));

@@ -56,6 +56,9 @@ class listeners {
   };
   certificates_report reload_certificates();
   std::vector<metrics::listener_numbers> numbers() const;
+  // Any thread: the transports, with the cluster's, and the key of each one's `tls` section.
+  std::vector<net::transport_ptr> transports() const;
+  std::string tls_key(const net::transport_ptr& t) const;
   std::vector<std::string> addresses() const;  // as bound
 
  private:
@@ -79,7 +82,6 @@ class listeners {
   entry* heritage(const listener_config& wanted) const;
   void replace(entries& next);
   void on_first_reactor(const std::function<void()>& f);
-  std::vector<net::transport_ptr> transports() const;
   void tell_transports();
 
   node_context& node_;

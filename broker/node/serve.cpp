@@ -36,6 +36,7 @@
 #include "broker/modes/disk/store/disk_store.hpp"
 #include "broker/node/backends/backend.hpp"
 #include "broker/node/backends/catalog_rules.hpp"
+#include "broker/node/certificate_metrics.hpp"
 #include "broker/node/command_port.hpp"
 #include "broker/node/config_log.hpp"
 #include "broker/node/control.hpp"
@@ -55,6 +56,7 @@
 #include "broker/node/process/tls_digests.hpp"
 #include "broker/node/store_metrics.hpp"
 #include "broker/node/write_buffers.hpp"
+#include "broker/operate/metrics/amqp_dead_letters.hpp"
 #include "broker/operate/metrics/cluster_metrics.hpp"
 #include "broker/operate/metrics/guard_metrics.hpp"
 #include "broker/operate/metrics/identity_metrics.hpp"
@@ -62,6 +64,7 @@
 #include "broker/operate/metrics/upkeep.hpp"
 #include "broker/product/openapi.hpp"
 #include "storage/batch_interval.hpp"
+#include "storage/copy_database.hpp"
 #include "storage/volume.hpp"
 
 namespace dunlin {
@@ -125,6 +128,7 @@ class service {
   catalog_service catalog_;
   std::unique_ptr<database_port> database_;  // null unless store.sessions is postgresql
   observation observation_;
+  certificate_metrics certificates_;
   command_port commands_{node_};
   operate::reloader reloader_;
   std::map<std::string, uint64_t> tls_digests_ = tls_digests(reloader_.now().values);
@@ -148,6 +152,7 @@ class service {
 absl::Status service::start() {
   const std::string& data_dir = config_.node().data_dir();
   if (auto s = prepare_data_dir(data_dir); !s.ok()) return s;
+  storage::remove_abandoned_copies(data_dir);
   configuration::note_run(data_dir, reloader_.now());
   if (config_.store().sessions() != proto::Store::POSTGRESQL) node_.guard().ban_list.open(data_dir);
   if (auto s = node_.open(); !s.ok()) return s;
@@ -203,13 +208,16 @@ absl::Status service::open_store() {
     node_.context().batch_interval_ms = storage::batch_interval_ms(config_.store());
   if (config_.store().sessions() != proto::Store::DISK) return absl::OkStatus();
   if (auto s = storage::check_volume(config_.node().data_dir()); !s.ok()) return s;
-  auto disk = store::open_on_disk({config_.node().data_dir() + "/sessions", config_.store()});
+  auto disk = store::open_on_disk({.path = config_.node().data_dir() + "/sessions",
+                                   .sync = config_.store(),
+                                   .is_single_node = !config_.has_cluster()});
   if (disk.ok()) node_.context().disk = std::move(*disk);
   return disk.status();
 }
 
 absl::Status service::start_http() {
   in_force_.store(std::make_shared<const loaded_config>(reloader_.now()));
+  certificates_.configure(config_);
   const auto known = provide();
   known->changes->open(config_.node().data_dir() + "/audit", config_.node().name());
   if (database_) database_->status().provide(known);
@@ -231,6 +239,7 @@ absl::Status service::start_http() {
     return absl::Status(server.status().code(),
                         "http.address: " + std::string(server.status().message()));
   http_ = std::move(*server);
+  certificates_.watch("http", http_->certificates());
   log::info("http_listening", {{"address", http_->address()}});
   return h.has_health_address() ? start_health(known) : absl::OkStatus();
 }
@@ -268,6 +277,7 @@ absl::Status service::start_product(const std::shared_ptr<const api::provider>& 
     return absl::Status(server.status().code(),
                         "product.address: " + std::string(server.status().message()));
   product_ = std::move(*server);
+  certificates_.watch("product", product_->certificates());
   log::info("product_listening", {{"address", product_->address()}});
   return absl::OkStatus();
 }
@@ -315,6 +325,7 @@ std::shared_ptr<api::provider> service::provide() {
         metrics::render(counters, statuses, metrics::read_process(), &node_.database_counts()) +
         render_guard(node_.guard()) + render_identities() + observation_.metrics() +
         metrics::render_listeners(node_.listeners().numbers()) +
+        metrics::render_amqp_dead_letters() +
         metrics::render_upkeep(
             {.configuration_refused = refused_,
              .login_service_fails = catalog::service_fails(),
@@ -325,7 +336,7 @@ std::shared_ptr<api::provider> service::provide() {
     if (const auto& disk = node_.context().disk) text += render_store(*disk);
     if (database_) text += database_->status().metrics();
     if (cluster) text += render_cluster(*cluster);
-    return text + commands_.metrics();
+    return text + commands_.metrics() + certificates_.render(node_.listeners());
   };
   p->queue = backend_->embedded_queue();
   p->commands = node_.context().commands;
@@ -377,6 +388,7 @@ void service::reload() {
     in_force_.store(std::make_shared<const loaded_config>(reloader_.now()));
     fit_write_buffers(node_.guard());
     reload_certificates(outcome);
+    certificates_.configure(reloader_.now().values);
     reload_product_keys(node_, reloader_.now().values, outcome);
     // Keys of web tokens, too, may have changed where no key of the configuration has.
     if (auto s = catalog_.open(reloader_.now().values); !s.ok())

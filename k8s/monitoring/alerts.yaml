@@ -240,8 +240,14 @@ groups:
     expr: dunlin_tls_certificate_expires_seconds - time() < 14 * 86400
     labels: {severity: warning}
     annotations:
-      summary: "The certificate of the listener {{ $labels.listener }} at {{ or $labels.pod $labels.instance }} expires in {{ $value | humanizeDuration }}."
-      runbook: "Renew the certificate; the node reads the new file by itself. With cert-manager, look at `kubectl describe certificate`."
+      summary: "The certificate of {{ or $labels.key (print `the listener ` $labels.listener) }} at {{ or $labels.pod $labels.instance }} expires in {{ $value | humanizeDuration }}."
+      runbook: "Renew the certificate; for RocketMQ and Kafka, also reload the node. With cert-manager, look at `kubectl describe certificate`."
+  - alert: DunlinCrlExpires
+    expr: dunlin_tls_crl_expires_seconds - time() < (dunlin_tls_crl_expires_seconds - dunlin_tls_crl_issued_seconds) / 10
+    labels: {severity: critical}
+    annotations:
+      summary: "The CRL of {{ $labels.issuer }} in {{ $labels.key }} at {{ or $labels.pod $labels.instance }} expires in {{ $value | humanizeDuration }}."
+      runbook: "Replace the file with a current CRL. Once it has expired, all certificates of that CA are rejected."
   - alert: DunlinDeviceCertificatesExpire
     expr: max by (ca, name) (dunlin_device_certificates{state="expiring"}) > 0
     labels: {severity: warning}

@@ -29,6 +29,7 @@ tests:
   - {series: 'dunlin_rule_state{pod="dunlin-0", rule="command", state="blocked"}', values: 1x60}
   - {series: 'dunlin_rule_dead_letters_dropped_total{pod="dunlin-0", rule="report"}', values: 0+1x60}
   - {series: 'dunlin_rule_dead_letters_total{pod="dunlin-0", rule="report"}', values: 0+1x60}
+  - {series: 'dunlin_amqp_dead_letters_total{pod="dunlin-0"}', values: 0+1x60}
   - {series: 'dunlin_tls_certificate_expires_seconds{pod="dunlin-0", listener="tls"}', values: 86400x60}
   promql_expr_test:
   - expr: count by (alertname) (ALERTS{alertstate="firing"})
@@ -53,9 +54,20 @@ tests:
     - {labels: '{alertname="DunlinRuleStuck"}', value: 1}
     - {labels: '{alertname="DunlinRuleFails"}', value: 1}
     - {labels: '{alertname="DunlinDeadLetters"}', value: 1}
+    - {labels: '{alertname="DunlinAmqpDeadLetters"}', value: 1}
     - {labels: '{alertname="DunlinDeadLettersFull"}', value: 1}
     - {labels: '{alertname="DunlinDeadLettersDropped"}', value: 1}
     - {labels: '{alertname="DunlinCertificateExpires"}', value: 1}
+- name: a CRL alerts in the last tenth of its validity
+  interval: 1m
+  input_series:
+  - {series: 'up{job="dunlin"}', values: 1x130}
+  - {series: 'dunlin_tls_crl_issued_seconds{listener="tls", issuer="CN=ca"}', values: 600x130}
+  - {series: 'dunlin_tls_crl_expires_seconds{listener="tls", issuer="CN=ca"}', values: 6600x130}
+  promql_expr_test:
+  - {expr: 'count by (alertname) (ALERTS)', eval_time: 100m, exp_samples: []}
+  - {expr: 'count by (alertname) (ALERTS)', eval_time: 101m, exp_samples: [{labels: '{alertname="DunlinCrlExpires"}', value: 1}]}
+  - {expr: 'count by (alertname) (ALERTS)', eval_time: 120m, exp_samples: [{labels: '{alertname="DunlinCrlExpires"}', value: 1}]}
 - name: all is well
   interval: 30s
   input_series:
@@ -82,6 +94,7 @@ tests:
   - {series: 'dunlin_rule_state{pod="dunlin-0", rule="report", state="running"}', values: 1x60}
   - {series: 'dunlin_rule_state{pod="dunlin-0", rule="report", state="stopped"}', values: 0x60}
   - {series: 'dunlin_rule_dead_letters_total{pod="dunlin-0", rule="report"}', values: 3x60}
+  - {series: 'dunlin_amqp_dead_letters_total{pod="dunlin-0"}', values: 3x60}
   - {series: 'dunlin_tls_certificate_expires_seconds{pod="dunlin-0", listener="tls"}', values: 5000000x60}
   promql_expr_test:
   - {expr: 'count by (alertname) (ALERTS)', eval_time: 25m, exp_samples: []}

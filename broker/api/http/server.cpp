@@ -281,6 +281,10 @@ void http_server::change(const proto::Http& options) {
   });
 }
 
+const net::tls_context* http_server::certificates() const {
+  return core_->certificates ? &*core_->certificates : nullptr;
+}
+
 void http_server::stop() {
   if (!core_->thread.joinable()) return;
   core_->post([c = core_.get()] { c->begin_stop(); });

@@ -25,6 +25,10 @@
 #include "broker/api/http/route_table.hpp"
 #include "proto/config.pb.h"
 
+namespace dunlin::net {
+class tls_context;
+}
+
 namespace dunlin::api {
 
 class http_server {
@@ -37,7 +41,8 @@ class http_server {
 
   // Where it listens. Port 0 of the configuration has become a free one.
   uint16_t port() const;
-  const std::string& address() const;  // "127.0.0.1:8080"
+  const std::string& address() const;            // "127.0.0.1:8080"
+  const net::tls_context* certificates() const;  // null: plain HTTP
   // Applies new limits and keys. The address stays; open connections keep the limit of
   // their headers.
   void change(const proto::Http& options);

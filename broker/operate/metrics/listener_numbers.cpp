@@ -37,11 +37,6 @@ std::string render_listeners(const std::vector<listener_numbers>& all) {
                 &listener_numbers::tls_failed);
   write_reasons(w, all, "dunlin_websocket_refused_total", "WebSocket upgrades that were refused.",
                 &listener_numbers::websocket_refused);
-  w.family("dunlin_tls_certificate_expires_seconds", gauge,
-           "Expiry time of a listener's certificate, or of the cluster's (listener=\"cluster\"), "
-           "in seconds since the epoch.");
-  for (const auto& l : all)
-    if (l.certificate_expires_s != 0) w.sample({{"listener", l.name}}, l.certificate_expires_s);
   return w.take();
 }
 
