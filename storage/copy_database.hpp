@@ -25,7 +25,7 @@ absl::Status link_database(const std::string& from, const std::string& to);
 absl::Status verify_database(const std::string& path, bool syncs);
 
 // Removes the linked copies that killed tools have left in a data directory: NAME.read-PID, and
-// NAME.copy-PID of 0.6. They keep deleted tables on the volume. Does nothing while a tool is running.
+// NAME.copy-PID of 0.6. They keep deleted tables on the volume. Does nothing while a tool runs.
 void remove_abandoned_copies(const std::string& data_dir);
 
 // A tool holds this while it has linked copies. It first removes the abandoned ones.

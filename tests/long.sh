@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Long rounds of what ./test.sh --all tests in a short form: ./test.sh --long [NAME...]
 #   no-database  the faults and random simulations of the cluster without a database
-#   combinations the combinations of backend and deployment that --all leaves out
+#   combinations the combinations of backend and deployment, and the procedures of the manual, that --all leaves out
 #   fuzz-asan    every fuzzer for a fixed number of inputs, and the codec's tests, with sanitizers
 #   seeds        the unit tests and the random end-to-end tests, with a new seed
 #   latency      the latency percentiles of other clients during attacks and node failures; needs an idle machine
@@ -26,6 +26,7 @@
 #   patroni      Patroni fails the database over while three nodes are under load
 #   isolation    a node that has lost PostgreSQL and its peers disconnects its clients
 #   soak         three hours of load on sessions in PostgreSQL: tables and latency stop growing (SOAK_SECONDS)
+#   churn        half an hour of ever-new clients, users, rules and nodes in each deployment: the heap levels off (CHURN_SECONDS)
 #   debian12     ./run.sh and ./test.sh --all without root, in a fresh root file system of Debian 12
 #   debian13     the same for Debian 13
 #   released     version 0.6, built from its commit, opens what this one stores and runs beside it; its chart values and load tests work
@@ -38,7 +39,7 @@
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit 1
 . tools/lib.sh
-all=(no-database combinations fuzz-asan seeds latency separate newest model node cluster history unsettled contract commands fleet membership faults crash damage rocketmq queue connectors kubernetes patroni isolation soak debian12 debian13 released migrations keycloak bazel7 bazel8 fuzz)
+all=(no-database combinations fuzz-asan seeds latency separate newest model node cluster history unsettled contract commands fleet membership faults crash damage rocketmq queue connectors kubernetes patroni isolation soak churn debian12 debian13 released migrations keycloak bazel7 bazel8 fuzz)
 [ $# -gt 0 ] || set -- "${all[@]}"
 for name in "$@"; do
   [[ $name != *" "* && " ${all[*]} " = *" $name "* ]] || { sed -n '2,/^set /s/^# //p' "$0"; exit 2; }
@@ -128,6 +129,7 @@ long_round() { # name
     patroni) tools/setup.sh patroni && availability test_patroni.py ;;
     isolation) availability test_isolation.py ;;
     soak) availability test_soak.py ;;
+    churn) DUNLIN_BIN=$bin/../broker/dunlin E2E_STRICT=1 CHURN_SECONDS=${CHURN_SECONDS:-1800} "$(tests/e2e/venv.sh)" -m pytest tests/e2e/test_{churn,cleanup}.py -v -s ;;
     debian12 | debian13) tests/fresh_system.sh "${1#debian}" ;;
     released) beside_release 0.6 ;;
     migrations) beside_release 0.5 ;;

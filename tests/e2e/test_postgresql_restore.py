@@ -3,6 +3,7 @@
 POSTGRESQL_NEXT_BIN names the programs of a newer PostgreSQL to migrate and upgrade to.
 """
 
+import contextlib
 import json
 import os
 import shutil
@@ -145,43 +146,47 @@ def test_an_empty_database_is_accepted_when_the_node_is_told(database, make_node
     node.await_ready()
 
 
-def test_a_logical_migration(make_postgresql, make_node, tmp_path, monkeypatch):
-    source = make_postgresql(settings=TEST_SETTINGS + "\nwal_level = logical")
-    old = source.database()
-    node = make_node(old.config())
-    fill(node, 0)
-    schema = tmp_path / "schema.sql"
+def start_move(old, new, folder):
+    source, schema = old.server, folder / "schema.sql"
     source.client("pg_dump", "--schema-only", "--file", schema, old.name)
     old.sql("CREATE PUBLICATION dunlin_move FOR ALL TABLES")
-
-    monkeypatch.setenv("POSTGRESQL_BIN", str(next_programs()))
-    target = make_postgresql()
-    new = target.database()
-    target.script("sql", "--dbname", new.name, "--file", schema)
+    new.server.script("sql", "--dbname", new.name, "--file", schema)
     upstream = f"host=127.0.0.1 port={source.primary} user=postgres password={source.password}"
     new.sql(f"CREATE SUBSCRIPTION dunlin_move CONNECTION '{upstream} dbname={old.name}'"
             " PUBLICATION dunlin_move")
-    fill(node, 5)
+
+
+def finish_move(old, new, stop_nodes):
     copying = "SELECT count(*) FROM pg_subscription_rel WHERE srsubstate <> 'r'"
-    wait_until(lambda: new.sql(copying) == "0", 60, target.log, every=0.5)
-    wipe(node)
+    wait_until(lambda: new.sql(copying) == "0", 60, new.server.log, every=0.5)
+    stop_nodes()
     end = old.sql("SELECT pg_current_wal_lsn()")
     caught_up = f"SELECT confirmed_flush_lsn >= '{end}' FROM pg_replication_slots"
-    wait_until(lambda: old.sql(caught_up) == "t", 60, target.log, every=0.5)
+    wait_until(lambda: old.sql(caught_up) == "t", 60, new.server.log, every=0.5)
     new.sql("DROP SUBSCRIPTION dunlin_move")
+
+
+def test_a_logical_migration(make_postgresql, make_node, tmp_path, monkeypatch):
+    old = make_postgresql(settings=TEST_SETTINGS + "\nwal_level = logical").database()
+    node = make_node(old.config())
+    fill(node, 0)
+
+    monkeypatch.setenv("POSTGRESQL_BIN", str(next_programs()))
+    new = make_postgresql().database()
+    start_move(old, new, tmp_path)
+    fill(node, 5)
+    finish_move(old, new, lambda: wipe(node))
 
     node.config |= new.config()
     check(node.start(), 10)
 
 
-def test_a_major_upgrade_under_a_running_node(make_postgresql, make_node, monkeypatch):
-    server = make_postgresql()
-    node = make_node(server.database().config())
-    fill(node, 0)
-    publisher = clean(node, "waiting")
+@contextlib.contextmanager
+def upgrade_server(server, monkeypatch):
+    """The body runs while the server is down."""
     has_checksums = server.sql("SHOW data_checksums") == "on"
     server.stop()
-    publisher.publish("state", "on", 1, retain=True)
+    yield
 
     old, new, binaries = server.folder / str(server.primary), server.folder / "new", next_programs()
     options = ["-U", "postgres", "-A", "scram-sha-256", "--pwfile", "password", "-E", "UTF8"]
@@ -197,6 +202,14 @@ def test_a_major_upgrade_under_a_running_node(make_postgresql, make_node, monkey
     monkeypatch.setenv("POSTGRESQL_BIN", str(binaries))
     server.start()
 
+
+def test_a_major_upgrade_under_a_running_node(make_postgresql, make_node, monkeypatch):
+    server = make_postgresql()
+    node = make_node(server.database().config())
+    fill(node, 0)
+    publisher = clean(node, "waiting")
+    with upgrade_server(server, monkeypatch):
+        publisher.publish("state", "on", 1, retain=True)
     assert publisher.expect("puback").reason < 0x80
     check(node, 5)
 
