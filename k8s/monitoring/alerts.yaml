@@ -240,7 +240,7 @@ groups:
     expr: dunlin_tls_certificate_expires_seconds - time() < 14 * 86400
     labels: {severity: warning}
     annotations:
-      summary: "The certificate of {{ or $labels.key (print `the listener ` $labels.listener) }} at {{ or $labels.pod $labels.instance }} expires in {{ $value | humanizeDuration }}."
+      summary: "The certificate {{ or $labels.key $labels.listener }} at {{ or $labels.pod $labels.instance }} expires in {{ $value | humanizeDuration }}."
       runbook: "Renew the certificate; for RocketMQ and Kafka, also reload the node. With cert-manager, look at `kubectl describe certificate`."
   - alert: DunlinCrlExpires
     expr: dunlin_tls_crl_expires_seconds - time() < (dunlin_tls_crl_expires_seconds - dunlin_tls_crl_issued_seconds) / 10
