@@ -54,6 +54,20 @@ bool use_backend(running_rule& r, const std::shared_ptr<message_queue>& queue) {
   return queue && std::exchange(r.queue, queue) != queue;
 }
 
+caf::actor actor_of_rule(const running_rule& r) {
+  return r.outbound ? caf::actor_cast<caf::actor>(r.outbound)
+         : r.status ? caf::actor_cast<caf::actor>(r.status)
+                    : caf::actor_cast<caf::actor>(r.inbound);
+}
+
+// Whatever can give a rule work has a reference to its actor: a shard, an operator's request, an
+// adoption, an open call to the spool or the backend, a retry timer, and the scheduler. Asking the
+// actor instead would miss the work that is on its way.
+bool is_settled(const running_rule& r) {
+  const caf::actor copy = actor_of_rule(r);
+  return copy->ctrl()->strong_refs.load() == 2;  // `r` and `copy`
+}
+
 }  // namespace
 
 // A node without rules has no spool, unless it had rules before.
@@ -107,6 +121,7 @@ void rule_set::put_in_force(const rule_list& wanted, const backends& backend_of)
     ids.push_back(w.id());
     if (auto* known = find(w.id())) {
       const bool back = std::exchange(known->removed, false);
+      known->idle_at_letter.reset();
       const bool moved = use_backend(*known, backend_of(next));
       if (!back && !moved && MessageDifferencer::Equivalent(known->config, next)) continue;
       known->config = std::move(next);
@@ -130,6 +145,37 @@ void rule_set::put_in_force(const rule_list& wanted, const backends& backend_of)
                 {{"rule", id},
                  {"messages", state.messages},
                  {"hint", "add the rule to the configuration again to send them"}});
+}
+
+size_t rule_set::end_settled(const backends& unconnected) {
+  std::vector<std::string> ended;
+  std::unique_lock lock(mutex_);
+  for (running_rule& r : rules_) {
+    if (!r.removed || !is_settled(r)) continue;
+    const dead_letter_count letters = store_->count_dead_letters(r.config.id());
+    if (letters.messages > 0 && r.idle_at_letter == letters.first) continue;
+    if (const auto queue = letters.messages > 0 ? unconnected(r.config) : nullptr) {
+      r.idle_at_letter = letters.first;
+      r.queue = queue;
+      change(r);
+    } else {
+      caf::anon_send(actor_of_rule(r), stop{});
+      ended.push_back(r.config.id());
+    }
+  }
+  std::erase_if(rules_,
+                [&](const auto& r) { return std::ranges::count(ended, r.config.id()) > 0; });
+  lock.unlock();
+  for (const std::string& id : ended) {
+    store_->detach(id);
+    log::info("rule_ended", {{"rule", id}});
+  }
+  return ended.size();
+}
+
+bool rule_set::has_removed() const {
+  const std::lock_guard lock(mutex_);
+  return std::ranges::any_of(rules_, &running_rule::removed);
 }
 
 running_rule* rule_set::find(const std::string& id) {
@@ -159,12 +205,7 @@ void rule_set::start(running_rule& r, const spool_state& state) {
 
 void rule_set::change(running_rule& r) {
   const change_rule what{r.config, r.queue, r.removed, serving_, wall_clock_ms()};
-  const auto tell = [&](const auto& rule) {
-    if (rule) caf::anon_send(caf::actor_cast<caf::actor>(rule), what);
-  };
-  tell(r.outbound);
-  tell(r.status);
-  tell(r.inbound);
+  caf::anon_send(actor_of_rule(r), what);
 }
 
 void rule_set::serve(bool clients) {

@@ -8,7 +8,7 @@
 //   rules.put_in_force(config.rules(), queue);
 //   for (const running_rule& r : rules.all()) std::cout << r.config.id() << '\n';
 //
-// The actor of a removed rule stays: it may have messages to send, and the rule may come back.
+// The actor of a removed rule stays until end_settled() finds that it has nothing left to do.
 #pragma once
 
 #include <absl/status/statusor.h>
@@ -17,6 +17,7 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -40,6 +41,9 @@ struct running_rule {
   status_actor status;
   inbound_actor inbound;
   std::shared_ptr<message_queue> queue = {};
+  // Of a removed rule that stays for its dead letters: the number of the oldest one when the rule
+  // last gave up its connections. A retry changes that number.
+  std::optional<uint64_t> idle_at_letter = {};
 };
 
 class rule_set {
@@ -66,6 +70,12 @@ class rule_set {
   // The same with a queue for each rule. A removed rule for which it gives null keeps its queue.
   using backends = std::function<std::shared_ptr<message_queue>(const proto::Rule&)>;
   void put_in_force(const rule_list& wanted, const backends& backend_of);
+
+  // Ends the removed rules that have settled all their messages, and returns how many. A rule with
+  // dead letters stays, so that they can be retried. It gets a queue from `unconnected` in place of
+  // its own, and ends if that is null. Blocks.
+  size_t end_settled(const backends& unconnected);
+  bool has_removed() const;
 
   // Inbound rules take messages only while the node serves clients, so not before the first
   // serve(true): until then nobody could get them.

@@ -38,6 +38,7 @@ class disk_spool final : public spool {
 
   absl::StatusOr<std::vector<std::string>> rules() const override;
   absl::StatusOr<spool_state> attach(const std::string& rule) override;
+  void detach(const std::string& rule) override;
   void append(const std::string& rule, spool_entry entry, bool durable, done answer) override;
   void remove(const std::string& rule, uint64_t before, uint64_t next_message) override;
   void read(const std::string& rule, uint64_t from, uint64_t to, size_t bytes_max,
@@ -83,6 +84,7 @@ struct disk_spool::impl {
 
   absl::StatusOr<std::vector<std::string>> rules() const;
   absl::StatusOr<spool_state> attach(const std::string& rule);
+  void detach(const std::string& rule);
   absl::Status load_source(rule_log& log, spool_state& state);
   absl::Status load_backlog(rule_log& log, spool_state& state);
   clock::time_point write(std::vector<write_op>& ops);
@@ -156,6 +158,29 @@ absl::StatusOr<spool_state> disk_spool::impl::attach(const std::string& rule) {
   std::lock_guard lock(mutex);
   logs.insert_or_assign(rule, std::move(log));
   return state;
+}
+
+// An empty write comes first, because the rule's last removal may still be queued.
+void disk_spool::detach(const std::string& rule) {
+  const auto written = std::make_shared<std::promise<void>>();
+  add_dead_letters(rule, {}, [written](const absl::Status&) { written->set_value(); }, {});
+  written->get_future().wait();
+  threads_->writer->push(detach_op{rule});
+}
+
+void disk_spool::impl::detach(const std::string& rule) {
+  rule_log& log = *log_of(rule);
+  spool_state left;
+  if (!usable() || !load_backlog(log, left).ok()) return;
+  if (left.messages > 0 || log.dead->count().messages > 0) return;
+  rocksdb::WriteBatch batch;
+  batch.Delete(db.family(meta_family), source_prefix + rule);
+  batch.Delete(db.family(meta_family), "former/" + rule);
+  // reclaim() can uncover removed entries, which this mark keeps hidden.
+  if (log.low < reclaim_entries) batch.Delete(db.family(meta_family), "low/" + rule);
+  db.write(batch, false).IgnoreError();  // the keys do no harm
+  const std::lock_guard lock(mutex);
+  logs.erase(rule);
 }
 
 absl::Status disk_spool::impl::load_source(rule_log& log, spool_state& state) {
@@ -246,6 +271,8 @@ bool disk_spool::impl::answer_read(write_op& op) {
     l->answer->set_value(read_and_repair([&] { return rules(); }));
   } else if (auto* a = std::get_if<attach_op>(&op)) {
     a->answer->set_value(read_and_repair([&] { return attach(a->rule); }));
+  } else if (auto* d = std::get_if<detach_op>(&op)) {
+    detach(d->rule);
   } else if (auto* r = std::get_if<read_op>(&op)) {
     r->answer(read_and_repair([&] { return read(r->rule, r->from, r->to, r->bytes_max); }));
   } else {

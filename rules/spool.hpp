@@ -114,10 +114,13 @@ class spool {
   static absl::StatusOr<std::shared_ptr<spool>> open(spool_options options);
   virtual ~spool() = default;
 
-  // Every rule that was ever attached; may block.
+  // Every rule that was attached and not forgotten; may block.
   virtual absl::StatusOr<std::vector<std::string>> rules() const = 0;
   // Once for each rule, before anything else that concerns the rule; may block.
   virtual absl::StatusOr<spool_state> attach(const std::string& rule) = 0;
+  // The rule has ended, and may be attached again. Forgets it, except for its messages, dead
+  // letters and commit marks; may block.
+  virtual void detach(const std::string& rule) = 0;
   // By rule: the totals of what other processes have left in a shared spool for rules that this
   // node does not have.
   virtual std::map<std::string, spool_state> abandoned() const { return {}; }

@@ -55,6 +55,9 @@ struct attach_op {
   std::string rule;
   std::promise<absl::StatusOr<spool_state>>* answer;
 };
+struct detach_op {
+  std::string rule;
+};
 // A read that has found damaged files. The writer repairs them and reads again.
 struct read_op {
   std::string rule;
@@ -62,6 +65,7 @@ struct read_op {
   size_t bytes_max;
   std::function<void(spool::entries)> answer;
 };
-using write_op = std::variant<append_op, remove_op, dead_op, meta_op, rules_op, attach_op, read_op>;
+using write_op =
+    std::variant<append_op, remove_op, dead_op, meta_op, rules_op, attach_op, detach_op, read_op>;
 
 }  // namespace dunlin::rules

@@ -1,10 +1,26 @@
 #include "broker/core/long_queue.hpp"
 
+#include "broker/core/sweep_step.hpp"
+
 namespace dunlin::core {
 namespace {
 
 bool has_expired(const long_queue::stored& s, int64_t time_of_day_ms) {
   return s.expires_s != 0 && s.expires_s * 1000ll <= time_of_day_ms;
+}
+
+constexpr uint32_t whole_answer = 1u << 31;  // more messages than any answer of the store has
+
+// Returns the positions of the erased elements, counted from `first`.
+template <class T, class F>
+std::vector<size_t> erase_from_ring(ring<T>& all, size_t first, const F& goes) {
+  std::vector<size_t> erased;
+  for (size_t i = 0, n = all.size(); i < n; ++i) {
+    T one = std::move(all.front());
+    all.pop_front();
+    goes(one) ? erased.push_back(first + i) : all.push_back(std::move(one));
+  }
+  return erased;
 }
 
 }  // namespace
@@ -59,6 +75,32 @@ uint64_t long_queue::drop_oldest() {
   stored_.pop_front();
   if (messages_due_) ++dropped_;
   return number;
+}
+
+uint64_t long_queue::stored::expires_ms(int64_t clock_ms) const {
+  if (expires_s == 0) return mqtt::message::never;
+  return static_cast<uint64_t>(std::max<int64_t>(expires_s * 1000ll - clock_ms, 0));
+}
+
+// The store's answers refer to places, so a part that awaits one stays as it is.
+long_queue::swept long_queue::sweep(sweep_step& step, int64_t clock_ms) {
+  swept gone;
+  const auto of_stored = [clock_ms](const stored& s) { return s.expires_ms(clock_ms); };
+  const auto of_recent = [](const delivery& d) { return d.msg->expires_ms(); };
+  if (messages_due_ || numbers_due_) step.postpone();
+  if (!messages_due_)
+    step.sweep(stored_, of_stored, [&](const stored& s, size_t place) {
+      stored_bytes_ -= s.bytes;
+      gone.numbers.push_back(s.number);
+      gone.places.push_back(place);
+    });
+  if (!numbers_due_)
+    step.sweep(recent_, of_recent, [&](delivery& d, size_t place) {
+      recent_bytes_ -= d.msg->footprint();
+      gone.recent.push_back(std::move(d));
+      gone.places.push_back(stored_.size() + place);
+    });
+  return gone;
 }
 
 long_queue::amount long_queue::expired(uint64_t now_ms, int64_t clock_ms) const {
@@ -131,6 +173,36 @@ std::vector<delivery> long_queue::peek(size_t most, uint64_t bytes_max,
     to_read += stored_[i].bytes;
   }
   return first;
+}
+
+std::vector<std::vector<uint64_t>> long_queue::pages(size_t most) const {
+  std::vector<std::vector<uint64_t>> all;
+  for (size_t i = 0; i < stored_.size();) {
+    auto& page = all.emplace_back();
+    for (uint64_t bytes = 0; i < stored_.size() && page.size() < most && bytes < read_bytes; ++i) {
+      page.push_back(stored_[i].number);
+      bytes += stored_[i].bytes;
+    }
+  }
+  return all;
+}
+
+std::vector<size_t> long_queue::erase_stored_if(const std::function<bool(uint64_t number)>& f) {
+  if (messages_due_) dropped_ = whole_answer;
+  return erase_from_ring(stored_, 0, [&](const stored& s) {
+    const bool goes = f(s.number);
+    if (goes) stored_bytes_ -= s.bytes;
+    return goes;
+  });
+}
+
+std::vector<size_t> long_queue::erase_recent_if(const std::function<bool(const delivery&)>& f) {
+  if (numbers_due_) taken_ = whole_answer;
+  return erase_from_ring(recent_, stored_.size(), [&](const delivery& d) {
+    const bool goes = f(d);
+    if (goes) recent_bytes_ -= d.msg->footprint();
+    return goes;
+  });
 }
 
 }  // namespace dunlin::core

@@ -13,6 +13,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <utility>
 #include <vector>
@@ -21,6 +22,8 @@
 #include "broker/core/ring.hpp"
 
 namespace dunlin::core {
+
+struct sweep_step;
 
 // As in long_queue::stored.
 uint32_t expiry_s(const mqtt::message& m, int64_t clock_ms);
@@ -35,6 +38,8 @@ class long_queue {
     uint32_t bytes : 28 = 0;
     uint32_t qos : 2 = 0;
     uint32_t retain : 1 = 0;
+
+    uint64_t expires_ms(int64_t clock_ms) const;  // as in mqtt::message
   };
 
   bool empty() const { return size() == 0; }
@@ -71,6 +76,13 @@ class long_queue {
   // Drops the first message on the disk, also while it is being read. Returns its number; 0: there
   // is none.
   uint64_t drop_oldest();
+  struct swept {
+    std::vector<uint64_t> numbers;  // of the messages that were on the disk alone
+    std::vector<delivery> recent;
+    std::vector<size_t> places;  // of each message at the moment of its removal
+  };
+  // Drops expired messages from anywhere in the queue.
+  swept sweep(sweep_step& step, int64_t clock_ms);
 
   // -- reading --
   // The numbers of the first messages, up to about 1 MiB. None while an answer is due.
@@ -83,6 +95,14 @@ class long_queue {
   // Copies of the first deliveries. Those on the disk alone come first and have no message:
   // `numbers` gets theirs, up to about `bytes_max`.
   std::vector<delivery> peek(size_t most, uint64_t bytes_max, std::vector<uint64_t>& numbers) const;
+
+  // -- removing from the middle --
+  // The numbers of all messages on the disk alone, divided as by to_read().
+  std::vector<std::vector<uint64_t>> pages(size_t most) const;
+  // Both return the former positions of the erased messages. An answer of the store that is due
+  // no longer fits then, and is ignored: ask again after it.
+  std::vector<size_t> erase_stored_if(const std::function<bool(uint64_t number)>& f);
+  std::vector<size_t> erase_recent_if(const std::function<bool(const delivery&)>& f);
 
   // The session ends: calls f(number) for each message on the disk, and g(delivery) for the others.
   template <class F, class G>

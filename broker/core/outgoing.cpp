@@ -2,6 +2,7 @@
 
 #include <absl/container/flat_hash_set.h>
 
+#include "broker/core/sweep_step.hpp"
 #include "broker/mqtt/added_properties.hpp"
 #include "broker/mqtt/encode.hpp"
 
@@ -275,6 +276,7 @@ void outgoing::enqueue(delivery&& d, const limits& l, tally& t) {
   if (!d.exempt && queue_bytes_ + bytes > l.memory_max)
     return drop_delivery(d, &tally::memory_full, t);
   queue_bytes_ += bytes;
+  t.expiry_ms = std::min(t.expiry_ms, d.msg->expires_ms());
   queue_.push_back(std::move(d));
 }
 
@@ -285,6 +287,14 @@ bool outgoing::drop_oldest(uint64_t now_ms, tally& t) {
   drop_delivery(d, d.msg->expired(now_ms) ? &tally::expired : &tally::queue_full, t);
   queue_.pop_front();
   return true;
+}
+
+void outgoing::sweep(sweep_step& step, tally& t) {
+  const auto expiry = [](const delivery& d) { return d.msg->expires_ms(); };
+  step.sweep(queue_, expiry, [&](delivery& d, size_t) {
+    queue_bytes_ -= d.msg->footprint();
+    drop_delivery(d, &tally::expired, t);
+  });
 }
 
 void outgoing::pump(uint64_t now_ms, std::string& out, size_t out_bytes_max, tally& t) {

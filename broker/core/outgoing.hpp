@@ -26,6 +26,8 @@
 
 namespace dunlin::core {
 
+struct sweep_step;
+
 // What has happened to a message that has an ID (mqtt/message_id.hpp).
 struct delivery_step {
   enum class kind : uint8_t { sent, acknowledged, dropped };
@@ -52,6 +54,9 @@ struct tally {
   uint64_t not_connected = 0;
   uint64_t given_back = 0;       // to their shared subscription, for another member
   uint64_t sent[3] = {0, 0, 0};  // PUBLISH packets by QoS
+  uint64_t sent_from = 0;        // the position in the output before them; the owner sets it
+  // The earliest expiry of the copies that have joined a queue.
+  uint64_t expiry_ms = mqtt::message::never;
   // Stored copies that have ended in any of these ways but `given_back`.
   std::vector<core::finished> finished = {};
   std::unique_ptr<std::vector<delivery_step>, delete_steps> steps = {};  // null: none
@@ -127,6 +132,8 @@ class outgoing {
 
   // Drops the first message of the queue to make room, or returns false: there is none.
   bool drop_oldest(uint64_t now_ms, tally& t);
+  // Drops expired messages of the queue. Those in flight stay.
+  void sweep(sweep_step& step, tally& t);
 
   // The client has forgotten what is in flight: it is queued again, in front, as if never sent.
   void send_anew();

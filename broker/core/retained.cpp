@@ -52,6 +52,8 @@ bool retained::set(const mqtt::message_ptr& m) {
     if (size > before && bytes_ - before + size > limits_.bytes_max) return false;
     bytes_ = bytes_ - before + size;
     if (copies_) toggle(**it), toggle(*m);
+    remove_expiry(**it);
+    add_expiry(*m);
     const_cast<mqtt::message_ptr&>(*it) = m;  // same topic, so it keeps its place in the order
     return true;
   }
@@ -59,12 +61,20 @@ bool retained::set(const mqtt::message_ptr& m) {
   if (bytes_ + size > limits_.bytes_max) return false;
   bytes_ += size;
   by_topic_.insert(m);
+  add_expiry(*m);
   own_ += is_own(*m);
   if (copies_) {
     toggle(*m);
     copies_->removed.erase(std::string(m->topic()));
   }
   return true;
+}
+
+mqtt::message_ptr retained::drop_next_to_expire() {
+  const auto it = by_topic_.find(by_expiry_.begin()->second->topic());
+  mqtt::message_ptr m = *it;
+  drop_expired(it);
+  return m;
 }
 
 void retained::toggle(const mqtt::message& m) {

@@ -84,8 +84,14 @@ class retained {
   // Forgets removals with a lower stamp, and the oldest ones where there are more than `most` (not
   // 0). Returns their topics.
   std::vector<std::string> forget_removals(uint64_t before_stamp, size_t most);
+  size_t removals() const { return copies_->removed.size(); }
 
-  // Topics whose message has expired and was dropped by a search since the last call.
+  uint64_t next_expiry_ms() const {
+    return by_expiry_.empty() ? mqtt::message::never : by_expiry_.begin()->first;
+  }
+  // Drops and returns the message that expires first. There has to be one.
+  mqtt::message_ptr drop_next_to_expire();
+  // Topics whose message has expired and was dropped since the last call.
   std::vector<std::string> take_expired() { return std::exchange(expired_, {}); }
   // The node's own messages ($SYS) are no other node's and no client's.
   static bool is_own(const mqtt::message& m) { return m.topic().starts_with("$SYS/"); }
@@ -124,12 +130,19 @@ class retained {
   };
   // Adds the message to the sum of its slot; a second time takes it out again.
   void toggle(const mqtt::message& m);
+  void add_expiry(const mqtt::message& m) {
+    if (m.expires_ms() != mqtt::message::never) by_expiry_.insert({m.expires_ms(), &m});
+  }
+  void remove_expiry(const mqtt::message& m) {
+    if (m.expires_ms() != mqtt::message::never) by_expiry_.erase({m.expires_ms(), &m});
+  }
   set_type::iterator drop_expired(set_type::iterator it) {
     expired_.emplace_back((*it)->topic());
     return drop(it);
   }
   set_type::iterator drop(set_type::iterator it) {
     own_ -= is_own(**it);
+    remove_expiry(**it);
     if (copies_) toggle(**it);
     bytes_ -= (*it)->footprint();
     return by_topic_.erase(it);
@@ -137,6 +150,7 @@ class retained {
 
   limits limits_;
   set_type by_topic_;
+  absl::btree_set<std::pair<uint64_t, const mqtt::message*>> by_expiry_;  // those that have one
   size_t own_ = 0;
   uint64_t bytes_ = 0;
   std::vector<std::string> expired_;

@@ -11,30 +11,13 @@
 #include "broker/routing/retained/list.hpp"
 #include "broker/session/observe/client_list.hpp"
 #include "broker/session/observe/queue_front.hpp"
-#include "runtime/local_message.hpp"
+#include "runtime/run_after.hpp"
 #include "runtime/spawn_function.hpp"
-
-namespace dunlin {
-struct time_is_over {};
-}  // namespace dunlin
-
-DUNLIN_LOCAL_MESSAGE(dunlin::time_is_over)
 
 namespace dunlin {
 namespace {
 
 constexpr std::chrono::milliseconds ask_node_timeout{10'000};
-
-// Runs f on a thread of the actor system when the time has passed.
-void run_after(caf::actor_system& system, std::chrono::milliseconds t, std::function<void()> f) {
-  spawn_function(system, [t, f = std::move(f)](function_actor* self) -> caf::behavior {
-    self->delayed_send(self, t, time_is_over{});
-    return {[self, f](const time_is_over&) {
-      f();
-      self->quit();
-    }};
-  });
-}
 
 // Collects the answers of reactors; done with the last, or when it is called off.
 struct ranking {

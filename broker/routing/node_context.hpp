@@ -90,7 +90,7 @@ struct routing_context : present_settings, node_topology {
   operate::observer* observer = nullptr;  // null unless history or OpenTelemetry is on
   // Of all shards. They change often, so they share no cache line with other members.
   struct alignas(64) retained_totals {
-    std::atomic<uint64_t> messages{0}, bytes{0};
+    std::atomic<uint64_t> messages{0}, bytes{0}, removals{0};
   } retained;
 
   // Publishers wait while more messages are on their way to a session. These must fit into the
@@ -108,9 +108,10 @@ struct node_context : routing_context {
   uint32_t batch_interval_ms = 0;  // of the store and the spool on the disk
   rules::status_routes status_rules;
   std::atomic<bool> rules_want_user_names{false};
+  std::atomic<bool> warns_of_order_request{true};  // the rules lack order, and nobody has asked yet
   std::atomic<uint32_t> offline_sessions{0};
   std::atomic<uint32_t> sessions_lost{0};  // with their node, which shuts down
-  std::atomic<int32_t> crowded_queues{0};  // over half full, so that their publishers wait
+  std::atomic<int32_t> crowded_queues{0};  // whose waiting publishers need small batches
   std::atomic<bool> draining{false};
   uint32_t drain_clients_per_s = 1000, drain_spread_ms = 10'000;  // see registry::begin_goodbyes()
   uint64_t drain_began_ms = 0;  // on the monotonic clock; belongs to the main thread

@@ -44,7 +44,9 @@ void rule_target::send() {
   request_(who_,
            rules::store{std::exchange(records_, {}), s->count,
                         std::exchange(must_be_written_, false), std::exchange(may_wait_, true)},
-           [this, s](const std::string& error) { end(*s, error); });
+           [this, s](const std::string& error) {
+             if (!s->over) end(*s, error);  // otherwise this object may be gone
+           });
 }
 
 // The first end counts: an answer may come too late.

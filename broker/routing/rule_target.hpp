@@ -33,6 +33,9 @@ class rule_target final : public relay {
   void add(const rules::device_message& m, uint32_t slot, bool must_be_written);
   void end_batch(batch_end& b) override;
   void send() override;
+  // No more messages come. Drops the reference to the rule, so that a removed rule can end.
+  void unbind() { who_ = nullptr; }
+  bool has_open_requests() const { return !open_.empty(); }
 
   bool to_bridge = false;  // the rule sends to another MQTT broker
   bool wants_user_names = false;
@@ -57,7 +60,7 @@ class rule_target final : public relay {
   void end_late();
   void arm();
 
-  const rules::outbound_actor who_;
+  rules::outbound_actor who_;
   net::reactor& home_;
   const present_settings& node_;
   outbox& outbox_;

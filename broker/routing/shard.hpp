@@ -73,7 +73,7 @@ class shard : public pinned<shard_actor::base> {
     uint64_t meters = 0;                     // which filters of topics.metrics match, one bit each
     bool valid = false;
   };
-  // It stays when the rule is gone: answers may still come.
+  // Without filters, `who` is null, and it stays only for the responses that may still come.
   struct bound_rule {
     rules::outbound_actor who;
     std::vector<std::string> filters;

@@ -45,8 +45,10 @@ void shard::route_to_rule(rule_target& r, const publish_item& item, const core::
 }
 
 void shard::bind(const bind_rule& b) {
+  std::erase_if(rules_, [](const bound_rule& r) { return !r.who && !r.to->has_open_requests(); });
   auto at = std::ranges::find(rules_, b.rule, &bound_rule::who);
   if (at == rules_.end()) {
+    if (b.filters.empty()) return;
     const auto ask = [this](const rules::outbound_actor& rule, rules::store s,
                             rule_target::done done) {
       request(rule, caf::infinite, std::move(s))
@@ -64,6 +66,9 @@ void shard::bind(const bind_rule& b) {
   for (const auto& filter : at->filters) index_.remove(filter, at->to.get());
   for (const auto& filter : b.filters) index_.add(core::filter_ptr(filter), {at->to.get()});
   at->filters = b.filters;
+  if (!b.filters.empty()) return;
+  at->who = nullptr;
+  at->to->unbind();
 }
 
 }  // namespace dunlin

@@ -8,6 +8,7 @@
 #include "base/wall_clock.hpp"
 #include "broker/operate/history/observer.hpp"
 #include "broker/session/client_host.hpp"
+#include "broker/session/expiry_sweep.hpp"
 #include "broker/session/observe/events.hpp"
 #include "broker/session/queue_watch.hpp"
 
@@ -40,7 +41,7 @@ void deliveries::connect(const connect_request& r) {
   client_host& s = session_;
   const proto::Limits& limits = s.node().limits();
   std::string& out = s.connection()->out();
-  core::tally t;
+  core::tally t{.sent_from = s.connection()->output_end()};
   s.state().to_client.connect(
       {r.ver, lower(limits.inflight_max(), std::min(r.receive_max, r.listener->inflight_max)),
        r.packet_bytes_max, lower(limits.topic_alias_client_max(), r.topic_alias_max)});
@@ -72,6 +73,7 @@ void deliveries::disconnect() {
 }
 
 void deliveries::end() {
+  expiry_sweep::forget(session_);
   lag_.reset();
   if (watch_) set_paced(false);
 }
@@ -93,8 +95,10 @@ void deliveries::take(deliver& d, bool ended) {
     for (auto& item : d.items) to_client.observe(item);
   core::outgoing::limits queue = in_force.queue();
   queue.memory_max = s.node().guard.kept.queue_max(c != nullptr);
-  if (s.status().is_stored()) [[unlikely]]
+  if (s.status().is_stored()) [[unlikely]] {
+    if (c) t.sent_from = c->output_end();
     s.storage().arrived(s, d, queue);
+  }
   if (!c) return_late(d.items);
   if (in_force.limits.queue_full() == proto::Limits::DROP_OLDEST) [[unlikely]] {
     take_dropping_oldest(d.items, queue, t);
@@ -177,7 +181,7 @@ void deliveries::pump() {
   for (size_t left = ~size_t{0};; left = to_client.queued_messages()) {
     if (s.status().is_stored()) s.storage().refill(s);
     if (!to_client.has_sendable() || to_client.queued_messages() == left) return;
-    core::tally t;
+    core::tally t{.sent_from = c->output_end()};
     std::string& out = c->out();
     const size_t sent = out.size() - c->unsent();  // these bytes are still in front
     to_client.pump(s.home().now_ms(), out, sent + output_max(), t);
@@ -188,6 +192,7 @@ void deliveries::pump() {
 }
 
 void deliveries::acknowledged(core::tally& t) {
+  if (session_.hook()) session_.hook()->acknowledged(t);
   count(t);
   if (session_.status().is_stored()) {
     session_.storage().refill(session_);
@@ -207,6 +212,7 @@ void deliveries::count(core::tally& t) {
   using metrics::drop_reason;
   if (session_.status().is_stored()) [[unlikely]]
     session_.storage().progress(session_, t);
+  expiry_sweep::watch(session_, t.expiry_ms);
   auto& c = session_.home().count();
   const uint64_t dropped = t.queue_full + t.memory_full + t.slow_subscriber + t.too_large +
                            t.session_ended + t.not_connected;

@@ -11,6 +11,7 @@
 #include "broker/session/command_link.hpp"
 #include "broker/session/connect/changed_rights.hpp"
 #include "broker/session/connect/handshake.hpp"
+#include "broker/session/expiry_sweep.hpp"
 #include "broker/session/observe/events.hpp"
 #include "broker/session/observe/presence.hpp"
 #include "broker/session/ownership/wills.hpp"
@@ -154,6 +155,7 @@ void session::take(accepted& a) {
   if (hook_ && hook_->intercept(a)) return;
   if (a.was_paced) [[unlikely]]
     deliveries_.note_paced();
+  if (!a.stored_ids.empty()) storage().identifiers_stored(*this, a.stored_ids);
   state_.from_client.answered(a.read, a.refusals);
   // This settles the identifiers of QoS 2 messages, before the hook gives the session away.
   if (!connection()) {
@@ -164,6 +166,7 @@ void session::take(accepted& a) {
   if (hook_) hook_->accepted_by_receivers();
   if (!connection()) return;
   client_.send_acks();
+  if (hook_) hook_->acks_sent();
   if (a.read_ns) home().count().accept_times.add(net::monotonic_ns() - a.read_ns);
 }
 
@@ -260,6 +263,8 @@ bool session::prepare_state(const attach_connection& a, bool former_ends, bool d
     discard_state();
   else if (!present)  // the client forgets its packet identifiers; subscriptions and queue stay
     state_.forget_exchanges();
+  if (!present) expiry_sweep::watch_queue(*this);
+  if (!present && status_.is_stored()) storage().exchanges_forgotten(*this);
   connects_.answered(present);
 
   // The will of the former connection is published when its session ends [MQTT-3.1.3-9]. The
@@ -313,6 +318,8 @@ void session::disconnect(departure how, reason code, std::string_view why) {
   const bool lost =
       how == departure::lost || how == departure::doubted || code == reason::keep_alive_timeout;
   if (how == departure::doubted) how = departure::by_server;
+  if (trace_) trace_->sent();
+  connection()->discard_held_output();
   auto& counters = home().count();
   if (how == departure::by_server || how == departure::taken_over) {
     send_disconnect(*this, code, why, client_.wants_reasons());
@@ -436,6 +443,7 @@ uint32_t session::begin_with(core::session_copy& c, reply_to reply) {
   if (subscribes) connects_.note_subscribing();
   const bool is_new_here = storage().import(*this, c);
   home().count().subscriptions.add(core::restore(state_, c, home().now_ms()));
+  expiry_sweep::watch_queue(*this);
   if (is_new_here) storage().head_changed(*this);
   return subscribes ? subscribe_again(*this, reply) : 0;
 }

@@ -3,7 +3,8 @@
 //   command_batch b = take_commands(messages, rule);  // sort_out() gets the other messages
 //   verdict v = settle(b, results, rule, now_ms);     // `b` keeps those that have to wait
 //
-// A command is never given back to the queue: it could return after a newer one, and replace it.
+// Only a removed rule gives a command back to the queue: it could return after a newer one, and
+// replace it.
 #pragma once
 
 #include "rules/command_sink.hpp"

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "rules/command_sink.hpp"
+#include "rules/inbound/commands.hpp"
 #include "rules/inbound/verdict.hpp"
 #include "rules/queue/message_queue.hpp"
 #include "rules/retry.hpp"
@@ -24,6 +25,13 @@ struct source {
   std::shared_ptr<backlog_gauge> gauge = std::make_shared<backlog_gauge>();
 };
 using source_ptr = std::shared_ptr<const source>;
+
+// The result of a receive() call that has commands.
+struct received_commands {
+  source_ptr from;
+  command_batch batch;
+  std::vector<queue_message> others;  // they follow the commands
+};
 
 // Results of the queue and the spool, which answer on threads of their own, and timers.
 struct messages_received {

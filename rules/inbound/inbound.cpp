@@ -32,13 +32,6 @@ constexpr std::chrono::seconds inbound_log_interval{10};
 constexpr std::chrono::milliseconds blocked_poll{500};
 constexpr size_t reported_reason_bytes_max = 300;
 
-// The result of a receive() call that has commands.
-struct received_commands {
-  source_ptr from;
-  command_batch batch;
-  std::vector<queue_message> others;  // they follow the commands
-};
-
 struct inbound_state {
   static inline const char* name = "inbound";
   inbound_config config;
@@ -181,7 +174,7 @@ void write_dead_letters(self_ptr self, const source_ptr& from, std::vector<dead_
 void on(self_ptr self, look_for_room&) {
   auto& s = self->state;
   if (s.stopping) return;
-  if (!letters_of(s).has_room(s.config.rule))
+  if (s.counters.state != "removed" && !letters_of(s).has_room(s.config.rule))
     return post_later(self, blocked_poll, look_for_room{});
   s.blocked = false;
   set_state(self, "running", "");
@@ -303,8 +296,13 @@ void submit_commands(self_ptr self) {
 }
 
 void on(self_ptr self, submit_again&) {
-  if (self->state.stopping) return self->quit();  // the queue delivers them again
-  self->state.from ? submit_commands(self) : post_later(self, blocked_poll, submit_again{});
+  auto& s = self->state;
+  if (s.stopping) return self->quit();  // the queue delivers them again
+  if (s.from) return submit_commands(self);
+  if (s.counters.state != "removed") return post_later(self, blocked_poll, submit_again{});
+  for (received_commands& held : std::exchange(s.commands, {}))
+    for (auto* all : {&held.batch.deliveries, &held.others})
+      nack(self, held.from, give_back(std::move(*all), s.config.rule));
 }
 
 void on(self_ptr self, commands_answered& a) {
@@ -425,7 +423,13 @@ void begin(self_ptr self, bool removed) {
   const bool runs = s.counters.state == "running";
   *s.runs = runs;
   if (before && (!runs || before->queue != s.config.queue)) before->queue->release();
+  if (removed && s.counters.lag == 0) s.renews = nullptr;
   if (!runs) return;
+  if (!s.renews)  // other nodes must get the messages that this rule holds but cannot deliver
+    s.renews =
+        std::make_shared<std::function<bool()>>([runs = s.runs, is_cut_off = s.config.is_cut_off] {
+          return *runs && !(is_cut_off && is_cut_off());
+        });
   s.from = std::make_shared<source>(source{s.config.queue, r.queue(), r.group(), s.commits});
   if (s.blocked) s.counters.state = "blocked";
   s.calls = std::max(1u, r.in_flight_max() / 4);
@@ -469,11 +473,6 @@ rule_status status_of(self_ptr self) {
 
 inbound_impl::behavior_type inbound(self_ptr self, std::shared_ptr<inbound_config> config) {
   self->state.config = std::move(*config);
-  // Other nodes must get the messages that this rule holds but cannot deliver.
-  self->state.renews = std::make_shared<std::function<bool()>>(
-      [runs = self->state.runs, is_cut_off = self->state.config.is_cut_off] {
-        return *runs && !(is_cut_off && is_cut_off());
-      });
   begin(self, false);
   return {
       [self](const describe&) { return status_of(self); },

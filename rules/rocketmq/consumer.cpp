@@ -235,6 +235,10 @@ void rocketmq_consumer::receive(receive_request what, const std::vector<std::str
   const auto [at, added] = topics_.try_emplace(what.topic);
   if (added && stream_) stream_->announce();
   topic_load& load = at->second;
+  if (what.gauge)
+    load.rule = what.renews;
+  else
+    load.rule.reset();
   const auto rank = [&load](const std::string& name) { return load.by_broker[name].rank(); };
   std::string broker = brokers.empty() ? "" : *std::ranges::min_element(brokers, {}, rank);
   const std::array<poll_load*, 2> loads{&load, &load.by_broker[broker]};
@@ -296,6 +300,7 @@ void rocketmq_consumer::on_settings(telemetry* from, const wire::TelemetryComman
   }
   // Later commands (another route, a thread dump asked for) are not for a simple consumer.
   if (ready_ || !command.has_settings()) return;
+  attempts_max_ = command.settings().backoff_policy().max_attempts();
   ready_ = true;
   heartbeat_at_ = clock::now() + heartbeat_every;
   for (auto& w : std::exchange(waiting_, {})) start(std::move(w));
@@ -314,7 +319,16 @@ void rocketmq_consumer::fail_waiting(const queue_result& why) {
   for (auto& w : std::exchange(waiting_, {})) w.done({why, {}});
 }
 
+// Without a topic, the consumer leaves its group.
+void rocketmq_consumer::forget_removed_rules() {
+  const size_t forgotten = std::erase_if(topics_, [](const auto& t) {
+    return t.second.running == 0 && t.second.rule && t.second.rule->expired();
+  });
+  if (forgotten > 0 && topics_.empty()) close();
+}
+
 void rocketmq_consumer::tick() {
+  forget_removed_rules();
   if (!stream_) return;
   const auto now = clock::now();
   if (!ready_) {

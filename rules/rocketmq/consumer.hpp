@@ -13,6 +13,8 @@
 #include <chrono>
 #include <functional>
 #include <map>
+#include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -41,6 +43,10 @@ class rocketmq_consumer {
   void tick();   // about once a second
   void close();  // ends the waiting receives and signs off at the server
   const std::string& client_id() const { return client_id_; }
+  // By the group's retry policy, which the server has sent with its settings.
+  bool is_last_attempt(uint32_t attempt) const {
+    return attempts_max_ > 0 && std::cmp_greater_equal(attempt, attempts_max_);
+  }
 
  private:
   class telemetry;
@@ -61,10 +67,13 @@ class rocketmq_consumer {
   };
   struct topic_load : poll_load {
     std::map<std::string, poll_load> by_broker;
+    // Of the last caller, if that is a rule. It expires when the rule is removed.
+    std::optional<std::weak_ptr<const void>> rule;
   };
 
   void start(waiting w);
   wire::TelemetryCommand settings() const;
+  void forget_removed_rules();
   void drop_stream();
   void on_settings(telemetry* from, const wire::TelemetryCommand& command);
   void on_stream_end(telemetry* from, const grpc::Status& status);
@@ -77,6 +86,7 @@ class rocketmq_consumer {
   std::map<std::string, topic_load> topics_;
   telemetry* stream_ = nullptr;  // owns itself until its end
   bool ready_ = false;           // the server has taken the settings
+  int32_t attempts_max_ = 0;
   clock::time_point open_until_, heartbeat_at_;
   std::vector<waiting> waiting_;  // for the stream
 };

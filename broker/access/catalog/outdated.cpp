@@ -4,6 +4,7 @@
 
 #include "base/wall_clock.hpp"
 #include "broker/access/catalog/catalog.hpp"
+#include "broker/access/catalog/item_stamps.hpp"
 
 namespace dunlin::catalog {
 namespace {
@@ -11,6 +12,10 @@ namespace {
 std::string note_in(const std::string& path) { return path + "/last_run"; }
 
 }  // namespace
+
+int64_t expiry_ms(const Item& i) {
+  return i.what_case() == Item::WHAT_NOT_SET ? stamps::to_ms(i.stamp()) + removed_kept_ms : 0;
+}
 
 // The node does not delete the catalog itself: if all nodes were down, there is no better one.
 absl::Status check_last_run(const std::string& path) {

@@ -8,9 +8,16 @@
 
 #include <absl/status/status.h>
 
+#include <cstdint>
 #include <string>
 
 namespace dunlin::catalog {
+
+class Item;
+
+// The Unix time from which a removal may be forgotten. 0: the item is no removal. Neither the
+// revocation of a token nor the lock-out of a certificate is one.
+int64_t expiry_ms(const Item& i);
 
 // `path` is the folder of the catalog. An error says what the operator can do.
 absl::Status check_last_run(const std::string& path);

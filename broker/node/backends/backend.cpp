@@ -10,6 +10,7 @@
 #include <cstring>
 #include <filesystem>
 #include <future>
+#include <set>
 #include <thread>
 #include <utility>
 
@@ -151,18 +152,40 @@ void backend::put_in_force(const config& wanted) {
   queue_ = std::exchange(next_queue_, nullptr);
   connectors_ = std::exchange(next_connectors_, {});
   connection_ = std::move(next_connection_);
-  const connector_set::host host{
-      started_.node().name(), started_.node().data_dir(),
-      [this](const auto& rule, auto done) { ask_bridge_owner(others_, rule, std::move(done)); }};
+  const connector_set::host host = connector_host();
   rules_.put_in_force(wanted.rules(), [&](const proto::Rule& r) {
     const bool shared = r.connector().empty() && wanted.rocketmq().name_servers_size() == 0;
     return shared ? queue_ : connectors_.queue_for(r, host);
   });
+  release_unused_queues();
   rules::rule_list of_default_queue;
   for (const auto& r : wanted.rules())
     if (r.connector().empty()) *of_default_queue.Add() = r;
   const auto receivers = connectors_.amqp_receivers(of_default_queue, host);
   amqp_.use(std::move(of_default_queue), queue_, receivers);
+}
+
+connector_set::host backend::connector_host() {
+  return {started_.node().name(), started_.node().data_dir(), [this](const auto& rule, auto done) {
+            ask_bridge_owner(others_, rule, std::move(done));
+          }};
+}
+
+void backend::release_unused_queues() {
+  std::set<std::pair<std::string, std::string>> used;
+  for (const auto& r : rules_.all()) used.emplace(r.config.connector(), r.config.id());
+  connectors_.release([&](const auto& name, const auto& id) { return !used.contains({name, id}); });
+}
+
+bool backend::end_settled_rules() {
+  next_connectors_ = {};  // a refused reload leaves references to the queues there
+  const size_t ended = rules_.end_settled([this](const proto::Rule& r) {
+    if (r.connector().empty() && queue_) return queue_;
+    connectors_.release([&](const auto&, const auto& id) { return id == r.id(); });
+    return connectors_.queue_for(r, connector_host());
+  });
+  if (ended > 0) release_unused_queues();
+  return ended > 0;
 }
 
 bool backend::certificates_changed(const config& now) const {

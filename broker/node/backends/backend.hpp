@@ -44,6 +44,10 @@ class backend {
   absl::Status prepare(const config& wanted);
   // Must follow prepare() with the same configuration.
   void put_in_force(const config& wanted);
+  // Ends the removed rules that have settled their messages, with their threads and connections.
+  // Returns whether there were any.
+  bool end_settled_rules();
+  bool has_removed_rules() const { return rules_.has_removed(); }
   // Whether the files of rocketmq.tls or of a connector have changed since the rules connected.
   bool certificates_changed(const config& now) const;
   // From here on inbound rules take messages for the clients of this node. `others`: null outside a
@@ -64,6 +68,7 @@ class backend {
 
   // The rest from any thread.
 
+  caf::actor_system& system() const { return system_; }
   std::vector<rules::running_rule> rules() const { return rules_.all(); }
   // The embedded queue; null when the node was started with RocketMQ. When the rules change
   // to RocketMQ, backends can still fetch what is left in it.
@@ -97,6 +102,8 @@ class backend {
   static connection connection_of(const config& c);
   absl::StatusOr<rules::running_rule> find_rule(const std::string& id) const;
   absl::Status prepare_embedded_queue();
+  connector_set::host connector_host();
+  void release_unused_queues();
 
   const config& started_;
   caf::actor_system& system_;

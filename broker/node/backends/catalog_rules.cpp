@@ -7,6 +7,7 @@
 #include "base/wall_clock.hpp"
 #include "broker/config/rule_json.hpp"
 #include "broker/node/process/signals.hpp"
+#include "runtime/run_after.hpp"
 
 namespace dunlin {
 namespace {
@@ -70,6 +71,21 @@ void catalog_rules::put_in_force() {
   backend_.put_in_force(prepared_->all);
   bind_();
   in_force_.store(prepared_);
+  watch_removed();
+}
+
+void catalog_rules::watch_removed() {
+  constexpr std::chrono::milliseconds interval{500};
+  if (!backend_.has_removed_rules() || std::exchange(watches_removed_, true)) return;
+  run_after(backend_.system(), interval, [this] {
+    on_main_thread([this] {
+      watches_removed_ = false;
+      // A new rule of another type may be waiting for the ID.
+      if (backend_.end_settled_rules() && !in_force_.load()->left_out.empty())
+        refresh().IgnoreError();
+      watch_removed();
+    });
+  });
 }
 
 absl::Status catalog_rules::refresh() {

@@ -40,12 +40,14 @@ class catalog_rules {
   };
   absl::Status check(const proto::Rule& r, const plan& beside) const;
   void add(const catalog::Item& item, plan& to) const;
+  void watch_removed();
 
   const std::function<void()> bind_;
   backend& backend_;
   const catalog_service& catalog_;
   std::shared_ptr<const plan> prepared_;
   locked_ptr<const plan> in_force_;
+  bool watches_removed_ = false;
 };
 
 }  // namespace dunlin

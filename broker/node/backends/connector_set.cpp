@@ -50,14 +50,16 @@ absl::Status connector_set::connect(const proto::Connector& c, connector& made) 
   if (c.has_rocketmq()) {
     auto settings = configuration::rocketmq_settings_of(c.rocketmq());
     if (!settings.ok()) return settings.status();
-    if (settings->name_servers_size() > 0)
-      made.remoting.emplace(std::move(*settings));
-    else
-      made.rocketmq = closed_aside(rules::make_rocketmq_queue(*settings));
+    made.renew = [s = *std::move(settings)](connector& to) {
+      if (s.name_servers_size() > 0)
+        to.remoting.emplace(s);
+      else
+        to.rocketmq = closed_aside(rules::make_rocketmq_queue(s));
+    };
   } else if (c.has_kafka()) {
     auto settings = configuration::kafka_settings_of(c);
     if (!settings.ok()) return settings.status();
-    made.kafka.emplace(std::move(*settings));
+    made.renew = [s = *std::move(settings)](connector& to) { to.kafka.emplace(s); };
   } else if (c.has_mqtt()) {
     auto settings = configuration::bridge_settings_of(c);
     if (!settings.ok()) return settings.status();
@@ -65,8 +67,11 @@ absl::Status connector_set::connect(const proto::Connector& c, connector& made) 
   } else {
     auto settings = configuration::webhook_settings_of(c);
     if (!settings.ok()) return settings.status();
-    made.webhook = closed_aside(std::make_shared<rules::webhook_endpoint>(std::move(*settings)));
+    made.renew = [s = *std::move(settings)](connector& to) {
+      to.webhook = closed_aside(std::make_shared<rules::webhook_endpoint>(s));
+    };
   }
+  if (made.renew) made.renew(made);
   return absl::OkStatus();
 }
 
@@ -101,6 +106,7 @@ std::shared_ptr<rules::message_queue> connector_set::make_queue(const connector&
                                                                 const proto::Rule& r,
                                                                 const host& h) {
   const bool inbound = r.type() == proto::Rule::INBOUND, events = r.type() == proto::Rule::STATUS;
+  if (c.rocketmq) return c.rocketmq;
   if (c.kafka)
     return inbound ? c.kafka->receiver(r.queue(), r.group())
                    : c.kafka->sender(events, r.record_key());
@@ -117,7 +123,6 @@ std::shared_ptr<rules::message_queue> connector_set::queue_for(const proto::Rule
   const auto at = by_name_.find(r.connector());
   if (at == by_name_.end()) return nullptr;
   connector& c = at->second;
-  if (c.rocketmq) return c.rocketmq;
   proto::Rule keys = r;
   keys.clear_paused();
   keys.clear_messages_per_second_max();
@@ -146,10 +151,21 @@ amqp::sources::queues_by_topic connector_set::amqp_receivers(const amqp::sources
   return c.amqp_receivers;
 }
 
+void connector_set::release(
+    const std::function<bool(const std::string&, const std::string&)>& is_unused) {
+  for (auto& named : by_name_) {
+    connector& c = named.second;
+    const size_t released =
+        std::erase_if(c.queues, [&](const auto& q) { return is_unused(named.first, q.first); });
+    if (released > 0 && c.queues.empty() && c.renew) c.renew(c);
+  }
+}
+
 void connector_set::close() {
   for (const auto& [name, c] : by_name_) {
     if (c.rocketmq) c.rocketmq->close();
-    for (const auto& [rule, one] : c.queues) one.queue->close();
+    for (const auto& [rule, one] : c.queues)
+      if (one.queue != c.rocketmq) one.queue->close();
     for (const auto& [topic, queue] : c.amqp_receivers) queue->close();
   }
 }

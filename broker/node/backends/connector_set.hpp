@@ -10,6 +10,7 @@
 
 #include <absl/status/statusor.h>
 
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -53,6 +54,9 @@ class connector_set {
   // it is used, and stays the same as long as the connector does.
   amqp::sources::queues_by_topic amqp_receivers(const amqp::sources::rule_list& rules,
                                                 const host& h);
+  // Forgets the queues for which `is_unused(connector, rule ID)` is true. Each closes with its last
+  // reference, and so do the shared connections of a connector that has lost its last rule.
+  void release(const std::function<bool(const std::string&, const std::string&)>& is_unused);
   void close();
 
  private:
@@ -62,6 +66,8 @@ class connector_set {
   };
   struct connector {
     std::string fingerprint;  // a hash of its keys and files
+    // Replaces what its rules share by a client that is not connected yet. Null for a bridge.
+    std::function<void(connector&)> renew;
     std::shared_ptr<rules::message_queue> rocketmq;
     std::shared_ptr<rules::webhook_endpoint> webhook;
     std::optional<rules::kafka_connector> kafka;

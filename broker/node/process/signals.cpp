@@ -2,6 +2,7 @@
 
 #include <unistd.h>
 
+#include <chrono>
 #include <csignal>
 #include <mutex>
 #include <utility>
@@ -38,14 +39,18 @@ void block_signals() {
 int next_signal(std::optional<file_watch>& file) {
   constexpr timespec between_looks{.tv_sec = 1, .tv_nsec = 0};
   const sigset_t signals = awaited_signals();
-  for (;;) {
+  // Frequent work must not keep it from looking at the file.
+  for (auto looked = std::chrono::steady_clock::now();;) {
     const int got =
         file ? ::sigtimedwait(&signals, nullptr, &between_looks) : ::sigwaitinfo(&signals, nullptr);
     if (got == work_waits) {
       for (const auto& work : take_work()) work();
-      continue;
+      if (std::chrono::steady_clock::now() - looked < std::chrono::seconds(between_looks.tv_sec))
+        continue;
+    } else if (got > 0) {
+      return got;
     }
-    if (got > 0) return got;
+    looked = std::chrono::steady_clock::now();
     if (file && file->changed()) return SIGHUP;
   }
 }

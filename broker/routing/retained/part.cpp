@@ -69,7 +69,7 @@ bool retained_part::keep(const publish_item& item, const core::publisher& from,
                          std::vector<core::refusal>& refusals) {
   const mqtt::message& m = *item.msg;
   if (peers_) peers_->note_retained();
-  const bool is_over = peers_ && m.stamp() && has_come(messages_, m);
+  const bool is_over = peers_ && m.stamp() && (has_come(messages_, m) || expired_.covers(m));
   if (from.what != core::publisher::kind::copy) {
     if (!is_over || messages_.is_last(m))
       outdated_.remove(m.topic());
@@ -118,6 +118,22 @@ void retained_part::count() {
   counted_bytes_ = messages_.bytes();
   const auto expired = messages_.take_expired();
   if (!expired.empty() && disk_.is_there()) forget(expired);
+  if (const uint64_t due_ms = messages_.next_expiry_ms(); due_ms < sweep_at_ms_) {
+    sweep_at_ms_ = due_ms;
+    home_.timers().set(sweep_timer_, due_ms);
+  }
+}
+
+void retained_part::sweep() {
+  constexpr size_t step_messages = 512;
+  const auto is_due = [this] { return messages_.next_expiry_ms() <= home_.now_ms(); };
+  for (size_t n = 0; n < step_messages && is_due(); ++n) {
+    const mqtt::message_ptr m = messages_.drop_next_to_expire();
+    if (node_.inboxes && peers_) expired_.add(*m);
+  }
+  sweep_at_ms_ = mqtt::message::never;
+  count();
+  if (is_due()) next_sweep_.ask();
 }
 
 // -- on the disk --------------------------------------------------------------
@@ -190,9 +206,18 @@ void retained_part::add_sums(proto::Interests& i, uint32_t first_slot, uint32_t 
 void retained_part::on_compare(proto::Interests& i) {
   if (!node_.inboxes) add_sums(i, peers_->own_slots().first(), peers_->own_slots().last());
   uncommitted_.forget_expired(messages_, home_.now_ms());
+  forget_removals();
+}
+
+// A shard may use what the others leave of the node's limit, and at least an equal share.
+void retained_part::forget_removals() {
+  const uint64_t of_others = node_.retained.removals.load() - counted_removals_;
+  const size_t most = std::max(removals_max - std::min<size_t>(removals_max, of_others),
+                               1 + removals_max / node_.reactors.size());
   const uint64_t kept_ms = disk_.is_there() ? removals_stored_ms : removals_kept_ms;
-  const auto forgotten = messages_.forget_removals(peers_->stamps().before(kept_ms),
-                                                   1 + removals_max / node_.reactors.size());
+  const auto forgotten = messages_.forget_removals(peers_->stamps().before(kept_ms), most);
+  node_.retained.removals += messages_.removals() - counted_removals_;
+  counted_removals_ = messages_.removals();
   if (disk_.is_there()) forget(forgotten);
 }
 

@@ -27,6 +27,7 @@
 #include "broker/routing/cluster/peer_routes.hpp"
 #include "broker/routing/kept_target.hpp"
 #include "broker/routing/node_context.hpp"
+#include "broker/routing/retained/expired_stamps.hpp"
 #include "broker/routing/retained/lease_fence.hpp"
 #include "broker/routing/retained/uncommitted.hpp"
 #include "runtime/next_turn.hpp"
@@ -76,6 +77,8 @@ class retained_part {
 
   core::retained::limits limits() const;  // what the other shards leave of the node's
   void log_refusal(const mqtt::message& m, const core::publisher& from);
+  void sweep();
+  void forget_removals();
   void write_down(const publish_item& item, bool awaited);
   void forget(const std::vector<std::string>& topics);  // on the disk
   void add_sums(proto::Interests& i, uint32_t first_slot, uint32_t last_slot) const;
@@ -88,7 +91,11 @@ class retained_part {
   routing_context& node_;
   kept_target disk_;
   core::retained messages_;
-  uint64_t counted_messages_ = 0, counted_bytes_ = 0;
+  uint64_t counted_messages_ = 0, counted_bytes_ = 0, counted_removals_ = 0;
+  uint64_t sweep_at_ms_ = mqtt::message::never;
+  net::member_timer<&retained_part::sweep> sweep_timer_{*this};
+  next_turn next_sweep_{home_, [this] { sweep(); }};
+  expired_stamps expired_;
   uint64_t log_after_ms_ = 0;
   peer_routes* peers_ = nullptr;  // null: this node is alone
   std::deque<copying> copying_;

@@ -15,6 +15,7 @@
 #include "broker/routing/cluster/peer_interests.hpp"
 #include "broker/routing/node_context.hpp"
 #include "broker/routing/outbox.hpp"
+#include "broker/session/expiry_sweep.hpp"
 #include "broker/session/ownership/table.hpp"
 #include "broker/session/session.hpp"
 #include "runtime/pinned.hpp"
@@ -28,6 +29,9 @@ class registry : public pinned<registry_actor::base> {
   const char* name() const override { return "registry"; }
   behavior_type make_behavior() override;
   caf::invoke_message_result consume(caf::mailbox_element& m) override;
+
+  // For the sessions that run on its reactor, whichever registry has their IDs.
+  expiry_sweep& sweep() { return sweep_; }
 
   // -- for its ownership (session_ownership.hpp) --
   registry_ownership& ownership() const { return *ownership_; }
@@ -84,6 +88,7 @@ class registry : public pinned<registry_actor::base> {
   std::unique_ptr<peer_interests> peers_;
   std::unique_ptr<registry_ownership> ownership_;
   session_table sessions_;
+  expiry_sweep sweep_{home(), node_};
 
   net::member_timer<&registry::say_goodbyes> goodbye_timer_{*this};
   std::vector<session_actor> no_goodbye_yet_;  // clients that do not know that the node shuts down

@@ -49,6 +49,14 @@ class session_storage {
   virtual bool import(session_base&, core::session_copy&) { return false; }
   // `will` is null when the client has none any more. From any thread.
   virtual void will_changed(std::string_view client_id, const core::will* will) {}
+  // True: the storage routes the will, which was taken from the session, and then deletes its copy.
+  virtual bool routes_will(session_base&, const core::will&, uint32_t delay_s) { return false; }
+  // True: the storage publishes the will after the delay, unless the client connects before.
+  virtual bool delays_will(session_base&, const core::will&, uint32_t delay_s) { return false; }
+  // The shards have stored these identifiers of the client's QoS 2 messages.
+  virtual void identifiers_stored(session_base&, const std::vector<uint16_t>&) {}
+  // The session stays, but its client gets Session Present 0.
+  virtual void exchanges_forgotten(session_base&) {}
   // Sends the message to the session when all its changes so far are durable, or the disk fails.
   virtual void when_stored(session_base&, subscribed) {}
   virtual void when_stored(session_base&, attach_connection&&) {}
@@ -79,12 +87,16 @@ class session_storage {
   }
   virtual void end_enqueue(client_host&) {}
   virtual void drop_oldest(client_host&, core::tally&) {}
+  virtual void sweep(client_host&, core::sweep_step&, core::tally&) {}
   virtual bool refuses_messages() const { return false; }
   // Gives core::outgoing more messages, now or when they have been read.
   virtual void refill(client_host&) {}
   // Of the present backlog, the client gets only the topics that pass the filter.
   // NOLINTNEXTLINE(performance-unnecessary-value-param): overrides move from it
   virtual void keep_only(client_host&, topic_filter) {}
+  // The client has lost a subscription, and was disconnected: deletes the backlog's messages that
+  // do not pass the filter. True: the storage also sees to those in core::outgoing.
+  virtual bool purge(client_host&, const topic_filter&) { return false; }
   // The most that the storage can keep for one queue now.
   virtual uint64_t queue_bytes_max() const { return UINT64_MAX; }
   // True: the storage itself makes the publishers of a long queue wait.

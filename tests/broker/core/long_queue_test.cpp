@@ -5,6 +5,7 @@
 #include <map>
 #include <string>
 
+#include "broker/core/sweep_step.hpp"
 #include "tests/fakes/random.hpp"
 
 namespace dunlin::core {
@@ -12,6 +13,42 @@ namespace {
 
 mqtt::message_ptr message(int n) {
   return mqtt::message::make({.topic = "t", .payload = std::to_string(n), .qos = 1});
+}
+
+TEST(LongQueue, IgnoresTheAnswersThatWereDueWhenItErased) {
+  long_queue q;
+  for (int n = 1; n <= 3; ++n) q.add(delivery{.msg = message(n), .qos = 1, .stored = true});
+  ASSERT_EQ(q.to_let_go(1).size(), 3u);
+  EXPECT_EQ(q.erase_recent_if([](const delivery& d) { return d.msg->payload() == "2"; }),
+            std::vector<size_t>{1});
+  q.let_go({1, 2, 3}, 0);
+  ASSERT_EQ(q.to_let_go(1).size(), 2u);
+  q.let_go({1, 3}, 0);
+
+  ASSERT_EQ(q.to_read(2).size(), 2u);
+  EXPECT_EQ(q.erase_stored_if([](uint64_t number) { return number == 1; }), std::vector<size_t>{0});
+  std::vector<uint64_t> lost;
+  EXPECT_TRUE(q.take_read({message(1), message(3)}, lost).empty());
+  EXPECT_EQ(q.to_read(2), std::vector<uint64_t>{3});
+  EXPECT_EQ(q.bytes(), message(3)->footprint());
+}
+
+TEST(LongQueue, SweepsInStepsAndNotDuringARead) {
+  long_queue q;
+  uint64_t number = 0;
+  for (const uint32_t expires_s : {0, 1, 9, 1, 1, 0})
+    q.add(long_queue::stored{.number = ++number, .expires_s = expires_s, .bytes = 10});
+  sweep_step step{.now_ms = 5000, .removals_left = 2};
+  const auto gone = q.sweep(step, 0);
+  EXPECT_EQ(gone.numbers, (std::vector<uint64_t>{4, 2}));
+  EXPECT_EQ(gone.places, (std::vector<size_t>{3, 1}));
+  EXPECT_EQ(step.next_ms, 9000u);
+  EXPECT_EQ(q.bytes(), 40u);
+
+  EXPECT_EQ(q.to_read(9), (std::vector<uint64_t>{1, 3, 5, 6}));
+  step.removals_left = 2;
+  EXPECT_TRUE(q.sweep(step, 0).numbers.empty());
+  EXPECT_EQ(step.next_ms, step.now_ms);
 }
 
 // Messages come and go, and the store answers late. Now and then its disk fails.

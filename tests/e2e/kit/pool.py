@@ -38,6 +38,7 @@ LONGEST = (
     "test_rule_backlogs",
     "test_postgresql_faults",
     "test_order",
+    "test_churn",
     "test_postgresql_restore",
     "test_load_fleet",
     "test_receipts_faults",

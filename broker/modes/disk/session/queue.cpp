@@ -1,5 +1,7 @@
 #include "broker/modes/disk/session/queue.hpp"
 
+#include <absl/container/flat_hash_set.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -7,6 +9,7 @@
 #include "broker/routing/store/records.hpp"
 #include "broker/session/base.hpp"
 #include "broker/session/deliveries.hpp"
+#include "broker/session/expiry_sweep.hpp"
 
 namespace dunlin {
 namespace {
@@ -79,6 +82,10 @@ void disk_queue::restore(std::span<core::long_queue::stored> all, size_t sent) {
   if (all.empty()) return;
   begin();
   rest_->sent = std::min(sent, all.size());
+  const int64_t clock_ms = session_.node().disk->clock_ms();
+  uint64_t expiry_ms = mqtt::message::never;
+  for (const auto& s : all) expiry_ms = std::min(expiry_ms, s.expires_ms(clock_ms));
+  expiry_sweep::watch(session_, expiry_ms);
   for (core::long_queue::stored& s : all) rest_->waiting.add(std::move(s));
   note_size();
 }
@@ -123,6 +130,7 @@ bool disk_queue::take(core::delivery& d, const core::outgoing::limits& l, uint64
     return true;
   }
   if (!rest_) begin();
+  t.expiry_ms = std::min(t.expiry_ms, d.msg->expires_ms());
   rest_->waiting.add(std::move(d));
   return true;
 }
@@ -147,6 +155,26 @@ void disk_queue::drop_oldest(core::tally& t) {
                                                        : &core::tally::queue_full);
     t.finished.push_back({std::move(d.msg), d.share});
   }
+  end_if_empty();
+}
+
+void disk_queue::sweep(core::sweep_step& step, core::tally& t) {
+  if (!rest_) return;
+  auto gone = rest_->waiting.sweep(step, session_.node().disk->clock_ms());
+  for (const size_t place : gone.places) {
+    if (place < rest_->sent) --rest_->sent;
+    for (auto& f : rest_->filters)
+      if (place < f.left) --f.left;
+  }
+  for (core::delivery& d : gone.recent) {
+    t.drop(d, &core::tally::expired);
+    t.finished.push_back({std::move(d.msg), d.share});
+  }
+  t.expired += gone.numbers.size();
+  store::request r;
+  for (const uint64_t number : gone.numbers)
+    r.changes.push_back(store::remove_unread(session_.status().queue, number));
+  if (!r.changes.empty()) session_.node().disk->write(std::move(r));
   end_if_empty();
 }
 
@@ -238,6 +266,58 @@ void disk_queue::give(std::vector<core::delivery> all) {
 
 void disk_queue::keep_only(std::function<bool(std::string_view topic)> f) {
   if (rest_) rest_->filters.push_back({rest_->waiting.size(), std::move(f)});
+}
+
+struct disk_queue::purge_scan {
+  std::function<bool(std::string_view topic)> wants;
+  std::vector<std::vector<uint64_t>> unread;
+  absl::flat_hash_set<uint64_t> unwanted = {};
+};
+
+void disk_queue::purge(std::function<bool(std::string_view topic)> f) {
+  if (!rest_) return;
+  core::tally t;
+  note_erased(rest_->waiting.erase_recent_if([&](const core::delivery& d) {
+    if (f(d.msg->topic())) return false;
+    t.drop(d, &core::tally::refused);
+    t.finished.push_back({d.msg, d.share});
+    return true;
+  }));
+  deliveries_.count(t);
+  continue_purge(
+      std::make_shared<purge_scan>(purge_scan{std::move(f), rest_->waiting.pages(page_messages)}));
+}
+
+void disk_queue::continue_purge(const std::shared_ptr<purge_scan>& scan) {
+  using page = std::vector<mqtt::message_ptr>;
+  if (!scan->unread.empty()) {
+    const auto check = [scan](disk_queue& q, const page& found) {
+      for (size_t i = 0; i < found.size(); ++i)
+        if (found[i] && !scan->wants(found[i]->topic()))
+          scan->unwanted.insert(scan->unread.back()[i]);
+      scan->unread.pop_back();
+      q.continue_purge(scan);
+    };
+    return session_.node().disk->read(scan->unread.back(), later<page>(check));
+  }
+  store::request r;
+  note_erased(rest_->waiting.erase_stored_if([&](uint64_t number) {
+    if (!scan->unwanted.contains(number)) return false;
+    r.changes.push_back(store::remove_unread(session_.status().queue, number));
+    return true;
+  }));
+  core::tally t{.refused = r.changes.size()};
+  if (t.refused > 0) session_.node().disk->write(std::move(r));
+  deliveries_.count(t);
+  end_if_empty();
+}
+
+void disk_queue::note_erased(const std::vector<size_t>& positions) {
+  const auto shorten = [&](size_t& first) {
+    first -= static_cast<size_t>(std::ranges::lower_bound(positions, first) - positions.begin());
+  };
+  shorten(rest_->sent);
+  for (auto& f : rest_->filters) shorten(f.left);
 }
 
 void disk_queue::came(std::vector<mqtt::message_ptr> found) {

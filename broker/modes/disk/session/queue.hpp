@@ -11,6 +11,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <span>
 #include <string_view>
 #include <vector>
@@ -38,18 +39,24 @@ class disk_queue {
   bool take(core::delivery& d, const core::outgoing::limits& l, uint64_t now_ms, core::tally& t);
   // Makes room by at least one message. There has to be one.
   void drop_oldest(core::tally& t);
+  void sweep(core::sweep_step& step, core::tally& t);
   // All new messages of this moment have been taken.
   void let_go();
   // Gives core::outgoing more messages when it has few, at once or when the disk has answered.
   void refill();
   // Of all that waits now, the client gets only the topics for which f returns true.
   void keep_only(std::function<bool(std::string_view topic)> f);
+  // Deletes the other topics without waiting for the client. It reads the queue in the background.
+  void purge(std::function<bool(std::string_view topic)> f);
   // Calls f when everything is in memory; false: it is by now, and f is not called.
   bool when_all_is_in_memory(std::function<void()> f);
   // The session ends. `stays_on_disk`: only this process ends.
   void clear(core::tally& t, bool stays_on_disk = false);
 
  private:
+  struct purge_scan;
+  void continue_purge(const std::shared_ptr<purge_scan>& scan);
+  void note_erased(const std::vector<size_t>& positions);
   size_t in_memory_max() const;
   void begin();
   void end();

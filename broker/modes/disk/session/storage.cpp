@@ -6,6 +6,7 @@
 #include "broker/modes/disk/session/copy.hpp"
 #include "broker/modes/disk/session/orderly_stop.hpp"
 #include "broker/modes/disk/session/queue.hpp"
+#include "broker/modes/disk/session/stored_exchanges.hpp"
 #include "broker/modes/disk/session/stored_wills.hpp"
 #include "broker/routing/store/kept_records.hpp"
 #include "broker/session/client_host.hpp"
@@ -38,6 +39,30 @@ void disk_storage::will_changed(std::string_view client_id, const core::will* wi
                                       : store::remove_will(client_id)}});
 }
 
+// In a cluster, the will's replica decides.
+bool disk_storage::routes_will(session_base& s, const core::will& w, uint32_t delay_s) {
+  if (node_.clustered || !wills()) return false;
+  wills()->route(s, w, delay_s);
+  return true;
+}
+
+bool disk_storage::delays_will(session_base& s, const core::will& w, uint32_t delay_s) {
+  if (node_.clustered || !wills()) return false;
+  wills()->delay(s, w, delay_s);
+  return true;
+}
+
+void disk_storage::identifiers_stored(session_base& s, const std::vector<uint16_t>& ids) {
+  if (s.status().is_stored()) stored_exchanges::of(s).add_identifiers(ids);
+}
+
+void disk_storage::exchanges_forgotten(session_base& s) {
+  if (!node_.disk->keeps_exchanges()) return;
+  stored_exchanges::remove(s);
+  node_.disk->write(
+      {.steps = {{.what = store::exchange_step::kind::forgotten, .queue = s.status().queue}}});
+}
+
 void disk_storage::when_stored(session_base& s, subscribed response) {
   dunlin::when_stored(s, response);
 }
@@ -49,6 +74,7 @@ void disk_storage::when_stored(session_base& s, attach_connection&& response) {
 void disk_storage::erase(client_host& s, core::tally& t) {
   backlog_of(s).clear(t);
   end_storing(s);
+  stored_exchanges::remove(s);
 }
 
 void disk_storage::unload(client_host& s, core::tally& t) {
@@ -123,12 +149,25 @@ void disk_storage::end_enqueue(client_host& s) { backlog_of(s).let_go(); }
 
 void disk_storage::drop_oldest(client_host& s, core::tally& t) { backlog_of(s).drop_oldest(t); }
 
+void disk_storage::sweep(client_host& s, core::sweep_step& step, core::tally& t) {
+  backlog_of(s).sweep(step, t);
+}
+
 void disk_storage::refill(client_host& s) { backlog_of(s).refill(); }
 
 void disk_storage::keep_only(client_host& s, topic_filter f) {
   backlog_of(s).keep_only(std::move(f));
 }
 
-void disk_storage::progress(session_base& s, core::tally& t) { store_progress(s, t); }
+bool disk_storage::purge(client_host& s, const topic_filter& f) {
+  backlog_of(s).purge(f);
+  return false;
+}
+
+void disk_storage::progress(session_base& s, core::tally& t) {
+  store_progress(s, t);
+  if ((s.hook() || t.sent[2] > 0) && node_.disk->keeps_exchanges()) [[unlikely]]
+    stored_exchanges::of(s).progress(t);
+}
 
 }  // namespace dunlin

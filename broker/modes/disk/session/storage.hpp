@@ -21,6 +21,7 @@ class disk_storage final : public session_storage {
   static disk_storage& of(node_context& n) { return static_cast<disk_storage&>(*n.storage); }
 
   void set_wills(stored_wills* w) { wills_ = w; }  // null: none
+  stored_wills* wills() const { return wills_.load(); }
   // The sessions that have left the process before it stops, by queue.
   using checkpoints = std::vector<std::pair<uint64_t, store::checkpoint>>;
   checkpoints take_unloaded();
@@ -33,6 +34,10 @@ class disk_storage final : public session_storage {
   void awaits_retained(session_base& s, bool awaits) override;
   bool import(session_base& s, core::session_copy& c) override;
   void will_changed(std::string_view client_id, const core::will* will) override;
+  bool routes_will(session_base& s, const core::will& w, uint32_t delay_s) override;
+  bool delays_will(session_base& s, const core::will& w, uint32_t delay_s) override;
+  void identifiers_stored(session_base& s, const std::vector<uint16_t>& ids) override;
+  void exchanges_forgotten(session_base& s) override;
   void when_stored(session_base& s, subscribed response) override;
   void when_stored(session_base& s, attach_connection&& response) override;
   void erase(client_host& s, core::tally& t) override;
@@ -43,6 +48,7 @@ class disk_storage final : public session_storage {
   uint64_t queue_bytes_max() const override;
   amount backlog(session_base& s) override;
   amount expired_backlog(client_host& s) override;
+  void sweep(client_host& s, core::sweep_step& step, core::tally& t) override;
   void peek_backlog(session_base& s, size_t most, const peeked& done) override;
   void arrived(session_base& s, deliver& d, core::outgoing::limits& l) override;
   void enqueue(client_host& s, std::vector<core::delivery>& all, const core::outgoing::limits& l,
@@ -54,6 +60,7 @@ class disk_storage final : public session_storage {
   bool refuses_messages() const override { return node_.disk->count().refuses; }
   void refill(client_host& s) override;
   void keep_only(client_host& s, topic_filter f) override;
+  bool purge(client_host& s, const topic_filter& f) override;
   void progress(session_base& s, core::tally& t) override;
 
  private:

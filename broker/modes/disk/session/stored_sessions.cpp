@@ -10,6 +10,8 @@
 #include "broker/guard/large_pages.hpp"
 #include "broker/modes/disk/session/orderly_stop.hpp"
 #include "broker/modes/disk/session/queue.hpp"
+#include "broker/modes/disk/session/stored_exchanges.hpp"
+#include "broker/modes/disk/store/exchange_table.hpp"
 #include "broker/routing/shard.hpp"
 #include "broker/routing/store/records.hpp"
 #include "broker/session/ownership/registry.hpp"
@@ -24,15 +26,12 @@ Actor& actor_of(const Handle& h) {
   return *static_cast<Actor*>(caf::actor_cast<caf::abstract_actor*>(h));
 }
 
-// After a crash, the client does not know whether it has a QoS 2 message that was under way. So its
-// next CONNACK says that there is no session; the subscriptions and the queue stay.
-bool may_have_qos2(const store::stored_session& s) {
-  return std::any_of(s.subscriptions.begin(), s.subscriptions.end(),
-                     [](const auto& i) { return i.second.options.qos == 2; }) ||
-         std::any_of(s.messages.begin(), s.messages.end(),
-                     [](const core::delivery& d) { return d.qos == 2; }) ||
-         std::any_of(s.waiting.begin(), s.waiting.end(),
-                     [](const core::long_queue::stored& m) { return m.qos == 2; });
+// After a crash: how many of the first waiting messages may have been sent, and are sent again as
+// such. A QoS 2 message that was sent is not among the waiting ones.
+uint32_t maybe_sent_of(const store::stored_session& s, uint32_t window) {
+  uint32_t n = 0;
+  while (n < window && n < s.waiting.size() && s.waiting[n].qos != 2) ++n;
+  return n;
 }
 
 // All messages here are of shared subscriptions.
@@ -67,12 +66,17 @@ session& restore(registry& r, store::stored_session s) {
   }
   store::checkpoint known;
   if (s.exchanges) {
+    stored_exchanges::resume(made, *s.exchanges);
     claim_checkpointed(s);
     known = std::move(*s.exchanges);
-  } else if (!s.stopped_in_order) {
-    known.out_of_step = may_have_qos2(s);
-    // The first messages may have been sent, and are sent again as such.
-    known.maybe_sent = known.out_of_step ? 0 : r.node().limits().inflight_max();
+  }
+  if (!s.stopped_in_order) {
+    if (!r.node().disk->keeps_exchanges() && store::may_have_qos2(s)) known.out_of_step = true;
+    known.maybe_sent = known.out_of_step ? 0 : maybe_sent_of(s, r.node().limits().inflight_max());
+  }
+  if (s.head.out_of_step) {
+    known.out_of_step = true;
+    known.maybe_sent = 0;
   }
   const auto messages = s.waiting;
   core::session_copy c = copy_of(std::move(s), r.node(), r.home().now_ms());
@@ -81,6 +85,7 @@ session& restore(registry& r, store::stored_session s) {
   if (!known.items.empty()) c.first_sequence = known.first_sequence;
   made.begin_with(c, {});
   resume_messages(made, known);
+  expiry_sweep::watch_queue(made);
   r.home().count().published.add(messages.size());
   r.home().count().queued.add(messages.size());
   disk_queue(made, made.deliveries()).restore(messages, known.maybe_sent);

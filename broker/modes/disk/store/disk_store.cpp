@@ -19,6 +19,7 @@
 #include "broker/guard/memory.hpp"
 #include "broker/modes/disk/store/database_files.hpp"
 #include "broker/modes/disk/store/ledger.hpp"
+#include "broker/modes/disk/store/restore_mark.hpp"
 #include "storage/batch_interval.hpp"
 #include "storage/group_commit.hpp"
 #include "storage/volume.hpp"
@@ -30,6 +31,7 @@ using clock = std::chrono::steady_clock;
 
 constexpr std::chrono::milliseconds retry_interval{500};
 constexpr std::chrono::seconds room_interval{1};
+constexpr std::chrono::milliseconds rewrite_interval{100};  // while no requests come
 constexpr int64_t alive_interval_ms = 60'000;
 // One write has about so many bytes: what comes meanwhile waits for it.
 constexpr size_t batch_bytes_max = 16 << 20;
@@ -55,9 +57,11 @@ class disk_store final : public node_store {
       : path_(o.path),
         limits_(o.sync),
         wall_ms_(o.wall_ms ? std::move(o.wall_ms) : wall_clock_ms),
-        db_(files_at(std::move(o.path), std::move(o.sync), o.env)) {}
+        db_(files_at(std::move(o.path), std::move(o.sync), o.env)) {
+    keeps_exchanges_ = o.is_single_node && limits_.sync() == proto::Store::ALWAYS;
+  }
 
-  absl::Status open();
+  absl::Status open(bool was_repaired);
   absl::Status repair(const absl::Status& damage) {
     db_.check(damage);
     return db_.recover();
@@ -97,6 +101,8 @@ class disk_store final : public node_store {
   };
 
   absl::Status load(family f);
+  absl::Status start_ledger(bool was_repaired);
+  bool recover();
   clock::time_point answer_all(std::vector<question>& asked);
   clock::time_point handle(std::vector<item>& items);
   bool remove_new(request& r);
@@ -142,7 +148,18 @@ absl::Status disk_store::load(family f) {
   return at->status().ok() ? absl::OkStatus() : db_.error("cannot be read", at->status());
 }
 
-absl::Status disk_store::open() {
+// The next start will not know of a repair or a restore, so their effects are written at once.
+absl::Status disk_store::start_ledger(bool was_repaired) {
+  const bool was_restored = has_restore_mark(path_);
+  loaded_ = ledger_->start({keeps_exchanges_, was_repaired, was_restored});
+  if (!last_read_.ok()) return db_.error("cannot be read", last_read_);
+  const bool is_written = (was_repaired || was_restored) && commit() && db_->SyncWAL().ok();
+  if (!was_restored) return absl::OkStatus();
+  log::info("store_restored", {{"sessions", loaded_.size()}});
+  return is_written ? remove_restore_mark(path_) : absl::OkStatus();
+}
+
+absl::Status disk_store::open(bool was_repaired) {
   if (auto s = db_.open(); !s.ok()) return s;
   std::string alive;
   const auto read = db_->Get({}, ledger::alive_key, &alive);
@@ -160,8 +177,7 @@ absl::Status disk_store::open() {
   for (const family f : {family::sessions, kept_family})
     if (auto s = load(f); !s.ok()) return s;
   if (auto s = queues.get(); !s.ok()) return s;
-  loaded_ = ledger_->start();
-  if (!last_read_.ok()) return db_.error("cannot be read", last_read_);
+  if (auto s = start_ledger(was_repaired || db_.was_repaired()); !s.ok()) return s;
   note_numbers();
   look_at_room();
   count_.refuses = !has_room_;
@@ -223,6 +239,7 @@ void disk_store::look_at_room() {
   if (fault) return;
   const uint64_t reserve = std::min<uint64_t>(limits_.reserve_bytes(), disk.capacity / 10);
   const uint64_t most = limits_.bytes_max() ? limits_.bytes_max() : disk.capacity / 2;
+  ledger_->set_disk_bytes_max(most);
   queue_bytes_max_ = (most - std::min<uint64_t>(most, count_.disk_bytes)) / 4;
   if (has_room_ && !has_room)
     log::error("store_full", {{"free_bytes", disk.available},
@@ -233,10 +250,18 @@ void disk_store::look_at_room() {
   has_room_ = has_room;
 }
 
+bool disk_store::recover() {
+  const auto repairs = [this] { return db_.losses().size() + (db_.was_repaired() ? 1 : 0); };
+  const size_t before = repairs();
+  const bool works = db_.recover().ok();
+  if (repairs() != before) ledger_->note_repair();
+  return works;
+}
+
 clock::time_point disk_store::handle(std::vector<item>& items) {
   for (const item& i : items) db_.check(i.damage);
   if (!db_.fault().ok()) {
-    if (!db_.recover().ok() || !write_batch()) {
+    if (!recover() || !write_batch()) {
       refuse(items);
       return clock::now() + retry_interval;
     }
@@ -248,6 +273,7 @@ clock::time_point disk_store::handle(std::vector<item>& items) {
     ledger_->note_time(alive_ms_, broker_ms());
     if (items.empty()) items.emplace_back();
   }
+  if (items.empty() && ledger_->groups().is_rewriting()) items.emplace_back();
   size_t bytes = 0;
   for (size_t i = 0; i < items.size(); ++i) {
     if (!has_room_ && remove_new(items[i].what) && items[i].done)
@@ -264,7 +290,8 @@ clock::time_point disk_store::handle(std::vector<item>& items) {
     return clock::now() + retry_interval;
   }
   look_at_room();  // last, so that the node knows of a full disk before anything is refused
-  return std::min(db_.sync_when_due(), room_at_);
+  const clock::time_point wake = std::min(db_.sync_when_due(), room_at_);
+  return ledger_->groups().is_rewriting() ? std::min(wake, clock::now() + rewrite_interval) : wake;
 }
 
 void disk_store::note_numbers() {
@@ -315,12 +342,12 @@ void disk_store::refuse(std::vector<item>& items) {
 
 absl::StatusOr<std::unique_ptr<node_store>> open_on_disk(disk_options options) {
   auto opened = std::make_unique<disk_store>(options);
-  absl::Status s = opened->open();
+  absl::Status s = opened->open(false);
   if (absl::IsDataLoss(s)) {  // a read has found a damaged block
     if (auto repaired = opened->repair(s); !repaired.ok()) return repaired;
     opened.reset();
     opened = std::make_unique<disk_store>(std::move(options));
-    s = opened->open();
+    s = opened->open(true);
   }
   if (!s.ok()) return s;
   return opened;

@@ -101,6 +101,21 @@ void groups::finish(uint64_t queue, uint64_t number, uint32_t share) {
   if (g && finish(*g, e) && g != &next_) named_.push_back(e);
 }
 
+bool groups::finish_orphans(const lives& l) {
+  const uint64_t before = waiting_;
+  for (group& g : on_disk_)
+    while (g.waiting > 0) {
+      while (!(g.receivers[g.first_waiting].flags & waits)) ++g.first_waiting;
+      const receiver r = g.receivers[g.first_waiting];
+      if (l(r.queue)) return waiting_ < before;
+      const auto m =
+          std::prev(std::ranges::upper_bound(g.messages, g.first_waiting, {}, &message::first));
+      // The disk needs no record of it, because the next start finds no such session.
+      if (!finish(g, {g.number + m->offset, r.queue, r.share})) return waiting_ < before;
+    }
+  return waiting_ < before;
+}
+
 // -- on the disk --------------------------------------------------------------
 
 void groups::write_group(group& g, std::vector<change>& out) {
@@ -225,11 +240,17 @@ bool groups::read_contents(group& g) {
   return all;
 }
 
+bool groups::has_much_waste() const {
+  const uint64_t waste = disk_bytes_ - std::min(disk_bytes_, waiting_bytes_);
+  const uint64_t room = disk_bytes_max_ - std::min(disk_bytes_max_, disk_bytes_);
+  return waste > std::min(waiting_bytes_ + waste_max_, std::max(room, disk_bytes_ / 4));
+}
+
 // All that a group names as finished lies in groups in front of it. These have been written anew
 // before, so the new group names nothing.
 void groups::rewrite(const lives& l, std::vector<change>& out) {
   if (rewrite_from_ >= rewrite_to_) {
-    if (on_disk_.empty() || disk_bytes_ <= 2 * waiting_bytes_ + waste_max_) return;
+    if (on_disk_.empty() || !has_much_waste()) return;
     rewrite_from_ = on_disk_.front().number;
     rewrite_to_ = on_disk_.back().number + 1;
   }

@@ -58,8 +58,15 @@ class groups {
   void add(std::vector<entry>&& all);
   // The session needs the message with this number no longer. Comes after its add().
   void finish(uint64_t queue, uint64_t number, uint32_t share);
+  // A message that was on its way when its session ended is never finished, and would keep all
+  // later groups. This finishes such messages while they are the oldest. True: there were any.
+  bool finish_orphans(const lives& l);
   // Adds what the disk has to do. Returns whether there are new messages.
   bool write(const lives& l, std::vector<change>& out);
+  // Near this limit, groups are rewritten with less waste.
+  void set_disk_bytes_max(uint64_t bytes) { disk_bytes_max_ = bytes; }
+  // Whether the next write() frees space, even without new requests.
+  bool is_rewriting() const { return rewrite_from_ < rewrite_to_; }
 
   uint64_t next_number() const { return next_number_; }
   // Entries: all that came, those that were written, and those that wait.
@@ -95,6 +102,7 @@ class groups {
     std::vector<mqtt::message_ptr> contents = {};  // of `messages`, until they are on the disk
     std::vector<uint32_t> pieces = {};             // what their first numbers are above the group's
     uint32_t waiting = 0;                          // messages
+    uint32_t first_waiting = 0;                    // no receiver before this one waits
     uint64_t index_bytes = 0, pieces_bytes = 0;    // on the disk
 
     uint64_t last() const { return messages.empty() ? number : number + messages.back().offset; }
@@ -119,6 +127,7 @@ class groups {
   void write_group(group& g, std::vector<change>& out);
   void remove(group& g, std::vector<change>& out);
   void remove_pieces(group& g);
+  bool has_much_waste() const;
   void rewrite(const lives& l, std::vector<change>& out);
 
   const int64_t clock_ms_;
@@ -129,7 +138,7 @@ class groups {
   std::vector<finished_entry> named_;  // finished since the last write(), of groups on the disk
   std::vector<uint64_t> unused_;       // pieces that nobody needs any more
   uint64_t next_number_ = 0;
-  uint64_t disk_bytes_ = 0, waiting_bytes_ = 0;
+  uint64_t disk_bytes_ = 0, waiting_bytes_ = 0, disk_bytes_max_ = ~0ull;
   uint64_t taken_ = 0, written_ = 0, waiting_ = 0;
   // The groups that are being written anew: from and up to but without these numbers.
   uint64_t rewrite_from_ = 0, rewrite_to_ = 0;

@@ -76,6 +76,7 @@ bool ledger::load(const change& c) {
   if (c.in == family::groups) return c.key.size() == 8 && groups_.load(key_number(c.key), c.value);
   if (c.in == kept_family) return read_kept(c.key, c.value, clock_ms_, kept_);
   if (is_checkpoint(c)) checkpoint_.push_back(c);
+  exchanges_.load(c);
   byte_reader in{c.value};
   if (c.key == format_key) return in.number<uint32_t>() == format;
   if (c.key == numbers_key) bound_ = in.number<uint64_t>();
@@ -83,7 +84,7 @@ bool ledger::load(const change& c) {
   return in.whole();
 }
 
-std::vector<stored_session> ledger::start() {
+std::vector<stored_session> ledger::start(const start_options& o) {
   groups_.number_from(bound_);
   next_queue_ = bound_;
   // The head of a session that had just begun may be missing.
@@ -136,6 +137,10 @@ std::vector<stored_session> ledger::start() {
       groups_.finish(queue, s.number, share);
   }
   apply_checkpoint();
+  take({.changes = exchanges_.start(loaded_, bound_, o)});
+  needs_new_bound_ = o.was_repaired || o.was_restored;
+  needs_sync_ = needs_new_bound_ || !changes_.empty();
+  read_messages_in_flight();
   set_will_deadlines();
   return std::exchange(loaded_, {});
 }
@@ -143,7 +148,6 @@ std::vector<stored_session> ledger::start() {
 void ledger::apply_checkpoint() {
   if (checkpoint_.empty()) return;
   const places place_of(loaded_);
-  std::vector<checkpoint::item*> stored;
   for (const change& record : std::exchange(checkpoint_, {})) {
     changes_.insert_or_assign({record.in, record.key}, change{record.in, record.key, {}, true});
     read_checkpoint(record.value, bound_, clock_ms_, [&](uint64_t queue, checkpoint&& c) {
@@ -151,10 +155,17 @@ void ledger::apply_checkpoint() {
       if (place == loaded_.size() || std::exchange(loaded_[place].stopped_in_order, true)) return;
       if (c.is_idle()) return;
       loaded_[place].exchanges = std::make_shared<checkpoint>(std::move(c));
-      for (checkpoint::item& i : loaded_[place].exchanges->items)
-        if (i.number != 0) stored.push_back(&i);
     });
   }
+}
+
+void ledger::read_messages_in_flight() {
+  std::vector<checkpoint::item*> stored;
+  for (const stored_session& s : loaded_)
+    if (s.exchanges)
+      for (checkpoint::item& i : s.exchanges->items)
+        if (i.number != 0) stored.push_back(&i);
+  if (stored.empty()) return;
   // Sessions share a message in memory, as they did before the stop.
   std::vector<uint64_t> numbers;
   numbers.reserve(stored.size());
@@ -191,20 +202,34 @@ stored_session& ledger::session_of(uint64_t queue) {
   return *loaded_.insert(s, std::move(made));
 }
 
+void ledger::note_repair() {
+  exchanges_.distrust();
+  needs_sync_ = needs_new_bound_ = true;
+}
+
 void ledger::take(request&& r) {
   if (!r.add.empty()) groups_.add(std::move(r.add));
   for (const core::finished& f : r.finished) groups_.finish(r.queue, f.msg->number(), f.share);
+  for (const exchange_step& s : r.steps)
+    if (live_.contains(s.queue)) exchanges_.take(s);
+  needs_sync_ |= r.sync == sync_need::always;
   for (change& c : r.changes) {
     if (c.in == family::groups) {  // remove_unread()
       groups_.finish(queue_of(c.key), key_number(c.key), 0);
       continue;
     }
     if (c.in == family::sessions && is_head(c.key)) {
-      if (c.removes)
+      if (c.removes) {
         live_.erase(queue_of(c.key));
-      else
+        constexpr size_t ended_max = 7000;
+        if (ended_.size() >= ended_max) ended_earlier_ = std::exchange(ended_, {});
+        ended_.insert(queue_of(c.key));
+        exchanges_.erase(queue_of(c.key));
+      } else {
         live_.insert(queue_of(c.key));
+      }
     }
+    needs_sync_ |= r.sync != sync_need::not_for_changes;
     std::pair key(c.in, c.key);
     changes_.insert_or_assign(std::move(key), std::move(c));
   }
@@ -212,14 +237,20 @@ void ledger::take(request&& r) {
 
 ledger::batch ledger::next() {
   batch b;
-  b.durable = !changes_.empty();
+  b.durable = std::exchange(needs_sync_, false);
+  exchanges_.write(b.changes);
   for (auto& [key, c] : std::exchange(changes_, {})) b.changes.push_back(std::move(c));
   const auto lives = [this](uint64_t queue) { return live_.contains(queue); };
   if (groups_.write(lives, b.changes)) b.durable = true;
+  const auto may_live = [this](uint64_t queue) {
+    return live_.contains(queue) || !(ended_.contains(queue) || ended_earlier_.contains(queue));
+  };
+  if (groups_.finish_orphans(may_live)) groups_.write(lives, b.changes);
   if (!alive_.empty()) b.changes.push_back({family::meta, alive_key, std::exchange(alive_, {})});
   const uint64_t used = std::max(groups_.next_number(), next_queue_.load());
-  if (!b.changes.empty() && used > bound_) {
-    bound_ = used + numbers_at_once;
+  if (std::exchange(needs_new_bound_, false) || (!b.changes.empty() && used > bound_)) {
+    bound_ = std::max(used, bound_) + numbers_at_once;
+    exchanges_.write_marker(bound_, b.changes);
     b.changes.push_back(put_meta(format_key, format));
     b.changes.push_back(put_meta(numbers_key, bound_));
   }

@@ -20,6 +20,7 @@
 #include <utility>
 #include <vector>
 
+#include "broker/modes/disk/store/exchange_table.hpp"
 #include "broker/modes/disk/store/groups.hpp"
 #include "broker/routing/store/node_store.hpp"
 
@@ -48,7 +49,7 @@ class ledger {
   // come on a thread of their own. False: the value is damaged or of another version.
   bool load(const change& c);
   // Everything has been loaded.
-  std::vector<stored_session> start();
+  std::vector<stored_session> start(const start_options& o = {});
   kept_messages& kept() { return kept_; }
 
   // -- while it runs --
@@ -56,21 +57,29 @@ class ledger {
   void take(request&& r);
   // The next batch says that the node is alive at this time.
   void note_time(int64_t wall_ms, int64_t broker_ms);
+  // The files were repaired while the node ran.
+  void note_repair();
   batch next();
 
   const store::groups& groups() const { return groups_; }
+  void set_disk_bytes_max(uint64_t bytes) { groups_.set_disk_bytes_max(bytes); }
 
  private:
   stored_session& session_of(uint64_t queue);  // of loaded_
   void apply_checkpoint();
+  void read_messages_in_flight();
   void set_will_deadlines();
 
   const int64_t clock_ms_;
   const groups::reader read_;
   store::groups groups_;
+  exchange_table exchanges_;
+  bool needs_sync_ = false, needs_new_bound_ = false;  // the next batch
   // Of sessions and kept messages; the last one of a key counts.
   std::map<std::pair<family, std::string>, change> changes_;
   absl::flat_hash_set<uint64_t> live_;  // queues of sessions that have not ended
+  // The queues that have ended last. Any other that is not live may still be waiting for its head.
+  absl::flat_hash_set<uint64_t> ended_, ended_earlier_;
   // Numbers of messages and queues begin here after a restart, so that none comes again.
   uint64_t bound_ = 1;
   std::atomic<uint64_t> next_queue_{1};

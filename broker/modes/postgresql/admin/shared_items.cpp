@@ -17,6 +17,11 @@ postgresql::lane::write_callback if_committed(std::function<void()> f) {
   return {std::move(done), postgresql::call_mode::repeat};
 }
 
+// For upkeep that a later read repeats.
+postgresql::lane::write_callback without_retry() {
+  return {[](const absl::StatusOr<std::string>&) {}, postgresql::call_mode::silent};
+}
+
 postgresql::parameters item_parameters(shared_items::family f,
                                        const std::vector<shared_items::item>& all, auto... more) {
   postgresql::array<postgresql::key> keys;
@@ -111,16 +116,40 @@ void shared_items::end_read(bool is_complete) {
   if (again) refresh();
 }
 
+void shared_items::add_missing_expiries(const postgresql::rows& page,
+                                        const std::vector<std::string>& values) {
+  postgresql::array<int64_t> versions, expiries;
+  bool has_any = false;
+  for (size_t i = 0; i < values.size(); ++i) {
+    const int64_t expires_ms = page[i][2].is_null() ? expiry_of_(values[i]) : 0;
+    if (expires_ms == 0) continue;
+    versions.push_back(page[i][0].int64());
+    expiries.push_back(expires_ms);
+    has_any = true;
+  }
+  if (!has_any) return;
+  db_.kept().write("set_item_expiries",
+                   postgresql::parameters(static_cast<int32_t>(family_), std::move(versions),
+                                          std::move(expiries)),
+                   without_retry());
+}
+
 void shared_items::read_page() {
   constexpr int32_t page = 2000;
   const auto received = [this](const absl::StatusOr<postgresql::rows>& rows) {
     if (!rows.ok() || rows->empty()) return end_read(rows.ok());
     std::vector<std::string> values;
     for (const postgresql::row r : *rows) values.emplace_back(r[1].bytes());
+    if (expiry_of_) add_missing_expiries(*rows, values);
     const bool is_last = std::cmp_less(values.size(), int32_t{page});
     const int64_t last = (*rows)[rows->size() - 1][0].int64();
     apply_(std::move(values), [this, last, is_last](bool applied) {
-      if (applied) version_ = last;
+      if (applied)
+        version_ = last;
+      else
+        db_.kept().write("keep_unread_items",
+                         postgresql::parameters(static_cast<int32_t>(family_), version_),
+                         without_retry());
       applied && !is_last ? read_page() : end_read(applied);
     });
   };

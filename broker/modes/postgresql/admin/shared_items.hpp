@@ -27,9 +27,11 @@ class shared_items {
   };
   // Gives items to the cache, and calls back from any thread with whether the cache has them.
   using apply = std::function<void(std::vector<std::string> values, std::function<void(bool)>)>;
+  // Gives item::expires_ms for a stored value. Release 0.6 stores removals without one.
+  using expiry = int64_t (*)(const std::string& value);
 
-  shared_items(postgresql::database& db, family f, apply a)
-      : db_(db), family_(f), apply_(std::move(a)) {}
+  shared_items(postgresql::database& db, family f, apply a, expiry e = nullptr)
+      : db_(db), family_(f), apply_(std::move(a)), expiry_of_(e) {}
 
   // The arguments of put_items() in sql/30_items.sql, after the node.
   static postgresql::parameters to_parameters(family f, const std::vector<item>& all);
@@ -49,11 +51,13 @@ class shared_items {
  private:
   void refresh();
   void read_page();
+  void add_missing_expiries(const postgresql::rows& page, const std::vector<std::string>& values);
   void end_read(bool is_complete);
 
   postgresql::database& db_;
   const family family_;
   const apply apply_;
+  const expiry expiry_of_;
   std::atomic<bool> is_loaded_{false};
   std::mutex mutex_;  // of the next four
   postgresql::due_work::version followed_;

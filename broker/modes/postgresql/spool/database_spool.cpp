@@ -102,6 +102,11 @@ absl::StatusOr<rules::spool_state> database_spool::attach(const std::string& rul
                             .batch_interval_ms = batch_interval_ms_};
 }
 
+void database_spool::detach(const std::string& rule) {
+  const std::lock_guard lock(mutex_);
+  sources_.erase(rule);
+}
+
 // The caller holds the mutex.
 int64_t database_spool::source_of(const std::string& rule_or_source) const {
   if (const auto own = sources_.find(rule_or_source); own != sources_.end()) return own->second;

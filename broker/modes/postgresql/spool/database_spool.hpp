@@ -36,6 +36,7 @@ class database_spool final : public rules::spool {
 
   absl::StatusOr<std::vector<std::string>> rules() const override;
   absl::StatusOr<rules::spool_state> attach(const std::string& rule) override;
+  void detach(const std::string& rule) override;
   totals abandoned() const override;
   // Refused while the database has store.postgresql.bytes_max.
   void append(const std::string& rule, rules::spool_entry entry, bool durable,

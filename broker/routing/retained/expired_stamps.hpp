@@ -1,0 +1,34 @@
+// The stamps of a shard's most recently expired retained messages, in a PostgreSQL cluster. An
+// older message of such a topic may still be on its way from another node, and must not be kept.
+#pragma once
+
+#include <absl/container/flat_hash_map.h>
+
+#include <utility>
+
+#include "base/stable_hash.hpp"
+#include "broker/mqtt/message.hpp"
+
+namespace dunlin {
+
+class expired_stamps {
+ public:
+  void add(const mqtt::message& m) {
+    if (newer_.size() >= generation_max) older_ = std::exchange(newer_, {});
+    newer_[stable_hash(m.topic())] = m.stamp();
+  }
+  // Whether this message, or a later one of its topic, has expired.
+  bool covers(const mqtt::message& m) const {
+    if (newer_.empty()) return false;
+    const uint64_t key = stable_hash(m.topic());
+    for (const auto* stamps : {&newer_, &older_})
+      if (const auto it = stamps->find(key); it != stamps->end()) return it->second >= m.stamp();
+    return false;
+  }
+
+ private:
+  static constexpr size_t generation_max = 14'000;
+  absl::flat_hash_map<uint64_t, uint64_t> newer_, older_;  // by the hash of the topic
+};
+
+}  // namespace dunlin
