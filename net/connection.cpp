@@ -252,7 +252,7 @@ void connection::lost() {
 void connection::close(ending how) {
   if (closed_) return;
   consumer_ = nullptr;
-  if (!output_.blocked() && unsent() > 0) write(output_.next(), unsent());
+  if (!output_.blocked() && output_.sendable() > 0) write(output_.next(), output_.sendable());
   release(how);
 }
 

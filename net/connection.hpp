@@ -113,6 +113,16 @@ class connection : public connection_base, public pollable {
   // Changes whenever the peer takes some of its output, also while the kernel has the rest.
   uint64_t progress() const;
 
+  // The position of the next byte that is appended.
+  uint64_t output_end() const { return bytes_out() + unsent(); }
+  // The output from this position on waits for the next call. The reactor must not have tried to
+  // send it yet. output_buffer::no_hold releases everything.
+  void hold_output_from(uint64_t position) {
+    output_.hold_from(position);
+    if (output_.sendable() > 0) changed();
+  }
+  void discard_held_output() { output_.discard_held(); }
+
   // Takes the connection to another reactor: leave() on the thread of the present one, but not in a
   // call to the consumer, then arrive() on the thread of the other one. Between the two nothing is
   // read or sent.

@@ -5,6 +5,7 @@
 //   if (!output.send(pool, write)) close();
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <string>
@@ -26,6 +27,18 @@ class output_buffer {
   const char* next() const { return bytes_.data() + sent_; }
   uint64_t total_sent() const { return total_sent_; }
 
+  // Positions count all bytes of the connection. Those from `position` on are not sent for now.
+  static constexpr uint64_t no_hold = ~0ull;
+  void hold_from(uint64_t position) { held_from_ = std::max(position, total_sent_); }
+  size_t sendable() const { return std::min<uint64_t>(unsent(), held_from_ - total_sent_); }
+  // They count as sent, so that positions never go back.
+  void discard_held() {
+    const size_t held = unsent() - sendable();
+    bytes_.resize(bytes_.size() - held);
+    total_sent_ += held;
+    held_from_ = no_hold;
+  }
+
   // After a write that would block: send() is to wait until the socket takes bytes again.
   bool blocked() const { return blocked_; }
   void unblock() { blocked_ = false; }
@@ -45,8 +58,8 @@ class output_buffer {
   // would block; false when it has failed.
   template <class Write>
   bool send(buffer_pool& pool, Write write) {
-    while (unsent() > 0) {
-      const long n = write(next(), unsent());
+    while (const size_t size = sendable()) {
+      const long n = write(next(), size);
       if (n == byte_stream::would_block) {
         blocked_ = true;
         break;
@@ -76,7 +89,7 @@ class output_buffer {
 
   std::string bytes_;
   size_t sent_ = 0;  // of bytes_
-  uint64_t total_sent_ = 0;
+  uint64_t total_sent_ = 0, held_from_ = no_hold;
   uint32_t low_mark_ = 0;
   bool blocked_ = false, notify_ = false;
 };

@@ -12,7 +12,9 @@
 
 #include "broker/cli/ask.hpp"
 #include "broker/cli/json_object.hpp"
+#include "broker/modes/disk/store/restore_mark.hpp"
 #include "broker/node/process/open_files.hpp"
+#include "broker/routing/store/node_store.hpp"
 #include "storage/copy_database.hpp"
 #include "storage/data_format.hpp"
 #include "storage/directory_lock.hpp"
@@ -105,6 +107,8 @@ absl::Status copy_tree(const fs::path& from, const fs::path& to) {
 absl::Status fill_backup(const fs::path& from, const fs::path& partial) {
   if (auto s = write_format(partial, storage::incomplete_line); !s.ok()) return s;
   if (auto s = copy_tree(from, partial); !s.ok()) return s;
+  if (std::error_code none; fs::exists(partial / store::folder_name, none))
+    if (auto s = store::add_restore_mark(partial / store::folder_name); !s.ok()) return s;
   if (auto s = sync_tree(partial); !s.ok()) return s;
   if (backup_interrupted()) return absl::CancelledError("interrupted");
   return write_format(partial, storage::format_line);

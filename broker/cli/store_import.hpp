@@ -13,6 +13,9 @@ struct import_options {
   bool json = false;
 };
 
+// Whether a node is running on this database.
+bool is_open_elsewhere(const std::string& rocksdb_path);
+
 // Leaves the folders as they are. Returns the exit code.
 int import_folders(const proto::Config& c, const std::vector<std::string>& folders,
                    const import_options& how);

@@ -72,6 +72,8 @@ class incoming {
   // (wait).
   enum class seen : uint8_t { no, answer, wait };
   seen check_qos2(uint16_t id);
+  bool has_qos2(uint16_t id) const { return qos2_ && qos2_->contains(id); }
+  size_t open_qos2() const { return qos2_ ? qos2_->size() : 0; }
   // For a PUBREL. False when the identifier is unknown, or its PUBREC has not been sent.
   bool release(uint16_t id);
 

@@ -105,8 +105,9 @@ struct publish_batch {
 struct accepted {
   uint32_t read = 0;
   std::vector<core::refusal> refusals;
-  uint64_t read_ns = 0;    // of the batch
-  bool was_paced = false;  // it has waited for the rate of a long queue
+  uint64_t read_ns = 0;                   // of the batch
+  bool was_paced = false;                 // it has waited for the rate of a long queue
+  std::vector<uint16_t> stored_ids = {};  // of QoS 2 messages; the disk may have them
 };
 using publisher_actor = caf::typed_actor<caf::reacts_to<accepted>>;
 

@@ -22,7 +22,9 @@ namespace dunlin {
 class kept_target final : public relay {
  public:
   kept_target(net::reactor& home, routing_context& n, outbox& o)
-      : relay(kind::rule), home_(home), node_(n), outbox_(o) {}  // no subscription leads here
+      : relay(kind::rule), home_(home), node_(n), outbox_(o) {  // no subscription leads here
+    o.to_store().watch_retained(changes_);
+  }
 
   bool is_there() const { return node_.disk != nullptr; }
   // As in broker/routing/store/records.hpp.

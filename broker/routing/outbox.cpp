@@ -47,6 +47,12 @@ uint64_t batch_end::add_obligation() {
   return id_;
 }
 
+uint64_t batch_end::publisher_queue() const { return outbox_.publisher_queue_; }
+
+void batch_end::note_stored_id(uint16_t id) {
+  outbox_.waiting_[id_].answer.stored_ids.push_back(id);
+}
+
 // -- receivers ----------------------------------------------------------------
 
 session_target& outbox::target_of(const session_actor& who, receiver_status* status,
@@ -118,11 +124,11 @@ void outbox::end_batch(const caf::strong_actor_ptr& publisher, uint32_t read,
   }
   relays_.clear();
   if (!publisher) return;
-  accepted a{read, std::move(refusals), read_ns};
-  if (b.id_)
-    waiting_[b.id_].answer = std::move(a);
-  else
-    due_.push_back({nullptr, publisher, std::move(a)});
+  if (!b.id_) due_.emplace_back().publisher = publisher;
+  accepted& a = b.id_ ? waiting_[b.id_].answer : due_.back().answer;
+  a.read = read;
+  a.refusals = std::move(refusals);
+  a.read_ns = read_ns;
 }
 
 void outbox::end_batch_with(std::vector<store::change> changes) {

@@ -85,6 +85,8 @@ class batch_end {
   const std::shared_ptr<delivery_report>& report() const { return report_; }
   // Whether its commit may wait for store.batch_interval_ms.
   bool may_wait() const { return may_wait_; }
+  uint64_t publisher_queue() const;  // as in core::publisher
+  void note_stored_id(uint16_t id);  // for accepted::stored_ids; needs an obligation
 
  private:
   friend class outbox;
@@ -160,6 +162,7 @@ class outbox {
     if (!std::exchange(r.in_batch_, true)) relays_.push_back(&r);
   }
 
+  store_target& to_store() { return to_store_; }
   // Whether sessions of this node are the only receivers of the present batch so far.
   bool only_sessions() const { return relays_.empty(); }
   // Ends a batch that nobody waits for. The store writes `changes` in one step with what the batch
@@ -170,6 +173,7 @@ class outbox {
   void set_publisher(const core::publisher& from) {
     may_wait_ = from.was_idle;
     source_ = from.source;
+    publisher_queue_ = from.queue;
     if (from.report) [[unlikely]]
       report_to(from.report);
   }
@@ -260,6 +264,7 @@ class outbox {
   std::shared_ptr<delivery_report> report_;  // of the present batch
   bool may_wait_ = false;                    // likewise
   uint16_t source_ = 0;                      // likewise
+  uint64_t publisher_queue_ = 0;             // likewise
   std::vector<due> due_;
   absl::flat_hash_map<uint64_t, waiting> waiting_;  // by the ID of the obligations
   uint64_t last_id_ = 0;

@@ -24,6 +24,8 @@ class router {
     if (!n.ordered_filters.empty()) copy_if_ordered(n, item);
     batch(n, item.routed_to(), item.delay_s != 0).push_back(std::move(item));
   }
+  // Only outbound rules get it.
+  void add_for_rules(publish_item&& item) { ordered_.push_back(std::move(item)); }
   // Whether the last message of this read had the same topic, as most have. Then its name is looked
   // at once.
   bool repeats(std::string_view topic) const { return topic == last_topic_; }

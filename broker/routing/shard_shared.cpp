@@ -112,14 +112,15 @@ void shard::dispatch_again(const dunlin::dispatch_again& d) {
     if (is_on_disk &&
         std::ranges::any_of(g->of.members(), [](const auto& m) { return m.node != nullptr; }))
       return outbox_.end_batch(write_when_accepted(system(), home(), node_, former), 0, {});
-    outbox_.end_batch(nullptr, 0, {});
+    // In one write, so that a crash leaves the message with exactly one member.
+    outbox_.to_store().replace(former);
+    outbox_.end_batch_with({});
   } else {
     home().count().dropped[metrics::drop_reason::no_subscriber].add(d.messages.size());
     if (!d.counted) home().count().published.add(d.messages.size());
+    if (is_on_disk) node_.disk->write(std::move(former));
   }
-  if (!is_on_disk) return;
-  outbox_.flush();  // first the new member's copy
-  node_.disk->write(std::move(former));
+  if (is_on_disk) outbox_.flush();
 }
 
 }  // namespace dunlin

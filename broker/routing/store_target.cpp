@@ -27,12 +27,30 @@ void store_target::take_noted(batch_end& b, std::span<const publish_item> items)
   auto next = next_.add.begin() + static_cast<std::ptrdiff_t>(before);
   for (const publish_item& i : items) {
     if (next == next_.add.end()) break;
-    if (next->what.msg == i.msg && i.is_awaited()) s.slots.push_back(i.slot);
+    if (next->what.msg == i.msg && i.is_awaited()) {
+      s.slots.push_back(i.slot);
+      if (i.qos2_id != 0) [[unlikely]]
+        take_identifier(i, b);
+    }
     for (; next != next_.add.end() && next->what.msg == i.msg; ++next) next->owed = !i.is_awaited();
   }
 }
 
+// The identifier is written with the message, so after a crash it tells whether sessions have it.
+void store_target::take_identifier(const publish_item& i, batch_end& b) {
+  if (!node_.disk->keeps_exchanges()) return;
+  next_.steps.push_back({.queue = b.publisher_queue(),
+                         .index = i.qos2_id,
+                         .digest = store::digest_of(i.msg->topic(), i.msg->payload())});
+  next_.sync = store::sync_need::always;
+  needs_retained_ |= i.msg->retain();
+  b.note_stored_id(i.qos2_id);
+}
+
 void store_target::send_request() {
+  // A retransmission will not be retained, so the disk must not have the identifier alone.
+  if (std::exchange(needs_retained_, false) && unsent_retained_)
+    next_.changes.insert(next_.changes.begin(), unsent_retained_->begin(), unsent_retained_->end());
   const uint64_t number = ++last_request_;
   usual_ = next_.add.size();
   open_.emplace(number, std::exchange(sources_, {}));

@@ -40,9 +40,16 @@ class store_target {
   void forget_batch() { noted_.clear(); }
   // Is written together with the messages of this turn, or not at all.
   void add(store::change c) { next_.changes.push_back(std::move(c)); }
+  // The same for the copies that these messages replace. send_changes() must follow the batch.
+  void replace(const store::request& former) {
+    next_.queue = former.queue;
+    next_.finished = former.finished;
+  }
+  // The shard's retained messages that are not yet handed to the store.
+  void watch_retained(const std::vector<store::change>& unsent) { unsent_retained_ = &unsent; }
   // Also when the turn has brought no message.
   void send_changes() {
-    if (next_.changes.empty()) return;
+    if (next_.changes.empty() && next_.finished.empty()) return;
     next_.may_wait = false;
     send_request();
   }
@@ -63,6 +70,7 @@ class store_target {
   };
 
   void take_noted(batch_end& b, std::span<const publish_item> items);
+  void take_identifier(const publish_item& i, batch_end& b);
   void send_request();
   void answered(uint64_t request, bool stored);
 
@@ -71,8 +79,10 @@ class store_target {
   outbox& outbox_;
   std::vector<place> noted_;  // in the order in which the messages were published
   store::request next_;
-  std::vector<source> sources_;                              // of next_
-  absl::flat_hash_map<uint64_t, std::vector<source>> open_;  // by the request's number
+  std::vector<source> sources_;                                  // of next_
+  absl::flat_hash_map<uint64_t, std::vector<source>> open_;      // by the request's number
+  const std::vector<store::change>* unsent_retained_ = nullptr;  // null in a registry
+  bool needs_retained_ = false;  // next_ has the identifier of a retained message
   uint64_t last_request_ = 0;
   size_t usual_ = 0;  // how many entries it had
   // The store may answer when the shard has ended.

@@ -234,7 +234,9 @@ inline bool client::on_publish(const mqtt::frame& f) {
   session_.home().count().received[p.qos].add();
   if (!is_allowed(p)) return false;
   auto& incoming = session_.state().from_client;
+  bool is_stored = false;
   if (p.qos == 2) {
+    is_stored = session_.hook() && session_.hook()->repeats_stored(p);
     const auto seen = incoming.check_qos2(p.packet_id);
     if (seen == core::incoming::seen::answer) incoming.add_answer(p.packet_id, 2, reason::success);
     if (seen != core::incoming::seen::no) return true;
@@ -261,6 +263,10 @@ inline bool client::on_publish(const mqtt::frame& f) {
   auto msg = mqtt::message::make(p, session_.home().now_ms());
   if (has_commands_) [[unlikely]]
     command_link::of(session_)->on_publish(given_topic, msg);
+  if (is_stored) [[unlikely]] {
+    repeat_for_rules(std::move(msg), p.packet_id);
+    return true;
+  }
   if (core::packet_order* o = order();
       o && delay_s == 0 && (p.qos > 0 || o->has_uncommitted()) && waits_for_commit(*o, msg))
     return true;
@@ -331,6 +337,7 @@ void client::send_batches(uint64_t read_ns, bool was_idle) {
   router& r = router::of_this_thread();
   core::publisher from = session_.publisher();
   from.was_idle = was_idle;
+  from.queue = session_.status().queue.load(std::memory_order_relaxed);
   if (user_is_checked_ && session_.node().rules_want_user_names.load(std::memory_order_relaxed))
     from.user_name = session_.state().shared_user_name();
   batches_sent_ += r.send_all(session_, session_.node(), session_.state().from_client.next_read(),

@@ -48,6 +48,8 @@ class client final : public net::consumer {
   // What the client was told in CONNACK. It holds as long as the connection, whatever is reloaded.
   const proto::Limits& promised() const { return *promised_; }
   void start_reading();
+  // During a read: routes what the client has published so far.
+  void send_batches(uint64_t read_ns = 0, bool was_idle = false);
   // A shard or registry has answered a batch.
   void send_acks();
   // A shard has handled its part of a SUBSCRIBE or UNSUBSCRIBE, or the store has.
@@ -124,7 +126,7 @@ class client final : public net::consumer {
   bool on_disconnect(const mqtt::frame& f);
   bool on_auth(const mqtt::frame& f);
   void end_read(read_acks& acks, size_t bytes, uint64_t began_ns, bool was_idle = false);
-  void send_batches(uint64_t read_ns = 0, bool was_idle = false);
+  void repeat_for_rules(mqtt::message_ptr msg, uint16_t packet_id);
   bool answer_later(reply_to token, pending_answers::answer a);
   void answer(const pending_answers::answer& a);
 

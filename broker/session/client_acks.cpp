@@ -1,5 +1,6 @@
 // The client's PUBACK, PUBREC, PUBREL and PUBCOMP packets.
 #include "broker/mqtt/encode.hpp"
+#include "broker/routing/router.hpp"
 #include "broker/session/client.hpp"
 #include "broker/session/command_link.hpp"
 
@@ -23,6 +24,7 @@ bool client::on_ack(const mqtt::frame& f, read_acks& acks) {
         command_link::of(session_)->on_puback(a.packet_id, a.code);
       break;
     case packet_type::pubrec: {
+      if (hook) hook->before_pubrel();
       std::string& out = session_.connection()->out();
       const size_t before = out.size();
       const bool known = state.to_client.pubrec(a.packet_id, a.code, out, acks.tally);
@@ -45,6 +47,14 @@ bool client::on_ack(const mqtt::frame& f, read_acks& acks) {
     }
   }
   return true;
+}
+
+// A rule's spool is a separate write, which the crash may have prevented.
+void client::repeat_for_rules(mqtt::message_ptr msg, uint16_t packet_id) {
+  core::incoming& in = session_.state().from_client;
+  const uint32_t slot = in.add(packet_id, 2);
+  if (node_context::p2p_target(msg->topic()).empty())
+    router::of_this_thread().add_for_rules({std::move(msg), slot});
 }
 
 }  // namespace dunlin

@@ -1,8 +1,9 @@
 // Where a session mode enters the path of a message in a session.
 //
 // A session has at most one hook, which its ownership (ownership/session_ownership.hpp) installs.
-// On a single node no session has one. In a cluster of the memory or disk mode a session has one
-// during a takeover and shortly after it. In the postgresql mode every session has one.
+// In a cluster of the memory or disk mode a session has one during a takeover and shortly after it.
+// In the postgresql mode every session has one. On a single node, the disk storage installs one in
+// a session that uses QoS 2.
 //
 // All calls run on the session's reactor.
 #pragma once
@@ -25,6 +26,10 @@ class session_hook {
   virtual void delivered() {}
   // The client of a session with shared subscriptions can take more or fewer messages.
   virtual void window_changed() {}
+  // A PUBREC has come, and its response is not yet in the output.
+  virtual void before_pubrel() {}
+  // The acknowledgements of one read have been handled.
+  virtual void acknowledged(core::tally&) {}
   // True: the hook sends the PUBREL for a received PUBREC later. `known`: the session had this
   // packet identifier.
   virtual bool defers_pubrel(bool known) { return false; }
@@ -37,6 +42,9 @@ class session_hook {
   // True: the hook passes the response to session::take() later.
   virtual bool intercept(accepted&) { return false; }
   virtual void accepted_by_receivers() {}
+  virtual void acks_sent() {}  // follows it while the client is connected
+  // For each QoS 2 PUBLISH. True: the sessions got this message before the node restarted.
+  virtual bool repeats_stored(const mqtt::publish&) { return false; }
   // True: an earlier connection has published the QoS 2 message with this packet identifier.
   virtual bool has_receipt(uint16_t packet_id) const { return false; }
   // True: the hook sends the PUBCOMP later. `known`: the session had this packet identifier.

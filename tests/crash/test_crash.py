@@ -1,4 +1,5 @@
 """A node is killed or loses power at random moments, and nothing acknowledged is missing.
+QoS 2 stays exactly once.
 
 CRASH_ROUNDS: how often (10). CRASH_SEED repeats the moments of a run, not the work of the threads
 between them.
@@ -17,14 +18,14 @@ def crash(node, rounds, then=lambda: None):
     seed = int(os.environ.get("CRASH_SEED", SEED))
     print(f"CRASH_SEED={seed}")
     moments = random.Random(seed)
-    with Workload([node.port], seed) as load:
+    with Workload([node.port], seed, qos2=True) as load:
         for _ in range(rounds):
             load.over.wait(moments.uniform(0.05, 1.5))
             with load.history.fault("kill", node.port):
                 node.kill9()
                 then()
                 node.start()
-        found = load.finish("disk", 60)
+        found = load.finish("single_node", 60)
     assert all(p.acknowledged > 10 * rounds for p in load.publishers)
     return found
 

@@ -93,6 +93,21 @@ def test_a_checkpoint_is_resumed_by_the_last_release_and_back(make_node):
 
 
 @needs_former
+def test_qos2_exchanges_are_void_once_the_last_release_has_used_the_store(make_node):
+    node = make_node({})
+    s = Wire.open(node.port, "s", clean=False)
+    s.subscribe("a", 2)
+    Wire.open(node.port, "p").publish_acked("a", "open", 2)
+    s.expect("publish")
+    for program in (FORMER, node.binary):
+        node.kill9()
+        node.binary = program
+        s = Wire.open(node.start().port, "s", clean=False)
+        assert not s.connack.session_present and s.expect("publish").payload == b"open"
+        s.subscribe("a", 2)
+
+
+@needs_former
 def test_the_last_release_sends_messages_that_were_stored_with_a_user_name(make_node):
     rule = {"id": "up", "type": "outbound", "connector": "remote", "topics": ["up"]}
     access = {"users": [{"name": "ann", "password": "secret"}]}

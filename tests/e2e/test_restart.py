@@ -1,5 +1,7 @@
 """An orderly restart is invisible to MQTT clients, and stored times are deadlines."""
 
+import shutil
+import subprocess
 import time
 
 import pytest
@@ -117,8 +119,71 @@ def test_a_repeated_qos2_publish_arrives_once(make_node):
     assert [s.take().payload for _ in range(2)] == [b"once", b"next"]
 
 
-def test_a_crash_does_not_bring_back_the_state_of_an_earlier_stop(make_node):
+def open_exchanges(node, topic_filter="t"):
+    """Leaves a message without PUBREL from its publisher, and without PUBREC from a subscriber."""
+    s, p = persistent(node, "s"), persistent(node, "p")
+    s.subscribe(topic_filter, 2)
+    p.publish("t", "once", 2, pid=7)
+    p.expect("pubrec")
+    return s.expect("publish")
+
+
+@pytest.mark.parametrize("topic_filter", ["t", "$share/g/t"])
+def test_qos2_is_exactly_once_across_crashes(make_node, topic_filter):
     node = make_node(DISK)
+    sent = open_exchanges(node, topic_filter)
+    for how in ("kill9", "stop", "kill9"):
+        restart(node, how)
+    s, p = persistent(node, "s"), persistent(node, "p")
+    assert s.connack.session_present
+    assert shown([s.recv()]) == [("publish", sent.pid, b"once", True)]
+    p.publish_acked("t", "once", 2, pid=7, dup=True)
+    s.ack("pubrec", sent.pid)
+    s.expect("pubrel")
+    restart(node, "kill9")
+    s = persistent(node, "s")
+    assert s.expect("pubrel").pid == sent.pid
+    persistent(node, "p").publish_acked("t", "once", 2, pid=7)
+    assert shown([s.recv()]) == [("publish", sent.pid + 1, b"once", False)]
+
+
+@pytest.mark.parametrize("source", ["backup", "archive"])
+def test_a_restored_store_says_once_that_it_has_no_sessions(make_node, tmp_path, source):
+    data, copy = tmp_path / "data", tmp_path / "copy"
+    node = make_node({"node": {"data_dir": str(data)}, **DISK})
+    open_exchanges(node)
+
+    def store(*words):
+        command = [node.binary, "store", *words, "--set", f"node.data_dir={data}"]
+        return subprocess.run(command, capture_output=True, text=True, timeout=60)
+
+    if source == "backup":
+        assert store("backup", copy).returncode == 0
+        assert "stop it first" in store("restored").stderr
+    node.stop()
+    if source == "archive":
+        shutil.copytree(data, copy)
+    node.start()
+    assert persistent(node, "s").connack.session_present
+    node.kill9()
+    shutil.rmtree(data)
+    assert store("restored").returncode == 1
+    copy.rename(data)
+    if source == "archive":
+        assert store("restored").returncode == 0
+    node.start()
+    restart(node, "kill9")
+    s, p = persistent(node, "s"), persistent(node, "p")
+    assert not s.connack.session_present and not p.connack.session_present
+    assert s.take().payload == b"once"
+    p.publish_acked("t", "once", 2, pid=7)
+    assert s.take().payload == b"once"
+    restart(node, "kill9")
+    assert all(persistent(node, name).connack.session_present for name in "sp")
+
+
+def test_a_crash_does_not_bring_back_the_state_of_an_earlier_stop(make_node):
+    node = make_node({"store": {"sessions": "disk", "sync": "interval"}})
     persistent(node, "s").subscribe("t", 2)
     restart(node)
     assert persistent(node, "s").connack.session_present
@@ -193,6 +258,21 @@ def test_the_end_of_a_session_releases_its_stored_will(make_node, how):
     assert watcher.take().topic == "will/clean"
     assert node.api.call("DELETE", "/api/v1/clients/ended/session")[0] == 200
     assert watcher.take().topic == "will/ended"
+
+
+def test_a_will_that_a_planned_disconnect_delays_survives_a_crash(make_node):
+    node = make_node({**DISK, "limits": {"will_grace_s": 1}})
+    persistent(node, "watcher").subscribe("will/#", 1)
+    for name in ("crash", "running"):
+        device = persistent(node, name, will=will(f"will/{name}"))
+        assert node.api.call("DELETE", f"/api/v1/clients/{name}?delayWill=true")[0] == 200
+        device.expect("disconnect")
+        if name == "crash":
+            sync_disk(node)
+            restart(node, "kill9")
+    watcher, topics = persistent(node, "watcher"), set()
+    while topics != {"will/crash", "will/running"}:
+        topics.add(watcher.take().topic)
 
 
 def test_deadlines_pass_while_the_node_is_down(make_node):

@@ -24,14 +24,15 @@ class fake_store final : public store::node_store {
   using disk = std::map<std::pair<store::family, std::string>, std::string>;
 
   // `clock_ms`: as in store::session_store.
-  explicit fake_store(disk& d, int64_t clock_ms = 0)
+  explicit fake_store(disk& d, int64_t clock_ms = 0, const store::start_options& o = {})
       : disk_(d),
         clock_ms_(clock_ms),
         ledger_(clock_ms, [this](const auto& n) { return find(n); }) {
     for (const auto& [key, value] : disk_)
       if (key.first != store::messages_family && !ledger_.load({key.first, key.second, value}))
         std::abort();
-    loaded_ = ledger_.start();
+    keeps_exchanges_ = o.keeps_exchanges;
+    loaded_ = ledger_.start(o);
   }
 
   std::vector<store::stored_session> load() override { return std::exchange(loaded_, {}); }
@@ -67,6 +68,16 @@ class fake_store final : public store::node_store {
     if (!full_) put(ledger_.next().changes, disk_);
     for (auto& [r, done] : written)
       if (done) done(!full_);
+  }
+  // Writes only the oldest request, and holds the others.
+  void write_first() {
+    if (waiting_.empty()) return;
+    auto rest = std::exchange(waiting_, {});
+    waiting_.push_back(std::move(rest.front()));
+    rest.erase(rest.begin());
+    release();
+    hold();
+    waiting_ = std::move(rest);
   }
   // The disk takes nothing more.
   void fill_disk(bool full = true) { full_ = full; }

@@ -1,5 +1,5 @@
 // Judges a history by MQTT and by the guarantees that the manual gives for a session mode.
-// Only the memory and disk modes have exemptions (exemptions.hpp).
+// Only the memory and disk modes have exemptions (exemptions.hpp), and a single node has few.
 // The history must end in a quiet state: faults healed, and stored sessions connected and drained.
 //
 //   const history::report r = history::check(events, history::mode::postgresql);
@@ -17,12 +17,13 @@
 namespace dunlin::history {
 
 enum class mode : uint8_t {
-  mqtt,        // the specification
-  postgresql,  // for stored sessions, and a publisher's order also holds between topics
-  disk,        // the specification, except for the documented limitations
-  memory,      // the same, and a crash loses what the node held
-  unsettled,   // no failures, and the rules of order_rules.hpp
-  commands,    // the rules of command_rules.hpp
+  mqtt,         // the specification
+  postgresql,   // for stored sessions, and a publisher's order also holds between topics
+  disk,         // the specification, except for the documented limitations
+  memory,       // the same, and a crash loses what the node held
+  single_node,  // one node with a disk: QoS 2 and sessions as in a cluster with a database
+  unsettled,    // no failures, and the rules of order_rules.hpp
+  commands,     // the rules of command_rules.hpp
 };
 
 enum class violation : uint8_t {

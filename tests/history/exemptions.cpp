@@ -1,6 +1,7 @@
 #include "tests/history/exemptions.hpp"
 
 #include "tests/history/incident.hpp"
+#include "tests/history/single_node.hpp"
 
 namespace dunlin::history {
 namespace {
@@ -134,28 +135,6 @@ bool qos2_reset(const incident& i) {
              i.receiver->subscriptions,
              [&](const subscription& s) { return s.qos == 2 && s.sent < i.b.at; }) &&
          crashed(i.f, since_former(i), holders_of(i.f, *i.receiver, since_former(i)));
-}
-
-bool unstored_connect(const incident& i) {
-  const auto is_unstored = [&](const connection& c) {
-    return c.accepted() && crashed_just_after(i.f, i.f.ms(c.connack), c.node);
-  };
-  if (i.is(lost_session)) {
-    const connection* first = nullptr;  // of the session
-    for (const connection& c : i.receiver->connections)
-      if (c.connack < i.b.on->connect && !c.present) first = &c;
-    return first && !first->clean &&
-           std::ranges::none_of(i.receiver->subscriptions,
-                                [&](const subscription& s) {
-                                  return s.granted > first->connect && s.granted < i.b.at;
-                                }) &&
-           is_unstored(*first);
-  }
-  if (!i.b.what || !i.b.what->is_will || i.is_loss()) return false;
-  const connection& c = *i.b.what->from;
-  if (i.is(missing_will)) return is_unstored(c);
-  return i.is(false_will, late_will, wrong_retained) && c.superseded != never &&
-         crashed_just_after(i.f, i.f.ms(c.superseded), c.node);
 }
 
 bool second_session(const incident& i) {
@@ -470,7 +449,7 @@ constexpr exemption exemptions[] = {
 }  // namespace
 
 std::string_view exemption_for(const facts& f, mode m, const breach& b) {
-  if (m != mode::disk && m != mode::memory) return {};
+  if (m != mode::disk && m != mode::memory && m != mode::single_node) return {};
   std::vector<incident> incidents;
   if (b.receiver || (b.kind != lost_message && b.kind != duplicate)) {
     incidents.push_back(incident_of(f, m, b, b.receiver));
@@ -486,6 +465,7 @@ std::string_view exemption_for(const facts& f, mode m, const breach& b) {
   const breach unpublished{.kind = missing_will, .what = b.newer};
   if (b.kind == wrong_retained && b.newer && b.newer->is_will && b.newer->first_delivered == never)
     incidents.push_back(incident_of(f, m, unpublished, nullptr));
+  if (m == mode::single_node) return single_node_exemption(incidents);
   for (const exemption& e : exemptions)
     if (std::ranges::any_of(incidents, e.applies)) return e.name;
   return {};

@@ -226,5 +226,14 @@ TEST(Exemptions, TheyAreTheNamedRowsOfTheManual) {
   EXPECT_EQ(rows, all_names());
 }
 
+TEST(Exemptions, ACrashOfASingleNodeExcusesNoDuplicateAndNoLostSession) {
+  for (const string& text :
+       {sends(19, a) + receives(19.9, a) + moves(31, "s", "n1") + receives(31, a, "s#2"),
+        moves(31, "s", "n1", "")}) {
+    EXPECT_TRUE(judge(text + failure("kill", "n1"), mode::disk).passed());
+    EXPECT_FALSE(judge(text + failure("kill", "n1"), mode::single_node).passed());
+  }
+}
+
 }  // namespace
 }  // namespace dunlin::history

@@ -11,12 +11,16 @@
 int main(int argc, char** argv) {
   using namespace dunlin::history;
   const std::vector<std::string> arguments(argv + 1, argv + argc);
-  const std::map<std::string, mode> modes{
-      {"mqtt", mode::mqtt},     {"postgresql", mode::postgresql}, {"disk", mode::disk},
-      {"memory", mode::memory}, {"unsettled", mode::unsettled},   {"commands", mode::commands}};
+  const std::map<std::string, mode> modes{{"mqtt", mode::mqtt},
+                                          {"postgresql", mode::postgresql},
+                                          {"disk", mode::disk},
+                                          {"memory", mode::memory},
+                                          {"unsettled", mode::unsettled},
+                                          {"commands", mode::commands},
+                                          {"single_node", mode::single_node}};
   const auto chosen = arguments.size() == 2 ? modes.find(arguments[0]) : modes.end();
   if (chosen == modes.end()) {
-    std::cerr << "usage: check mqtt|postgresql|disk|memory|unsettled|commands FILE\n";
+    std::cerr << "usage: check mqtt|postgresql|single_node|disk|memory|unsettled|commands FILE\n";
     return 2;
   }
   std::ostringstream text;

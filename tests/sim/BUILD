@@ -160,6 +160,7 @@ dunlin_test(
     srcs = [
         "burst_sim_test.cpp",
         "long_queue_sim_test.cpp",
+        "stored_exchanges_sim_test.cpp",
         "stored_messages_sim_test.cpp",
         "stored_sim_test.cpp",
     ],

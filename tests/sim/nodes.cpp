@@ -95,7 +95,9 @@ void nodes::start(size_t i) {
   std::unique_ptr<fakes::fake_store> store;
   if (store_) {
     if (!n.stored) n.stored = std::make_shared<disk>();
-    store = std::make_unique<fakes::fake_store>(n.stored->sessions, static_cast<int64_t>(now_ms_));
+    store = std::make_unique<fakes::fake_store>(
+        n.stored->sessions, static_cast<int64_t>(now_ms_),
+        store::start_options{.keeps_exchanges = nodes_.size() == 1});
     n.stored->store = store.get();
   }
   const uint64_t clock_ahead_ms = store_ && nodes_.size() == 1 ? 0 : random_.below(1000);
@@ -248,6 +250,7 @@ void nodes::run_some_turns(size_t i) {
   for (size_t left = random_.below(8); left > 0; --left) {
     n.w->turn(random_.below(n.reactors));
     if (n.stored && random_.one_in(3)) n.stored->work();
+    if (n.stored && !n.stored->hangs && random_.one_in(2)) n.stored->store->write_first();
   }
   for (guest& g : clients_) g.c.poll();
 }

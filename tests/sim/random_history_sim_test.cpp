@@ -53,7 +53,7 @@ void check_seeds(scenario s, uint64_t seeds) {
 
 TEST(RandomHistory, Postgresql) { check_seeds({mode::postgresql, schedule::overlapping}, 200); }
 
-TEST(RandomHistory, DiskSingleNode) { check_seeds({mode::disk, schedule::single_node}, 12); }
+TEST(RandomHistory, DiskSingleNode) { check_seeds({mode::single_node, schedule::single_node}, 24); }
 TEST(RandomHistory, DiskNoFaults) { check_seeds({mode::disk, schedule::no_faults}, 4); }
 TEST(RandomHistory, DiskOneFault) { check_seeds({mode::disk, schedule::one_at_a_time}, 24); }
 TEST(RandomHistory, DiskOverlapping) { check_seeds({mode::disk, schedule::overlapping}, 12); }

@@ -24,6 +24,7 @@ class StoredSim : public SimTest {
   // The process ends at once. What was not answered by the store is gone.
   world& crash(uint64_t away_ms = 0) {
     store_->hold();
+    world_->run();  // the wills of a node that has just started
     return begin_again(away_ms);
   }
   fakes::fake_store& store() { return *store_; }
@@ -35,6 +36,8 @@ class StoredSim : public SimTest {
     return false;
   }
 
+  store::start_options next_start_{.keeps_exchanges = true};
+
  private:
   world& begin_again(uint64_t away_ms) {
     // The clock of each node begins at the same moment, while the time of day goes on.
@@ -42,7 +45,7 @@ class StoredSim : public SimTest {
     if (world_) clock_ms_ += static_cast<int64_t>(world_->now_ms() + away_ms) - begin_ms;
     wills_.reset();
     world_.reset();
-    auto next = std::make_unique<fakes::fake_store>(disk_, clock_ms_);
+    auto next = std::make_unique<fakes::fake_store>(disk_, clock_ms_, next_start_);
     store_ = next.get();
     world_ = std::make_unique<world>(limits_, reactors_, false, std::move(next));
     wills_ = std::make_unique<stored_wills>(world_->dir());

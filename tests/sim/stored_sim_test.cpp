@@ -216,7 +216,8 @@ TEST_F(StoredSim, ADiskThatFailsRefusesMessagesForStoredSessionsAlone) {
   EXPECT_EQ(s.payloads(), "x");
 }
 
-TEST_F(StoredSim, AfterQos2TheClientBeginsAnewAndKeepsItsQueue) {
+TEST_F(StoredSim, WithoutStoredExchangesTheClientBeginsAnewAndKeepsItsQueue) {
+  next_start_ = {};
   begin();
   client& s = ready("s", persistent());
   subscribe(s, "t", 2);

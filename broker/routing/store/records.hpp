@@ -1,6 +1,7 @@
 // The keys and values of the store, in the families of store::family:
 //   meta      "format", "numbers", "alive"   (ledger.cpp)
 //             "checkpoint/", a number         what was in flight at a stop (checkpoint.hpp)
+//             "exchanges", "exchange/", more  open QoS 2 exchanges (exchange_table.hpp)
 //   sessions  queue, 'h'                      a session's head
 //             queue, 's', topic filter        one of its subscriptions
 //             queue, 'r'                      retained messages are on their way to its client

@@ -42,6 +42,29 @@ struct change {
   bool removes = false;
 };
 
+// A step in the QoS 2 exchanges of a stored session.
+struct exchange_step {
+  enum class kind : uint8_t {
+    received,   // a message from the client; `index` is its packet identifier
+    released,   // that identifier is free
+    sent,       // a message to the client; `index` is its sequence number
+    completed,  // no message below the sequence number `index` is in flight
+    forgotten,  // the client is told that it has no session
+  };
+  kind what = kind::received;
+  uint8_t qos = 0;     // sent; 0: it is acknowledged already
+  uint32_t share = 0;  // sent
+  uint64_t queue = 0, index = 0;
+  uint64_t digest = 0;         // received: digest_of() the message
+  mqtt::message_ptr msg = {};  // sent; null: the store does not have it
+};
+inline uint64_t digest_of(std::string_view topic, std::string_view payload) {
+  return stable_hash(topic) * 31 + stable_hash(payload);
+}
+
+// By default, a request is synced if it has changes or unfinished messages.
+enum class sync_need : uint8_t { by_content, always, not_for_changes };
+
 struct request {
   // In the order in which the messages were published. All entries of a message are in one request,
   // and no message object is in two requests.
@@ -50,9 +73,12 @@ struct request {
   std::vector<core::finished> finished = {};
   std::vector<change> changes = {};  // of heads and subscriptions: records.hpp makes them
   bool may_wait = false;             // for store.batch_interval_ms
+  sync_need sync = sync_need::by_content;
+  std::vector<exchange_step> steps = {};
 
   // Takes out the entries that may be refused, and returns how many.
   size_t refuse() {
+    std::erase_if(steps, [](const auto& s) { return s.what == exchange_step::kind::received; });
     return std::erase_if(add, [](const entry& e) { return !e.owed; });
   }
 };
@@ -64,6 +90,7 @@ struct head {
   int64_t offline_since_ms = 0;    // wall clock; 0: the client was connected
   uint64_t sequence_reserved = 0;  // messages below may have been sent, each with its identifier
   bool will_waits = false;         // the connection was lost, and its will is not published yet
+  bool out_of_step = false;        // the next CONNACK has Session Present 0
 };
 struct checkpoint;
 struct stored_session {
@@ -110,9 +137,12 @@ class session_store {
   virtual void write(request r, answer done = {}) = 0;
 
   const numbers& count() const { return count_; }
+  // Whether QoS 2 exchanges survive a crash. Otherwise requests have no `steps`.
+  bool keeps_exchanges() const { return keeps_exchanges_; }
 
  protected:
   numbers count_;
+  bool keeps_exchanges_ = false;
 };
 
 }  // namespace dunlin::store

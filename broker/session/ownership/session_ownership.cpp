@@ -39,10 +39,12 @@ void session_ownership::disconnected(session& s, bool beyond_limit) { s.keep_or_
 void session_ownership::delay_will(session_base& s) {
   const auto copy = copy_will(s);
   if (!copy) return;
-  drop_will(s);
   auto will = std::make_shared<core::will>(*copy);
   ++will->epoch;  // only a later connection cancels it
-  const std::chrono::seconds delay(std::max(will->delay_s, s.node().limits().will_grace_s()));
+  const uint32_t delay_s = std::max(will->delay_s, s.node().limits().will_grace_s());
+  if (s.storage().delays_will(s, *will, delay_s)) return s.state().forget_will();
+  drop_will(s);
+  const std::chrono::seconds delay(delay_s);
   s.delayed_anon_send(s.node().registry_for(s.client_id()), delay,
                       publish_orphan{.client_id = std::string(s.client_id()),
                                      .what = std::move(will),

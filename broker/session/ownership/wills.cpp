@@ -23,15 +23,47 @@ mqtt::message_ptr as_published(const settings& s, const core::topic_user& who,
   return topic == msg->topic() ? msg : msg->under(topic);
 }
 
-// Every will is published here. `sender` waits for the receivers; null: nobody does.
+// Waits for the receivers of one will, whose session may end before they respond.
+class will_publisher final : public pinned<publisher_actor::base> {
+ public:
+  will_publisher(caf::actor_config& c, std::function<void()> routed)
+      : pinned(c), routed_(std::move(routed)) {}
+  const char* name() const override { return "will_publisher"; }
+  behavior_type make_behavior() override {
+    return {[this](const accepted&) {
+      if (--unanswered_ > 0) return;
+      routed_();
+      quit();
+    }};
+  }
+  void send_all(const node_context& node, const core::publisher& from) {
+    unanswered_ = router::of_this_thread().send_all(*this, node, 0, from);
+  }
+
+ private:
+  const std::function<void()> routed_;
+  uint32_t unanswered_ = 0;
+};
+
+// Who waits for the receivers of a will: `routed`, or else `sender`, or else nobody.
+struct will_origin {
+  caf::actor_system& system;
+  net::reactor& home;
+  session_base* sender = nullptr;
+  std::function<void()> routed = {};
+};
+
+// Every will is published here.
 void route_will(const node_context& node, mqtt::message_ptr msg, uint32_t delay_s,
-                std::string_view client_id, const core::shared_text& author,
-                metrics::counters& count, session_base* sender) {
+                std::string_view client_id, const core::shared_text& author, const will_origin& o) {
+  metrics::counters& count = o.home.count();
+  session_base* const sender = o.sender;
   if (const std::string why = why_will_is_denied(node, client_id, author, *msg); !why.empty()) {
     log::warn("will_denied", {{"client_id", client_id}, {"topic", msg->topic()}, {"why", why}});
     count.published.add();
     count.refused.add();
     count.forbidden[access::act::publish].add();
+    if (o.routed) o.routed();
     return;
   }
   if (node.observer) {
@@ -48,6 +80,11 @@ void route_will(const node_context& node, mqtt::message_ptr msg, uint32_t delay_
                                 : core::publisher{.what = core::publisher::kind::client,
                                                   .client_id = core::shared_text(client_id)};
   if (node.rules_want_user_names) from.user_name = user_name_of_author(author);
+  if (o.routed) {
+    const auto waits = spawn_pinned<will_publisher>(o.system, o.home, o.routed);
+    return static_cast<will_publisher*>(caf::actor_cast<caf::abstract_actor*>(waits))
+        ->send_all(node, from);
+  }
   if (!sender) return r.send_unanswered(node, from);
   // During a read of the client, the will leaves behind what the client has published before it.
   if (in_read) return;
@@ -66,6 +103,7 @@ void publish_will(session_base& s) {
   const core::shared_text author = s.state().last_will().author;
   mqtt::message_ptr msg =
       as_published(s.node().in_force(), s.user(), s.state().take_will(now_ms), delay_s);
+  if (msg && s.storage().routes_will(s, {.msg = msg, .author = author}, delay_s)) return;
   s.ownership().will_changed(s);
   if (!msg) {
     s.home().count().published.add();
@@ -78,13 +116,21 @@ void publish_will(session_base& s) {
     msg = msg->under(msg->topic());
     msg->set_stamp(version);
   }
-  route_will(s.node(), std::move(msg), delay_s, s.client_id(), author, s.home().count(), &s);
+  route_will(s.node(), std::move(msg), delay_s, s.client_id(), author, {s.system(), s.home(), &s});
 }
 
-void publish_recovered_will(registry& r, const publish_orphan& o) {
+void publish_taken_will(session_base& s, const core::will& w, uint32_t delay_s,
+                        const std::function<void()>& routed) {
+  // During a read, the will follows what the client has published before it.
+  static_cast<session&>(s).client_side().send_batches();
+  route_will(s.node(), w.msg, delay_s, s.client_id(), w.author, {s.system(), s.home(), &s, routed});
+}
+
+void publish_recovered_will(registry& r, const publish_orphan& o,
+                            const std::function<void()>& routed) {
   log::info("will_of_dead_node", {{"client_id", o.client_id}, {"topic", o.what->msg->topic()}});
   route_will(r.node(), o.what->message(r.home().now_ms()), 0, o.client_id, o.what->author,
-             r.home().count(), nullptr);
+             {r.system(), r.home(), nullptr, routed});
 }
 
 void drop_will(session_base& s) {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 
 #include "broker/core/session_state.hpp"
@@ -15,8 +16,13 @@ class session_base;
 
 // Takes the will from the session, so it cannot be published twice.
 void publish_will(session_base& s);
-// For the will of a client whose node has died.
-void publish_recovered_will(registry& r, const publish_orphan& o);
+// For the will of a client whose node has died. Calls `routed` on this reactor when all receivers
+// have responded, or the will is denied.
+void publish_recovered_will(registry& r, const publish_orphan& o,
+                            const std::function<void()>& routed = {});
+// The same for session_storage::routes_will().
+void publish_taken_will(session_base& s, const core::will& w, uint32_t delay_s,
+                        const std::function<void()>& routed);
 // The will must not be published any more.
 void drop_will(session_base& s);
 

@@ -1,4 +1,6 @@
-"""QoS 1 clients with persistent sessions, which connect to random nodes and record a history.
+"""Clients with persistent sessions, which connect to random nodes and record a history.
+
+They use QoS 1. With `qos2`, three more exchange messages at QoS 2.
 
 with Workload(ports, seed) as load:
     with load.history.fault("kill", port):
@@ -28,6 +30,7 @@ class Client(threading.Thread):
         self.load, self.random = load, random.Random(f"{load.seed} {name}")
         self.log = None  # of the present connection
         self.error = None
+        self.unreleased = set()  # identifiers of received QoS 2 messages
 
     @contextlib.contextmanager
     def connection(self, clean=False):
@@ -52,7 +55,7 @@ class Client(threading.Thread):
         packet = wire.recv(timeout)
         if packet.kind == "disconnect":
             raise Closed(f"DISCONNECT {packet.reason:#x}")
-        if packet.kind == "publish":
+        if packet.kind == "publish" and packet.pid not in self.unreleased:
             self.log.delivered(packet)
         return packet
 
@@ -107,12 +110,14 @@ class Publisher(Client):
             while not self.load.over.is_set():
                 self.fill_window(wire)
                 while self.unanswered:
-                    answer = self.receive(wire)
-                    action = "ack" if answer.reason < 0x80 else "refuse"
-                    self.log.add(action, message=self.unanswered[answer.pid]["message"])
-                    self.acknowledged += action == "ack"
-                    del self.unanswered[answer.pid]
+                    self.take(wire, self.receive(wire))
                 time.sleep(self.PAUSE_S)
+
+    def take(self, wire, answer):
+        action = "ack" if answer.reason < 0x80 else "refuse"
+        self.log.add(action, message=self.unanswered[answer.pid]["message"])
+        self.acknowledged += action == "ack"
+        del self.unanswered[answer.pid]
 
 
 class Retainer(Publisher):
@@ -151,6 +156,64 @@ class Subscriber(Client):
         time.sleep(self.random.uniform(0, 0.5))
 
 
+class Qos2Publisher(Publisher):
+    """Uses the lowest free identifier, so that one which the node fails to forget is noticed."""
+
+    PAUSE_S = 0.02
+
+    def __init__(self, load, name):
+        super().__init__(load, name)
+        self.released = set()
+
+    def send(self, wire, pid, dup):
+        if pid in self.released:
+            return wire.ack("pubrel", pid)
+        m = self.unanswered[pid]
+        self.log.add("publish", qos=2, **m)
+        return wire.publish(m["topic"], m["message"], 2, dup=dup, pid=pid)
+
+    def fill_window(self, wire):
+        for pid in range(1, 9):
+            if pid not in self.unanswered and not self.load.quiet.is_set():
+                name = f"{self.name}:{next(self.numbers)}"
+                self.unanswered[pid] = {"message": name, "topic": f"once/{self.name}"}
+                self.send(wire, pid, dup=False)
+
+    def take(self, wire, answer):
+        if answer.kind == "pubcomp":
+            self.released.remove(answer.pid)
+            del self.unanswered[answer.pid]
+            return
+        assert answer.reason < 0x80, answer
+        self.log.add("ack", message=self.unanswered[answer.pid]["message"])
+        self.acknowledged += 1
+        self.released.add(answer.pid)
+        wire.ack("pubrel", answer.pid)
+
+
+class Qos2Subscriber(Client):
+    def __init__(self, load, name):
+        super().__init__(load, name)
+        with self.connection(clean=True) as wire:
+            self.log.add("subscribe", topic="once/#", qos=2)
+            wire.subscribe("once/#", 2)
+            self.log.add("suback", topic="once/#", qos=2)
+
+    def visit(self):
+        with self.connection() as wire:
+            if not wire.connack.session_present:
+                self.unreleased.clear()
+            while not self.load.over.is_set():
+                with contextlib.suppress(Nothing):
+                    packet = self.receive(wire, 0.1)
+                    if packet.kind == "publish":
+                        self.unreleased.add(packet.pid)
+                        wire.ack("pubrec", packet.pid)
+                    else:
+                        self.unreleased.discard(packet.pid)
+                        wire.ack("pubcomp", packet.pid)
+
+
 class CleanStarter(Client):
     """Discards its session again and again. Nothing of an old session may come back."""
 
@@ -166,11 +229,13 @@ class CleanStarter(Client):
 
 
 class Workload:
-    def __init__(self, ports, seed):
+    def __init__(self, ports, seed, qos2=False):
         self.ports, self.seed, self.history = ports, seed, History()
         self.quiet, self.over = threading.Event(), threading.Event()
         self.publishers = [Publisher(self, f"p{i}") for i in range(3)]
         self.publishers.append(Retainer(self, "retainer"))
+        if qos2:
+            self.publishers += [Qos2Publisher(self, f"q{i}") for i in range(2)]
         self.clients = [
             *self.publishers,
             Subscriber(self, "fast"),
@@ -178,6 +243,8 @@ class Workload:
             Subscriber(self, "restless", away=0.01),
             Subscriber(self, "absent", away=1.0),
         ]
+        if qos2:
+            self.clients.append(Qos2Subscriber(self, "once"))
         if len(ports) == 1:
             self.clients.append(CleanStarter(self, "clean"))
 

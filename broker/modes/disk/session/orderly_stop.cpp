@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "broker/modes/disk/session/storage.hpp"
+#include "broker/modes/disk/session/stored_wills.hpp"
 #include "broker/routing/shard.hpp"
 #include "broker/session/ownership/registry.hpp"
 
@@ -48,7 +49,8 @@ struct pending_publishers::round {
   }
 };
 
-pending_publishers::pending_publishers(node_context& n) : round_(std::make_shared<round>()) {
+pending_publishers::pending_publishers(node_context& n)
+    : node_(n), round_(std::make_shared<round>()) {
   for (const registry_actor& who : n.registries)
     caf::anon_send(who, registry_task{[r = round_](registry& all) {
                      all.sessions().for_each([&](const registry_entry& e) {
@@ -65,7 +67,8 @@ bool pending_publishers::none() {
     pending.swap(round_->pending);
   }
   for (const session_actor& who : pending) round::ask(round_, who);
-  return pending.empty();
+  const stored_wills* wills = node_.disk ? disk_storage::of(node_).wills() : nullptr;
+  return pending.empty() && !(wills && wills->is_routing());
 }
 
 store::checkpoint take_checkpoint(client_host& s, bool has_all_retained) {

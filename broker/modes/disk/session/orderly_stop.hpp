@@ -18,7 +18,8 @@ namespace dunlin {
 class client_host;
 
 // Finds the stored sessions whose last PUBLISH packets still wait for a receiver or the disk. Until
-// then the packet identifier of a QoS 2 message is neither taken nor free.
+// then the packet identifier of a QoS 2 message is neither taken nor free. It also waits for wills
+// that are being routed, which the next start would publish again.
 class pending_publishers {
  public:
   explicit pending_publishers(node_context& n);
@@ -27,6 +28,7 @@ class pending_publishers {
 
  private:
   struct round;
+  node_context& node_;
   std::shared_ptr<round> round_;
 };
 

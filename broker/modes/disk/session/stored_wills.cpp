@@ -61,16 +61,85 @@ stored_wills::by_client::iterator stored_wills::remove(by_client::iterator w, st
   return wills_.erase(w);
 }
 
+stored_wills::by_client::iterator stored_wills::find(const std::string& client_id,
+                                                     const std::string& key) {
+  const auto [first, last] = wills_.equal_range(client_id);
+  const auto w = std::find_if(first, last, [&](const auto& i) { return i.second.key == key; });
+  return w == last ? wills_.end() : w;
+}
+
+// Moves the session's will to a record of its own, which no later connection replaces.
+store::kept_will stored_wills::separate(session_base& s, const core::will& w, uint32_t delay_s,
+                                        bool was_lost) {
+  store::node_store& disk = *node_.disk;
+  const int64_t now_ms = disk.clock_ms() + static_cast<int64_t>(s.home().now_ms());
+  store::kept_will kept{std::string(s.client_id()), w, store::remove_will(s.client_id()).key,
+                        now_ms + delay_s * int64_t{1000}, was_lost};
+  store::request r;
+  store::make_orphan(disk.new_queue(), kept, disk.clock_ms(), r.changes);
+  disk.write(std::move(r));
+  return kept;
+}
+
+// A removal that a power failure undoes only repeats the will, so it needs no sync.
+std::function<void()> stored_wills::remove_when_routed(const store::kept_will& w) {
+  ++*routing_;
+  return [&node = node_, routing = routing_, removal = store::remove_orphan(w)] {
+    node.disk->write({.changes = {removal}, .sync = store::sync_need::not_for_changes});
+    --*routing;
+  };
+}
+
+void stored_wills::route(session_base& s, const core::will& w, uint32_t delay_s) {
+  publish_taken_will(s, w, delay_s, remove_when_routed(separate(s, w, delay_s, true)));
+}
+
+void stored_wills::delay(session_base& s, const core::will& w, uint32_t delay_s) {
+  const std::lock_guard lock(mutex_);
+  const auto added = wills_.emplace(s.client_id(), separate(s, w, delay_s, false));
+  ++count_;
+  node_.reactors[0]->post([this, due_ms = s.home().now_ms() + delay_s * uint64_t{1000},
+                           which = std::pair(added->first, added->second.key)] {
+    due_.emplace(due_ms, which);
+    node_.reactors[0]->timers().set(timer_, due_.begin()->first);
+  });
+}
+
+stored_wills::by_client::iterator stored_wills::publish(registry& r, by_client::iterator w) {
+  publish_recovered_will(r, to_orphan(w->second), remove_when_routed(w->second));
+  --count_;
+  return wills_.erase(w);
+}
+
+void stored_wills::publish_if_waiting(registry& r, const std::string& client_id,
+                                      const std::string& key) {
+  const std::lock_guard lock(mutex_);
+  const auto w = find(client_id, key);
+  if (w == wills_.end()) return;
+  if (const registry_entry* e = r.find(client_id); !e || !e->supersedes(w->second.what)) {
+    publish(r, w);
+    return;
+  }
+  store::request removal;
+  remove(w, removal);
+  node_.disk->write(std::move(removal));
+}
+
 // The registry of the client knows whether it has come back at another node.
 void stored_wills::publish_due() {
   const std::lock_guard lock(mutex_);
   store::request r;
   const auto end = due_.upper_bound(node_.reactors[0]->now_ms());
   for (auto d = due_.begin(); d != end; d = due_.erase(d)) {
-    const auto [first, last] = wills_.equal_range(d->second.first);
-    const auto w =
-        std::find_if(first, last, [&](const auto& i) { return i.second.key == d->second.second; });
-    if (w == last) continue;
+    const auto w = find(d->second.first, d->second.second);
+    if (w == wills_.end()) continue;
+    if (!node_.clustered) {
+      caf::anon_send(node_.registry_for(w->first), registry_task{[which = d->second](registry& at) {
+                       if (stored_wills* all = disk_storage::of(at.node()).wills())
+                         all->publish_if_waiting(at, which.first, which.second);
+                     }});
+      continue;
+    }
     caf::anon_send(node_.registry_for(w->first), to_orphan(w->second));
     remove(w, r);
   }
@@ -83,8 +152,11 @@ void stored_wills::settle(registry& r, std::string_view client_id,
   if (count_.load() == 0) return;
   const std::lock_guard lock(mutex_);
   store::request removals;
-  for (auto [w, last] = wills_.equal_range(client_id); w != last; w = remove(w, removals))
-    if (publishes(w->second)) publish_recovered_will(r, to_orphan(w->second));
+  for (auto [w, last] = wills_.equal_range(client_id); w != last;) {
+    const bool is_due = publishes(w->second);
+    if (is_due && node_.clustered) publish_recovered_will(r, to_orphan(w->second));
+    w = is_due && !node_.clustered ? publish(r, w) : remove(w, removals);
+  }
   if (!removals.changes.empty()) node_.disk->write(std::move(removals));
 }
 

@@ -1,5 +1,5 @@
-// The checkpoint of an orderly stop: the state of each stored session's QoS 1 and 2 exchanges,
-// which a running node keeps only in memory.
+// The checkpoint of an orderly stop: the state of each stored session's QoS 1 and 2 exchanges.
+// A running node stores at most those of QoS 2 (exchange_table.hpp).
 //
 // It is valid for the next start alone. That start deletes it, and each record ends with the
 // ledger's number bound, which every process raises with its first write. So a checkpoint is also
@@ -31,6 +31,11 @@ struct checkpoint {
   uint32_t maybe_sent = 0;          // as long_queue::sent
   bool out_of_step = false;
   bool has_all_retained = false;  // `items` has all retained messages that the client awaits
+
+  // Not in the record, but from the exchange_table: how many of `items` that has, and the client's
+  // packet identifiers with the digests of their messages.
+  uint32_t stored_in_flight = 0;
+  std::vector<std::pair<uint16_t, uint64_t>> stored_ids = {};
 
   bool is_idle() const {
     return items.empty() && qos2.empty() && maybe_sent == 0 && !out_of_step && !has_all_retained;

@@ -11,7 +11,7 @@ namespace dunlin::store {
 storage::database_options files_at(std::string path, proto::Store sync, rocksdb::Env* env) {
   return {.path = std::move(path),
           .name = "session store",
-          .families = {{"default", 1 << 20},
+          .families = {{"default", 8 << 20},
                        {"sessions", 16 << 20},
                        {"groups", 16 << 20},
                        {"messages", 64 << 20},

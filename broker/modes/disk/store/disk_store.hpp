@@ -25,6 +25,7 @@ struct disk_options {
   proto::Store sync = {};                 // when a write reaches the disk
   rocksdb::Env* env = nullptr;            // tests: a file system with faults
   std::function<int64_t()> wall_ms = {};  // tests: another wall clock
+  bool is_single_node = false;
 };
 
 // Reads everything, so it may take a while. Its destructor writes what is left.
