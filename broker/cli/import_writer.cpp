@@ -29,6 +29,7 @@ bool may_have_exchanges(const store::stored_session& s) {
 // An inbox cannot take over a QoS 2 exchange that is under way. So, as after a crash in the disk
 // mode, the next CONNACK says that there is no session, while subscriptions and queue stay.
 bool may_be_in_qos2(const store::stored_session& s) {
+  if (s.head.out_of_step) return true;
   if (!may_have_exchanges(s)) return false;
   if (s.exchanges && (s.exchanges->out_of_step || !s.exchanges->qos2.empty())) return true;
   return std::ranges::any_of(s.subscriptions,

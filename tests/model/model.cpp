@@ -284,10 +284,10 @@ void server::change_rights(std::vector<right> all) {
   for (const auto& [client, s] : sessions_) clients.push_back(client);
   for (const auto& client : clients) {
     session& s = sessions_[client];
-    const auto is_forbidden = [&](const auto& f) { return !may_subscribe(f.first); };
-    if (!s.connected || std::ranges::none_of(s.subscriptions, is_forbidden)) continue;
-    std::erase_if(s.subscriptions,
-                  [&](const auto& f) { return is_shared(f.first) && is_forbidden(f); });
+    if (!s.connected || !end_forbidden(s)) continue;
+    const auto is_lost = [&](const copy& c) { return !receives(client, c.topic); };
+    std::erase_if(s.queue, is_lost);
+    std::erase_if(s.in_flight, [&](const flight& f) { return is_lost(f.c); });
     s.begins_anew = true;
     connection_ends(client, true);
   }

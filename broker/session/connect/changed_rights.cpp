@@ -31,9 +31,9 @@ bool is_automatic(const session_base& s, std::string_view filter) {
   });
 }
 
-// Finds the subscriptions that the client has no right to, and ends them, or only the shared ones.
-// Returns the first; empty: there was none.
-std::string end_forbidden(client_host& s, const access::rights& r, bool only_shared = false) {
+// Finds the subscriptions that the client has no right to, and ends them. Returns the first; empty:
+// there was none.
+std::string end_forbidden(client_host& s, const access::rights& r) {
   const auto& roles = s.node().in_force().roles;
   const auto is_allowed = [&](std::string_view filter) {
     return r.may_subscribe(filter).allowed && !(roles && roles->keeps_out(r.role(), filter));
@@ -45,11 +45,10 @@ std::string end_forbidden(client_host& s, const access::rights& r, bool only_sha
   if (forbidden.empty()) return {};
   uint32_t due = 0;
   const auto shared = s.state().shared_subscriptions();
-  for (const auto& filter : forbidden)
-    if (!only_shared || mqtt::parse_shared(filter)) unsubscribe(s, s.deliveries(), filter, {}, due);
+  s.connects().set_out_of_step();  // first, so that the storage writes it with each removal
+  for (const auto& filter : forbidden) unsubscribe(s, s.deliveries(), filter, {}, due);
   // The client will begin anew, so it never acknowledges what is in flight.
   if (s.state().shared_subscriptions().size() < shared.size()) s.deliveries().return_all(shared);
-  s.connects().set_out_of_step();
   return forbidden.front();
 }
 
@@ -66,29 +65,45 @@ std::function<bool(std::string_view)> wanted_topics(session_base& s) {
   };
 }
 
-// Drops the queued messages that no subscription matches any more. The client is offline and will
-// begin anew, so nothing is in flight.
-void drop_unwanted(client_host& s) {
-  s.state().forget_exchanges();
-  const auto is_wanted = wanted_topics(s);
-  if (s.status().is_stored()) s.storage().keep_only(s, is_wanted);
+// The client is offline. The other messages in flight keep their stored sequence numbers.
+void drop_from_memory(client_host& s, const session_storage::topic_filter& is_wanted) {
+  using stage = core::outgoing::stage;
   core::outgoing& queue = s.state().to_client;
-  std::vector<core::delivery> wanted;
+  std::vector<core::copied> wanted;
   core::tally dropped, restored;
-  queue.for_each_from(0, [&](const core::delivery& d, core::outgoing::stage, bool) {
-    if (is_wanted(d.msg->topic())) {
-      wanted.push_back(d);
+  uint64_t first_sequence = queue.first_sequence();
+  queue.for_each_from(0, [&](const core::delivery& d, stage at, bool in_flight) {
+    if (at != stage::published || is_wanted(d.msg->topic())) {
+      wanted.push_back({d, at, in_flight});
     } else {
       dropped.drop(d, &core::tally::refused);
       if (d.stored) dropped.finished.push_back({d.msg, d.share});
+      if (in_flight && wanted.empty()) ++first_sequence;
+      if (in_flight && !wanted.empty()) wanted.push_back({{}, stage::done, true});
     }
     return true;
   });
   if (dropped.refused == 0) return;
   queue.clear(restored);
-  for (core::delivery& d : wanted)
-    queue.restore(std::move(d), core::outgoing::stage::published, false);
+  queue.restore_sequence(first_sequence);
+  for (core::copied& m : wanted) queue.restore(std::move(m.d), m.at, m.in_flight);
   s.deliveries().count(dropped);
+}
+
+// The returning client gets no queued message that its subscriptions do not match any more.
+void drop_unwanted(client_host& s) {
+  s.state().forget_exchanges();
+  const auto is_wanted = wanted_topics(s);
+  if (s.status().is_stored()) s.storage().keep_only(s, is_wanted);
+  drop_from_memory(s, is_wanted);
+}
+
+// The client was disconnected after end_forbidden(). The messages of the lost subscriptions must
+// not keep others out of its queue until it returns.
+void purge_queue(client_host& s) {
+  if (s.state().expiry_s() == 0) return;
+  const auto is_wanted = wanted_topics(s);
+  if (!s.storage().purge(s, is_wanted)) drop_from_memory(s, is_wanted);
 }
 
 void check_will(session_base& s, const access::rights& r) {
@@ -135,13 +150,14 @@ void check_offline_will(session_base& s, bool in_catalog) {
     check_will(s, access::rights(v.role, {s.client_id(), record.user()}));
 }
 
-// `left` is what the user may still do, if that is known. An offline member of a shared
-// subscription would keep its unacknowledged messages from the others.
+// `left` is what the user may still do, if that is known.
 void end_login(client_host& s, const client& c, const access::role_ptr& left,
                std::string_view why) {
   drop_will(s);
-  if (left && left->enforced()) end_forbidden(s, access::rights(left, c.checked_user()), true);
+  const bool has_lost =
+      left && left->enforced() && !end_forbidden(s, access::rights(left, c.checked_user())).empty();
   s.disconnect(departure::by_server, reason::not_authorized, why);
+  if (has_lost) purge_queue(s);
 }
 
 }  // namespace
@@ -158,20 +174,18 @@ void apply_changed_rights(client_host& s, client& c, bool in_catalog) {
   if (now.found.entry) c.login()->set_entry(now.found.entry);
   if (!now.role || !now.role->enforced()) return;
   if (before && before->may_use_id(who) && !now.role->may_use_id(who))
-    return end_login(s, c, nullptr, "its role no longer allows its client ID");
+    return end_login(s, c, now.role, "its role no longer allows its client ID");
   const access::rights rights(now.role, who);
   check_will(s, rights);
   login& l = *c.login();
   // Messages may wait for subscriptions that the client has ended itself.
   if (s.status().is_stored() || s.state().to_client.queued_messages() > 0) l.check_deliveries();
   update_will_tokens(s, l);
-  // The other subscriptions end when the client returns. Until then they are the stored evidence
-  // that it must be told "no session present", also after a crash. Those of shared groups would
-  // take messages from the other members.
-  const std::string lost = end_forbidden(s, rights, true);
+  const std::string lost = end_forbidden(s, rights);
   if (lost.empty()) return;
   s.disconnect(departure::by_server, reason::not_authorized,
                "it may not subscribe to " + lost + " any more");
+  purge_queue(s);
 }
 
 // What was on its way when a subscription ended may have come since, so the queue is looked at also

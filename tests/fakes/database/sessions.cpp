@@ -292,6 +292,7 @@ int64_t tables::subscribe(const std::vector<inbox::subscription_change>& changes
     const key id = shared ? inbox::group_key(c.filter) : postgresql::key_of(c.filter);
     if (!c.wanted) {
       subscriptions_.erase({id, c.of.id});
+      if (c.is_revoked) sessions_.at(c.of.id).flags |= inbox::out_of_step;
       if (shared) return_unsent(c, id);
       if (shared) drop_group_if_unused(id);
       continue;

@@ -43,6 +43,7 @@ void store_head(session_base& s) {
   h.epoch = s.connects().epoch();
   if (!s.connection()) h.offline_since_ms = now_ms - away_ms + s.node().disk->clock_ms();
   h.will_waits = !s.connection() && state.has_will();
+  h.out_of_step = s.connects().out_of_step();
   h.sequence_reserved = (state.to_client.end_sequence() / sequence_step + 2) * sequence_step;
   write(s, {.changes = {store::put_head(queue_of(s), h)}});
 }
@@ -50,6 +51,8 @@ void store_head(session_base& s) {
 void store_subscription(session_base& s, std::string_view filter,
                         const core::subscription* wanted) {
   if (!s.status().is_stored()) return;
+  // Writes keep their order, so no crash leaves a revoked subscription removed without the mark.
+  if (!wanted && s.connects().out_of_step()) store_head(s);
   const uint64_t queue = queue_of(s);
   write(s, {.changes = {wanted ? store::put_subscription(queue, filter, *wanted)
                                : store::remove_subscription(queue, filter)}});

@@ -19,6 +19,7 @@ inline constexpr std::pair<std::string_view, int32_t> sql_constants[] = {
     {"flag_will_is_soft", 8}, {"flag_has_left_group", 32},
     {"option_qos", 3},        {"option_retain_as_published", 8},
     {"option_group", 256},    {"option_member", 512},
+    {"option_revoked", -2},   {"flag_awaits_purge", 64},
 };
 
 // An unknown name does not compile.

@@ -109,6 +109,7 @@ class inbox_storage final : public session_storage {
   void keep_only(client_host& s, topic_filter f) override {
     session_link::of(s)->keep_only(std::move(f));
   }
+  bool purge(client_host&, const topic_filter&) override { return true; }  // the release does it
   void progress(session_base& s, core::tally&) override { session_link::of(s)->report(); }
   void dropped(session_base& s, std::string_view reason, uint64_t count) override {
     const owner_drops d{postgresql::key_of(s.client_id()), static_cast<int64_t>(s.status().queue),

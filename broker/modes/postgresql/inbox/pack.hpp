@@ -2,6 +2,7 @@
 //
 // A chunk is a sequence of deliveries. A delivery is one byte of flags, of which the lowest two are
 // its QoS (the SQL reads them), then its subscription identifiers if it has any, then its message.
+// sql/25_purge.sql also finds the topics.
 //
 // `offset_ms` is the Unix time when the reactors' clock shows 0: expiry is stored as Unix time.
 #pragma once

@@ -332,6 +332,7 @@ void session_link::release_if_done() {
   DUNLIN_INVARIANT(r.at.acked <= r.at.sent && r.at.sent <= r.at.next);
   r.resume = pack_resume_state(r.finished);
   r.flags = (session_.connects().out_of_step() ? out_of_step : 0) |
+            (awaits_purge_ ? awaits_purge : 0) |
             (replay_ && replay_->has_unread() ? awaits_retained : 0) |
             (cursor_.sent_is_estimate() ? sent_is_estimate : 0) |
             (row_has_will_ && !state.has_will() ? will_is_soft : 0) |

@@ -143,6 +143,7 @@ class session_link final : public session_hook, private subscription_rounds::eff
   session_phase phase_;
   bool awaits_lease_ = false, awaits_peers_ = false, refilling_ = false, passes_response_ = false;
   bool row_has_will_ = false, was_member_ = false, has_left_group_ = false;
+  bool awaits_purge_ = false;
   bool awaits_copies_ = false;    // until check_waits()
   bool is_discarded_ = false;     // its connection was closed before the CONNACK
   uint32_t groups_to_leave_ = 0;  // in rounds_

@@ -71,12 +71,14 @@ void session_link::store(const std::vector<change>& all) {
       .after_publishes = phase_.has_ended() || session_.state().from_client.unanswered() > 0};
   r.changes.reserve(all.size());
   const bool returns_sent = std::exchange(returns_sent_, std::nullopt).value_or(false);
+  // A CONNACK clears the mark, so only a revocation since then can have set it.
+  awaits_purge_ = stored_ && session_.connects().out_of_step();
   for (const change& c : all) {
-    r.changes.push_back(
-        {.of = granted_,
-         .filter = c.filter,
-         .wanted = c.wanted,
-         .unsent_from = returns_sent ? cursor_.position() : cursor_.first_unsent()});
+    r.changes.push_back({.of = granted_,
+                         .filter = c.filter,
+                         .wanted = c.wanted,
+                         .unsent_from = returns_sent ? cursor_.position() : cursor_.first_unsent(),
+                         .is_revoked = awaits_purge_ && !c.wanted});
     if (c.uses_inbox || c.with_retained) r.then = requests::flush_peers{known_end()};
   }
   request(std::move(r));

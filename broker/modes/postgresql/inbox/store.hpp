@@ -82,6 +82,7 @@ enum session_flags : int32_t {
   // The row has release_request::resume. Version 0.4 clears the flag when it releases the session.
   has_resume_state = 16,
   has_left_group = 32,  // it may have unacknowledged messages of a group that it has left
+  awaits_purge = 64,    // a subscription was revoked, and the inbox may still have its messages
 };
 // The positions from `first` up to, but without, `second`.
 using position_range = std::pair<uint64_t, uint64_t>;
@@ -136,6 +137,7 @@ struct subscription_change {
   std::optional<core::route> route = {};          // that covers it, if it needs one
   // A member that leaves a group returns what it has taken from there, from this position on.
   uint64_t unsent_from = std::numeric_limits<int64_t>::max();
+  bool is_revoked = false;  // the session also gets the flags out_of_step and awaits_purge
 };
 struct route_update {
   int64_t version = 0;

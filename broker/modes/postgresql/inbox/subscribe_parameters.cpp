@@ -31,8 +31,9 @@ parameters subscribe_parameters(const std::vector<subscription_change>& changes)
     keys.push_back(shared ? group_key(c.filter) : postgresql::key_of(c.filter));
     shared ? group_keys.push_back(postgresql::key_of(shared->filter)) : group_keys.push_null();
     c.route ? routes.push_back(route_key(*c.route)) : routes.push_null();
+    const int32_t removal = c.is_revoked ? postgresql::sql_constant("option_revoked") : -1;
     options.push_back(c.wanted ? encode_options(c.wanted->options) | (shared ? member_option : 0)
-                               : -1);
+                               : removal);
   }
   return parameters(
       named("keys", std::move(keys)),

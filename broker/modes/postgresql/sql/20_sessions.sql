@@ -215,9 +215,11 @@ BEGIN
   ELSIF s.flags & flag_out_of_step() <> 0 AND s.next > s.acked THEN
     -- It has lost a permission, and its client will be told that there is no session.
     s := give_back(s, true);
+    IF s.flags & flag_awaits_purge() <> 0 THEN s := purge_inbox(s); END IF;
   ELSIF s.next > s.sent THEN
     s := give_back(s, false);
   END IF;
+  s.flags := s.flags & ~flag_awaits_purge();
   UPDATE session SET node = NULL, waiting = NULL, presence = NULL,
       acked = s.acked, released = s.released, sent = s.sent, messages = s.messages, bytes = s.bytes,
       flags = s.flags, stored = s.stored, expiry_s = s.expiry_s, expires = s.expires,

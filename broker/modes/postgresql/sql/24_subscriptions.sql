@@ -26,16 +26,21 @@ SET plan_cache_mode = force_generic_plan AS $$
 DECLARE c record; group_queue bigint; v bigint;
 BEGIN
   PERFORM pg_advisory_xact_lock_shared(1685417580, -1);  -- excludes prune_routes()
-  -- The groups, and the members that leave them.
+  -- The groups, the members that leave them, and the sessions that lose a permission.
   PERFORM FROM session WHERE id = ANY(ARRAY(
-      SELECT unnest(CASE WHEN u.options < 0 THEN ARRAY[u.key, u.session] ELSE ARRAY[u.key] END)
+      SELECT unnest(CASE WHEN u.group_key IS NULL THEN ARRAY[u.session]
+                         WHEN u.options < 0 THEN ARRAY[u.key, u.session] ELSE ARRAY[u.key] END)
       FROM unnest(keys, sessions, option_sets, group_keys) u(key, session, options, group_key)
-      WHERE u.group_key IS NOT NULL)) ORDER BY id FOR UPDATE;
+      WHERE u.group_key IS NOT NULL OR u.options = option_revoked())) ORDER BY id FOR UPDATE;
   FOR c IN SELECT * FROM unnest(keys, sessions, queues, option_sets, identifiers, filters, group_keys,
       routes, unsent_froms) u(key, session, queue, options, identifier, filter, group_key, route,
       unsent_from) LOOP
     IF c.options < 0 THEN
       DELETE FROM subscription WHERE key = c.key AND session = c.session;
+      IF c.options = option_revoked() THEN
+        UPDATE session SET flags = flags | flag_out_of_step() | flag_awaits_purge()
+          WHERE id = c.session AND flags <> flags | flag_out_of_step() | flag_awaits_purge();
+      END IF;
       IF c.group_key IS NOT NULL THEN
         PERFORM return_unsent(c.session, c.queue, c.key, c.unsent_from);
         PERFORM drop_group_if_unused(c.key);

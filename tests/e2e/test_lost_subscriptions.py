@@ -1,0 +1,117 @@
+"""A connected client loses the permission for a subscription, and stays offline."""
+
+import json
+
+import pytest
+
+from kit import wire
+from kit.node import await_equal
+from kit.operator import reload, rewrite
+from kit.wire import Wire
+from test_changed_rights import access
+from test_order import before_end, burst
+
+pytestmark = pytest.mark.dunlin
+KEPT = ["room/open", "é/+/x", "deep/#"]
+
+
+def permissions(*topics, users=("u1",)):
+    of_users = access(*topics, users=users)
+    anonymous = {"name": "anonymous", "client_id": "any", "topics": [{"filter": "#"}]}
+    return of_users | {"anonymous": True, "roles": [*of_users["roles"], anonymous]}
+
+
+def permit(node, new):
+    rewrite(node, access=new)
+    assert reload(node)[0] == 200
+
+
+def phone(node, window=1000):
+    props = {"session_expiry": 600, "receive_maximum": window}
+    return Wire.open(node.port, "phone", 5, user="u1", password="pw", clean=False, props=props)
+
+
+def held(node):
+    """The session's subscriptions and messages."""
+    facts = json.loads(node.api.get("/api/v1/clients/phone")[1])
+    return int(facts["subscriptions"]), int(facts["queuedMessages"]) + int(facts["inFlight"])
+
+
+def test_only_its_messages_go_and_a_crash_keeps_session_present_0(deploy):
+    node = deploy.single({"access": permissions("#")})
+    c, p = phone(node), Wire.open(node.port, "p", 5)
+    filters = [(f, 1) for f in ["room/#", "é/#", *KEPT]]
+    c.send(wire.subscribe(1, filters, 5, props={"subscription_id": [300]}))
+    c.expect("suback")
+    c.go_offline()
+    wanted = ["room/open", "é//x", "deep", "deep/a/b", "any/p2p/phone"]
+    topics = ["room/a", *wanted[:2], "room/open/a", "é/a", "é/a/y", *wanted[2:], "room"]
+    sent = [(t, str(n)) for n, t in enumerate(topics * 140)]
+    for topic, payload in sent[:2]:  # these will be in flight
+        p.publish_acked(topic, payload)
+    burst(p, sent[2:1300])  # more than a node on disk keeps in memory
+    c = phone(node, window=2)
+    burst(p, sent[1300:])
+    for topic in ("room/a", "deep"):
+        sent.append((topic, "x" * 300))
+        p.publish_acked(*sent[-1], props={"message_expiry": 600, "content_type": "text"})
+
+    permit(node, permissions(*KEPT))
+    assert c.expect_closed()[-1].reason == 0x87
+    await_equal(lambda: held(node), (3, 701))
+    sent += [("room/a", "private"), ("deep", "later")]
+    burst(p, sent[-2:])
+    await_equal(lambda: held(node), (3, 702))
+    if deploy.database:
+        chunks = deploy.database.sql("SELECT sum(count), sum(size) FROM dunlin.chunk")
+        row = deploy.database.sql("SELECT messages, bytes FROM dunlin.session WHERE stored")
+        assert chunks == row
+
+    node.kill9()
+    node.config["access"] = permissions("#")
+    c = phone(node.start())
+    assert not c.connack.session_present
+    c.subscribe("room/#", 1)
+    c.publish("room/a", "end", 1)
+    got = [(m.topic, m.payload.decode()) for m in before_end(c)]
+    assert sorted(got) == sorted(m for m in sent if m[0] in wanted)
+    c.disconnect()
+    assert phone(node).connack.session_present
+
+
+def test_a_removed_user_who_is_added_again_gets_nothing_from_the_time_between(deploy):
+    node = deploy.single({"access": permissions("#")})
+    c, p = phone(node), Wire.open(node.port, "p", 5)
+    c.subscribe("room", 1)
+    permit(node, permissions("#", users=["u2"]))
+    assert c.expect_closed()[-1].reason == 0x87
+    p.publish_acked("room", "private")
+    permit(node, permissions("#"))
+    c = phone(node)
+    assert not c.connack.session_present
+    c.subscribe("room", 1)
+    p.publish_acked("room", "end")
+    assert before_end(c) == []
+
+
+def test_a_crash_before_the_release_keeps_session_present_0(database, make_node):
+    node = make_node(database.config() | {"access": permissions("#")})
+    c = phone(node)
+    c.subscribe("room", 1)
+    Wire.open(node.port, "p", 5).publish_acked("room", "private")
+    database.sql(
+        "CREATE FUNCTION dunlin.fail() RETURNS trigger LANGUAGE plpgsql"
+        " AS 'BEGIN RAISE serialization_failure; END';"
+        "CREATE TRIGGER fail BEFORE UPDATE ON dunlin.session FOR EACH ROW"
+        " WHEN (NEW.node IS NULL) EXECUTE FUNCTION dunlin.fail()"
+    )
+    permit(node, permissions("other"))
+    await_equal(lambda: database.sql("SELECT count(*) FROM dunlin.subscription"), "0")
+    node.kill9()
+    database.sql("DROP TRIGGER fail ON dunlin.session")
+    node.config["access"] = permissions("#")
+    c = phone(node.start())
+    assert not c.connack.session_present
+    c.subscribe("room", 1)
+    c.publish("room", "end", 1)
+    assert before_end(c) == []
