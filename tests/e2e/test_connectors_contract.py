@@ -19,9 +19,9 @@ import pytest
 from kit.backends import BACKENDS, persistent_reader
 from kit.deployment import DISK, POSTGRESQL, Deployment, both_clusters
 from kit.mock_backends import MockWebhook
-from kit.node import wait_until
-from kit.rules import await_rule, change_rule, publish_all
-from kit.wire import Wire
+from kit.node import MANY_REACTORS, wait_until
+from kit.rules import await_rule, change_rule
+from kit.wire import Wire, publish
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(900)]
 LONG = "E2E_OUTAGE_SECONDS" in os.environ
@@ -330,10 +330,11 @@ def test_drop_oldest_keeps_a_rule_with_full_dead_letters_running(backend, deploy
 @pytest.mark.parametrize("backend", [*SOURCES, "webhook"], indirect=True)
 def test_a_spool_drains_in_order_at_the_given_rate_without_expired_messages(backend, deploy):
     backend.node_config["rules"][0].update(paused=True, messages_per_second_max=20)
-    node = start_node(backend, deploy)
+    node = start_node(backend, deploy, **MANY_REACTORS)
     device, backlog = Wire.open(node.port, "d", 5), [b"%d" % n for n in range(45)]
     device.publish_acked("up/d", "stale", props={"message_expiry": 1})
-    publish_all(device, "up/d", backlog)
+    device.send(b"".join(publish(f"up/{n % 5}", p, 5, 1, n + 1) for n, p in enumerate(backlog)))
+    assert all(device.expect("puback").reason < 0x80 for _ in backlog)
     wait_until(lambda: node.api.rule("up")["oldestMs"] > 1100, what="the expiry")
     began = time.monotonic()
     change_rule(node, "up", paused=False)

@@ -1,7 +1,7 @@
 """What a full queue keeps of a burst, on a disk node and in the postgresql mode."""
 
 import pytest
-from kit.node import wait_until
+from kit.node import MANY_REACTORS, wait_until
 from test_order import burst, numbered
 from test_postgresql import clean, offline, owners, stored
 from test_postgresql_operate import get
@@ -14,7 +14,7 @@ def node_with(deploy):
     """node_with(**limits) has the offline session `away`, which subscribes to `queued`."""
 
     def start(**limits):
-        node, database = deploy.single({"limits": limits}), deploy.database
+        node, database = deploy.single(MANY_REACTORS | {"limits": limits}), deploy.database
         offline(node, "away", "queued")
         wait_until(lambda: not get(node, "clients/away/online")["online"], what="offline")
         wait_until(lambda: not database or owners(database) == "0", what="released")

@@ -10,7 +10,7 @@ from urllib.parse import quote
 import pytest
 
 from kit.slow import SLOW, WAIT_S
-from kit.node import wait_until
+from kit.node import MANY_REACTORS, wait_until
 from kit.operator import dunlin
 from kit.wire import Closed, Wire, connect, publish, subscribe, unsubscribe
 
@@ -297,7 +297,7 @@ def steady_rate(node):
     ({"bytes_per_s": 110_000}, 2, 1000),
 ])
 def test_a_rate_is_kept(make_node, limits, clients, expected):
-    node = make_node({"limits": {"rate_answer": "slow"}}, start=False)
+    node = make_node(MANY_REACTORS | {"limits": {"rate_answer": "slow"}}, start=False)
     node = listener(node, burst_ms=200, **limits)
     floods = [Flood(node, f"f{n}", "abcd", b"x" * (110 - 2 - 6 - 1)) for n in range(clients)]
     time.sleep(0.5)

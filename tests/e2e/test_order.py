@@ -12,7 +12,7 @@ import time
 import pytest
 
 from kit.checker import built_program
-from kit.node import wait_until
+from kit.node import MANY_REACTORS, wait_until
 from kit.seed import SEED
 from kit.slow import SLOW
 from kit.wire import Closed, Wire, ack, packet, publish, subscribe, unsubscribe
@@ -24,7 +24,11 @@ DISCONNECT = packet("disconnect", 0, b"")
 
 @pytest.fixture
 def nodes(deploy):
-    return deploy.pair()
+    """The first node has 16 reactors. In a cluster, the second one has two."""
+    made = deploy(start=False)
+    made[0].config["node"] |= MANY_REACTORS["node"]
+    deploy.start()
+    return made[0], made[-1]
 
 
 def burst(client, messages, qos=1, retain=False):

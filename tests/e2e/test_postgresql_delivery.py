@@ -5,7 +5,7 @@ import time
 
 import pytest
 
-from kit.node import wait_until
+from kit.node import MANY_REACTORS, wait_until
 from kit.wire import Nothing, Wire, ack, connect, packet, publish
 from test_order import burst, numbered
 from test_postgresql import clean, offline, owners, stored
@@ -14,7 +14,7 @@ pytestmark = pytest.mark.dunlin
 
 
 def test_a_publisher_keeps_its_order_across_topics(database, make_node):
-    node = make_node(database.config())
+    node = make_node(database.config() | MANY_REACTORS)
     subscriber, publisher = stored(node, "s"), clean(node, "p")
     subscriber.subscribe("t/#", 1)
     topics = [f"t/{n}" if n % 5 else f"t{n}/p2p/s" for n in range(40)]

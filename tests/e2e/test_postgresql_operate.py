@@ -6,7 +6,7 @@ from urllib.parse import quote, urlencode
 
 import pytest
 from kit.browser import Browser
-from kit.node import await_equal, wait_until
+from kit.node import MANY_REACTORS, await_equal, wait_until
 from kit.operator import dunlin
 from kit.wire import Wire, connect, publish
 from test_postgresql import clean, offline, owners, stored
@@ -177,9 +177,8 @@ def test_a_full_database_rejects_messages_until_a_queue_is_drained(database, mak
 
 
 def test_the_limits_of_offline_sessions_and_delayed_messages_hold(database, make_node):
-    node = make_node(
-        database.config() | {"limits": {"offline_sessions_max": 2, "delayed_messages_max": 2}}
-    )
+    limits = {"offline_sessions_max": 2, "delayed_messages_max": 2}
+    node = make_node(database.config() | MANY_REACTORS | {"limits": limits})
     publisher = clean(node, "p")
     for name in ("a", "b"):
         offline(node, name, "t")

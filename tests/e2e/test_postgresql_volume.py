@@ -11,7 +11,7 @@ from urllib.parse import urlsplit
 import pytest
 
 from kit.deployment import DISK, NO_DATABASE, POSTGRESQL, deployments
-from kit.node import merge, wait_until
+from kit.node import MANY_REACTORS, merge, wait_until
 from kit.relay import Relay
 from kit.slow import HANG_S
 from kit.wire import Wire, ack, connect, publish
@@ -282,7 +282,7 @@ def test_topics_share_their_list_of_receivers(database, make_node):
 
 @pytest.mark.parametrize("strategy", ["hash_client", "sticky"])
 def test_a_group_keeps_the_order_when_its_member_reconnects(deploy, strategy):
-    node = deploy.single({"topics": {"shared_strategy": strategy}})
+    node = deploy.single(MANY_REACTORS | {"topics": {"shared_strategy": strategy}})
     worker, publisher = windowed(node, "worker", 20), clean(node, "p")
     worker.subscribe("$share/g/t", 1)
     burst(publisher, numbered("t", 1000))

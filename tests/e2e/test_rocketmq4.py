@@ -9,7 +9,7 @@ from kit import scenarios
 from kit.certificates import Authority
 from kit.deployment import both_clusters
 from kit.java_clients import Backend
-from kit.node import free_ports, wait_until
+from kit.node import MANY_REACTORS, free_ports, wait_until
 from kit.operator import reload, rewrite
 from kit.proxy import Proxy
 from kit.rocketmq4 import ADMIN, MESSAGE_BYTES_MAX, STRANGER, RocketMQ4
@@ -121,8 +121,8 @@ def check_batches_and_order(server, node, topic):
     devices = {f"device{n}": numbered(f"{n}:", 30) for n in range(12)}
     for name, payloads in devices.items():
         device = Wire.open(node.port, name, 5)
-        for payload in payloads:
-            device.publish(f"up/{name}", payload, 1)
+        for n, payload in enumerate(payloads):
+            device.publish(f"up/{n % 3}/{name}", payload, 1)
         for _ in payloads:
             device.expect("puback")
     apply(node, rules=[{**rule, "paused": False} for rule in node.config["rules"]])
@@ -137,14 +137,14 @@ def check_batches_and_order(server, node, topic):
         assert len({m.queue for m in own}) == 1
         names = ("KEYS", "__SHARDINGKEY", "topic", "TAGS")
         assert {tuple(m.properties[n] for n in names) for m in own} == {
-            (name, name, f"up/{name}", "MQTT_COMMON")
+            (name, name, f"up/{n}/{name}", "MQTT_COMMON") for n in range(3)
         }
 
 
 def test_batches_keep_each_messages_properties_and_each_devices_order(rocketmq4, make_node):
     topic = rocketmq4.topic()
     rule = outbound(topic, order="device", paused=True, in_flight_max=2)
-    node = make_node({"rocketmq": rocketmq4.section(), "rules": [rule]})
+    node = make_node(MANY_REACTORS | {"rocketmq": rocketmq4.section(), "rules": [rule]})
     check_batches_and_order(rocketmq4, node, topic)
 
 

@@ -17,6 +17,7 @@ from kit.slow import HANG_S, SLOW, WAIT_S
 
 SESSIONS = os.environ.get("E2E_SESSIONS", "disk")
 assert SESSIONS in ("disk", "postgresql"), f"E2E_SESSIONS is {SESSIONS!r}, not disk or postgresql"
+MANY_REACTORS = {"node": {"reactors": 16}}  # for tests of order and limits; others have 2
 SANITIZER_MARKS = ("WARNING: ThreadSanitizer", "ERROR: AddressSanitizer", "ERROR: LeakSanitizer", ": runtime error: ")
 
 
