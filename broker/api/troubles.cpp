@@ -150,6 +150,11 @@ void add_wait_troubles(const std::vector<metrics::lasting_wait>& all, Troubles& 
     }
 }
 
+void add_amqp_dead_letters(Troubles& to) {
+  add(to, "amqp", "messages for AMQP backends became dead letters in the last 10 minutes",
+      "see amqp_dead_letter in the log; the runbook DunlinAmqpDeadLetters replays them");
+}
+
 void add_troubles_of(const std::string& node, const Troubles& found, Troubles& to) {
   const std::string name = "node " + node;
   for (Trouble t : found.troubles()) {

@@ -22,6 +22,8 @@ void add_command_troubles(int64_t bytes, uint64_t bytes_max, Troubles& to);
 // Names the subscribers and stages that have kept clients waiting for some seconds.
 void add_wait_troubles(const std::vector<metrics::lasting_wait>& all, Troubles& to);
 
+void add_amqp_dead_letters(Troubles& to);
+
 // Adds what another node has found. A problem that several nodes report is listed once.
 void add_troubles_of(const std::string& node, const Troubles& found, Troubles& to);
 // A node that did not respond is a problem too, so that an empty list means a healthy cluster.

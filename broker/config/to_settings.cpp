@@ -160,6 +160,7 @@ settings to_settings(const config& c) {
   s.roles = to_roles(c);
   s.product = to_product_keys(c);
   s.reserves_credential_ids = c.product().reserve_credential_ids();
+  s.counts_amqp_disconnects = c.product().amqp_count_disconnects();
   s.guard = to_policy(c);
   s.topics = to_topics(c);
   return s;

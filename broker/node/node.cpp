@@ -8,6 +8,7 @@
 #include "base/log.hpp"
 #include "broker/guard/memory.hpp"
 #include "broker/modes/disk/session/stored_sessions.hpp"
+#include "broker/mqtt/compare_filters.hpp"
 #include "broker/node/guard_hooks.hpp"
 #include "broker/node/session_mode.hpp"
 #include "broker/routing/ingress.hpp"
@@ -95,6 +96,18 @@ void node::restore_sessions() {
   guard::give_memory_back();  // that this thread has read the store into
 }
 
+// Whether there is an ordered rule, and every other outbound rule shares its topics with one.
+static bool has_device_order(const std::vector<rules::running_rule>& rules) {
+  std::vector<std::string> ordered, others;
+  for (const auto& r : rules)
+    for (std::string& filter : rules::filters_of(r.config))
+      if (r.outbound && !r.removed && !rules::is_receipt_filter(filter))
+        (r.config.order() == proto::Rule::DEVICE ? ordered : others).push_back(std::move(filter));
+  return !ordered.empty() && std::ranges::all_of(others, [&](const std::string& other) {
+    return std::ranges::any_of(ordered, [&](const auto& f) { return mqtt::overlaps(f, other); });
+  });
+}
+
 void node::bind(const std::vector<rules::running_rule>& rules) {
   decltype(node_.status_rules) status_rules;
   std::vector<std::string> ordered_filters;
@@ -104,6 +117,7 @@ void node::bind(const std::vector<rules::running_rule>& rules) {
             (r.queue && r.queue->limits().user_names));
   };
   node_.rules_want_user_names = std::ranges::any_of(rules, wants_user_names);
+  node_.warns_of_order_request = !has_device_order(rules);
   for (const auto& r : rules) {
     auto filters = r.removed ? std::vector<std::string>() : rules::filters_of(r.config);
     std::erase_if(filters,

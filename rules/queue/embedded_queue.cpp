@@ -50,6 +50,7 @@ struct nack_op {
   queue_message message;
   std::chrono::milliseconds delay;
   std::function<void(queue_result)> done;
+  bool counts = true;
 };
 struct describe_op {
   std::function<void(std::vector<topic_status>)> done;
@@ -211,7 +212,8 @@ void worker::answer(ack_op& a, const absl::Status& fault) {
 }
 
 void worker::answer(nack_op& n, const absl::Status&) {
-  const bool done = store_->nack(n.topic, n.group, n.message.receipt, clock::now() + n.delay);
+  const bool done =
+      store_->nack(n.topic, n.group, n.message.receipt, clock::now() + n.delay, n.counts);
   n.done(done ? queue_result{} : refused({n.message.receipt}));
 }
 
@@ -303,6 +305,10 @@ class queue_on_disk : public embedded_queue {
   void nack(const std::string& topic, const std::string& group, queue_message message,
             std::chrono::milliseconds delay, std::function<void(queue_result)> done) override {
     thread_.push(nack_op{topic, group, std::move(message), delay, std::move(done)});
+  }
+  void requeue(const std::string& topic, const std::string& group, queue_message message,
+               std::function<void(queue_result)> done) override {
+    thread_.push(nack_op{topic, group, std::move(message), {}, std::move(done), false});
   }
   void describe(std::function<void(std::vector<topic_status>)> done) override {
     thread_.push(describe_op{std::move(done)});

@@ -365,13 +365,14 @@ void embedded_store::take_again(const receive_request& what, group_state& g, tim
 bool embedded_store::bury(const receive_request& what, group_state& g, uint64_t sequence,
                           const queue_message& m, time_point now) {
   const uint32_t most = what.attempts_max ? what.attempts_max : limits_.attempts_max();
-  if (most == 0 || g.out[sequence].attempt < most) return false;
+  if (most == 0 || g.out[sequence].counted < most) return false;
   const std::string dead = "%DLQ%" + what.group;
   if (what.topic == dead || !append(dead, {m}, now).ok()) return false;  // it is tried on
   log::warn("queue_dead_letter", {{"topic", what.topic},
                                   {"group", what.group},
                                   {"message_id", m.message_id},
                                   {"attempts", most}});
+  if (what.on_dead_letter) what.on_dead_letter(what.topic, m);
   g.out.erase(sequence);
   g.acked.insert(sequence);
   batch_.Put(db_.family(acks_family), ack_key(what.topic, what.group, sequence), "");
@@ -413,8 +414,9 @@ void embedded_store::deliver(const receive_request& what, group_state& g, delive
                              time_point now, queue_message& m) {
   const auto visible = now + what.invisible;
   m.receipt = receipts_.write(what.topic, what.group, d);
-  m.attempt = d.attempt;
-  g.out[d.sequence] = {visible, d.attempt};
+  delivery& out = g.out[d.sequence];
+  m.attempt = out.counted + 1;
+  out = {visible, d.attempt, m.attempt};
   g.by_time.emplace(visible, d.sequence);
 }
 
@@ -460,7 +462,7 @@ void embedded_store::save_low(const std::string& topic, const std::string& group
 }
 
 bool embedded_store::nack(const std::string& topic, const std::string& group,
-                          const std::string& receipt, time_point visible) {
+                          const std::string& receipt, time_point visible, bool counts) {
   const auto d = receipts_.read(topic, group, receipt);
   const auto t = topics_.find(topic);
   if (!d || t == topics_.end() || !may_be_out(t->second, *d)) return false;
@@ -473,17 +475,9 @@ bool embedded_store::nack(const std::string& topic, const std::string& group,
   if (out->second.attempt != d->attempt) return false;
   g.by_time.erase({out->second.visible, d->sequence});
   out->second.visible = visible;
+  if (!counts && out->second.counted > 0) --out->second.counted;
   g.by_time.emplace(visible, d->sequence);
   return true;
-}
-
-embedded_store::time_point embedded_store::next_visible(const std::string& topic,
-                                                        const std::string& group) const {
-  auto t = topics_.find(topic);
-  if (t == topics_.end()) return time_point::max();
-  auto g = t->second.groups.find(group);
-  if (g == t->second.groups.end() || g->second.by_time.empty()) return time_point::max();
-  return g->second.by_time.begin()->first;
 }
 
 // --- writing ---

@@ -42,7 +42,7 @@ class embedded_store {
   bool ack(const std::string& topic, const std::string& group, const std::string& receipt,
            time_point now);
   bool nack(const std::string& topic, const std::string& group, const std::string& receipt,
-            time_point visible);
+            time_point visible, bool counts = true);
   // When the next message is to be delivered again; max(): all are acknowledged.
   time_point next_visible(const std::string& topic, const std::string& group) const;
 
@@ -70,7 +70,8 @@ class embedded_store {
  private:
   struct delivery {
     time_point visible;
-    uint32_t attempt;
+    uint32_t attempt = 0;  // names the delivery in its receipt
+    uint32_t counted = 0;  // the attempts that count toward attempts_max
   };
   struct group_state {
     uint64_t low = 0;                  // the first message that is not acknowledged

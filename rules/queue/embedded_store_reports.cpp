@@ -100,4 +100,13 @@ absl::StatusOr<std::vector<queue_message>> embedded_store::peek(const std::strin
   return all;
 }
 
+embedded_store::time_point embedded_store::next_visible(const std::string& topic,
+                                                        const std::string& group) const {
+  auto t = topics_.find(topic);
+  if (t == topics_.end()) return time_point::max();
+  auto g = t->second.groups.find(group);
+  if (g == t->second.groups.end() || g->second.by_time.empty()) return time_point::max();
+  return g->second.by_time.begin()->first;
+}
+
 }  // namespace dunlin::rules

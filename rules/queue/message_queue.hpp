@@ -96,6 +96,8 @@ struct queue_result {
   // With any outcome: something that the operator should know, such as skipped messages. The rule
   // logs it, and shows it as its last error.
   std::string warning = {};
+  // nack(): RocketMQ will not deliver the message again, and moves it to "%DLQ%GROUP" instead.
+  bool was_last_attempt = false;
 };
 
 // Whether an error of OpenSSL says that the server has rejected the client's certificate, or
@@ -170,6 +172,8 @@ struct receive_request {
   // of this call until ack() or nack(). Their first receipts stay valid for the caller.
   // The function runs on the queue's thread.
   std::weak_ptr<const std::function<bool()>> renews = {};
+  // The embedded queue calls it, on its thread, for each message that it moves to "%DLQ%GROUP".
+  void (*on_dead_letter)(const std::string& topic, const queue_message& m) = nullptr;
 };
 
 class message_queue {
@@ -226,6 +230,11 @@ class message_queue {
   // before then. So this also extends the time for which a consumer may hold it.
   virtual void nack(const std::string& topic, const std::string& group, queue_message message,
                     std::chrono::milliseconds delay, std::function<void(queue_result)> done) = 0;
+  // As nack() without a delay. Where possible, the delivery does not count as an attempt.
+  virtual void requeue(const std::string& topic, const std::string& group, queue_message message,
+                       std::function<void(queue_result)> done) {
+    nack(topic, group, std::move(message), {}, std::move(done));
+  }
   // The caller stops receiving, until its next receive(). A queue that holds partitions or a
   // connection for it gives them up once the open deliveries are acknowledged or given back.
   virtual void release() {}

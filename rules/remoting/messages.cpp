@@ -99,7 +99,8 @@ bool read_pulled(big_reader in, std::string_view broker, pulled_message& out) {
   in.take((flags & born_ipv6_flag) != 0 ? 20 : 8);
   m.available_ms = out.stored_ms = in.number<int64_t>();
   in.take((flags & store_ipv6_flag) != 0 ? 20 : 8);
-  in.take(12);  // redeliveries, position of the transaction
+  out.redeliveries = in.number<uint32_t>();
+  in.take(8);  // position of the transaction
   m.body = in.prefixed<uint32_t>();
   const auto topic = magic == magic_v2 ? in.prefixed<uint16_t>() : in.prefixed<uint8_t>();
   read_properties(in.prefixed<uint16_t>(), out);

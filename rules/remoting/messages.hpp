@@ -31,6 +31,7 @@ struct pulled_message {
   queue_message message = {};
   int64_t log_offset = 0;           // in the broker's commit log
   std::string original_topic = {};  // of a message in a retry topic
+  uint32_t redeliveries = 0;
 };
 
 // The body of the response to a pull. Nothing if it is malformed. `broker` becomes part of the ID

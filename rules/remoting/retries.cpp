@@ -1,5 +1,6 @@
 #include "rules/remoting/retries.hpp"
 
+#include <absl/strings/numbers.h>
 #include <absl/strings/str_cat.h>
 #include <absl/strings/str_split.h>
 
@@ -21,19 +22,21 @@ struct return_receipt {
 
   explicit return_receipt(const std::string& text) {
     std::vector<std::string> parts = absl::StrSplit(text, separator);
-    parts.resize(4);
+    parts.resize(5);
     in_window = std::move(parts[0]);
     log_offset = std::move(parts[1]);
     address = std::move(parts[2]);
     broker = std::move(parts[3]);
+    if (!absl::SimpleAtoi(parts[4], &redeliveries)) redeliveries = 0;
   }
   // What follows the window's own receipt.
-  static std::string suffix(int64_t log_offset, const std::string& address,
+  static std::string suffix(const pulled_message& p, const std::string& address,
                             const std::string& broker) {
-    return absl::StrCat("\n", log_offset, "\n", address, "\n", broker);
+    return absl::StrCat("\n", p.log_offset, "\n", address, "\n", broker, "\n", p.redeliveries);
   }
 
   std::string in_window, log_offset, address, broker;
+  uint32_t redeliveries = 0;
 };
 
 class retrying final : public message_queue {
@@ -69,6 +72,12 @@ class retrying final : public message_queue {
   }
   void nack(const std::string& topic, const std::string& group, queue_message message,
             std::chrono::milliseconds delay, on_result done) override;
+  // The broker counts each message that is sent back, so this one stays here, and holds its offset.
+  void requeue(const std::string& topic, const std::string& group, queue_message message,
+               on_result done) override {
+    message.receipt = return_receipt(message.receipt).in_window;
+    window_->requeue(topic, group, std::move(message), std::move(done));
+  }
   void release() override { window_->release(); }
   void close() override { window_->close(); }
 
@@ -93,12 +102,16 @@ void retrying::nack(const std::string& topic, const std::string& group, queue_me
                  {"delayLevel", delay.count() > 0 ? back_off_level : shortest_delay_level},
                  {"unitMode", "false"},
                  {"bname", receipt.broker}}};
-  if (const uint32_t most = attempts_max_; most > 0)
-    request.fields["maxReconsumeTimes"] = std::to_string(most - 1);
+  const uint32_t most = attempts_max_;
+  if (most > 0) request.fields["maxReconsumeTimes"] = std::to_string(most - 1);
+  const queue_result sent_back{.error = {},
+                               .was_last_attempt = most > 0 && receipt.redeliveries >= most - 1};
 
-  auto settle = [window = window_, message = std::move(message), delay, done = std::move(done)](
-                    const queue_result& r, const frame&) {
-    if (r.what == outcome::ok) return window->ack({}, {}, {message}, done);
+  auto settle = [window = window_, message = std::move(message), delay, sent_back,
+                 done = std::move(done)](const queue_result& r, const frame&) {
+    if (r.what == outcome::ok)
+      return window->ack({}, {}, {message},
+                         [done, sent_back](const queue_result&) { done(sent_back); });
     window->nack({}, {}, message, std::min(delay, local_retry_delay_max),
                  [done, r](const queue_result&) { done(r); });
   };
@@ -129,8 +142,7 @@ void prepare_for_retries(std::vector<pulled_message>& pulled, const std::string&
   if (queue >= first_retry_queue)
     std::erase_if(pulled, [&](const pulled_message& p) { return p.original_topic != ask.topic; });
   for (pulled_message& p : pulled)
-    p.message.properties.emplace_back("",
-                                      return_receipt::suffix(p.log_offset, address, ask.broker));
+    p.message.properties.emplace_back("", return_receipt::suffix(p, address, ask.broker));
 }
 
 std::shared_ptr<message_queue> retrying_queue(std::shared_ptr<windowed_source> source,

@@ -327,6 +327,12 @@ void rocketmq_queue::start_nack(const std::string& topic, const std::string& gro
 
   if (returned_.size() >= returned_messages_max) returned_.clear();
   returned_[message.message_id] = message.available_ms;
+  if (consumer_of(client_.server(server_of(message.receipt)), group)
+          .is_last_attempt(message.attempt))
+    done = [told = std::move(done)](queue_result r) {
+      r.was_last_attempt = true;  // also after an error: then its invisible time ends
+      told(std::move(r));
+    };
   change_invisible_time(topic, group, held.current(message.receipt), message.message_id,
                         std::clamp(delay, nack_delay_min, nack_delay_max), std::move(done));
   held.forget(message.receipt);

@@ -1,17 +1,25 @@
 """What AMQP 0-9-1 promises to any client: heartbeats, prefetch limits, confirms."""
 
+import json
+import re
 import struct
+import subprocess
+import sys
+from pathlib import Path
 
 import pytest
 
 from kit.amqp import Amqp, frame, long, method, short
 from kit.node import free_ports
+from kit.operator import reload, rewrite
+from kit.slow import WAIT_S
 from kit.wire import Wire
 
 pytestmark = pytest.mark.dunlin
 KEY, SECRET = "LTAI5tTest", "TestSecret0123456789"
 REOPEN = method(1, (20, 40), b"\0\xc8\0\0\0\0\0") + method(1, (20, 10), b"\0")
 SELECT = method(1, (85, 10), b"\0")
+DEAD_LETTERS = "dunlin_amqp_dead_letters_total", ()
 
 
 @pytest.fixture
@@ -68,3 +76,48 @@ def test_a_channel_gets_no_more_than_its_prefetch_limit(node, count, size):
         backend.set_prefetch(count, size)
         backend.ack(got[-1][0], multiple=True)
     assert [body for _, body in got] == bodies
+
+
+def take_one(node, queue="home"):
+    backend = Amqp(node.amqp_port, KEY, SECRET)
+    backend.set_prefetch(1)
+    backend.consume(queue)
+    body = backend.take()[1]
+    backend.socket.sendall(REOPEN)  # the response shows that the node has returned the message
+    backend.expect((20, 41))
+    backend.close()
+    return body
+
+
+def test_disconnects_count_only_with_the_key_and_the_runbook_replays_a_dead_letter(node):
+    device = Wire.open(node.port, "device")
+    device.publish_acked("home/a", b"\xff")
+    assert [take_one(node) for _ in range(20)] == [b"\xff"] * 20
+    assert node.api.metrics()[DEAD_LETTERS] == 0 and not node.api.troubles()
+
+    rewrite(node, product=node.config["product"] | {"amqp_count_disconnects": True})
+    assert reload(node)[0] == 200
+    assert [take_one(node) for _ in range(16)] == [b"\xff"] * 16
+    backend = Amqp(node.amqp_port, KEY, SECRET)
+    backend.consume("home")
+    node.await_log("amqp_dead_letter queue=up")
+    assert node.api.metrics()[DEAD_LETTERS] == 1
+    assert "dead letters" in str(node.api.troubles())
+
+    page = (Path(__file__).parents[2] / "docs/develop/amqp.md").read_text()
+    script = re.search(r"```python\n(.*?)```", page, re.DOTALL)[1]
+    script = script.replace("8080", str(node.http_port)).replace("home_up", "up")
+    subprocess.run([sys.executable, "-c", script], check=True, timeout=WAIT_S)
+    assert backend.take()[1] == b"\xff"
+
+
+def test_the_status_without_a_group_is_that_of_all_clients(node):
+    some = {"id": "some", "type": "status", "clients": ["a*"], "queue": "some"}
+    rewrite(node, rules=[some])
+    assert reload(node)[0] == 200
+    with pytest.raises(AssertionError, match=r'clients: \["\*"]'):
+        take_one(node, "STATUS")
+    rewrite(node, rules=[some, some | {"id": "all", "clients": ["*"], "queue": "all"}])
+    assert reload(node)[0] == 200
+    Wire.open(node.port, "device").disconnect()
+    assert json.loads(take_one(node, "STATUS"))["clientId"] == "device"

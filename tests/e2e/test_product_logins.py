@@ -69,6 +69,21 @@ def token(broker, topic, actions="RW", seconds=3600):
     return done.stdout.strip()
 
 
+@pytest.mark.parametrize("farm, warnings", [({}, 1), ({"order": "device"}, 0)])
+def test_a_request_for_order_without_an_ordered_rule_logs_one_warning(make_node, farm, warnings):
+    rules = [
+        {"id": topic, "type": "outbound", "topic": topic, "queue": topic} | order
+        for topic, order in (("home", {"order": "device"}), ("farm", farm))
+    ]
+    node = make_node(CONFIG | {"rules": rules})
+    for name in ("GID_test@@@1", "GID_test@@@2"):
+        c, _ = log_in(node, name, "Signature|LTAI5tTest|mqtt-cn-1", sign(name))
+        assert c.publish_acked("$SYS/enableOrderMsg", '{"order":"true"}') == 0
+        c.disconnect()
+    node.stop()
+    assert node.log().count("order_request_ignored") == warnings
+
+
 def test_a_signature_is_good_for_its_client_id_alone(broker):
     user = "Signature|LTAI5tTest|mqtt-cn-1"
     c, code = log_in(broker, "GID_test@@@1", user, sign("GID_test@@@1"))

@@ -14,6 +14,7 @@ from kit.relay import Relay
 from kit.rules import FAST, check
 from kit.server_sdk import KEY, SECRET, Sdk
 from kit.slow import WAIT_S
+from test_amqp_channels import DEAD_LETTERS
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(600)]
 PRODUCT = {"keys": [{"id": KEY, "secret": SECRET}], "topics": ["home", "farm"]}
@@ -41,6 +42,12 @@ class Site:
             )
         deploy.start()
         self.near, self.far = nodes[0], nodes[-1]
+
+    def count_disconnects(self):
+        """A disconnect then sends messages back, with a shorter delay than a rejection has."""
+        for node in {self.near, self.far}:
+            rewrite(node, product=PRODUCT | {"amqp_count_disconnects": True})
+            assert reload(node)[0] == 200
 
     def await_members(self, count):
         self.server.await_members(self.group, count)
@@ -125,6 +132,7 @@ def test_the_official_sdk_loses_nothing_when_its_node_is_killed(site):
 
 @deployments(POSTGRESQL)
 def test_queues_and_retries_go_only_to_nodes_that_consume_their_topic(site):
+    site.count_disconnects()
     home, farm = program(site.near), program(site.far, "farm")
     site.await_members(2)
     for queue in range(4):
@@ -167,10 +175,29 @@ def test_the_sixteenth_failure_is_a_dead_letter_and_a_retry_renews_no_expiry(sit
     site.await_committed(site.home, 3, queue=1026)
     dead = wait_until(lambda: site.server.messages(f"%DLQ%{site.group}", 1), what="a dead letter")
     assert [m.body for m in dead] == [b"16th"]
+    site.near.await_log(f"amqp_dead_letter queue=home message_id={b'16th'.hex()}")
+    assert site.near.api.metrics()[DEAD_LETTERS] == 1
+
+
+def test_a_disconnect_does_not_use_up_the_last_delivery(site):
+    site.server.topic(site.retry, queues=1)
+    site.put_retry(b"last", 15)
+    first = program(site.near)
+    hold(first, b"last")
+    second = program(site.near)
+    first.close()
+    hold(second, b"last")
+    second.close()
+    site.await_members(0)
+    third = program(site.far)
+    third.ack(hold(third, b"last"))
+    site.await_committed(site.home, 1, queue=1025)
+    assert len(site.server.messages(site.retry, 1)) == 1
 
 
 @deployments(DISK)
 def test_a_held_message_outlasts_a_reload_and_a_broker_that_does_not_take_it_back(site):
+    site.count_disconnects()
     slow = program(site.near, prefetch=1)
     site.server.put(site.home, [b"held"])
     hold(slow, b"held")
@@ -195,6 +222,7 @@ def test_a_held_message_outlasts_a_reload_and_a_broker_that_does_not_take_it_bac
 @deployments(DISK)
 def test_rocketmq_5_redelivers_without_its_proxy(rocketmq, deploy):
     site = Site(rocketmq, deploy)
+    site.count_disconnects()
     site.server.put(site.home, [b"left"])
     for _ in range(2):
         backend = program(site.near)

@@ -10,6 +10,7 @@ dunlin_library(
         "//broker/access",
         "//broker/access/catalog",
         "//broker/guard",
+        "//broker/operate/metrics",
         "//broker/routing",
         "//broker/config/settings",
         "//net",

@@ -23,6 +23,13 @@ constexpr fault wrong_login{code::access_refused,
                             "the key is unknown or the signature is wrong (product.keys), or the "
                             "instance ID is not product.instance"};
 
+std::string rule_for(const event::consume& c) {
+  if (c.queue != status_queue)
+    return "{id: " + c.queue + ", type: outbound, topic: " + c.queue + ", queue: " + c.queue + "}";
+  if (c.group.empty()) return R"({id: status, type: status, clients: ["*"], queue: status})";
+  return "{id: " + c.group + ", type: status, group: " + c.group + ", queue: " + c.group + "}";
+}
+
 }  // namespace
 
 connection::connection(server& s, net::connection_ptr c, listener_ptr l)
@@ -184,7 +191,6 @@ void connection::on_injected(const std::vector<event::publish>& all,
 
 void connection::on(event::consume& c) {
   if (!protocol_.is_open(c.channel, c.opening)) return;  // closed later in the same read
-  const bool is_status = c.queue == status_queue;
   const auto refuse = [&](uint16_t code, const std::string& why) {
     log::warn("amqp_refused", {{"address", conn_->peer()}, {"why", why}});
     protocol_.close_channel(conn_->out(), c.channel, {code, why});
@@ -194,13 +200,9 @@ void connection::on(event::consume& c) {
     return refuse(code::access_refused, "this key or user may not read " + c.queue);
   if (c.queue.find('/') != std::string::npos)
     return refuse(code::not_found, "subscribe to the parent topic, which has no slash");
-  if (!server_.sources_.find(c.queue, c.group)) {
-    const std::string& name = is_status ? c.group : c.queue;
+  if (!server_.sources_.find(c.queue, c.group))
     return refuse(code::not_found,
-                  "no rule has a dedicated queue for this subscription: add {id: " + name +
-                      (is_status ? ", type: status, group: " : ", type: outbound, topic: ") + name +
-                      ", queue: " + name + "}");
-  }
+                  "no rule has a dedicated queue for this subscription: add " + rule_for(c));
   login_.queues.insert(c.queue);
   protocol_.consuming(conn_->out(), c.channel, c.tag);
   channels_.try_emplace(c.channel, *this, c.channel).first->second.consume(c);
@@ -224,8 +226,13 @@ void connection::fetch() {
 
 connection::channel::~channel() {
   for (auto& [tag, c] : consumers_) c.reads->end();
-  for (auto& [number, u] : unsettled_) u.held->end(give_back);
-  for (unsent& m : unsent_) m.held->end(give_back);
+  for (auto& [number, u] : unsettled_) u.held->end(how_to_return());
+  for (unsent& m : unsent_) m.held->end(how_to_return());
+}
+
+settler connection::channel::how_to_return() const {
+  return connection_.server_.node_.in_force().counts_amqp_disconnects ? give_back_as_failed
+                                                                      : give_back;
 }
 
 size_t connection::channel::room() const {
@@ -277,7 +284,7 @@ void connection::channel::cancel(const std::string& tag) {
   at->second.reads->end();
   consumers_.erase(at);
   for (unsent& m : unsent_)
-    if (m.tag == tag) m.held->end(give_back);
+    if (m.tag == tag) m.held->end(how_to_return());
   std::erase_if(unsent_, [&](const unsent& m) { return m.tag == tag; });
 }
 
@@ -311,7 +318,7 @@ void connection::channel::fail(amqp::consumer&, fault why) {
   connection_.protocol_.close_channel(connection_.conn_->out(), number_, why);
   connection_.conn_->changed();
   for (auto& [tag, c] : consumers_) c.reads->end();
-  for (unsent& m : std::exchange(unsent_, {})) m.held->end(give_back);
+  for (unsent& m : std::exchange(unsent_, {})) m.held->end(how_to_return());
 }
 
 void connection::channel::settle(const event::settle& s) {

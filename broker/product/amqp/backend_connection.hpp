@@ -45,6 +45,7 @@ class connection final : public net::consumer, public std::enable_shared_from_th
     size_t room() const override;
     void deliver(amqp::consumer& c, const source_ptr& from, rules::queue_message m) override;
     void fail(amqp::consumer& c, fault why) override;
+    settler how_to_return() const override;
 
     void consume(const event::consume& c);
     void cancel(const std::string& tag);

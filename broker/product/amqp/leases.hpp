@@ -23,7 +23,6 @@ class lease : public std::enable_shared_from_this<lease> {
   static constexpr uint64_t renew_every_ms = invisible_time.count() * 3 / 10;
   // Runs a function on the owner's thread.
   using poster = std::function<void(std::function<void()>)>;
-  using settler = void (*)(delivered);
 
   lease(delivered d, uint64_t now_ms) : held_(std::move(d)), due_ms_(now_ms + renew_every_ms) {}
 

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/log.hpp"
+#include "broker/operate/metrics/amqp_dead_letters.hpp"
 
 namespace dunlin::amqp {
 namespace {
@@ -29,11 +30,24 @@ void settled(const char* what, const queue_result& r) {
   if (r.what != outcome::ok) log::warn("amqp_not_settled", {{"what", what}, {"why", r.error}});
 }
 
-void nack(delivered d, std::chrono::milliseconds wait) {
+void note_dead_letter(const std::string& topic, const rules::queue_message& m) {
+  metrics::count_amqp_dead_letter();
+  log::warn("amqp_dead_letter",
+            {{"queue", topic}, {"message_id", m.message_id}, {"born_ms", m.born_ms}});
+}
+
+std::function<void(queue_result)> await_return(const delivered& d) {
   ++unsettled_calls;
-  const auto from = d.from;
-  from->queue->nack(from->topic, std::string(consumer_group), std::move(d.message), wait,
-                    [from](const queue_result& r) { settled("nack", r); });
+  return [d](const queue_result& r) {
+    if (r.was_last_attempt) note_dead_letter(d.from->topic, d.message);
+    settled("nack", r);
+  };
+}
+
+void nack(delivered d, std::chrono::milliseconds wait) {
+  auto done = await_return(d);
+  d.from->queue->nack(d.from->topic, std::string(consumer_group), std::move(d.message), wait,
+                      std::move(done));
 }
 
 }  // namespace
@@ -58,7 +72,13 @@ void reject(delivered d) {
   nack(std::move(d), waits[attempt - 1]);
 }
 
-void give_back(delivered d) { nack(std::move(d), 0ms); }
+void give_back(delivered d) {
+  auto done = await_return(d);
+  d.from->queue->requeue(d.from->topic, std::string(consumer_group), std::move(d.message),
+                         std::move(done));
+}
+
+void give_back_as_failed(delivered d) { nack(std::move(d), 0ms); }
 
 void consumer::fetch() {
   while (owner_ && running_ < calls_) {
@@ -79,7 +99,8 @@ void consumer::receive(const source_ptr& from, size_t most) {
                                     .wait = poll_time,
                                     .invisible = invisible_time,
                                     .calls = calls_,
-                                    .attempts_max = attempts_max};
+                                    .attempts_max = attempts_max,
+                                    .on_dead_letter = note_dead_letter};
   auto done = [self = shared_from_this(), from](rules::received r) {
     auto& to = self->reactor_;
     to.post([self, from, r = std::make_shared<rules::received>(std::move(r))] {
@@ -90,8 +111,8 @@ void consumer::receive(const source_ptr& from, size_t most) {
   end_wait_ = [from, cancel = from->queue->poll(what, std::move(done))] { cancel(); };
 }
 
-// A message that a call takes from now on has had one more of its deliveries.
 void consumer::end() {
+  if (owner_) return_late_ = owner_->how_to_return();
   owner_ = nullptr;
   retry_.cancel();  // the queue's thread may destroy this object
   if (end_wait_) std::exchange(end_wait_, nullptr)();
@@ -110,7 +131,7 @@ void consumer::on_received(const source_ptr& from, rules::received r) {
     if (owner_)
       owner_->deliver(*this, from, std::move(m));
     else
-      give_back({from, std::move(m)});
+      return_late_({from, std::move(m)});
   }
   if (!owner_) return;
   if (failed)

@@ -31,6 +31,7 @@ struct delivered {
   source_ptr from;
   rules::queue_message message;  // without its body
 };
+using settler = void (*)(delivered);
 
 class consumer : public std::enable_shared_from_this<consumer> {
  public:
@@ -39,6 +40,7 @@ class consumer : public std::enable_shared_from_this<consumer> {
     virtual size_t room() const = 0;  // how many more messages the client takes
     virtual void deliver(consumer& c, const source_ptr& from, rules::queue_message m) = 0;
     virtual void fail(consumer& c, fault why) = 0;
+    virtual settler how_to_return() const = 0;  // a message that the client leaves behind
 
    protected:
     ~owner() = default;
@@ -59,6 +61,7 @@ class consumer : public std::enable_shared_from_this<consumer> {
   const sources& sources_;
   const std::string name_, group_;
   owner* owner_;
+  settler return_late_ = nullptr;  // for messages that come after end()
   size_t calls_ = 1, running_ = 0;
   std::function<void()> end_wait_;  // of the last call; it also keeps the source in use
   bool told_ = false;               // that the queue fails
@@ -69,8 +72,10 @@ class consumer : public std::enable_shared_from_this<consumer> {
 void accept(std::vector<delivered> all);
 // The client does not want it now: it comes again later each time, as from RocketMQ.
 void reject(delivered d);
-// The client has gone: the message comes again at once.
+// The client has gone: the message comes again at once. Only the second function counts this
+// delivery toward the dead letter queue, except that RocketMQ's proxy counts every one.
 void give_back(delivered d);
+void give_back_as_failed(delivered d);
 // Count another call among the unsettled ones. end_settling() logs a failure.
 void begin_settling();
 void end_settling(const char* what, const rules::queue_result& r);

@@ -29,11 +29,14 @@ void sources::put(rule_list rules, queue_ptr queue, const queues_by_topic& recei
 }
 
 source_ptr sources::find(std::string_view name, std::string_view group) const {
-  if (name.empty() || (name == status_queue && group.empty())) return {};
+  if (name.empty()) return {};
   const auto is_wanted = [&](const proto::Rule& r) {
-    return name == status_queue ? r.type() == proto::Rule::STATUS && r.group() == group
-                                : r.type() == proto::Rule::OUTBOUND && r.topic() == name &&
-                                      r.format() == proto::Rule::MESSAGE;
+    if (name != status_queue)
+      return r.type() == proto::Rule::OUTBOUND && r.topic() == name &&
+             r.format() == proto::Rule::MESSAGE;
+    if (r.type() != proto::Rule::STATUS) return false;
+    if (!group.empty()) return r.group() == group;
+    return std::find(r.clients().begin(), r.clients().end(), "*") != r.clients().end();
   };
   const std::lock_guard lock(mutex_);
   for (const auto& r : rules_)

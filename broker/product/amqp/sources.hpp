@@ -37,8 +37,8 @@ class sources {
   // `queue` serves the topics that are not in `receivers`. A receiver takes its topic's partitions
   // away from other nodes, so it is released when the last reference to its source ends.
   void put(rule_list rules, queue_ptr queue, const queues_by_topic& receivers);
-  // `group` is for status_queue. Null: no rule fills such a queue, or rules for other topics or
-  // groups fill it too, whose messages the backend would read and remove.
+  // `group` is for status_queue; empty: all clients. Null: no rule fills such a queue, or rules for
+  // other topics or groups fill it too, whose messages the backend would read and remove.
   source_ptr find(std::string_view name, std::string_view group) const;
 
  private:

@@ -151,7 +151,15 @@ bool login::passes(access::act what, std::string_view topic, const access::decis
 
 bool login::take(const mqtt::publish& p) {
   if (!ends_connection()) return false;
-  if (p.topic == "$SYS/enableOrderMsg") return true;  // the rule decides about the order
+  if (p.topic == "$SYS/enableOrderMsg") {  // the rule decides about the order
+    if (p.payload.find("false") == std::string_view::npos &&
+        session_.node().warns_of_order_request.exchange(false))
+      log::warn("order_request_ignored",
+                {{"client_id", session_.client_id()},
+                 {"hint",
+                  "$SYS/enableOrderMsg has no effect; set `order: device` on the outbound rule"}});
+    return true;
+  }
   if (!has_product_tokens() || p.topic != "$SYS/uploadToken") return false;
   google::protobuf::Struct json;
   if (exceeded_json_limit(p.payload, json_token_limits) ||

@@ -1,0 +1,12 @@
+// Counts the messages of AMQP backends that this process has seen become dead letters. Thread-safe.
+#pragma once
+
+#include <string>
+
+namespace dunlin::metrics {
+
+void count_amqp_dead_letter();
+bool has_recent_amqp_dead_letters();  // within 10 minutes, as in the alert
+std::string render_amqp_dead_letters();
+
+}  // namespace dunlin::metrics
