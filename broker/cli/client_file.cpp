@@ -127,8 +127,12 @@ bool resembles_heading(std::string_view text) {
   return is_id_heading(text) || std::ranges::count(usual, folded_heading(text)) > 0;
 }
 
-// Null: the row is not ambiguous.
-const char* client_row_error(const csv_record& r, const id_column& column) {
+bool has_column_gap(std::string_view s) {
+  return s.find("  ") != s.npos || s.find(" | ") != s.npos;
+}
+
+// Null: the row is not ambiguous. `is_aligned`: most rows have a gap, as those of a listing do.
+const char* client_row_error(const csv_record& r, const id_column& column, bool is_aligned) {
   constexpr const char* ambiguous =
       "expected one client ID. Hint: give a table a header, and name its column with --column; put "
       "an ID with a comma, a semicolon or consecutive spaces in double quotes";
@@ -136,8 +140,8 @@ const char* client_row_error(const csv_record& r, const id_column& column) {
   const std::string_view id = id_in_row(r, column);
   if (id.empty() || id.find('\0') != id.npos) return nullptr;  // client_ids::add() rejects these
   if (!r.cells[column.index].quoted) {
-    if (column.header_cells == 1 && (id.find_first_of(";\t\"") != id.npos || id == "[" ||
-                                     id.find("  ") != id.npos || id.find(" | ") != id.npos))
+    if (column.header_cells == 1 &&
+        (id.find_first_of(";\t\"") != id.npos || id == "[" || (is_aligned && has_column_gap(id))))
       return ambiguous;
     if (is_table_border(id))
       return "this is the border of a table with an unknown header. Hint: name the column with "
@@ -173,10 +177,14 @@ class client_rows {
         has_gap_ |= r->line + 1 == column_.header_line;
       } else if (!is_comment(*r) && r->line != column_.header_line) {
         const row_form form = form_of_row(*r, column_);
-        if (r->line > column_.header_line)
+        if (r->line > column_.header_line) {
           forms_.push_back(form);
-        else if (form == row_form::data)
+          if (has_column_gap(id_in_row(*r, column_))) ++aligned_rows_;
+        } else if (form == row_form::data) {
           ++data_rows_above_;
+        } else if (form == row_form::word) {
+          ++words_above_;
+        }
       }
     }
   }
@@ -195,6 +203,11 @@ class client_rows {
   bool is_title(const csv_record& r) const {
     const row_form form = form_of_row(r, column_);
     if (has_gap_) return form != row_form::data || data_rows_above_ == 1;
+    const bool is_prose =
+        first_text_in_row(r).ends_with(':') || std::ranges::any_of(r.cells, &csv_cell::spaced);
+    const bool fills_columns =
+        column_.header_cells > 1 && (form == row_form::word || form == row_form::phrase);
+    if ((fills_columns && !is_prose) || (form == row_form::word && words_above_ > 1)) return false;
     return form != row_form::data && !is_usual(form);
   }
 
@@ -202,8 +215,9 @@ class client_rows {
   const char* why_skipped(const csv_record& r) const {
     const std::string_view id = id_in_row(r, column_), first = first_text_in_row(r);
     const bool is_quoted = !id.empty() && r.cells[column_.index].quoted;
-    if (!is_quoted && is_row_count(first)) return "a row count";
-    if (!is_quoted && is_empty_listing(first)) return "an empty listing";
+    const bool is_note = !is_quoted && (id.empty() || id == first);
+    if (is_note && is_row_count(first)) return "a row count";
+    if (is_note && is_empty_listing(first)) return "an empty listing";
     if (column_.header_line == 0 || (is_quoted && !column_.heading.quoted)) return nullptr;
 
     if (id == unpadded(column_.heading) || is_id_heading(id)) return "a repeated header";
@@ -244,7 +258,8 @@ class client_rows {
 
   absl::Status add(const csv_record& r) {
     const std::string id(id_in_row(r, column_));
-    if (const char* error = client_row_error(r, column_)) return client_file_error(r.line, error);
+    if (const char* error = client_row_error(r, column_, 2 * aligned_rows_ > forms_.size()))
+      return client_file_error(r.line, error);
     if (first_id_line_ == 0) first_id_line_ = r.line;
     if (column_.header_line == 0 && is_id_heading(id))
       return row_above_header(first_id_line_, r.line);
@@ -263,7 +278,7 @@ class client_rows {
   const id_column column_;
   client_ids& to_;
   std::vector<row_form> forms_;  // of the first rows below the header
-  size_t data_rows_above_ = 0, first_id_line_ = 0;
+  size_t data_rows_above_ = 0, words_above_ = 0, aligned_rows_ = 0, first_id_line_ = 0;
   bool has_gap_ = false;  // the line above the header is empty
 };
 
@@ -289,7 +304,7 @@ absl::StatusOr<client_file> read_client_file(std::string bytes, const std::strin
 std::string client_file_line(const std::string& id) {
   const csv_record row{.cells = {csv_cell{id}}};
   if (id.find(',') == id.npos && unpadded(row.cells[0]) == id && !is_comment_row(row) &&
-      !client_row_error(row, {}))
+      !client_row_error(row, {}, true))
     return id;
   const std::string quoted = csv_quoted(id);
   return quoted == id ? '"' + id + '"' : quoted;

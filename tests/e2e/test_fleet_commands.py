@@ -114,6 +114,8 @@ def test_files_are_read_as_people_save_them(make_node):
         (b"a-1\nclient_id\nd-1\n", ":1: this may be a client"),
         (b"Attic\nclient_id\nHall\n", ":1: this may be a client"),
         (b"a 1,Oslo\nclient_id,site\nd 1,Rome\n", ":1: this may be a client"),
+        (b"Attic,north\nclient_id,site\nlamp-1,north\n", ":1: this may be a client"),
+        (b"Attic\nBoiler\nclient_id\nlamp-1\n", ":1: this may be a client"),
         (b"a\n" * 30 + b"client_id\n", "above the header in line 31"),
         (b"a       n1    yes\nclient  node  connected\n", ":1: this may be a client"),
         (b"client  node  connected\nlong-name  n1  yes\n", ":2: this row is not aligned"),
@@ -130,6 +132,11 @@ def test_files_are_read_as_people_save_them(make_node):
     assert len(search(node.api)) == 12
 
 
+def test_an_id_in_a_plain_list_may_resemble_columns(make_node):
+    ids = ["a", "Hall  2", "b", "site | lamp", "c"]
+    assert json.loads(send(make_node(ON), ids, "--dry-run").stdout)["clientIds"] == ids
+
+
 def test_a_dry_run_shows_the_clients_and_each_skipped_line(make_node):
     node = make_node(ON)
     for text, skipped in [
@@ -140,6 +147,7 @@ def test_a_dry_run_shows_the_clients_and_each_skipped_line(make_node):
         (" client_id | n\n-----------+---\n a         | 1\n b         | 2\n(2 rows)\n", [2, 5]),
         ("client    node  user\na         n1    -\nclient  user  node\nb       n1    -\n", [3]),
         ("client  filter  QoS\na       t       1\nb       t       1\nrule r  t/#\n", [4]),
+        ("place,client_id\n3 row (north),a\nhall,b\n", []),
         ("a  key K1\nb  key K2\n", []),
     ]:
         done = send(node, text.encode(), "--dry-run")
