@@ -348,7 +348,16 @@ void import_writer::add_commands(const std::vector<command::entry>& all) {
 
 void import_writer::add_items(shared_items::family f, const std::vector<shared_items::item>& all) {
   if (all.empty()) return;
-  call("put_items", pg::parameters(int32_t{0}).add(shared_items::to_parameters(f, all)));
+  // Removals expire, so a repeated import would otherwise restore a deleted user.
+  pg::array<pg::key> marks;
+  for (const auto& i : all) marks.push_back(import_mark('i', i.stamp, i.name + '\0' + i.value));
+  execute("BEGIN");
+  std::vector<shared_items::item> added;
+  for (const pg::row is_new : call("mark_imported", pg::parameters(marks)))
+    added.push_back(all[static_cast<size_t>(is_new[0].int32())]);
+  if (!added.empty())
+    call("put_items", pg::parameters(int32_t{0}).add(shared_items::to_parameters(f, added)));
+  execute("COMMIT");
   (f == shared_items::family::bans ? counts_.bans : counts_.catalog_items) += all.size();
 }
 

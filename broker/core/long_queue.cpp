@@ -27,7 +27,8 @@ std::vector<size_t> erase_from_ring(ring<T>& all, size_t first, const F& goes) {
 
 uint32_t expiry_s(const mqtt::message& m, int64_t clock_ms) {
   if (m.expires_ms() == mqtt::message::never) return 0;
-  return static_cast<uint32_t>((static_cast<int64_t>(m.expires_ms()) + clock_ms) / 1000) + 1;
+  const int64_t s = (static_cast<int64_t>(m.expires_ms()) + clock_ms) / 1000 + 1;
+  return static_cast<uint32_t>(std::min<int64_t>(s, UINT32_MAX));
 }
 
 std::vector<mqtt::message_ptr> long_queue::to_let_go(size_t least) {

@@ -202,7 +202,7 @@ void shard::publish(publish_batch& b, const caf::strong_actor_ptr& from) {
   const bool leaves = peers_ && (from.what == core::publisher::kind::client ||
                                  from.what == core::publisher::kind::rule);
   if (leaves && item.msg->retain()) [[unlikely]]
-    peers_->stamp_retained(*item.msg, retained_.messages().stamp_of(item.msg->topic()), from);
+    peers_->stamp_retained(*item.msg, retained_.last_stamp(item.msg->topic()), from);
   else if (leaves && item.msg->qos() > 0) [[unlikely]]
     peers_->stamps().put_on(*item.msg);
   const bool kept = !item.msg->retain() || retained_.keep(item, from, refusals);

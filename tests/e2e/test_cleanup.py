@@ -37,6 +37,17 @@ def test_expired_retained_messages_make_room(deploy):
     assert c.take().payload == b"new"
 
 
+@deployments(DISK)
+def test_the_longest_expiry_outlasts_a_restart(deploy):
+    node = deploy.single()
+    offline(node, "device", "t")
+    publish_many(node.client("c", 5), [("t", "lasts", 2**32 - 1), ("t", "expires", 2)])
+    node.terminate()
+    node.start()
+    await_gauges(node, messages_queued=1)
+    assert node.client("device", 5, **KEPT).take().payload == b"lasts"
+
+
 def test_the_sweep_spares_messages_in_flight(deploy):
     node = deploy.single()
     device = node.client("device", 5, props={"receive_maximum": 1})

@@ -7,6 +7,7 @@ import subprocess
 
 import pytest
 from kit.certificates import Authority
+from kit.leftovers import ADMIN, call
 from kit.node import free_ports, merge, wait_until
 from kit.operator import dunlin
 from test_identities import BASE, add_registry
@@ -168,3 +169,16 @@ def test_a_damaged_store_is_not_taken_for_a_missing_one(database, make_node):
     (old.data_dir / "sessions/CURRENT").unlink()
     code, _, errors = run_import(new, old.data_dir)
     assert code == 1 and "dunlin store repair" in errors
+
+
+def test_a_repeated_import_does_not_restore_a_deleted_user(database, make_node):
+    access = {"roles": [{"name": "default", "topics": [{"filter": "#"}]}]}
+    old = make_node(DISK | {"http": {"keys": [ADMIN]}, "access": access})
+    call(old, "POST", "/users", {"name": "gone", "secret": "s" * 20})
+    assert old.terminate() == 0
+    new = make_node(database.config(), start=False)
+    imported(new, old)
+    assert int(database.sql("SELECT count(*) FROM dunlin.item")) == 1
+    database.sql("DELETE FROM dunlin.item")  # as 30 days after the user's deletion
+    imported(new, old)
+    assert int(database.sql("SELECT count(*) FROM dunlin.item")) == 0

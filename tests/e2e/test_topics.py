@@ -61,7 +61,7 @@ def test_sticky_stays_until_the_member_goes(broker, uid):
             p.publish(f"{uid}/t", str(n), 1)
         assert payloads(a, 10) == [str(n) for n in range(10)] and b.empty()
         a.disconnect()
-        Paho(broker.port, f"{uid}a", 5).disconnect()  # this CONNACK shows that the session has ended
+        Paho(broker.port, f"{uid}a", 5).disconnect()  # the first session ends before CONNACK
         for n in range(10):
             p.publish(f"{uid}/t", str(n), 1)
         assert payloads(b, 10) == [str(n) for n in range(10)]

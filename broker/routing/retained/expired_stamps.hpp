@@ -17,13 +17,13 @@ class expired_stamps {
     if (newer_.size() >= generation_max) older_ = std::exchange(newer_, {});
     newer_[stable_hash(m.topic())] = m.stamp();
   }
-  // Whether this message, or a later one of its topic, has expired.
-  bool covers(const mqtt::message& m) const {
-    if (newer_.empty()) return false;
-    const uint64_t key = stable_hash(m.topic());
+  // 0: no message of this topic has expired recently.
+  uint64_t stamp_of(std::string_view topic) const {
+    if (newer_.empty()) return 0;
+    const uint64_t key = stable_hash(topic);
     for (const auto* stamps : {&newer_, &older_})
-      if (const auto it = stamps->find(key); it != stamps->end()) return it->second >= m.stamp();
-    return false;
+      if (const auto it = stamps->find(key); it != stamps->end()) return it->second;
+    return 0;
   }
 
  private:

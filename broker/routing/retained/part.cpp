@@ -69,7 +69,8 @@ bool retained_part::keep(const publish_item& item, const core::publisher& from,
                          std::vector<core::refusal>& refusals) {
   const mqtt::message& m = *item.msg;
   if (peers_) peers_->note_retained();
-  const bool is_over = peers_ && m.stamp() && (has_come(messages_, m) || expired_.covers(m));
+  const bool is_over =
+      peers_ && m.stamp() && (has_come(messages_, m) || expired_.stamp_of(m.topic()) >= m.stamp());
   if (from.what != core::publisher::kind::copy) {
     if (!is_over || messages_.is_last(m))
       outdated_.remove(m.topic());

@@ -48,6 +48,10 @@ class retained_part {
   bool keep(const publish_item& item, const core::publisher& from,
             std::vector<core::refusal>& refusals);
   const core::retained& messages() const { return messages_; }
+  // What the stamp of the topic's next message has to exceed.
+  uint64_t last_stamp(std::string_view topic) const {
+    return std::max(messages_.stamp_of(topic), expired_.stamp_of(topic));
+  }
   // For a search, which also drops messages that have expired. Call count() after it.
   core::retained& to_search() { return messages_; }
   void count();

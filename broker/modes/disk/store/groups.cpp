@@ -190,6 +190,24 @@ bool groups::load(uint64_t number, std::string_view value) {
   return in.whole();
 }
 
+void groups::verify_expiries(int64_t broker_ms) {
+  const int64_t now_s = (clock_ms_ + broker_ms) / 1000 + 1;
+  for (group& g : on_disk_) {
+    std::vector<message*> expired;
+    std::vector<uint64_t> numbers;
+    for (message& m : g.messages) {
+      if (m.waiting == 0 || m.expires_s == 0 || m.expires_s > now_s) continue;
+      expired.push_back(&m);
+      numbers.push_back(g.number + m.offset);
+    }
+    if (expired.empty()) continue;
+    const auto found = read_(numbers);
+    for (size_t i = 0; i < found.size(); ++i)
+      if (found[i] && core::expiry_s(*found[i], clock_ms_) == UINT32_MAX)
+        expired[i]->expires_s = UINT32_MAX;
+  }
+}
+
 // Nobody reads its messages any more. The group stays, because it may name what has finished in
 // groups in front of it.
 void groups::remove_pieces(group& g) {

@@ -44,6 +44,9 @@ class groups {
   // -- when the node starts --
   // A group as the disk has it, in their order. False: its value is damaged or of a newer version.
   bool load(uint64_t number, std::string_view value);
+  // Up to version 0.6, an expiry after the year 2106 wrapped around in a group, though not in the
+  // message. So this reads the messages that appear to have expired. Comes after load().
+  void verify_expiries(int64_t broker_ms);
   // Everything that is new gets higher numbers. Comes after load().
   void number_from(uint64_t next) {
     next_.number = next;

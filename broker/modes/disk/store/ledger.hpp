@@ -48,6 +48,7 @@ class ledger {
   // The keys of each family come in order, without those of messages_family; those of groups may
   // come on a thread of their own. False: the value is damaged or of another version.
   bool load(const change& c);
+  void verify_expiries(int64_t broker_ms) { groups_.verify_expiries(broker_ms); }
   // Everything has been loaded.
   std::vector<stored_session> start(const start_options& o = {});
   kept_messages& kept() { return kept_; }
