@@ -9,7 +9,7 @@ from kit.node import await_equal
 from kit.operator import reload, rewrite
 from kit.wire import Wire
 from test_changed_rights import access
-from test_order import before_end, burst
+from test_order import before_end, burst, numbered
 
 pytestmark = pytest.mark.dunlin
 KEPT = ["room/open", "é/+/x", "deep/#"]
@@ -26,9 +26,10 @@ def permit(node, new):
     assert reload(node)[0] == 200
 
 
-def phone(node, window=1000):
+def phone(node, window=1000, will=None):
     props = {"session_expiry": 600, "receive_maximum": window}
-    return Wire.open(node.port, "phone", 5, user="u1", password="pw", clean=False, props=props)
+    login = {"user": "u1", "password": "pw"}
+    return Wire.open(node.port, "phone", 5, clean=False, props=props, will=will, **login)
 
 
 def held(node):
@@ -115,3 +116,32 @@ def test_a_crash_before_the_release_keeps_session_present_0(database, make_node)
     c.subscribe("room", 1)
     c.publish("room", "end", 1)
     assert before_end(c) == []
+
+
+def test_drop_oldest_does_not_count_the_removed_messages(deploy):
+    limits = {"queue_messages_max": 100, "queue_full": "drop_oldest"}
+    node = deploy.single({"access": permissions("#"), "limits": limits})
+    c, p = phone(node, window=1), Wire.open(node.port, "p", 5)
+    c.subscribe("kept", 1)
+    c.subscribe("room", 1)
+    kept = list(numbered("kept", 60))
+    burst(p, [*kept[:10], *numbered("room", 80)])
+    permit(node, permissions("kept"))
+    await_equal(lambda: held(node), (1, 10))
+    burst(p, [*kept[10:], ("kept", "end")])
+    assert [(m.topic, m.payload.decode()) for m in before_end(phone(node))] == kept
+
+
+def test_the_sweep_removes_what_a_slow_release_has_left(database, make_node):
+    node = make_node(database.config() | {"access": permissions("#")})
+    c = phone(node, will={"topic": "gone", "props": {"will_delay": 600}})
+    c.subscribe("room", 1)
+    Wire.open(node.port, "p", 5).publish_acked("room", "private")
+    database.sql(  # the release of a session with a will deletes from this table first
+        "CREATE FUNCTION dunlin.slow() RETURNS trigger LANGUAGE plpgsql"
+        " AS 'BEGIN PERFORM pg_sleep(1); RETURN NULL; END';"
+        "CREATE TRIGGER slow BEFORE DELETE ON dunlin.received EXECUTE FUNCTION dunlin.slow()"
+    )
+    permit(node, permissions("gone"))
+    row = "SELECT messages FROM dunlin.session WHERE stored AND due = will_due"
+    await_equal(lambda: database.sql(row), "0")

@@ -203,6 +203,7 @@ std::vector<inbox::session_row> tables::load(const std::vector<key>& ids) const 
     if (found == sessions_.end()) continue;
     const session& s = found->second;
     rows.push_back({id, s.client_id, s.user_name, s.expiry_s, s.flags, s.at, s.will});
+    rows.back().messages = s.messages;
     if ((s.flags & inbox::has_resume_state) != 0) rows.back().resume = s.resume;
     for (const auto& [which, i] : subscriptions_)
       if (i.queue == s.queue && !s.expires)

@@ -80,6 +80,7 @@ void cursor::fetch_again() {
 
 void cursor::add(const chunk& c, int64_t offset_ms) {
   if (c.count == 0 || c.last <= fetched_) return;
+  if (c.last - c.count < loaded_.acked) acked_in_first_chunk_ = loaded_.acked - (c.last - c.count);
   byte_reader in(c.messages);
   for (uint64_t position = c.last - c.count; position < c.last; ++position) {
     core::delivery d = unpack_delivery(in, offset_ms);
@@ -100,9 +101,19 @@ void cursor::add(const chunk& c, int64_t offset_ms) {
 cursor::entry cursor::pop() {
   entry e = std::move(buffer_.front());
   buffer_.pop_front();
+  ++popped_;
   if (e.what.msg) buffer_bytes_ -= e.what.msg->footprint();
   unpack_copies();
   return e;
+}
+
+// The entry that pop() has just returned, and all later ones.
+uint64_t cursor::messages_from(const entry& popped) const {
+  const uint64_t with_gaps = next_ - popped.position;
+  if (!loaded_messages_) return with_gaps;
+  const uint64_t all = *loaded_messages_ + (next_ - loaded_.next);
+  const uint64_t passed = acked_in_first_chunk_ + popped_;
+  return all < passed ? with_gaps : std::min(with_gaps, all - passed + 1);
 }
 
 void cursor::keep_only(std::function<bool(std::string_view)> filter) {
@@ -157,8 +168,7 @@ uint64_t core::tally::*cursor::why_dropped(const entry& e, const core::outgoing&
   if (was_sent || e.what.exempt || e.what.share != 0) return nullptr;
   // What has come for a connected client and fits into its window was never queued.
   const uint64_t window = e.position < loaded_.next ? 0 : to_client.client().window;
-  const uint64_t unfinished =
-      next_ - e.position + std::min<uint64_t>(window, to_client.in_flight());
+  const uint64_t unfinished = messages_from(e) + std::min<uint64_t>(window, to_client.in_flight());
   return unfinished > window && unfinished - window > p.backlog_max ? &core::tally::queue_full
                                                                     : nullptr;
 }

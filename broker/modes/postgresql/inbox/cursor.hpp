@@ -38,6 +38,8 @@ class cursor {
   cursor(const positions& at, bool sent_is_estimate, bool stored = true);
   // What the former owner's finished_ranges() has returned. These positions are not sent again.
   void set_finished(std::vector<position_range> ranges) { loaded_finished_ = std::move(ranges); }
+  // How many messages the chunks had at the load. Removed ones leave gaps, which are no backlog.
+  void set_stored_messages(uint64_t count) { loaded_messages_ = count; }
 
   // -- from the database --
   // A chunk that was just appended. If there is room it is kept, which saves fetching it.
@@ -136,6 +138,7 @@ class cursor {
   bool has_room() const;
   void unpack_copies();
   entry pop();
+  uint64_t messages_from(const entry& popped) const;
   uint64_t core::tally::*why_dropped(const entry& e, const core::outgoing& to_client,
                                      const policy& p) const;
   void send_one(entry e, core::outgoing& to_client, const policy& p, std::string& out,
@@ -153,6 +156,9 @@ class cursor {
   const bool sent_is_estimate_, stored_;
   bool fetch_is_void_ = false;  // it began before fetch_again()
   std::vector<position_range> loaded_finished_;
+  std::optional<uint64_t> loaded_messages_;
+  uint64_t popped_ = 0;
+  uint64_t acked_in_first_chunk_ = 0;      // at the load
   uint64_t next_;                          // as far as this node knows
   uint64_t fetched_;                       // the end of buffer_
   uint64_t fetch_end_;                     // no copy is awaited before it

@@ -21,6 +21,7 @@ session_row to_session_row(const postgresql::row& r) {
     s.receipts.push_back(
         {static_cast<uint16_t>(packets[i].int32()), through[i].uuid(), routed[i].boolean()});
   if ((s.flags & has_resume_state) != 0) s.resume = r[16].bytes();
+  s.messages = unsigned_of(r[17]);
   return s;
 }
 

@@ -56,6 +56,7 @@ void session_link::resume(const session_row& row) {
   for (const receipt& r : row.receipts) (r.routed ? c.qos2 : unrouted_).push_back(r.packet_id);
   session_.status().queue = static_cast<uint64_t>(granted_.queue);
   session_.begin_with(c, {});
+  cursor_.set_stored_messages(row.messages);
   has_left_group_ = (row.flags & has_left_group) != 0;
   if (unpack_resume_state(row.resume) || (row.flags & awaits_retained) == 0) return;
   // Version 0.4 has not stored how far the retained messages had come.

@@ -106,6 +106,7 @@ struct session_row {
   std::vector<receipt> receipts = {};
   bool failed = false;      // its rows cause an error, and only `id` is known
   std::string resume = {};  // from the last release
+  uint64_t messages = 0;    // in its chunks
 };
 
 struct release_request {

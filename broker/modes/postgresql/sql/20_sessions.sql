@@ -204,6 +204,7 @@ END $$;
 
 -- Writes a locked session as offline, or deletes it if nothing is left of it.
 CREATE FUNCTION park(s session) RETURNS void LANGUAGE plpgsql AS $$
+DECLARE purges_later bool := false;
 BEGIN
   IF s.waiting IS NOT NULL THEN
     INSERT INTO mail(node, kind, sessions) SELECT w, ascii('f'), ARRAY[s.id] FROM unnest(s.waiting) w;
@@ -215,16 +216,21 @@ BEGIN
   ELSIF s.flags & flag_out_of_step() <> 0 AND s.next > s.acked THEN
     -- It has lost a permission, and its client will be told that there is no session.
     s := give_back(s, true);
-    IF s.flags & flag_awaits_purge() <> 0 THEN s := purge_inbox(s); END IF;
+    IF s.flags & flag_awaits_purge() <> 0 THEN
+      -- The caller holds the locks of a whole batch, so it leaves most purges to the next sweeps.
+      purges_later := clock_timestamp() - statement_timestamp() > interval '100 ms' OR is_out_of_time();
+      IF NOT purges_later THEN s := purge_inbox(s); END IF;
+    END IF;
   ELSIF s.next > s.sent THEN
     s := give_back(s, false);
   END IF;
-  s.flags := s.flags & ~flag_awaits_purge();
+  IF NOT purges_later THEN s.flags := s.flags & ~flag_awaits_purge(); END IF;
   UPDATE session SET node = NULL, waiting = NULL, presence = NULL,
       acked = s.acked, released = s.released, sent = s.sent, messages = s.messages, bytes = s.bytes,
       flags = s.flags, stored = s.stored, expiry_s = s.expiry_s, expires = s.expires,
       will = s.will, former_will = NULL, will_due = s.will_due, resume = s.resume,
-      due = nullif(CASE WHEN s.will IS NULL THEN s.expires ELSE s.will_due END, 'infinity')
+      due = nullif(CASE WHEN purges_later THEN now() WHEN s.will IS NULL THEN s.expires
+                        ELSE s.will_due END, 'infinity')
     WHERE id = s.id;
 END $$;
 
@@ -319,14 +325,14 @@ CREATE FUNCTION load_sessions(ids uuid[])
 RETURNS TABLE(id uuid, client_id bytea, user_name bytea, expiry_s bigint, flags int, next bigint,
               acked bigint, released bigint, sent bigint, will bytea, filters bytea[],
               options int[], identifiers int[], packets int[], throughs uuid[], routed bool[],
-              resume bytea)
+              resume bytea, messages bigint)
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET enable_hashjoin = off
 SET enable_mergejoin = off SET plan_cache_mode = force_generic_plan AS $$
 BEGIN
   PERFORM verify_sessions(ids);
   RETURN QUERY SELECT s.id, s.client_id, s.user_name, s.expiry_s, s.flags, s.next, s.acked,
       s.released, s.sent, s.will, f.filters, f.options, f.identifiers, r.packets,
-      r.throughs, r.routed, s.resume
+      r.throughs, r.routed, s.resume, s.messages
     FROM unnest(ids) u(id) JOIN session s ON s.id = ANY(ARRAY[u.id]),
       LATERAL (SELECT array_agg(b.filter) filters, array_agg(b.options) options,
                       array_agg(b.identifier) identifiers

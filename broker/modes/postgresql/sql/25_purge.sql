@@ -74,7 +74,7 @@ CREATE FUNCTION purge_inbox(before session) RETURNS session LANGUAGE plpgsql AS 
 DECLARE
   s session := before; k chunk; runs chunk[]; run chunk; filters text[]; lost bigint := 0;
 BEGIN
-  IF is_out_of_time() OR EXISTS (SELECT FROM failed_session WHERE id = s.id) THEN RETURN s; END IF;
+  IF EXISTS (SELECT FROM failed_session WHERE id = s.id) THEN RETURN s; END IF;
   filters := ARRAY(SELECT regexp_replace(encode(b.filter, 'escape'), '^[$]share/[^/]+/', '')
                    FROM subscription b WHERE b.queue = s.queue)
     || ('+/p2p/' || encode(s.client_id, 'escape'));
