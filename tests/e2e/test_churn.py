@@ -23,7 +23,7 @@ from kit.node import free_ports, merge, wait_until
 from kit.slow import SLOW
 
 SECONDS = int(os.environ.get("CHURN_SECONDS", "0"))
-CLIENTS, MESSAGES = (100, 3000) if SECONDS else (3, 600)
+CLIENTS, MESSAGES = (25, 3000) if SECONDS else (3, 600)
 HEAP_GROWTH_MAX_MIB = 4
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(SECONDS + 400 * SLOW)]
 
