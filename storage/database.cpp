@@ -182,7 +182,8 @@ absl::Status database::open() {
     s = open_files();
   }
   if (!s.ok()) return error(is_of_newer_version(s) ? needs_newer_version : "cannot be opened", s);
-  repaired_ |= take_repair_note(options_.path);
+  repaired_ |=
+      options_.keeps_repair_note ? has_repair_note(options_.path) : take_repair_note(options_.path);
   return absl::OkStatus();
 }
 

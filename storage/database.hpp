@@ -61,6 +61,8 @@ struct database_options {
   proto::Store sync = {};       // when a durable write reaches the disk
   rocksdb::Env* env = nullptr;  // tests give a file system with faults
   accepted_loss accepted = accepted_loss::blocks;
+  // Each open() reports a repair again, until the owner calls take_repair_note().
+  bool keeps_repair_note = false;
 };
 
 // Limits the write buffers of all databases of the process to a part of `memory_bytes`.

@@ -290,6 +290,11 @@ void finish_repair(const std::string& path) {
     fs::rename(paths.old, paths.live / "lost", fault);
 }
 
+bool has_repair_note(const std::string& path) {
+  std::error_code ignored;
+  return fs::exists(fs::path(path) / repair_note, ignored);
+}
+
 bool take_repair_note(const std::string& path) {
   std::error_code ignored;
   return fs::remove(fs::path(path) / repair_note, ignored);

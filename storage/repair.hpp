@@ -25,5 +25,6 @@ void finish_repair(const std::string& path);
 
 // Whether the database was repaired since the last call, also by another process.
 bool take_repair_note(const std::string& path);
+bool has_repair_note(const std::string& path);
 
 }  // namespace dunlin::storage

@@ -119,6 +119,38 @@ def test_a_shared_subscription_keeps_its_queue_on_a_full_disk(disk, make_node):
     assert list(iter(lambda: member.take().payload, b"end")) == jobs
 
 
+def test_a_qos2_subscriber_drains_its_queue_on_a_full_disk(disk, make_node):
+    node = make_node({"node": {"data_dir": disk.data_dir}})
+    s, p = session(node, "s"), session(node, "p")
+    s.subscribe("t", 2)
+    s.disconnect()
+    queue = [str(n).encode() for n in range(100)]
+    assert {p.publish_acked("t", payload, 2) for payload in queue} == {0}
+    with disk.full():
+        wait_until(lambda: node.api.metrics()["dunlin_store_refuses", ()], what="a full disk")
+        s = session(node, "s")
+        assert [s.take().payload for _ in queue] == queue
+        s.ping()  # behind the last PUBREL
+        p.publish("t", "refused", 2, pid=1000)
+        assert p.expect("pubrec").reason == QUOTA_EXCEEDED
+
+
+def test_a_full_disk_keeps_a_will_that_is_not_published_yet(disk, make_node):
+    node = make_node({"node": {"data_dir": disk.data_dir}, "limits": {"will_grace_s": 600}})
+    will = {"topic": "watcher", "payload": b"offline", "qos": 1}
+    device = Wire.open(node.port, "device", 5, will=will, props={"session_expiry": 3600})
+    leave_queue(node, "watcher", 0)
+    with disk.full():
+        wait_until(lambda: node.api.metrics()["dunlin_store_refuses", ()], what="a full disk")
+        assert node.api.call("DELETE", "/api/v1/clients/device?delayWill=true")[0] == 200
+        device.expect("disconnect")
+        leave_queue(node, "sync", 0)
+        node.kill9()
+    node.start()
+    assert node.api.call("DELETE", "/api/v1/clients/device/session")[0] == 200
+    assert session(node, "watcher").take().payload == b"offline"
+
+
 def test_damage_in_each_kind_of_file_is_named_and_the_rest_is_served(make_node, tmp_path):
     node, queues = make_node({}), {}
     for name in ("a", "b", "c"):  # each start writes the log into tables

@@ -147,6 +147,23 @@ def test_qos2_is_exactly_once_across_crashes(make_node, topic_filter):
     assert shown([s.recv()]) == [("publish", sent.pid + 1, b"once", False)]
 
 
+def test_qos1_messages_behind_a_qos2_message_keep_their_identifiers(make_node):
+    node = make_node(DISK)
+    s, p = persistent(node, "s"), persistent(node, "p")
+    s.subscribe("t", 2)
+    sent = []
+    for n, qos in enumerate((2, 1, 1, 1)):
+        p.publish_acked("t", str(n), qos)
+        sent.append(s.expect("publish"))
+    s.ack("puback", sent.pop(1).pid)
+    s.ping()
+    for _ in range(2):
+        sync_disk(node)
+        restart(node, "kill9")
+    s = persistent(node, "s")
+    assert shown(s.recv() for _ in sent) == [("publish", m.pid, m.payload, True) for m in sent]
+
+
 @pytest.mark.parametrize("source", ["backup", "archive"])
 def test_a_restored_store_says_once_that_it_has_no_sessions(make_node, tmp_path, source):
     data, copy = tmp_path / "data", tmp_path / "copy"

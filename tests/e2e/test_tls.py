@@ -107,6 +107,28 @@ def test_paho(node, ca, uid, transport, port):
         assert sorted(m.topic for m in c.get_many(3)) == [f"{uid}/{q}" for q in (0, 1, 2)]
 
 
+@pytest.mark.parametrize("transport", ["tls", "websocket", "websocket_tls"])
+def test_qos2_packets_that_wait_for_the_disk_arrive_intact(make_node, node, ca, transport):
+    (port,) = free_ports(1)
+    listener = {"name": "other", "transport": transport, "address": f"127.0.0.1:{port}"}
+    how = {"clean": False, "transport": "tcp" if transport == "tls" else "websockets"}
+    if "tls" in transport:
+        listener["tls"] = {"certificate": str(node.server.certificate), "key": str(node.server.key)}
+        how["tls"] = ca.client_context()
+    on_disk = make_node({"store": {"sessions": "disk"}}, start=False)
+    on_disk.config["listeners"].append(listener)
+    on_disk.start()
+    payloads = [os.urandom(10 + n if n % 25 else 150_000) for n in range(150)]
+    with Paho(port, "a", **how) as a, Paho(port, "b", **how) as b:
+        a.subscribe("a", 2)
+        b.subscribe("b", 2)
+        sent = [c.publish_soon(to, p, 2) for p in payloads for c, to in ((a, "b"), (b, "a"))]
+        for c in (a, b):
+            assert [m.payload for m in c.get_many(len(payloads))] == payloads
+        wait_until(lambda: all(m.is_published() for m in sent), what="every PUBCOMP")
+        assert not a.closed.is_set() and not b.closed.is_set()
+
+
 def test_slow_reader_over_tls_loses_nothing(node, ca, uid):
     s = connect(TLS, ca.client_context(), SO_RCVBUF=32768)
     slow = Wire.open(None, f"{uid}s", 4, timeout=30 * SLOW, sock=s)

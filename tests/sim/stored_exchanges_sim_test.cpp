@@ -1,4 +1,5 @@
 // QoS 2 exchanges and wills across a crash of a single node.
+#include "broker/session/ownership/registry.hpp"
 #include "tests/sim/stored_fixture.hpp"
 
 namespace dunlin::sim {
@@ -174,6 +175,21 @@ TEST_F(ExchangesSim, ARejectedMessageLeavesNoIdentifier) {
   EXPECT_FALSE(disk_has("exchange/"));
 }
 
+TEST_F(ExchangesSim, Qos1BehindQos2NeitherWaitsNorLeavesARecord) {
+  begin();
+  client& s = subscriber();
+  client& p = ready("p");
+  send(p, "x");
+  store().hold();
+  p.publish("t", "y", 1);
+  world_->run();
+  EXPECT_EQ(s.take(), "t=x q2; t=y q1");
+  store().release();
+  after(s, packet::pubrec, 1);
+  after(s, packet::pubcomp, 1);
+  EXPECT_FALSE(disk_has("exchange/"));
+}
+
 TEST_F(ExchangesSim, ACleanStartLeavesNoRecord) {
   begin();
   subscriber();
@@ -238,6 +254,43 @@ TEST_F(ExchangesSim, TheEndOfAWillDoesNotDeleteThatOfANewerConnection) {
   crash().run();
   world_->advance(10'000);
   EXPECT_EQ(manual("s").payloads(), "old new");
+}
+
+TEST_F(ExchangesSim, ASessionThatEndsLateDoesNotDeleteTheWillOfItsSuccessor) {
+  const node_context& node = begin({}, 2).dir();
+  subscriber().disconnect();
+  const size_t fast = node.registry_for("d") == node.registries[0] ? 0 : 1;
+  ready("d", {.will = mqtt::will_message{"t", "old", 1}}, v5, 1 - fast);
+  caf::anon_send(node.registry_for("d"),
+                 registry_task{[](registry& r) { r.end(*r.find("d"), end_reason::deleted); }});
+  world_->turn(fast);
+  world_->begin_connect(world_->make_client("d"), {.will = mqtt::will_message{"t", "new", 1}},
+                        fast);
+  for (int n = 0; n < 20; ++n) world_->turn(fast);
+  ASSERT_TRUE(disk_has("new"));
+  ASSERT_FALSE(disk_has("old"));
+  world_->run();
+  crash().run();
+  world_->advance(10'000);
+  EXPECT_EQ(manual("s").payloads(), "old new");
+}
+
+TEST_F(ExchangesSim, ARejectionWithoutAPubrecKeepsARecoveredIdentifier) {
+  begin();
+  subscriber().disconnect();
+  const auto publish = [this] {
+    client& p = ready("p", persistent(), v311);
+    p.auto_ack = false;
+    send(p, "x");
+    return p.take();
+  };
+  publish();
+  fake_rule& rule = crash().bind_rule_to("t");
+  rule.how = fake_rule::mode::fail;
+  EXPECT_EQ(publish(), "closed");
+  rule.how = fake_rule::mode::answer;
+  EXPECT_EQ(publish(), "pubrec 7");
+  EXPECT_EQ(manual("s").payloads(), "x");
 }
 
 }  // namespace

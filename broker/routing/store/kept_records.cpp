@@ -69,6 +69,7 @@ change put_will(std::string_view client_id, const core::will& w, int64_t clock_m
 }
 change remove_will(std::string_view client_id) { return remove(key_of(will, client_id)); }
 bool is_orphan(const kept_will& w) { return w.key[0] == orphan; }
+bool is_orphan(const change& c) { return c.in == kept_family && c.key[0] == orphan; }
 void make_orphan(uint64_t number, kept_will& w, int64_t clock_ms, std::vector<change>& out) {
   if (is_orphan(w)) return;
   out.push_back(remove(std::exchange(w.key, key_of(orphan, number))));

@@ -30,6 +30,7 @@ change remove_delayed(uint64_t number);
 change put_will(std::string_view client_id, const core::will& w, int64_t clock_ms);
 change remove_will(std::string_view client_id);
 bool is_orphan(const kept_will& w);
+bool is_orphan(const change& c);
 // Makes an orphan of a will that was read, unless it is one.
 void make_orphan(uint64_t number, kept_will& w, int64_t clock_ms, std::vector<change>& out);
 change put_orphan(const kept_will& w, int64_t clock_ms);

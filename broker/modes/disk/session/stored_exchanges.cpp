@@ -26,7 +26,7 @@ void stored_exchanges::resume(session_base& s, const store::checkpoint& c) {
   e.recovered_.insert(c.stored_ids.begin(), c.stored_ids.end());
   if (c.stored_in_flight == 0) return;
   e.first_sequence_ = c.first_sequence;
-  e.end_sequence_ = c.first_sequence + c.stored_in_flight;
+  e.qos2_end_ = e.end_sequence_ = c.first_sequence + c.stored_in_flight;
 }
 
 void stored_exchanges::remove(session_base& s) {
@@ -46,16 +46,21 @@ void stored_exchanges::progress(const core::tally& t) {
 
   const core::outgoing& o = session_.state().to_client;
   store::request r;
+  const bool must_wait = t.sent[2] > 0 && qos2_end_ < o.end_sequence();
+  if (must_wait) qos2_end_ = o.end_sequence();
+  const bool has_qos2 = o.first_sequence() < qos2_end_;
   if (first_sequence_ < std::min(o.first_sequence(), end_sequence_)) {
     first_sequence_ = o.first_sequence();
-    r.steps.push_back({.what = step::kind::completed, .queue = queue_, .index = first_sequence_});
+    const uint64_t kept_from = has_qos2 ? first_sequence_ : std::exchange(end_sequence_, 0);
+    r.steps.push_back({.what = step::kind::completed, .queue = queue_, .index = kept_from});
   }
-  if (t.sent[2] == 0 || end_sequence_ >= o.end_sequence()) {
+  if (!must_wait && (!has_qos2 || end_sequence_ >= o.end_sequence())) {
     if (!r.steps.empty()) session_.node().disk->write(std::move(r));  // at worst, a PUBREL repeats
     return;
   }
 
-  // QoS 1 messages in between are included, so that they keep their places.
+  // QoS 1 messages in between and behind are included, so that they keep their identifiers. Those
+  // behind need no sync: their steps reach the disk before their acknowledgements do.
   first_sequence_ = o.first_sequence();
   end_sequence_ = std::max(end_sequence_, first_sequence_);
   r.steps.reserve(o.end_sequence() - end_sequence_ + 1);
@@ -70,7 +75,10 @@ void stored_exchanges::progress(const core::tally& t) {
     return in_flight;
   };
   o.for_each_from(end_sequence_ - first_sequence_, add);
-  write(std::move(r), t.sent_from);
+  if (must_wait)
+    write(std::move(r), t.sent_from);
+  else
+    session_.node().disk->write(std::move(r));
 }
 
 // -- messages from the client -------------------------------------------------
@@ -109,18 +117,22 @@ bool stored_exchanges::defers_pubcomp(uint16_t packet_id, bool known) {
   return true;
 }
 
-// No PUBREL follows a PUBREC with an error.
+// No PUBREL follows a PUBREC with an error. A client that gets no such PUBREC retransmits again, so
+// a recovered identifier stays.
 void stored_exchanges::release_rejected() {
   const core::incoming& in = session_.state().from_client;
   if (ids_.size() <= in.open_qos2()) return;
+  const bool is_told =
+      session_.connection() && session_.state().to_client.client().ver == mqtt::version::v5;
   store::request r;
   absl::erase_if(ids_, [&](uint16_t id) {
     if (in.has_qos2(id)) return false;
+    if (!is_told && recovered_.contains(id)) return true;
     recovered_.erase(id);
     r.steps.push_back(release_of(id));
     return true;
   });
-  write(std::move(r));
+  if (!r.steps.empty()) write(std::move(r));
 }
 
 // -- waiting for the disk -----------------------------------------------------

@@ -67,6 +67,7 @@ class stored_exchanges final : public session_hook {
   absl::flat_hash_set<uint16_t> ids_;
   absl::flat_hash_map<uint16_t, uint64_t> recovered_;
   uint64_t first_sequence_ = 0, end_sequence_ = 0;  // of the messages in flight that the disk has
+  uint64_t qos2_end_ = 0;                           // those from here on have QoS 1
   std::vector<step> releases_;                      // of the present read
   uint64_t responses_from_ = no_hold;               // likewise
   std::vector<hold> holds_;                         // both numbers rise

@@ -16,6 +16,19 @@ publish_orphan to_orphan(const store::kept_will& w) {
   return {w.client_id, std::make_shared<const core::will>(w.what)};
 }
 
+// A session ends after its registry has freed the client ID. So the record that it has removed may
+// have been that of a newer session.
+void rewrite_will_of_successor(session_base& former) {
+  auto task = [client_id = std::string(former.client_id()), id = former.id()](registry& r) {
+    const registry_entry* e = r.find(client_id);
+    if (!e || e->who.id() == id) return;
+    r.send(e->who, session_task{[](session& s) {
+             if (s.state().has_will()) s.ownership().will_changed(s);
+           }});
+  };
+  caf::anon_send(former.node().registry_for(former.client_id()), registry_task{std::move(task)});
+}
+
 }  // namespace
 
 stored_wills::~stored_wills() { disk_storage::of(node_).set_wills(nullptr); }
@@ -78,6 +91,7 @@ store::kept_will stored_wills::separate(session_base& s, const core::will& w, ui
   store::request r;
   store::make_orphan(disk.new_queue(), kept, disk.clock_ms(), r.changes);
   disk.write(std::move(r));
+  rewrite_will_of_successor(s);
   return kept;
 }
 

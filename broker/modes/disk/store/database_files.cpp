@@ -17,7 +17,8 @@ storage::database_options files_at(std::string path, proto::Store sync, rocksdb:
                        {"messages", 64 << 20},
                        {"kept", 16 << 20}},
           .sync = std::move(sync),
-          .env = env};
+          .env = env,
+          .keeps_repair_note = true};
 }
 
 found_messages find_messages(const storage::database& db, const std::vector<uint64_t>& numbers,

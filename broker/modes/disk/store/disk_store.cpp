@@ -20,8 +20,10 @@
 #include "broker/modes/disk/store/database_files.hpp"
 #include "broker/modes/disk/store/ledger.hpp"
 #include "broker/modes/disk/store/restore_mark.hpp"
+#include "broker/routing/store/kept_records.hpp"
 #include "storage/batch_interval.hpp"
 #include "storage/group_commit.hpp"
+#include "storage/repair.hpp"
 #include "storage/volume.hpp"
 
 namespace dunlin::store {
@@ -122,6 +124,7 @@ class disk_store final : public node_store {
   int64_t alive_ms_ = 0;       // wall clock: when the store has noted the time
   clock::time_point room_at_;  // when it looks at the disk again
   bool has_room_ = true;
+  bool has_repair_note_ = false;  // it stays until the effect of the repair is on the disk
   // What is being written. After a fault it is written again before anything else, because it may
   // be on the disk already.
   ledger::batch batch_;
@@ -148,11 +151,13 @@ absl::Status disk_store::load(family f) {
   return at->status().ok() ? absl::OkStatus() : db_.error("cannot be read", at->status());
 }
 
-// The next start will not know of a repair or a restore, so their effects are written at once.
+// The effects of a repair or a restore are written at once, and only then is its mark removed.
 absl::Status disk_store::start_ledger(bool was_repaired) {
   const bool was_restored = has_restore_mark(path_);
+  ledger_->verify_expiries(broker_ms());
   loaded_ = ledger_->start({keeps_exchanges_, was_repaired, was_restored});
   if (!last_read_.ok()) return db_.error("cannot be read", last_read_);
+  has_repair_note_ = was_repaired;
   const bool is_written = (was_repaired || was_restored) && commit() && db_->SyncWAL().ok();
   if (!was_restored) return absl::OkStatus();
   log::info("store_restored", {{"sessions", loaded_.size()}});
@@ -223,7 +228,10 @@ clock::time_point disk_store::answer_all(std::vector<question>& asked) {
 
 // Takes out what would need more room. Returns whether there was any.
 bool disk_store::remove_new(request& r) {
-  const auto is_new = [](const change& c) { return c.in == kept_family && !c.removes; };
+  // An orphan replaces the record of its will, which the same request removes.
+  const auto is_new = [](const change& c) {
+    return c.in == kept_family && !c.removes && !is_orphan(c);
+  };
   const size_t refused = r.refuse();
   count_.refused += refused;
   return refused + std::erase_if(r.changes, is_new) > 0;
@@ -254,7 +262,10 @@ bool disk_store::recover() {
   const auto repairs = [this] { return db_.losses().size() + (db_.was_repaired() ? 1 : 0); };
   const size_t before = repairs();
   const bool works = db_.recover().ok();
-  if (repairs() != before) ledger_->note_repair();
+  if (repairs() != before || storage::has_repair_note(path_)) {
+    ledger_->note_repair();
+    has_repair_note_ = true;
+  }
   return works;
 }
 
@@ -305,7 +316,11 @@ void disk_store::note_numbers() {
 bool disk_store::commit() {
   batch_ = ledger_->next();
   note_numbers();
-  if (write_batch()) return true;
+  if (write_batch()) {
+    if (std::exchange(has_repair_note_, false) && db_->SyncWAL().ok())
+      storage::take_repair_note(path_);
+    return true;
+  }
   log::error("sessions_not_stored",
              {{"error", std::string(db_.fault().message())},
               {"hint", "messages for stored sessions are refused until the disk works again"}});

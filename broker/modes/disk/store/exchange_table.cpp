@@ -113,7 +113,7 @@ void exchange_table::put_flight(uint64_t queue, checkpoint& c) {
     return exchange_qos(c.items[i].message.d, c.items[i].message.at);
   };
   for (uint32_t i = 0; i < c.items.size() && c.items[i].message.in_flight; ++i)
-    if (qos_of(i) == 2) c.stored_in_flight = i + 1;
+    if (qos_of(i) == 2 || c.stored_in_flight > 0) c.stored_in_flight = i + 1;
   for (uint32_t i = 0; i < c.stored_in_flight; ++i)
     put({queue, sequence_0 + c.first_sequence + i},
         {c.items[i].number, c.items[i].message.d.share, qos_of(i)});

@@ -8,11 +8,13 @@
 #include <string>
 #include <vector>
 
+#include "broker/modes/disk/store/database_files.hpp"
 #include "broker/modes/disk/store/disk_store.hpp"
 #include "broker/modes/disk/store/inspection.hpp"
 #include "broker/routing/store/kept_records.hpp"
 #include "broker/routing/store/records.hpp"
 #include "storage/database.hpp"
+#include "storage/repair.hpp"
 #include "tests/rules/temp_dir.hpp"
 #include "tests/storage/damage.hpp"
 
@@ -145,6 +147,20 @@ TEST(StoreDamage, ACutListOfFilesCostsNothing) {
     EXPECT_EQ(f.retained, sessions);
     EXPECT_EQ(f.messages, sessions * messages);
   }
+}
+
+TEST(StoreDamage, ARepairIsRememberedUntilTheStoreHasStarted) {
+  rules::temp_dir dir;
+  fill(*open(dir / "s"), 0);
+  storage::damage(storage::biggest_file(dir / "s", ".log"), 0.1);
+  accept_the_loss(dir / "s");
+  for (int interrupted_starts = 0; interrupted_starts < 2; ++interrupted_starts) {
+    storage::database db(files_at(dir / "s"));
+    ASSERT_TRUE(db.open().ok());
+    EXPECT_TRUE(db.was_repaired());
+  }
+  ASSERT_TRUE(open(dir / "s"));
+  EXPECT_FALSE(storage::has_repair_note(dir / "s"));
 }
 
 TEST(StoreDamage, IsNamedByTheCheck) {
