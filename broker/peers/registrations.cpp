@@ -21,7 +21,7 @@ void other_nodes::set_registered(std::vector<registration> nodes) {
   });
 }
 
-// Only with a fresh list: during a database outage, the last list lacks the nodes that joined later.
+// Only with a fresh list: during a database outage, the last list lacks nodes that joined later.
 void other_nodes::note_expelled(const absl::btree_set<std::string>& registered) {
   for (auto& [name, other] : others_) {
     const bool expelled = !other.may_be_alive && !registered.contains(name);

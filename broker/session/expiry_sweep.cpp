@@ -37,10 +37,8 @@ void expiry_sweep::remove(session_base& s) {
 }
 
 bool expiry_sweep::is_limit_near() const {
-  if (node_.guard.kept.bytes() > node_.guard.kept.max_bytes() / 2) return true;
-  // A queue may take a quarter of the store's free space.
-  return node_.disk && (node_.disk->count().refuses ||
-                        node_.disk->count().disk_bytes / 4 > node_.disk->queue_bytes_max());
+  return node_.guard.kept.bytes() > node_.guard.kept.max_bytes() / 2 ||
+         node_.storage->is_over_half_full();
 }
 
 void expiry_sweep::run() {
@@ -72,7 +70,7 @@ void expiry_sweep::visit(session_base& s, core::sweep_step& step) {
   const auto alive = caf::actor_cast<session_actor>(&s);
   session& whole = *session_of(alive);
   remove(s);
-  if (node_.inboxes && s.status().is_stored()) return;
+  if (s.status().is_stored() && s.storage().has_own_sweep()) return;
   if (whole.is_transferring()) return add(s, step.now_ms + pause_ms);
 
   core::tally t;

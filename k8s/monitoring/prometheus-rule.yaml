@@ -123,7 +123,7 @@ spec:
       labels: {severity: warning}
       annotations:
         summary: "{{ $value | humanize1024 }}B from {{ or $labels.pod $labels.instance }} wait for {{ $labels.node }}."
-        runbook: "{{ $labels.node }} is down, or cannot keep up with its messages. docs/operate/cluster-without-database.md has the limits at which messages are lost."
+        runbook: "{{ $labels.node }} is down, or cannot keep up with its messages. docs/operate/cluster-without-database.md says when messages are lost."
     - alert: DunlinMessagesLost
       expr: increase(dunlin_forwards_lost_total[5m]) > 0
       labels: {severity: critical}

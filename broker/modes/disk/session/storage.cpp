@@ -149,6 +149,11 @@ void disk_storage::end_enqueue(client_host& s) { backlog_of(s).let_go(); }
 
 void disk_storage::drop_oldest(client_host& s, core::tally& t) { backlog_of(s).drop_oldest(t); }
 
+// A queue may take a quarter of the store's free space.
+bool disk_storage::is_over_half_full() const {
+  return node_.disk->count().refuses || node_.disk->count().disk_bytes / 4 > queue_bytes_max();
+}
+
 void disk_storage::sweep(client_host& s, core::sweep_step& step, core::tally& t) {
   backlog_of(s).sweep(step, t);
 }

@@ -46,6 +46,7 @@ class disk_storage final : public session_storage {
   void session_evicted(registry& r, std::string_view client_id) override;
 
   uint64_t queue_bytes_max() const override;
+  bool is_over_half_full() const override;
   amount backlog(session_base& s) override;
   amount expired_backlog(client_host& s) override;
   void sweep(client_host& s, core::sweep_step& step, core::tally& t) override;

@@ -103,6 +103,7 @@ class inbox_storage final : public session_storage {
     s.home().count().queued.sub(in_flight.session_ended);
   }
 
+  bool has_own_sweep() const override { return true; }
   bool has_back_pressure() const override { return true; }
   amount backlog(session_base& s) override { return {.messages = session_link::of(s)->backlog()}; }
   void refill(client_host& s) override { session_link::of(s)->refill(); }
