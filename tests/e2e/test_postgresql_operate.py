@@ -54,6 +54,7 @@ def test_offline_sessions_look_as_in_the_disk_mode(database, make_node):
         for n in range(3):
             publisher.publish_acked("home/1/lamp", str(n))
         wait_until(lambda: get(node, path)["queuedMessages"] == 3, what="one has expired")
+        wait_until(lambda: get(node, path)["dropped"] == 1, what="the sweep")
         seen = [get(node, path)]
         assert seen[0]["queuedBytes"] > 0
         for topic in ("home/2/lamp", "news", "jobs/1/2/3/4/5/6/7/8/9", "x/p2p/worker", "none"):
@@ -61,6 +62,7 @@ def test_offline_sessions_look_as_in_the_disk_mode(database, make_node):
         for c in seen:
             c["filters"].sort(key=lambda f: f["filter"])
             del c["node"], c["version"], c["queuedBytes"]
+            c["lastDropAtMs"] = "lastDropAtMs" in c
         return seen
 
     seen = observe(make_node(database.config()))

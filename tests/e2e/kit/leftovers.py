@@ -50,6 +50,8 @@ def process_counts(node) -> dict[str, int]:
     for descriptor in (process / "fd").iterdir():
         with contextlib.suppress(OSError):
             targets.append(os.readlink(descriptor))
+    with contextlib.suppress(ValueError):
+        targets.remove(f"{process}/statm")  # the first check of the memory opens it for good
     return {
         "threads": sum(not name.startswith("rocksdb") for name in threads),
         "descriptors": sum(not target.endswith((".sst", ".log")) for target in targets),
