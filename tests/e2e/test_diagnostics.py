@@ -26,10 +26,12 @@ def session(node, client_id, **props):
 
 
 def await_offline(node, client_id):
+    """With PostgreSQL, a list can miss the session until its node has released it."""
+    in_database = node.config.get("store", {}).get("sessions") == "postgresql"
+
     def is_offline():
-        return client_id in [
-            c["clientId"] for c in get(node, "clients", connected="false")["clients"]
-        ]
+        offline = get(node, "clients", connected="false")["clients"]
+        return client_id in [c["clientId"] for c in offline if not (in_database and c["node"])]
 
     wait_until(is_offline, what="it is offline")
 
