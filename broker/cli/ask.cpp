@@ -28,7 +28,7 @@ std::optional<api::http_reply> ask(const node_command& c, const std::string& met
                                    const std::string& path, const std::string& body) {
   if (c.guessed && method != "GET") {
     std::cerr << "the configuration does not identify the node to contact. Hint: name it with "
-                 "--url, for example --url http://"
+                 "--url, for example --url "
               << c.url << '\n';
     return {};
   }

@@ -69,6 +69,7 @@ int signal_reload(command_line& line, pid_t pid) {
 // The command logs in with the keys of the new file, which the node may not have yet. `pid`: 0 if
 // it is unknown.
 int reload_node(command_line& line, const node_command& c, pid_t pid) {
+  if (c.guessed && pid != 0) return signal_reload(line, pid);  // prints the errors of the file
   const auto request = [&c] { return ask(c, "POST", "/api/v1/reload"); };
   auto reply = request();
   if (denies_key(reply) && pid != 0) {
