@@ -3,19 +3,19 @@
 #pragma once
 
 #include <absl/container/flat_hash_map.h>
-#include <absl/hash/hash.h>
 
 #include <cstdint>
 #include <string_view>
 #include <vector>
 
+#include "base/stable_hash.hpp"
 #include "broker/mqtt/reason.hpp"
 
 namespace dunlin::core {
 
 // The low 16 bits are the packet identifier.
 inline uint64_t fingerprint_of(uint16_t id, std::string_view topic, std::string_view payload) {
-  return absl::HashOf(topic, payload) << 16 | id;
+  return (3 * stable_hash(topic) + stable_hash(payload)) << 16 | id;
 }
 
 // Slots are numbered from the one that was first when this was made.
