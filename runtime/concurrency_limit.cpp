@@ -44,10 +44,10 @@ void concurrency_limit::record(double concurrency, double delay_ms) {
   set(valid_for_ > 0 ? std::min(fitting, concurrency * 2 / 3) : concurrency / 2);
 }
 
-void concurrency_limit::record_timeouts() {
+void concurrency_limit::record_partial(size_t served) {
   reference_ = {};
   valid_for_ = 0;
-  set(static_cast<double>(value_) / 2);
+  set(static_cast<double>(served));
 }
 
 void concurrency_limit::set(double value) {

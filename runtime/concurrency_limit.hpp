@@ -22,7 +22,9 @@ class concurrency_limit {
   size_t value() const { return value_; }
   void record(double concurrency, double delay_ms);
   // The delay is unknown, because the requests have timed out.
-  void record_timeouts();
+  void record_timeouts() { record_partial(value_ / 2); }
+  // The backend had time for only this many requests.
+  void record_partial(size_t served);
 
  private:
   struct measurement {

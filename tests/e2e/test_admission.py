@@ -143,3 +143,28 @@ def test_a_slow_database_serves_a_new_client_before_its_backlog(deploy):
     for client in crowd:
         client.close()
     await_count(node, "abandoned_total", "session", 50)
+
+
+@deployments(POSTGRESQL)
+def test_a_database_that_turns_slow_commits_batches_in_parts(deploy):
+    """A long transaction would keep other nodes from the sessions that it has locked."""
+    node, _ = deploy.pair()
+    deploy.database.sql("""
+        CREATE TABLE dunlin.changed(event text, transaction bigint);
+        CREATE FUNCTION dunlin.slow() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER AS $$ BEGIN
+          INSERT INTO dunlin.changed VALUES (TG_OP, txid_current());
+          PERFORM pg_sleep(0.05); RETURN coalesce(NEW, OLD); END $$;
+        CREATE TRIGGER slow BEFORE INSERT OR DELETE ON dunlin.session
+          FOR EACH ROW EXECUTE FUNCTION dunlin.slow()""")
+    node.process.send_signal(signal.SIGSTOP)
+    crowd = [begin(node, f"device{n}", None) for n in range(100)]
+    node.process.send_signal(signal.SIGCONT)
+    assert all(client.expect("connack").reason == 0 for client in crowd)
+    for client in crowd:
+        client.close()
+    wait_until(lambda: deploy.database.sql("SELECT count(*) FROM dunlin.session") == "0")
+    for event in ("INSERT", "DELETE"):
+        query = f"SELECT count(*) FROM dunlin.changed WHERE event = '{event}' GROUP BY transaction"
+        batches = [int(rows) for rows in deploy.database.sql(query).split()]
+        assert sum(batches) == 100
+        assert max(batches) <= 21

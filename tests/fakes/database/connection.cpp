@@ -27,19 +27,31 @@ class database_connection::store final : public inbox::shared_store {
 
   void claim(std::vector<inbox::claim_request> all,
              reply<std::vector<inbox::claim_result>> done) override {
-    write(sessions, std::move(done), [all](tables& t, int32_t n) {
+    const size_t reached = rows_by_deadline(all.size());
+    write(sessions, std::move(done), [all, reached](tables& t, int32_t n) {
       std::vector<inbox::claim_result> results;
       results.reserve(all.size());
-      for (const inbox::claim_request& r : all) results.push_back(t.claim(n, r));
+      for (const inbox::claim_request& r : all)
+        results.push_back(
+            results.size() < reached
+                ? t.claim(n, r)
+                : inbox::claim_result{inbox::claim_outcome::deferred, 0, {.id = r.id}});
       return results;
     });
-    set_rows(all.size());
+    set_rows(reached);
   }
   void load(std::vector<inbox::key> ids, reply<std::vector<inbox::session_row>> done) override {
     read(loads, std::move(done), [ids](tables& t, int32_t) { return t.load(ids); });
   }
-  void release(std::vector<inbox::release_request> all, reply<std::vector<int32_t>> done) override {
-    write(sessions, std::move(done), [all](tables& t, int32_t n) { return t.release(n, all); });
+  void release(std::vector<inbox::release_request> all,
+               reply<inbox::release_result> done) override {
+    std::vector<inbox::key> deferred;
+    for (size_t i = rows_by_deadline(all.size()); i < all.size(); ++i)
+      deferred.push_back(all[i].of.id);
+    all.resize(all.size() - deferred.size());
+    write(sessions, std::move(done), [all, deferred](tables& t, int32_t n) {
+      return inbox::release_result{t.release(n, all), deferred};
+    });
     set_rows(all.size());
   }
   void sweep(reply<inbox::sweep_result> done) override {
@@ -117,6 +129,11 @@ class database_connection::store final : public inbox::shared_store {
   }
 
  private:
+  size_t rows_by_deadline(size_t rows) const {
+    constexpr int64_t deadline_ms = 1000;  // batch_deadline() in SQL
+    if (c_.fault.row_ms == 0) return rows;
+    return std::min(rows, static_cast<size_t>(deadline_ms / c_.fault.row_ms) + 1);
+  }
   void set_rows(size_t rows) {
     if (!c_.ended_) c_.lanes_[sessions].calls.back().rows = rows;
   }

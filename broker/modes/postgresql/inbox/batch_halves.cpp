@@ -86,6 +86,12 @@ void join_results(const std::vector<owner_drops>& front, settled_drops& result,
   join_results(front, result.ended, std::move(later.ended));
 }
 
+void join_results(const std::vector<release_request>& front, release_result& result,
+                  release_result later) {
+  join_results(front, result.waiting_nodes, std::move(later.waiting_nodes));
+  join_results(front, result.deferred, std::move(later.deferred));
+}
+
 void join_results(const poll_request& front, poll_result& result, poll_result later) {
   join_results(front, result.fetched, std::move(later.fetched));
   join_results(front, result.failed, std::move(later.failed));

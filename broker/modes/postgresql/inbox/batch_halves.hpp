@@ -54,6 +54,8 @@ inline void join_results(const std::vector<subscription_change>&, int64_t& versi
 inline void join_results(const keep_request&, bool&, bool) {}
 void join_results(const std::vector<owner_drops>& front, settled_drops& result,
                   settled_drops later);
+void join_results(const std::vector<release_request>& front, release_result& result,
+                  release_result later);
 void join_results(const poll_request& front, poll_result& result, poll_result later);
 void join_results(const append_request& front, append_result& result, append_result later);
 

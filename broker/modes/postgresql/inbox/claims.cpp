@@ -134,9 +134,11 @@ void claims::advance(const key& id) {
 }
 
 // A batch begins when the one before it has ended.
-void claims::record_delay(net::concurrency_limit& limit, size_t rows, uint64_t sent_ms) {
+void claims::record_delay(net::concurrency_limit& limit, size_t rows, size_t deferred,
+                          uint64_t sent_ms) {
   const uint64_t now_ms = co_.home().now_ms();
   const uint64_t began_ms = std::max(sent_ms, std::exchange(last_reply_ms_, now_ms));
+  if (deferred > 0) return limit.record_partial(rows - deferred);
   limit.record(static_cast<double>(rows), static_cast<double>(now_ms - began_ms));
 }
 
@@ -164,13 +166,16 @@ void claims::send_claims() {
   if (requests.empty()) return;
   std::ranges::sort(requests, {}, &claim_request::id);
   claiming_ = true;
-  co_.store().claim(std::move(requests),
-                    co_.reply<std::vector<claim_result>>([this, now_ms](const auto& results) {
-                      claiming_ = false;
-                      record_delay(claim_limit_, results.size(), now_ms);
-                      for (const claim_result& r : results) claimed(r);
-                      co_.reader().forget_early();
-                    }));
+  co_.store().claim(
+      std::move(requests),
+      co_.reply<std::vector<claim_result>>([this, now_ms](const auto& results) {
+        claiming_ = false;
+        const auto deferred =
+            std::ranges::count(results, claim_outcome::deferred, &claim_result::outcome);
+        record_delay(claim_limit_, results.size(), static_cast<size_t>(deferred), now_ms);
+        for (const claim_result& r : results) claimed(r);
+        co_.reader().forget_early();
+      }));
 }
 
 void claims::claimed(const claim_result& r) {
@@ -185,7 +190,8 @@ void claims::claimed(const claim_result& r) {
     refuse_failed(*std::exchange(e.admitted, nullptr), co_.node());
     return advance(id);
   }
-  if (r.outcome == claim_outcome::busy || r.outcome == claim_outcome::outdated) {
+  if (r.outcome == claim_outcome::busy || r.outcome == claim_outcome::outdated ||
+      r.outcome == claim_outcome::deferred) {
     requeue(e, std::exchange(e.admitted, nullptr));
     if (e.state.blocked_by() != 0) {
       blocked_.insert(id);
@@ -303,24 +309,31 @@ void claims::send_releases() {
   auto requests = take_front(to_release_, release_limit_.value());
   if (to_release_.empty()) has_awaited_release_ = false;
   std::ranges::sort(requests, {}, [](const release_request& r) { return r.of.id; });
-  std::vector<grant> grants;
-  grants.reserve(requests.size());
-  for (const release_request& r : requests) grants.push_back(r.of);
   releasing_ = true;
-  const auto released = [this, sent_ms = co_.home().now_ms(),
-                         grants = std::move(grants)](const std::vector<int32_t>& waiting_nodes) {
+  auto done = co_.reply<release_result>([this, sent_ms = co_.home().now_ms(),
+                                         all = std::make_shared<const std::vector<release_request>>(
+                                             requests)](const release_result& result) {
     releasing_ = false;
-    record_delay(release_limit_, grants.size(), sent_ms);
-    for (const grant& g : grants) {
-      entry& e = entries_.at(g.id);
-      if (e.state.held().claim != g.claim) continue;
+    record_delay(release_limit_, all->size(), result.deferred.size(), sent_ms);
+    released(*all, result);
+  });
+  co_.store().release(std::move(requests), std::move(done));
+}
+
+void claims::released(const std::vector<release_request>& all, const release_result& result) {
+  const auto later = static_cast<std::ptrdiff_t>(to_release_.size());
+  for (const release_request& r : all) {
+    entry& e = entries_.at(r.of.id);
+    if (std::ranges::binary_search(result.deferred, r.of.id)) {
+      queue_release(r);
+    } else if (e.state.held().claim == r.of.claim) {
       end_release(e);
-      advance(g.id);
+      advance(r.of.id);
     }
-    co_.node().inboxes->unfinished -= grants.size();
-    for (const int32_t node : waiting_nodes) co_.poke(node);
-  };
-  co_.store().release(std::move(requests), co_.reply<std::vector<int32_t>>(released));
+  }
+  std::ranges::rotate(to_release_, to_release_.begin() + later);  // the deferred ones go first
+  co_.node().inboxes->unfinished -= all.size() - result.deferred.size();
+  for (const int32_t node : result.waiting_nodes) co_.poke(node);
 }
 
 // A divided batch has its reply after its last part, so a new grant can be the first sign that a

@@ -76,7 +76,7 @@ class claims {
   void advance(const key& id);
   void requeue(entry& e, std::shared_ptr<pending_connect> c);
   bool is_abandoned(const pending_connect& c) const;
-  void record_delay(net::concurrency_limit& limit, size_t rows, uint64_t sent_ms);
+  void record_delay(net::concurrency_limit& limit, size_t rows, size_t deferred, uint64_t sent_ms);
   void send_claims();
   void claimed(const claim_result& r);
   void hold(const grant& g);
@@ -85,6 +85,7 @@ class claims {
   void open(const key& id, const std::shared_ptr<const session_row>& row);
   void queue_release(release_request r);
   void send_releases();
+  void released(const std::vector<release_request>& all, const release_result& result);
   static void end_release(entry& e);
   void send_sweep();
 

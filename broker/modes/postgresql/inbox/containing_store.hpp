@@ -56,16 +56,16 @@ class containing_store : public Store {
         });
   }
 
-  void release(std::vector<release_request> all, reply<std::vector<int32_t>> done) override {
+  void release(std::vector<release_request> all, reply<release_result> done) override {
     postgresql::lane& lane = database_.sessions();
     divide(
         lane, std::move(all), [](const release_request& r) { return suspect{.id = r.of.id}; },
         [done, &lane](Store& s, auto kept, const std::vector<release_request>& failed) {
-          s.release(std::move(kept), [done, failed, &lane](std::vector<int32_t> waiting) {
+          s.release(std::move(kept), [done, failed, &lane](release_result result) {
             for (const release_request& r : failed)
               lane.write("abandon", postgresql::parameters(r.of.id, r.of.claim, r.keeps_will),
                          {[](const auto&) {}, postgresql::call_mode::postpone});
-            done(std::move(waiting));
+            done(std::move(result));
           });
         });
   }

@@ -48,7 +48,7 @@ class dividing_store final : public Store {
   void load(std::vector<key> ids, reply<std::vector<session_row>> done) override {
     start(loads_, std::move(ids), std::move(done), &Store::load);
   }
-  void release(std::vector<release_request> all, reply<std::vector<int32_t>> done) override {
+  void release(std::vector<release_request> all, reply<release_result> done) override {
     start(releases_, std::move(all), std::move(done), &Store::release);
   }
   void subscribe(std::vector<subscription_change> changes, reply<int64_t> done) override {

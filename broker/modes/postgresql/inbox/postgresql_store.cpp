@@ -97,7 +97,7 @@ class postgresql_store : public shared_store {
 
   void claim(std::vector<claim_request> all, reply<std::vector<claim_result>> done) override;
   void load(std::vector<key> ids, reply<std::vector<session_row>> done) override;
-  void release(std::vector<release_request> all, reply<std::vector<int32_t>> done) override;
+  void release(std::vector<release_request> all, reply<release_result> done) override;
   void sweep(reply<sweep_result> done) override;
   void subscribe(std::vector<subscription_change> changes, reply<int64_t> done) override;
   void prune_routes(reply<int64_t> done) override;
@@ -171,8 +171,11 @@ void postgresql_store::claim(std::vector<claim_request> all,
     std::vector<claim_result> results;
     results.reserve(ids.size());
     for (const key& id : ids)
-      results.push_back(
-          {static_cast<claim_outcome>(in.int32()), in.int32(), {id, in.int64(), in.int64()}});
+      if (in.at_end())
+        results.push_back({.outcome = claim_outcome::deferred, .granted = {.id = id}});
+      else
+        results.push_back(
+            {static_cast<claim_outcome>(in.int32()), in.int32(), {id, in.int64(), in.int64()}});
     return results;
   };
   db_.sessions().write("claim", std::move(p), decoded_write(std::move(done), decode));
@@ -188,7 +191,7 @@ void postgresql_store::load(std::vector<key> ids, reply<std::vector<session_row>
                         decoded_read(std::move(done), decode));
 }
 
-void postgresql_store::release(std::vector<release_request> all, reply<std::vector<int32_t>> done) {
+void postgresql_store::release(std::vector<release_request> all, reply<release_result> done) {
   using request = release_request;
   array<int64_t> routed_queues;
   array<int32_t> routed_packets;
@@ -203,8 +206,11 @@ void postgresql_store::release(std::vector<release_request> all, reply<std::vect
       finished_froms.push_back(static_cast<int64_t>(from));
       finished_tos.push_back(static_cast<int64_t>(to));
     }
+  std::vector<key> ids;
+  ids.reserve(all.size());
+  for (const request& r : all) ids.push_back(r.of.id);
   parameters p(
-      named("ids", column<key>(all, [](const request& r) { return r.of.id; })),
+      named("ids", column(ids)),
       named("claims", column<int64_t>(all, [](const request& r) { return r.of.claim; })),
       named("had_client", column<bool>(all, &request::had_client)),
       named("keeps_will", column<bool>(all, &request::keeps_will)),
@@ -221,10 +227,12 @@ void postgresql_store::release(std::vector<release_request> all, reply<std::vect
       named("finished_froms", std::move(finished_froms)),
       named("finished_tos", std::move(finished_tos)),
       named("resumes", column<bytea, true>(all, &request::resume)));
-  const auto decode = [](result_reader& in) {
-    std::vector<int32_t> nodes;
-    while (!in.at_end()) nodes.push_back(in.int32());
-    return nodes;
+  const auto decode = [ids = std::move(ids)](result_reader& in) {
+    release_result r;
+    for (auto i = static_cast<size_t>(in.int32()); i < ids.size(); ++i)
+      r.deferred.push_back(ids[i]);
+    while (!in.at_end()) r.waiting_nodes.push_back(in.int32());
+    return r;
   };
   db_.sessions().write("release", std::move(p), decoded_write(std::move(done), decode));
 }

@@ -67,6 +67,7 @@ enum class claim_outcome : uint8_t {
   will_first,  // granted, but only to publish the former will and release the session
   busy,        // `owner` is asked to release it, and this node gets mail when it has
   failed,      // its rows cause an error; nothing is granted
+  deferred,    // the batch ran out of time before it
 };
 struct claim_result {
   claim_outcome outcome = claim_outcome::created;
@@ -122,6 +123,11 @@ struct release_request {
   // Finished behind an open exchange. The chunks that lie wholly within one range are deleted.
   std::vector<position_range> finished = {};
   std::string resume = {};  // for the next owner; the database does not read it
+};
+
+struct release_result {
+  std::vector<int32_t> waiting_nodes = {};  // for the released sessions
+  std::vector<key> deferred = {};           // the batch ran out of time before them; sorted
 };
 
 struct sweep_result {
@@ -366,8 +372,7 @@ class shared_store {
   // Requests about sessions are sorted by id.
   virtual void claim(std::vector<claim_request> all, reply<std::vector<claim_result>> done) = 0;
   virtual void load(std::vector<key> ids, reply<std::vector<session_row>> done) = 0;
-  // Replies with the nodes that were waiting for these sessions.
-  virtual void release(std::vector<release_request> all, reply<std::vector<int32_t>> done) = 0;
+  virtual void release(std::vector<release_request> all, reply<release_result> done) = 0;
   virtual void sweep(reply<sweep_result> done) = 0;
 
   // Replies with a version of the routes that includes those of the changes.

@@ -234,7 +234,15 @@ BEGIN
     WHERE id = s.id;
 END $$;
 
+-- Other nodes wait for the rows that a batch of claims or releases has locked. So the batch commits
+-- at this time, and the node sends the rest again.
+CREATE FUNCTION batch_deadline() RETURNS timestamptz LANGUAGE plpgsql AS $$
+BEGIN
+  RETURN clock_timestamp() + interval '1000 ms';
+END $$;
+
 -- For each session: outcome (claim_outcome in broker/modes/postgresql/inbox/store.hpp), owner, queue and claim.
+-- The sessions that it has not reached by the deadline have no result.
 CREATE FUNCTION claim(n int, ids uuid[], client_ids bytea[], users bytea[], clean bool[],
                       same_user_only bool[], expiries bigint[], wills bytea[], will_delays bigint[],
                       presences bytea[], known_claims bigint[], client_hashes bigint[]) RETURNS bytea
@@ -243,9 +251,10 @@ SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
   gone int[] := ARRAY(SELECT id FROM node WHERE expelled);
   c record; s session; number bigint; keeps bool; outcome int; cancelled bytea; begun bool;
-  results bytea[] := '{}';
+  results bytea[] := '{}'; deadline timestamptz;
 BEGIN
   PERFORM lock_with_groups(ids);
+  deadline := batch_deadline();
   FOR c IN SELECT * FROM unnest(ids, client_ids, users, clean, same_user_only, expiries, wills,
       will_delays, presences, known_claims, client_hashes) u(id, client_id, user_name, clean,
       same_user_only, expiry_s, will, will_delay_s, presence, known_claim, client_hash) LOOP
@@ -316,6 +325,7 @@ BEGIN
     END IF;
     results := results || (int4send(outcome) || int4send(coalesce(s.node, 0)) || int8send(s.queue)
                            || int8send(number));
+    EXIT WHEN clock_timestamp() > deadline;
   END LOOP;
   RETURN (SELECT string_agg(r, '') FROM unnest(results) r);
 END $$;
@@ -344,6 +354,7 @@ END $$;
 
 -- `finished_counts` says how many of the finished ranges belong to each session.
 -- `will_grace_s`: with flag_will_is_soft(), the will waits at least this long for its client to return.
+-- Returns how many sessions it has reached by the deadline, then the nodes that wait for them.
 CREATE FUNCTION release(n int, ids uuid[], claims bigint[], had_client bool[], keeps_will bool[],
                         expiries bigint[], flag_sets int[], acks bigint[], releases bigint[],
                         sents bigint[], routed_queues bigint[], routed_packets int[],
@@ -353,14 +364,16 @@ LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET enable
 SET enable_mergejoin = off SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
   c record; s session; freed record; waiters int[] := '{}'; former_due timestamptz;
-  ranges_end int := 0;
+  ranges_end int := 0; reached int := 0; deadline timestamptz;
   after_grace timestamptz := now() + will_grace_s * interval '1 s';
 BEGIN
   PERFORM lock_with_groups(ids);
+  deadline := batch_deadline();
   FOR c IN SELECT * FROM unnest(ids, claims, had_client, keeps_will, expiries, flag_sets, acks,
       releases, sents, finished_counts, resumes) u(id, claim, had_client, keeps_will, expiry_s, flags,
       acked, released, sent, ranges, resume)
   LOOP
+    reached := reached + 1;
     ranges_end := ranges_end + c.ranges;
     SELECT * INTO s FROM session WHERE id = c.id FOR UPDATE;
     CONTINUE WHEN NOT FOUND OR s.claim <> c.claim OR s.node IS DISTINCT FROM n;
@@ -398,11 +411,13 @@ BEGIN
     END IF;
     waiters := waiters || s.waiting;
     PERFORM park(s);
+    EXIT WHEN clock_timestamp() > deadline;
   END LOOP;
   UPDATE received SET routed = true WHERE ctid = ANY(ARRAY(
     SELECT (SELECT r.ctid FROM received r WHERE r.queue = u.queue AND r.packet = u.packet)
       FROM unnest(routed_queues, routed_packets) u(queue, packet)));
-  RETURN (SELECT string_agg(DISTINCT int4send(w), '') FROM unnest(waiters) w);
+  RETURN int4send(reached)
+    || coalesce((SELECT string_agg(DISTINCT int4send(w), '') FROM unnest(waiters) w), '');
 END $$;
 
 CREATE FUNCTION sweep_bodies(most int) RETURNS void LANGUAGE plpgsql AS $$
@@ -467,4 +482,5 @@ COMMENT ON FUNCTION lock_with_groups IS 'inherits';
 COMMENT ON FUNCTION drop_queue IS 'inherits';
 COMMENT ON FUNCTION disconnected IS 'inherits';
 COMMENT ON FUNCTION orphaned IS 'inherits';
+COMMENT ON FUNCTION batch_deadline IS 'inherits';
 COMMENT ON FUNCTION park IS 'inherits';

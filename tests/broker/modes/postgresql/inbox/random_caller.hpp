@@ -137,7 +137,8 @@ class random_caller {
   std::string give_up(const grant& g) {
     const std::string before = describe(g.id);
     const auto waiting =
-        ask<std::vector<int32_t>>(&shared_store::release, std::vector{release_request{.of = g}});
+        ask<release_result>(&shared_store::release, std::vector{release_request{.of = g}})
+            .waiting_nodes;
     return absl::StrCat(before, " wakes ", node_names(waiting), describe(g.id));
   }
 
@@ -196,8 +197,8 @@ class random_caller {
       all.back().resume = one_of({"", "state1", "state2"});
       if (random_.one_in(20)) --all.back().of.claim;  // is ignored
     }
-    std::string line =
-        "release wakes " + node_names(ask<std::vector<int32_t>>(&shared_store::release, all));
+    std::string line = "release wakes " +
+                       node_names(ask<release_result>(&shared_store::release, all).waiting_nodes);
     for (const release_request& r : all) {
       line += " " + describe(r.of.id);
       if (me().owned.at(r.of.id).claim == r.of.claim) me().owned.erase(r.of.id);
