@@ -40,7 +40,15 @@ uint64_t fingerprint_of(const mqtt::publish& p, const core::session_state& s) {
   return core::fingerprint_of(p.packet_id, p.topic, p.payload);
 }
 
-reason refused_by_policy(const mqtt::publish& p, const node_context& n) {
+// With two callers, GCC would inline neither this nor the vector's emplace_back().
+[[gnu::always_inline, gnu::flatten]] inline void route(router& to, const node_context& n,
+                                                       mqtt::message_ptr&& msg, uint32_t slot,
+                                                       bool repeats) {
+  to.add(n, std::move(msg), slot, repeats);
+}
+
+[[gnu::always_inline]] inline reason refused_by_policy(const mqtt::publish& p,
+                                                       const node_context& n) {
   const proto::Limits& limits = n.limits();
   if (p.topic.front() == '$' && p.topic.substr(0, 5) == "$SYS/") return reason::not_authorized;
   if (limits.payload_bytes_max() && p.payload.size() > limits.payload_bytes_max())
@@ -284,7 +292,7 @@ inline bool client::on_publish(const mqtt::frame& f) {
             delay_s,
             qos == 2 && session_.status().is_stored() ? p.packet_id : uint16_t{0}});
   else
-    to.add(session_.node(), std::move(msg), slot, repeats);
+    route(to, session_.node(), std::move(msg), slot, repeats);
   if (qos && slot % paced_read_messages_max == paced_read_messages_max - 1) [[unlikely]]
     divide_read_if_paced();
   return true;
