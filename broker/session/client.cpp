@@ -41,9 +41,8 @@ uint64_t fingerprint_of(const mqtt::publish& p, const core::session_state& s) {
 }
 
 // With two callers, GCC would inline neither this nor the vector's emplace_back().
-[[gnu::always_inline, gnu::flatten]] inline void route(router& to, const node_context& n,
-                                                       mqtt::message_ptr&& msg, uint32_t slot,
-                                                       bool repeats) {
+[[gnu::flatten]] inline void route(router& to, const node_context& n, mqtt::message_ptr&& msg,
+                                   uint32_t slot, bool repeats) {
   to.add(n, std::move(msg), slot, repeats);
 }
 
