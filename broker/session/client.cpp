@@ -29,8 +29,6 @@ uint16_t plain_puback(const mqtt::frame& f) {
              : uint16_t{0};
 }
 
-constexpr uint8_t qos_flags = 0x06;  // of a PUBLISH
-
 mqtt::version version_of(session_base& s) { return s.state().to_client.client().ver; }
 bool is_v5(session_base& s) { return version_of(s) == mqtt::version::v5; }
 
@@ -40,14 +38,7 @@ uint64_t fingerprint_of(const mqtt::publish& p, const core::session_state& s) {
   return core::fingerprint_of(p.packet_id, p.topic, p.payload);
 }
 
-// With two callers, GCC would inline neither this nor the vector's emplace_back().
-[[gnu::flatten]] inline void route(router& to, const node_context& n, mqtt::message_ptr&& msg,
-                                   uint32_t slot, bool repeats) {
-  to.add(n, std::move(msg), slot, repeats);
-}
-
-[[gnu::always_inline]] inline reason refused_by_policy(const mqtt::publish& p,
-                                                       const node_context& n) {
+reason refused_by_policy(const mqtt::publish& p, const node_context& n) {
   const proto::Limits& limits = n.limits();
   if (p.topic.front() == '$' && p.topic.substr(0, 5) == "$SYS/") return reason::not_authorized;
   if (limits.payload_bytes_max() && p.payload.size() > limits.payload_bytes_max())
@@ -200,7 +191,7 @@ void client::end_read(read_acks& acks, size_t bytes, uint64_t began_ns, bool was
   session_.home().count().packets_received[f.type].add();
   switch (f.type) {
     case packet_type::publish:
-      return (f.flags & qos_flags) != 0 ? on_publish<true>(f) : on_publish<false>(f);
+      return on_publish(f);
     case packet_type::puback:
       if (const uint16_t id = plain_puback(f)) {
         acks.any = true;
@@ -236,23 +227,21 @@ void client::handle_held(const mqtt::frame& f, read_acks& acks) { handle(f, acks
 
 // -- PUBLISH ------------------------------------------------------------------
 
-template <bool HasQos>
 inline bool client::on_publish(const mqtt::frame& f) {
   auto result = mqtt::decode_publish(f, version_of(session_));
   if (const auto* m = std::get_if<mqtt::malformed>(&result)) return fail(m->code, m->why);
   mqtt::publish& p = *std::get_if<mqtt::publish>(&result);
-  const uint8_t qos = HasQos ? p.qos : 0;
-  session_.home().count().received[qos].add();
+  session_.home().count().received[p.qos].add();
   if (!is_allowed(p)) return false;
   auto& incoming = session_.state().from_client;
   bool is_stored = false;
-  if (qos == 2) {
+  if (p.qos == 2) {
     is_stored = session_.hook() && session_.hook()->repeats_stored(p);
     const auto seen = incoming.check_qos2(p.packet_id);
     if (seen == core::incoming::seen::answer) incoming.add_answer(p.packet_id, 2, reason::success);
     if (seen != core::incoming::seen::no) return true;
   }
-  const uint64_t fingerprint = qos == 1 ? fingerprint_of(p, session_.state()) : 0;
+  const uint64_t fingerprint = p.qos == 1 ? fingerprint_of(p, session_.state()) : 0;
   if (fingerprint != 0 && incoming.add_if_repeated(p.dup, p.retain, fingerprint)) return true;
   const std::string_view given_topic = p.topic;
   uint32_t delay_s = 0;
@@ -279,20 +268,20 @@ inline bool client::on_publish(const mqtt::frame& f) {
     return true;
   }
   if (core::packet_order* o = order();
-      o && delay_s == 0 && (qos > 0 || o->has_uncommitted()) && waits_for_commit(*o, msg))
+      o && delay_s == 0 && (p.qos > 0 || o->has_uncommitted()) && waits_for_commit(*o, msg))
     return true;
   const uint32_t slot =
-      qos ? incoming.add(p.packet_id, qos, fingerprint) : uint32_t{core::incoming::no_slot};
-  if (delay_s || (qos == 2 && session_.status().is_stored())) [[unlikely]]
+      p.qos ? incoming.add(p.packet_id, p.qos, fingerprint) : uint32_t{core::incoming::no_slot};
+  if (delay_s || (p.qos == 2 && session_.status().is_stored())) [[unlikely]]
     to.add(session_.node(),
            {std::move(msg),
             slot,
             {},
             delay_s,
-            qos == 2 && session_.status().is_stored() ? p.packet_id : uint16_t{0}});
+            p.qos == 2 && session_.status().is_stored() ? p.packet_id : uint16_t{0}});
   else
-    route(to, session_.node(), std::move(msg), slot, repeats);
-  if (qos && slot % paced_read_messages_max == paced_read_messages_max - 1) [[unlikely]]
+    to.add(session_.node(), std::move(msg), slot, repeats);
+  if (p.qos && slot % paced_read_messages_max == paced_read_messages_max - 1) [[unlikely]]
     divide_read_if_paced();
   return true;
 }

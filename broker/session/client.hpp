@@ -116,7 +116,6 @@ class client final : public net::consumer {
   bool waits_for_commit(core::packet_order& o, mqtt::message_ptr& msg);
   // `bytes` begin with the packet.
   void on_malformed(const mqtt::malformed& m, std::string_view bytes);
-  template <bool HasQos>  // false: the code for QoS 1 and 2 is compiled out
   bool on_publish(const mqtt::frame& f);
   bool is_allowed(mqtt::publish& p);
   bool refuse(const mqtt::publish& p, mqtt::reason r);
