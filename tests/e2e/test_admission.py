@@ -168,3 +168,31 @@ def test_a_database_that_turns_slow_commits_batches_in_parts(deploy):
         batches = [int(rows) for rows in deploy.database.sql(query).split()]
         assert sum(batches) == 100
         assert max(batches) <= 21
+
+
+@deployments(POSTGRESQL)
+def test_the_rest_of_a_slow_batch_still_publishes_for_clients_that_have_closed(deploy):
+    node, other = deploy.pair({"limits": {"connect_timeout_ms": 60_000}})
+    watcher = other.client("watcher")
+    watcher.subscribe("t")
+    deploy.database.sql("""
+        CREATE TABLE dunlin.go();
+        CREATE FUNCTION dunlin.slow() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER AS $$ BEGIN
+          LOOP PERFORM pg_sleep(0.1); EXIT WHEN EXISTS (SELECT FROM dunlin.go); END LOOP;
+          RETURN NEW; END $$;
+        CREATE TRIGGER slow BEFORE INSERT ON dunlin.session
+          FOR EACH ROW EXECUTE FUNCTION dunlin.slow()""")
+    clients = [begin(node, "first", None)]  # the others form one batch behind it
+    sleeps = "SELECT 1 FROM pg_stat_activity WHERE wait_event = 'PgSleep'"
+    wait_until(lambda: deploy.database.sql(f"{sleeps} AND datname = current_database()"))
+    names = [f"device{n}" for n in range(30)]
+    for name in names:
+        with socket.create_connection(("127.0.0.1", node.port)) as device:
+            device.sendall(wire.connect(name, 4) + wire.publish("t", name, version=4))
+    await_count(node, "waiting", "session", len(names))
+    deploy.database.sql("INSERT INTO dunlin.go DEFAULT VALUES")
+    arrived = [watcher.take()]
+    clients += [begin(node, name, None) for name in names]
+    arrived += [watcher.take() for _ in names[1:]]
+    assert sorted(m.payload.decode() for m in arrived) == sorted(names)
+    assert all(client.expect("connack").reason == 0 for client in clients)

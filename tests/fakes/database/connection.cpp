@@ -130,9 +130,9 @@ class database_connection::store final : public inbox::shared_store {
 
  private:
   size_t rows_by_deadline(size_t rows) const {
-    constexpr int64_t deadline_ms = 1000;  // batch_deadline() in SQL
+    constexpr int64_t deadline_ms = 1000, least = 8;  // batch_must_end() in SQL
     if (c_.fault.row_ms == 0) return rows;
-    return std::min(rows, static_cast<size_t>(deadline_ms / c_.fault.row_ms) + 1);
+    return std::min(rows, static_cast<size_t>(std::max(least, deadline_ms / c_.fault.row_ms + 1)));
   }
   void set_rows(size_t rows) {
     if (!c_.ended_) c_.lanes_[sessions].calls.back().rows = rows;

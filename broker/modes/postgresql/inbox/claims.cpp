@@ -149,6 +149,9 @@ void claims::send_claims() {
     return !e.waiting || is_abandoned(*e.waiting);
   };
   std::vector<claim_request> requests;
+  requests.reserve(to_claim_again_.size());
+  for (const key& id : std::exchange(to_claim_again_, {}))
+    requests.push_back(to_request(id, *entries_.at(id).admitted, known_claim_));
   while (!to_claim_.empty() && requests.size() < claim_limit_.value()) {
     const key id = to_claim_.pop(now_ms, has_left).value();
     entry& e = entries_.at(id);
@@ -181,6 +184,10 @@ void claims::send_claims() {
 void claims::claimed(const claim_result& r) {
   const key id = r.granted.id;
   entry& e = entries_.at(id);
+  if (const auto& connection = e.admitted->what.connection;
+      r.outcome == claim_outcome::deferred && connection && connection->has_hung_up() &&
+      !is_abandoned(*e.admitted))
+    return to_claim_again_.push_back(id);
   known_claim_ = std::max(known_claim_, r.granted.claim);
   if (r.outcome == claim_outcome::created || r.outcome == claim_outcome::resumed ||
       r.outcome == claim_outcome::will_first)
@@ -412,8 +419,9 @@ void claims::flush() {
       release_pace_.try_start(to_release_.size(),
                               has_awaited_release_ || to_release_.size() >= full_batch))
     send_releases();
-  if (!claiming_ && !to_claim_.empty() && co_.store().has_lease() &&
-      claim_pace_.try_start(to_claim_.size(), to_claim_.size() >= full_batch))
+  if (!claiming_ && (!to_claim_again_.empty() ||
+                     (!to_claim_.empty() && co_.store().has_lease() &&
+                      claim_pace_.try_start(to_claim_.size(), to_claim_.size() >= full_batch))))
     send_claims();
   if (!loading_ && !to_load_.empty()) send_loads();
 }

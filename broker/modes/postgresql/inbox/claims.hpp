@@ -56,6 +56,7 @@ class claims {
 
  private:
   static constexpr size_t batch_max = 1000;
+  // batch_must_end() in SQL has the same minimum.
   static constexpr net::concurrency_limit::bounds batch_bounds{
       .least = 8, .most = batch_max, .added_ms = 400};
   // So many sessions cost the database more than their call does, and do not wait for more.
@@ -92,6 +93,9 @@ class claims {
   coordinator& co_;
   absl::node_hash_map<key, entry> entries_;
   net::admission_queue<key> to_claim_;
+  // Deferred CONNECTs whose clients have sent packets and closed. They cannot retry, so they stay
+  // admitted, and go first.
+  std::vector<key> to_claim_again_;
   absl::flat_hash_set<key> blocked_;
   std::vector<key> to_load_;
   std::vector<release_request> to_release_;

@@ -234,15 +234,16 @@ BEGIN
     WHERE id = s.id;
 END $$;
 
--- Other nodes wait for the rows that a batch of claims or releases has locked. So the batch commits
--- at this time, and the node sends the rest again.
-CREATE FUNCTION batch_deadline() RETURNS timestamptz LANGUAGE plpgsql AS $$
+-- Other nodes wait for the rows that a batch of claims or releases has locked. So a slow batch
+-- commits early, and the node sends the rest again. The node's smallest batch always runs whole, or
+-- the highest ids might never have their turn.
+CREATE FUNCTION batch_must_end(began timestamptz, reached int) RETURNS bool LANGUAGE plpgsql AS $$
 BEGIN
-  RETURN clock_timestamp() + interval '1000 ms';
+  RETURN reached >= 8 AND clock_timestamp() > began + interval '1 s';
 END $$;
 
 -- For each session: outcome (claim_outcome in broker/modes/postgresql/inbox/store.hpp), owner, queue and claim.
--- The sessions that it has not reached by the deadline have no result.
+-- The sessions that it has not reached in time have no result.
 CREATE FUNCTION claim(n int, ids uuid[], client_ids bytea[], users bytea[], clean bool[],
                       same_user_only bool[], expiries bigint[], wills bytea[], will_delays bigint[],
                       presences bytea[], known_claims bigint[], client_hashes bigint[]) RETURNS bytea
@@ -251,10 +252,10 @@ SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
   gone int[] := ARRAY(SELECT id FROM node WHERE expelled);
   c record; s session; number bigint; keeps bool; outcome int; cancelled bytea; begun bool;
-  results bytea[] := '{}'; deadline timestamptz;
+  results bytea[] := '{}'; began timestamptz;
 BEGIN
   PERFORM lock_with_groups(ids);
-  deadline := batch_deadline();
+  began := clock_timestamp();
   FOR c IN SELECT * FROM unnest(ids, client_ids, users, clean, same_user_only, expiries, wills,
       will_delays, presences, known_claims, client_hashes) u(id, client_id, user_name, clean,
       same_user_only, expiry_s, will, will_delay_s, presence, known_claim, client_hash) LOOP
@@ -325,7 +326,7 @@ BEGIN
     END IF;
     results := results || (int4send(outcome) || int4send(coalesce(s.node, 0)) || int8send(s.queue)
                            || int8send(number));
-    EXIT WHEN clock_timestamp() > deadline;
+    EXIT WHEN batch_must_end(began, cardinality(results));
   END LOOP;
   RETURN (SELECT string_agg(r, '') FROM unnest(results) r);
 END $$;
@@ -354,7 +355,7 @@ END $$;
 
 -- `finished_counts` says how many of the finished ranges belong to each session.
 -- `will_grace_s`: with flag_will_is_soft(), the will waits at least this long for its client to return.
--- Returns how many sessions it has reached by the deadline, then the nodes that wait for them.
+-- Returns how many sessions it has reached in time, then the nodes that wait for them.
 CREATE FUNCTION release(n int, ids uuid[], claims bigint[], had_client bool[], keeps_will bool[],
                         expiries bigint[], flag_sets int[], acks bigint[], releases bigint[],
                         sents bigint[], routed_queues bigint[], routed_packets int[],
@@ -364,11 +365,11 @@ LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET enable
 SET enable_mergejoin = off SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
   c record; s session; freed record; waiters int[] := '{}'; former_due timestamptz;
-  ranges_end int := 0; reached int := 0; deadline timestamptz;
+  ranges_end int := 0; reached int := 0; began timestamptz;
   after_grace timestamptz := now() + will_grace_s * interval '1 s';
 BEGIN
   PERFORM lock_with_groups(ids);
-  deadline := batch_deadline();
+  began := clock_timestamp();
   FOR c IN SELECT * FROM unnest(ids, claims, had_client, keeps_will, expiries, flag_sets, acks,
       releases, sents, finished_counts, resumes) u(id, claim, had_client, keeps_will, expiry_s, flags,
       acked, released, sent, ranges, resume)
@@ -411,7 +412,7 @@ BEGIN
     END IF;
     waiters := waiters || s.waiting;
     PERFORM park(s);
-    EXIT WHEN clock_timestamp() > deadline;
+    EXIT WHEN batch_must_end(began, reached);
   END LOOP;
   UPDATE received SET routed = true WHERE ctid = ANY(ARRAY(
     SELECT (SELECT r.ctid FROM received r WHERE r.queue = u.queue AND r.packet = u.packet)
@@ -482,5 +483,5 @@ COMMENT ON FUNCTION lock_with_groups IS 'inherits';
 COMMENT ON FUNCTION drop_queue IS 'inherits';
 COMMENT ON FUNCTION disconnected IS 'inherits';
 COMMENT ON FUNCTION orphaned IS 'inherits';
-COMMENT ON FUNCTION batch_deadline IS 'inherits';
+COMMENT ON FUNCTION batch_must_end IS 'inherits';
 COMMENT ON FUNCTION park IS 'inherits';
