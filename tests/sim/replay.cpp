@@ -73,7 +73,11 @@ run_result run_isolated(uint64_t seed, const std::function<std::string()>& run) 
   if (child == 0) {
     dup2(errors, STDERR_FILENO);
     if (DUNLIN_EXACT_REPLAY) heap = new fixed_heap;
+#ifdef __SANITIZE_ADDRESS__
+    const rlimit cpu_s{900, 900};  // that build is not optimized
+#else
     const rlimit cpu_s{60, 60};  // ends a run that loops
+#endif
     setrlimit(RLIMIT_CPU, &cpu_s);
     entropy.seed(seed);
     const std::string text = run();
