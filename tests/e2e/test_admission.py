@@ -171,14 +171,16 @@ def test_a_database_that_turns_slow_commits_batches_in_parts(deploy):
 
 
 @deployments(POSTGRESQL)
-def test_the_rest_of_a_slow_batch_still_publishes_for_clients_that_have_closed(deploy):
+def test_in_the_rest_of_a_slow_batch_clients_that_have_closed_go_first(deploy):
     node, other = deploy.pair({"limits": {"connect_timeout_ms": 60_000}})
     watcher = other.client("watcher")
     watcher.subscribe("t")
     deploy.database.sql("""
         CREATE TABLE dunlin.go();
+        CREATE TABLE dunlin.claimed(turn serial, client_id bytea);
         CREATE FUNCTION dunlin.slow() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER AS $$ BEGIN
           LOOP PERFORM pg_sleep(0.1); EXIT WHEN EXISTS (SELECT FROM dunlin.go); END LOOP;
+          INSERT INTO dunlin.claimed(client_id) VALUES (NEW.client_id);
           RETURN NEW; END $$;
         CREATE TRIGGER slow BEFORE INSERT ON dunlin.session
           FOR EACH ROW EXECUTE FUNCTION dunlin.slow()""")
@@ -192,7 +194,10 @@ def test_the_rest_of_a_slow_batch_still_publishes_for_clients_that_have_closed(d
     await_count(node, "waiting", "session", len(names))
     deploy.database.sql("INSERT INTO dunlin.go DEFAULT VALUES")
     arrived = [watcher.take()]
-    clients += [begin(node, name, None) for name in names]
+    clients += [begin(node, f"newer{n}", None) for n in range(100)]
     arrived += [watcher.take() for _ in names[1:]]
     assert sorted(m.payload.decode() for m in arrived) == sorted(names)
-    assert all(client.expect("connack").reason == 0 for client in clients)
+    last = deploy.database.sql("SELECT max(turn) FROM dunlin.claimed WHERE client_id LIKE 'dev%'")
+    assert int(last) < len(names) + 30
+    for client in clients:
+        client.close()
