@@ -153,7 +153,11 @@ def test_mqtt_4_7_2_1_filters_match_as_they_should(broker, uid, version):
         while (m := c.take()).payload != b"end":
             got += [m.topic] if m.payload == f"{uid} {at}".encode() else []
         # Both topics may lie in different shards: the end may come first.
-        c.ping() if got or not expected else got.append(c.take().topic)
+        while expected and not got:
+            got += [] if (m := c.take()).retain else [m.topic]
+        c.send(wire.packet("pingreq", 0, b""))
+        while (m := c.recv()).kind != "pingresp":
+            assert m.retain, m  # of another test, from a slower shard
         assert got == [topic] * expected, (topic_filter, topic)
 
 
