@@ -16,6 +16,7 @@ struct id_column {
   char delimiter = ',';
   size_t index = 0, header_line = 0, header_cells = 1;
   csv_cell heading = {};
+  bool is_listing = false;  // that a spreadsheet has divided into columns
 };
 
 // Copying and concatenating also leave no-break spaces, zero-width spaces and byte order marks.
@@ -41,6 +42,12 @@ bool is_id_heading(std::string_view text) {
   return std::ranges::count(id_headings, folded_heading(text)) > 0;
 }
 
+bool is_listing_header_row(const csv_record& r) {
+  std::string headings;
+  for (const csv_cell& cell : r.cells) headings.append(unpadded(cell)).push_back(' ');
+  return is_listing_header(headings);
+}
+
 // Titles may precede a header. A row with one cell counts only if no delimiter divides it.
 std::optional<id_column> find_id_column(std::string_view text, std::string_view heading,
                                         size_t rows_max) {
@@ -52,8 +59,9 @@ std::optional<id_column> find_id_column(std::string_view text, std::string_view 
       const auto at = std::ranges::find_if(
           r->cells, [&](const csv_cell& c) { return folded_heading(unpadded(c)) == heading; });
       if (at != r->cells.end() && r->error.empty() && (r->cells.size() > 1 || delimiter == ','))
-        return id_column{delimiter, static_cast<size_t>(at - r->cells.begin()), r->line,
-                         r->cells.size(), *at};
+        return id_column{delimiter, static_cast<size_t>(at - r->cells.begin()),
+                         r->line,   r->cells.size(),
+                         *at,       is_listing_header_row(*r)};
       if (!is_comment_row(*r) && std::ranges::any_of(r->cells, has_cell_text)) ++rows;
     }
   }
@@ -65,6 +73,8 @@ std::optional<id_column> choose_id_column(std::string_view text, const std::stri
   if (!column.empty()) return find_id_column(text, folded_heading(column), header_row_max);
   for (const std::string_view heading : id_headings)
     if (const auto found = find_id_column(text, heading, header_row_max)) return found;
+  if (const auto found = find_id_column(text, "client", header_row_max); found && found->is_listing)
+    return found;
   // Below the first row, these are client IDs. In a table, they may well mean something else.
   for (const char* heading : {"client", "clients", "device", "devices", "id"})
     if (const auto found = find_id_column(text, heading, 1); found && found->header_cells == 1)
@@ -139,6 +149,8 @@ const char* client_row_error(const csv_record& r, const id_column& column, bool 
   if (exceeds_header(r, column)) return ambiguous;
   const std::string_view id = id_in_row(r, column);
   if (id.empty() || id.find('\0') != id.npos) return nullptr;  // client_ids::add() rejects these
+  if (is_listing_header(id))
+    return "each row of this listing is in one cell. Hint: use the listing as dunlin printed it";
   if (!r.cells[column.index].quoted) {
     if (column.header_cells == 1 &&
         (id.find_first_of(";\t\"") != id.npos || id == "[" || (is_aligned && has_column_gap(id))))
@@ -220,6 +232,9 @@ class client_rows {
     if (is_note && is_empty_listing(first)) return "an empty listing";
     if (column_.header_line == 0 || (is_quoted && !column_.heading.quoted)) return nullptr;
 
+    if (column_.is_listing && id.starts_with("rule ") &&
+        (r.cells.size() < column_.header_cells || !has_cell_text(r.cells.back())))
+      return "a row without a client";
     if (id == unpadded(column_.heading) || is_id_heading(id)) return "a repeated header";
     if (is_quoted) return nullptr;
     if (is_placeholder(std::string(id))) return "a missing value";

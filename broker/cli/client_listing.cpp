@@ -177,6 +177,13 @@ bool is_empty_listing(std::string_view line) {
          line == "no subscriber is behind";
 }
 
+bool is_listing_header(std::string_view headings) {
+  if (!headings.starts_with("client ")) return false;
+  const std::string s = folded_heading(headings);
+  return s.starts_with("clientnodeconnected") || s.starts_with("clientcommandstate") ||
+         s.starts_with("clientfilterqos") || s.starts_with("clientaddressunsent");
+}
+
 std::optional<absl::Status> read_client_listing(const std::string& text, const std::string& column,
                                                 client_ids& to) {
   if (begins_as_json(text))

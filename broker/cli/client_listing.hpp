@@ -11,6 +11,9 @@ namespace dunlin::commands {
 // Whether a listing prints this line in place of an empty table.
 bool is_empty_listing(std::string_view line);
 
+// Whether these are the headings of a listing, separated by spaces.
+bool is_listing_header(std::string_view headings);
+
 // Nothing: the text is not a listing, and `to` is unchanged.
 std::optional<absl::Status> read_client_listing(const std::string& text, const std::string& column,
                                                 client_ids& to);

@@ -119,6 +119,9 @@ def test_files_are_read_as_people_save_them(make_node):
         (b"a\n" * 30 + b"client_id\n", "above the header in line 31"),
         (b"a       n1    yes\nclient  node  connected\n", ":1: this may be a client"),
         (b"client  node  connected\nlong-name  n1  yes\n", ":2: this row is not aligned"),
+        (b'"client  node  connected"\n"a       n1    yes"\n', ":1: each row of this listing"),
+        (b"a-1,n1,yes\nclient,node,connected\nd-1,n1,no\n", ":1: this may be a client"),
+        (b"client,site,serial\nAcme,Oslo,a\n", ":1: expected one client ID"),
         (b"a  update  dropped\n", ":1: expected one client ID"),
         (b" serial\n--------\n a\n", ":2: this is the border"),
         (b"client_id,site\na,Oslo\nExported by Ann\n", ":3: this may be a note"),
@@ -147,6 +150,7 @@ def test_a_dry_run_shows_the_clients_and_each_skipped_line(make_node):
         (" client_id | n\n-----------+---\n a         | 1\n b         | 2\n(2 rows)\n", [2, 5]),
         ("client    node  user\na         n1    -\nclient  user  node\nb       n1    -\n", [3]),
         ("client  filter  QoS\na       t       1\nb       t       1\nrule r  t/#\n", [4]),
+        ("client,filter,QoS\na,t,1\nb,t,1\nrule r,t/#,\n", [4]),
         ("place,client_id\n3 row (north),a\nhall,b\n", []),
         ("a  key K1\nb  key K2\n", []),
     ]:
@@ -175,6 +179,17 @@ def test_the_programs_own_listings_are_read(deploy):
     for n, words in enumerate(listings + [(*words, "--json") for words in listings]):
         done = send(node, dunlin(node, *words).stdout.encode("utf-16"), name=n)
         assert names(search(node.api, commandId=n)) == [(name, str(n)) for name in ids], done
+
+
+def test_a_listing_is_read_in_the_columns_of_a_spreadsheet(make_node):
+    node = make_node(ON)
+    device = node.client("lamp", 5, keep_alive=0)
+    device.subscribe("t")
+    Commands(node.api, "lamp").put("first")
+    for words in [("clients", "list"), ("subscribers", "t"), ("commands", "list")]:
+        table = re.sub("  +", ";", dunlin(node, *words).stdout)
+        done = send(node, table.encode("utf-8-sig"), "--dry-run")
+        assert json.loads(done.stdout)["clientIds"] == ["lamp"], done
 
 
 def test_a_campaign_is_withdrawn(deploy):
