@@ -1,4 +1,4 @@
-"""The five rules of docs/concepts/delivery-guarantees.md, "Order and subscription changes".
+"""The five rules of docs/reference/delivery.md, "Order and subscription changes".
 
 Each test runs against one disk node and against a postgresql cluster.
 """

@@ -1,4 +1,4 @@
-// The five rules of docs/concepts/delivery-guarantees.md, "Order and subscription changes", for
+// The five rules of docs/reference/delivery.md, "Order and subscription changes", for
 // histories without failures in which no step settles before the next one.
 #pragma once
 
