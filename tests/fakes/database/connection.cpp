@@ -3,6 +3,8 @@
 #include <utility>
 #include <vector>
 
+#include "broker/modes/postgresql/client/sql_constants.hpp"
+
 namespace dunlin::fakes {
 
 class database_connection::store final : public inbox::shared_store {
@@ -130,7 +132,8 @@ class database_connection::store final : public inbox::shared_store {
 
  private:
   size_t rows_by_deadline(size_t rows) const {
-    constexpr int64_t deadline_ms = 1000, least = 8;  // batch_must_end() in SQL
+    constexpr int64_t deadline_ms = 1000;  // batch_must_end() in SQL
+    constexpr int64_t least = postgresql::sql_constant("batch_sessions_min");
     if (c_.fault.row_ms == 0) return rows;
     return std::min(rows, static_cast<size_t>(std::max(least, deadline_ms / c_.fault.row_ms + 1)));
   }

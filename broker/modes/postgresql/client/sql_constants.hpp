@@ -1,5 +1,5 @@
-// The codes that the SQL and the C++ share. Each becomes an immutable SQL function of the same
-// name, which the planner replaces with its value. ../inbox/store.hpp explains them.
+// The codes and limits that the SQL and the C++ share. Each becomes an immutable SQL function of the same
+// name, which the planner replaces with its value. ../inbox/store.hpp explains the codes.
 //
 //   WHERE options & option_member() <> 0
 #pragma once
@@ -12,14 +12,15 @@
 namespace dunlin::postgresql {
 
 inline constexpr std::pair<std::string_view, int32_t> sql_constants[] = {
-    {"outcome_created", 0},   {"outcome_outdated", 1},
-    {"outcome_resumed", 2},   {"outcome_will_first", 3},
-    {"outcome_busy", 4},      {"outcome_failed", 5},
-    {"flag_out_of_step", 1},  {"flag_sent_is_estimate", 4},
-    {"flag_will_is_soft", 8}, {"flag_has_left_group", 32},
-    {"option_qos", 3},        {"option_retain_as_published", 8},
-    {"option_group", 256},    {"option_member", 512},
-    {"option_revoked", -2},   {"flag_awaits_purge", 64},
+    {"outcome_created", 0},    {"outcome_outdated", 1},
+    {"outcome_resumed", 2},    {"outcome_will_first", 3},
+    {"outcome_busy", 4},       {"outcome_failed", 5},
+    {"flag_out_of_step", 1},   {"flag_sent_is_estimate", 4},
+    {"flag_will_is_soft", 8},  {"flag_has_left_group", 32},
+    {"option_qos", 3},         {"option_retain_as_published", 8},
+    {"option_group", 256},     {"option_member", 512},
+    {"option_revoked", -2},    {"flag_awaits_purge", 64},
+    {"batch_sessions_min", 8},
 };
 
 // An unknown name does not compile.

@@ -16,6 +16,7 @@
 #include <string>
 #include <vector>
 
+#include "broker/modes/postgresql/client/sql_constants.hpp"
 #include "broker/modes/postgresql/inbox/claim_state.hpp"
 #include "broker/modes/postgresql/inbox/coordinator.hpp"
 #include "broker/modes/postgresql/inbox/paced_call.hpp"
@@ -56,9 +57,8 @@ class claims {
 
  private:
   static constexpr size_t batch_max = 1000;
-  // batch_must_end() in SQL has the same minimum.
   static constexpr net::concurrency_limit::bounds batch_bounds{
-      .least = 8, .most = batch_max, .added_ms = 400};
+      .least = postgresql::sql_constant("batch_sessions_min"), .most = batch_max, .added_ms = 400};
   // So many sessions cost the database more than their call does, and do not wait for more.
   static constexpr size_t full_batch = 32;
   static constexpr uint64_t sweep_interval_ms = 1000;

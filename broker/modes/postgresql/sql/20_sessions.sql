@@ -239,7 +239,7 @@ END $$;
 -- the highest ids might never have their turn.
 CREATE FUNCTION batch_must_end(began timestamptz, reached int) RETURNS bool LANGUAGE plpgsql AS $$
 BEGIN
-  RETURN reached >= 8 AND clock_timestamp() > began + interval '1 s';
+  RETURN reached >= batch_sessions_min() AND clock_timestamp() > began + interval '1 s';
 END $$;
 
 -- For each session: outcome (claim_outcome in broker/modes/postgresql/inbox/store.hpp), owner, queue and claim.
