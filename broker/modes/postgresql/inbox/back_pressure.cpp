@@ -135,6 +135,9 @@ void back_pressure::probed(const std::vector<key>& ids, const std::vector<laggin
   is_probing_ = false;
   is_awaited_ = queues_.size() > ids.size();
 
+  // With a distant database, one probe can resume all who wait.
+  std::vector<size_t> waited(ids.size());
+  for (size_t i = 0; i < ids.size(); ++i) waited[i] = queues_.at(ids[i]).waiting();
   std::vector<bool> lags(ids.size());
   for (const lagging_queue& f : found) lags[f.index] = update(queues_.at(ids[f.index]), f, step_ms);
   for (size_t i = 0; i < ids.size(); ++i) {
@@ -149,9 +152,8 @@ void back_pressure::probed(const std::vector<key>& ids, const std::vector<laggin
       queues_.erase(ids[i]);
       continue;
     }
-    const size_t waiting = q.gate->waiting() + q.awaiting_room.size();
-    q.gauge->set(waiting, has_waited || q.gate->is_slowing(now_ms), now_ms);
-    is_awaited_ = is_awaited_ || waiting > 0;
+    q.gauge->set(waited[i], has_waited || q.gate->is_slowing(now_ms), now_ms);
+    is_awaited_ = is_awaited_ || q.waiting() > 0;
   }
 }
 

@@ -55,6 +55,7 @@ class back_pressure {
     uint64_t measured_ms = 0, drained = 0;  // messages since then
     bool is_crowded = false;                // see node_context::crowded_queues
 
+    size_t waiting() const { return (gate ? gate->waiting() : 0) + awaiting_room.size(); }
     bool has_room() const { return room.messages > 0 && room.bytes > 0; }
   };
   bool is_held(const key& id) const;
