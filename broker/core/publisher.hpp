@@ -29,7 +29,7 @@ struct publisher {
   bool may_have_left = false;
   // A client that was idle before this batch, so a later acknowledgement does not slow it down.
   bool was_idle = false;
-  uint16_t source = 0;         // the low bits of rules::inject::source
+  uint32_t source = 0;         // distinguishes the publishers that share a sending actor
   shared_text client_id = {};  // empty unless a client or a bridge published the message
   std::shared_ptr<delivery_report> report = {};  // null unless an inbound rule waits for it
   shared_text user_name = {};  // for rules; empty unless the client is authenticated

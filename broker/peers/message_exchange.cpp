@@ -46,6 +46,7 @@ bool message_exchange::publish_batch_of(const proto::Messages& m, int batch, std
     report = std::make_shared<delivery_report>(self, read, remote_rule_pause(self, read));
     j.answers_due = 2;  // the report, and the end of the pause
   }
+  const uint32_t source = batch < m.source_size() ? m.source(batch) : 0;
   core::forwarded f;
   bool whole = true;
   for (uint32_t n = m.count(batch); n > 0; --n) {
@@ -70,14 +71,15 @@ bool message_exchange::publish_batch_of(const proto::Messages& m, int batch, std
     const std::string_view filter = chosen->filter.view();
     const size_t shard =
         node.shard_of(node_topology::in_every_shard(filter) ? item.routed_to() : filter);
-    parts_.self.send(node.shards[shard],
-                     publish_to_member{read, std::string(f.member), std::move(item), report});
+    parts_.self.send(node.shards[shard], publish_to_member{read, std::string(f.member),
+                                                           std::move(item), report, source});
     ++j.answers_due;
   }
   j.answers_due += r.batches();
   r.send_all(parts_.self, node, read,
              {.what = m.copies() ? kind::copy : kind::peer,
               .is_late = m.late() || hook_.has_missed_moves(),
+              .source = source,
               .report = report});
   if (j.answers_due == 0)
     finish(j);
@@ -206,7 +208,10 @@ void message_exchange::on(forward& f) {
   m.set_part(f.part);
   m.mutable_batch()->Add(f.batches.begin(), f.batches.end());
   m.mutable_count()->Add(f.counts.begin(), f.counts.end());
-  if (parts_.node.inboxes) m.mutable_reported()->Add(f.reported.begin(), f.reported.end());
+  if (parts_.node.inboxes) {
+    m.mutable_reported()->Add(f.reported.begin(), f.reported.end());
+    m.mutable_source()->Add(f.sources.begin(), f.sources.end());
+  }
   if (f.copies) m.set_copies(true);
   if (f.retained) m.set_retained(f.retained);
   if (kept && (f.promised || !kept->is_in_step()))

@@ -306,6 +306,7 @@ struct publish_to_member {
   std::string member;  // shared_groups.hpp: member_text
   publish_item item;
   std::shared_ptr<delivery_report> report = {};
+  uint32_t source = 0;  // as in core::publisher
 };
 // To a member that is offline and keeps messages: another member can take them.
 struct return_unsent {

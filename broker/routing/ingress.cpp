@@ -44,7 +44,7 @@ caf::typed_response_promise<rules::injected> ingress::inject(rules::inject& in) 
   router& r = router::of_this_thread();
   job j{promise, std::vector<rules::injection>(in.messages.size(), rules::injection::met), 0};
   core::publisher from{.what = core::publisher::kind::rule,
-                       .source = static_cast<uint16_t>(in.source)};
+                       .source = static_cast<uint32_t>(in.source)};
   if (!in.bridge.empty()) from.client_id = core::shared_text(in.bridge);
   if (in.pause)
     from.report = std::make_shared<delivery_report>(address(), id, rule_pause{std::move(in.pause)});

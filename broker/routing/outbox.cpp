@@ -49,6 +49,11 @@ uint64_t batch_end::add_obligation() {
 
 uint64_t batch_end::publisher_queue() const { return outbox_.publisher_queue_; }
 
+uint32_t batch_end::source() const {
+  constexpr uint32_t multiplier = 0x9E3779B1;  // Fibonacci hashing
+  return publisher_ ? static_cast<uint32_t>(publisher_->id()) * multiplier + outbox_.source_ : 0;
+}
+
 void batch_end::note_stored_id(uint16_t id) {
   outbox_.waiting_[id_].answer.stored_ids.push_back(id);
 }
@@ -167,7 +172,7 @@ void outbox::block(session_target& t, const blocked_batch& b) {
 void outbox::hand_over(session_target& t, const blocked_batch& b) {
   const waiting& w = waiting_.at(b.id);
   held_batch& held = *t.held.emplace_back(std::make_shared<held_batch>(owner_, b.id));
-  held.source = w.publisher->id() << 16 | w.source;
+  held.source = w.publisher->id() << 32 | w.source;
   if (!w.is_of_rule) held.cost = b.cost;
 }
 

@@ -86,6 +86,7 @@ class batch_end {
   // Whether its commit may wait for store.batch_interval_ms.
   bool may_wait() const { return may_wait_; }
   uint64_t publisher_queue() const;  // as in core::publisher
+  uint32_t source() const;           // a hash of the publisher, for other nodes
   void note_stored_id(uint16_t id);  // for accepted::stored_ids; needs an obligation
 
  private:
@@ -177,7 +178,6 @@ class outbox {
     if (from.report) [[unlikely]]
       report_to(from.report);
   }
-  void report_to(const std::shared_ptr<delivery_report>& report);
 
   // All messages of the batch have been added. `publisher` gets `accepted` when nothing blocks the
   // batch; null: nobody waits. `items` are all that the publisher sent, in case that the node's
@@ -203,7 +203,7 @@ class outbox {
     caf::strong_actor_ptr publisher;
     accepted answer;
     uint32_t obligations = 0;
-    uint16_t source = 0;  // as in core::publisher
+    uint32_t source = 0;  // as in core::publisher
     bool is_of_rule = false;
   };
   // An obligation of a session without room, and what the batch has brought for that session.
@@ -242,6 +242,7 @@ class outbox {
   // Appends the subscription identifier as it stands in a packet.
   [[gnu::noinline]] static void add_id(core::shared_text& ids, uint32_t id);
 
+  void report_to(const std::shared_ptr<delivery_report>& report);
   void end_batch_of(session_target& t, batch_end& b);
   bool holds_publishers(const session_target& t);
   void block(session_target& t, const blocked_batch& b);
@@ -263,7 +264,7 @@ class outbox {
   bool behind_chunks_ = false;
   std::shared_ptr<delivery_report> report_;  // of the present batch
   bool may_wait_ = false;                    // likewise
-  uint16_t source_ = 0;                      // likewise
+  uint32_t source_ = 0;                      // likewise
   uint64_t publisher_queue_ = 0;             // likewise
   std::vector<due> due_;
   absl::flat_hash_map<uint64_t, waiting> waiting_;  // by the ID of the obligations

@@ -74,7 +74,7 @@ void shard::publish_to_member(dunlin::publish_to_member& p) {
   } else {
     nobody_subscribes(p.item, {});
   }
-  if (p.report) outbox_.report_to(p.report);
+  outbox_.set_publisher({.source = p.source, .report = p.report});
   outbox_.end_batch(current_sender(), p.read, {}, {&p.item, 1});
 }
 

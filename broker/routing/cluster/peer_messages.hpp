@@ -33,6 +33,7 @@ struct forward {
   uint32_t retained = 0;                // how many of the messages are
   bool promised = false;                // some have QoS 1 or 2
   std::vector<uint64_t> reported = {};  // the batches of inbound rules
+  std::vector<uint32_t> sources = {};   // batch_end::source() of each batch
 };
 // The other node has the messages of these batches, but for those that are refused.
 struct forwarded {

@@ -38,6 +38,7 @@ void peer_target::end_batch(batch_end& b) {
   if (obligation || !shared_.empty())
     awaited_.emplace(number, batch{obligation, std::exchange(shared_, {}), promised});
   next_.batches.push_back(number);
+  next_.sources.push_back(b.source());
   if (b.report()) next_.reported.push_back(number);
   next_.counts.push_back(std::exchange(count_, 0));
   if (next_.records.size() >= records_bytes_max) send();
@@ -51,6 +52,7 @@ void peer_target::send() {
   next_.records.reserve(size);
   next_.batches.reserve(batches);
   next_.counts.reserve(batches);
+  next_.sources.reserve(batches);
 }
 
 void peer_target::answered(const forwarded& f) {

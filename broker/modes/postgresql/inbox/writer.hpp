@@ -66,7 +66,7 @@ class writer {
     bool is_admitted = false, is_done = false;
   };
   // The sending actor, and core::publisher::source, since one actor sends for all backends.
-  using source_key = std::pair<const void*, uint16_t>;
+  using source_key = std::pair<const void*, uint32_t>;
   struct job {
     caf::strong_actor_ptr from = {};
     publish_batch batch = {};
