@@ -1,4 +1,4 @@
-// The codes and limits that the SQL and the C++ share. Each becomes an immutable SQL function of the same
+// The numbers that the SQL and the C++ share. Each becomes an immutable SQL function of the same
 // name, which the planner replaces with its value. ../inbox/store.hpp explains the codes.
 //
 //   WHERE options & option_member() <> 0
