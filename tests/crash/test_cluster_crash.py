@@ -10,13 +10,17 @@ from kit.cluster import Cluster
 from kit.seed import SEED
 from kit.workload import Workload
 
-ROUNDS = int(os.environ.get("CRASH_ROUNDS", "10")) // 2
+KILLS = int(os.environ.get("CRASH_ROUNDS", "10")) // 2
+# For each history. The checker's time grows steeply with a chain of overlapping failures.
+ROUNDS = min(KILLS, 10)
 
 
+@pytest.mark.parametrize("first_kill", range(0, KILLS, 10))
 @pytest.mark.timeout(120 + 20 * ROUNDS)
-def test_what_a_cluster_has_acknowledged_arrives_after_crashes(tmp_path):
+def test_what_a_cluster_has_acknowledged_arrives_after_crashes(tmp_path, first_kill):
     seed = int(os.environ.get("CRASH_SEED", SEED))
     print(f"CRASH_SEED={seed}")
+    seed += first_kill
     moments = random.Random(seed)
     cluster = Cluster(os.environ["E2E_BINARY"], tmp_path, 3)
     try:
