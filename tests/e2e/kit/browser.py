@@ -146,7 +146,8 @@ class Browser:
         deadline = time.monotonic() + seconds * SLOW
         while not (found := self.run(expression)):
             if time.monotonic() > deadline:
-                raise AssertionError(f"no {what} in {seconds} s:\n{self.text()}\n{self.faults}")
+                errors = self.faults + self.failed_requests
+                raise AssertionError(f"no {what} in {seconds} s:\n{self.text()}\n{errors}")
             time.sleep(0.05)
         return found
 
