@@ -181,8 +181,8 @@ def test_the_programs_own_listings_are_read(deploy):
         assert names(search(node.api, commandId=n)) == [(name, str(n)) for name in ids], done
 
 
-def test_a_listing_is_read_in_the_columns_of_a_spreadsheet(make_node):
-    node = make_node(ON)
+def test_a_listing_is_read_in_the_columns_of_a_spreadsheet(deploy):
+    node = deploy.single(ON)
     device = node.client("lamp", 5, keep_alive=0)
     device.subscribe("t")
     Commands(node.api, "lamp").put("first")
