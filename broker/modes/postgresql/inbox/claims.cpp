@@ -419,9 +419,9 @@ void claims::flush() {
       release_pace_.try_start(to_release_.size(),
                               has_awaited_release_ || to_release_.size() >= full_batch))
     send_releases();
-  if (!claiming_ && (!to_claim_again_.empty() || !to_claim_.empty()) && co_.store().has_lease() &&
-      (!to_claim_again_.empty() ||
-       claim_pace_.try_start(to_claim_.size(), to_claim_.size() >= full_batch)))
+  if (!claiming_ && (!to_claim_again_.empty() ||
+                     (!to_claim_.empty() && co_.store().has_lease() &&
+                      claim_pace_.try_start(to_claim_.size(), to_claim_.size() >= full_batch))))
     send_claims();
   if (!loading_ && !to_load_.empty()) send_loads();
 }
