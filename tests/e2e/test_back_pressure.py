@@ -86,7 +86,7 @@ def test_devices_and_rules_pass_an_upload_to_a_long_queue(deploy, make_mosquitto
 @pytest.mark.parametrize("topics", ["up/#", "$share/g/up/#"])
 def test_a_device_passes_the_uploads_of_its_node_to_a_clean_session(deploy, topics):
     near, far = deploy.pair({"limits": {"queue_messages_max": 2000, "inflight_max": 200}})
-    door, *gateways = (Wire.open(near.port, f"device{n}") for n in range(21))
+    door, *gateways = (Wire.open(near.port, f"device{n}") for n in range(61))
     backend = Backend(far, clean=True)
     backend.wire.subscribe(topics, 1)
     with repeating(backend.step):
@@ -94,10 +94,10 @@ def test_a_device_passes_the_uploads_of_its_node_to_a_clean_session(deploy, topi
             upload(gateways[0])
         for gateway in gateways:
             gateway.send(BURST)
-        wait_until(lambda: far.api.metrics()["dunlin_messages_queued", ()] > 15_000)
+        wait_until(lambda: far.api.metrics()["dunlin_messages_queued", ()] > 25_000)
         before = backend.taken
         assert door.publish_acked("up/state", "open") == 0
-        assert backend.taken - before < 7000, "it has waited behind the uploads"
+        assert backend.taken - before < 15_000, "it has waited behind the uploads"
         assert far.api.metrics()["dunlin_messages_dropped_total", (("reason", "queue_full"),)] == 0
 
 
