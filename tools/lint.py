@@ -30,7 +30,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parent.parent
 BASELINE = ROOT / "tools/lint_baseline.txt"
 
-TIDY = "clang-tidy-19"
+TIDY = "clang-tidy-22"  # earlier versions also analyze the system headers, which is slow
 TIDY_SINCE = "e9129019"  # version 0.6
 TIDY_CLEAN = Path(os.environ.get("DUNLIN_CACHE", Path.home() / ".cache/dunlin")) / "clang-tidy"
 

@@ -47,7 +47,7 @@ KUBERNETES=(runc containerd containernetworking-plugins iptables nftables openss
 case $release in
   12)
     BUILD+=(libboost1.81-dev)
-    LINT+=(clang-tidy-19)
+    LINT+=(clang-tidy-22)
     TEST_TOOLS+=("cargo 1.85 cargo-web" "rustc 1.85 rustc-web") # cargo and rustc are too old for the crates
     FUZZ=(clang-14 libclang-rt-14-dev llvm-14)
     ;;
