@@ -319,12 +319,22 @@ void deliveries::return_all(const std::vector<core::filter_parts>& shared) {
   count(t);
 }
 
-void deliveries::return_unsent(uint32_t share) {
+std::vector<core::delivery> deliveries::take_unsent(uint32_t share) {
   core::tally t;
   auto messages = session_.state().to_client.take_unsent_shared(share, t);
   if (watch_) take_waiting_shared(share, messages);
   count(t);
-  dispatch_again(std::move(messages), session_.state().shared_subscriptions());
+  return messages;
+}
+
+void deliveries::return_unsent(uint32_t share) {
+  dispatch_again(take_unsent(share), session_.state().shared_subscriptions());
+}
+
+void deliveries::return_unsent(const dunlin::return_unsent& request) {
+  const std::string_view group = request.group.view(), filter = request.filter.view();
+  const core::filter_ptr text(std::string("$share/").append(group).append("/").append(filter));
+  dispatch_again(take_unsent(core::share_of(group, filter)), {core::filter_parts(text)});
 }
 
 // Messages that were on their way when the session ended or began anew. Only those of shared

@@ -68,6 +68,8 @@ class deliveries {
   void return_all(const std::vector<core::filter_parts>& shared);
   // The messages that were never sent, of one shared subscription (core::share_of) or of all (0).
   void return_unsent(uint32_t share);
+  // The same at a shard's request. The client may have unsubscribed since the shard sent them.
+  void return_unsent(const dunlin::return_unsent& request);
 
   // -- for operators --
   // Looks at a client that did not acknowledge anything for a keep-alive time.
@@ -124,6 +126,7 @@ class deliveries {
 
   bool pauses_rules() const;
   void resume_rules_if_drained();
+  std::vector<core::delivery> take_unsent(uint32_t share);
   void dispatch_again(std::vector<core::delivery> messages,
                       const std::vector<core::filter_parts>& shared);
   void return_past(std::vector<core::delivery>& items);

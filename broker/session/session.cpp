@@ -123,8 +123,7 @@ session::behavior_type session::handlers() {
           },
           [](const describe_client&) { return running_->facts(); },
           [](const return_unsent& r) {
-            if (!running_->connection())
-              running_->deliveries_.return_unsent(core::share_of(r.group.view(), r.filter.view()));
+            if (!running_->connection()) running_->deliveries_.return_unsent(r);
           },
           [](const session_task& t) { t.run(*running_); }};
 }

@@ -206,6 +206,29 @@ TEST_F(SharedSim, MessagesOnTheWayToAMemberThatEndsGoToAnother) {
   EXPECT_EQ(world_->dropped(metrics::drop_reason::session_ended), 0u);
 }
 
+TEST_F(SharedSim, AMemberThatHasUnsubscribedReturnsLateMessagesOnRequest) {
+  world& w = start({}, 2);
+  const size_t shard = w.dir().shard_of("t"), clients = 1 - shard;
+  client &leaving = ready("leaving", persistent(), v5, clients),
+         &joining = ready("joining", {}, v5, clients), &p = ready("p", {}, v5, clients);
+  subscribe(leaving, "$share/g/t");
+  const auto run_clients = [&] {
+    for (int i = 0; i < 5; ++i) w.turn(clients);
+  };
+
+  // The shard lags. It finds its only member offline, and asks for the message when another joins.
+  p.publish("t", "late", 1);
+  run_clients();
+  joining.subscribe("$share/g/t", 1);
+  run_clients();
+  leaving.unsubscribe("$share/g/t");
+  leaving.disconnect();
+  run_clients();
+  w.run();
+  EXPECT_EQ(joining.payloads(), "late");
+  EXPECT_EQ(w.dropped(metrics::drop_reason::session_ended), 0u);
+}
+
 TEST_F(SharedSim, TwoGroupsOfOneClientAreTwoCopies) {
   start();
   client &a = ready("a"), &p = ready("p");
