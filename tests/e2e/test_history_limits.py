@@ -10,6 +10,7 @@ from alibabacloud_tea_openapi.models import Config
 from kit import wire
 from kit.node import await_equal, free_ports, merge, wait_until
 from kit.operator import dunlin
+from kit.slow import WAIT_S
 from kit.wire import Wire
 from test_client_history import (
     COMMANDS,
@@ -170,7 +171,8 @@ def test_trace_actions_use_a_trace_and_find_one_event_among_many(deploy):
     product = {"address": address, "keys": keys, "topics": ["home"], "instance": INSTANCE}
     node.config["product"] = product
     restart(node)
-    node.sdk = Client(Config(KEY, SECRET, endpoint=address, protocol="http"))
+    wait_ms = int(WAIT_S * 1000)  # with a sanitizer, 10,000 events outlast the SDK's default
+    node.sdk = Client(Config(KEY, SECRET, endpoint=address, protocol="http", read_timeout=wait_ms))
     times = {"begin_time": 0, "end_time": int(time.time() + 600) * 1000}
     page = {**times, "current_page": 1, "page_size": 5, "client_id": "lamp"}
     lamp = device(node, "lamp")
