@@ -253,8 +253,8 @@ void write_waits(text_writer& w) {
   w.sample({}, static_cast<int64_t>(t.waiting[static_cast<size_t>(wait_cause::subscriber)]));
   constexpr auto first_stage = static_cast<size_t>(wait_cause::tls);
   w.family("dunlin_connects_waiting", metric_type::gauge,
-           "Connecting clients that wait for a TLS handshake, a password check, the "
-           "authentication service or their session.");
+           "Connecting clients that wait in a stage: tls (the handshake), password (its check), "
+           "login_service (the authentication service) or session.");
   for (size_t i = first_stage; i < wait_cause_names.size(); ++i)
     w.sample({{"stage", wait_cause_names[i]}}, static_cast<int64_t>(t.waiting[i]));
   w.family("dunlin_connects_abandoned_total", metric_type::counter,
