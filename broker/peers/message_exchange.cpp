@@ -46,7 +46,8 @@ bool message_exchange::publish_batch_of(const proto::Messages& m, int batch, std
     report = std::make_shared<delivery_report>(self, read, remote_rule_pause(self, read));
     j.answers_due = 2;  // the report, and the end of the pause
   }
-  const uint32_t source = batch < m.source_size() ? m.source(batch) : 0;
+  // A batch whose publisher is unknown is its own source, or a whole node would get one share.
+  const uint32_t source = batch < m.source_size() ? m.source(batch) : read;
   core::forwarded f;
   bool whole = true;
   for (uint32_t n = m.count(batch); n > 0; --n) {

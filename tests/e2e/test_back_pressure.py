@@ -14,6 +14,7 @@ from kit.wire import Wire
 
 pytestmark = pytest.mark.dunlin
 QUEUE_MAX = 40_000
+SHORT_QUEUES = {"limits": {"queue_messages_max": 2000, "inflight_max": 200}}
 BURST = b"".join(wire.publish("up/old", "x", 4, 1, n + 1) for n in range(1000))
 
 
@@ -85,7 +86,7 @@ def test_devices_and_rules_pass_an_upload_to_a_long_queue(deploy, make_mosquitto
 
 @pytest.mark.parametrize("topics", ["up/#", "$share/g/up/#"])
 def test_a_device_passes_the_uploads_of_its_node_to_a_clean_session(deploy, topics):
-    near, far = deploy.pair({"limits": {"queue_messages_max": 2000, "inflight_max": 200}})
+    near, far = deploy.pair(SHORT_QUEUES)
     door, *gateways = (Wire.open(near.port, f"device{n}") for n in range(61))
     backend = Backend(far, clean=True)
     backend.wire.subscribe(topics, 1)
@@ -99,6 +100,30 @@ def test_a_device_passes_the_uploads_of_its_node_to_a_clean_session(deploy, topi
         assert door.publish_acked("up/state", "open") == 0
         assert backend.taken - before < 15_000, "it has waited behind the uploads"
         assert far.api.metrics()["dunlin_messages_dropped_total", (("reason", "queue_full"),)] == 0
+
+
+def check_that_devices_of_both_nodes_pass_their_uploads(near, far):
+    """The subscriber is on `far`, and `near` does not name its publishers."""
+    doors = [Wire.open(node.port, f"door{n}") for n, node in enumerate((near, far))]
+    ports = [near.port] + 60 * [far.port]
+    gateways = [Wire.open(port, f"gateway{n}") for n, port in enumerate(ports)]
+    backend = Backend(far, clean=True)
+    backend.wire.subscribe("up/#", 1)
+    with repeating(backend.step):
+        for _ in range(3):
+            upload(gateways[-1])
+        for gateway in gateways:
+            gateway.send(BURST)
+        wait_until(lambda: far.api.metrics()["dunlin_messages_queued", ()] > 25_000)
+        before = backend.taken
+        assert [door.publish_acked("up/state", "open") for door in doors] == [0, 0]
+        assert backend.taken - before < 15_000, "they have waited behind the uploads"
+    assert far.api.metrics()["dunlin_messages_dropped_total", (("reason", "queue_full"),)] == 0
+
+
+def test_a_device_passes_an_upload_in_the_cluster_without_a_database(make_cluster):
+    near, far = make_cluster(2, SHORT_QUEUES, no_database=True).nodes
+    check_that_devices_of_both_nodes_pass_their_uploads(near, far)
 
 
 def test_the_subscriber_of_a_short_queue_is_named(deploy):

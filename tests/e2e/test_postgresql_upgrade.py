@@ -8,7 +8,13 @@ import pytest
 from kit.history import Fleet
 from kit.node import wait_until
 from kit.wire import Wire
-from test_back_pressure import Backend, repeating, upload
+from test_back_pressure import (
+    SHORT_QUEUES,
+    Backend,
+    check_that_devices_of_both_nodes_pass_their_uploads,
+    repeating,
+    upload,
+)
 from test_postgresql import clean, offline, stored
 from test_postgresql_errors import await_refusal, member
 
@@ -149,3 +155,12 @@ def test_an_upload_does_not_starve_the_publishers_of_the_release(database, make_
         assert backend.taken < 20_000  # with nine tenths, it would be 80,000
     dropped = "dunlin_messages_dropped_total", (("reason", "queue_full"),)
     assert [node.api.metrics()[dropped] for node in (old, new)] == [0, 0]
+
+
+@pytest.mark.skipif(not RELEASED, reason="RELEASED_PROGRAM is not set")
+def test_a_device_of_the_release_passes_the_uploads_to_a_clean_session(database, make_cluster):
+    old, new = make_cluster(2, database.config() | SHORT_QUEUES).nodes
+    old.stop()
+    old.binary = RELEASED
+    old.start()
+    check_that_devices_of_both_nodes_pass_their_uploads(old, new)
