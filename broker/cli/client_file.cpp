@@ -1,6 +1,7 @@
 #include "broker/cli/client_file.hpp"
 
 #include <absl/strings/ascii.h>
+#include <absl/strings/numbers.h>
 
 #include <algorithm>
 
@@ -130,6 +131,32 @@ bool is_total_text(std::string_view s) {
   return is_total_label(std::string(label.ends_with(' ') ? label.substr(0, label.size() - 1) : s));
 }
 
+// "Subtotal,2" or "Oslo Count,2". The number cannot exceed the lines above it.
+bool may_be_subtotal(const csv_record& r, std::string_view id) {
+  const std::string_view label = first_text_in_row(r);
+  size_t number = 0;
+  return absl::SimpleAtoi(std::string(id), &number) && number < r.line &&
+         is_total_label(std::string(label.substr(label.rfind(' ') + 1)));
+}
+
+// "8.61234E+14". Scripts write a small e.
+bool is_rounded_number(std::string_view s) {
+  const bool has_exponent =
+      s.find("E+") != s.npos || (s.find("e+") != s.npos && s.find('.') != s.npos);
+  return has_exponent && s.find_first_not_of("0123456789.,Ee+") == s.npos;
+}
+
+bool is_formula_error(std::string_view s) {
+  return s == "#N/A" || s == "#REF!" || s == "#VALUE!" || s == "#NAME?";
+}
+
+// As after a stray quotation mark.
+bool may_hide_rows(const csv_record& r, const id_column& column) {
+  return std::ranges::any_of(r.cells, [&](const csv_cell& c) {
+    return c.text.find(column.delimiter, c.text.find_first_of("\r\n")) != c.text.npos;
+  });
+}
+
 bool resembles_heading(std::string_view text) {
   static constexpr std::string_view usual[] = {
       "client", "clients", "device",   "devices",      "deviceids", "devicename", "id",  "ids",
@@ -151,6 +178,9 @@ const char* client_row_error(const csv_record& r, const id_column& column, bool 
   if (id.empty() || id.find('\0') != id.npos) return nullptr;  // client_ids::add() rejects these
   if (is_listing_header(id))
     return "each row of this listing is in one cell. Hint: use the listing as dunlin printed it";
+  const auto is_heading = [](const csv_cell& c) { return is_id_heading(unpadded(c)); };
+  if (column.header_cells > 1 && std::ranges::any_of(r.cells, is_heading) && !is_id_heading(id))
+    return "this header has other columns than the first. Hint: put each table in its own file";
   if (!r.cells[column.index].quoted) {
     if (column.header_cells == 1 &&
         (id.find_first_of(";\t\"") != id.npos || id == "[" || (is_aligned && has_column_gap(id))))
@@ -158,8 +188,11 @@ const char* client_row_error(const csv_record& r, const id_column& column, bool 
     if (is_table_border(id))
       return "this is the border of a table with an unknown header. Hint: name the column with "
              "--column";
-    if (id.find("E+") != id.npos && id.find_first_not_of("0123456789.,E+") == id.npos)
+    if (is_rounded_number(id))
       return "a spreadsheet has rounded this client ID. Hint: format the column as text";
+    if (may_be_subtotal(r, id))
+      return "this may be a total or a client ID. Hint: delete a total, or put an ID in double "
+             "quotes";
   }
   return has_control_character(id) ? "the client ID has a control character. Hint: remove it"
                                    : nullptr;
@@ -196,9 +229,19 @@ class client_rows {
           ++data_rows_above_;
         } else if (form == row_form::word) {
           ++words_above_;
+        } else if (is_incomplete_row(*r)) {
+          ++incomplete_rows_above_;
         }
       }
     }
+  }
+
+  // It has what looks like an ID, but lacks other cells.
+  bool is_incomplete_row(const csv_record& r) const {
+    const row_form form = form_of_row(r, column_);
+    const std::string_view id = id_in_row(r, column_);
+    return (form == row_form::lone_cell || form == row_form::short_row) &&
+           id.find(' ') == id.npos && std::ranges::any_of(id, absl::ascii_isdigit);
   }
 
   bool is_usual(row_form form) const {
@@ -215,6 +258,7 @@ class client_rows {
   bool is_title(const csv_record& r) const {
     const row_form form = form_of_row(r, column_);
     if (has_gap_) return form != row_form::data || data_rows_above_ == 1;
+    if (incomplete_rows_above_ > 1 && is_incomplete_row(r)) return false;
     const bool is_prose =
         first_text_in_row(r).ends_with(':') || std::ranges::any_of(r.cells, &csv_cell::spaced);
     const bool fills_columns =
@@ -237,7 +281,7 @@ class client_rows {
       return "a row without a client";
     if (id == unpadded(column_.heading) || is_id_heading(id)) return "a repeated header";
     if (is_quoted) return nullptr;
-    if (is_placeholder(std::string(id))) return "a missing value";
+    if (is_placeholder(std::string(id)) || is_formula_error(id)) return "a missing value";
     if (is_table_border(id.empty() ? first : id)) return "a border";
     const size_t rows = to_.file.ids.size() + to_.file.duplicates;
     if (is_total_text(first) && (id.empty() || id == first || id == std::to_string(rows)))
@@ -286,6 +330,10 @@ class client_rows {
       to_.report(r.line, "warning: \"" + id +
                              "\" is taken as a client ID. Hint: if it is not one, delete the line");
     }
+    if (may_hide_rows(r, column_))
+      to_.report(r.line,
+                 "warning: a quoted cell continues on the next lines, so they are not read as "
+                 "rows. Hint: if they are rows, remove the quotation marks");
     return to_.add(r.line, id);
   }
 
@@ -293,7 +341,8 @@ class client_rows {
   const id_column column_;
   client_ids& to_;
   std::vector<row_form> forms_;  // of the first rows below the header
-  size_t data_rows_above_ = 0, words_above_ = 0, aligned_rows_ = 0, first_id_line_ = 0;
+  size_t data_rows_above_ = 0, words_above_ = 0, incomplete_rows_above_ = 0;
+  size_t aligned_rows_ = 0, first_id_line_ = 0;
   bool has_gap_ = false;  // the line above the header is empty
 };
 

@@ -109,6 +109,12 @@ def test_files_are_read_as_people_save_them(make_node):
         (b"clientId,site\na,Oslo\n,Rome\n", ":3: the client ID is missing"),
         (b"a\n\xfc\n", ":2: this is not UTF-8"),
         (b"a\n8.61234E+14\n", ":2: a spreadsheet has rounded"),
+        (b"a\n8.61234e+14\n", ":2: a spreadsheet has rounded"),
+        (b"client_id,gateway\na,g\ngateway,client_id\ng,b\n", ":3: this header has other columns"),
+        (b"site,client_id\nOslo,1001\nRome,NULL\nTotal,2\n", ":4: this may be a total"),
+        (b"site,client_id\nOslo,1001\nOslo Count,1\n", ":3: this may be a total"),
+        (b"a-1,\na-2,\nclient_id,site\nd-1,Rome\n", ":1: this may be a client"),
+        (b"a-1,x\na-2,x\nclient_id,site,note\nd-1,Rome,new\n", ":1: this may be a client"),
         (b'a\n"b\nc\n', ":2: a quotation mark is not closed"),
         (b"client_id\n", "no client IDs"),
         (b"a-1\nclient_id\nd-1\n", ":1: this may be a client"),
@@ -152,11 +158,16 @@ def test_a_dry_run_shows_the_clients_and_each_skipped_line(make_node):
         ("client  filter  QoS\na       t       1\nb       t       1\nrule r  t/#\n", [4]),
         ("client,filter,QoS\na,t,1\nb,t,1\nrule r,t/#,\n", [4]),
         ("place,client_id\n3 row (north),a\nhall,b\n", []),
+        ("Fleet,\n2027-01-02,\nclient_id,site\na,Oslo\nb,Rome\n", [1, 2]),
+        ("site,client_id\nOslo,a\nRome,#N/A\nTotal,b\n", [3]),
         ("a  key K1\nb  key K2\n", []),
     ]:
         done = send(node, text.encode(), "--dry-run")
         assert json.loads(done.stdout)["clientIds"] == ["a", "b"], done
         assert list(map(int, re.findall(r":(\d+): skipped", done.stderr))) == skipped, done
+
+    stray_quotes = b'client_id,note\na,"5 inch\nb,ok\nc,7"\nd,"two\nlines"\n'
+    assert re.findall(r":(\d+): warning", send(node, stray_quotes, "--dry-run").stderr) == ["2"]
 
     plain = ["serial", "null", "Total", "{1-2}", '"a  b"', '"#1"']
     words = [word for word in send_words(node, plain, "--dry-run") if word != "--json"]
