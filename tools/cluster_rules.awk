@@ -30,7 +30,7 @@ function omit(rule, reason) {
 END {
   for (rule = 0; rule < count; ++rule) {
     if (!rocketmq && values[rule, "connector"] !~ /[^"]/)
-      omit(rule, "a cluster cannot use the embedded queue. Add --rocketmq, or give the rule a connector.")
+      omit(rule, "a cluster cannot use the embedded queue. Add --rocketmq4 or --rocketmq, or give the rule a connector.")
     else if (!postgresql && values[rule, "commands"] == "true")
       omit(rule, "commands in a cluster need --postgresql.")
     else
