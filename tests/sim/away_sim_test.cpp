@@ -296,6 +296,24 @@ TEST_F(AwaySim, AFullDiskRefusesNoDelayedMessageOfAnotherNode) {
   EXPECT_EQ(come(0), "late");
 }
 
+TEST_F(AwaySim, ABacklogDoesNotBringBackARetainedMessageThatWasDeletedMeanwhile) {
+  for (const bool sender_restarts : {false, true}) {
+    nodes& n = begin();
+    n.kill(0);
+    p->publish("state", "on", 1, true);  // before the others know, so it goes to the backlog
+    wait(2 * minute);
+    p->publish("state", "", 1, true);
+    n.run();
+    if (sender_restarts) kill(1), start_again(1);
+    n.start(0);
+    wait(5000);  // before the first periodic comparison
+    client& late = n.connect(0, "late");
+    late.subscribe("state", 1);
+    n.run();
+    EXPECT_EQ(late.take(), "suback 01") << sender_restarts;
+  }
+}
+
 // Each of two nodes compares the other's retained messages with its own at another moment.
 TEST_F(AwaySim, ANodeGetsReadyWhileRetainedMessagesChange) {
   nodes& n = begin();

@@ -184,7 +184,8 @@ void retained_part::share(peer_routes& p) {
 
 void retained_part::on(const peer_joined& p) {
   if (given_up_.erase(p.peer)) copied_by_ms_ = home_.now_ms() + copying_max_ms;
-  if (!fence_.is_closed()) send_uncommitted(p.who);
+  if (away_.erase(p.peer)) send_at_once(p.who, removals());
+  if (!fence_.is_closed()) send_at_once(p.who, uncommitted_.being_written());
 }
 
 void retained_part::on(const peer_silent& p) {
@@ -193,6 +194,10 @@ void retained_part::on(const peer_silent& p) {
 
 void retained_part::on(const peer_left& p) {
   std::erase_if(copying_, [&p](const copying& c) { return c.peer == p.peer; });
+  if (p.away)
+    away_.insert(p.peer);
+  else
+    away_.erase(p.peer);
   if (!p.away && !peers_->is_leaving(p.peer)) given_up_.insert(p.peer);
   adopt_uncommitted();
 }
@@ -273,11 +278,7 @@ void retained_part::send_copies() {
   };
   const auto at = messages_.for_each(c->next, page_topics, home_.now_ms(), add);
   if (at.done)
-    messages_.for_each_removal([&](const std::string& topic, uint64_t stamp) {
-      const auto m = mqtt::message::make({.topic = topic, .payload = {}, .retain = true});
-      m->set_stamp(stamp);
-      add(m);
-    });
+    for (const mqtt::message_ptr& m : removals()) add(m);
   if (messages > 0) {
     page.batches = {c->unanswered = ++last_page_};
     page.counts = {messages};
@@ -292,6 +293,27 @@ void retained_part::send_copies() {
   }
   if (!copying_.empty()) next_copies_.ask();
   count();
+}
+
+std::vector<mqtt::message_ptr> retained_part::removals() const {
+  std::vector<mqtt::message_ptr> all;
+  messages_.for_each_removal([&all](const std::string& topic, uint64_t stamp) {
+    all.push_back(mqtt::message::make({.topic = topic, .payload = {}, .retain = true}));
+    all.back()->set_stamp(stamp);
+  });
+  return all;
+}
+
+// Does not wait for the node to take each page.
+void retained_part::send_at_once(const peer_actor& to,
+                                 const std::vector<mqtt::message_ptr>& copies) {
+  for (auto m = copies.begin(); m != copies.end();) {
+    forward page{home_.index(), {}, {++last_page_}, {0}};
+    page.copies = true;
+    for (; m != copies.end() && page.records.size() < records_bytes; ++m, ++page.counts[0])
+      core::append_forwarded(**m, {core::incoming::no_slot}, home_.now_ms(), page.records);
+    caf::anon_send(to, std::move(page));
+  }
 }
 
 void retained_part::forward_withheld(const std::vector<publish_item>& all, outbox& o) {
@@ -316,17 +338,6 @@ void retained_part::taken(const forwarded& f) {
 
 void retained_part::committed(const publish_batch& b) {
   for (const publish_item& item : b.items) uncommitted_.committed(*item.msg);
-}
-
-void retained_part::send_uncommitted(const peer_actor& to) {
-  const auto all = uncommitted_.being_written();
-  for (auto m = all.begin(); m != all.end();) {
-    forward page{home_.index(), {}, {++last_page_}, {0}};
-    page.copies = true;
-    for (; m != all.end() && page.records.size() < records_bytes; ++m, ++page.counts[0])
-      core::append_forwarded(**m, {core::incoming::no_slot}, home_.now_ms(), page.records);
-    caf::anon_send(to, std::move(page));
-  }
 }
 
 // The database keeps the message with the higher stamp, so a needless write does no harm.

@@ -5,7 +5,8 @@
 // two nodes have different sums, each sends the other one its messages of these slots, one page
 // after the other, and the later one of two stays. So that a node which was away does not bring
 // back what was removed meanwhile, the others remember removals: for an hour, and with a store on
-// the disk for 30 days.
+// the disk for 30 days. The sums omit removals, so a node that returns to a backlog gets all of
+// them: the backlog may have an older message of a topic that no node has any longer.
 //
 // In the postgresql mode the copies come from the database instead (uncommitted.hpp). Sums are then
 // sent only in response to a node of release 0.5 or earlier, which still sends its own.
@@ -87,7 +88,8 @@ class retained_part {
   void forget(const std::vector<std::string>& topics);  // on the disk
   void add_sums(proto::Interests& i, uint32_t first_slot, uint32_t last_slot) const;
   void send_copies();
-  void send_uncommitted(const peer_actor& to);
+  std::vector<mqtt::message_ptr> removals() const;  // as empty messages
+  void send_at_once(const peer_actor& to, const std::vector<mqtt::message_ptr>& copies);
   void adopt_uncommitted();
   void forward_withheld(const std::vector<publish_item>& all, outbox& o);
 
@@ -108,6 +110,7 @@ class retained_part {
   outdated_topics outdated_;
   lease_fence fence_;
   uncommitted_retained uncommitted_;
+  absl::flat_hash_set<uint32_t> away_;      // nodes for which this one keeps a backlog
   absl::flat_hash_set<uint32_t> given_up_;  // nodes that may live on
   uint64_t copied_by_ms_ = 0;               // what the last of them had when it came back
 };
