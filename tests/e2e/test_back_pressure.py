@@ -84,31 +84,12 @@ def test_devices_and_rules_pass_an_upload_to_a_long_queue(deploy, make_mosquitto
     assert near.api.metrics()["dunlin_messages_dropped_total", (("reason", "queue_full"),)] == 0
 
 
-@pytest.mark.parametrize("topics", ["up/#", "$share/g/up/#"])
-def test_a_device_passes_the_uploads_of_its_node_to_a_clean_session(deploy, topics):
-    near, far = deploy.pair(SHORT_QUEUES)
-    door, *gateways = (Wire.open(near.port, f"device{n}") for n in range(61))
+def check_that_devices_pass_the_uploads(far, door_nodes, gateway_nodes, topics="up/#"):
+    """The subscriber is on `far`. Each entry of the two lists is the node of one client."""
+    doors = [Wire.open(node.port, f"door{n}") for n, node in enumerate(door_nodes)]
+    gateways = [Wire.open(node.port, f"gateway{n}") for n, node in enumerate(gateway_nodes)]
     backend = Backend(far, clean=True)
     backend.wire.subscribe(topics, 1)
-    with repeating(backend.step):
-        for _ in range(3):
-            upload(gateways[0])
-        for gateway in gateways:
-            gateway.send(BURST)
-        wait_until(lambda: far.api.metrics()["dunlin_messages_queued", ()] > 25_000)
-        before = backend.taken
-        assert door.publish_acked("up/state", "open") == 0
-        assert backend.taken - before < 15_000, "it has waited behind the uploads"
-        assert far.api.metrics()["dunlin_messages_dropped_total", (("reason", "queue_full"),)] == 0
-
-
-def check_that_devices_of_both_nodes_pass_their_uploads(near, far):
-    """The subscriber is on `far`, and `near` does not name its publishers."""
-    doors = [Wire.open(node.port, f"door{n}") for n, node in enumerate((near, far))]
-    ports = [near.port] + 60 * [far.port]
-    gateways = [Wire.open(port, f"gateway{n}") for n, port in enumerate(ports)]
-    backend = Backend(far, clean=True)
-    backend.wire.subscribe("up/#", 1)
     with repeating(backend.step):
         for _ in range(3):
             upload(gateways[-1])
@@ -116,9 +97,21 @@ def check_that_devices_of_both_nodes_pass_their_uploads(near, far):
             gateway.send(BURST)
         wait_until(lambda: far.api.metrics()["dunlin_messages_queued", ()] > 25_000)
         before = backend.taken
-        assert [door.publish_acked("up/state", "open") for door in doors] == [0, 0]
+        for door in doors:
+            assert door.publish_acked("up/state", "open") == 0
         assert backend.taken - before < 15_000, "they have waited behind the uploads"
     assert far.api.metrics()["dunlin_messages_dropped_total", (("reason", "queue_full"),)] == 0
+
+
+def check_that_devices_of_both_nodes_pass_their_uploads(near, far):
+    """For a `near` that does not name its publishers."""
+    check_that_devices_pass_the_uploads(far, [near, far], [near] + 60 * [far])
+
+
+@pytest.mark.parametrize("topics", ["up/#", "$share/g/up/#"])
+def test_a_device_passes_the_uploads_of_its_node_to_a_clean_session(deploy, topics):
+    near, far = deploy.pair(SHORT_QUEUES)
+    check_that_devices_pass_the_uploads(far, [near], 60 * [near], topics)
 
 
 def test_a_device_passes_an_upload_in_the_cluster_without_a_database(make_cluster):
