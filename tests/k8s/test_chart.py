@@ -61,6 +61,7 @@ def test_a_release_of_0_6_is_upgraded_and_rolled_back_in_place(release, mode):
     assert "dunlin-internal" in notes and "https://dunlin.example.org/" in notes
     after = identities()
     assert before.items() <= after.items()
-    assert after.keys() - before.keys() == {"Service dunlin-api", "Service dunlin-internal"}
+    assert "Service dunlin-internal" in before
+    assert after.keys() - before.keys() == {"Service dunlin-api"}
     release.helm("rollback", "1")
     assert identities() == before and cluster_secret(release) == secret
