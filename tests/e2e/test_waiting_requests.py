@@ -10,7 +10,7 @@ import pytest
 
 from kit.commands import Commands, search
 from kit.node import wait_until
-from kit.slow import HANG_S
+from kit.slow import HANG_S, SLOW
 from test_receipts import dunlin
 from test_receipts_rules import ON
 
@@ -93,20 +93,21 @@ def test_calls_that_wait_for_the_database_leave_other_routes_open(make_node, dat
 
 
 def test_a_node_holds_5000_waiting_calls(deploy, begin):
-    near, far = deploy.pair(ON | {"http": {"connections_max": 6667}})
-    calls = [begin(near, "PUT", f"clients/c{i}/commands/1?wait=60s", COMMAND) for i in range(5000)]
-    wait_until(lambda: len(search(far.api, state="queued")) == 5000, what="all commands", every=1)
+    count = 5000 if SLOW == 1 else 500  # a sanitizer does not finish 5,000 within the longest wait
+    near, far = deploy.pair(ON | {"http": {"connections_max": count * 4 // 3 + 1}})
+    calls = [begin(near, "PUT", f"clients/c{i}/commands/1?wait=60s", COMMAND) for i in range(count)]
+    wait_until(lambda: len(search(far.api, state="queued")) == count, what="all commands", every=1)
     Commands(near.api, "late").put("1", 503, wait="1s")
     check_other_requests(near)
     assert answered(calls) == []
 
-    Commands(far.api, "c4999").cancel("1")
+    Commands(far.api, f"c{count - 1}").cancel("1")
     assert json.load(calls.pop().getresponse())["state"] == "cancelled"
     clients = near.folder / "clients.txt"
-    clients.write_text("".join(f"c{i}\n" for i in range(4999)))
+    clients.write_text("".join(f"c{i}\n" for i in range(count - 1)))
     replace = ["--id", "2", "--key", "power", "--requires", "nothing", "--parallel", 500]
     done = dunlin(far, "commands", "send", "--clients", clients, "lamp/set", "off", *replace)
-    assert done.stdout.split() == ["state", "clients", "queued", "4999"], done
+    assert done.stdout.split() == ["state", "clients", "queued", str(count - 1)], done
     for i, call in enumerate(calls):
         response = call.getresponse()
         assert (response.status, json.load(response)["clientId"]) == (201, f"c{i}")
