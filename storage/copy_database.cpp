@@ -84,8 +84,9 @@ std::error_code stream_error() { return {errno != 0 ? errno : EIO, std::generic_
 
 // Up to the present end, because a log keeps growing.
 std::error_code copy_stream(std::istream& in, std::ostream& out) {
-  std::vector<char> buffer(256 << 10);
   std::streamsize left = in.seekg(0, std::ios::end).tellg();
+  // No larger than the file: hold_files() has to finish before the database changes its files.
+  std::vector<char> buffer(static_cast<size_t>(std::clamp<std::streamsize>(left, 0, 256 << 10)));
   for (in.seekg(0); left > 0 && in && out; left -= in.gcount()) {
     in.read(buffer.data(), std::min<std::streamsize>(left, std::ssize(buffer)));
     out.write(buffer.data(), in.gcount());
@@ -105,6 +106,7 @@ bool hold_files(const fs::path& from, held_files& held, std::error_code& fault) 
     auto& file = held[name] = std::make_unique<std::ifstream>(from / name, std::ios::binary);
     if (!*file) fault = stream_error();
   }
+  // By name, COMMITTED comes before the MANIFEST, of which it must not be ahead.
   for (auto& [name, file] : held) {
     if (fault || is_log(name) || is_table(name)) continue;
     auto content = std::make_unique<std::stringstream>();

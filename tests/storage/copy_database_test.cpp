@@ -22,9 +22,8 @@ TEST(CopyDatabase, ACopyOfABusyDatabaseHasAllThatWasWrittenBefore) {
   database db(options("busy"));
   ASSERT_TRUE(db.open().ok());
   std::atomic<int> written{0};
-  std::atomic<bool> stop{false};
-  std::thread writer([&] {
-    while (!stop) {
+  const std::jthread writer([&](const std::stop_token& stop) {
+    while (!stop.stop_requested()) {
       rocksdb::WriteBatch batch;
       const std::string number = std::to_string(written + 1);
       batch.Put(db.family(0), "last", number);
@@ -49,8 +48,6 @@ TEST(CopyDatabase, ACopyOfABusyDatabaseHasAllThatWasWrittenBefore) {
     EXPECT_EQ(first, second);
     EXPECT_GE(std::stoi(first), before);
   }
-  stop = true;
-  writer.join();
 }
 
 }  // namespace
