@@ -70,4 +70,4 @@ inside root "mkdir ~builder/image/proc && mount -t proc proc ~builder/image/proc
   chroot --userspec=10001:10001 ~builder/image /usr/bin/dunlin version"
 inside root "tools/setup.sh build test package"
 try_run --nodes 3 --postgresql
-inside builder ./test.sh --all
+inside builder "./test.sh --all"
