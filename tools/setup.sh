@@ -10,7 +10,7 @@
 #     e2e       Python, Java and PostgreSQL, for all end-to-end tests
 #     lint      the linters and the formatter
 #     sanitize  Clang with its sanitizers
-#     servers   PgBouncer, HAProxy, Mosquitto and Prometheus
+#     servers   PgBouncer, HAProxy, Mosquitto, Prometheus, and what the OpenTelemetry collector needs
 #     clients   the toolchains of the client libraries, and a browser
 #   patroni     etcd and PostgreSQL, for the test of automatic failover
 #   fuzz        Clang with its fuzzing runtime
@@ -34,7 +34,8 @@ ROCKETMQ=('default-jdk-headless>=1.17' maven gcc libc6-dev curl iproute2 procps)
 POSTGRESQL='postgresql>=15'
 PYTHON=('python3>=3.11' python3-venv)
 E2E=("${PYTHON[@]}" "${ROCKETMQ[@]}" "$POSTGRESQL" openssl python-is-python3) # Bazel 4 starts tests with `python`
-SERVERS=("${RUN[@]}" pgbouncer haproxy mosquitto prometheus e2fsprogs strace)
+SERVERS=("${RUN[@]}" pgbouncer haproxy mosquitto prometheus e2fsprogs strace
+  libpython3-dev) # the OpenTelemetry collector needs the shared library, whose own package has a version in its name
 # The tools that build and run the real clients of the end-to-end tests: the command, the oldest version that works, and Debian's
 # package, which is installed when the PATH has no such command.
 TEST_TOOLS=("node 18 nodejs" "npm 8 npm" "go 1.19 golang-go" "chromium 100 chromium" "chromium 100 chromium-sandbox")
