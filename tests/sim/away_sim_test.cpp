@@ -304,7 +304,7 @@ TEST_F(AwaySim, ABacklogDoesNotBringBackARetainedMessageThatWasDeletedMeanwhile)
     wait(2 * minute);
     p->publish("state", "", 1, true);
     n.run();
-    if (sender_restarts) kill(1), start_again(1);
+    if (sender_restarts) kill(1), kill(2), n.start(1), start_again(2);
     n.start(0);
     wait(5000);  // before the first periodic comparison
     client& late = n.connect(0, "late");
@@ -312,6 +312,39 @@ TEST_F(AwaySim, ABacklogDoesNotBringBackARetainedMessageThatWasDeletedMeanwhile)
     n.run();
     EXPECT_EQ(late.take(), "suback 01") << sender_restarts;
   }
+}
+
+TEST_F(AwaySim, ASubscriberGetsNoDeletionOfARetainedMessageThatItsNodeNeverHad) {
+  proto::Store limits;
+  limits.set_away_s(200);
+  nodes& n = begin(limits);
+  kill(0);
+  wait(5 * minute);
+  for (const char* payload : {"on", ""}) p->publish("state", payload, 1, true);
+  n.run();
+  start_again(0);
+  kill(2);  // once node 0 has given it up, copies are passed on to subscribers
+  wait(5 * minute);
+  client& watcher = n.connect(0, "watcher");
+  n.subscribe(watcher, "state");
+  n.cut(0, 1);
+  wait(2 * minute);
+  n.heal(0, 1);
+  wait(minute);
+  EXPECT_EQ(watcher.take(), "");
+}
+
+// A node that returns gets all of them at once.
+TEST_F(AwaySim, ANodeThatIsAloneRemembersALimitedNumberOfDeletions) {
+  nodes& n = begin({}, {1, 1});
+  kill(0);
+  for (int i = 0; i < 105'000; ++i) {
+    p->publish("state/" + std::to_string(i), "", 0, true);
+    if (i % 500 == 0) n.run();  // those with the same stamp are forgotten together
+  }
+  wait(minute);
+  EXPECT_THAT(n[1].dir().retained.removals.load(),
+              testing::AllOf(testing::Ge(100'000u), testing::Lt(100'500u)));
 }
 
 // Each of two nodes compares the other's retained messages with its own at another moment.

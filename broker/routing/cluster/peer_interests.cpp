@@ -44,7 +44,10 @@ peer_interests::peer_interests(net::reactor& home, outbox& o, const place& p, ow
       owner_(std::move(w)),
       joining_(home, owner_.publish),
       stamps_(home),
-      next_page_(home, [this] { send_pages(); }) {}
+      next_page_(home, [this] { send_pages(); }) {
+  // Also without other nodes: on_compare limits the deletions that a shard remembers.
+  home_.timers().set(compare_timer_, home_.now_ms() + compare_every_ms);
+}
 
 uint32_t peer_interests::one_for(uint64_t key) const {
   uint32_t best = ~0u;
@@ -182,8 +185,6 @@ void peer_interests::on(const peer_joined& j) {
   all_[j.peer] = std::make_unique<known_peer>(known_peer{to});
   joining_.joined(j.peer);
   next_page_.ask();
-  if (!compare_timer_.armed())
-    home_.timers().set(compare_timer_, home_.now_ms() + compare_every_ms);
 }
 
 void peer_interests::on(const peer_silent& s) {
@@ -212,7 +213,6 @@ void peer_interests::on(const peer_left& l) {
     former_[l.peer].to->give_up();
     forget_former(l.peer);
   }
-  if (none()) compare_timer_.cancel();
   joining_.told(l.peer);
   release_waiting();
 }

@@ -30,6 +30,11 @@ bool has_come(const core::retained& all, const mqtt::message& m) {
   return m.payload() <= (other ? other->payload() : std::string_view());
 }
 
+bool changes_value(const core::retained& all, const mqtt::message& m) {
+  const mqtt::message_ptr kept = all.find(m.topic());
+  return m.payload() != (kept ? kept->payload() : std::string_view());
+}
+
 }  // namespace
 
 retained_part::retained_part(net::reactor& home, routing_context& n, outbox& o,
@@ -77,7 +82,7 @@ bool retained_part::keep(const publish_item& item, const core::publisher& from,
     else if (stamps::is_backdated(m) || m.stamp() < stamps::at(wall_clock_ms() - late_ms))
       outdated_.add(m.topic());
   } else if (!given_up_.empty() || home_.now_ms() < copied_by_ms_) {
-    if (!is_over && !messages_.is_last(m)) outdated_.add(m.topic());
+    if (!is_over && changes_value(messages_, m)) outdated_.add(m.topic());
   }
   if (is_over) return true;
   // What another node has taken must not be missing here: the first node decides for all.
