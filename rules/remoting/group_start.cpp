@@ -86,12 +86,18 @@ class group_starter : public std::enable_shared_from_this<group_starter> {
     });
   }
 
+  // The first commit goes alone. RocketMQ creates a group's table of offsets without a lock, so
+  // concurrent first commits can replace each other's table, and a queue would be replayed.
   void commit() {
     std::vector<frame> requests;
     for (int32_t q = 0; q < plan_.queues; ++q)
       if (group_.offsets[q] >= 0) requests.push_back(plan_.ask.commit(q, group_.offsets[q]));
     if (requests.empty()) return record_start();
-    ask(std::move(requests), [this](const std::vector<frame>&) { record_start(); });
+    ask({requests.front()}, [this, requests](const std::vector<frame>&) {
+      if (requests.size() == 1) return record_start();
+      ask({requests.begin() + 1, requests.end()},
+          [this](const std::vector<frame>&) { record_start(); });
+    });
   }
 
   // A server may reject the unknown queue. The rule's own record of its start then has to do.
