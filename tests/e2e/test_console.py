@@ -489,6 +489,7 @@ def test_listeners_certificates_and_configuration(make_node, page, tmp_path):
     await_column(page, "Key", ["node.drain_s", "node.drain_spread_s"])
 
     page.click("Overview")
+    page.see("Last hour")  # otherwise its requests could follow the logout
     page.click("Log out")
     log_in(viewer["secret"])
     assert "Configuration" not in page.text()
