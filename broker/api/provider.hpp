@@ -46,6 +46,8 @@ class service;
 
 namespace dunlin::api {
 
+class share_directory;
+
 struct node_facts {
   std::string name;
   double uptime_s = 0;
@@ -145,6 +147,7 @@ struct client_provider : virtual cluster_provider {
   std::function<void(operate::rank by, size_t most,
                      std::function<void(std::vector<operate::slow_subscriber>)>)>
       slow_subscribers;
+  std::shared_ptr<share_directory> shares;  // null: none are listed
   std::function<void(std::string id, std::string why, bool delays_will)> disconnect_client;
   // Also ends the client's connection.
   std::function<void(std::string id)> end_session;

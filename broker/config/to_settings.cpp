@@ -112,7 +112,14 @@ topic_settings to_topics(const config& c) {
   static_assert(static_cast<int>(core::share_strategy::hash_topic) == proto::Topics::HASH_TOPIC);
   t.shared = strategy(from.shared_strategy());
   t.shared_return_after_ms = from.shared_return_after_ms();
-  for (const auto& g : from.shared_groups()) t.shared_groups[g.group()] = strategy(g.strategy());
+  for (const auto& g : from.shared_groups()) {
+    t.shared_groups[g.group()] = strategy(g.strategy());
+    shared_queue_settings queue{{g.filters().begin(), g.filters().end()},
+                                g.member_messages_max(),
+                                g.queue_messages_max(),
+                                g.queue_bytes_max()};
+    if (queue != shared_queue_settings{}) t.shared_queues[g.group()] = std::move(queue);
+  }
   if (from.rewrite_size() > 0) {
     auto rules = std::make_shared<core::topic_rewrite>();
     for (const auto& r : from.rewrite())  // faults were told by configuration::check_topics

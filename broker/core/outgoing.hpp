@@ -35,6 +35,7 @@ struct delivery_step {
   kind what = kind::sent;
   uint8_t qos = 0;
   std::string_view reason = {};  // of a drop; a literal
+  uint32_t share = 0;            // of a drop, as in `delivery`
 };
 struct delete_steps {  // not inline, which keeps the destructor of a tally small
   void operator()(std::vector<delivery_step>* steps) const;

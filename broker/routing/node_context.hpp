@@ -22,6 +22,7 @@
 #include "broker/guard/reactor_watch.hpp"
 #include "broker/mqtt/topic.hpp"
 #include "broker/operate/client_events.hpp"
+#include "broker/operate/share_drops.hpp"
 #include "broker/operate/traces.hpp"
 #include "broker/routing/actors.hpp"
 #include "broker/routing/admission/admission_port.hpp"
@@ -89,6 +90,7 @@ struct routing_context : present_settings, node_topology {
   command::service* commands = nullptr;     // null without commands.enabled
   guard::node_guard guard;
   operate::traces traces;
+  operate::share_drops share_drops;
   operate::observer* observer = nullptr;  // null unless history or OpenTelemetry is on
   // Of all shards. They change often, so they share no cache line with other members.
   struct alignas(64) retained_totals {
