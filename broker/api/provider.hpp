@@ -135,6 +135,12 @@ struct client_provider : virtual cluster_provider {
   std::function<void(operate::client_query,
                      std::function<void(std::optional<operate::client_page>)>)>
       clients;
+  // For each user, up to `most` IDs of its clients that are connected to this node. Gives nothing
+  // when the node does not answer in time.
+  using ids_by_user = std::vector<std::vector<std::string>>;
+  std::function<void(std::vector<std::string> users, size_t most,
+                     std::function<void(std::optional<ids_by_user>)>)>
+      connected_clients;
   // Of a client that has its session on this node; none when the node does not answer in time.
   std::function<void(std::string id, std::function<void(std::vector<operate::subscription_facts>)>)>
       subscriptions;
@@ -151,6 +157,10 @@ struct client_provider : virtual cluster_provider {
   std::function<void(std::string id, std::string why, bool delays_will)> disconnect_client;
   // Also ends the client's connection.
   std::function<void(std::string id)> end_session;
+  // Ends a session on this node if it belongs to the user. Gives whether it did, once the node's
+  // disk has the deletion, or nothing when the node does not answer in time.
+  std::function<void(std::string id, std::string user, std::function<void(std::optional<bool>)>)>
+      end_user_session;
   // Publishes a message as an inbound rule does.
   std::function<void(operate::publication, std::function<void(operate::published)>)> publish;
   // These two are null unless store.sessions is postgresql.

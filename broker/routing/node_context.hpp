@@ -117,6 +117,9 @@ struct node_context : routing_context {
   std::atomic<uint32_t> offline_sessions{0};
   std::atomic<uint32_t> sessions_lost{0};  // with their node, which shuts down
   std::atomic<bool> draining{false};
+  // Of the index of sessions by user (broker/session/observe/user_index.hpp).
+  enum class index_state : uint8_t { absent, building, complete };
+  std::atomic<index_state> user_index_state{index_state::absent};
   uint32_t drain_clients_per_s = 1000, drain_spread_ms = 10'000;  // see registry::begin_goodbyes()
   uint64_t drain_began_ms = 0;  // on the monotonic clock; belongs to the main thread
   access::login_changes login_changes;

@@ -58,6 +58,9 @@ struct request {
   // Null unless the request publishes (route::publishes). The handler may set the function before
   // it returns. If other requests need the room, the server sends its result and stops waiting.
   early_response_ptr early_response = {};
+  // Null unless the request publishes. A handler that copies the body calls it before it returns,
+  // so that the limits of bodies apply to all copies together. Returns the refusal, if any.
+  std::function<std::optional<response>(uint64_t bytes)> reserve_copies = {};
 
   // A parameter that was not given is empty, false, or its default number.
   const std::string& text(const char* name) const { return arguments.at(name).text; }

@@ -16,6 +16,7 @@
 #include "broker/routing/node_context.hpp"
 #include "broker/routing/outbox.hpp"
 #include "broker/session/expiry_sweep.hpp"
+#include "broker/session/observe/user_index.hpp"
 #include "broker/session/ownership/table.hpp"
 #include "broker/session/session.hpp"
 #include "runtime/pinned.hpp"
@@ -32,6 +33,7 @@ class registry : public pinned<registry_actor::base> {
 
   // For the sessions that run on its reactor, whichever registry has their IDs.
   expiry_sweep& sweep() { return sweep_; }
+  user_index& users() { return users_; }
 
   // -- for its ownership (session_ownership.hpp) --
   registry_ownership& ownership() const { return *ownership_; }
@@ -89,6 +91,7 @@ class registry : public pinned<registry_actor::base> {
   std::unique_ptr<registry_ownership> ownership_;
   session_table sessions_;
   expiry_sweep sweep_{home(), node_};
+  user_index users_;
 
   net::member_timer<&registry::say_goodbyes> goodbye_timer_{*this};
   std::vector<session_actor> no_goodbye_yet_;  // clients that do not know that the node shuts down
