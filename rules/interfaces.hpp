@@ -21,6 +21,9 @@
 
 namespace dunlin::rules {
 
+class condition;
+class filtered_counts;
+
 // Asks an outbound rule to take messages. The answer comes when they are on the disk (acknowledge:
 // stored) or in the message queue (acknowledge: delivered). When the rule cannot take them, the
 // answer is an error (rules/errors.hpp).

@@ -45,6 +45,8 @@ struct running_rule {
   // Of a removed rule that stays for its dead letters: the number of the oldest one when the rule
   // last gave up its connections. A retry changes that number.
   std::optional<uint64_t> idle_at_letter = {};
+  std::shared_ptr<const rules::condition> condition = {};  // of `config`; null: it has none
+  std::shared_ptr<filtered_counts> filtered = {};          // null: it never had a condition
 };
 
 class rule_set {

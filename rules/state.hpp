@@ -39,6 +39,9 @@ struct rule_status {
   uint64_t backlog = 0;   // inbound: unacknowledged messages in the backend, if it tells
   uint64_t dropped = 0;   // by when_blocked: drop
   bool dropping = false;  // it has done so in the last minute
+  std::string condition = {};
+  // Messages that the condition has kept out, by reason.
+  uint64_t no_match = 0, not_json = 0, too_large = 0;
 };
 
 }  // namespace dunlin::rules

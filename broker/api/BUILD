@@ -7,6 +7,7 @@ dunlin_library(
     visibility = ["//visibility:public"],
     deps = [
         "//base",
+        "//base:locked_ptr",
         "//broker/commands",
         "//broker/access",
         "//broker/access/catalog",

@@ -349,9 +349,11 @@ void import_page(const std::shared_ptr<const cluster_provider>& p, const catalog
   const auto change = [c, done, restore] {
     change_catalog(c, done, [restore](const catalog::store&) { return restore; });
   };
-  const auto is_new = [](const Item& i) { return !i.rule().empty() && has_new_rule_key(i.rule()); };
-  if (std::ranges::none_of(restore.items, is_new)) return change();
-  when_all_nodes_know_rule_keys(p, done, change);
+  feature_list needed;
+  for (const Item& i : restore.items)
+    if (!i.rule().empty())
+      for (const node_feature& f : features_of_rule(i.rule())) needed.push_back(f);
+  when_all_nodes_have(std::move(needed), p, done, change);
 }
 
 }  // namespace

@@ -33,6 +33,7 @@ void fill(const operate::member_facts& from, ClusterNode& to) {
   to.set_reachable(from.reachable);
   to.set_other_roles(from.other_roles);
   to.set_lacks_rules(from.lacks_rules);
+  to.set_lacks_grants(from.lacks_grants);
   if (from.link) fill(*from.link, *to.mutable_link());
 }
 

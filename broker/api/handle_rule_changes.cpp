@@ -102,8 +102,8 @@ handler with_rule(const std::shared_ptr<const rule_provider>& p, const catalog_p
           [answer, done](const absl::Status& s) { done(s.ok() ? answer : disk_fault(s)); });
     };
     const auto change = [node, when_running, edit] { change_catalog(node, when_running, edit); };
-    if (r.method != "PUT" || c.configured || !has_new_rule_key(c.body)) return change();
-    when_all_nodes_know_rule_keys(p, done, change);
+    if (r.method != "PUT" || c.configured) return change();
+    when_all_nodes_have(features_of_rule(c.body), p, done, change);
   };
 }
 

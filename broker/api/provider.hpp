@@ -16,6 +16,7 @@
 #include <string>
 #include <vector>
 
+#include "base/locked_ptr.hpp"
 #include "broker/api/audit_log.hpp"
 #include "broker/api/history.hpp"
 #include "broker/api/http/message.hpp"
@@ -73,6 +74,8 @@ struct config_provider {
   std::function<std::shared_ptr<const loaded_config>()> configuration;  // in force
 };
 
+struct known_features;  // node_features.cpp
+
 struct cluster_provider : virtual clock_provider {
   std::function<node_facts()> node;
   // Gives nothing when the node does not answer in time. Null where the node is alone.
@@ -80,6 +83,8 @@ struct cluster_provider : virtual clock_provider {
   // Asks the API of another node. Null where the node is alone.
   std::function<void(const std::string& node, request, respond)> ask_node;
   std::function<operate::database_facts()> database;  // null unless store.sessions is postgresql
+  std::shared_ptr<locked_ptr<const known_features>> features =
+      std::make_shared<locked_ptr<const known_features>>();
 };
 
 struct ban_provider : virtual clock_provider {

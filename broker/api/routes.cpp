@@ -38,7 +38,8 @@ Index make_index(const std::vector<route>& all, const provider& p, const catalog
   if (p.cluster) index.add_features("cluster");
   if (p.commands) index.add_features("commands");
   if (p.queue) index.add_features("embedded_queue");
-  index.add_features(when_blocked_feature);
+  index.add_features(when_blocked_feature.name);
+  index.add_features(conditions_feature.name);
 
   index.mutable_caller()->set_key(caller.key);
   index.mutable_caller()->set_role(to_string(caller.is));

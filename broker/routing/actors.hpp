@@ -328,6 +328,8 @@ struct bind_rule {
   bool to_bridge = false;
   bool wants_user_names = false;
   std::string id = {};
+  std::shared_ptr<const rules::condition> condition = {};  // null: it gets every payload
+  std::shared_ptr<rules::filtered_counts> filtered = {};   // set if `condition` is
 };
 // A session has room for the next page of retained messages.
 struct more_retained {

@@ -40,6 +40,8 @@ class rule_target final : public relay {
 
   bool to_bridge = false;  // the rule sends to another MQTT broker
   bool wants_user_names = false;
+  std::shared_ptr<const rules::condition> condition;  // as in bind_rule
+  std::shared_ptr<rules::filtered_counts> filtered;
 
  private:
   // A publisher that waits for records of a request.

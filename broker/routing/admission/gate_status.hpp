@@ -11,6 +11,10 @@
 #include "broker/core/filter.hpp"
 #include "broker/core/shared_group.hpp"
 
+namespace dunlin::rules {
+class condition;
+}
+
 namespace dunlin {
 
 struct gate_status {
@@ -41,7 +45,8 @@ struct gate_interests {
     bool operator==(const filter&) const = default;
   };
   std::vector<filter> filters = {};
-  bool gets_p2p = false;  // {parent}/p2p/{name}
+  bool gets_p2p = false;                                   // {parent}/p2p/{name}
+  std::shared_ptr<const rules::condition> condition = {};  // of a rule; null: every payload
 
   bool operator==(const gate_interests&) const = default;
 };

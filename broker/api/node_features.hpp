@@ -1,0 +1,34 @@
+// Keeps an item out of the catalog while a live node is too old to act on it, and marks such a node
+// if it joins later. Each node lists what it can do in `Index.features`.
+//
+//   constexpr node_feature colors{"colors", "show a user's color", "remove the color"};
+//   when_all_nodes_have({colors}, p, done, [=] { store(user); });
+//   watch_features(p, [] { return feature_list{colors}; }, &operate::member_facts::lacks_colors);
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <vector>
+
+#include "broker/api/provider.hpp"
+
+namespace dunlin::api {
+
+struct node_feature {
+  const char* name;         // in Index.features
+  const char* ability;      // completes "the node would not ..."
+  const char* alternative;  // completes "upgrade all nodes first, or ..."
+};
+using feature_list = std::vector<node_feature>;
+
+// Calls `store`, unless a live node lacks a feature (409) or does not respond (503). While the same
+// processes are live, they are asked only once.
+void when_all_nodes_have(feature_list needed, const std::shared_ptr<const cluster_provider>& p,
+                         const respond& done, std::function<void()> store);
+
+// Sets `mark` for each node that lacks a feature of `in_use`, which must not block. As
+// watch_nodes().
+void watch_features(const std::shared_ptr<node_provider>& p, std::function<feature_list()> in_use,
+                    bool operate::member_facts::*mark);
+
+}  // namespace dunlin::api
