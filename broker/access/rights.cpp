@@ -38,8 +38,11 @@ role::role(role_lines lines, std::vector<std::string> closed_groups)
       any_client_id_(lines.any_client_id),
       enforced_(lines.enforced),
       ends_connection_(lines.ends_connection),
+      publishes_anywhere_(lines.publishes_anywhere),
       closed_groups_(std::move(closed_groups)) {
   add(std::move(lines.rights));
+  own_denials_ = static_cast<uint32_t>(denials_.size());
+  own_permissions_ = static_cast<uint32_t>(permissions_.size());
 }
 
 void role::add(std::vector<right> more) {
@@ -64,6 +67,17 @@ role role::extended_by(std::vector<right> more) const {
   role copy = *this;
   copy.add(std::move(more));
   std::erase_if(copy.closed_groups_, [&](const std::string& g) { return copy.names_group(g); });
+  return copy;
+}
+
+bool role::is_extended() const {
+  return denials_.size() > own_denials_ || permissions_.size() > own_permissions_;
+}
+
+role role::without_extension() const {
+  role copy = *this;
+  copy.denials_.erase(copy.denials_.begin() + own_denials_, copy.denials_.end());
+  copy.permissions_.erase(copy.permissions_.begin() + own_permissions_, copy.permissions_.end());
   return copy;
 }
 
@@ -125,7 +139,7 @@ decision rights::may_publish(std::string_view topic, uint8_t qos, bool retain) c
     if (p.written.publish && p.group.empty() && qos <= p.written.qos_max &&
         (p.written.retain || !retain) && mqtt::matches(filter_of(p), topic))
       return {true, &p.written};
-  return {};
+  return {.allowed = role_->publishes_anywhere_};
 }
 
 decision rights::may_subscribe(std::string_view filter) const {

@@ -42,8 +42,9 @@ struct role_lines {
   std::string name = {};
   bool any_client_id = false;  // else only those that belong to the client's user
   std::vector<right> rights = {};
-  bool enforced = true;          // else the node only tells what it would refuse
-  bool ends_connection = false;  // what it refuses ends the connection
+  bool enforced = true;             // else the node only tells what it would refuse
+  bool ends_connection = false;     // what it refuses ends the connection
+  bool publishes_anywhere = false;  // publishing needs no permission, but denials apply
 };
 
 struct decision {
@@ -70,6 +71,9 @@ class role {
   bool is_confined() const { return scope_.has_value(); }
   // A copy with further rights: the grants of one user.
   role extended_by(std::vector<right> more) const;
+  bool is_extended() const;
+  // A copy without those rights. Only for a role without closed groups.
+  role without_extension() const;
   // Whether a permission is for "$share/GROUP/...".
   bool names_group(std::string_view group) const;
   // A user owns the client IDs USER and GROUP@@@USER.
@@ -94,7 +98,9 @@ class role {
 
   std::string name_;
   bool any_client_id_, enforced_, ends_connection_;
+  bool publishes_anywhere_;
   bool looks_at_packets_ = false;
+  uint32_t own_denials_ = 0, own_permissions_ = 0;  // the rest came with extended_by()
   std::vector<line> denials_, permissions_;
   std::vector<std::string> closed_groups_;
   std::optional<std::vector<std::string>> scope_;  // none: all topics

@@ -167,6 +167,8 @@ settings to_settings(const config& c) {
   s.users = to_users(c);
   s.roles = to_roles(c);
   s.purges_on_reload = c.access().purge_on_reload();
+  s.external_grants = c.access().external_grants() && c.access().roles_size() > 0;
+  s.accepts_jwts = c.access().has_jwt();
   s.product = to_product_keys(c);
   s.reserves_credential_ids = c.product().reserve_credential_ids();
   s.counts_amqp_disconnects = c.product().amqp_count_disconnects();

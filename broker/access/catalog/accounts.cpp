@@ -188,9 +188,13 @@ verdict let_in(const User& u, const login& l) {
   v.role = has_own ? role_of(u, l.roles->enforced()) : l.roles->find(name);
   if (!v.role && l.roles->enforced())
     return {reason::not_authorized, "there is no role \"" + name + "\" in access.roles"};
-  if (v.role && u.grants_size() > 0)
-    v.role = std::make_shared<const access::role>(v.role->extended_by(to_rights(u.grants())));
+  v.role = with_grants(std::move(v.role), u);
   return v;
+}
+
+access::role_ptr with_grants(access::role_ptr role, const User& u) {
+  if (!role || u.grants().empty()) return role;
+  return std::make_shared<const access::role>(role->extended_by(to_rights(u.grants())));
 }
 
 verdict find_present_role(const login& l, const store& items, bool is_device) {

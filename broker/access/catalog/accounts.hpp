@@ -41,7 +41,8 @@ struct evidence {
   std::string issuer = {};       // of the JWT
   uint64_t key_fingerprint = 0;  // of the key that has signed the JWT
   uint64_t version = 0;          // of the credential in the catalog; 0: none
-  // The permissions of a catalog user, without its credential, so that a reload reads no disk.
+  // The permissions of a catalog user, without its credential, so that a reload reads no disk. For
+  // an external user with access.external_grants: its grants, even if there are none.
   std::shared_ptr<const User> entry = {};
 };
 
@@ -89,6 +90,8 @@ verdict check(const login& l, const sources& s);
 verdict check_token(const login& l, const access::web_tokens* keys);
 // What a user of this form may do here.
 verdict let_in(const User& u, const login& l);
+// `role` with the grants of `u`. Null, which allows everything, stays null.
+access::role_ptr with_grants(access::role_ptr role, const User& u);
 // What a user or device that has logged in earlier may do now. Needs no password. Reads the disk.
 verdict find_present_role(const login& l, const store& items, bool is_device);
 // Refuses a client of the product if the name is that of a user in the catalog. Reads the disk.

@@ -29,6 +29,8 @@ struct settings {
   bool reserves_credential_ids = false;
   bool counts_amqp_disconnects = false;
   bool purges_on_reload = false;
+  bool external_grants = false;  // then there are roles
+  bool accepts_jwts = false;
   proto::Trace trace = {};
   bool anonymous = true;                          // clients without credentials are let in
   std::map<std::string, bool> anonymous_at = {};  // the same for one listener, where it differs

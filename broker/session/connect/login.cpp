@@ -55,6 +55,10 @@ std::unique_ptr<login> login::of(session_base& s, client& c, const connect_reque
   return l;
 }
 
+void login::follow_user() {
+  if (!in_index_) in_index_.emplace(session_.user().user_name, session_.client_id());
+}
+
 void login::set_role(access::role_ptr r) {
   rights_.reset();
   if (r) rights_.emplace(std::move(r), client_.checked_user());

@@ -62,6 +62,8 @@ class login final : public core::delivery_gate {
   const core::shared_text& record() const { return record_; }
   const std::shared_ptr<const catalog::User>& entry() const { return entry_; }
   void set_entry(std::shared_ptr<const catalog::User> e) { entry_ = std::move(e); }
+  // From now on, changes of its user's items in the catalog reach this connection.
+  void follow_user();
 
   // -- clients of the product --
   bool has_product_tokens() const { return tokens_ && !tokens_->all().empty(); }
