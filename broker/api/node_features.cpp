@@ -10,7 +10,7 @@
 
 namespace dunlin::api {
 
-// What other nodes have responded. The features of a process do not change.
+// What the processes of other nodes have responded.
 struct known_features {
   struct process {
     std::string node;
@@ -59,7 +59,7 @@ std::optional<response> refusal_for_features(const feature_list& needed,
   for (const auto& [node, index] : others.responses)
     if (const node_feature* missing = first_missing_feature(index, needed))
       return error_response(
-          409, "node " + node + " is older than 0.8, and would not " + missing->ability,
+          409, "node " + node + ' ' + missing->cause + ", and would not " + missing->ability,
           std::string("upgrade all nodes first, or ") + missing->alternative);
   if (others.not_heard.empty()) return std::nullopt;
   return try_again("node " + others.not_heard.front() + " did not respond, and might not " +

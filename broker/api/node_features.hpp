@@ -15,9 +15,10 @@
 namespace dunlin::api {
 
 struct node_feature {
-  const char* name;         // in Index.features
-  const char* ability;      // completes "the node would not ..."
-  const char* alternative;  // completes "upgrade all nodes first, or ..."
+  const char* name;                         // in Index.features
+  const char* ability;                      // completes "the node would not ..."
+  const char* alternative;                  // completes "upgrade all nodes first, or ..."
+  const char* cause = "is older than 0.8";  // why a node may lack it
 };
 using feature_list = std::vector<node_feature>;
 

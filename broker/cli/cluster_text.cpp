@@ -44,7 +44,8 @@ std::string older_node_hint(const std::string& name, const api::ClusterNode& n) 
       " does not run the stored rules that set when_blocked or condition, so they miss its "
       "clients' messages";
   if (!n.lacks_grants()) return name + rules + ": upgrade it to 0.8, or remove those keys";
-  return name + grants + (n.lacks_rules() ? ", and" + rules : "") + ": upgrade it to 0.8";
+  return name + grants + (n.lacks_rules() ? ", and" + rules : "") +
+         ": upgrade it to 0.8, and set access.external_grants";
 }
 
 // What the operator should look at; empty: nothing is wrong with the node.

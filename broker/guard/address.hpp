@@ -1,34 +1,23 @@
-// IP addresses and networks. An IPv4 address is kept as the IPv6 address ::ffff:a.b.c.d, so that it
-// is the same on IPv4 and IPv6 sockets.
-//
-// Pure; used by ban_list.hpp.
+// The IP addresses and networks of clients. Pure; used by ban_list.hpp.
 //
 //   parse_network("10.0.0.0/8")->holds(*address_of_peer("10.1.2.3:55"));  // true
 #pragma once
 
-#include <array>
-#include <cstdint>
 #include <optional>
-#include <string>
 #include <string_view>
+
+#include "base/ip_network.hpp"
 
 namespace dunlin::guard {
 
-using ip = std::array<uint8_t, 16>;
+using inet::ip;
+using inet::masked;
+using inet::network;
+using inet::parse_ip;
+using inet::parse_network;
+using inet::to_string;
 
-struct network {
-  ip base{};
-  uint8_t bits = 128;  // prefix length in the IPv6 form
-
-  bool holds(const ip& a) const;
-};
-
-std::optional<ip> parse_ip(std::string_view s);
-// "10.1.2.3", "10.0.0.0/8", "::1" or "2001:db8::/32"; clears the host bits.
-std::optional<network> parse_network(std::string_view s);
 // The address in "10.1.2.3:55" or "[::1]:55"; empty for a peer without one (a Unix socket).
 std::optional<ip> address_of_peer(std::string_view peer);
-ip masked(const ip& a, uint8_t bits);
-std::string to_string(const network& n);
 
 }  // namespace dunlin::guard

@@ -28,7 +28,7 @@ files_of() { # target
     record_*) ls broker/modes/disk/store/{checkpoint,pieces}.cpp broker/routing/store/{kept_records,records}.cpp broker/modes/postgresql/inbox/pack.cpp rules/record.cpp ;;
     backend_*) ls rules/mapping.cpp rules/rocketmq/inflate.cpp ;;
     remoting_*) ls rules/remoting/{frame,json,messages,results,routes}.cpp ;;
-    identity_*) ls broker/access/password_hash.cpp broker/guard/address.cpp ;;
+    identity_*) ls broker/access/password_hash.cpp base/ip_network.cpp broker/guard/address.cpp ;;
     amqp_*) ls broker/product/amqp/{codec,protocol}.cpp ;;
     catalog_*) ls broker/access/catalog/{catalog,accounts}.cpp ;;
     config_*) ls broker/config/*.cpp ;;
