@@ -147,7 +147,7 @@ std::vector<std::string> route_table::candidates(std::string_view topic) const {
 }
 
 bool route_table::has_group(std::string_view name, std::string_view filter) const {
-  return has_group(std::string("$share/").append(name).append("/").append(filter));
+  return has_group(mqtt::shared_filter{name, filter}.text());
 }
 
 }  // namespace dunlin::core

@@ -78,7 +78,7 @@ rewritten topic_rewrite::subscribe(std::string_view filter, const topic_user& wh
   const rewritten r = run(&compiled::subscribe, shared ? shared->filter : filter, who, out);
   if (r != rewritten::changed) return r;
   if (!mqtt::valid_topic_filter(out) || mqtt::parse_shared(out)) return rewritten::refused;
-  if (shared) out = std::string("$share/").append(shared->group) + "/" + out;
+  if (shared) out = mqtt::shared_filter{shared->group, out}.text();
   return r;
 }
 

@@ -67,6 +67,10 @@ bool has_wildcard(std::string_view filter) {
   return filter.find_first_of("+#") != std::string_view::npos;
 }
 
+std::string shared_filter::text() const {
+  return std::string(share_prefix).append(group).append("/").append(filter);
+}
+
 std::optional<shared_filter> parse_shared(std::string_view filter) {
   if (!filter.starts_with(share_prefix)) return std::nullopt;
   filter.remove_prefix(share_prefix.size());

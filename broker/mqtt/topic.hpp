@@ -4,6 +4,7 @@
 #pragma once
 
 #include <optional>
+#include <string>
 #include <string_view>
 
 namespace dunlin::mqtt {
@@ -24,6 +25,8 @@ bool has_wildcard(std::string_view filter);
 struct shared_filter {
   std::string_view group;
   std::string_view filter;
+
+  std::string text() const;  // "$share/group/filter"
 };
 // Splits "$share/group/filter". Empty when the filter is not a shared one.
 std::optional<shared_filter> parse_shared(std::string_view filter);

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "broker/core/route_table.hpp"
+#include "broker/mqtt/topic.hpp"
 #include "broker/routing/admission/admission.hpp"
 #include "broker/routing/shard.hpp"
 #include "runtime/spawn_function.hpp"
@@ -113,8 +114,7 @@ void shard::release_kept_messages(group& g, const receiver_status* to) {
 void shard::return_to_inbox(dunlin::dispatch_again& d) {
   publish_batch b{.items = {}, .from = {}, .routes = node_.inboxes->routes.load()};
   if (!b.routes->has_group(d.group.view(), d.filter.view())) return;
-  b.only_group = core::shared_text(
-      std::string("$share/").append(d.group.view()).append("/").append(d.filter.view()));
+  b.only_group = core::shared_text(mqtt::shared_filter{d.group.view(), d.filter.view()}.text());
   std::erase_if(d.messages, [&](const mqtt::message_ptr& m) {
     if (m->qos() == 0 || m->is_relabeled()) return false;  // the writer matches by the topic
     b.items.push_back({.msg = m, .for_inboxes = true});

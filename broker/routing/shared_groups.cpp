@@ -34,8 +34,8 @@ group::member* pick_as_database(group& g, bool sticky, uint64_t hash) {
 }  // namespace
 
 std::string member_text::to_text() const {
-  std::string text = "$share/";
-  text.append(group.view()).append("/").append(filter.view()).push_back('\0');
+  std::string text = mqtt::shared_filter{group.view(), filter.view()}.text();
+  text.push_back('\0');
   text.append(reinterpret_cast<const char*>(&client_hash), sizeof client_hash);
   if (uses_inbox) text.push_back('i');
   text.push_back(static_cast<char>('0' + static_cast<int>(state)));

@@ -6,6 +6,7 @@
 
 #include "base/log.hpp"
 #include "base/wall_clock.hpp"
+#include "broker/mqtt/topic.hpp"
 #include "broker/operate/history/observer.hpp"
 #include "broker/session/client_host.hpp"
 #include "broker/session/expiry_sweep.hpp"
@@ -333,7 +334,7 @@ void deliveries::return_unsent(uint32_t share) {
 
 void deliveries::return_unsent(const dunlin::return_unsent& request) {
   const std::string_view group = request.group.view(), filter = request.filter.view();
-  const core::filter_ptr text(std::string("$share/").append(group).append("/").append(filter));
+  const core::filter_ptr text(mqtt::shared_filter{group, filter}.text());
   dispatch_again(take_unsent(core::share_of(group, filter)), {core::filter_parts(text)});
 }
 

@@ -46,8 +46,7 @@ void crowded_groups::move_member(const listed_gate& member, const gate_interests
 }
 
 void crowded_groups::set_members(const group_members& m) {
-  const auto g = groups_.find(
-      std::string("$share/").append(m.name.view()).append("/").append(m.filter.view()));
+  const auto g = groups_.find(mqtt::shared_filter{m.name.view(), m.filter.view()}.text());
   if (g == groups_.end()) return m.is_listed->store(false);
   group_members& known = g->second.known;
   if (known.strategy != m.strategy || (g->second.is_hashed() && known.hashes != m.hashes))
