@@ -37,7 +37,6 @@ struct catalog_calls {
   std::function<bool(std::string_view name)> is_configured_user = {};  // in access.users
   std::function<bool()> hashes_passwords = {};                         // access.hash_passwords
   std::function<bool()> has_external_grants = [] { return false; };    // access.external_grants
-  std::function<bool()> accepts_jwts = [] { return false; };           // access.jwt
   // Reads the catalog: call it on a worker.
   std::function<absl::StatusOr<AccessDecision>(const AccessQuestion&)> decide_access = {};
   // Runs it on a thread that may wait for the disk.

@@ -162,7 +162,6 @@ std::shared_ptr<api::catalog_calls> catalog_service::calls() {
   };
   c->hashes_passwords = [this] { return hash_passwords_.load(); };
   c->has_external_grants = [this] { return node_.shared_settings()->external_grants; };
-  c->accepts_jwts = [this] { return node_.shared_settings()->accepts_jwts; };
   c->decide_access = [this](const api::AccessQuestion& q) {
     return decide_access(q, *node_.shared_settings(), opened_.load());
   };
