@@ -168,13 +168,18 @@ struct client_provider : virtual cluster_provider {
       end_user_session;
   // Publishes a message as an inbound rule does.
   std::function<void(operate::publication, std::function<void(operate::published)>)> publish;
-  // These two are null unless store.sessions is postgresql.
+  // These three are null unless store.sessions is postgresql.
   std::function<void(const std::string& id,
                      std::function<void(absl::StatusOr<std::optional<operate::stored_client>>)>)>
       stored_client;
   std::function<void(const operate::client_query&, const std::string& place,
                      std::function<void(absl::StatusOr<operate::offline_page>)>)>
       offline_clients;
+  // The client IDs of a user's persistent sessions, whichever node has them: the first `most` that
+  // sort after `after`.
+  std::function<void(const std::string& user, const std::string& after, size_t most,
+                     std::function<void(absl::StatusOr<std::vector<std::string>>)>)>
+      stored_sessions_of;
 };
 
 // Health, statistics and the life cycle of the node.
