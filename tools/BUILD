@@ -20,6 +20,13 @@ sh_test(
 ) for module in ["function_lengths", "slowest_tests"]]
 
 sh_test(
+    name = "class_files_test",
+    size = "small",
+    srcs = ["class_files_selftest.py"],
+    data = ["class_files.py", "function_lengths.py"],
+)
+
+sh_test(
     name = "debian_release_test",
     size = "small",
     srcs = ["debian_release_selftest.sh"],

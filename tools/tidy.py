@@ -2,19 +2,33 @@
 """Checks the style that no compiler checks: sizes, formatting, and which folder may include which.
 
 tools/tidy.py prints one line for each fault and a count; the exit code is 1 when there is a fault. `bazel test //...` runs it."""
+import collections
 import functools
 import pathlib
 import re
 import subprocess
 import sys
 
+from class_files import classes_defined
 from function_lengths import function_lengths
 
-LINES_MAX = 500
+LINES_MAX = 600
 FUNCTION_LINES_MAX = 70
 COLUMNS_MAX = 100
 PAGE_COLUMNS_MAX = 160  # of Markdown
 CODE = (".cpp", ".hpp")
+CLASS_FILES_MAX = 2  # .cpp files that define the methods of one class
+# These classes are older than that limit, and may not spread further.
+SPREAD_CLASSES = {
+    "dunlin::client": 8,
+    "dunlin::deliveries": 4,
+    "dunlin::inbox::session_link": 3,
+    "dunlin::inbox::writer": 3,
+    "dunlin::load::worker": 7,
+    "dunlin::other_nodes": 5,
+    "dunlin::rules::outbound_core": 3,
+    "dunlin::shard": 4,
+}
 
 # A folder may include itself and the folders of the rows above its own. A row's folders do not know each other.
 # A folder stands for those of its subfolders that have no row, and they may include each other.
@@ -119,6 +133,21 @@ def check_atomic_pointers(name: str, lines: list[str]) -> None:
             faults.append(f"{name}:{number}: has a data race in GCC 12: use base/locked_ptr.hpp")
 
 
+def check_classes(names: list[str]) -> None:
+    """Another file for the same class would meet LINES_MAX, and make nothing easier to read."""
+    files_of = collections.defaultdict(list)
+    for name in names:
+        for defined in classes_defined((root / name).read_text().splitlines()):
+            files_of[defined].append(name)
+    for defined, found in files_of.items():
+        if len(found) > (limit := SPREAD_CLASSES.get(defined, CLASS_FILES_MAX)):
+            places = ", ".join(found)
+            faults.append(f"{places}: {defined} is in more than {limit} files: extract a type")
+    for defined, limit in SPREAD_CLASSES.items():
+        if (count := len(files_of[defined])) < limit:
+            faults.append(f"tools/tidy.py: {defined} is in {count} files: update SPREAD_CLASSES")
+
+
 def check_format():
     if "version 14." not in subprocess.check_output(["clang-format", "--version"], text=True):
         print("format not checked: other versions than clang-format 14 format differently")
@@ -167,6 +196,7 @@ for source in sources:
         check_mode_independence(source, text)
 for schema in (name for name in files if name.endswith(".proto")):
     check_columns(schema, (root / schema).read_text().splitlines())
+check_classes([s for s in sources if s.endswith(".cpp") and not s.startswith("tests/")])
 check_format()
 check_folders()
 check_pages()
