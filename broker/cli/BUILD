@@ -12,6 +12,7 @@ dunlin_library(
         "//broker/api",
         "//broker/access/catalog",
         "//broker/config",
+        "//broker/core",
         "//broker/guard",
         "//broker/modes/postgresql/inbox",
         "//broker/mqtt",

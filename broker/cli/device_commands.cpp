@@ -96,7 +96,12 @@ int check_and_send(const node_command& c, command_options o, const CLI::App& sen
     if (arguments < 2) return usage_error("CLIENT and TOPIC are required");
     return send_command(c, std::move(o), arguments == 3);
   }
-  if (o.fleet.dry_run && arguments < 3) return show_fleet(c, o.fleet);
+  if (o.fleet.dry_run && arguments < 3) {
+    api::CommandRequest topics;
+    topics.set_topic(o.client);
+    topics.set_response_topic(o.response_topic);
+    return show_fleet(c, o.fleet, topics);
+  }
   if (arguments == 0 || arguments == 3 || o.fleet.file.empty())
     return usage_error("write --clients FILE TOPIC [MESSAGE], without a CLIENT");
   if (o.id.empty())
@@ -220,7 +225,11 @@ void add_commands_for_devices(command_line& c) {
   cancel.add_option("--id", o->id, "the command ID, in place of the argument");
   add_command_filters(list, *o);
   list.add_flag("--open", o->only_open, "only commands that have no final state yet");
-  send.add_option("TOPIC", o->topic, "the topic that the client sees (required)");
+  send.add_option("TOPIC", o->topic,
+                  "the topic that the client sees (required); with --clients, a level %c becomes "
+                  "each client's ID, also in --response-topic");
+  send.add_flag("--literal-topic", o->fleet.literal_topic, "send the levels %c and %u as they are")
+      ->needs("--clients");
   send.add_option("MESSAGE", o->message, "the payload (default: standard input)");
   send.add_option("--id", o->id, "the command ID, which makes a repetition safe (default: random)");
   send.add_option("--key", o->key, "replace the client's queued and sent commands with this key");

@@ -7,6 +7,7 @@
 
 #include "base/read_at_most.hpp"
 #include "broker/cli/client_file.hpp"
+#include "broker/cli/fleet_topics.hpp"
 #include "broker/cli/json_object.hpp"
 
 namespace dunlin::commands {
@@ -41,6 +42,20 @@ std::optional<client_file> load_client_file(const fleet_options& o) {
   return *std::move(file);
 }
 
+// False: it has printed an error.
+bool accepts_placeholders(const fleet_options& o, const api::CommandRequest& request,
+                          const std::vector<std::string>& clients) {
+  if (o.literal_topic) return true;
+  if (const auto error = placeholder_error(request, clients)) {
+    std::cerr << printable(*error) << '\n';
+    return false;
+  }
+  if (has_partial_placeholder(request))
+    std::cerr << "warning: a %c or %u within a level is sent as it is. Only a level that is "
+                 "exactly %c becomes the client ID\n";
+  return true;
+}
+
 class fleet_run {
  public:
   using clock = std::chrono::steady_clock;
@@ -52,22 +67,28 @@ class fleet_run {
     for (std::string& client : clients) targets_.push_back({std::move(client)});
   }
 
-  void submit(api::CommandRequest request) {
+  void submit(api::CommandRequest request, bool has_own_topics) {
+    const auto put_all = [&] {
+      if (!has_own_topics) return change_all("PUT", same_body(api::to_request_json(request)));
+      change_all("PUT", [&](const std::string& client) {
+        return api::to_request_json(request_for_client(request, client));
+      });
+    };
     request.set_keep_until_deadline(true);
-    change_all("PUT", api::to_request_json(request));
+    put_all();
     if (stopped_ || in_phase(phase::unsubmitted).empty()) return;
     std::cerr << "warning: a node is older than 0.7, so a repetition is safe only for "
                  "commands.retention_s\n";
     request.clear_keep_until_deadline();
-    change_all("PUT", api::to_request_json(request));
+    put_all();
   }
 
   // Returns whether any client has the command.
   bool cancel() {
     is_cancelling_ = true;
     for (target& t : targets_) t.state = "not_cancelled";
-    change_all("DELETE", "");
-    request_all(phase::open, "GET", "");
+    change_all("DELETE", same_body(""));
+    request_all(phase::open, "GET", same_body(""));
     return std::ranges::any_of(targets_, [](const target& t) { return t.state != "not_found"; });
   }
 
@@ -78,7 +99,7 @@ class fleet_run {
     while (!stopped_ && !in_phase(phase::open).empty() && clock::now() < until) {
       std::this_thread::sleep_until(std::min(until, clock::now() + pause));
       const auto began = clock::now();
-      request_all(phase::open, "GET", "");
+      request_all(phase::open, "GET", same_body(""));
       pause = pause_min + (clock::now() - began);
     }
   }
@@ -115,6 +136,11 @@ class fleet_run {
     std::string state = "not_submitted", reason = {};
     phase is = phase::unsubmitted;
   };
+  using body_maker = std::function<std::string(const std::string& client)>;
+
+  static body_maker same_body(std::string body) {
+    return [body = std::move(body)](const std::string&) { return body; };
+  }
 
   static std::string label_of(const std::string& state, const std::string& reason) {
     return printable(reason.empty() ? state : state + " (" + reason + ')');
@@ -195,10 +221,10 @@ class fleet_run {
     if (!std::exchange(stopped_, true)) refused(r);
   }
 
-  void change_all(const std::string& method, const std::string& body) {
+  void change_all(const std::string& method, const body_maker& body) {
     // The first request goes alone. It finds the API key, and errors that all others would share.
     target& first = targets_[in_phase(phase::unsubmitted).front()];
-    const auto reply = ask(node_, method, path_of(first), body);
+    const auto reply = ask(node_, method, path_of(first), body(first.client));
     if (!node_.guessed) first.state = "unknown";
     if (!reply) {
       stopped_ = true;
@@ -210,7 +236,7 @@ class fleet_run {
   }
 
   // Sends the request for each target in that phase, and repeats it through a short outage.
-  void request_all(phase p, const std::string& method, const std::string& body) {
+  void request_all(phase p, const std::string& method, const body_maker& body) {
     api::parallel_calls calls(node_.url, node_.key, node_.trust, parallel_);
     std::deque<size_t> left = in_phase(p);
     auto answered_at = clock::now();
@@ -219,8 +245,10 @@ class fleet_run {
       if (calls.pending() == 0 && std::exchange(pausing, false))
         std::this_thread::sleep_for(retry_pause);
       for (; !stopped_ && !pausing && !left.empty() && calls.pending() < parallel_;
-           left.pop_front())
-        calls.send(left.front(), method, path_of(targets_[left.front()]), body);
+           left.pop_front()) {
+        const target& t = targets_[left.front()];
+        calls.send(left.front(), method, path_of(t), body(t.client));
+      }
 
       const auto [index, reply] = calls.next();
       if (reply.ok() && reply->status < 500) {
@@ -263,9 +291,9 @@ bool is_send_success(std::string_view state, const api::CommandRequest& request,
 int send_to_fleet(const node_command& c, const fleet_options& o, const std::string& id,
                   const api::CommandRequest& request, std::chrono::seconds wait) {
   auto file = load_client_file(o);
-  if (!file) return wrong_configuration;
+  if (!file || !accepts_placeholders(o, request, file->ids)) return wrong_configuration;
   fleet_run run(c, std::move(file->ids), id, o.parallel);
-  run.submit(request);
+  run.submit(request, !o.literal_topic && has_client_level(request));
   run.await(fleet_run::clock::now() + wait);
   return run.report(
       [&](const std::string& state) { return is_send_success(state, request, wait.count() > 0); });
@@ -282,9 +310,9 @@ int cancel_for_fleet(const node_command& c, const fleet_options& o, const std::s
   return run.report([is_known](const std::string&) { return is_known; });
 }
 
-int show_fleet(const node_command& c, const fleet_options& o) {
+int show_fleet(const node_command& c, const fleet_options& o, const api::CommandRequest& request) {
   const auto file = load_client_file(o);
-  if (!file) return wrong_configuration;
+  if (!file || !accepts_placeholders(o, request, file->ids)) return wrong_configuration;
   if (c.json)
     std::cout
         << json_object().count("clients", file->ids.size()).texts("clientIds", file->ids).line();

@@ -14,6 +14,7 @@ struct fleet_options {
   std::string column = {};  // see client_file.hpp
   uint32_t parallel = 32;   // half of the connections that long polls leave free by default
   bool dry_run = false;
+  bool literal_topic = false;  // else see fleet_topics.hpp
 };
 
 // Prints the progress to standard error, and then a count for each state. Returns the exit code.
@@ -23,8 +24,9 @@ int send_to_fleet(const node_command& c, const fleet_options& o, const std::stri
 // The same for a cancellation. It succeeds if a client has the command, and none will be sent it.
 int cancel_for_fleet(const node_command& c, const fleet_options& o, const std::string& id);
 
-// For --dry-run: prints the client IDs, without a request.
-int show_fleet(const node_command& c, const fleet_options& o);
+// For --dry-run: prints the client IDs, and checks them against the topics of `request`.
+int show_fleet(const node_command& c, const fleet_options& o,
+               const api::CommandRequest& request = {});
 
 // Whether `commands send` succeeds for a command in this state.
 bool is_send_success(std::string_view state, const api::CommandRequest& request, bool has_waited);

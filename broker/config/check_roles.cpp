@@ -60,14 +60,53 @@ bool is_denied(const proto::Role& role, std::string_view filter, TopicRight::Act
 
 void warn_of_cancelled_permission(const checker& k, const proto::Role& role, const TopicRight& r,
                                   const std::string& path) {
-  for (const auto act : {TopicRight::PUBLISH, TopicRight::SUBSCRIBE})
-    if ((r.allow() == act || r.allow() == TopicRight::ALL) &&
-        !is_denied(role, without_group(r.filter()), act))
-      return;
-  k.warn(path + ".filter", '"' + r.filter() +
-                               "\" allows nothing, because a deny rule of this role covers it and "
-                               "always takes precedence. Remove the deny rule: what no rule allows "
-                               "is denied anyway");
+  const std::string_view filter = without_group(r.filter());
+  // The rule of a shared subscription never allows publishing.
+  const bool means_publish = r.allow() != TopicRight::SUBSCRIBE && filter == r.filter();
+  const bool means_subscribe = r.allow() != TopicRight::PUBLISH;
+  const bool publishes = means_publish && !is_denied(role, filter, TopicRight::PUBLISH);
+  const bool subscribes = means_subscribe && !is_denied(role, filter, TopicRight::SUBSCRIBE);
+  if (publishes == means_publish && subscribes == means_subscribe) return;
+
+  std::string what = "nothing", otherwise;
+  if (publishes || subscribes) {
+    what = publishes ? "no subscriptions" : "no publishing";
+    otherwise = ". If you intend that, write allow: ";
+    otherwise += publishes ? "publish" : "subscribe";
+  }
+  k.warn(path + ".filter", '"' + r.filter() + "\" allows " + what +
+                               ", because a deny rule of this role covers it and always takes "
+                               "precedence. Remove the deny rule: what no rule allows is denied "
+                               "anyway" +
+                               otherwise);
+}
+
+bool role_may_subscribe(const proto::Role& role, std::string_view filter) {
+  const auto applies = [](TopicRight::Act act) {
+    return act == TopicRight::SUBSCRIBE || act == TopicRight::ALL;
+  };
+  bool is_allowed = false;
+  for (const TopicRight& r : role.topics()) {
+    if (applies(r.deny()) && mqtt::overlaps(r.filter(), without_group(filter))) return false;
+    is_allowed |=
+        r.deny() == TopicRight::NONE && applies(r.allow()) &&
+        (mqtt::covers(r.filter(), without_group(filter)) || mqtt::covers(r.filter(), filter));
+  }
+  return is_allowed;
+}
+
+// An automatic subscription needs no permission, so "rooms/#" opens every room to every client.
+void warn_of_automatic_subscription(const checker& k, int i) {
+  const std::string& filter = k.config.topics().auto_subscribe(i).filter();
+  if (!mqtt::valid_topic_filter(filter) || !mqtt::has_wildcard(filter) ||
+      core::topic_pattern(filter, 0).has_placeholder())
+    return;
+  for (const proto::Role& role : k.config.access().roles())
+    if (!role_may_subscribe(role, filter))
+      return k.warn("topics.auto_subscribe." + std::to_string(i) + ".filter",
+                    "every client receives \"" + filter + "\", although the role \"" + role.name() +
+                        "\" may not subscribe to it: automatic subscriptions need no permission. "
+                        "Put %u or %c into the filter, or allow it in that role");
 }
 
 // A permission like "%u/#" is meant to isolate its clients, but includes {parent}/p2p/{clientId}.
@@ -122,6 +161,9 @@ void check_roles(const checker& k) {
     k.fault("access.roles", "has no value",
             "list the roles; [] means that everybody may do everything");
   for (int i = 0; i < a.roles_size(); ++i) check_role(k, i);
+  if (k.wrong.empty())  // the roles' filters are valid
+    for (int i = 0; i < k.config.topics().auto_subscribe_size(); ++i)
+      warn_of_automatic_subscription(k, i);
   for (int i = 0; i < a.users_size(); ++i)
     if (a.roles_size() > 0 || a.users(i).has_role()) check_role_of_user(k, i);
   if (a.roles_size() > 0 && a.anonymous() && !has_role(a, access::anonymous_role))

@@ -64,6 +64,44 @@ def test_a_repeated_run_sends_nothing_twice(deploy):
     assert (late.returncode, counts(late.stdout)) == (1, {"queued": 1})
 
 
+def send_to_topic(node, clients, topic, *more, name="update"):
+    words = send_words(node, clients, *more, name=name)
+    return dunlin(node, *[topic if word == "fw/set" else word for word in words])
+
+
+def test_each_client_gets_its_own_topic(deploy):
+    near, far = deploy.pair(ON)
+    ids = ["lamp", "ü %c", "$1"]
+    devices = [far.client(name, 5, keep_alive=0) for name in ids]
+    for _ in range(2):
+        done = send_to_topic(near, ids, "fw/%c/x%c/", "--response-topic", "done/%c")
+        assert done.returncode == 0 and "within a level is sent as it is" in done.stderr
+    assert json.loads(done.stdout)["repeated"] == 3
+    for name, device in zip(ids, devices, strict=True):
+        command = device.take()
+        assert command.topic == f"fw/{name}/x%c/"
+        assert command.props["response_topic"] == f"done/{name}"
+
+
+def test_placeholders_are_checked_before_anything_is_sent(make_node):
+    node = make_node(ON)
+    ids = ["lamp", "$1", "a/b", "a+", "a#"]
+    for topic, more, error in [
+        ("fw/%c", [], '"a/b" and 2 more cannot replace %c'),
+        ("fw/%c", ["--dry-run"], '"a/b" and 2 more cannot replace %c'),
+        ("fw", ["--response-topic", "%c/done"], '"$1" and 3 more cannot replace %c'),
+        ("fw/%u", [], "write %c for the client ID"),
+        ("fw", ["--response-topic", "%u"], "write %c for the client ID"),
+    ]:
+        done = send_to_topic(node, ids, topic, *OFFLINE, *more)
+        assert (done.returncode, done.stdout) == (2, "") and error in done.stderr
+    assert not search(node.api)
+
+    assert send_to_topic(node, ids, "fw/%c/%u", *OFFLINE, "--literal-topic").returncode == 0
+    assert dunlin(node, "commands", "send", "one", "fw/%c/%u", "v2", *OFFLINE).returncode == 0
+    assert [command["topic"] for command in search(node.api)] == ["fw/%c/%u"] * 6
+
+
 def test_a_run_continues_through_a_restart(make_node):
     node, ids = make_node(ON), [f"c{i}" for i in range(1500)]
     with start_sending(node, ids, *OFFLINE, "--parallel", "4") as run:

@@ -7,6 +7,7 @@ import json
 import time
 
 import pytest
+import yaml
 
 from kit import wire
 from kit.deployment import both_clusters
@@ -341,7 +342,43 @@ def test_check_warns_of_traps_in_roles(make_node):
         assert warnings({"filter": harmless}) == ""
     assert warnings({"filter": "%u/#", "allow": "subscribe"}) == ""
     assert "allows nothing" in warnings(OWN, {"filter": "#", "deny": "all"})
-    assert warnings({"filter": "a/#"}, {"filter": "#", "deny": "publish"}) == ""
+    for denied, lost, left in [
+        ("subscribe", "no subscriptions", "publish"),
+        ("publish", "no publishing", "subscribe"),
+    ]:
+        denial = {"filter": "+/#", "deny": denied}
+        said = warnings({"filter": "a/#"}, denial)
+        assert f'"a/#" allows {lost}' in said and f"write allow: {left}" in said
+        assert warnings({"filter": "a/#", "allow": left}, denial) == ""
+        assert warnings({"filter": "a/#"}, {"filter": "a/b", "deny": denied}) == ""
+    assert warnings({"filter": "$share/g/a/#"}, {"filter": "#", "deny": "publish"}) == ""
+
+
+def test_check_warns_of_an_automatic_subscription_beyond_a_role(make_node):
+    node = make_node({}, start=False)
+
+    def warnings(automatic, *topics):
+        roles = [{"name": "wide", "topics": [{"filter": "#"}]}]
+        roles.append({"name": "default", "topics": list(topics)})
+        config = {"access": {"anonymous": False, "roles": roles}}
+        config["topics"] = {"auto_subscribe": [{"filter": automatic}]}
+        node.config_path.write_text(yaml.safe_dump(config))
+        code, _, said = dunlin(node, "check")
+        assert code == 0, said
+        return said
+
+    rooms = {"filter": "rooms/#"}
+    for narrower in (
+        [{"filter": "rooms/%u/#"}],
+        [{**rooms, "allow": "publish"}],
+        [rooms, {"filter": "rooms/staff", "deny": "subscribe"}],
+    ):
+        said = warnings("rooms/#", *narrower)
+        assert 'topics.auto_subscribe.0.filter: every client receives "rooms/#"' in said
+        assert 'the role "default"' in said
+    assert warnings("rooms/+", rooms, {"filter": "rooms/staff", "deny": "publish"}) == ""
+    for harmless in ("news", "inbox/%u/#", "$share/all/rooms/#"):
+        assert warnings(harmless, rooms) == ""
 
 
 def test_the_placeholder_of_an_example_is_no_password(make_node):
