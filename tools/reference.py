@@ -160,6 +160,7 @@ This page lists every command of `dunlin`. `dunlin help COMMAND` prints the same
 
 The exit code is 0 on success, 1 if the operation failed or the node did not respond, and 2 if the
 command line or the configuration is invalid. `dunlin --version` prints the version."""
+ARGUMENT_COLUMNS = ["Argument", "Value", "Description"]
 SHARED_BY_MIN = 10  # an option of this many commands is described once
 
 
@@ -169,15 +170,41 @@ def option_row(option: Json) -> list[str]:
     return [code(name), code(option["type"].split(":")[0]), text]
 
 
+def arguments_block(command: str, options: list[Json], described: dict[str, str]) -> str:
+    """Consecutive arguments that an earlier command has too share one row.
+
+    `described` maps each row to the first command that has it.
+    """
+    if len(options) == 1:
+        name, value, text = option_row(options[0])
+        label = "Option" if options[0]["name"][0] == "-" else "Argument"
+        return paragraph(f"{label} {name}{f' ({value})' if value else ''}: {text}")
+
+    def origin(row: list[str]) -> str:
+        return described.setdefault(" ".join(row), command)
+
+    rows: list[list[str]] = []
+    for first, group in itertools.groupby(map(option_row, options), origin):
+        same = list(group)
+        if first == command or len(same) == 1:
+            rows += same
+        else:
+            link = f"[`{first}`](#{first.replace(' ', '-')})"
+            rows.append([" <br>".join(row[0] for row in same), "", f"As in {link}."])
+    if len(rows) == 1:
+        return paragraph(f"Arguments: {rows[0][0].replace(' <br>', ', ')}. {rows[0][2]}")
+    return table(ARGUMENT_COLUMNS, rows)
+
+
 def cli_page(commands: list[Json]) -> str:
     every = [option for command in commands for option in command["options"]]
     shared: list[Json] = []
     for option in every:
         if option["name"][0] == "-" and option not in shared:
             shared += [option] if every.count(option) >= SHARED_BY_MIN else []
-    header = ["Argument", "Value", "Description"]
+    described: dict[str, str] = {}
     note = "A command takes all of these, unless its section lists its common options."
-    blocks = [COMMANDS, "## Common options", note, table(header, map(option_row, shared))]
+    blocks = [COMMANDS, "## Common options", note, table(ARGUMENT_COLUMNS, map(option_row, shared))]
     for command in commands[1:]:
         options = command["options"]
         common = [code(o["name"].split(",")[-1]) for o in options if o in shared]
@@ -186,7 +213,7 @@ def cli_page(commands: list[Json]) -> str:
         blocks += [
             f"{'#' * len(command['command'].split())} {command['command']}",
             paragraph(sentence(command["description"])),
-            table(header, (option_row(o) for o in options if o not in shared)),
+            arguments_block(command["command"], [o for o in options if o not in shared], described),
             f"Common options: {', '.join(common) or 'none'}." if differs else "",
         ]
     return page("Command reference", blocks)
@@ -273,6 +300,26 @@ def api_sentence(text: str, fields: Iterable[str]) -> str:
     return sentence("one of " + text if re.match(r"[a-z]+, [a-z]+[,;]", text) else text)
 
 
+def fields_block(properties: Json) -> str:
+    """A sentence with the fields that need no description, by type, and then the others."""
+    rows: list[list[str]] = []
+    plain: dict[str, list[str]] = {}
+    for field, schema in properties.items():
+        if text := api_sentence(schema.get("description", ""), properties):
+            rows.append([code(field), type_of(schema), text])
+        else:
+            plain.setdefault(type_of(schema), []).append(code(field))
+    described = table(["Field", "Type", "Description"], rows)
+    if len(rows) == 1:
+        described = "- {} ({}): {}".format(*rows[0])
+    if not plain:
+        return described
+    listed = "; ".join(f"{', '.join(fields)} ({kind})" for kind, fields in plain.items())
+    if not rows:
+        return paragraph(f"Fields: {listed}.")
+    return paragraph(f"Fields: {listed}; and:") + "\n\n" + described
+
+
 def api_page(document: Json) -> str:
     routes = [
         route_row(method, path, operation)
@@ -283,14 +330,10 @@ def api_page(document: Json) -> str:
     blocks = [ROUTES, "## Routes", table(header, routes), "## Objects"]
     for name, schema in document["components"]["schemas"].items():
         properties = schema.get("properties", {})
-        fields = [
-            [code(field), type_of(s), api_sentence(s.get("description", ""), properties)]
-            for field, s in properties.items()
-        ]
         blocks += [
             f"### {name} object",
             paragraph(api_sentence(schema.get("description", ""), properties)),
-            table(["Field", "Type", "Description"], fields),
+            fields_block(properties),
         ]
     return page("HTTP API reference", blocks)
 
