@@ -7,8 +7,9 @@ import signal
 import traceback
 from dataclasses import dataclass
 
-from kit.deployment import POSTGRESQL, Deployment
+from kit.deployment import DISK, Deployment
 from kit.postgresql import shared_server
+from mixed import OLD_NODE, MixedDeployment
 from scene import Scene
 from verdict import Figures
 
@@ -46,12 +47,15 @@ def play_both(situation, kind, programs, folder):
     with contextlib.ExitStack() as stack:
         for side, (name, program) in enumerate(zip(("old", "new"), programs)):
             store = {}
-            if kind == POSTGRESQL:
+            if kind != DISK:
                 database = shared_server().database()
                 stack.callback(database.drop)
                 store = database.config()
             (folder / name).mkdir(parents=True)
-            deployment = Deployment(kind, str(program), folder / name)
+            if kind in OLD_NODE:
+                deployment = MixedDeployment(kind, str(programs[0]), str(program), folder / name)
+            else:
+                deployment = Deployment(kind, str(program), folder / name)
             reader, writer = FORK.Pipe(duplex=False)
             arguments = situation, deployment, store, Meeting(arrivals, side), writer
             process = FORK.Process(target=_play, args=arguments)

@@ -17,6 +17,7 @@ sys.path.append(str(ROOT / "tests/e2e"))
 from accepted import ACCEPTED  # noqa: E402
 from kit.deployment import DEPLOYMENTS  # noqa: E402
 from kit.interruption import tear_down_on_sigterm  # noqa: E402
+from mixed import OLD_NODE  # noqa: E402
 from play import play_both  # noqa: E402
 from situations import SITUATIONS  # noqa: E402
 from verdict import confirmed, excuse, harms, idle, side_by_side  # noqa: E402
@@ -38,7 +39,8 @@ def parse_arguments():
     add("old", type=path, help="the program of the last release")
     add("new", type=path)
     add("--situations", nargs="+", choices=SITUATIONS, default=SITUATIONS, metavar="NAME")
-    add("--deployments", nargs="+", choices=DEPLOYMENTS, default=DEPLOYMENTS)
+    kinds = (*DEPLOYMENTS, *OLD_NODE)
+    add("--deployments", nargs="+", choices=kinds, default=kinds)
     add("--runs", type=int, default=2, help="in how many runs a harm that may be noise must occur")
     add("--folder", type=path, default=ROOT / ".run/comparison", help="for the nodes' logs")
     return parser.parse_args()
