@@ -25,7 +25,9 @@ from ledger import Ledger, Publishers  # noqa: E402
 FORK = multiprocessing.get_context("fork")
 DEVICES, WINDOW, PATIENCE_S, QUEUE_MAX = 2000, 10, 5, 50_000
 CAPACITY, OVERLOAD, USUAL = 1500, 15_000, 150  # messages per second
-FIRST_BURST_S, MEASURED_S = 35, 30  # the first is longer than the backend takes for a full queue
+# The first timeouts fill the queue from half to three quarters with messages that are then
+# repeated. The repeats have been admitted after 20 s, and delivered 25 s later.
+FIRST_BURST_S, MEASURED_S = 50, 30
 RECOVERY_S = 1.5 * (QUEUE_MAX + DEVICES * WINDOW) / (CAPACITY - USUAL) + 5
 
 
@@ -138,7 +140,8 @@ def test_an_impatient_fleet_gets_the_rate_of_its_backend_and_recovers(kind, clea
         assert fleet.loop.run(WAIT_S, lambda: all(device.is_ready for device in fleet.devices))
 
         fleet.offer(OVERLOAD)
-        measure(fleet, backend, FIRST_BURST_S)
+        for _ in range(FIRST_BURST_S // 10):
+            measure(fleet, backend, 10)
         pubacks, new = measure(fleet, backend, MEASURED_S)
         assert backend.process.is_alive(), "the backend was disconnected"
         assert backend.stall.value < 1, "the machine is too busy: the backend has stalled"
