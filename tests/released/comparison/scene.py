@@ -59,15 +59,25 @@ class Scene:
             status, response = self.call(reload, node)
             assert status == 200, response
 
-    def restart(self, node, kill=False):
-        """No bystander publishes and closes meanwhile, since chance would decide on its loss."""
+    def restart(self, node, kill=False, first=None):
+        """No bystander publishes and closes meanwhile, since chance would decide on its loss.
+
+        The node's other clients return after the client `first`.
+        """
         self.is_restarting = True
         self.run(0.2)
         self.wait_for(self.ledger.parties[PASSERS_BY].is_settled, 5)
         began = time.monotonic()
         self.call(node.kill9 if kill else node.stop)
-        self.call(node.start)
+        self.run(0.1)  # the clients notice it
         present = [c for c in self.clients if isinstance(c, Client) and c.connect_at is not None]
+        later = [c for c in present if first and c is not first and c.port == node.port]
+        for client in later:
+            client.connect_at = None
+        self.call(node.start)
+        self.run(WAIT_S, lambda: not first or first.is_ready)
+        for client in later:
+            client.join()
         self.run(WAIT_S, lambda: all(client.is_ready for client in present))
         self.ledger.outage = began, time.monotonic()
         self.wait_for(lambda: True)

@@ -280,7 +280,7 @@ def node_stops_while_publishers_wait(scene):
         options = {"window": 100, "clean": clean, "to": [backend]}
         scene.visit("meters publish", "up/meter", 100, linger=60, **options)
     scene.run(2)
-    scene.restart(scene.near)
+    scene.restart(scene.near, first=backend)  # otherwise chance decides whether its queue overflows
     scene.run(3)
 
 
