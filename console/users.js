@@ -73,6 +73,17 @@ function permission_list(name, done) {
       !stays(t) && button(verb(t), remove(t), 'small', `${verb(t)}: ${action_of(t)} to ${t.filter}`)]});
 }
 
+async function purge_user(here) {
+  let sessions = 0, commands = 0, from = '';
+  do {
+    const part = await call('POST', `${here}/purge?${new URLSearchParams({from})}`);
+    sessions += part.sessions;
+    commands += part.commands;
+    from = part.next;
+  } while (from);
+  return `The user is purged. Sessions ended: ${sessions}. Commands cancelled: ${commands}.`;
+}
+
 export async function user(page, name) {
   const here = path`/api/v1/users/${name}`, said = el('p', {role: 'status'}), summary = el('section');
   const done = (words) => { fill(said, words); page.refresh(); };
@@ -98,8 +109,14 @@ export async function user(page, name) {
     done(['The grant for ', text(filter), ' is added.']);
   });
   const remove = async () => {
-    if (!await sure(`Remove the user ${name}? Its clients cannot log in any more.`, 'Remove')) return;
+    if (!await sure(`Remove the user ${name}? Its clients cannot log in any more. Its sessions, queued messages and open commands remain, even for a later user of that name, until you purge it.`, 'Remove')) return;
     await call('DELETE', here).then(() => { location.hash = '#/access'; }, (e) => done(failure(e)));
+  };
+  const purge = async () => {
+    if (!await sure(`Purge the user ${name}? This removes the user, ends its sessions with their queued messages, and cancels its open commands. A valid token still logs in, unless you ban the user first.`, 'Purge')) return;
+    fill(said, 'Purging…');
+    done(await purge_user(here).catch(failure));
+    clients.reload();
   };
   const clients = paged_list(page, {load: (query) => get('/api/v1/clients', query), items: 'clients', empty: 'No sessions.',
     columns: ['Client ID', 'State', 'Address', 'Node'], row: (c) => [client_link(c.clientId), state(c), text(c.address), text(c.node)]});
@@ -113,11 +130,13 @@ export async function user(page, name) {
       return fill(summary, await is_configured(name)
         ? [el('p.hint', 'This user is defined in the configuration file. Change it there, and reload the nodes.'),
           el('div.buttons', ban_button('Ban user', 'userName', name, done))]
-        : el('p.hint', 'There is no such user. Users of tokens or of an authentication service are not stored here.'));
+        : [el('p.hint', 'There is no such user. Users of tokens or of an authentication service are not stored here.'),
+          el('div.buttons', ban_button('Ban user', 'userName', name, done), button('Purge this user', purge))]);
     }
     fill(summary, facts([['Role', role_of(u)], ['Created', time(u.createdMs)], ['Changed', time(u.changedMs)]]),
       el('div.buttons', !u.signMode && [button('Add grant', grant), button('Change role', change_role)],
-        button('Reset password', reset), ban_button('Ban user', 'userName', name, done), button('Remove this user', remove)));
+        button('Reset password', reset), ban_button('Ban user', 'userName', name, done), button('Remove this user', remove),
+        button('Purge this user', purge)));
     const role = u.topics?.length || u.signMode ? [] : roles.find((r) => r.name === (u.role || 'default'))?.topics;
     permissions.show(Object.entries({role, own: u.topics, grant: u.grants})
       .flatMap(([source, all = []]) => all.map((t) => ({...t, source}))));

@@ -1,6 +1,8 @@
 // Messages from backends to clients, and who is connected.
 #include <algorithm>
 #include <cmath>
+#include <mutex>
+#include <set>
 
 #include "broker/api/gather.hpp"
 #include "broker/api/http/proto_json.hpp"
@@ -15,12 +17,11 @@ namespace {
 
 constexpr const char* form = R"(send {"topic": "home/lamp", "payload": "on", "qos": 1})";
 
-// Returns what is wrong with the request, or nothing.
-std::optional<std::string> read(const Publish& in, operate::publication& out) {
+// Reads all but the topic of a Publish or PublishBatch. Returns what is wrong, or nothing.
+template <class Request>
+std::optional<std::string> read_content(const Request& in, operate::publication& out) {
   if (in.has_payload() == in.has_payload_base64())
     return "a message needs exactly one of payload (text) and payloadBase64";
-  if (!mqtt::valid_topic_name(in.topic())) return "\"topic\" is not a valid topic name";
-  if (in.topic().starts_with('$')) return "topics that begin with $ are reserved for the node";
   if (in.has_qos() && in.qos() > 2) return "qos must be 0, 1 or 2";
   if (!(in.expiry_s() >= 0 && in.expiry_s() <= 0xFFFF'FFFF))
     return "expiryS must be from 0 to 4294967295";
@@ -33,7 +34,6 @@ std::optional<std::string> read(const Publish& in, operate::publication& out) {
   out.retain = in.retain();
   out.response_topic = reply_to;
   if (in.has_correlation_data_base64()) out.correlation_data = in.correlation_data_base64();
-  out.topic = in.topic();
   out.payload = in.has_payload() ? in.payload() : in.payload_base64();
   out.qos = in.has_qos() ? static_cast<uint8_t>(in.qos()) : 1;
   if (in.expiry_s() > 0) out.expiry_s = static_cast<uint32_t>(std::ceil(in.expiry_s()));
@@ -41,6 +41,30 @@ std::optional<std::string> read(const Publish& in, operate::publication& out) {
   for (const auto& [k, v] : in.properties()) out.user_properties.emplace_back(k, v);
   std::ranges::sort(out.user_properties);  // a map has no order: always the same one
   return {};
+}
+
+constexpr const char* reserved_topics = "topics that begin with $ are reserved for the node";
+
+std::optional<std::string> read(const Publish& in, operate::publication& out) {
+  if (auto wrong = read_content(in, out)) return wrong;
+  if (!mqtt::valid_topic_name(in.topic())) return "\"topic\" is not a valid topic name";
+  if (in.topic().starts_with('$')) return reserved_topics;
+  out.topic = in.topic();
+  return {};
+}
+
+std::optional<std::string> read(const PublishBatch& in, operate::publication& out) {
+  constexpr int topics_max = 1000;
+  if (in.topics().empty() || in.topics_size() > topics_max)
+    return "topics must have 1 to 1000 topics";
+  std::set<std::string_view> seen;
+  for (const std::string& topic : in.topics()) {
+    const auto place = [at = seen.size()] { return "topics[" + std::to_string(at) + ']'; };
+    if (!mqtt::valid_topic_name(topic)) return place() + " is not a valid topic name";
+    if (topic.starts_with('$')) return place() + ": " + reserved_topics;
+    if (!seen.insert(topic).second) return place() + " repeats an earlier topic";
+  }
+  return read_content(in, out);
 }
 
 // The text also has the ID, for callers that get or log only the oldest fields.
@@ -70,6 +94,72 @@ void publish_message(const client_provider& p, const request& r, const respond& 
     out.set_received(what == operate::published::received);
     done(json_response(out));
   });
+}
+
+// The results of a batch, which arrive on any thread.
+class batch_results {
+ public:
+  batch_results(const client_provider& p, const PublishBatch& in) : due_(in.topics_size()) {
+    for (const std::string& topic : in.topics()) {
+      PublishResult& result = *all_.add_results();
+      result.set_topic(topic);
+      result.set_message_id(p.new_message_id());
+      result.set_status("unconfirmed");
+    }
+  }
+
+  const std::string& message_id(int i) const { return all_.results(i).message_id(); }
+  // Returns whether it was the last one.
+  bool set(int i, operate::published what) {
+    using operate::published;
+    const std::lock_guard lock(mutex_);
+    if (what != published::no_answer)
+      all_.mutable_results(i)->set_status(what == published::received      ? "received"
+                                          : what == published::no_receiver ? "no_receiver"
+                                                                           : "refused");
+    return --due_ == 0;
+  }
+  response so_far() {
+    const std::lock_guard lock(mutex_);
+    return json_response(all_);
+  }
+
+ private:
+  std::mutex mutex_;
+  PublishedBatch all_;
+  int due_;
+};
+
+uint64_t bytes_of_copies(const PublishBatch& in, const operate::publication& m) {
+  uint64_t each = m.payload.size() + m.content_type.size() + m.response_topic.size() +
+                  in.correlation_data_base64().size();
+  for (const auto& [name, value] : m.user_properties) each += name.size() + value.size();
+  uint64_t all = 0;
+  for (const std::string& topic : in.topics()) all += topic.size() + each;
+  return all;
+}
+
+// Each topic is a publish of its own. Together they would share one acknowledgement and one place
+// in the order of admission, so a slow receiver of one topic would delay all of them.
+void publish_to_topics(const client_provider& p, const request& r, const respond& done) {
+  constexpr const char* batch_form = R"(send {"topics": ["in/ann", "in/bob"], "payload": "hi"})";
+  PublishBatch in;
+  operate::publication m;
+  if (const auto wrong = from_json(r.body, in))
+    return done(error_response(400, *wrong, batch_form));
+  if (const auto wrong = read(in, m)) return done(error_response(400, *wrong, batch_form));
+  rules::copy_trace_context(r.headers, m.user_properties);
+  if (r.reserve_copies)
+    if (const auto refusal = r.reserve_copies(bytes_of_copies(in, m))) return done(*refusal);
+  const auto results = std::make_shared<batch_results>(p, in);
+  if (r.early_response) *r.early_response = [results] { return results->so_far(); };
+  for (int i = 0; i < in.topics_size(); ++i) {
+    m.topic = in.topics(i);
+    m.id = results->message_id(i);
+    p.publish(m, [results, i, done](operate::published what) {
+      if (results->set(i, what)) done(results->so_far());
+    });
+  }
 }
 
 response online(const std::string& id, bool is) {
@@ -143,6 +233,10 @@ void add_messages(router& r, const std::shared_ptr<const client_provider>& p) {
   r.add("POST", "/api/v1/messages", right::exchange, with(p, publish_message))
       .describe<Published>("Publishes a message.")
       .body<Publish>("topic, and either payload or payloadBase64")
+      .publishes([](const request&) { return true; });
+  r.add("POST", "/api/v1/messages/batch", right::exchange, with(p, publish_to_topics))
+      .describe<PublishedBatch>("Publishes a message to up to 1,000 topics.")
+      .body<PublishBatch>("topics, and either payload or payloadBase64")
       .publishes([](const request&) { return true; });
   r.add("GET", "/api/v1/clients/{id}/online", right::exchange, with(p, show_client_online))
       .describe<Online>("Whether a client is connected.");

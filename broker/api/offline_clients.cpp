@@ -18,11 +18,6 @@ constexpr uint64_t end_wait_ms = 8'000;  // less than a node waits for another o
 
 using stored_answer = absl::StatusOr<std::optional<operate::stored_client>>;
 
-response database_error(const absl::Status& s) {
-  return error_response(503, "the database is unavailable: " + std::string(s.message()),
-                        "try again; `dunlin status` shows the state of the database");
-}
-
 void await_end(const std::shared_ptr<const client_provider>& p, const std::string& client_id,
                int64_t queue, uint64_t until_ms, const respond& done) {
   p->stored_client(client_id, [=](const stored_answer& now) {
@@ -35,6 +30,11 @@ void await_end(const std::shared_ptr<const client_provider>& p, const std::strin
 }
 
 }  // namespace
+
+response database_error(const absl::Status& s) {
+  return error_response(503, "the database is unavailable: " + std::string(s.message()),
+                        "try again; `dunlin status` shows the state of the database");
+}
 
 std::optional<std::string> offline_place(const std::string& from) {
   if (!from.starts_with(offline_mark)) return std::nullopt;

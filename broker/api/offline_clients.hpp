@@ -29,4 +29,6 @@ void with_offline_client(const std::shared_ptr<const client_provider>& p, const 
 void end_stored_session(const std::shared_ptr<const client_provider>& p,
                         const std::string& client_id, const respond& done);
 
+response database_error(const absl::Status& s);  // 503
+
 }  // namespace dunlin::api

@@ -57,6 +57,7 @@ void add_stored_state(router& to, const std::shared_ptr<const provider>& p,
   add_grants(r, calls);
   add_certificates(r, calls);
   add_user_batches(r, p, calls);
+  add_user_purge(r, p, calls);
   add_access(r, calls);
   add_tokens(r, calls);
   add_rule_changes(r, p, calls);
@@ -83,6 +84,7 @@ router make_routes(const std::shared_ptr<const provider>& p, const catalog_ptr& 
   add_retained(r, p);
   add_stored_state(r, p, calls);
   add_messages(r, p);
+  add_presence(r, p);
   add_commands(r, p);
   add_manage(r, p);
   add_audit(r, p);

@@ -28,6 +28,8 @@ void add_client_list(router& r, const std::shared_ptr<const client_provider>& p)
 void add_client_events(router& r, const std::shared_ptr<const client_provider>& p);
 void add_retained(router& r, const std::shared_ptr<const retained_provider>& p);
 void add_messages(router& r, const std::shared_ptr<const client_provider>& p);
+void add_presence(router& r, const std::shared_ptr<const client_provider>& p);
+void add_user_purge(router& r, const std::shared_ptr<const provider>& p, const catalog_ptr& c);
 void add_commands(router& r, const std::shared_ptr<const command_provider>& p);
 void add_audit(router& r, const std::shared_ptr<const node_provider>& p);
 void add_manage(router& r, const std::shared_ptr<const node_provider>& p);

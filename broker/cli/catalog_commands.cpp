@@ -160,7 +160,7 @@ int import_file(const node_command& c, const std::string& file, const std::strin
 
 struct user_arguments {
   std::string name, role;
-  bool password_from_stdin = false;
+  bool password_from_stdin = false, purges = false;
 };
 
 void warn_if_configured_user(const node_command& c, const std::string& name) {
@@ -207,6 +207,34 @@ int add_user(const node_command& c, const std::string& path, const user_argument
   return ok;
 }
 
+int remove_user(const node_command& c, const std::string& path, const std::string& name) {
+  const int status = remove(c, path, name);
+  if (status == ok)
+    std::cerr << "note: the user's sessions, queued messages and open commands remain, and a later "
+                 "user of that name gets them. Hint: to delete them, repeat this with --purge\n";
+  return status;
+}
+
+int purge_user(const node_command& c, const std::string& path, const std::string& name) {
+  const std::string target = path + "/" + api::percent_encode(name) + "/purge?from=";
+  api::UserPurged all, page;
+  do {
+    const auto reply = ask(c, "POST", target + api::percent_encode(page.next()));
+    page.Clear();
+    if (!understood(reply, page)) return failed;
+    all.set_removed(all.removed() || page.removed());
+    all.set_sessions(all.sessions() + page.sessions());
+    all.set_commands(all.commands() + page.commands());
+  } while (!page.next().empty());
+  if (c.json)
+    std::cout << api::to_json(all);
+  else
+    std::cout << (all.removed() ? "removed" : "not in the catalog")
+              << "; sessions ended: " << all.sessions()
+              << ", commands cancelled: " << all.commands() << '\n';
+  return ok;
+}
+
 void add_user_commands(command_line& c) {
   constexpr const char* path = "/api/v1/users";
   const auto a = std::make_shared<user_arguments>();
@@ -225,10 +253,14 @@ void add_user_commands(command_line& c) {
                      "a role of access.roles (default: the user's current role, or \"default\")");
   add_one.add_flag("--password-stdin", a->password_from_stdin,
                    "read the password from the first line of standard input");
-  c.ask(users, "remove", "remove a user, and disconnect its clients",
-        [a](const node_command& n) { return remove(n, path, a->name); })
-      .add_option("name", a->name, "the user name")
-      ->required();
+  CLI::App& remove_one = c.ask(
+      users, "remove", "remove a user, and disconnect its clients", [a](const node_command& n) {
+        return a->purges ? purge_user(n, path, a->name) : remove_user(n, path, a->name);
+      });
+  remove_one.add_option("name", a->name, "the user name")->required();
+  remove_one.add_flag("--purge", a->purges,
+                      "also end its sessions and cancel its open commands; works for users "
+                      "outside the catalog, and can be repeated");
   add_grant_commands(c, users);
 }
 

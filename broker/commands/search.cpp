@@ -17,6 +17,7 @@ struct running_search {
 
   bool matches(const Record& r) const {
     return (!query.state || *query.state == r.state()) &&
+           (query.user.empty() || query.user == r.user()) &&
            (!query.range.open.has_value() || *query.range.open != is_final(r));
   }
 

@@ -11,6 +11,7 @@ namespace dunlin::command {
 struct search_query {
   slice_query range = {};
   std::optional<Record::State> state = {};
+  std::string user = {};  // empty: any
   size_t most = 0;
 };
 

@@ -18,6 +18,7 @@ namespace dunlin {
 namespace {
 
 constexpr std::chrono::milliseconds ask_node_timeout{10'000};
+constexpr std::chrono::milliseconds end_session_timeout{8'000};  // includes a sync of the disk
 
 // Collects the answers of reactors; done with the last, or when it is called off.
 struct ranking {
@@ -71,6 +72,24 @@ std::function<void(Answer)> first_answer(caf::actor_system& system, std::chrono:
   return answer;
 }
 
+void provide_user_sessions(api::provider& p, caf::actor_system& system, node_context& context) {
+  using ids = std::optional<api::client_provider::ids_by_user>;
+  p.connected_clients = [&system, &context](std::vector<std::string> users, size_t most,
+                                            std::function<void(ids)> done) {
+    list_connected_clients(context, std::move(users), most,
+                           first_answer<ids>(system, control_timeout, std::move(done), {}));
+  };
+  using ended = std::optional<bool>;
+  p.end_user_session = [&system, &context](const std::string& id, const std::string& user,
+                                           std::function<void(ended)> done) {
+    const auto answer = first_answer<ended>(system, end_session_timeout, std::move(done), {});
+    end_user_session(context, id, user, [&context, answer](bool has_ended) {
+      if (!has_ended || !context.disk) return answer(has_ended);
+      context.disk->write({}, [answer](bool stored) { answer(stored ? ended(true) : ended()); });
+    });
+  };
+}
+
 void provide_cluster(api::provider& p, caf::actor_system& system, other_nodes& others) {
   using facts = std::optional<operate::cluster_facts>;
   p.cluster = [&](std::function<void(facts)> done) {
@@ -94,6 +113,7 @@ void provide_control(api::provider& p, node& n) {
   caf::actor_system& system = n.system();
   node_context& context = n.context();
   if (n.others()) provide_cluster(p, system, *n.others());
+  provide_user_sessions(p, system, context);
   p.traces = &context.traces;
   p.events = &context.events;
   p.monotonic_ms = monotonic_ms;

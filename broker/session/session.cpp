@@ -14,6 +14,7 @@
 #include "broker/session/expiry_sweep.hpp"
 #include "broker/session/observe/events.hpp"
 #include "broker/session/observe/presence.hpp"
+#include "broker/session/observe/user_index.hpp"
 #include "broker/session/ownership/wills.hpp"
 #include "broker/session/replies.hpp"
 #include "broker/session/shared_return.hpp"
@@ -190,6 +191,7 @@ void session::on(subscribed& s) {
 void session::enter(phase p) {
   if (phase_ == phase::offline) node_.offline_sessions.fetch_sub(1);
   if (p == phase::offline) node_.offline_sessions.fetch_add(1);
+  if (p == phase::forgotten) user_index::remove(*this);
   phase_ = p;
 }
 
@@ -272,8 +274,10 @@ bool session::prepare_state(const attach_connection& a, bool former_ends, bool d
   // subscriptions have gone by now, so the session that begins does not get it.
   if (will_is_due) ownership().will_is_due(*this, will_cause::certain);
   const bool had_will = state_.has_will();
+  user_index::remove(*this);
   state_.connected(r.session_expiry_s, r.user_name,
                    r.last_will ? std::make_unique<core::will>(*r.last_will) : nullptr);
+  user_index::add(*this);
   if (had_will || state_.has_will()) ownership().will_changed(*this);
   return present;
 }
@@ -447,7 +451,9 @@ uint32_t session::begin_with(core::session_copy& c, reply_to reply) {
   const bool subscribes = !c.subscriptions.empty();
   if (subscribes) connects_.note_subscribing();
   const bool is_new_here = storage().import(*this, c);
+  user_index::remove(*this);
   home().count().subscriptions.add(core::restore(state_, c, home().now_ms()));
+  user_index::add(*this);
   expiry_sweep::watch_queue(*this);
   if (is_new_here) storage().head_changed(*this);
   return subscribes ? subscribe_again(*this, reply) : 0;

@@ -88,6 +88,25 @@ def test_the_life_of_a_user(nodes, browser, tmp_path):
     assert node.api.call("PUT", "/api/v1/users/nobody/role", {"role": "none"})[0] == 400
 
 
+def test_a_user_is_purged(nodes, browser):
+    node, page, name = nodes[0], browser, f"a/{STRANGER}"
+    assert node.api.call("POST", "/api/v1/users", {"name": name, "secret": "pw"})[0] == 201
+    phone = Wire.open(node.port, "phone", 5, user=name, password="pw", clean=False, props=STAYS)
+    log_in(page, node)
+    for step in ("Access", name, "Remove this user"):
+        page.click(step)
+    page.see("open commands remain")
+    page.click("Cancel")
+    for sessions in (1, 0):  # the second time, the user is not in the catalog
+        page.click("Purge this user")
+        page.click("Purge")
+        page.see(f"The user is purged. Sessions ended: {sessions}.")
+        page.see("There is no such user.")
+    phone.expect_closed()
+    await_column(page, "Client ID", [])
+    assert page.failed_requests == []
+
+
 def test_users_and_bans_are_searched_and_paged(make_node, browser, tmp_path):
     node, page = make_node({**BASE, "access": {"roles": ROLES}}), browser
     node.api.key = SECRET

@@ -90,6 +90,20 @@ def test_the_longest_wait_makes_room_for_another_publish(node, begin, count, siz
     check_unconfirmed(ended)
 
 
+def test_a_waiting_batch_holds_memory_for_its_copies(node, begin):  # noqa: F811
+    body = {"topics": ["home/lamp", *(f"other/{n}" for n in range(99))], "payload": "x" * 1000}
+    held = begin(node, "POST", "messages/batch", body)
+    later = body | {"topics": [f"later/{n}" for n in range(100)]}
+
+    def has_made_room():
+        status, text = node.api.call("POST", "/api/v1/messages/batch", later)
+        assert status == 200 or "http.bodies_bytes_max" in text, text
+        return status == 200 and answered([held])
+
+    wait_until(has_made_room, what="the end of the longest wait")
+    assert json.load(held.getresponse())["results"][0]["status"] == "unconfirmed"
+
+
 def test_publishes_and_long_polls_leave_a_quarter_to_others(node, begin):  # noqa: F811
     poll = "queues/empty/messages?group=g&wait=1m"
     await_one_refusal([begin(node, "GET", poll) for _ in range(WAITS_MAX + 1)])

@@ -24,6 +24,13 @@ class OperatorSim : public SimTest {
     for (const auto& c : list(std::move(what)).items) all.insert(c.client_id);
     return join(all);
   }
+  std::string connected(const std::string& user) {
+    std::set<std::string> all;
+    list_connected_clients(world_->dir(), {"nobody", user}, 100,
+                           [&](const auto& ids) { all.insert(ids[1].begin(), ids[1].end()); });
+    world_->run();
+    return join(all);
+  }
   operate::retained_page retained(operate::retained_query what) {
     operate::retained_page got;
     list_retained(world_->dir(), std::move(what),
@@ -95,6 +102,48 @@ TEST_F(OperatorSim, ClientsAreFoundByWhatTheyAreAndByTopic) {
   EXPECT_EQ(names({.connected = false}), "lamp");
   EXPECT_EQ(names({.connected = true}), "door lamp2");
   EXPECT_EQ(names({.user = "ann"}), "lamp") << "a client that is offline had this name";
+}
+
+TEST_F(OperatorSim, TheIndexByUserFollowsTheSessions) {
+  world& w = start({}, 2);
+  client& phone = ready("phone", {.clean = false, .expiry_s = 60, .user_name = "ann"});
+  ready("watch", {.user_name = "ann"}, v5, 1);
+  EXPECT_EQ(w.dir().user_index_state.load(), node_context::index_state::absent);
+  EXPECT_EQ(names({.user = "ann"}), "phone watch");
+  EXPECT_EQ(w.dir().user_index_state.load(), node_context::index_state::complete);
+
+  ready("car", {.user_name = "ann"}, v5, 1);
+  ready("watch", {.user_name = "bob"});
+  phone.lose();
+  w.run();
+  EXPECT_EQ(names({.user = "ann"}), "car phone");
+  EXPECT_EQ(names({.contains = "on", .user = "ann"}), "phone");
+  EXPECT_EQ(connected("ann"), "car");
+  EXPECT_EQ(connected("bob"), "watch");
+
+  std::string ended;
+  for (const char* id : {"phone", "watch"}) {
+    end_user_session(w.dir(), id, "ann", [&](bool is) { ended += is ? id : ""; });
+    w.run();
+  }
+  EXPECT_EQ(ended, "phone");
+  EXPECT_EQ(names({.user = "ann"}), "car");
+  EXPECT_EQ(names({.user = "bob"}), "watch");
+}
+
+TEST_F(OperatorSim, AFleetThatSharesAUserIsFoundInFull) {
+  world& w = start({}, 2);
+  constexpr size_t fleet = 1100;  // more than a search takes from the index of one reactor
+  for (size_t i = 0; i < fleet; ++i) {
+    client& c = ready("c" + std::to_string(i), {.clean = false, .expiry_s = 60, .user_name = "f"});
+    if (i % 500 != 0) c.lose();
+  }
+  ready("other", {.user_name = "f"}, v5, 1);
+  w.run();
+  EXPECT_EQ(connected("f"), "c0 c1000 c500 other");
+  const operate::client_page all = list({.most = 2 * fleet, .user = "f"});
+  EXPECT_EQ(all.items.size(), fleet + 1);
+  EXPECT_FALSE(all.next);
 }
 
 TEST_F(OperatorSim, AnEndedSessionIsGoneWithItsQueueAndItsWillIsPublished) {

@@ -78,6 +78,11 @@ response too_many_requests(bool long_poll) {
   return r;
 }
 
+response no_room_for_body() {
+  return error_response(503, "too many large requests are in progress",
+                        "try again, or raise http.bodies_bytes_max");
+}
+
 // Brings a handler's response to the server's thread, once. When the handler drops it, the response
 // is 500.
 class answer {
@@ -185,9 +190,9 @@ void http_session::on_header(error_code ec) {
   answer_.keep_alive = head.keep_alive();
   request_ = {};
   if (auto refusal = prepare(request_)) return refuse(std::move(*refusal));
-  if (!reserve_body())
-    return refuse(error_response(503, "too many large requests are in progress",
-                                 "try again, or raise http.bodies_bytes_max"));
+  if (!parser_->is_done() &&
+      !reserve_body(parser_->content_length().value_or(host_->limits().body_bytes_max())))
+    return refuse(no_room_for_body());
   if (view(head[http::field::expect]).find("100-continue") == std::string_view::npos)
     return read_body();
   static constexpr std::string_view go_on = "HTTP/1.1 100 Continue\r\n\r\n";
@@ -198,10 +203,8 @@ void http_session::on_header(error_code ec) {
 }
 
 // Small bodies need no reservation, so that large ones cannot lock ordinary requests out.
-bool http_session::reserve_body() {
+bool http_session::reserve_body(uint64_t bytes) {
   constexpr uint64_t unreserved_bytes_max = 64 << 10;
-  if (parser_->is_done()) return true;
-  const uint64_t bytes = parser_->content_length().value_or(host_->limits().body_bytes_max());
   if (bytes <= unreserved_bytes_max) return true;
   do {
     body_reservation_ = host_->reserve_body(bytes);
@@ -211,6 +214,18 @@ bool http_session::reserve_body() {
   constexpr uint64_t collect_bytes_min = 512 << 10;
   if (bytes >= collect_bytes_min) guard::give_memory_back();
   return true;
+}
+
+// The copies take the place of the body, which is freed when the handler returns.
+std::optional<response> http_session::reserve_copies(uint64_t bytes) {
+  if (const uint64_t most = host_->limits().body_bytes_max(); bytes > most)
+    return error_response(413,
+                          "the copies of the message have " + std::to_string(bytes) +
+                              " bytes, which is over " + std::to_string(most),
+                          "send fewer topics in one request, or raise http.body_bytes_max");
+  body_reservation_.reset();
+  if (!reserve_body(bytes)) return no_room_for_body();
+  return {};
 }
 
 void http_session::read_body() {
@@ -360,8 +375,10 @@ void http_session::dispatch() {
         self->write(std::move(answered));
       });
   on_hang_up_ = r.on_hang_up;
-  if (group == request_limits::publishes)
+  if (group == request_limits::publishes) {
     r.early_response = std::make_shared<std::function<response()>>();
+    r.reserve_copies = [this](uint64_t bytes) { return reserve_copies(bytes); };
+  }
   const early_response_ptr early = r.early_response;
   host_->routes().dispatch(std::move(r),
                            [back](response answered) { back->give(std::move(answered)); });

@@ -17,6 +17,7 @@ class ListRoutesTest : public ::testing::Test {
     provider_->node = [] { return node_facts{.name = "n1"}; };
     add_client_list(routes_, provider_);
     add_client_events(routes_, provider_);
+    add_presence(routes_, provider_);
     add_retained(routes_, provider_);
   }
   response ask(const std::string& method, const std::string& target) {
@@ -33,6 +34,27 @@ class ListRoutesTest : public ::testing::Test {
   router routes_;
   response answer_;
 };
+
+TEST_F(ListRoutesTest, PresenceJoinsTheNodesAndNamesThoseThatItHasNotHeard) {
+  provider_->connected_clients = [](const auto&, size_t, const auto& done) {
+    done(client_provider::ids_by_user{{"phone"}});
+  };
+  provider_->cluster = [](const auto& done) {
+    done(operate::cluster_facts{.others = {{.name = "n2", .standing = "alive"},
+                                           {.name = "old", .standing = "alive"},
+                                           {.name = "silent", .standing = "suspected"},
+                                           {.name = "gone", .standing = "dead"}}});
+  };
+  provider_->ask_node = [](const std::string& node, const auto&, const auto& done) {
+    if (node != "n2") return done(error_response(node == "old" ? 404 : 504, "no"));
+    done(text_response(200, R"({"users": [{"clientIds": ["car", "phone"]}]})"));
+  };
+  routes_.dispatch({.method = "POST", .path = "/api/v1/presence", .body = R"({"userNames":["a"]})"},
+                   [this](response a) { answer_ = std::move(a); });
+  EXPECT_EQ(answer_.body, R"({"users":[{"userName":"a","clientIds":["car","phone"]}],)"
+                          R"("notHeard":["old","silent"]})"
+                          "\n");
+}
 
 TEST_F(ListRoutesTest, ClientsOfAllNodesAreListedAndSilentNodesNamed) {
   operate::client_query asked;

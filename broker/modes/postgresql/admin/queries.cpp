@@ -105,6 +105,19 @@ void database_queries::list(operate::client_query what, std::vector<std::string>
   submit({std::move(run), std::move(done)});
 }
 
+void database_queries::list_of_user(const std::string& user, const std::string& after, size_t most,
+                                    reply<std::vector<std::string>> done) {
+  using postgresql::bytea;
+  execute("sessions_of_user",
+          postgresql::parameters(bytea{user}, bytea{after}, static_cast<int32_t>(most)),
+          [done = std::move(done)](const absl::StatusOr<postgresql::rows>& found) {
+            if (!found.ok()) return done(found.status());
+            std::vector<std::string> ids;
+            for (const postgresql::row r : *found) ids.emplace_back(r[0].bytes());
+            done(std::move(ids));
+          });
+}
+
 void database_queries::summarize(
     const std::vector<std::pair<std::string, operate::backlog_facts>>& connected,
     reply<stored_clients> done) {

@@ -37,6 +37,9 @@ class database_queries {
   // If the search takes long, the page has what was found by then.
   void list(operate::client_query what, std::vector<std::string> filters, std::string from,
             reply<operate::offline_page> done);
+  // The client IDs of a user's persistent sessions, including those that a node has.
+  void list_of_user(const std::string& user, const std::string& after, size_t most,
+                    reply<std::vector<std::string>> done);
 
   using stored_clients = std::vector<operate::stored_client>;
   // The queues and drops of these sessions of this node. One that has ended is left out.

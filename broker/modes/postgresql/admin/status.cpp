@@ -58,6 +58,9 @@ void database_status::provide(const std::shared_ptr<api::provider>& p) {
   p->offline_clients = [this](const auto& what, const auto& from, const auto& done) {
     list_offline(what, from, done);
   };
+  p->stored_sessions_of = [this](const auto& user, const auto& after, size_t most, auto done) {
+    queries_.list_of_user(user, after, most, std::move(done));
+  };
   p->queue_front = [this, in_memory = p->queue_front](const std::string& id, size_t most,
                                                       const auto& done) {
     in_memory(id, most, [this, id, most, done](const absl::StatusOr<operate::queue_front>& front) {

@@ -198,6 +198,22 @@ BEGIN
   RETURN NEXT r;
 END $$;
 
+-- The client IDs of a user's persistent sessions. One snapshot covers the offline sessions and the
+-- owned ones, so none escapes by changing hands. It reads all owned rows, which have no index by user.
+CREATE FUNCTION sessions_of_user(of_user bytea, after_name bytea, most int) RETURNS SETOF bytea
+LANGUAGE plpgsql SET enable_seqscan = off AS $$
+BEGIN
+  RETURN QUERY SELECT s.client_id FROM (
+      SELECT t.client_id, t.user_name, t.expires FROM session t WHERE t.node IS NOT NULL AND t.stored
+      UNION ALL
+      SELECT t.client_id, t.user_name, t.expires FROM session t
+        WHERE t.node IS NULL AND t.stored AND t.user_name <> ''
+          AND substr(t.user_name, 1, 128) = substr(of_user, 1, 128)) s
+    WHERE s.user_name = of_user AND s.client_id > after_name
+      AND (s.expires IS NULL OR s.expires > now())
+    ORDER BY s.client_id LIMIT most;
+END $$;
+
 -- Totals --------------------------------------------------------------------------------------------
 
 -- Of the rows in these pages: offline sessions; their subscriptions; queued messages; those of them

@@ -1,0 +1,169 @@
+"""A purge deletes a user with its sessions and open commands."""
+
+import json
+
+import pytest
+
+from kit.commands import Commands, search
+from kit.deployment import DISK, NO_DATABASE, POSTGRESQL, deployments
+from kit.node import wait_until
+from kit.operator import dunlin
+from kit.slow import HANG_S
+from test_outside_logins import SECRET, base64url, token
+from test_permission_paths import ADMIN, KEPT, call, connack
+
+pytestmark = pytest.mark.dunlin
+ROLES = [
+    {"name": name, "client_id": "any", "topics": [{"filter": "#"}]}
+    for name in ("default", "anonymous")
+]
+CONFIG = {
+    "http": {"keys": [{"name": "admin", "role": "admin", "secret": ADMIN}]},
+    "access": {"roles": ROLES, "users": [{"name": "root", "password": "pw"}]},
+    "product": {"keys": [{"id": "LTAI5tTest", "secret": ADMIN}], "topics": ["home"]},
+    "commands": {"enabled": True},
+}
+
+
+def start(deploy, config=CONFIG):
+    both = deploy.pair(config)
+    for node in both:
+        node.api.key = ADMIN
+    return both
+
+
+def add_user(nodes, name, password="pw"):
+    call(nodes[0], "POST", "/users", {"name": name, "secret": password})
+    wait_until(lambda: nodes[-1].api.get(f"/api/v1/users/{name}")[0] == 200, what="the user")
+
+
+def phone(node, client_id, name, password="pw"):
+    client = node.client(client_id, 5, user=name, password=password, **KEPT)
+    client.subscribe(f"in/{name}", 1)
+    return client
+
+
+def purge(node, name, query=""):
+    status, text = node.api.call("POST", f"/api/v1/users/{name}/purge{query}", timeout=HANG_S)
+    return status, json.loads(text)
+
+
+def has_session(node, client_id):
+    status, text = node.api.get(f"/api/v1/clients/{client_id}")
+    assert status in (200, 404), text
+    return status == 200
+
+
+def test_a_later_user_of_the_name_inherits_nothing(deploy):
+    near, far = nodes = start(deploy)
+    for name in ("ann", "bob"):
+        add_user(nodes, name)
+        phone(far, f"{name}-tablet", name).go_offline()
+        Commands(near.api, f"{name}-tablet").put("1")
+    connected = [phone(near, "bob-phone", "bob"), phone(far, "bob-watch", "bob")]
+    for name in ("ann", "bob"):
+        assert call(near, "POST", "/messages", {"topic": f"in/{name}", "payload": "x"})["received"]
+
+    assert dunlin(near, "users", "remove", "bob", "--purge") == (
+        0,
+        "removed; sessions ended: 3, commands cancelled: 1\n",
+        "",
+    )
+    assert not any(has_session(far, f"bob-{kind}") for kind in ("tablet", "phone", "watch"))
+    for client in connected:
+        client.expect_closed()
+    assert Commands(far.api, "bob-tablet").get("1")["state"] == "cancelled"
+    again = dunlin(far, "users", "remove", "bob", "--purge", "--json")
+    assert json.loads(again[1]) == {"removed": False, "sessions": 0, "commands": 0, "next": ""}
+
+    add_user(nodes, "bob", "new")
+    wait_until(lambda: connack(far, "probe", user="bob", password="new") == 0, what="the new bob")
+    heir = phone(far, "bob-tablet", "bob", "new")
+    assert not heir.connack.session_present
+    heir.expect_no_more_from(near.client("backend"), "in/bob")
+    ann = far.client("ann-tablet", 5, user="ann", password="pw", **KEPT)
+    assert {ann.take().topic, ann.take().topic} == {"in/ann", "lamp/set"}
+
+
+def test_a_plain_removal_says_what_remains(deploy):
+    near, far = nodes = start(deploy)
+    add_user(nodes, "bob")
+    phone(far, "tablet", "bob").go_offline()
+    code, output, notice = dunlin(near, "users", "remove", "bob")
+    assert (code, output) == (0, "removed\n")
+    assert "sessions, queued messages and open commands remain" in notice and "--purge" in notice
+    purged = dunlin(near, "users", "remove", "bob", "--purge")
+    assert purged[1] == "not in the catalog; sessions ended: 1, commands cancelled: 0\n"
+
+    for name in ("root", "LTAI5tTest"):
+        assert purge(near, name)[0] == 409
+    assert purge(near, "")[0] == 404
+    assert purge(near, "bob", "?from=%25")[0] == 400
+
+
+@deployments(DISK, POSTGRESQL, NO_DATABASE)
+def test_a_purge_needs_no_catalog_and_survives_a_crash(deploy):
+    near, far = start(deploy, {"http": CONFIG["http"]})
+    leaving = [phone(far, f"phone{n}", "bob") for n in range(120)]
+    phone(far, "taken", "bob").go_offline()
+    phone(far, "taken", "ann").go_offline()
+    clean = far.client("clean", 5, user="bob")
+    for client in leaving:  # their node may still be writing them to the database
+        client.disconnect()
+    done = {"removed": False, "sessions": 121, "commands": 0, "next": ""}
+    assert purge(near, "bob") == (200, done)
+    assert clean.expect_closed()[-1].reason == 0x98
+
+    far.kill9()
+    far.start()
+    assert not any(has_session(far, f"phone{n}") for n in range(120))
+    assert far.client("taken", 5, user="ann", **KEPT).connack.session_present
+
+
+def test_the_command_follows_the_pages_of_open_commands(deploy):
+    node = deploy.single(CONFIG)
+    node.api.key = ADMIN
+    for n in range(130):
+        Commands(node.api, f"phone{n}").put("1", requires="nothing", user="bob" if n else "ann")
+    Commands(node.api, "phone1").put("2", requires="nothing")
+    assert json.loads(dunlin(node, "users", "remove", "bob", "--purge", "--json")[1]) == {
+        "removed": False,
+        "sessions": 0,
+        "commands": 129,
+        "next": "",
+    }
+    left = {(c["clientId"], c["commandId"]) for c in search(node.api, open="true")}
+    assert left == {("phone0", "1"), ("phone1", "2")}
+
+
+@deployments(POSTGRESQL)
+def test_a_purge_finds_the_sessions_of_a_dead_node(deploy):
+    near, far = start(deploy, CONFIG | {"limits": {"will_grace_s": 600}})
+    add_user((near, far), "bob")
+    phone(far, "tablet", "bob")
+    far.kill9()
+
+    def is_purged():
+        status, body = purge(near, "bob")
+        assert status in (200, 503), body
+        return status == 200
+
+    wait_until(is_purged, what="the purge", every=0.5)
+    assert not has_session(near, "tablet")
+
+
+def test_a_purge_keeps_the_denials_of_a_token(deploy, tmp_path):
+    keys = tmp_path / "keys.json"
+    keys.write_text(json.dumps({"keys": [{"kty": "oct", "k": base64url(SECRET)}]}))
+    access = {"roles": ROLES, "jwt": {"keys_file": str(keys)}, "external_grants": True}
+    near, far = start(deploy, CONFIG | {"access": access})
+    denial = {"filter": "rooms/8", "deny": "publish"}
+    for grant in ({"filter": "$SYS/x", "allow": "subscribe"}, denial):
+        call(near, "POST", "/users/ann/grants", grant)
+    phone(far, "tablet", "ann", token(seconds=3600)).go_offline()
+
+    assert purge(near, "ann")[1]["sessions"] == 1
+    assert [g["filter"] for g in call(near, "GET", "/users/ann/grants")["grants"]] == ["rooms/8"]
+    again = phone(near, "tablet", "ann", token(seconds=3600))
+    assert not again.connack.session_present
+    assert again.publish_acked("rooms/8") == 0x87
