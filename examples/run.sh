@@ -1,20 +1,21 @@
 #!/usr/bin/env bash
-# Runs an example: examples/run.sh chat|control|reports|commands|webhook [--connect HOST:PORT[,HOST:PORT...] | --fetch]
+# Runs an example: examples/run.sh chat|messenger|control|reports|commands|webhook [--connect HOST:PORT[,HOST:PORT...] | --fetch]
 # Without --connect, it starts a node with the example's dunlin.yaml, and a local RocketMQ if the example needs one.
 # With it, the programs use nodes that already have that configuration. Ctrl-C stops everything that this script started.
 # --fetch only downloads what the example needs, so that it can then run offline.
 #   PROGRAM   the node; default: dunlin in the PATH, or else the one that Bazel built
 #   PYTHON    an interpreter that has the example's requirements.txt; default: a virtual environment in ~/.cache/dunlin/examples
 #   ROCKETMQ  a RocketMQ 5 proxy that has the example's topic and group; default: 127.0.0.1:8081
-#   WEB_PORT  the port of the chat's page or of the webhook; default: 8000
-#   API       the HTTP address of a node, for commands; default: 127.0.0.1:8080
+#   WEB_PORT  the port of the page or of the webhook; default: 8000
+#   PUSH_PORT the port of the messenger's push service; default: 8001
+#   API       the HTTP address of a node, for commands and messenger; default: 127.0.0.1:8080
 #   DATABASE  the URL of a PostgreSQL database, for webhook; default: a temporary server
 #   SQL_PORT  the port of that temporary server; default: 5439
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 . tools/lib.sh
-if ! [[ $#:${2-}:${1-} =~ ^(1:|2:--fetch|3:--connect):(chat|control|reports|commands|webhook)$ ]]; then
-  sed -n '2,12s/^# //p' examples/run.sh >&2
+if ! [[ $#:${2-}:${1-} =~ ^(1:|2:--fetch|3:--connect):(chat|messenger|control|reports|commands|webhook)$ ]]; then
+  sed -n '2,13s/^# //p' examples/run.sh >&2
   exit 2
 fi
 example=$1 connect=${3-} folder=examples/$1 cache=$DUNLIN_CACHE/examples
@@ -47,6 +48,7 @@ start_node() {
   local program=${PROGRAM:-$(command -v dunlin || echo bazel-bin/broker/dunlin)}
   [ -x "$program" ] || fail "dunlin is not installed; build it with: bazel build //broker:dunlin"
   cp "$folder/dunlin.yaml" "$work/"
+  [ ! -e "$folder/keys.json" ] || cp "$folder/keys.json" "$work/"
   start "$program" serve --config "$work/dunlin.yaml" --set "node.data_dir=$work/data" "$@" >"$work/log" 2>&1
   until grep -qw ready "$work/log"; do
     kill -0 $! 2>/dev/null || fail "the node did not start: $(cat "$work/log")"
@@ -99,14 +101,30 @@ install_mqtt_js() {
   mv "$work/mqtt-$MQTT_JS.tgz" "$cache/"
 }
 
-run_chat() {
-  local port=${WEB_PORT:-8000}
+make_site() {
   mkdir "$work/site"
   tar -xzOf "$cache/mqtt-$MQTT_JS.tgz" package/dist/mqtt.min.js >"$work/site/mqtt.min.js"
-  ln -s "$PWD/$folder"/{index.html,chat.js} "$work/site/"
+  ln -s "$PWD/$folder"/{index.html,*.js} "$work/site/"
+}
+
+run_chat() {
+  local port=${WEB_PORT:-8000}
+  make_site
   start_node
   say "Open http://127.0.0.1:$port/ in two windows. Sign in as ann with ann-demo, and as bob with bob-demo."
   start python3 -m http.server --bind 127.0.0.1 --directory "$work/site" "$port" >/dev/null
+  wait $!
+}
+
+run_messenger() {
+  local port=${WEB_PORT:-8000} push=127.0.0.1:${PUSH_PORT:-8001} python=${PYTHON:-python3} secret
+  secret=$(sed -n 's/^ *secret: //p' "$folder/dunlin.yaml")
+  make_site
+  start_node --set "connectors.0.webhook.url=http://127.0.0.1:$port/webhook"
+  start "$python" "$folder/push_service.py" "$push"
+  start env API_URL="http://${API:-${DUNLIN_HTTP_ADDRESS:-127.0.0.1:8080}}" API_KEY=messenger-demo-key-for-the-example \
+    PUSH_URL="http://$push/" WEBHOOK_SECRET="$secret" DATABASE_FILE="$work/messenger.db" \
+    "$python" "$folder/server.py" "127.0.0.1:$port" "$work/site"
   wait $!
 }
 
@@ -163,7 +181,7 @@ run_webhook() {
   wait "$backend"
 }
 
-if [ "$example" = chat ]; then install_mqtt_js; else install_python; fi
+if [[ $example =~ chat|messenger ]]; then install_mqtt_js; else install_python; fi
 [ "$example" != reports ] || install_rocketmq
 [ "$example" != webhook ] || [ -n "${DATABASE-}" ] || tools/setup.sh postgresql
 [ "${2-}" = --fetch ] || "run_$example"

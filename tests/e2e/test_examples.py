@@ -20,6 +20,7 @@ from pathlib import Path
 import pytest
 import yaml
 
+from kit import wire
 from kit.browser import Browser
 from kit.checkout import Checkout, can_isolate_network, isolated_network, listening_sockets
 from kit.cluster import Cluster
@@ -33,7 +34,7 @@ pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(240)]
 ROOT = Path(__file__).resolve().parents[2]
 EXAMPLES = ROOT / "examples"
 NAMES = sorted(path.parent.name for path in EXAMPLES.glob("*/dunlin.yaml"))
-DENIED = 0x87
+DENIED, BANNED = 0x87, 0x8A
 
 
 def configuration_of(name):
@@ -60,20 +61,21 @@ class Example(Process):
         if self.as_typed:
             subprocess.run([*command, "--fetch"], env=os.environ | variables, check=True)
             self.network.enter_context(isolated_network())
-            self.ports, self.web_ports = [1883], [8083]
+            self.ports, self.web_ports, self.http_port = [1883], [8083], 8080
         elif self.database:
             self.start_cluster(name, variables)
             command += ["--connect", ",".join(f"127.0.0.1:{port}" for port in self.ports)]
-            variables["API"] = f"127.0.0.1:{self.cluster.nodes[0].http_port}"
+            self.http_port = self.cluster.nodes[0].http_port
+            variables["API"] = f"127.0.0.1:{self.http_port}"
         else:  # the script starts the node
-            port, web_port, http_port = free_ports(3)
+            port, web_port, self.http_port = free_ports(3)
             self.ports, self.web_ports = [port], [web_port]
             variables |= {
                 "DUNLIN_NODE_REACTORS": "1",
-                "DUNLIN_HTTP_ADDRESS": f"127.0.0.1:{http_port}",
+                "DUNLIN_HTTP_ADDRESS": f"127.0.0.1:{self.http_port}",
                 "DUNLIN_LISTENERS_TCP_ADDRESS": f"127.0.0.1:{port}",
             }
-            if name == "chat":
+            if name in ("chat", "messenger"):
                 variables["DUNLIN_LISTENERS_WEBSOCKET_ADDRESS"] = f"127.0.0.1:{web_port}"
         self.launch(command, env=os.environ | variables, start_new_session=True)
 
@@ -81,8 +83,11 @@ class Example(Process):
         config = configuration_of(name)
         del config["listeners"]
         config |= self.database.config() | {"node": {"reactors": 1}}
-        if name == "webhook":
-            config["connectors"][0]["webhook"]["url"] = f"http://127.0.0.1:{variables['WEB_PORT']}/"
+        for connector in config.get("connectors", []):
+            webhook = connector["webhook"]
+            webhook["url"] = webhook["url"].replace(":8000/", f":{variables['WEB_PORT']}/")
+        if jwt := config["access"].get("jwt"):
+            jwt["keys_file"] = str(EXAMPLES / name / jwt["keys_file"])
         if rocketmq := variables.get("ROCKETMQ"):
             config["rocketmq"] = {"endpoint": rocketmq}
         if "http" in config:  # the example's own key may not read the state of the cluster
@@ -184,6 +189,159 @@ def test_chat(example, tmp_path, chromium):
         page.see("eve to bob: bye")
         assert messages() == ["ann to bob: <b>lunch?</b>", "eve to bob: hello", "eve to bob: bye"]
         assert not page.faults
+
+
+class Messenger:
+    """The running example, with one window of the browser for each phone."""
+
+    def __init__(self, example):
+        self.example, self.page = example, None
+        ports = dict(zip(("WEB_PORT", "PUSH_PORT"), map(str, free_ports(2))))
+        example.start("messenger", **({} if example.as_typed else ports))
+        self.port = int(
+            example.wait(lambda: re.search(r"open http://127.0.0.1:(\d+)/", example.log()), 90)[1]
+        )
+        push_port = 8001 if example.as_typed else int(ports["PUSH_PORT"])
+        example.wait(lambda: port_open(push_port), 90)
+
+    def request(self, port, method, path, body, token):
+        with contextlib.closing(HTTPConnection("127.0.0.1", port)) as http:
+            http.request(
+                method, path, body and json.dumps(body), {"Authorization": f"Bearer {token}"}
+            )
+            response = http.getresponse()
+            return response.status, json.load(response)
+
+    def backend(self, path, body=None, token=""):
+        return self.request(self.port, "POST", path, body, token)
+
+    def api(self, path):
+        key = configuration_of("messenger")["http"]["keys"][0]["secret"]
+        return self.request(self.example.http_port, "GET", f"/api/v1{path}", None, key)
+
+    def token(self, user, phone):
+        return self.backend("/sign-in", {"user": user, "password": "pw", "phone": phone})[1][
+            "token"
+        ]
+
+    def sign_in(self, user, phone, node, password="pw", expected=None):
+        window = self.page.add_window()
+        self.page.open(f"http://127.0.0.1:{self.port}/")
+        self.page.wait("!!document.getElementById('delete')?.onclick", "the page")
+        broker = f"ws://127.0.0.1:{self.example.web_ports[node]}/mqtt"
+        fields = {"User": user, "Password": password, "Phone": phone, "Broker": broker}
+        for name, value in fields.items():
+            self.page.write(name, value)
+        self.page.click("Sign in")
+        self.page.see(expected or f"{user}'s {phone} is online.")
+        return window
+
+    def on(self, window):
+        self.page.session = window
+        return self.page
+
+    def enter(self, window, button, text, expected):
+        page = self.on(window)
+        page.write("Message" if button == "Send" else "Member", text)
+        page.click(button)
+        page.see(expected)
+
+    def await_events(self, window, expected):
+        shown = "[...document.querySelectorAll('li')].map((item) => item.textContent)"
+        page, expected = self.on(window), [f"[lunch] {text}" for text in expected]
+        wait_until(lambda: page.run(shown) == expected, 60, lambda: f"{expected}: {page.text()}")
+
+
+def test_messenger(example, tmp_path, chromium):
+    """The steps of its README, with a new phone and a hand-written client in between."""
+    app = Messenger(example)
+    with Browser(chromium, tmp_path / "profile") as app.page:
+        ann = app.sign_in("ann", "phone", 0)
+        phone, tablet = app.sign_in("bob", "phone", 0), app.sign_in("bob", "tablet", -1)
+        app.on(tablet).click("Go offline")
+        example.wait(lambda: not app.api("/clients/tablet@@@bob/online")[1]["online"], 60)
+
+        app.enter(ann, "Add", "ann", "ann created the room")
+        app.enter(ann, "Add", "bob", "ann added bob")
+        app.enter(ann, "Send", "<b>noon?</b> 🍜", "ann: <b>noon?</b> 🍜")
+        example.await_log("push to bob's tablet: ann wrote in lunch")
+        app.enter(phone, "Send", "yes", "bob: yes")
+        app.enter(ann, "Remove", "bob", "ann removed bob")
+        app.enter(ann, "Send", "secret", "ann: secret")
+        app.enter(phone, "Send", "wait", "refused")
+        of_bob = ["ann added bob", "ann: <b>noon?</b> 🍜", "bob: yes", "ann removed bob"]
+        of_bob.append("refused: you are not in this room")
+        app.await_events(phone, of_bob)
+
+        # The tablet gets them from its session, and a new phone from the history.
+        app.await_events(tablet, [])
+        app.page.run("window.fetch = null")
+        app.page.click("Go online")
+        app.await_events(tablet, of_bob)
+        laptop = app.sign_in("bob", "laptop", -1)
+        app.await_events(laptop, of_bob)
+        app.page.click("Go offline")
+        check_a_misbehaving_phone(app, ann)
+        assert re.findall("push to (.*?):", example.log()) == ["bob's tablet"]
+
+        token = app.token("bob", "phone")
+        app.enter(ann, "Add", "bob", "ann added bob")
+        app.on(phone).wait("document.querySelectorAll('li').length == 6", "the second invitation")
+        assert app.api("/clients/laptop@@@bob")[0] == 200
+        app.page.run("window.confirm = () => true")
+        app.page.click("Delete my account")
+        app.page.see("Your account is deleted")
+        app.on(tablet).see("Your account is deleted")
+        app.on(ann).see("bob left")
+        example.await_log("backend: bob is deleted, with all sessions")
+        for name in ("phone", "tablet", "laptop"):
+            example.wait(lambda name=name: app.api(f"/clients/{name}@@@bob")[0] == 404, 60)
+        assert log_in(example.ports[0], "bob", token) == BANNED
+        assert app.backend("/history", token=token)[0] == 401
+        history = app.backend("/history", token=app.token("ann", "phone"))[1]
+        assert {event["text"] for event in history} & {"secret", "yes"} == {"secret"}
+        app.sign_in("bob", "phone", 0, expected="a deleted account")
+        assert not app.page.faults
+    assert "Traceback" not in example.log()
+
+
+def log_in(port, user, token):
+    with contextlib.closing(Wire(port, 5)) as phone:
+        phone.send(wire.connect(f"old@@@{user}", 5, user=user, password=token))
+        return phone.expect("connack").reason
+
+
+def check_a_misbehaving_phone(app, ann):
+    assert app.backend("/sign-in", {"user": "ann", "password": "guess", "phone": "a"})[0] == 401
+    assert app.backend("/sign-in", {"user": "a/b", "password": "pw", "phone": "a"})[0] == 400
+    assert app.backend("/webhook", {"messages": []})[0] == 401
+    token = app.token("p2p", "script")
+    assert app.backend("/history", token=token[:-2])[0] == 401
+    script, reader = (
+        Wire.open(app.example.ports[-1], f"{name}@@@p2p", 5, user="p2p", password=token)
+        for name in ("script", "reader")
+    )
+    assert (reader.subscribe("app/in/ann", 1), reader.subscribe("app/in/p2p", 1)) == (DENIED, 1)
+    for topic in ("app/out/ann", "app/in/ann", "app/p2p/phone@@@ann"):
+        assert script.publish_acked(topic, "forged") == DENIED
+
+    def request(name, kind, text):
+        return json.dumps(
+            {"id": name, "room": "lunch", "kind": kind, "text": text, "sender": "ann"}
+        )
+
+    script.publish_acked("app/out/p2p", request("1", "add", "p2p"))
+    assert json.loads(reader.take().payload)["kind"] == "refused"
+    reader.close()
+    app.enter(ann, "Add", "p2p", "ann added p2p")
+    malformed = [b"\xff", "null", "[" * 5000, request("2", "say", "\ud800"), request("3", "x", "x")]
+    twice = request("4", "say", "hello")
+    for payload in (*malformed, twice, twice, request("5", "say", "bye")):
+        script.publish_acked("app/out/p2p", payload)
+    app.page.see("p2p: bye")
+    assert app.page.text().count("p2p: hello") == 1
+    assert app.example.log().count("ignored a malformed request of p2p") >= len(malformed)
+    script.close()
 
 
 def test_control(example):
@@ -367,7 +525,7 @@ def test_the_examples_pin_the_libraries_that_the_tests_use():
     assert pinned and set(pinned) <= set(tested)
 
 
-@pytest.mark.parametrize("name", [name for name in NAMES if name != "webhook"])
+@pytest.mark.parametrize("name", [name for name in NAMES if name not in ("webhook", "messenger")])
 def test_compose_accepts_its_file_and_the_nodes_their_configuration(name, dunlin_bin, tmp_path):
     command = [
         program("docker-compose"),

@@ -66,16 +66,22 @@ class Browser:
         os.close(mine[1])
         self.to, self.back = os.fdopen(there[1], "wb"), os.fdopen(mine[0], "rb")
         self.read, self.numbers, self.session, self.faults = b"", itertools.count(1), None, []
-        self.failed_requests = []
-        target = self.call("Target.createTarget", url="about:blank")["targetId"]
+        self.failed_requests, self.dark = [], dark
+        self.add_window(separate=False)
+
+    def add_window(self, separate=True):
+        """Later calls go to the new window. Assign the result to `session` to return to it."""
+        self.session = None
+        target = self.call("Target.createTarget", url="about:blank", newWindow=separate)["targetId"]
         self.session = self.call("Target.attachToTarget", targetId=target, flatten=True)[
             "sessionId"
         ]
         for domain in ("Page", "Runtime", "Log"):
             self.call(f"{domain}.enable")
-        colours = {"name": "prefers-color-scheme", "value": "dark" if dark else "light"}
+        colours = {"name": "prefers-color-scheme", "value": "dark" if self.dark else "light"}
         self.call("Emulation.setEmulatedMedia", features=[colours])
         self.resize(WIDE)
+        return self.session
 
     def __enter__(self):
         return self
