@@ -87,7 +87,9 @@ def cpu_ms(node: Dunlin, server: PostgreSQL | None, work: Callable[[], object]) 
     return sum(ns - before.get(path, 0) for path, ns in by_thread().items()) / 1e6
 
 
-def compare(name: str, base: float, found: float, goal: float) -> bool:
+def compare(name: str, times: list[list[float]], goal: float) -> bool:
+    """`times` has a pair for each round."""
+    base, found = (statistics.median(column) for column in zip(*times, strict=True))
     verdict = f"goal {goal:.2f}: {'met' if found <= goal * base else 'MISSED'}"
     print(f"  {name:20}{base:10.3f}{found:10.3f}{found / base:7.2f}  {verdict}", flush=True)
     return found <= goal * base
@@ -112,18 +114,17 @@ def measure_batch(node: Dunlin, server: PostgreSQL | None, rounds: int) -> bool:
     for state in ("connected", "offline"):
         sends = (send_singly, lambda: Backend(node).send_batch())
         times = [[cpu_ms(node, server, partial(deliver, s)) for s in sends] for _ in range(rounds)]
-        single, batch = (statistics.median(column) for column in zip(*times, strict=True))
-        met &= compare(state, single, batch, 1 / 3)
+        met &= compare(state, times, 1 / 3)
         while phones:
             phones.pop().go_offline()
         time.sleep(1)
     return met
 
 
-def connect_crowd(node: Dunlin, numbers: range) -> list[Wire]:
-    crowd = []
-    for first in numbers[::400]:
-        some = {n: Wire(node.port) for n in range(first, min(first + 400, numbers.stop))}
+def connect_crowd(node: Dunlin, others: int) -> list[Wire]:
+    crowd = [Wire.open(node.port, "phone", keep_alive=0, user="bob")]
+    for first in range(0, others, 400):
+        some = {n: Wire(node.port) for n in range(first, min(first + 400, others))}
         for n, client in some.items():
             client.send(wire.connect(f"phone{n}", keep_alive=0, user=f"user{n}"))
         assert all(client.expect("connack").reason == 0 for client in some.values())
@@ -131,26 +132,24 @@ def connect_crowd(node: Dunlin, numbers: range) -> list[Wire]:
     return crowd
 
 
-def measure_lookups(node: Dunlin, server: PostgreSQL | None, clients: int, rounds: int) -> bool:
-    def cost(request: tuple[str, str, Any]) -> float:
-        backend, calls = Backend(node), 200
-        backend.call(*request)
+def measure_lookups(program: Path, server: PostgreSQL | None, clients: int, rounds: int) -> bool:
+    """Two nodes take turns, so that a change in the machine's speed affects both."""
 
-        def work() -> None:
-            for _ in range(calls):
-                backend.call(*request)
+    def cost(node: Dunlin, request: tuple[str, str, Any]) -> float:
+        backend, calls = Backend(node), 100
+        backend.call(*request)  # the first request builds the index
+        return cpu_ms(node, server, lambda: [backend.call(*request) for _ in range(calls)]) / calls
 
-        return statistics.median(cpu_ms(node, server, work) for _ in range(rounds)) / calls
-
-    crowd, costs = [Wire.open(node.port, "phone", keep_alive=0, user="bob")], []
-    for count in (clients // 10, clients):
-        crowd += connect_crowd(node, range(len(crowd) - 1, count))
+    met = True
+    with running(program, server) as small, running(program, server) as large:
+        crowd = connect_crowd(small, clients // 10) + connect_crowd(large, clients)
         time.sleep(1)
-        costs.append({name: cost(request) for name, request in LOOKUPS.items()})
-    for client in crowd:
-        client.reset()
-    verdicts = [compare(name, costs[0][name], costs[1][name], 1.25) for name in LOOKUPS]
-    return all(verdicts)
+        for name, request in LOOKUPS.items():
+            times = [[cost(node, request) for node in (small, large)] for _ in range(rounds)]
+            met &= compare(name, times, 1.25)
+        for client in crowd:
+            client.reset()
+    return met
 
 
 def main() -> int:
@@ -171,8 +170,7 @@ def main() -> int:
             with running(program, server) as node:
                 met &= measure_batch(node, server, options.rounds)
             print(f"{store}, ms for one user: among {clients // 10} clients, among {clients}")
-            with running(program, server) as node:
-                met &= measure_lookups(node, server, clients, options.rounds)
+            met &= measure_lookups(program, server, clients, options.rounds)
         finally:
             if server:
                 server.remove()

@@ -158,7 +158,7 @@ def test_a_purge_keeps_the_denials_of_a_token(deploy, tmp_path):
     access = {"roles": ROLES, "jwt": {"keys_file": str(keys)}, "external_grants": True}
     near, far = start(deploy, CONFIG | {"access": access})
     denial = {"filter": "rooms/8", "deny": "publish"}
-    for grant in ({"filter": "$SYS/x", "allow": "subscribe"}, denial):
+    for grant in ({"filter": "rooms/7", "allow": "subscribe"}, denial):
         call(near, "POST", "/users/ann/grants", grant)
     phone(far, "tablet", "ann", token(seconds=3600)).go_offline()
 
