@@ -66,6 +66,18 @@ jobs:
       name: packages
       command: tools/package.sh packages && tools/image.sh --to packages/dunlin-image.tar
 
+  # The release does not wait for arm64, whose files are added to the draft if they pass.
+  packages-arm64:
+    if: startsWith(github.ref, 'refs/tags/')
+    needs: test
+    uses: ./.github/workflows/script.yml
+    with:
+      name: packages-arm64
+      runner: ubuntu-24.04-arm
+      command: >-
+        ./test.sh unit mqtt && tools/package.sh packages &&
+        tools/image.sh --to packages/dunlin-image-arm64.tar
+
   release:
     needs: packages
     runs-on: ubuntu-24.04
@@ -78,4 +90,17 @@ jobs:
       - run: helm package k8s/chart --destination packages
       - run: gh release create "$GITHUB_REF_NAME" --draft --notes "See CHANGELOG.md." packages/*
         env:
+          GH_TOKEN: ${{ github.token }}
+
+  release-arm64:
+    needs: [release, packages-arm64]
+    runs-on: ubuntu-24.04
+    permissions:
+      contents: write
+    steps:
+      - uses: actions/download-artifact@v4
+        with: {name: packages-arm64, path: packages}
+      - run: gh release upload "$GITHUB_REF_NAME" packages/*
+        env:
+          GH_REPO: ${{ github.repository }}
           GH_TOKEN: ${{ github.token }}

@@ -44,4 +44,4 @@ jobs:
         with: {name: "logs-${{ inputs.name }}", path: .run/logs, include-hidden-files: true}
       - if: hashFiles('packages/*') != ''
         uses: actions/upload-artifact@v4
-        with: {name: packages, path: packages}
+        with: {name: "${{ inputs.name }}", path: packages}
