@@ -22,7 +22,7 @@ std::optional<std::string> text_of(const boost::json::object& o, std::string_vie
 std::optional<std::vector<std::pair<std::string, std::string>>> parse_user_properties(
     std::string_view json) {
   if (exceeded_json_limit(json, json_token_limits)) return {};
-  boost::json::error_code fault;
+  boost::system::error_code fault;
   const auto list = boost::json::parse({json.data(), json.size()}, fault);
   if (fault || !list.is_array()) return {};
   std::vector<std::pair<std::string, std::string>> found;

@@ -1,14 +1,15 @@
 #!/usr/bin/env bash
-# Tries this source tree in a fresh root file system of Debian: tests/fresh_system.sh 12|13 [COMMAND]
+# Tries this source tree in a fresh root file system of Debian: tests/fresh_system.sh 12|13|testing [COMMAND]
 # A user without root or sudo is told what to install, root installs it, and the user runs ./run.sh, tools/image.sh and ./test.sh.
 # COMMAND, a line for the shell, replaces these three; it gets only the packages of ./run.sh.
-# The script itself needs root, and about 15 GB in /var/tmp.
+# On testing, only ./run.sh and the first tier run. The script itself needs root, and about 15 GB in /var/tmp.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 . tools/lib.sh
 case ${1-} in
   12) suite=bookworm ;;
   13) suite=trixie ;;
+  testing) suite=testing ;;
   *) sed -n '2,5s/^# //p' "$0" >&2; exit 2 ;;
 esac
 [ "$(id -u)" = 0 ] || fail "root is needed to change the root file system"
@@ -63,6 +64,11 @@ try_run() { # options of ./run.sh...
     mosquitto_pub -t hello -q 1 -r -m world && [ "$(mosquitto_sub -t hello -C 1 -W 10)" = world ] && kill $! && wait $!' --net
 }
 try_run
+if [ "$suite" = testing ]; then
+  inside root "tools/setup.sh build e2e"
+  inside builder ./test.sh
+  exit
+fi
 say "Trying the steps of the Containerfile"
 inside root "tools/setup.sh build package"
 inside builder "DUNLIN_BAZEL_STARTUP=--batch tools/image.sh --root ~/image" --net

@@ -31,6 +31,7 @@
 #   churn        half an hour of ever-new clients, users, rules and nodes in each deployment: the heap levels off (CHURN_SECONDS)
 #   debian12     ./run.sh and ./test.sh --all without root, in a fresh root file system of Debian 12
 #   debian13     the same for Debian 13
+#   debian-testing  ./run.sh and the first tier on Debian testing, whose packages may be broken at times
 #   released     version 0.7, built from its commit, opens what this one stores and runs beside it; its chart values and load tests work;
 #                no client is worse off than with it
 #   migrations   the same, without that comparison, with version 0.5, whose schema, command indexes and rule positions differ
@@ -42,7 +43,7 @@
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit 1
 . tools/lib.sh
-all=(no-database combinations fuzz-asan seeds latency separate newest model node cluster history unsettled admission contract commands fleet membership faults crash damage rocketmq queue connectors kubernetes patroni isolation overload soak churn debian12 debian13 released migrations keycloak bazel7 bazel8 fuzz)
+all=(no-database combinations fuzz-asan seeds latency separate newest model node cluster history unsettled admission contract commands fleet membership faults crash damage rocketmq queue connectors kubernetes patroni isolation overload soak churn debian12 debian13 debian-testing released migrations keycloak bazel7 bazel8 fuzz)
 [ $# -gt 0 ] || set -- "${all[@]}"
 for name in "$@"; do
   [[ $name != *" "* && " ${all[*]} " = *" $name "* ]] || { sed -n '2,/^set /s/^# //p' "$0"; exit 2; }
@@ -146,6 +147,7 @@ long_round() { # name
     soak) availability test_soak.py ;;
     churn) DUNLIN_BIN=$bin/../broker/dunlin E2E_STRICT=1 CHURN_SECONDS=${CHURN_SECONDS:-1800} "$(tests/e2e/venv.sh)" -m pytest tests/e2e/test_{churn,cleanup}.py -v -s ;;
     debian12 | debian13) tests/fresh_system.sh "${1#debian}" ;;
+    debian-testing) tests/fresh_system.sh testing ;;
     released) released 0.7 ;;
     migrations) beside_release 0.5 ;;
     no-database | combinations | fuzz-asan) ./test.sh "$1" ;;

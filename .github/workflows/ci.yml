@@ -50,6 +50,7 @@ jobs:
           - {name: debian-13, command: ./test.sh --all, image: "debian:13"}
           # Only the first tier: apt on Ubuntu offers no Chromium.
           - {name: ubuntu-24.04, command: ./test.sh, image: "ubuntu:24.04"}
+          - {name: ubuntu-26.04, command: ./test.sh, image: "ubuntu:26.04"}
           - {name: arm64, command: ./test.sh --all, runner: ubuntu-24.04-arm}
     uses: ./.github/workflows/script.yml
     with:

@@ -33,7 +33,7 @@ std::string quote_numeric_keys(std::string_view text) {
 
 std::optional<boost::json::value> parse_json(std::string_view text) {
   if (exceeded_json_limit(text, server_json_limits)) return std::nullopt;
-  boost::json::error_code error;
+  boost::system::error_code error;
   auto value = boost::json::parse({text.data(), text.size()}, error);
   if (error) value = boost::json::parse(quote_numeric_keys(text), error);
   if (error || !value.is_object()) return std::nullopt;

@@ -7,12 +7,13 @@ further, and compiles the libraries of each group in groups.bzl as one file.
 `--define=separate=all` does so for every folder. Both turn off the groups and their options, so do not benchmark such a build.
 """
 
+load("@installed_libraries//:check.bzl", "COMPILER")
 load(":groups.bzl", "GROUPS")
 
-COPTS = [
-    "-Wall",
-    "-Wextra",
-    "-Werror",
+# Those of Debian 12 and 13. Another compiler's new warning should not stop a build.
+_TESTED_COMPILERS = ["gcc 12", "gcc 14", "clang 14", "clang 19"]
+
+COPTS = ["-Wall", "-Wextra"] + (["-Werror"] if COMPILER in _TESTED_COMPILERS else []) + [
     "-Wnon-virtual-dtor",
     "-Wno-unused-parameter",
     "-Wno-subobject-linkage",  # it takes the parts of _as_one() for headers
