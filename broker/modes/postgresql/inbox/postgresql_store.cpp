@@ -35,6 +35,7 @@ static_assert(sql_constant("outcome_will_first") ==
               static_cast<int32_t>(claim_outcome::will_first));
 static_assert(sql_constant("outcome_busy") == static_cast<int32_t>(claim_outcome::busy));
 static_assert(sql_constant("outcome_failed") == static_cast<int32_t>(claim_outcome::failed));
+static_assert(sql_constant("outcome_deferred") == static_cast<int32_t>(claim_outcome::deferred));
 static_assert(sql_constant("flag_out_of_step") == out_of_step);
 static_assert(sql_constant("flag_awaits_purge") == awaits_purge);
 static_assert(sql_constant("flag_sent_is_estimate") == sent_is_estimate);

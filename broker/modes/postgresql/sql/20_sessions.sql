@@ -245,7 +245,7 @@ BEGIN
 END $$;
 
 -- For each session: outcome (claim_outcome in broker/modes/postgresql/inbox/store.hpp), owner, queue and claim.
--- The sessions that it has not reached in time have no result.
+-- The sessions that it has not reached in time have no result, or the outcome `deferred`.
 CREATE FUNCTION claim(n int, ids uuid[], client_ids bytea[], users bytea[], clean bool[],
                       same_user_only bool[], expiries bigint[], wills bytea[], will_delays bigint[],
                       presences bytea[], known_claims bigint[], client_hashes bigint[]) RETURNS bytea
@@ -259,8 +259,14 @@ BEGIN
   PERFORM lock_with_groups(ids);
   began := clock_timestamp();
   FOR c IN SELECT * FROM unnest(ids, client_ids, users, clean, same_user_only, expiries, wills,
-      will_delays, presences, known_claims, client_hashes) u(id, client_id, user_name, clean,
-      same_user_only, expiry_s, will, will_delay_s, presence, known_claim, client_hash) LOOP
+      will_delays, presences, known_claims, client_hashes) WITH ORDINALITY u(id, client_id, user_name,
+      clean, same_user_only, expiry_s, will, will_delay_s, presence, known_claim, client_hash, at) LOOP
+    EXIT WHEN batch_must_end(began, c.at::int - 1);
+    IF c.at > cardinality(results) THEN
+      results := results || claim_plain(n, gone, cardinality(results), ids, users, clean, expiries, wills,
+                                        will_delays, presences, known_claims, client_hashes);
+    END IF;
+    CONTINUE WHEN results[c.at] IS NOT NULL;
     LOOP
       SELECT * INTO s FROM session WHERE id = c.id FOR UPDATE;
       number := nextval('claim_number');
@@ -326,11 +332,11 @@ BEGIN
           WHERE id = s.id;
       END IF;
     END IF;
-    results := results || (int4send(outcome) || int4send(coalesce(s.node, 0)) || int8send(s.queue)
-                           || int8send(number));
-    EXIT WHEN batch_must_end(began, cardinality(results));
+    results[c.at] := int4send(outcome) || int4send(coalesce(s.node, 0)) || int8send(s.queue)
+      || int8send(number);
   END LOOP;
-  RETURN (SELECT string_agg(r, '') FROM unnest(results) r);
+  RETURN (SELECT string_agg(coalesce(r, int4send(outcome_deferred()) || int4send(0) || int8send(0)
+                                        || int8send(0)), '') FROM unnest(results) r);
 END $$;
 
 -- A session that was claimed for its will comes without subscriptions, which may be damaged.
@@ -357,7 +363,8 @@ END $$;
 
 -- `finished_counts` says how many of the finished ranges belong to each session.
 -- `will_grace_s`: with flag_will_is_soft(), the will waits at least this long for its client to return.
--- Returns how many sessions it has reached in time, then the nodes that wait for them.
+-- Returns how many sessions it has reached in time, then the nodes that wait for them. It may have
+-- released some later ones too, for which the repetition does nothing.
 CREATE FUNCTION release(n int, ids uuid[], claims bigint[], had_client bool[], keeps_will bool[],
                         expiries bigint[], flag_sets int[], acks bigint[], releases bigint[],
                         sents bigint[], routed_queues bigint[], routed_packets int[],
@@ -367,7 +374,7 @@ LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET enable
 SET enable_mergejoin = off SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
   c record; s session; freed record; waiters int[] := '{}'; former_due timestamptz;
-  ranges_end int := 0; reached int := 0; began timestamptz;
+  ranges_end int := 0; reached int := 0; slice_end int := 0; plain int[]; began timestamptz;
   after_grace timestamptz := now() + will_grace_s * interval '1 s';
 BEGIN
   PERFORM lock_with_groups(ids);
@@ -376,7 +383,14 @@ BEGIN
       releases, sents, finished_counts, resumes) u(id, claim, had_client, keeps_will, expiry_s, flags,
       acked, released, sent, ranges, resume)
   LOOP
+    EXIT WHEN batch_must_end(began, reached);
+    IF reached = slice_end THEN
+      slice_end := end_of_slice(reached, cardinality(ids));
+      plain := release_plain(n, reached, slice_end, ids, claims, had_client, keeps_will, expiries,
+                             flag_sets, acks, releases, sents, finished_counts, resumes);
+    END IF;
     reached := reached + 1;
+    CONTINUE WHEN reached = ANY(plain);
     ranges_end := ranges_end + c.ranges;
     SELECT * INTO s FROM session WHERE id = c.id FOR UPDATE;
     CONTINUE WHEN NOT FOUND OR s.claim <> c.claim OR s.node IS DISTINCT FROM n;
@@ -414,7 +428,6 @@ BEGIN
     END IF;
     waiters := waiters || s.waiting;
     PERFORM park(s);
-    EXIT WHEN batch_must_end(began, reached);
   END LOOP;
   UPDATE received SET routed = true WHERE ctid = ANY(ARRAY(
     SELECT (SELECT r.ctid FROM received r WHERE r.queue = u.queue AND r.packet = u.packet)

@@ -175,6 +175,11 @@ BEGIN
       WHERE k.queue = ANY(ARRAY[queues[f.at]]) AND k.last > acked_from[f.at] AND k.last <= acks[f.at];
   END IF;
 
+  IF cardinality(overflows) >= batch_sessions_min() AND NOT drops_oldest THEN
+    r := refuse_plain(overflows, ids, counts, exempts, sizes, messages_max, bytes_max, rooms);
+    overflows := r.overflows; dropped := r.dropped; losers := r.losers; short := r.short;
+    IF losers > 0 THEN loser := int4send(0) || int4send(length(r.loser)) || r.loser; END IF;
+  END IF;
   FOREACH i IN ARRAY coalesce(overflows, '{}') LOOP
     SELECT * INTO o FROM session WHERE id = ids[i];
     r := append_to_full(o, o.node IS NOT NULL, counts[i], packs[i], sizes[i],

@@ -23,7 +23,7 @@ CREATE FUNCTION subscribe(n int, keys uuid[], sessions uuid[], queues bigint[], 
                           patterns bytea[], shapes bytea[], unsent_froms bigint[]) RETURNS bytea
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off
 SET plan_cache_mode = force_generic_plan AS $$
-DECLARE c record; group_queue bigint; v bigint;
+DECLARE c record; group_queue bigint; v bigint; others int[];
 BEGIN
   PERFORM pg_advisory_xact_lock_shared(1685417580, -1);  -- excludes prune_routes()
   -- The groups, the members that leave them, and the sessions that lose a permission.
@@ -32,9 +32,15 @@ BEGIN
                          WHEN u.options < 0 THEN ARRAY[u.key, u.session] ELSE ARRAY[u.key] END)
       FROM unnest(keys, sessions, option_sets, group_keys) u(key, session, options, group_key)
       WHERE u.group_key IS NOT NULL OR u.options = option_revoked())) ORDER BY id FOR UPDATE;
-  FOR c IN SELECT * FROM unnest(keys, sessions, queues, option_sets, identifiers, filters, group_keys,
-      routes, unsent_froms) u(key, session, queue, options, identifier, filter, group_key, route,
-      unsent_from) LOOP
+  IF cardinality(keys) < batch_sessions_min() THEN
+    others := ARRAY(SELECT generate_series(1, cardinality(keys)));
+  ELSE
+    others := subscribe_plain(keys, sessions, queues, option_sets, identifiers, filters, group_keys, routes);
+  END IF;
+  FOR c IN SELECT keys[at] AS key, sessions[at] AS session, queues[at] AS queue, option_sets[at] AS options,
+        identifiers[at] AS identifier, filters[at] AS filter, group_keys[at] AS group_key,
+        routes[at] AS route, unsent_froms[at] AS unsent_from
+      FROM unnest(others) at LOOP
     IF c.options < 0 THEN
       DELETE FROM subscription WHERE key = c.key AND session = c.session;
       IF c.options = option_revoked() THEN

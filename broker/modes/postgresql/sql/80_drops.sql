@@ -97,11 +97,48 @@ BEGIN
   RETURN NULL;
 END $$;
 
+-- Part of sweep_expired(), for some chunks. Returns how many messages it has deleted. Each statement
+-- needs a snapshot that is newer than the one before it.
+CREATE FUNCTION delete_expired(queues bigint[], lasts bigint[], now_ms bigint) RETURNS bigint
+LANGUAGE plpgsql AS $$
+DECLARE locked record; gone record;
+BEGIN
+  SELECT array_agg(s.id) AS ids, array_agg(u.queue) AS queues, array_agg(u.last) AS lasts,
+      array_agg(s.unsent) AS unsents
+    INTO locked FROM unnest(queues, lasts) u(queue, last),
+      LATERAL (SELECT t.id, greatest(t.sent, t.acked) AS unsent FROM session t
+               WHERE t.queue = u.queue AND t.node IS NULL AND t.stored FOR UPDATE SKIP LOCKED) s;
+  IF locked.ids IS NULL THEN RETURN 0; END IF;
+  WITH deleted AS (
+    DELETE FROM chunk c
+      USING unnest(locked.ids, locked.queues, locked.lasts, locked.unsents) u(id, queue, last, unsent)
+      WHERE c.queue = ANY(ARRAY[u.queue]) AND c.last BETWEEN u.last AND u.last
+        AND c.last - c.count >= u.unsent AND c.expires_ms + 0 <= now_ms
+      RETURNING u.id, c.count, c.size)
+  SELECT array_agg(d.id) AS ids, array_agg(d.count) AS counts, array_agg(d.size) AS sizes,
+      coalesce(sum(d.count), 0)::bigint AS count, sum(d.size)::bigint AS size
+    INTO gone FROM (SELECT id, sum(count) AS count, sum(size) AS size FROM deleted GROUP BY id) d;
+  -- A chunk that the client has read in part stays in front.
+  UPDATE session t SET messages = t.messages - u.count, bytes = t.bytes - u.size,
+      (acked, sent) = (
+        SELECT coalesce(f.front, t.acked), coalesce(f.front, t.sent)
+        FROM (SELECT CASE WHEN t.sent <= t.acked THEN greatest(t.acked, coalesce(
+                (SELECT c.last - c.count FROM chunk c WHERE c.queue = t.queue AND c.last > t.acked
+                 ORDER BY c.last LIMIT 1), t.next)) END AS front OFFSET 0) f),
+      drops_queue = t.queue, drop_reason = 'expired', dropped_at = now(), expired_at = now(),
+      dropped = u.count + CASE WHEN t.drops_queue = t.queue THEN t.dropped ELSE 0 END,
+      expired = u.count + CASE WHEN t.drops_queue = t.queue THEN t.expired ELSE 0 END,
+      overflowed = CASE WHEN t.drops_queue = t.queue THEN t.overflowed ELSE 0 END
+    FROM unnest(gone.ids, gone.counts, gone.sizes) u(id, count, size) WHERE t.id = ANY(ARRAY[u.id]);
+  PERFORM count_bytes(-gone.size);
+  RETURN gone.count;
+END $$;
+
 -- Looks at up to `most` expired chunks or 8 MiB, and deletes those that offline sessions and groups have
 -- never sent. It waits for no lock. What it has to skip is seen again in the next pass over the index.
 CREATE FUNCTION sweep_expired(most int, OUT removed bigint, OUT more bool) LANGUAGE plpgsql AS $$
 DECLARE
-  place expiry_sweep; seen record; q record; s session; gone record; first_left bigint;
+  place expiry_sweep; seen record; reached int := 0; slice_end int;
   now_ms bigint := unix_ms(now()); step_bytes constant int := 8 << 20;
 BEGIN
   removed := 0; more := false;
@@ -119,27 +156,12 @@ BEGIN
     = (place.expires_ms, place.queue, place.last) FOR UPDATE SKIP LOCKED;
   IF NOT FOUND THEN RETURN; END IF;  -- another node is sweeping
 
-  FOR q IN SELECT u.queue, array_agg(u.last) AS lasts, min(u.last) AS low, max(u.last) AS high
-      FROM unnest(seen.queues, seen.lasts) u(queue, last) GROUP BY u.queue LOOP
-    SELECT * INTO s FROM session t WHERE t.queue = q.queue AND t.node IS NULL AND t.stored
-      FOR UPDATE SKIP LOCKED;
-    CONTINUE WHEN NOT FOUND;
-    WITH deleted AS (
-      DELETE FROM chunk c WHERE c.queue = s.queue AND c.last BETWEEN q.low AND q.high AND c.last = ANY(q.lasts)
-        AND c.last - c.count >= greatest(s.sent, s.acked) AND c.expires_ms <= now_ms
-        RETURNING c.count, c.size)
-    SELECT sum(d.count) AS count, sum(d.size) AS size INTO gone FROM deleted d;
-    CONTINUE WHEN gone.count IS NULL;
-    IF s.sent <= s.acked THEN
-      SELECT c.last - c.count INTO first_left FROM chunk c
-        WHERE c.queue = s.queue AND c.last > s.acked ORDER BY c.last LIMIT 1;
-      s.acked := greatest(s.acked, coalesce(first_left, s.next)); s.sent := s.acked;
-    END IF;
-    s.messages := s.messages - gone.count; s.bytes := s.bytes - gone.size;
-    PERFORM write_queue(add_drops(s, 0, gone.count, 0, NULL));
-    PERFORM count_bytes(-gone.size);
-    removed := removed + gone.count;
-    IF is_out_of_time() THEN more := true; RETURN; END IF;
+  WHILE reached < seen.count LOOP
+    slice_end := end_of_slice(reached, seen.count);
+    removed := removed + delete_expired(seen.queues[reached + 1 : slice_end],
+                                        seen.lasts[reached + 1 : slice_end], now_ms);
+    reached := slice_end;
+    IF removed > 0 AND is_out_of_time() THEN more := true; RETURN; END IF;
   END LOOP;
 
   IF seen.count = most OR seen.size >= step_bytes THEN
@@ -191,3 +213,4 @@ COMMENT ON FUNCTION unix_ms IS 'inherits';
 COMMENT ON FUNCTION add_drops IS 'inherits';
 COMMENT ON FUNCTION write_queue IS 'inherits';
 COMMENT ON FUNCTION note_session_end IS 'inherits';
+COMMENT ON FUNCTION delete_expired IS 'inherits';
