@@ -226,6 +226,16 @@ dunlin_test(
 )
 
 dunlin_test(
+    name = "rooms_sim_test",
+    size = "medium",
+    srcs = ["rooms_sim_test.cpp"],
+    deps = [
+        ":nodes",
+        ":sim_test",
+    ],
+)
+
+dunlin_test(
     name = "away_sim_test",
     size = "medium",
     srcs = [

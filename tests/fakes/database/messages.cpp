@@ -133,6 +133,7 @@ void tables::append_to_groups(const inbox::append_request& r, inbox::append_resu
 inbox::append_result tables::append(int32_t n, const inbox::append_request& r) {
   inbox::append_result result;
   std::map<int32_t, letter> letters;
+  if (on_append) on_append(r);
   room_ = room_of_queues(r.limits);
   for (size_t i = 0; i < r.queues.size(); ++i) {
     const inbox::queue_change& c = r.queues[i];

@@ -6,6 +6,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <set>
@@ -64,6 +65,9 @@ class tables {
   std::vector<inbox::lagging_queue> find_lagging_queues(const std::vector<key>& ids,
                                                         const inbox::queue_limits& l) const;
   std::vector<std::string> load_delayed(const std::vector<int64_t>& ids) const;
+
+  // For tests.
+  std::function<void(const inbox::append_request&)> on_append;
 
   // Empty if each session's counters agree with its chunks, and every chunk has a session.
   std::string check_accounts() const;

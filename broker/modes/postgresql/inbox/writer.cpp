@@ -136,8 +136,10 @@ void writer::matched(match_result r) {
   for (source* s : std::exchange(paging_, {})) ready_.push_back(s);
   while (!matching_.empty()) {
     source& s = sources_[matching_.front().sender()];
-    if (s.jobs.empty()) ready_.push_back(&s);
     s.jobs.splice(s.jobs.end(), matching_, matching_.begin());
+    if (s.jobs.size() > 1) continue;
+    note_next_message(s);
+    ready_.push_back(&s);
   }
 }
 

@@ -59,6 +59,7 @@ class writer {
  private:
   // For one call; one turn adds about half of it.
   static constexpr size_t rows_max = 2000, bytes_max = 4 << 20, lookups_max = 4000;
+  static constexpr size_t fan_out_min = 16;  // receivers
 
   // How far one message has been written.
   struct placing {
@@ -95,6 +96,9 @@ class writer {
     // and share their lists and rows.
     std::list<job> deferred = {};
     bool defers = false, is_broadcasting = false;
+    // Of its next message: it has many receivers, and the queue of the first one (0: none).
+    bool fans_out = false;
+    int64_t first_queue = 0;
     key waits_for{};  // the last lagging queue in which it has lacked room
   };
   struct leaving_session {
@@ -115,6 +119,7 @@ class writer {
   void matched(match_result r);
 
   // -- writer_turns.cpp --
+  static void note_next_message(source& s);
   std::vector<job> take_turns(append_builder& b);  // returns the jobs that the append completes
   void take_turn(source& s, turn& t, std::vector<job>& complete);
   bool add_items(job& j, turn& t);
@@ -147,7 +152,7 @@ class writer {
   std::vector<source*> paging_;  // their lists of receivers are incomplete
   back_pressure pressure_{co_};
   absl::flat_hash_map<const void*, leaving_session> leaving_;
-  bool has_broadcast_ = false;  // in the last append
+  bool short_call_is_due_ = false;  // for the publishers that do not fan out
   bool is_matching_ = false, pages_are_next_ = false;
   bool appending_ = false, append_is_due_ = false, lazy_is_due_ = false;
   size_t unmatched_messages_ = 0, unmatched_writes_ = 0;

@@ -2,6 +2,8 @@
 //
 // A slice of a broadcast covers a range of receivers. The publisher's later messages follow for the
 // same range, so that a burst costs each receiver one row, and arrives in its order.
+//
+// A call that has all its rows still takes the messages of other publishers for the same receivers.
 #include <algorithm>
 #include <utility>
 
@@ -61,6 +63,21 @@ struct writer::turn {
   bool needs_pages = false;
 };
 
+void writer::note_next_message(source& s) {
+  const job& j = s.jobs.front();
+  const placing* p = j.first_open < j.items.size() ? &j.items[j.first_open] : nullptr;
+  s.fans_out = s.is_broadcasting;
+  s.first_queue = 0;
+  if (!p || !p->to) return;
+  s.fans_out = s.fans_out || p->to->size() >= fan_out_min;
+  receiver_walk walk(*p->to, p->through);
+  for (auto session = walk.next(); !session.empty(); session = walk.next())
+    if (session.front().group.empty() && session.front().wants.options.qos > 0) {
+      s.first_queue = session.front().queue;
+      return;
+    }
+}
+
 std::vector<writer::job> writer::take_turns(append_builder& b) {
   const queue_limits l = limits_within_room();
   const auto group_share = share_of_call(l.messages_max, l.bytes_max, co_.view());
@@ -69,13 +86,14 @@ std::vector<writer::job> writer::take_turns(append_builder& b) {
                      : share_of_call(l.messages_max + l.window_max, l.bytes_max, co_.view());
   std::vector<job> complete;
   for (source* s : std::exchange(served_, {})) ready_.push_back(s);
-  // After a call with a broadcast, the other publishers get a short one of their own.
-  const bool omits_broadcasts = std::exchange(has_broadcast_, false) &&
-                                !std::ranges::all_of(ready_, &source::is_broadcasting);
+  // After a call with a broadcast, or a full one with other messages for many receivers, the other
+  // publishers get a short one of their own.
+  const bool is_short = short_call_is_due_ && !std::ranges::all_of(ready_, &source::fans_out);
+  bool has_broadcast = false, has_fan_out = false;
   for (source* s : std::exchange(ready_, {})) {
-    // A broadcast may still join the rows of another one.
     const bool has_rows = b.rows() < rows_max;
-    if (b.bytes() >= bytes_max || (s->is_broadcasting ? omits_broadcasts : !has_rows)) {
+    if (b.bytes() >= bytes_max || (is_short && s->fans_out) ||
+        !(has_rows || s->is_broadcasting || b.count_of(s->first_queue) > 0)) {
       ready_.push_back(s);
       continue;
     }
@@ -84,7 +102,8 @@ std::vector<writer::job> writer::take_turns(append_builder& b) {
            b.bytes() + bytes_max / 2};
     take_turn(*s, t, complete);
     s->is_broadcasting = t.bound || t.needs_pages || t.receiver_count >= matcher::first_page;
-    if (s->is_broadcasting && t.has_added) has_broadcast_ = true;
+    has_broadcast = has_broadcast || (s->is_broadcasting && t.has_added);
+    has_fan_out = has_fan_out || (s->fans_out && t.has_added);
     if (s->jobs.empty()) {
       for (const job& j : s->deferred) count_unmatched(j);
       unmatched_.splice(unmatched_.begin(), s->deferred);
@@ -92,13 +111,16 @@ std::vector<writer::job> writer::take_turns(append_builder& b) {
       continue;
     }
     s->defers = s->defers || s->is_broadcasting || t.held_by;
-    if (t.has_added)
-      served_.push_back(s);
+    note_next_message(*s);
+    if (t.has_added)  // one that could only share rows keeps its place
+      (has_rows || s->is_broadcasting ? served_ : ready_).push_back(s);
     else if (t.held_by)
       wait_for_room(*s, *t.held_by);
     else
       (t.needs_pages ? paging_ : ready_).push_back(s);
   }
+  const bool is_full = b.rows() >= rows_max || b.bytes() >= bytes_max;
+  short_call_is_due_ = !is_short && (has_broadcast || (has_fan_out && is_full));
   return complete;
 }
 
