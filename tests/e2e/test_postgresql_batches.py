@@ -164,17 +164,15 @@ def test_appends_to_full_queues(database, compare, limits):
     database.sql("UPDATE dunlin.cluster SET bytes = 100")
     requests = """
         SELECT id, queue, pg_temp.mostly(1, 3) AS count, pg_temp.mostly(0, 1) AS exempt,
-            'pack'::bytea AS pack, 8 AS size, 0 AS body, 0::bigint AS zero FROM session"""
-    call = f"""append(n => 1, ids => [id], queues => [queue], counts => [count],
-        exempts => [exempt], packs => [pack], sizes => [size], body_numbers => [body],
-        bodies => NULL, expiries => [zero],
-        acked_from => [zero], acks => [zero], releases => [zero], freed_messages => [zero],
-        freed_bytes => [zero], paces => [zero], group_ids => NULL, group_queues => NULL,
-        group_packs => NULL, group_expiries => NULL, affinities => NULL, receipt_queues => NULL,
-        receipt_packets => NULL, receipt_throughs => NULL, read_mail => NULL,
-        messages_max => {messages_max}, window_max => 1, bytes_max => {bytes_max},
-        drops_oldest => false, grace_ms => 0, total_bytes_max => {total_max},
-        incoming_bytes => 0)"""
+            'pack'::bytea AS pack, 8 AS size, 0::bigint AS zero FROM session"""
+    given = f"""n => 1, ids => [id], queues => [queue], counts => [count], exempts => [exempt],
+        packs => [pack], sizes => [size], expiries => [zero], freed_messages => [zero],
+        freed_bytes => [zero], messages_max => {messages_max}, window_max => 1,
+        bytes_max => {bytes_max}, drops_oldest => false, total_bytes_max => {total_max},
+        incoming_bytes => 0"""
+    names = database.sql("SELECT unnest(proargnames) FROM pg_proc WHERE proname = 'append'").split()
+    others = (f"{name} => NULL" for name in names if name not in re.findall(r"(\w+) =>", given))
+    call = f"append({given}, {', '.join(others)})"
     # The expired and the dropped messages, and the clients that have lost some.
     summary = f"({sum_at(5)}, {sum_at(13)}, {sum_at(17)})"
     compare(requests, in_calls(call, summary, 500), in_calls(call, summary, 1), "append_to_full")

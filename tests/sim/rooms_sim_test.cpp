@@ -135,5 +135,45 @@ TEST_F(RoomsSim, ADirectMessageWaitsForOneCallOfRooms) {
   EXPECT_EQ(receiver.payloads(), "x");
 }
 
+class LockedRowSim : public RoomsSim {
+ protected:
+  LockedRowSim() {
+    add_offline_members("all", 600);
+    n_.advance(1000);
+    publisher_.take();
+    tables().locked = {postgresql::key_of("locked")};
+  }
+
+  client& locked_ = join("locked", "all", 2);
+  client& other_ = join("other", "all", 2);
+  client& publisher_ = n_.connect(0, "p", persistent_);
+};
+
+TEST_F(LockedRowSim, OthersGetTheMessageFirstAndThePubackWaitsForTheSecondCall) {
+  tables().on_append = [this](const inbox::append_request& r) {
+    if (r.skips_locked) holds_requests() = true;
+  };
+  publisher_.publish("all", "1", 1);
+  n_.advance(800);
+  publisher_.publish("all", "2", 1);
+  n_.advance(300);
+  EXPECT_EQ(other_.payloads(), "1");
+  EXPECT_EQ(locked_.payloads(), "");
+  EXPECT_EQ(publisher_.take(), "");
+  tables().on_append = nullptr;
+  holds_requests() = false;
+  n_.advance(1000);
+  EXPECT_EQ(other_.payloads(), "2");
+  EXPECT_EQ(locked_.payloads(), "1 2");
+  EXPECT_EQ(publisher_.take_packets().size(), 2u);
+}
+
+TEST_F(LockedRowSim, ACallWithAReceiptSkipsNothing) {
+  publisher_.publish("all", "once", 2);
+  n_.advance(1000);
+  EXPECT_EQ(locked_.payloads(), "once");
+  EXPECT_TRUE(std::ranges::none_of(appends_, &inbox::append_request::skips_locked));
+}
+
 }  // namespace
 }  // namespace dunlin::sim

@@ -139,6 +139,10 @@ inbox::append_result tables::append(int32_t n, const inbox::append_request& r) {
     const inbox::queue_change& c = r.queues[i];
     session* s = find(c.id, c.queue);
     if (!s || (!s->stored && c.count > 0)) continue;
+    if (r.skips_locked && locked.contains(c.id)) {
+      result.skipped.push_back(c.queue);
+      continue;
+    }
     const bool fits = append_if_it_fits(*s, c, r.limits);
     const uint32_t taken = fits ? c.count : append_to_full(*s, c, r.limits, result);
     if (!fits) result.short_of_room.emplace_back(s->queue, taken);

@@ -66,7 +66,8 @@ class tables {
                                                         const inbox::queue_limits& l) const;
   std::vector<std::string> load_delayed(const std::vector<int64_t>& ids) const;
 
-  // For tests.
+  // For tests. An append that may skip rows skips these, as if another transaction held them.
+  std::set<key> locked;
   std::function<void(const inbox::append_request&)> on_append;
 
   // Empty if each session's counters agree with its chunks, and every chunk has a session.

@@ -1,5 +1,7 @@
 #include "broker/modes/postgresql/inbox/batch_halves.hpp"
 
+#include <absl/container/flat_hash_set.h>
+
 #include <map>
 #include <tuple>
 
@@ -79,6 +81,19 @@ std::pair<append_request, append_request> halves_of(const append_request& r) {
   return {std::move(front), std::move(back)};
 }
 
+append_request skipped_part(const append_request& r, const std::vector<int64_t>& skipped) {
+  const absl::flat_hash_set<int64_t> queues(skipped.begin(), skipped.end());
+  append_request rest{.bodies = r.bodies, .limits = r.limits};
+  rest.limits.incoming_bytes = 0;  // the other packs and all bodies count as queued by then
+  for (const queue_change& c : r.queues) {
+    if (!queues.contains(c.queue)) continue;
+    rest.queues.push_back(c);
+    rest.limits.incoming_bytes += c.pack.size();
+  }
+  drop_unused_bodies(rest);
+  return rest;
+}
+
 void join_results(const std::vector<owner_drops>& front, settled_drops& result,
                   settled_drops later) {
   result.more = later.more;
@@ -99,10 +114,16 @@ void join_results(const poll_request& front, poll_result& result, poll_result la
 
 void join_results(const append_request& front, append_result& result, append_result later) {
   for (append_result::appended& to : later.owned) to.index += front.queues.size();
-  join_results(front, result.owned, std::move(later.owned));
-  join_results(front, result.short_of_room, std::move(later.short_of_room));
-  join_results(front, result.crowded, std::move(later.crowded));
-  join_results(front, result.lagging, std::move(later.lagging));
+  join_results(front, result.owned, std::exchange(later.owned, {}));
+  // `mail` has at most one entry for an owner, who finds the later ones by polling.
+  join_outcomes(result, std::move(later));
+}
+
+void join_outcomes(append_result& result, append_result later) {
+  std::ranges::copy(later.short_of_room, std::back_inserter(result.short_of_room));
+  std::ranges::copy(later.crowded, std::back_inserter(result.crowded));
+  std::ranges::copy(later.lagging, std::back_inserter(result.lagging));
+  std::ranges::copy(later.skipped, std::back_inserter(result.skipped));
   result.expired += later.expired;
   result.dropped += later.dropped;
   result.for_failed_sessions += later.for_failed_sessions;
@@ -110,7 +131,6 @@ void join_results(const append_request& front, append_result& result, append_res
     later.losers.clients += result.losers.clients;
     result.losers = std::move(later.losers);
   }
-  // `mail` has at most one entry for an owner, who finds the later ones by polling.
 }
 
 }  // namespace dunlin::inbox

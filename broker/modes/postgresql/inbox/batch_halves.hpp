@@ -43,6 +43,14 @@ std::pair<poll_request, poll_request> halves_of(const poll_request& r);
 // say which inboxes have each QoS 2 message and will.
 std::pair<append_request, append_request> halves_of(const append_request& r);
 
+// Whether the changes of any sessions may commit after the others. A receipt must commit with its
+// chunks, and a group is locked among the sessions.
+inline bool may_commit_in_any_order(const append_request& r) {
+  return r.receipts.empty() && r.groups.empty();
+}
+// What is left of `r` after a call that has skipped these queues. It skips none itself.
+append_request skipped_part(const append_request& r, const std::vector<int64_t>& skipped);
+
 // `result` is that of `front`, and becomes that of the whole batch.
 template <class Batch, class T>
 void join_results(const Batch&, std::vector<T>& result, std::vector<T> later) {
@@ -58,5 +66,7 @@ void join_results(const std::vector<release_request>& front, release_result& res
                   release_result later);
 void join_results(const poll_request& front, poll_result& result, poll_result later);
 void join_results(const append_request& front, append_result& result, append_result later);
+// Joins all but `owned` and `mail`, so it needs no request.
+void join_outcomes(append_result& result, append_result later);
 
 }  // namespace dunlin::inbox

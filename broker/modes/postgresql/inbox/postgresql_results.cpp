@@ -63,6 +63,7 @@ append_result to_append_result(result_reader& in) {
     const int64_t queue = in.int64();
     r.short_of_room.emplace_back(queue, in.int32());
   }
+  for (int32_t left = in.int32(); left > 0; --left) r.skipped.push_back(in.int64());
   while (!in.at_end())
     r.owned.push_back({static_cast<size_t>(in.int32() - 1), static_cast<uint32_t>(in.int32()),
                        static_cast<uint64_t>(in.int64()), in.int32(), in.int64()});

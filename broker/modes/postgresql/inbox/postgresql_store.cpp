@@ -338,7 +338,7 @@ void postgresql_store::append(std::shared_ptr<const append_request> r, reply<app
                named("receipt_queues", column<int64_t>(r->receipts, &receipt_change::queue)),
                named("receipt_packets", column<int32_t>(r->receipts, &receipt_change::packet_id)),
                named("receipt_throughs", nullable_column(r->receipts, &receipt_change::through)),
-               named("read_mail", column(r->read_mail)),
+               named("read_mail", column(r->read_mail)), named("skips_locked", r->skips_locked),
                named("messages_max", as_limit(r->limits.messages_max)),
                named("window_max", as_limit(r->limits.window_max)),
                named("bytes_max", as_limit(r->limits.bytes_max)),

@@ -217,6 +217,7 @@ struct append_request {
   std::vector<receipt_change> receipts = {};
   std::vector<int64_t> read_mail = {};  // is deleted
   queue_limits limits = {};
+  bool skips_locked = false;  // see append_result::skipped
 };
 // A connected session or a group that is over half of a limit.
 struct long_queue {
@@ -255,6 +256,8 @@ struct append_result {
   std::vector<key> lagging = {};  // connected receivers that keep up, and are over half full
   // Owners, and the IDs of mails to them that say no more than `owned` does.
   std::vector<std::pair<int32_t, int64_t>> mail = {};
+  // Queues whose rows another transaction may have locked. Nothing of their changes is written.
+  std::vector<int64_t> skipped = {};
 };
 
 // The messages at the positions from last - count up to last.

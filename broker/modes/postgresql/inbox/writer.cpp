@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/kept_bytes.hpp"
+#include "broker/modes/postgresql/inbox/batch_halves.hpp"
 #include "broker/modes/postgresql/inbox/pack.hpp"
 #include "broker/modes/postgresql/inbox/reader.hpp"
 
@@ -158,20 +159,29 @@ void writer::send_append() {
   request->read_mail = std::exchange(read_mail_, {});
   request->limits = limits();
   request->limits.incoming_bytes = incoming_bytes;
+  request->skips_locked =
+      request->queues.size() >= skipping_rows_min && may_commit_in_any_order(*request);
   appending_ = true;
-  auto committed = [this, request, jobs = std::move(complete)](const append_result& r) mutable {
-    appending_ = false;
-    appended(*request, r);
-    pressure_.committed(r.lagging);
-    if (!placed_.empty()) reports_.appended(std::exchange(placed_, {}), r, limits_within_room());
-    charge(jobs);
-    if (!r.crowded.empty()) throttle(jobs, r.crowded);
-    finish(std::move(jobs));
-  };
-  co_.store().append(request, co_.reply<append_result>(std::move(committed)));
+  send_part(std::move(request), {}, std::move(complete));
 }
 
-void writer::appended(const append_request& request, const append_result& result) {
+// Large calls of two nodes nearly always have a session in common. If one waited for that row, they
+// would run in turn. So a second call writes such rows, before any job ends or another call begins.
+void writer::send_part(std::shared_ptr<const append_request> request, append_result earlier,
+                       std::vector<job> jobs) {
+  auto committed = [this, request, all = std::move(earlier),
+                    jobs = std::move(jobs)](append_result result) mutable {
+    announce(*request, result);
+    const std::vector<int64_t> skipped = std::exchange(result.skipped, {});
+    join_outcomes(all, std::move(result));
+    if (skipped.empty()) return appended(all, std::move(jobs));
+    send_part(std::make_shared<const append_request>(skipped_part(*request, skipped)),
+              std::move(all), std::move(jobs));
+  };
+  co_.store().append(std::move(request), co_.reply<append_result>(std::move(committed)));
+}
+
+void writer::announce(const append_request& request, const append_result& result) {
   absl::btree_map<int32_t, std::string> by_owner;
   for (const auto& [owner, mail] : result.mail) put_number(by_owner[owner], mail);
   for (const auto& to : result.owned) {
@@ -192,7 +202,16 @@ void writer::appended(const append_request& request, const append_result& result
     co_.shared().poke({}, {});
   }
   co_.reader().mail_deleted(request.read_mail);
+}
+
+void writer::appended(const append_result& result, std::vector<job> jobs) {
+  appending_ = false;
   drops_.count(result);
+  pressure_.committed(result.lagging);
+  if (!placed_.empty()) reports_.appended(std::exchange(placed_, {}), result, limits_within_room());
+  charge(jobs);
+  if (!result.crowded.empty()) throttle(jobs, result.crowded);
+  finish(std::move(jobs));
 }
 
 // Takes out the jobs that filled the queue of a slow client, and responds to them later.

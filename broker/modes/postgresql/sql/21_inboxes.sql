@@ -97,11 +97,16 @@ END $$;
 -- element for each message, so that members can take them one by one. The row lock of a session is
 -- held until the commit, so its positions have no gaps and become visible in their order.
 --
+-- With `skips_locked`, it leaves out the rows that another transaction seems to hold. FOR UPDATE SKIP
+-- LOCKED would write a WAL record for every row, so it looks at `xmax`, the last transaction that has
+-- locked the row. If that guess is wrong, the call waits for a row, or the node sends one again.
+--
 -- Returns the expired and the dropped messages; how many clients have lost some, and of the last one
 -- whether it is connected and its ID; the number of crowded queues, and these; the same for the ids of
 -- lagging queues (97_back_pressure.sql); the number of
 -- mails, and the node and id of each; the number of queues that lacked room, and each with the number
--- of messages that it took; then for each queue with an owner that has taken messages:
+-- of messages that it took; the number of skipped queues, and these;
+-- then for each queue with an owner that has taken messages:
 -- element, how many, `next`, owner and claim.
 CREATE FUNCTION append(n int, ids uuid[], queues bigint[], counts int[], exempts int[],
                        packs bytea[], sizes int[], body_numbers int[], bodies bytea[],
@@ -109,7 +114,7 @@ CREATE FUNCTION append(n int, ids uuid[], queues bigint[], counts int[], exempts
                        freed_messages bigint[], freed_bytes bigint[], group_ids uuid[],
                        group_queues bigint[], group_packs bytea[], group_expiries bigint[],
                        affinities bigint[], receipt_queues bigint[], receipt_packets int[],
-                       receipt_throughs uuid[], read_mail bigint[], messages_max bigint,
+                       receipt_throughs uuid[], read_mail bigint[], skips_locked bool, messages_max bigint,
                        window_max bigint, bytes_max bigint, drops_oldest bool, grace_ms bigint,
                        total_bytes_max bigint, incoming_bytes bigint, paces bigint[])
 RETURNS bytea
@@ -120,6 +125,7 @@ DECLARE
   expired bigint := 0; dropped bigint := 0; crowded bytea; mails bytea; body_ids bigint[];
   short bytea := ''; long_ids uuid[]; lagging bytea := '';
   finished int[]; few_rows constant int := 16;
+  running xid[]; next_xid_age int; written int[]; skipped bytea := '';
   rooms queue_room := room_of_queues(total_bytes_max, incoming_bytes);
   connected_max bigint := least(bytes_max, rooms.connected);
   offline_max bigint := least(bytes_max, rooms.offline);
@@ -132,6 +138,9 @@ BEGIN
     -- If the UPDATE waits for another node's append, PostgreSQL sets its whole plan up a second
     -- time. That costs more than to lock a few rows first.
     PERFORM FROM session WHERE id = ANY(ids) ORDER BY id FOR NO KEY UPDATE;
+  ELSIF skips_locked THEN
+    SELECT ARRAY(SELECT pg_snapshot_xip(s)::xid), age(pg_snapshot_xmax(s)::xid)
+      INTO running, next_xid_age FROM pg_current_snapshot() s;
   END IF;
   IF cardinality(bodies) > 0 THEN
     body_ids := ARRAY(SELECT store_body(b) FROM unnest(bodies) b);
@@ -151,6 +160,8 @@ BEGIN
               OFFSET 0) f)  -- or the planner would copy this condition to each use
     FROM (SELECT generate_series(1, cardinality(ids))) u(at)
     WHERE t.id = ANY(ARRAY[ids[at]]) AND t.queue + 0 = queues[at] AND (t.stored OR counts[at] = 0)
+      AND (running IS NULL OR age(t.xmax) = 0  -- this transaction has waited for it
+           OR age(t.xmax) > next_xid_age AND t.xmax <> ALL(running))
     RETURNING at, t.queue, t.next, t.node, t.claim, t.fits, t.fits AND counts[at] > 0 AS has_grown,
       t.acked_at > recently AS is_moving,
       t.messages > messages_max / 2 OR t.bytes > connected_max / 2 AS is_long),
@@ -168,8 +179,14 @@ BEGIN
       array_agg(ids[at]) FILTER (WHERE counts[at] > 0 AND c.node IS NOT NULL AND (c.is_long OR NOT c.fits)),
       array_agg(at) FILTER (WHERE NOT c.fits),
       array_agg(at) FILTER (WHERE freed_messages[at] > 0),
+      array_agg(at) FILTER (WHERE running IS NOT NULL),
       (SELECT string_agg(int4send(m.node) || int8send(m.id), '') FROM mailed m)
-    INTO counted, owned, crowded, long_ids, overflows, finished, mails FROM changed c;
+    INTO counted, owned, crowded, long_ids, overflows, finished, written, mails FROM changed c;
+  IF running IS NOT NULL AND cardinality(written) IS DISTINCT FROM cardinality(ids) THEN
+    SELECT coalesce(string_agg(int8send(queues[at]), ''), '') INTO skipped
+      FROM (SELECT generate_series(1, cardinality(ids)) EXCEPT SELECT unnest(written)) u(at)
+      WHERE (SELECT t.queue = queues[at] FROM session t WHERE t.id = ids[at]);  -- or it has ended
+  END IF;
   IF finished IS NOT NULL THEN
     DELETE FROM chunk k USING unnest(finished) f(at)
       WHERE k.queue = ANY(ARRAY[queues[f.at]]) AND k.last > acked_from[f.at] AND k.last <= acks[f.at];
@@ -234,7 +251,8 @@ BEGIN
     || int4send(coalesce(length(crowded), 0) / 8)
     || coalesce(crowded, '') || int4send(length(lagging) / 16) || lagging
     || int4send(coalesce(length(mails), 0) / 12) || coalesce(mails, '')
-    || int4send(length(short) / 12) || short || coalesce(owned, '');
+    || int4send(length(short) / 12) || short || int4send(length(skipped) / 8) || skipped
+    || coalesce(owned, '');
 END $$;
 
 -- Everything that a node waits for, by kind: its mail ('w', 'r', 'f'), the chunks

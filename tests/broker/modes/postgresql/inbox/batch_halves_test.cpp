@@ -37,6 +37,21 @@ TEST(BatchHalves, EachHalfHasOnlyItsBodiesAndResultsReferToTheWhole) {
   EXPECT_EQ(result.owned.at(1).index, 1u);
 }
 
+TEST(BatchHalves, TheSkippedPartHasOnlyItsQueuesAndTheirBodies) {
+  append_request r{.bodies = {"a", "b"}, .read_mail = {7}, .skips_locked = true};
+  r.queues = {{.id = {1}, .queue = 30, .pack = "12", .done = {.acked = 5}},
+              {.id = {2}, .queue = 20, .pack = "3456", .body = 1},
+              {.id = {3}, .queue = 10, .pack = "7", .body = 2}};
+  const append_request rest = skipped_part(r, {10, 30});
+  ASSERT_EQ(rest.queues.size(), 2u);
+  EXPECT_EQ(rest.queues[0].done.acked, 5u);
+  EXPECT_EQ(rest.queues[1].body, 1u);
+  EXPECT_EQ(rest.bodies, std::vector<std::string>{"b"});
+  EXPECT_EQ(rest.limits.incoming_bytes, 3u);
+  EXPECT_TRUE(rest.read_mail.empty());
+  EXPECT_FALSE(rest.skips_locked);
+}
+
 TEST(BatchHalves, AMatchKeepsFiltersBeforeClients) {
   match_request r;
   r.filters.resize(1);

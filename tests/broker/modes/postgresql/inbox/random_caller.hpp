@@ -290,6 +290,7 @@ class random_caller {
     r->limits.incoming_bytes = random_.below(10);
     r->limits.grace_ms = random_.one_in(4) ? 0 : 2'000'000'000;  // PostgreSQL's clock is real
     r->read_mail = me().read_mail;
+    r->skips_locked = messages_ % 2 == 0;  // nothing is locked
     for (const auto& [id, queue] : known_queues_) {
       if (!me().owned.contains(id) && random_.one_in(2)) continue;
       const auto count = static_cast<uint32_t>(random_.below(4));
@@ -309,8 +310,8 @@ class random_caller {
     }
     // A new field fails to compile here. Only the log uses `losers`, and only containing_store
     // sets `omitted`.
-    const auto [appended, expired, dropped, losers, omitted, short_of_room, crowded, lagging,
-                mail] = ask<append_result>(&shared_store::append, r);
+    const auto [appended, expired, dropped, losers, omitted, short_of_room, crowded, lagging, mail,
+                skipped] = ask<append_result>(&shared_store::append, r);
     me().read_mail.clear();
     texts owned;
     for (const auto& [owner, id] : mail) {
@@ -324,6 +325,7 @@ class random_caller {
     for (const auto& [queue, taken] : short_of_room)
       owned.insert(absl::StrCat("short ", name(queue), "+", taken));
     for (const int64_t queue : crowded) owned.insert("crowded " + name(queue));
+    for (const int64_t queue : skipped) owned.insert("skipped " + name(queue));
     for (const key& id : lagging) owned.insert("lagging " + name(id));
     std::vector<key> ids{group_key(filters[2]), group_key(filters[3])};
     for (const auto& [id, queue] : known_queues_) ids.push_back(id);
