@@ -17,23 +17,14 @@ uint64_t client_pace::round_trip_ms(const sample& s, uint64_t messages) {
          busy_ms * own_turns / std::max(turns, own_turns);
 }
 
-void client_pace::note_paced() {
-  paced_ms_ = 1000;
-  note_release();
-}
-
-// A few are remembered, because the network can bundle or reorder the two directions.
-void client_pace::note_release() {
-  constexpr uint8_t releases_max = 4;
-  if (releases_ < releases_max) ++releases_;
-}
-
 // Every acknowledgement takes a moment, which must not excuse a slow client that also publishes.
 void client_pace::update_excuse(const sample& s, uint64_t passed_ms) {
   constexpr uint32_t withheld_after_ms = 250;
+  constexpr uint8_t releases_max = 4;  // the network can bundle or reorder the two directions
   const auto progress = static_cast<uint8_t>(s.own_progress << 1 | (s.awaits_own ? 1 : 0));
   const bool stands = std::exchange(own_progress_, progress) == progress && s.awaits_own;
-  if (!stands && unanswered_ms_ >= withheld_after_ms && paced_ms_ == 0) note_release();
+  const bool was_withheld = is_excused_ || unanswered_ms_ >= withheld_after_ms;
+  if (!stands && was_withheld && releases_ < releases_max) ++releases_;
   unanswered_ms_ = stands ? unanswered_ms_ + static_cast<uint32_t>(passed_ms) : 0;
   is_excused_ = s.awaits_own && unanswered_ms_ < s.stall_ms &&
                 (paced_ms_ > 0 || unanswered_ms_ >= withheld_after_ms);

@@ -37,8 +37,12 @@ class client_pace {
     uint32_t stall_ms = 0;      // limits.receiver_stall_ms
   };
   void update(const sample& s);
-  // A long queue has delayed one of the client's own acknowledgements. update() follows.
-  void note_paced();
+  // A message of the client has been admitted or stored. `was_paced`: a long queue has delayed it.
+  // True: the wait up to now may be excused, so update() must precede the acknowledgement.
+  bool note_response(bool was_paced) {
+    if (was_paced) paced_ms_ = 1000;
+    return paced_ms_ > 0;
+  }
   // The node withholds the client's own acknowledgements, for which a service may be waiting.
   bool is_excused() const { return is_excused_; }
 
@@ -50,7 +54,6 @@ class client_pace {
 
  private:
   uint64_t round_trip_ms(const sample& s, uint64_t messages);
-  void note_release();
   void update_excuse(const sample& s, uint64_t passed_ms);
   uint64_t settle_pause(const sample& s, uint64_t excused_ms, bool has_acknowledged);
 

@@ -42,7 +42,7 @@ bool client::diverts(mqtt::message_ptr& msg, const arrival& a) {
 
 void client::take(const granted& g) {
   if (!held_ || !held_->take(g)) return;
-  if (g.has_waited) session_.deliveries().note_paced();
+  session_.deliveries().note_response(g.has_waited);
   read_acks acks = begin_read();
   route_admitted();
   end_read(acks, 0, 0);

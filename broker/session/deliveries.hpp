@@ -50,8 +50,7 @@ class deliveries {
   void update_flow();
   // How many messages of a long queue the client will soon need; 0: not known.
   size_t read_ahead() const;
-  // A long queue has delayed a message of this session's client.
-  void note_paced();
+  void note_response(bool was_paced);  // as in core::client_pace
   // The client publishes to this topic at QoS 1 or 2, and has subscriptions.
   void note_published(std::string_view topic);
   // So many PUBLISH and PUBREL packets in the output wait for the node's disk.

@@ -41,7 +41,7 @@ class session_hook {
   virtual void await_commit(uint32_t number) {}
   // True: the hook passes the response to session::take() later.
   virtual bool intercept(accepted&) { return false; }
-  virtual void note_paced() {}  // as in deliveries
+  virtual void note_response(bool was_paced) {}  // as in deliveries
   virtual void accepted_by_receivers() {}
   virtual void acks_sent() {}  // follows it while the client is connected
   // For each QoS 2 PUBLISH. True: the sessions got this message before the node restarted.

@@ -263,11 +263,10 @@ core::client_pace::sample deliveries::complete(core::client_pace::sample s) cons
   return s;
 }
 
-void deliveries::note_paced() {
-  if (session_.hook()) session_.hook()->note_paced();
-  if (!watch_ || !session_.connection()) return;
-  watch_->pace.note_paced();
-  measure_pace(queued());
+void deliveries::note_response(bool was_paced) {
+  if (session_.hook()) session_.hook()->note_response(was_paced);
+  if (watch_ && session_.connection() && watch_->pace.note_response(was_paced))
+    measure_pace(queued());
 }
 
 // It searches the subscriptions only while a queue may be long. That of a group can be elsewhere.

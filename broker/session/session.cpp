@@ -157,8 +157,7 @@ void session::take(deliver& d) {
 
 void session::take(accepted& a) {
   if (hook_ && hook_->intercept(a)) return;
-  if (a.was_paced) [[unlikely]]
-    deliveries_.note_paced();
+  deliveries_.note_response(a.was_paced);
   if (!a.stored_ids.empty()) storage().identifiers_stored(*this, a.stored_ids);
   state_.from_client.answered(a.read, a.refusals);
   // This settles the identifiers of QoS 2 messages, before the hook gives the session away.

@@ -59,7 +59,7 @@ class ClientThatPublishes : public ClientPace {
     for (const uint64_t end_ms = at_.now_ms + seconds * 1000; at_.now_ms < end_ms;) {
       at_.now_ms += 10;
       if (at_.now_ms % 1000 == 0) {
-        pace_.note_paced();
+        pace_.note_response(true);
         ++at_.own_progress;
       }
       if (at_.now_ms % interval_ms == 0) at_.acked += count;
@@ -83,6 +83,24 @@ TEST_F(ClientThatPublishes, IsSlowIfItWorksOnWhileItsOwnQueueDelaysIt) {
 TEST_F(ClientThatPublishes, IsExcusedIfItWaitsForItsOwnQueue) {
   at_.feeds_itself = true;
   run_delayed(20, 1000, 60);
+  EXPECT_FALSE(pace_.is_slow());
+}
+
+TEST_F(ClientThatPublishes, IsExcusedUntilItsAdmittedMessagesAreStored) {
+  at_.feeds_itself = true;
+  at_.stall_ms = 10'000;
+  for (int round = 0; round < 100; ++round) {
+    at_.sent = at_.acked + 20;
+    at_.awaits_own = true;
+    for (const bool is_admission : {true, false}) {
+      at_.now_ms += 100;
+      if (pace_.note_response(is_admission)) pace_.update(at_);
+    }
+    ++at_.own_progress;
+    at_.awaits_own = false;
+    at_.acked += 20;
+    pace_.update(at_);
+  }
   EXPECT_FALSE(pace_.is_slow());
 }
 

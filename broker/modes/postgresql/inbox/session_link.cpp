@@ -188,9 +188,8 @@ void session_link::check_waits() {
   session_.end_call();
 }
 
-void session_link::note_paced() {
-  pace_.note_paced();
-  measure_pace();
+void session_link::note_response(bool was_paced) {
+  if (pace_.note_response(was_paced)) measure_pace();
 }
 
 // An MQTT 5 client reuses the identifier of a refused message, so its receipt has to be gone first.

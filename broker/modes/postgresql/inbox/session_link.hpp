@@ -78,7 +78,7 @@ class session_link final : public session_hook, private subscription_rounds::eff
   bool defers_pubrel(bool known) override;
   void await_commit(uint32_t number) override;
   bool intercept(accepted& a) override;
-  void note_paced() override;
+  void note_response(bool was_paced) override;
   void accepted_by_receivers() override;
   bool has_receipt(uint16_t packet_id) const override;
   bool keeps_receipts() const override { return true; }
