@@ -56,9 +56,10 @@ export async function rule_editor(page, id) {
     const from_queue = wanted.type === 'inbound' && wanted.queue;  // a bridge receives from a topic
     if (!from_queue && !topic.input.value) throw new Error('Enter a test topic.');
     const from = from_queue ? {queue: wanted.queue} : {topic: topic.input.value, clientId: 'console'};
-    const {effects} = await call('POST', '/api/v1/rules/test',
+    const {effects = [], filtered = []} = await call('POST', '/api/v1/rules/test',
       {rule: {id: name.input.value || 'test', ...wanted}, ...from, payload: payload.input.value});
-    fill(result, effects?.length ? effects.map(effect) : el('p', 'The rule does not match this message.'));
+    fill(result, effects.map(effect), filtered.map((f) => el('p', 'The condition filters this message: ', text(f.detail), '.')),
+      effects.length + filtered.length === 0 && el('p', 'The rule does not match this message.'));
   });
   const connect = attempt(async ({connector}) => {
     if (!connector) throw new Error('The rule names no connector.');

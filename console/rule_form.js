@@ -20,6 +20,8 @@ function keys_of(stored) {
     ['group', field('Group', {placeholder: 'DUNLIN_ and the rule ID'}), (is) => consumes(is) || by_group(is)],
     ['localPrefix', field('Local prefix'), (is) => is.mqtt],
     ['remotePrefix', field('Remote prefix'), (is) => is.mqtt, {outbound: 'site/', inbound: 'site/'}],
+    ['condition', labeled('Condition (JSON pattern, optional)', el('textarea', {rows: 2, spellcheck: 'false',
+      placeholder: '{"temp": [{"numeric": [">", 80]}]}'})), (is) => is.outbound],
     ['acknowledge', choice('Acknowledge to the device', [['', 'when stored in the spool'], ['delivered', 'when delivered']]), (is) => is.outbound],
     ['whenBlocked', choice('When blocked', [['', 'refuse messages'], ['wait', 'let publishers wait'], ['drop', 'drop messages']]), (is) => is.outbound],
     ['order', choice('Order', [['', 'none'], ['device', 'of each device']]), (is) => is.outbound],
@@ -38,7 +40,8 @@ function write(input, value = '') {
   if (input.selectedIndex < 0) input.selectedIndex = 0;  // the default, by its name
 }
 
-const read = (input) => (input.type === 'checkbox' ? input.checked
+const read = ({key, input}) => (input.type === 'checkbox' ? input.checked
+  : key === 'condition' ? input.value.trim()
   : input.type === 'textarea' ? input.value.split('\n').filter(Boolean) : input.value);
 
 // `stored` is empty for a new rule. `rule()` throws a SyntaxError if the other keys are not JSON.
@@ -68,7 +71,7 @@ export function rule_form(connectors, stored) {
     place: el('div.columns', {oninput: (event) => { edited.add(event.target); }},
       connector.parts, type.parts, keys.map((k) => k.parts), others.parts),
     rule: () => ({type: type.input.value, connector: connector.input.value || undefined,
-      ...Object.fromEntries(keys.filter((k) => !k.input.disabled).map((k) => [k.key, read(k.input) || undefined])),
+      ...Object.fromEntries(keys.filter((k) => !k.input.disabled).map((k) => [k.key, read(k) || undefined])),
       ...JSON.parse(others.input.value || '{}')}),
   };
 }

@@ -48,7 +48,10 @@ function draw_rule(place, r, known) {
   const error = r.lastError && [text(r.lastError), ` (${time(r.lastErrorMs)})`], persists = is_failing(r) || r.dropping || r.deadLettersKept > 0;
   fill(place, missing_nodes(known), error && persists && el('p.verdict.bad', error),
     facts([['State', state(r)], ['Source', source], ['Destination', destination],
+      ['Condition', r.condition && el('code', text(r.condition))],
       ['Accepted', count(r.taken, 'message')], ['Delivered', `${number(r.sent)}, now ${rate(r.rate)}`],
+      ['Filtered', r.condition || r.filtered
+        ? count(r.filtered, 'message') + (r.unreadable ? `, ${number(r.unreadable)} of them not JSON or too large` : '') : ''],
       ['Lag', number(r.lag) + (r.backlog ? `, ${number(r.backlog)} in the backend` : '')
         + (r.lag || r.oldestMs ? `, the oldest for ${duration(r.oldestMs / 1000)}` : '')],
       ['Expired', number(r.expired)], ['Dropped', r.dropped ? number(r.dropped) : ''],

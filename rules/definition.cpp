@@ -1,5 +1,7 @@
 #include "rules/definition.hpp"
 
+#include "rules/condition.hpp"
+
 namespace dunlin::rules {
 
 std::vector<std::string> filters_of(const proto::Rule& r) {
@@ -13,6 +15,10 @@ std::vector<std::string> remote_filters_of(const proto::Rule& r) {
   std::vector<std::string> all;
   for (const auto& filter : r.topics()) all.push_back(r.remote_prefix() + filter);
   return all;
+}
+
+std::shared_ptr<const condition> condition_of(const proto::Rule& r) {
+  return r.has_condition() ? condition::parse(r.condition()).value_or(nullptr) : nullptr;
 }
 
 std::string_view without_share(std::string_view filter) {

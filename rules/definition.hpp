@@ -5,6 +5,7 @@
 //   filters_of(rule)  // {"sensors/#"} for `topic: sensors`
 #pragma once
 
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -15,10 +16,15 @@
 
 namespace dunlin::rules {
 
+class condition;
+
 // The topic filters of the rule: `topic`/#, or `topics` below `local_prefix`.
 std::vector<std::string> filters_of(const proto::Rule& r);
 // The same on the remote broker of a bridge.
 std::vector<std::string> remote_filters_of(const proto::Rule& r);
+
+// Of a rule that has passed the configuration check. Null: it has none.
+std::shared_ptr<const condition> condition_of(const proto::Rule& r);
 
 // A remote filter without "$share/GROUP/": what the topics of its messages match.
 std::string_view without_share(std::string_view filter);

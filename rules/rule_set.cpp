@@ -10,6 +10,7 @@
 #include "base/wall_clock.hpp"
 #include "rules/change_rule.hpp"
 #include "rules/definition.hpp"
+#include "rules/filtered_counts.hpp"
 #include "rules/inbound/inbound.hpp"
 #include "rules/outbound/outbound.hpp"
 #include "rules/outbound/status.hpp"
@@ -52,6 +53,12 @@ proto::Rule with_group(proto::Rule r) {
 // Returns whether that changes the rule.
 bool use_backend(running_rule& r, const std::shared_ptr<message_queue>& queue) {
   return queue && std::exchange(r.queue, queue) != queue;
+}
+
+// The counts outlast a change of the condition, as the rule's other counters do.
+void use_condition(running_rule& r) {
+  r.condition = condition_of(r.config);
+  if (r.condition && !r.filtered) r.filtered = std::make_shared<filtered_counts>(r.config.id());
 }
 
 caf::actor actor_of_rule(const running_rule& r) {
@@ -125,10 +132,12 @@ void rule_set::put_in_force(const rule_list& wanted, const backends& backend_of)
       const bool moved = use_backend(*known, backend_of(next));
       if (!back && !moved && MessageDifferencer::Equivalent(known->config, next)) continue;
       known->config = std::move(next);
+      use_condition(*known);
       change(*known);
     } else {
       rules_.push_back({std::move(next), false, store_, {}, {}, {}});
       use_backend(rules_.back(), backend_of(rules_.back().config));
+      use_condition(rules_.back());
       start(rules_.back(), unused_.extract(w.id()).mapped());
     }
   }

@@ -8,6 +8,7 @@
 #include "broker/config/rule_json.hpp"
 #include "broker/mqtt/topic.hpp"
 #include "proto/api.pb.h"
+#include "rules/condition.hpp"
 #include "rules/definition.hpp"
 #include "rules/kafka/headers.hpp"
 #include "rules/mapping.hpp"
@@ -25,6 +26,18 @@ bool takes(const proto::Rule& r, const RuleTrial& in) {
   if (mqtt::matches("+/p2p/+/#", in.topic())) return false;  // it is for one client alone
   return r.type() == proto::Rule::OUTBOUND && !in.topic().empty() &&
          std::ranges::any_of(rules::filters_of(r), matches);
+}
+
+// False: the rule's condition keeps the message out, and `out` says why.
+bool try_condition(const proto::Rule& r, const rules::json_payload& payload, RuleEffects& out) {
+  const auto condition = rules::condition_of(r);
+  const auto reason = condition ? condition->test(payload) : std::nullopt;
+  if (!reason) return true;
+  RuleEffects::Filtered& filtered = *out.add_filtered();
+  filtered.set_rule(r.id());
+  filtered.set_reason(rules::name(*reason));
+  filtered.set_detail(clean(condition->explain(payload)));
+  return false;
 }
 
 void try_bridge(const proto::Rule& r, const RuleTrial& in, RuleEffect& out) {
@@ -95,9 +108,11 @@ response run_trial(const proto::Config& config, const catalog_calls& c, const re
                           form);
   const auto all = rules_to_try(c, in);
   if (!all.ok()) return error_response(400, std::string(all.status().message()));
+  rules::json_payload payload;
+  payload.read(in.payload());
   RuleEffects out;
   for (const proto::Rule& rule : *all) {
-    if (!takes(rule, in)) continue;
+    if (!takes(rule, in) || !try_condition(rule, payload, out)) continue;
     RuleEffect& effect = *out.add_effects();
     effect.set_rule(rule.id());
     effect.set_paused(rule.paused());

@@ -44,6 +44,9 @@ void fill(const rules::rule_status& from, Rule& to) {
   to.set_dead_letters_dropped(static_cast<double>(from.dead_letters_dropped));
   to.set_dropped(static_cast<double>(from.dropped));
   to.set_dropping(from.dropping);
+  to.set_condition(clean(from.condition));
+  to.set_filtered(static_cast<double>(from.no_match + from.not_json + from.too_large));
+  to.set_unreadable(static_cast<double>(from.not_json + from.too_large));
 }
 
 }  // namespace
@@ -83,6 +86,8 @@ void add_figures(const Rule& r, Rule& to, bool shared_dead_letters) {
   to.set_dead_letters_dropped(to.dead_letters_dropped() + r.dead_letters_dropped());
   to.set_dropped(to.dropped() + r.dropped());
   to.set_dropping(to.dropping() || r.dropping());
+  to.set_filtered(to.filtered() + r.filtered());
+  to.set_unreadable(to.unreadable() + r.unreadable());
   to.set_expired(to.expired() + r.expired());
   to.set_damaged(to.damaged() + r.damaged());
   to.set_omitted_properties(to.omitted_properties() + r.omitted_properties());

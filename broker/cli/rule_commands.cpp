@@ -116,7 +116,7 @@ int skip_failing_message(const node_command& c, const rule_command& r) {
 }
 
 std::string effects_text(const api::RuleEffects& all) {
-  if (all.effects().empty()) return "no rule matches this message\n";
+  if (all.effects().empty() && all.filtered().empty()) return "no rule matches this message\n";
   std::vector<row> rows{{"rule", "connector", "to", "result"}};
   for (const auto& e : all.effects())
     rows.push_back({e.rule(), e.connector().empty() ? "-" : e.connector(),
@@ -126,6 +126,9 @@ std::string effects_text(const api::RuleEffects& all) {
                     !e.dead_letter().empty() ? "dead letter: " + printable(e.dead_letter())
                     : e.paused()             ? "would wait: the rule is paused"
                                              : "would be sent"});
+  for (const auto& f : all.filtered())
+    rows.push_back(
+        {f.rule(), "-", "-", "filtered (" + printable(f.reason()) + "): " + printable(f.detail())});
   return table(rows);
 }
 

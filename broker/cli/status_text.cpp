@@ -147,15 +147,20 @@ std::string rules_text(const api::Rules& rules) {
          r.lag() > 0 || r.oldest_ms() > 0 ? duration(r.oldest_ms()) : "-", number(r.dead_letters()),
          r.last_error().empty() ? "-" : utc(r.last_error_ms()) + " " + printable(r.last_error())});
   }
-  if (std::ranges::any_of(rules.rules(), [](const api::Rule& r) { return r.dropped() > 0; })) {
+  const auto add_if_counted = [&](const char* title, double (api::Rule::*count)() const) {
+    if (std::ranges::none_of(rules.rules(), [&](const api::Rule& r) { return (r.*count)() > 0; }))
+      return;
     auto next = rows.begin();
     const auto add = [&next](std::string cell) {
       next->insert(next->end() - 1, std::move(cell));  // before the last error, which is long
       ++next;
     };
-    add("dropped");
-    for (const auto& r : rules.rules()) add(number(r.dropped()));
-  }
+    add(title);
+    for (const auto& r : rules.rules()) add(number((r.*count)()));
+  };
+  add_if_counted("dropped", &api::Rule::dropped);
+  add_if_counted("filtered", &api::Rule::filtered);
+  add_if_counted("unreadable", &api::Rule::unreadable);
   return table(rows);
 }
 

@@ -6,6 +6,7 @@
 #include "broker/config/connectors.hpp"
 #include "broker/mqtt/compare_filters.hpp"
 #include "broker/mqtt/topic.hpp"
+#include "rules/condition.hpp"
 #include "rules/definition.hpp"
 
 namespace dunlin::configuration {
@@ -59,8 +60,8 @@ class rule_check {
     else
       device_topic();
     if (r_.type() != Rule::OUTBOUND)
-      only_for("an outbound rule",
-               {"format", "order", "acknowledge", "when_blocked", "envelope_messages_max"});
+      only_for("an outbound rule", {"format", "order", "acknowledge", "when_blocked",
+                                    "envelope_messages_max", "condition"});
     else if (r_.acknowledge() == Rule::DELIVERED)
       delivered();
     if (r_.type() != Rule::INBOUND) only_for("an inbound rule", {"unroutable"});
@@ -68,6 +69,7 @@ class rule_check {
       fault("topics", "applies only to an outbound rule or a bridge", "remove it");
     if (r_.type() != Rule::STATUS && !r_.clients().empty())
       fault("clients", "applies only to a status rule", "remove it");
+    if (r_.type() == Rule::OUTBOUND && r_.has_condition()) condition();
     commands();
     ranges();
   }
@@ -221,6 +223,13 @@ class rule_check {
       k_.warn(path_ + ".acknowledge",
               "delivered without when_blocked: during an outage, each retry of a publisher adds "
               "to the rule's backlog. Hint: set when_blocked: wait, or refuse to keep this");
+  }
+  void condition() {
+    if (std::ranges::any_of(rules::filters_of(r_), rules::is_receipt_filter))
+      fault("condition", "does not apply to receipts",
+            "select them by their topic, which has the state, and in a rule of their own");
+    else if (const auto parsed = rules::condition::parse(r_.condition()); !parsed.ok())
+      fault("condition", std::string(parsed.status().message()));
   }
   void commands() {
     if (r_.commands() && (r_.type() != Rule::INBOUND || is_bridge()))

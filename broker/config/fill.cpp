@@ -31,6 +31,9 @@ bool is_path(const FieldDescriptor& f) {
   return std::find(std::begin(names), std::end(names), f.name()) != std::end(names);
 }
 
+// Its text is JSON, which may span lines, and which YAML reads as a section unless it is quoted.
+bool holds_json(const FieldDescriptor& f) { return f.full_name() == "dunlin.proto.Rule.condition"; }
+
 // Faults go to the log, so they do not repeat a text that stands in the place of such a section.
 bool has_secret(const Descriptor& d) {
   for (int i = 0; i < d.field_count(); ++i)
@@ -145,6 +148,9 @@ class filler {
   }
 
   void single(const node& n, Message& into, const FieldDescriptor& f, const std::string& path) {
+    if (holds_json(f) && n.what == node::kind::map)
+      return wrong_.add(n.where, path, "must be a string that contains JSON",
+                        "put the pattern in quotes; in YAML: '{\"state\": [\"alarm\"]}'");
     if (!scalar(n, path)) return;
     const auto& r = *into.GetReflection();
     bool good = false;
@@ -156,7 +162,7 @@ class filler {
         good = word(n, into, f, path);
         break;
       case FieldDescriptor::CPPTYPE_STRING:
-        good = text(n, path) && is_no_placeholder(n, f, path);
+        good = text(n, f, path) && is_no_placeholder(n, f, path);
         if (good)
           r.SetString(&into, &f, is_path(f) ? path_from(n.where, path, n.text, warnings_) : n.text);
         break;
@@ -170,8 +176,8 @@ class filler {
     if (good) from_[path] = n.where;
   }
 
-  bool text(const node& n, const std::string& path) {
-    if (printable(n.text)) return true;
+  bool text(const node& n, const FieldDescriptor& f, const std::string& path) {
+    if (holds_json(f) ? utf8_valid(n.text) : printable(n.text)) return true;
     wrong_.add(n.where, path, "has control characters or bytes that are not UTF-8");
     return false;
   }

@@ -128,8 +128,8 @@ void node::bind(const std::vector<rules::running_rule>& rules) {
     const bool to_bridge = r.queue && !r.queue->bridge().empty();
     if (r.outbound)
       for (const auto& s : node_.shards)
-        caf::anon_send(
-            s, bind_rule{filters, r.outbound, to_bridge, wants_user_names(r), r.config.id()});
+        caf::anon_send(s, bind_rule{filters, r.outbound, to_bridge, wants_user_names(r),
+                                    r.config.id(), r.condition, r.filtered});
     if (r.outbound && r.config.order() == proto::Rule::DEVICE && node_.shards.size() > 1)
       ordered_filters.insert(ordered_filters.end(), filters.begin(), filters.end());
     if (r.status && !r.removed)

@@ -23,6 +23,7 @@
 #include "broker/routing/absent_members.hpp"
 #include "broker/routing/actors.hpp"
 #include "broker/routing/cluster/peer_routes.hpp"
+#include "broker/routing/condition_check.hpp"
 #include "broker/routing/delayed_messages.hpp"
 #include "broker/routing/node_context.hpp"
 #include "broker/routing/outbox.hpp"
@@ -89,6 +90,7 @@ class shard : public pinned<shard_actor::base> {
   void handled() override {
     if (peers_) peers_->tell();
     outbox_.flush();
+    conditions_.end_turn();
   }
 
   // -- publishing --
@@ -152,6 +154,7 @@ class shard : public pinned<shard_actor::base> {
   absent_members absent_{home(), node_, groups_};
   std::unique_ptr<peer_routes> peers_;  // null: no cluster is configured
   std::vector<bound_rule> rules_;
+  condition_check conditions_{home()};
   last_match last_;
   int64_t batch_ms_ = 0;  // wall clock of the present batch, for rules; 0: not asked for yet
   const core::route_table* batch_routes_ = nullptr;  // as in publish_batch, of the present one

@@ -21,6 +21,7 @@ std::string cause_of_refusal(const caf::error& e) {
 }  // namespace
 
 void shard::route_to_rule(rule_target& r, const publish_item& item, const core::publisher& from) {
+  if (r.condition && !conditions_.passes(r, item.msg, from)) return;
   outbox_.touch(r);
   if (batch_ms_ == 0) batch_ms_ = wall_clock_ms();
   const mqtt::message& m = *item.msg;
@@ -70,6 +71,8 @@ void shard::bind(const bind_rule& b) {
   }
   at->to->to_bridge = b.to_bridge;
   at->to->wants_user_names = b.wants_user_names;
+  at->to->condition = b.condition;
+  at->to->filtered = b.filtered;
   if (at->filters == b.filters) return;
   last_.valid = false;
   for (const auto& filter : at->filters) index_.remove(filter, at->to.get());

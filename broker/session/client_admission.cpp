@@ -16,8 +16,7 @@ using fate = held_publishes::fate;
 bool client::diverts(mqtt::message_ptr& msg, const arrival& a) {
   const uint8_t qos = msg->qos();
   std::span<const gate_ptr> gates;
-  if (qos > 0 && a.delay_s == 0 && !a.only_rules)
-    gates = held_publishes::gates_for(session_, msg->topic());
+  if (qos > 0 && a.delay_s == 0 && !a.only_rules) gates = held_publishes::gates_for(session_, *msg);
   const bool waits =
       !gates.empty() || (held_ && !held_->empty() && (qos > 0 || held_->has_topic(msg->topic())));
   if (!waits && !a.only_rules) return false;

@@ -16,6 +16,7 @@ struct gate_search {
   std::shared_ptr<const gate_table> table;
   std::string topic;
   std::vector<gate_ptr> found;
+  std::vector<gate_ptr> for_payload;  // of those, for the last message
 };
 thread_local gate_search last_gate_search;
 
@@ -25,20 +26,26 @@ size_t hash_of_topic(std::string_view topic) { return std::hash<std::string_view
 
 }  // namespace
 
-std::span<const gate_ptr> held_publishes::gates_for(session_base& s, std::string_view topic) {
+std::span<const gate_ptr> held_publishes::gates_for(session_base& s, const mqtt::message& m) {
   gate_search& last = last_gate_search;
-  if (last.table && last.topic == topic) return last.found;
-  if (!last.table) last.table = s.node().admission.table.load();
-  last.topic = topic;
-  last.found.clear();
-  if (last.table) last.table->match(topic, s.client_id(), last.found);
-  if (speaks_mqtt5(s)) std::erase_if(last.found, [](const gate_ptr& g) { return !g->holds_mqtt5; });
-  return last.found;
+  if (!last.table || last.topic != m.topic()) {
+    if (!last.table) last.table = s.node().admission.table.load();
+    last.topic = m.topic();
+    last.found.clear();
+    if (last.table) last.table->match(m.topic(), s.client_id(), last.found);
+    if (speaks_mqtt5(s))
+      std::erase_if(last.found, [](const gate_ptr& g) { return !g->holds_mqtt5; });
+  }
+  if (last.found.empty() || !last.table->has_conditions()) return last.found;
+  last.for_payload = last.found;
+  last.table->remove_filtering(m.payload(), last.for_payload);
+  return last.for_payload;
 }
 
 void held_publishes::forget_gates() {
   last_gate_search.table.reset();
   last_gate_search.found.clear();
+  last_gate_search.for_payload.clear();
 }
 
 held_publishes::held_publishes(session_base& s)

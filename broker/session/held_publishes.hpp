@@ -39,7 +39,7 @@ class held_publishes {
   held_publishes& operator=(const held_publishes&) = delete;
 
   // The gates that a QoS 1 or 2 message of this session has to pass. Valid until the next call.
-  static std::span<const gate_ptr> gates_for(session_base& s, std::string_view topic);
+  static std::span<const gate_ptr> gates_for(session_base& s, const mqtt::message& m);
   // The read has ended, in which gates_for() may have been called.
   static void forget_gates();
 

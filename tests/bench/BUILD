@@ -28,6 +28,16 @@ dunlin_binary(
     ],
 )
 
+dunlin_binary(
+    name = "condition_bench",
+    testonly = True,
+    srcs = ["condition_bench.cpp"],
+    deps = [
+        "//rules:common",
+        "//third_party:boost_json",
+    ],
+)
+
 filegroup(
     name = "brokers",
     srcs = [

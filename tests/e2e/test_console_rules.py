@@ -175,6 +175,40 @@ def test_rules_with_connectors(make_node, make_mosquitto, hook, page, tmp_path):
     show(page, tmp_path, "connectors")
 
 
+def test_a_condition_is_edited_tested_and_counted(make_node, hook, page):
+    other = make_node({**CONFIG, "rules": [], "connectors": [hook.connector]})
+    other.api.key = SECRET
+    log_in(page, other)
+    page.click("New rule")
+    page.choose("Connector", "hook")
+    page.write("Rule ID", "alarms")
+    page.write("Test topic", "sensors/1")
+    pattern = '{"state":\n ["alarm"]}'
+    for condition, payload, words in (
+        ('{"state": []}', "{}", "state is an empty list"),
+        (pattern, '{"state": "<img>"}', 'filters this message: state is the string "<img>"'),
+        (pattern, '{"state": "alarm"}', "The rule matches."),
+    ):
+        page.write("Condition", condition)
+        page.write("Test payload", payload)
+        page.click("Test rule")
+        page.see(words)
+    assert "400" in page.failed_requests.pop()
+    page.click("Save")
+    page.see('Condition\n{"state": ["alarm"]}')
+    meter = Wire.open(other.port, "meter", 5, **APP)
+    for payload in ("21", "{}", '{"state": "alarm"}'):
+        meter.publish_acked("sensors/1", payload)
+    page.see("Filtered\n2 messages, 1 of them not JSON or too large")
+    page.see("Accepted\n1 message")
+
+    page.click("Edit")
+    page.write("Other keys", '{"in_flight_max": 3}')
+    page.click("Save")
+    page.see("Pause")
+    assert other.api.rule("alarms")["condition"] == pattern
+
+
 @both_clusters
 def test_a_rule_has_the_figures_of_the_cluster(deploy, hook, page):
     hook.status_for = lambda items: 422

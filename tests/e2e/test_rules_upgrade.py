@@ -1,4 +1,4 @@
-"""Stored rules with `when_blocked` beside a node of 0.7, which RELEASED_PROGRAM names."""
+"""Stored rules with the keys of 0.8 beside a node of 0.7, which RELEASED_PROGRAM names."""
 
 import os
 import subprocess
@@ -25,15 +25,22 @@ def hook():
 
 
 @both_clusters
-def test_an_older_node_that_joins_later_is_named_and_the_key_can_be_removed(deploy, hook, tmp_path):
+@pytest.mark.parametrize(
+    "key, first, second",
+    [("when_blocked", "drop", "wait"), ("condition", '{"a": [1]}', '{"a": [2]}')],
+    ids=["when_blocked", "condition"],
+)
+def test_an_older_node_that_joins_later_is_named_and_the_key_can_be_removed(
+    deploy, hook, tmp_path, key, first, second
+):
     if " 0.7" not in subprocess.check_output([RELEASED, "--version"], text=True):
         pytest.skip("RELEASED_PROGRAM is not version 0.7")
     new, other = deploy({"http": HTTP, "connectors": [hook.connector()]})
-    keys = ["type=outbound", "topic=up", "connector=remote", "when_blocked=drop"]
+    keys = ["type=outbound", "topic=up", "connector=remote", f"{key}={first}"]
     saved = str(tmp_path / "catalog")
     command(new, "rules", "create", "up", *keys)
     command(new, "catalog", "save", saved)
-    assert "when_blocked" not in command(new, "cluster", "status")
+    assert key not in command(new, "cluster", "status")
     other.stop()
     other.binary = RELEASED
     other.start()
@@ -41,10 +48,10 @@ def test_an_older_node_that_joins_later_is_named_and_the_key_can_be_removed(depl
     def hints():
         return command(new, "cluster", "status")
 
-    wait_until(lambda: "when_blocked" in hints(), what=hints)
-    for words in (["rules", "change", "up", "when_blocked=wait"], ["catalog", "load", saved]):
+    wait_until(lambda: key in hints(), what=hints)
+    for words in (["rules", "change", "up", f"{key}={second}"], ["catalog", "load", saved]):
         assert "older than 0.8" in command(new, *words, code=1)
     command(new, "rules", "pause", "up")
-    command(new, "rules", "change", "up", "when_blocked=")
-    assert "when_blocked" not in hints()
+    command(new, "rules", "change", "up", f"{key}=")
+    assert key not in hints()
     wait_until(lambda: "paused" in command(other, "rules", "--this-node"), what="the rule")

@@ -206,6 +206,16 @@ dunlin_fuzz(
 )
 
 dunlin_fuzz(
+    name = "condition_fuzz",
+    runs = 40000,
+    deps = [
+        ":require",
+        "//base",
+        "//rules:common",
+    ],
+)
+
+dunlin_fuzz(
     name = "remoting_fuzz",
     runs = 20000,
     deps = [

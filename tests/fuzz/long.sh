@@ -27,6 +27,7 @@ files_of() { # target
     record_file_*) ls storage/record_file.cpp ;;
     record_*) ls broker/modes/disk/store/{checkpoint,pieces}.cpp broker/routing/store/{kept_records,records}.cpp broker/modes/postgresql/inbox/pack.cpp rules/record.cpp ;;
     backend_*) ls rules/mapping.cpp rules/rocketmq/inflate.cpp ;;
+    condition_*) ls rules/{condition,condition_parse,json_payload}.cpp ;;
     remoting_*) ls rules/remoting/{frame,json,messages,results,routes}.cpp ;;
     identity_*) ls broker/access/password_hash.cpp base/ip_network.cpp broker/guard/address.cpp ;;
     amqp_*) ls broker/product/amqp/{codec,protocol}.cpp ;;

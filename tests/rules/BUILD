@@ -18,7 +18,10 @@ dunlin_library(
 dunlin_test(
     name = "rules_test",
     size = "medium",
-    srcs = glob(["*_test.cpp"]),
+    srcs = glob(
+        ["*_test.cpp"],
+        exclude = ["condition_*"],
+    ),
     deps = [
         ":faulty_env",
         ":temp_dir",
@@ -32,5 +35,15 @@ dunlin_test(
         "//tests/storage:damage",
         "//third_party:caf",
         "//third_party:rocksdb",
+    ],
+)
+
+dunlin_test(
+    name = "condition_test",
+    size = "small",
+    srcs = glob(["condition_*test.cpp"]),
+    deps = [
+        "//rules:common",
+        "//tests/fakes:random",
     ],
 )

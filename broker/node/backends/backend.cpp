@@ -21,6 +21,7 @@
 #include "broker/routing/admission/rule_gate.hpp"
 #include "broker/routing/inbox_gate.hpp"
 #include "rules/definition.hpp"
+#include "rules/filtered_counts.hpp"
 #include "rules/rocketmq/queue.hpp"
 #include "rules/spool_messages.hpp"
 #include "runtime/spawn_function.hpp"
@@ -47,6 +48,15 @@ rules::rule_status unresponsive(const proto::Rule& r) {
                                               : "status";
   s.state = "unresponsive";
   return s;
+}
+
+// The shards apply a new condition at once, while the rule may still finish its requests.
+void add_filtered(const rules::running_rule& r, rules::rule_status& to) {
+  to.condition = r.config.condition();
+  if (!r.filtered) return;
+  to.no_match = r.filtered->total(rules::filter_reason::no_match);
+  to.not_json = r.filtered->total(rules::filter_reason::not_json);
+  to.too_large = r.filtered->total(rules::filter_reason::too_large);
 }
 
 template <class Actor>
@@ -202,6 +212,7 @@ void backend::describe_rules(std::function<void(std::vector<rules::rule_status>)
   c->due = rules.size();
   c->done = [done = std::move(done), left = rules_.left_on_disk(), rules](auto all) {
     for (size_t i = 0; i < all.size(); ++i) {
+      add_filtered(rules[i], all[i]);
       if (!rules[i].store) continue;
       const auto letters = rules[i].store->count_dead_letters(all[i].id);
       all[i].dead_letters_kept = letters.messages;

@@ -115,6 +115,7 @@ std::shared_ptr<rules::message_queue> connector_set::queue_for(const proto::Rule
   keys.clear_dead_letter_bytes_max();
   keys.clear_dead_letters_full();
   keys.clear_when_blocked();
+  keys.clear_condition();
   rule_queue& known = c.queues[r.id()];
   if (std::string made_for = keys.SerializeAsString(); made_for != known.made_for)
     known = {std::move(made_for), make_queue(c, r, h)};

@@ -323,6 +323,17 @@ void write_times(text_writer& w, const blocks& reactors) {
   w.sample({}, static_cast<int64_t>(storage::repair_count.load()));
 }
 
+void write_filtered(text_writer& w, const std::vector<rules::rule_status>& all) {
+  w.family("dunlin_rule_filtered_total", metric_type::counter,
+           "Messages that a rule's condition kept out: no_match, not_json or too_large.");
+  for (const auto& r : all) {
+    if (r.condition.empty() && r.no_match + r.not_json + r.too_large == 0) continue;
+    for (const auto& [reason, count] :
+         {std::pair{"no_match", r.no_match}, {"not_json", r.not_json}, {"too_large", r.too_large}})
+      w.sample({{"rule", r.id}, {"reason", reason}}, static_cast<int64_t>(count));
+  }
+}
+
 void write_rules(text_writer& w, const std::vector<rules::rule_status>& all) {
   using status = rules::rule_status;
   const auto each = [&](const char* name, metric_type t, const char* help, const auto& of) {
@@ -344,6 +355,7 @@ void write_rules(text_writer& w, const std::vector<rules::rule_status>& all) {
   each("dunlin_rule_dropped_total", counter,
        "Messages that a rule with when_blocked: drop skipped, because its spool was full.",
        count(&status::dropped));
+  write_filtered(w, all);
   each("dunlin_rule_dead_letters_total", counter, "Messages set aside as dead letters.",
        count(&status::dead_letters));
   each("dunlin_rule_dead_letters_dropped_total", counter,

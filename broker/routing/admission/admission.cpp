@@ -138,6 +138,7 @@ void admission::share_table() {
   const auto table = gates_.empty() ? nullptr : std::make_shared<gate_table>();
   for (const auto& [id, g] : gates_) {
     if (g.interests.gets_p2p) table->add_client(g.status);
+    if (g.interests.condition) table->add_condition(id, g.interests.condition);
     for (const gate_interests::filter& f : g.interests.filters)
       if (!mqtt::parse_shared(f.text)) table->add(g.status, f.text, f.no_local);
   }

@@ -1,10 +1,12 @@
 #include "broker/routing/admission/gate_table.hpp"
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 
 #include "base/stable_hash.hpp"
 #include "broker/routing/node_context.hpp"
+#include "rules/condition.hpp"
 
 namespace dunlin {
 
@@ -43,6 +45,16 @@ void gate_table::match(std::string_view topic, std::string_view publisher,
   });
   std::ranges::sort(to, {}, &gate_status::id);
   to.erase(std::unique(to.begin(), to.end()), to.end());
+}
+
+void gate_table::remove_filtering(std::string_view payload, std::vector<gate_ptr>& gates) const {
+  std::optional<rules::json_payload> parsed;
+  std::erase_if(gates, [&](const gate_ptr& g) {
+    const auto found = conditions_.find(g->id);
+    if (found == conditions_.end()) return false;
+    if (!parsed) parsed.emplace().read(payload);
+    return found->second->test(*parsed).has_value();
+  });
 }
 
 }  // namespace dunlin

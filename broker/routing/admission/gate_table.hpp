@@ -5,7 +5,9 @@
 
 #include <absl/container/flat_hash_map.h>
 
+#include <memory>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "broker/core/topic_index.hpp"
@@ -24,9 +26,15 @@ class gate_table {
   void add_client(const gate_ptr& gate) { clients_.emplace(gate->name, gate); }
   // A group whose strategy tells in advance which member gets a message.
   void add_hashed(std::string_view filter, core::share_strategy by, std::vector<member> members);
+  void add_condition(uint64_t gate, std::shared_ptr<const rules::condition> c) {
+    conditions_.emplace(gate, std::move(c));
+  }
 
   // Appends each gate once.
   void match(std::string_view topic, std::string_view publisher, std::vector<gate_ptr>& to) const;
+  // Removes the gates of rules that will filter this payload, so that it does not wait for them.
+  void remove_filtering(std::string_view payload, std::vector<gate_ptr>& gates) const;
+  bool has_conditions() const { return !conditions_.empty(); }
 
  private:
   struct receiver {
@@ -44,6 +52,7 @@ class gate_table {
   std::vector<receiver> receivers_;
   core::topic_index<entry> index_;
   absl::flat_hash_map<std::string_view, gate_ptr> clients_;
+  absl::flat_hash_map<uint64_t, std::shared_ptr<const rules::condition>> conditions_;  // by gate
 };
 
 }  // namespace dunlin

@@ -17,7 +17,7 @@ uint64_t room_of_spool(const proto::Rule& rule, const rules::rule_load& load) {
 }
 
 gate_interests interests_of_rule(const proto::Rule& rule) {
-  gate_interests i;
+  gate_interests i{.condition = rules::condition_of(rule)};
   for (std::string& filter : rules::filters_of(rule))
     if (!rules::is_receipt_filter(filter)) i.filters.push_back({std::move(filter)});
   return i;

@@ -1,0 +1,75 @@
+#include "broker/api/node_features.hpp"
+
+#include <gtest/gtest.h>
+
+#include <map>
+#include <string>
+
+namespace dunlin::api {
+namespace {
+
+constexpr node_feature colors{"colors", "show a color", "remove the color"};
+constexpr node_feature sounds{"sounds", "play a sound", "remove the sound"};
+
+class NodeFeatures : public testing::Test {
+ protected:
+  NodeFeatures() {
+    facts.others = {{.name = "b", .started_ms = 1, .standing = "alive"}};
+    node->cluster = [this](const auto& done) { done(facts); };
+    node->ask_node = [this](const std::string& name, const request&, const respond& done) {
+      ++asked;
+      if (!features.contains(name)) return done(node_timeout());
+      done({200, "application/json", R"({"features": [")" + features.at(name) + "\"]}"});
+    };
+  }
+
+  // 200: it was stored.
+  int store(const feature_list& needed) {
+    const respond done = [this](const response& r) { last = r; };
+    when_all_nodes_have(needed, node, done, [done] { done(text_response(200, "stored")); });
+    return last.status;
+  }
+
+  const std::shared_ptr<cluster_provider> node = std::make_shared<cluster_provider>();
+  operate::cluster_facts facts;
+  std::map<std::string, std::string> features{{"b", "colors"}};  // the others are silent
+  int asked = 0;
+  response last;
+};
+
+TEST_F(NodeFeatures, ALiveNodeWithoutTheFeatureIsNamed) {
+  EXPECT_EQ(store({colors}), 200);
+  EXPECT_EQ(store({colors, sounds}), 409);
+  EXPECT_NE(last.body.find("node b is older than 0.8, and would not play a sound"),
+            std::string::npos);
+}
+
+TEST_F(NodeFeatures, ASilentNodeDelaysTheChangeUntilItIsDead) {
+  features.clear();
+  EXPECT_EQ(store({}), 200);
+  EXPECT_EQ(store({colors}), 503);
+  facts.others[0].standing = "dead";
+  EXPECT_EQ(store({colors}), 200);
+
+  facts.others[0].standing = "alive";
+  EXPECT_EQ(store({colors}), 503);
+}
+
+TEST_F(NodeFeatures, NodesAreAskedAgainOnlyAfterOneHasJoinedOrRestarted) {
+  EXPECT_EQ(store({colors}), 200);
+  EXPECT_EQ(store({colors}), 200);
+  EXPECT_EQ(asked, 1);
+
+  facts.others.push_back({.name = "c", .started_ms = 1, .standing = "alive"});
+  features["c"] = "sounds";
+  EXPECT_EQ(store({colors}), 409);
+  facts.others.pop_back();
+  EXPECT_EQ(store({colors}), 200);
+
+  facts.others[0].started_ms = 2;
+  features["b"] = "sounds";
+  EXPECT_EQ(store({colors}), 409);
+}
+
+}  // namespace
+}  // namespace dunlin::api
