@@ -103,6 +103,8 @@ This page lists every key of `dunlin.yaml`. `dunlin help KEY` prints the same de
   opened after the reload, *restart* only after the node restarts.
 - Hexadecimal codes are MQTT 5 reason codes. "3.x" gives the behavior for MQTT 3.1 and 3.1.1."""
 
+REPEATED_LENGTH_MAX = 80  # characters of a description that is repeated instead of referred to
+
 
 def key_row(key: Json) -> list[str]:
     text = [sentence(key["description"])]
@@ -132,8 +134,11 @@ def key_rows(keys: list[Json], described: dict[tuple[str, ...], str]) -> Iterato
 
     for (section, first, reload), group in itertools.groupby(map(key_row, keys), origin):
         rows = list(group)
-        if first == section or len(rows) == 1:
+        if first == section:
             yield from rows
+        elif len(rows) == 1:
+            is_long = len(rows[0][4]) > REPEATED_LENGTH_MAX
+            yield [*rows[0][:4], f"As in `{first}`."] if is_long else rows[0]
         else:
             yield [" <br>".join(row[0] for row in rows), "", "", reload, f"As in `{first}`."]
 
