@@ -9,10 +9,12 @@
 #include "base/crypto.hpp"
 #include "base/wall_clock.hpp"
 #include "broker/access/catalog/accounts.hpp"
+#include "broker/access/catalog/external_grants.hpp"
 #include "broker/access/catalog/item_stamps.hpp"
 #include "broker/access/catalog/sharing.hpp"
 #include "broker/access/password_hash.hpp"
 #include "broker/api/catalog_search.hpp"
+#include "broker/api/handle_grants.hpp"
 #include "broker/api/http/proto_json.hpp"
 #include "broker/api/new_rule_keys.hpp"
 #include "proto/api.pb.h"
@@ -280,6 +282,24 @@ void remove_item(const catalog_ptr& c, const request& r, const respond& done) {
   });
 }
 
+// Also removes the name's external grants, except its denials. A custom identity is unrelated to an
+// external user of its name, and the product keys that manage identities must not affect that user.
+void remove_user(const catalog_ptr& c, const request& r, const respond& done) {
+  const std::string name = r.parameters.at("name"), key = kind<User>::prefix + name;
+  const bool removes_external = r.by.is == role::admin && c->has_external_grants();
+  change_item(c, key, done, [=](const catalog::store& items) -> catalog_change {
+    const auto found = items.find(key);
+    if (!found.ok()) return disk_fault(found.status());
+    std::vector<Item> changes;
+    if (*found) changes.emplace_back().set_key(key);
+    if (*found ? (*found)->user().sign_mode().empty() : removes_external)
+      if (const auto s = catalog::remove_external_permissions(items, name, changes); !s.ok())
+        return disk_fault(s);
+    if (changes.empty()) return not_found(name);
+    return {count_response(1), std::move(changes)};
+  });
+}
+
 // -- pages, for other nodes and for files ------------------------------------------
 
 void show_sums(const catalog_calls& c, const request& r, const respond& done) {
@@ -311,6 +331,16 @@ std::optional<response> check_item(const catalog_calls& c, const Item& item) {
   return {};
 }
 
+// Accepted also while access.external_grants is off, so that every saved catalog can be loaded.
+std::optional<response> check_external_grants(const catalog_calls&, const Item& item) {
+  if (!item.key().starts_with(catalog::external_grants_kind) ||
+      item.what_case() == Item::WHAT_NOT_SET)
+    return {};
+  const std::string fault = catalog::fault_of_external_grants(item);
+  if (fault.empty()) return {};
+  return error_response(400, clean(item.key()) + ": " + fault);
+}
+
 // Adds the items of the page to `to`.
 std::optional<response> check_page(const catalog_calls& c, const catalog::Page& page,
                                    std::vector<Item>& to) {
@@ -322,8 +352,8 @@ std::optional<response> check_page(const catalog_calls& c, const catalog::Page& 
     // Such an item in the database would keep every node from loading its catalog.
     if (item.key().find('/') == std::string::npos || !catalog::stamps::is_sane(item.stamp()))
       return error_response(400, "an item of the catalog is damaged");
-    for (const auto check :
-         {check_item<User>, check_item<Device>, check_item<of_client_id>, check_item<Resource>})
+    for (const auto check : {check_item<User>, check_item<Device>, check_item<of_client_id>,
+                             check_item<Resource>, check_external_grants})
       if (auto refusal = check(c, item)) return refusal;
   }
   return {};
@@ -353,6 +383,8 @@ void import_page(const std::shared_ptr<const cluster_provider>& p, const catalog
   for (const Item& i : restore.items)
     if (!i.rule().empty())
       for (const node_feature& f : features_of_rule(i.rule())) needed.push_back(f);
+  if (c->has_external_grants() && std::ranges::any_of(restore.items, &Item::has_external_grants))
+    needed.push_back(external_grants_feature);
   when_all_nodes_have(std::move(needed), p, done, change);
 }
 
@@ -400,8 +432,8 @@ void add_catalog(router& r, const std::shared_ptr<const cluster_provider>& p,
       .lenient_query({param::boolean("keepGrants").about("Keeps the grants of a replaced user.")});
   r.add("GET", "/api/v1/users/{name}", right::administer, with(c, show_item<User>))
       .describe<User>("One user, with its secret.");
-  r.add("DELETE", "/api/v1/users/{name}", right::administer, with(c, remove_item<User>))
-      .describe<Done>("Removes a user.");
+  r.add("DELETE", "/api/v1/users/{name}", right::administer, with(c, remove_user))
+      .describe<Done>("Removes a user, and the external grants of its name except denials.");
   r.add("PUT", "/api/v1/users/{name}/password", right::administer, with(c, set_user_password))
       .describe<User>("Replaces a user's password, and disconnects its clients.")
       .body<NewPassword>();

@@ -60,7 +60,6 @@ using catalog_ptr = std::shared_ptr<const catalog_calls>;
 void add_catalog(router& r, const std::shared_ptr<const cluster_provider>& p, const catalog_ptr& c);
 void add_certificates(router& r, const catalog_ptr& c);
 void add_user_batches(router& r, const std::shared_ptr<const provider>& p, const catalog_ptr& c);
-void add_grants(router& r, const catalog_ptr& c);
 void add_access(router& r, const catalog_ptr& c);
 void add_tokens(router& r, const catalog_ptr& c);
 void add_rule_changes(router& r, const std::shared_ptr<const rule_provider>& p,

@@ -6,6 +6,7 @@
 
 #include "broker/api/document.hpp"
 #include "broker/api/handle_catalog.hpp"
+#include "broker/api/handle_grants.hpp"
 #include "broker/api/new_rule_keys.hpp"
 #include "proto/api.pb.h"
 
@@ -40,6 +41,7 @@ Index make_index(const std::vector<route>& all, const provider& p, const catalog
   if (p.queue) index.add_features("embedded_queue");
   index.add_features(when_blocked_feature.name);
   index.add_features(conditions_feature.name);
+  if (calls.has_external_grants()) index.add_features(external_grants_feature.name);
 
   index.mutable_caller()->set_key(caller.key);
   index.mutable_caller()->set_role(to_string(caller.is));
@@ -54,7 +56,7 @@ void add_stored_state(router& to, const std::shared_ptr<const provider>& p,
   router r;
   add_bans(r, p);
   add_catalog(r, p, calls);
-  add_grants(r, calls);
+  add_grants(r, p, calls);
   add_certificates(r, calls);
   add_user_batches(r, p, calls);
   add_user_purge(r, p, calls);

@@ -74,6 +74,8 @@ int report_access(const api::AccessDecision& d, const question& q, bool from_nod
                             : "access.users does not have this user, so its role is assumed. Hint: "
                               "`dunlin users list` shows the roles of other users, and --role "
                               "takes one\n");
+  if (d.with_external_grants()) std::cerr << "note: this includes the user's external grants\n";
+  if (d.not_for_tokens()) std::cerr << tokens_unaffected_note;
   if (!d.allowed() && !d.enforced())
     std::cerr << "access.enforce is off: the node allows it, and only counts and logs it\n";
   return d.allowed() ? ok : failed;
@@ -100,7 +102,7 @@ int test_access(command_line& c, const question& q) {
               << printable(std::string(d.status().message())) << '\n';
     return report_access(own, q, false, c.json());
   }
-  if (d->source() != "catalog" && d->allowed() != own.allowed())
+  if (d->source() != "catalog" && !d->with_external_grants() && d->allowed() != own.allowed())
     std::cerr
         << "note: the configuration gives the opposite result, so the node runs with a different "
            "configuration. Hint: `dunlin reload` applies this one, and --offline tests it\n";

@@ -7,6 +7,11 @@
 
 namespace dunlin::commands {
 
+// For AccessDecision.not_for_tokens.
+inline constexpr const char* tokens_unaffected_note =
+    "note: clients that log in with a token (JWT) are not affected by this catalog user or its "
+    "grants. Hint: they need access.external_grants (docs/security/external-grants.md)\n";
+
 void add_catalog_commands(command_line& c);
 void add_certificate_commands(command_line& c);
 void add_user_file_commands(command_line& c, CLI::App& users);

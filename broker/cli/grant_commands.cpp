@@ -20,10 +20,35 @@ std::string acl_text(const catalog::Right& r) {
          printable(r.filter());
 }
 
+// For a name that no catalog user has. Empty also if the node has no access.external_grants.
+catalog::Grants external_grants_of(const node_command& c, const grant_arguments& a) {
+  catalog::Grants all;
+  const auto reply = try_to_ask(c, "GET", a.user_path() + "/grants");
+  if (reply.ok() && reply->status == 200) api::from_answer(reply->body, all);
+  return all;
+}
+
+int show_external_user(const node_command& c, const std::string& name, const catalog::Grants& all) {
+  if (c.json) {
+    catalog::User u;
+    u.set_name(name);
+    *u.mutable_grants() = all.grants();
+    std::cout << api::to_json(u);
+    return ok;
+  }
+  std::cout << "name       " << printable(name) << "\nlogin      external\n";
+  for (const catalog::Right& r : all.grants()) std::cout << "grant      " << acl_text(r) << '\n';
+  return ok;
+}
+
 // Never with the password or its hash.
 int show_user(const node_command& c, const grant_arguments& a) {
+  const auto reply = ask(c, "GET", a.user_path());
+  if (reply && reply->status == 404)
+    if (const catalog::Grants all = external_grants_of(c, a); all.grants_size() > 0)
+      return show_external_user(c, a.user, all);
   catalog::User u;
-  if (!understood(ask(c, "GET", a.user_path()), u)) return failed;
+  if (!understood(reply, u)) return failed;
   const bool is_hashed = !u.hash().empty();
   u.clear_secret();
   u.clear_hash();
@@ -42,6 +67,14 @@ int show_user(const node_command& c, const grant_arguments& a) {
   return ok;
 }
 
+void warn_if_tokens_are_unaffected(const node_command& c, const std::string& name) {
+  const auto reply =
+      try_to_ask(c, "GET", "/api/v1/access?action=connect&userName=" + api::percent_encode(name));
+  api::AccessDecision d;
+  if (reply.ok() && reply->status == 200 && !api::from_answer(reply->body, d) && d.not_for_tokens())
+    std::cerr << tokens_unaffected_note;
+}
+
 int grant_to_user(const node_command& c, const grant_arguments& a) {
   catalog::Right r;
   r.set_filter(a.filter);
@@ -51,6 +84,7 @@ int grant_to_user(const node_command& c, const grant_arguments& a) {
   catalog::Right told;
   if (!understood(reply, told, 201)) return failed;
   std::cout << (c.json ? reply->body : "granted: " + acl_text(told) + '\n');
+  warn_if_tokens_are_unaffected(c, a.user);
   return ok;
 }
 

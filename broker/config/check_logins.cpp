@@ -2,6 +2,7 @@
 
 #include <absl/strings/ascii.h>
 
+#include <algorithm>
 #include <fstream>
 
 #include "broker/access/web_tokens.hpp"
@@ -58,6 +59,15 @@ void check_jwt(const checker& k, const proto::Jwt& j) {
            "these keys is accepted: set both");
 }
 
+void check_superuser_role(const checker& k, const proto::LoginService& s) {
+  const std::string key = "access.http.superuser_role";
+  if (s.format() != proto::LoginService::EMQX)
+    k.fault(key, "applies only to the format emqx", "set access.http.format: emqx, or remove it");
+  else if (std::ranges::count(k.config.access().roles(), s.superuser_role(), &proto::Role::name) ==
+           0)
+    k.fault(key, "there is no role \"" + s.superuser_role() + '"', "add it to access.roles");
+}
+
 void check_login_service(const checker& k, const proto::LoginService& s) {
   check_login_url(k, "access.http.url", s.url(),
                   "passwords cross the network as plain text: use https");
@@ -65,6 +75,7 @@ void check_login_service(const checker& k, const proto::LoginService& s) {
   check_login_file(k, "access.http.key", s.key());
   if (s.certificate().empty() != s.key().empty())
     k.fault("access.http.certificate", "certificate and key must be set together", "set both");
+  if (s.has_superuser_role()) check_superuser_role(k, s);
   if (const auto headers = login_headers(s); !headers.ok())
     k.fault(s.has_headers_file() ? "access.http.headers_file" : "access.http.headers",
             std::string(headers.status().message()), "write \"Authorization: Bearer SECRET\"");
@@ -120,6 +131,9 @@ void check_logins(const checker& k) {
   const auto& a = k.config.access();
   if (a.has_jwt()) check_jwt(k, a.jwt());
   if (a.has_http()) check_login_service(k, a.http());
+  if (a.external_grants() && a.roles().empty())
+    k.fault("access.external_grants", "requires access.roles",
+            "add roles: without them, everybody may do everything");
   check_registry_use(k);
 }
 

@@ -19,6 +19,9 @@ constexpr protection protections[] = {
      [](const config& c) { return c.access().roles_size() > 0; }},
     {"access.anonymous", "access: {anonymous: true}",
      [](const config& c) { return !c.access().anonymous(); }},
+    // Without it, the denials of external users do not apply.
+    {"access.external_grants", "access: {external_grants: false}",
+     [](const config& c) { return c.access().external_grants(); }},
     {"http.keys", "http: {keys: []}", [](const config& c) { return c.http().keys_size() > 0; }},
     {"cluster.secret", "cluster: {secret: \"\"}",
      [](const config& c) { return !c.cluster().secret().empty(); },

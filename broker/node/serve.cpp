@@ -20,11 +20,10 @@
 #include "base/log_writer.hpp"
 #include "base/version.hpp"
 #include "base/wall_clock.hpp"
+#include "broker/api/cluster_watches.hpp"
 #include "broker/api/console.hpp"
 #include "broker/api/http/server.hpp"
-#include "broker/api/new_rule_keys.hpp"
 #include "broker/api/node_calls.hpp"
-#include "broker/api/role_watch.hpp"
 #include "broker/api/routes.hpp"
 #include "broker/config/last_run.hpp"
 #include "broker/config/listener_options.hpp"
@@ -226,8 +225,7 @@ absl::Status service::start_http() {
   known->recorder = observation_.history();
   rules_->provide(*known, *calls);
   routes_ = api::make_routes(known, calls);  // other nodes ask, too
-  api::watch_roles(known, routes_);
-  api::watch_rule_keys(known, calls);
+  api::watch_other_nodes(known, routes_, calls);
   catalog_.share(known);
   api::keep_history(known);
   if (config_.product().has_address())

@@ -1,5 +1,5 @@
-// The connections whose permissions depend on a user's item in the catalog, by user name, so that a
-// change of one user reaches them without a search. Any thread.
+// The connections whose permissions depend on a user's items in the catalog, by user name, so that
+// a change of one user reaches them without a search. Any thread.
 //
 //   const connected_user entry("ann", "phone");   // as long as the connection
 //   for (const std::string& id : connected_user::clients_of("ann")) check(id);

@@ -1,6 +1,11 @@
 #include "broker/access/catalog/external_grants.hpp"
 
+#include <memory>
 #include <utility>
+
+#include "base/log.hpp"
+#include "base/utf8.hpp"
+#include "broker/access/authenticate.hpp"
 
 namespace dunlin::catalog {
 namespace {
@@ -9,7 +14,52 @@ std::string external_grants_key(std::string_view name) {
   return std::string(external_grants_kind).append(name);
 }
 
+// Connections without grants share one.
+std::shared_ptr<const User> entry_with_grants(Grants all) {
+  static const auto none = std::make_shared<const User>();
+  if (all.grants().empty()) return none;
+  const auto entry = std::make_shared<User>();
+  entry->mutable_grants()->Swap(all.mutable_grants());
+  return entry;
+}
+
 }  // namespace
+
+bool lacks_external_grants(const verdict& v) {
+  return v.code == mqtt::reason::success && v.is_elsewhere && !v.in_catalog && !v.found.entry;
+}
+
+verdict add_external_grants(verdict v, const store& items) {
+  verdict namesake = check_id_is_free(v.user, items);
+  if (namesake.code == mqtt::reason::server_unavailable) return namesake;
+  if (namesake.code != mqtt::reason::success)
+    return {.code = mqtt::reason::bad_user_name_or_password,
+            .why = "the catalog has a user \"" + v.user + "\", which has its own login",
+            .cause =
+                "access.external_grants is on; if that entry exists only for grants, move them "
+                "(docs/security/external-grants.md)"};
+  auto grants = find_external_grants(items, v.user);
+  if (!grants.ok()) {
+    log::error("catalog_not_read", {{"error", std::string(grants.status().message())}});
+    return {mqtt::reason::server_unavailable, "the node cannot read its catalog"};
+  }
+  v.found.entry = entry_with_grants(std::move(*grants));
+  v.role = with_grants(std::move(v.role), *v.found.entry);
+  return v;
+}
+
+std::string_view cause_with_external_grants(const login& l, const verdict& v) {
+  if (v.cause != access::cause_wrong_password || (l.users && l.users->has(l.user_name)) ||
+      !sources_of_this_node().service)
+    return v.cause;
+  return "wrong password of the catalog's user of this name, so access.http was not asked";
+}
+
+absl::StatusOr<Grants> find_external_grants(const store& items, std::string_view name) {
+  auto found = items.find(external_grants_key(name));
+  if (!found.ok()) return found.status();
+  return *found ? std::move(*(*found)->mutable_external_grants()) : Grants();
+}
 
 Item external_grants_item(std::string_view name, Grants all) {
   Item item;
@@ -22,15 +72,29 @@ Item external_grants_item(std::string_view name, Grants all) {
 
 absl::Status remove_external_permissions(const store& items, std::string_view name,
                                          std::vector<Item>& changes) {
-  const auto found = items.find(external_grants_key(name));
-  if (!found.ok() || !*found) return found.status();
-  const Grants& before = (*found)->external_grants();
+  const auto before = find_external_grants(items, name);
+  if (!before.ok()) return before.status();
   Grants denials;
-  for (const Right& g : before.grants())
+  for (const Right& g : before->grants())
     if (!g.deny().empty()) *denials.add_grants() = g;
-  if (denials.grants_size() < before.grants_size())
+  if (denials.grants_size() < before->grants_size())
     changes.push_back(external_grants_item(name, std::move(denials)));
   return absl::OkStatus();
+}
+
+std::string fault_of_external_name(std::string_view name) {
+  const bool is_name = !name.empty() && name.size() <= 65'535 && utf8_valid(name) &&
+                       name.find('\0') == std::string_view::npos;
+  return is_name ? "" : "a user name has 1 to 65535 bytes of UTF-8, without NUL";
+}
+
+std::string fault_of_external_grants(const Item& item) {
+  if (!item.has_revoked() || item.revoked() || item.external_grants().grants().empty())
+    return "the key does not match the item";
+  User u;
+  *u.mutable_grants() = item.external_grants().grants();
+  const std::string fault = fault_of_external_name(item.key().substr(external_grants_kind.size()));
+  return fault.empty() ? fault_of_rights(u) : fault;
 }
 
 }  // namespace dunlin::catalog

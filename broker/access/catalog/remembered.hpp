@@ -11,7 +11,7 @@
 #include <string>
 #include <unordered_map>
 
-#include "proto/catalog.pb.h"
+#include "broker/access/catalog/service_reply.hpp"
 
 namespace dunlin::catalog {
 
@@ -23,21 +23,22 @@ class remembered {
   static constexpr uint32_t faults_in_row = 5;     // then the service is asked less often
   static constexpr uint64_t pause_max_ms = 30'000;
 
-  const LoginAnswer* fresh(const std::string& key, uint64_t now_ms) const {
+  const login_decision* fresh(const std::string& key, uint64_t now_ms) const {
     const entry* e = find(refused_, key);
     if (!e || now_ms >= e->at_ms + refused_ms) e = find(allowed_, key);
     if (!e) return nullptr;
-    const uint64_t good_ms = e->what.allow() ? e->what.cache_s() * 1000ull : refused_ms;
+    const uint64_t good_ms =
+        e->what.answer.allow() ? e->what.answer.cache_s() * 1000ull : refused_ms;
     return now_ms < e->at_ms + good_ms ? &e->what : nullptr;
   }
-  const LoginAnswer* known(const std::string& key, uint64_t now_ms) const {
+  const login_decision* known(const std::string& key, uint64_t now_ms) const {
     const entry* e = find(allowed_, key);
     return e && now_ms < e->at_ms + known_ms ? &e->what : nullptr;
   }
-  void answered(const std::string& key, LoginAnswer a, uint64_t now_ms) {
+  void answered(const std::string& key, login_decision a, uint64_t now_ms) {
     faults_ = 0;
-    auto& to = a.allow() ? allowed_ : refused_;
-    (a.allow() ? refused_ : allowed_).erase(key);
+    auto& to = a.answer.allow() ? allowed_ : refused_;
+    (a.answer.allow() ? refused_ : allowed_).erase(key);
     if (to.size() >= answers_max && !to.contains(key)) to.erase(to.begin());
     to[key] = {std::move(a), now_ms};
   }
@@ -67,7 +68,7 @@ class remembered {
 
  private:
   struct entry {
-    LoginAnswer what;
+    login_decision what;
     uint64_t at_ms = 0;
   };
   using table = std::unordered_map<std::string, entry>;

@@ -12,6 +12,7 @@
 #include "base/stable_hash.hpp"
 #include "broker/access/catalog/certificates.hpp"
 #include "broker/access/catalog/connected_users.hpp"
+#include "broker/access/catalog/external_grants.hpp"
 #include "broker/access/catalog/outdated.hpp"
 #include "broker/access/catalog/revocations.hpp"
 #include "broker/config/check_logins.hpp"
@@ -37,7 +38,8 @@ bool needs_catalog(const proto::Config& c) {
 }
 
 bool is_for_logins(const std::string& key) {
-  return key.starts_with("user/") || key.starts_with("device/") || key.starts_with("client/");
+  return key.starts_with("user/") || key.starts_with("device/") || key.starts_with("client/") ||
+         key.starts_with(catalog::external_grants_kind);
 }
 
 std::string name_of(const std::string& key) { return key.substr(key.find('/') + 1); }
@@ -72,7 +74,12 @@ absl::Status catalog_service::open(const proto::Config& c) {
   if (auto s = set_others(c.access()); !s.ok()) return s;
   if (auto s = open_items(c); !s.ok() || !items_) return s;
   const catalog::Sums sums = items_->sums();
-  if (std::ranges::any_of(sums.groups(), is_for_logins, &catalog::Sum::group)) offer_to_logins();
+  if (std::ranges::none_of(sums.groups(), is_for_logins, &catalog::Sum::group))
+    return absl::OkStatus();
+  const bool was_offered = catalog::sources_of_this_node().items != nullptr;
+  offer_to_logins();
+  // The reload has already checked the connected clients, but without their grants.
+  if (!was_offered && c.access().external_grants()) recheck_if_started();
   return absl::OkStatus();
 }
 
@@ -208,6 +215,8 @@ void catalog_service::on_change(const std::vector<catalog::changed>& all) {
       std::ranges::for_each(catalog::connected_user::clients_of(name), std::cref(check));
       if (catalog::Item i; c.replaces && i.ParseFromString(c.bytes) && i.credential_stamp() == 0)
         replaced.push_back(name);
+    } else if (c.key.starts_with(catalog::external_grants_kind)) {
+      std::ranges::for_each(catalog::connected_user::clients_of(name), std::cref(check));
     } else if (is_for_logins(c.key) && (c.replaces || c.key.starts_with("client/"))) {
       check(name);
     }

@@ -11,11 +11,14 @@
 #include "base/json_string.hpp"
 #include "base/log.hpp"
 #include "base/stable_hash.hpp"
+#include "base/wall_clock.hpp"
+#include "broker/access/catalog/emqx_reply.hpp"
 #include "broker/access/catalog/simple_admission.hpp"
 #include "broker/api/http/proto_json.hpp"
 
 namespace dunlin {
 
+using catalog::service_reply;
 using mqtt::reason;
 
 namespace {
@@ -34,22 +37,14 @@ catalog::User to_user(const catalog::LoginAnswer& a, const std::string& name) {
   return u;
 }
 
-catalog::verdict to_verdict(const catalog::LoginAnswer& a, const catalog::login& l) {
-  if (a.allow()) return let_in(to_user(a, l.user_name), l);
-  return {reason::bad_user_name_or_password,
-          "the authentication service (access.http) denied the login"};
+catalog::verdict to_verdict(const catalog::login_decision& d, const catalog::login& l) {
+  if (!d.answer.allow())
+    return {reason::bad_user_name_or_password,
+            "the authentication service (access.http) denied the login"};
+  catalog::verdict v = let_in(to_user(d.answer, l.user_name), l);
+  v.disconnect_ms = d.expires_ms;
+  return v;
 }
-
-struct service_reply {
-  enum kind_t : uint8_t {
-    decision,  // `answer` admits or refuses the client
-    invalid,   // admits the client, but with permissions that the node cannot apply
-    outage,    // says nothing about the client
-  };
-  kind_t kind = decision;
-  catalog::LoginAnswer answer = {};
-  std::string error = {};  // never quotes the body, which may contain secrets
-};
 
 service_reply read_admission(google::protobuf::Struct given) {
   // Unknown fields are ignored, except inside `topics`: a rule whose misspelled "deny" were
@@ -62,14 +57,17 @@ service_reply read_admission(google::protobuf::Struct given) {
     it = known && !is_null ? std::next(it) : fields.erase(it);
   }
   service_reply r;
-  if (api::from_json(api::to_json(given), r.answer))
+  catalog::LoginAnswer& answer = r.decision.answer;
+  if (api::from_json(api::to_json(given), answer))
     return {service_reply::invalid, {}, "role, topics or cacheS in the response is not valid"};
-  if (fields.contains("topics") && r.answer.topics().empty() && r.answer.role().empty()) {
-    catalog::Right& nothing = *r.answer.add_topics();  // an empty list is not the role "default"
-    nothing.set_filter("#");
-    nothing.set_deny("all");
+  if (fields.contains("topics") && answer.topics().empty() && answer.role().empty()) {
+    // An empty list is not the role "default". No client may publish there anyway, so this rule
+    // overrides no grant.
+    catalog::Right& nothing = *answer.add_topics();
+    nothing.set_filter("$SYS/#");
+    nothing.set_deny("publish");
   }
-  r.error = fault_of_rights(to_user(r.answer, {}));
+  r.error = fault_of_rights(to_user(answer, {}));
   if (!r.error.empty()) r.kind = service_reply::invalid;
   return r;
 }
@@ -78,7 +76,8 @@ service_reply read_admission(google::protobuf::Struct given) {
 // the status is. Only a response that says nothing about the client is an outage.
 service_reply read_reply(int status, const std::string& body) {
   if (status == 200)
-    if (auto simple = catalog::read_simple_admission(body)) return {.answer = std::move(*simple)};
+    if (auto simple = catalog::read_simple_admission(body))
+      return {.decision = {std::move(*simple)}};
   google::protobuf::Struct given;
   std::optional<bool> allow;
   if (!api::from_json(body, given) && given.fields().contains("allow")) {
@@ -93,25 +92,51 @@ service_reply read_reply(int status, const std::string& body) {
   return read_admission(std::move(given));
 }
 
-// A catalog::LoginQuestion, without the cost of protobuf's JSON printer.
-std::string to_json(const catalog::login& l) {
+service_reply read_service_response(const proto::LoginService& options,
+                                    const http_client::response& r) {
+  using http_client::failure;
+  const bool is_complete = r.failed == failure::none;
+  if (options.format() == proto::LoginService::DUNLIN) {
+    if (is_complete || r.status == 401 || r.status == 403) return read_reply(r.status, r.body);
+  } else if (is_complete || catalog::is_emqx_refusal(r.status)) {
+    return catalog::read_emqx_reply(r.status, r.body, options.superuser_role(),
+                                    static_cast<uint64_t>(wall_clock_ms()));
+  } else if (r.failed == failure::too_large && r.status == 200) {  // it may have a long acl
+    return {service_reply::invalid, {}, r.error};
+  }
+  return {service_reply::outage, {}, r.error};
+}
+
+// "10.0.0.1:50000" and "[::1]:50000" give "10.0.0.1" and "::1".
+std::string_view host_of_client(std::string_view address) {
+  const std::string_view host = address.substr(0, address.rfind(':'));
+  return host.starts_with('[') && host.ends_with(']') ? host.substr(1, host.size() - 2) : host;
+}
+
+// A catalog::LoginQuestion or the request of EMQX, without the cost of protobuf's JSON printer.
+std::string to_json(const catalog::login& l, proto::LoginService::Format format) {
   std::string out;
   const auto add = [&out](std::string_view name, std::string_view text) {
     out.append(out.empty() ? "{\"" : ",\"").append(name).append("\":");
     append_json_string(out, text);
   };
-  add("clientId", l.client_id);
-  add("userName", l.user_name);
+  const bool is_emqx = format == proto::LoginService::EMQX;
+  add(is_emqx ? "clientid" : "clientId", l.client_id);
+  add(is_emqx ? "username" : "userName", l.user_name);
   add("password", api::clean(l.password));
-  add("address", l.address);
-  add("listener", l.listener);
-  add("passwordBase64", crypto::to_base64(l.password));
+  if (is_emqx) {
+    add("peerhost", host_of_client(l.address));
+  } else {
+    add("address", l.address);
+    add("listener", l.listener);
+    add("passwordBase64", crypto::to_base64(l.password));
+  }
   return out + "}\n";
 }
 
 // Everything that the service is asked about, except the port. Only the password can contain NUL.
 std::string cache_key(const catalog::login& l) {
-  const std::string host = l.address.substr(0, l.address.rfind(':'));
+  const std::string host(host_of_client(l.address));
   return l.listener + '\0' + host + '\0' + l.client_id + '\0' + l.user_name + '\0' + l.password;
 }
 
@@ -183,7 +208,7 @@ void login_service::send(question q, size_t concurrency) {
   http_client::request r{.method = "POST",
                          .url = options_.url(),
                          .headers = headers_,
-                         .body = to_json(q.who),
+                         .body = to_json(q.who, options_.format()),
                          .timeout = std::chrono::milliseconds(options_.timeout_ms())};
   client_.send(std::move(r), [this, q = std::move(q), concurrency,
                               sent_ms = now_ms()](const http_client::response& reply) {
@@ -220,7 +245,9 @@ bool login_service::fails() {
 
 // With the lock.
 catalog::verdict login_service::without_service(const question& q) {
-  if (const auto* known = remembered_.known(q.key, now_ms())) return to_verdict(*known, q.who);
+  const auto* known = remembered_.known(q.key, now_ms());
+  if (known && (known->expires_ms == 0 || std::cmp_less(wall_clock_ms(), known->expires_ms)))
+    return to_verdict(*known, q.who);
   return {reason::server_unavailable, "the authentication service (access.http) does not respond"};
 }
 
@@ -231,20 +258,17 @@ catalog::verdict login_service::answer(const question& q, const http_client::res
     const std::lock_guard lock(mutex_);
     return without_service(q);
   }
-  const bool has_status =
-      reply.failed == failure::none || reply.status == 401 || reply.status == 403;
-  const service_reply r = has_status ? read_reply(reply.status, reply.body)
-                                     : service_reply{service_reply::outage, {}, reply.error};
-  if (r.kind != service_reply::decision) {
+  const service_reply r = read_service_response(options_, reply);
+  if (r.kind != service_reply::decided) {
     const std::string scheme = options_.url().substr(0, options_.url().find(':'));
     log::warn("login_service_failed",
               {{"url", scheme + "://" + http_client::host_of(options_.url()).value_or("")},
                {"why", r.error}});
   }
   const std::lock_guard lock(mutex_);
-  if (r.kind == service_reply::decision) {
-    remembered_.answered(q.key, r.answer, now_ms());
-    return to_verdict(r.answer, q.who);
+  if (r.kind == service_reply::decided) {
+    remembered_.answered(q.key, r.decision, now_ms());
+    return to_verdict(r.decision, q.who);
   }
   if (r.kind == service_reply::invalid) {
     remembered_.forget(q.key);  // the cached permissions are no longer what the service grants

@@ -29,6 +29,15 @@ std::string refused_by(const access::role_ptr& role, const settings& s, const co
   return answer.allowed ? "" : "its will to " + std::string(topic) + ": " + explain(answer);
 }
 
+// As LoginRecord.will_needs_grant.
+bool will_needs_grant(const settings& s, const identity& who, const connect_request& r) {
+  if (!r.last_will || who.in_catalog || !who.role || !who.role->is_extended() ||
+      who.role->name() != catalog::own_role(who.user_name))
+    return false;
+  const auto own = std::make_shared<const access::role>(who.role->without_extension());
+  return !refused_by(own, s, r, {r.client_id, who.user_name}).empty();
+}
+
 // Whoever has a product key can register a CA and issue a certificate with any name. So such a
 // certificate is worth what the key is worth, also where it only opens the listener. Returns why
 // the client may not connect; empty: it may.
@@ -66,6 +75,7 @@ std::string admit(const node_context& n, identity who,
   r.entry = who.found.entry;
   if (const bool keeps = needs_record(who, certificate.has_value()); keeps || r.last_will) {
     catalog::LoginRecord record = record_login(n, who, certificate, r);
+    record.set_will_needs_grant(will_needs_grant(s, who, r));
     if (keeps) r.record = core::shared_text(record.SerializeAsString());
     if (r.last_will) r.last_will->author = describe_author(s, std::move(record), who, r);
   }

@@ -132,11 +132,17 @@ void update_will_tokens(session_base& s, const login& l) {
 }
 
 // The client is connected.
-catalog::verdict check_connection(const client& c, bool in_catalog) {
+catalog::LoginRecord record_of_connection(const client& c) {
   const login* l = c.login();
   catalog::LoginRecord record;
   if (!l || l->record().empty() || !parse_record(l->record(), record))
     record = plain_record(c.checked_user().user_name, c.listener() ? c.listener()->name() : "");
+  return record;
+}
+
+catalog::verdict check_connection(const client& c, const catalog::LoginRecord& record,
+                                  bool in_catalog) {
+  const login* l = c.login();
   const held_login held =
       l ? held_login{l->role(), l->tokens(), l->entry(), in_catalog} : held_login{};
   return check_login(c.owner().node(), c.owner().client_id(), record, &held);
@@ -148,7 +154,9 @@ void check_offline_will(session_base& s, bool in_catalog) {
   catalog::LoginRecord record;
   if (!s.state().has_will() || !parse_record(s.state().last_will().author, record)) return;
   if (in_catalog && !record.is_complete()) return drop_will(s);  // it has no version to compare
-  if (s.state().last_will().author.empty() || (!in_catalog && depends_on_catalog(record))) return;
+  if (s.state().last_will().author.empty() ||
+      (!in_catalog && depends_on_catalog(s.node().in_force(), record)))
+    return;
   const catalog::verdict v = check_login(s.node(), s.client_id(), record, nullptr);
   if (v.code == reason::not_authorized) return drop_will(s);
   if (v.role && v.role->enforced())
@@ -179,13 +187,17 @@ void apply_changed_rights(client_host& s, client& c, bool in_catalog) {
   if (!s.connection()) return check_offline_will(s, in_catalog);  // apply_rights() does the rest
   if (login* l = c.login(); l && !l->tokens_hold())
     return end_login(s, c, nullptr, "its token is not valid");
-  const catalog::verdict now = check_connection(c, in_catalog);
+  const catalog::LoginRecord record = record_of_connection(c);
+  const bool is_external = record.login() == catalog::LoginRecord::EXTERNAL;
+  // A reload may have enabled the key. Before the grants are read, so that no change is missed.
+  if (is_external && s.node().in_force().external_grants) c.login()->follow_user();
+  const catalog::verdict now = check_connection(c, record, in_catalog);
   if (now.code != reason::success)
     return end_login(s, c, now.role, now.why, scope_of_withdrawn_login(s, in_catalog));
   const core::topic_user who = c.checked_user();
   const access::role_ptr before = c.login() ? c.login()->role() : nullptr;
   c.set_role(now.role);
-  if (now.found.entry) c.login()->set_entry(now.found.entry);
+  if (now.found.entry || is_external) c.login()->set_entry(now.found.entry);
   if (!now.role || !now.role->enforced()) return;
   if (before && before->may_use_id(who) && !now.role->may_use_id(who))
     return end_login(s, c, now.role, "its role no longer allows its client ID");
@@ -231,7 +243,7 @@ std::function<bool(std::string_view)> may_inherit(const client& c, std::string_v
     return all;
   }
   const core::topic_user who = c.checked_user();
-  const catalog::verdict v = check_connection(c, false);
+  const catalog::verdict v = check_connection(c, record_of_connection(c), false);
   if (v.code != reason::success) return {};
   if (!v.role || !v.role->enforced()) return all;
   return [&s, r = std::make_shared<access::rights>(v.role, who),

@@ -9,6 +9,7 @@
 #include "broker/access/authenticate.hpp"
 #include "broker/access/catalog/accounts.hpp"
 #include "broker/access/catalog/certificates.hpp"
+#include "broker/access/catalog/external_grants.hpp"
 #include "broker/guard/failed_logins.hpp"
 #include "broker/mqtt/decode.hpp"
 #include "broker/mqtt/encode.hpp"
@@ -240,11 +241,15 @@ class handshake final : public net::consumer {
                      s->roles,
                      s->product,
                      !certified.empty()};
+    check_on_worker(
+        [](late_check& x) { return catalog::check(x.login, catalog::sources_of_this_node()); });
+  }
+  void check_on_worker(catalog::verdict (*decide)(late_check&)) {
+    stage_ = metrics::wait_cause::password;
     node_.workers.run(
         conn_->reactor(),
-        [x = check_] {
-          if (x->owner != nullptr)
-            x->verdict = catalog::check(x->login, catalog::sources_of_this_node());
+        [x = check_, decide] {
+          if (x->owner != nullptr) x->verdict = decide(*x);
         },
         [x = check_] {
           if (handshake* h = x->owner) h->end_check();
@@ -253,9 +258,16 @@ class handshake final : public net::consumer {
   }
   void end_check() {
     if (check_->verdict.ask_service || check_->verdict.ask_keys) return ask_service();
+    // Every external login passes here, also with fetched keys or a cached response of the service.
+    const bool has_grants = node_.in_force().external_grants;
+    if (has_grants && catalog::lacks_external_grants(check_->verdict) &&
+        catalog::sources_of_this_node().items)
+      return check_on_worker([](late_check& x) {
+        return catalog::add_external_grants(x.verdict, *catalog::sources_of_this_node().items);
+      });
     const auto x = std::exchange(check_, nullptr);
     const catalog::verdict& v = x->verdict;
-    cause_ = v.cause;
+    cause_ = has_grants ? catalog::cause_with_external_grants(x->login, v) : v.cause;
     disconnect_ms_ = v.disconnect_ms;
     const auto whole = mqtt::next_frame(x->connect, ~0u);
     const auto version = mqtt::connect_version(*std::get_if<mqtt::frame>(&whole));

@@ -21,6 +21,13 @@ namespace {
 
 constexpr uint64_t notice_ms = 300'000;  // before a token ends, its client hears of it
 
+// Whether the login has no item in the catalog, but one that is added later would apply to it.
+bool awaits_catalog_item(const settings& s, const core::shared_text& text) {
+  catalog::LoginRecord r;
+  return !text.empty() && parse_record(text, r) &&
+         (r.by_certificate() || (s.external_grants && r.login() == catalog::LoginRecord::EXTERNAL));
+}
+
 }  // namespace
 
 core::topic_user client::checked_user() const {
@@ -47,8 +54,7 @@ std::unique_ptr<login> login::of(session_base& s, client& c, const connect_reque
   l->set_role(r.role);
   l->record_ = r.record;
   l->entry_ = r.entry;
-  if (catalog::LoginRecord record;
-      r.entry || (!r.record.empty() && parse_record(r.record, record) && record.by_certificate()))
+  if (r.entry || awaits_catalog_item(s.node().in_force(), r.record))
     l->in_index_.emplace(r.user_name, r.client_id);
   if (r.with) l->tokens_ = std::make_unique<access::tokens>(*r.with);
   if (r.enhanced) l->authentication_.emplace(c, r.user_name);

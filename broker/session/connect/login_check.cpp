@@ -6,6 +6,7 @@
 
 #include "base/wall_clock.hpp"
 #include "broker/access/catalog/certificates.hpp"
+#include "broker/access/catalog/external_grants.hpp"
 #include "broker/access/catalog/revocations.hpp"
 
 namespace dunlin {
@@ -116,14 +117,36 @@ class login_checker {
   }
 
   // A JWT or the authentication service has given it a role, or an ACL of its own.
-  catalog::verdict external_user() const {
-    if (!s_.roles) return {};
+  catalog::verdict external_role() const {
     if (r_.role().empty() && !r_.is_complete()) return configured_role();
     if (r_.role() != catalog::own_role(r_.user())) return role_named(r_.role());
-    if (!held_) return {};  // the will was checked at CONNECT, and that ACL cannot have changed
+    if (!held_) return {.role = role_for_will()};
     if (s_.roles->enforced() && !(held_->role && held_->role->enforced()))
       return withdrawn("roles are enforced now, so it has to log in again");
-    return {.role = held_->role};
+    if (!held_->role || !held_->role->is_extended()) return {.role = held_->role};
+    return {.role = std::make_shared<const access::role>(held_->role->without_extension())};
+  }
+
+  // A will is stored without the login's own ACL. That ACL cannot change, so its decision at
+  // CONNECT stands in for it.
+  access::role_ptr role_for_will() const {
+    return std::make_shared<const access::role>(access::role_lines{
+        .enforced = s_.roles->enforced(), .publishes_anywhere = !r_.will_needs_grant()});
+  }
+
+  catalog::verdict external_user() const {
+    if (!s_.roles) return {};
+    catalog::verdict v = external_role();
+    if (v.code != mqtt::reason::success || !s_.external_grants) return v;
+    if (!held_ && is_unchanged()) return {};  // the will was checked at CONNECT
+    if (held_ && held_->entry && !held_->is_outdated)
+      return {.role = catalog::with_grants(v.role, *held_->entry),
+              .found = {.entry = held_->entry}};
+    const catalog::store* items = catalog::sources_of_this_node().items;
+    if (!items) return v;
+    v.user = r_.user();
+    v = catalog::add_external_grants(std::move(v), *items);
+    return v.code == mqtt::reason::bad_user_name_or_password ? withdrawn(v.why) : v;
   }
 
   catalog::verdict product_key() const {
@@ -248,7 +271,8 @@ catalog::verdict check_login(const node_context& n, std::string_view client_id,
   return login_checker(n, client_id, r, held).run();
 }
 
-bool depends_on_catalog(const LoginRecord& r) {
+bool depends_on_catalog(const settings& s, const LoginRecord& r) {
+  if (r.login() == LoginRecord::EXTERNAL) return s.external_grants;
   return r.login() == LoginRecord::CATALOG_USER || r.login() == LoginRecord::DEVICE_CREDENTIAL ||
          r.login() == LoginRecord::CERTIFICATE;
 }

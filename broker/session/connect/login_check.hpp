@@ -35,9 +35,10 @@ struct held_login {
 
 // A refusal has a role if the user was replaced, or it or its role was removed: what the name may
 // still do. Makes one or two point lookups in the catalog if that may have changed for this login.
+// For an external user, `found.entry` replaces that of `held`, even if it is null.
 catalog::verdict check_login(const node_context& n, std::string_view client_id,
                              const catalog::LoginRecord& r, const held_login* held);
 // Whether check_login() of a will may read the catalog.
-bool depends_on_catalog(const catalog::LoginRecord& r);
+bool depends_on_catalog(const settings& s, const catalog::LoginRecord& r);
 
 }  // namespace dunlin

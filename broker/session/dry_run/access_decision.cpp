@@ -1,8 +1,9 @@
 #include "broker/session/dry_run/access_decision.hpp"
 
 #include <string>
+#include <utility>
 
-#include "broker/access/catalog/accounts.hpp"
+#include "broker/access/catalog/external_grants.hpp"
 #include "broker/mqtt/topic.hpp"
 #include "broker/session/topic_rules.hpp"
 
@@ -40,11 +41,13 @@ outcome with_role(const settings& s, const access::role_ptr& role, const api::Ac
   return about_topic(s, access::rights(role, who), q);
 }
 
-outcome with_named_role(const settings& s, const api::AccessQuestion& q) {
+// `granted` has grants that extend the role.
+outcome with_named_role(const settings& s, const api::AccessQuestion& q,
+                        const catalog::User& granted = catalog::User::default_instance()) {
   if (!s.roles) return {true, "there are no access.roles, so everybody may do everything"};
   const std::string name =
       q.role().empty() ? std::string(s.roles->role_of(q.user_name())) : q.role();
-  const access::role_ptr role = s.roles->find(name);
+  const access::role_ptr role = catalog::with_grants(s.roles->find(name), granted);
   return role ? with_role(s, role, q) : outcome{false, "there is no role " + name};
 }
 
@@ -54,6 +57,23 @@ api::AccessDecision to_decision(const settings& s, const outcome& o, const char*
   d.set_reason(o.why);
   d.set_source(source);
   d.set_enforced(!s.roles || s.roles->enforced());
+  d.set_not_for_tokens(d.source() == "catalog" && s.accepts_jwts && !s.external_grants);
+  return d;
+}
+
+// The role is given or assumed. The name's external grants extend it, unless no external login can
+// have that name.
+absl::StatusOr<api::AccessDecision> decide_for_external_user(const api::AccessQuestion& q,
+                                                             const settings& s,
+                                                             const catalog::store* items,
+                                                             const char* source) {
+  catalog::verdict v{.user = q.user_name()};
+  if (items && s.external_grants && !(s.users && s.users->has(q.user_name())))
+    v = catalog::add_external_grants(std::move(v), *items);
+  if (v.code == mqtt::reason::server_unavailable) return absl::UnavailableError(v.why);
+  const catalog::User& granted = v.found.entry ? *v.found.entry : catalog::User::default_instance();
+  api::AccessDecision d = to_decision(s, with_named_role(s, q, granted), source);
+  d.set_with_external_grants(granted.grants_size() > 0);
   return d;
 }
 
@@ -63,7 +83,7 @@ absl::StatusOr<api::AccessDecision> decide_access(const api::AccessQuestion& q, 
                                                   const catalog::store* items) {
   if (s.product && access::parse_product_login(q.user_name()))
     return to_decision(s, with_role(s, s.product->role(), q), "product");
-  if (!q.role().empty()) return to_decision(s, with_named_role(s, q), "given");
+  if (!q.role().empty()) return decide_for_external_user(q, s, items, "given");
   if (!s.roles || q.user_name().empty() || (s.users && s.users->has(q.user_name())))
     return to_decision(s, with_named_role(s, q), "configuration");
   if (items) {
@@ -80,7 +100,7 @@ absl::StatusOr<api::AccessDecision> decide_access(const api::AccessQuestion& q, 
     if (const std::string role = user->value_or(catalog::Item()).user().role(); !role.empty())
       return to_decision(s, {false, "there is no role " + role}, "catalog");
   }
-  return to_decision(s, with_named_role(s, q), "assumed");
+  return decide_for_external_user(q, s, items, "assumed");
 }
 
 }  // namespace dunlin

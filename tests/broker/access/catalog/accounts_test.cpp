@@ -7,6 +7,9 @@
 #include <memory>
 #include <string>
 #include <utility>
+#include <vector>
+
+#include "broker/access/catalog/external_grants.hpp"
 
 namespace dunlin::catalog {
 namespace {
@@ -15,7 +18,7 @@ using mqtt::reason;
 
 struct fake_store : store {
   absl::StatusOr<std::optional<Item>> find(std::string_view key) const override {
-    if (broken) return absl::UnavailableError("the disk fails");
+    if (broken || key == unreadable) return absl::UnavailableError("the disk fails");
     const auto it = all.find(std::string(key));
     if (it == all.end()) return std::nullopt;
     return it->second;
@@ -32,6 +35,7 @@ struct fake_store : store {
 
   std::map<std::string, Item> all;
   bool broken = false;
+  std::string unreadable;  // one key
 };
 
 struct Accounts : testing::Test {
@@ -139,6 +143,77 @@ TEST_F(Accounts, FaultsAreTold) {
   EXPECT_EQ(fault_of(hashed), "");
   hashed.mutable_hash()->replace(4, 2, "31");  // a check would take days
   EXPECT_NE(fault_of(hashed), "");
+}
+
+struct ExternalGrants : Accounts {
+  void grant(const std::string& name, const char* filter, bool denies) {
+    Grants all = *find_external_grants(items, name);
+    Right& g = *all.add_grants();
+    g.set_filter(filter);
+    denies ? g.set_deny("all") : g.set_allow("all");
+    items.all["grants/" + name] = external_grants_item(name, all);
+  }
+  verdict external_login(const std::string& name) const {
+    User u;
+    u.set_name(name);
+    u.add_topics()->set_filter("lobby/#");
+    return let_in(u, {.client_id = name, .user_name = name, .password = {}, .roles = roles});
+  }
+  static bool may_publish(const access::role& r, const char* topic) {
+    return access::rights(std::make_shared<access::role>(r), {})
+        .may_publish(topic, 0, false)
+        .allowed;
+  }
+};
+
+TEST_F(ExternalGrants, ExtendALoginOnceAndCanBeTakenOff) {
+  grant("bob", "rooms/7", false);
+  grant("bob", "lobby/talk", true);
+  ASSERT_TRUE(lacks_external_grants(external_login("bob")));
+  const verdict v = add_external_grants(external_login("bob"), items);
+  EXPECT_FALSE(lacks_external_grants(v));
+  EXPECT_TRUE(may_publish(*v.role, "rooms/7") && may_publish(*v.role, "lobby/news"));
+  EXPECT_FALSE(may_publish(*v.role, "lobby/talk"));
+  const access::role own = v.role->without_extension();
+  EXPECT_TRUE(may_publish(own, "lobby/talk") && !may_publish(own, "rooms/7"));
+  EXPECT_FALSE(lacks_external_grants(add_external_grants(external_login("eve"), items)));
+}
+
+TEST_F(ExternalGrants, AdmitNobodyAndDoNotReachCatalogUsers) {
+  grant("bob", "#", false);
+  EXPECT_EQ(ask("bob", "bob", "").code, reason::bad_user_name_or_password);
+  EXPECT_FALSE(lacks_external_grants(ask("own", "own", "s")));
+}
+
+TEST_F(ExternalGrants, OnlyARealUserTakesTheName) {
+  const verdict v = add_external_grants(external_login("own"), items);
+  EXPECT_EQ(v.code, reason::bad_user_name_or_password);
+  EXPECT_NE(v.why.find("\"own\""), std::string::npos);
+  items.all["user/own"].mutable_user()->set_sign_mode("origin");
+  EXPECT_EQ(add_external_grants(external_login("own"), items).code, reason::success);
+}
+
+TEST_F(ExternalGrants, AnUnreadableCatalogRefusesTheLogin) {
+  for (const char* unreadable : {"user/bob", "grants/bob"}) {
+    items.unreadable = unreadable;
+    EXPECT_EQ(add_external_grants(external_login("bob"), items).code, reason::server_unavailable);
+  }
+}
+
+TEST_F(ExternalGrants, ARemovalKeepsDenials) {
+  grant("bob", "rooms/7", false);
+  std::vector<Item> changes;
+  ASSERT_TRUE(remove_external_permissions(items, "bob", changes).ok());
+  EXPECT_EQ(changes.at(0).what_case(), Item::WHAT_NOT_SET);
+  grant("bob", "lobby/#", true);
+  ASSERT_TRUE(remove_external_permissions(items, "bob", changes).ok());
+  const Item left = changes.at(1);
+  ASSERT_EQ(left.external_grants().grants_size(), 1);
+  EXPECT_EQ(left.external_grants().grants(0).deny(), "all");
+  EXPECT_EQ(fault_of_external_grants(left), "");
+  items.all["grants/bob"] = left;
+  ASSERT_TRUE(remove_external_permissions(items, "bob", changes).ok());
+  EXPECT_EQ(changes.size(), 2u);
 }
 
 }  // namespace

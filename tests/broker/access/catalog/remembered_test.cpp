@@ -5,20 +5,20 @@
 namespace dunlin::catalog {
 namespace {
 
-LoginAnswer allowed(uint32_t cache_s) {
-  LoginAnswer a;
-  a.set_allow(true);
-  a.set_cache_s(cache_s);
+login_decision allowed(uint32_t cache_s) {
+  login_decision a;
+  a.answer.set_allow(true);
+  a.answer.set_cache_s(cache_s);
   return a;
 }
 
 TEST(Remembered, AnAnswerIsGoodForItsTime) {
   remembered r;
   r.answered("lamp", allowed(60), 1'000);
-  r.answered("eve", LoginAnswer(), 1'000);
-  EXPECT_TRUE(r.fresh("lamp", 60'999)->allow());
+  r.answered("eve", login_decision(), 1'000);
+  EXPECT_TRUE(r.fresh("lamp", 60'999)->answer.allow());
   EXPECT_FALSE(r.fresh("lamp", 61'000));
-  EXPECT_FALSE(r.fresh("eve", 5'999)->allow());
+  EXPECT_FALSE(r.fresh("eve", 5'999)->answer.allow());
   EXPECT_FALSE(r.fresh("eve", 6'000));
   EXPECT_FALSE(r.fresh("nobody", 1'000));
 }
@@ -29,7 +29,7 @@ TEST(Remembered, KnownClientsComeInWhileTheServiceIsAway) {
   EXPECT_FALSE(r.fresh("lamp", 1'000));
   EXPECT_TRUE(r.known("lamp", 1'000 + remembered::known_ms - 1));
   EXPECT_FALSE(r.known("lamp", 1'000 + remembered::known_ms));
-  r.answered("lamp", LoginAnswer(), 2'000);  // it has lost its right
+  r.answered("lamp", login_decision(), 2'000);  // it has lost its right
   EXPECT_FALSE(r.known("lamp", 2'000));
 }
 
@@ -65,7 +65,7 @@ TEST(Remembered, WrongLoginsPushOutNoGoodOnes) {
   remembered r;
   r.answered("lamp", allowed(60), 0);
   for (size_t i = 0; i < remembered::answers_max + 10; ++i)
-    r.answered("eve" + std::to_string(i), LoginAnswer(), 0);
+    r.answered("eve" + std::to_string(i), login_decision(), 0);
   EXPECT_TRUE(r.fresh("lamp", 1));
 }
 

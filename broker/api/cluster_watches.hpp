@@ -1,0 +1,19 @@
+// All that this node keeps asking the others for `dunlin cluster status`. As watch_nodes().
+#pragma once
+
+#include <memory>
+
+#include "broker/api/handle_grants.hpp"
+#include "broker/api/new_rule_keys.hpp"
+#include "broker/api/role_watch.hpp"
+
+namespace dunlin::api {
+
+inline void watch_other_nodes(const std::shared_ptr<node_provider>& p, const router& routes,
+                              const catalog_ptr& c) {
+  watch_roles(p, routes);
+  watch_rule_keys(p, c);
+  watch_external_grants(p, c);
+}
+
+}  // namespace dunlin::api

@@ -1,0 +1,69 @@
+#include "broker/access/catalog/emqx_reply.hpp"
+
+#include <gtest/gtest.h>
+
+#include <string>
+
+namespace dunlin::catalog {
+namespace {
+
+// The time is 1,000 s after 1970.
+std::string outcome_of(int status, const std::string& body) {
+  const service_reply r = read_emqx_reply(status, body, "root", 1'000'000);
+  if (r.kind != service_reply::decided)
+    return r.kind == service_reply::invalid ? "invalid" : "outage";
+  const LoginAnswer& a = r.decision.answer;
+  if (!a.allow()) return "refused";
+  EXPECT_TRUE(a.topics().empty() && a.cache_s() == 0);
+  return (a.role().empty() ? "default" : a.role()) +
+         (r.decision.expires_ms ? " until " + std::to_string(r.decision.expires_ms) : "");
+}
+std::string admission_with(const std::string& fields) {
+  return outcome_of(200, R"({"result": "allow", )" + fields + "}");
+}
+
+TEST(EmqxReply, TheStatusDecidesFirst) {
+  const std::string allow = R"({"result": "allow"})";
+  EXPECT_EQ(outcome_of(200, allow), "default");
+  EXPECT_EQ(outcome_of(204, ""), "default");
+  for (const int status : {400, 401, 403, 404, 499})
+    EXPECT_EQ(outcome_of(status, allow), "refused") << status;
+  for (const int status : {201, 302, 408, 429, 500, 503})
+    EXPECT_EQ(outcome_of(status, allow), "outage") << status;
+}
+
+TEST(EmqxReply, OnlyTheResultAllowAdmits) {
+  for (const char* body :
+       {"", "allow", "[]", "{}", R"({"result": "deny"})", R"({"result": "ignore"})",
+        R"({"result": true})", R"({"result": "Allow"})", R"({"allow": true})",
+        R"({"result": "deny", "is_superuser": true})", R"({"result": "deny", "result": "allow"})",
+        R"({"result": "allow\u0000"})"})
+    EXPECT_EQ(outcome_of(200, body), "refused") << body;
+}
+
+TEST(EmqxReply, OnlyIsSuperuserChoosesARole) {
+  EXPECT_EQ(admission_with(R"("is_superuser": true)"), "root");
+  for (const char* fields :
+       {R"("is_superuser": false)", R"("is_superuser": "false")", R"("is_superuser": null)",
+        R"("allow": false, "role": "root", "topics": [{"filter": "#"}], "cacheS": 60)"})
+    EXPECT_EQ(admission_with(fields), "default") << fields;
+}
+
+TEST(EmqxReply, AnAclIsNeverIgnored) {
+  for (const std::string acl : {"[]", "{}", "null"})
+    EXPECT_EQ(admission_with(R"("acl": )" + acl), "default") << acl;
+  for (const std::string acl : {R"([{"permission": "deny"}])", R"({"pub": []})", R"("x")", "false"})
+    EXPECT_EQ(admission_with(R"("is_superuser": true, "acl": )" + acl), "invalid") << acl;
+}
+
+TEST(EmqxReply, AnExpiryIsNeverIgnored) {
+  EXPECT_EQ(admission_with(R"("expire_at": 1001)"), "default until 1001000");
+  EXPECT_EQ(admission_with(R"("expire_at": null)"), "default");
+  for (const std::string past : {"1000", "0", "-1", "-1e300"})
+    EXPECT_EQ(admission_with(R"("expire_at": )" + past), "refused") << past;
+  for (const std::string wrong : {R"("1001")", "true", "1800000000000", "1e300"})
+    EXPECT_EQ(admission_with(R"("expire_at": )" + wrong), "invalid") << wrong;
+}
+
+}  // namespace
+}  // namespace dunlin::catalog
