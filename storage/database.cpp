@@ -47,6 +47,9 @@ rocksdb::ColumnFamilyOptions family_options(const column_family& f, uint64_t log
   options.max_write_buffer_number = 3;
   options.compression = rocksdb::kLZ4Compression;
   rocksdb::BlockBasedTableOptions table;
+  // The default differs between releases of RocksDB, and Debian 12's reads nothing newer. It holds
+  // only for new tables: each one records its own format.
+  table.format_version = 5;
   table.block_size = 32 << 10;  // backlogs are read in order
   // A read then unpacks one small block, and not a large one of each file.
   if (f.read_by_key) table.block_size = 4 << 10;

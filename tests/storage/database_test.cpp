@@ -1,8 +1,11 @@
 #include "storage/database.hpp"
 
 #include <gtest/gtest.h>
+#include <rocksdb/table.h>
+#include <rocksdb/version.h>
 
 #include <filesystem>
+#include <fstream>
 #include <random>
 
 #include "tests/rules/temp_dir.hpp"
@@ -53,6 +56,40 @@ class DatabaseTest : public ::testing::Test {
 
   rules::temp_dir dir_;
 };
+
+// A table ends with its format, in 4 bytes, and a magic number of 8.
+int format_of_table(const std::string& file) {
+  std::ifstream in(file, std::ios::binary);
+  return in.seekg(-12, std::ios::end).get();
+}
+
+TEST_F(DatabaseTest, TablesOfAnotherFormatAreReadAndRewrittenInFormat5) {
+  rocksdb::BlockBasedTableOptions table;
+  table.format_version = ROCKSDB_MAJOR >= 9 ? 6 : 4;
+  rocksdb::Options other;
+  other.create_if_missing = true;
+  other.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
+  database_options ours = options();
+  ours.path = dir_ / "other";
+  {
+    rocksdb::DB* opened = nullptr;
+    ASSERT_TRUE(rocksdb::DB::Open(other, ours.path, &opened).ok());
+    const std::unique_ptr<rocksdb::DB> db(opened);
+    ASSERT_TRUE(db->Put({}, key(1), "value").ok());
+    ASSERT_TRUE(db->Flush({}).ok());
+  }
+  ASSERT_NE(format_of_table(biggest_file(ours.path, ".sst")), 5);
+  {
+    database db(ours);
+    ASSERT_TRUE(db.open().ok());
+    EXPECT_EQ(readable(db), 1);
+    rocksdb::CompactRangeOptions everything;
+    everything.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForce;
+    ASSERT_TRUE(db->CompactRange(everything, db.family(0), nullptr, nullptr).ok());
+    EXPECT_EQ(readable(db), 1);
+  }
+  EXPECT_EQ(format_of_table(biggest_file(ours.path, ".sst")), 5);
+}
 
 TEST_F(DatabaseTest, DamageCostsOnlyWhatIsDamagedWhereverItIs) {
   for (const std::string file : {".log", "MANIFEST", "CURRENT"}) {
