@@ -127,85 +127,27 @@ def test_an_alert_precedes_a_full_store_which_stops_the_run(deploy):
     wait_until(lambda: "command store is full" in str(node.api.troubles()), what="the alert")
 
 
-def test_files_are_read_as_people_save_them(make_node):
+def test_a_file_is_read_or_refused_as_a_whole(make_node):
+    """tests/broker/cli/client_file_test.cpp has the forms of files."""
     node = make_node(ON)
-    for n, (text, encoding, *more) in enumerate([
-        ("007\r\n\r\n ü 1\u00a0\r\n007", "utf-8-sig"),
-        ("# first, the lamps\r007,\r\"ü 1\"\r", "utf-8"),
-        ("site\tClient ID\r\n#1\t007\r\n\t\r\nOslo\tü 1\r\n", "utf-16"),
-        ("sep=;\nFleet, north\n\nid;client_id\n1,5;007\n2;ü 1\n", "utf-8"),
-        ("Device\n007\nü 1\n", "utf-8"),
-        ("site, serial\nOslo, 007\nRome, ü 1\n", "utf-8", "--column", "Serial"),
-    ]):
-        done = send(node, text.encode(encoding), *OFFLINE, *more, name=n)
-        assert done.returncode == 0, done
-        assert names(search(node.api, commandId=n)) == [("007", str(n)), ("ü 1", str(n))], text
+    table = "site, serial\nOslo, 007\nRome, ü 1\n".encode("utf-16")
+    done = send(node, table, *OFFLINE, "--column", "Serial")
+    assert done.returncode == 0, done
+    assert names(search(node.api)) == [("007", "update"), ("ü 1", "update")]
 
-    for content, error in [
-        (b"a\nb;Oslo\n", ":2: expected one client ID"),
-        (b"id,serial\n1,a\n", ":1: expected one client ID"),
-        (b"clientId,site\na,Oslo\n,Rome\n", ":3: the client ID is missing"),
-        (b"a\n\xfc\n", ":2: this is not UTF-8"),
-        (b"a\n8.61234E+14\n", ":2: a spreadsheet has rounded"),
-        (b"a\n8.61234e+14\n", ":2: a spreadsheet has rounded"),
-        (b"client_id,gateway\na,g\ngateway,client_id\ng,b\n", ":3: this header has other columns"),
-        (b"site,client_id\nOslo,1001\nRome,NULL\nTotal,2\n", ":4: this may be a total"),
-        (b"site,client_id\nOslo,1001\nOslo Count,1\n", ":3: this may be a total"),
-        (b"a-1,\na-2,\nclient_id,site\nd-1,Rome\n", ":1: this may be a client"),
-        (b"a-1,x\na-2,x\nclient_id,site,note\nd-1,Rome,new\n", ":1: this may be a client"),
-        (b'a\n"b\nc\n', ":2: a quotation mark is not closed"),
-        (b"client_id\n", "no client IDs"),
-        (b"a-1\nclient_id\nd-1\n", ":1: this may be a client"),
-        (b"Attic\nclient_id\nHall\n", ":1: this may be a client"),
-        (b"a 1,Oslo\nclient_id,site\nd 1,Rome\n", ":1: this may be a client"),
-        (b"Attic,north\nclient_id,site\nlamp-1,north\n", ":1: this may be a client"),
-        (b"Attic\nBoiler\nclient_id\nlamp-1\n", ":1: this may be a client"),
-        (b"a\n" * 30 + b"client_id\n", "above the header in line 31"),
-        (b"a       n1    yes\nclient  node  connected\n", ":1: this may be a client"),
-        (b"client  node  connected\nlong-name  n1  yes\n", ":2: this row is not aligned"),
-        (b'"client  node  connected"\n"a       n1    yes"\n', ":1: each row of this listing"),
-        (b"a-1,n1,yes\nclient,node,connected\nd-1,n1,no\n", ":1: this may be a client"),
-        (b"client,site,serial\nAcme,Oslo,a\n", ":1: expected one client ID"),
-        (b"a  update  dropped\n", ":1: expected one client ID"),
-        (b" serial\n--------\n a\n", ":2: this is the border"),
-        (b"client_id,site\na,Oslo\nExported by Ann\n", ":3: this may be a note"),
-        (b'{"clients":[{"clientId":"a"},', "no client IDs in this JSON"),
-    ]:
-        done = send(node, content)
-        assert done.returncode == 2 and error in done.stderr, done
+    done = send(node, b"a\nb;Oslo\n")
+    assert done.returncode == 2 and "clients.csv:2: expected one client ID" in done.stderr, done
     assert "needs --id" in send(node, ["a"], name="").stderr
     assert "without a CLIENT" in send(node, ["a"], "third").stderr
     assert dunlin(node, "commands", "send", "lamp").returncode == 2
-    assert len(search(node.api)) == 12
-
-
-def test_an_id_in_a_plain_list_may_resemble_columns(make_node):
-    ids = ["a", "Hall  2", "b", "site | lamp", "c"]
-    assert json.loads(send(make_node(ON), ids, "--dry-run").stdout)["clientIds"] == ids
+    assert len(search(node.api)) == 2
 
 
 def test_a_dry_run_shows_the_clients_and_each_skipped_line(make_node):
     node = make_node(ON)
-    for text, skipped in [
-        ("Lamps\nclient_id\na\nNULL\nclient_id\nb\na\n# c\nTotal\n", [1, 4, 5, 7, 8, 9]),
-        ("Fleet, north\nsite,client_id\nOslo,a\nRome,b\nTotal,2\n", [1, 5]),
-        ("```\nby,ann\nn,client_id,site\n1,a,x\n2,b,y\n```\n", [1, 2, 6]),
-        ("export-7\n\nclient_id\na\nb\n", [1]),
-        (" client_id | n\n-----------+---\n a         | 1\n b         | 2\n(2 rows)\n", [2, 5]),
-        ("client    node  user\na         n1    -\nclient  user  node\nb       n1    -\n", [3]),
-        ("client  filter  QoS\na       t       1\nb       t       1\nrule r  t/#\n", [4]),
-        ("client,filter,QoS\na,t,1\nb,t,1\nrule r,t/#,\n", [4]),
-        ("place,client_id\n3 row (north),a\nhall,b\n", []),
-        ("Fleet,\n2027-01-02,\nclient_id,site\na,Oslo\nb,Rome\n", [1, 2]),
-        ("site,client_id\nOslo,a\nRome,#N/A\nTotal,b\n", [3]),
-        ("a  key K1\nb  key K2\n", []),
-    ]:
-        done = send(node, text.encode(), "--dry-run")
-        assert json.loads(done.stdout)["clientIds"] == ["a", "b"], done
-        assert list(map(int, re.findall(r":(\d+): skipped", done.stderr))) == skipped, done
-
-    stray_quotes = b'client_id,note\na,"5 inch\nb,ok\nc,7"\nd,"two\nlines"\n'
-    assert re.findall(r":(\d+): warning", send(node, stray_quotes, "--dry-run").stderr) == ["2"]
+    done = send(node, b"Fleet, north\nsite,client_id\nOslo,a\nRome,b\nTotal,2\n", "--dry-run")
+    assert json.loads(done.stdout)["clientIds"] == ["a", "b"], done
+    assert re.findall(r":(\d+): skipped", done.stderr) == ["1", "5"], done
 
     plain = ["serial", "null", "Total", "{1-2}", '"a  b"', '"#1"']
     words = [word for word in send_words(node, plain, "--dry-run") if word != "--json"]
