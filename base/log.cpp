@@ -42,6 +42,7 @@ class writer {
   writer() {
     sigset_t all, before;  // the thread must not get a signal that others wait for
     sigfillset(&all);
+    for (const int fault : {SIGSEGV, SIGBUS, SIGILL, SIGFPE}) sigdelset(&all, fault);  // are logged
     pthread_sigmask(SIG_BLOCK, &all, &before);
     std::thread([this] { run(); }).detach();
     pthread_sigmask(SIG_SETMASK, &before, nullptr);

@@ -476,9 +476,11 @@ def expand(text: str, expression: str, before: int) -> str:
 def log_events() -> dict[str, Event]:
     events: dict[str, Event] = {}
     for file, text in sources():
-        for call in re.finditer(r"\blog::(debug|info|warn|error|write)\(", text):
+        for call in re.finditer(r"\blog::(debug|info|warn|error|write|render)\(", text):
             given, _ = arguments(text, call.end())
-            level = expand(text, given.pop(0), call.start()) if call[1] == "write" else call[1]
+            if call[1] == "render":
+                del given[0]  # the format
+            level = call[1] if call[1] in LEVELS else expand(text, given.pop(0), call.start())
             names = re.findall(r'"([a-z][a-z0-9_]*)"', expand(text, given[0], call.start()))
             if not names:
                 print(f"warning: {file}: no literal event name in {given[0]}", file=sys.stderr)

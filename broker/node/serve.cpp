@@ -47,6 +47,7 @@
 #include "broker/node/observation.hpp"
 #include "broker/node/options.hpp"
 #include "broker/node/process/config_watch.hpp"
+#include "broker/node/process/crash_log.hpp"
 #include "broker/node/process/open_files.hpp"
 #include "broker/node/process/service_manager.hpp"
 #include "broker/node/process/signals.hpp"
@@ -424,6 +425,7 @@ std::vector<std::string> service::put_in_force(const config& wanted,
   node_.put(to_settings(wanted));
   observation_.configure(wanted);
   configure_log(wanted);
+  log_crashes(static_cast<log::format>(wanted.log().format()));
   if (std::any_of(changed.begin(), changed.end(), [](const operate::change& c) {
         return c.key.starts_with("access") || c.key.starts_with("product");
       })) {
@@ -472,6 +474,7 @@ int serve(const loaded_config& loaded) {
   raise_open_files();
   ::umask(077);  // what it stores holds the messages of its clients
   block_signals();
+  log_crashes(static_cast<log::format>(loaded.values.log().format()));
 
   std::optional<config_watch> file;
   if (loaded.source.watch) file.emplace(loaded);

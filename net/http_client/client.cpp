@@ -60,6 +60,7 @@ class client::loop {
     pthread_setname_np(pthread_self(), "http-client");
     sigset_t all;
     sigfillset(&all);
+    for (const int fault : {SIGSEGV, SIGBUS, SIGILL, SIGFPE}) sigdelset(&all, fault);  // are logged
     pthread_sigmask(SIG_BLOCK, &all, nullptr);  // SIGPIPE above all
     while (const auto wait = admit()) {
       int unused = 0;
