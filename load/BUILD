@@ -12,6 +12,7 @@ dunlin_library(
         "//broker/api/http",
         "//broker/config",
         "//broker/mqtt",
+        "//net/http_client",
         "//proto:api",
         "//proto:envelope",
         "//rules:common",  # compiles Boost.JSON

@@ -8,6 +8,8 @@
 #include <openssl/x509v3.h>
 #include <string.h>
 
+#include "net/http_client/system_cas.hpp"
+
 namespace dunlin::load {
 namespace {
 
@@ -51,7 +53,9 @@ std::shared_ptr<const tls_context> tls_context::make(const tls_files& files, std
     if (SSL_CTX_load_verify_locations(c, files.ca.c_str(), nullptr) != 1)
       wrong = "--ca " + files.ca + ": " + last_error();
   } else if (!files.insecure) {
+    SSL_CTX_load_verify_file(c, http_client::system_cas().file.c_str());
     SSL_CTX_set_default_verify_paths(c);
+    ERR_clear_error();  // of a bundle that does not exist
   }
   if (wrong.empty() && !files.cert.empty() &&
       SSL_CTX_use_certificate_chain_file(c, files.cert.c_str()) != 1)

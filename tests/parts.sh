@@ -34,6 +34,7 @@ fetch_rocketmq() {
     (. tools/rocketmq/env.sh && rmq_fetch tools/rocketmq/pom.xml "$RMQ_LIB" -Drocketmq.version="$RMQ_VERSION")
 }
 fetch_kubernetes_programs() { ! command -v micromamba >/dev/null || tests/k8s/programs.sh; }
+fetch_old_glibc() { ((EUID != 0)) || ! command -v micromamba >/dev/null || tests/e2e/old_glibc.sh; }
 fetch_for() { # part: its packages of Python, Node, Go, Rust and Java
   case $1 in
     unit | simulations | load | fuzz | fuzz-asan) return 0 ;;
@@ -46,7 +47,7 @@ fetch_for() { # part: its packages of Python, Node, Go, Rust and Java
       tools/site.sh --version && tests/e2e/clients/fetch.sh && tests/e2e/clients/generated/fetch.sh &&
         tests/e2e/java/run.sh --fetch && fetch_kubernetes_programs
       ;;
-    packaging) fetch_kubernetes_programs && { [ "$EUID $release" != "0 12" ] || tests/e2e/debian.sh; } ;;
+    packaging) fetch_kubernetes_programs && fetch_old_glibc && { [ "$EUID $release" != "0 12" ] || tests/e2e/debian.sh; } ;;
     backends | no-database | combinations) (. tools/kafka/env.sh && kafka_fetch) && fetch_rocketmq && { ((quick)) || tools/rocketmq4/fetch.sh; } ;;
     node) fetch_for clients && fetch_for backends ;; # of the sanitizers
   esac

@@ -5,7 +5,7 @@
 #   --to FILE  writes an archive for `docker load`, `podman load`, `kind load image-archive` or `k3s ctr images import`;
 #              default dunlin-image.tar
 #   --root FOLDER  only gathers the image's files in this new folder, for the Containerfile
-# The image has the programs, their libraries, glibc and the certificates of public authorities. It has no shell.
+# The image has the programs, their libraries, glibc and the certificates of public authorities, with their licenses. It has no shell.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 . tools/lib.sh
@@ -31,21 +31,16 @@ mkdir -p "$root"/{etc/dunlin,etc/ssl/certs,var/lib/dunlin}
 tools/bundle.sh "$root/usr"
 ln -s usr/lib "$root/lib"
 
-# glibc: its loader and its libraries. Since 2.34, libc itself reads /etc/hosts and asks DNS.
 program=$root/usr/bin/dunlin
 ln -sf dunlin "$program-load" # see broker/main.cpp
-loader=$(ldd "$program" | grep -oE '/lib[^ ]*/ld-linux[^ ]+')
-libraries=$(dirname "$(ldd "$program" | grep -oE '/[^ ]+/libc\.so\.6')")
+loader=$(loader_of "$program")
 [ -e "$root$(dirname "$loader")" ] || mkdir "$root$(dirname "$loader")"
 cp -L "$loader" "$root$loader"
-for library in c m dl rt pthread resolv; do
-  for file in "$libraries/lib$library".so.[0-9]; do
-    if [ -e "$file" ]; then cp -L "$file" "$root/usr/lib/"; fi
-  done
-done
-# iconv loads this module to read a spreadsheet's UTF-16 export.
-modules=/usr/lib/$(basename "$libraries")/gconv
-install -D -m 644 -t "$root$modules" "$modules"/{gconv-modules,UTF-16.so}
+copy_glibc "$program" "$root/usr/lib" "$root/usr/lib/$(gcc -print-multiarch)/gconv"
+documents=$root/usr/share/doc/dunlin
+install -D -m 644 LICENSE "$documents/copyright"
+mv "$root/usr/licenses" "$documents/"
+tools/licenses.sh "$documents/licenses" /usr/share/ca-certificates/mozilla
 cp -L /etc/ssl/certs/ca-certificates.crt "$root/etc/ssl/certs/"
 mkdir "$root/usr/lib/ssl" # where OpenSSL, and so librdkafka, looks for the system's CAs
 ln -s ../../../etc/ssl/certs/ca-certificates.crt "$root/usr/lib/ssl/cert.pem"

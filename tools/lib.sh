@@ -28,6 +28,20 @@ debian_release() {
   esac
 }
 
+loader_of() { ldd "$1" | grep -oE '/lib[^ ]*/ld-linux[^ ]+'; } # program
+
+# Copies a program's glibc, without the loader. Since 2.34, libc itself reads /etc/hosts and asks DNS.
+copy_glibc() { # program, folder for the libraries, folder for the modules of iconv
+  local from file
+  from=$(dirname "$(ldd "$1" | grep -oE '/[^ ]+/libc\.so\.6')")
+  mkdir -p "$2"
+  for file in "$from"/lib{c,m,dl,rt,pthread,resolv}.so.[0-9]; do
+    if [ -e "$file" ]; then cp -L "$file" "$2/"; fi
+  done
+  # iconv loads this module to read a spreadsheet's UTF-16 export.
+  install -D -m 644 -t "$3" "/usr/lib/${from##*/}"/gconv/{gconv-modules,UTF-16.so}
+}
+
 elapsed() { # seconds -> 1m05s
   if (($1 < 60)); then printf '%ds' "$1"; else printf '%dm%02ds' $(($1 / 60)) $(($1 % 60)); fi
 }

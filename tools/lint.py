@@ -62,7 +62,7 @@ def run(command: list[str], names: list[str], form: str) -> Findings:
 
 
 def shellcheck() -> Findings:
-    scripts = files("*.sh", ".ci/run", "tests/k8s/local/k", "tools/package/p*")
+    scripts = files("*.sh", ".ci/run", "tests/k8s/local/k", "tools/package/[lp]*")
     return run(["shellcheck", "-f", "gcc"], scripts, r"(?P<file>[^:]+):.*\[(?P<check>SC\d+)\]$")
 
 

@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
 # Makes the packages: tools/package.sh [FOLDER]   (default: packages)
 #   dunlin_VERSION_ARCH.deb            for Debian 12 and newer, with a service for systemd
-#   dunlin-VERSION-linux-ARCH.tar.gz   for any Linux with glibc 2.36 or newer; runs where it is unpacked
+#   dunlin-VERSION-linux-ARCH.tar.gz   for any Linux with glibc 2.28 or newer; runs where it is unpacked
+#   dunlin-VERSION-linux-ARCH.debug    the symbols of the node, for the stack of a crash
 set -euo pipefail
-case ${1-} in -*) sed -n '2,4s/^# //p' "$0"; [[ $1 = -h || $1 = --help ]]; exit ;; esac
+case ${1-} in -*) sed -n '2,5s/^# //p' "$0"; [[ $1 = -h || $1 = --help ]]; exit ;; esac
 to=$(realpath -m "${1:-packages}")
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 . tools/lib.sh
@@ -46,13 +47,24 @@ completions() { # folder of bash, folder of zsh
   echo "complete -o default -W '$words' dunlin-load" >"$1/dunlin-load"
   printf '#compdef dunlin-load\ncompadd -- %s || _files\n' "$words" >"$2/_dunlin-load"
 }
+compat() { # folder of the archive
+  local program loader
+  loader=$(loader_of "$1/bin/dunlin")
+  copy_glibc "$1/bin/dunlin" "$1/compat/lib" "$1/compat/lib/gconv"
+  cp -L "$loader" "$1/compat/lib/"
+  for program in dunlin dunlin-load; do
+    install -D -m 755 tools/package/launcher "$1/compat/bin/$program"
+    ln -s "${loader##*/}" "$1/compat/lib/$program"
+  done
+}
 changelog() { # in Debian's format
   printf 'dunlin (%s) stable; urgency=medium\n\n  * Release %s. NEWS.gz lists the changes of each release.\n\n -- %s  %s\n' \
     "$version" "$version" "$maintainer" "$(git log -1 --format=%cD -- CHANGELOG.md 2>/dev/null | grep . || date -Rur CHANGELOG.md)"
 }
 
 name=dunlin-$version-linux-$architecture
-tools/bundle.sh "$work/$name"
+tools/bundle.sh "$work/$name" "$work/$name.debug"
+compat "$work/$name"
 configuration ./data >"$work/$name/dunlin.yaml"
 sample ./data >"$work/$name/quick-start.yaml"
 cp LICENSE "$work/$name/"
@@ -65,6 +77,7 @@ mv "$work/$name/bin" "$root/usr/bin"
 mv "$work/$name/lib/dunlin" "$root/usr/lib/dunlin"
 documents "$root/usr/share/doc/dunlin"
 cp LICENSE "$root/usr/share/doc/dunlin/copyright"
+mv "$work/$name/licenses" "$root/usr/share/doc/dunlin/"
 man_page dunlin help
 man_page dunlin-load --help
 completions "$root/usr/share/bash-completion/completions" "$root/usr/share/zsh/vendor-completions"
@@ -91,5 +104,5 @@ Description: clustered MQTT broker for IoT and chat platforms
  Dunlin speaks MQTT 3.1, 3.1.1 and 5.0. Several nodes can act as one broker.
 C
 dpkg-deb --root-owner-group -Zgzip --build "$root" "$work/dunlin_${version}_$architecture.deb" >/dev/null
-mv "$work"/*.deb "$work"/*.tar.gz "$to/"
+mv "$work"/*.deb "$work"/*.tar.gz "$work"/*.debug "$to/"
 ls -lh "$to"

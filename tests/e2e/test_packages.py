@@ -3,10 +3,13 @@ import gzip
 import json
 import os
 import re
+import resource
 import shutil
 import signal
+import ssl
 import subprocess
 import time
+from datetime import datetime
 from pathlib import Path
 
 import pytest
@@ -14,8 +17,12 @@ import pytest
 from conftest import ROOT
 from kit.certificates import Authority
 from kit.checkout import isolated_network
+from kit.deployment import DEPLOYMENTS, Deployment
 from kit.manual import commands, console_steps, matches
-from kit.node import Process, wait_until
+from kit.mock_backends import MockWebhook
+from kit.node import Dunlin, Process, wait_until
+from kit.old_system import OldSystem
+from kit.rules import command as ask
 from kit.slow import WAIT_S
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(900)]
@@ -64,6 +71,8 @@ class Machine:
         return self
 
     def __exit__(self, *_):
+        if self.process.returncode is not None:
+            return
         for pid in self.first():  # --kill-child forgets one that has become another user
             os.kill(int(pid), signal.SIGKILL)
         self.process.kill()
@@ -97,6 +106,7 @@ def follow_the_quick_start(output_of):
 
 def run_every_script(folder):
     scripts = [f for f in folder.rglob("*") if f.is_file() and f.read_bytes().startswith(b"#!")]
+    scripts = [f for f in scripts if f.parent != folder / "compat/bin"]
     assert scripts
     for script in scripts:
         run(script, cwd=folder, env={"PATH": os.defpath})
@@ -117,6 +127,111 @@ def test_the_archive_runs_the_quick_start_and_its_scripts(packages, tmp_path):
             follow_the_quick_start(lambda command: run("sh", "-c", command, **terminal))
         finally:
             node.kill9()
+
+
+def check_licenses(folder, libraries):
+    """Also of what ldd does not show: an archive, header-only libraries and glibc."""
+    names = {file.name.removesuffix(".gz") for file in folder.iterdir() if file.stat().st_size}
+    installed = Path("/usr/lib", run("gcc", "-print-multiarch").strip())
+    files = [str((installed / library.name).resolve()) for library in libraries]
+    found = subprocess.getoutput("dpkg-query -S " + " ".join(f"{f} {f[4:]}" for f in files))
+    owners = re.findall(r"^(\S+): /", found, re.M)
+    assert len(owners) >= len(files) > 50
+    sources = run("dpkg-query", "--show", "--showformat", "${source:Package} ", *owners).split()
+    assert {*sources, "rocksdb", "cli11", "xxhash", "glibc"} <= names
+    assert any(name.startswith("boost") for name in names)
+    assert re.search(r"^rocksdb=\d", (folder / "README").read_text(), re.M)
+    assert "Version 2.1" in (folder / "common-licenses/LGPL-2.1").read_text()
+
+
+@pytest.fixture(scope="module")
+def archive(packages, tmp_path_factory):
+    folder = tmp_path_factory.mktemp("archive")
+    run("tar", "--extract", "--file", next(packages.glob("*.tar.gz")), "--directory", folder)
+    return next(folder.iterdir())
+
+
+def test_the_archive_has_the_licenses_of_its_libraries(archive):
+    check_licenses(archive / "licenses", (archive / "lib/dunlin").iterdir())
+
+
+@pytest.mark.parametrize("programs", ["bin", "compat/bin"])
+def test_the_symbols_resolve_the_stack_of_a_crash(packages, archive, programs, tmp_path):
+    node = Dunlin(archive / programs / "dunlin", tmp_path, {"store": {"sessions": "disk"}}).start()
+    try:
+        assert Path(f"/proc/{node.process.pid}/comm").read_text() == "dunlin\n"
+        node.config["log"] = {"format": "json"}
+        node.config_path.write_text(json.dumps(node.config))
+        ask(node, "reload")
+        resource.prlimit(node.process.pid, resource.RLIMIT_CORE, (0, 0))
+        node.process.send_signal(signal.SIGABRT)
+        assert node.process.wait(WAIT_S) == -signal.SIGABRT
+    finally:
+        node.process.kill()
+    [crash] = [json.loads(line) for line in node.log().splitlines() if "crashed" in line]
+    assert crash["version"] in archive.name and crash["signal"] == "SIGABRT"
+    assert abs(datetime.fromisoformat(crash["time"]).timestamp() - time.time()) < 600
+    page = (ROOT / "docs/operate/troubleshooting.md").read_text()
+    resolve = re.search(r"^(addr2line .*) \S+\.debug ", page, re.M)[1].split()
+    assert "dunlin::" in run(*resolve, next(packages.glob("*.debug")), *crash["stack"].split())
+
+
+@pytest.fixture(scope="module")
+def old_system(archive, tmp_path_factory):
+    return OldSystem(tmp_path_factory.mktemp("old-system"), archive)
+
+
+def test_glibc_2_28_runs_the_quick_start_and_asks_dns(old_system, tmp_path):
+    direct = old_system.command("/opt/the archive/bin/dunlin", tmp_path)
+    assert re.search("GLIBC_.* not found", subprocess.getoutput(f"{direct} version"))
+    dunlin = old_system.command("/usr/local/bin/dunlin", tmp_path)
+    load = old_system.command("/usr/local/bin/dunlin-load", tmp_path)
+    shutil.copy(old_system.root / "opt/the archive/quick-start.yaml", tmp_path / "dunlin.yaml")
+    terminal = {"cwd": tmp_path, "env": {"PATH": f"{dunlin.parent}:{os.environ['PATH']}"}}
+    node = Process(tmp_path, "node")
+    with isolated_network(), old_system.name_server():
+        node.launch([dunlin, "serve", "--config", "dunlin.yaml"])
+        try:
+            node.await_log(" ready ")
+            follow_the_quick_start(lambda command: run("sh", "-c", command, **terminal))
+            run(load, "connect", "--clients", "1", "--hold", "0", "--target", "broker.test:1883")
+        finally:
+            node.kill9()
+
+
+@pytest.mark.parametrize("kind", DEPLOYMENTS)
+def test_glibc_2_28_trusts_etc_pki_and_imports_utf_16(old_system, kind, tmp_path):
+    authority = Authority(tmp_path)
+    old_system.trust(authority.certificate)
+    pair = authority.server(cn="backend.test", san="DNS:backend.test")
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    tls.load_cert_chain(pair.certificate, pair.key)
+    dunlin = old_system.command("/usr/local/bin/dunlin", tmp_path)
+    with MockWebhook(tls) as backend, Deployment(kind, dunlin, tmp_path) as deploy:
+        url = f"https://backend.test:{backend.server_port}/"
+        everything = {"client_id": "any", "topics": [{"filter": "#"}]}
+        config = {
+            "http": {"keys": [{"name": "ops", "role": "admin", "secret": "s" * 32}]},
+            "access": {"roles": [{"name": n, **everything} for n in ("anonymous", "default")]},
+            "connectors": [backend.connector(url=url)],
+            "rules": [{"id": "up", "type": "outbound", "topics": ["up/#"], "connector": "remote"}],
+        }
+        nodes = deploy(config, start=False)
+        near, far = nodes[0].add_tls(pair), nodes[-1]
+        deploy.start()
+        subscriber = far.client("subscriber")
+        subscriber.subscribe("up/a", 1)
+        near.client("publisher").publish_acked("up/a", "hello")
+        assert subscriber.take().payload == b"hello"
+        wait_until(lambda: "hello" in backend.payloads(), what=near.log_tail)
+
+        load = old_system.command("/usr/local/bin/dunlin-load", tmp_path)
+        target = f"tls://backend.test:{near.tls_port}"
+        run(load, "connect", "--clients", "1", "--hold", "0", "--target", target)
+
+        (tmp_path / "users.csv").write_text("name,password\nzoë,one\n", "utf-16")
+        ask(near, "users", "import", "users.csv")
+        assert "zoë" in ask(near, "users", "list")
 
 
 def test_the_image_runs_without_rights(dunlin_bin, packages, tmp_path):
@@ -142,6 +257,9 @@ def test_the_image_runs_without_rights(dunlin_bin, packages, tmp_path):
     root.mkdir()
     run("tar", "--extract", "--file", tmp_path / image["Layers"][0], "--directory", root)
     assert "BEGIN CERTIFICATE" in (root / "usr/lib/ssl/cert.pem").read_text()  # for Kafka
+    licenses = root / "usr/share/doc/dunlin/licenses"
+    check_licenses(licenses, (root / "usr/lib/dunlin").iterdir())
+    assert (licenses / "ca-certificates").is_file()
     read_only = "mount -o remount,bind,ro . && mount -t tmpfs -o uid=10001 data var/lib/dunlin " \
         f"&& mount --bind {folder} etc/dunlin"
     with open(tmp_path / "log", "w") as log, \
@@ -160,6 +278,10 @@ def test_the_image_runs_without_rights(dunlin_bin, packages, tmp_path):
             code, told = m.run("/usr/bin/dunlin", "users", "import", "/etc/dunlin/users.csv")
             assert code == 0, told
             assert f"zoë-{encoding}" in m.run("/usr/bin/dunlin", "users", "list")[1]
+
+        os.kill(int(m.first()[0]), signal.SIGABRT)  # the first process gets no unhandled signal
+        assert m.process.wait(WAIT_S) == 128 + signal.SIGABRT
+        assert " error crashed version=" in (tmp_path / "log").read_text()
 
 
 @pytest.fixture(scope="module")
@@ -275,7 +397,7 @@ def test_the_debian_package_brings_a_service_and_its_manual(machine):
 
     documents = machine.root / "usr/share/doc/dunlin"
     run_every_script(documents)
-    for file in ("README.md", "docs/README.md", "k8s/monitoring/alerts.yaml",
+    for file in ("README.md", "docs/README.md", "k8s/monitoring/alerts.yaml", "licenses/rocksdb",
                  "proto/api.proto"):
         assert (documents / file).is_file(), file
     page = gzip.decompress((machine.root / "usr/share/man/man1/dunlin.1.gz").read_bytes()).decode()
