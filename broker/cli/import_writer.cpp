@@ -185,7 +185,8 @@ void import_writer::add_subscriptions(const store::stored_session& s, int64_t qu
   for (const auto& [filter, wanted] : s.subscriptions) {
     inbox::subscription_change c{of, filter, wanted};
     // Also beyond the limits on routes: the client was told that it has this subscription.
-    if (inbox::needs_route(filter, wanted)) routes_.add(c.route.emplace(routes_.route_for(filter)));
+    if (inbox::needs_route(filter, wanted, true, {}))
+      routes_.add(c.route.emplace(routes_.route_for(filter)));
     to.push_back(std::move(c));
     ++counts_.subscriptions;
   }

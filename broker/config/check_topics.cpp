@@ -1,3 +1,5 @@
+#include <absl/strings/ascii.h>
+
 #include <algorithm>
 
 #include "broker/config/check.hpp"
@@ -12,10 +14,47 @@ namespace {
 
 using proto::Topics;
 
+// Whether a shared subscription can have a queue of its own.
+bool has_group_queues(const proto::Config& c) {
+  return c.store().sessions() == proto::Store::POSTGRESQL;
+}
+
+void check_group_filters(const checker& k, const std::string& path, const Topics::SharedGroup& g) {
+  const auto& all = g.filters();
+  for (int i = 0; i < all.size(); ++i) {
+    const std::string key = path + ".filters." + std::to_string(i);
+    if (!mqtt::valid_topic_filter(all[i]))
+      k.fault(key, '"' + all[i] + "\" is not a topic filter", "for example \"sensors/#\"");
+    else if (mqtt::parse_shared(all[i]))
+      k.fault(key, '"' + all[i] + "\" is a shared subscription", "omit $share/GROUP/");
+    if (std::find(all.begin(), all.begin() + i, all[i]) != all.begin() + i)
+      k.fault(key, "the filter \"" + all[i] + "\" is listed twice", "name it once");
+  }
+}
+
+void check_group_queue(const checker& k, const std::string& path, const Topics::SharedGroup& g) {
+  const std::pair<const char*, bool> keys[] = {
+      {".filters", !g.filters().empty()},
+      {".member_messages_max", g.has_member_messages_max()},
+      {".queue_messages_max", g.has_queue_messages_max()},
+      {".queue_bytes_max", g.has_queue_bytes_max()}};
+  for (const auto& [key, is_set] : keys)
+    if (is_set && !has_group_queues(k.config))
+      k.fault(path + key, "a shared subscription has no queue of its own in this storage mode",
+              "remove the key, or use store.sessions: postgresql");
+  const bool keeps_order = g.strategy() == Topics::STICKY || g.strategy() == Topics::HASH_CLIENT ||
+                           g.strategy() == Topics::HASH_TOPIC;
+  if (keeps_order && g.has_member_messages_max())
+    k.fault(path + ".member_messages_max",
+            "cannot work with sticky or a hash strategy, where no other member may take a message",
+            "remove the key, or use strategy: round_robin");
+}
+
 void check_groups(const checker& k) {
+  const Topics::Strategy usual = k.config.topics().shared_strategy();
   const auto& groups = k.config.topics().shared_groups();
   for (int i = 0; i < groups.size(); ++i) {
-    const std::string key = "topics.shared_groups." + std::to_string(i) + ".group";
+    const std::string path = "topics.shared_groups." + std::to_string(i), key = path + ".group";
     const std::string& name = groups[i].group();
     if (name.empty() || name.find_first_of("/+#") != name.npos)
       k.fault(key, '"' + name + "\" is not the name of a group",
@@ -26,6 +65,12 @@ void check_groups(const checker& k) {
                 "the group \"" + name + "\" already has a strategy in topics.shared_groups." +
                     std::to_string(j),
                 "give each group one entry");
+    if (!groups[i].has_strategy() && usual != Topics::ROUND_ROBIN)
+      k.warn(path, "without `strategy`, the group uses round_robin instead of " +
+                       absl::AsciiStrToLower(Topics::Strategy_Name(usual)) +
+                       " of topics.shared_strategy; set `strategy` to the one that you mean");
+    check_group_filters(k, path, groups[i]);
+    check_group_queue(k, path, groups[i]);
   }
 }
 

@@ -225,6 +225,13 @@ absl::Status database_port::check_seeds() {
 
 void database_port::reloaded(const loaded_config& now) {
   database_.set_protections(configuration::closed_by(now));
+  // A message that is published after the reload should find a newly declared group.
+  constexpr std::chrono::seconds declare_timeout{3};
+  const auto& groups = now.values.topics().shared_groups();
+  if (std::ranges::all_of(groups, [](const auto& g) { return g.filters().empty(); })) return;
+  const auto declared = std::make_shared<std::promise<void>>();
+  inbox::declare_groups(*sessions_, [declared] { declared->set_value(); });
+  if (database_.has_lease()) declared->get_future().wait_for(declare_timeout);
 }
 
 absl::StatusOr<bool> database_port::await_first_lease() {

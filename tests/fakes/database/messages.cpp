@@ -109,6 +109,16 @@ uint32_t tables::append_to_full(session& s, const inbox::queue_change& c,
   return taken;
 }
 
+inbox::queue_limits tables::limits_of(const session& s, inbox::queue_limits l) const {
+  if (!s.is_group || l.groups.empty()) return l;
+  const auto own =
+      std::ranges::find(subscriptions_, s.id, [](const auto& i) { return i.first.second; });
+  const core::amount most = l.of_group(own->second.filter);
+  l.messages_max = most.messages;
+  l.bytes_max = most.bytes;
+  return l;
+}
+
 void tables::append_to_groups(const inbox::append_request& r, inbox::append_result& result) {
   std::map<session*, std::vector<const inbox::queue_change*>> by_group;
   for (const inbox::queue_change& c : r.groups)
@@ -116,14 +126,19 @@ void tables::append_to_groups(const inbox::append_request& r, inbox::append_resu
   for (const auto& [group, all] : by_group) {
     uint64_t bytes = group->bytes;
     for (const inbox::queue_change* c : all) bytes += c->pack.size();
-    const bool fits = group->messages + all.size() <= r.limits.messages_max &&
-                      bytes <= std::min(r.limits.bytes_max, room_.offline);
+    inbox::queue_limits l = limits_of(*group, r.limits);
+    const bool fits = group->messages + all.size() <= l.messages_max &&
+                      bytes <= std::min(l.bytes_max, room_.offline);
+    if (l.drops_oldest) {
+      l.messages_max = std::max(l.messages_max, group->messages);
+      l.bytes_max = std::max(l.bytes_max, group->bytes);
+    }
     const uint64_t before = group->at.next;
     for (const inbox::queue_change* c : all) {
       if (fits)
         push(*group, {1, c->expires_ms, c->pack});
       else
-        append_to_full(*group, {.pack = c->pack, .count = 1, .expires_ms = c->expires_ms}, r.limits,
+        append_to_full(*group, {.pack = c->pack, .count = 1, .expires_ms = c->expires_ms}, l,
                        result);
     }
     if (!fits) result.short_of_room.emplace_back(group->queue, group->at.next - before);
@@ -292,12 +307,13 @@ std::vector<int64_t> tables::claim_delayed(int32_t n, const std::vector<int64_t>
 }
 
 std::vector<inbox::long_queue> tables::find_long_queues(const std::vector<key>& ids,
-                                                        const inbox::queue_limits& l) const {
+                                                        const inbox::queue_limits& all) const {
   std::vector<inbox::long_queue> found;
   for (size_t i = 0; i < ids.size(); ++i) {
     const auto at = sessions_.find(ids[i]);
     if (at == sessions_.end()) continue;
     const session& s = at->second;
+    const inbox::queue_limits l = limits_of(s, all);
     if ((s.node != 0 || s.is_group) &&
         (s.messages > l.messages_max / 2 || s.bytes > l.bytes_max / 2) &&
         !(l.drops_oldest && s.messages >= l.messages_max))
@@ -307,8 +323,9 @@ std::vector<inbox::long_queue> tables::find_long_queues(const std::vector<key>& 
 }
 
 // Messages have no affinity here, so no member blocks a group.
-std::optional<inbox::lagging_queue> tables::lag_of(const session& s, const inbox::queue_limits& l,
+std::optional<inbox::lagging_queue> tables::lag_of(const session& s, const inbox::queue_limits& all,
                                                    const queue_room& room) const {
+  const inbox::queue_limits l = limits_of(s, all);
   const uint64_t bytes_max = std::min(l.bytes_max, std::max<uint64_t>(room.connected, 1 << 20));
   if (s.bytes <= bytes_max / 8 && s.messages <= l.messages_max / 8) return std::nullopt;
   bool is_away = true, keeps_up = false;
@@ -319,7 +336,8 @@ std::optional<inbox::lagging_queue> tables::lag_of(const session& s, const inbox
   };
   add_receiver(s);
   for (const auto& [of, subscription] : subscriptions_)
-    if (s.is_group && of.first == s.id) add_receiver(sessions_.at(of.second));
+    if (s.is_group && of.first == s.id && of.second != inbox::declaring_member.id)
+      add_receiver(sessions_.at(of.second));
   if (!is_away && !keeps_up) return std::nullopt;
   const uint64_t removed = std::max(s.at.acked, s.at.next - s.messages);
   return inbox::lagging_queue{

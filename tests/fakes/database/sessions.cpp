@@ -88,7 +88,7 @@ int64_t tables::return_held(const inbox::absent_member& m) {
   const bool has_taker = std::ranges::any_of(subscriptions_, [&](const auto& i) {
     const auto& [group, member] = i.first;
     return group == m.group && member != m.id && i.second.wants.options.qos > 0 &&
-           sessions_.at(member).stored;
+           (member == inbox::declaring_member.id || sessions_.at(member).stored);
   });
   const uint64_t before = found->second.messages;
   if (has_taker) give_back(found->second, true, m.group);

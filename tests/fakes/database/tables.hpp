@@ -61,7 +61,7 @@ class tables {
   inbox::retained_page load_retained(int32_t n, int64_t after_version) const;
   std::vector<int64_t> claim_delayed(int32_t n, const std::vector<int64_t>& published, bool more);
   std::vector<inbox::long_queue> find_long_queues(const std::vector<key>& ids,
-                                                  const inbox::queue_limits& l) const;
+                                                  const inbox::queue_limits& all) const;
   std::vector<inbox::lagging_queue> find_lagging_queues(const std::vector<key>& ids,
                                                         const inbox::queue_limits& l) const;
   std::vector<std::string> load_delayed(const std::vector<int64_t>& ids) const;
@@ -133,8 +133,10 @@ class tables {
 
   queue_room room_of_queues(const inbox::queue_limits& l) const;
   bool is_read(const session& s) const;
+  // With the capacity of the group, if `s` is one.
+  inbox::queue_limits limits_of(const session& s, inbox::queue_limits l) const;
   void note_session_end(const session& s);
-  std::optional<inbox::lagging_queue> lag_of(const session& s, const inbox::queue_limits& l,
+  std::optional<inbox::lagging_queue> lag_of(const session& s, const inbox::queue_limits& all,
                                              const queue_room& room) const;
   void return_to_group(session& member, const std::vector<uint64_t>& lasts, session& group,
                        bool to_front);

@@ -15,7 +15,7 @@ void absent_members::tick() {
   next_ms_ = now_ms + topics.shared_return_step_ms();
   std::vector<key> served;
   if (topics.shared_return_after_ms > 0 && co_.store().has_lease() && !co_.node().draining)
-    served = co_.groups().with_persistent_member();
+    served = co_.groups().lasting();
   if (served.empty()) return all_.clear();
   is_calling_ = true;
   co_.store().find_absent_members(

@@ -175,6 +175,24 @@ uint64_t core::tally::*cursor::why_dropped(const entry& e, const core::outgoing&
                                                                     : nullptr;
 }
 
+// For the last message in flight.
+void cursor::note_share(uint32_t share, const core::outgoing& to_client) {
+  while (!shares_.empty() && !is_in_flight(shares_.front().sequence, to_client))
+    shares_.pop_front();
+  shares_.emplace_back(sent_share{to_client.end_sequence() - 1, share});
+}
+
+void cursor::offer(core::delivery&& d, core::outgoing& to_client, const policy& p, std::string& out,
+                   core::tally& t) {
+  const uint32_t share = std::exchange(d.share, 0);  // the database gives it back to its group
+  const uint64_t sequence = to_client.end_sequence(), lost = t.expired + t.refused + t.too_large;
+  to_client.observe(d);
+  to_client.offer(std::move(d), {}, p.now_ms, &out, true, t);
+  if (share == 0) return;
+  if (to_client.end_sequence() > sequence) note_share(share, to_client);
+  if (p.unsendable && t.expired + t.refused + t.too_large > lost) p.unsendable->push_back(share);
+}
+
 void cursor::send_one(entry e, core::outgoing& to_client, const policy& p, std::string& out,
                       core::tally& t) {
   if (was_finished(e.position)) return to_client.skip();
@@ -193,7 +211,6 @@ void cursor::send_one(entry e, core::outgoing& to_client, const policy& p, std::
       return to_client.skip();
   }
   e.what.stored = true;
-  e.what.share = 0;  // the database gives it back to its group
   if (is_released || (dropped && was_sent && e.what.qos == 2)) {
     to_client.restore({.qos = 2}, stage::released, true);  // the client frees the identifier
     to_client.pump(p.now_ms, out, ~size_t{0}, t);
@@ -201,12 +218,13 @@ void cursor::send_one(entry e, core::outgoing& to_client, const policy& p, std::
     to_client.skip();
   } else if (was_sent) {
     ++t.queued;
+    const uint32_t share = std::exchange(e.what.share, 0);
     to_client.restore(std::move(e.what), stage::published, true);
+    if (share) note_share(share, to_client);
     to_client.pump(p.now_ms, out, ~size_t{0}, t);
   } else {
     const bool needs_no_identifier = e.what.qos == 0;
-    to_client.observe(e.what);
-    to_client.offer(std::move(e.what), {}, p.now_ms, &out, true, t);
+    offer(std::move(e.what), to_client, p, out, t);
     if (needs_no_identifier) to_client.skip();
   }
 }
@@ -218,10 +236,8 @@ void cursor::send_to_clean(entry e, core::outgoing& to_client, const policy& p, 
     ++t.session_ended;
     return;
   }
-  e.what.share = 0;  // the database gives it back to its group
   const uint64_t sequence = to_client.end_sequence();
-  to_client.observe(e.what);
-  to_client.offer(std::move(e.what), {}, p.now_ms, &out, true, t);
+  offer(std::move(e.what), to_client, p, out, t);
   if (to_client.end_sequence() > sequence) taken_.emplace_back(taken{e.position, sequence});
 }
 

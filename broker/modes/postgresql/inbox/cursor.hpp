@@ -74,9 +74,17 @@ class cursor {
     bool qos0_waits = true;  // it never does while the client's window is full
     bool is_slow = false;    // the client loses QoS 0 messages while its output is full
     retained_replay* replay = nullptr;
+    std::vector<uint32_t>* unsendable = nullptr;  // gets the share of a message that is dropped
   };
   // Sends what the client's window allows.
   void send(core::outgoing& to_client, const policy& p, std::string& out, core::tally& t);
+  // Calls f(share) for each message of a group that is in flight. core::outgoing does not know
+  // their shares, because the database returns them, and not the session.
+  template <class F>
+  void for_each_share_in_flight(const core::outgoing& to_client, const F& f) const {
+    for (size_t i = 0; i < shares_.size(); ++i)
+      if (is_in_flight(shares_[i].sequence, to_client)) f(shares_[i].share);
+  }
   // Of the messages in the inbox now, only those pass that have such a topic.
   void keep_only(std::function<bool(std::string_view topic)> filter);
   // A PUBREC has come. Its PUBREL follows from committed().
@@ -131,6 +139,10 @@ class cursor {
   struct taken {  // by a clean session
     uint64_t position = 0, sequence = 0;
   };
+  struct sent_share {
+    uint64_t sequence = 0;
+    uint32_t share = 0;
+  };
   static constexpr uint64_t packet_ids = 65'535;
   static constexpr size_t copies_bytes_max = 1 << 20;
 
@@ -143,6 +155,13 @@ class cursor {
                                      const policy& p) const;
   void send_one(entry e, core::outgoing& to_client, const policy& p, std::string& out,
                 core::tally& t);
+  static bool is_in_flight(uint64_t sequence, const core::outgoing& to_client) {
+    return sequence < to_client.end_sequence() &&
+           to_client.stage_of(sequence) != core::outgoing::stage::done;
+  }
+  void offer(core::delivery&& d, core::outgoing& to_client, const policy& p, std::string& out,
+             core::tally& t);
+  void note_share(uint32_t share, const core::outgoing& to_client);
   bool align(core::outgoing& to_client) const;
   void send_to_clean(entry e, core::outgoing& to_client, const policy& p, std::string& out,
                      core::tally& t);
@@ -174,6 +193,7 @@ class cursor {
   core::ring<waiting> waiting_;
   uint32_t waiting_bytes_ = 0, waiting_copies_ = 0;
   core::ring<taken> taken_;  // from the first unacknowledged one on
+  core::ring<sent_share> shares_;
   progress reported_;
   uint64_t urgent_acked_;  // the last one that was reported as urgent
   progress committed_;

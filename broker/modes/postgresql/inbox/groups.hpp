@@ -13,6 +13,7 @@
 
 #include "broker/modes/postgresql/inbox/absent_members.hpp"
 #include "broker/modes/postgresql/inbox/coordinator.hpp"
+#include "broker/modes/postgresql/inbox/member_holdings.hpp"
 
 namespace dunlin::inbox {
 
@@ -25,15 +26,14 @@ class groups {
   void join(const grant& member, const std::string& text, std::string options, bool is_persistent);
   void leave(int64_t queue, const std::string& text);
   void remove_member(int64_t queue);
-  // The member's inbox ends at `next`, and its client can take the positions below `limit`.
-  // From a backlog, it takes up to `ahead` more.
-  void set_room(int64_t queue, uint64_t next, uint64_t limit, uint64_t ahead);
+  void set_room(const requests::offer_room& r);
 
   std::vector<key> to_poll() const;
   void has_messages(const key& id, uint64_t count);
-  std::vector<key> with_persistent_member() const;
+  // Those that are declared or have a persistent member here, so returned messages stay stored.
+  std::vector<key> lasting() const;
   void flush();
-  void tick() { absent_.tick(); }
+  void tick();
 
  private:
   static constexpr uint64_t take_max = 2000;  // messages of one group in one call
@@ -47,15 +47,21 @@ class groups {
     int64_t queue = 0;
     std::string options = {};
     bool is_persistent = false;
+    member_holdings holds = {};
   };
   struct group {
-    std::string text = {};
+    std::string text = {}, name = {}, filter = {};
+    uint32_t share = 0;
+    uint64_t drops_written = 0;  // of routing_context::share_drops
     std::vector<seat> seats = {};
     size_t turn = 0;
     uint64_t messages = 0;  // as far as this node knows
   };
 
   void leave(int64_t queue, const key& id);
+  seat* seat_of(const key& id, int64_t queue);
+  uint32_t member_messages_max(const group& g) const;  // 0: no limit
+  void write_drops(const key& id, group& g);
   void share_out(const key& id, group& g, std::vector<take_request>& requests);
   void taken(const std::vector<take_request>& requests, const std::vector<take_result>& results);
 
@@ -63,6 +69,7 @@ class groups {
   absent_members absent_;
   absl::flat_hash_map<int64_t, member> members_;  // by queue
   absl::flat_hash_map<key, group> groups_;
+  uint64_t next_drops_ms_ = 0;
   bool taking_ = false, changed_ = false;
 };
 

@@ -67,9 +67,7 @@ struct request_server {
                        pack_member(s, core::share_of(shared->group, shared->filter)),
                        is_stored && s.options.qos > 0);
   }
-  void operator()(const requests::offer_room& r) const {
-    co.groups().set_room(r.queue, r.next, r.limit, r.ahead);
-  }
+  void operator()(const requests::offer_room& r) const { co.groups().set_room(r); }
 
   void operator()(const requests::fetch_chunks& r) const { co.reader().fetch(r.what); }
   void operator()(const requests::report_progress& r) const {

@@ -120,10 +120,14 @@ struct join_group {
   std::string filter;
   core::subscription wanted;
 };
-// As groups::set_room().
+// The member's inbox ends at `next`, and its client can take the positions below `limit`. From a
+// backlog, it takes up to `ahead` more.
 struct offer_room {
   int64_t queue = 0;
   uint64_t next = 0, limit = 0, ahead = 0;
+  // For member_holdings::report(), by core::share_of(). Only for groups with member_messages_max.
+  uint64_t position = 0;
+  std::vector<std::pair<uint32_t, uint64_t>> unfinished = {};
 };
 struct fetch_chunks {
   fetch_request what;

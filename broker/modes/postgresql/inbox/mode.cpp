@@ -7,6 +7,7 @@
 #include "broker/modes/postgresql/inbox/pack.hpp"
 #include "broker/modes/postgresql/inbox/reader.hpp"
 #include "broker/modes/postgresql/inbox/session_link.hpp"
+#include "broker/modes/postgresql/inbox/subscriptions.hpp"
 #include "broker/modes/postgresql/inbox/writer.hpp"
 #include "broker/session/observe/presence.hpp"
 #include "broker/session/ownership/registry.hpp"
@@ -149,6 +150,13 @@ std::unique_ptr<service> start(caf::actor_system& system, node_context& n,
     shared.post([v = std::move(v)](coordinator& co) { co.on_beat(v); });
   });
   return made;
+}
+
+void declare_groups(const service& shared, std::function<void()> done) {
+  shared.post([done = std::move(done)](coordinator& co) {
+    co.subscriptions().declare_groups();
+    co.subscriptions().when_effective(done);
+  });
 }
 
 }  // namespace dunlin::inbox

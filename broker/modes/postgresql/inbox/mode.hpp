@@ -17,4 +17,8 @@ namespace dunlin::inbox {
 std::unique_ptr<service> start(caf::actor_system& system, node_context& n,
                                std::unique_ptr<shared_store> store, poke_function poke);
 
+// After a reload. Calls `done` on any thread when all nodes store the messages of the declared
+// groups.
+void declare_groups(const service& shared, std::function<void()> done);
+
 }  // namespace dunlin::inbox

@@ -12,6 +12,7 @@
 #include "broker/modes/postgresql/inbox/columns.hpp"
 #include "broker/modes/postgresql/inbox/containing_store.hpp"
 #include "broker/modes/postgresql/inbox/dividing_store.hpp"
+#include "broker/modes/postgresql/inbox/limit_parameters.hpp"
 #include "broker/modes/postgresql/inbox/postgresql_results.hpp"
 
 namespace dunlin::inbox {
@@ -54,23 +55,13 @@ postgresql::completion<Result> on_success(const attempt& how, F f) {
   return c;
 }
 
-// Large limits mean "none", and must leave room for the sums in the SQL.
-int64_t as_limit(uint64_t limit) {
-  return static_cast<int64_t>(std::min<uint64_t>(limit, uint64_t{1} << 60));
-}
-
-parameters limit_parameters(const queue_limits& l) {
-  return parameters(
-      named("messages_max", as_limit(l.messages_max)), named("window_max", as_limit(l.window_max)),
-      named("bytes_max", as_limit(l.bytes_max)), named("drops_oldest", l.drops_oldest),
-      named("total_bytes_max", as_limit(l.total_bytes_max)));
-}
-
 // Whether store.postgresql.bytes_max cannot affect any queue, so that an append need not add up the
 // size of all queues. room_of_queues() has the rule.
 bool has_ample_room(const postgresql::database& db, const queue_limits& l) {
   constexpr uint64_t growth_bytes_max = uint64_t{4} << 30;  // since the last heartbeat
-  return l.bytes_max <= l.total_bytes_max / 16 && db.has_lease() &&
+  uint64_t bytes_max = l.bytes_max;
+  for (const group_capacity& g : l.groups) bytes_max = std::max(bytes_max, g.most.bytes);
+  return bytes_max <= l.total_bytes_max / 16 && db.has_lease() &&
          db.health().queued_bytes + l.incoming_bytes + growth_bytes_max <= l.total_bytes_max / 2;
 }
 
@@ -347,6 +338,7 @@ void postgresql_store::append(std::shared_ptr<const append_request> r, reply<app
                named("total_bytes_max", as_limit(total_bytes_max)),
                named("incoming_bytes", as_limit(r->limits.incoming_bytes)),
                named("paces", of_progress(&progress::pace)));
+  p.add(capacity_parameters(r->limits));
   db_.messages().write("append", std::move(p), decoded_write(std::move(done), to_append_result));
 }
 
@@ -460,17 +452,17 @@ void postgresql_store::load_delayed(std::vector<int64_t> ids,
 
 void postgresql_store::find_long_queues(std::vector<key> ids, queue_limits l,
                                         reply<std::vector<long_queue>> done) {
-  session_reader().read(
-      "find_long_queues",
-      parameters(named("ids", column(ids)), named("messages_max", as_limit(l.messages_max)),
-                 named("bytes_max", as_limit(l.bytes_max)), named("drops_oldest", l.drops_oldest)),
-      decoded_read(std::move(done), &to_long_queues));
+  parameters p(named("ids", column(ids)), named("messages_max", as_limit(l.messages_max)),
+               named("bytes_max", as_limit(l.bytes_max)), named("drops_oldest", l.drops_oldest));
+  p.add(capacity_parameters(l));
+  session_reader().read("find_long_queues", std::move(p),
+                        decoded_read(std::move(done), &to_long_queues));
 }
 
 void postgresql_store::find_lagging_queues(std::vector<key> ids, queue_limits l,
                                            reply<std::vector<lagging_queue>> done) {
   parameters p(named("ids", column(ids)));
-  p.add(limit_parameters(l));
+  p.add(limit_parameters(l)).add(capacity_parameters(l));
   match_reader().read_unconfirmed("find_lagging_queues", std::move(p),
                                   decoded_read(std::move(done), &to_lagging_queues));
 }

@@ -33,8 +33,11 @@ void rule_reports::appended(const std::vector<placement>& all, const append_resu
     ++messages_;
     bytes_ += p.bytes;
   }
-  if (!has_backlog && messages_ < limits.messages_max / probes_per_queue &&
-      bytes_ < limits.bytes_max / probes_per_queue && unprobed_.size() < known_backlogs_max)
+  core::amount least{limits.messages_max, limits.bytes_max};
+  for (const group_capacity& g : limits.groups)
+    least = {std::min(least.messages, g.most.messages), std::min(least.bytes, g.most.bytes)};
+  if (!has_backlog && messages_ < least.messages / probes_per_queue &&
+      bytes_ < least.bytes / probes_per_queue && unprobed_.size() < known_backlogs_max)
     return;
   for (auto& [report, w] : by_report) next_.push_back(std::move(w));
   if (!is_probing_) probe();

@@ -5,6 +5,26 @@
 #include "broker/modes/postgresql/inbox/session_link.hpp"
 
 namespace dunlin::inbox {
+namespace {
+
+// As requests::offer_room::unfinished.
+std::vector<std::pair<uint32_t, uint64_t>> count_bounded_groups(session_base& s,
+                                                                const cursor& inbox) {
+  std::vector<std::pair<uint32_t, uint64_t>> counts;
+  const topic_settings& topics = s.node().in_force().topics;
+  if (topics.shared_queues.empty()) return counts;
+  for (const core::filter_parts& p : s.state().shared_subscriptions())
+    if (const auto* q = topics.queue_of(p.group.view()); q && q->member_messages_max > 0)
+      counts.emplace_back(core::share_of(p.group.view(), p.filter.view()), 0);
+  if (counts.empty()) return counts;
+  inbox.for_each_share_in_flight(s.state().to_client, [&](uint32_t sent) {
+    for (auto& [share, count] : counts)
+      if (share == sent) ++count;
+  });
+  return counts;
+}
+
+}  // namespace
 
 uint64_t session_link::known_end() const {
   return std::max(cursor_.next(), reported_end_ ? reported_end_->next() : 0);
@@ -85,7 +105,10 @@ void session_link::refill() {
   if (stored_ && limits.queue_full() == proto::Limits::DROP_OLDEST)
     p.backlog_max = limits.queue_messages_max();
   core::tally t;
+  std::vector<uint32_t> unsendable;
+  p.unsendable = &unsendable;
   cursor_.send(session_.state().to_client, p, out, t);
+  for (const uint32_t share : unsendable) session_.node().share_drops.add(share, 1);
   session_.home().count().published.add(t.queued);
   session_.deliveries().count(t);
   if (c->unsent() > 0) c->changed();
@@ -182,7 +205,8 @@ void session_link::offer_room() {
       std::min<uint64_t>({pace_.ahead(), l.inflight_max(), l.queue_messages_max() / 4,
                           l.queue_bytes_max() / 4 / cursor_.message_bytes()});
   if (const std::pair offer(limit, ahead); std::exchange(offered_, offer) != offer)
-    request(requests::offer_room{granted_.queue, cursor_.next(), limit, ahead});
+    request(requests::offer_room{granted_.queue, cursor_.next(), limit, ahead, cursor_.position(),
+                                 count_bounded_groups(session_, cursor_)});
 }
 
 }  // namespace dunlin::inbox

@@ -27,7 +27,7 @@ const char* key_of_limit(filter_usage::limit l) {
   return nullptr;
 }
 
-// A clean session writes only its shared subscriptions, and these need no route.
+// A clean session writes only its shared subscriptions.
 bool has_row(bool stored, std::string_view filter) {
   return stored || mqtt::parse_shared(filter).has_value();
 }
@@ -48,14 +48,15 @@ bool session_quota::admits(session_base& s, const service& shared, bool stored,
                                .routes_max = given.routes_per_session_max(),
                                .shared_max = given.shared_per_session_max(),
                                .shapes_max = given.shapes_per_session_max()};
+  const topic_settings& topics = s.node().in_force().topics;
   const auto& all = s.state().subscriptions();
   if (usage_ ? usage_->is_wasteful() : may_reach(all.size() + 1, l)) {
     usage_ = std::make_unique<filter_usage>();
     for (const auto& [text, subscription] : all)
       if (has_row(stored, text.view()))
-        usage_->set(text.view(), stored && needs_route(text.view(), subscription));
+        usage_->set(text.view(), needs_route(text.view(), subscription, stored, topics));
   }
-  const bool routed = stored && needs_route(filter, wanted);
+  const bool routed = needs_route(filter, wanted, stored, topics);
   if (const char* key = usage_ ? key_of_limit(usage_->exceeded_by(filter, routed, l)) : nullptr) {
     log_refused_subscription(s, key);
     return false;

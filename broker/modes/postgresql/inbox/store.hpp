@@ -17,6 +17,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -138,6 +139,8 @@ struct sweep_result {
 
 // -- subscriptions --------------------------------------------------------------------------------
 
+// A member without a session declares its group, which then outlasts all other members.
+inline constexpr grant declaring_member{};
 struct subscription_change {
   grant of = {};
   std::string filter = {};                        // as the client wrote it
@@ -201,6 +204,11 @@ struct receipt_change {
   std::optional<key> through = {};  // none: it is deleted
   key before{};  // the inboxes up to this session had the message before the call
 };
+// Of each queue of the groups with this name.
+struct group_capacity {
+  std::string prefix = {};  // "$share/name/"
+  core::amount most = {};
+};
 struct queue_limits {
   uint64_t messages_max = 0, bytes_max = 0;
   uint64_t window_max = 0;  // a connected session may have so many more
@@ -209,6 +217,14 @@ struct queue_limits {
   // A queue also counts as full when it holds a quarter of what is left of this, after the
   // `incoming_bytes` of the call. 0: no limit.
   uint64_t total_bytes_max = 0, incoming_bytes = 0;
+  std::vector<group_capacity> groups = {};  // in place of messages_max and bytes_max
+
+  // `text` is "$share/name/filter".
+  core::amount of_group(std::string_view text) const {
+    for (const group_capacity& g : groups)
+      if (text.starts_with(g.prefix)) return g.most;
+    return {messages_max, bytes_max};
+  }
 };
 struct append_request {
   std::vector<queue_change> queues = {};  // sorted by id
@@ -316,7 +332,7 @@ struct absent_member {
 // Messages that the owner of a session has dropped.
 struct owner_drops {
   key id{};
-  int64_t queue = 0;
+  int64_t queue = 0;  // ignored for a group, whose members have dropped them
   uint64_t count = 0;
   std::string_view last_reason = {};
 };
@@ -401,7 +417,8 @@ class shared_store {
   virtual void find_absent_members(std::vector<key> groups,
                                    reply<std::vector<absent_member>> done) = 0;
   // Moves the messages that another member may get back to the group, unless the session has been
-  // claimed since, or the group has no other persistent member. Replies with their number.
+  // claimed since, or the group is not declared and has no other persistent member. Replies with
+  // their number.
   virtual void return_held(const absent_member& m, reply<int64_t> done) = 0;
 
   // Adds the drops to the rows. With `sweeps` it also deletes some expired messages of offline

@@ -8,19 +8,37 @@
 
 namespace dunlin::inbox {
 
-bool needs_route(std::string_view filter, const core::subscription& s) {
-  return s.options.qos > 0 ||
-         (!mqtt::parse_shared(filter) && (s.id != 0 || s.options.retain_as_published));
+bool needs_route(std::string_view filter, const core::subscription& s, bool stored,
+                 const topic_settings& topics) {
+  if (const auto shared = mqtt::parse_shared(filter))
+    return s.options.qos > 0 && (stored || topics.queue_of(shared->group));
+  return stored && (s.options.qos > 0 || s.id != 0 || s.options.retain_as_published);
 }
 
 void subscriptions::change(subscription_change c, bool stored) {
   if (batches_.size() <= (writing_ ? 1 : 0) || batches_.back().changes.size() >= batch_max)
     batches_.emplace_back();
-  if (stored && c.wanted && needs_route(c.filter, *c.wanted)) {
+  if (c.wanted && needs_route(c.filter, *c.wanted, stored, co_.node().in_force().topics)) {
     c.route = planned_.route_for(c.filter);
     if (!planned_.contains(*c.route)) planned_.add(*c.route);
   }
   batches_.back().changes.push_back(std::move(c));
+}
+
+void subscriptions::declare_groups() {
+  next_declare_ms_ = co_.home().now_ms() + declare_interval_ms;
+  bool has_any = false;
+  for (const auto& [name, queue] : co_.node().in_force().topics.shared_queues)
+    for (const std::string& filter : queue.filters) {
+      change({.of = declaring_member,
+              .filter = mqtt::shared_filter{name, filter}.text(),
+              .wanted = core::subscription{{.qos = 1}}},
+             true);
+      has_any = true;
+    }
+  if (!has_any) return;
+  ++declaring_;
+  when_written([this] { --declaring_; });
 }
 
 void subscriptions::when_written(std::function<void()> f) {
@@ -116,6 +134,7 @@ void subscriptions::tick() {
 }
 
 void subscriptions::flush() {
+  if (declaring_ == 0 && co_.home().now_ms() >= next_declare_ms_) declare_groups();
   while (!barriers_.empty() && barriers_.front().version <= version_everywhere()) {
     const barrier passed = std::move(barriers_.front());
     barriers_.pop_front();
@@ -125,7 +144,9 @@ void subscriptions::flush() {
   if (!barriers_.empty() && loaded_version_ >= barriers_.front().version &&
       !std::exchange(barriers_.front().requests_beats, true))
     beat_after(1);
-  if (!loading_ && loaded_version_ < newest_version_) send_load();
+  // The node acknowledges messages once it has routes, so these must include its declared groups.
+  const bool may_load = loaded_version_ >= 0 || declaring_ == 0;
+  if (may_load && !loading_ && loaded_version_ < newest_version_) send_load();
   if (!writing_ && !batches_.empty()) send_batch();
 }
 

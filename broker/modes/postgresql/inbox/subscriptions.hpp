@@ -15,9 +15,11 @@
 
 namespace dunlin::inbox {
 
-// Whether the database has to find a stored session by this subscription. With QoS 0 it only adds
-// to the deliveries of an overlapping one.
-bool needs_route(std::string_view filter, const core::subscription& s);
+// Whether the database has to find a session or its group by this subscription. With QoS 0 it only
+// adds to the deliveries of an overlapping one. A session that is not `stored` needs a route only
+// for a group that is configured to have a queue.
+bool needs_route(std::string_view filter, const core::subscription& s, bool stored,
+                 const topic_settings& topics);
 
 class subscriptions {
  public:
@@ -25,6 +27,8 @@ class subscriptions {
 
   // `stored`: the session is.
   void change(subscription_change c, bool stored);
+  // Writes the declared groups of topics.shared_groups. Only an operator removes a declaration.
+  void declare_groups();
   // Runs `f` when all changes so far have committed.
   void when_written(std::function<void()> f);
   // The same, and when messages of every node find them.
@@ -39,6 +43,8 @@ class subscriptions {
   static constexpr size_t batch_max = 1000;
   static constexpr uint64_t prune_interval_ms = 10'000, warning_interval_ms = 60'000;
   static constexpr uint64_t beat_delay_ms_max = 64;
+  // An operator may remove a group at a node that does not have its declaration yet.
+  static constexpr uint64_t declare_interval_ms = 10'000;
   struct batch {
     std::vector<subscription_change> changes = {};
     std::vector<std::function<void()>> written = {}, effective = {};
@@ -61,8 +67,9 @@ class subscriptions {
   core::route_table loaded_;
   core::route_table planned_;  // also has the routes that this node is writing
   int64_t loaded_version_ = -1, newest_version_ = 0;
-  uint64_t next_prune_ms_ = 0, next_warning_ms_ = 0;
+  uint64_t next_prune_ms_ = 0, next_warning_ms_ = 0, next_declare_ms_ = 0;
   bool writing_ = false, loading_ = false, pruning_ = false;
+  size_t declaring_ = 0;  // calls of declare_groups() that have not committed
 };
 
 }  // namespace dunlin::inbox

@@ -15,12 +15,19 @@ namespace dunlin::inbox {
 
 queue_limits writer::limits() const {
   const proto::Limits& l = co_.node().limits();
+  std::vector<group_capacity> own;
+  for (const auto& [name, q] : co_.node().in_force().topics.shared_queues)
+    if (q.queue_messages_max || q.queue_bytes_max)
+      own.push_back({"$share/" + name + '/',
+                     {q.queue_messages_max ? q.queue_messages_max : l.queue_messages_max(),
+                      q.queue_bytes_max ? q.queue_bytes_max : l.queue_bytes_max()}});
   return {.messages_max = l.queue_messages_max(),
           .bytes_max = l.queue_bytes_max(),
           .window_max = l.inflight_max(),
           .drops_oldest = l.queue_full() == proto::Limits::DROP_OLDEST,
           .grace_ms = l.slow_grace_ms(),
-          .total_bytes_max = co_.shared().bytes_max};
+          .total_bytes_max = co_.shared().bytes_max,
+          .groups = std::move(own)};
 }
 
 // The same, with the share of store.postgresql.bytes_max that find_lagging_queues() gives a queue.
@@ -29,7 +36,9 @@ queue_limits writer::limits_within_room() const {
   queue_limits l = limits();
   if (l.total_bytes_max == 0) return l;
   const uint64_t left = l.total_bytes_max - std::min(l.total_bytes_max, co_.store().queued_bytes());
-  l.bytes_max = std::min(l.bytes_max, std::max(left / 4, room_min));
+  const uint64_t room = std::max(left / 4, room_min);
+  l.bytes_max = std::min(l.bytes_max, room);
+  for (group_capacity& g : l.groups) g.most.bytes = std::min(g.most.bytes, room);
   return l;
 }
 

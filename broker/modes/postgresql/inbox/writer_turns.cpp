@@ -53,6 +53,7 @@ bool goes_to_group(const publish_batch& b, const publish_item& item, const std::
 
 struct writer::turn {
   append_builder& call;
+  const queue_limits& limits;
   append_builder::share session_share = {}, group_share = {};
   size_t rows_end = 0, bytes_end = 0;  // of `call`
   // This receiver lacks an earlier message, so later ones go only to the receivers before it.
@@ -98,7 +99,11 @@ std::vector<writer::job> writer::take_turns(append_builder& b) {
       continue;
     }
     const source_key sender = s->jobs.front().sender();
-    turn t{b, session_share, group_share, has_rows ? b.rows() + rows_max / 2 : 0,
+    turn t{b,
+           l,
+           session_share,
+           group_share,
+           has_rows ? b.rows() + rows_max / 2 : 0,
            b.bytes() + bytes_max / 2};
     take_turn(*s, t, complete);
     s->is_broadcasting = t.bound || t.needs_pages || t.receiver_count >= matcher::first_page;
@@ -222,8 +227,13 @@ writer::passage writer::may_add(const job& j, const publish_item& item, const su
   const bool lacks_row = t.call.rows() >= rows_end && (is_group || t.call.count_of(s.queue) == 0);
   // Equal slices keep the broadcasts of several publishers on the same rows.
   const bool ends_slice = !t.bound && t.added >= rows_max / 2;
+  append_builder::share most = is_group ? t.group_share : t.session_share;
+  if (is_group && !t.limits.groups.empty()) {
+    const core::amount capacity = t.limits.of_group(s.group);
+    most = share_of_call(capacity.messages, capacity.bytes, co_.view());
+  }
   if (!lacks_row && !ends_slice && t.call.bytes() < t.bytes_end &&
-      !t.call.is_complete(s.queue, is_group ? t.group_share : t.session_share)) {
+      !t.call.is_complete(s.queue, most)) {
     // Inbound rules pause instead (rule_reports.hpp).
     if (j.batch.from.report || !pressure_.holds(s.id)) return passage::passes;
     if (const passage p = ask_for_room(j, item, s); p != passage::waits) return p;

@@ -116,7 +116,8 @@ CREATE FUNCTION append(n int, ids uuid[], queues bigint[], counts int[], exempts
                        affinities bigint[], receipt_queues bigint[], receipt_packets int[],
                        receipt_throughs uuid[], read_mail bigint[], skips_locked bool, messages_max bigint,
                        window_max bigint, bytes_max bigint, drops_oldest bool, grace_ms bigint,
-                       total_bytes_max bigint, incoming_bytes bigint, paces bigint[])
+                       total_bytes_max bigint, incoming_bytes bigint, paces bigint[],
+                       share_prefixes bytea[], share_messages bigint[], share_bytes bigint[])
 RETURNS bytea
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET enable_hashjoin = off
 SET enable_mergejoin = off SET plan_cache_mode = force_generic_plan AS $$
@@ -223,7 +224,8 @@ BEGIN
 
   IF cardinality(group_ids) > 0 THEN
     r := append_to_groups(group_ids, group_queues, group_packs, group_expiries, affinities,
-                          messages_max, bytes_max, rooms, drops_oldest);
+                          messages_max, bytes_max, share_prefixes, share_messages, share_bytes,
+                          rooms, drops_oldest);
     expired := expired + r.expired;
     dropped := dropped + r.dropped;
     short := short || r.short;
@@ -232,7 +234,7 @@ BEGIN
   IF cardinality(long_ids) > 0 THEN
     SELECT coalesce(string_agg(uuid_send(long_ids[q.at]), ''), '') INTO lagging
       FROM find_lagging_queues(long_ids, messages_max, window_max, bytes_max, drops_oldest,
-                               total_bytes_max) q
+                               total_bytes_max, share_prefixes, share_messages, share_bytes) q
       WHERE NOT q.is_away
         AND (q.stored_messages > q.capacity_messages / 2 OR q.stored_bytes > q.capacity_bytes / 2);
   END IF;

@@ -3,11 +3,13 @@
 -- A part of append(), which has locked the groups. Each message becomes a chunk. `long_ids` are the
 -- groups that may be over half full.
 CREATE FUNCTION append_to_groups(ids uuid[], queues bigint[], packs bytea[], expiries bigint[],
-                                 affinities bigint[], messages_max bigint, bytes_max bigint,
+                                 affinities bigint[], usual_messages_max bigint, usual_bytes_max bigint,
+                                 share_prefixes bytea[], share_messages bigint[], share_bytes bigint[],
                                  rooms queue_room, drops_oldest bool, OUT expired bigint,
                                  OUT dropped bigint, OUT short bytea, OUT long_ids uuid[])
 LANGUAGE plpgsql AS $$
 DECLARE g record; r record; base bigint; took int; s session; is_read bool; m record; is_long bool;
+  own int; messages_max bigint; bytes_max bigint;
 BEGIN
   expired := 0; dropped := 0; short := '';
   FOR g IN SELECT u.id, u.queue, array_agg(u.pack ORDER BY u.at) AS packs,
@@ -15,6 +17,9 @@ BEGIN
       array_agg(u.affinity ORDER BY u.at) AS affinities, count(*) AS count, sum(length(u.pack)) AS size
     FROM unnest(ids, queues, packs, expiries, affinities) WITH ORDINALITY
       u(id, queue, pack, expires_ms, affinity, at) GROUP BY u.id, u.queue LOOP
+    IF cardinality(share_prefixes) > 0 THEN own := find_capacity(g.queue, share_prefixes); END IF;
+    messages_max := coalesce(share_messages[own], usual_messages_max);
+    bytes_max := coalesce(share_bytes[own], usual_bytes_max);
     UPDATE session SET next = next + g.count, messages = messages + g.count, bytes = bytes + g.size
       WHERE id = g.id AND queue = g.queue AND messages + g.count <= messages_max
         AND bytes + g.size <= least(bytes_max, rooms.offline)
@@ -29,6 +34,10 @@ BEGIN
     ELSIF EXISTS (SELECT FROM session WHERE id = g.id AND queue = g.queue) THEN
       took := 0;
       SELECT * INTO s FROM session WHERE id = g.id;
+      IF drops_oldest THEN  -- a queue that is over its capacity keeps its size
+        messages_max := greatest(messages_max, s.messages);
+        bytes_max := greatest(bytes_max, s.bytes);
+      END IF;
       is_read := rooms.offline < bytes_max AND EXISTS (
         SELECT FROM subscription b JOIN session t ON t.id = ANY(ARRAY[b.session])
           WHERE b.key = g.id AND t.node + 0 IS NOT NULL);
@@ -44,6 +53,13 @@ BEGIN
       short := short || int8send(g.queue) || int4send(took);
     END IF;
   END LOOP;
+END $$;
+
+-- The index of a group in queue_limits::groups. NULL: it has the capacity of a session.
+CREATE FUNCTION find_capacity(group_queue bigint, share_prefixes bytea[]) RETURNS int LANGUAGE plpgsql AS $$
+DECLARE whole bytea := (SELECT filter FROM subscription WHERE queue = group_queue LIMIT 1);
+BEGIN
+  RETURN array_position(share_prefixes, substr(whole, 1, 7 + position('/'::bytea IN substr(whole, 8))));
 END $$;
 
 -- Moves the chunks at the ascending positions `lasts`, one message each, behind position `base` of
@@ -265,8 +281,15 @@ EXCEPTION WHEN OTHERS THEN
   END IF;
 END $$;
 
--- Returns how many messages it has moved. A group without a persistent member ends with the
--- connection of its last member, so it gets none.
+-- See declaring_member in broker/modes/postgresql/inbox/store.hpp.
+CREATE FUNCTION is_declared(group_id uuid) RETURNS bool LANGUAGE plpgsql AS $$
+BEGIN
+  RETURN EXISTS (SELECT FROM subscription
+                 WHERE key = group_id AND session = '00000000-0000-0000-0000-000000000000');
+END $$;
+
+-- Returns how many messages it has moved. A group that is not declared and has no persistent member
+-- ends with the connection of its last member, so it gets none.
 CREATE FUNCTION return_held(n int, group_id uuid, member_id uuid, member_claim bigint) RETURNS bytea
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET enable_hashjoin = off
 SET enable_mergejoin = off SET plan_cache_mode = force_generic_plan AS $$
@@ -276,7 +299,7 @@ BEGIN
   -- A session that has left the group locks it after its own row, so this must not wait for that row.
   SELECT * INTO s FROM session WHERE id = member_id AND claim = member_claim AND node + 0 IS NULL
     FOR UPDATE SKIP LOCKED;
-  IF NOT FOUND OR NOT EXISTS (
+  IF NOT FOUND OR NOT is_declared(group_id) AND NOT EXISTS (
       SELECT FROM subscription b JOIN session t ON t.id = ANY(ARRAY[b.session])
         WHERE b.key = group_id AND b.options & option_qos() > 0 AND t.stored AND t.id <> member_id) THEN
     RETURN int8send(0);
@@ -287,6 +310,8 @@ BEGIN
   RETURN int8send(held - s.messages);
 END $$;
 
+COMMENT ON FUNCTION find_capacity IS 'inherits';
+COMMENT ON FUNCTION is_declared IS 'inherits';
 COMMENT ON FUNCTION note_left_groups IS 'inherits';
 COMMENT ON FUNCTION sweep_left_groups IS 'inherits';
 COMMENT ON FUNCTION dealt_max IS 'inherits';

@@ -178,9 +178,9 @@ EXCEPTION WHEN OTHERS THEN
   UPDATE expiry_sweep SET expires_ms = now_ms - 10000, queue = -1, last = 0;
 END $$;
 
--- Adds the drops of connected sessions to their rows. Unless `most` is 0, it also sweeps expired
--- messages and takes ended sessions. Returns whether work is left; the number of expired messages;
--- then the columns of each ended session.
+-- Adds the drops of connected sessions to their rows, and to those of their groups. Unless `most` is 0,
+-- it also sweeps expired messages and takes ended sessions.
+-- Returns whether work is left; the number of expired messages; then the columns of each ended session.
 CREATE FUNCTION settle_drops(n int, ids uuid[], queues bigint[], counts bigint[], reasons text[],
                              most int) RETURNS bytea
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off
@@ -191,7 +191,9 @@ DECLARE
 BEGIN
   FOR c IN SELECT * FROM unnest(ids, queues, counts, reasons) u(id, queue, count, reason) LOOP
     SELECT * INTO s FROM session WHERE id = c.id FOR UPDATE;
-    IF s.queue = c.queue THEN PERFORM write_queue(add_drops(s, 0, 0, c.count, c.reason)); END IF;
+    IF s.queue = c.queue OR FOUND AND s.client_id IS NULL THEN
+      PERFORM write_queue(add_drops(s, 0, 0, c.count, c.reason));
+    END IF;
   END LOOP;
   IF most = 0 THEN RETURN int4send(0) || int8send(0); END IF;
   swept := sweep_expired(most);

@@ -26,14 +26,18 @@ END $$;
 
 -- The connected sessions and the groups among `ids` that are over half of a limit, each with the number
 -- of messages that have left its queue. A full queue that drops its oldest would only seem to move.
-CREATE FUNCTION find_long_queues(ids uuid[], messages_max bigint, bytes_max bigint, drops_oldest bool)
+CREATE FUNCTION find_long_queues(ids uuid[], messages_max bigint, bytes_max bigint, drops_oldest bool,
+                                 share_prefixes bytea[], share_messages bigint[], share_bytes bigint[])
 RETURNS TABLE(at int, removed bigint)
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET enable_hashjoin = off
 SET enable_mergejoin = off SET plan_cache_mode = force_generic_plan AS $$
 BEGIN
   RETURN QUERY SELECT u.at::int, s.next - s.messages
-    FROM unnest(ids) WITH ORDINALITY u(id, at) JOIN session s ON s.id = ANY(ARRAY[u.id])
+    FROM unnest(ids) WITH ORDINALITY u(id, at) JOIN session s ON s.id = ANY(ARRAY[u.id]),
+      LATERAL (SELECT CASE WHEN s.client_id IS NULL AND cardinality(share_prefixes) > 0
+                           THEN find_capacity(s.queue, share_prefixes) END AS own OFFSET 0) c
     WHERE (s.node IS NOT NULL OR s.client_id IS NULL)
-      AND (s.messages > messages_max / 2 OR s.bytes > bytes_max / 2)
-      AND NOT (drops_oldest AND s.messages >= messages_max);
+      AND (s.messages > coalesce(share_messages[c.own], messages_max) / 2
+           OR s.bytes > coalesce(share_bytes[c.own], bytes_max) / 2)
+      AND NOT (drops_oldest AND s.messages >= coalesce(share_messages[c.own], messages_max));
 END $$;

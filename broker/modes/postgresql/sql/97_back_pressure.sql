@@ -10,7 +10,8 @@ ALTER TABLE session
 -- The sessions and groups among `ids` that are over half full while only the broker delays their
 -- delivery. `removed` rises as their messages leave.
 CREATE FUNCTION find_lagging_queues(ids uuid[], messages_max bigint, window_max bigint, bytes_max bigint,
-                                    drops_oldest bool, total_bytes_max bigint)
+                                    drops_oldest bool, total_bytes_max bigint,
+                                    share_prefixes bytea[], share_messages bigint[], share_bytes bigint[])
 -- The columns are those of lagging_queue in store.hpp. Back-pressure ends below half, and outlasts a
 -- connection, so the result also has shorter queues and those whose receivers are away.
 RETURNS TABLE(at int, removed bigint, unfinished bigint, stored_messages bigint, stored_bytes bigint,
@@ -20,18 +21,21 @@ SET enable_mergejoin = off SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
   q record; members record; dealt record; gone int[];
   -- A slow client is recognized only when it has fallen behind by a part of 1 MiB.
-  room bigint := least(bytes_max, greatest((room_of_queues(total_bytes_max, 0)).connected, 1 << 20));
+  room bigint := greatest((room_of_queues(total_bytes_max, 0)).connected, 1 << 20);
 BEGIN
   FOR q IN SELECT u.at, s.id, s.queue, s.acked, s.next, s.messages, s.bytes, s.node, s.client_id,
-        s.pace = s.claim AS keeps_up
+        s.pace = s.claim AS keeps_up,
+        CASE WHEN s.client_id IS NULL AND cardinality(share_prefixes) > 0
+             THEN find_capacity(s.queue, share_prefixes) END AS own
       FROM unnest(ids) WITH ORDINALITY u(id, at) JOIN session s ON s.id = ANY(ARRAY[u.id])
-      WHERE s.bytes > room / 8 OR s.messages > messages_max / 8
   LOOP
+    capacity_messages := coalesce(share_messages[q.own], messages_max);
+    capacity_bytes := least(coalesce(share_bytes[q.own], bytes_max), room);
+    CONTINUE WHEN q.bytes <= capacity_bytes / 8 AND q.messages <= capacity_messages / 8;
     IF gone IS NULL THEN gone := ARRAY(SELECT id FROM node WHERE expelled); END IF;
     at := q.at; removed := greatest(q.acked, q.next - q.messages); unfinished := q.next - removed;
     stored_messages := q.messages; stored_bytes := q.bytes;
-    capacity_messages := messages_max + CASE WHEN q.node IS NULL OR drops_oldest THEN 0 ELSE window_max END;
-    capacity_bytes := room;
+    capacity_messages := capacity_messages + CASE WHEN q.node IS NULL OR drops_oldest THEN 0 ELSE window_max END;
     IF q.client_id IS NOT NULL THEN
       is_away := q.node IS NULL OR q.node = ANY(gone);
       name := q.client_id;

@@ -240,6 +240,10 @@ class random_caller {
       changes.back().route = {absl::StrCat("a/", random_.below(4)), "xx",
                               filter.starts_with('$') ? filter : ""};
     }
+    // Only one group is declared, and not at first, so that groups still end.
+    if (++subscribes_ > 100 && random_.one_in(4))
+      changes.push_back({declaring_member, filters[3], core::subscription{{.qos = 1}},
+                         core::route{"a/+", "x+", filters[3]}});
     auto version = ask<int64_t>(&shared_store::subscribe, changes);
     if (random_.one_in(3)) version = ask<int64_t>(&shared_store::prune_routes);
     const auto u = ask<route_update>(&shared_store::load_routes, me().routes_version);
@@ -287,6 +291,9 @@ class random_caller {
     const std::string matched = match(*r);
     r->limits = {between(2, 12), one_of<uint64_t>({40, 1000}), 2, random_.one_in(2)};
     r->limits.total_bytes_max = one_of<uint64_t>({0, 0, 100, 400});
+    for (const char* prefix : {"$share/gg/", "$share/h/"})
+      if (random_.one_in(2))
+        r->limits.groups.push_back({prefix, {between(2, 24), one_of<uint64_t>({20, 1000})}});
     r->limits.incoming_bytes = random_.below(10);
     r->limits.grace_ms = random_.one_in(4) ? 0 : 2'000'000'000;  // PostgreSQL's clock is real
     r->read_mail = me().read_mail;
@@ -333,6 +340,9 @@ class random_caller {
          ask<std::vector<lagging_queue>>(&shared_store::find_lagging_queues, ids, r->limits))
       owned.insert(absl::StrCat("probed ", name(ids[q.index]), "@", q.removed, "+", q.unfinished,
                                 " of ", q.capacity.messages, q.is_away ? " away" : ""));
+    for (const long_queue& q :
+         ask<std::vector<long_queue>>(&shared_store::find_long_queues, ids, r->limits))
+      owned.insert(absl::StrCat("long ", name(ids[q.index]), "@", q.removed));
     return absl::StrCat("append", matched, " owned ", list(owned), " expired ", expired,
                         " dropped ", dropped);
   }
@@ -407,7 +417,7 @@ class random_caller {
 
   subject& subject_;
   fakes::seeded_random random_;
-  size_t node_ = 0, messages_ = 0;
+  size_t node_ = 0, messages_ = 0, subscribes_ = 0;
   std::array<process, subject::nodes> processes_;
   std::map<key, std::string> client_ids_;
   std::map<key, int64_t> known_queues_;
