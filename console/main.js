@@ -14,6 +14,7 @@ import {queue} from './queues.js';
 import {rule_editor} from './rule_editor.js';
 import {rule, rules} from './rules.js';
 import {configuration, listeners} from './settings.js';
+import {share, shares} from './shares.js';
 import {topics} from './topics.js';
 import {try_out} from './try_out.js';
 import {user} from './users.js';
@@ -35,7 +36,7 @@ const pages = [
 ];
 // Pages without an entry of their own in the navigation.
 const subpages = new Map([['edit-rule', ['rules', 'Rules', rule_editor, rule_editor]],
-  ['queues', ['rules', 'Rules', rules, queue]], ['messages', ['clients', 'Clients', clients, message]],
+  ['shares', ['topics', 'Topics', shares, share]], ['queues', ['rules', 'Rules', rules, queue]], ['messages', ['clients', 'Clients', clients, message]],
   ...access_tabs.map((name) => [name, ['access', 'Access', access(name)]])]);
 const main = document.getElementById('main');
 const stale = document.getElementById('stale');

@@ -67,7 +67,8 @@ export async function topics(page) {
   const lists = [subscription_list(page), retained_list(page)], metrics = el('section');
   const search = (filter) => Promise.all(lists.map((list) => list.search({filter})));
   const submit = (event) => { event.preventDefault(); search(topic.value); };
-  fill(page.place, el('h1', 'Topics'), el('form.search', {onsubmit: submit, role: 'search'},
+  fill(page.place, el('div.title', el('h1', 'Topics'), el('a', {href: '#/shares'}, 'Shared subscriptions')),
+    el('form.search', {onsubmit: submit, role: 'search'},
     el('label', {for: 'topic'}, 'Topic or filter'), topic, el('button.first', 'Search')), lists.map((list) => list.place), metrics);
   await Promise.all([search(''), get('/api/v1/topics').then((all) => draw_metrics(metrics, all.topics ?? []))]);
 }

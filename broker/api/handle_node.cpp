@@ -8,6 +8,7 @@
 #include "broker/api/gather.hpp"
 #include "broker/api/http/proto_json.hpp"
 #include "broker/api/routes.hpp"
+#include "broker/api/share_directory.hpp"
 #include "broker/operate/metrics/queue_metrics.hpp"
 #include "proto/api.pb.h"
 
@@ -197,12 +198,24 @@ void show_readiness(const node_provider& p, const request&, const respond& done)
   done(health(p.not_ready(), "ready", "not ready"));
 }
 
+// The parts are read side by side, because each may wait for a timeout.
 void show_metrics(const std::shared_ptr<const node_provider>& p, const request&,
                   const respond& done) {
-  p->rule_statuses([p, done](const std::vector<rules::rule_status>& rules) {
-    const auto answer = [p, done, rules](const std::optional<operate::cluster_facts>& cluster) {
-      queue_metrics(*p, [done, text = p->metrics(rules, cluster)](const std::string& queues) {
-        done({200, "text/plain; version=0.0.4; charset=utf-8", text + queues});
+  struct parts {
+    std::string node, shares;
+    std::atomic<int> missing{2};
+  };
+  const auto all = std::make_shared<parts>();
+  const auto add = [all, done](std::string parts::*part, std::string text) {
+    (*all).*part = std::move(text);
+    if (--all->missing == 0)
+      done({200, "text/plain; version=0.0.4; charset=utf-8", all->node + all->shares});
+  };
+  share_metrics(p, [add](std::string text) { add(&parts::shares, std::move(text)); });
+  p->rule_statuses([p, add](const std::vector<rules::rule_status>& rules) {
+    const auto answer = [p, add, rules](const std::optional<operate::cluster_facts>& cluster) {
+      queue_metrics(*p, [add, text = p->metrics(rules, cluster)](const std::string& queues) {
+        add(&parts::node, text + queues);
       });
     };
     if (!p->cluster) return answer({});

@@ -158,7 +158,6 @@ struct client_provider : virtual cluster_provider {
   std::function<void(operate::rank by, size_t most,
                      std::function<void(std::vector<operate::slow_subscriber>)>)>
       slow_subscribers;
-  std::shared_ptr<share_directory> shares;  // null: none are listed
   std::function<void(std::string id, std::string why, bool delays_will)> disconnect_client;
   // Also ends the client's connection.
   std::function<void(std::string id)> end_session;
@@ -197,6 +196,7 @@ struct node_provider : rule_provider, queue_provider, command_provider {
   std::function<std::string(const std::vector<rules::rule_status>&,
                             const std::optional<operate::cluster_facts>&)>
       metrics;
+  std::shared_ptr<share_directory> shares;  // null: none are listed
   const guard::monitor* load = nullptr;
   // Reads the configuration again.
   std::function<void(std::function<void(operate::reload_outcome)>)> reload;

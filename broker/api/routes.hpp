@@ -27,6 +27,7 @@ void add_clients(router& r, const std::shared_ptr<const client_provider>& p);
 void add_client_list(router& r, const std::shared_ptr<const client_provider>& p);
 void add_client_events(router& r, const std::shared_ptr<const client_provider>& p);
 void add_retained(router& r, const std::shared_ptr<const retained_provider>& p);
+void add_shares(router& r, const std::shared_ptr<const node_provider>& p);
 void add_messages(router& r, const std::shared_ptr<const client_provider>& p);
 void add_presence(router& r, const std::shared_ptr<const client_provider>& p);
 void add_user_purge(router& r, const std::shared_ptr<const provider>& p, const catalog_ptr& c);

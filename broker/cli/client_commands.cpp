@@ -252,6 +252,7 @@ void add_client_commands(command_line& c) {
       "end a client's session, including its subscriptions and queue, and close its connection",
       end_session_of);
   add_retained_commands(c);
+  add_share_commands(c);
 }
 
 }  // namespace dunlin::commands

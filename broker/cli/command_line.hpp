@@ -77,6 +77,7 @@ void add_node_commands(command_line& c);
 void add_trace_commands(command_line& c);
 void add_client_commands(command_line& c);
 void add_retained_commands(command_line& c);
+void add_share_commands(command_line& c);
 void add_rule_commands(command_line& c);
 void add_queue_commands(command_line& c);
 void add_ban_commands(command_line& c);

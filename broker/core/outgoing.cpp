@@ -24,7 +24,7 @@ bool search_now(const outgoing* q, uint64_t now_ms) {
 
 void add_step(const delivery& d, delivery_step::kind what, std::string_view reason, tally& t) {
   if (!t.steps) t.steps.reset(new std::vector<delivery_step>);
-  t.steps->push_back({d.msg, what, d.qos, reason});
+  t.steps->push_back({d.msg, what, d.qos, reason, d.share});
 }
 
 std::string_view name_of_drop(uint64_t tally::*why) {
@@ -57,6 +57,14 @@ uint64_t tally::*why_unsent(const outgoing_extras* e, const delivery& d) {
   return is_denied(e, d) ? &tally::refused : &tally::too_large;
 }
 
+// The same for a message in flight, which gets its step from release_delivery() only if observed.
+[[gnu::noinline]] uint64_t tally::*note_unsent(const outgoing_extras* e, const delivery& d,
+                                               tally& t) {
+  const auto why = why_unsent(e, d);
+  if (d.share && !d.observed) add_step(d, delivery_step::kind::dropped, name_of_drop(why), t);
+  return why;
+}
+
 [[gnu::noinline]] void add_last_step(const outgoing_extras* e, const delivery& d,
                                      uint64_t tally::*how, tally& t) {
   if (how == &tally::delivered) return add_step(d, delivery_step::kind::acknowledged, {}, t);
@@ -87,7 +95,7 @@ void delete_steps::operator()(std::vector<delivery_step>* steps) const { delete 
 
 [[gnu::noinline]] void tally::drop(const delivery& d, uint64_t tally::*why) {
   this->*why += 1;
-  if (d.msg && mqtt::has_message_id(d.msg->properties()))
+  if (d.msg && (d.share || mqtt::has_message_id(d.msg->properties())))
     add_step(d, delivery_step::kind::dropped, name_of_drop(why), *this);
 }
 
@@ -266,7 +274,7 @@ void outgoing::offer(delivery&& d, const limits& l, uint64_t now_ms, std::string
   put_in_flight(std::move(d));
   const size_t index = transmitted_++;
   if (!transmit(index, false, now_ms, *out, t))
-    finish(flight_[index], why_unsent(extras_.get(), flight_[index].d), t);
+    finish(flight_[index], note_unsent(extras_.get(), flight_[index].d, t), t);
 }
 
 void outgoing::enqueue(delivery&& d, const limits& l, tally& t) {
@@ -303,7 +311,7 @@ void outgoing::pump(uint64_t now_ms, std::string& out, size_t out_bytes_max, tal
     if (transmitted_ < flight_.size()) {  // sent on an earlier connection
       const size_t index = transmitted_++;
       if (!transmit(index, true, now_ms, out, t))
-        finish(flight_[index], why_unsent(extras_.get(), flight_[index].d), t);
+        finish(flight_[index], note_unsent(extras_.get(), flight_[index].d, t), t);
       continue;
     }
     if (queue_.empty() || !may_send_new()) return;
@@ -321,7 +329,7 @@ void outgoing::pump(uint64_t now_ms, std::string& out, size_t out_bytes_max, tal
     put_in_flight(std::move(d));
     const size_t index = transmitted_++;
     if (!transmit(index, false, now_ms, out, t))
-      finish(flight_[index], why_unsent(extras_.get(), flight_[index].d), t);
+      finish(flight_[index], note_unsent(extras_.get(), flight_[index].d, t), t);
   }
 }
 

@@ -37,6 +37,7 @@ dunlin_library(
         "//cluster",
         "//net",
         "//net/http_client",
+        "//proto:api",
         "//proto:config",
         "//rules",
         "//rules/kafka",

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "broker/api/node_calls.hpp"
+#include "broker/node/local_shares.hpp"
 #include "broker/routing/retained/list.hpp"
 #include "broker/session/observe/client_list.hpp"
 #include "broker/session/observe/queue_front.hpp"
@@ -158,6 +159,11 @@ void provide_control(api::provider& p, node& n) {
                          absl::UnavailableError("the node did not respond in time")));
   };
   p.end_session = [&context](const std::string& id) { end_client_session(context, id); };
+  p.shares = std::make_shared<api::share_directory>();
+  p.shares->local = [&context](const auto& q, const auto& done) {
+    list_local_shares(context, q, done);
+  };
+  p.shares->end_session = p.end_session;
   using retained_page = std::optional<operate::retained_page>;
   p.retained = [&system, &context](operate::retained_query what,
                                    std::function<void(retained_page)> done) {

@@ -32,7 +32,7 @@ shard::shard(caf::actor_config& c, routing_context& n)
     : pinned(c),
       node_(n),
       outbox_(home(), n, address()),
-      groups_((home().index() + 1) * 0x9e3779b97f4a7c15ull + home().now_ms()),
+      groups_((home().index() + 1) * 0x9e3779b97f4a7c15ull + home().now_ms(), &n.share_drops),
       retained_(home(), n, outbox_, [this](const auto& topics) { repeat_retained(topics); }),
       delayed_(home(), n, retained_.disk(), [this] { publish_delayed(); }),
       next_page_(home(), [this] { feed(); }) {

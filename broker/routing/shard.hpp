@@ -46,6 +46,7 @@ class shard : public pinned<shard_actor::base> {
   core::retained::progress collect_retained(std::string_view filter, std::string_view from,
                                             core::retained::budget& b,
                                             const std::function<void(const mqtt::message&)>& f);
+  const shared_groups& groups() const { return groups_; }  // likewise
   // What the disk had of this shard when the node started; on its thread.
   void restore(std::vector<mqtt::message_ptr> retained,
                std::vector<store::delayed_message> delayed) {

@@ -129,6 +129,7 @@ group& shared_groups::join(const subscribe_to& s, session_target& t, const topic
   auto& g = by_key_[key_of(s.group, s.filter)];
   created = !g;
   if (created) g = std::make_unique<group>(s.filter, s.group);
+  if (created && drops_) drops_->open(g->share);
   if (group::member* m = g->find(t.status)) {
     m->id = s.id;
     m->options = s.options;
@@ -147,6 +148,7 @@ group& shared_groups::join(const member_text& m, peer_target& node, bool& create
   auto& g = by_key_[key_of(m.group, m.filter)];
   created = !g;
   if (created) g = std::make_unique<group>(m.filter, m.group);
+  if (created && drops_) drops_->open(g->share);
   group::member* known = g->find(m.client_hash, &node);
   if (!known) known = &g->of.add({});
   known->client_hash = m.client_hash;
@@ -156,7 +158,10 @@ group& shared_groups::join(const member_text& m, peer_target& node, bool& create
   return *g;
 }
 
-void shared_groups::remove(const group& g) { by_key_.erase(key_of(g.name, g.filter)); }
+void shared_groups::remove(const group& g) {
+  if (drops_) drops_->close(g.share);
+  by_key_.erase(key_of(g.name, g.filter));
+}
 
 bool shared_groups::has_inbox(const group& g, const inbox_gate* inboxes) {
   if (!inboxes) return false;

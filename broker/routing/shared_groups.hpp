@@ -14,6 +14,7 @@
 #include <string_view>
 
 #include "broker/core/shared_group.hpp"
+#include "broker/operate/share_drops.hpp"
 #include "broker/routing/cluster/peer_target.hpp"
 #include "broker/routing/inbox_gate.hpp"
 #include "broker/routing/outbox.hpp"
@@ -75,7 +76,8 @@ struct group final : destination {
 
 class shared_groups {
  public:
-  explicit shared_groups(uint64_t seed) : random_(seed) {}
+  explicit shared_groups(uint64_t seed, operate::share_drops* drops = nullptr)
+      : drops_(drops), random_(seed) {}
 
   group* find(const core::shared_text& name, const core::filter_ptr& filter) const;
   // Adds the member of a subscription, or gives it the new options. `created` tells that the group
@@ -85,6 +87,7 @@ class shared_groups {
   // The same for a member on another node.
   group& join(const member_text& m, peer_target& node, bool& created);
   void remove(const group& g);
+  const auto& by_key() const { return by_key_; }
 
   // The member that gets this message; null when there is none. `inboxes` may be null.
   group::member* pick(group& g, std::string_view topic, const core::publisher& from,
@@ -94,6 +97,7 @@ class shared_groups {
   bool has_inbox(const group& g, const inbox_gate* inboxes);
 
   absl::flat_hash_map<std::string, std::unique_ptr<group>> by_key_;  // "group/filter"
+  operate::share_drops* drops_;                                      // null: they are not counted
   uint64_t random_;
   std::shared_ptr<const core::route_table> routes_;  // a copy of inbox_gate::routes
 };

@@ -378,6 +378,10 @@ static void tell_full_window(const session_base& s) {
 // Messages that the client misses though it has subscribed and may come back. For each reason, the
 // first one since its last connection ended is an event, which counts the others.
 void deliveries::note_lost(const core::tally& t) {
+  if (t.steps)
+    for (const core::delivery_step& s : *t.steps)
+      if (s.share && s.what == core::delivery_step::kind::dropped)
+        session_.node().share_drops.add(s.share, 1);
   if (auto* observer = session_.node().observer)
     observer->delivered(session_.client_id(),
                         session_.connection() ? session_.connection()->opened_ms : 0, t);

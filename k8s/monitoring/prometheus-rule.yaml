@@ -152,6 +152,15 @@ spec:
       annotations:
         summary: "{{ or $labels.pod $labels.instance }} drops {{ $value | humanize }} messages per second ({{ $labels.reason }})."
         runbook: "`dunlin slow --by dropped` names the subscribers that do not keep up, and `dunlin status` the rules that drop."
+    - alert: DunlinShareWithoutMembers
+      expr: >-
+        max by (namespace, job, share) (dunlin_share_queued_messages + dunlin_share_held_messages) > 0
+        and max by (namespace, job, share) (dunlin_share_connected_members) == 0
+      for: 5m
+      labels: {severity: warning}
+      annotations:
+        summary: "{{ $value | humanize }} messages wait in the shared subscription {{ $labels.share }}, which has no connected member."
+        runbook: "Start its workers. If they are gone for good, delete the messages with `dunlin shares remove`."
     - alert: DunlinOverloaded
       expr: dunlin_overload_state{state!="normal"} == 1
       for: 1m

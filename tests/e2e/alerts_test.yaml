@@ -18,6 +18,9 @@ tests:
   - {series: 'dunlin_peer_backlog_bytes{pod="dunlin-0", node="dunlin-1"}', values: 0+1000000x60}
   - {series: 'dunlin_forwards_lost_total{pod="dunlin-0"}', values: 0+1x60}
   - {series: 'dunlin_messages_dropped_total{pod="dunlin-0", reason="queue_full"}', values: 0+100x60}
+  - {series: 'dunlin_share_queued_messages{pod="dunlin-0", share="workers"}', values: 5x60}
+  - {series: 'dunlin_share_held_messages{pod="dunlin-0", share="workers"}', values: 0x60}
+  - {series: 'dunlin_share_connected_members{pod="dunlin-0", share="workers"}', values: 0x60}
   - {series: 'dunlin_overload_state{pod="dunlin-0", state="refusing"}', values: 1x60}
   - {series: 'dunlin_connections{pod="dunlin-0"}', values: 90x60}
   - {series: 'dunlin_connections_max{pod="dunlin-0"}', values: 100x60}
@@ -52,6 +55,7 @@ tests:
     - {labels: '{alertname="DunlinBacklogGrows"}', value: 1}
     - {labels: '{alertname="DunlinMessagesLost"}', value: 1}
     - {labels: '{alertname="DunlinMessagesDropped"}', value: 1}
+    - {labels: '{alertname="DunlinShareWithoutMembers"}', value: 1}
     - {labels: '{alertname="DunlinOverloaded"}', value: 1}
     - {labels: '{alertname="DunlinConnectionsHigh"}', value: 1}
     - {labels: '{alertname="DunlinMemoryHigh"}', value: 1}
@@ -108,6 +112,9 @@ tests:
   - {series: 'dunlin_peer_backlog_bytes{pod="dunlin-0", node="dunlin-1"}', values: 0 1000 0 5000x57}
   - {series: 'dunlin_forwards_lost_total{pod="dunlin-0"}', values: 7x60}
   - {series: 'dunlin_messages_dropped_total{pod="dunlin-0", reason="no_subscriber"}', values: 0+100x60}
+  - {series: 'dunlin_share_queued_messages{pod="dunlin-0", share="workers"}', values: 500x30 0x30}
+  - {series: 'dunlin_share_held_messages{pod="dunlin-0", share="workers"}', values: 32x30 0x30}
+  - {series: 'dunlin_share_connected_members{pod="dunlin-0", share="workers"}', values: 1x30 0x30}
   - {series: 'dunlin_overload_state{pod="dunlin-0", state="normal"}', values: 1x60}
   - {series: 'dunlin_overload_state{pod="dunlin-0", state="refusing"}', values: 0x60}
   - {series: 'dunlin_connections{pod="dunlin-0"}', values: 80x60}

@@ -161,6 +161,9 @@ def test_every_route_has_an_example_that_works(make_node):
     })
     node.api.key = ADMIN
     lamp, door = Wire.open(node.port, "lamp"), Wire.open(node.port, "door")
+    worker = Wire.open(node.port, "worker", clean=False)
+    worker.subscribe("$share/workers/jobs/#", 1)
+    worker.go_offline()
     routes = json.loads(node.api.get("/api/v1")[1])["routes"]
     shown, receipt, token = set(), "", ""
     for method, path, body in sorted(examples(), key=lambda e: e[1] == "/api/v1/drain"):  # that one ends the node

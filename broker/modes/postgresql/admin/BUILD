@@ -12,6 +12,7 @@ dunlin_library(
         "//broker/guard",
         "//broker/modes/postgresql/client",
         "//broker/modes/postgresql/inbox",
+        "//broker/mqtt",
         "//broker/operate",
         "//broker/operate/history",
         "//broker/operate/metrics",

@@ -6,6 +6,7 @@
 #include "base/log.hpp"
 #include "broker/api/http/proto_json.hpp"
 #include "broker/modes/postgresql/admin/stored_figures.hpp"
+#include "broker/modes/postgresql/admin/stored_shares.hpp"
 #include "broker/operate/metrics/prometheus_text.hpp"
 #include "broker/routing/inbox_gate.hpp"
 #include "broker/session/observe/client_list.hpp"
@@ -68,6 +69,7 @@ void database_status::provide(const std::shared_ptr<api::provider>& p) {
     });
   };
   add_stored_figures(*p, queries_);
+  add_stored_shares(*p->shares, queries_, db_, *node_.inboxes);
   provider_ = p;
   tick();
 }

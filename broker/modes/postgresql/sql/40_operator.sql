@@ -214,6 +214,59 @@ BEGIN
     ORDER BY s.client_id LIMIT most;
 END $$;
 
+-- Shared subscriptions ------------------------------------------------------------------------------
+
+-- The messages of a group in a member's queue. Beyond 1,000 chunks, it extrapolates.
+CREATE FUNCTION count_held(s session, group_id uuid) RETURNS bigint LANGUAGE plpgsql STABLE AS $$
+BEGIN
+  RETURN (SELECT count(*) FILTER (WHERE k.origin = group_id) * s.messages / greatest(sum(k.count), 1)
+    FROM (SELECT origin, count FROM chunk WHERE queue = s.queue AND last > s.acked ORDER BY last LIMIT 1000) k);
+EXCEPTION WHEN OTHERS THEN  -- a damaged member can still be listed and ended
+  IF NOT is_data_error(SQLSTATE) THEN RAISE; END IF;
+  RETURN s.messages;
+END $$;
+
+-- The groups whose "$share/name/filter" begins with `start`, or with `is_whole` equals it. The arrays
+-- have the first `members_max` members. An offline one has no node.
+CREATE FUNCTION list_shares(start bytea, is_whole bool, after bytea, most int, members_max int)
+RETURNS TABLE(share bytea, queued bigint, queued_bytes bigint, lost bigint, held bigint, connected bigint,
+              offline bigint, client_ids bytea[], nodes text[], persistent bool[], qos int[], holds bigint[])
+LANGUAGE plpgsql STABLE SET enable_seqscan = off SET enable_bitmapscan = off SET enable_hashjoin = off
+SET enable_mergejoin = off AS $$
+BEGIN
+  RETURN QUERY SELECT b.filter, g.messages, g.bytes,
+      CASE WHEN g.drops_queue = g.queue THEN g.dropped ELSE 0 END, m.*
+    FROM (SELECT x.session, x.filter FROM subscription x
+          WHERE x.options & option_group() <> 0 AND x.filter > after
+            AND CASE WHEN is_whole THEN x.filter ELSE substr(x.filter, 1, length(start)) END = start
+          ORDER BY x.filter LIMIT most) b
+      JOIN session g ON g.id = ANY(ARRAY[b.session]),
+      LATERAL (
+        SELECT coalesce(sum(t.count), 0)::bigint, count(t.node), count(*) - count(t.node),
+            array_agg(t.client_id) FILTER (WHERE t.rank <= members_max),
+            array_agg(coalesce(t.node, '')) FILTER (WHERE t.rank <= members_max),
+            array_agg(t.stored) FILTER (WHERE t.rank <= members_max),
+            array_agg(t.options & option_qos()) FILTER (WHERE t.rank <= members_max),
+            array_agg(t.count) FILTER (WHERE t.rank <= members_max)
+          FROM (SELECT u.*, row_number() OVER (ORDER BY u.node IS NULL, u.count DESC) AS rank FROM (
+            SELECT s.client_id, s.stored, y.options,
+                (SELECT o.name FROM node o WHERE o.id = s.node AND NOT o.expelled AND s.expires IS NULL) AS node,
+                CASE WHEN s.messages > 0 THEN count_held(s, g.id) ELSE 0 END AS count
+              FROM subscription y JOIN session s ON s.id = ANY(ARRAY[y.session])
+              WHERE y.key = g.id OFFSET 0) u) t) m
+    ORDER BY b.filter;
+END $$;
+
+-- The group then ends with its last member. See is_declared().
+CREATE FUNCTION remove_declaration(n int, group_id uuid) RETURNS bytea
+LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off AS $$
+BEGIN
+  PERFORM FROM session WHERE id = group_id FOR UPDATE;
+  DELETE FROM subscription WHERE key = group_id AND session = '00000000-0000-0000-0000-000000000000';
+  PERFORM drop_group_if_unused(group_id);
+  RETURN NULL;
+END $$;
+
 -- Totals --------------------------------------------------------------------------------------------
 
 -- Of the rows in these pages: offline sessions; their subscriptions; queued messages; those of them
@@ -231,7 +284,8 @@ BEGIN
                               - CASE WHEN node IS NULL THEN 0 ELSE window_max END, 0))
                  FILTER (WHERE messages > 0), 0) AS waiting
       FROM session t WHERE ctid >= low AND ctid < high) s,
-    (SELECT count(*) FROM subscription WHERE ctid >= low AND ctid < high AND options & option_group() = 0) b,
+    (SELECT count(*) FROM subscription WHERE ctid >= low AND ctid < high AND options & option_group() = 0
+       AND queue + 0 <> 0) b,  -- 0: the declaration of a group
     (SELECT count(*), coalesce(sum(length(message)), 0) AS bytes FROM delayed
       WHERE ctid >= low AND ctid < high) d);
 END $$;
@@ -263,3 +317,5 @@ BEGIN
   END IF;
   RETURN QUERY SELECT c.reporter = n, (extract(epoch FROM c.finished) * 1000)::bigint, c.totals;
 END $$;
+
+COMMENT ON FUNCTION count_held IS 'inherits';

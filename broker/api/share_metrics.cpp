@@ -1,0 +1,95 @@
+// The metrics of shared subscriptions. A series is the sum over the filters of one group.
+#include <deque>
+#include <map>
+
+#include "broker/api/share_directory.hpp"
+#include "broker/operate/metrics/prometheus_text.hpp"
+
+namespace dunlin::api {
+namespace {
+
+constexpr size_t unlisted_shares_max = 100;
+
+using shares_by_name = std::map<std::string, std::vector<Share>>;
+
+std::string render_shares(const shares_by_name& all) {
+  using metrics::metric_type;
+  metrics::text_writer w;
+  const auto add = [&](const char* name, metric_type type, const char* help,
+                       double (Share::*value)() const) {
+    w.family(name, type, help);
+    for (const auto& [group, filters] : all) {
+      double sum = 0;
+      for (const Share& s : filters) sum += (s.*value)();
+      w.sample({{"share", group}}, static_cast<int64_t>(sum));
+    }
+  };
+  add("dunlin_share_queued_messages", metric_type::gauge,
+      "Messages that wait for a member of a shared subscription. Every node reports the cluster's "
+      "values, for the groups in topics.shared_groups and up to 100 others.",
+      &Share::queued_messages);
+  add("dunlin_share_queued_bytes", metric_type::gauge, "The size of those messages.",
+      &Share::queued_bytes);
+  add("dunlin_share_held_messages", metric_type::gauge,
+      "Unacknowledged messages that the members of a shared subscription hold, sent or not.",
+      &Share::held_messages);
+  add("dunlin_share_connected_members", metric_type::gauge,
+      "Connected members of a shared subscription. A client counts once for each filter.",
+      &Share::connected_members);
+  add("dunlin_share_dropped_total", metric_type::counter,
+      "Messages that a shared subscription or its members have dropped.", &Share::dropped);
+  return w.take();
+}
+
+// The first page usually has all groups. Otherwise the listed ones that it lacks are read by name.
+struct share_scrape : std::enable_shared_from_this<share_scrape> {
+  void read(const share_query& q) {
+    find_shares(p, q, share_scope::scrape,
+                [me = shared_from_this(), q](const absl::StatusOr<Shares>& page) {
+                  if (!page.ok()) return me->done(render_shares({}));
+                  q.name.empty() ? me->take_first(*page) : me->take_listed(q.name, *page);
+                  if (me->unread.empty()) return me->done(render_shares(me->found));
+                  const share_query next = std::move(me->unread.front());
+                  me->unread.pop_front();
+                  me->read(next);
+                });
+  }
+
+  void take_first(const Shares& page) {
+    // The page may end within its last group.
+    const std::string end = page.next().substr(0, page.next().find('/') + 1);
+    const auto is_whole = [&](const std::string& name) { return end.empty() || name + '/' < end; };
+    const auto configuration = p->configuration();
+    for (const auto& g : configuration->values.topics().shared_groups()) {
+      found.try_emplace(g.group());
+      if (!is_whole(g.group())) unread.push_back({.name = g.group()});
+    }
+    const size_t most = found.size() + unlisted_shares_max;
+    for (const Share& s : page.shares())
+      if (is_whole(s.name()) && (found.size() < most || found.contains(s.name())))
+        found[s.name()].push_back(s);
+  }
+
+  void take_listed(const std::string& name, const Shares& page) {
+    for (const Share& s : page.shares()) found[name].push_back(s);
+    if (!page.next().empty()) unread.push_back({.name = name, .after = page.next()});
+  }
+
+  std::shared_ptr<const node_provider> p;
+  std::function<void(std::string)> done;
+  shares_by_name found;
+  std::deque<share_query> unread;
+};
+
+}  // namespace
+
+void share_metrics(const std::shared_ptr<const node_provider>& p,
+                   const std::function<void(std::string)>& done) {
+  if (!p->shares) return done("");
+  const auto scrape = std::make_shared<share_scrape>();
+  scrape->p = p;
+  scrape->done = done;
+  scrape->read({});
+}
+
+}  // namespace dunlin::api

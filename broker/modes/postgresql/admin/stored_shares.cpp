@@ -1,0 +1,75 @@
+#include "broker/modes/postgresql/admin/stored_shares.hpp"
+
+#include "broker/modes/postgresql/inbox/store.hpp"
+#include "broker/mqtt/topic.hpp"
+
+namespace dunlin {
+namespace {
+
+double figure_in(const postgresql::field& f) { return static_cast<double>(f.int64()); }
+
+void add_stored_members(const postgresql::row& r, api::Share& to) {
+  const auto ids = r[7].elements(), nodes = r[8].elements(), stored = r[9].elements(),
+             qos = r[10].elements(), held = r[11].elements();
+  for (size_t i = 0; i < ids.size(); ++i) {
+    api::ShareMember& m = *to.add_members();
+    m.set_client_id(std::string(ids[i].bytes()));
+    m.set_node(std::string(nodes[i].bytes()));
+    m.set_connected(!m.node().empty());
+    m.set_persistent(stored[i].boolean());
+    m.set_qos(static_cast<uint32_t>(qos[i].int32()));
+    m.set_held_messages(figure_in(held[i]));
+    // An offline member has returned its unsent messages.
+    if (!m.connected()) m.set_in_flight(m.held_messages());
+  }
+}
+
+// The rows of list_shares(), of which there is one more than `most` unless the list ends.
+api::Shares to_shares(const postgresql::rows& all, size_t most) {
+  api::Shares page;
+  for (const postgresql::row r : all) {
+    if (static_cast<size_t>(page.shares_size()) == most) {
+      page.set_next(api::share_place(*page.shares().rbegin()));
+      break;
+    }
+    const auto parts = mqtt::parse_shared(r[0].bytes());
+    if (!parts) continue;
+    api::Share& s = *page.add_shares();
+    s.set_name(std::string(parts->group));
+    s.set_filter(std::string(parts->filter));
+    s.set_queued_messages(figure_in(r[1]));
+    s.set_queued_bytes(figure_in(r[2]));
+    s.set_dropped(figure_in(r[3]));
+    s.set_held_messages(figure_in(r[4]));
+    s.set_connected_members(figure_in(r[5]));
+    s.set_offline_members(figure_in(r[6]));
+    if (!r[7].is_null()) add_stored_members(r, s);
+  }
+  return page;
+}
+
+}  // namespace
+
+void add_stored_shares(api::share_directory& to, database_queries& queries,
+                       postgresql::database& db, const inbox_gate& inboxes) {
+  using postgresql::bytea;
+  to.stored = [&queries](const api::share_query& q, const api::shares_reply& done) {
+    const std::string start = q.name.empty() ? "" : mqtt::shared_filter{q.name, q.filter}.text();
+    const std::string after = "$share/" + q.after;
+    queries.execute("list_shares",
+                    postgresql::parameters(bytea{start}, !q.filter.empty(), bytea{after},
+                                           static_cast<int32_t>(q.most + 1),
+                                           int32_t{q.with_members ? api::share_members_max : 0}),
+                    [most = q.most, done](const absl::StatusOr<postgresql::rows>& all) {
+                      all.ok() ? done(to_shares(*all, most)) : done(all.status());
+                    });
+  };
+  to.has_stored_queues = [&inboxes] { return inboxes.routes.load()->has_groups(); };
+  to.release_queue = [&db](const api::Share& s) {
+    const auto id = inbox::group_key(mqtt::shared_filter{s.name(), s.filter()}.text());
+    db.sessions().write("remove_declaration", postgresql::parameters(id),
+                        [](const absl::StatusOr<std::string>&) {});
+  };
+}
+
+}  // namespace dunlin

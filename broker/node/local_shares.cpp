@@ -1,0 +1,143 @@
+#include "broker/node/local_shares.hpp"
+
+#include <map>
+#include <mutex>
+#include <utility>
+#include <vector>
+
+#include "base/completion_guard.hpp"
+#include "broker/modes/postgresql/inbox/session_link.hpp"
+#include "broker/routing/shard.hpp"
+#include "broker/session/session.hpp"
+
+namespace dunlin {
+namespace {
+
+// First each shard adds its groups, then each of their members what it holds.
+class share_listing : public std::enable_shared_from_this<share_listing> {
+ public:
+  share_listing(node_context& n, api::share_query q, api::shares_reply done)
+      : node_(n), query_(std::move(q)), done_(std::move(done)) {}
+
+  void ask_shards() {
+    const auto me = shared_from_this();
+    const completion_guard all([me] { me->ask_members(); });
+    for (size_t i = 0; i < node_.shards.size(); ++i)
+      node_.reactors[i]->post([me, i, all] { me->add_groups(i); });
+  }
+
+ private:
+  struct entry {
+    api::Share figures;
+    uint32_t share = 0;
+    std::vector<std::pair<session_actor, uint8_t>> members;  // with their QoS
+  };
+  struct membership {
+    entry* of = nullptr;
+    uint8_t qos = 0;
+  };
+  struct holding {
+    uint64_t sent = 0, unsent = 0;
+  };
+
+  bool selects(const std::string& place, const group& g) const {
+    return place > query_.after && (query_.name.empty() || g.name.view() == query_.name) &&
+           (query_.filter.empty() || g.filter.view() == query_.filter);
+  }
+
+  void add_groups(size_t index) {
+    const auto* s = static_cast<shard*>(caf::actor_cast<caf::abstract_actor*>(node_.shards[index]));
+    const std::lock_guard lock(mutex_);
+    for (const auto& [place, g] : s->groups().by_key()) {
+      if (!selects(place, *g) || (index > 0 && node_topology::in_every_shard(g->filter.view())))
+        continue;
+      if (by_place_.size() == query_.most) {
+        has_more_ = true;
+        if (place > by_place_.rbegin()->first) continue;
+        by_place_.erase(std::prev(by_place_.end()));
+      }
+      entry& e = by_place_[place];
+      e.share = g->share;
+      e.figures.set_name(std::string(g->name.view()));
+      e.figures.set_filter(std::string(g->filter.view()));
+      e.figures.set_dropped(static_cast<double>(node_.share_drops.of(g->share)));
+      for (const group::member& m : g->of.members())
+        if (m.to) e.members.emplace_back(m.to->who, m.options.qos);
+    }
+  }
+
+  void ask_members() {
+    std::map<session_actor, std::vector<membership>> by_session;
+    for (auto& [place, e] : by_place_)
+      for (auto& [who, qos] : std::exchange(e.members, {})) by_session[who].push_back({&e, qos});
+    const auto me = shared_from_this();
+    const completion_guard all([me] { me->finish(); });
+    for (auto& [who, groups] : by_session)
+      caf::anon_send(who, session_task{[me, all, groups = std::move(groups)](session& s) {
+                       me->add_member(s, groups);
+                     }});
+  }
+
+  void add_member(session& s, const std::vector<membership>& groups) {
+    const core::outgoing& o = s.state().to_client;
+    std::map<uint32_t, holding> by_share;
+    o.for_each_from(0, [&](const core::delivery& d, core::outgoing::stage at, bool in_flight) {
+      if (d.share && at != core::outgoing::stage::done)
+        ++(in_flight ? by_share[d.share].sent : by_share[d.share].unsent);
+      return true;
+    });
+    if (const auto* link = node_.inboxes ? inbox::session_link::of(s) : nullptr)
+      link->inbox_cursor().for_each_share_in_flight(o, [&](uint32_t i) { ++by_share[i].sent; });
+    const uint64_t average_bytes = o.queued_bytes() / std::max<size_t>(o.queued_messages(), 1);
+    const std::lock_guard lock(mutex_);
+    for (const membership& m : groups) {
+      holding h = by_share[m.of->share];
+      api::Share& to = m.of->figures;
+      if (s.connection()) {
+        to.set_connected_members(to.connected_members() + 1);
+      } else {  // it keeps its unsent messages for whichever member connects first
+        to.set_offline_members(to.offline_members() + 1);
+        to.set_queued_bytes(to.queued_bytes() + static_cast<double>(h.unsent * average_bytes));
+        to.set_queued_messages(to.queued_messages() +
+                               static_cast<double>(std::exchange(h.unsent, 0)));
+      }
+      to.set_held_messages(to.held_messages() + static_cast<double>(h.sent + h.unsent));
+      if (query_.with_members) describe(s, m.qos, h, *to.add_members());
+    }
+  }
+
+  void describe(session& s, uint8_t qos, const holding& h, api::ShareMember& to) const {
+    to.set_client_id(std::string(s.client_id()));
+    to.set_connected(s.connection() != nullptr);
+    to.set_persistent(s.state().expiry_s() > 0);
+    to.set_node(node_.name);
+    to.set_qos(qos);
+    to.set_held_messages(static_cast<double>(h.sent + h.unsent));
+    to.set_in_flight(static_cast<double>(h.sent));
+  }
+
+  void finish() {
+    api::Shares all;
+    for (auto& [place, e] : by_place_) {
+      api::rank_members(e.figures);
+      all.add_shares()->Swap(&e.figures);
+      if (has_more_) all.set_next(place);
+    }
+    done_(std::move(all));
+  }
+
+  node_context& node_;
+  const api::share_query query_;
+  const api::shares_reply done_;
+  std::mutex mutex_;
+  std::map<std::string, entry> by_place_;  // as api::share_place()
+  bool has_more_ = false;
+};
+
+}  // namespace
+
+void list_local_shares(node_context& n, const api::share_query& q, const api::shares_reply& done) {
+  std::make_shared<share_listing>(n, q, done)->ask_shards();
+}
+
+}  // namespace dunlin

@@ -1,0 +1,12 @@
+// The shared subscriptions as this node's shards and sessions know them. For api::share_directory.
+#pragma once
+
+#include "broker/api/share_directory.hpp"
+#include "broker/routing/node_context.hpp"
+
+namespace dunlin {
+
+// Counts only the members on this node. Calls `done` on any thread.
+void list_local_shares(node_context& n, const api::share_query& q, const api::shares_reply& done);
+
+}  // namespace dunlin
