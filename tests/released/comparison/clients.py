@@ -233,6 +233,45 @@ class Forwarder(Client):
         super()._on_response(p, now)
 
 
+class BatchWorker(Client):
+    """Acknowledges when it has a full batch, or when its oldest message has waited for 3 s."""
+
+    BATCH, WAIT_S = 1000, 3
+
+    def __init__(self, *arguments, **options):
+        self.batch, self.due_at = [], 0.0
+        super().__init__(*arguments, **options)
+
+    def _handle(self, p, now):
+        if not self.batch:
+            self.due_at = now + self.WAIT_S
+        self.batch.append(p)
+
+    def _work(self, now):
+        if len(self.batch) >= self.BATCH or now >= self.due_at:
+            while self.batch:
+                super()._handle(self.batch.pop(0), now)
+        super()._work(now)
+
+
+class OrderedWorker(Client):
+    """Discards a message that comes after a later one of its topic, so that it counts as lost.
+
+    Workers that share `latest` need that order among all of them.
+    """
+
+    def __init__(self, *arguments, **options):
+        self.latest = {}  # topic -> number
+        super().__init__(*arguments, **options)
+
+    def _handle(self, p, now):
+        if int(p.payload) < self.latest.get(p.topic, 0):
+            self.output += wire.ack("puback", p.pid)
+            return
+        self.latest[p.topic] = int(p.payload)
+        super()._handle(p, now)
+
+
 class Visitor(Client):
     """Connects, publishes `count` messages, and leaves for good after `linger` seconds.
 

@@ -7,7 +7,7 @@ publishers must take more than the minimum rate of 1,000 messages per second.
 
 import itertools
 
-from clients import Forwarder
+from clients import BatchWorker, Forwarder, OrderedWorker
 from kit.rules import FAST
 
 SITUATIONS = {}
@@ -217,6 +217,52 @@ def pool_with_crowded_worker(scene):
         scene.receiver(**worker)
     scene.wait_for(lambda: True)
     scene.offer(devices, 2500)
+    scene.run(8)
+
+
+@situation
+def worker_with_stable_id_restarts(scene):
+    """One of two busy workers crashes, and is back after 3 s with the same client ID."""
+    scene.start()
+    worker = {"name": "workers receive", "topic_filter": "$share/pool/up/#", "rate": 400}
+    restarting, _ = (scene.receiver(**worker) for _ in range(2))
+    devices = scene.publishers("devices publish", 20)
+    scene.begin()
+    scene.offer(devices, 1000)
+    scene.run(3)
+    restarting.leave(politely=False)
+    scene.run(3)
+    restarting.join()
+    scene.run(4)
+
+
+@situation
+def workers_acknowledge_in_batches(scene):
+    """Two workers acknowledge in batches of 1,000."""
+    scene.start()
+    for _ in range(2):
+        scene.receiver("workers receive", "$share/pool/up/#", kind=BatchWorker)
+    devices = scene.publishers("devices publish", 10, window=100)
+    scene.begin()
+    scene.offer(devices, 2500)
+    scene.run(10)
+
+
+@situation
+def order_of_each_strategy(scene):
+    """A pool for each strategy has a prompt and a slow worker. A message out of order is lost."""
+    ordered = "sticky", "hash_client", "hash_topic"
+    strategies = "round_robin", "random", "least_outstanding", *ordered
+    scene.start({"topics": {"shared_groups": [{"group": s, "strategy": s} for s in strategies]}})
+    for strategy in strategies:
+        pool = f"{strategy} receives", f"$share/{strategy}/up/jobs/#"
+        prompt, slow = (scene.receiver(*pool, kind=OrderedWorker, rate=r) for r in (None, 350))
+        if strategy in ordered:
+            slow.latest = prompt.latest
+    devices = scene.publishers("devices publish", 10)
+    scene.begin()
+    for n, device in enumerate(devices):
+        scene.offer([device], 30, f"up/jobs/{n}")
     scene.run(8)
 
 
