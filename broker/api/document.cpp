@@ -164,6 +164,7 @@ std::string_view path_parameter_meaning(std::string_view before) {
       {"/queues/", "The name of the queue."},
       {"/resources/", "The ID of the group."},
       {"/rules/", "The ID of the rule."},
+      {"/shares/", "The name of the group, which follows $share/."},
       {"/traces/", "The ID of the trace."},
       {"/users/", "The user name."}};
   for (const auto& [level, meaning] : meanings)

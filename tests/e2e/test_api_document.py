@@ -85,7 +85,7 @@ def test_parameters_and_failures_are_declared_as_the_node_treats_them(make_node)
                     for q in operation["parameters"]
                     if q["required"] and q["in"] == "query"
                 )
-                url = f"{path.format(id=1, topic='a')}?{query}{p['name']}="
+                url = f"{path.format(id=1, topic='a', name='a')}?{query}{p['name']}="
                 if node.api.get(url + "x")[0] != 400:  # the feature is disabled
                     continue
                 checked.add(p["name"])

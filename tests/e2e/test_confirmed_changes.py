@@ -44,6 +44,7 @@ OTHER_ROUTES = {
     "PUT /clients/{id}/commands/{commandId}",
     "DELETE /clients/{id}/commands/{commandId}",
     "DELETE /retained",
+    "DELETE /shares/{name}",
     "POST /messages",
     "POST /tokens",
     "POST /tokens/check",
