@@ -256,7 +256,8 @@ def order_of_each_strategy(scene):
     scene.start({"topics": {"shared_groups": [{"group": s, "strategy": s} for s in strategies]}})
     for strategy in strategies:
         pool = f"{strategy} receives", f"$share/{strategy}/up/jobs/#"
-        prompt, slow = (scene.receiver(*pool, kind=OrderedWorker, rate=r) for r in (None, 350))
+        prompt = scene.receiver(*pool, kind=OrderedWorker)
+        slow = scene.receiver(*pool, kind=OrderedWorker, rate=120, receive_max=10)
         if strategy in ordered:
             slow.latest = prompt.latest
     devices = scene.publishers("devices publish", 10)
