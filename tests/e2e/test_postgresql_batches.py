@@ -73,10 +73,14 @@ NEW_NUMBER = re.compile(r"\b51309\d{7}\b|0000007777[0-9a-f]{6}")
 
 
 @pytest.fixture
-def compare(database, make_node):
+def schema(database, make_node):
+    """Of the functions."""
     make_node(database.config()).stop()
-    schema = database.sql("SELECT nspname FROM pg_namespace WHERE nspname LIKE 'dunlin\\_v%'")
+    return database.sql("SELECT nspname FROM pg_namespace WHERE nspname LIKE 'dunlin\\_v%'")
 
+
+@pytest.fixture
+def compare(database, schema):
     def compare_statements(requests, whole, singly, avoided=None):
         """`avoided` is a function that the batch must call less often."""
         calls = f"pg_stat_get_xact_function_calls('{avoided}'::regproc)" if avoided else "0"
@@ -183,6 +187,40 @@ def test_expiry(compare):
     whole = "SELECT (sweep_expired(count + 1)).removed FROM request"
     singly = "SELECT sum((sweep_expired(1)).removed) FROM request, generate_series(1, count)"
     compare(requests, whole, singly, "delete_expired")
+
+
+# Sessions 1 to 20 in the order of their ids, connected to node 1. Each claim is 1.
+TWENTY_SESSIONS = """
+    CREATE TEMP TABLE request AS
+      SELECT lpad(i::text, 32, '0')::uuid AS id, i::bigint AS queue, 'u'::bytea AS name,
+          1::bigint AS one, 0::bigint AS zero, 0 AS none, true AS yes, false AS no
+        FROM generate_series(1, 20) i;
+    INSERT INTO session(id, queue, claim, node, stored, client_id, user_name)
+      SELECT id, queue, 1, 1, true, name, name FROM request"""
+
+
+def test_a_claim_locks_no_row_above_one_that_it_has_yet_to_insert(database, schema):
+    """Or it would deadlock with another node that inserts that row."""
+    call = """claim_plain(1, '{}', 0, [id], [name], [no], [one], NULL, [zero], NULL, [one], NULL)"""
+    output = database.sql(f"""
+        SET search_path = {schema}, dunlin; {TWENTY_SESSIONS};
+        DELETE FROM session WHERE queue = 3;
+        CREATE TEMP TABLE done AS {in_calls(call, "result", 20)};
+        SELECT queue FROM session WHERE xmax <> 0 ORDER BY queue""")
+    assert output.split() == ["1", "2"]
+
+
+@pytest.mark.parametrize("reached", [8, 10])
+def test_a_release_that_ends_early_leaves_the_later_sessions_alone(database, schema, reached):
+    call = """release(1, [id], [one], [yes], [no], [one], [none], [zero], [zero], [zero], '{}',
+                      '{}', 5, [none], '{}', '{}', NULL)"""
+    output = database.sql(f"""
+        SET search_path = {schema}, dunlin; {TWENTY_SESSIONS};
+        CREATE OR REPLACE FUNCTION batch_must_end(began timestamptz, reached int) RETURNS bool
+          RETURN reached >= {reached};
+        CREATE TEMP TABLE done AS {in_calls(call, sum_at(1) + " AS reached", 20)};
+        SELECT max(reached), max(queue), count(*) FROM done, session WHERE node IS NULL""")
+    assert output == f"{reached}|{reached}|{reached}"
 
 
 def test_an_unchanged_subscription_is_not_even_locked(database, make_node):

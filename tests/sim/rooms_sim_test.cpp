@@ -135,6 +135,29 @@ TEST_F(RoomsSim, ADirectMessageWaitsForOneCallOfRooms) {
   EXPECT_EQ(receiver.payloads(), "x");
 }
 
+TEST_F(RoomsSim, ARoomPassesBroadcasts) {
+  client& member = *make_rooms(1).front();
+  for (const char* topic : {"all/0", "all/1"}) {
+    join(topic, topic);
+    add_offline_members(topic, 999);
+  }
+  const auto publishers = make_publishers(61);
+  begin_backlog();
+  // Each of these is stored once, and so needs rows of its own.
+  for (size_t i = 0; i < 60; ++i)
+    publishers[i]->publish(i % 2 == 0 ? "all/0" : "all/1", std::string(600, 'x'), 1);
+  tables().on_append = [&](const inbox::append_request& r) {
+    appends_.push_back(r);
+    if (!r.bodies.empty() && rows_of_calls().size() == 1)
+      publishers.back()->publish(room(0), "x", 1);
+  };
+  write_backlog();
+  tables().on_append = nullptr;
+  const std::vector<size_t> rows = rows_of_calls();
+  EXPECT_LT(std::ranges::find(rows, size_t{200}) - rows.begin(), 20);
+  EXPECT_EQ(member.payloads(), "x");
+}
+
 class LockedRowSim : public RoomsSim {
  protected:
   LockedRowSim() {

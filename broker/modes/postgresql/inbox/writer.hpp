@@ -109,6 +109,7 @@ class writer {
     bool retransmits = false;  // its client will, so its QoS 1 messages are not written
   };
   enum class passage : uint8_t { passes, waits, omitted };
+  enum class left_out : uint8_t { nobody, broadcasts, fan_outs };  // of a call
   struct turn;
 
   queue_limits limits_within_room() const;
@@ -157,7 +158,7 @@ class writer {
   std::vector<source*> paging_;  // their lists of receivers are incomplete
   back_pressure pressure_{co_};
   absl::flat_hash_map<const void*, leaving_session> leaving_;
-  bool short_call_is_due_ = false;  // for the publishers that do not fan out
+  left_out next_leaves_out_ = left_out::nobody;
   bool is_matching_ = false, pages_are_next_ = false;
   bool appending_ = false, append_is_due_ = false, lazy_is_due_ = false;
   size_t unmatched_messages_ = 0, unmatched_writes_ = 0;

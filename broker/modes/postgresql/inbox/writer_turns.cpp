@@ -87,13 +87,18 @@ std::vector<writer::job> writer::take_turns(append_builder& b) {
                      : share_of_call(l.messages_max + l.window_max, l.bytes_max, co_.view());
   std::vector<job> complete;
   for (source* s : std::exchange(served_, {})) ready_.push_back(s);
-  // After a call with a broadcast, or a full one with other messages for many receivers, the other
-  // publishers get a short one of their own.
-  const bool is_short = short_call_is_due_ && !std::ranges::all_of(ready_, &source::fans_out);
+  // After a call with a broadcast, the other publishers get one of their own. After a full call with
+  // messages that fan out, so do those with few receivers.
+  left_out out = std::exchange(next_leaves_out_, left_out::nobody);
+  const auto is_left_out = [&out](const source* s) {
+    return out == left_out::broadcasts ? s->is_broadcasting
+                                       : out == left_out::fan_outs && s->fans_out;
+  };
+  if (std::ranges::all_of(ready_, is_left_out)) out = left_out::nobody;
   bool has_broadcast = false, has_fan_out = false;
   for (source* s : std::exchange(ready_, {})) {
     const bool has_rows = b.rows() < rows_max;
-    if (b.bytes() >= bytes_max || (is_short && s->fans_out) ||
+    if (b.bytes() >= bytes_max || is_left_out(s) ||
         !(has_rows || s->is_broadcasting || b.count_of(s->first_queue) > 0)) {
       ready_.push_back(s);
       continue;
@@ -125,7 +130,10 @@ std::vector<writer::job> writer::take_turns(append_builder& b) {
       (t.needs_pages ? paging_ : ready_).push_back(s);
   }
   const bool is_full = b.rows() >= rows_max || b.bytes() >= bytes_max;
-  short_call_is_due_ = !is_short && (has_broadcast || (has_fan_out && is_full));
+  if (out == left_out::nobody && has_broadcast)
+    next_leaves_out_ = left_out::broadcasts;
+  else if (out != left_out::fan_outs && has_fan_out && is_full)
+    next_leaves_out_ = left_out::fan_outs;
   return complete;
 }
 

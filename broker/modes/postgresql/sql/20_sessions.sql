@@ -363,8 +363,7 @@ END $$;
 
 -- `finished_counts` says how many of the finished ranges belong to each session.
 -- `will_grace_s`: with flag_will_is_soft(), the will waits at least this long for its client to return.
--- Returns how many sessions it has reached in time, then the nodes that wait for them. It may have
--- released some later ones too, for which the repetition does nothing.
+-- Returns how many sessions it has reached in time, then the nodes that wait for them.
 CREATE FUNCTION release(n int, ids uuid[], claims bigint[], had_client bool[], keeps_will bool[],
                         expiries bigint[], flag_sets int[], acks bigint[], releases bigint[],
                         sents bigint[], routed_queues bigint[], routed_packets int[],
@@ -383,11 +382,15 @@ BEGIN
       releases, sents, finished_counts, resumes) u(id, claim, had_client, keeps_will, expiry_s, flags,
       acked, released, sent, ranges, resume)
   LOOP
+    IF reached = slice_end AND plain IS NOT NULL THEN
+      PERFORM release_plain(plain, reached, ids, expiries, flag_sets, releases, sents, resumes);
+      plain := NULL;
+    END IF;
     EXIT WHEN batch_must_end(began, reached);
     IF reached = slice_end THEN
       slice_end := end_of_slice(reached, cardinality(ids));
-      plain := release_plain(n, reached, slice_end, ids, claims, had_client, keeps_will, expiries,
-                             flag_sets, acks, releases, sents, finished_counts, resumes);
+      plain := lock_for_release(n, reached, slice_end, ids, claims, had_client, keeps_will, expiries,
+                                flag_sets, acks, sents, finished_counts);
     END IF;
     reached := reached + 1;
     CONTINUE WHEN reached = ANY(plain);
@@ -429,6 +432,9 @@ BEGIN
     waiters := waiters || s.waiting;
     PERFORM park(s);
   END LOOP;
+  IF plain IS NOT NULL THEN
+    PERFORM release_plain(plain, reached, ids, expiries, flag_sets, releases, sents, resumes);
+  END IF;
   UPDATE received SET routed = true WHERE ctid = ANY(ARRAY(
     SELECT (SELECT r.ctid FROM received r WHERE r.queue = u.queue AND r.packet = u.packet)
       FROM unnest(routed_queues, routed_packets) u(queue, packet)));

@@ -186,7 +186,8 @@ BEGIN
   IF running IS NOT NULL AND cardinality(written) IS DISTINCT FROM cardinality(ids) THEN
     SELECT coalesce(string_agg(int8send(queues[at]), ''), '') INTO skipped
       FROM (SELECT generate_series(1, cardinality(ids)) EXCEPT SELECT unnest(written)) u(at)
-      WHERE (SELECT t.queue = queues[at] FROM session t WHERE t.id = ids[at]);  -- or it has ended
+      WHERE (SELECT t.queue = queues[at] AND (t.stored OR counts[at] = 0)  -- or it has ended
+             FROM session t WHERE t.id = ids[at]);
   END IF;
   IF finished IS NOT NULL THEN
     DELETE FROM chunk k USING unnest(finished) f(at)

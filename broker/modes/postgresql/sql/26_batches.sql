@@ -20,16 +20,23 @@ DECLARE
   plain int[]; owners int[]; r record;
 BEGIN
   IF cardinality(ids) < batch_sessions_min() THEN RETURN results; END IF;
-  -- As a WHERE clause, the condition would keep the other rows from being locked in their order.
-  SELECT array_agg(at) FILTER (WHERE s.stored AND NOT clean[at] AND s.claim <= known_claims[at]
-        AND s.user_name = users[at]
-        AND CASE WHEN s.node IS NULL THEN s.will IS NULL AND s.expires > now()
-            ELSE s.node = ANY(gone) AND s.expires IS NULL AND s.expiry_s > 0 AND s.presence IS NULL
-              AND (s.will IS NULL
-                   OR (SELECT true FROM received p WHERE p.queue = s.queue AND p.packet = 0) IS NULL) END),
-      array_agg(coalesce(s.node, 0))
-    INTO plain, owners FROM generate_series(reached + 1, slice_end) at
-      LEFT JOIN LATERAL (SELECT * FROM session WHERE id = ids[at] FOR UPDATE) s ON true;
+  -- It stops at the first missing row, which claim() has to insert before any higher one is locked.
+  WITH RECURSIVE locked(at, owner, is_plain) AS (
+      SELECT reached, 0, false
+    UNION ALL
+      SELECT at + 1, coalesce(s.node, 0), s.stored AND NOT clean[at + 1] AND s.claim <= known_claims[at + 1]
+          AND s.user_name = users[at + 1]
+          AND CASE WHEN s.node IS NULL THEN s.will IS NULL AND s.expires > now()
+              ELSE s.node = ANY(gone) AND s.expires IS NULL AND s.expiry_s > 0 AND s.presence IS NULL
+                AND (s.will IS NULL
+                     OR (SELECT true FROM received p WHERE p.queue = s.queue AND p.packet = 0) IS NULL) END
+        FROM locked, LATERAL (SELECT * FROM session WHERE id = ids[at + 1] FOR UPDATE) s
+        WHERE at < slice_end)
+  SELECT array_agg(at) FILTER (WHERE is_plain), array_agg(owner) INTO plain, owners
+    FROM locked WHERE at > reached;
+  -- The next slice begins after that row. Among new sessions, it is not worth a try for each one.
+  results := results[:greatest(cardinality(owners) + 1,
+                               CASE WHEN plain IS NULL THEN batch_sessions_min() END)];
   IF plain IS NULL THEN RETURN results; END IF;
   FOR r IN UPDATE session t SET node = n, claim = u.number, pace = u.number, expires = NULL, due = NULL,
         waiting = NULL, sent = CASE WHEN t.node IS NULL THEN t.sent ELSE t.next END,
@@ -47,15 +54,16 @@ BEGIN
   RETURN results;
 END $$;
 
--- Part of release(). Locks a slice, and takes its sessions offline whose rows alone change: they stay,
--- have no will and no messages to delete or to return, and nobody waits. Returns these elements.
-CREATE FUNCTION release_plain(n int, reached int, slice_end int, ids uuid[], claims bigint[],
-                              had_client bool[], keeps_will bool[], expiries bigint[], flag_sets int[],
-                              acks bigint[], releases bigint[], sents bigint[], finished_counts int[],
-                              resumes bytea[]) RETURNS int[] LANGUAGE plpgsql AS $$
+-- Part of release(). Locks a slice, and returns its elements for which only the session's row changes:
+-- it stays, has no will and no messages to delete or to return, and nobody waits for it.
+CREATE FUNCTION lock_for_release(n int, reached int, slice_end int, ids uuid[], claims bigint[],
+                                 had_client bool[], keeps_will bool[], expiries bigint[], flag_sets int[],
+                                 acks bigint[], sents bigint[], finished_counts int[]) RETURNS int[]
+LANGUAGE plpgsql AS $$
 DECLARE plain int[];
 BEGIN
   IF cardinality(ids) < batch_sessions_min() THEN RETURN NULL; END IF;
+  -- As a WHERE clause, the condition would keep the other rows from being locked in their order.
   SELECT array_agg(at) FILTER (WHERE s.claim = claims[at] AND s.node = n AND s.waiting IS NULL
         AND had_client[at] AND expiries[at] > 0
         AND flag_sets[at] & (flag_out_of_step() | flag_will_is_soft() | flag_has_left_group()
@@ -65,15 +73,22 @@ BEGIN
              AND (SELECT true FROM received p WHERE p.queue = s.queue AND p.packet = 0) IS NULL))
     INTO plain FROM generate_series(reached + 1, slice_end) at,
       LATERAL (SELECT * FROM session WHERE id = ids[at] FOR UPDATE) s;
-  IF plain IS NULL THEN RETURN NULL; END IF;
+  RETURN plain;
+END $$;
+
+-- Takes those of them offline that release() has reached. The node sends the others again, and they
+-- must have no new owner by then.
+CREATE FUNCTION release_plain(plain int[], reached int, ids uuid[], expiries bigint[], flag_sets int[],
+                              releases bigint[], sents bigint[], resumes bytea[]) RETURNS void
+LANGUAGE plpgsql AS $$
+BEGIN
   UPDATE session t SET node = NULL, presence = NULL, will = NULL, former_will = NULL, sent = sents[at],
       flags = flag_sets[at], released = greatest(t.released, releases[at]), resume = resumes[at],
       expiry_s = expiries[at], expires = coalesce(u.ends, 'infinity'), due = u.ends,
       will_due = least(now() + t.will_delay_s * interval '1 s', u.ends)
     FROM (SELECT at, now() + nullif(expiries[at], 4294967295) * interval '1 s' AS ends
-          FROM unnest(plain) at) u
+          FROM unnest(plain) at WHERE at <= reached) u
     WHERE t.id = ANY(ARRAY[ids[at]]);
-  RETURN plain;
 END $$;
 
 -- Part of subscribe(). Stores the subscriptions that are not shared, and whose order does not matter
@@ -132,6 +147,7 @@ END $$;
 
 COMMENT ON FUNCTION end_of_slice IS 'inherits';
 COMMENT ON FUNCTION claim_plain IS 'inherits';
+COMMENT ON FUNCTION lock_for_release IS 'inherits';
 COMMENT ON FUNCTION release_plain IS 'inherits';
 COMMENT ON FUNCTION subscribe_plain IS 'inherits';
 COMMENT ON FUNCTION refuse_plain IS 'inherits';
