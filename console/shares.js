@@ -38,7 +38,8 @@ export async function share(page, name) {
   const here = path`/api/v1/shares/${name}`;
   const [said, filters] = [el('p', {role: 'status'}), el('div')];
   const remove = async (s) => {
-    if (!await sure(`Delete the messages of $share/${name}/${s.filter}, and end the sessions of its members?`, 'Remove')) return;
+    if (!await sure(`Delete the messages of $share/${name}/${s.filter}, and end the sessions of its members? `
+      + 'They also lose their other subscriptions and messages.', 'Remove')) return;
     await call('DELETE', `${here}?filter=${encodeURIComponent(s.filter)}`).then(
       (r) => fill(said, `${count(r.messages ?? 0, 'message')} deleted, ${count(r.sessions ?? 0, 'session')} ended.`),
       (e) => fill(said, failure(e)));

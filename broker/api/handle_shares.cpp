@@ -54,12 +54,17 @@ struct share_removal : std::enable_shared_from_this<share_removal> {
   static constexpr std::chrono::milliseconds look_interval{50};
 
   void look() {
-    find_shares(p, what, share_scope::cluster,
-                [me = shared_from_this()](const absl::StatusOr<Shares>& all) {
-                  if (!all.ok()) return me->done(shares_unavailable(all.status()));
-                  if (!all->shares().empty()) return me->remove(all->shares(0));
-                  me->done(me->has_begun ? json_response(me->result) : no_such_share(me->what));
-                });
+    find_shares(
+        p, what, share_scope::cluster,
+        [me = shared_from_this()](const absl::StatusOr<Shares>& all) {
+          if (!all.ok()) return me->done(shares_unavailable(all.status()));
+          // Without a database, only that node knows its members.
+          if (!me->p->database && !all->not_heard().empty())
+            return me->done(error_response(503, "node " + all->not_heard(0) + " did not respond",
+                                           "try again when all nodes are up and run 0.8 or later"));
+          if (!all->shares().empty()) return me->remove(all->shares(0));
+          me->done(me->has_begun ? json_response(me->result) : no_such_share(me->what));
+        });
   }
 
   void remove(const Share& s) {
@@ -122,7 +127,8 @@ void add_shares(router& r, const std::shared_ptr<const node_provider>& p) {
               param::cursor()});
   r.add("DELETE", "/api/v1/shares/{name}", right::operate, with(p, remove_share))
       .describe<RemovedShare>(
-          "Deletes the messages of a shared subscription, and ends its members' sessions. "
+          "Deletes the messages of a shared subscription, and ends its members' sessions, with "
+          "their other subscriptions and messages. "
           "409 while it is declared or has a connected member.")
       .query({param::required_text("filter", mqtt::valid_topic_filter, "is not a topic filter")
                   .about("The topic filter, without $share/NAME/.")});

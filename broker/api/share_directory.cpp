@@ -133,15 +133,14 @@ void find_shares(const std::shared_ptr<const node_provider>& p, const share_quer
   if (!p->shares) return done(Shares{});
   const bool is_scrape = scope == share_scope::scrape;
   const auto timeout = absl::UnavailableError("the node did not respond in time");
-  const shares_reply answer = is_scrape ? or_after(*p, seconds(2), timeout, done) : done;
-  const auto with_own = [p, q, scope, is_scrape, answer](absl::StatusOr<Shares> own) {
-    if (!own.ok() || scope == share_scope::node) return answer(std::move(own));
+  const auto with_own = [p, q, scope, is_scrape, done](absl::StatusOr<Shares> own) {
+    if (!own.ok() || scope == share_scope::node) return done(std::move(own));
     const auto& has_queues = p->shares->has_stored_queues;
     if (is_scrape && own->shares().empty() && !(has_queues && has_queues()))
-      return answer(std::move(own));
-    const shares_reply with_others = [p, q, own, answer](const absl::StatusOr<Shares>& others) {
-      if (!others.ok()) return answer(others);
-      add_stored_shares(p, q, join_shares(*own, *others, q.most, add_node_figures), answer);
+      return done(std::move(own));
+    const shares_reply with_others = [p, q, own, done](const absl::StatusOr<Shares>& others) {
+      if (!others.ok()) return done(others);
+      add_stored_shares(p, q, join_shares(*own, *others, q.most, add_node_figures), done);
     };
     ask_other_nodes(p, q,
                     is_scrape ? or_after(*p, seconds(1), Shares{}, with_others) : with_others);

@@ -47,7 +47,7 @@ void find_shares(const std::shared_ptr<const node_provider>& p, const share_quer
 // Keeps the first share_members_max members: the connected ones, then those that hold the most.
 void rank_members(Share& s);
 
-// The Prometheus text. It has no samples if the figures are not available in time.
+// The Prometheus text. It lacks the groups whose figures are not available within 2 s.
 void share_metrics(const std::shared_ptr<const node_provider>& p,
                    const std::function<void(std::string)>& done);
 

@@ -1,6 +1,9 @@
 // The metrics of shared subscriptions. A series is the sum over the filters of one group.
 #include <deque>
 #include <map>
+#include <mutex>
+#include <optional>
+#include <utility>
 
 #include "broker/api/share_directory.hpp"
 #include "broker/operate/metrics/prometheus_text.hpp"
@@ -9,6 +12,7 @@ namespace dunlin::api {
 namespace {
 
 constexpr size_t unlisted_shares_max = 100;
+constexpr std::chrono::seconds share_scrape_timeout{2};
 
 using shares_by_name = std::map<std::string, std::vector<Share>>;
 
@@ -46,13 +50,27 @@ struct share_scrape : std::enable_shared_from_this<share_scrape> {
   void read(const share_query& q) {
     find_shares(p, q, share_scope::scrape,
                 [me = shared_from_this(), q](const absl::StatusOr<Shares>& page) {
-                  if (!page.ok()) return me->done(render_shares({}));
-                  q.name.empty() ? me->take_first(*page) : me->take_listed(q.name, *page);
-                  if (me->unread.empty()) return me->done(render_shares(me->found));
-                  const share_query next = std::move(me->unread.front());
-                  me->unread.pop_front();
-                  me->read(next);
+                  std::optional<share_query> next;
+                  if (page.ok()) next = me->take(q, *page);
+                  next ? me->read(*next) : me->finish();
                 });
+  }
+
+  // Returns what is to be read next.
+  std::optional<share_query> take(const share_query& q, const Shares& page) {
+    const std::lock_guard lock(mutex);
+    if (!done) return std::nullopt;
+    if (q.name.empty()) {
+      take_first(page);
+    } else {
+      partial.insert(partial.end(), page.shares().begin(), page.shares().end());
+      if (!page.next().empty()) return share_query{.name = q.name, .after = page.next()};
+      found[q.name] = std::exchange(partial, {});
+    }
+    if (unread.empty()) return std::nullopt;
+    share_query next{.name = std::move(unread.front())};
+    unread.pop_front();
+    return next;
   }
 
   void take_first(const Shares& page) {
@@ -61,8 +79,10 @@ struct share_scrape : std::enable_shared_from_this<share_scrape> {
     const auto is_whole = [&](const std::string& name) { return end.empty() || name + '/' < end; };
     const auto configuration = p->configuration();
     for (const auto& g : configuration->values.topics().shared_groups()) {
-      found.try_emplace(g.group());
-      if (!is_whole(g.group())) unread.push_back({.name = g.group()});
+      if (is_whole(g.group()))
+        found.try_emplace(g.group());
+      else
+        unread.push_back(g.group());
     }
     const size_t most = found.size() + unlisted_shares_max;
     for (const Share& s : page.shares())
@@ -70,15 +90,21 @@ struct share_scrape : std::enable_shared_from_this<share_scrape> {
         found[s.name()].push_back(s);
   }
 
-  void take_listed(const std::string& name, const Shares& page) {
-    for (const Share& s : page.shares()) found[name].push_back(s);
-    if (!page.next().empty()) unread.push_back({.name = name, .after = page.next()});
+  // Only the first call has an effect.
+  void finish() {
+    std::unique_lock lock(mutex);
+    const auto answer = std::exchange(done, nullptr);
+    const shares_by_name all = std::exchange(found, {});
+    lock.unlock();
+    if (answer) answer(render_shares(all));
   }
 
   std::shared_ptr<const node_provider> p;
+  std::mutex mutex;
   std::function<void(std::string)> done;
-  shares_by_name found;
-  std::deque<share_query> unread;
+  shares_by_name found;  // only complete groups
+  std::vector<Share> partial;
+  std::deque<std::string> unread;
 };
 
 }  // namespace
@@ -89,6 +115,7 @@ void share_metrics(const std::shared_ptr<const node_provider>& p,
   const auto scrape = std::make_shared<share_scrape>();
   scrape->p = p;
   scrape->done = done;
+  p->after(share_scrape_timeout, [scrape] { scrape->finish(); });
   scrape->read({});
 }
 

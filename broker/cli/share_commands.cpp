@@ -94,10 +94,10 @@ void add_share_commands(command_line& c) {
   CLI::App& show_one =
       c.ask(shares, "show", "show the filters of a group, and what each member holds",
             [s](const node_command& n) { return print_shares(n, share_path(*s), s->most, true); });
-  CLI::App& remove =
-      c.ask(shares, "remove",
-            "delete the messages of a shared subscription, and end its offline members' sessions",
-            [s](const node_command& n) { return remove_share(n, *s); });
+  CLI::App& remove = c.ask(shares, "remove",
+                           "delete the messages of a shared subscription, and end its offline "
+                           "members' sessions, with their other subscriptions and messages",
+                           [s](const node_command& n) { return remove_share(n, *s); });
   for (CLI::App* command : {&show_one, &remove})
     command->add_option("NAME", s->name, "the name of the group, which follows $share/")
         ->required();

@@ -27,6 +27,8 @@ class share_listing : public std::enable_shared_from_this<share_listing> {
   }
 
  private:
+  static constexpr size_t sample_max = 1000;  // of a member's queue; the rest is extrapolated
+
   struct entry {
     api::Share figures;
     uint32_t share = 0;
@@ -81,11 +83,14 @@ class share_listing : public std::enable_shared_from_this<share_listing> {
   void add_member(session& s, const std::vector<membership>& groups) {
     const core::outgoing& o = s.state().to_client;
     std::map<uint32_t, holding> by_share;
+    size_t sampled = 0;
     o.for_each_from(0, [&](const core::delivery& d, core::outgoing::stage at, bool in_flight) {
       if (d.share && at != core::outgoing::stage::done)
         ++(in_flight ? by_share[d.share].sent : by_share[d.share].unsent);
-      return true;
+      return in_flight || ++sampled < sample_max;
     });
+    for (auto& [share, h] : by_share)
+      h.unsent = h.unsent * o.queued_messages() / std::max<size_t>(sampled, 1);
     if (const auto* link = node_.inboxes ? inbox::session_link::of(s) : nullptr)
       link->inbox_cursor().for_each_share_in_flight(o, [&](uint32_t i) { ++by_share[i].sent; });
     const uint64_t average_bytes = o.queued_bytes() / std::max<size_t>(o.queued_messages(), 1);

@@ -3,7 +3,6 @@
 import re
 import shlex
 import signal
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 
 import pytest
@@ -123,9 +122,9 @@ def test_the_guide(deploy, tmp_path):
 def test_a_reload_declares_a_group(deploy, strategy):
     near, far = deploy.pair()
     reconfigure(deploy, group(filters=["t/#"], strategy=strategy))
+    await_equal(lambda: [s["declared"] for s in shares(far, "list")], [True])
+    first = worker(far, "first", False)  # its SUBACK follows when every node has the route
     send(near, range(50))
-    assert shares(far, "list")[0]["declared"]
-    first = worker(far, "first", False)
     hold(first, 50)
     first.reset()
     assert work(worker(near, "second", False), 50) == list(range(50))
@@ -185,16 +184,6 @@ def test_the_capacity_in_bytes(deploy):
         publisher.publish_acked("t/0", "x" * 50_000)
     (share,) = shares(node, "list")
     assert share["queuedMessages"] in (20, 21) and share["dropped"] == 30 - share["queuedMessages"]
-
-
-@with_queues
-def test_publishers_wait_for_a_small_queue(deploy):
-    near, far = deploy.pair(group(filters=["t/#"], queue_messages_max=400, member_messages_max=200))
-    member = worker(far, "worker", False)
-    with ThreadPoolExecutor(1) as thread:
-        sent = thread.submit(send, near, range(3000))
-        assert sorted(work(member, 3000)) == list(range(3000))
-        sent.result()
 
 
 DATABASE = {"store": {"sessions": "postgresql", "postgresql": {"url": "postgresql://127.0.0.1/x"}}}

@@ -109,13 +109,20 @@ uint32_t tables::append_to_full(session& s, const inbox::queue_change& c,
   return taken;
 }
 
+const inbox::group_capacity* tables::capacity_of(const session& s,
+                                                 const inbox::queue_limits& l) const {
+  if (!s.is_group || l.groups.empty()) return nullptr;
+  for (const auto& [of, row] : subscriptions_)
+    for (const inbox::group_capacity& g : l.groups)
+      if (of.second == s.id && row.filter.starts_with(g.prefix)) return &g;
+  return nullptr;
+}
+
 inbox::queue_limits tables::limits_of(const session& s, inbox::queue_limits l) const {
-  if (!s.is_group || l.groups.empty()) return l;
-  const auto own =
-      std::ranges::find(subscriptions_, s.id, [](const auto& i) { return i.first.second; });
-  const core::amount most = l.of_group(own->second.filter);
-  l.messages_max = most.messages;
-  l.bytes_max = most.bytes;
+  if (const inbox::group_capacity* own = capacity_of(s, l)) {
+    l.messages_max = own->most.messages;
+    l.bytes_max = own->most.bytes;
+  }
   return l;
 }
 
@@ -129,7 +136,7 @@ void tables::append_to_groups(const inbox::append_request& r, inbox::append_resu
     inbox::queue_limits l = limits_of(*group, r.limits);
     const bool fits = group->messages + all.size() <= l.messages_max &&
                       bytes <= std::min(l.bytes_max, room_.offline);
-    if (l.drops_oldest) {
+    if (l.drops_oldest && capacity_of(*group, l)) {
       l.messages_max = std::max(l.messages_max, group->messages);
       l.bytes_max = std::max(l.bytes_max, group->bytes);
     }

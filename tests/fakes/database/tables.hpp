@@ -133,6 +133,8 @@ class tables {
 
   queue_room room_of_queues(const inbox::queue_limits& l) const;
   bool is_read(const session& s) const;
+  // Null unless `s` is a group with a capacity of its own.
+  const inbox::group_capacity* capacity_of(const session& s, const inbox::queue_limits& l) const;
   // With the capacity of the group, if `s` is one.
   inbox::queue_limits limits_of(const session& s, inbox::queue_limits l) const;
   void note_session_end(const session& s);

@@ -1,5 +1,10 @@
 #include "broker/modes/postgresql/admin/stored_shares.hpp"
 
+#include <memory>
+#include <mutex>
+#include <utility>
+#include <vector>
+
 #include "broker/modes/postgresql/inbox/store.hpp"
 #include "broker/mqtt/topic.hpp"
 
@@ -48,21 +53,61 @@ api::Shares to_shares(const postgresql::rows& all, size_t most) {
   return page;
 }
 
+void query_shares(database_queries& queries, const api::share_query& q,
+                  const api::shares_reply& done) {
+  using postgresql::bytea;
+  const std::string start = q.name.empty() ? "" : mqtt::shared_filter{q.name, q.filter}.text();
+  const std::string after = "$share/" + q.after;
+  queries.execute("list_shares",
+                  postgresql::parameters(bytea{start}, !q.filter.empty(), bytea{after},
+                                         static_cast<int32_t>(q.most + 1),
+                                         int32_t{q.with_members ? api::share_members_max : 0}),
+                  [most = q.most, done](const absl::StatusOr<postgresql::rows>& all) {
+                    all.ok() ? done(to_shares(*all, most)) : done(all.status());
+                  });
+}
+
+// The default query, which every scrape makes. Those that come while one runs share the next one.
+class share_overview : public std::enable_shared_from_this<share_overview> {
+ public:
+  explicit share_overview(database_queries& queries) : queries_(queries) {}
+
+  void read(const api::shares_reply& done) {
+    std::unique_lock lock(mutex_);
+    waiting_.push_back(done);
+    if (std::exchange(is_running_, true)) return;
+    lock.unlock();
+    run_next();
+  }
+
+ private:
+  void run_next() {
+    std::unique_lock lock(mutex_);
+    const std::vector<api::shares_reply> all = std::exchange(waiting_, {});
+    is_running_ = !all.empty();
+    lock.unlock();
+    if (all.empty()) return;
+    query_shares(queries_, {},
+                 [me = shared_from_this(), all](const absl::StatusOr<api::Shares>& page) {
+                   for (const api::shares_reply& done : all) done(page);
+                   me->run_next();
+                 });
+  }
+
+  database_queries& queries_;
+  std::mutex mutex_;
+  std::vector<api::shares_reply> waiting_;
+  bool is_running_ = false;
+};
+
 }  // namespace
 
 void add_stored_shares(api::share_directory& to, database_queries& queries,
                        postgresql::database& db, const inbox_gate& inboxes) {
-  using postgresql::bytea;
-  to.stored = [&queries](const api::share_query& q, const api::shares_reply& done) {
-    const std::string start = q.name.empty() ? "" : mqtt::shared_filter{q.name, q.filter}.text();
-    const std::string after = "$share/" + q.after;
-    queries.execute("list_shares",
-                    postgresql::parameters(bytea{start}, !q.filter.empty(), bytea{after},
-                                           static_cast<int32_t>(q.most + 1),
-                                           int32_t{q.with_members ? api::share_members_max : 0}),
-                    [most = q.most, done](const absl::StatusOr<postgresql::rows>& all) {
-                      all.ok() ? done(to_shares(*all, most)) : done(all.status());
-                    });
+  const auto overview = std::make_shared<share_overview>(queries);
+  to.stored = [&queries, overview](const api::share_query& q, const api::shares_reply& done) {
+    const bool is_default = q.name.empty() && q.after.empty() && q.most == api::share_query{}.most;
+    is_default ? overview->read(done) : query_shares(queries, q, done);
   };
   to.has_stored_queues = [&inboxes] { return inboxes.routes.load()->has_groups(); };
   to.release_queue = [&db](const api::Share& s) {

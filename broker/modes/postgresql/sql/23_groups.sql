@@ -34,7 +34,7 @@ BEGIN
     ELSIF EXISTS (SELECT FROM session WHERE id = g.id AND queue = g.queue) THEN
       took := 0;
       SELECT * INTO s FROM session WHERE id = g.id;
-      IF drops_oldest THEN  -- a queue that is over its capacity keeps its size
+      IF drops_oldest AND own IS NOT NULL THEN  -- over its own capacity, a queue keeps its size
         messages_max := greatest(messages_max, s.messages);
         bytes_max := greatest(bytes_max, s.bytes);
       END IF;

@@ -216,14 +216,14 @@ END $$;
 
 -- Shared subscriptions ------------------------------------------------------------------------------
 
--- The messages of a group in a member's queue. Beyond 1,000 chunks, it extrapolates.
-CREATE FUNCTION count_held(s session, group_id uuid) RETURNS bigint LANGUAGE plpgsql STABLE AS $$
+-- The messages of each group in a member's queue. Beyond 1,000 chunks, it extrapolates.
+CREATE FUNCTION count_held(s session) RETURNS TABLE(of_group uuid, held bigint) LANGUAGE plpgsql STABLE AS $$
 BEGIN
-  RETURN (SELECT count(*) FILTER (WHERE k.origin = group_id) * s.messages / greatest(sum(k.count), 1)
-    FROM (SELECT origin, count FROM chunk WHERE queue = s.queue AND last > s.acked ORDER BY last LIMIT 1000) k);
+  RETURN QUERY SELECT k.origin, (count(*) * s.messages / sum(sum(k.count)) OVER ())::bigint
+    FROM (SELECT origin, count FROM chunk WHERE queue = s.queue AND last > s.acked ORDER BY last LIMIT 1000) k
+    GROUP BY k.origin;
 EXCEPTION WHEN OTHERS THEN  -- a damaged member can still be listed and ended
   IF NOT is_data_error(SQLSTATE) THEN RAISE; END IF;
-  RETURN s.messages;
 END $$;
 
 -- The groups whose "$share/name/filter" begins with `start`, or with `is_whole` equals it. The arrays
@@ -233,13 +233,21 @@ RETURNS TABLE(share bytea, queued bigint, queued_bytes bigint, lost bigint, held
               offline bigint, client_ids bytea[], nodes text[], persistent bool[], qos int[], holds bigint[])
 LANGUAGE plpgsql STABLE SET enable_seqscan = off SET enable_bitmapscan = off SET enable_hashjoin = off
 SET enable_mergejoin = off AS $$
+DECLARE ids uuid[]; filters bytea[]; counts jsonb;
 BEGIN
-  RETURN QUERY SELECT b.filter, g.messages, g.bytes,
-      CASE WHEN g.drops_queue = g.queue THEN g.dropped ELSE 0 END, m.*
+  SELECT array_agg(b.session), array_agg(b.filter) INTO ids, filters
     FROM (SELECT x.session, x.filter FROM subscription x
           WHERE x.options & option_group() <> 0 AND x.filter > after
             AND CASE WHEN is_whole THEN x.filter ELSE substr(x.filter, 1, length(start)) END = start
-          ORDER BY x.filter LIMIT most) b
+          ORDER BY x.filter LIMIT most) b;
+  -- By member and group. A member of many groups is read once.
+  SELECT jsonb_object_agg(s.id::text || h.of_group, h.held) INTO counts
+    FROM session s, count_held(s) h
+    WHERE s.id = ANY(ARRAY(SELECT DISTINCT y.session FROM subscription y WHERE y.key = ANY(ids)))
+      AND s.messages > 0 AND h.of_group IS NOT NULL;
+  RETURN QUERY SELECT b.filter, g.messages, g.bytes,
+      CASE WHEN g.drops_queue = g.queue THEN g.dropped ELSE 0 END, m.*
+    FROM unnest(ids, filters) b(session, filter)
       JOIN session g ON g.id = ANY(ARRAY[b.session]),
       LATERAL (
         SELECT coalesce(sum(t.count), 0)::bigint, count(t.node), count(*) - count(t.node),
@@ -251,7 +259,7 @@ BEGIN
           FROM (SELECT u.*, row_number() OVER (ORDER BY u.node IS NULL, u.count DESC) AS rank FROM (
             SELECT s.client_id, s.stored, y.options,
                 (SELECT o.name FROM node o WHERE o.id = s.node AND NOT o.expelled AND s.expires IS NULL) AS node,
-                CASE WHEN s.messages > 0 THEN count_held(s, g.id) ELSE 0 END AS count
+                coalesce((counts ->> (s.id::text || g.id))::bigint, 0) AS count
               FROM subscription y JOIN session s ON s.id = ANY(ARRAY[y.session])
               WHERE y.key = g.id OFFSET 0) u) t) m
     ORDER BY b.filter;

@@ -188,14 +188,17 @@ SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
   result_bytes_max constant int := 65536;
   c record; s session; e ended_session; swept record; result bytea := ''; taken bigint[] := '{}';
+  has_group bool := false;
 BEGIN
   FOR c IN SELECT * FROM unnest(ids, queues, counts, reasons) u(id, queue, count, reason) LOOP
     SELECT * INTO s FROM session WHERE id = c.id FOR UPDATE;
     IF s.queue = c.queue OR FOUND AND s.client_id IS NULL THEN
+      has_group := has_group OR s.client_id IS NULL;
       PERFORM write_queue(add_drops(s, 0, 0, c.count, c.reason));
     END IF;
   END LOOP;
-  IF most = 0 THEN RETURN int4send(0) || int8send(0); END IF;
+  -- Publishers wait for the row of a group, so the sweep is left to the next call.
+  IF most = 0 OR has_group THEN RETURN int4send((most > 0)::int) || int8send(0); END IF;
   swept := sweep_expired(most);
   FOR e IN SELECT * FROM ended_session ORDER BY queue LIMIT most FOR UPDATE SKIP LOCKED LOOP
     taken := taken || e.queue;
