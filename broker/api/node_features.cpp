@@ -35,6 +35,7 @@ bool all_known_to_have(const feature_list& needed, const operate::cluster_facts&
                        const known_features& known) {
   return std::ranges::all_of(cluster.others, [&](const operate::member_facts& m) {
     if (m.standing == "dead" || m.standing == "left") return true;
+    if (m.lacks_grants) return false;  // a reload has turned that feature off since it was asked
     return std::ranges::any_of(known.processes, [&](const known_features::process& p) {
       return p.node == m.name && p.started_ms == m.started_ms &&
              !first_missing_feature(p.index, needed);
@@ -78,8 +79,8 @@ void when_all_nodes_have(feature_list needed, const std::shared_ptr<const cluste
         known && all_known_to_have(needed, *cluster, *known))
       return store();
     const auto decide = [needed, p, done, store, asked = *cluster](const gathered<Index>& others) {
-      if (const auto refusal = refusal_for_features(needed, others)) return done(*refusal);
       p->features->store(features_of_processes(asked, others));
+      if (const auto refusal = refusal_for_features(needed, others)) return done(*refusal);
       store();
     };
     gather<Index>(p, index_request(), done, decide);

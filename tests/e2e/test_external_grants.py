@@ -335,9 +335,7 @@ def test_a_node_without_the_key_is_named_and_stops_new_grants(start, tmp_path):
     node, other = start(external_grants=True)
     grant(node, "bob", ROOM, MUTE)
     run(node, "catalog", "save", tmp_path / "catalog")
-    other.stop()
-    other.config["access"] = other.config["access"] | {"external_grants": False}
-    other.start()
+    change(other, "access", external_grants=False)  # `node` has already seen it with the key
     expect_no_new_grants_beside(node, other, tmp_path / "catalog")
     change(other, "access", external_grants=True)
     grant(node, "eve", MUTE)
