@@ -92,7 +92,7 @@ class user_purge : public std::enable_shared_from_this<user_purge> {
   void begin_pass() {
     has_found_ = false;
     const auto me = shared_from_this();
-    check_dead_nodes([me] {
+    check_absent_nodes([me] {
       me->end_own_sessions({}, [me] {
         me->ask_other_nodes([me] { me->end_stored_sessions("", [me] { me->end_pass(); }); });
       });
@@ -108,11 +108,23 @@ class user_purge : public std::enable_shared_from_this<user_purge> {
                           "expired, and repeat the purge"));
   }
 
-  void check_dead_nodes(const step& then) {
+  // Without a database, no node lists a session while it moves. Null: none is leaving.
+  static const std::string* leaving_node(const operate::cluster_facts& c) {
+    if (c.self.leaving) return &c.self.name;
+    const auto other = std::ranges::find_if(c.others, &operate::member_facts::leaving);
+    return other == c.others.end() ? nullptr : &other->name;
+  }
+
+  void check_absent_nodes(const step& then) {
     if (!node_->cluster) return then();
-    if (node_->configuration()->values.store().sessions() == proto::Store::MEMORY) return then();
     node_->cluster([me = shared_from_this(), then](const std::optional<operate::cluster_facts>& c) {
       if (!c) return me->finish(node_timeout());
+      if (const std::string* name = me->node_->database ? nullptr : leaving_node(*c))
+        return me->finish(error_response(
+            503, "node " + clean(*name) + " is leaving, and may be moving sessions of the user",
+            "repeat the purge when that node has stopped"));
+      if (me->node_->configuration()->values.store().sessions() == proto::Store::MEMORY)
+        return then();
       const auto dead = std::ranges::find_if(
           c->others, [](const auto& m) { return m.standing == "dead" && !m.expelled; });
       if (dead == c->others.end()) return then();

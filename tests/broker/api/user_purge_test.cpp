@@ -82,6 +82,8 @@ TEST_F(UserPurgeTest, FailsWhileAnotherNodeMayHaveSessions) {
     EXPECT_EQ(r.status, 503);
     EXPECT_NE(r.body.find("node n2"), std::string::npos) << r.body;
   }
+  add_node({.name = "n2", .standing = "alive", .leaving = true});
+  EXPECT_NE(purge().body.find("node n2 is leaving"), std::string::npos);
   add_node({.name = "n2", .standing = "dead"});
   EXPECT_EQ(purge().status, 503);
   add_node({.name = "n2", .standing = "dead", .expelled = true});
