@@ -130,10 +130,13 @@ class batch_results {
   int due_;
 };
 
+// The memory of the copies, with their bookkeeping while they wait.
 uint64_t bytes_of_copies(const PublishBatch& in, const operate::publication& m) {
-  uint64_t each = m.payload.size() + m.content_type.size() + m.response_topic.size() +
-                  in.correlation_data_base64().size();
-  for (const auto& [name, value] : m.user_properties) each += name.size() + value.size();
+  constexpr uint64_t bytes_per_copy = 1024, bytes_per_property = 64;
+  uint64_t each = bytes_per_copy + m.payload.size() + m.content_type.size() +
+                  m.response_topic.size() + in.correlation_data_base64().size();
+  for (const auto& [name, value] : m.user_properties)
+    each += bytes_per_property + name.size() + value.size();
   uint64_t all = 0;
   for (const std::string& topic : in.topics()) all += topic.size() + each;
   return all;

@@ -91,7 +91,7 @@ def test_the_longest_wait_makes_room_for_another_publish(node, begin, count, siz
 
 
 def test_a_waiting_batch_holds_memory_for_its_copies(node, begin):  # noqa: F811
-    body = {"topics": ["home/lamp", *(f"other/{n}" for n in range(99))], "payload": "x" * 1000}
+    body = {"topics": ["home/lamp", *(f"other/{n}" for n in range(99))], "payload": "x" * 100}
     held = begin(node, "POST", "messages/batch", body)
     unmatched = ("dunlin_messages_dropped_total", (("reason", "no_subscriber"),))
     wait_until(lambda: node.api.metrics()[unmatched] >= 99, what="the batch's other topics")

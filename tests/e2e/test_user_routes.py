@@ -78,6 +78,9 @@ def test_a_rejected_batch_publishes_nothing(make_node):
     five = [f"in/{n}" for n in range(5)]
     for large in ({"payload": "x" * 10_000}, {"properties": {"a": "x" * 10_000}}):
         assert "http.body_bytes_max" in batch(node, five, 413, **large)["hint"]
+    # Small copies and small properties take memory too.
+    batch(node, [f"in/{n}" for n in range(50)], 413)
+    batch(node, five, 413, properties={str(n): "" for n in range(150)})
 
     assert statuses(batch(node, ["in/" + "x" * 100, "in/last"])) == ["refused", "received"]
     assert watcher.take().topic == "in/last"

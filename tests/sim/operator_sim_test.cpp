@@ -131,6 +131,30 @@ TEST_F(OperatorSim, TheIndexByUserFollowsTheSessions) {
   EXPECT_EQ(names({.user = "bob"}), "watch");
 }
 
+TEST_F(OperatorSim, TheNodesOwnSearchForAUserBuildsNoIndex) {
+  world& w = start({}, 2);
+  ready("phone", {.user_name = "ann"});
+  ready("watch", {.user_name = "bob"}, v5, 1);
+  size_t found = 0;
+  list_clients_without_indexing(w.dir(), {.user = "ann"},
+                                [&](const operate::client_page& p) { found = p.items.size(); });
+  w.run();
+  EXPECT_EQ(found, 1u);
+  EXPECT_EQ(w.dir().user_index_state.load(), node_context::index_state::absent);
+}
+
+TEST_F(OperatorSim, RequestsDuringTheBuildOfTheIndexAreAllAnswered) {
+  world& w = start({}, 2);
+  ready("phone", {.user_name = "ann"});
+  ready("watch", {.user_name = "ann"}, v5, 1);
+  size_t found = 0;
+  for (int i = 0; i < 5; ++i)
+    list_connected_clients(w.dir(), {"ann"}, 100, [&](const auto& ids) { found += ids[0].size(); });
+  EXPECT_EQ(w.dir().user_index_state.load(), node_context::index_state::building);
+  w.run();
+  EXPECT_EQ(found, 10u);
+}
+
 TEST_F(OperatorSim, AFleetThatSharesAUserIsFoundInFull) {
   world& w = start({}, 2);
   constexpr size_t fleet = 1100;  // more than a search takes from the index of one reactor

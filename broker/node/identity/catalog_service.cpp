@@ -249,12 +249,13 @@ void catalog_service::check_offline_clients(std::vector<std::string> users,
   constexpr size_t most = 1'000;
   operate::client_query q{.from = std::move(from), .most = most, .connected = false};
   if (users.size() == 1) q.user = users[0];
-  list_clients(node_, std::move(q), [this, users](const operate::client_page& page) {
-    for (const auto& c : page.items)
-      if (std::ranges::binary_search(users, c.user))
-        caf::anon_send(node_.registry_for(c.client_id), check_bans{c.client_id, {true, true}});
-    if (page.next) check_offline_clients(users, *page.next);
-  });
+  list_clients_without_indexing(
+      node_, std::move(q), [this, users](const operate::client_page& page) {
+        for (const auto& c : page.items)
+          if (std::ranges::binary_search(users, c.user))
+            caf::anon_send(node_.registry_for(c.client_id), check_bans{c.client_id, {true, true}});
+        if (page.next) check_offline_clients(users, *page.next);
+      });
 }
 
 void catalog_service::share(std::shared_ptr<const api::cluster_provider> p) {

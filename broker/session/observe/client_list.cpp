@@ -225,12 +225,16 @@ registry& registry_on(const node_context& n, size_t reactor) {
 
 void list_clients(node_context& n, operate::client_query what,
                   std::function<void(operate::client_page)> done) {
-  const bool is_by_user = !what.user.empty();
-  const auto s = std::make_shared<search>(n, std::move(what), std::move(done));
-  if (is_by_user && has_user_index(n)) return s->use_index();
-  if (is_by_user && n.user_index_state.load() == node_context::index_state::absent)
+  if (!what.user.empty() && n.user_index_state.load() == node_context::index_state::absent)
     user_index::build(n, [] {});
-  s->go_on();
+  list_clients_without_indexing(n, std::move(what), std::move(done));
+}
+
+void list_clients_without_indexing(node_context& n, operate::client_query what,
+                                   std::function<void(operate::client_page)> done) {
+  const bool uses_index = !what.user.empty() && has_user_index(n);
+  const auto s = std::make_shared<search>(n, std::move(what), std::move(done));
+  uses_index ? s->use_index() : s->go_on();
 }
 
 void list_connected_clients(node_context& n, std::vector<std::string> users, size_t most,

@@ -22,6 +22,9 @@ registry& registry_on(const node_context& n, size_t reactor);
 // The other functions may be called from any thread, and call `done` on a reactor's thread.
 void list_clients(node_context& n, operate::client_query what,
                   std::function<void(operate::client_page)> done);
+// The same for the node's own searches, which must not make it build and keep the index.
+void list_clients_without_indexing(node_context& n, operate::client_query what,
+                                   std::function<void(operate::client_page)> done);
 // For each user, up to `most` IDs of its connected clients.
 void list_connected_clients(node_context& n, std::vector<std::string> users, size_t most,
                             std::function<void(std::vector<std::vector<std::string>>)> done);

@@ -3,7 +3,9 @@
 #include <absl/hash/hash.h>
 
 #include <atomic>
+#include <map>
 #include <memory>
+#include <mutex>
 
 #include "broker/session/observe/client_list.hpp"
 #include "broker/session/ownership/registry.hpp"
@@ -25,16 +27,34 @@ std::pair<uint64_t, caf::strong_actor_ptr> index_entry(session& s) {
   return {hash_of_user(s.state().user_name()), s.ctrl()};
 }
 
+// Who waits for the build of each node in this process. The walk owns the list, so the list ends
+// with a node that stops early.
+using index_waiters = std::vector<std::function<void()>>;
+struct index_builds {
+  std::mutex mutex;  // also for the lists, and for changes of user_index_state
+  std::map<const node_context*, std::weak_ptr<index_waiters>> by_node;
+};
+index_builds& index_builds_of_process() {
+  static auto& all = *new index_builds;
+  return all;
+}
+
+void complete_index(node_context& n, const index_waiters& waiters) {
+  index_builds& builds = index_builds_of_process();
+  std::unique_lock lock(builds.mutex);
+  n.user_index_state = index_state::complete;
+  builds.by_node.erase(&n);
+  lock.unlock();
+  for (const auto& done : waiters) done();
+}
+
 // A registry names the sessions of some slots, and each is added on its own reactor. The last
 // reactor to finish goes on.
-void index_slots(node_context& n, uint32_t first, std::function<void()> done) {
+void index_slots(node_context& n, uint32_t first, const std::shared_ptr<index_waiters>& waiters) {
   constexpr size_t sessions_per_turn = 1024;
-  if (first == slot_count) {
-    n.user_index_state = index_state::complete;
-    return done();
-  }
+  if (first == slot_count) return complete_index(n, *waiters);
   const size_t parts = n.registries.size(), part = part_of(first, parts);
-  n.reactors[part]->post([&n, first, parts, part, done = std::move(done)] {
+  n.reactors[part]->post([&n, first, parts, part, waiters] {
     std::vector<std::vector<session_actor>> by_reactor(n.reactors.size());
     uint32_t slot = first;
     for (size_t seen = 0;
@@ -45,9 +65,9 @@ void index_slots(node_context& n, uint32_t first, std::function<void()> done) {
       });
     const auto due = std::make_shared<std::atomic<size_t>>(by_reactor.size());
     for (size_t i = 0; i < by_reactor.size(); ++i)
-      n.reactors[i]->post([&n, slot, due, done, some = std::move(by_reactor[i])] {
+      n.reactors[i]->post([&n, slot, due, waiters, some = std::move(by_reactor[i])] {
         for (const session_actor& s : some) user_index::add(*session_of(s));
-        if (--*due == 0) index_slots(n, slot, done);
+        if (--*due == 0) index_slots(n, slot, waiters);
       });
   });
 }
@@ -65,9 +85,24 @@ void user_index::remove(session& s) {
 
 // From the change of the state on, sessions add themselves. So the walk misses none.
 void user_index::build(node_context& n, std::function<void()> done) {
-  index_state absent = index_state::absent;
-  n.user_index_state.compare_exchange_strong(absent, index_state::building);
-  index_slots(n, 0, std::move(done));
+  index_builds& builds = index_builds_of_process();
+  std::unique_lock lock(builds.mutex);
+  if (n.user_index_state.load() == index_state::complete) {
+    lock.unlock();
+    n.reactors[0]->post(std::move(done));
+    return;
+  }
+  if (const auto waiters = builds.by_node[&n].lock();
+      waiters && n.user_index_state.load() == index_state::building) {
+    waiters->push_back(std::move(done));
+    return;
+  }
+  const auto waiters = std::make_shared<index_waiters>();
+  waiters->push_back(std::move(done));
+  builds.by_node[&n] = waiters;
+  n.user_index_state = index_state::building;
+  lock.unlock();
+  index_slots(n, 0, waiters);
 }
 
 std::vector<session_actor> user_index::find(std::string_view user, const session_actor& after,
