@@ -87,8 +87,8 @@ std::vector<writer::job> writer::take_turns(append_builder& b) {
                      : share_of_call(l.messages_max + l.window_max, l.bytes_max, co_.view());
   std::vector<job> complete;
   for (source* s : std::exchange(served_, {})) ready_.push_back(s);
-  // After a call with a broadcast, the other publishers get one of their own. After a full call with
-  // messages that fan out, so do those with few receivers.
+  // After a call with a broadcast, the other publishers get one of their own. After a full call
+  // with messages that fan out, so do those with few receivers.
   left_out out = std::exchange(next_leaves_out_, left_out::nobody);
   const auto is_left_out = [&out](const source* s) {
     return out == left_out::broadcasts ? s->is_broadcasting
