@@ -243,6 +243,7 @@ void writer::throttle(std::vector<job>& jobs, const std::vector<int64_t>& crowde
   for (job& j : jobs)
     (std::ranges::any_of(j.items, has_crowded) ? later : now).push_back(std::move(j));
   jobs = std::move(now);
+  for (job& j : later) j.response.was_paced = true;
   co_.after(co_.node().limits().slow_grace_ms(),
             [this, later = std::move(later)]() mutable { finish(std::move(later)); });
 }
