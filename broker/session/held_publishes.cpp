@@ -22,6 +22,10 @@ thread_local gate_search last_gate_search;
 
 bool speaks_mqtt5(session_base& s) { return s.state().to_client.client().ver == mqtt::version::v5; }
 
+bool is_own_gate(session_base& s, const gate_status& g) {
+  return !g.is_rule && g.name == s.client_id();
+}
+
 size_t hash_of_topic(std::string_view topic) { return std::hash<std::string_view>{}(topic); }
 
 }  // namespace
@@ -88,14 +92,28 @@ uint32_t held_publishes::end_read(uint32_t open_slots) {
     if (const auto a = accounts_.find(id); a != accounts_.end()) ask(a->second);
   unasked_.clear();
   if (all_.empty()) return open_slots;
-  if (!timer_.armed() && speaks_mqtt5(session_) &&
-      std::ranges::any_of(all_.front().accounts, [](const account* a) { return a->gate->is_rule; }))
+  const auto needs_timer = [this](const account* a) {
+    return a->gate->is_rule ? speaks_mqtt5(session_) : is_own_gate(session_, *a->gate);
+  };
+  if (!timer_.armed() && std::ranges::any_of(all_.front().accounts, needs_timer))
     session_.home().timers().set(timer_, session_.home().now_ms() + timer_ms);
   const uint32_t first = all_.front().what.position;
   return first - std::exchange(ended_slots_, first);
 }
 
-void held_publishes::look_for_overdue() { session_.send(&session_, granted{.ticket = ticket_}); }
+// A service may acknowledge nothing until it has its own PUBACKs. Its own queue then earns no
+// credit, so one message for that queue passes ahead of its grant.
+void held_publishes::look_for_overdue() {
+  granted g{.ticket = ticket_};
+  if (!all_.empty())
+    for (account* a : all_.front().accounts)
+      if (a->credit == 0 && is_own_gate(session_, *a->gate)) {
+        ++a->credit;
+        ++a->overasked;
+        g.has_waited = true;
+      }
+  session_.send(&session_, std::move(g));
+}
 
 bool held_publishes::take(const granted& g) {
   if (g.ticket != ticket_) return false;
