@@ -37,6 +37,14 @@ ACCEPTED = [
         "publishers wait for the syncs of a QoS 2 subscriber, whose queue used to overflow",
         deployment="disk",
     ),
+    *(
+        Accepted(
+            situation,
+            {"devices publish": (DELIVERIES, WAIT)},
+            "publishers wait for a service that awaits PUBACKs; its queue used to overflow",
+        )
+        for situation in ("service_forwards", "service_forwards_and_feeds_itself")
+    ),
     Accepted(
         "excluded_watcher",
         {"watcher receives": (LOSSES,)},
