@@ -21,7 +21,7 @@ shares_reply or_after(const node_provider& p, std::chrono::milliseconds most,
   };
   const auto state = std::make_shared<once>();
   state->done = done;
-  const auto answer = [state](absl::StatusOr<Shares> all) {
+  auto answer = [state](absl::StatusOr<Shares> all) {
     if (!state->called.exchange(true)) std::exchange(state->done, nullptr)(std::move(all));
   };
   p.after(most, [answer, otherwise] { answer(otherwise); });

@@ -64,6 +64,7 @@ class generator {
                                : std::to_string(v.halves * 5) + "e-1";
     }
     std::vector<std::string> parts;
+    parts.reserve(v.children.size());
     for (size_t i = 0; i < v.children.size(); ++i)
       parts.push_back((v.keys.empty() ? "" : quote(v.keys[i]) + ':') + write(v.children[i]));
     return v.what == kind::array ? '[' + join(parts) + ']' : '{' + join(parts) + '}';

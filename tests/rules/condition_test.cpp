@@ -106,7 +106,8 @@ TEST(Condition, FieldsMayHaveTheNamesOfOperators) {
 
 TEST(Condition, AcceptsAByteOrderMarkAndTrailingNuls) {
   const std::string text = R"({"a": 1})", mark = "\xEF\xBB\xBF", nul(1, '\0');
-  for (const auto& padded : {mark + text, text + nul, mark + text + "\r\n" + nul + nul})
+  const std::string both = mark + text + "\r\n" + nul + nul;
+  for (const auto& padded : {mark + text, text + nul, both})
     EXPECT_EQ(outcome(R"({"a": [1]})", padded), "match");
   for (const auto& wrong : {text + mark, nul + text, text + nul + 'x', mark, nul})
     EXPECT_EQ(outcome(R"({"a": [1]})", wrong), "not_json");

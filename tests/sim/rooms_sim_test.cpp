@@ -56,6 +56,7 @@ class RoomsSim : public testing::Test {
   }
   std::vector<client*> make_publishers(size_t count) {
     std::vector<client*> all;
+    all.reserve(count);
     for (size_t i = 0; i < count; ++i) all.push_back(&n_.connect(0, "p" + std::to_string(i)));
     n_.advance(1000);
     for (client* c : all) c->take();

@@ -26,8 +26,8 @@ class gate_table {
   void add_client(const gate_ptr& gate) { clients_.emplace(gate->name, gate); }
   // A group whose strategy tells in advance which member gets a message.
   void add_hashed(std::string_view filter, core::share_strategy by, std::vector<member> members);
-  void add_condition(uint64_t gate, std::shared_ptr<const rules::condition> c) {
-    conditions_.emplace(gate, std::move(c));
+  void add_condition(uint64_t gate, const std::shared_ptr<const rules::condition>& c) {
+    conditions_.emplace(gate, c);
   }
 
   // Appends each gate once.
