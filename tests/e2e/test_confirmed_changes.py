@@ -46,6 +46,8 @@ OTHER_ROUTES = {
     "DELETE /retained",
     "DELETE /shares/{name}",
     "POST /messages",
+    "POST /messages/batch",
+    "POST /presence",
     "POST /tokens",
     "POST /tokens/check",
 }
@@ -92,7 +94,7 @@ def changes(node, other, folder):
         found[f"POST /{route}"] = Change(f"/{route}", body("new"), f"/{route}/new", "status 200")
         old = f"/{route}/old"
         found[f"DELETE /{route}/{{{parameter}}}"] = Change(old, None, old, gone)
-    for name in ("gains", "loses", "forgets", "moves"):
+    for name in ("purged", "gains", "loses", "forgets", "moves"):
         call(node, "POST", "/users", {"name": name, "grants": [{"filter": "old"}]})
     for name in ("removed", "paused", "resumed"):
         call(node, "PUT", f"/rules/{name}", {**RULE, "topic": name, "paused": name == "resumed"})
@@ -118,6 +120,7 @@ def changes(node, other, folder):
         "PUT /users/{name}/role": Change(
             "/users/moves/role", {"role": "default"}, "/users/moves", '"role":"default"'
         ),
+        "POST /users/{name}/purge": Change("/users/purged/purge", None, "/users/purged", gone),
         "POST /import/users": Change("/import/users", users, "/users/imported", "status 200"),
         "POST /catalog/items": Change("/catalog/items", page, "/users/restored", "status 200"),
         "POST /tokens/revoke": Change(
