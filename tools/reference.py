@@ -230,6 +230,9 @@ ROUTES = """\
 This page lists every route and JSON object of the HTTP API. A node serves the same information as
 OpenAPI 3 at `/api/v1/openapi.json`. The [HTTP API guide](../develop/http-api.md) explains
 authentication, permissions, errors and pagination."""
+RULE_FIELDS = """\
+The fields are the keys of an entry of [`rules`](configuration.md#rules), in lowerCamelCase:
+`spoolBytesMax` for `spool_bytes_max`. Sizes and durations are integers."""
 
 
 def fetch_openapi(program: Path) -> Json:
@@ -338,7 +341,7 @@ def api_page(document: Json) -> str:
         blocks += [
             f"### {name} object",
             paragraph(api_sentence(schema.get("description", ""), properties)),
-            fields_block(properties),
+            RULE_FIELDS if name == "RuleDefinition" else fields_block(properties),
         ]
     return page("HTTP API reference", blocks)
 

@@ -5,7 +5,7 @@
     c.add("connack", present=False)
     assert history.violations("postgresql") == []
 
-docs/internals/history-checker.md describes the events.
+tests/history/README.md describes the events.
 """
 
 import collections
