@@ -148,6 +148,12 @@ def check_classes(names: list[str]) -> None:
             faults.append(f"tools/tidy.py: {defined} is in {count} files: update SPREAD_CLASSES")
 
 
+def check_test_imports():
+    for name in (name for name in files if name.startswith("tests/") and name.endswith(".py")):
+        for module in re.findall(r"^ *(?:from|import) (test_\w+)", (root / name).read_text(), re.M):
+            faults.append(f"{name}: imports {module}: move the shared code to tests/e2e/kit")
+
+
 def check_format():
     if "version 14." not in subprocess.check_output(["clang-format", "--version"], text=True):
         print("format not checked: other versions than clang-format 14 format differently")
@@ -197,6 +203,7 @@ for source in sources:
 for schema in (name for name in files if name.endswith(".proto")):
     check_columns(schema, (root / schema).read_text().splitlines())
 check_classes([s for s in sources if s.endswith(".cpp") and not s.startswith("tests/")])
+check_test_imports()
 check_format()
 check_folders()
 check_pages()

@@ -19,6 +19,7 @@ from kit.cluster import Cluster
 from kit.deployment import DEPLOYMENTS, Deployment
 from kit.interruption import tear_down_on_sigterm
 from kit.kafka import Kafka
+from kit.missing import missing
 from kit.node import Dunlin, Mosquitto
 from kit.parts import assign_parts
 from kit.pool import assign_groups, stop_unused_servers
@@ -30,7 +31,6 @@ from kit.slow import SLOW
 
 ROOT = Path(__file__).resolve().parents[2]
 STAND_IN = os.environ.get("E2E_BROKER", "dunlin") == "mosquitto"
-STRICT = os.environ.get("E2E_STRICT") == "1"
 BINARY = os.environ.get("DUNLIN_BIN") or os.environ.get("E2E_BINARY")  # the latter in a worker
 os.environ["E2E_BINARY"] = BINARY or ""  # kit/checker.py finds its programs beside it
 BAZEL_STARTUP = os.environ.get("DUNLIN_BAZEL_STARTUP", "").split()
@@ -38,6 +38,11 @@ os.environ["PATH"] += ":/usr/sbin"  # Mosquitto is there, and only root has it i
 numbers = itertools.count(1)
 for _name in [n for n in os.environ if n.startswith("DUNLIN_")]:
     del os.environ[_name]  # Dunlin takes DUNLIN_... for its configuration
+# A failed assert in these modules of the kit shows its values, as in a test.
+EXPLAINED = """accounting bursts client_certificates client_history console grants guides identities
+    listeners permissions postgresql_nodes postgresql_tables receipts roamer sessions uploads
+    waiting_requests workers"""
+pytest.register_assert_rewrite(*(f"kit.{name}" for name in EXPLAINED.split()))
 
 
 def pytest_sessionstart(session):
@@ -62,13 +67,6 @@ def pytest_collection_modifyitems(items):
 @pytest.hookimpl(tryfirst=True)
 def pytest_runtest_teardown(item, nextitem):
     stop_unused_servers(item, nextitem)
-
-
-def missing(what):
-    """What a test cannot do without is not there."""
-    if STRICT:
-        pytest.fail(what)
-    pytest.skip(what)
 
 
 @pytest.fixture(scope="session")

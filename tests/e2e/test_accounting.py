@@ -7,10 +7,10 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from kit import wire
+from kit.accounting import identity
 from kit.node import wait_until
 from kit.seed import SEED
 from kit.wire import Wire
-from test_metrics import identity
 
 pytestmark = pytest.mark.dunlin
 FILTERS = ["a/#", "a/1", "$share/g/a/#", "$share/h/a/2"]

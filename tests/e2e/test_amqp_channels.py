@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from kit.amqp import Amqp, frame, long, method, short
+from kit.amqp import DEAD_LETTERS, Amqp, frame, long, method, short
 from kit.node import free_ports
 from kit.operator import reload, rewrite
 from kit.slow import WAIT_S
@@ -19,7 +19,6 @@ pytestmark = pytest.mark.dunlin
 KEY, SECRET = "LTAI5tTest", "TestSecret0123456789"
 REOPEN = method(1, (20, 40), b"\0\xc8\0\0\0\0\0") + method(1, (20, 10), b"\0")
 SELECT = method(1, (85, 10), b"\0")
-DEAD_LETTERS = "dunlin_amqp_dead_letters_total", ()
 RETURNS = "dunlin_amqp_repeated_returns_total", ()
 
 

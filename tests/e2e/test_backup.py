@@ -11,8 +11,8 @@ import pytest
 from kit.deployment import DISK, deployments
 from kit.interrupted import command_line, kill_while_writing
 from kit.operator import dunlin
+from kit.sessions import offline
 from kit.slow import WAIT_S
-from test_postgresql import offline
 
 pytestmark = [pytest.mark.dunlin, deployments(DISK)]
 COMPLETE = 0, "ok: 1 sessions, 20 messages, 0 retained messages\n"

@@ -2,7 +2,6 @@
 
 import base64
 import hashlib
-import hmac
 import json
 import shutil
 import socket
@@ -14,6 +13,7 @@ import pytest
 
 from kit import wire
 from kit.deployment import both_clusters
+from kit.device_credentials import device_login, log_in
 from kit.node import wait_until
 from kit.operator import reload, rewrite
 from kit.slow import LATENCY
@@ -40,23 +40,7 @@ def call(node, method, path, body=None):
     return status, json.loads(text)
 
 
-def sign(client_id, secret):
-    digest = hmac.new(secret.encode(), client_id.encode(), hashlib.sha1).digest()
-    return base64.b64encode(digest).decode()
-
-
-def log_in(node, client_id, user, password, version=5):
-    c = Wire(node.port, version)
-    c.send(wire.connect(client_id, version, user=user, password=password))
-    return c, c.expect("connack").reason
-
-
-def device_login(node, device):
-    user = f"DeviceCredential|{device['key']}|mqtt-cn-1"
-    return log_in(node, device["clientId"], user, sign(device["clientId"], device["secret"]), 4)
-
-
-def dunlin(node, *arguments):
+def with_key_file(node, *arguments):
     key = node.folder / "key"
     key.write_text(KEY)
     command = [node.binary, *arguments, "--url", f"http://127.0.0.1:{node.http_port}"]
@@ -113,12 +97,12 @@ def test_another_secret_leaves_the_rights_of_a_user_as_they_are(make_node):
     node = make_node(CONFIG)
     topics = [{"filter": "news/#", "allow": "subscribe", "deny": ""}]
     call(node, "POST", "/api/v1/users", {"name": "ann", "secret": "s", "topics": topics})
-    dunlin(node, "users", "add", "bob", "--role", "backend")
+    with_key_file(node, "users", "add", "bob", "--role", "backend")
     for name in ("ann", "bob"):
-        assert dunlin(node, "users", "add", name).returncode == 0
+        assert with_key_file(node, "users", "add", name).returncode == 0
     ann, bob = (call(node, "GET", f"/api/v1/users/{name}")[1] for name in ("ann", "bob"))
     assert ann["secret"] != "s" and ann["topics"] == topics and bob["role"] == "backend"
-    done = dunlin(node, "users", "add", "bob", "--role", "backnd")
+    done = with_key_file(node, "users", "add", "bob", "--role", "backnd")
     assert done.returncode == 1 and 'no role "backnd"' in done.stderr
 
 
@@ -143,11 +127,11 @@ def test_a_user_who_is_removed_loses_a_will_that_waits(make_node):
 def test_a_save_that_fails_leaves_the_last_one(make_node, tmp_path):
     node, file = make_node(CONFIG), tmp_path / "saved"
     file.touch(0o644)
-    dunlin(node, "users", "add", "ann")
-    assert dunlin(node, "catalog", "save", str(file)).returncode == 0
+    with_key_file(node, "users", "add", "ann")
+    assert with_key_file(node, "catalog", "save", str(file)).returncode == 0
     saved = file.read_text()
     node.stop()
-    assert dunlin(node, "catalog", "save", str(file)).returncode == 1
+    assert with_key_file(node, "catalog", "save", str(file)).returncode == 1
     assert saved and file.read_text() == saved and file.stat().st_mode & 0o777 == 0o600
 
 
@@ -192,22 +176,24 @@ def test_files(make_node, tmp_path):
     digest = hashlib.pbkdf2_hmac("sha512", b"pw", b"0123456789ab", 101)
     passwords = tmp_path / "passwords"
     passwords.write_text(f"bob:$7$101${salt}${base64.b64encode(digest).decode()}\n")
-    done = dunlin(node, "catalog", "import", "mosquitto", str(passwords), "--role", "backend")
+    done = with_key_file(
+        node, "catalog", "import", "mosquitto", str(passwords), "--role", "backend"
+    )
     assert done.returncode == 0, done.stderr
     assert log_in(node, "any", "bob", "pw")[1] == 0
-    device = json.loads(dunlin(node, "devices", "add", "lamp1", "--json").stdout)
+    device = json.loads(with_key_file(node, "devices", "add", "lamp1", "--json").stdout)
     saved = tmp_path / "saved"
-    assert dunlin(node, "catalog", "save", str(saved)).returncode == 0
+    assert with_key_file(node, "catalog", "save", str(saved)).returncode == 0
     assert saved.stat().st_mode & 0o077 == 0
     (tmp_path / "new").mkdir()
     other = make_node(CONFIG)
-    done = dunlin(other, "catalog", "load", str(saved))
+    done = with_key_file(other, "catalog", "load", str(saved))
     assert done.returncode == 0, done.stderr
     assert log_in(other, "any", "bob", "pw")[1] == 0
     assert device_login(other, device)[1] == 0
-    assert dunlin(other, "users", "list").stdout == "bob  role backend\n"
-    assert dunlin(other, "users", "remove", "bob").returncode == 0
-    assert dunlin(other, "users", "list").stdout == ""
+    assert with_key_file(other, "users", "list").stdout == "bob  role backend\n"
+    assert with_key_file(other, "users", "remove", "bob").returncode == 0
+    assert with_key_file(other, "users", "list").stdout == ""
 
 
 @both_clusters
@@ -247,7 +233,7 @@ def test_a_node_with_other_roles_is_named(deploy):
     wait_until(lambda: "different roles" in str(call(n1, "GET", "/api/v1/troubles")),
                what="a trouble")
     wait_until(
-        lambda: "different roles" in dunlin(n1, "cluster", "status").stdout, what="n1's view"
+        lambda: "different roles" in with_key_file(n1, "cluster", "status").stdout, what="n1's view"
     )
     rewrite(n2, access={"roles": roles[::-1]})
     assert reload(n2)[0] == 200

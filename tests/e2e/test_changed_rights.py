@@ -7,21 +7,12 @@ import pytest
 
 from kit import wire
 from kit.deployment import both_clusters
+from kit.permissions import access
 from kit.slow import WAIT_S
 from kit.wire import Wire
 
 pytestmark = pytest.mark.dunlin
 STAYS = {"session_expiry": 3600}
-
-
-def access(*topics, users=("u1", "u2")):
-    """All users have the same rights, and may use any client ID."""
-    return {
-        "users": [{"name": name, "password": "pw", "role": "user"} for name in users],
-        "roles": [
-            {"name": "user", "client_id": "any", "topics": [{"filter": topic} for topic in topics]}
-        ],
-    }
 
 
 def reload(node, new):

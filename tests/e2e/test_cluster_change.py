@@ -7,8 +7,8 @@ import subprocess
 import pytest
 
 from kit.certificates import Authority
+from kit.roamer import Roamer
 from kit.wire import Closed, Nothing, Wire
-from test_cluster_drain import Roamer
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(180)]
 

@@ -1,5 +1,4 @@
 """A node of a cluster that is stopped gives its clients, sessions and wills to the others."""
-import itertools
 import json
 import subprocess
 import time
@@ -9,7 +8,6 @@ import pytest
 from kit.certificates import Authority
 from kit.node import wait_until
 from kit.slow import SLOW
-from kit.wire import Closed, Wire, connect
 from kit.workload import Workload
 
 pytestmark = pytest.mark.dunlin
@@ -44,30 +42,6 @@ def test_mqtt5_clients_hear_where_to_go_on(make_cluster):
         told = device.expect("disconnect")
         assert (told.reason, told.props["server_reference"]) == (0x9C, f"127.0.0.1:{next_one.port}")
         n.start()
-
-
-class Roamer:
-    """A client that connects to the next node when its connection ends, and finds its session there."""
-
-    def __init__(self, nodes, name):
-        self.nodes, self.name, self.wire = itertools.cycle(nodes), name, None
-
-    def call(self, function):
-        """function(wire), again at another node if the connection ends meanwhile."""
-        while True:
-            try:
-                if self.wire is None:
-                    wire = Wire(next(self.nodes).port)
-                    wire.send(connect(self.name, clean=False))
-                    answer = wire.expect("connack")
-                    if answer.reason:  # the node begins to stop
-                        continue
-                    assert answer.session_present is True, self.name
-                    self.wire = wire
-                return function(self.wire)
-            except (Closed, OSError):
-                self.wire = None
-                time.sleep(0.01)
 
 
 def test_a_rolling_restart_loses_nothing(make_cluster):

@@ -11,7 +11,7 @@ from kit.node import free_ports, port_open, wait_until
 pytestmark = pytest.mark.dunlin
 
 
-def dunlin(node, *arguments):
+def by_url(node, *arguments):
     """dunlin COMMAND ... against this node -> (exit code, standard output, standard error)"""
     done = subprocess.run([node.binary, *arguments, "--url", f"http://127.0.0.1:{node.http_port}"], timeout=60, capture_output=True,
                           text=True)
@@ -29,7 +29,7 @@ def test_a_node_on_all_interfaces_shows_the_address_where_it_found_itself(make_n
     seed = f"127.0.0.1:{port}"
     cluster = {"listen": f"0.0.0.0:{port}", "seeds": [seed], "secret": "s" * 32}
     node = make_node({"cluster": cluster})
-    wait_until(lambda: f" {seed} " in dunlin(node, "cluster", "status")[1], what="its own host")
+    wait_until(lambda: f" {seed} " in by_url(node, "cluster", "status")[1], what="its own host")
 
 
 def test_the_status_shows_the_links_and_a_node_that_was_killed(make_cluster):
@@ -38,7 +38,7 @@ def test_the_status_shows_the_links_and_a_node_that_was_killed(make_cluster):
     wait_until(lambda: others(n1)["n2"]["link"]["topics"] == 1 and others(n1)["n2"]["link"]["clients"] == 1, what="n1 knows it")
     wait_until(lambda: others(n3)["n2"]["link"]["topics"] == 1, what="n3 knows it")
     wait_until(lambda: all(n["link"]["roundTripMs"] > 0 for n in others(n1).values()), what="a ping was answered")
-    code, out, err = dunlin(n1, "cluster", "status")
+    code, out, err = by_url(n1, "cluster", "status")
     assert code == 0, err
     lines = out.splitlines()
     assert [line.split()[0] for line in lines] == ["node", "n1", "n2", "n3"], out
@@ -50,8 +50,8 @@ def test_the_status_shows_the_links_and_a_node_that_was_killed(make_cluster):
 
     n3.kill9()
     wait_until(lambda: others(n1)["n3"]["standing"] == "dead", what="n1 knows that n3 is dead")
-    wait_until(lambda: re.search(r"^n3 .* none", dunlin(n1, "cluster", "status")[1], re.M))
-    out = dunlin(n1, "cluster", "status")[1]
+    wait_until(lambda: re.search(r"^n3 .* none", by_url(n1, "cluster", "status")[1], re.M))
+    out = by_url(n1, "cluster", "status")[1]
     assert re.search(r"^n3 .* dead for \d+ s +none", out, re.M), out
     assert "Hint: n3 is dead: " in out
     metrics = n1.api.metrics()
@@ -59,7 +59,7 @@ def test_the_status_shows_the_links_and_a_node_that_was_killed(make_cluster):
     assert metrics["dunlin_peer_connected", (("node", "n3"),)] == 0
 
     assert n1.api.call("DELETE", "/api/v1/cluster/nodes/n2")[0] == 409  # it runs
-    code, out, err = dunlin(n1, "cluster", "remove", "n3")
+    code, out, err = by_url(n1, "cluster", "remove", "n3")
     assert code == 0 and out == "removed\n", err
     wait_until(lambda: others(n2)["n3"]["standing"] == "left", what="n2 hears of it")
     assert n1.api.metrics()["dunlin_cluster_nodes", (("standing", "dead"),)] == 0
@@ -72,7 +72,7 @@ def test_a_node_with_another_secret_serves_nobody_and_says_why(make_cluster):
     stranger.launch_only()
     refused = "the other nodes refuse this one"
     wait_until(lambda: port_open(stranger.http_port) and refused in stranger.api.get("/readyz")[1], what="n2 is refused")
-    out = dunlin(stranger, "cluster", "status")[1]
+    out = by_url(stranger, "cluster", "status")[1]
     assert f"the node at {n1.config['cluster']['listen']} does not accept this one: it has another cluster.secret" in out, out
     stranger.stop()
 
@@ -86,7 +86,7 @@ def test_a_node_with_another_tls_serves_nobody_and_says_why(make_cluster, tmp_pa
     stranger.launch_only()
     refused = "the other nodes refuse this one"
     wait_until(lambda: port_open(stranger.http_port) and refused in stranger.api.get("/readyz")[1], what=stranger.log_tail)
-    out = dunlin(stranger, "cluster", "status")[1]
+    out = by_url(stranger, "cluster", "status")[1]
     assert "is cluster.tls the same on both nodes?" in out, out
     stranger.stop()
 
@@ -108,7 +108,7 @@ def test_a_node_that_others_cannot_reach_serves_nobody_and_says_why(make_cluster
 
 def test_a_node_alone_says_that_it_has_no_cluster(make_node):
     node = make_node()
-    code, _, err = dunlin(node, "cluster", "status")
+    code, _, err = by_url(node, "cluster", "status")
     assert code == 1 and "not part of a cluster" in err, (code, err)
     assert not [name for name, _ in node.api.metrics() if name.startswith("dunlin_cluster")]
 
@@ -116,12 +116,12 @@ def test_a_node_alone_says_that_it_has_no_cluster(make_node):
 def test_a_client_is_shown_and_disconnected_from_any_node(make_cluster):
     n1, n2 = make_cluster(2, no_database=True).nodes
     c = n2.client("a/c")
-    wait_until(lambda: dunlin(n1, "clients", "show", "a/c")[0] == 0, what="n1 knows where it is")
-    shown = json.loads(dunlin(n1, "clients", "show", "a/c", "--json")[1])
+    wait_until(lambda: by_url(n1, "clients", "show", "a/c")[0] == 0, what="n1 knows where it is")
+    shown = json.loads(by_url(n1, "clients", "show", "a/c", "--json")[1])
     assert (shown["node"], shown["connected"]) == ("n2", True)
-    assert dunlin(n1, "clients", "disconnect", "a/c") == (0, "disconnected\n", "")
+    assert by_url(n1, "clients", "disconnect", "a/c") == (0, "disconnected\n", "")
     c.expect_closed()
-    assert dunlin(n1, "clients", "show", "nobody")[0] == 1
+    assert by_url(n1, "clients", "show", "nobody")[0] == 1
 
 
 def test_clients_of_all_nodes_are_listed_at_any_node(make_cluster):
@@ -129,16 +129,16 @@ def test_clients_of_all_nodes_are_listed_at_any_node(make_cluster):
     n1.client("here").subscribe("a/#", 1)
     n2.client("there").subscribe("a/b", 0)
     n2.client("other")
-    code, out, err = dunlin(n1, "clients", "list")
+    code, out, err = by_url(n1, "clients", "list")
     assert (code, err) == (0, ""), err
     assert [line.split()[:3] for line in out.splitlines()] == [
         ["client", "node", "connected"], ["here", "n1", "yes"], ["other", "n2", "yes"], ["there", "n2", "yes"]], out
-    assert dunlin(n2, "subscribers", "a/b")[1].splitlines()[1:] == [
+    assert by_url(n2, "subscribers", "a/b")[1].splitlines()[1:] == [
         "here    a/#     1    yes        n1", "there   a/b     0    yes        n2"]
     n1.client("p").publish_acked("old/1", "x", 1, retain=True)
-    wait_until(lambda: "old/1" in dunlin(n2, "retained", "list")[1], what="n2 has it")
-    assert dunlin(n2, "retained", "delete", "old/#")[1] == "1 retained messages deleted\n"
-    wait_until(lambda: "no message" in dunlin(n1, "retained", "list")[1], what="it is deleted at every node")
+    wait_until(lambda: "old/1" in by_url(n2, "retained", "list")[1], what="n2 has it")
+    assert by_url(n2, "retained", "delete", "old/#")[1] == "1 retained messages deleted\n"
+    wait_until(lambda: "no message" in by_url(n1, "retained", "list")[1], what="it is deleted at every node")
 
 
 def test_a_trace_follows_the_client_to_other_nodes(make_cluster):
@@ -167,11 +167,11 @@ def test_a_ban_holds_at_every_node_and_at_one_that_joins(make_cluster):
     n1, n2, n3 = make_cluster(3, no_database=True).nodes
     c = n2.client("c")
     n3.stop()
-    assert dunlin(n1, "bans", "add", "--client", "c")[0] == 0
+    assert by_url(n1, "bans", "add", "--client", "c")[0] == 0
     c.expect_closed()
     n3.start()
-    wait_until(lambda: "clientId c" in dunlin(n3, "bans", "list")[1], what="n3 has got it")
-    assert dunlin(n3, "bans", "remove", "--client", "c")[0] == 0
+    wait_until(lambda: "clientId c" in by_url(n3, "bans", "list")[1], what="n3 has got it")
+    assert by_url(n3, "bans", "remove", "--client", "c")[0] == 0
     for node in (n1, n2):
-        wait_until(lambda: "no bans" in dunlin(node, "bans", "list")[1], what="it is removed everywhere")
+        wait_until(lambda: "no bans" in by_url(node, "bans", "list")[1], what="it is removed everywhere")
     n2.client("c").ping()

@@ -12,11 +12,11 @@ from typing import NamedTuple
 
 import pytest
 from kit.certificates import Authority
+from kit.client_certificates import connect, serial_of
+from kit.identities import run
 from kit.node import free_ports, port_open, wait_until
 from kit.operator import dunlin
-from test_certificate_permissions import connect, serial_of
-from test_identities import run
-from test_permission_paths import ADMIN, CONFIG, KEY, call, token
+from kit.permissions import ADMIN, CONFIG, KEY, call, token
 
 pytestmark = pytest.mark.dunlin
 # The routes other than GET that change neither the catalog nor the bans. A new route belongs either

@@ -16,13 +16,15 @@ import time
 
 import pytest
 
-from kit.backends import BACKENDS, persistent_reader
+import kit.backends
+from kit.backends import persistent_reader, start_node
 from kit.deployment import DISK, POSTGRESQL, Deployment, both_clusters
 from kit.mock_backends import MockWebhook
 from kit.node import MANY_REACTORS, wait_until
 from kit.rules import await_rule, change_rule
 from kit.wire import Wire, publish
 
+backend = kit.backends.backend
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(900)]
 LONG = "E2E_OUTAGE_SECONDS" in os.environ
 OUTAGE_S = float(os.environ.get("E2E_OUTAGE_SECONDS", "0"))
@@ -135,20 +137,6 @@ class Traffic:
             first_copies = list(dict.fromkeys(payload for _, _, payload in own))
             assert first_copies[: len(writer.acked)] == writer.acked
         assert [r["deadLetters"] for r in self.node.api.rules().values() if r["deadLetters"]] == []
-
-
-def start_node(backend, deploy, **sections):
-    """One node, which therefore runs every rule. A cluster's rules cannot use an embedded queue."""
-    config = backend.node_config | sections
-    backend.node = deploy(config, count=1)[0] if config["connectors"] else deploy.single(config)
-    return backend.node
-
-
-@pytest.fixture
-def backend(request):
-    made = BACKENDS[request.param](request)
-    yield made
-    made.close()
 
 
 @pytest.fixture

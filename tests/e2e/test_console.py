@@ -1,67 +1,21 @@
 """The console in a real browser. With PICTURES=1 it makes those of docs/operate/console.md."""
 
 import json
-import os
 import socket
 import time
-from pathlib import Path
 
+import kit.console
 import pytest
 from kit.browser import PHONE, WIDE, Browser
 from kit.certificates import Authority
+from kit.console import APP, CONFIG, SECRET, STAYS, STRANGER, await_column, column, show
 from kit.deployment import both_clusters
 from kit.node import free_ports, wait_until
 from kit.wire import Wire
 
+node = kit.console.node
+page = kit.console.page
 pytestmark = pytest.mark.dunlin
-PICTURES = os.environ.get("PICTURES")
-IN_THE_PAGE = ("client", "rule")
-PAGES = Path(__file__).resolve().parents[2] / "docs/pictures"
-SECRET = "a-secret-of-the-people-who-run-it"
-STRANGER = "<img src=x onerror=alert(1)>"
-STAYS = {"session_expiry": 3600}
-CONFIG = {
-    "http": {"keys": [{"name": "ops", "role": "admin", "secret": SECRET}]},
-    "limits": {"queue_messages_max": 5},
-    "access": {
-        "roles": [{"name": "default", "client_id": "any", "topics": [{"filter": "#"}]}],
-        "users": [{"name": "app", "password": "pw"}],
-        "anonymous": False,
-    },
-    "rules": [
-        {
-            "id": "commands",
-            "type": "inbound",
-            "queue": "jobs",
-            "topic": "home",
-            "unroutable": "dead_letter",
-        }
-    ],
-}
-APP = {"user": "app", "password": "pw"}
-
-
-@pytest.fixture(scope="module")
-def node(broker):
-    broker.api.key = SECRET
-    return broker
-
-
-@pytest.fixture
-def page(node, browser):
-    browser.open(f"http://127.0.0.1:{node.http_port}/")
-    browser.write("Key", SECRET)
-    browser.press("Enter")
-    browser.see("Last hour")
-    yield browser
-    assert browser.failed_requests == []
-
-
-def show(page, tmp_path, name, size=None):
-    """Makes a picture, which people can look at after the test."""
-    folder = PAGES if PICTURES and name in IN_THE_PAGE else tmp_path
-    folder.mkdir(exist_ok=True)
-    page.picture(folder / f"{name}.png", *([size] if size else []))
 
 
 def leave_with_full_queue(node, client_id):
@@ -269,18 +223,6 @@ def test_a_wrong_key_and_a_node_that_is_gone(make_node, tmp_path, chromium):
         page.see("No alerts")
         node.stop()
         page.see("The node is not responding. Last updated at")
-
-
-def column(page, name):
-    return page.run(
-        f"[...document.querySelectorAll('td[data-label=\"{name}\"]')].map((c) => c.innerText)"
-    )
-
-
-def await_column(page, name, expected):
-    wait_until(
-        lambda: column(page, name) == expected, what=lambda: f"{expected}, not {column(page, name)}"
-    )
 
 
 @both_clusters

@@ -2,21 +2,12 @@
 
 import pytest
 from kit.browser import PHONE
+from kit.client_history import get
+from kit.console import BASE, ROLES, SECRET, STAYS, STRANGER, await_column, column, log_in, show
 from kit.node import wait_until
 from kit.wire import Wire
-from test_client_history import get
-from test_console import SECRET, STAYS, STRANGER, await_column, column, show
-from test_console_rules import log_in
 
 pytestmark = pytest.mark.dunlin
-ROLES = [
-    {"name": name, "client_id": "any", "topics": [{"filter": f} for f in filters]}
-    for name, *filters in (("anonymous", "#", "$SYS/#"), ("default", "home/#"), ("meter", "m/#"))
-]
-BASE = {
-    "http": {"keys": [{"name": "ops", "role": "admin", "secret": SECRET}]},
-    "access": {"roles": ROLES, "hash_passwords": True},
-}
 NOT_AUTHORIZED = 0x87
 
 

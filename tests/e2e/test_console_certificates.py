@@ -4,16 +4,16 @@ import json
 import shlex
 
 import pytest
-import test_console
+
+import kit.console
 from kit.certificates import Authority, openssl
+from kit.console import SECRET, STRANGER, await_column, column, log_in
+from kit.identities import connect
 from kit.node import wait_until
-from test_console import SECRET, STRANGER, await_column, column
-from test_console_rules import log_in
-from test_identities import connect
 
 pytestmark = pytest.mark.dunlin
-CONFIG = test_console.CONFIG
-node, page = test_console.node, test_console.page
+CONFIG = kit.console.CONFIG
+node, page = kit.console.node, kit.console.page
 
 
 def register(page, ca, name):

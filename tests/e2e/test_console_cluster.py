@@ -4,12 +4,10 @@ import contextlib
 import shutil
 
 import pytest
+from kit.client_history import get
+from kit.console import BASE, SECRET, await_column, log_in, show
 from kit.deployment import both_clusters
 from kit.node import wait_until
-from test_client_history import get
-from test_console import SECRET, await_column, show
-from test_console_access import BASE
-from test_console_rules import log_in
 
 pytestmark = pytest.mark.dunlin
 

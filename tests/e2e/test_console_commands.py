@@ -6,13 +6,11 @@ import re
 import pytest
 from conftest import ROOT
 from kit.commands import Commands
-from test_console import CONFIG as WITH_USERS
-from test_console import SECRET, STRANGER, await_column, show
-from test_console_rules import log_in
-from test_receipts_rules import ON
+from kit.console import CONFIG as WITH_USERS
+from kit.console import KEYS, SECRET, STRANGER, await_column, log_in, show
+from kit.receipts import ON
 
 pytestmark = pytest.mark.dunlin
-KEYS = {"http": {"keys": [{"name": "operations-night-shift", "role": "admin", "secret": SECRET}]}}
 LAPTOP = (1280 - 17, 720)  # without the scroll bar
 
 

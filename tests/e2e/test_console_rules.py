@@ -3,23 +3,17 @@
 import json
 
 import pytest
-import test_connectors
-import test_console
+
+import kit.console
+import kit.webhook
+from kit.console import APP, SECRET, STRANGER, await_column, column, log_in, show
 from kit.deployment import both_clusters
 from kit.node import free_ports, wait_until
 from kit.wire import Wire
-from test_console import APP, SECRET, STRANGER, await_column, column, show
 
 pytestmark = pytest.mark.dunlin
-CONFIG = test_console.CONFIG
-node, page, hook = test_console.node, test_console.page, test_connectors.hook
-
-
-def log_in(page, node, secret=SECRET):
-    page.open(f"http://127.0.0.1:{node.http_port}/console/#/rules")
-    page.write("Key", secret)
-    page.press("Enter")
-    page.see("Rules and queues")
+CONFIG = kit.console.CONFIG
+node, page, hook = kit.console.node, kit.console.page, kit.webhook.hook
 
 
 def test_a_queue_is_browsed_purged_and_deleted(node, page, tmp_path):
@@ -160,7 +154,7 @@ def test_rules_with_connectors(make_node, make_mosquitto, hook, page, tmp_path):
     page.click("Resume")
     page.see("running")
     Wire.open(other.port, "meter", 5, **APP).publish_acked("sensors/1", "21")
-    assert test_connectors.accepted(hook, "hook-outbound", 1)[0]["payload"] == "21"
+    assert kit.webhook.accepted(hook, "hook-outbound", 1)[0]["payload"] == "21"
     page.click("Test connector")
     page.see("The connector hook works.")
     page.click("Rules")
@@ -212,7 +206,7 @@ def test_a_condition_is_edited_tested_and_counted(make_node, hook, page):
 @both_clusters
 def test_a_rule_has_the_figures_of_the_cluster(deploy, hook, page):
     hook.status_for = lambda items: 422
-    config = {"connectors": [hook.connector], "rules": [test_connectors.rule()]}
+    config = {"connectors": [hook.connector], "rules": [kit.webhook.rule()]}
     first, second = deploy(config)
     second.client("meter").publish_acked("a/1", "x")
     page.open(f"http://127.0.0.1:{first.http_port}/console/#/rules/up")

@@ -7,9 +7,9 @@ import pytest
 from kit.deployment import both_clusters
 from kit.node import await_equal, free_ports, wait_until
 from kit.operator import dunlin
+from kit.postgresql_nodes import get
+from kit.sessions import clean, offline, stored
 from kit.wire import Wire, ack, packet
-from test_postgresql import clean, offline, stored
-from test_postgresql_operate import get
 
 pytestmark = pytest.mark.dunlin
 

@@ -3,9 +3,9 @@
 import time
 
 import pytest
+from kit.sessions import offline, stored
 from kit.slow import WAIT_S
 from kit.wire import Wire
-from test_postgresql import offline, stored
 
 pytestmark = pytest.mark.dunlin
 

@@ -3,9 +3,9 @@
 import time
 
 import pytest
+from kit.outside_logins import ROLES, Service, log_in
+from kit.permissions import is_thrown_out
 from kit.rules import check
-from test_outside_logins import ROLES, Service, log_in
-from test_permission_paths import is_thrown_out
 
 pytestmark = pytest.mark.dunlin
 ALLOW = {"result": "allow"}

@@ -6,16 +6,28 @@ import os
 import re
 from pathlib import Path
 
+import kit.grants
 import pytest
 from kit.deployment import POSTGRESQL, both_clusters
+from kit.grants import (
+    MUTE,
+    ROOM,
+    ROOMS,
+    becomes,
+    expect_no_new_grants_beside,
+    filters_of,
+    grant,
+    jwt,
+    may_publish,
+    phone,
+    with_key,
+    without_the_key,
+)
+from kit.identities import run
 from kit.node import wait_until
 from kit.operator import dunlin, reload, rewrite
-from kit.rules import check
-from kit.wire import Wire
-from test_grants import KEYS, ROOMS, filters_of, with_key
-from test_identities import run
-from test_outside_logins import SECRET, Service, base64url, log_in, token
-from test_permission_paths import (
+from kit.outside_logins import log_in, token
+from kit.permissions import (
     ADMIN,
     KEPT,
     add_identity,
@@ -25,75 +37,17 @@ from test_permission_paths import (
     is_thrown_out,
     will_to,
 )
+from kit.rules import check
 
+service = kit.grants.service
+start = kit.grants.start
 pytestmark = pytest.mark.dunlin
 GUIDE = Path(__file__).resolve().parents[2] / "docs/security/external-grants.md"
-ROLES = [
-    {"name": "default", "topics": [{"filter": "lobby/#"}]},
-    {"name": "reader", "topics": [{"filter": "news/#", "allow": "subscribe"}]},
-    {"name": "anonymous", "client_id": "any", "topics": [{"filter": "#"}]},  # the kit's probes
-]
-ROOM, MUTE = {"filter": "rooms/7/#"}, {"filter": "lobby/#", "deny": "publish"}
-
-
-@pytest.fixture
-def service():
-    started = Service()
-    yield started
-    started.shutdown()
-
-
-@pytest.fixture
-def start(deploy, service, tmp_path):
-    """-> the node for the API and the node for clients."""
-    keys = tmp_path / "keys.json"
-    keys.write_text(json.dumps({"keys": [{"kty": "oct", "k": base64url(SECRET)}]}))
-
-    def started(**more):
-        access = {
-            "roles": ROLES,
-            "users": [{"name": "configured", "password": "pw"}],
-            "jwt": {"keys_file": str(keys)},
-            "http": {"url": f"http://127.0.0.1:{service.server_port}/", "timeout_ms": 60000},
-        }
-        both = deploy.pair({"http": {"keys": KEYS}, "access": access | more})
-        for node in both:
-            node.api.key = ADMIN
-        return both
-
-    return started
-
-
-def jwt(name, **claims):
-    return token(sub=name, seconds=3600, **claims)
-
-
-def phone(node, name, password=None, client_id=None, **more):
-    return Wire.open(
-        node.port, client_id or name, 5, user=name, password=password or jwt(name), **more
-    )
-
-
-def grant(node, name, *grants):
-    for one in grants:
-        call(node, "POST", f"/users/{name}/grants", one)
 
 
 def await_grants(node, name, *grants):
     wanted = {g["filter"] for g in grants}
     wait_until(lambda: filters_of(node, name) == wanted, what=f"the grants of {name}")
-
-
-def may_publish(client, topic):
-    return client.publish_acked(topic) != 0x87
-
-
-def becomes(client, topic, allowed):
-    wait_until(lambda: may_publish(client, topic) == allowed, what=f"{topic} is {allowed}")
-
-
-def without_the_key(node):
-    return {key: value for key, value in node.config["access"].items() if key != "external_grants"}
 
 
 def test_grants_come_and_go_while_external_users_are_connected(start, service):
@@ -311,23 +265,6 @@ def test_the_guide_moves_grants_without_a_lockout(start, tmp_path, monkeypatch):
     becomes(bob, "lobby/a", False)
     assert may_publish(bob, "rooms/7/a")
     becomes(phone(broker, "carl"), "rooms/8", True)
-
-
-def expect_no_new_grants_beside(node, other, saved):
-    """`other` ignores external grants, of which bob has ROOM and MUTE."""
-    name = other.config["node"]["name"]
-
-    def hints():
-        return dunlin(node, "cluster", "status")[1]
-
-    wait_until(lambda: f"{name} ignores the grants and denials" in hints(), what=hints)
-    status, answer = with_key(node, ADMIN, "POST", "/users/eve/grants", MUTE)
-    assert status == 409 and name in answer["error"]
-    assert "access.external_grants" in dunlin(node, "catalog", "load", saved)[2]
-    call(node, "POST", "/users", {"name": "carl"})
-    grant(node, "carl", ROOM)
-    run(node, "users", "revoke", "bob", "rooms/7/#")
-    assert filters_of(node, "bob") == {"lobby/#"}
 
 
 @both_clusters

@@ -8,8 +8,7 @@ import pytest
 
 from kit.commands import Commands, search
 from kit.node import merge, wait_until
-from test_receipts import dunlin
-from test_receipts_rules import ON
+from kit.receipts import ON, run_cli
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(240)]
 OFFLINE = ("--requires", "nothing")
@@ -22,7 +21,7 @@ def send_words(node, clients, *more, name="update"):
 
 
 def send(node, *arguments, **more):
-    return dunlin(node, *send_words(node, *arguments, **more))
+    return run_cli(node, *send_words(node, *arguments, **more))
 
 
 def start_sending(node, *arguments):
@@ -55,7 +54,7 @@ def test_a_repeated_run_sends_nothing_twice(deploy):
     assert counts(again.stdout) == {"acknowledged": 3, "conflict": 1, "dropped": 1}
     assert again.returncode == 1 and json.loads(again.stdout)["repeated"] == 3
     assert "other: the client has a command with this ID" in again.stderr
-    single = dunlin(near, "commands", "send", "lamp", "fw/set", "v2", "--id", "update")
+    single = run_cli(near, "commands", "send", "lamp", "fw/set", "v2", "--id", "update")
     assert single.returncode == 0, single
     Commands(near.api, "lamp").put("next", topic="fw/set")
     assert devices[0].take().payload == b"next"
@@ -66,7 +65,7 @@ def test_a_repeated_run_sends_nothing_twice(deploy):
 
 def send_to_topic(node, clients, topic, *more, name="update"):
     words = send_words(node, clients, *more, name=name)
-    return dunlin(node, *[topic if word == "fw/set" else word for word in words])
+    return run_cli(node, *[topic if word == "fw/set" else word for word in words])
 
 
 def test_each_client_gets_its_own_topic(deploy):
@@ -98,7 +97,7 @@ def test_placeholders_are_checked_before_anything_is_sent(make_node):
     assert not search(node.api)
 
     assert send_to_topic(node, ids, "fw/%c/%u", *OFFLINE, "--literal-topic").returncode == 0
-    assert dunlin(node, "commands", "send", "one", "fw/%c/%u", "v2", *OFFLINE).returncode == 0
+    assert run_cli(node, "commands", "send", "one", "fw/%c/%u", "v2", *OFFLINE).returncode == 0
     assert [command["topic"] for command in search(node.api)] == ["fw/%c/%u"] * 6
 
 
@@ -139,7 +138,7 @@ def test_a_file_is_read_or_refused_as_a_whole(make_node):
     assert done.returncode == 2 and "clients.csv:2: expected one client ID" in done.stderr, done
     assert "needs --id" in send(node, ["a"], name="").stderr
     assert "without a CLIENT" in send(node, ["a"], "third").stderr
-    assert dunlin(node, "commands", "send", "lamp").returncode == 2
+    assert run_cli(node, "commands", "send", "lamp").returncode == 2
     assert len(search(node.api)) == 2
 
 
@@ -151,7 +150,7 @@ def test_a_dry_run_shows_the_clients_and_each_skipped_line(make_node):
 
     plain = ["serial", "null", "Total", "{1-2}", '"a  b"', '"#1"']
     words = [word for word in send_words(node, plain, "--dry-run") if word != "--json"]
-    done = dunlin(node, *words)
+    done = run_cli(node, *words)
     assert done.stdout.splitlines() == plain
     assert re.findall(r":(\d+): warning", done.stderr) == ["1", "2", "3"]
     assert search(node.api) == []
@@ -161,14 +160,14 @@ def test_the_programs_own_listings_are_read(deploy):
     node, ids = deploy.single(ON), sorted(["#1", 'a,"b"', "client", "rule 1", "üü  ü 12345"])
     listings = [("clients", "list"), ("subscribers", "t"), ("commands", "list", "--id", "first")]
     for words in listings:
-        done = send(node, dunlin(node, *words).stdout.encode())
+        done = send(node, run_cli(node, *words).stdout.encode())
         assert done.returncode == 2 and "no client IDs" in done.stderr, done
     devices = [node.client(name, 5, keep_alive=0) for name in ids]
     for name, device in zip(ids, devices):
         device.subscribe("t")
         Commands(node.api, name).put("first")
     for n, words in enumerate(listings + [(*words, "--json") for words in listings]):
-        done = send(node, dunlin(node, *words).stdout.encode("utf-16"), name=n)
+        done = send(node, run_cli(node, *words).stdout.encode("utf-16"), name=n)
         assert names(search(node.api, commandId=n)) == [(name, str(n)) for name in ids], done
 
 
@@ -178,7 +177,7 @@ def test_a_listing_is_read_in_the_columns_of_a_spreadsheet(deploy):
     device.subscribe("t")
     Commands(node.api, "lamp").put("first")
     for words in [("clients", "list"), ("subscribers", "t"), ("commands", "list")]:
-        table = re.sub("  +", ";", dunlin(node, *words).stdout)
+        table = re.sub("  +", ";", run_cli(node, *words).stdout)
         done = send(node, table.encode("utf-8-sig"), "--dry-run")
         assert json.loads(done.stdout)["clientIds"] == ["lamp"], done
 
@@ -196,14 +195,14 @@ def test_a_campaign_is_withdrawn(deploy):
     file = near.folder / "cancel.txt"
     file.write_text("\n".join(["absent", *ids]))
     cancel = ["commands", "cancel", "--clients", file, "--json"]
-    assert dunlin(near, *cancel, "update", "--dry-run").returncode == 0
-    assert dunlin(near, *cancel, "mistyped").returncode == 1
-    assert dunlin(near, *cancel, "offline", "update").returncode == 2
-    assert dunlin(near, *cancel).returncode == 2
+    assert run_cli(near, *cancel, "update", "--dry-run").returncode == 0
+    assert run_cli(near, *cancel, "mistyped").returncode == 1
+    assert run_cli(near, *cancel, "offline", "update").returncode == 2
+    assert run_cli(near, *cancel).returncode == 2
     assert len(search(near.api, state="queued")) == 2
     expected = {"acknowledged": 1, "withdrawn": 1, "cancelled": 1, "not_found": 1}
     for name in (["--id", "update"], ["update"]):
-        done = dunlin(near, *cancel, *name)
+        done = run_cli(near, *cancel, *name)
         assert (done.returncode, counts(done.stdout)) == (0, expected), done
     assert names(search(far.api, state="queued")) == [("unlisted", "update")]
 
@@ -248,7 +247,7 @@ def test_the_list_pages_through_all_clients(deploy):
     rest = search(near.api, open="true", **{"from": first["next"]})
     assert names(first["commands"] + rest) == queued
 
-    listed = dunlin(far, "commands", "list", "--id", "update", "--state", "cancelled").stdout
+    listed = run_cli(far, "commands", "list", "--id", "update", "--state", "cancelled").stdout
     assert [line.split()[:2] for line in listed.splitlines()[1:]] == [[last, "update"]]
-    some = dunlin(far, "commands", "list", "--max", 3)
+    some = run_cli(far, "commands", "list", "--max", 3)
     assert len(some.stdout.splitlines()) == 4 and "--max" in some.stderr

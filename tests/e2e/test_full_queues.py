@@ -1,10 +1,10 @@
 """What a full queue keeps of a burst, on a disk node and in the postgresql mode."""
 
 import pytest
+from kit.bursts import burst, numbered
 from kit.node import MANY_REACTORS, wait_until
-from test_order import burst, numbered
-from test_postgresql import clean, offline, owners, stored
-from test_postgresql_operate import get
+from kit.postgresql_nodes import get
+from kit.sessions import clean, offline, owners, stored
 
 pytestmark = pytest.mark.dunlin
 

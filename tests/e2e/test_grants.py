@@ -1,25 +1,18 @@
 """What applications use to manage permissions: grants, limited API keys, chosen passwords."""
 
 import copy
-import json
 from concurrent.futures import ThreadPoolExecutor
 from urllib.parse import quote
 
 import pytest
+from kit.grants import BACKEND, KEYS, PLAIN, ROOMS, filters_of, with_key
+from kit.identities import run
 from kit.node import wait_until
 from kit.operator import dunlin
+from kit.permissions import ADMIN, CONFIG, OPEN, call, change, connack, is_thrown_out, user
 from kit.wire import Wire
-from test_identities import run
-from test_permission_paths import ADMIN, CONFIG, OPEN, call, change, connack, is_thrown_out, user
 
 pytestmark = pytest.mark.dunlin
-ROOMS, BACKEND, PLAIN = (f"the-key-of-the-{name}-service" for name in ("rooms", "backend", "plain"))
-KEYS = [
-    *CONFIG["http"]["keys"],
-    {"name": "rooms", "role": "grants", "secret": ROOMS, "grants": ["rooms/#", "+/open/#"]},
-    {"name": "backend", "role": "backend", "secret": BACKEND, "retained": ["state/+/public/#"]},
-    {"name": "plain", "role": "backend", "secret": PLAIN},
-]
 NEWS = [{"filter": "news/#", "allow": "subscribe"}]
 
 
@@ -41,17 +34,6 @@ def nodes(deploy):
     for one in both:
         one.api.key = ADMIN
     return both
-
-
-def with_key(node, key, method, path, body=None):
-    api = copy.copy(node.api)
-    api.key = key
-    status, text = api.call(method, "/api/v1" + path, body)
-    return status, json.loads(text)
-
-
-def filters_of(node, name):
-    return {g["filter"] for g in call(node, "GET", f"/users/{name}/grants")["grants"]}
 
 
 def test_a_grant_comes_and_goes_while_its_user_is_connected(nodes):

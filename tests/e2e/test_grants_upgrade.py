@@ -3,9 +3,10 @@
 import os
 import subprocess
 
+import kit.grants
 import pytest
 from kit.deployment import both_clusters
-from test_external_grants import (  # noqa: F401
+from kit.grants import (
     MUTE,
     ROOM,
     becomes,
@@ -13,12 +14,12 @@ from test_external_grants import (  # noqa: F401
     grant,
     may_publish,
     phone,
-    service,
-    start,
     without_the_key,
 )
-from test_identities import run
+from kit.identities import run
 
+service = kit.grants.service
+start = kit.grants.start
 RELEASED = os.environ.get("RELEASED_PROGRAM")
 pytestmark = [
     pytest.mark.dunlin,
@@ -27,7 +28,7 @@ pytestmark = [
 
 
 @both_clusters
-def test_an_older_node_is_named_and_keeps_the_grants_that_it_ignores(start, tmp_path):  # noqa: F811
+def test_an_older_node_is_named_and_keeps_the_grants_that_it_ignores(start, tmp_path):
     if " 0.7" not in subprocess.check_output([RELEASED, "--version"], text=True):
         pytest.skip("RELEASED_PROGRAM is not version 0.7")
     node, other = start(external_grants=True)

@@ -2,26 +2,31 @@
 import json
 import select
 import signal
-import socket
-import threading
 import time
 from urllib.parse import quote
 
 import pytest
 
-from kit.slow import SLOW, WAIT_S
+from kit.guard import (
+    Flood,
+    answer,
+    listener,
+    rate_of,
+    received,
+    states_in_log,
+    steady_rate,
+    total,
+    wire_from,
+)
 from kit.node import MANY_REACTORS, wait_until
 from kit.operator import dunlin
-from kit.wire import Closed, Wire, connect, publish, subscribe, unsubscribe
+from kit.slow import SLOW, WAIT_S
+from kit.wire import Wire, connect, publish, subscribe, unsubscribe
 
 pytestmark = pytest.mark.dunlin
 
 BANNED, QUOTA, CONNECT_RATE = 0x8A, 0x97, 0x9F
 ADMINISTRATIVE = 0x98  # DISCONNECT has no "banned" [MQTT-3.14.2-1]
-
-
-def total(node, name, **labels):
-    return sum(v for (n, l), v in node.api.metrics().items() if n == name and set(labels.items()) <= set(l))
 
 
 def ban(node, **what):
@@ -34,28 +39,6 @@ def bans(node):
     status, text = node.api.get("/api/v1/bans")
     assert status == 200, (status, text)
     return json.loads(text).get("bans", [])
-
-
-def wire_from(node, source, version=5):
-    """A connection from that address of this machine."""
-    class Bound(Wire):
-        @staticmethod
-        def dial(port, timeout):
-            return socket.create_connection(("127.0.0.1", port), timeout=timeout, source_address=(source, 0))
-
-    return Bound(node.port, version)
-
-
-def answer(node, client_id, version=5, source="127.0.0.1", **more):
-    """CONNACK's code, or "closed" when there was none."""
-    c = wire_from(node, source, version)
-    try:
-        c.send(connect(client_id, version, **more))
-        return c.expect("connack").reason
-    except (Closed, ConnectionError):
-        return "closed"
-    finally:
-        c.close()
 
 
 def test_a_ban_refuses_disconnects_and_survives_a_restart(make_node):
@@ -210,11 +193,6 @@ def test_the_log_names_the_client_and_the_key_of_a_limit(make_node):
     node.await_log("limits.connect_bytes_max")
 
 
-def listener(node, **limits):
-    node.config["listeners"][0].update(limits)
-    return node.start()
-
-
 def test_a_listener_bounds_its_connects_per_second(make_node):
     node = listener(make_node(start=False), connects_per_s=20)
     began, answers = time.monotonic(), []
@@ -238,55 +216,6 @@ def test_a_listener_bounds_its_connections(make_node):
 def reload(node):
     node.config_path.write_text(json.dumps(node.config))
     node.process.send_signal(signal.SIGHUP)
-
-
-class Flood(threading.Thread):
-    """Publishes as fast as the broker reads, until it is closed."""
-
-    def __init__(self, node, client_id, topic, payload=b"x" * 100, version=5, sock=None, below=None, frame=bytes):
-        super().__init__(daemon=True)
-        self.wire = Wire.open(node.port, client_id, version, sock=sock, keep_alive=2)
-        self.socket = below or self.wire.socket  # below the frames of a WebSocket
-        self.raw, self.ended, self.over = frame(publish(topic, payload, version) * 100), None, False
-        self.start()
-
-    def run(self):
-        try:
-            while not self.over:
-                self.socket.settimeout(0.2)
-                try:
-                    rest = self.raw
-                    while rest and not self.over:
-                        try:
-                            rest = rest[self.socket.send(rest):]
-                        except TimeoutError:
-                            pass
-                except OSError as e:
-                    self.ended = e
-                    return
-        finally:
-            self.over = True
-
-    def stop(self):
-        self.over = True
-        self.join(WAIT_S)
-        self.socket.close()
-
-
-def received(node):
-    return total(node, "dunlin_messages_received_total")
-
-
-def rate_of(node, seconds):
-    before, began = received(node), time.monotonic()
-    time.sleep(seconds)
-    after, took = received(node), time.monotonic() - began
-    return (after - before) / took
-
-
-def steady_rate(node):
-    """The median, because a stalled process distorts a measurement."""
-    return sorted(rate_of(node, 2) for _ in range(3))[1]
 
 
 @pytest.mark.parametrize("limits, clients, expected", [
@@ -386,10 +315,6 @@ def test_short_of_memory_it_refuses_holds_and_recovers(make_node):
     wait_until(lambda: state() == "normal", what=lambda: f"well again: {node.api.get('/api/v1/node')}")
     assert answer(node, "new", 5) == 0 and node.api.get("/readyz")[0] == 200
     wait_until(lambda: states_in_log(node) >= {"refusing", "holding", "normal"}, what=node.log_tail)
-
-
-def states_in_log(node):
-    return {line.split("state=")[1].split()[0] for line in node.log().splitlines() if " overload state=" in line}
 
 
 def test_a_ban_shows_the_time_that_is_left(make_node):

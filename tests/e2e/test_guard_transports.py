@@ -8,10 +8,10 @@ import pytest
 
 from kit.certificates import Authority
 from kit.frames import WebSocket, client_frame
+from kit.guard import Flood, answer, listener, states_in_log, steady_rate, total
 from kit.node import wait_until
 from kit.slow import WAIT_S
 from kit.wire import Wire, connect, publish
-from test_guard import Flood, answer, listener, states_in_log, steady_rate, total
 
 pytestmark = pytest.mark.dunlin
 

@@ -1,6 +1,5 @@
 """The programs of docs/develop/devices.md and docs/develop/backends.md run as they stand there; only ports and names of topics are put in."""
 import os
-import re
 import subprocess
 import sys
 import time
@@ -8,55 +7,21 @@ from pathlib import Path
 
 import pytest
 
-from conftest import missing
+from kit.built_clients import built
 from kit.certificates import Authority
 from kit.clients import Paho
-from kit.node import Dunlin, Process, wait_until
+from kit.guides import Running, python
+from kit.missing import missing
+from kit.node import Dunlin, wait_until
 from kit.rocketmq import JAVA
 from kit.slow import WAIT_S
-from test_real_clients import built
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(240)]
-DOCS = Path(__file__).resolve().parents[2] / "docs/develop"
 RULES = [
     {"id": "report", "type": "outbound", "topic": "sensors", "queue": "sensors_up"},
     {"id": "command", "type": "inbound", "queue": "sensors_down", "topic": "sensors"},
     {"id": "presence", "type": "status", "group": "GID_demo", "queue": "presence"},
 ]
-
-
-def program(page, name):
-    """The code of the block that begins with ```language NAME."""
-    found = re.search(rf"^```\w+ {re.escape(name)}\n(.*?)^```$", (DOCS / page).read_text(), re.M | re.S)
-    assert found, f"{page} has no program {name}"
-    return found.group(1)
-
-
-class Running(Process):
-    """A program of a page, with the addresses of the test put in."""
-
-    def __init__(self, folder, page, name, addresses):
-        super().__init__(folder, name)
-        code = program(page, name)
-        # In one pass: the port 18083 that stands for 1883 is not the page's 8083.
-        code = re.sub("|".join(map(re.escape, addresses)), lambda m: addresses[m[0]], code)
-        self.source = self.folder / name
-        self.source.write_text(code)
-
-    def start(self, command, **more):
-        self.launch(command, **more)
-        return self
-
-    def __enter__(self):
-        return self
-
-    def __exit__(self, *_):
-        if self.running():
-            self.kill9()
-
-
-def python(of):
-    return of.start([sys.executable, "-u", str(of.source)])
 
 
 def javascript(of):

@@ -10,14 +10,18 @@ from alibabacloud_onsmqtt20200420 import models
 from alibabacloud_onsmqtt20200420.client import Client
 from alibabacloud_tea_openapi.models import Config
 
+import kit.sites
+import kit.waiting_requests
 from kit.node import free_ports, merge, wait_until
+from kit.product import INSTANCE, KEY, SECRET
 from kit.rules import await_rule
+from kit.sessions import stored
+from kit.sites import inbound
+from kit.waiting_requests import answered, await_one_refusal
 from kit.wire import Wire
-from test_postgresql import stored
-from test_product_openapi import INSTANCE, KEY, SECRET
-from test_rocketmq_operations import deploy_both, inbound  # noqa: F401
-from test_waiting_requests import answered, await_one_refusal, begin  # noqa: F401
 
+deploy_both = kit.sites.deploy_both
+begin = kit.waiting_requests.begin
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(600)]
 HELD = {"topic": "home/lamp", "payload": "on"}
 UNRELATED = {"topic": "other", "payload": "on"}
@@ -65,7 +69,7 @@ def check_unconfirmed_action(error):
     assert f"{error.data['MsgId']} may still arrive" in error.message
 
 
-def test_a_publish_waits_8_s_and_then_names_its_message(node, begin):  # noqa: F811
+def test_a_publish_waits_8_s_and_then_names_its_message(node, begin):
     with ThreadPoolExecutor() as pool:
         began = time.monotonic()
         call, action = begin(node, "POST", "messages", HELD), pool.submit(send_message, node)
@@ -78,7 +82,7 @@ def test_a_publish_waits_8_s_and_then_names_its_message(node, begin):  # noqa: F
 
 
 @pytest.mark.parametrize("count, size", [(WAITS_MAX, 1), (1, 100_000)], ids=["requests", "bodies"])
-def test_the_longest_wait_makes_room_for_another_publish(node, begin, count, size):  # noqa: F811
+def test_the_longest_wait_makes_room_for_another_publish(node, begin, count, size):
     payload = {"payload": "x" * size}
     calls = [begin(node, "POST", "messages", HELD | payload) for _ in range(count)]
     time.sleep(3)  # longer than the shortest wait
@@ -90,7 +94,7 @@ def test_the_longest_wait_makes_room_for_another_publish(node, begin, count, siz
     check_unconfirmed(ended)
 
 
-def test_a_waiting_batch_holds_memory_for_its_copies(node, begin):  # noqa: F811
+def test_a_waiting_batch_holds_memory_for_its_copies(node, begin):
     body = {"topics": ["home/lamp", *(f"other/{n}" for n in range(99))], "payload": "x" * 100}
     held = begin(node, "POST", "messages/batch", body)
     unmatched = ("dunlin_messages_dropped_total", (("reason", "no_subscriber"),))
@@ -106,7 +110,7 @@ def test_a_waiting_batch_holds_memory_for_its_copies(node, begin):  # noqa: F811
     assert json.load(held.getresponse())["results"][0]["status"] == "unconfirmed"
 
 
-def test_publishes_and_long_polls_leave_a_quarter_to_others(node, begin):  # noqa: F811
+def test_publishes_and_long_polls_leave_a_quarter_to_others(node, begin):
     poll = "queues/empty/messages?group=g&wait=1m"
     await_one_refusal([begin(node, "GET", poll) for _ in range(WAITS_MAX + 1)])
     await_one_refusal([begin(node, "POST", "messages", HELD) for _ in range(7)])
@@ -131,7 +135,7 @@ def test_send_message_leaves_other_actions_open(node):
         node.link.heal()
 
 
-def test_a_grpc_rule_holds_messages_beyond_their_invisible_time(rocketmq, deploy_both):  # noqa: F811
+def test_a_grpc_rule_holds_messages_beyond_their_invisible_time(rocketmq, deploy_both):
     topic = rocketmq.topic(queues=1)
     sites = deploy_both(
         rocketmq,
@@ -159,7 +163,7 @@ def test_a_grpc_rule_holds_messages_beyond_their_invisible_time(rocketmq, deploy
         assert not any("acknowledging" in rule["lastError"] for rule in rules)
 
 
-def test_a_renewed_batch_arrives_once(local_rocketmq, deploy_both):  # noqa: F811
+def test_a_renewed_batch_arrives_once(local_rocketmq, deploy_both):
     topic = local_rocketmq.topic(queues=1)
     sites = deploy_both(
         local_rocketmq,

@@ -4,15 +4,12 @@ import re
 import time
 
 import pytest
-import test_opentelemetry
 from alibabacloud_onsmqtt20200420.client import Client
 from alibabacloud_tea_openapi.models import Config
+
+import kit.collector
 from kit import wire
-from kit.node import await_equal, free_ports, merge, wait_until
-from kit.operator import dunlin
-from kit.slow import WAIT_S
-from kit.wire import Wire
-from test_client_history import (
+from kit.client_history import (
     COMMANDS,
     HISTORY,
     await_steps,
@@ -28,10 +25,14 @@ from test_client_history import (
     restart,
     with_history,
 )
-from test_product_actions import INSTANCE, KEY, SECRET, act
+from kit.node import await_equal, free_ports, merge, wait_until
+from kit.operator import dunlin
+from kit.product import INSTANCE, KEY, SECRET, act
+from kit.slow import WAIT_S
+from kit.wire import Wire
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(240)]
-collector = test_opentelemetry.collector
+collector = kit.collector.collector
 
 
 def drops(node, client, **query):

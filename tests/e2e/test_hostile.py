@@ -1,11 +1,11 @@
 """Ordinary devices hardly notice the attacks of hostile.py, and the node's memory stays bounded."""
+import hostile
 import pytest
 
-import hostile
+from kit.listeners import metric
 from kit.node import Dunlin, free_ports, wait_until
 from kit.slow import LATENCY, SLOW
 from kit.wire import Wire
-from test_listeners import metric
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.latency]
 

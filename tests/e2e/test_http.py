@@ -5,12 +5,12 @@ import re
 import shlex
 import signal
 import socket
-import subprocess
 from pathlib import Path
 
 import pytest
 
 from kit.api import Api
+from kit.api_keys import ADMIN, OPERATOR, VIEWER, command, with_keys
 from kit.certificates import Authority
 from kit.deployment import both_clusters
 from kit.node import free_ports, wait_until
@@ -21,12 +21,6 @@ from kit.wire import Wire
 pytestmark = pytest.mark.dunlin
 DOC = Path(__file__).resolve().parents[2] / "docs/develop/http-api.md"
 OTHER_REQUESTS = Path(__file__).with_name("api_requests.txt")
-VIEWER, OPERATOR, ADMIN = "v" * 32, "o" * 32, "a" * 32
-
-
-def with_keys(node_config=None):
-    keys = [{"name": "dashboard", "secret": VIEWER}, {"name": "ops", "role": "operator", "secret": OPERATOR}]
-    return {"http": {"keys": keys, **(node_config or {})}}
 
 
 def ask(node, method, path, key=None, body=None, **headers):
@@ -35,11 +29,6 @@ def ask(node, method, path, key=None, body=None, **headers):
         headers["Authorization"] = f"Bearer {key}"
     status, text = node.api.call(method, path, body, headers=headers)
     return status, text
-
-
-def command(node, *arguments):
-    done = subprocess.run([node.binary, *arguments], cwd=node.folder, capture_output=True, text=True, timeout=60)
-    return done.returncode, done.stdout, done.stderr
 
 
 def test_keys_decide_who_reads_and_who_changes(make_node):

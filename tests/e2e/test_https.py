@@ -4,10 +4,10 @@ import urllib.request
 
 import pytest
 from kit.api import Api
+from kit.api_keys import OPERATOR, command, with_keys
 from kit.certificates import Authority
 from kit.node import free_ports
 from kit.slow import WAIT_S
-from test_http import OPERATOR, command, with_keys
 
 pytestmark = pytest.mark.dunlin
 

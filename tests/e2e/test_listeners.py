@@ -1,21 +1,20 @@
 """Listeners without TLS: WebSocket, Unix socket, PROXY protocol; frames by hand and by real clients."""
 import json
 import os
-import re
 import socket
 import stat
 import struct
 import subprocess
 import time
-import urllib.request
 
 import pytest
 
 from kit import wire
 from kit.clients import Paho
 from kit.frames import WebSocket, client_frame, upgrade_request
+from kit.listeners import exchange, line_of, metric
 from kit.node import Dunlin, free_ports, wait_until
-from kit.slow import SLOW, WAIT_S
+from kit.slow import SLOW
 from kit.wire import Wire
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(120)]
@@ -46,37 +45,6 @@ def unix_socket(node):
     s.settimeout(10 * SLOW)
     s.connect(node.unix)
     return s
-
-
-def line_of(node, client_id):
-    """The client_connected line of the log."""
-    return wait_until(lambda: next((x for x in node.log().splitlines()
-                                    if "client_connected" in x and f"client_id={client_id} " in x), None),
-                      what=lambda: node.log_tail())
-
-
-def metric(node, name, **labels):
-    return sum(v for n, found, v in samples(node) if n == name and labels.items() <= found.items())
-
-
-def samples(node):
-    text = urllib.request.urlopen(f"http://127.0.0.1:{node.http_port}/metrics", timeout=WAIT_S).read().decode()
-    for x in text.splitlines():
-        if m := re.match(r"(\w+)(?:\{(.*)\})? (\S+)$", x):
-            yield m[1], dict(re.findall(r'(\w+)="([^"]*)"', m[2] or "")), float(m[3])
-
-
-def exchange(a, b, uid, payload):
-    """From a to b with every QoS, in order."""
-    assert b.subscribe(f"{uid}/#", 2) == 2
-    for qos in (0, 1, 2):
-        if qos:
-            assert a.publish_acked(f"{uid}/{qos}", payload, qos) == 0
-        else:
-            a.publish(f"{uid}/0", payload)
-    got = {p.topic: (p.qos, p.payload) for p in (b.take() for _ in range(3))}
-    b.ping()  # the rest of the QoS 2 exchange is over
-    assert got == {f"{uid}/{q}": (q, payload) for q in (0, 1, 2)}
 
 
 @pytest.mark.parametrize("version", [4, 5])

@@ -6,11 +6,11 @@ import re
 import pytest
 
 from kit import wire
+from kit.bursts import before_end, burst, numbered
 from kit.node import await_equal
 from kit.operator import reload, rewrite
+from kit.permissions import access
 from kit.wire import Wire
-from test_changed_rights import access
-from test_order import before_end, burst, numbered
 
 pytestmark = pytest.mark.dunlin
 KEPT = ["room/open", "é/+/x", "deep/#"]

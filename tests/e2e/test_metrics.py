@@ -3,23 +3,11 @@ import re
 
 import pytest
 
+from kit.accounting import identity, total
 from kit.node import wait_until
 from kit.wire import Wire
 
 pytestmark = pytest.mark.dunlin
-
-
-def total(metrics, name, **labels):
-    values = [v for (n, l), v in metrics.items() if n == name and set(labels.items()) <= set(l)]
-    assert values, f"no metric {name}{labels or ''} in {sorted({n for n, _ in metrics})}"
-    return sum(values)
-
-
-def identity(metrics):
-    """-> (published, what became of them)"""
-    parts = [total(metrics, f"dunlin_messages_{name}") for name in
-             ("delivered_total", "queued", "expired_total", "refused_total", "dropped_total")]
-    return total(metrics, "dunlin_messages_published_total"), sum(parts)
 
 
 def test_metrics_have_help_type_and_units(broker, uid):

@@ -19,8 +19,8 @@ from kit.certificates import Authority
 from kit.frames import WebSocket
 from kit.node import Process, free_ports, wait_until
 from kit.operator import dunlin, reload, rewrite
+from kit.outside_logins import Service, log_in
 from kit.wire import Wire
-from test_outside_logins import Service, log_in
 
 pytestmark = pytest.mark.dunlin
 PAGE = (Path(__file__).resolve().parents[2] / "docs/operate/migration.md").read_text()

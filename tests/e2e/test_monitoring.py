@@ -8,7 +8,8 @@ import urllib.request
 
 import pytest
 
-from conftest import ROOT, missing
+from conftest import ROOT
+from kit.missing import missing
 from kit.node import free_ports, wait_until
 from kit.operator import reload
 from kit.slow import WAIT_S

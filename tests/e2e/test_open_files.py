@@ -12,10 +12,10 @@ import pytest
 from kit.amqp import Amqp
 from kit.certificates import Authority
 from kit.frames import WebSocket
+from kit.guard import total
 from kit.node import await_equal, free_ports, wait_until
 from kit.slow import WAIT_S
 from kit.wire import Closed, Wire, connect
-from test_guard import total
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(240)]
 FILES, CLIENTS = 600, 450

@@ -1,40 +1,20 @@
 """Trace context between backends and devices, and spans as a real collector understands them."""
 
-import secrets
 import socket
 import time
 
+import kit.collector
 import pytest
-from kit.collector import Collector
+from kit.client_history import COMMANDS, await_steps, command, counter, device, flood, post
+from kit.collector import PARENT, context_in, new_context, summary
 from kit.mock_backends import MockWebhook
 from kit.node import wait_until
 from kit.operator import dunlin, reload, rewrite
 from kit.rules import FAST, await_rule
 from kit.wire import Wire
-from test_client_history import COMMANDS, await_steps, command, counter, device, flood, post
 
+collector = kit.collector.collector
 pytestmark = pytest.mark.dunlin
-PARENT = "00f067aa0ba902b7"
-
-
-@pytest.fixture
-def collector(tmp_path):
-    running = Collector(tmp_path / "collector")
-    yield running
-    running.close()
-
-
-def new_context(flags="01"):
-    trace = secrets.token_hex(16)
-    return trace, {"traceparent": f"00-{trace}-{PARENT}-{flags}", "tracestate": "shop=7"}
-
-
-def context_in(pairs):
-    return {name: value for name, value in dict(pairs).items() if name.startswith("trace")}
-
-
-def summary(spans):
-    return [(s["span"].name, s["dunlin.state"], s.get("messaging.client.id")) for s in spans]
 
 
 def test_a_trace_goes_from_http_to_a_device_and_back(deploy, collector):

@@ -11,12 +11,13 @@ import time
 
 import pytest
 
+from kit.bursts import before_end, burst, messages, numbered, windowed
 from kit.checker import built_program
 from kit.node import MANY_REACTORS, wait_until
 from kit.seed import SEED
+from kit.sessions import clean, offline, stored
 from kit.slow import SLOW
-from kit.wire import Closed, Wire, ack, packet, publish, subscribe, unsubscribe
-from test_postgresql import clean, offline, stored
+from kit.wire import Closed, ack, packet, publish, subscribe, unsubscribe
 
 pytestmark = pytest.mark.dunlin
 DISCONNECT = packet("disconnect", 0, b"")
@@ -31,33 +32,6 @@ def nodes(deploy):
     return made[0], made[-1]
 
 
-def burst(client, messages, qos=1, retain=False):
-    """Publishes (topic, payload) pairs, and awaits their PUBACKs."""
-    messages = iter(messages)
-    while part := list(itertools.islice(messages, 500)):
-        client.send(
-            b"".join(publish(t, p, 5, qos, client.next_pid(), retain=retain) for t, p in part)
-        )
-        assert all(client.expect("puback").reason < 0x80 for _ in part)
-
-
-def numbered(topic, count):
-    return ((topic, str(n)) for n in range(count))
-
-
-def messages(client):
-    """Yields what the client gets, and acknowledges QoS 1."""
-    while True:
-        if (p := client.recv()).kind == "publish":
-            if p.qos == 1:
-                client.ack("puback", p.pid)
-            yield p
-
-
-def before_end(client):
-    return list(itertools.takewhile(lambda p: p.payload != b"end", messages(client)))
-
-
 def payloads(packets):
     return [p.payload.decode() for p in packets]
 
@@ -66,11 +40,6 @@ def leave(client, last=b""):
     """Sends DISCONNECT, and returns the packets that came before the server's close."""
     client.send(last + DISCONNECT)
     return client.expect_closed()
-
-
-def windowed(node, client_id, window, expiry=600):
-    properties = {"session_expiry": expiry, "receive_maximum": window}
-    return Wire.open(node.port, client_id, 5, timeout=30, clean=False, props=properties)
 
 
 def test_unsettled_histories(nodes, tmp_path):

@@ -1,44 +1,18 @@
 """Users whom other places know: signed web tokens, and the HTTP authentication service."""
 
-import base64
-import hashlib
-import hmac
 import json
 import socket
 import subprocess
-import threading
-import time
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
 
 from kit import wire
 from kit.node import free_ports, wait_until
 from kit.operator import reload, rewrite
+from kit.outside_logins import ROLES, SECRET, Service, base64url, log_in, token, with_service
 from kit.wire import Wire
 
 pytestmark = pytest.mark.dunlin
-ROLES = [
-    {"name": "default", "client_id": "any", "topics": [{"filter": "+/%u/#"}]},
-    {"name": "backend", "client_id": "any", "topics": [{"filter": "#"}]},
-]
-SECRET = b"a secret of the identity provider, 32 bytes and more"
-
-
-def log_in(node, user, password, version=5, client_id="c1"):
-    c = Wire(node.port, version)
-    c.send(wire.connect(client_id, version, user=user, password=password))
-    return c, c.expect("connack").reason
-
-
-def base64url(data):
-    return base64.urlsafe_b64encode(data).rstrip(b"=").decode()
-
-
-def token(algorithm="HS256", secret=SECRET, seconds=60, **claims):
-    claims = {"sub": "ann", "exp": int(time.time()) + seconds, **claims}
-    text = ".".join(base64url(json.dumps(p).encode()) for p in ({"alg": algorithm}, claims))
-    return f"{text}.{base64url(hmac.new(secret, text.encode(), hashlib.sha256).digest())}"
 
 
 def test_the_keys_of_web_tokens_are_found_beside_the_configuration(make_node):
@@ -79,36 +53,6 @@ def test_web_tokens(make_node, tmp_path):
     assert good.split(".")[2] not in node.log()
 
 
-class Service(ThreadingHTTPServer):
-    """Answers with `answer`, after `delay` seconds."""
-
-    request_queue_size = 128
-
-    def __init__(self):
-        super().__init__(("127.0.0.1", 0), Handler)
-        self.answer, self.status, self.delay, self.asked = {"allow": True}, 200, 0, []
-        threading.Thread(target=self.serve_forever, daemon=True).start()
-
-
-class Handler(BaseHTTPRequestHandler):
-    def do_POST(self):  # noqa: N802
-        question = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
-        self.server.asked.append(question)
-        time.sleep(self.server.delay)
-        answer = self.server.answer
-        body = answer if isinstance(answer, bytes) else json.dumps(answer).encode()
-        try:
-            self.send_response(self.server.status)
-            self.send_header("Content-Length", str(len(body)))
-            self.end_headers()
-            self.wfile.write(body)
-        except OSError:
-            pass
-
-    def log_message(self, *_):
-        pass
-
-
 def test_the_login_service(make_node):
     service, node = with_service(make_node, timeout_ms=2000)
     service.answer = {"allow": True, "cacheS": 60}
@@ -145,12 +89,6 @@ def test_the_login_service(make_node):
     assert node.api.metrics()["dunlin_login_service_fails", ()] == 1
     assert "pw" not in [word.strip('",') for word in node.log().split()]
     service.shutdown()
-
-
-def with_service(make_node, **http):
-    service = Service()
-    http["url"] = f"http://127.0.0.1:{service.server_port}/mqtt"
-    return service, make_node({"access": {"anonymous": False, "roles": ROLES, "http": http}})
 
 
 @pytest.mark.parametrize(

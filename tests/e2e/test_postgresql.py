@@ -1,37 +1,12 @@
 """store.sessions: postgresql, feature by feature, with nodes that lose their data directory."""
 
-import shutil
-
 import pytest
 
 from kit.node import wait_until
+from kit.sessions import clean, offline, owners, stored, wipe
 from kit.wire import Closed, Nothing, Wire, connect
 
 pytestmark = pytest.mark.dunlin
-STORED = {"clean": False, "props": {"session_expiry": 600}}
-
-
-def stored(node, client_id, **more):
-    return Wire.open(node.port, client_id, 5, timeout=30, **STORED, **more)
-
-
-def clean(node, client_id, **more):
-    return Wire.open(node.port, client_id, 5, timeout=30, **more)
-
-
-def offline(node, client_id, topic_filter, qos=1):
-    client = stored(node, client_id)
-    assert client.subscribe(topic_filter, qos) == qos
-    client.disconnect()
-
-
-def wipe(node):
-    node.kill9()
-    shutil.rmtree(node.data_dir)
-
-
-def owners(database):
-    return database.sql("SELECT count(*) FROM dunlin.session WHERE node IS NOT NULL")
 
 
 def test_nothing_acknowledged_is_lost_with_the_only_node_and_its_disk(database, make_node):

@@ -5,8 +5,8 @@ import re
 import pytest
 
 from kit.seed import SEED
+from kit.sessions import stored
 from kit.wire import subscribe
-from test_postgresql import stored
 
 pytestmark = pytest.mark.dunlin
 

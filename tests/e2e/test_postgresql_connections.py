@@ -14,10 +14,9 @@ import pytest
 from kit.certificates import Authority
 from kit.node import free_ports, port_open, wait_until
 from kit.postgresql import as_server_user
+from kit.postgresql_nodes import await_refusal, end_connections, member, troubles
+from kit.sessions import clean, offline, stored
 from kit.slow import WAIT_S
-from test_postgresql import clean, offline, stored
-from test_postgresql_errors import await_refusal, end_connections, member
-from test_postgresql_operate import troubles
 
 pytestmark = pytest.mark.dunlin
 

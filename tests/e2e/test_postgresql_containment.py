@@ -3,11 +3,10 @@
 import pytest
 from kit.node import wait_until
 from kit.operator import dunlin
+from kit.postgresql_nodes import await_refusal, get, member, troubles
+from kit.sessions import STORED, clean, offline, stored
 from kit.slow import WAIT_S
 from kit.wire import Nothing, Wire, connect
-from test_postgresql import STORED, clean, offline, stored
-from test_postgresql_errors import await_refusal, member
-from test_postgresql_operate import get, troubles
 
 pytestmark = pytest.mark.dunlin
 SERVER_UNAVAILABLE = 0x88

@@ -1,14 +1,13 @@
 """store.sessions: postgresql under load: order, backpressure, broadcasts and group strategies."""
 
-import contextlib
 import time
 
 import pytest
 
+from kit.bursts import burst, numbered, take_from_all
 from kit.node import MANY_REACTORS, wait_until
-from kit.wire import Nothing, Wire, ack, connect, packet, publish
-from test_order import burst, numbered
-from test_postgresql import clean, offline, owners, stored
+from kit.sessions import clean, offline, owners, stored
+from kit.wire import Wire, ack, connect, packet, publish
 
 pytestmark = pytest.mark.dunlin
 
@@ -151,21 +150,6 @@ def test_a_large_broadcast_is_stored_once_until_the_last_session_has_it(database
     left = """UPDATE dunlin.body SET due = now() WHERE due > now();
               SELECT (SELECT count(*) FROM dunlin.body), (SELECT sum(bytes) FROM dunlin.lane)"""
     wait_until(lambda: database.sql(left) == "0|0", what=lambda: database.sql(left), every=0.5)
-
-
-def take_from_all(members, count):
-    """The messages that each member gets, until they have `count` together."""
-    got = [[] for _ in members]
-
-    def have_all():
-        for member, messages in zip(members, got, strict=True):
-            with contextlib.suppress(Nothing):
-                while True:
-                    messages.append(member.take(0.05))
-        return sum(map(len, got)) >= count
-
-    wait_until(have_all, what=lambda: f"{count} messages, not {list(map(len, got))}")
-    return got
 
 
 @pytest.mark.parametrize("strategy", ["hash_topic", "hash_client", "sticky"])

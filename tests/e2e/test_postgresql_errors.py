@@ -3,30 +3,25 @@
 import contextlib
 
 import pytest
-from kit.certificates import Authority, openssl
+from kit.certificates import Authority
+from kit.identities import BASE, add_registry
 from kit.node import await_equal, free_ports, merge, wait_until
 from kit.operator import dunlin
+from kit.postgresql_nodes import (
+    await_exits,
+    await_refusal,
+    end_connections,
+    fill_catalog,
+    get,
+    log_in,
+    member,
+    troubles,
+)
+from kit.sessions import clean, offline, stored, wipe
 from kit.slow import WAIT_S
-from kit.wire import Nothing, Wire, connect
-from test_identities import BASE, add_registry, run
-from test_identities import connect as connect_with_certificate
-from test_postgresql import clean, offline, stored, wipe
-from test_postgresql_operate import get, troubles
+from kit.wire import Nothing
 
 pytestmark = pytest.mark.dunlin
-
-
-def readiness(node):
-    try:
-        return node.api.get("/readyz")[1]
-    except OSError:
-        return ""
-
-
-def await_refusal(node, text):
-    """The node runs, and is not ready for this reason."""
-    wait_until(lambda: text in readiness(node), what=lambda: readiness(node) + node.log_tail())
-    assert not node.api.ready() and node.api.get("/healthz")[0] == 200
 
 
 def assert_secret_is_hidden(node, secret):
@@ -34,23 +29,8 @@ def assert_secret_is_hidden(node, secret):
     assert secret not in "".join([node.log(), *shown, *dunlin(node, "status")[1:]])
 
 
-def member(make_node, name, config, binary=None, /, **cluster):
-    """A node of a cluster that is launched, but may not be ready."""
-    own = {"listen": f"127.0.0.1:{free_ports(1)[0]}", **cluster}
-    node = make_node(merge(config, {"node": {"name": name}, "cluster": own}), start=False)
-    node.binary = binary or node.binary
-    node.launch_only()
-    return node
-
-
 def address(node):
     return node.config["cluster"]["listen"]
-
-
-def end_connections(database):
-    database.server.sql(
-        f"SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = '{database.name}'"
-    )
 
 
 def test_a_node_says_what_to_correct_and_starts_when_it_is_corrected(database, make_node, tmp_path):
@@ -141,11 +121,6 @@ def test_nothing_is_acknowledged_until_the_repair(database, make_node, fault, re
     assert subscriber.take().payload == b"x"
     wait_until(lambda: advice not in troubles(node), what=lambda: troubles(node))
     assert_secret_is_hidden(node, database.password)
-
-
-def await_exits(nodes):
-    wait_until(lambda: not any(n.running() for n in nodes), what=lambda: nodes[-1].log_tail())
-    assert [node.process.returncode for node in nodes] == [1] * len(nodes)
 
 
 @pytest.mark.parametrize(
@@ -250,45 +225,6 @@ def test_nodes_and_databases_of_other_clusters_are_refused(database, make_node, 
         assert "postgresql" in dunlin(node, "cluster", "status")[1]
     assert get(first, "cluster")["others"] == []
     assert database.sql("SELECT name FROM dunlin.node") == "first"
-
-
-def log_in(node, user, password):
-    client = Wire(node.port, 5)
-    client.send(connect("c", 5, user=user, password=password))
-    return client.expect("connack").reason
-
-
-def fill_catalog(node, ca):
-    """Returns a function that checks a node for all of it."""
-    lamp = ca.client_context(ca.issue("lamp", "lamp"))
-    locked = ca.issue("stolen", "stolen")
-    serial = openssl("x509", "-noout", "-serial", "-in", locked.certificate).strip().split("=")[1]
-    proof = ca.issue("proof", run(node, "ca", "code").strip())
-    run(node, "ca", "register", "plant", ca.certificate, proof.certificate)
-    run(node, "certificates", "lock", "01", serial, "--unregistered")
-    assert connect_with_certificate(node, lamp)[1] == 0
-    wait_until(lambda: "lamp" in run(node, "certificates", "list"), what="it is registered")
-    rule = {"type": "outbound", "topic": "plant", "queue": "up"}
-    for method, path, body in [
-        ("POST", "users", {"name": "ann", "secret": "of-ann"}),
-        ("POST", "users", {"name": "gone", "secret": "of-gone"}),
-        ("PUT", "rules/up", rule),
-        ("POST", "bans", {"clientId": "thief"}),
-        ("DELETE", "users/gone", None),
-    ]:
-        status, text = node.api.call(method, f"/api/v1/{path}", body)
-        assert status < 300, text
-
-    def check(node):
-        assert log_in(node, "ann", "of-ann") == 0
-        assert log_in(node, "gone", "of-gone") == 0x86
-        assert node.api.rule("up")["source"] == "api"
-        assert [b["clientId"] for b in get(node, "bans")["bans"]] == ["thief"]
-        assert "lamp" in run(node, "certificates", "list")
-        assert connect_with_certificate(node, lamp)[1] == 0
-        assert connect_with_certificate(node, ca.client_context(locked))[1] == 0x87
-
-    return check
 
 
 def test_users_rules_and_certificates_survive_the_data_directory(database, make_node, tmp_path):

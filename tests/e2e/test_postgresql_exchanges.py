@@ -4,8 +4,8 @@ import signal
 
 import pytest
 from kit.node import wait_until
+from kit.sessions import STORED, clean, offline, stored, wipe
 from kit.wire import Wire, ack, connect, publish, subscribe
-from test_postgresql import STORED, clean, offline, stored, wipe
 
 pytestmark = pytest.mark.dunlin
 

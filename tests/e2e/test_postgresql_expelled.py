@@ -7,7 +7,7 @@ import socket
 import pytest
 from kit.deployment import POSTGRESQL, deployments
 from kit.node import await_equal, wait_until
-from test_postgresql_faults import await_exit_after_expulsion
+from kit.postgresql_nodes import await_exit_after_expulsion
 
 pytestmark = [pytest.mark.dunlin, deployments(POSTGRESQL)]
 

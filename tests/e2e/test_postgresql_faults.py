@@ -8,7 +8,7 @@ import pytest
 from kit.history import Fleet
 from kit.network import Network, RemoteCluster
 from kit.node import wait_until
-from test_postgresql_operate import get
+from kit.postgresql_nodes import await_exit_after_expulsion, await_live_peers
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(150)]
 
@@ -43,14 +43,6 @@ def remote_nodes(network, database, dunlin_bin, tmp_path):
             cluster.stop()
 
 
-def await_live_peers(nodes, expected):
-    def counts():
-        others = [get(node, "cluster")["others"] for node in nodes]
-        return [sum(p["standing"] in ("alive", "suspected") for p in peers) for peers in others]
-
-    wait_until(lambda: counts() == expected, 40, lambda: f"{expected} live peers, not {counts()}")
-
-
 def replace(nodes):
     """Kills the nodes, and starts new ones with empty data directories."""
     for node in nodes:
@@ -61,11 +53,6 @@ def replace(nodes):
         node.launch_only()
     for node in nodes:
         node.await_ready()
-
-
-def await_exit_after_expulsion(node):
-    wait_until(lambda: not node.running(), 40, node.log_tail)
-    assert node.process.returncode == 1 and "expelled" in node.log(), node.log_tail()
 
 
 def test_nodes_are_stopped_killed_and_wiped(database, make_cluster, make_fleet):

@@ -3,10 +3,10 @@
 import contextlib
 
 import pytest
-from test_identities import ADMIN, BASE, ROLES
-from test_postgresql import clean, wipe
-from test_postgresql_faults import await_exit_after_expulsion, await_live_peers
-from test_postgresql_operate import get
+
+from kit.identities import ADMIN, BASE, ROLES
+from kit.postgresql_nodes import await_exit_after_expulsion, await_live_peers, get
+from kit.sessions import clean, wipe
 
 pytestmark = pytest.mark.dunlin
 

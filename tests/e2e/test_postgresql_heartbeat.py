@@ -6,9 +6,9 @@ import pytest
 
 from kit.node import wait_until
 from kit.postgresql import TEST_SETTINGS
-from test_postgresql import clean, offline, stored
-from test_postgresql_errors import await_refusal, member
-from test_postgresql_upgrade import RELEASED
+from kit.postgresql_nodes import await_refusal, member
+from kit.releases import RELEASED
+from kit.sessions import clean, offline, stored
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(150)]
 

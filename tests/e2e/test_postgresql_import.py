@@ -1,29 +1,18 @@
 """dunlin store import: from the disk mode to PostgreSQL."""
 
 import hashlib
-import json
 import shutil
-import subprocess
 
 import pytest
 from kit.certificates import Authority
+from kit.identities import BASE, add_registry
 from kit.leftovers import ADMIN, call
 from kit.node import free_ports, merge, wait_until
 from kit.operator import dunlin
-from test_identities import BASE, add_registry
-from test_postgresql import clean, offline, stored
-from test_postgresql_errors import fill_catalog
+from kit.postgresql_nodes import DISK, fill_catalog, run_import
+from kit.sessions import clean, offline, stored
 
 pytestmark = pytest.mark.dunlin
-DISK = {"store": {"sessions": "disk"}}
-
-
-def run_import(target, *arguments):
-    """With the configuration of a node that need not run. Returns exit code, reports and errors."""
-    target.config_path.write_text(json.dumps(target.config))
-    command = [target.binary, "store", "import", "--json", "--config", target.config_path]
-    done = subprocess.run([*command, *arguments], capture_output=True, text=True, timeout=60)
-    return done.returncode, [json.loads(line) for line in done.stdout.splitlines()], done.stderr
 
 
 def imported(target, *sources):

@@ -4,10 +4,9 @@ import random
 
 import pytest
 from kit.node import wait_until
+from kit.postgresql_nodes import DISK, get, run_import, troubles
+from kit.sessions import clean, offline, owners, stored
 from kit.wire import subscribe
-from test_postgresql import clean, offline, owners, stored
-from test_postgresql_import import DISK, run_import
-from test_postgresql_operate import get, troubles
 
 pytestmark = pytest.mark.dunlin
 TOTAL = "(SELECT bytes FROM dunlin.cluster) + (SELECT coalesce(sum(bytes), 0) FROM dunlin.lane)"

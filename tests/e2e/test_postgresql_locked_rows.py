@@ -6,9 +6,9 @@ import os
 import pytest
 
 from kit.node import wait_until
-from test_postgresql import clean, offline, stored
-from test_postgresql_errors import member
-from test_postgresql_volume import copy_session, dropped
+from kit.postgresql_nodes import member
+from kit.postgresql_tables import copy_session, dropped
+from kit.sessions import clean, offline, stored
 
 pytestmark = pytest.mark.dunlin
 COPIES = 600

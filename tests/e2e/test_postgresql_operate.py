@@ -1,23 +1,17 @@
 """store.sessions: postgresql for operators: offline sessions, totals, and the database's state."""
 
-import json
 from concurrent.futures import ThreadPoolExecutor
-from urllib.parse import quote, urlencode
+from urllib.parse import quote
 
 import pytest
 from kit.browser import Browser
 from kit.node import MANY_REACTORS, await_equal, wait_until
 from kit.operator import dunlin
+from kit.postgresql_nodes import get, troubles
+from kit.sessions import clean, offline, owners, stored
 from kit.wire import Wire, connect, publish
-from test_postgresql import clean, offline, owners, stored
 
 pytestmark = pytest.mark.dunlin
-
-
-def get(node, path, **query):
-    status, text = node.api.get(f"/api/v1/{path}?{urlencode(query)}")
-    assert status == 200, text
-    return json.loads(text)
 
 
 def listed(node, **query):
@@ -33,10 +27,6 @@ def listed(node, **query):
 
 def ids(node, **query):
     return [c["clientId"] for c in listed(node, **query)]
-
-
-def troubles(node):
-    return " ".join(f"{t['what']}; {t['hint']}" for t in get(node, "troubles")["troubles"])
 
 
 def test_offline_sessions_look_as_in_the_disk_mode(database, make_node):

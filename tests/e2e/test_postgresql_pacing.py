@@ -6,9 +6,9 @@ import time
 import pytest
 from kit.mock_backends import MockWebhook
 from kit.node import wait_until
+from kit.postgresql_tables import await_empty_tables, await_rule
+from kit.sessions import clean, offline, stored, wipe
 from kit.wire import Wire, connect, publish, subscribe
-from test_postgresql import clean, offline, stored, wipe
-from test_postgresql_spool import await_empty_tables, await_rule
 
 pytestmark = pytest.mark.dunlin
 

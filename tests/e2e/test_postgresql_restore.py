@@ -3,26 +3,19 @@
 POSTGRESQL_NEXT_BIN names the programs of a newer PostgreSQL to migrate and upgrade to.
 """
 
-import contextlib
 import json
-import os
-import shutil
 import subprocess
-from pathlib import Path
 
 import pytest
 from kit.mock_backends import MockWebhook
 from kit.node import wait_until
 from kit.operator import dunlin
-from kit.postgresql import TEST_SETTINGS, as_server_user, programs
-from test_postgresql import clean, offline, stored, wipe
-from test_postgresql_errors import await_exits, await_refusal, member
+from kit.postgresql import TEST_SETTINGS
+from kit.postgresql_moves import finish_move, next_programs, recreate, start_move, upgrade_server
+from kit.postgresql_nodes import await_exits, await_refusal, member
+from kit.sessions import clean, offline, stored, wipe
 
 pytestmark = pytest.mark.dunlin
-
-
-def next_programs():
-    return Path(os.environ.get("POSTGRESQL_NEXT_BIN") or programs())
 
 
 def fill(node, first):
@@ -48,11 +41,6 @@ def check(node, sessions, session_present=True):
         assert [client.take().payload for _ in range(2)] == [b"before", b"after"]
     publisher.subscribe("state")
     assert publisher.take().payload == b"on"
-
-
-def recreate(database):
-    database.drop()
-    database.server.sql(f"CREATE DATABASE {database.name} OWNER {database.name}")
 
 
 def test_restoring_a_dump(database, make_node, tmp_path):
@@ -146,26 +134,6 @@ def test_an_empty_database_is_accepted_when_the_node_is_told(database, make_node
     node.await_ready()
 
 
-def start_move(old, new, folder):
-    source, schema = old.server, folder / "schema.sql"
-    source.client("pg_dump", "--schema-only", "--file", schema, old.name)
-    old.sql("CREATE PUBLICATION dunlin_move FOR ALL TABLES")
-    new.server.script("sql", "--dbname", new.name, "--file", schema)
-    upstream = f"host=127.0.0.1 port={source.primary} user=postgres password={source.password}"
-    new.sql(f"CREATE SUBSCRIPTION dunlin_move CONNECTION '{upstream} dbname={old.name}'"
-            " PUBLICATION dunlin_move")
-
-
-def finish_move(old, new, stop_nodes):
-    copying = "SELECT count(*) FROM pg_subscription_rel WHERE srsubstate <> 'r'"
-    wait_until(lambda: new.sql(copying) == "0", 60, new.server.log, every=0.5)
-    stop_nodes()
-    end = old.sql("SELECT pg_current_wal_lsn()")
-    caught_up = f"SELECT confirmed_flush_lsn >= '{end}' FROM pg_replication_slots"
-    wait_until(lambda: old.sql(caught_up) == "t", 60, new.server.log, every=0.5)
-    new.sql("DROP SUBSCRIPTION dunlin_move")
-
-
 def test_a_logical_migration(make_postgresql, make_node, tmp_path, monkeypatch):
     old = make_postgresql(settings=TEST_SETTINGS + "\nwal_level = logical").database()
     node = make_node(old.config())
@@ -179,28 +147,6 @@ def test_a_logical_migration(make_postgresql, make_node, tmp_path, monkeypatch):
 
     node.config |= new.config()
     check(node.start(), 10)
-
-
-@contextlib.contextmanager
-def upgrade_server(server, monkeypatch):
-    """The body runs while the server is down."""
-    has_checksums = server.sql("SHOW data_checksums") == "on"
-    server.stop()
-    yield
-
-    old, new, binaries = server.folder / str(server.primary), server.folder / "new", next_programs()
-    options = ["-U", "postgres", "-A", "scram-sha-256", "--pwfile", "password", "-E", "UTF8"]
-    usage = subprocess.check_output([binaries / "initdb", "--help"], text=True)
-    if "--no-data-checksums" in usage and not has_checksums:
-        options.append("--no-data-checksums")
-    server.run(as_server_user(binaries / "initdb", new, *options, "--locale=C", "--no-sync"))
-    server.run(as_server_user(binaries / "pg_upgrade", "-b", programs(), "-d", old, "-D", new,
-                              "-U", "postgres", "--link", "--no-sync"))
-    shutil.copyfile(old / "postgresql.conf", new / "postgresql.conf")
-    shutil.rmtree(old)
-    new.rename(old)
-    monkeypatch.setenv("POSTGRESQL_BIN", str(binaries))
-    server.start()
 
 
 def test_a_major_upgrade_under_a_running_node(make_postgresql, make_node, monkeypatch):

@@ -1,24 +1,18 @@
 """Nodes forward each change of a retained message, and read the rest from the database."""
 
-import contextlib
 import time
 
 import pytest
 
+from kit.guard import total
 from kit.node import await_equal, free_ports
+from kit.postgresql_nodes import await_live_peers, member
+from kit.postgresql_tables import retained_topics, retained_writes_fail
 from kit.proxy import Proxy
-from test_guard import total
-from test_postgresql import clean, wipe
-from test_postgresql_errors import member
-from test_postgresql_faults import await_live_peers
-from test_postgresql_operate import get
+from kit.sessions import clean, wipe
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(240)]
 COMPARISON_INTERVAL_S = 10
-
-
-def retained_topics(node, prefix):
-    return [m["topic"] for m in get(node, "retained", filter=f"{prefix}/#")["messages"]]
 
 
 @pytest.fixture
@@ -69,20 +63,6 @@ def test_the_database_repairs_a_missed_update_and_removal(proxied):
     publisher.publish("state/old", "", retain=True)
     publisher.publish("state/new", "x", retain=True)
     await_equal(lambda: retained_topics(far, "state"), ["state/new"])
-
-
-@contextlib.contextmanager
-def retained_writes_fail(database):
-    """They wait, and end without a commit."""
-    with database.server.psql(database.name) as psql:
-        lock = "BEGIN; SELECT 'locked' FROM dunlin.retained_version FOR UPDATE;"
-        print(lock, file=psql.stdin, flush=True)
-        assert any("locked" in line for line in psql.stdout)
-        yield
-        database.sql(
-            "SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity"
-            f" WHERE usename = '{database.name}' AND wait_event_type = 'Lock'"
-        )
 
 
 def test_an_uncommitted_message_reaches_a_joining_node_and_outlives_its_sender(database, make_node):

@@ -2,7 +2,7 @@
 
 import pytest
 from kit.node import wait_until
-from test_postgresql import clean, offline, stored
+from kit.sessions import clean, offline, stored
 
 pytestmark = pytest.mark.dunlin
 

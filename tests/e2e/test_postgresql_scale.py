@@ -5,11 +5,11 @@ import uuid
 
 import pytest
 
+from kit.java_clients import Backend
 from kit.node import wait_until
 from kit.postgresql import shared_server
-from kit.java_clients import Backend
-from test_postgresql import clean, offline, stored
-from test_postgresql_errors import member
+from kit.postgresql_nodes import member
+from kit.sessions import clean, offline, stored
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(480)]
 

@@ -11,15 +11,13 @@ import pytest
 
 from kit.mock_backends import MockWebhook
 from kit.node import wait_until
+from kit.postgresql_tables import BYTES, ROWS, await_empty_tables, await_rule
 from kit.wire import Wire
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(150)]
 RETRY = {"connector": "hook", "retry_min_ms": 10, "retry_max_ms": 200}
 OUTBOUND = {"id": "up", "type": "outbound", "topics": ["a/#"], "order": "device", **RETRY}
 STATUS = {"id": "online", "type": "status", "clients": ["dev*"], **RETRY}
-ROWS = """SELECT (SELECT count(*) FROM dunlin.spool) + (SELECT count(*) FROM dunlin.spool_source)
-    + (SELECT count(*) FROM dunlin.lost_connection)"""
-BYTES = "SELECT (SELECT bytes FROM dunlin.cluster) + (SELECT sum(bytes) FROM dunlin.lane)"
 
 
 class Backend(BaseHTTPRequestHandler):
@@ -67,18 +65,6 @@ def publish(client, payloads):
 def lose(node):
     node.kill9()
     shutil.rmtree(node.data_dir)
-
-
-def await_rule(node, rule="up", **expected):
-    def seen():
-        return {key: node.api.rules().get(rule, {}).get(key) for key in expected}
-
-    wait_until(lambda: seen() == expected, 40, lambda: f"{expected}, not {seen()}", every=0.1)
-
-
-def await_empty_tables(database):
-    wait_until(lambda: database.sql(ROWS) == "0", what="empty spools", every=0.3)
-    assert database.sql(BYTES) == "0"
 
 
 def payloads(items):

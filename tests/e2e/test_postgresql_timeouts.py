@@ -1,10 +1,11 @@
 """Calls that would exceed the server's statement_timeout on every attempt."""
 
 import pytest
+from kit.bursts import burst, numbered
 from kit.node import wait_until
+from kit.postgresql_tables import slow_down
+from kit.sessions import STORED, clean, offline, owners, stored
 from kit.wire import Wire, connect, subscribe
-from test_order import burst, numbered
-from test_postgresql import STORED, clean, offline, owners, stored
 
 pytestmark = pytest.mark.dunlin
 
@@ -13,14 +14,6 @@ pytestmark = pytest.mark.dunlin
 def node(database, make_node):
     database.sql(f"ALTER ROLE {database.name} SET statement_timeout = '1s'")
     return make_node(database.config())
-
-
-def slow_down(database, event, table, seconds, when="true"):
-    database.sql(f"""
-        CREATE OR REPLACE FUNCTION public.slow() RETURNS trigger LANGUAGE plpgsql AS
-          $$ BEGIN PERFORM pg_sleep(TG_ARGV[0]::float); RETURN coalesce(NEW, OLD); END $$;
-        CREATE OR REPLACE TRIGGER slow BEFORE {event} ON dunlin.{table}
-          FOR EACH ROW WHEN ({when}) EXECUTE FUNCTION public.slow('{seconds}')""")
 
 
 def test_subscriptions_and_retained_messages_are_divided(database, node):

@@ -1,22 +1,22 @@
 """Nodes of two releases on one database (broker/modes/postgresql/client/schema.hpp)."""
 
-import os
 from pathlib import Path
 
 import pytest
 
 from kit.history import Fleet
 from kit.node import wait_until
-from kit.wire import Wire
-from test_back_pressure import (
+from kit.postgresql_nodes import await_refusal, member
+from kit.releases import RELEASED
+from kit.sessions import clean, offline, stored
+from kit.uploads import (
     SHORT_QUEUES,
     Backend,
     check_that_devices_of_both_nodes_pass_their_uploads,
     repeating,
     upload,
 )
-from test_postgresql import clean, offline, stored
-from test_postgresql_errors import await_refusal, member
+from kit.wire import Wire
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(150)]
 
@@ -30,7 +30,6 @@ NEXT_RELEASE = {
 }
 SCHEMAS = "SELECT count(*) FROM pg_namespace WHERE nspname LIKE 'dunlin\\_v%'"
 MEMBERS = "SELECT count(*) FROM dunlin.node"
-RELEASED = os.environ.get("RELEASED_PROGRAM")
 
 
 @pytest.fixture

@@ -10,22 +10,17 @@ from urllib.parse import urlsplit
 
 import pytest
 
+from kit.bursts import burst, numbered, take_from_all, windowed
 from kit.deployment import DISK, NO_DATABASE, POSTGRESQL, deployments
 from kit.node import MANY_REACTORS, merge, wait_until
+from kit.postgresql_tables import copy_session, dropped, slow_down
 from kit.relay import Relay
+from kit.sessions import clean, offline, owners, stored
 from kit.slow import HANG_S
 from kit.wire import Wire, ack, connect, publish
-from test_order import burst, numbered, windowed
-from test_postgresql import clean, offline, owners, stored
-from test_postgresql_delivery import take_from_all
-from test_postgresql_timeouts import slow_down
 
 pytestmark = pytest.mark.dunlin
 UNLIMITED = {"limits": {"address_connects_per_s": 0}}
-
-
-def dropped(node):
-    return node.api.metrics().get(("dunlin_messages_dropped_total", (("reason", "queue_full"),)), 0)
 
 
 def send_all(client, messages):
@@ -190,19 +185,6 @@ def test_sessions_that_leave_under_traffic_count_no_drops(deploy):
 
 
 # -- broadcasts --
-
-
-def copy_session(database, client_id, count):
-    wait_until(lambda: owners(database) == "0", what="the session is released")
-    database.sql(f"""
-        WITH copy AS (
-          INSERT INTO dunlin.session(id, queue, stored, expires, client_id, user_name)
-            SELECT gen_random_uuid(), nextval('dunlin.claim_number'), true, 'infinity', 'copy', ''
-            FROM generate_series(1, {count}) RETURNING id, queue)
-        INSERT INTO dunlin.subscription
-          SELECT key, c.id, c.queue, options, identifier, filter, route
-          FROM copy c, dunlin.subscription
-          WHERE session = (SELECT id FROM dunlin.session WHERE client_id = '{client_id}')""")
 
 
 def test_a_burst_of_broadcasts_shares_rows_and_keeps_its_order(database, make_node):

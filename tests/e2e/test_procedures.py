@@ -22,7 +22,7 @@ from kit.node import await_equal, wait_until
 from kit.operator import dunlin, rewrite
 from kit.paho_device import Device
 from kit.postgresql import TEST_SETTINGS
-from test_postgresql_restore import finish_move, recreate, start_move, upgrade_server
+from kit.postgresql_moves import finish_move, recreate, start_move, upgrade_server
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(240)]
 ADMIN = "a1" * 32

@@ -11,17 +11,18 @@ from alibabacloud_onsmqtt20200420 import models
 from alibabacloud_onsmqtt20200420.client import Client
 from alibabacloud_tea_openapi.models import Config, OpenApiRequest, Params
 from alibabacloud_tea_util.models import RuntimeOptions
+from Tea.exceptions import TeaException
+
 from kit import wire
 from kit.amqp import Amqp
 from kit.api import Api
 from kit.deployment import both_clusters
 from kit.node import free_ports, wait_until
 from kit.operator import reload, rewrite
+from kit.product import INSTANCE, KEY, SECRET, act
 from kit.wire import Wire
-from Tea.exceptions import TeaException
 
 pytestmark = pytest.mark.dunlin
-KEY, SECRET, INSTANCE = "LTAI5tTest", "TestSecret0123456789", "mqtt-cn-test001"
 ADMIN = "the-key-of-an-administrator"
 BASE = {
     "product": {"keys": [{"id": KEY, "secret": SECRET}], "topics": ["home"], "instance": INSTANCE},
@@ -43,16 +44,6 @@ def node(make_node):
     node.amqp_port, node.api.key = amqp, ADMIN
     node.sdk = Client(Config(KEY, SECRET, endpoint=product["address"], protocol="http"))
     return node.start()
-
-
-def act(node, action, **parameters):
-    """The body of the answer, or the code of the error."""
-    request = getattr(models, action.title().replace("_", "") + "Request")(**parameters)
-    request.instance_id = INSTANCE
-    try:
-        return getattr(node.sdk, action)(request).body
-    except TeaException as e:
-        return e.code
 
 
 def sign(client_id, secret):

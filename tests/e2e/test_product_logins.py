@@ -2,18 +2,17 @@
 
 import base64
 import hashlib
-import hmac
 import json
 import subprocess
 
 import pytest
 
 from kit import wire
+from kit.product import SECRET, sign
 from kit.slow import WAIT_S
 from kit.wire import Wire
 
 pytestmark = pytest.mark.dunlin
-SECRET = "TestSecret0123456789"
 
 
 def mosquitto_hash(password, salt=b"0123456789ab", rounds=101):
@@ -31,12 +30,6 @@ CONFIG = {
     },
     "product": {"keys": [{"id": "LTAI5tTest", "secret": SECRET}], "topics": ["home"]},
 }
-
-
-def sign(client_id, secret=SECRET):
-    return base64.b64encode(
-        hmac.new(secret.encode(), client_id.encode(), hashlib.sha1).digest()
-    ).decode()
 
 
 def log_in(broker, client_id, user, password):

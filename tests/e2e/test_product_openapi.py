@@ -10,13 +10,14 @@ import pytest
 from alibabacloud_onsmqtt20200420 import models
 from alibabacloud_onsmqtt20200420.client import Client
 from alibabacloud_tea_openapi.models import Config
-from kit.certificates import Authority
-from kit.node import free_ports, wait_until
-from kit.wire import Wire
 from Tea.exceptions import TeaException
 
+from kit.certificates import Authority
+from kit.node import free_ports, wait_until
+from kit.product import INSTANCE, KEY, SECRET
+from kit.wire import Wire
+
 pytestmark = pytest.mark.dunlin
-KEY, SECRET, INSTANCE = "LTAI5tTest", "TestSecret0123456789", "mqtt-cn-test001"
 
 
 @pytest.fixture(scope="module")

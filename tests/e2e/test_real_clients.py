@@ -3,23 +3,21 @@
 A failure's name says which client, which version, which transport and which check. tests/e2e/clients/README.md tells how they are driven.
 """
 import contextlib
-import functools
 import http.server
 import shutil
-import subprocess
 import threading
 from pathlib import Path
 
 import pytest
 
-from conftest import missing
+from kit.built_clients import CLIENTS, built
 from kit.driven import Driver
+from kit.missing import missing
 from kit.native import GmqttClient, MosquittoClient, Native, PahoClient
 from kit.node import Dunlin, wait_until
 from kit.wire import Nothing, Wire
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(300)]
-CLIENTS = Path(__file__).resolve().parent / "clients"
 SITES = [("paho", 3, "tcp"), ("paho", 4, "tcp"), ("paho", 5, "tcp"), ("gmqtt", 5, "tcp"), ("mosquitto", 4, "tcp"),
          ("mosquitto", 5, "tcp"), ("mqttjs", 4, "tcp"), ("mqttjs", 5, "tcp"), ("autopaho", 5, "tcp"), ("hivemq", 4, "tcp"),
          ("hivemq", 5, "tcp"), ("rumqttc", 4, "tcp"), ("rumqttc", 5, "tcp"), ("paho", 4, "ws"), ("paho", 5, "ws"),
@@ -27,15 +25,6 @@ SITES = [("paho", 3, "tcp"), ("paho", 4, "tcp"), ("paho", 5, "tcp"), ("gmqtt", 5
          ("hivemq", 4, "ws"), ("hivemq", 5, "ws")]
 PROPS = {"user": [("k", "one"), ("k", "two"), ("z", "3")], "content_type": "text/plain", "response_topic": "answer/here",
          "correlation": "c-7", "expiry": 600}
-
-
-@functools.lru_cache
-def built(client):
-    """Where fetch.sh put it."""
-    done = subprocess.run([CLIENTS / "fetch.sh", "--path", client], capture_output=True, text=True, timeout=600)
-    if done.returncode:
-        missing(f"{client} cannot be built: {done.stderr[-500:]}")
-    return done.stdout.strip()
 
 
 @pytest.fixture(scope="module")

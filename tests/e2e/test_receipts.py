@@ -4,7 +4,6 @@ backend uses the first node and the device the last.
 
 import base64
 import json
-import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -13,10 +12,10 @@ from kit import wire
 from kit.commands import Commands
 from kit.mock_backends import MockWebhook
 from kit.node import wait_until
+from kit.receipts import DONE, run_cli
 from kit.wire import Wire
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(240)]
-DONE = ("acknowledged", "", 1)
 ACCESS = {
     "users": [{"name": name, "password": "p", "role": "anonymous"} for name in ("ann", "bob")],
     "roles": [
@@ -57,11 +56,6 @@ def lamp(nodes, uid):
 @pytest.fixture
 def connect(nodes, uid):
     return lambda version=5, at=-1, **more: Wire.open(nodes[at].port, uid, version, **more)
-
-
-def dunlin(node, *words):
-    command = [node.binary, *map(str, words), "--config", node.config_path]
-    return subprocess.run(command, capture_output=True, text=True, timeout=120, input="")
 
 
 @pytest.mark.parametrize("version", [3, 4, 5])
@@ -279,7 +273,7 @@ def test_bad_input_names_its_field_and_stores_nothing(lamp):
 
 def test_the_command_line(nodes, connect, uid):
     def run(verb, *words):
-        done = dunlin(nodes[0], "commands", verb, uid, *words)
+        done = run_cli(nodes[0], "commands", verb, uid, *words)
         return done.returncode, " ".join(done.stdout.split())
 
     code, text = run("send", "t", "x")

@@ -3,14 +3,15 @@
 import json
 
 import pytest
-import test_opentelemetry
+
+import kit.collector
+from kit.client_history import COMMANDS, await_steps, device
+from kit.collector import context_in, new_context, summary
 from kit.node import wait_until
 from kit.rules import FAST
-from test_client_history import COMMANDS, await_steps, device
-from test_opentelemetry import context_in, new_context, summary
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(600)]
-collector = test_opentelemetry.collector
+collector = kit.collector.collector
 
 
 def config(collector, connector, up, down, group):

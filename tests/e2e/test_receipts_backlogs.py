@@ -4,9 +4,9 @@ import pytest
 
 from kit.commands import Commands
 from kit.node import await_equal, merge, wait_until
+from kit.receipts import DOWN
 from kit.rules import await_rule
 from kit.wire import Wire
-from test_receipts_rules import DOWN
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(300)]
 CONFIG = {

@@ -5,10 +5,10 @@ import sys
 
 import pytest
 
+from kit.built_clients import CLIENTS, built
 from kit.commands import Commands
 from kit.java_clients import Program
-from test_real_clients import CLIENTS, built
-from test_receipts import DONE
+from kit.receipts import DONE
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(600)]
 

@@ -6,13 +6,11 @@ import pytest
 
 from kit import wire
 from kit.commands import Commands
-from kit.node import await_equal, wait_until
+from kit.node import wait_until
+from kit.receipts import DONE, DOWN, REPLIED, await_state, await_withheld, enqueue, reload, run_cli
 from kit.wire import Wire
-from test_receipts import DONE, dunlin
-from test_receipts_rules import DOWN, enqueue, reload
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(240)]
-REPLIED = ("replied", "", 1)
 OWN_TOPICS = [{"filter": "lamp/#"}, {"filter": "of/%u"}, {"filter": "probe/#"}]
 CONFIG = {
     "commands": {"enabled": True, "open_max": 5, "awaited_replies_max": 6, "attempts_max": 2},
@@ -59,17 +57,6 @@ def connect(nodes, uid):
         return Wire.open(nodes[at].port, uid, 5, user=user, password=user and "p", **more)
 
     return to
-
-
-def await_state(commands, name, state):
-    await_equal(lambda: commands.get(name)["state"], state)
-
-
-def await_withheld(node, client_id, count=1):
-    def logged():
-        return sum("command_withheld" in n and client_id in n for n in node.log().splitlines())
-
-    wait_until(lambda: logged() >= count, what="the log event")
 
 
 def test_commands_wait_in_order_for_a_matching_suback(nodes, lamp, connect):
@@ -158,7 +145,7 @@ def test_a_command_that_blocks_the_packet_identifiers_closes_the_connection(make
 
 def test_attempts_max_ends_a_command_that_restarts_its_device(nodes, lamp, connect, uid):
     flags = "--id", "once", "--requires", "nothing", "--attempts-max", "1", "--user", "ann"
-    assert dunlin(nodes[0], "commands", "send", uid, "lamp/set", "once", *flags).returncode == 0
+    assert run_cli(nodes[0], "commands", "send", uid, "lamp/set", "once", *flags).returncode == 0
     lamp.put("once", 200, requires="nothing", attemptsMax=1, user="ann")
     lamp.put("default", requires="nothing")
     lamp.put("more", requires="nothing", attemptsMax=3)

@@ -3,9 +3,9 @@
 import pytest
 
 from kit.commands import Commands
-from test_catalog import device_login
-from test_permission_paths import ADMIN, CONFIG, call, token, upload, with_token
-from test_receipts_devices import await_withheld
+from kit.device_credentials import device_login
+from kit.permissions import ADMIN, CONFIG, call, token, upload, with_token
+from kit.receipts import await_withheld
 
 pytestmark = pytest.mark.dunlin
 CLIENT_ID = "GID_a@@@1"

@@ -7,9 +7,8 @@ import pytest
 
 from kit.commands import Commands
 from kit.node import merge, wait_until
+from kit.receipts import DONE, DOWN, ON, RECEIPTS, run_cli
 from kit.wire import Wire
-from test_receipts import DONE, dunlin
-from test_receipts_rules import DOWN, ON, RECEIPTS
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(240)]
 
@@ -31,7 +30,7 @@ def test_commands_are_off_by_default(make_node):
 def test_configuration_errors(make_node, config, key):
     node = make_node(config, start=False)
     node.config_path.write_text(json.dumps(node.config))
-    done = dunlin(node, "check")
+    done = run_cli(node, "check")
     assert done.returncode == 2 and key in done.stderr, done
 
 
@@ -42,13 +41,13 @@ def test_a_backup_is_repaired_and_imported(make_node, database, tmp_path):
     lamp.put("lost", requires="nothing", payload="the damaged write")
     lamp.get("lost", wait="1500ms")
     backup = tmp_path / "backup"
-    assert dunlin(node, "store", "backup", backup).returncode == 0
+    assert run_cli(node, "store", "backup", backup).returncode == 0
     node.kill9()
     for log in (node.data_dir / "commands").glob("*.log"):
         log.write_bytes(log.read_bytes().replace(b"the damaged write", b"THE DAMAGED WRITE"))
-    refused = dunlin(node, "serve")
+    refused = run_cli(node, "serve")
     assert refused.returncode == 2 and "dunlin store repair" in refused.stderr, refused.stderr
-    assert "commands: repaired" in dunlin(node, "store", "repair").stdout
+    assert "commands: repaired" in run_cli(node, "store", "repair").stdout
     node.start()
     assert lamp.records()[:3] == before
     # If a sweep has written the record again, only its content is lost.
@@ -57,7 +56,7 @@ def test_a_backup_is_repaired_and_imported(make_node, database, tmp_path):
     moved = make_node(ON | database.config(), start=False)
     moved.config_path.write_text(json.dumps(moved.config))
     for count in (4, 0):
-        done = dunlin(moved, "store", "import", backup, "--json")
+        done = run_cli(moved, "store", "import", backup, "--json")
         assert done.returncode == 0 and json.loads(done.stdout)["commands"] == count, done
     assert Commands(moved.start().api, "lamp").records()[:3] == before
     for one in (node, moved):

@@ -6,23 +6,15 @@ import pytest
 
 from kit.commands import Commands
 from kit.node import await_equal, merge, wait_until
+from kit.receipts import DOWN, ON, RECEIPTS, enqueue, reload
 from kit.wire import Wire
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(240)]
-ON = {"commands": {"enabled": True}}
-RECEIPTS = {"id": "receipts", "type": "outbound", "queue": "r", "topics": ["$SYS/receipts/#"]}
-DOWN = {"id": "down", "type": "inbound", "queue": "down", "topic": "home", "commands": True}
 
 
 @pytest.fixture
 def own_node(deploy):
     return lambda config=None: deploy.single(merge(ON, config or {}))
-
-
-def reload(node, change):
-    node.config = merge(node.config, change)
-    node.config_path.write_text(json.dumps(node.config))
-    assert node.api.call("POST", "/api/v1/reload")[0] == 200
 
 
 def gauge(node, name):
@@ -72,11 +64,6 @@ def test_a_full_spool_delays_only_its_own_receipts(own_node):
     assert receipts(node, 20, "s") == first
     wait_until(lambda: not lamp.records(), what="the deletion")
     assert node.api.rule("all")["taken"] == 20, "# matches only the replies"
-
-
-def enqueue(node, name, body=None, **properties):
-    given = {"mqttSecondTopic": "/p2p/lamp", "dunlinCommandId": name} | properties
-    node.api.queue_put("down", body or name, {k: v for k, v in given.items() if v})
 
 
 def test_an_inbound_rule_makes_commands(own_node):

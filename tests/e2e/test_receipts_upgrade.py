@@ -6,11 +6,9 @@ import subprocess
 import pytest
 
 from kit.commands import Commands
+from kit.postgresql_nodes import member
+from kit.receipts import DONE, ON, REPLIED, await_state
 from kit.wire import Wire
-from test_postgresql_errors import member
-from test_receipts import DONE
-from test_receipts_devices import REPLIED, await_state
-from test_receipts_rules import ON
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(240)]
 FIELDS = {"requires": "nothing", "contentType": "a/b", "properties": {"k": "v"}, "expiryS": 900}

@@ -15,13 +15,13 @@ import pytest
 from kit.mock_backends import MockWebhook
 from kit.node import wait_until
 from kit.operator import dunlin
+from kit.releases import RELEASED, needs_released
+from kit.roamer import Roamer
 from kit.slow import SLOW
 from kit.wire import Wire
-from test_cluster_drain import Roamer
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(360)]
 HERE = Path(__file__).resolve().parents[1] / "released"
-FORMER = os.environ.get("RELEASED_PROGRAM")
 
 
 def run(script, *arguments, seconds=300):
@@ -66,42 +66,36 @@ def test_every_interface_of_0_3_is_still_there(dunlin_bin):
     run("compare.py", dunlin_bin)
 
 
-def needs_former(test):
-    """For ./test.sh --long released, which builds that program."""
-    test.__test__ = bool(FORMER)
-    return test
-
-
-@needs_former
+@needs_released
 def test_the_last_release_opens_what_this_one_stores(dunlin_bin, tmp_path):
     run("fill.py", dunlin_bin, tmp_path / "data", "stop", "--cluster")
-    run("open.py", FORMER, tmp_path / "data")
+    run("open.py", RELEASED, tmp_path / "data")
     run("fill_sessions.py", dunlin_bin, tmp_path / "sessions", "stop")
-    run("open_sessions.py", FORMER, tmp_path / "sessions")
+    run("open_sessions.py", RELEASED, tmp_path / "sessions")
 
 
-@needs_former
+@needs_released
 def test_a_checkpoint_is_resumed_by_the_last_release_and_back(make_node):
     node = make_node({})
     this = node.binary
     Wire.open(node.port, "s", clean=False).subscribe("a", 2)
-    for program in (FORMER, this):
+    for program in (RELEASED, this):
         node.stop()
         node.binary = program
         node.start()
         assert Wire.open(node.port, "s", clean=False).connack.session_present
 
 
-@needs_former
+@needs_released
 def test_qos2_exchanges_are_void_only_after_a_release_that_ignores_them(make_node):
-    version = subprocess.check_output([FORMER, "--version"], text=True)
+    version = subprocess.check_output([RELEASED, "--version"], text=True)
     is_kept = not any(old in version for old in (" 0.5.", " 0.6."))
     node = make_node({})
     s = Wire.open(node.port, "s", clean=False)
     s.subscribe("a", 2)
     Wire.open(node.port, "p").publish_acked("a", "open", 2)
     first = s.expect("publish")
-    for program in (FORMER, node.binary):
+    for program in (RELEASED, node.binary):
         node.kill9()
         node.binary = program
         s = Wire.open(node.start().port, "s", clean=False)
@@ -111,7 +105,7 @@ def test_qos2_exchanges_are_void_only_after_a_release_that_ignores_them(make_nod
         s.subscribe("a", 2)
 
 
-@needs_former
+@needs_released
 def test_the_last_release_sends_messages_that_were_stored_with_a_user_name(make_node):
     rule = {"id": "up", "type": "outbound", "connector": "remote", "topics": ["up"]}
     access = {"users": [{"name": "ann", "password": "secret"}]}
@@ -123,12 +117,12 @@ def test_the_last_release_sends_messages_that_were_stored_with_a_user_name(make_
         ann.publish_acked("$delayed/3/up", "delayed")
         ann.disconnect()
         node.stop()
-        node.binary, node.config["rules"] = FORMER, [rule]
+        node.binary, node.config["rules"] = RELEASED, [rule]
         node.start()
         wait_until(lambda: set(hook.payloads()) == {"spooled", "delayed"}, 60, hook.payloads)
 
 
-@needs_former
+@needs_released
 def test_nodes_are_replaced_one_by_one_by_the_last_release_and_back(make_cluster):
     """After each step, messages, sessions and retained messages go between all nodes."""
     nodes = make_cluster(3, no_database=True).nodes
@@ -137,7 +131,7 @@ def test_nodes_are_replaced_one_by_one_by_the_last_release_and_back(make_cluster
     first.subscribe("a/b", 1)
     first.disconnect()
     s = Roamer(nodes, "s")
-    steps = [(node, program) for program in (FORMER, this) for node in nodes]
+    steps = [(node, program) for program in (RELEASED, this) for node in nodes]
     for step, (node, program) in enumerate(steps):
         node.stop()
         node.binary = program
@@ -160,19 +154,19 @@ def test_nodes_are_replaced_one_by_one_by_the_last_release_and_back(make_cluster
     s.wire.close()
 
 
-@needs_former
+@needs_released
 def test_commands_of_both_releases_ask_nodes_of_both(make_cluster):
     nodes = make_cluster(2, no_database=True).nodes
     this = nodes[0].binary
     nodes[1].stop()
-    nodes[1].binary = FORMER
+    nodes[1].binary = RELEASED
     nodes[1].start()
     for node in nodes:
         client = node.client(f"lamp-{node.folder.name}", clean=False)
         client.subscribe("a/b", 1)
         client.publish_acked("kept", "1", retain=True)
     for node in nodes:
-        for program in (this, FORMER):
+        for program in (this, RELEASED):
             node.binary = program
             dunlin(node, "bans", "add", "--client", "nobody", "--seconds", "60")
             for command in (

@@ -9,11 +9,11 @@ import pytest
 from kit.certificates import Authority
 from kit.load_tool import LoadTool
 from kit.node import await_equal, free_ports, wait_until
+from kit.postgresql_nodes import member
+from kit.postgresql_tables import retained_topics, retained_writes_fail
+from kit.releases import RELEASED, needs_released
+from kit.sessions import clean, stored
 from kit.wire import Nothing, Wire, connect, subscribe
-from test_postgresql import clean, stored
-from test_postgresql_errors import member
-from test_postgresql_retained import retained_topics, retained_writes_fail
-from test_released import FORMER, needs_former
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(600)]
 SLEEPERS = 1100  # a broadcast to more than 1,000 sessions is written in slices
@@ -100,9 +100,9 @@ def sleepers(nodes, packets=b""):
             client.disconnect()
 
 
-@needs_former
+@needs_released
 def test_nodes_of_both_releases_share_the_load(database, make_node):
-    old = member(make_node, "old", database.config(), FORMER).await_ready()
+    old = member(make_node, "old", database.config(), RELEASED).await_ready()
     for client in sleepers([old], subscribe(1, [("news", 1)])):
         assert client.expect("suback").codes == [1]
     with contextlib.closing(Traffic()) as traffic:
@@ -129,7 +129,7 @@ def test_nodes_of_both_releases_share_the_load(database, make_node):
             for n in range(3):
                 sender.publish("news", f"{name}{n}", 1)
         assert [s.expect("puback").reason for s in senders.values() for _ in range(3)] == [0] * 6
-        nodes["late"] = member(make_node, "late", database.config(), FORMER).await_ready()
+        nodes["late"] = member(make_node, "late", database.config(), RELEASED).await_ready()
         for client in sleepers(list(nodes.values())):
             news = sorted((client.take().payload for _ in range(6)), key=lambda text: text[:3])
             assert news == [b"new0", b"new1", b"new2", b"old0", b"old1", b"old2"]
@@ -145,10 +145,10 @@ def test_nodes_of_both_releases_share_the_load(database, make_node):
         assert "call_failed" not in node.log()
 
 
-@needs_former
+@needs_released
 def test_a_node_of_the_last_release_still_sends_copies_of_retained_messages(database, make_node):
     make_node(database.config()).stop()  # migrates, which the lock below could block
-    old = member(make_node, "old", database.config(), FORMER).await_ready()
+    old = member(make_node, "old", database.config(), RELEASED).await_ready()
     with retained_writes_fail(database):
         publisher = clean(old, "p")
         publisher.publish("state/a", "x", retain=True)
@@ -183,7 +183,7 @@ DOCUMENTED = [
 ]
 
 
-@needs_former
+@needs_released
 def test_the_documented_load_tests_of_the_last_release_pass(deploy, tmp_path, monkeypatch):
     users = [{"name": f"device{n}", "password": f"secret-{n}"} for n in range(100)]
     users.append({"name": "reports", "password": "three"})

@@ -10,7 +10,7 @@ from kit.node import wait_until
 from kit.rocketmq import ROOT
 from kit.rocketmq4 import GRANTED, GRANTED_NAMES
 from kit.rules import FAST, change_rule
-from test_rocketmq_operations import inbound, numbered
+from kit.sites import inbound, numbered
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(600)]
 MANUAL = (ROOT / "docs/develop/rocketmq.md").read_text()

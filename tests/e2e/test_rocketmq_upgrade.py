@@ -6,9 +6,9 @@ import pytest
 
 from kit.deployment import POSTGRESQL, deployments
 from kit.node import await_equal
+from kit.releases import RELEASED
 from kit.rules import await_rule
-from test_postgresql_upgrade import RELEASED
-from test_rocketmq_operations import inbound
+from kit.sites import inbound
 
 pytestmark = [
     pytest.mark.dunlin,

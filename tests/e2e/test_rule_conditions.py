@@ -3,15 +3,16 @@
 import json
 
 import pytest
-import test_connectors_contract
+
+import kit.backends
+from kit.backends import start_node
 from kit.deployment import DISK, both_clusters, deployments
 from kit.mock_backends import MockWebhook
 from kit.node import await_equal, wait_until
 from kit.rules import FAST, await_rule, change_rule, check, command
-from test_connectors_contract import start_node
 
 pytestmark = pytest.mark.dunlin
-backend = test_connectors_contract.backend
+backend = kit.backends.backend
 QUOTA_EXCEEDED = 0x97
 HOT = '{"temp": [{"numeric": [">", 80]}]}'
 COLD = '{"temp": [{"numeric": ["<", 0]}]}'

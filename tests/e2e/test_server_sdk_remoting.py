@@ -6,7 +6,7 @@ import time
 
 import pytest
 
-from kit.amqp import Amqp
+from kit.amqp import DEAD_LETTERS, Amqp
 from kit.deployment import DISK, POSTGRESQL, deployments
 from kit.node import free_ports, wait_until
 from kit.operator import reload, rewrite
@@ -14,7 +14,6 @@ from kit.relay import Relay
 from kit.rules import FAST, check
 from kit.server_sdk import KEY, SECRET, Sdk
 from kit.slow import WAIT_S
-from test_amqp_channels import DEAD_LETTERS
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(600)]
 PRODUCT = {"keys": [{"id": KEY, "secret": SECRET}], "topics": ["home", "farm"]}

@@ -1,38 +1,16 @@
 """What operators see of shared subscriptions, and how they remove one."""
 
-import json
-
 import pytest
 
+from kit.console import KEYS, SECRET, STRANGER, await_column, log_in
 from kit.deployment import DISK, NO_DATABASE, POSTGRESQL, deployments
 from kit.node import await_equal
 from kit.operator import dunlin
 from kit.wire import subscribe
-from test_console import SECRET, STRANGER, await_column
-from test_console_commands import KEYS
-from test_console_rules import log_in
-from test_workers import connect, hold, send, worker
+from kit.workers import connect, figures, hold, holdings, send, shares, worker
 
 pytestmark = pytest.mark.dunlin
 everywhere = deployments(DISK, POSTGRESQL, NO_DATABASE)
-
-
-def figures(node, name="g"):
-    """From the metrics: queued, held, connected."""
-    found = node.api.metrics()
-    names = "queued_messages", "held_messages", "connected_members"
-    return tuple(found.get((f"dunlin_share_{n}", (("share", name),))) for n in names)
-
-
-def shares(node, *arguments):
-    code, out, errors = dunlin(node, "shares", *arguments, "--json")
-    assert code == 0, errors
-    return json.loads(out)["shares"]
-
-
-def holdings(node, name="g"):
-    members = shares(node, "show", name)[0]["members"]
-    return {m["clientId"]: (m["heldMessages"], m["inFlight"]) for m in members}
 
 
 @everywhere

@@ -1,13 +1,13 @@
 """The configuration, the API and the command line accept a time with an offset or a space."""
 
 import json
-from datetime import datetime, timedelta, timezone, UTC
+from datetime import UTC, datetime, timedelta, timezone
 
 import pytest
 from kit.node import wait_until
 from kit.operator import dunlin
+from kit.permissions import ADMIN, CONFIG, KEY, call
 from kit.wire import Wire
-from test_permission_paths import ADMIN, CONFIG, KEY, call
 
 pytestmark = pytest.mark.dunlin
 DAY_MS = 86_400_000

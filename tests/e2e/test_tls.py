@@ -12,11 +12,11 @@ import pytest
 
 from kit.certificates import Authority
 from kit.clients import Paho
-from kit.node import Dunlin, free_ports, wait_until
 from kit.frames import WebSocket
+from kit.listeners import exchange, line_of, metric
+from kit.node import Dunlin, free_ports, wait_until
 from kit.slow import SLOW
 from kit.wire import Closed, Wire
-from test_listeners import exchange, line_of, metric
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(120)]
 

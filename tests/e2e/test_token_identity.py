@@ -3,12 +3,21 @@
 import pytest
 
 from kit.commands import Commands
+from kit.permissions import (
+    KEPT,
+    KEY,
+    SECRET,
+    call,
+    connack,
+    signature_login,
+    token,
+    token_login,
+    upload,
+    with_token,
+)
+from kit.product import sign
+from kit.receipts import DONE, reload
 from kit.wire import Wire
-from test_permission_paths import KEPT, KEY, SECRET, call, connack, signature_login, token
-from test_permission_paths import token_login, upload, with_token
-from test_product_logins import sign
-from test_receipts import DONE
-from test_receipts_rules import reload
 
 pytestmark = pytest.mark.dunlin
 DOOR = "GID_a@@@door"

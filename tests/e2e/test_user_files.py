@@ -7,9 +7,9 @@ import json
 import re
 
 import pytest
+from kit.identities import ADMIN, BASE, run
 from kit.operator import dunlin
-from test_identities import ADMIN, BASE, run
-from test_outside_logins import log_in
+from kit.outside_logins import log_in
 
 pytestmark = pytest.mark.dunlin
 CONFIG = BASE

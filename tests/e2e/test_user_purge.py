@@ -8,9 +8,9 @@ from kit.commands import Commands, search
 from kit.deployment import DISK, NO_DATABASE, POSTGRESQL, deployments
 from kit.node import wait_until
 from kit.operator import dunlin
+from kit.outside_logins import SECRET, base64url, token
+from kit.permissions import ADMIN, KEPT, call, connack
 from kit.slow import HANG_S
-from test_outside_logins import SECRET, base64url, token
-from test_permission_paths import ADMIN, KEPT, call, connack
 
 pytestmark = pytest.mark.dunlin
 ROLES = [

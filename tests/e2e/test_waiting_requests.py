@@ -1,51 +1,20 @@
 """Requests that wait never lock out those that do not."""
 
 import contextlib
-import http.client
 import json
-import resource
-import select
 
 import pytest
 
+import kit.waiting_requests
 from kit.commands import Commands, search
 from kit.node import wait_until
-from kit.slow import HANG_S, SLOW
-from test_receipts import dunlin
-from test_receipts_rules import ON
+from kit.receipts import ON, run_cli
+from kit.slow import SLOW
+from kit.waiting_requests import answered, await_one_refusal
 
+begin = kit.waiting_requests.begin
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(300)]
 COMMAND = {"topic": "lamp/set", "payload": "on", "requires": "nothing", "key": "power"}
-
-
-@pytest.fixture
-def begin():
-    """Sends a request on a connection of its own, and leaves its response unread."""
-    before = resource.getrlimit(resource.RLIMIT_NOFILE)
-    resource.setrlimit(resource.RLIMIT_NOFILE, (before[1], before[1]))
-    with contextlib.ExitStack() as stack:
-
-        def send(node, method, path, body=None):
-            call = http.client.HTTPConnection("127.0.0.1", node.http_port, timeout=HANG_S)
-            stack.callback(call.close)
-            call.request(method, f"/api/v1/{path}", body and json.dumps(body))
-            return call
-
-        yield send
-    resource.setrlimit(resource.RLIMIT_NOFILE, before)
-
-
-def answered(calls):
-    poll = select.poll()
-    for call in calls:
-        poll.register(call.sock, select.POLLIN)
-    ready = dict(poll.poll(0))
-    return [call for call in calls if call.sock.fileno() in ready]
-
-
-def await_one_refusal(calls):
-    wait_until(lambda: answered(calls), what="a refusal")
-    assert [call.getresponse().status for call in answered(calls)] == [503]
 
 
 def check_other_requests(node):
@@ -54,7 +23,7 @@ def check_other_requests(node):
     urgent.cancel("stop")
     assert node.api.call("POST", "/api/v1/messages", {"topic": "a", "payload": "b"})[0] == 200
     assert node.api.get("/metrics")[0] == 200
-    assert dunlin(node, "reload").returncode == 0
+    assert run_cli(node, "reload").returncode == 0
 
 
 def test_all_kinds_of_long_polls_share_one_limit(deploy, begin):
@@ -106,7 +75,7 @@ def test_a_node_holds_5000_waiting_calls(deploy, begin):
     clients = near.folder / "clients.txt"
     clients.write_text("".join(f"c{i}\n" for i in range(count - 1)))
     replace = ["--id", "2", "--key", "power", "--requires", "nothing", "--parallel", 500]
-    done = dunlin(far, "commands", "send", "--clients", clients, "lamp/set", "off", *replace)
+    done = run_cli(far, "commands", "send", "--clients", clients, "lamp/set", "off", *replace)
     assert done.stdout.split() == ["state", "clients", "queued", str(count - 1)], done
     for i, call in enumerate(calls):
         response = call.getresponse()

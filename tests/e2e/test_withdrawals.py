@@ -16,15 +16,15 @@ import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
+
 from kit import wire
 from kit.certificates import Authority, Pair
+from kit.client_certificates import Fleet, connect
+from kit.identities import Provider, Signer, run, with_jwt
 from kit.node import wait_until
 from kit.operator import dunlin, reload, rewrite
-from kit.wire import Wire
-from test_certificate_permissions import Fleet, connect
-from test_identities import Provider, Signer, run, with_jwt
-from test_outside_logins import Service, log_in
-from test_permission_paths import (
+from kit.outside_logins import Service, log_in
+from kit.permissions import (
     ADMIN,
     CONFIG,
     KEPT,
@@ -36,6 +36,7 @@ from test_permission_paths import (
     user,
     will_to,
 )
+from kit.wire import Wire
 
 pytestmark = pytest.mark.dunlin
 JWT = {"issuer": "id", "audience": "mqtt", "user_claim": "name"}

@@ -9,13 +9,12 @@ import pytest
 import yaml
 
 from kit.deployment import POSTGRESQL, deployments
+from kit.guides import DOCS, Running, python
 from kit.node import await_equal, merge
 from kit.operator import dunlin, reload, rewrite
 from kit.rules import check
 from kit.wire import ack
-from test_guides import DOCS, Running, python
-from test_shares import figures, holdings, shares
-from test_workers import JOBS, SOON, connect, hold, send, work, worker
+from kit.workers import JOBS, SOON, connect, figures, hold, holdings, send, shares, work, worker
 
 pytestmark = pytest.mark.dunlin
 with_queues = deployments(POSTGRESQL)

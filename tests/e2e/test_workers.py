@@ -1,49 +1,14 @@
 """Workers behind a shared subscription that leave, restart or hang."""
 
-from collections.abc import Iterable
-
 import pytest
 
-from kit.cluster import Node
 from kit.deployment import DISK, POSTGRESQL, Deployment, deployments
 from kit.node import await_equal, merge
-from kit.slow import HANG_S
-from kit.wire import Wire, ack, publish
+from kit.wire import ack
+from kit.workers import JOBS, SOON, connect, hold, send, work, worker
 
 pytestmark = pytest.mark.dunlin
-JOBS = "$share/g/t/#"
-SOON = {"topics": {"shared_return_after_ms": 300}}
 IN_GROUPS = "SELECT sum(messages) FROM dunlin.session WHERE client_id IS NULL"
-
-
-def connect(node: Node, name: str, persistent: bool = True) -> Wire:
-    properties = {"session_expiry": 600 if persistent else 0}
-    return Wire.open(node.port, name, 5, timeout=HANG_S, clean=not persistent, props=properties)
-
-
-def worker(node: Node, name: str, persistent: bool = True) -> Wire:
-    client = connect(node, name, persistent)
-    assert client.subscribe(JOBS, 1) == 1
-    return client
-
-
-def send(node: Node, numbers: Iterable[int], topics: int = 1) -> None:
-    """Publishes each number to the topic `t/{number % topics}`."""
-    publisher, left = connect(node, "publisher", False), list(numbers)
-    while part := left[:500]:
-        del left[:500]
-        publisher.send(
-            b"".join(publish(f"t/{n % topics}", str(n), 5, 1, publisher.next_pid()) for n in part)
-        )
-        assert all(publisher.expect("puback").reason == 0 for _ in part)
-
-
-def hold(client: Wire, count: int) -> list[int]:
-    return [int(client.expect("publish").payload) for _ in range(count)]
-
-
-def work(client: Wire, count: int) -> list[int]:
-    return [int(client.take().payload) for _ in range(count)]
 
 
 @pytest.mark.parametrize("persistent, unsubscribes", [(False, True), (True, False), (True, True)])

@@ -6,6 +6,8 @@ import hmac
 import socket
 import struct
 
+DEAD_LETTERS = "dunlin_amqp_dead_letters_total", ()
+
 
 def short(text: bytes) -> bytes:
     return bytes([len(text)]) + text

@@ -10,6 +10,8 @@ import threading
 import time
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
+import pytest
+
 from kit.clients import Paho
 from kit.node import free_ports, wait_until
 from kit.proxy import Proxy
@@ -269,3 +271,17 @@ BACKENDS = {
     "webhook": Webhook,
     "mosquitto": Bridge,
 }
+
+
+def start_node(backend, deploy, **sections):
+    """One node, which therefore runs every rule. A cluster's rules cannot use an embedded queue."""
+    config = backend.node_config | sections
+    backend.node = deploy(config, count=1)[0] if config["connectors"] else deploy.single(config)
+    return backend.node
+
+
+@pytest.fixture
+def backend(request):
+    made = BACKENDS[request.param](request)
+    yield made
+    made.close()

@@ -1,15 +1,19 @@
 """A real OpenTelemetry collector, Rotel. It forwards what it has parsed to this process."""
 
 import gzip
+import secrets
 import threading
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from importlib.metadata import distribution
 from pathlib import Path
 from typing import Any
 
+import pytest
 from opentelemetry.proto.collector.trace.v1.trace_service_pb2 import ExportTraceServiceRequest
 
 from kit.node import Process, free_ports, port_open, wait_until
+
+PARENT = "00f067aa0ba902b7"
 
 
 class _Backend(HTTPServer):
@@ -63,3 +67,23 @@ class Collector(Process):
 
         wait_until(lambda: len(found()) >= count, what=lambda: f"{count} spans: {found()}")
         return sorted(found(), key=lambda s: s["span"].end_time_unix_nano)
+
+
+@pytest.fixture
+def collector(tmp_path):
+    running = Collector(tmp_path / "collector")
+    yield running
+    running.close()
+
+
+def new_context(flags="01"):
+    trace = secrets.token_hex(16)
+    return trace, {"traceparent": f"00-{trace}-{PARENT}-{flags}", "tracestate": "shop=7"}
+
+
+def context_in(pairs):
+    return {name: value for name, value in dict(pairs).items() if name.startswith("trace")}
+
+
+def summary(spans):
+    return [(s["span"].name, s["dunlin.state"], s.get("messaging.client.id")) for s in spans]
