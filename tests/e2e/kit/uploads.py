@@ -50,12 +50,20 @@ class Backend:
                 self.taken += 1
 
 
-def waiting_uploads(nodes):
-    """Bursts that wait for admission, or in the queue if they were routed before it had a gate."""
-    metrics = [node.api.metrics() for node in {node.port: node for node in nodes}.values()]
-    return sum(
-        m["dunlin_publishers_waiting", ()] + m["dunlin_messages_queued", ()] / 1000 for m in metrics
-    )
+def waiting_at_gate(node, receiver):
+    labels = ("kind", "subscriber"), ("receiver", receiver)
+    return node.api.metrics().get(("dunlin_gate_waiting_publishers", labels), 0)
+
+
+def fill_until_gated(gateway, node, receiver):
+    """The subscriber takes nothing meanwhile, so its gate cannot end again."""
+
+    def is_gated():
+        gateway.send(BURST[: len(BURST) // 20])
+        return waiting_at_gate(node, receiver) > 0
+
+    gateway.send(BURST)
+    wait_until(is_gated)
 
 
 def check_that_devices_pass_the_uploads(far, door_nodes, gateway_nodes, topics="up/#"):
@@ -64,16 +72,17 @@ def check_that_devices_pass_the_uploads(far, door_nodes, gateway_nodes, topics="
     gateways = [Wire.open(node.port, f"gateway{n}") for n, node in enumerate(gateway_nodes)]
     backend = Backend(far, clean=True)
     backend.wire.subscribe(topics, 1)
+    # Bursts that are routed before the gate exists would overfill the queue, and all would wait.
+    gated = gateway_nodes[-1], topics if topics.startswith("$share/") else "backend"
+    fill_until_gated(gateways[-1], *gated)
+    for gateway in gateways:
+        gateway.send(BURST)
+    wait_until(lambda: waiting_at_gate(*gated) >= 60)
+    backend.began = time.monotonic()
     with repeating(backend.step):
-        for _ in range(3):
-            upload(gateways[-1])
-        for gateway in gateways:
-            gateway.send(BURST)
-        wait_until(lambda: waiting_uploads([far, *gateway_nodes]) > 25)
-        before = backend.taken
         for door in doors:
             assert door.publish_acked("up/state", "open") == 0
-        assert backend.taken - before < 15_000, "they have waited behind the uploads"
+        assert backend.taken < 15_000, "they have waited behind the uploads"
     assert far.api.metrics()["dunlin_messages_dropped_total", (("reason", "queue_full"),)] == 0
 
 
