@@ -1,7 +1,7 @@
 // A history: what MQTT clients sent and saw, and which faults were injected, in the order in which
 // one observer noticed it. A packet is recorded before it is sent and after it is received.
 //
-// As text, one event a line (docs/internals/history-checker.md has all fields):
+// As text, one event a line (tests/history/README.md has all fields):
 //   10 connect a#1 node=n1 expiry=3600
 //   12 connack a#1 present
 //   15 publish a#1 message=m1 topic=t qos=1
