@@ -165,6 +165,7 @@ def test_a_name_belongs_to_the_catalog_or_to_external_logins(start):
     assert not may_publish(phone(broker, "bob", "own"), "rooms/7/a")
 
     run(api, "users", "remove", "bob")
+    wait_until(lambda: broker.api.get("/api/v1/users/bob")[0] == 404, what="the removal")
     await_grants(broker, "bob", MUTE)
     bob = phone(broker, "bob")
     assert not may_publish(bob, "rooms/7/a") and not may_publish(bob, "lobby/a")

@@ -118,12 +118,21 @@ def logged_at(node, event):
     return datetime.datetime.fromisoformat(stamp).replace(tzinfo=datetime.UTC).timestamp()
 
 
+RECORD_SCHEMA_CHANGES = """
+    CREATE TABLE public.changed(at timestamptz);
+    CREATE FUNCTION public.record() RETURNS event_trigger LANGUAGE plpgsql SECURITY DEFINER
+      AS 'BEGIN INSERT INTO public.changed VALUES (now()); END';
+    CREATE EVENT TRIGGER record ON ddl_command_start WHEN TAG IN ('CREATE SCHEMA')
+      EXECUTE FUNCTION public.record()"""
+
+
 @pytest.mark.parametrize("absent", [0, 1])
 def test_a_first_installation_starts_together(database, make_node, absent):
+    database.sql(RECORD_SCHEMA_CHANGES)
     nodes = Pods(make_node, database.config(), slots=3 + absent).start(0, 1, 2)
     for node in nodes:
         wait_until(lambda n=node: n.log().count("node_alive") == 2, what=node.log_tail)
         assert "refused" not in node.log() and "the seed at" not in node.log()
-    joined = min(logged_at(node, "database_joined") for node in nodes)
-    # 2 s for the seeds, and the rest for the schema.
-    assert joined - max(logged_at(node, "http_listening") for node in nodes) < 2 + 3 * SLOW
+    # The wait for the seeds takes up to 2 s. The time to install the schema depends on the load.
+    began = float(database.sql("SELECT extract(epoch FROM min(at)) FROM public.changed"))
+    assert began - max(logged_at(node, "http_listening") for node in nodes) < 2 + 2.5 * SLOW

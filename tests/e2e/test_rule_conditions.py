@@ -153,8 +153,12 @@ def test_a_stored_condition_applies_on_all_nodes(deploy, hook):
     for node in (near, far):
         device = node.client("device", 5)
         assert [device.publish_acked("up", p) for p in ("x", report(20), report(90))] == [0] * 3
-    (rule,) = json.loads(command(near, "rules", "--json"))["rules"]
-    assert (rule["taken"], rule["filtered"], rule["unreadable"]) == (2, 4, 2)
+
+    def counts():
+        (rule,) = json.loads(command(near, "rules", "--json"))["rules"]
+        return rule["taken"], rule["filtered"], rule["unreadable"]
+
+    await_equal(counts, (2, 4, 2))
 
     command(far, "rules", "change", "up", "condition=")
     device.publish_acked("up", "anything")
