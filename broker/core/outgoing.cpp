@@ -2,6 +2,7 @@
 
 #include <absl/container/flat_hash_set.h>
 
+#include "broker/core/prefetch.hpp"
 #include "broker/core/sweep_step.hpp"
 #include "broker/mqtt/added_properties.hpp"
 #include "broker/mqtt/encode.hpp"
@@ -315,6 +316,7 @@ void outgoing::pump(uint64_t now_ms, std::string& out, size_t out_bytes_max, tal
       continue;
     }
     if (queue_.empty() || !may_send_new()) return;
+    prefetch_message(queue_, &delivery::msg);
     delivery d = std::move(queue_.front());
     queue_.pop_front();
     queue_bytes_ -= d.msg->footprint();
@@ -352,6 +354,9 @@ void outgoing::send_anew() {
 bool outgoing::puback(uint16_t id, tally& t, reason code) {
   flight_entry* f = find(id);
   if (!f || f->d.qos != 1) return false;
+  if (!queue_.empty())
+    prefetch_message(
+        flight_, [](const flight_entry& e) -> auto& { return e.d.msg; });
   const bool refused = mqtt::is_error(code);  // and goes to nobody else [MQTT-4.8.2-6]
   finish(*f, refused ? &tally::refused : &tally::delivered, t);
   return true;

@@ -130,7 +130,7 @@ void queue_gate::serve() {
 }
 
 void queue_gate::serve(source& s) {
-  constexpr double turn_messages_max = 64, turn_bytes_max = 256 << 10;
+  constexpr double turn_messages_max = 256, turn_bytes_max = 256 << 10;
   double messages = std::floor(turn_size(messages_, &amount::messages, turn_messages_max));
   double bytes = turn_size(bytes_, &amount::bytes, turn_bytes_max);
   while (!s.requests.empty() && messages > 0 && bytes > 0) {

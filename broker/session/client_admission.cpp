@@ -22,20 +22,24 @@ bool client::diverts(mqtt::message_ptr& msg, const arrival& a) {
   if (!waits && !a.only_rules) return false;
 
   core::incoming& in = session_.state().from_client;
-  const uint32_t position = qos > 0 ? in.add(a.packet_id, qos, a.fingerprint) : in.open_slots();
-  publish_item item{std::move(msg), qos > 0 ? position : core::incoming::no_slot};
+  const uint32_t slot = qos > 0 ? in.add(a.packet_id, qos, a.fingerprint) : in.open_slots();
   if (!waits) {
-    route_to_rules(std::move(item));
+    route_to_rules({std::move(msg), qos > 0 ? slot : core::incoming::no_slot});
     return true;
   }
-  if (!a.only_rules) item.delay_s = a.delay_s;
-  if (!a.only_rules && qos == 2 && session_.status().is_stored()) item.qos2_id = a.packet_id;
   if (!held_) {
     held_ = std::make_unique<held_publishes>(session_);
     if (session_.trace()) session_.trace()->note("held", "", "its messages wait for admission");
   }
+  const bool needs_receipt = qos == 2 && !a.only_rules && session_.status().is_stored();
   const bool has_receipt = qos == 2 && session_.hook() && session_.hook()->has_receipt(a.packet_id);
-  held_->add({std::move(item), position, a.only_rules, a.only_rules || has_receipt}, gates);
+  held_->add({.msg = std::move(msg),
+              .slot = slot,
+              .delay_s = a.only_rules ? 0 : a.delay_s,
+              .qos2_id = needs_receipt ? a.packet_id : uint16_t{0},
+              .only_rules = a.only_rules,
+              .has_begun = a.only_rules || has_receipt},
+             gates);
   return true;
 }
 
@@ -54,7 +58,7 @@ void client::route_admitted() {
     if (held_->is_first_admitted()) {
       route_first_held(true);
     } else if (held_->is_first_overdue()) {
-      session_.state().from_client.refuse(held_->pop(fate::discarded).item.slot,
+      session_.state().from_client.refuse(held_->pop(fate::discarded).slot,
                                           mqtt::reason::quota_exceeded);
       session_.home().count().published.add();
       session_.home().count().refused.add();
@@ -66,11 +70,16 @@ void client::route_admitted() {
 
 void client::route_first_held(bool qos0_may_wait) {
   held_publishes::message m = held_->pop(fate::routed);
-  if (m.only_rules) return route_to_rules(std::move(m.item));
-  core::packet_order* o = order();
-  const bool is_ordered = m.item.msg->qos() > 0 || (qos0_may_wait && o && o->has_uncommitted());
-  if (o && m.item.delay_s == 0 && is_ordered && waits_for_commit(*o, m.item.msg)) return;
-  router::of_this_thread().add(session_.node(), std::move(m.item));
+  if (m.only_rules) return route_to_rules({std::move(m.msg), m.slot});
+  if (core::packet_order* o = order(); o && m.delay_s == 0) {
+    const bool is_ordered = m.msg->qos() > 0 || (qos0_may_wait && o->has_uncommitted());
+    if (is_ordered && waits_for_commit(*o, m.msg)) return;
+  }
+  router& to = router::of_this_thread();
+  if (m.delay_s > 0 || m.qos2_id != 0)
+    return to.add(session_.node(), {std::move(m.msg), m.slot, {}, m.delay_s, m.qos2_id});
+  const bool repeats = to.repeats(m.msg->topic());
+  to.add(session_.node(), std::move(m.msg), m.slot, repeats);
 }
 
 // Once one message is forgotten, the later ones must not overtake its retransmission.
@@ -85,7 +94,7 @@ void client::end_holding(bool may_forget, bool is_taken_over) {
       route_first_held(false);
       continue;
     }
-    session_.state().from_client.forget(held_->pop(fate::discarded).item.slot);
+    session_.state().from_client.forget(held_->pop(fate::discarded).slot);
     ++forgotten;
   }
   metrics::count_forgotten(forgotten);

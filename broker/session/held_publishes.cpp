@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "broker/core/prefetch.hpp"
 #include "broker/mqtt/topic.hpp"
 #include "broker/routing/admission/admission.hpp"
 #include "broker/routing/admission/gate_table.hpp"
@@ -57,25 +58,31 @@ held_publishes::held_publishes(session_base& s)
 
 // -- asking -------------------------------------------------------------------
 
-void held_publishes::add(message m, std::span<const gate_ptr> gates) {
-  const core::amount cost{1, m.item.msg->footprint()};
+held_publishes::batch& held_publishes::batch_for(std::span<const gate_ptr> gates) {
+  if (std::exchange(is_in_read_, true) && !batches_.empty() &&
+      std::ranges::equal(batches_.back().accounts, gates, {}, &account::gate))
+    return batches_.back();
+  batch& b = batches_.emplace_back(session_.home().now_ms());
+  for (const gate_ptr& g : gates)
+    b.accounts.push_back(&accounts_.try_emplace(g->id, account{g}).first->second);
+  return b;
+}
+
+void held_publishes::add(message&& m, std::span<const gate_ptr> gates) {
+  const core::amount cost{1, m.msg->footprint()};
   bytes_ += cost.bytes;
-  if (topics_) ++(*topics_)[hash_of_topic(m.item.msg->topic())];
-  m.position += ended_slots_;
-  entry& e = all_.emplace_back();
-  e.what = std::move(m);
-  e.since_ms = session_.home().now_ms();
-  for (const gate_ptr& g : gates) {
-    account& a = accounts_[g->id];
-    if (!a.gate) a.gate = g;
-    e.accounts.push_back(&a);
-    a.held += cost;
-    if (a.overasked > 0) {
-      --a.overasked;
+  if (topics_) ++(*topics_)[hash_of_topic(m.msg->topic())];
+  all_.emplace_back(std::move(m)).slot += ended_slots_;
+  batch& b = batch_for(gates);
+  ++b.messages;
+  for (account* a : b.accounts) {
+    a->held += cost;
+    if (a->overasked > 0) {
+      --a->overasked;
       continue;
     }
-    if (a.unasked.messages == 0) unasked_.push_back(g->id);
-    a.unasked += cost;
+    if (a->unasked.messages == 0) unasked_.push_back(a->gate->id);
+    a->unasked += cost;
   }
 }
 
@@ -91,13 +98,14 @@ uint32_t held_publishes::end_read(uint32_t open_slots) {
   for (const uint64_t id : unasked_)
     if (const auto a = accounts_.find(id); a != accounts_.end()) ask(a->second);
   unasked_.clear();
+  is_in_read_ = false;
   if (all_.empty()) return open_slots;
   const auto needs_timer = [this](const account* a) {
     return a->gate->is_rule ? speaks_mqtt5(session_) : is_own_gate(session_, *a->gate);
   };
-  if (!timer_.armed() && std::ranges::any_of(all_.front().accounts, needs_timer))
+  if (!timer_.armed() && std::ranges::any_of(first_batch().accounts, needs_timer))
     session_.home().timers().set(timer_, session_.home().now_ms() + timer_ms);
-  const uint32_t first = all_.front().what.position;
+  const uint32_t first = all_.front().slot;
   return first - std::exchange(ended_slots_, first);
 }
 
@@ -106,7 +114,7 @@ uint32_t held_publishes::end_read(uint32_t open_slots) {
 void held_publishes::look_for_overdue() {
   granted g{.ticket = ticket_};
   if (!all_.empty())
-    for (account* a : all_.front().accounts)
+    for (account* a : first_batch().accounts)
       if (a->credit == 0 && is_own_gate(session_, *a->gate)) {
         ++a->credit;
         ++a->overasked;
@@ -137,20 +145,23 @@ void held_publishes::close(account& a) {
 bool held_publishes::has_topic(std::string_view topic) {
   if (!topics_) {
     topics_.emplace();
-    for (const entry& e : all_) ++(*topics_)[hash_of_topic(e.what.item.msg->topic())];
+    for (size_t i = 0; i < all_.size(); ++i) ++(*topics_)[hash_of_topic(all_[i].msg->topic())];
   }
   return topics_->contains(hash_of_topic(topic));
 }
 
 bool held_publishes::has_qos0() const {
-  return std::ranges::any_of(all_, [](const entry& e) { return e.what.item.msg->qos() == 0; });
+  for (size_t i = 0; i < all_.size(); ++i)
+    if (all_[i].msg->qos() == 0) return true;
+  return false;
 }
 
 bool held_publishes::matches(std::string_view filter, bool only_retained) const {
-  return std::ranges::any_of(all_, [&](const entry& e) {
-    const mqtt::message& m = *e.what.item.msg;
-    return (m.retain() || !only_retained) && mqtt::matches(filter, m.topic());
-  });
+  for (size_t i = 0; i < all_.size(); ++i) {
+    const mqtt::message& m = *all_[i].msg;
+    if ((m.retain() || !only_retained) && mqtt::matches(filter, m.topic())) return true;
+  }
+  return false;
 }
 
 bool held_publishes::is_full() {
@@ -177,54 +188,58 @@ void held_publishes::note_reading() {
 
 // Only the time in which the client is known to have stayed. While the node does not read, a FIN
 // can be stuck behind more data. A response to a client that has left still brings a reset.
-uint64_t held_publishes::waited_ms(const entry& e) const {
-  return std::max(session_.home().now_ms() - std::max(e.since_ms, unread_ms_),
-                  present_ms_ - std::min(present_ms_, e.since_ms));
+uint64_t held_publishes::first_waited_ms() const {
+  const uint64_t since_ms = first_batch().since_ms;
+  return std::max(session_.home().now_ms() - std::max(since_ms, unread_ms_),
+                  present_ms_ - std::min(present_ms_, since_ms));
 }
 
 // -- the first message --------------------------------------------------------
 
 bool held_publishes::is_first_admitted() const {
   const auto has_credit = [](const account* a) { return a->credit > 0; };
-  return !all_.empty() && (admits_all_ || std::ranges::all_of(all_.front().accounts, has_credit));
+  return !all_.empty() && (admits_all_ || std::ranges::all_of(first_batch().accounts, has_credit));
 }
 
 bool held_publishes::is_first_overdue() const {
   if (all_.empty() || !speaks_mqtt5(session_)) return false;
-  const entry& e = all_.front();
+  const batch& b = first_batch();
   return may_discard_first() &&
-         session_.home().now_ms() >= e.since_ms + session_.node().limits().rule_timeout_ms() &&
-         std::ranges::any_of(e.accounts,
+         session_.home().now_ms() >= b.since_ms + session_.node().limits().rule_timeout_ms() &&
+         std::ranges::any_of(b.accounts,
                              [](const account* a) { return a->credit == 0 && a->gate->is_rule; });
 }
 
 bool held_publishes::may_discard_first() const {
-  return all_.front().what.item.msg->qos() > 0 && !all_.front().what.has_begun;
+  return all_[0].msg->qos() > 0 && !all_[0].has_begun;
 }
 
 bool held_publishes::may_forget_first(bool is_taken_over) {
-  const entry& e = all_.front();
+  const batch& b = first_batch();
   bool lacks_room = false;
-  for (account* a : e.accounts) {
+  for (account* a : b.accounts) {
     if (a->credit > 0) continue;
     if (!a->has_spare) a->has_spare = a->gate->take_spare(a->held);
     lacks_room = lacks_room || !*a->has_spare;
   }
   const uint32_t forget_ms = session_.node().limits().forget_waiting_after_ms();
   const bool has_stayed = is_taken_over && !session_.connection()->has_hung_up();
-  const uint64_t waited = has_stayed ? session_.home().now_ms() - e.since_ms : waited_ms(e);
+  const uint64_t waited = has_stayed ? session_.home().now_ms() - b.since_ms : first_waited_ms();
   return lacks_room && forget_ms > 0 && waited > forget_ms;
 }
 
 held_publishes::message held_publishes::pop(fate f) {
-  entry& e = all_.front();
-  const core::amount cost{1, e.what.item.msg->footprint()};
+  core::prefetch_message(all_, &message::msg);
+  message m = std::move(all_.front());
+  all_.pop_front();
+  const core::amount cost{1, m.msg->footprint()};
   bytes_ -= cost.bytes;
   if (responded_ms_ == 0) responded_ms_ = session_.home().now_ms();
   if (topics_)
-    if (const auto t = topics_->find(hash_of_topic(e.what.item.msg->topic())); --t->second == 0)
+    if (const auto t = topics_->find(hash_of_topic(m.msg->topic())); --t->second == 0)
       topics_->erase(t);
-  for (account* a : e.accounts) {
+  batch& b = batches_.front();
+  for (account* a : b.accounts) {
     if (f == fate::discarded)
       ++a->overasked;
     else if (a->credit > 0)
@@ -234,9 +249,8 @@ held_publishes::message held_publishes::pop(fate f) {
     a->held = a->held - cost;
     if (a->held.messages == 0) close(*a);
   }
-  message m = std::move(e.what);
-  all_.pop_front();
-  if (m.item.msg->qos() > 0) m.item.slot = m.position - ended_slots_;
+  if (--b.messages == 0) batches_.pop_front();
+  m.slot = m.msg->qos() > 0 ? m.slot - ended_slots_ : core::incoming::no_slot;
   return m;
 }
 

@@ -5,7 +5,7 @@
 // keeps the order of PUBACKs, Receive Maximum and the detection of repeats. The slots stay open
 // until their messages are routed.
 //
-//   held.add({.item = item, .position = slot}, gates);
+//   held.add({.msg = msg, .slot = slot}, gates);
 //   incoming.end_read(batches, held.end_read(incoming.open_slots()));
 //   if (held.take(grant)) while (held.is_first_admitted()) route(held.pop());
 #pragma once
@@ -14,12 +14,12 @@
 #include <absl/container/inlined_vector.h>
 
 #include <cstdint>
-#include <deque>
 #include <map>
 #include <optional>
 #include <span>
 #include <string_view>
 
+#include "broker/core/ring.hpp"
 #include "broker/routing/admission/gate_status.hpp"
 #include "broker/session/base.hpp"
 
@@ -28,8 +28,10 @@ namespace dunlin {
 class held_publishes {
  public:
   struct message {
-    publish_item item;
-    uint32_t position = 0;    // its open slot; with QoS 0 the next one
+    mqtt::message_ptr msg;
+    uint32_t slot = 0;  // its open slot; with QoS 0 the next one
+    uint32_t delay_s = 0;
+    uint16_t qos2_id = 0;     // as in publish_item
     bool only_rules = false;  // the sessions have it already
     bool has_begun = false;   // an earlier connection has sent it, with some effect
   };
@@ -43,7 +45,7 @@ class held_publishes {
   // The read has ended, in which gates_for() may have been called.
   static void forget_gates();
 
-  void add(message m, std::span<const gate_ptr> gates);
+  void add(message&& m, std::span<const gate_ptr> gates);
   // Asks for the new messages. Returns how many of the open slots precede the first held message.
   uint32_t end_read(uint32_t open_slots);
   // False: it is for an earlier connection.
@@ -83,30 +85,35 @@ class held_publishes {
     std::optional<bool> has_spare = {};  // at the connection's end
     core::amount unpaid = {};            // routed then, without credit
   };
-  struct entry {
-    message what;
+  // Consecutive messages of one read that need the same gates.
+  struct batch {
     uint64_t since_ms = 0;
+    uint32_t messages = 0;
     absl::InlinedVector<account*, 1> accounts = {};
   };
 
+  batch& batch_for(std::span<const gate_ptr> gates);
+  const batch& first_batch() const { return batches_[0]; }
   void ask(account& a);
   void close(account& a);
-  uint64_t waited_ms(const entry& e) const;
+  uint64_t first_waited_ms() const;
   void look_for_overdue();
 
   session_base& session_;
   const uint64_t ticket_;
-  std::deque<entry> all_;
+  core::ring<message> all_;
+  core::ring<batch> batches_;
   std::map<uint64_t, account> accounts_;  // by the ID of the gate
   std::vector<uint64_t> unasked_;         // those IDs
   uint64_t bytes_ = 0;
-  uint32_t ended_slots_ = 0;  // `position` counts from the first of them
+  uint32_t ended_slots_ = 0;  // `slot` counts from the first of them
   // How many messages have each hash of a topic. Only once the client has published at QoS 0.
   std::optional<absl::flat_hash_map<size_t, uint32_t>> topics_;
   uint64_t unread_ms_ = 0;     // when the node last could not have seen the client leave
   uint64_t responded_ms_ = 0;  // the first response since present_ms_; 0: none
   uint64_t present_ms_ = 0;    // the client has survived a response of this time
   bool was_full_ = false, admits_all_ = false;
+  bool is_in_read_ = false;  // the last batch is of the present read
   net::member_timer<&held_publishes::look_for_overdue> timer_{*this};
 };
 
