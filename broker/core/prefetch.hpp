@@ -11,8 +11,9 @@
 
 namespace dunlin::core {
 
+// Inline, because GCC removes a call whose only effect is to prefetch.
 template <class T, class MessageOf>
-void prefetch_message(const ring<T>& queue, MessageOf message_of) {
+[[gnu::always_inline]] inline void prefetch_message(const ring<T>& queue, MessageOf message_of) {
   constexpr size_t distance = 8, line_bytes = 64;
   if (queue.size() <= distance) return;
   const auto* first = reinterpret_cast<const char*>(std::invoke(message_of, queue[distance]).get());

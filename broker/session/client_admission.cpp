@@ -31,15 +31,12 @@ bool client::diverts(mqtt::message_ptr& msg, const arrival& a) {
     held_ = std::make_unique<held_publishes>(session_);
     if (session_.trace()) session_.trace()->note("held", "", "its messages wait for admission");
   }
-  const bool needs_receipt = qos == 2 && !a.only_rules && session_.status().is_stored();
-  const bool has_receipt = qos == 2 && session_.hook() && session_.hook()->has_receipt(a.packet_id);
-  held_->add({.msg = std::move(msg),
-              .slot = slot,
-              .delay_s = a.only_rules ? 0 : a.delay_s,
-              .qos2_id = needs_receipt ? a.packet_id : uint16_t{0},
-              .only_rules = a.only_rules,
-              .has_begun = a.only_rules || has_receipt},
-             gates);
+  held_publishes::message& m = held_->add(std::move(msg), slot, gates);
+  m.only_rules = a.only_rules;
+  m.has_begun =
+      a.only_rules || (qos == 2 && session_.hook() && session_.hook()->has_receipt(a.packet_id));
+  if (!a.only_rules) m.delay_s = a.delay_s;
+  if (!a.only_rules && qos == 2 && session_.status().is_stored()) m.qos2_id = a.packet_id;
   return true;
 }
 
@@ -118,7 +115,8 @@ bool client::routes_held_before_end() {
   return o->holds();
 }
 
-// An UNSUBSCRIBE must not precede the client's own messages, nor a SUBSCRIBE its retained ones.
+// A change of subscriptions must not precede the client's own messages. A SUBSCRIBE that changes
+// nothing, as after a reconnect, concerns only the retained ones.
 void client::route_held_if_matching(std::string_view filter, bool only_retained) {
   const auto shared = mqtt::parse_shared(filter);
   if (held_ && held_->matches(shared ? shared->filter : filter, only_retained))

@@ -68,11 +68,11 @@ held_publishes::batch& held_publishes::batch_for(std::span<const gate_ptr> gates
   return b;
 }
 
-void held_publishes::add(message&& m, std::span<const gate_ptr> gates) {
-  const core::amount cost{1, m.msg->footprint()};
+held_publishes::message& held_publishes::add(mqtt::message_ptr&& msg, uint32_t slot,
+                                             std::span<const gate_ptr> gates) {
+  const core::amount cost{1, msg->footprint()};
   bytes_ += cost.bytes;
-  if (topics_) ++(*topics_)[hash_of_topic(m.msg->topic())];
-  all_.emplace_back(std::move(m)).slot += ended_slots_;
+  if (topics_) ++(*topics_)[hash_of_topic(msg->topic())];
   batch& b = batch_for(gates);
   ++b.messages;
   for (account* a : b.accounts) {
@@ -84,6 +84,7 @@ void held_publishes::add(message&& m, std::span<const gate_ptr> gates) {
     if (a->unasked.messages == 0) unasked_.push_back(a->gate->id);
     a->unasked += cost;
   }
+  return all_.emplace_back(std::move(msg), slot + ended_slots_);
 }
 
 void held_publishes::ask(account& a) {

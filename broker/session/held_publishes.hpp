@@ -5,7 +5,7 @@
 // keeps the order of PUBACKs, Receive Maximum and the detection of repeats. The slots stay open
 // until their messages are routed.
 //
-//   held.add({.msg = msg, .slot = slot}, gates);
+//   held.add(std::move(msg), slot, gates);
 //   incoming.end_read(batches, held.end_read(incoming.open_slots()));
 //   if (held.take(grant)) while (held.is_first_admitted()) route(held.pop());
 #pragma once
@@ -45,7 +45,8 @@ class held_publishes {
   // The read has ended, in which gates_for() may have been called.
   static void forget_gates();
 
-  void add(message&& m, std::span<const gate_ptr> gates);
+  // Returns the new entry, for its other members.
+  message& add(mqtt::message_ptr&& msg, uint32_t slot, std::span<const gate_ptr> gates);
   // Asks for the new messages. Returns how many of the open slots precede the first held message.
   uint32_t end_read(uint32_t open_slots);
   // False: it is for an earlier connection.
