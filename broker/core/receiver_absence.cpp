@@ -14,7 +14,7 @@ constexpr uint64_t conclusive_ms = 4000;
 receiver_absence::receiver_absence(const queue_gate::sample& first) : last_(first) {
   amount just_over_half = first.capacity / 2;
   just_over_half += first.capacity / 16;
-  if (!first.length.exceeds(just_over_half)) connected_ms_ = conclusive_ms;
+  is_settled_ = !first.length.exceeds(just_over_half);
 }
 
 void receiver_absence::update(const queue_gate::sample& s, uint64_t acknowledged) {
@@ -27,23 +27,27 @@ void receiver_absence::update(const queue_gate::sample& s, uint64_t acknowledged
 
 // A receiver that leaves soon was not there long enough for client_pace to find it too slow.
 void receiver_absence::measure_connection(const queue_gate::sample& s, uint64_t acknowledged) {
-  constexpr uint64_t significant_ms = 500;
-  constexpr amount per_ms = queue_gate::minimum_rate;
+  constexpr uint64_t significant_ms = 500, shown_ms_min = 100;
   acknowledged_ += acknowledged;
-  // For good, because a backend may pause before it stops, and after it has started again.
-  if (has_kept_minimum_ && connected_ms_ >= significant_ms) return;
   if (!s.is_away) connected_ms_ += s.now_ms - last_.now_ms;
   const uint64_t message_bytes = s.length.bytes / std::max<uint64_t>(s.length.messages, 1);
-  const amount taken{acknowledged_, acknowledged_ * message_bytes};
-  has_kept_minimum_ =
-      connected_ms_ >= conclusive_ms ||
-      taken.reaches({per_ms.messages * connected_ms_, per_ms.bytes * connected_ms_});
+  const auto has_kept_for = [&](uint64_t ms) {
+    constexpr amount per_ms = queue_gate::minimum_rate;
+    const amount taken{acknowledged_, acknowledged_ * message_bytes};
+    return connected_ms_ >= conclusive_ms ||
+           taken.reaches({per_ms.messages * ms, per_ms.bytes * ms});
+  };
+  has_shown_minimum_ |= acknowledged_ > 0 && has_kept_for(std::max(connected_ms_, shown_ms_min));
+  if (is_settled_) return;
+  has_kept_minimum_ = has_kept_for(connected_ms_);
+  // For good, because a backend may pause before it stops, and after it has started again.
+  is_settled_ = has_kept_minimum_ && connected_ms_ >= significant_ms;
 }
 
-// A full queue stops its publishers. A crash loop must not do that again and again, nor a receiver
-// that has taken nothing.
+// A full queue stops its publishers. A crash loop must not do that again and again, nor a device
+// that has left before it could be found too slow.
 bool receiver_absence::keeps_gate(uint64_t stall_ms) const {
-  const bool may_stop = departures_ <= 1 && acknowledged_ > 0;
+  const bool may_stop = departures_ <= 1 && has_shown_minimum_;
   return has_kept_minimum_ && away_ms_ < stall_ms && (may_stop || !last_.is_full());
 }
 

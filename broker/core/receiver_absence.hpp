@@ -25,8 +25,10 @@ class receiver_absence {
 
   queue_gate::sample last_;
   uint64_t connected_ms_ = 0, acknowledged_ = 0, away_ms_ = 0;
-  uint32_t departures_ = 0;  // since the queue was last below half
-  bool has_kept_minimum_ = true;
+  uint32_t departures_ = 0;         // since the queue was last below half
+  bool has_kept_minimum_ = true;    // until the contrary is measured
+  bool is_settled_ = false;         // that no longer changes
+  bool has_shown_minimum_ = false;  // by its acknowledgements
 };
 
 }  // namespace dunlin::core

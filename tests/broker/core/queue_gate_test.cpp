@@ -109,6 +109,18 @@ TEST_F(QueueGateTest, OnlyTheFirstAbsenceKeepsTheGateOfAFullQueue) {
   EXPECT_FALSE(absence_.keeps_gate(10'000));
 }
 
+TEST_F(QueueGateTest, ADeviceThatLeavesBeforeItIsFoundSlowDoesNotStopItsPublishers) {
+  for (const uint64_t per_step : {1, 20}) {
+    now_ = {.now_ms = now_.now_ms, .length = {50'001, 0}, .capacity = now_.capacity};
+    absence_ = receiver_absence(now_);
+    pass(1000, {per_step, 0});
+    now_.length.messages = 100'000;
+    now_.is_away = true;
+    pass(10, {});
+    EXPECT_EQ(absence_.keeps_gate(10'000), per_step == 20);
+  }
+}
+
 TEST_F(QueueGateTest, BytesSetTheRateOfAQueueThatIsLongInBytes) {
   now_.length = {10'000, 200 << 20};
   ask(1, 1000, {1, 100'000});
