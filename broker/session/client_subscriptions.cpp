@@ -13,6 +13,16 @@ namespace dunlin {
 using mqtt::packet_type;
 using mqtt::reason;
 
+namespace {
+
+bool has_subscription(session_base& s, const mqtt::subscribe_entry& e, uint32_t id) {
+  const auto found = s.state().subscriptions().find(e.filter);
+  return found != s.state().subscriptions().end() && found->second.options == e.options &&
+         found->second.id == id;
+}
+
+}  // namespace
+
 bool client::on_subscribe(const mqtt::frame& f) {
   auto result = mqtt::decode_subscribe(f, session_.state().to_client.client().ver);
   if (const auto* m = std::get_if<mqtt::malformed>(&result)) return fail(m->code, m->why);
@@ -33,7 +43,7 @@ bool client::on_subscribe(const mqtt::frame& f) {
     // A bridge passes on what it gets: its own messages would go round for ever, and the other
     // broker wants to know which ones are retained.
     if (is_bridge_) e.options.no_local = e.options.retain_as_published = true;
-    if (!is_error(code)) route_held_if_matching(e.filter, true);
+    if (!is_error(code)) route_held_if_matching(e.filter, has_subscription(session_, e, id));
     if (!is_error(code)) code = subscribe(session_, e, id, token, promised(), a.shards_due);
     if (has_commands_ && !is_error(code)) command_link::of(session_)->on_subscribe(e.filter);
     a.codes.push_back(code);

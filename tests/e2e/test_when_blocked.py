@@ -92,6 +92,23 @@ def test_with_wait_a_device_stays_connected_at_a_full_spool(make_site):
     assert received(site.healthy, REPORTS[-1]) == REPORTS
 
 
+def test_a_subscription_does_not_overtake_the_waiting_messages_of_its_client(make_site):
+    site = make_site(when_blocked="wait", acknowledge="delivered", in_flight_max=1)
+    site.make_rule_lag()
+    device = site.node.client("device")
+    device.subscribe("known", 0)
+    device.publish("up", "waits", 1)
+    device.publish("known", "behind it", 1)
+    device.subscribe("known", 0)  # as after a reconnect
+    device.expect_nothing()
+    assert site.healthy.payloads() == []
+
+    device.subscribe("up", 0)
+    assert received(site.healthy, "waits") == ["waits"]
+    assert device.take().payload == b"behind it"
+    device.expect_nothing()
+
+
 def test_with_wait_the_device_that_fills_the_spool_stays_connected(make_site):
     site = make_site(when_blocked="wait")
     device = site.node.client("device")
