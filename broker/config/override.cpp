@@ -218,7 +218,7 @@ void keep_access_protections(const node& of_file, node& tree, std::vector<std::s
   for (const auto& [key, value] : of_file.members) {
     if (now->find(key) != nullptr) continue;
     const bool protects = key == "roles" || key == "hash_passwords" || key == "purge_on_reload" ||
-                          (key == "anonymous" && value.text != "true");
+                          key == "external_grants" || (key == "anonymous" && value.text != "true");
     (protects ? kept : dropped).push_back(key);
     if (protects) now->members.emplace_back(key, value);
   }

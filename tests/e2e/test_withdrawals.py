@@ -370,7 +370,8 @@ def test_commands_address_clients_named_with_dots(make_node):
 
 
 def test_an_override_of_access_keeps_the_protections_of_the_file(make_node):
-    node = make_node({"access": CONFIG["access"] | {"hash_passwords": True}}, start=False)
+    protections = {"hash_passwords": True, "external_grants": True}
+    node = make_node({"access": CONFIG["access"] | protections}, start=False)
     rewrite(node)
 
     def in_force(override):
@@ -381,8 +382,8 @@ def test_an_override_of_access_keeps_the_protections_of_the_file(make_node):
     out, warnings = in_force("{users: [{name: zoe, password: a-long-password}]}")
     assert "access.anonymous: false" in out and "hash_passwords: true" in out and "backend" in out
     assert "zoe" in out and "bob" not in out
-    assert "kept from the file: anonymous, roles, hash_passwords. Hint" in warnings
-    out, _ = in_force("{anonymous: true, roles: []}")
+    assert "kept from the file: anonymous, roles, hash_passwords, external_grants. Hint" in warnings
+    out, _ = in_force("{anonymous: true, roles: [], external_grants: false}")
     assert "access.anonymous: true" in out and "access.roles.0" not in out
 
 
