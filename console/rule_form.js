@@ -23,7 +23,7 @@ function keys_of(stored) {
     ['condition', labeled('Condition (JSON pattern, optional)', el('textarea', {rows: 2, spellcheck: 'false',
       placeholder: '{"temp": [{"numeric": [">", 80]}]}'})), (is) => is.outbound],
     ['acknowledge', choice('Acknowledge to the device', [['', 'when stored in the spool'], ['delivered', 'when delivered']]), (is) => is.outbound],
-    ['whenBlocked', choice('When blocked', [['', 'refuse messages'], ['wait', 'let publishers wait'], ['drop', 'drop messages']]), (is) => is.outbound],
+    ['whenBlocked', choice('When blocked', [['', 'default: refuse messages'], ['refuse', 'refuse messages'], ['wait', 'let publishers wait'], ['drop', 'drop messages']]), (is) => is.outbound],
     ['order', choice('Order', [['', 'none'], ['device', 'of each device']]), (is) => is.outbound],
     ['format', choice('Format', [['', 'single messages'], ['envelope', 'envelopes']]), (is) => is.outbound && (is.rocketmq || is.embedded)],
     ['unroutable', choice('Without a receiver', [['', 'acknowledge'], ['dead_letter', 'keep a dead letter']]), (is) => is.inbound],
