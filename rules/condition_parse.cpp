@@ -224,7 +224,7 @@ class pattern_reader {
   if (pattern.size() > bytes_max)
     return wrong("is larger than ", bytes_max, " bytes. Hint: use several rules");
   boost::json::parser parser;
-  boost::json::error_code fault;
+  boost::system::error_code fault;
   const size_t consumed = parser.write(pattern.data(), pattern.size(), fault);
   if (fault)
     return wrong("is not valid JSON at byte ", consumed + 1, ": ", fault.message(),

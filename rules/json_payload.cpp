@@ -41,7 +41,7 @@ struct json_payload::parsed {
   // New for each payload: after release(), its blocks would keep doubling in size.
   std::optional<boost::json::monotonic_resource> memory;
   std::optional<boost::json::value> root;
-  boost::json::error_code error;
+  boost::system::error_code error;
 };
 
 json_payload::json_payload() : parsed_(std::make_unique<parsed>()) {}

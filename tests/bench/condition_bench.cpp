@@ -62,7 +62,7 @@ void measure(const scenario& s) {
   const auto parse = [&] {
     std::array<unsigned char, 4096> buffer;
     boost::json::monotonic_resource memory(buffer.data(), buffer.size());
-    boost::json::error_code fault;
+    boost::system::error_code fault;
     return boost::json::parse(s.payload, fault, &memory).is_object();
   };
   const auto match = [&] {
