@@ -2,7 +2,7 @@
 # Installs what is missing, builds Dunlin and runs a node here: ./run.sh [OPTION...] [-- dunlin's options]
 #   --nodes N   runs a cluster of N nodes, each with its own ports, and with its data and its log below .run
 #   --postgresql  also starts a local PostgreSQL, and keeps the sessions there (store.sessions: postgresql)
-#   --rocketmq  also starts a real local RocketMQ, creates the topics of the configured rules, and connects the rules to it (not on arm64)
+#   --rocketmq  also starts a real local RocketMQ, creates the topics of the configured rules, and connects the rules to it
 #   --rocketmq4 the same with RocketMQ 4, which has no proxy
 #   --kafka     also starts a real local Kafka, and adds the connector kafka with a rule in each direction
 #   --webhook   also starts an HTTP server that prints what it receives, and adds the connector webhook with a rule
@@ -154,7 +154,7 @@ start_rocketmq() {
     fi
   done
   ours broker || rocketmq_started=1
-  stage "RocketMQ (the first time fetches 100 MB)" 1200 tools/rocketmq/start.sh 9>&- || { stop_all; exit 1; }
+  stage "RocketMQ (the first time fetches 130 MB)" 1200 tools/rocketmq/start.sh 9>&- || { stop_all; exit 1; }
   options+=(--set "rocketmq.endpoint=127.0.0.1:$(. tools/rocketmq/env.sh && echo "$RMQ_GRPC_PORT")")
   stage "topics of the rules" 120 create_rocketmq_topics || { stop_all; exit 1; }
 }

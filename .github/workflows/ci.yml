@@ -47,6 +47,7 @@ jobs:
           - {name: latency, command: ./test.sh --long latency}
           - {name: separate-files, command: ./test.sh --long separate && tools/lint.py --afresh}
           - {name: newest-postgresql, command: ./test.sh --long newest}
+          - {name: rocketmq-5.4, command: ./test.sh --long rocketmq-5.4}
           - {name: debian-13, command: ./test.sh --all, image: "debian:13"}
           # Only the first tier: apt on Ubuntu offers no Chromium.
           - {name: ubuntu-24.04, command: ./test.sh, image: "ubuntu:24.04"}

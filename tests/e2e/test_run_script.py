@@ -6,12 +6,15 @@ tools/container_selftest.sh tests --container.
 import base64
 import contextlib
 import json
+import platform
 import re
 import socket
 
 import pytest
 
+from kit.api import Api
 from kit.checkout import Checkout, isolated_network, listening_sockets
+from kit.node import await_equal
 from kit.run_script import HANG_S, Script
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(900)]
@@ -102,6 +105,22 @@ def test_rocketmq(script, java_tools, options, fetch):
     assert not script.omitted()
     publish, consume = script.hint("device to backend")
     assert READING in script.type(f"{publish} && {consume} --seconds {HANG_S}")
+    script.delivers("backend to device", "sensors/room1/set on")
+
+
+@pytest.mark.rocketmq
+@pytest.mark.skipif(platform.machine() != "x86_64", reason="RocketMQ 5.4.0 does not run here")
+def test_rocketmq_opens_the_data_of_version_5_4(script, java_tools):
+    script.type(f"{FETCH_ROCKETMQ} && export RMQ_VERSION=5.4.0 && {FETCH_ROCKETMQ}")
+    script.start("RMQ_VERSION=5.4.0 ./run.sh --rocketmq")
+    publish, consume = script.hint("device to backend")
+    script.type(publish)
+    await_equal(lambda: Api(8080).rule("report")["sent"], 1)
+    script.delivers("backend to device", "sensors/room1/set on")
+    script.interrupt()
+
+    script.start("./run.sh --rocketmq")
+    assert READING in script.type(f"{consume} --seconds {HANG_S}")
     script.delivers("backend to device", "sensors/room1/set on")
 
 

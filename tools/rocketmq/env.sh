@@ -1,7 +1,7 @@
 # Sourced by the scripts beside it: a small real RocketMQ 5 on 127.0.0.1, for development and tests.
 #
 # Everything has a default; to run a second server beside the first, set RMQ_PORT_OFFSET for all scripts alike.
-#   RMQ_VERSION       5.4.0 (5.3.3 works too)
+#   RMQ_VERSION       5.5.1 (5.4.0 and 5.3.3 work too; 5.4.0 does not run on arm64)
 #   RMQ_CACHE         jars and compiled helpers; default ${XDG_CACHE_HOME:-~/.cache}/dunlin/rocketmq
 #   RMQ_PORT_OFFSET   0; added to each of the default ports below
 #   RMQ_NAMESRV_PORT  9876
@@ -21,7 +21,7 @@
 #   RMQ_CERTIFICATE, RMQ_KEY  PEM files with which the proxy speaks TLS; without them it makes its own certificate.
 #                     It speaks TLS and plain text on the same port.
 RMQ_HERE=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
-RMQ_VERSION=${RMQ_VERSION:-5.4.0}
+RMQ_VERSION=${RMQ_VERSION:-5.5.1}
 RMQ_CACHE=${RMQ_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/dunlin/rocketmq}
 RMQ_PORT_OFFSET=${RMQ_PORT_OFFSET:-0}
 RMQ_NAMESRV_PORT=${RMQ_NAMESRV_PORT:-$((9876 + RMQ_PORT_OFFSET))}

@@ -7,7 +7,7 @@
   <version>1</version>
   <packaging>pom</packaging>
   <properties>
-    <rocketmq.version>5.4.0</rocketmq.version>
+    <rocketmq.version>5.5.1</rocketmq.version>
   </properties>
   <dependencies>
     <dependency><groupId>org.apache.rocketmq</groupId><artifactId>rocketmq-namesrv</artifactId><version>${rocketmq.version}</version></dependency>
