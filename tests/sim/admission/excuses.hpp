@@ -14,14 +14,19 @@ struct excuse {
   bool (*applies)(const cell& c);
 };
 
+// A reconnect repeats what awaits a commit or a confirmation, which is much in a short timeout.
+inline bool repeats_much(const cell& c) {
+  const bool is_in_database =
+      c.at != place::disk && !c.has_rule() && (!c.has_clean_receiver() || c.to == receiver::group);
+  return c.reconnects() && (is_in_database || c.to == receiver::delivered);
+}
+
 // Faults that are still to be repaired. SIM_STRICT=1 ignores this table.
 inline const std::vector<excuse> known_misses = {
-    // A reconnect repeats what awaits a commit or a confirmation, which is much in a short timeout.
-    {{check::rate, check::duplicates},
+    {{check::duplicates}, repeats_much},
+    {{check::rate},
      [](const cell& c) {
-       const bool is_in_database = c.at != place::disk && !c.has_rule() &&
-                                   (!c.has_clean_receiver() || c.to == receiver::group);
-       return c.reconnects() && (is_in_database || c.to == receiver::delivered);
+       return repeats_much(c) && c.name() != cell{receiver::persistent, c.at, c.from}.name();
      }},
     // The gate ends for a moment, or a second one takes a part of the rate.
     {{check::rate},
