@@ -2,6 +2,7 @@
 
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from kit.mock_backends import MockWebhook
@@ -38,6 +39,28 @@ def test_two_clients_that_take_turns_do_not_wait_for_the_interval(database, make
     for n in range(100):
         assert pair[n % 2].publish_acked(f"t/{1 - n % 2}", "x") == 0
         pair[1 - n % 2].take()
+    assert time.monotonic() - began < 60
+
+
+@pytest.mark.parametrize("window", [1, 3])
+def test_publishers_that_await_their_pubacks_do_not_wait_for_the_interval(
+    database, make_node, window
+):
+    limits = {"limits": {"queue_messages_max": 100_000}}
+    node = make_node(database.config(batch_interval_ms=1000) | limits)
+    offline(node, "away", "inbox")
+    publishers = [clean(node, f"p{n}") for n in range(16)]
+
+    def send(client):
+        for _ in range(window):
+            client.publish("inbox", "x", 1)
+        for _ in range(100 * window):
+            assert client.expect("puback").reason == 0
+            client.publish("inbox", "x", 1)
+
+    began = time.monotonic()
+    with ThreadPoolExecutor(len(publishers)) as pool:
+        list(pool.map(send, publishers))
     assert time.monotonic() - began < 60
 
 

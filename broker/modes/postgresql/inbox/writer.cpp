@@ -46,7 +46,9 @@ queue_limits writer::limits_within_room() const {
 
 void writer::count_unmatched(const job& j) {
   unmatched_messages_ += j.batch.items.size();
-  if (j.writes()) ++unmatched_writes_;
+  if (!j.writes()) return;
+  ++unmatched_writes_;
+  returning_.add(j.sender(), std::max<size_t>(j.batch.items.size(), 1));
 }
 
 void writer::add_unmatched(job j) { count_unmatched(unmatched_.emplace_back(std::move(j))); }
@@ -95,9 +97,9 @@ void writer::add_publisher(const std::string& client_id, int64_t queue,
 // -- match ----------------------------------------------------------------------------------------
 
 bool writer::may_match() {
-  return unmatched_writes_ == 0 ||
-         pace_.try_start(unmatched_writes_,
-                         has_urgent_ || unmatched_messages_ >= batch_pacer::full_messages);
+  const bool is_complete =
+      unmatched_messages_ >= batch_pacer::full_messages || returning_.are_back();
+  return unmatched_writes_ == 0 || pace_.try_start(unmatched_writes_, has_urgent_ || is_complete);
 }
 
 // While memory is scarce, the broadcasts under way have to free their lists first.
@@ -113,6 +115,7 @@ bool writer::may_read_later_pages() const {
 
 void writer::begin_match() {
   const auto routes = co_.node().inboxes->routes.load();
+  returning_.start_batch();
   while (!unmatched_.empty() && matcher_.lookups() < lookups_max) {
     job& j = unmatched_.front();
     unmatched_messages_ -= j.batch.items.size();
@@ -250,6 +253,7 @@ void writer::throttle(std::vector<job>& jobs, const std::vector<int64_t>& crowde
 
 void writer::finish(std::vector<job> jobs) {
   if (jobs.empty()) return;
+  for (const job& j : jobs) returning_.respond(j.sender());
   co_.when_leased([jobs = std::move(jobs)]() mutable {
     for (job& j : jobs)
       if (j.done)

@@ -26,6 +26,7 @@
 #include "broker/modes/postgresql/inbox/matcher.hpp"
 #include "broker/modes/postgresql/inbox/paced_call.hpp"
 #include "broker/modes/postgresql/inbox/progress_buffer.hpp"
+#include "broker/modes/postgresql/inbox/returning_publishers.hpp"
 #include "broker/modes/postgresql/inbox/rule_reports.hpp"
 
 namespace dunlin::inbox {
@@ -69,8 +70,6 @@ class writer {
     key through{};                             // the receivers up to this one have it
     bool is_admitted = false, is_done = false;
   };
-  // The sending actor, and core::publisher::source, since one actor sends for all backends.
-  using source_key = std::pair<const void*, uint32_t>;
   struct job {
     caf::strong_actor_ptr from = {};
     publish_batch batch = {};
@@ -164,6 +163,7 @@ class writer {
   size_t unmatched_messages_ = 0, unmatched_writes_ = 0;
   bool has_urgent_ = false;
   paced_call pace_{co_};
+  returning_publishers returning_;
   absl::flat_hash_map<std::string, publisher, core::text_hash, core::text_equal> publishers_;
   progress_buffer progress_;
   rule_reports reports_{co_, pressure_};
