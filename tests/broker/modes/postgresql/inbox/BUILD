@@ -7,6 +7,7 @@ dunlin_test(
     size = "small",
     srcs = glob(["*_test.cpp"]),
     deps = [
+        "//base",
         "//broker/modes/postgresql/inbox",
         "//tests/broker/core:packets",
     ],
