@@ -11,6 +11,7 @@
 #include "broker/modes/postgresql/inbox/postgresql_store.hpp"
 #include "broker/modes/postgresql/inbox/subscriptions.hpp"
 #include "broker/mqtt/topic.hpp"
+#include "broker/routing/store/records.hpp"
 
 namespace dunlin::commands {
 namespace {
@@ -124,6 +125,10 @@ void import_writer::add_store(store::inspection& from) {
   // Of two copies with one client ID the later one counts, which has the higher queue number.
   std::ranges::reverse(live);
   std::ranges::stable_sort(live, std::greater(), [](const auto* s) { return s->head.epoch; });
+  // The parts of a group's queue come last, the oldest one first.
+  const auto of_groups = std::ranges::stable_partition(
+      live, [](const auto* s) { return !store::is_for_groups(s->head); });
+  std::ranges::sort(of_groups, {}, &store::stored_session::queue);
   shared_.clear();
   for (const store::stored_session* s : live)
     for (size_t i = 0; i < s->messages.size() + s->waiting.size(); ++i)
@@ -168,12 +173,15 @@ void import_writer::add_sessions(store::inspection& from,
   for (const pg::row r : created) {
     const store::stored_session& s = *all[static_cast<size_t>(r[0].int32())];
     add_subscriptions(s, r[1].int64(), b);
-    add_queue(from, s, r[1].int64(), chunks);
+    if (!store::is_for_groups(s.head)) add_queue(from, s, r[1].int64(), chunks);
   }
   write(chunks);
   pg::parameters subscriptions(int32_t{0});
   subscriptions.add(inbox::subscribe_parameters(b));
   call("subscribe", subscriptions);
+  for (const pg::row r : created)
+    if (const auto& s = *all[static_cast<size_t>(r[0].int32())]; store::is_for_groups(s.head))
+      for (const auto& entry : s.subscriptions) add_to_group(from, s, entry.first);
   execute("COMMIT");
   counts_.sessions += created.size();
   counts_.sessions_known += all.size() - created.size();
@@ -244,10 +252,8 @@ void import_writer::add_queue(store::inspection& from, const store::stored_sessi
     if (i < s.messages.size()) {
       inbox::pack_delivery_head(s.messages[i], chunk.pack);
     } else {
-      const core::long_queue::stored& m = s.waiting[i - s.messages.size()];
-      inbox::pack_delivery_head(
-          {messages[i], m.subscription_ids, static_cast<uint8_t>(m.qos), m.retain != 0},
-          chunk.pack);
+      inbox::pack_delivery_head(s.waiting[i - s.messages.size()].to_delivery(messages[i]),
+                                chunk.pack);
     }
     const shared_message* body = share(name_of(s, i), *messages[i]);  // it ends its chunk
     if (!body) inbox::pack_message(*messages[i], 0, chunk.pack);
@@ -259,6 +265,43 @@ void import_writer::add_queue(store::inspection& from, const store::stored_sessi
       end_chunk(body);
   }
   if (chunk.count > 0) end_chunk(nullptr);
+}
+
+// The record itself stays as an offline member, which keeps the group until it is declared or a
+// worker joins. A group has one message in each chunk.
+void import_writer::add_to_group(store::inspection& from, const store::stored_session& s,
+                                 const std::string& text) {
+  const pg::key id = inbox::group_key(text);
+  const pg::rows group =
+      execute("SELECT queue, next, sent FROM dunlin.session WHERE id = $1", pg::parameters(id));
+  const auto parts = mqtt::parse_shared(text);
+  if (group.empty() || !parts) return;
+  const uint32_t share = core::share_of(parts->group, parts->filter);
+  const std::vector<mqtt::message_ptr> messages = from.messages(s);
+  int64_t last = group[0][1].int64();
+  chunk_batch to;
+  for (size_t i = 0; i < s.waiting.size(); ++i) {
+    if (s.waiting[i].share() != share) continue;
+    const mqtt::message_ptr& m = messages[s.messages.size() + i];
+    if (!m || m->expired(static_cast<uint64_t>(now_ms_))) {
+      ++(m ? counts_.expired : counts_.unreadable);
+      continue;
+    }
+    std::string pack;
+    inbox::pack_delivery({.msg = m, .qos = m->qos(), .retain = s.waiting[i].retain != 0}, 0, pack);
+    to.ids.push_back(id);
+    to.queues.push_back(group[0][0].int64());
+    to.lasts.push_back(++last);
+    to.sents.push_back(group[0][2].int64());
+    to.counts.push_back(1);
+    to.expiries.push_back(inbox::expiry_of(*m, 0));
+    to.packs.push_back(std::string_view(pack));
+    to.bodies.push_null();
+    to.sizes.push_back(static_cast<int32_t>(pack.size()));
+    ++counts_.messages;
+    if (to.packs.bytes() >= import_batch_bytes || to.ids.size() >= import_batch_chunks) write(to);
+  }
+  write(to);
 }
 
 void import_writer::write(chunk_batch& b) {

@@ -68,6 +68,8 @@ class import_writer {
   void add_subscriptions(const store::stored_session& s, int64_t queue, subscription_batch& to);
   void add_queue(store::inspection& from, const store::stored_session& s, int64_t queue,
                  chunk_batch& to);
+  void add_to_group(store::inspection& from, const store::stored_session& s,
+                    const std::string& text);
   void write(chunk_batch& b);
   void add_wills(const store::kept_messages& kept);
   struct kept_row;

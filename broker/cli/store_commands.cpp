@@ -17,6 +17,7 @@
 #include "broker/cli/text.hpp"
 #include "broker/modes/disk/store/inspection.hpp"
 #include "broker/modes/disk/store/restore_mark.hpp"
+#include "broker/routing/store/records.hpp"
 #include "storage/copy_database.hpp"
 #include "storage/data_format.hpp"
 
@@ -53,6 +54,17 @@ std::ptrdiff_t retained_in(const store::inspection& i) {
                                [](const auto& m) { return !m->payload().empty(); });
 }
 
+size_t sessions_in(store::inspection& i) {
+  return static_cast<size_t>(std::ranges::count_if(
+      i.sessions(), [](const store::stored_session& s) { return !store::is_for_groups(s.head); }));
+}
+
+// A client ID, or "$share/GROUP/FILTER".
+const std::string& queue_owner(const store::stored_session& s) {
+  return store::is_for_groups(s.head) && !s.subscriptions.empty() ? s.subscriptions.front().first
+                                                                  : s.head.client_id;
+}
+
 // -- check --------------------------------------------------------------------
 
 int check(const loaded_config& c, bool json) {
@@ -65,21 +77,21 @@ int check(const loaded_config& c, bool json) {
     const auto all = i->messages(s);
     messages += all.size();
     if (const auto lost = std::ranges::count(all, mqtt::message_ptr()))
-      faults.push_back("queue of " + printable(s.head.client_id) + ": " + std::to_string(lost) +
+      faults.push_back("queue of " + printable(queue_owner(s)) + ": " + std::to_string(lost) +
                        " of " + std::to_string(all.size()) + " messages cannot be read");
   }
   if (json) {
     std::cout << json_object()
                      .flag("ok", faults.empty())
                      .texts("errors", faults)
-                     .count("sessions", i->sessions().size())
+                     .count("sessions", sessions_in(*i))
                      .count("messages", messages)
                      .count("retainedMessages", retained_in(*i))
                      .line();
     return faults.empty() ? ok : failed;
   }
   for (const auto& f : faults) std::cout << f << '\n';
-  std::cout << (faults.empty() ? "ok: " : "damaged: ") << i->sessions().size() << " sessions, "
+  std::cout << (faults.empty() ? "ok: " : "damaged: ") << sessions_in(*i) << " sessions, "
             << messages << " messages, " << retained_in(*i) << " retained messages\n";
   if (!faults.empty())
     std::cerr << "Hint: the node repairs unreadable blocks by itself. For anything more, restore a "
@@ -109,12 +121,12 @@ int stats(const loaded_config& c, bool json) {
     std::vector<json_object> longest;
     for (auto q = queues.begin(); q != end && q->first.messages > 0; ++q)
       longest.emplace_back()
-          .text("clientId", q->second->head.client_id)
+          .text("clientId", queue_owner(*q->second))
           .count("messages", q->first.messages)
           .count("bytes", q->first.bytes)
           .count("offlineSinceMs", q->second->head.offline_since_ms);
     std::cout << json_object()
-                     .count("sessions", queues.size())
+                     .count("sessions", sessions_in(*i))
                      .count("messages", total.messages)
                      .count("bytes", total.bytes)
                      .count("retainedMessages", retained_in(*i))
@@ -124,18 +136,19 @@ int stats(const loaded_config& c, bool json) {
                      .line();
     return ok;
   }
-  std::cout << table({{"sessions", std::to_string(queues.size())},
+  std::cout << table({{"sessions", std::to_string(sessions_in(*i))},
                       {"queued messages", std::to_string(total.messages), bytes(total.bytes)},
                       {"retained messages", std::to_string(retained_in(*i))},
                       {"delayed messages", std::to_string(i->kept().delayed.size())},
                       {"wills", std::to_string(i->kept().wills.size())}});
   std::vector<row> rows{{"longest queues", "messages", "bytes", "offline since"}};
   for (auto q = queues.begin(); q != end && q->first.messages > 0; ++q)
-    rows.push_back({printable(q->second->head.client_id), std::to_string(q->first.messages),
+    rows.push_back({printable(queue_owner(*q->second)), std::to_string(q->first.messages),
                     bytes(q->first.bytes),
                     q->second->head.offline_since_ms
                         ? utc(static_cast<double>(q->second->head.offline_since_ms))
-                        : "connected"});
+                    : store::is_for_groups(q->second->head) ? "-"
+                                                            : "connected"});
   if (rows.size() > 1) std::cout << '\n' << table(rows);
   return ok;
 }

@@ -16,7 +16,8 @@ using proto::Topics;
 
 // Whether a shared subscription can have a queue of its own.
 bool has_group_queues(const proto::Config& c) {
-  return c.store().sessions() == proto::Store::POSTGRESQL;
+  return c.store().sessions() == proto::Store::POSTGRESQL ||
+         (c.store().sessions() == proto::Store::DISK && !c.has_cluster());
 }
 
 void check_group_filters(const checker& k, const std::string& path, const Topics::SharedGroup& g) {
@@ -41,7 +42,7 @@ void check_group_queue(const checker& k, const std::string& path, const Topics::
   for (const auto& [key, is_set] : keys)
     if (is_set && !has_group_queues(k.config))
       k.fault(path + key, "a shared subscription has no queue of its own in this storage mode",
-              "remove the key, or use store.sessions: postgresql");
+              "remove the key, or use store.sessions: postgresql, or disk without a cluster");
   const bool keeps_order = g.strategy() == Topics::STICKY || g.strategy() == Topics::HASH_CLIENT ||
                            g.strategy() == Topics::HASH_TOPIC;
   if (keeps_order && g.has_member_messages_max())

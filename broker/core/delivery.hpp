@@ -16,6 +16,11 @@ inline uint32_t share_of(std::string_view group, std::string_view filter) {
   return static_cast<uint32_t>(h ^ (h >> 32)) | 1;
 }
 
+// A message that the queue of a group has lent to a member has this `share`, which is even.
+inline uint32_t loan_of(uint32_t share) { return share - 1; }
+inline bool is_loan(uint32_t share) { return share != 0 && share % 2 == 0; }
+inline uint32_t group_share(uint32_t share_or_loan) { return share_or_loan | 1; }
+
 struct delivery {
   mqtt::message_ptr msg = {};
   // Encoded as in a packet (0x0B and a varint for each); empty: none.

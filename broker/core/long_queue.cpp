@@ -1,5 +1,9 @@
 #include "broker/core/long_queue.hpp"
 
+#include <array>
+#include <cstring>
+#include <string>
+
 #include "broker/core/sweep_step.hpp"
 
 namespace dunlin::core {
@@ -31,6 +35,73 @@ uint32_t expiry_s(const mqtt::message& m, int64_t clock_ms) {
   return static_cast<uint32_t>(std::min<int64_t>(s, UINT32_MAX));
 }
 
+// Entries with the same details mostly use the same text.
+void long_queue::stored::set_share(uint32_t share) {
+  if (share == 0) return;
+  thread_local std::array<shared_text, 16> texts;
+  shared_text& last = texts[share / 2 % texts.size()];
+  std::string text(reinterpret_cast<const char*>(&share), sizeof share);
+  text += details.view();
+  if (last.view() != text) last = shared_text(text);
+  details = last;
+  is_shared = 1;
+}
+
+uint32_t long_queue::stored::share() const {
+  uint32_t share = 0;
+  if (is_shared) std::memcpy(&share, details.view().data(), sizeof share);
+  return share;
+}
+
+delivery long_queue::stored::to_delivery(mqtt::message_ptr msg) const {
+  return {.msg = std::move(msg),
+          .subscription_ids =
+              is_shared ? shared_text(details.view().substr(sizeof(uint32_t))) : details,
+          .qos = static_cast<uint8_t>(qos),
+          .retain = retain != 0,
+          .stored = true,
+          .share = share()};
+}
+
+long_queue::name long_queue::forget(const stored& s) {
+  stored_bytes_ -= s.bytes;
+  if (s.is_shared) forget_shared(s.share(), s.bytes);
+  return {s.number, s.share()};
+}
+
+void long_queue::forget(const delivery& d) {
+  recent_bytes_ -= d.msg->footprint();
+  if (d.share) forget_shared(d.share, d.msg->footprint());
+}
+
+static auto find_share(auto& all, uint32_t share) {
+  return std::ranges::lower_bound(all, share, {}, &std::pair<uint32_t, amount>::first);
+}
+
+void long_queue::add_shared(uint32_t share, uint64_t bytes) {
+  auto at = find_share(shared_, share);
+  if (at == shared_.end() || at->first != share) at = shared_.emplace(at, share, amount{});
+  at->second += {1, bytes};
+}
+
+void long_queue::forget_shared(uint32_t share, uint64_t bytes) {
+  const auto at = find_share(shared_, share);
+  at->second = at->second - amount{1, bytes};
+  if (at->second.messages == 0) shared_.erase(at);
+}
+
+amount long_queue::of_share(uint32_t share) const {
+  const auto at = find_share(shared_, share);
+  return at == shared_.end() || at->first != share ? amount{} : at->second;
+}
+
+std::vector<uint32_t> long_queue::shares() const {
+  std::vector<uint32_t> all;
+  all.reserve(shared_.size());
+  for (const auto& [share, sum] : shared_) all.push_back(share);
+  return all;
+}
+
 std::vector<mqtt::message_ptr> long_queue::to_let_go(size_t least) {
   std::vector<mqtt::message_ptr> all;
   if (numbers_due_ || recent_.size() < least) return all;
@@ -47,35 +118,36 @@ size_t long_queue::let_go(const std::vector<uint64_t>& numbers, int64_t clock_ms
   for (size_t i = taken_; i < numbers.size(); ++i) {
     delivery d = std::move(recent_.front());
     recent_.pop_front();
-    const auto bytes = static_cast<uint32_t>(d.msg->footprint());
-    recent_bytes_ -= bytes;
-    if (numbers[i])
-      add(stored{.number = numbers[i],
-                 .subscription_ids = std::move(d.subscription_ids),
-                 .expires_s = expiry_s(*d.msg, clock_ms),
-                 .bytes = bytes,
-                 .qos = d.qos,
-                 .retain = d.retain});
-    else
+    forget(d);
+    if (numbers[i] == 0) {
       ++refused;
+      continue;
+    }
+    stored s{.number = numbers[i],
+             .details = std::move(d.subscription_ids),
+             .expires_s = expiry_s(*d.msg, clock_ms),
+             .bytes = static_cast<uint32_t>(d.msg->footprint()),
+             .qos = d.qos,
+             .retain = d.retain};
+    s.set_share(d.share);
+    add(std::move(s));
   }
   return refused;
 }
 
-std::vector<uint64_t> long_queue::drop_expired(int64_t time_of_day_ms) {
-  std::vector<uint64_t> numbers;
+std::vector<long_queue::name> long_queue::drop_expired(int64_t time_of_day_ms) {
+  std::vector<name> names;
   while (!stored_.empty() && has_expired(stored_.front(), time_of_day_ms))
-    numbers.push_back(drop_oldest());
-  return numbers;
+    names.push_back(drop_oldest());
+  return names;
 }
 
-uint64_t long_queue::drop_oldest() {
-  if (stored_.empty()) return 0;
-  const uint64_t number = stored_.front().number;
-  stored_bytes_ -= stored_.front().bytes;
+long_queue::name long_queue::drop_oldest() {
+  if (stored_.empty()) return {};
+  const name oldest = forget(stored_.front());
   stored_.pop_front();
   if (messages_due_) ++dropped_;
-  return number;
+  return oldest;
 }
 
 uint64_t long_queue::stored::expires_ms(int64_t clock_ms) const {
@@ -91,20 +163,19 @@ long_queue::swept long_queue::sweep(sweep_step& step, int64_t clock_ms) {
   if (messages_due_ || numbers_due_) step.postpone();
   if (!messages_due_)
     step.sweep(stored_, of_stored, [&](const stored& s, size_t place) {
-      stored_bytes_ -= s.bytes;
-      gone.numbers.push_back(s.number);
+      gone.names.push_back(forget(s));
       gone.places.push_back(place);
     });
   if (!numbers_due_)
     step.sweep(recent_, of_recent, [&](delivery& d, size_t place) {
-      recent_bytes_ -= d.msg->footprint();
+      forget(d);
       gone.recent.push_back(std::move(d));
       gone.places.push_back(stored_.size() + place);
     });
   return gone;
 }
 
-long_queue::amount long_queue::expired(uint64_t now_ms, int64_t clock_ms) const {
+amount long_queue::expired(uint64_t now_ms, int64_t clock_ms) const {
   amount a;
   for (size_t i = 0; i < stored_.size(); ++i, ++a.messages) {
     if (!has_expired(stored_[i], static_cast<int64_t>(now_ms) + clock_ms)) return a;
@@ -128,22 +199,14 @@ std::vector<uint64_t> long_queue::to_read(size_t most) {
 }
 
 std::vector<delivery> long_queue::take_read(std::vector<mqtt::message_ptr> found,
-                                            std::vector<uint64_t>& lost) {
+                                            std::vector<name>& lost) {
   messages_due_ = false;
   std::vector<delivery> all;
   all.reserve(found.size());
   for (size_t i = std::exchange(dropped_, 0); i < found.size(); ++i) {
     mqtt::message_ptr& m = found[i];
-    stored& s = stored_.front();
-    stored_bytes_ -= s.bytes;
-    if (m)
-      all.push_back({.msg = std::move(m),
-                     .subscription_ids = std::move(s.subscription_ids),
-                     .qos = static_cast<uint8_t>(s.qos),
-                     .retain = s.retain != 0,
-                     .stored = true});
-    else
-      lost.push_back(s.number);
+    const name n = forget(stored_.front());
+    m ? all.push_back(stored_.front().to_delivery(std::move(m))) : lost.push_back(n);
     stored_.pop_front();
   }
   return all;
@@ -153,7 +216,7 @@ std::vector<delivery> long_queue::take_recent(size_t most) {
   std::vector<delivery> all;
   if (!stored_.empty()) return all;
   for (; all.size() < most && !recent_.empty(); recent_.pop_front()) {
-    recent_bytes_ -= recent_.front().msg->footprint();
+    forget(recent_.front());
     all.push_back(std::move(recent_.front()));
     ++taken_;
   }
@@ -188,11 +251,11 @@ std::vector<std::vector<uint64_t>> long_queue::pages(size_t most) const {
   return all;
 }
 
-std::vector<size_t> long_queue::erase_stored_if(const std::function<bool(uint64_t number)>& f) {
+std::vector<size_t> long_queue::erase_stored_if(const std::function<bool(name)>& f) {
   if (messages_due_) dropped_ = whole_answer;
   return erase_from_ring(stored_, 0, [&](const stored& s) {
-    const bool goes = f(s.number);
-    if (goes) stored_bytes_ -= s.bytes;
+    const bool goes = f({s.number, s.share()});
+    if (goes) forget(s);
     return goes;
   });
 }
@@ -201,9 +264,26 @@ std::vector<size_t> long_queue::erase_recent_if(const std::function<bool(const d
   if (numbers_due_) taken_ = whole_answer;
   return erase_from_ring(recent_, stored_.size(), [&](const delivery& d) {
     const bool goes = f(d);
-    if (goes) recent_bytes_ -= d.msg->footprint();
+    if (goes) forget(d);
     return goes;
   });
+}
+
+std::vector<size_t> long_queue::move_share(uint32_t share, long_queue& to) {
+  const size_t on_disk = stored_.size();
+  const auto moves = [&]<class T>(T& one, uint32_t its_share) {
+    if (its_share != share) return false;
+    forget(one);
+    to.add(std::move(one));
+    return true;
+  };
+  if (messages_due_) dropped_ = whole_answer;
+  if (numbers_due_) taken_ = whole_answer;
+  auto all = erase_from_ring(stored_, 0, [&](stored& s) { return moves(s, s.share()); });
+  for (const size_t at :
+       erase_from_ring(recent_, on_disk, [&](delivery& d) { return moves(d, d.share); }))
+    all.push_back(at);
+  return all;
 }
 
 }  // namespace dunlin::core

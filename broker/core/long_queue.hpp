@@ -18,6 +18,7 @@
 #include <utility>
 #include <vector>
 
+#include "broker/core/amount.hpp"
 #include "broker/core/delivery.hpp"
 #include "broker/core/ring.hpp"
 
@@ -30,15 +31,27 @@ uint32_t expiry_s(const mqtt::message& m, int64_t clock_ms);
 
 class long_queue {
  public:
-  // A message that is on the disk alone. None of them is of a shared subscription.
+  // Identifies an entry of this queue in the node's store.
+  struct name {
+    uint64_t number = 0;
+    uint32_t share = 0;
+    bool operator==(const name&) const = default;
+  };
+  // A message that is on the disk alone.
   struct stored {
     uint64_t number = 0;  // in the node's store
-    shared_text subscription_ids = {};
+    // Its subscription identifiers. If `is_shared`, the share comes first, so that other entries
+    // need no room for one.
+    shared_text details = {};
     uint32_t expires_s = 0;  // time of day; 0: never
     uint32_t bytes : 28 = 0;
     uint32_t qos : 2 = 0;
     uint32_t retain : 1 = 0;
+    uint32_t is_shared : 1 = 0;
 
+    void set_share(uint32_t share);  // once; 0: none
+    uint32_t share() const;
+    delivery to_delivery(mqtt::message_ptr msg) const;
     uint64_t expires_ms(int64_t clock_ms) const;  // as in mqtt::message
   };
 
@@ -47,20 +60,21 @@ class long_queue {
   uint64_t bytes() const { return stored_bytes_ + recent_bytes_; }
   uint64_t bytes_in_memory() const { return recent_bytes_; }
 
-  struct amount {
-    size_t messages = 0;
-    uint64_t bytes = 0;
-  };
+  amount of_share(uint32_t share) const;  // the messages of one shared subscription
+  std::vector<uint32_t> shares() const;   // those that have any
+  bool has_shared() const { return !shared_.empty(); }
   // The messages in front that have expired. `clock_ms`: as in let_go().
   amount expired(uint64_t now_ms, int64_t clock_ms) const;
 
   // When the node starts.
   void add(stored&& s) {
     stored_bytes_ += s.bytes;
+    if (s.is_shared) add_shared(s.share(), s.bytes);
     stored_.push_back(std::move(s));
   }
   void add(delivery&& d) {
     recent_bytes_ += d.msg->footprint();
+    if (d.share) add_shared(d.share, d.msg->footprint());
     recent_.push_back(std::move(d));
   }
 
@@ -71,13 +85,12 @@ class long_queue {
   // so its publisher knows that nobody may get it, and it goes. Empty: the disk fails. Returns how
   // many were refused. `clock_ms`: what the time of day is above the broker's clock.
   size_t let_go(const std::vector<uint64_t>& numbers, int64_t clock_ms);
-  // Drops the first messages on the disk as long as they have expired. Returns their numbers.
-  std::vector<uint64_t> drop_expired(int64_t time_of_day_ms);
-  // Drops the first message on the disk, also while it is being read. Returns its number; 0: there
-  // is none.
-  uint64_t drop_oldest();
+  // Drops the first messages on the disk as long as they have expired.
+  std::vector<name> drop_expired(int64_t time_of_day_ms);
+  // Drops the first message on the disk, also while it is being read. Number 0: there is none.
+  name drop_oldest();
   struct swept {
-    std::vector<uint64_t> numbers;  // of the messages that were on the disk alone
+    std::vector<name> names;  // of the messages that were on the disk alone
     std::vector<delivery> recent;
     std::vector<size_t> places;  // of each message at the moment of its removal
   };
@@ -88,9 +101,8 @@ class long_queue {
   // The numbers of the first messages, up to about 1 MiB. None while an answer is due.
   std::vector<uint64_t> to_read(size_t most);
   // The answer. Takes the messages out. Those that cannot be read are gone: `lost` gets their
-  // numbers.
-  std::vector<delivery> take_read(std::vector<mqtt::message_ptr> found,
-                                  std::vector<uint64_t>& lost);
+  // names.
+  std::vector<delivery> take_read(std::vector<mqtt::message_ptr> found, std::vector<name>& lost);
   std::vector<delivery> take_recent(size_t most);
   // Copies of the first deliveries. Those on the disk alone come first and have no message:
   // `numbers` gets theirs, up to about `bytes_max`.
@@ -99,15 +111,16 @@ class long_queue {
   // -- removing from the middle --
   // The numbers of all messages on the disk alone, divided as by to_read().
   std::vector<std::vector<uint64_t>> pages(size_t most) const;
-  // Both return the former positions of the erased messages. An answer of the store that is due
+  // They return the former positions of the erased messages. An answer of the store that is due
   // no longer fits then, and is ignored: ask again after it.
-  std::vector<size_t> erase_stored_if(const std::function<bool(uint64_t number)>& f);
+  std::vector<size_t> erase_stored_if(const std::function<bool(name)>& f);
   std::vector<size_t> erase_recent_if(const std::function<bool(const delivery&)>& f);
+  std::vector<size_t> move_share(uint32_t share, long_queue& to);  // which is empty
 
-  // The session ends: calls f(number) for each message on the disk, and g(delivery) for the others.
+  // The session ends: calls f(name) for each message on the disk, and g(delivery) for the others.
   template <class F, class G>
   void for_each(F&& f, G&& g) const {
-    for (size_t i = 0; i < stored_.size(); ++i) f(stored_[i].number);
+    for (size_t i = 0; i < stored_.size(); ++i) f(name{stored_[i].number, stored_[i].share()});
     for (size_t i = 0; i < recent_.size(); ++i) g(recent_[i]);
   }
 
@@ -120,9 +133,15 @@ class long_queue {
  private:
   static constexpr uint64_t read_bytes = 1 << 20;
 
+  name forget(const stored& s);  // which leaves the queue
+  void forget(const delivery& d);
+  void add_shared(uint32_t share, uint64_t bytes);
+  void forget_shared(uint32_t share, uint64_t bytes);
+
   ring<stored> stored_;
   ring<delivery> recent_;  // behind them
   uint64_t stored_bytes_ = 0, recent_bytes_ = 0;
+  std::vector<std::pair<uint32_t, amount>> shared_;  // sorted by share
   size_t taken_ = 0;      // of recent_, since the store was asked for numbers
   uint32_t dropped_ = 0;  // of stored_, since the store was asked for messages
   bool numbers_due_ = false, messages_due_ = false;

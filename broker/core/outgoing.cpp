@@ -290,7 +290,10 @@ void outgoing::enqueue(delivery&& d, const limits& l, tally& t) {
 }
 
 bool outgoing::drop_oldest(uint64_t now_ms, tally& t) {
-  if (queue_.empty()) return false;
+  size_t at = 0;
+  while (at < queue_.size() && is_loan(queue_[at].share)) ++at;
+  if (at == queue_.size()) return false;
+  for (; at > 0; --at) std::swap(queue_[at], queue_[at - 1]);
   delivery& d = queue_.front();
   queue_bytes_ -= d.msg->footprint();
   drop_delivery(d, d.msg->expired(now_ms) ? &tally::expired : &tally::queue_full, t);

@@ -131,7 +131,7 @@ class outgoing {
     }
   }
 
-  // Drops the first message of the queue to make room, or returns false: there is none.
+  // Drops the first message of the queue that is no loan, or returns false: there is none.
   bool drop_oldest(uint64_t now_ms, tally& t);
   // Drops expired messages of the queue. Those in flight stay.
   void sweep(sweep_step& step, tally& t);

@@ -27,6 +27,11 @@ enum class share_strategy : uint8_t {
   hash_topic,   // the key is a hash of the topic: one member gets all its messages, in order
 };
 
+inline bool keeps_order(share_strategy s) {
+  using enum share_strategy;
+  return s == sticky || s == hash_client || s == hash_topic;
+}
+
 // How well a member can take a message now, from worst to best.
 enum class readiness : uint8_t {
   offline,

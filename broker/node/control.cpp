@@ -108,6 +108,16 @@ void provide_cluster(api::provider& p, caf::actor_system& system, other_nodes& o
   };
 }
 
+void provide_shares(api::provider& p, node_context& context) {
+  p.shares = std::make_shared<api::share_directory>();
+  p.shares->local = [&context](const auto& q, const auto& done) {
+    list_local_shares(context, q, done);
+  };
+  p.shares->end_session = p.end_session;
+  if (context.disk)
+    p.shares->release_queue = [&context](const auto& s) { discard_local_queue(context, s); };
+}
+
 }  // namespace
 
 void provide_control(api::provider& p, node& n) {
@@ -159,11 +169,7 @@ void provide_control(api::provider& p, node& n) {
                          absl::UnavailableError("the node did not respond in time")));
   };
   p.end_session = [&context](const std::string& id) { end_client_session(context, id); };
-  p.shares = std::make_shared<api::share_directory>();
-  p.shares->local = [&context](const auto& q, const auto& done) {
-    list_local_shares(context, q, done);
-  };
-  p.shares->end_session = p.end_session;
+  provide_shares(p, context);
   using retained_page = std::optional<operate::retained_page>;
   p.retained = [&system, &context](operate::retained_query what,
                                    std::function<void(retained_page)> done) {

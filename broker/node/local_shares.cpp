@@ -42,30 +42,41 @@ class share_listing : public std::enable_shared_from_this<share_listing> {
     uint64_t sent = 0, unsent = 0;
   };
 
-  bool selects(const std::string& place, const group& g) const {
-    return place > query_.after && (query_.name.empty() || g.name.view() == query_.name) &&
-           (query_.filter.empty() || g.filter.view() == query_.filter);
+  // Null: the group is not on this page.
+  entry* entry_of(const group_name& g) {
+    const std::string name(g.name.view()), filter(g.filter.view()), place = name + '/' + filter;
+    if (place <= query_.after || (!query_.name.empty() && name != query_.name) ||
+        (!query_.filter.empty() && filter != query_.filter))
+      return nullptr;
+    if (by_place_.size() == query_.most && !by_place_.contains(place)) {
+      has_more_ = true;
+      if (place > by_place_.rbegin()->first) return nullptr;
+      by_place_.erase(std::prev(by_place_.end()));
+    }
+    entry& e = by_place_[place];
+    e.share = g.share();
+    e.figures.set_name(name);
+    e.figures.set_filter(filter);
+    e.figures.set_dropped(static_cast<double>(node_.share_drops.of(e.share)));
+    return &e;
   }
 
   void add_groups(size_t index) {
     const auto* s = static_cast<shard*>(caf::actor_cast<caf::abstract_actor*>(node_.shards[index]));
     const std::lock_guard lock(mutex_);
     for (const auto& [place, g] : s->groups().by_key()) {
-      if (!selects(place, *g) || (index > 0 && node_topology::in_every_shard(g->filter.view())))
-        continue;
-      if (by_place_.size() == query_.most) {
-        has_more_ = true;
-        if (place > by_place_.rbegin()->first) continue;
-        by_place_.erase(std::prev(by_place_.end()));
-      }
-      entry& e = by_place_[place];
-      e.share = g->share;
-      e.figures.set_name(std::string(g->name.view()));
-      e.figures.set_filter(std::string(g->filter.view()));
-      e.figures.set_dropped(static_cast<double>(node_.share_drops.of(g->share)));
-      for (const group::member& m : g->of.members())
-        if (m.to) e.members.emplace_back(m.to->who, m.options.qos);
+      if (index > 0 && node_topology::in_every_shard(g->filter.view())) continue;
+      if (entry* e = entry_of({g->filter, g->name}))
+        for (const group::member& m : g->of.members())
+          if (m.to) e->members.emplace_back(m.to->who, m.options.qos);
     }
+    s->queues().for_each([this](const group_queue& q) {
+      const core::amount length = q.length();
+      entry* e = length.messages > 0 ? entry_of(q.name()) : nullptr;
+      if (!e) return;
+      e->figures.set_queued_messages(static_cast<double>(length.messages));
+      e->figures.set_queued_bytes(static_cast<double>(length.bytes));
+    });
   }
 
   void ask_members() {
@@ -85,8 +96,10 @@ class share_listing : public std::enable_shared_from_this<share_listing> {
     std::map<uint32_t, holding> by_share;
     size_t sampled = 0;
     o.for_each_from(0, [&](const core::delivery& d, core::outgoing::stage at, bool in_flight) {
-      if (d.share && at != core::outgoing::stage::done)
-        ++(in_flight ? by_share[d.share].sent : by_share[d.share].unsent);
+      if (d.share && at != core::outgoing::stage::done) {
+        holding& h = by_share[core::group_share(d.share)];
+        ++(in_flight ? h.sent : h.unsent);
+      }
       return in_flight || ++sampled < sample_max;
     });
     for (auto& [share, h] : by_share)
@@ -97,12 +110,15 @@ class share_listing : public std::enable_shared_from_this<share_listing> {
     const std::lock_guard lock(mutex_);
     for (const membership& m : groups) {
       holding h = by_share[m.of->share];
+      const core::amount paged = s.storage().shared_backlog(s, m.of->share);
+      const uint64_t unsent_bytes = h.unsent * average_bytes + paged.bytes;
+      h.unsent += paged.messages;
       api::Share& to = m.of->figures;
       if (s.connection()) {
         to.set_connected_members(to.connected_members() + 1);
       } else {  // it keeps its unsent messages for whichever member connects first
         to.set_offline_members(to.offline_members() + 1);
-        to.set_queued_bytes(to.queued_bytes() + static_cast<double>(h.unsent * average_bytes));
+        to.set_queued_bytes(to.queued_bytes() + static_cast<double>(unsent_bytes));
         to.set_queued_messages(to.queued_messages() +
                                static_cast<double>(std::exchange(h.unsent, 0)));
       }
@@ -143,6 +159,11 @@ class share_listing : public std::enable_shared_from_this<share_listing> {
 
 void list_local_shares(node_context& n, const api::share_query& q, const api::shares_reply& done) {
   std::make_shared<share_listing>(n, q, done)->ask_shards();
+}
+
+void discard_local_queue(node_context& n, const api::Share& s) {
+  const group_name g{core::filter_ptr(s.filter()), core::shared_text(s.name())};
+  caf::anon_send(n.shards[g.home_shard(n)], queue_task{[g](group_queues& q) { q.discard(g); }});
 }
 
 }  // namespace dunlin

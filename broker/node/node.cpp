@@ -163,7 +163,13 @@ void node::put(settings s) {
   const auto& meters = node_.in_force().topics.meters;
   if (meters && s.topics.meters && meters->filters() == s.topics.meters->filters())
     s.topics.meters = meters;
+  const bool other_queues = s.topics.shared_queues != node_.in_force().topics.shared_queues;
   node_.put(std::move(s));
+  if (other_queues && running_) {
+    const auto applied = std::make_shared<std::promise<void>>();
+    apply_queue_settings(node_, [applied] { applied->set_value(); });
+    applied->get_future().wait();
+  }
   if (other_interval) sys_topics_.interval_changed();
 }
 

@@ -16,6 +16,10 @@ void absent_members::add(member_absent m) {
 
 bool absent_members::has_taker(const member_absent& m) const {
   group* g = groups_.find(m.group, m.filter);
+  if (g && g->queue && node_.in_force().topics.declares(m.group.view(), m.filter.view()))
+    return std::ranges::any_of(g->of.members(), [](const group::member& i) {
+      return i.readiness() != core::readiness::offline;
+    });
   return g && std::ranges::any_of(g->of.members(), &group::member::stores_and_is_connected);
 }
 

@@ -54,6 +54,8 @@ class tokens;
 namespace core {
 class route_table;
 }
+struct backlog_part;
+class group_queues;
 class registry;
 class session;
 
@@ -316,7 +318,12 @@ struct publish_to_member {
 struct return_unsent {
   core::filter_ptr filter;
   core::shared_text group;
-  bool is_overdue = false;  // also its unacknowledged QoS 1 messages (absent_members.hpp)
+  bool is_overdue = false;   // also its unacknowledged QoS 1 messages (absent_members.hpp)
+  bool is_of_queue = false;  // the group's queue asks about what it has sent (queues/borrowers.hpp)
+};
+// Runs in the order of the shard's mailbox.
+struct queue_task {
+  std::function<void(group_queues&)> run;
 };
 
 // -- shards and registries ----------------------------------------------------
@@ -375,7 +382,8 @@ using shard_actor = caf::typed_actor<
     caf::reacts_to<publish_to_member>, caf::reacts_to<forwarded>, caf::reacts_to<announced>,
     caf::reacts_to<learn>, caf::reacts_to<peer_joined>, caf::reacts_to<peer_silent>,
     caf::reacts_to<peer_left>, caf::reacts_to<hand_over_delayed>, caf::reacts_to<look_for_will>,
-    caf::reacts_to<got_late>, caf::reacts_to<read_retained>, caf::reacts_to<member_absent>>;
+    caf::reacts_to<got_late>, caf::reacts_to<read_retained>, caf::reacts_to<member_absent>,
+    caf::reacts_to<deliver>, caf::reacts_to<queue_task>>;
 
 using registry_actor = caf::typed_actor<
     caf::reacts_to<publish_batch>, caf::reacts_to<open_session>, caf::reacts_to<forget_session>,
@@ -420,3 +428,4 @@ DUNLIN_LOCAL_MESSAGE(dunlin::member_changed)
 DUNLIN_LOCAL_MESSAGE(dunlin::member_absent)
 DUNLIN_LOCAL_MESSAGE(dunlin::publish_to_member)
 DUNLIN_LOCAL_MESSAGE(dunlin::return_unsent)
+DUNLIN_LOCAL_MESSAGE(dunlin::queue_task)

@@ -40,6 +40,7 @@ namespace command {
 class service;
 }
 class cluster_hook;
+class queue_directory;
 class session_ownership;
 class session_storage;
 struct inbox_gate;
@@ -87,6 +88,7 @@ struct routing_context : present_settings, node_topology {
   std::atomic<bool> joined{false};          // it has all that the other nodes had for it
   std::unique_ptr<store::node_store> disk;  // null: sessions end with the process
   std::shared_ptr<cluster_hook> hook;       // null except in a cluster of the memory or disk mode
+  std::shared_ptr<queue_directory> queues;  // of groups; null except on a single `disk` node
   command::service* commands = nullptr;     // null without commands.enabled
   guard::node_guard guard;
   operate::traces traces;

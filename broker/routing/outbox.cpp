@@ -255,8 +255,7 @@ void outbox::send(session_target& t) {
     d.items.erase(rest, d.items.end());
   }
   t.finished = 0;
-  if (t.has_inbox) omit_inbox_messages(t, d, home_);
-  caf::anon_send(t.who, std::move(d));
+  send(t, std::move(d));
 }
 
 void outbox::send_pending(session_target& t, uint64_t page, uint32_t shard) {
@@ -269,8 +268,13 @@ void outbox::send_pending(session_target& t, uint64_t page, uint32_t shard) {
   deliver d{{}, page, shard, t.generation, std::exchange(t.read_ns, 0)};
   d.items.swap(t.pending);
   d.reports.swap(t.reports);
+  send(t, std::move(d));
+}
+
+void outbox::send(const session_target& t, deliver&& d) {
   if (t.has_inbox) omit_inbox_messages(t, d, home_);
-  caf::anon_send(t.who, std::move(d));
+  t.who ? caf::anon_send(t.who, std::move(d))
+        : caf::anon_send(node_.shards[t.queue_shard], std::move(d));
 }
 
 void outbox::forget_batch() {

@@ -52,7 +52,7 @@ struct session_target final : destination {
   session_target(session_actor s, receiver_status* r, uint16_t g)
       : destination(kind::session), who(std::move(s)), status(r), generation(g) {}
 
-  session_actor who;
+  session_actor who;  // null: it is the queue of a group, in `queue_shard`
   receiver_status* status;
   std::vector<core::delivery> pending;  // those of finished batches, then those of the present one
   delivery_reports reports;             // as in deliver
@@ -62,10 +62,11 @@ struct session_target final : destination {
   uint32_t last_plain = 0;              // of `pending`: the last one that add() has made
   uint64_t queue = 0;                   // as in receiver_status, when the present batch began
   uint64_t read_ns = 0;                 // of the last of its batches that was measured
-  const uint16_t generation;            // as in deliver
-  bool in_batch = false;                // the present batch has something for it
-  bool in_chunk = false;                // `pending` belongs to a batch that is sent in chunks
-  bool has_inbox = false;               // it is a persistent session of the postgresql mode
+  uint16_t queue_shard = 0;
+  const uint16_t generation;  // as in deliver
+  bool in_batch = false;      // the present batch has something for it
+  bool in_chunk = false;      // `pending` belongs to a batch that is sent in chunks
+  bool has_inbox = false;     // it is a persistent session of the postgresql mode
 
   size_t unfinished() const { return pending.size() - finished; }
   // The delivery of this message that another subscription has made; null: there is none.
@@ -199,6 +200,9 @@ class outbox {
   // Sends at once what has been collected for the session. `page`: as in deliver.
   void send_pending(session_target& t, uint64_t page, uint32_t shard);
 
+  // Appends the subscription identifier as it stands in a packet.
+  [[gnu::noinline]] static void add_id(core::shared_text& ids, uint32_t id);
+
  private:
   friend class batch_end;
   // A publisher that waits for its obligations.
@@ -242,8 +246,6 @@ class outbox {
       t.pending.reserve(t.usual < deliveries_max ? std::max<size_t>(expected, t.usual)
                                                  : 2 * deliveries_max);
   }
-  // Appends the subscription identifier as it stands in a packet.
-  [[gnu::noinline]] static void add_id(core::shared_text& ids, uint32_t id);
 
   void report_to(const std::shared_ptr<delivery_report>& report);
   void end_batch_of(session_target& t, batch_end& b);
@@ -254,6 +256,7 @@ class outbox {
   void queue_chunks(batch_end& b);
   void send_chunk();
   void send(session_target& t);
+  void send(const session_target& t, deliver&& d);
   void forget_batch();
 
   const caf::actor_addr owner_;

@@ -69,6 +69,8 @@ shard::behavior_type shard::make_behavior() {
       },
       [this](const member_changed& m) { look_at(m); },
       [this](member_absent& m) { absent_.add(std::move(m)); },
+      [this](deliver& d) { queues_.take(d); },
+      [this](const queue_task& t) { t.run(queues_); },
       [this](dunlin::publish_to_member& p) { publish_to_member(p); },
       [this](const forwarded& f) {
         peers_->on(f);
@@ -347,8 +349,13 @@ void shard::subscribe(const subscribe_to& s) {
     use_present_settings();
     group& g = groups_.join(s, t, settings_->topics, created);
     if (created) index_.add(s.filter, {&g});
-    announce_member(g, *g.find(t.status));
-    release_kept_messages(g, t.status);
+    group::member& m = *g.find(t.status);
+    queues_.join(g, m);
+    // One that the store has restored keeps its messages until another member connects.
+    const bool is_restored = node_.queues && m.readiness() == core::readiness::offline;
+    m.keeps |= is_restored;
+    announce_member(g, m);
+    if (!is_restored) release_kept_messages(g, t.status);
   }
   if (!peers_) return confirm(s);
   peers_->when_told([this, s] { confirm(s); }, s.has_moved);
@@ -365,25 +372,6 @@ void shard::confirm(const subscribe_to& s) {
   next_page_.ask();
 }
 
-void shard::look_at(const member_changed& c) {
-  group* g = groups_.find(c.group, c.filter);
-  group::member* m = g ? g->find(c.status) : nullptr;
-  if (!m) return;
-  const auto is_offline = [](const group::member& i) {
-    return i.readiness() == core::readiness::offline;
-  };
-  const bool has_left = is_offline(*m);
-  if (has_left) {
-    m->keeps = true;
-    outbox_.forget_if_unused(*m->to);  // sends what waits for its chunk
-  }
-  announce_member(*g, *m);
-  if (!has_left) release_kept_messages(*g, c.status);
-  // The last member keeps its messages. They would come back to it behind newer ones.
-  if (has_left && !std::ranges::all_of(g->of.members(), is_offline))
-    release_kept_messages(*g, nullptr);
-}
-
 void shard::look_at_busy_members() {
   for (const member_changed& c : std::exchange(busy_, {})) {
     group* g = groups_.find(c.group, c.filter);
@@ -393,13 +381,6 @@ void shard::look_at_busy_members() {
     announce_member(*g, *m);
   }
   handled();
-}
-
-void shard::leave(group& g, const group::member& m) {
-  g.of.remove(static_cast<size_t>(&m - g.of.members().data()));
-  if (!g.of.members().empty()) return;
-  index_.remove(g.filter.view(), &g);
-  groups_.remove(g);
 }
 
 // -- what the other nodes know ------------------------------------------------

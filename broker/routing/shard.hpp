@@ -27,6 +27,7 @@
 #include "broker/routing/delayed_messages.hpp"
 #include "broker/routing/node_context.hpp"
 #include "broker/routing/outbox.hpp"
+#include "broker/routing/queues/group_queues.hpp"
 #include "broker/routing/retained/part.hpp"
 #include "broker/routing/rule_target.hpp"
 #include "broker/routing/shared_groups.hpp"
@@ -47,6 +48,7 @@ class shard : public pinned<shard_actor::base> {
                                             core::retained::budget& b,
                                             const std::function<void(const mqtt::message&)>& f);
   const shared_groups& groups() const { return groups_; }  // likewise
+  const group_queues& queues() const { return queues_; }
   // What the disk had of this shard when the node started; on its thread.
   void restore(std::vector<mqtt::message_ptr> retained,
                std::vector<store::delayed_message> delayed) {
@@ -92,6 +94,7 @@ class shard : public pinned<shard_actor::base> {
     if (peers_) peers_->tell();
     outbox_.flush();
     conditions_.end_turn();
+    queues_.run_if_due();
   }
 
   // -- publishing --
@@ -115,6 +118,10 @@ class shard : public pinned<shard_actor::base> {
   void route_to_group(group& g, const publish_item& item, const core::publisher& from,
                       size_t expected, bool again);
   void give(group& g, group::member& m, const publish_item& item, size_t expected, bool again);
+  void route_to_queue(group& g, const publish_item& item, const core::publisher& from,
+                      size_t expected, bool again);
+  bool has_keyed_queue(const group& g) const;
+  bool set_queue(const group_name& name, const std::shared_ptr<receiver_status>& status);
   void report_members(group& g);
   void publish_to_member(dunlin::publish_to_member& p);
   void nobody_subscribes(const publish_item& item, const core::publisher& from);
@@ -130,6 +137,7 @@ class shard : public pinned<shard_actor::base> {
   void look_at(const member_changed& m);
   void look_at_busy_members();
   void leave(group& g, const group::member& m);
+  void remove_if_unused(group& g);
   void bind(const bind_rule& b);
   // Whether this shard tells the other nodes of the filter. If the filter stands in every shard,
   // only the first one does.
@@ -153,6 +161,9 @@ class shard : public pinned<shard_actor::base> {
   core::topic_index<entry> index_;
   shared_groups groups_;
   absent_members absent_{home(), node_, groups_};
+  group_queues queues_{home(), node_, groups_, [this](const auto& name, const auto& status) {
+                         return set_queue(name, status);
+                       }};
   std::unique_ptr<peer_routes> peers_;  // null: no cluster is configured
   std::vector<bound_rule> rules_;
   condition_check conditions_{home()};

@@ -29,6 +29,10 @@ void shard::route_to_group(group& g, const publish_item& item, const core::publi
                            size_t expected, bool again) {
   if (batch_routes_ && item.for_inboxes && batch_routes_->has_group(g.name.view(), g.filter.view()))
     return;  // its members take the message from the group's inbox
+  if (g.queue) [[unlikely]] {
+    if (item.msg->qos() > 0) return route_to_queue(g, item, from, expected, again);
+    if (g.of.members().empty()) return nobody_subscribes(item, from);
+  }
   group::member* m =
       groups_.pick(g, item.routed_to(), from, settings_->topics, node_.inboxes.get());
   if (!m) return;
@@ -55,6 +59,49 @@ void shard::route_to_group(group& g, const publish_item& item, const core::publi
     if ((is_listed || is_crowded) && home().now_ms() >= g.reported_ms + interval_ms)
       report_members(g);
   }
+}
+
+void shard::route_to_queue(group& g, const publish_item& item, const core::publisher& from,
+                           size_t expected, bool again) {
+  const mqtt::message_ptr& msg = item.msg;
+  core::delivery& d =
+      outbox_.add_apart(*g.queue, msg, msg->qos(), msg->retain() && !again, 0, expected);
+  d.share = g.share;
+  d.exempt = again;
+  if (!from.client_id.empty() &&
+      settings_->topics.strategy_of(g.name.view()) == core::share_strategy::hash_client)
+    d.subscription_ids = publisher_key(from.client_id.view());
+}
+
+bool shard::has_keyed_queue(const group& g) const {
+  return g.queue && node_.in_force().topics.queue_of(g.name.view());
+}
+
+bool shard::set_queue(const group_name& name, const std::shared_ptr<receiver_status>& status) {
+  outbox_.flush();
+  last_.valid = false;
+  bool created = false;
+  group& g = groups_.open(name.name, name.filter, created);
+  if (created) index_.add(name.filter, {&g});
+  if (g.queue) {
+    outbox_.forget_if_unused(*g.queue);  // sends what waits for its chunk
+    if (!status && !g.of.members().empty() &&
+        core::keeps_order(node_.in_force().topics.strategy_of(g.name.view())) &&
+        !group_queue::has_passed_on_all(*g.queue_status))
+      return false;
+    g.queue->uses = 0;
+    outbox_.forget_if_unused(*std::exchange(g.queue, nullptr));
+  }
+  g.queue_status = status;
+  if (!status) {
+    remove_if_unused(g);
+    return true;
+  }
+  g.queue = &outbox_.target_of(session_actor(), status.get());
+  g.queue->uses = 1;
+  g.queue->queue_shard = static_cast<uint16_t>(name.home_shard(node_));
+  if (has_keyed_queue(g)) release_kept_messages(g, nullptr);
+  return true;
 }
 
 // The admission actor knows which members have a gate, but not which others there are.
@@ -99,6 +146,38 @@ void shard::publish_to_member(dunlin::publish_to_member& p) {
   outbox_.end_batch(current_sender(), p.read, {}, {&p.item, 1});
 }
 
+void shard::look_at(const member_changed& c) {
+  group* g = groups_.find(c.group, c.filter);
+  group::member* m = g ? g->find(c.status) : nullptr;
+  if (!m) return;
+  const auto is_offline = [](const group::member& i) {
+    return i.readiness() == core::readiness::offline;
+  };
+  const bool has_left = is_offline(*m);
+  if (has_left) {
+    m->keeps = true;
+    outbox_.forget_if_unused(*m->to);  // sends what waits for its chunk
+  }
+  queues_.join(*g, *m);
+  announce_member(*g, *m);
+  if (!has_left) release_kept_messages(*g, c.status);
+  // The last member keeps its messages. They would come back to it behind newer ones.
+  if (has_left && (has_keyed_queue(*g) || !std::ranges::all_of(g->of.members(), is_offline)))
+    release_kept_messages(*g, nullptr);
+}
+
+void shard::leave(group& g, const group::member& m) {
+  if (m.to) queues_.leave(g, m.to->status);
+  g.of.remove(static_cast<size_t>(&m - g.of.members().data()));
+  remove_if_unused(g);
+}
+
+void shard::remove_if_unused(group& g) {
+  if (!g.of.members().empty() || g.queue) return;
+  index_.remove(g.filter.view(), &g);
+  groups_.remove(g);
+}
+
 // A member of the group can take messages: offline members release those that they keep.
 void shard::release_kept_messages(group& g, const receiver_status* to) {
   for (group::member& m : g.of.members()) {
@@ -131,9 +210,7 @@ bool shard::dispatch_to_stored(group& g, const std::vector<mqtt::message_ptr>& m
   for (group::member& m : g.of.members())
     if (m.stores_and_is_connected()) stored.push_back(&m);
   if (stored.empty()) return false;
-  using enum core::share_strategy;
-  const auto how = settings_->topics.strategy_of(g.name.view());
-  const bool keeps_order = how == sticky || how == hash_client || how == hash_topic;
+  const bool keeps_order = core::keeps_order(settings_->topics.strategy_of(g.name.view()));
   uint64_t turn = 0;
   for (const auto& msg : messages) {
     group::member* m = groups_.pick(g, msg->topic(), {}, settings_->topics, nullptr);
@@ -153,9 +230,10 @@ void shard::dispatch_again(const dunlin::dispatch_again& d) {
   if (is_on_disk)
     for (const auto& m : d.messages) former.finished.push_back({m, share});
   group* g = groups_.find(d.group, d.filter);
-  if (d.keep_instead && !(g && dispatch_to_stored(*g, d.messages))) return d.keep_instead();
+  const bool needs_stored = d.keep_instead && !(g && g->queue);
+  if (needs_stored && !(g && dispatch_to_stored(*g, d.messages))) return d.keep_instead();
   if (g) {
-    if (!d.keep_instead)
+    if (!needs_stored)
       for (const auto& m : d.messages) {
         // The store may have the former member's copy, and knows it by the object.
         const auto item = node_.disk ? m->under(m->topic()) : m;

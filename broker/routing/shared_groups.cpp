@@ -124,12 +124,18 @@ std::vector<uint64_t> group::candidates() {
   return hashes;
 }
 
+group& shared_groups::open(const core::shared_text& name, const core::filter_ptr& filter,
+                           bool& created) {
+  auto& g = by_key_[key_of(name, filter)];
+  created = !g;
+  if (created) g = std::make_unique<group>(filter, name);
+  if (created && drops_) drops_->open(g->share);
+  return *g;
+}
+
 group& shared_groups::join(const subscribe_to& s, session_target& t, const topic_settings& settings,
                            bool& created) {
-  auto& g = by_key_[key_of(s.group, s.filter)];
-  created = !g;
-  if (created) g = std::make_unique<group>(s.filter, s.group);
-  if (created && drops_) drops_->open(g->share);
+  group* g = &open(s.group, s.filter, created);
   if (group::member* m = g->find(t.status)) {
     m->id = s.id;
     m->options = s.options;
@@ -145,10 +151,7 @@ group& shared_groups::join(const subscribe_to& s, session_target& t, const topic
 }
 
 group& shared_groups::join(const member_text& m, peer_target& node, bool& created) {
-  auto& g = by_key_[key_of(m.group, m.filter)];
-  created = !g;
-  if (created) g = std::make_unique<group>(m.filter, m.group);
-  if (created && drops_) drops_->open(g->share);
+  group* g = &open(m.group, m.filter, created);
   group::member* known = g->find(m.client_hash, &node);
   if (!known) known = &g->of.add({});
   known->client_hash = m.client_hash;

@@ -70,6 +70,9 @@ struct group final : destination {
   const core::shared_text name;
   const uint32_t share;  // names the group in deliveries
   core::shared_group<member> of;
+  // Gets its QoS 1 and 2 messages in place of the members (queues/group_queue.hpp); null: none.
+  session_target* queue = nullptr;
+  std::shared_ptr<receiver_status> queue_status;
   std::shared_ptr<std::atomic<bool>> listed;  // as in group_members; null: it was never crowded
   uint64_t reported_ms = 0;                   // its members, to the admission actor
 };
@@ -80,6 +83,7 @@ class shared_groups {
       : drops_(drops), random_(seed) {}
 
   group* find(const core::shared_text& name, const core::filter_ptr& filter) const;
+  group& open(const core::shared_text& name, const core::filter_ptr& filter, bool& created);
   // Adds the member of a subscription, or gives it the new options. `created` tells that the group
   // is new.
   group& join(const subscribe_to& s, session_target& t, const topic_settings& settings,

@@ -8,8 +8,10 @@
 #include "base/wall_clock.hpp"
 #include "broker/mqtt/topic.hpp"
 #include "broker/operate/history/observer.hpp"
+#include "broker/routing/queues/group_backlog.hpp"
 #include "broker/session/client_host.hpp"
 #include "broker/session/expiry_sweep.hpp"
+#include "broker/session/group_loans.hpp"
 #include "broker/session/observe/events.hpp"
 #include "broker/session/queue_watch.hpp"
 #include "broker/session/shared_return.hpp"
@@ -123,7 +125,10 @@ void deliveries::take(deliver& d, bool ended) {
   count(t);
   s.status().arriving.fetch_sub(arrived);
   // When memory is short, also a message that the client could get at once goes to the backlog.
-  if (c && s.status().is_stored() && to_client.in_flight() == 0) [[unlikely]]
+  // A worker may not acknowledge before it has a whole batch.
+  if (c && s.status().is_stored() &&
+      (to_client.in_flight() == 0 ||
+       (s.node().queues && s.state().shares() && !to_client.window_full()))) [[unlikely]]
     pump();
   update_status();
 }
@@ -193,7 +198,10 @@ void deliveries::pump() {
 }
 
 void deliveries::acknowledged(core::tally& t) {
-  if (session_.hook()) session_.hook()->acknowledged(t);
+  if (session_.hook()) {
+    if (!t.finished.empty()) report_finished(session_, t);  // before the hook stores them
+    session_.hook()->acknowledged(t);
+  }
   count(t);
   if (session_.status().is_stored()) {
     session_.storage().refill(session_);
@@ -211,6 +219,8 @@ void deliveries::acknowledged(core::tally& t) {
 
 void deliveries::count(core::tally& t) {
   using metrics::drop_reason;
+  if (!t.finished.empty()) [[unlikely]]
+    report_finished(session_, t);
   if (session_.status().is_stored()) [[unlikely]]
     session_.storage().progress(session_, t);
   expiry_sweep::watch(session_, t.expiry_ms);
@@ -228,9 +238,11 @@ void deliveries::count(core::tally& t) {
     }
   if (session_.state().shares()) {  // shards choose a member by these
     const core::outgoing& o = session_.state().to_client;
-    session_.status().window_full.store(o.window_full(), std::memory_order_relaxed);
-    session_.status().unfinished.store(static_cast<uint32_t>(o.in_flight() + o.queued_messages()),
-                                       std::memory_order_relaxed);
+    const size_t paged = session_.node().queues ? backlog().messages : 0;
+    session_.status().window_full.store(o.window_full() || paged > 0, std::memory_order_relaxed);
+    session_.status().unfinished.store(
+        static_cast<uint32_t>(o.in_flight() + o.queued_messages() + paged),
+        std::memory_order_relaxed);
     if (session_.hook()) session_.hook()->window_changed();
   }
   if ((dropped | t.expired | t.refused) == 0 && !t.steps) return;
@@ -284,6 +296,7 @@ void deliveries::ask_retained() {
 
 void deliveries::dispatch_again(std::vector<core::delivery> messages,
                                 const std::vector<core::filter_parts>& shared) {
+  dunlin::return_loans(session_, messages);
   if (messages.empty()) return;
   const node_context& n = session_.node();
   uint64_t gone = messages.size();
@@ -315,9 +328,14 @@ void deliveries::dispatch_again(std::vector<core::delivery> messages,
 
 void deliveries::return_all(const std::vector<core::filter_parts>& shared) {
   pages_due_.reset();
+  const auto all = session_.past().shared(shared);
+  std::vector<std::shared_ptr<backlog_part>> backlogs;
+  backlogs.reserve(all.size());
+  for (const core::filter_parts& group : all) backlogs.push_back(take_backlog(group));
   core::tally t;
-  dispatch_again(session_.state().to_client.take_shared(t), session_.past().shared(shared));
+  dispatch_again(session_.state().to_client.take_shared(t), all);
   count(t);
+  for (auto& b : backlogs) hand_over(session_, std::move(b));  // behind those in flight
 }
 
 std::vector<core::delivery> deliveries::take_unsent(uint32_t share) {
@@ -335,7 +353,38 @@ void deliveries::return_unsent(uint32_t share) {
 void deliveries::return_unsent(const dunlin::return_unsent& request) {
   const std::string_view group = request.group.view(), filter = request.filter.view();
   const core::filter_ptr text(mqtt::shared_filter{group, filter}.text());
-  dispatch_again(take_unsent(core::share_of(group, filter)), {core::filter_parts(text)});
+  const core::filter_parts parts(text);
+  hand_over(session_, take_backlog(parts));
+  dispatch_again(take_unsent(core::share_of(group, filter)), {parts});
+}
+
+void deliveries::return_loans(uint32_t share) {
+  if (!session_.node().queues || core::loan_of(share) == 0) return;
+  auto unsent = take_unsent(core::loan_of(share));
+  dunlin::return_loans(session_, unsent);
+}
+
+std::shared_ptr<backlog_part> deliveries::take_backlog(const core::filter_parts& of,
+                                                       size_t paged_min) {
+  queue_directory* queues = session_.node().queues.get();
+  const group_name g{of.filter, of.group};
+  if (!queues || session_.storage().shared_backlog(session_, g.share()).messages < paged_min ||
+      !queues->open(g))
+    return nullptr;
+  std::shared_ptr<backlog_part> part(new backlog_part{g, session_.status().queue});
+  queues->hold(part->queue, g);
+  core::tally t;
+  std::vector<core::delivery> unstored, late;
+  for (core::delivery& d : session_.state().to_client.take_unsent_shared(g.share(), t))
+    d.stored ? part->first.push_back(std::move(d)) : unstored.push_back(std::move(d));
+  session_.storage().take_shared(session_, g.share(), part->rest);
+  t.given_back += part->rest.size();
+  if (watch_) take_waiting_shared(g.share(), late);
+  for (core::delivery& d : late)
+    d.stored ? part->rest.add(std::move(d)) : unstored.push_back(std::move(d));
+  count(t);
+  dispatch_again(std::move(unstored), {of});
+  return part;
 }
 
 // Messages that were on their way when the session ended or began anew. Only those of shared
@@ -381,7 +430,7 @@ void deliveries::note_lost(const core::tally& t) {
   if (t.steps)
     for (const core::delivery_step& s : *t.steps)
       if (s.share && s.what == core::delivery_step::kind::dropped)
-        session_.node().share_drops.add(s.share, 1);
+        session_.node().share_drops.add(core::group_share(s.share), 1);
   if (auto* observer = session_.node().observer)
     observer->delivered(session_.client_id(),
                         session_.connection() ? session_.connection()->opened_ms : 0, t);

@@ -77,6 +77,10 @@ class deliveries {
   void return_unsent(uint32_t share);
   // The same at a shard's request. The client may have unsubscribed since the shard sent them.
   void return_unsent(const dunlin::return_unsent& request);
+  // The unsent messages that the queue of a group (core::share_of) has lent.
+  void return_loans(uint32_t share);
+  // Takes a group's unsent messages if at least `paged_min` of them are paged out; else null.
+  std::shared_ptr<backlog_part> take_backlog(const core::filter_parts& of, size_t paged_min = 1);
   // Of those that it has left (past_subscriptions.hpp).
   void forget_finished_groups();
 

@@ -27,8 +27,8 @@ deliveries::amount deliveries::capacity() const {
   const bool is_stored = session_.status().is_stored();
   uint64_t bytes = n.limits().queue_bytes_max();
   if (is_stored) bytes = std::min(bytes, session_.storage().queue_bytes_max());
-  // Messages of shared subscriptions stay in memory even if they are stored.
-  if (!is_stored || (session_.state().shares() && has_local_queue()))
+  // In a cluster, messages of shared subscriptions stay in memory even if they are stored.
+  if (!is_stored || (session_.state().shares() && has_local_queue() && !n.queues))
     bytes = std::min(bytes, n.guard.kept.queue_max(true));
   return {n.limits().queue_messages_max(), bytes};
 }

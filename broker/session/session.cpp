@@ -12,6 +12,7 @@
 #include "broker/session/connect/changed_rights.hpp"
 #include "broker/session/connect/handshake.hpp"
 #include "broker/session/expiry_sweep.hpp"
+#include "broker/session/group_loans.hpp"
 #include "broker/session/observe/events.hpp"
 #include "broker/session/observe/presence.hpp"
 #include "broker/session/observe/user_index.hpp"
@@ -128,6 +129,7 @@ session::behavior_type session::handlers() {
           },
           [](const describe_client&) { return running_->facts(); },
           [](const return_unsent& r) {
+            if (r.is_of_queue) return answer_queue(*running_, r);
             if (running_->connection()) return;
             r.is_overdue ? return_overdue(*running_, r) : running_->deliveries_.return_unsent(r);
           },

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "broker/mqtt/topic.hpp"
+#include "broker/session/group_loans.hpp"
 #include "broker/session/session.hpp"
 
 namespace dunlin {
@@ -22,7 +23,8 @@ void for_each_returnable(session_base& s, const F& f) {
 }
 
 std::set<uint32_t> returnable_shares(session_base& s) {
-  std::set<uint32_t> shares;
+  const auto paged = s.storage().shares_in_backlog(s);
+  std::set<uint32_t> shares(paged.begin(), paged.end());
   for_each_returnable(s, [&](const core::delivery& d) { shares.insert(d.share); });
   return shares;
 }
@@ -51,20 +53,23 @@ void forget_groups_without_messages(session_base& s) {
   s.past().keep_only(s.past().groups() > 0 ? returnable_shares(s) : std::set<uint32_t>());
 }
 
-void recall_left_groups(session_base& s,
+void recall_left_groups(session& s,
                         const absl::flat_hash_map<uint32_t, core::filter_parts>& known) {
   std::set<uint32_t> left = returnable_shares(s);
   if (left.empty()) return;
   for (const core::filter_parts& p : s.state().shared_subscriptions())
     left.erase(core::share_of(p.group.view(), p.filter.view()));
   // Another group may have the same hash, and must not get topics that it did not subscribe to.
+  std::erase_if(left, [&](uint32_t share) { return !known.contains(share); });
   for_each_returnable(s, [&](const core::delivery& d) {
     if (!left.contains(d.share)) return;
-    const auto g = known.find(d.share);
-    if (g == known.end() || !mqtt::matches(g->second.filter.view(), d.msg->topic()))
-      left.erase(d.share);
+    if (!mqtt::matches(known.at(d.share).filter.view(), d.msg->topic())) left.erase(d.share);
   });
-  for (const uint32_t share : left) s.past().add_groups({known.at(share)}, 0);
+  for (const uint32_t share : left) {
+    s.past().add_groups({known.at(share)}, 0);
+    hand_over(s, s.deliveries().take_backlog(known.at(share), 0));
+  }
+  forget_groups_without_messages(s);
 }
 
 void announce_absence(session_base& s) {
@@ -88,6 +93,8 @@ void return_overdue(session& s, const return_unsent& request) {
   if (s.state().offline_ms(s.home().now_ms()) < delay_ms) return announce_absence(s);
   const std::string_view filter = request.filter.view();
   const bool everywhere = node_context::in_every_shard(filter);
+  const core::filter_ptr text(mqtt::shared_filter{request.group.view(), filter}.text());
+  auto backlog = s.deliveries().take_backlog(core::filter_parts(text));
   core::tally t;
   std::map<size_t, std::vector<core::delivery>> by_shard;
   for (core::delivery& d :
@@ -100,6 +107,7 @@ void return_overdue(session& s, const return_unsent& request) {
     s.send(n.shards[shard], std::move(again));
   }
   s.deliveries().count(t);
+  hand_over(s, std::move(backlog));
 }
 
 }  // namespace dunlin

@@ -15,9 +15,8 @@ class session_base;
 // Of the groups that the session has left, unless more messages may be on their way.
 void forget_groups_without_messages(session_base& s);
 // The store has the messages of a group that the session has left, but not its name. Takes the
-// names from `known`, by core::share_of.
-void recall_left_groups(session_base& s,
-                        const absl::flat_hash_map<uint32_t, core::filter_parts>& known);
+// names from `known`, by core::share_of, and hands the unsent messages over again.
+void recall_left_groups(session& s, const absl::flat_hash_map<uint32_t, core::filter_parts>& known);
 
 // Tells the shards of which groups a stored offline session holds messages.
 void announce_absence(session_base& s);

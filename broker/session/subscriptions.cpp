@@ -89,7 +89,8 @@ bool unsubscribe(session_base& s, deliveries& d, std::string_view filter, reply_
                         parts.filter.view());
   if (!parts.group.empty()) {
     remember_group(s, parts);
-    d.return_unsent(core::share_of(parts.group.view(), parts.filter.view()));
+    d.return_loans(core::share_of(parts.group.view(), parts.filter.view()));
+    d.return_unsent(return_unsent{parts.filter, parts.group});
   }
   s.connects().note_subscribing();
   s.storage().subscription_changed(s, filter, nullptr, false);

@@ -25,7 +25,7 @@ from typing import Any
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "e2e"))
 from kit.cluster import Node
-from kit.deployment import DEPLOYMENTS, POSTGRESQL, Deployment
+from kit.deployment import DEPLOYMENTS, Deployment
 from kit.wire import Wire, publish, subscribe
 
 SAME_GOAL, DECLARED_GOAL = 0.95, 0.8
@@ -135,12 +135,10 @@ def main() -> int:
             runs = [(program, config, sessions) for program in (o.program, o.against)]
             if o.against:
                 met.append(compare(o, kind, f"{sessions}, {pace}: new, old", SAME_GOAL, *runs))
-        if kind != POSTGRESQL:  # the only mode with declared groups
-            continue
         runs = [(o.program, SATURATED | declared(), "clean"), (o.program, SATURATED, "persistent")]
         met.append(compare(o, kind, "saturated: declared, persistent", DECLARED_GOAL, *runs))
-    for count in o.waiting if POSTGRESQL in o.deployments else ():
-        long_queue(o.program, POSTGRESQL, count // BATCH * BATCH)
+    for kind, count in itertools.product(o.deployments, o.waiting):
+        long_queue(o.program, kind, count // BATCH * BATCH)
     return 0 if all(met) else 1
 
 

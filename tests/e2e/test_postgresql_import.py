@@ -4,6 +4,7 @@ import hashlib
 import shutil
 
 import pytest
+from kit import workers
 from kit.certificates import Authority
 from kit.identities import BASE, add_registry
 from kit.leftovers import ADMIN, call
@@ -171,3 +172,16 @@ def test_a_repeated_import_does_not_restore_a_deleted_user(database, make_node):
     database.sql("DELETE FROM dunlin.item")  # as 30 days after the user's deletion
     imported(new, old)
     assert int(database.sql("SELECT count(*) FROM dunlin.item")) == 0
+
+
+def test_an_import_keeps_the_queue_of_a_group(database, make_node):
+    declared = {"topics": {"shared_groups": [{"group": "g", "filters": ["t/#"]}]}}
+    old = make_node({"store": {"sessions": "disk"}} | declared)
+    workers.send(old, range(100))
+    old.stop()
+    workers.send(old.start(), range(100, 200))
+    old.stop()
+    new = make_node(database.config() | declared, start=False)
+    assert [imported(new, old)[0]["messages"] for _ in range(2)] == [200, 0]
+    member = workers.worker(new.start(), "worker", False)
+    assert workers.work(member, 200) == list(range(200))

@@ -14,11 +14,12 @@ import pytest
 
 from kit.mock_backends import MockWebhook
 from kit.node import wait_until
-from kit.operator import dunlin
+from kit.operator import dunlin, rewrite
 from kit.releases import RELEASED, needs_released
 from kit.roamer import Roamer
 from kit.slow import SLOW
 from kit.wire import Wire
+from kit.workers import send, work, worker
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(360)]
 HERE = Path(__file__).resolve().parents[1] / "released"
@@ -72,6 +73,17 @@ def test_the_last_release_opens_what_this_one_stores(dunlin_bin, tmp_path):
     run("open.py", RELEASED, tmp_path / "data")
     run("fill_sessions.py", dunlin_bin, tmp_path / "sessions", "stop")
     run("open_sessions.py", RELEASED, tmp_path / "sessions")
+
+
+@needs_released
+def test_the_last_release_delivers_the_queue_of_a_group(make_node):
+    node = make_node({"topics": {"shared_groups": [{"group": "g", "filters": ["t/#"]}]}})
+    send(node, range(1000))
+    node.stop()
+    rewrite(node, topics={})
+    node.binary = RELEASED
+    node.start()
+    assert work(worker(node, "worker"), 1000) == list(range(1000))
 
 
 @needs_released

@@ -8,7 +8,6 @@ from contextlib import ExitStack
 import pytest
 import yaml
 
-from kit.deployment import POSTGRESQL, deployments
 from kit.guides import DOCS, Running, python
 from kit.node import await_equal, merge
 from kit.operator import dunlin, reload, rewrite
@@ -17,7 +16,6 @@ from kit.wire import ack
 from kit.workers import JOBS, SOON, connect, figures, hold, holdings, send, shares, work, worker
 
 pytestmark = pytest.mark.dunlin
-with_queues = deployments(POSTGRESQL)
 GUIDE = (DOCS / "worker-pools.md").read_text()
 
 
@@ -54,7 +52,6 @@ class Pool:
         return len(set(range(self.jobs)) - done)
 
 
-@with_queues
 def test_the_guide(deploy, tmp_path):
     config, scaler = map(yaml.safe_load, re.findall(r"^```yaml\n(.*?)^```", GUIDE, re.M | re.S))
     query = scaler["spec"]["triggers"][0]["metadata"]["query"]
@@ -116,7 +113,6 @@ def test_the_guide(deploy, tmp_path):
     assert shares(far, "list") == []
 
 
-@with_queues
 @pytest.mark.parametrize("strategy", ["round_robin", "hash_topic"])
 def test_a_reload_declares_a_group(deploy, strategy):
     near, far = deploy.pair()
@@ -129,7 +125,6 @@ def test_a_reload_declares_a_group(deploy, strategy):
     assert work(worker(near, "second", False), 50) == list(range(50))
 
 
-@with_queues
 def test_an_absent_member_returns_its_work_to_clean_members_of_a_declared_group(deploy):
     near, far = deploy.pair(merge(SOON, group(filters=["t/#"])))
     old = worker(far, "old")
@@ -139,7 +134,6 @@ def test_an_absent_member_returns_its_work_to_clean_members_of_a_declared_group(
     assert sorted(work(worker(near, "new", False), 20)) == list(range(20))
 
 
-@with_queues
 @pytest.mark.parametrize("persistent", [False, True])
 def test_added_workers_help_at_once(deploy, persistent):
     near, far = deploy.pair(group(member_messages_max=10))
@@ -159,7 +153,6 @@ def test_added_workers_help_at_once(deploy, persistent):
     busy.expect_nothing()
 
 
-@with_queues
 @pytest.mark.parametrize("queue_full", ["drop_new", "drop_oldest"])
 def test_a_group_has_its_own_capacity(deploy, queue_full):
     limits = {"limits": {"queue_messages_max": 100, "queue_full": queue_full}}
@@ -174,7 +167,6 @@ def test_a_group_has_its_own_capacity(deploy, queue_full):
     assert work(worker(node, "worker", False), 1000) == kept
 
 
-@with_queues
 def test_the_capacity_in_bytes(deploy):
     config = group(filters=["t/#"], queue_bytes_max="1MiB")
     node = deploy.single(merge({"limits": {"queue_bytes_max": "128KiB"}}, config))
@@ -185,6 +177,7 @@ def test_the_capacity_in_bytes(deploy):
     assert share["queuedMessages"] in (20, 21) and share["dropped"] == 30 - share["queuedMessages"]
 
 
+DISK_CLUSTER = {"store": {"sessions": "disk"}, "cluster": {"listen": "127.0.0.1:7946"}}
 DATABASE = {"store": {"sessions": "postgresql", "postgresql": {"url": "postgresql://127.0.0.1/x"}}}
 
 
@@ -207,9 +200,7 @@ def test_check_rejects_a_key_that_cannot_work(dunlin_bin, tmp_path, config, key,
     assert f"topics.shared_groups.0.{key}" in done.stderr and text in done.stderr
 
 
-@pytest.mark.parametrize(
-    "mode", [{"store": {"sessions": "memory"}}, {"store": {"sessions": "disk"}}]
-)
+@pytest.mark.parametrize("mode", [{"store": {"sessions": "memory"}}, DISK_CLUSTER])
 def test_check_rejects_the_keys_in_a_mode_without_queues(dunlin_bin, tmp_path, mode):
     keys = {
         "filters": ["a"],

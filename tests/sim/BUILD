@@ -181,6 +181,24 @@ dunlin_test(
 )
 
 dunlin_test(
+    name = "group_queue_sim_test",
+    size = "medium",
+    srcs = [
+        "group_queue_sim_test.cpp",
+        "worker_pool_sim_test.cpp",
+    ],
+    deps = [
+        ":nodes",
+        ":stored_fixture",
+        "//base",
+        "//broker/access",
+        "//broker/node",
+        "//broker/routing",
+        "//tests/fakes:log_lines",
+    ],
+)
+
+dunlin_test(
     name = "random_sim_test",
     size = "small",
     compute_bound = True,

@@ -97,7 +97,8 @@ void nodes::start(size_t i) {
     if (!n.stored) n.stored = std::make_shared<disk>();
     store = std::make_unique<fakes::fake_store>(
         n.stored->sessions, static_cast<int64_t>(now_ms_),
-        store::start_options{.keeps_exchanges = nodes_.size() == 1});
+        store::start_options{.keeps_exchanges = nodes_.size() == 1,
+                             .reads_shared = nodes_.size() > 1});
     n.stored->store = store.get();
   }
   const uint64_t clock_ahead_ms = store_ && nodes_.size() == 1 ? 0 : random_.below(1000);

@@ -96,6 +96,12 @@ world::world(const proto::Limits& limits, size_t reactors, bool clustered,
   start_actors();
 }
 
+void world::apply_group_settings() {
+  apply_queue_settings(node_, [] {});
+  if (inboxes_) inbox::declare_groups(*inboxes_, [] {});
+  run();
+}
+
 void world::pace_batches() {
   inboxes_->batch_interval_ms = proto::Postgresql().batch_interval_ms();
   inboxes_->post([](inbox::coordinator& c) {

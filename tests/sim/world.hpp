@@ -95,6 +95,8 @@ class world {
     change(s);
     node_.put(std::move(s));
   }
+  // What a reload does after that for the queues of groups.
+  void apply_group_settings();
   net::reactor& reactor(size_t i) { return *reactors_[i]; }
   size_t reactors() const { return reactors_.size(); }
   uint64_t now_ms() const { return now_ms_; }

@@ -94,10 +94,19 @@ bool read_session_part(std::string_view key, std::string_view value, stored_sess
 
 // -- messages -----------------------------------------------------------------
 
-change remove_unread(uint64_t queue, uint64_t number) {
+head head_for_groups(std::string_view node, uint64_t queue, bool is_declared) {
+  head h;
+  h.client_id = std::string(1, '\0').append(node).append("/").append(std::to_string(queue));
+  h.expiry_s = 7 * 24 * 3600;  // for version 0.7 and for clusters, which take it for a session
+  h.epoch = is_declared ? 1 : 0;
+  return h;
+}
+
+change remove_unread(uint64_t queue, uint64_t number, uint32_t share) {
   change c{.in = family::groups, .key = {}, .removes = true};
   put_key_number(c.key, queue);
   put_key_number(c.key, number);
+  put_number(c.value, share);
   return c;
 }
 

@@ -36,11 +36,19 @@ bool read_session_part(std::string_view key, std::string_view value, stored_sess
 inline uint64_t queue_of(std::string_view key) { return key_number(key.substr(0, 8)); }
 inline bool is_head(std::string_view key) { return key.size() == 9 && key[8] == 'h'; }
 
+// -- queue numbers that belong to groups (routing/queues/directory.hpp) --
+
+// Each subscription of such a record names a group.
+// The name of the node keeps its ID apart from others in an import of several stores.
+head head_for_groups(std::string_view node, uint64_t queue, bool is_declared);
+inline bool is_for_groups(const head& h) { return h.client_id.starts_with('\0'); }
+// Its group was declared, so its messages wait even without members.
+inline bool is_declared(const head& h) { return h.epoch == 1; }
+
 // -- messages --
 
-// The session needs this message no longer, which it has never read, and which is of no shared
-// subscription.
-change remove_unread(uint64_t queue, uint64_t number);
+// The session needs this message no longer, which it has never read.
+change remove_unread(uint64_t queue, uint64_t number, uint32_t share = 0);
 
 // `clock_ms`: what the wall clock shows when the broker's clock shows 0, because a message's expiry
 // counts on the broker's clock.

@@ -97,7 +97,8 @@ struct stored_session {
   uint64_t queue = 0;
   store::head head;
   std::vector<std::pair<std::string, core::subscription>> subscriptions;
-  // In the order in which they were published. Only those of shared subscriptions are read.
+  // In the order in which they were published. Only some of shared subscriptions are read:
+  // see start_options::reads_shared.
   std::vector<core::delivery> messages;
   std::span<core::long_queue::stored> waiting;  // the others, in kept_messages::waiting
   bool awaits_retained = false;                 // retained messages were on their way to its client

@@ -13,6 +13,7 @@
 #include "broker/session/connect/login_check.hpp"
 #include "broker/session/connect/purge_log.hpp"
 #include "broker/session/connect/will_author.hpp"
+#include "broker/session/group_loans.hpp"
 #include "broker/session/ownership/wills.hpp"
 #include "broker/session/subscriptions.hpp"
 #include "broker/session/topic_rules.hpp"
@@ -75,20 +76,27 @@ void drop_from_memory(client_host& s, const session_storage::topic_filter& is_wa
   using stage = core::outgoing::stage;
   core::outgoing& queue = s.state().to_client;
   std::vector<core::copied> wanted;
+  std::vector<core::delivery> loans;  // their groups have them for other members
   core::tally dropped, restored;
   uint64_t first_sequence = queue.first_sequence();
   queue.for_each_from(0, [&](const core::delivery& d, stage at, bool in_flight) {
     if (at != stage::published || is_wanted(d.msg->topic())) {
       wanted.push_back({d, at, in_flight});
     } else {
-      dropped.drop(d, &core::tally::refused);
-      if (d.stored) dropped.finished.push_back({d.msg, d.share});
+      if (core::is_loan(d.share)) {
+        loans.push_back(d);
+      } else {
+        dropped.drop(d, &core::tally::refused);
+        if (d.stored) dropped.finished.push_back({d.msg, d.share});
+      }
       if (in_flight && wanted.empty()) ++first_sequence;
       if (in_flight && !wanted.empty()) wanted.push_back({{}, stage::done, true});
     }
     return true;
   });
-  if (dropped.refused == 0) return;
+  if (dropped.refused == 0 && loans.empty()) return;
+  dropped.given_back = loans.size();
+  return_loans(s, loans);
   queue.clear(restored);
   queue.restore_sequence(first_sequence);
   for (core::copied& m : wanted) queue.restore(std::move(m.d), m.at, m.in_flight);

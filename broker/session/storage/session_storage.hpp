@@ -11,6 +11,7 @@
 #include <string_view>
 #include <vector>
 
+#include "broker/core/long_queue.hpp"
 #include "broker/core/session_copy.hpp"
 #include "broker/routing/actors.hpp"
 
@@ -72,6 +73,11 @@ class session_storage {
   // -- the backlog of a stored session: what waits behind the messages in core::outgoing --
   virtual amount backlog(session_base&) { return {}; }
   virtual amount expired_backlog(client_host&) { return {}; }
+  // Its messages of one shared subscription, and all that it has any of.
+  virtual amount shared_backlog(session_base&, uint32_t share) { return {}; }
+  virtual std::vector<uint32_t> shares_in_backlog(session_base&) { return {}; }
+  // Moves them out of the backlog. They stay in the store.
+  virtual void take_shared(client_host&, uint32_t share, core::long_queue& to) {}
   // Copies of its first messages, if this node stores them. Calls `done` on any thread.
   using peeked = std::function<void(const std::vector<core::delivery>&)>;
   virtual void peek_backlog(session_base&, size_t most, const peeked& done) { done({}); }

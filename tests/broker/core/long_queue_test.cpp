@@ -11,6 +11,8 @@
 namespace dunlin::core {
 namespace {
 
+using names = std::vector<long_queue::name>;
+
 mqtt::message_ptr message(int n) {
   return mqtt::message::make({.topic = "t", .payload = std::to_string(n), .qos = 1});
 }
@@ -26,11 +28,38 @@ TEST(LongQueue, IgnoresTheAnswersThatWereDueWhenItErased) {
   q.let_go({1, 3}, 0);
 
   ASSERT_EQ(q.to_read(2).size(), 2u);
-  EXPECT_EQ(q.erase_stored_if([](uint64_t number) { return number == 1; }), std::vector<size_t>{0});
-  std::vector<uint64_t> lost;
+  EXPECT_EQ(q.erase_stored_if([](long_queue::name n) { return n.number == 1; }),
+            std::vector<size_t>{0});
+  names lost;
   EXPECT_TRUE(q.take_read({message(1), message(3)}, lost).empty());
   EXPECT_EQ(q.to_read(2), std::vector<uint64_t>{3});
   EXPECT_EQ(q.bytes(), message(3)->footprint());
+}
+
+TEST(LongQueue, MovesTheMessagesOfOneSharedSubscription) {
+  long_queue q, moved;
+  const auto add = [&q](int n, uint32_t share) {
+    q.add(delivery{
+        .msg = message(n), .subscription_ids = shared_text("ids"), .qos = 1, .share = share});
+  };
+  for (const uint32_t share : {7, 0, 9}) add(1, share);
+  q.to_let_go(1);
+  q.let_go({1, 1, 1}, 0);
+  add(2, 7);
+  EXPECT_EQ(q.shares(), (std::vector<uint32_t>{7, 9}));
+  EXPECT_EQ(q.of_share(7).messages, 2u);
+  EXPECT_EQ(q.move_share(7, moved), (std::vector<size_t>{0, 3}));
+  EXPECT_EQ(q.shares(), std::vector<uint32_t>{9});
+  EXPECT_EQ(q.drop_oldest(), (long_queue::name{1, 0}));
+  EXPECT_EQ(q.drop_oldest(), (long_queue::name{1, 9}));
+
+  names lost;
+  moved.to_read(9);
+  const delivery first = moved.take_read({message(1)}, lost).at(0);
+  EXPECT_EQ(first.share, 7u);
+  EXPECT_EQ(first.subscription_ids.view(), "ids");
+  EXPECT_EQ(moved.take_recent(9).at(0).msg->payload(), "2");
+  EXPECT_FALSE(moved.has_shared());
 }
 
 TEST(LongQueue, SweepsInStepsAndNotDuringARead) {
@@ -40,14 +69,14 @@ TEST(LongQueue, SweepsInStepsAndNotDuringARead) {
     q.add(long_queue::stored{.number = ++number, .expires_s = expires_s, .bytes = 10});
   sweep_step step{.now_ms = 5000, .removals_left = 2};
   const auto gone = q.sweep(step, 0);
-  EXPECT_EQ(gone.numbers, (std::vector<uint64_t>{4, 2}));
+  EXPECT_EQ(gone.names, (names{{4}, {2}}));
   EXPECT_EQ(gone.places, (std::vector<size_t>{3, 1}));
   EXPECT_EQ(step.next_ms, 9000u);
   EXPECT_EQ(q.bytes(), 40u);
 
   EXPECT_EQ(q.to_read(9), (std::vector<uint64_t>{1, 3, 5, 6}));
   step.removals_left = 2;
-  EXPECT_TRUE(q.sweep(step, 0).numbers.empty());
+  EXPECT_TRUE(q.sweep(step, 0).names.empty());
   EXPECT_EQ(step.next_ms, step.now_ms);
 }
 
@@ -85,14 +114,14 @@ TEST(LongQueue, KeepsItsOrderWhateverIsInMemory) {
       std::vector<mqtt::message_ptr> found;
       for (const uint64_t number : read) found.push_back(disk.at(number));
       read.clear();
-      std::vector<uint64_t> lost;
+      names lost;
       take(q.take_read(found, lost));
       EXPECT_TRUE(lost.empty());
     } else if (what == 9 && read.empty()) {
       take(q.take_recent(random.below(20)));
     } else if (what == 10) {
       for (size_t n = random.below(4); n > 0; --n)
-        if (const uint64_t number = q.drop_oldest()) {
+        if (const uint64_t number = q.drop_oldest().number) {
           ASSERT_EQ(number, static_cast<uint64_t>(++next));
         }
     }
@@ -113,8 +142,8 @@ TEST(LongQueue, AMessageThatTheStoreHasRefusedGoes) {
 TEST(LongQueue, ExpiredMessagesMakeRoom) {
   long_queue q;
   for (const uint32_t s : {10, 20, 0, 10}) q.add({.number = s + 1, .expires_s = s, .bytes = 100});
-  EXPECT_EQ(q.drop_expired(15'000), std::vector<uint64_t>{11});
-  EXPECT_EQ(q.drop_expired(25'000), std::vector<uint64_t>{21});
+  EXPECT_EQ(q.drop_expired(15'000), names{{11}});
+  EXPECT_EQ(q.drop_expired(25'000), names{{21}});
   EXPECT_TRUE(q.drop_expired(25'000).empty());
   EXPECT_EQ(q.size(), 2u);
 }
@@ -124,9 +153,9 @@ TEST(LongQueue, AMessageThatCannotBeReadIsTold) {
   for (const uint64_t number : {7, 8, 9}) q.add({.number = number, .bytes = 100, .qos = 1});
   EXPECT_EQ(q.to_read(10), (std::vector<uint64_t>{7, 8, 9}));
   EXPECT_TRUE(q.to_read(10).empty());
-  std::vector<uint64_t> lost;
+  names lost;
   EXPECT_EQ(q.take_read({message(7), {}, message(9)}, lost).size(), 2u);
-  EXPECT_EQ(lost, std::vector<uint64_t>{8});
+  EXPECT_EQ(lost, names{{8}});
   EXPECT_TRUE(q.empty());
   EXPECT_EQ(q.bytes(), 0u);
 }

@@ -4,6 +4,7 @@
 #include <memory>
 #include <utility>
 
+#include "broker/routing/queues/directory.hpp"
 #include "broker/routing/store/records.hpp"
 #include "broker/session/base.hpp"
 
@@ -124,7 +125,7 @@ void end_storing(session_base& s) {
     if (d.stored && d.msg) r.finished.push_back({d.msg, d.share});
     return true;
   });
-  write(s, std::move(r));
+  s.node().queues ? s.node().queues->end_session(std::move(r)) : write(s, std::move(r));
 }
 
 void when_stored(session_base& s, subscribed answer) { send_when_stored(s, answer); }

@@ -128,7 +128,7 @@ void claim_checkpointed(store::stored_session& s) {
   };
   const auto end =
       std::remove_if(s.waiting.begin(), s.waiting.end(),
-                     [&](const core::long_queue::stored& m) { return claim(m.number, 0); });
+                     [&](const core::long_queue::stored& m) { return claim(m.number, m.share()); });
   s.waiting = s.waiting.first(static_cast<size_t>(end - s.waiting.begin()));
   std::erase_if(s.messages,
                 [&](const core::delivery& d) { return claim(d.msg->number(), d.share); });

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/log.hpp"
+#include "broker/routing/queues/directory.hpp"
 #include "broker/routing/store/records.hpp"
 #include "broker/session/base.hpp"
 #include "broker/session/deliveries.hpp"
@@ -17,6 +18,8 @@ namespace {
 constexpr size_t page_messages = 500;
 // While the client is connected, it mostly takes the newest messages soon.
 constexpr size_t in_memory_connected = 5000, in_memory_offline = 50;
+// Saturated workers always have a long queue, which would cost them a read for each message.
+constexpr uint64_t in_memory_worker_bytes = 16 << 20;
 constexpr uint64_t large_bytes = 256 << 10;  // see receiver_status::large_queue
 
 store::node_store::queues& queues_of(session_base& s) {
@@ -37,6 +40,17 @@ room taken_by_expired(const core::outgoing& o, uint64_t now_ms) {
     return true;
   });
   return r;
+}
+
+// Loans do not count: a busy group replaces each one, and the backlog would never be read.
+bool has_queued(session_base& s, size_t messages) {
+  const core::outgoing& o = s.state().to_client;
+  if (o.queued_messages() < messages) return false;
+  if (!s.state().shares() || !s.node().queues || s.node().queues->is_empty()) return true;
+  o.for_each_from(o.end_sequence() - o.first_sequence(), [&](const core::delivery& d, auto, bool) {
+    return core::is_loan(d.share) || --messages > 0;
+  });
+  return messages == 0;
 }
 
 }  // namespace
@@ -104,15 +118,19 @@ size_t disk_queue::in_memory_max() const {
 bool disk_queue::take(core::delivery& d, const core::outgoing::limits& l, uint64_t now_ms,
                       core::tally& t) {
   const core::outgoing& first = session_.state().to_client;
-  if (!d.stored || d.share) return false;
+  // A cluster has no queues to which the session could hand its shared messages over.
+  if (!d.stored || (d.share && (core::is_loan(d.share) || !session_.node().queues))) return false;
   const size_t size = d.msg->footprint();
   if (!rest_ && first.queued_messages() < in_memory_max() &&
       first.queued_bytes() + size <= l.memory_max)
     return false;
   ++t.queued;
   const auto is_full = [&](const room& gone) {
-    return first.queued_messages() + messages() - gone.messages >= l.messages_max ||
-           first.queued_bytes() + bytes() + size - gone.bytes > l.bytes_max;
+    // The session's own backlog takes no room from its groups.
+    const core::amount rest =
+        rest_ && d.share ? rest_->waiting.of_share(d.share) : core::amount{messages(), bytes()};
+    return first.queued_messages() + rest.messages - gone.messages >= l.messages_max ||
+           first.queued_bytes() + rest.bytes + size - gone.bytes > l.bytes_max;
   };
   if (rest_ && is_full({})) drop_expired(t);
   const bool full = is_full({}) && is_full(taken_by_expired(first, now_ms));
@@ -146,8 +164,8 @@ void disk_queue::drop_oldest(core::tally& t) {
   const size_t before = messages();
   drop_expired(t);
   if (messages() < before) return end_if_empty();
-  if (const uint64_t number = rest_->waiting.drop_oldest()) {
-    remove({number}, t.queue_full);
+  if (const auto oldest = rest_->waiting.drop_oldest(); oldest.number != 0) {
+    remove({oldest}, t.queue_full);
   } else {
     core::delivery d = std::move(rest_->waiting.take_recent(1).front());
     pass(1);
@@ -170,27 +188,30 @@ void disk_queue::sweep(core::sweep_step& step, core::tally& t) {
     t.drop(d, &core::tally::expired);
     t.finished.push_back({std::move(d.msg), d.share});
   }
-  t.expired += gone.numbers.size();
-  store::request r;
-  for (const uint64_t number : gone.numbers)
-    r.changes.push_back(store::remove_unread(session_.status().queue, number));
-  if (!r.changes.empty()) session_.node().disk->write(std::move(r));
+  t.expired += gone.names.size();
+  remove_from_store(gone.names);
   end_if_empty();
 }
 
-core::long_queue::amount disk_queue::expired() const {
+core::amount disk_queue::expired() const {
   if (!rest_) return {};
   return rest_->waiting.expired(session_.home().now_ms(), session_.node().disk->clock_ms());
 }
 
-void disk_queue::remove(const std::vector<uint64_t>& numbers, uint64_t& counted) {
-  if (numbers.empty()) return;
-  pass(numbers.size());
-  counted += numbers.size();
+void disk_queue::remove(const names& first, uint64_t& counted) {
+  if (first.empty()) return;
+  pass(first.size());
+  counted += first.size();
+  remove_from_store(first);
+}
+
+void disk_queue::remove_from_store(const names& all) {
   store::request r;
-  for (const uint64_t number : numbers)
-    r.changes.push_back(store::remove_unread(session_.status().queue, number));
-  session_.node().disk->write(std::move(r));
+  for (const auto& [number, share] : all) {
+    r.changes.push_back(store::remove_unread(session_.status().queue, number, share));
+    if (share) session_.node().share_drops.add(share, 1);
+  }
+  if (!all.empty()) session_.node().disk->write(std::move(r));
 }
 
 void disk_queue::let_go() {
@@ -200,6 +221,9 @@ void disk_queue::let_go() {
   const guard::kept_memory& kept = session_.node().guard.kept;
   const bool at_once =
       kept.is_short() || rest_->waiting.bytes_in_memory() > kept.queue_max(connected);
+  const bool is_of_busy_worker = connected && rest_->waiting.has_shared() &&
+                                 rest_->waiting.bytes_in_memory() < in_memory_worker_bytes;
+  if (is_of_busy_worker && !at_once) return;
   auto all = rest_->waiting.to_let_go(at_once     ? 1
                                       : connected ? in_memory_connected
                                                   : in_memory_offline);
@@ -229,7 +253,7 @@ void disk_queue::refill() {
   const size_t page = session_.node().guard.kept.is_short()
                           ? page_messages
                           : std::max(page_messages, deliveries_.read_ahead());
-  if (rest_->when_empty.empty() && session_.state().to_client.queued_messages() >= page / 2) return;
+  if (rest_->when_empty.empty() && has_queued(session_, page / 2)) return;
   if (auto numbers = rest_->waiting.to_read(page); !numbers.empty())
     session_.node().disk->read(
         std::move(numbers),
@@ -249,8 +273,9 @@ void disk_queue::give(std::vector<core::delivery> all) {
   core::outgoing& to = session_.state().to_client;
   core::tally t;
   for (core::delivery& d : all) {
-    // Whether the client may have got it before the node started.
-    const bool again = rest_->sent > 0 && to.queued_messages() == 0;
+    // Whether the client may have got it before the node started. A shared message stays unsent,
+    // so that it can still return to its group.
+    const bool again = rest_->sent > 0 && !d.share && to.queued_messages() == 0;
     const bool wanted = std::ranges::all_of(
         rest_->filters, [&](const auto& f) { return f.left == 0 || f.wants(d.msg->topic()); });
     const bool expired = d.msg->expired(session_.home().now_ms());
@@ -301,15 +326,21 @@ void disk_queue::continue_purge(const std::shared_ptr<purge_scan>& scan) {
     };
     return session_.node().disk->read(scan->unread.back(), later<page>(check));
   }
-  store::request r;
-  note_erased(rest_->waiting.erase_stored_if([&](uint64_t number) {
-    if (!scan->unwanted.contains(number)) return false;
-    r.changes.push_back(store::remove_unread(session_.status().queue, number));
+  names gone;
+  note_erased(rest_->waiting.erase_stored_if([&](core::long_queue::name n) {
+    if (!scan->unwanted.contains(n.number)) return false;
+    gone.push_back(n);
     return true;
   }));
-  core::tally t{.refused = r.changes.size()};
-  if (t.refused > 0) session_.node().disk->write(std::move(r));
+  core::tally t{.refused = gone.size()};
+  remove_from_store(gone);
   deliveries_.count(t);
+  end_if_empty();
+}
+
+void disk_queue::take_shared(uint32_t share, core::long_queue& to) {
+  if (!rest_) return;
+  note_erased(rest_->waiting.move_share(share, to));
   end_if_empty();
 }
 
@@ -322,7 +353,7 @@ void disk_queue::note_erased(const std::vector<size_t>& positions) {
 }
 
 void disk_queue::came(std::vector<mqtt::message_ptr> found) {
-  std::vector<uint64_t> lost;
+  names lost;
   give(rest_->waiting.take_read(std::move(found), lost));
   if (!lost.empty()) {
     log::error("messages_unreadable",
@@ -353,9 +384,9 @@ void disk_queue::clear(core::tally& t, bool stays_on_disk) {
   }
   store::request r{.queue = session_.status().queue};
   rest_->waiting.for_each(
-      [&](uint64_t number) {
+      [&](core::long_queue::name n) {
         ++t.session_ended;
-        r.changes.push_back(store::remove_unread(r.queue, number));
+        r.changes.push_back(store::remove_unread(r.queue, n.number, n.share));
       },
       [&](const core::delivery& d) {
         t.drop(d, &core::tally::session_ended);

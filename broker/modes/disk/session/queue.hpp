@@ -30,7 +30,7 @@ class disk_queue {
 
   size_t messages() const { return rest_ ? rest_->waiting.size() : 0; }
   uint64_t bytes() const { return rest_ ? rest_->waiting.bytes() : 0; }
-  core::long_queue::amount expired() const;  // of the first ones
+  core::amount expired() const;  // of the first ones
 
   // When the node starts. The client may have got the first `sent` messages.
   void restore(std::span<core::long_queue::stored> all, size_t sent);
@@ -48,12 +48,15 @@ class disk_queue {
   void keep_only(std::function<bool(std::string_view topic)> f);
   // Deletes the other topics without waiting for the client. It reads the queue in the background.
   void purge(std::function<bool(std::string_view topic)> f);
+  // Moves the messages of a shared subscription. They stay in the store.
+  void take_shared(uint32_t share, core::long_queue& to);
   // Calls f when everything is in memory; false: it is by now, and f is not called.
   bool when_all_is_in_memory(std::function<void()> f);
   // The session ends. `stays_on_disk`: only this process ends.
   void clear(core::tally& t, bool stays_on_disk = false);
 
  private:
+  using names = std::vector<core::long_queue::name>;
   struct purge_scan;
   void continue_purge(const std::shared_ptr<purge_scan>& scan);
   void note_erased(const std::vector<size_t>& positions);
@@ -63,7 +66,8 @@ class disk_queue {
   void end_if_empty();
   void note_size();
   void drop_expired(core::tally& t);
-  void remove(const std::vector<uint64_t>& numbers, uint64_t& counted);
+  void remove(const names& first, uint64_t& counted);
+  void remove_from_store(const names& all);
   void give(std::vector<core::delivery> all);
   void pass(size_t n);  // so many of the first messages have left the queue
   void numbered(const std::vector<uint64_t>& numbers);

@@ -16,6 +16,12 @@ namespace {
 
 disk_queue backlog_of(client_host& s) { return {s, s.deliveries()}; }
 
+const core::long_queue* long_queue_of(session_base& s) {
+  const auto& all = s.node().disk->long_queues(s.home().index());
+  const auto found = all.find(s.status().queue);
+  return found == all.end() ? nullptr : &found->second->waiting;
+}
+
 }  // namespace
 
 void disk_storage::head_changed(session_base& s) { store_head(s); }
@@ -101,24 +107,34 @@ void disk_storage::session_evicted(registry& r, std::string_view client_id) {
 uint64_t disk_storage::queue_bytes_max() const { return node_.disk->queue_bytes_max(); }
 
 session_storage::amount disk_storage::backlog(session_base& s) {
-  const auto& all = node_.disk->long_queues(s.home().index());
-  const auto found = all.find(s.status().queue);
-  if (found == all.end()) return {};
-  return {found->second->waiting.size(), found->second->waiting.bytes()};
+  const core::long_queue* rest = long_queue_of(s);
+  return rest ? amount{rest->size(), rest->bytes()} : amount{};
+}
+
+session_storage::amount disk_storage::shared_backlog(session_base& s, uint32_t share) {
+  const core::long_queue* rest = long_queue_of(s);
+  return rest ? rest->of_share(share) : amount{};
+}
+
+std::vector<uint32_t> disk_storage::shares_in_backlog(session_base& s) {
+  const core::long_queue* rest = long_queue_of(s);
+  return rest ? rest->shares() : std::vector<uint32_t>();
+}
+
+void disk_storage::take_shared(client_host& s, uint32_t share, core::long_queue& to) {
+  backlog_of(s).take_shared(share, to);
 }
 
 session_storage::amount disk_storage::expired_backlog(client_host& s) {
-  const auto expired = backlog_of(s).expired();
-  return {expired.messages, expired.bytes};
+  return backlog_of(s).expired();
 }
 
 void disk_storage::peek_backlog(session_base& s, size_t most, const peeked& done) {
   constexpr uint64_t read_bytes_max = 16 << 20;
-  const auto& all = node_.disk->long_queues(s.home().index());
-  const auto rest = all.find(s.status().queue);
-  if (rest == all.end()) return done({});
+  const core::long_queue* rest = long_queue_of(s);
+  if (!rest) return done({});
   std::vector<uint64_t> numbers;
-  auto first = rest->second->waiting.peek(most, read_bytes_max, numbers);
+  auto first = rest->peek(most, read_bytes_max, numbers);
   if (numbers.empty()) return done(first);
   node_.disk->read(std::move(numbers),
                    [first, done](const std::vector<mqtt::message_ptr>& found) mutable {

@@ -50,6 +50,9 @@ class disk_storage final : public session_storage {
   bool has_open_writes() const override;
   amount backlog(session_base& s) override;
   amount expired_backlog(client_host& s) override;
+  amount shared_backlog(session_base& s, uint32_t share) override;
+  std::vector<uint32_t> shares_in_backlog(session_base& s) override;
+  void take_shared(client_host& s, uint32_t share, core::long_queue& to) override;
   void sweep(client_host& s, core::sweep_step& step, core::tally& t) override;
   void peek_backlog(session_base& s, size_t most, const peeked& done) override;
   void arrived(session_base& s, deliver& d, core::outgoing::limits& l) override;

@@ -11,6 +11,7 @@
 #include "broker/modes/disk/session/orderly_stop.hpp"
 #include "broker/modes/disk/session/queue.hpp"
 #include "broker/modes/disk/session/stored_exchanges.hpp"
+#include "broker/modes/disk/session/stored_groups.hpp"
 #include "broker/modes/disk/store/exchange_table.hpp"
 #include "broker/mqtt/topic.hpp"
 #include "broker/routing/shard.hpp"
@@ -143,7 +144,8 @@ class restorer : public std::enable_shared_from_this<restorer> {
       }
       made.wait_for_client();
       announce_absence(made);
-      if (made.state().shares()) members_.push_back(caf::actor_cast<session_actor>(&made));
+      if (node_.clustered && made.state().shares())
+        members_.push_back(caf::actor_cast<session_actor>(&made));
     }
     if (next_ < own_.size()) return begin();
     if (--all_->making > 0) return;
@@ -154,7 +156,7 @@ class restorer : public std::enable_shared_from_this<restorer> {
       r->when_shard_has_less(0, &restorer::end);
   }
   // Now that all members of shared subscriptions are there, they get what others give back: those
-  // that have expired, and those that are offline.
+  // that have expired, and in a cluster those that are offline.
   void end() {
     auto& r = actor_of<registry>(node_.registries[index_]);
     for (const session_actor& who : expired_)
@@ -179,6 +181,12 @@ class restorer : public std::enable_shared_from_this<restorer> {
 void restore_sessions(node_context& n, const std::function<void()>& done) {
   const auto all = std::make_shared<restorer::common>();
   all->sessions = n.disk->load();
+  for (const store::stored_session& s : all->sessions)
+    for (const auto& [text, subscription] : s.subscriptions)
+      if (const auto shared = mqtt::parse_shared(text))
+        all->groups.try_emplace(core::share_of(shared->group, shared->filter),
+                                core::filter_ptr(text));
+  if (!n.clustered) restore_group_queues(n, all->sessions);
   all->messages = std::exchange(n.disk->kept().waiting, {});
   all->memory.emplace(all->sessions.size() * session_bytes + all->messages.size() * message_bytes);
   all->done = done;
@@ -189,13 +197,8 @@ void restore_sessions(node_context& n, const std::function<void()>& done) {
   std::vector<std::shared_ptr<restorer>> by_registry(n.registries.size());
   for (size_t i = 0; i < by_registry.size(); ++i)
     by_registry[i] = std::make_shared<restorer>(n, i, all);
-  for (store::stored_session& s : all->sessions) {
+  for (store::stored_session& s : all->sessions)
     by_registry[n.registry_of(s.head.client_id)]->add(s);
-    for (const auto& [text, subscription] : s.subscriptions)
-      if (const auto shared = mqtt::parse_shared(text))
-        all->groups.try_emplace(core::share_of(shared->group, shared->filter),
-                                core::filter_ptr(text));
-  }
   all->by_registry = by_registry;
   for (const auto& r : by_registry) r->begin();
 }
@@ -224,7 +227,8 @@ void restore_messages(routing_context& n, const std::function<void()>& done) {
 
 void restore_from_disk(node_context& n, const std::function<void()>& done) {
   // Sessions come first, so that they get the delayed messages that have become due meanwhile.
-  restore_sessions(n, [&n, done] { restore_messages(n, done); });
+  restore_sessions(
+      n, [&n, done] { apply_queue_settings(n, [&n, done] { restore_messages(n, done); }); });
 }
 
 }  // namespace dunlin

@@ -58,6 +58,7 @@ class disk_store final : public node_store {
   explicit disk_store(disk_options o)
       : path_(o.path),
         limits_(o.sync),
+        is_single_node_(o.is_single_node),
         wall_ms_(o.wall_ms ? std::move(o.wall_ms) : wall_clock_ms),
         db_(files_at(std::move(o.path), std::move(o.sync), o.env)) {
     keeps_exchanges_ =
@@ -117,6 +118,7 @@ class disk_store final : public node_store {
 
   const std::string path_;
   const proto::Store limits_;
+  const bool is_single_node_;
   const std::function<int64_t()> wall_ms_;
   storage::database db_;
   rocksdb::Status last_read_;     // of the ledger
@@ -156,7 +158,7 @@ absl::Status disk_store::load(family f) {
 absl::Status disk_store::start_ledger(bool was_repaired) {
   const bool was_restored = has_restore_mark(path_);
   ledger_->verify_expiries(broker_ms());
-  loaded_ = ledger_->start({keeps_exchanges_, was_repaired, was_restored});
+  loaded_ = ledger_->start({keeps_exchanges_, was_repaired, was_restored, !is_single_node_});
   if (!last_read_.ok()) return db_.error("cannot be read", last_read_);
   has_repair_note_ = was_repaired;
   const bool is_written = (was_repaired || was_restored) && commit() && db_->SyncWAL().ok();

@@ -26,14 +26,10 @@ checkpoint::item item_in_flight_of(const stored_session& s, uint64_t number, uin
   for (auto d = std::ranges::lower_bound(s.messages, number, {}, number_of);
        d != s.messages.end() && number_of(*d) == number; ++d)
     if (d->share == share) return {{*d, at::published, true}, number};
-  const auto w = std::ranges::lower_bound(s.waiting, number, {}, &core::long_queue::stored::number);
-  if (share != 0 || w == s.waiting.end() || w->number != number)
-    return {{{}, qos == 2 ? at::released : at::done, true}};
-  const core::delivery d{.subscription_ids = w->subscription_ids,
-                         .qos = static_cast<uint8_t>(w->qos),
-                         .retain = w->retain != 0,
-                         .stored = true};
-  return {{d, at::published, true}, number};
+  for (auto w = std::ranges::lower_bound(s.waiting, number, {}, &core::long_queue::stored::number);
+       w != s.waiting.end() && w->number == number; ++w)
+    if (w->share() == share) return {{w->to_delivery({}), at::published, true}, number};
+  return {{{}, qos == 2 ? at::released : at::done, true}};
 }
 
 }  // namespace

@@ -24,6 +24,9 @@ struct start_options {
   bool keeps_exchanges = false;  // as in session_store
   bool was_repaired = false;     // any record may be missing
   bool was_restored = false;     // clients may know of a later state
+  // All messages of shared subscriptions, which a cluster keeps in memory. Otherwise only the first
+  // ones of groups that their session has left, whose topics have to confirm the group.
+  bool reads_shared = false;
 };
 
 // If the exchanges of such a session are lost, its next CONNACK says that there is no session. The

@@ -159,7 +159,7 @@ void groups::for_each(const F& f) const {
         if (r.flags & waits)
           f(r.queue, r.share,
             {.number = g.number + g.messages[i].offset,
-             .subscription_ids = std::move(own_ids),
+             .details = std::move(own_ids),
              .expires_s = g.messages[i].expires_s,
              .bytes = g.messages[i].bytes,
              .qos = r.flags & 3u,

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "broker/modes/disk/store/checkpoint.hpp"
+#include "broker/mqtt/topic.hpp"
 #include "broker/routing/store/kept_records.hpp"
 #include "broker/routing/store/records.hpp"
 
@@ -55,6 +56,33 @@ class places {
   uint32_t none_;
 };
 
+// Decides which messages are read at the start, as start_options::reads_shared says.
+class shared_to_read {
+ public:
+  shared_to_read(const std::vector<stored_session>& all, bool reads_all)
+      : all_(all), reads_all_(reads_all) {}
+
+  bool operator()(uint32_t place, uint32_t share) {
+    constexpr size_t of_left_group_max = 500;
+    if (share == 0 || place == all_.size()) return false;
+    if (reads_all_) return true;
+    const auto [entry, is_new] = left_.try_emplace(std::pair(place, share), of_left_group_max);
+    if (is_new)
+      for (const auto& [text, subscription] : all_[place].subscriptions)
+        if (const auto s = mqtt::parse_shared(text);
+            s && core::share_of(s->group, s->filter) == share)
+          entry->second = 0;
+    if (entry->second == 0) return false;
+    --entry->second;
+    return true;
+  }
+
+ private:
+  const std::vector<stored_session>& all_;
+  const bool reads_all_;
+  absl::flat_hash_map<std::pair<uint32_t, uint32_t>, size_t> left_;  // by place and share
+};
+
 }  // namespace
 
 int64_t ledger::time_at_start(std::string_view alive, int64_t wall_ms) {
@@ -95,29 +123,34 @@ std::vector<stored_session> ledger::start(const start_options& o) {
   // Of each session: first how many messages it has, then where the next one goes.
   std::vector<size_t> next(loaded_.size() + 1);
   std::vector<uint32_t> entry_places;
+  std::vector<bool> is_read;
   entry_places.reserve(groups_.waiting());
+  shared_to_read wants(loaded_, o.reads_shared);
   groups_.for_each([&](uint64_t queue, uint32_t share, core::long_queue::stored&&) {
-    next[entry_places.emplace_back(place_of(queue))] += share == 0;
+    const uint32_t place = entry_places.emplace_back(place_of(queue));
+    is_read.push_back(wants(place, share));
+    if (!is_read.back()) ++next[place];
   });
   kept_.waiting.resize(std::accumulate(next.begin(), next.end() - 1, size_t{0}));
   for (size_t i = 0, first = 0; i < loaded_.size(); first += loaded_[i++].waiting.size())
     loaded_[i].waiting = std::span(kept_.waiting).subspan(first, std::exchange(next[i], first));
-  // What another member of a shared subscription may get has to be in memory.
   struct of_group {
     uint64_t queue;
     uint32_t share;
     core::long_queue::stored what;
   };
   std::vector<of_group> shared, of_nobody;
-  auto next_place = entry_places.begin();
+  size_t index = 0;
   groups_.for_each([&](uint64_t queue, uint32_t share, core::long_queue::stored&& s) {
-    const uint32_t place = *next_place++;
+    const uint32_t place = entry_places[index];
+    s.set_share(share);
     if (place == loaded_.size())
       of_nobody.push_back({queue, share, std::move(s)});
-    else if (share)
+    else if (is_read[index])
       shared.push_back({queue, share, std::move(s)});
     else
       kept_.waiting[next[place]++] = std::move(s);
+    ++index;
   });
   for (const of_group& i : of_nobody) groups_.finish(i.queue, i.what.number, i.share);
   std::vector<uint64_t> numbers;
@@ -127,12 +160,7 @@ std::vector<stored_session> ledger::start(const start_options& o) {
   for (size_t i = 0; i < shared.size(); ++i) {
     auto& [queue, share, s] = shared[i];
     if (found[i])
-      session_of(queue).messages.push_back({.msg = std::move(found[i]),
-                                            .subscription_ids = std::move(s.subscription_ids),
-                                            .qos = static_cast<uint8_t>(s.qos),
-                                            .retain = s.retain != 0,
-                                            .stored = true,
-                                            .share = share});
+      session_of(queue).messages.push_back(s.to_delivery(std::move(found[i])));
     else
       groups_.finish(queue, s.number, share);
   }
@@ -215,7 +243,7 @@ void ledger::take(request&& r) {
   needs_sync_ |= r.sync == sync_need::always;
   for (change& c : r.changes) {
     if (c.in == family::groups) {  // remove_unread()
-      groups_.finish(queue_of(c.key), key_number(c.key), 0);
+      groups_.finish(queue_of(c.key), key_number(c.key), byte_reader{c.value}.number<uint32_t>());
       continue;
     }
     if (c.in == family::sessions && is_head(c.key)) {

@@ -66,7 +66,9 @@ struct cut_disk : medium {
 };
 
 struct fake_disk : medium {
-  std::unique_ptr<node_store> start() override { return std::make_unique<fakes::fake_store>(d); }
+  std::unique_ptr<node_store> start() override {
+    return std::make_unique<fakes::fake_store>(d, 0, start_options{.reads_shared = true});
+  }
   void cut(node_store& s) override { static_cast<fakes::fake_store&>(s).hold(); }
   fakes::fake_store::disk d;
 };

@@ -1,0 +1,52 @@
+#include "broker/modes/disk/session/stored_groups.hpp"
+
+#include <map>
+#include <memory>
+#include <utility>
+
+#include "broker/routing/queues/group_queues.hpp"
+#include "broker/routing/store/records.hpp"
+
+namespace dunlin {
+namespace {
+
+void restore_parts(node_context& n, store::stored_session& s) {
+  std::map<uint32_t, std::shared_ptr<backlog_part>> parts;
+  store::request unused{.queue = s.queue};
+  for (const auto& [text, subscription] : s.subscriptions) {
+    const core::filter_parts of{core::filter_ptr(text)};
+    const group_name g{of.filter, of.group};
+    if (!n.queues->open(g)) {
+      unused.changes.push_back(store::remove_subscription(s.queue, text));
+      continue;
+    }
+    n.queues->hold(s.queue, g);
+    parts[g.share()].reset(new backlog_part{g, s.queue, store::is_declared(s.head)});
+  }
+  // The others were on their way to a session that has ended.
+  for (core::long_queue::stored& m : s.waiting)
+    if (const auto part = parts.find(m.share()); part != parts.end())
+      part->second->rest.add(std::move(m));
+    else
+      unused.changes.push_back(store::remove_unread(s.queue, m.number, m.share()));
+  for (const core::delivery& d : s.messages) unused.finished.push_back({d.msg, d.share});
+  if (parts.empty())
+    unused.changes.push_back(store::remove_head(s.queue));
+  else
+    n.queues->store_for_groups(s.queue, store::is_declared(s.head));
+  n.disk->write(std::move(unused));
+  for (const auto& entry : parts)
+    caf::anon_send(n.shards[entry.second->group.home_shard(n)],
+                   queue_task{[part = entry.second](group_queues& q) { q.restore(part); }});
+}
+
+}  // namespace
+
+void restore_group_queues(node_context& n, std::vector<store::stored_session>& all) {
+  n.queues = std::make_shared<queue_directory>(n);
+  for (store::stored_session& s : all)
+    if (store::is_for_groups(s.head)) restore_parts(n, s);
+  std::erase_if(all, [](const store::stored_session& s) { return store::is_for_groups(s.head); });
+}
+
+}  // namespace dunlin

@@ -1,0 +1,65 @@
+// The back-pressure of a group's queue. A part of group_queue.
+//
+// The rules are those of a session (session/deliveries.hpp), with all members in the place of its
+// client: a queue that is over half full has a gate while they keep up, and for a while after the
+// last one has left.
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "broker/core/client_pace.hpp"
+#include "broker/core/receiver_absence.hpp"
+#include "broker/routing/admission/gate_listing.hpp"
+#include "broker/routing/queues/directory.hpp"
+
+namespace dunlin {
+
+class group_pacing {
+ public:
+  struct facts {
+    core::amount length = {}, capacity = {};
+    core::amount arrived = {};            // since the last call
+    uint64_t sent = 0, acknowledged = 0;  // messages so far
+    bool is_connected = false;            // a member is
+    bool waits_for_members = false;
+    bool lacks_room = false;     // messages wait in front of the queue
+    bool gets_messages = false;  // false: new ones go directly to the members
+  };
+
+  group_pacing(net::reactor& home, routing_context& n, const group_name& g, receiver_status& s)
+      : home_(home), node_(n), group_(g), status_(s) {}
+
+  // Whether messages that do not fit may wait, because their publishers are slowed down.
+  bool holds_publishers(bool is_connected) const;
+  bool has_gate() const { return gate_.has_value(); }
+  // After each change, and in each tick of the timer wheel while it has a gate.
+  void update(const facts& f);
+  // After update(), for an inbound rule whose batch is in the queue.
+  void pause(const rule_pause& p, const core::amount& cost);
+
+ private:
+  struct gate {
+    gate(admission_port& port, gate_listing::receiver r, const core::queue_gate::sample& first)
+        : listing(port, std::move(r), first), absence(first) {}
+
+    gate_listing listing;
+    core::receiver_absence absence;
+    std::vector<std::shared_ptr<core::held_rule>> rules;
+  };
+
+  bool needs_gate(const facts& f) const;
+  void report(const facts& f);
+  void release_publishers();
+
+  net::reactor& home_;
+  routing_context& node_;
+  const group_name& group_;
+  receiver_status& status_;
+  core::client_pace pace_;
+  std::optional<gate> gate_;
+  facts last_;
+};
+
+}  // namespace dunlin
