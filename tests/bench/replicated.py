@@ -4,9 +4,10 @@
     tests/bench/replicated.py [--systems dunlin nats rabbitmq] [--scenarios pairs fan-in ...]
     tests/bench/replicated.py --against OTHER_DUNLIN [--runs 5] [--scenarios ...]
 
-Messages have 100 bytes and QoS 1, and all sessions are persistent. CPU time includes every process
-of a system: for Dunlin three nodes, the primary and two standbys. The exit code is 1 if Dunlin
-misses a goal. DUNLIN_BIN and LOAD_BIN name the programs (default: those in bazel-bin).
+Messages have QoS 1 and, except in `large`, 100 bytes. All sessions are persistent. CPU time
+includes every process of a system: for Dunlin three nodes, the primary and two standbys. The exit
+code is 1 if Dunlin misses a goal. DUNLIN_BIN and LOAD_BIN name the programs (default: those in
+bazel-bin).
 """
 
 import argparse
@@ -16,6 +17,7 @@ import statistics
 import subprocess
 import sys
 from pathlib import Path
+from typing import Any
 
 import replicated_systems as systems
 
@@ -28,6 +30,7 @@ SYSTEMS = {
     # The payloads of dunlin-load compress far better than real ones. This is the other extreme.
     "uncompressed": lambda: systems.dunlin(DUNLIN, compresses=False),
     "nats": systems.nats,
+    "nats-sync": lambda: systems.nats(sync_interval="always"),
     "rabbitmq": systems.rabbitmq,
 }
 # The arguments of dunlin-load, and the goal as a share of the best peer's CPU time per message.
@@ -38,7 +41,14 @@ SCENARIOS = {
     "sparse-1000": ("pairs --pairs 1000 --rate 2000 --independent", 0.5),
     "sparse-5000": ("pairs --pairs 5000 --rate 10000 --independent", 0.5),
 }
+# Likewise, but the goal is a multiple of the best rate among the peers that sync. The publishers
+# are on the first node, and the subscriber is on the second.
+RATE_SCENARIOS = {
+    "awaiting": ("fan-in --publishers 16 --window 1", 1.2),
+    "large": ("fan-in --publishers 50 --window 32 --outstanding 200 --payload 65536", 0.7),
+}
 SPARSE_P99_MS = 50
+WARM_UP = "pairs --pairs 3 --rate 60 --seconds 0.5 --warmup 0"
 
 
 def cpu_seconds(pids):
@@ -57,13 +67,18 @@ def cpu_by_role(system):
     return {role: cpu_seconds(pids) for role, pids in system.processes().items()}
 
 
-def run_load(system, arguments, seconds):
+def run_load(system, arguments, seconds, apart=False):
     """The result of dunlin-load. `shares` divides the CPU time of the whole run among the roles."""
     targets = ",".join(f"127.0.0.1:{port}" for port in system.ports)
     # A node opens database connections at their first use, and their backends must be counted.
-    warm_up = "pairs --pairs 3 --qos 1 --persistent --rate 60 --seconds 0.5 --warmup 0 --quiet"
-    subprocess.run([LOAD, *warm_up.split(), "--target", targets], capture_output=True, check=True)
-    command = [LOAD, *arguments.split(), "--qos", "1", "--payload", "100", "--persistent"]
+    warm_up = [LOAD, *WARM_UP.split(), "--qos", "1", "--persistent", "--target", targets]
+    subprocess.run(warm_up, capture_output=True, check=True)
+    command = [LOAD, *arguments.split(), "--qos", "1", "--persistent"]
+    if "--payload" not in command:
+        command += ["--payload", "100"]
+    if apart:
+        targets, second, *_ = targets.split(",")
+        command += ["--subscriber-target", second]
     command += ["--target", targets, "--connecting", "16", "--setup-max", "180"]
     command += ["--drain-max", "30", "--warmup", "5"]  # as long as acknowledgements are deferred
     command += ["--pid", ",".join(str(p) for pids in system.processes().values() for p in pids)]
@@ -72,6 +87,11 @@ def run_load(system, arguments, seconds):
     result = json.loads(subprocess.run(command, stdout=subprocess.PIPE, check=False).stdout)
     used = {role: total - before[role] for role, total in cpu_by_role(system).items()}
     return result | {"shares": {role: s / sum(used.values()) for role, s in used.items()}}
+
+
+def run_scenario(system: systems.System, name: str, seconds: float) -> dict[str, Any]:
+    arguments, _ = (SCENARIOS | RATE_SCENARIOS)[name]
+    return dict(run_load(system, arguments, seconds, apart=name in RATE_SCENARIOS))
 
 
 def cost(result):
@@ -108,13 +128,26 @@ def meets_goal(name, results):
     return met
 
 
+def meets_rate_goal(name: str, results: dict[str, dict[str, Any]]) -> bool:
+    """The peers do not compress, so Dunlin's figure is that of `uncompressed`, if it has run."""
+    own = results.get("uncompressed") or results["dunlin"]
+    if not cost(own):
+        return False
+    syncing = [results[title] for title in ("nats-sync", "rabbitmq") if title in results]
+    if not (rates := [result["delivered_per_s"] for result in syncing if cost(result)]):
+        return True
+    ratio, goal = float(own["delivered_per_s"]) / max(map(float, rates)), RATE_SCENARIOS[name][1]
+    print(f"  {ratio:.2f} times the best rate of a peer that syncs (goal: at least {goal})")
+    return ratio >= goal
+
+
 def compare_builds(name: str, other: str, runs: int, seconds: float) -> bool:
     """Prints the medians of alternating runs. False: a run has failed."""
     costs: dict[str, list[float]] = {"dunlin": [], "other": []}
     with systems.postgresql() as first:
         for title, program in [("dunlin", DUNLIN), ("other", other)] * runs:
             with systems.dunlin_on(first.server.database(), program) as system:
-                result = run_load(system, SCENARIOS[name][0], seconds)
+                result = run_scenario(system, name, seconds)
             system.database.drop()
             print(f"  {title:13}{describe(result)}", flush=True)
             if not cost(result):
@@ -130,7 +163,8 @@ def main():
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
     parser.add_argument("--systems", nargs="+", choices=SYSTEMS, default=list(SYSTEMS))
-    parser.add_argument("--scenarios", nargs="+", choices=SCENARIOS, default=list(SCENARIOS))
+    scenarios = [*SCENARIOS, *RATE_SCENARIOS]
+    parser.add_argument("--scenarios", nargs="+", choices=scenarios, default=scenarios)
     parser.add_argument("--seconds", type=float, default=10)
     parser.add_argument("--against", type=os.path.abspath, help="instead of --systems")
     parser.add_argument("--runs", type=int, default=5, help="of each build, with --against")
@@ -144,9 +178,11 @@ def main():
         results = {}
         for title in options.systems:
             with SYSTEMS[title]() as system:
-                results[title] = run_load(system, SCENARIOS[name][0], options.seconds)
+                results[title] = run_scenario(system, name, options.seconds)
             print(f"  {title:13}{describe(results[title])}", flush=True)
-        if "dunlin" in results:
+        if name in RATE_SCENARIOS and results.keys() & {"dunlin", "uncompressed"}:
+            met = meets_rate_goal(name, results) and met
+        elif "dunlin" in results:
             met = meets_goal(name, results) and met
     return 0 if met else 1
 

@@ -46,8 +46,8 @@ def postgresql(standbys=2):
 
 
 @contextlib.contextmanager
-def dunlin_on(database, program, nodes=3):
-    config = {"node": {"reactors": 1}, "log": {"level": "warn"}, **database.config()}
+def dunlin_on(database, program, nodes=3, more=None):
+    config = {"node": {"reactors": 1}, "log": {"level": "warn"}} | database.config() | (more or {})
     server = database.server
     with tempfile.TemporaryDirectory() as folder:
         cluster = Cluster(program, Path(folder), nodes, config)
@@ -103,8 +103,8 @@ def await_peer(nodes, ports):
 
 
 @contextlib.contextmanager
-def nats():
-    """JetStream on files with three replicas. It acknowledges without fsync, its default."""
+def nats(sync_interval="2m"):
+    """JetStream on files with three replicas. By default, it acknowledges without fsync."""
     program = PEERS / f"nats-{NATS}/nats-server"
     if not program.exists():
         module = f"github.com/nats-io/nats-server/v2@v{NATS}"
@@ -120,9 +120,10 @@ def nats():
                 max_pending: 1GB
                 write_deadline: "20s"
                 cluster {{ name: c, listen: 127.0.0.1:{routes[n]}, routes: [{seeds}] }}
-                jetstream {{ store_dir: "{node.folder}", max_file_store: 6GB }}
+                jetstream {{ store_dir: "{node.folder}", max_file_store: 6GB,
+                             sync_interval: "{sync_interval}" }}
                 mqtt {{ host: 127.0.0.1, port: {ports[n]}, max_ack_pending: 32767,
-                        ack_wait: "60s", stream_replicas: 3 }}
+                        ack_wait: "60s", js_api_timeout: "60s", stream_replicas: 3 }}
             """)
             node.launch([program, "-c", node.folder / "conf"])
         yield await_peer(nodes, ports)
