@@ -159,20 +159,6 @@ TEST_F(RoomsSim, ARoomPassesBroadcasts) {
   EXPECT_EQ(member.payloads(), "x");
 }
 
-TEST_F(RoomsSim, ALargeChunkIsNotReadBackFromTheDatabase) {
-  client& backend = join("backend", "large");
-  const auto publishers = make_publishers(100);
-  backend.take();
-  begin_backlog();
-  for (client* p : publishers) p->publish("large", std::string(64 << 10, 'x'), 1);
-  n_.advance(100);
-  n_.db().of(1).fault.holds_requests = true;  // of the backend's node
-  holds_requests() = false;
-  n_.advance(1500);
-  EXPECT_EQ(rows_of_calls(), (std::vector<size_t>{1, 1}));
-  EXPECT_EQ(backend.take_packets().size(), publishers.size());
-}
-
 class LockedRowSim : public RoomsSim {
  protected:
   LockedRowSim() {

@@ -54,13 +54,6 @@ inline const std::vector<excuse> documented_limits = {
     // With PostgreSQL, a clean session can get a message twice when its publisher changes nodes.
     {{check::exactly_once},
      [](const cell& c) { return c.has_clean_receiver() && c.incident == event::node_stop; }},
-    // Messages of different client IDs have no order. One that a device has given up can still wait
-    // for room on the node that it has left.
-    {{check::delivery_order},
-     [](const cell& c) {
-       return c.from == publisher::new_id && c.abandons && c.at == place::far &&
-              c.incident == event::node_stop;
-     }},
     // A clean session ends with its connection, and so does its queue.
     {{check::loss, check::partial_effect},
      [](const cell& c) { return c.has_clean_receiver() && c.incident == event::restart; }},

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "base/invariant.hpp"
-#include "base/kept_bytes.hpp"
 #include "broker/modes/postgresql/inbox/pack.hpp"
 #include "broker/mqtt/encode.hpp"
 
@@ -23,8 +22,6 @@ cursor::cursor(const positions& at, bool sent_is_estimate, bool stored)
       urgent_acked_(at.acked),
       committed_(reported_) {}
 
-cursor::~cursor() { kept_bytes::remove(large_copies_bytes_); }
-
 // -- from the database ----------------------------------------------------------------------------
 
 bool cursor::has_room() const {
@@ -32,42 +29,23 @@ bool cursor::has_room() const {
          buffer_bytes_ < size_t{pages_} * shared_store::page_bytes;
 }
 
-void cursor::announce(const chunk& c, int64_t offset_ms, uint64_t spare_bytes) {
+void cursor::announce(const chunk& c, int64_t offset_ms) {
   next_ = std::max(next_, c.last);
   if (c.last <= fetched_) return;
   if (c.last - c.count == fetched_ && has_room())
     add(c, offset_ms);
-  else if (c.count == 0 || !keep_copy(c, offset_ms, spare_bytes))
+  else if (c.count == 0 || copies_bytes_ >= copies_bytes_max)
     fetch_end_ = std::max(fetch_end_, c.last);
+  else if (copies_.try_emplace(c.last - c.count, c, offset_ms).second)
+    copies_bytes_ += sizeof c + c.messages.size();
   unpack_copies();
-}
-
-bool cursor::keep_copy(const chunk& c, int64_t offset_ms, uint64_t spare_bytes) {
-  const size_t size = c.messages.size();
-  const bool is_large = size > shared_store::page_bytes;
-  if (is_large ? large_copies_bytes_ + size > std::min(spare_bytes, large_copies_bytes_max)
-               : copies_bytes_ >= copies_bytes_max)
-    return false;
-  if (!copies_.try_emplace(c.last - c.count, c, offset_ms).second) return true;
-  if (is_large) {
-    large_copies_bytes_ += size;
-    kept_bytes::add(size);
-  } else {
-    copies_bytes_ += sizeof c + size;
-  }
-  return true;
 }
 
 void cursor::unpack_copies() {
   while (!copies_.empty() && copies_.begin()->first <= fetched_ && has_room()) {
     const auto& [c, offset_ms] = copies_.begin()->second;
     add(c, offset_ms);
-    if (const size_t size = c.messages.size(); size > shared_store::page_bytes) {
-      large_copies_bytes_ -= size;
-      kept_bytes::remove(size);
-    } else {
-      copies_bytes_ -= sizeof c + size;
-    }
+    copies_bytes_ -= sizeof c + c.messages.size();
     copies_.erase(copies_.begin());
   }
 }

@@ -36,9 +36,6 @@ class cursor {
   static constexpr size_t waiting_bytes_max = 1 << 20;
 
   cursor(const positions& at, bool sent_is_estimate, bool stored = true);
-  cursor(const cursor&) = delete;
-  cursor& operator=(const cursor&) = delete;
-  ~cursor();
   // What the former owner's finished_ranges() has returned. These positions are not sent again.
   void set_finished(std::vector<position_range> ranges) { loaded_finished_ = std::move(ranges); }
   // How many messages the chunks had at the load. Removed ones leave gaps, which are no backlog.
@@ -46,8 +43,7 @@ class cursor {
 
   // -- from the database --
   // A chunk that was just appended. If there is room it is kept, which saves fetching it.
-  // Chunks of more than a page wait only within `spare_bytes` of the node's memory.
-  void announce(const chunk& c, int64_t offset_ms, uint64_t spare_bytes = 0);
+  void announce(const chunk& c, int64_t offset_ms);
   // The position to fetch from, if a fetch is needed and none is under way.
   std::optional<uint64_t> begin_fetch();
   void end_fetch(const std::vector<chunk>& found, int64_t offset_ms);
@@ -149,11 +145,9 @@ class cursor {
   };
   static constexpr uint64_t packet_ids = 65'535;
   static constexpr size_t copies_bytes_max = 1 << 20;
-  static constexpr uint64_t large_copies_bytes_max = 16 << 20;  // a few full appends
 
   void add(const chunk& c, int64_t offset_ms);
   bool has_room() const;
-  bool keep_copy(const chunk& c, int64_t offset_ms, uint64_t spare_bytes);
   void unpack_copies();
   entry pop();
   uint64_t messages_from(const entry& popped) const;
@@ -195,7 +189,6 @@ class cursor {
   // session that has fallen behind once would have to fetch every later chunk.
   std::map<uint64_t, std::pair<chunk, int64_t>> copies_;
   size_t copies_bytes_ = 0;
-  size_t large_copies_bytes_ = 0;  // of those over a page; they count in kept_bytes instead
   core::ring<extent> extents_;
   core::ring<waiting> waiting_;
   uint32_t waiting_bytes_ = 0, waiting_copies_ = 0;

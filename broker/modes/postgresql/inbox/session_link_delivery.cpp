@@ -59,10 +59,7 @@ bool session_link::intercept(deliver& d) {
 }
 
 void session_link::on(const events::announced& e) {
-  auto& memory = session_.node().guard.kept;
-  const uint64_t spare_bytes = pace_.is_slow() ? 0 : memory.queue_max(false) / 2;
-  cursor_.announce(e.what, shared_.store->wall_clock_offset_ms(), spare_bytes);
-  memory.note_input(e.what.messages.size());
+  cursor_.announce(e.what, shared_.store->wall_clock_offset_ms());
   inbox_changed();
 }
 

@@ -199,7 +199,7 @@ void writer::announce(const append_request& request, const append_result& result
   for (const auto& to : result.owned) {
     const queue_change& c = request.queues[to.index];
     appended_chunk chunk{c.queue, to.claim, to.next};
-    if (c.body == 0 && c.pack.size() <= copy_bytes_max) {
+    if (c.body == 0 && c.pack.size() <= shared_store::page_bytes) {
       chunk.count = to.count;
       chunk.messages = c.pack;
     }

@@ -60,8 +60,6 @@ class writer {
  private:
   // For one call; one turn adds about half of it.
   static constexpr size_t rows_max = 2000, bytes_max = 4 << 20, lookups_max = 4000;
-  // The owner reads a larger chunk from the database. Only a very large message makes one.
-  static constexpr size_t copy_bytes_max = 2 * bytes_max;
   static constexpr size_t fan_out_min = 16;  // receivers
   // A smaller call waits for locked rows, which costs less than a second commit.
   static constexpr size_t skipping_rows_min = 500;

@@ -7,7 +7,6 @@ dunlin_test(
     size = "small",
     srcs = glob(["*_test.cpp"]),
     deps = [
-        "//base",
         "//broker/modes/postgresql/inbox",
         "//tests/broker/core:packets",
     ],

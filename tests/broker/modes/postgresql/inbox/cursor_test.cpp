@@ -7,7 +7,6 @@
 #include <string>
 #include <vector>
 
-#include "base/kept_bytes.hpp"
 #include "broker/modes/postgresql/inbox/pack.hpp"
 #include "tests/broker/core/packets.hpp"
 
@@ -118,29 +117,6 @@ TEST_F(Cursor, KeepsABoundedAmountOfAnnouncedChunks) {
   const size_t kept = to_client_.in_flight();
   EXPECT_NEAR(kept * make_chunk(0, "a", 60).messages.size(), 1 << 20, 32 << 10);
   EXPECT_EQ(cursor_->begin_fetch(), kept);
-}
-
-TEST_F(Cursor, ALargeCopyWaitsOnlyInSpareMemoryAndIsCounted) {
-  const chunk large = make_chunk(1, std::string(30'000, 'a'));
-  const uint64_t size = large.messages.size(), before = kept_bytes::total();
-  ASSERT_GT(size, uint64_t{shared_store::page_bytes});
-  resume({});
-  cursor_->announce(large, 0, size - 1);
-  EXPECT_EQ(kept_bytes::total(), before);
-  EXPECT_EQ(cursor_->begin_fetch(), 0u);
-
-  resume({});
-  cursor_->announce(large, 0, size);
-  EXPECT_EQ(kept_bytes::total(), before + size);
-  resume({});
-  EXPECT_EQ(kept_bytes::total(), before);
-
-  cursor_->announce(large, 0, size);
-  cursor_->announce(make_chunk(0, "a"), 0);
-  EXPECT_FALSE(cursor_->awaits_copies());
-  EXPECT_EQ(cursor_->begin_fetch(), std::nullopt);
-  cursor_.reset();
-  EXPECT_EQ(kept_bytes::total(), before);
 }
 
 TEST_F(Cursor, AnEmptyFetchSkipsOnlyWhatWasKnownBeforeIt) {
