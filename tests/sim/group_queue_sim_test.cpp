@@ -137,6 +137,19 @@ TEST_P(GroupQueue, ACleanMemberTakesABacklogInPartsAndACrashLosesNone) {
   EXPECT_EQ(sorted(other, got(worker("a", persistent()))), range(0, 3000));
 }
 
+TEST_P(GroupQueue, AllMembersShareAReturnedBacklog) {
+  connect_options small = persistent();
+  small.receive_max = 10;
+  client& hung = worker("a", small, false);
+  publish(0, 3000);
+  client& b = worker("b", persistent());
+  client& c = worker("c", persistent());
+  leave(hung);
+  world_->advance(1000);
+  EXPECT_NEAR(static_cast<double>(got(b).size()), 1495, 100);
+  EXPECT_NEAR(static_cast<double>(got(c).size()), 1495, 100);
+}
+
 TEST_P(GroupQueue, TheBacklogOfAnEndedSessionOutlivesACrash) {
   leave(worker("a", persistent()));
   publish(0, 3000);

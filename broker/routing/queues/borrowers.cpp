@@ -190,6 +190,14 @@ bool borrowers::serve() {
     connected_since_ms_.reset();
     return false;
   }
+  // The members that respond first would get all of a backlog that fits into their windows.
+  const auto is_awaited = [this](const auto& entry) {
+    constexpr uint64_t response_ms_max = 200;
+    const borrower& b = entry.second;
+    return !b.is_known && b.is_member && b.status->online.load() &&
+           home_.now_ms() < b.progress_ms + response_ms_max;
+  };
+  if (std::ranges::any_of(all_, is_awaited)) return backlog_.waiting().messages > 0;
   std::vector<borrower*> served;
   const auto next = [this] {
     while (!backlog_.front() && backlog_.refill()) continue;
