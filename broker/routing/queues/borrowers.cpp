@@ -126,7 +126,7 @@ void borrowers::look() {
   for (auto& [status, b] : all_) {
     if (has_room(b)) b.progress_ms = now_ms;
     b.is_stalled = now_ms >= b.progress_ms + stall_ms;
-    if ((status->online.load() ? b.moved : b.lent).messages > 0) ask(b);
+    if (status->online.load() ? b.moved.messages > 0 || b.is_paged : b.lent.messages > 0) ask(b);
   }
 }
 
@@ -149,6 +149,7 @@ bool borrowers::moves_all_to(const borrower& b) const {
 
 bool borrowers::has_room(const borrower& b) const {
   constexpr uint64_t beyond_window = 128;
+  constexpr uint64_t beside_backlog_bytes = 1 << 20;  // its own backlog fills its window
   if (!b.is_known || !b.status->online.load(std::memory_order_relaxed)) return false;
   const core::flow_state flow = b.status->last_flow();
   if (b.options.qos == 0 && flow != core::flow_state::free) return false;
@@ -158,7 +159,7 @@ bool borrowers::has_room(const borrower& b) const {
   // A loan stays in memory, and would overtake what the member got before the group had a key.
   if (has_key_ && b.is_paged && b.moved.messages > 0) return false;
   return b.held() < (messages_max_ ? messages_max_ : b.window + beyond_window) &&
-         b.lent.bytes + b.moved.bytes < bytes_max_;
+         b.lent.bytes + b.moved.bytes < (b.is_paged ? beside_backlog_bytes : bytes_max_);
 }
 
 core::readiness borrowers::seat::readiness() const {

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/log.hpp"
+#include "broker/core/shared_group.hpp"
 #include "broker/core/sweep_step.hpp"
 #include "broker/routing/store/records.hpp"
 
@@ -121,6 +122,13 @@ void group_backlog::read(const part_ptr& p, std::vector<uint64_t> numbers) {
     if (!lost.empty())
       log::error("messages_unreadable", {{"client_id", group_.text()}, {"messages", lost.size()}});
     drop_unread(part, lost, &core::tally::session_ended);
+    // The backlogs of members are interleaved on the disk. If one ended before the next began, the
+    // store would rewrite the others to free its space.
+    const topic_settings& topics = node_.in_force().topics;
+    const std::string_view name = group_.name.view();
+    if (parts_.size() > 1 && parts_.front().get() == &part && !own_ && !topics.queue_of(name) &&
+        !core::keeps_order(topics.strategy_of(name)))
+      std::rotate(parts_.begin(), parts_.begin() + 1, parts_.end());
   };
   node_.disk->read(std::move(numbers), later<page>(p, came));
 }
