@@ -247,19 +247,20 @@ TEST_P(Overload, AServiceIsNotBlamedForItsOwnBackend) {
 }
 
 TEST_P(Overload, AServiceThatFeedsItselfKeepsMoving) {
-  run_repeatably([] {
-    site s(GetParam(), 7);
-    const crowd service =
-        s.add("service", 1, {.topic = "loop", .filter = "loop", .window = 200, .forwards = true});
-    const crowd starter = s.add("starter", 1, {.topic = "loop", .window = 1000});
-    s.run(2000);
-    starter[0]->produce(7000);
-    s.run(5000);
-    const uint64_t before = acknowledged(service);
-    s.run(10'000);
-    EXPECT_GT(acknowledged(service) - before, 5000u);
-    EXPECT_EQ(service[0]->lost_connections, 0u);
-  });
+  for (uint64_t seed = 1; seed <= 8; ++seed)
+    run_repeatably([seed] {
+      site s(GetParam(), seed);
+      const crowd service =
+          s.add("service", 1, {.topic = "loop", .filter = "loop", .window = 200, .forwards = true});
+      const crowd starter = s.add("starter", 1, {.topic = "loop", .window = 1000});
+      s.run(2000);
+      starter[0]->produce(7000);
+      s.run(5000);
+      const uint64_t before = acknowledged(service);
+      s.run(10'000);
+      EXPECT_GT(acknowledged(service) - before, 5000u);
+      EXPECT_EQ(service[0]->lost_connections, 0u);
+    });
 }
 
 // They wait behind a nearly full queue, leave, and never repeat. The result is the share
