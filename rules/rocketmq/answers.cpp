@@ -196,6 +196,13 @@ queue_result classify_transport(int grpc_code, std::string_view text, std::strin
   }
 }
 
+// RocketMQ 5.5 reports a missing group here, and 5.4 only in its answer to a receive.
+std::optional<queue_result> classify_stream_end(std::string_view text, std::string_view group) {
+  if (!contains(text, "group not found")) return std::nullopt;
+  const auto [what, hint] = group_missing({"receive", {}, group});
+  return queue_result{what, 0, "receive: " + hint + "; the server said " + first_line(text)};
+}
+
 bool settings_missing(int code, std::string_view text) {
   // 40015 UNRECOGNIZED_CLIENT_TYPE: "cannot find client settings for this client".
   return code == 40015 || (code == 50001 && contains(text, "\"settings\" is null"));

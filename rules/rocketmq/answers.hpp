@@ -7,6 +7,7 @@
 //   // r.what == outcome::misconfigured
 #pragma once
 
+#include <optional>
 #include <string_view>
 
 #include "rules/queue/message_queue.hpp"
@@ -28,6 +29,9 @@ queue_result classify(int code, std::string_view text, const rocketmq_call& call
 
 // For a call that ended without an answer. The server may have carried it out or not.
 queue_result classify_transport(int grpc_code, std::string_view text, std::string_view endpoint);
+
+// For a consumer's stream that the server has ended. Empty: the text names no known cause.
+std::optional<queue_result> classify_stream_end(std::string_view text, std::string_view group);
 
 // Whether the server does not know the consumer's settings (any more): send them again.
 bool settings_missing(int code, std::string_view text);

@@ -312,7 +312,7 @@ void rocketmq_consumer::on_stream_end(telemetry* from, const grpc::Status& statu
   ready_ = false;
   auto why = server_.failed(status);
   if (why.what == outcome::ok) why = {outcome::retry, 0, "the server ended the consumer's stream"};
-  fail_waiting(why);
+  fail_waiting(classify_stream_end(status.error_message(), group_).value_or(why));
 }
 
 void rocketmq_consumer::fail_waiting(const queue_result& why) {

@@ -99,10 +99,14 @@ TEST(RocketmqErrors, TopicOfAnotherTypeIsMisconfiguredAndSaysWhichItIs) {
 TEST(RocketmqErrors, MissingGroupIsMisconfiguredAndNamed) {
   for (const auto& r :
        {classify(50001, "subscription group [DUNLIN_command] does not exist, ", a_receive),
-        classify(40403, "no", a_receive)}) {
+        classify(40403, "no", a_receive),
+        classify_stream_end("process client telemetryCommand failed. group not found: g",
+                            a_receive.group)
+            .value_or(queue_result{})}) {
     EXPECT_EQ(r.what, outcome::misconfigured);
     EXPECT_TRUE(says(r, "consumer group \"DUNLIN_command\" does not exist")) << r.error;
   }
+  EXPECT_FALSE(classify_stream_end("Socket closed", a_receive.group));
 }
 
 TEST(RocketmqErrors, RefusedCredentialIsMisconfigured) {
