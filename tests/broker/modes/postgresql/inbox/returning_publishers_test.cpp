@@ -47,7 +47,7 @@ int count_batches(uint32_t publishers, uint32_t per_s, bool starts_early) {
   for (uint32_t now = 0, started = 0; now < 60'000 * steps_per_ms; ++now) {
     if (now == started + 3 * steps_per_ms)
       for (const source_key& to : written) r.respond(to);
-    if (random() % (1000 * steps_per_ms) < per_s)
+    if (random() % (uint64_t{1000} * steps_per_ms) < per_s)
       r.add(waiting.emplace_back(source_number(random() % publishers)), 1);
     const bool is_due = now >= started + 20 * steps_per_ms || (starts_early && r.are_back());
     if (waiting.empty() || !is_due) continue;
