@@ -12,7 +12,7 @@ namespace dunlin::sim::admission {
 // As the handler in broker/node/manage.cpp.
 void api_caller::step() {
   if (sent > settled() || sent == produced) return;
-  world_.system().spawn([this, number = sent++](caf::event_based_actor* self) {
+  const auto call = [this](caf::event_based_actor* self, uint64_t number) {
     rules::inject one;
     one.source = stable_hash(topic);
     rules::inbound_message& m = one.messages.emplace_back();
@@ -24,7 +24,8 @@ void api_caller::step() {
           ++(is_met ? acknowledged : refused);
           if (is_met) on_acknowledged(number);
         });
-  });
+  };
+  world_.system().spawn(call, sent++);  // without an argument, CAF dereferences a null pointer
 }
 
 void inbound_source::step() {
