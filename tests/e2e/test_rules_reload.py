@@ -95,7 +95,7 @@ def test_the_connection_changes_and_no_message_is_lost(make_node, uid):
     node = make_node({"rules": [REPORT]})
     p = Wire.open(node.port, f"{uid}p", 5)
     p.publish_acked("sensors/a", "one")  # that means spooled, not sent
-    wait_until(lambda: (r := node.api.rule("report"))["sent"] == 1 and r["lag"] == 0, what=lambda: str(node.api.rules()))
+    wait_until(lambda: (r := node.api.rule("report"))["sent"] == 1 and r["lag"] == 0)
     assert change(node, rocketmq={"endpoint": f"127.0.0.1:{free_ports(1)[0]}"}) == ["rocketmq.endpoint"]
     assert p.publish_acked("sensors/a", "two") == 0
     assert await_state(node, "report", "retrying")["lag"] == 1
