@@ -16,13 +16,15 @@ constexpr double settling_ms = 256;
 
 // For how long the gate lends the minimum rate now.
 uint64_t queue_gate::loan_ms(const sample& s) {
-  constexpr uint64_t lends_after_ms = 250, step_max_ms = 1000, cycle_max_ms = 4000;
+  constexpr uint64_t lends_after_ms = 250, step_max_ms = 1000;
   const bool has_drained = s.drained.messages > 0 && !s.stands;
   if (has_drained || s.is_away || s.is_closed || !s.gets_loans ||
       (sources_.empty() && awaiting_room_.empty()))
     drained_ms_ = s.now_ms;
   if (s.now_ms < drained_ms_ + lends_after_ms) return 0;
-  // In a cycle, the queue has drained only what the last loan has admitted.
+  // In a cycle, the queue has drained only what the last loan has admitted. A slow cycle
+  // differs from a receiver that pauses now and then in that it has not repaid that loan.
+  const uint64_t cycle_max_ms = messages_.loan > 0 ? 4000 : 2000;
   const uint64_t since_ms = s.now_ms < lent_ms_ + cycle_max_ms ? lent_ms_ : drained_ms_;
   drained_ms_ = lent_ms_ = s.now_ms;
   return std::min(s.now_ms - since_ms, step_max_ms);
