@@ -34,8 +34,9 @@ inside() { # user, line for the shell, options of unshare...
 }
 
 say "Bootstrapping Debian $1 in $root"
-mmdebstrap --quiet --variant=minbase --dpkgopt=force-unsafe-io "$suite" "$root"
-# How this machine finds and trusts its package mirrors.
+# The new system finds and trusts its package mirrors as this machine does, whose mirror may be a snapshot.
+validity=$(apt-config dump Acquire::Check-Valid-Until)
+mmdebstrap --quiet --variant=minbase --dpkgopt=force-unsafe-io ${validity:+"--aptopt=$validity"} "$suite" "$root"
 cp /etc/hosts "$root/etc/"
 mkdir -p "$root/usr/local/share/ca-certificates"
 cp -r /usr/local/share/ca-certificates "$root/usr/local/share/"
