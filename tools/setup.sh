@@ -25,7 +25,7 @@ release=$(debian_release)
 
 # A requirement is a package, or alternatives such as 'a|b>=2'. Versions are checked only on untested systems.
 BUILD=(git ca-certificates 'g++>=12' pkg-config 'libcaf-dev>=0.17.6' 'libcaf-dev<0.18' protobuf-compiler protobuf-compiler-grpc
-  'libprotobuf-dev>=3.21' 'libgrpc++-dev>=1.51' 'libabsl-dev>=20220623' 'librocksdb-dev>=7.8' 'libssl-dev>=3' libcjose-dev
+  'libprotobuf-dev>=3.21' 'libgrpc++-dev>=1.51' 'libabsl-dev>=20220623' 'librocksdb-dev>=7.8' 'libssl-dev>=3' libcjose-dev libcrypt-dev
   libjansson-dev libyaml-cpp-dev 'libcli11-dev>=2.1' libmimalloc-dev libre2-dev libxxhash-dev libgtest-dev libgmock-dev
   libbenchmark-dev 'libpq-dev>=15' 'libcurl4-openssl-dev>=7.88' 'librdkafka-dev>=2')
 BAZEL=('bazel-bootstrap>=4.2' bazel-rules-java bazel-rules-proto bazel-platforms bazel-skylib)
