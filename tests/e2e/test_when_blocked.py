@@ -109,6 +109,20 @@ def test_a_subscription_does_not_overtake_the_waiting_messages_of_its_client(mak
     device.expect_nothing()
 
 
+@pytest.mark.parametrize("end", ["close", "disconnect", "takeover"])
+def test_waiting_messages_keep_their_order_when_the_connection_ends(make_site, end):
+    site = make_site({"forget_waiting_after_ms": 0}, when_blocked="wait")
+    site.fill_spool()
+    backend = site.node.client("backend", clean=False)
+    backend.subscribe("up", 1)
+    device = site.node.client("device")
+    device.publish("up", "first", 1)
+    device.publish("up", "second", 0)
+    device.ping()
+    site.node.client("device") if end == "takeover" else getattr(device, end)()
+    assert [backend.take().payload for _ in range(2)] == [b"first", b"second"]
+
+
 def test_with_wait_the_device_that_fills_the_spool_stays_connected(make_site):
     site = make_site(when_blocked="wait")
     device = site.node.client("device")
