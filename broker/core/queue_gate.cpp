@@ -16,7 +16,7 @@ constexpr double settling_ms = 256;
 
 // For how long the gate lends the minimum rate now.
 uint64_t queue_gate::loan_ms(const sample& s) {
-  constexpr uint64_t lends_after_ms = 250, step_max_ms = 1000;
+  constexpr uint64_t step_max_ms = 1000;
   const bool has_drained = s.drained.messages > 0 && !s.stands;
   if (has_drained || s.is_away || s.is_closed || !s.gets_loans ||
       (sources_.empty() && awaiting_room_.empty()))

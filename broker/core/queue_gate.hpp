@@ -61,6 +61,7 @@ class queue_gate {
  public:
   static constexpr double usual_share = 0.9;
   static constexpr amount minimum_rate{1, client_pace::bytes_per_ms_min};  // in a millisecond
+  static constexpr uint64_t lends_after_ms = 250;  // in which nothing has drained
 
   struct sample {
     uint64_t now_ms = 0;

@@ -17,11 +17,17 @@ receiver_absence::receiver_absence(const queue_gate::sample& first) : last_(firs
   is_settled_ = !first.length.exceeds(just_over_half);
 }
 
+void receiver_absence::resume() {
+  is_resumed_ = is_settled_ = has_shown_minimum_ = last_.is_away = true;
+  departures_ = 1;
+}
+
 void receiver_absence::update(const queue_gate::sample& s, uint64_t acknowledged) {
   measure_connection(s, acknowledged);
   away_ms_ = s.is_away ? away_ms_ + (s.now_ms - last_.now_ms) : 0;
   if (!s.is_away && !s.length.exceeds(s.capacity / 2)) departures_ = 0;
   if (s.is_away && !last_.is_away) ++departures_;
+  is_resumed_ = is_resumed_ && s.is_away;
   last_ = s;
 }
 
@@ -47,8 +53,7 @@ void receiver_absence::measure_connection(const queue_gate::sample& s, uint64_t 
 // A full queue stops its publishers. A crash loop must not do that again and again, nor a device
 // that has left before it could be found too slow.
 bool receiver_absence::keeps_gate(uint64_t stall_ms) const {
-  const bool may_stop = departures_ <= 1 && has_shown_minimum_;
-  return has_kept_minimum_ && away_ms_ < stall_ms && (may_stop || !last_.is_full());
+  return has_kept_minimum_ && away_ms_ < stall_ms && (may_stop_publishers() || !last_.is_full());
 }
 
 }  // namespace dunlin::core

@@ -14,9 +14,15 @@ class receiver_absence {
  public:
   explicit receiver_absence(const queue_gate::sample& first);
 
+  // The node has started, and the receiver was setting the rate when the last process ended.
+  void resume();
   // `acknowledged`: messages since the last sample. A window drains the queue without that.
   void update(const queue_gate::sample& s, uint64_t acknowledged);
   bool keeps_gate(uint64_t stall_ms) const;
+  // Whether it keeps its gate even if its queue is full.
+  bool may_stop_publishers() const { return departures_ <= 1 && has_shown_minimum_; }
+  // From resume() until it connects. Its gate is needed although no publisher waits yet.
+  bool is_resumed() const { return is_resumed_; }
   // False if the receiver has connected to a long queue, and not reached the minimum rate since.
   bool has_kept_minimum() const { return has_kept_minimum_; }
 
@@ -29,6 +35,7 @@ class receiver_absence {
   bool has_kept_minimum_ = true;    // until the contrary is measured
   bool is_settled_ = false;         // that no longer changes
   bool has_shown_minimum_ = false;  // by its acknowledgements
+  bool is_resumed_ = false;
 };
 
 }  // namespace dunlin::core

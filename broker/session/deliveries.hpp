@@ -59,6 +59,8 @@ class deliveries {
   core::client_pace::sample complete(core::client_pace::sample s) const;
   // Null: the queue has none.
   gate_listing* gate() const;
+  // At startup, for a session with receiver_status::sets_rate: it has its gate again.
+  void resume_pacing();
   // The offline session no longer keeps its gate, nor the messages in front of its queue.
   void end_offline_pacing();
   // Adds to the counters what has become of messages, and tells the store.
@@ -139,6 +141,7 @@ class deliveries {
   void report_to_gate();
   void report_interests();
   bool may_pace_offline() const;
+  void store_sets_rate(bool sets_rate);
   void on_pacing_timer();
 
   bool pauses_rules() const;

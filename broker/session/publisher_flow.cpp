@@ -218,6 +218,7 @@ void deliveries::enter(flow_state next) {
   if (!has_gate(next) && has_gate(was)) {
     status.lacks_room.store(false);
     watch_->paced.reset();
+    store_sets_rate(false);
   }
   if (!has_gate(next)) watch_->has_downgraded = watch_->output_needs_gate = false;
   if (!holds_publishers(next)) return watch_->grace_period.cancel();

@@ -75,10 +75,25 @@ void deliveries::report_to_gate() {
 
 bool deliveries::may_pace_offline() const {
   const node_context& n = session_.node();
-  const bool is_needed =
-      length().exceeds(core::low_mark(capacity())) || gate()->status().is_slowing;
+  const core::receiver_absence& absence = watch_->paced->absence;
+  const bool is_needed = length().exceeds(core::low_mark(capacity())) ||
+                         gate()->status().is_slowing || absence.is_resumed();
   return is_needed && session_.state().expiry_s() > 0 && may_set_pace() && !n.draining.load() &&
-         watch_->paced->absence.keeps_gate(n.limits().receiver_stall_ms());
+         absence.keeps_gate(n.limits().receiver_stall_ms());
+}
+
+void deliveries::resume_pacing() {
+  watch();
+  enter(core::flow_state::paced_offline);
+  watch_->paced->absence.resume();
+}
+
+// An orderly stop ends all gates, and the next start needs to know which there were.
+void deliveries::store_sets_rate(bool sets_rate) {
+  receiver_status& status = session_.status();
+  if (status.sets_rate == sets_rate || session_.node().draining.load()) return;
+  status.sets_rate = sets_rate;
+  if (status.is_stored()) session_.storage().head_changed(session_);
 }
 
 void deliveries::end_offline_pacing() {
@@ -97,6 +112,11 @@ void deliveries::on_pacing_timer() {
   report_interests();
   update_flow();
   if (!session_.connection() && !may_pace_offline()) end_offline_pacing();
+  if (gate()) {
+    const core::receiver_absence& absence = watch_->paced->absence;
+    store_sets_rate((gate()->status().is_slowing || absence.is_resumed()) &&
+                    absence.may_stop_publishers() && may_pace_offline());
+  }
   session_.end_call();
 }
 

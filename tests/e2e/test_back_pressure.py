@@ -2,16 +2,19 @@
 
 import pytest
 
+from kit.deployment import DISK, deployments
 from kit.mock_backends import MockWebhook
 from kit.node import wait_until
 from kit.rules import FAST, command
 from kit.uploads import (
+    BURST,
     SHORT_QUEUES,
     Backend,
     check_that_devices_of_both_nodes_pass_their_uploads,
     check_that_devices_pass_the_uploads,
     repeating,
     upload,
+    waiting_at_gate,
 )
 from kit.wire import Wire
 
@@ -76,6 +79,47 @@ def test_an_excluded_subscriber_does_not_set_the_pace(deploy, who, clean):
     dropped = "dunlin_messages_dropped_total", (("reason", "queue_full"),)
     with repeating(watcher.step), repeating(lambda: upload(gateway)):
         wait_until(lambda: any(n.api.metrics()[dropped] for n in (near, far)), every=0.3)
+
+
+@deployments(DISK)
+@pytest.mark.parametrize("kill", [True, False])
+@pytest.mark.parametrize("topics", ["up/#", "$share/pool/up/#"])
+def test_gateways_that_return_before_their_backend_lose_nothing(deploy, topics, kill):
+    groups = [{"group": "pool", "filters": ["up/#"]}] if topics.startswith("$share/") else []
+    limits = {"queue_messages_max": 4000, "inflight_max": 200}
+    node = deploy.single({"limits": limits, "topics": {"shared_groups": groups}})
+    receiver = topics if groups else "backend"
+    backend, gateway = Backend(node), Wire.open(node.port, "gateway")
+    backend.wire.subscribe(topics, 1)
+    with repeating(backend.step):
+        for _ in range(5):
+            upload(gateway)
+    gateway.send(BURST)
+    wait_until(lambda: waiting_at_gate(node, receiver))
+    node.kill9() if kill else node.stop()
+    node.start()
+
+    gateways = [Wire.open(node.port, f"gateway{n}") for n in range(4)]
+    for gateway in gateways:
+        gateway.send(BURST.replace(b"up/old", b"up/new"))
+    wait_until(lambda: waiting_at_gate(node, receiver) == 4)
+    returned, new = Wire.open(node.port, "backend", clean=False), 0
+    while new < 4000:
+        new += returned.take().topic == "up/new"
+
+
+@deployments(DISK)
+@pytest.mark.parametrize("is_connected", [True, False])
+def test_a_stuck_device_slows_nobody_after_a_restart(deploy, is_connected):
+    node = deploy.single({"limits": {"queue_messages_max": 400, "inflight_max": 10}})
+    device = Wire.open(node.port, "device", clean=False)
+    device.subscribe("up/#", 1)
+    if not is_connected:
+        device.go_offline()
+    upload(Wire.open(node.port, "gateway"))
+    node.kill9()
+    node.start()
+    upload(Wire.open(node.port, "gateway", timeout=5))  # a gate would stop it for 10 s
 
 
 def test_a_retransmission_of_a_waiting_message_is_not_routed_again(deploy):

@@ -1,6 +1,7 @@
 #include "broker/routing/queues/group_pacing.hpp"
 
 #include <algorithm>
+#include <utility>
 
 #include "runtime/counters.hpp"
 
@@ -20,7 +21,7 @@ bool group_pacing::needs_gate(const facts& f) const {
   if (f.lacks_room) return true;
   if (!gate_) return f.length.exceeds(f.capacity / 2);
   const gate_status& s = gate_->listing.status();
-  return f.length.exceeds(core::low_mark(f.capacity)) ||
+  return f.length.exceeds(core::low_mark(f.capacity)) || gate_->absence.is_resumed() ||
          (f.is_connected ? s.has_waiters : s.is_slowing).load();
 }
 
@@ -34,14 +35,12 @@ void group_pacing::update(const facts& f) {
                 .turns = home_.count().turns.value(),
                 .busy_ns = home_.count().busy_ns.value()});
   if (gate_) report(f);
+  if (std::exchange(resumes_, false) && f.length.exceeds(f.capacity / 4)) {
+    begin_gate(f);
+    gate_->absence.resume();
+  }
   if (const bool is_needed = needs_gate(f); is_needed && !gate_) {
-    // The gate is listed before shards can see that.
-    gate_.emplace(node_.admission,
-                  gate_listing::receiver{.name = group_.text(), .session = &status_},
-                  core::queue_gate::sample{home_.now_ms(), f.length, f.capacity});
-    gate_->listing.set_interests({.filters = {{std::string(group_.filter.view())}}});
-    status_.flow.store(core::flow_state::paced);
-    home_.count().publishers_held.add();
+    begin_gate(f);
   } else if (!is_needed && gate_) {
     status_.flow.store(core::flow_state::free);
     gate_.reset();
@@ -49,6 +48,15 @@ void group_pacing::update(const facts& f) {
   status_.lacks_room.store(gate_ && (f.lacks_room || f.length.exceeds(f.capacity)));
   last_ = f;
   if (status_.publishers_wait.load()) release_publishers();
+}
+
+void group_pacing::begin_gate(const facts& f) {
+  // The gate is listed before shards can see that.
+  gate_.emplace(node_.admission, gate_listing::receiver{.name = group_.text(), .session = &status_},
+                core::queue_gate::sample{home_.now_ms(), f.length, f.capacity});
+  gate_->listing.set_interests({.filters = {{std::string(group_.filter.view())}}});
+  status_.flow.store(core::flow_state::paced);
+  home_.count().publishers_held.add();
 }
 
 void group_pacing::report(const facts& f) {

@@ -34,6 +34,8 @@ class group_pacing {
   // Whether messages that do not fit may wait, because their publishers are slowed down.
   bool holds_publishers(bool is_connected) const;
   bool has_gate() const { return gate_.has_value(); }
+  // The node has started. Members may return later than publishers, so a long queue gets a gate.
+  void resume() { resumes_ = true; }
   // After each change, and in each tick of the timer wheel while it has a gate.
   void update(const facts& f);
   // After update(), for an inbound rule whose batch is in the queue.
@@ -50,6 +52,7 @@ class group_pacing {
   };
 
   bool needs_gate(const facts& f) const;
+  void begin_gate(const facts& f);
   void report(const facts& f);
   void release_publishers();
 
@@ -60,6 +63,7 @@ class group_pacing {
   core::client_pace pace_;
   std::optional<gate> gate_;
   facts last_;
+  bool resumes_ = false;  // in the next update()
 };
 
 }  // namespace dunlin

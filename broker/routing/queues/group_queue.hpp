@@ -39,6 +39,7 @@ class group_queue {
   void take(deliver& d);
   void add(std::shared_ptr<backlog_part> part);
   void discard();  // all that waits
+  void resume_pacing() { pacing_.resume(); }
 
   // Serves the members, and tells the store and the gate.
   void run();

@@ -25,7 +25,7 @@ enum : uint8_t { retain = 4, expires = 8, stamped = 16, with_properties = 32, re
 
 change put_head(uint64_t queue, const head& h) {
   std::string value;
-  value.reserve(35 + h.client_id.size() + h.user_name.size());
+  value.reserve(36 + h.client_id.size() + h.user_name.size());
   put_number(value, head_version);
   put_number(value, h.expiry_s);
   put_number(value, h.epoch);
@@ -35,6 +35,7 @@ change put_head(uint64_t queue, const head& h) {
   put_string(value, h.user_name);
   put_number(value, static_cast<uint8_t>(h.will_waits));   // version 0.3 ends before it
   put_number(value, static_cast<uint8_t>(h.out_of_step));  // and 0.6 before this
+  put_number(value, static_cast<uint8_t>(h.sets_rate));    // and 0.7 before this
   return {family::sessions, session_key(queue, 'h'), std::move(value)};
 }
 
@@ -76,6 +77,7 @@ bool read_session_part(std::string_view key, std::string_view value, stored_sess
     into.head.user_name = in.string();
     into.head.will_waits = !in.rest().empty() && in.number<uint8_t>() != 0;
     into.head.out_of_step = !in.rest().empty() && in.number<uint8_t>() != 0;
+    into.head.sets_rate = !in.rest().empty() && in.number<uint8_t>() != 0;
     return in.whole() && version == head_version;
   }
   if (key[8] == 'r') {

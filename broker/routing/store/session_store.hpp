@@ -91,6 +91,7 @@ struct head {
   uint64_t sequence_reserved = 0;  // messages below may have been sent, each with its identifier
   bool will_waits = false;         // the connection was lost, and its will is not published yet
   bool out_of_step = false;        // the next CONNACK has Session Present 0
+  bool sets_rate = false;          // publishers wait at its gate, which the next start restores
 };
 struct checkpoint;
 struct stored_session {

@@ -332,6 +332,23 @@ def node_stops_while_publishers_wait(scene):
 
 
 @situation
+def node_is_killed_during_upload(scene):
+    """Gateways are slowed to a backend's rate. After a crash, they return 2 s before it."""
+    scene.start(queues(20_000))
+    backend = scene.receiver("backend receives", rate=KEEPS_UP)
+    scene.backlog(backend, 10_000)
+    gateways = scene.publishers("gateways publish", 4, window=250)
+    scene.begin()
+    backend.join()
+    scene.offer(gateways, 4000)
+    scene.run(5)
+    scene.restart(scene.far, kill=True, without=backend)
+    scene.run(2)
+    backend.join()
+    scene.run(3)
+
+
+@situation
 def large_message_behind_backlog(scene):
     """A camera's pictures are larger than the credit that a gate can save: an eighth of a queue."""
     scene.start(queues(100_000, queue_bytes_max="6MiB"))

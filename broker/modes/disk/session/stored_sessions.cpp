@@ -60,6 +60,7 @@ session& restore(registry& r, store::stored_session s) {
   e.will_keeper = registry_entry::no_client;
   session& made = *session_of(e.who);
   made.status().queue = s.queue;
+  made.status().sets_rate = s.head.sets_rate;
   made.state().connected(s.head.expiry_s, s.head.user_name, nullptr);
   if (s.awaits_retained) made.deliveries().note_lost_retained();
   if (s.head.offline_since_ms == 0) {
@@ -144,6 +145,7 @@ class restorer : public std::enable_shared_from_this<restorer> {
       }
       made.wait_for_client();
       announce_absence(made);
+      if (made.status().sets_rate) crowded_.push_back(caf::actor_cast<session_actor>(&made));
       if (node_.clustered && made.state().shares())
         members_.push_back(caf::actor_cast<session_actor>(&made));
     }
@@ -165,6 +167,9 @@ class restorer : public std::enable_shared_from_this<restorer> {
     for (const session_actor& who : members_)
       for (const core::filter_parts& p : session_of(who)->state().shared_subscriptions())
         caf::anon_send(who, return_unsent{p.filter, p.group});
+    for (const session_actor& who : crowded_)
+      if (const registry_entry* e = r.find(session_of(who)->client_id()); e && e->who == who)
+        session_of(who)->deliveries().resume_pacing();
     if (--all_->subscribing == 0) all_->done();
   }
 
@@ -175,6 +180,7 @@ class restorer : public std::enable_shared_from_this<restorer> {
   size_t next_ = 0;                     // of own_
   std::vector<session_actor> expired_;  // with the node, or while it was down
   std::vector<session_actor> members_;  // of shared subscriptions
+  std::vector<session_actor> crowded_;  // whose gates have ended with the last process
 };
 
 // Calls `done` when all sessions have subscribed.
