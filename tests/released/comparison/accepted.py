@@ -53,7 +53,7 @@ ACCEPTED = [
     *(
         Accepted(
             situation,
-            {"second receiver": (WAIT,), "meters publish": (WAIT,)},
+            dict.fromkeys(("second receiver", "meters publish", "a meter stays"), (WAIT,)),
             "while a publisher is slowed, other receivers get its messages when they are admitted",
             deployment="disk",  # with PostgreSQL, 0.7 delayed them too
         )

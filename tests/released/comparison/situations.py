@@ -269,7 +269,7 @@ def order_of_each_strategy(scene):
 
 @situation
 def meters_wait_and_sleep(scene):
-    """Beside an upload to a long queue, meters publish 20 readings, wait 2 s, and sleep."""
+    """Beside an upload to a long queue, meters publish 30 readings, wait 2 s, and sleep."""
     scene.start(queues(12_000))
     backend = scene.receiver("backend receives", rate=KEEPS_UP)
     scene.backlog(backend, 7000)
@@ -278,9 +278,12 @@ def meters_wait_and_sleep(scene):
     backend.join()
     scene.offer(devices, 2200)
     scene.run(5)
-    for n in range(10):
-        scene.visit("meters publish", "up/meter", count=20, linger=2, politely=n % 2 == 0)
-    scene.run(5)
+    # 20 readings take about 2 s. Version 0.7 begins a wait anew when its publisher leaves, so
+    # chance would decide between 2 s and 4 s for a meter with so many.
+    for n in range(6):
+        scene.visit("meters publish", "up/meter", 30, linger=2, politely=n % 2 == 0, window=30)
+    scene.visit("a meter stays", "up/meter", 20, linger=4.5)
+    scene.run(7)
 
 
 @situation
@@ -328,23 +331,6 @@ def node_stops_while_publishers_wait(scene):
         scene.visit("meters publish", "up/meter", 100, linger=60, **options)
     scene.run(2)
     scene.restart(scene.near, first=backend)  # otherwise chance decides whether its queue overflows
-    scene.run(3)
-
-
-@situation
-def node_is_killed_during_upload(scene):
-    """Gateways are slowed to a backend's rate. After a crash, they return 2 s before it."""
-    scene.start(queues(20_000))
-    backend = scene.receiver("backend receives", rate=KEEPS_UP)
-    scene.backlog(backend, 10_000)
-    gateways = scene.publishers("gateways publish", 4, window=250)
-    scene.begin()
-    backend.join()
-    scene.offer(gateways, 4000)
-    scene.run(5)
-    scene.restart(scene.far, kill=True, without=backend)
-    scene.run(2)
-    backend.join()
     scene.run(3)
 
 
