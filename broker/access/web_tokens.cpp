@@ -133,13 +133,16 @@ uint64_t fingerprint_of_jwk(const json_t* key) {
 }
 
 // Why a key for signatures cannot be used; null: it can.
-const char* flaw_of(const cjose_jwk_t* key, bool public_only) {
+const char* flaw_of(json_t* jwk, const cjose_jwk_t* key, bool public_only) {
   constexpr size_t rsa_bits_min = 2048;  // RFC 7518, 3.3
+  // Newer versions of cjose do not import a weak key.
+  const size_t bits =
+      key ? cjose_jwk_get_keysize(key, nullptr) : 8 * from_base64url(text_of(jwk, "n")).size();
+  if (text_of(jwk, "kty") == "RSA" && bits > 0 && bits < rsa_bits_min)
+    return "RSA needs at least 2048 bits";
   if (!key) return "its type is not supported, or it is malformed";
   const auto type = cjose_jwk_get_kty(key, nullptr);
   if (type == CJOSE_JWK_KTY_OCT && public_only) return "a published key must not be a secret";
-  if (type == CJOSE_JWK_KTY_RSA && cjose_jwk_get_keysize(key, nullptr) < rsa_bits_min)
-    return "RSA needs at least 2048 bits";
   return nullptr;
 }
 
@@ -175,7 +178,7 @@ absl::StatusOr<std::shared_ptr<const web_tokens>> web_tokens::make(const std::st
           fingerprint_of_jwk(one)};
     if (!k.edwards && has_valid_numbers(one)) k.what.reset(cjose_jwk_import_json(one, nullptr));
     if (const char* flaw =
-            k.edwards ? nullptr : flaw_of(k.what.get(), made->options_.public_keys_only)) {
+            k.edwards ? nullptr : flaw_of(one, k.what.get(), made->options_.public_keys_only)) {
       made->ignored_.push_back("key " + std::to_string(i + 1) + " is ignored: " + flaw);
       continue;
     }

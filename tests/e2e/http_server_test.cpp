@@ -312,8 +312,10 @@ TEST_F(HttpServerTest, ABodyWithoutAClearEndIsNotTakenForARequest) {
     c.send(std::string("POST /echo HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: ") + encoding +
            "\r\n\r\nGET /hello HTTP/1.1\r\nHost: x\r\n\r\n");
     const std::string got = c.to_end();
-    EXPECT_TRUE(got.starts_with("HTTP/1.1 501")) << encoding << ": " << got;
-    EXPECT_EQ(got.rfind("HTTP/1.1"), 0u) << encoding << ": " << got;
+    // Newer versions of Beast refuse it themselves if it does not end with chunked (RFC 9112, 6.3).
+    const bool beast_refuses = got.starts_with("HTTP/1.1 400") && encoding[0] == 'x';
+    EXPECT_TRUE(got.starts_with("HTTP/1.1 501") || beast_refuses) << encoding << ": " << got;
+    EXPECT_EQ(got.rfind("HTTP/1.1 "), 0u) << encoding << ": " << got;
   }
 }
 TEST_F(HttpServerTest, IdleConnectionsAreClosed) {

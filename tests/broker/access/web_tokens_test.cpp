@@ -138,14 +138,22 @@ TEST_F(WebTokens, AudienceClaimSelectsTheClaimThatNamesTheAudience) {
 }
 
 TEST_F(WebTokens, RsaKeysBelow2048BitsAreIgnored) {
-  const signer weak{
-      cjose_jwk_create_RSA_random(1024, reinterpret_cast<const uint8_t*>("\1\0\1"), 3, nullptr)};
-  EXPECT_EQ(web_tokens::make(key_set({weak.json(false)}), {}).status().message(),
+  // Newer versions of cjose cannot create such a key.
+  const std::string weak =
+      R"({"kty":"RSA","e":"AQAB","n":")"
+      "xOnHCGnMr3j-ipvKGUWkYolOhc1fEm4wbBXN_jJisQSnYonidvLoc4bShWpmlwrK9JMPl14rzISNx-YgODSKixqC"
+      "36BCgjh3g0C6woDnob6RJ1zgK8Fusxe_jgTNB0Akhpqi99JLWQA7RaLuD0oYXQ6PnAArTbxQhO7-XPvJAcs"
+      R"("})";
+  const std::string signed_by_weak =
+      "eyJhbGciOiJSUzI1NiJ9.eyJzdWIiOiJhbm4iLCJleHAiOjE4MDAwMDAwNjB9.XeoCP2HIlv47acMp1upH8iQrRv"
+      "m1rMcpyECBd02jhxY6d_1N3Yl_9ALugQc9SF4G_ku4BJQDDaThseHLxa0vRTAMkegZSa9dLZgyyUWGQBGjcBSx88"
+      "fFvNVpYEWvNBPc__k5a9k924lhmDi3EsD_HokXd7rDg517fY6r-Ux4IW8";
+  EXPECT_EQ(web_tokens::make(key_set({weak}), {}).status().message(),
             "has no key for signatures: key 1 is ignored: RSA needs at least 2048 bits");
-  const auto keys = *web_tokens::make(key_set({rsa.json(false), weak.json(false)}), {});
+  const auto keys = *web_tokens::make(key_set({rsa.json(false), weak}), {});
   EXPECT_EQ(keys->ignored_keys().size(), 1u);
   EXPECT_EQ(keys->read(rsa.sign("RS256", good), now_s).fault, "");
-  EXPECT_EQ(keys->read(weak.sign("RS256", good), now_s).fault, "it is not signed by a known key");
+  EXPECT_EQ(keys->read(signed_by_weak, now_s).fault, "it is not signed by a known key");
 }
 
 TEST_F(WebTokens, EncryptionKeysVerifyNothing) {
