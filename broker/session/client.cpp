@@ -100,17 +100,13 @@ void client::start_reading() {
 
 void client::on_blocked() { watch_output().on_blocked(); }
 
-void client::order_held_before_end() {
-  if (!held_ || !order() || !held_->has_qos0()) [[likely]]
-    return;
-  read_acks acks = begin_read();
-  routes_held_before_end();
-  end_read(acks, 0, 0);
-}
-
 void client::on_closed() {
-  order_held_before_end();
-  if (!session_.connection()) return;
+  if (held_ && order() && held_->has_qos0()) [[unlikely]] {
+    read_acks acks = begin_read();
+    routes_held_before_end();
+    end_read(acks, 0, 0);
+    if (!session_.connection()) return;
+  }
   if (core::packet_order* o = order(); o && o->holds())
     return o->end_after_held(core::packet_order::ending::closed);
   session_.disconnect(departure::lost, reason::success, "connection closed by the peer");

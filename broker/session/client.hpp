@@ -59,8 +59,6 @@ class client final : public net::consumer {
   void take(const granted& g);
   // Routes all held messages, or forgets them: the connection is about to end.
   void end_holding(bool may_forget, bool is_taken_over);
-  // Before an end that can wait for the packet_order: gives it the held messages if they need it.
-  void order_held_before_end();
   bool awaits_admission() const { return held_ != nullptr; }
   // A shard has handled its part of a SUBSCRIBE or UNSUBSCRIBE, or the store has.
   void shard_answered(uint32_t token);

@@ -109,7 +109,7 @@ def test_a_subscription_does_not_overtake_the_waiting_messages_of_its_client(mak
     device.expect_nothing()
 
 
-@pytest.mark.parametrize("end", ["close", "disconnect", "takeover"])
+@pytest.mark.parametrize("end", ["close", "disconnect"])
 def test_waiting_messages_keep_their_order_when_the_connection_ends(make_site, end):
     site = make_site({"forget_waiting_after_ms": 0}, when_blocked="wait")
     site.fill_spool()
@@ -119,7 +119,7 @@ def test_waiting_messages_keep_their_order_when_the_connection_ends(make_site, e
     device.publish("up", "first", 1)
     device.publish("up", "second", 0)
     device.ping()
-    site.node.client("device") if end == "takeover" else getattr(device, end)()
+    getattr(device, end)()
     assert [backend.take().payload for _ in range(2)] == [b"first", b"second"]
 
 

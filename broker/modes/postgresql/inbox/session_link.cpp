@@ -241,7 +241,6 @@ void session_link::accepted_by_receivers() {
 
 void session_link::on(events::revoked) {
   phase_.note_revoked();
-  session_.client_side().order_held_before_end();
   if (session_.connection() && order_.holds()) {
     order_.end_after_held(core::packet_order::ending::taken_over);
     report_leaving();
