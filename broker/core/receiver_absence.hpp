@@ -19,8 +19,10 @@ class receiver_absence {
   // `acknowledged`: messages since the last sample. A window drains the queue without that.
   void update(const queue_gate::sample& s, uint64_t acknowledged);
   bool keeps_gate(uint64_t stall_ms) const;
-  // Whether it keeps its gate even if its queue is full.
-  bool may_stop_publishers() const { return departures_ <= 1 && has_shown_minimum_; }
+  // Whether it would keep its gate even with a full queue.
+  bool may_stop_publishers() const {
+    return has_kept_minimum_ && has_shown_minimum_ && departures_ <= 1;
+  }
   // From resume() until it connects. Its gate is needed although no publisher waits yet.
   bool is_resumed() const { return is_resumed_; }
   // False if the receiver has connected to a long queue, and not reached the minimum rate since.

@@ -112,11 +112,8 @@ void deliveries::on_pacing_timer() {
   report_interests();
   update_flow();
   if (!session_.connection() && !may_pace_offline()) end_offline_pacing();
-  if (gate()) {
-    const core::receiver_absence& absence = watch_->paced->absence;
-    store_sets_rate((gate()->status().is_slowing || absence.is_resumed()) &&
-                    absence.may_stop_publishers() && may_pace_offline());
-  }
+  if (session_.connection() && gate())
+    store_sets_rate(gate()->status().is_slowing && watch_->paced->absence.may_stop_publishers());
   session_.end_call();
 }
 

@@ -1,5 +1,7 @@
 """A backend works off a long queue. tests/sim/overload_sim_test.cpp checks the rates and times."""
 
+import time
+
 import pytest
 
 from kit.deployment import DISK, deployments
@@ -12,6 +14,7 @@ from kit.uploads import (
     Backend,
     check_that_devices_of_both_nodes_pass_their_uploads,
     check_that_devices_pass_the_uploads,
+    fill_until_gated,
     repeating,
     upload,
     waiting_at_gate,
@@ -81,21 +84,30 @@ def test_an_excluded_subscriber_does_not_set_the_pace(deploy, who, clean):
         wait_until(lambda: any(n.api.metrics()[dropped] for n in (near, far)), every=0.3)
 
 
+def start_with_receiver(deploy, topics, messages_max):
+    """Returns the node, and the name of the gate: that of a session, or of a declared group."""
+    groups = [{"group": "pool", "filters": ["up/#"]}] if topics.startswith("$share/") else []
+    limits = {"queue_messages_max": messages_max, "inflight_max": messages_max // 20}
+    node = deploy.single({"limits": limits, "topics": {"shared_groups": groups}})
+    return node, topics if groups else "backend"
+
+
 @deployments(DISK)
 @pytest.mark.parametrize("kill", [True, False])
 @pytest.mark.parametrize("topics", ["up/#", "$share/pool/up/#"])
 def test_gateways_that_return_before_their_backend_lose_nothing(deploy, topics, kill):
-    groups = [{"group": "pool", "filters": ["up/#"]}] if topics.startswith("$share/") else []
-    limits = {"queue_messages_max": 4000, "inflight_max": 200}
-    node = deploy.single({"limits": limits, "topics": {"shared_groups": groups}})
-    receiver = topics if groups else "backend"
-    backend, gateway = Backend(node), Wire.open(node.port, "gateway")
+    node, receiver = start_with_receiver(deploy, topics, 4000)
+    backend = Backend(node)
     backend.wire.subscribe(topics, 1)
-    with repeating(backend.step):
-        for _ in range(5):
-            upload(gateway)
-    gateway.send(BURST)
-    wait_until(lambda: waiting_at_gate(node, receiver))
+    gateways = [Wire.open(node.port, f"gateway{n}") for n in range(9)]
+    gateways[0].send(BURST + BURST)
+    fill_until_gated(gateways[0], node, receiver)
+    for gateway in gateways[1:]:
+        gateway.send(BURST)
+    backend.began = time.monotonic()
+    while backend.taken < 3000:
+        backend.step()
+    assert waiting_at_gate(node, receiver)
     node.kill9() if kill else node.stop()
     node.start()
 
@@ -110,10 +122,11 @@ def test_gateways_that_return_before_their_backend_lose_nothing(deploy, topics, 
 
 @deployments(DISK)
 @pytest.mark.parametrize("is_connected", [True, False])
-def test_a_stuck_device_slows_nobody_after_a_restart(deploy, is_connected):
-    node = deploy.single({"limits": {"queue_messages_max": 400, "inflight_max": 10}})
+@pytest.mark.parametrize("topics", ["up/#", "$share/pool/up/#"])
+def test_a_stuck_subscriber_slows_nobody_after_a_restart(deploy, topics, is_connected):
+    node, _ = start_with_receiver(deploy, topics, 400)
     device = Wire.open(node.port, "device", clean=False)
-    device.subscribe("up/#", 1)
+    device.subscribe(topics, 1)
     if not is_connected:
         device.go_offline()
     upload(Wire.open(node.port, "gateway"))

@@ -53,26 +53,28 @@ void queue_directory::release(uint64_t queue, const group_name& g) {
   if (h.groups.empty()) held_.erase(queue);
 }
 
-void queue_directory::add_records(holders& h, bool is_declared, store::request& to) const {
+void queue_directory::add_records(holders& h, bool is_declared, bool sets_rate,
+                                  store::request& to) const {
   h.has_session = false;
-  to.changes.push_back(
-      store::put_head(to.queue, store::head_for_groups(node_.name, to.queue, is_declared)));
+  store::head head = store::head_for_groups(node_.name, to.queue, is_declared);
+  head.sets_rate = sets_rate;
+  to.changes.push_back(store::put_head(to.queue, head));
   core::subscription all;
   all.options.qos = 2;
   for (const auto& [text, uses] : h.groups)
     to.changes.push_back(store::put_subscription(to.queue, text, all));
 }
 
-void queue_directory::store_for_groups(uint64_t queue, bool is_declared) {
+void queue_directory::store_for_groups(uint64_t queue, bool is_declared, bool sets_rate) {
   store::request r{.queue = queue};
   const std::lock_guard lock(mutex_);
-  add_records(held_.at(queue), is_declared, r);
+  add_records(held_.at(queue), is_declared, sets_rate, r);
   node_.disk->write(std::move(r));
 }
 
 void queue_directory::end_session(store::request r) {
   const std::lock_guard lock(mutex_);
-  if (const auto h = held_.find(r.queue); h != held_.end()) add_records(h->second, false, r);
+  if (const auto h = held_.find(r.queue); h != held_.end()) add_records(h->second, false, false, r);
   node_.disk->write(std::move(r));
 }
 

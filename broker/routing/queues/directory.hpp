@@ -45,7 +45,7 @@ class queue_directory {
   void hold(uint64_t queue, const group_name& g);
   void release(uint64_t queue, const group_name& g);
   // Stores a held number that belongs to no session. `is_declared`: as in store::is_declared().
-  void store_for_groups(uint64_t queue, bool is_declared);
+  void store_for_groups(uint64_t queue, bool is_declared, bool sets_rate = false);
   // Writes the request that deletes a session. If its number is held, that stays in the store.
   void end_session(store::request r);
 
@@ -58,7 +58,7 @@ class queue_directory {
     std::map<std::string, size_t> groups;  // by "$share/name/filter"
     bool has_session = true;
   };
-  void add_records(holders& h, bool is_declared, store::request& to) const;
+  void add_records(holders& h, bool is_declared, bool sets_rate, store::request& to) const;
 
   routing_context& node_;
   std::atomic<size_t> open_{0};

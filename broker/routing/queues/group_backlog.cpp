@@ -37,8 +37,14 @@ uint64_t group_backlog::own_queue(bool is_declared) {
     node_.queues->hold(own_->queue, group_);
   }
   own_->is_declared = is_declared;
-  node_.queues->store_for_groups(own_->queue, is_declared);
+  node_.queues->store_for_groups(own_->queue, is_declared, own_->sets_rate);
   return own_->queue;
+}
+
+void group_backlog::store_sets_rate(bool sets_rate) {
+  if (!own_ || own_->sets_rate == sets_rate) return;
+  own_->sets_rate = sets_rate;
+  node_.queues->store_for_groups(own_->queue, own_->is_declared, sets_rate);
 }
 
 void group_backlog::add(core::delivery&& d) {

@@ -29,6 +29,7 @@ struct backlog_part {
   group_name group;
   uint64_t queue = 0;
   bool is_declared = false;               // as in store::is_declared()
+  bool sets_rate = false;                 // as in store::head
   std::deque<core::delivery> first = {};  // in front of `rest`
   core::long_queue rest = {};
 
@@ -53,6 +54,7 @@ class group_backlog {
   // -- messages come --
   // The queue number for new messages. The first call stores it, and later ones a changed flag.
   uint64_t own_queue(bool is_declared);
+  void store_sets_rate(bool sets_rate);  // with that number
   // Of a message that is stored under own_queue(). One that a member has had goes to the front.
   void add(core::delivery&& d);
   void reject(core::delivery&& d, reason why);

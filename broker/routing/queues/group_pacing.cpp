@@ -1,7 +1,6 @@
 #include "broker/routing/queues/group_pacing.hpp"
 
 #include <algorithm>
-#include <utility>
 
 #include "runtime/counters.hpp"
 
@@ -35,7 +34,7 @@ void group_pacing::update(const facts& f) {
                 .turns = home_.count().turns.value(),
                 .busy_ns = home_.count().busy_ns.value()});
   if (gate_) report(f);
-  if (std::exchange(resumes_, false) && f.length.exceeds(f.capacity / 4)) {
+  if (sets_rate_ && !gate_) {
     begin_gate(f);
     gate_->absence.resume();
   }
@@ -46,6 +45,9 @@ void group_pacing::update(const facts& f) {
     gate_.reset();
   }
   status_.lacks_room.store(gate_ && (f.lacks_room || f.length.exceeds(f.capacity)));
+  if (f.is_connected || !gate_)
+    sets_rate_ =
+        gate_ && gate_->listing.status().is_slowing && gate_->absence.may_stop_publishers();
   last_ = f;
   if (status_.publishers_wait.load()) release_publishers();
 }

@@ -34,8 +34,9 @@ class group_pacing {
   // Whether messages that do not fit may wait, because their publishers are slowed down.
   bool holds_publishers(bool is_connected) const;
   bool has_gate() const { return gate_.has_value(); }
-  // The node has started. Members may return later than publishers, so a long queue gets a gate.
-  void resume() { resumes_ = true; }
+  // As in store::head. If that was so when the last process ended, resume() restores the gate.
+  bool sets_rate() const { return sets_rate_; }
+  void resume() { sets_rate_ = true; }
   // After each change, and in each tick of the timer wheel while it has a gate.
   void update(const facts& f);
   // After update(), for an inbound rule whose batch is in the queue.
@@ -63,7 +64,7 @@ class group_pacing {
   core::client_pace pace_;
   std::optional<gate> gate_;
   facts last_;
-  bool resumes_ = false;  // in the next update()
+  bool sets_rate_ = false;
 };
 
 }  // namespace dunlin

@@ -163,6 +163,7 @@ void group_queue::run() {
                   .waits_for_members = waits_for_members,
                   .lacks_room = !arrivals_.empty(),
                   .gets_messages = wants_new_messages(false)});
+  backlog_.store_sets_rate(pacing_.sets_rate());
   for (const auto& [pause, cost] : std::exchange(rule_costs_, {})) pacing_.pause(pause, cost);
   const bool is_busy = pacing_.has_gate() || !arrivals_.empty() || members_.is_busy() ||
                        (is_connected && length().messages > 0);

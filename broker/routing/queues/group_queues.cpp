@@ -112,8 +112,9 @@ void group_queues::add(std::shared_ptr<backlog_part> part) {
 void group_queues::restore(std::shared_ptr<backlog_part> part) {
   home_.count().published.add(part->first.size() + part->rest.size());
   const uint32_t share = part->group.share();
+  const bool sets_rate = part->sets_rate;
   add(std::move(part));
-  all_.at(share).queue->resume_pacing();
+  if (sets_rate) all_.at(share).queue->resume_pacing();
 }
 
 void group_queues::take(uint32_t share, const member_report& r) {

@@ -21,7 +21,8 @@ void restore_parts(node_context& n, store::stored_session& s) {
       continue;
     }
     n.queues->hold(s.queue, g);
-    parts[g.share()].reset(new backlog_part{g, s.queue, store::is_declared(s.head)});
+    parts[g.share()].reset(
+        new backlog_part{g, s.queue, store::is_declared(s.head), s.head.sets_rate});
   }
   // The others were on their way to a session that has ended.
   for (core::long_queue::stored& m : s.waiting)

@@ -60,7 +60,8 @@ session& restore(registry& r, store::stored_session s) {
   e.will_keeper = registry_entry::no_client;
   session& made = *session_of(e.who);
   made.status().queue = s.queue;
-  made.status().sets_rate = s.head.sets_rate;
+  // In a cluster, its client may be served by another node by now.
+  made.status().sets_rate = s.head.sets_rate && !r.node().clustered;
   made.state().connected(s.head.expiry_s, s.head.user_name, nullptr);
   if (s.awaits_retained) made.deliveries().note_lost_retained();
   if (s.head.offline_since_ms == 0) {
