@@ -12,6 +12,20 @@ namespace dunlin {
 
 using core::flow_state;
 
+namespace {
+
+// Not inline, because its caller runs for each message, and seldom needs it.
+[[gnu::noinline]] bool receives_own(const core::session_state& state, std::string_view topic) {
+  const auto receives = [topic](const auto& entry) {
+    const std::string_view filter = entry.first.view();
+    const auto shared = mqtt::parse_shared(filter);
+    return !entry.second.options.no_local && mqtt::matches(shared ? shared->filter : filter, topic);
+  };
+  return std::ranges::any_of(state.subscriptions(), receives);
+}
+
+}  // namespace
+
 bool deliveries::has_local_queue() const {
   return !session_.status().is_stored() || !session_.storage().has_back_pressure();
 }
@@ -276,12 +290,7 @@ void deliveries::note_published(std::string_view topic) {
   const bool may_be_long = session_.status().last_flow() != flow_state::free ||
                            (state.shares() && state.to_client.in_flight() > 0);
   if (!may_be_long || (watch_ && watch_->feeds_itself)) return;
-  const auto receives = [topic](const auto& entry) {
-    const std::string_view filter = entry.first.view();
-    const auto shared = mqtt::parse_shared(filter);
-    return !entry.second.options.no_local && mqtt::matches(shared ? shared->filter : filter, topic);
-  };
-  if (std::ranges::any_of(state.subscriptions(), receives)) watch().feeds_itself = true;
+  if (receives_own(state, topic)) watch().feeds_itself = true;
 }
 
 void deliveries::note_held_packets(size_t count) {
