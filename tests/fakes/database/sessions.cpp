@@ -137,7 +137,7 @@ void tables::drop_queue(session& s) {
   note_session_end(s);
   std::vector<key> groups;
   std::erase_if(subscriptions_, [&](const auto& i) {
-    if (i.second.queue != s.queue) return false;
+    if (i.first.second != s.id) return false;
     if (i.second.is == subscription::kind::member) groups.push_back(i.first.first);
     return true;
   });
