@@ -87,16 +87,21 @@ def test_a_request_behind_a_subscribe_counts_after_the_close(nodes, ending):
     assert payloads(before_end(service)) == ([] if ending == "disconnect" else ["will"])
 
 
-def test_a_will_delay_runs_while_the_close_waits_for_a_subscribe(database, make_cluster):
+@pytest.mark.parametrize(("delay", "wait", "absence"), [(1, 4, 0), (7, 6.5, 4.5)])
+def test_a_will_delay_runs_while_the_close_waits_for_a_subscribe(
+    database, make_cluster, delay, wait, absence
+):
     first, second = make_cluster(2, database.config(lease_ms=30_000)).nodes
     service = clean(first, "service")
     service.subscribe("will", 1)
-    device = stored(first, "device", will={"topic": "will", "qos": 1, "props": {"will_delay": 1}})
+    will = {"topic": "will", "qos": 1, "props": {"will_delay": delay}}
+    device = stored(first, "device", will=will)
     second.freeze()
     device.send(subscribe(1, [("new/route", 1)], 5) + publish("request", "?", 5, 1, 2))
     device.close()
-    time.sleep(4)
+    time.sleep(wait)
     second.thaw()
+    time.sleep(absence)
     stored(first, "device").ping()
     assert service.take().topic == "will"
 

@@ -271,6 +271,8 @@ std::vector<int32_t> tables::release(int32_t n, const std::vector<inbox::release
       s.flags = r.flags;
       s.expiry_s = r.expiry_s;
       disconnected(s);
+      const int64_t delay_s = std::max<int64_t>(int64_t{s.will_delay_s} - r.will_waited_s, 0);
+      s.will_due = std::min(s.will_due, now_ms_ + delay_s * 1000);
       if ((s.flags & inbox::will_is_soft) != 0)
         s.will_due = std::max(s.will_due, now_ms_ + will_grace_ms);
     } else if (!s.expires) {

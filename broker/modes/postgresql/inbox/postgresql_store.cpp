@@ -226,7 +226,8 @@ void postgresql_store::release(std::vector<release_request> all, reply<release_r
             column<int32_t>(all, [](const request& r) { return r.finished.size(); })),
       named("finished_froms", std::move(finished_froms)),
       named("finished_tos", std::move(finished_tos)),
-      named("resumes", column<bytea, true>(all, &request::resume)));
+      named("resumes", column<bytea, true>(all, &request::resume)),
+      named("will_waits_s", column<int64_t>(all, &request::will_waited_s)));
   const auto decode = [ids = std::move(ids)](result_reader& in) {
     release_result r;
     for (auto i = static_cast<size_t>(in.int32()); i < ids.size(); ++i)

@@ -329,7 +329,8 @@ void session_link::release_if_done() {
                     .expiry_s = stored_ && (resumed_ || !is_discarded_) ? state.expiry_s() : 0,
                     .at = cursor_.at_release(state.to_client),
                     .routed = state.from_client.stored_qos2(),
-                    .finished = cursor_.finished_ranges(state.to_client)};
+                    .finished = cursor_.finished_ranges(state.to_client),
+                    .will_waited_s = static_cast<uint32_t>(closed_for_ms_ / 1000)};
   DUNLIN_INVARIANT(r.at.acked <= r.at.sent && r.at.sent <= r.at.next);
   r.resume = pack_resume_state(r.finished);
   r.flags = (session_.connects().out_of_step() ? out_of_step : 0) |

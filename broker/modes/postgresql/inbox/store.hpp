@@ -124,7 +124,8 @@ struct release_request {
   std::vector<uint16_t> routed = {};  // receipts
   // Finished behind an open exchange. The chunks that lie wholly within one range are deleted.
   std::vector<position_range> finished = {};
-  std::string resume = {};  // for the next owner; the database does not read it
+  std::string resume = {};     // for the next owner; the database does not read it
+  uint32_t will_waited_s = 0;  // the part of the will delay that has passed already
 };
 
 struct release_result {

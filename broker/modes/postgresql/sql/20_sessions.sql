@@ -363,12 +363,14 @@ END $$;
 
 -- `finished_counts` says how many of the finished ranges belong to each session.
 -- `will_grace_s`: with flag_will_is_soft(), the will waits at least this long for its client to return.
+-- `will_waits_s`: the part of each will delay that has passed already.
 -- Returns how many sessions it has reached in time, then the nodes that wait for them.
 CREATE FUNCTION release(n int, ids uuid[], claims bigint[], had_client bool[], keeps_will bool[],
                         expiries bigint[], flag_sets int[], acks bigint[], releases bigint[],
                         sents bigint[], routed_queues bigint[], routed_packets int[],
                         will_grace_s int, finished_counts int[], finished_froms bigint[],
-                        finished_tos bigint[], resumes bytea[]) RETURNS bytea
+                        finished_tos bigint[], resumes bytea[], will_waits_s bigint[] DEFAULT '{}')
+RETURNS bytea
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET enable_hashjoin = off
 SET enable_mergejoin = off SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
@@ -417,6 +419,7 @@ BEGIN
       s.resume := c.resume;
       s.released := greatest(s.released, c.released);
       s.sent := c.sent; s.flags := c.flags; s.expiry_s := c.expiry_s;
+      s.will_delay_s := greatest(s.will_delay_s - coalesce(will_waits_s[reached], 0), 0);
       s := disconnected(s);
       IF s.flags & flag_will_is_soft() <> 0 THEN s.will_due := greatest(s.will_due, after_grace); END IF;
     ELSIF s.expires IS NULL THEN  -- the client had given up, so it has not returned

@@ -195,7 +195,8 @@ class random_caller {
         from = to + 1;
       }
       all.back().resume = one_of({"", "state1", "state2"});
-      if (random_.one_in(20)) --all.back().of.claim;  // is ignored
+      if (random_.one_in(8)) all.back().will_waited_s = 1'000'000;  // so its will is due
+      if (random_.one_in(20)) --all.back().of.claim;                // is ignored
     }
     std::string line = "release wakes " +
                        node_names(ask<release_result>(&shared_store::release, all).waiting_nodes);
