@@ -59,10 +59,10 @@ class Scene:
             status, response = self.call(reload, node)
             assert status == 200, response
 
-    def restart(self, node, kill=False, first=None, without=None):
+    def restart(self, node, kill=False, first=None):
         """No bystander publishes and closes meanwhile, since chance would decide on its loss.
 
-        The node's other clients return after the client `first`. The client `without` stays away.
+        The node's other clients return after the client `first`.
         """
         self.is_restarting = True
         self.run(0.2)
@@ -70,8 +70,6 @@ class Scene:
         began = time.monotonic()
         self.call(node.kill9 if kill else node.stop)
         self.run(0.1)  # the clients notice it
-        if without:
-            without.leave()
         present = [c for c in self.clients if isinstance(c, Client) and c.connect_at is not None]
         later = [c for c in present if first and c is not first and c.port == node.port]
         for client in later:
