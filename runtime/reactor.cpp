@@ -80,7 +80,11 @@ bool reactor::turn(bool may_wait) {
   else
     sockets_.wait(0);
   if (sockets_.dispatch()) worked = true;
-  if (inbox_.take(actors_)) worked = true;
+  if (inbox_.take(actors_)) {
+    // The sender's turn may have begun after this one, and its times must not be in the future.
+    clock_.update();
+    worked = true;
+  }
   if (outboxes_.flush()) worked = true;
   // A PUBLISH goes from a session to a shard and on to a session: all within one turn.
   for (int round = 0; round < actor_rounds_max && run_actors(actors_.ready, actors_.ready.size());

@@ -1,5 +1,6 @@
 #include "broker/mqtt/message.hpp"
 
+#include <algorithm>
 #include <cstddef>
 #include <new>
 
@@ -21,7 +22,9 @@ size_t property_bytes(const message& m, const send_form& f) {
 
 uint32_t remaining_expiry_s(const message& m, uint64_t now_ms) {
   if (now_ms >= m.expires_ms()) return 0;
-  return static_cast<uint32_t>((m.expires_ms() - now_ms + 999) / 1000);
+  // The longest interval must not wrap if the publisher's clock was ahead of this one.
+  return static_cast<uint32_t>(
+      std::min<uint64_t>((m.expires_ms() - now_ms + 999) / 1000, UINT32_MAX));
 }
 
 uint32_t remaining_length(const message& m, version v, const send_form& f) {

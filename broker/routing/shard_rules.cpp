@@ -38,8 +38,8 @@ void shard::route_to_rule(rule_target& r, const publish_item& item, const core::
   d.born_ms = batch_ms_;
   if (m.expires_ms() != mqtt::message::never) {
     const uint64_t now = home().now_ms();
-    d.expiry_s =
-        static_cast<uint32_t>(m.expires_ms() > now ? (m.expires_ms() - now + 999) / 1000 : 0);
+    const uint64_t left_ms = m.expires_ms() - std::min(now, m.expires_ms());
+    d.expiry_s = static_cast<uint32_t>(std::min<uint64_t>((left_ms + 999) / 1000, UINT32_MAX));
   }
   if (!m.properties().empty()) {
     const auto props = mqtt::parse_forwarded(m.properties());

@@ -6,9 +6,11 @@
 #include <caf/all.hpp>
 
 #include <chrono>
+#include <functional>
 #include <future>
 #include <memory>
 #include <thread>
+#include <utility>
 
 #include "runtime/reactor.hpp"
 
@@ -42,6 +44,38 @@ TEST(ReactorWake, NoneOfTwoThreadsCallsIsMissed) {
   r->stop();
   EXPECT_EQ(one, calls);
   EXPECT_EQ(two, calls);
+}
+
+struct clock_reader : caf::resumable {
+  resume_result resume(caf::execution_unit*, size_t) override {
+    seen_ms = reactor::current()->now_ms();
+    return done;
+  }
+  void intrusive_ptr_add_ref_impl() override {}
+  void intrusive_ptr_release_impl() override {}
+
+  uint64_t seen_ms = 0;
+};
+
+// Otherwise a message's expiry interval grows on its way from one reactor to another.
+TEST(ReactorWake, AnActorThatIsWokenDuringATurnSeesTheTimeOfItsSender) {
+  caf::actor_system_config config;
+  config.set("scheduler.policy", caf::atom("sharing"));
+  caf::actor_system system{config};
+  uint64_t now_ms = 1;
+  clock_reader woken;
+  std::function<void()> after_reading;
+  const auto r = std::make_unique<reactor>(system, 0, [&] {
+    const uint64_t read_ms = now_ms;
+    if (after_reading) std::exchange(after_reading, {})();
+    return read_ms;
+  });
+  after_reading = [&] {
+    now_ms = 2;
+    std::thread([&] { r->exec_later(&woken); }).join();
+  };
+  r->run_until_idle();
+  EXPECT_EQ(woken.seen_ms, 2u);
 }
 
 }  // namespace

@@ -4,6 +4,7 @@
 
 #include "broker/mqtt/decode.hpp"
 #include "broker/mqtt/encode.hpp"
+#include "broker/mqtt/message.hpp"
 #include "tests/broker/mqtt/hex.hpp"
 
 namespace dunlin::mqtt {
@@ -86,6 +87,13 @@ TEST(Forwarded, AKeptBlockIsPureAndParses) {
   EXPECT_TRUE(again.payload_is_utf8);
   EXPECT_TRUE(again.has_user_properties);
   EXPECT_FALSE(again.message_expiry_interval);
+}
+
+TEST(Forwarded, TheLongestExpiryIntervalDoesNotWrapOnAnEarlierClock) {
+  const received r(from_hex("02 FF FF FF FF"));
+  std::string out;
+  encode(*message::make(r.value, 1001), version::v5, {.now_ms = 1000}, out);
+  EXPECT_EQ(to_hex(out), to_hex(r.bytes));
 }
 
 TEST(Forwarded, EncodingAReceivedPacketFiltersIt) {
