@@ -8,6 +8,7 @@ import os
 import subprocess
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -104,6 +105,26 @@ def test_a_will_delay_runs_while_the_close_waits_for_a_subscribe(
     time.sleep(absence)
     stored(first, "device").ping()
     assert service.take().topic == "will"
+
+
+def test_a_return_within_the_will_delay_counts_although_its_node_is_slow(database, make_cluster):
+    first, second, third = make_cluster(3, database.config(lease_ms=30_000)).nodes
+    service = clean(first, "service")
+    service.subscribe("will", 1)
+    device = stored(first, "device", will={"topic": "will", "qos": 1, "props": {"will_delay": 10}})
+    second.freeze()
+    device.send(subscribe(1, [("new/route", 1)], 5) + publish("request", "?", 5, 1, 2))
+    device.close()
+    time.sleep(7)
+    with ThreadPoolExecutor() as pool:
+        returned = pool.submit(stored, third, "device")
+        time.sleep(1)
+        third.freeze()
+        second.thaw()
+        time.sleep(6.5)
+        third.thaw()
+        returned.result().publish_acked("will", "end")
+    assert payloads(before_end(service)) == []
 
 
 @pytest.mark.parametrize("second", ["meter/1", "meter/+"])

@@ -323,6 +323,9 @@ void session_link::on(events::flushed) {
 void session_link::release_if_done() {
   core::session_state& state = session_.state();
   if (!phase_.release(state.from_client.unanswered() > 0 || command_writes_ > 0)) return;
+  // A client that has returned in time must not lose the race against the rest of its will delay.
+  const bool has_returned = order_.pending_end() == core::packet_order::ending::taken_over;
+  const uint64_t will_waited_s = has_returned ? 0 : closed_for_ms_ / 1000;
   release_request r{.of = granted_,
                     .keeps_will = row_has_will_,
                     .had_client = has_client_,
@@ -330,7 +333,7 @@ void session_link::release_if_done() {
                     .at = cursor_.at_release(state.to_client),
                     .routed = state.from_client.stored_qos2(),
                     .finished = cursor_.finished_ranges(state.to_client),
-                    .will_waited_s = static_cast<uint32_t>(closed_for_ms_ / 1000)};
+                    .will_waited_s = static_cast<uint32_t>(will_waited_s)};
   DUNLIN_INVARIANT(r.at.acked <= r.at.sent && r.at.sent <= r.at.next);
   r.resume = pack_resume_state(r.finished);
   r.flags = (session_.connects().out_of_step() ? out_of_step : 0) |
