@@ -55,8 +55,11 @@ int refused(const api::http_reply& r) {
   api::Error e;
   if (api::from_answer(r.body, e))
     std::cerr << "the node responded with " << r.status << '\n';
+  else if (e.hint().empty())
+    std::cerr << e.error() << '\n';
   else
-    std::cerr << e.error() << (e.hint().empty() ? "" : ". Hint: " + e.hint()) << '\n';
+    std::cerr << e.error() << (e.error().ends_with('.') ? "" : ".") << " Hint: " << e.hint()
+              << '\n';
   return failed;
 }
 
