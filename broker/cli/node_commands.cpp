@@ -180,6 +180,7 @@ int show_status(const node_command& c) {
   };
   s.received = more("dunlin_messages_received_total");
   s.sent = more("dunlin_messages_sent_total");
+  s.forgotten = total_of(after->body, "dunlin_messages_forgotten_total");
   std::cout << status_text(s);
   return ok;
 }

@@ -113,6 +113,9 @@ std::string status_text(const node_status& s) {
        number(s.received) + " from clients, " + number(s.sent) + " to clients"},
       {"retained messages", number(n.retained_messages())},
       {"memory", memory(n.overload())}};
+  if (s.forgotten > 0)
+    rows.push_back({"forgotten messages",
+                    number(s.forgotten) + ", unacknowledged; see limits.forget_waiting_after_ms"});
   if (n.roles() == "tried" || n.roles() == "none")  // version 0.2 does not say
     rows.push_back({"access", n.roles() == "tried" ? "roles are not enforced (access.enforce)"
                                                    : "everybody may do everything"});

@@ -15,6 +15,7 @@ struct node_status {
   api::Rules rules;
   std::optional<api::Cluster> cluster = {};  // none: the node is alone
   api::Troubles of_all_nodes = {};
+  double forgotten = 0;  // messages, since the node's start
 };
 
 // The sum of a metric over its labels, in the text of GET /metrics.

@@ -1,6 +1,7 @@
 """rules[].when_blocked: what publishers see at a full spool, and while a `delivered` rule lags."""
 
 import os
+import re
 import time
 from collections import Counter
 
@@ -10,7 +11,7 @@ from kit import wire
 from kit.deployment import POSTGRESQL, deployments
 from kit.mock_backends import MockWebhook
 from kit.node import free_ports, wait_until
-from kit.rules import FAST, await_rule, check
+from kit.rules import FAST, await_rule, check, command
 from kit.wire import Nothing
 
 pytestmark = pytest.mark.dunlin
@@ -72,6 +73,20 @@ def received(hook, last):
     """What the endpoint has accepted on `up`, once that includes `last`."""
     wait_until(lambda: last in hook.payloads(), what=f"{last[:20]!r} at the endpoint")
     return [m["payload"] for m in hook.accepted if m["topic"] == "up"]
+
+
+def test_the_status_and_the_metrics_count_forgotten_messages(make_site):
+    site = make_site({"forget_waiting_after_ms": 1}, when_blocked="wait")
+    site.fill_spool()
+    assert "forgotten" not in command(site.node, "status")
+    device = site.node.client("device")
+    for report in REPORTS:
+        device.publish("up", report, 1)
+    device.expect_nothing()
+    device.ping()
+    device.close()
+    wait_until(lambda: site.node.api.metrics()["dunlin_messages_forgotten_total", ()] == 10)
+    assert re.search(r"^forgotten messages +10,", command(site.node, "status"), re.MULTILINE)
 
 
 def test_with_wait_a_device_stays_connected_at_a_full_spool(make_site):
