@@ -301,7 +301,9 @@ def test_messenger(example, tmp_path, chromium):
         history = app.backend("/history", token=app.token("ann", "phone"))[1]
         assert {event["text"] for event in history} & {"secret", "yes"} == {"secret"}
         app.sign_in("bob", "phone", 0, expected="a deleted account")
-        assert not app.page.faults
+        # The node closes a deleted user's connections, while MQTT.js may still send on them.
+        late_send = "WebSocket is already in CLOSING or CLOSED state."
+        assert not [fault for fault in app.page.faults if fault != late_send]
     assert "Traceback" not in example.log()
 
 
