@@ -332,8 +332,8 @@ class random_caller {
                                 " claim ", name(i.claim)));
     for (const auto& [queue, taken] : short_of_room)
       owned.insert(absl::StrCat("short ", name(queue), "+", taken));
-    for (const int64_t queue : crowded) owned.insert("crowded " + name(queue));
-    for (const int64_t queue : skipped) owned.insert("skipped " + name(queue));
+    for (const int64_t queue : crowded) owned.insert(absl::StrCat("crowded ", name(queue)));
+    for (const int64_t queue : skipped) owned.insert(absl::StrCat("skipped ", name(queue)));
     for (const key& id : lagging) owned.insert("lagging " + name(id));
     std::vector<key> ids{group_key(filters[2]), group_key(filters[3])};
     for (const auto& [id, queue] : known_queues_) ids.push_back(id);
