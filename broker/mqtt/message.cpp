@@ -1,6 +1,5 @@
 #include "broker/mqtt/message.hpp"
 
-#include <algorithm>
 #include <cstddef>
 #include <new>
 
@@ -20,13 +19,6 @@ size_t property_bytes(const message& m, const send_form& f) {
   return n;
 }
 
-uint32_t remaining_expiry_s(const message& m, uint64_t now_ms) {
-  if (now_ms >= m.expires_ms()) return 0;
-  // The longest interval must not wrap if the publisher's clock was ahead of this one.
-  return static_cast<uint32_t>(
-      std::min<uint64_t>((m.expires_ms() - now_ms + 999) / 1000, UINT32_MAX));
-}
-
 uint32_t remaining_length(const message& m, version v, const send_form& f) {
   size_t topic = f.omit_topic ? 0 : m.topic().size();
   size_t n = 2 + topic + (f.qos ? 2 : 0) + m.payload().size();
@@ -41,7 +33,7 @@ void put_properties(const message& m, const send_form& f, writer& w) {
   w.varint(static_cast<uint32_t>(property_bytes(m, f)));
   if (m.expires_ms() != message::never) {
     w.u8(property::message_expiry_interval);
-    w.u32(remaining_expiry_s(m, f.now_ms));
+    w.u32(m.remaining_expiry_s(f.now_ms));
   }
   if (f.topic_alias) {
     w.u8(property::topic_alias);

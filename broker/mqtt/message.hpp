@@ -8,6 +8,7 @@
 //   encode(*m, version::v5, {.qos = 1, .packet_id = 7}, out);  // appends one PUBLISH
 #pragma once
 
+#include <algorithm>
 #include <atomic>
 #include <cstdint>
 #include <string>
@@ -75,6 +76,12 @@ class message {
   // When it expires, in milliseconds of the broker's clock; `never` without an expiry.
   uint64_t expires_ms() const { return expires_ms_; }
   bool expired(uint64_t now_ms) const { return now_ms >= expires_ms_; }
+  // Rounded up. The longest interval does not wrap if the publisher's clock was ahead of this one.
+  uint32_t remaining_expiry_s(uint64_t now_ms) const {
+    if (expired(now_ms)) return 0;
+    return static_cast<uint32_t>(
+        std::min<uint64_t>((expires_ms_ - now_ms + 999) / 1000, UINT32_MAX));
+  }
   // In a cluster: when the message was published, different for each message. The first shard or
   // registry that has a message stamps it, before anybody else sees it. 0: it has none.
   uint64_t stamp() const { return stamp_; }

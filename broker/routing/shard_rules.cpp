@@ -36,11 +36,7 @@ void shard::route_to_rule(rule_target& r, const publish_item& item, const core::
   d.qos = m.qos();
   d.retain = m.retain();
   d.born_ms = batch_ms_;
-  if (m.expires_ms() != mqtt::message::never) {
-    const uint64_t now = home().now_ms();
-    const uint64_t left_ms = m.expires_ms() - std::min(now, m.expires_ms());
-    d.expiry_s = static_cast<uint32_t>(std::min<uint64_t>((left_ms + 999) / 1000, UINT32_MAX));
-  }
+  if (m.expires_ms() != mqtt::message::never) d.expiry_s = m.remaining_expiry_s(home().now_ms());
   if (!m.properties().empty()) {
     const auto props = mqtt::parse_forwarded(m.properties());
     if (props.content_type) d.content_type = *props.content_type;
