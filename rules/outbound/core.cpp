@@ -83,7 +83,7 @@ void outbound_core::store(uint64_t ticket, std::string records, uint32_t count, 
   auto fault = check_store(records, count, overfills);
   if (fault == ec::spool_full) {
     note_error("the spool is full: " + std::to_string(options_.rule.spool_bytes_max()) +
-                   " bytes (spool_bytes_max) wait for the message queue",
+                   " bytes (spool_bytes_max) wait for the backend",
                now);
   } else if (fault == ec::none && short_of_space_ && !overfills && has_backlog(now)) {
     fault = ec::spool_full;
