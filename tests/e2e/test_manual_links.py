@@ -6,7 +6,7 @@ ROOT = Path(__file__).resolve().parents[2]
 LINK = re.compile(r"\bdocs/[\w/-]+\.md(?:#[\w-]+)?")
 SOURCES = ["broker/**/*.[ch]pp", "rules/**/*.[ch]pp", "load/**/*.[ch]pp", "console/*.js",
            "proto/*.proto", "k8s/**/*.yaml", "tools/*.sh", "tools/*.yaml"]
-# What the programs and alerts of releases 0.2 to 0.7 print. Never remove a line.
+# What the programs and alerts of releases 0.2 to 0.8 print. Never remove a line.
 RELEASED = """
     docs/access.md
     docs/cluster.md
@@ -24,8 +24,10 @@ RELEASED = """
     docs/operate/migration.md
     docs/operate/monitoring.md
     docs/operate/storage.md
+    docs/reference/rules.md
     docs/rules.md
     docs/security/access-control.md
+    docs/security/external-grants.md
     docs/security/rate-limits.md
     docs/start/installation.md
     docs/store.md

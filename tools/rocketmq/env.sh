@@ -66,7 +66,7 @@ rmq_fetch() {
   exec 8>"$to.lock"
   flock -w "$RMQ_FETCH_S" 8 || rmq_fail "another fetch holds $to.lock"
   if [ ! -e "$to/.complete" ]; then
-    echo "rocketmq: fetching jars into $to (once, about 100 MB)" >&2
+    echo "rocketmq: fetching jars into $to (once, about 130 MB)" >&2
     rm -rf "$to.tmp" && mkdir -p "$to.tmp"
     if ! timeout "$RMQ_FETCH_S" mvn -B -f "$pom" "$@" -DincludeScope=runtime \
       -DoutputDirectory="$to.tmp" dependency:copy-dependencies 2>&1 | tee "$to.log" |
