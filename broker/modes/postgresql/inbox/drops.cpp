@@ -1,10 +1,9 @@
 #include "broker/modes/postgresql/inbox/drops.hpp"
 
-#include <absl/strings/escaping.h>
-
 #include <algorithm>
 #include <utility>
 
+#include "base/hex.hpp"
 #include "base/log.hpp"
 #include "broker/operate/database_facts.hpp"
 #include "broker/operate/history/observer.hpp"
@@ -95,7 +94,7 @@ void drops::settled(const settled_drops& result) {
     counters.dropped[metrics::drop_reason::session_ended].add(s.messages);
     if (!s.client_id.empty()) record(s);
     if (s.reason.starts_with(purge_prefix))
-      log_purge(absl::HexStringToBytes(s.reason.substr(purge_prefix.size())), s.messages);
+      log_purge(from_hex(s.reason.substr(purge_prefix.size())), s.messages);
   }
 }
 
