@@ -67,7 +67,7 @@ beside_release() { # version
   local kept
   kept=$(tests/released.sh "$1") || return
   RELEASED_PROGRAM=$kept/dunlin DUNLIN_BIN=$bin/../broker/dunlin "$(tests/e2e/venv.sh)" -m pytest -q \
-    tests/e2e/test_{released{,_load},postgresql_{upgrade,heartbeat,protections,wrong_database},{grants,receipts,rocketmq,rules}_upgrade,helm_chart,when_blocked}.py
+    tests/e2e/test_{released{,_load},postgresql_{upgrade,heartbeat,protections,wrong_database},{receipts,rocketmq}_upgrade,helm_chart,when_blocked}.py
 }
 compare_with_release() { # version
   local kept

@@ -24,6 +24,7 @@ from kit.helm import (
     template,
     variables_of,
 )
+from kit.releases import RELEASED_VERSION
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(240)]  # the first test installs Helm
 COMPONENTS = sorted(folder.name for folder in (ROOT / "k8s/components").iterdir())
@@ -57,13 +58,6 @@ def test_the_template_is_what_its_script_writes():
     assert written == (CHART / "templates/dunlin.yaml").read_text(), (
         "run $(tests/e2e/venv.sh) k8s/chart.py > k8s/chart/templates/dunlin.yaml"
     )
-
-
-def without_spread_by_revision(made):
-    """The one change of 0.8."""
-    for constraint in pod_of(made).get("topologySpreadConstraints", []):
-        constraint.pop("matchLabelKeys", None)
-    return made
 
 
 def normalized(value):
@@ -103,10 +97,6 @@ def test_the_chart_has_what_the_manifests_have(overlay, tmp_path):
     assert normalized(made) == normalized(wanted)
 
 
-CHART_0_4 = ROOT / "tests/k8s/chart-0.4.0.tgz"
-CHART_0_5 = ROOT / "tests/k8s/chart-0.5.0.tgz"
-CHART_0_6 = ROOT / "tests/k8s/chart-0.6.0.tgz"
-RELEASES = {"0.5.0": CHART_0_5, "0.6.0": CHART_0_6, "0.7.0": RELEASED_CHART}
 RELEASED_VALUES = [
     {},
     {"components": [], "image": "registry.example:5000/dunlin:1", "storage": "5Gi"},
@@ -146,46 +136,19 @@ def production_values_of(released):
     return yaml.safe_load(re.search(r"```yaml(.*?)```", readme, re.S)[1])
 
 
-@pytest.mark.parametrize(
-    "release, archive, values",
-    [
-        (release, archive, values)
-        for release, archive in RELEASES.items()
-        for values in (*RELEASED_VALUES, production_values_of(archive))
-    ],
-)
-def test_released_values_give_the_objects_of_their_release(release, archive, values, tmp_path):
+@pytest.mark.parametrize("values", [*RELEASED_VALUES, production_values_of(RELEASED_CHART)])
+def test_released_values_give_the_objects_of_the_last_release(values, tmp_path):
     """Only the version may differ."""
     version = yaml.safe_load((CHART / "Chart.yaml").read_text())["appVersion"]
 
     def comparable(chart):
-        made = without_spread_by_revision(render(chart, **values))
+        made = render(chart, **values)
         made.get("Secret dunlin-cluster", {}).pop("data", None)  # random
-        return json.loads(json.dumps(made).replace(version, release))
+        return json.loads(json.dumps(made).replace(version, RELEASED_VERSION))
 
-    released = comparable(archive)
-    for chart in (CHART, with_defaults_of(archive, tmp_path)):
+    released = comparable(RELEASED_CHART)
+    for chart in (CHART, with_defaults_of(RELEASED_CHART, tmp_path)):
         assert comparable(chart) == released
-
-
-@pytest.mark.parametrize("values", RELEASED_VALUES)
-def test_released_values_give_the_objects_of_0_4(values, tmp_path):
-    """Only labels, the default image and the autoscaler's connection target may differ."""
-
-    def comparable(made):
-        made.get("Secret dunlin-cluster", {}).pop("data", None)  # random
-        pop_connection_target(without_spread_by_revision(made))
-        if "image" not in values:
-            del pod_of(made)["containers"][0]["image"]
-        return made
-
-    released = comparable(render(CHART_0_4, **values))
-    labels = {name: o["metadata"].pop("labels", {}) for name, o in released.items()}
-    for chart in (CHART, with_defaults_of(CHART_0_4, tmp_path)):
-        made = comparable(render(chart, **values))
-        for name, one in made.items():
-            assert labels[name].items() <= one["metadata"]["labels"].items()
-        assert without_chart_labels(made) == released
 
 
 @pytest.mark.parametrize(

@@ -6,13 +6,11 @@ import pytest
 
 from kit.node import wait_until
 from kit.postgresql import TEST_SETTINGS
-from kit.postgresql_nodes import await_refusal, member
+from kit.postgresql_nodes import member
 from kit.releases import RELEASED
 from kit.sessions import clean, offline, stored
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(150)]
-
-JOIN_AS_0_4 = "INSERT INTO dunlin.node(name) VALUES ('old')"
 
 
 def test_sessions_move_on_after_a_short_lease(database, make_cluster):
@@ -39,19 +37,6 @@ def test_each_node_is_expelled_after_its_own_lease(database, make_node):
     seconds = dict(line.split("|") for line in database.sql(ended).splitlines())
     assert list(seconds) == ["short", "old"]
     assert float(seconds["short"]) >= 1.249 and float(seconds["old"]) >= 4.999
-
-
-def test_a_long_lease_and_a_node_of_0_4_exclude_each_other(database, make_node):
-    make_node(database.config()).stop()
-    database.sql(JOIN_AS_0_4)
-    node = member(make_node, "long", database.config(lease_ms=4001))
-    await_refusal(node, "store.postgresql.lease_ms is above 4 s, but node old runs release 0.4")
-    database.sql("UPDATE dunlin.node SET expelled = true, expelled_at = now()")
-    node.await_ready()
-    with pytest.raises(AssertionError, match="node long has a lease above 4 s"):
-        database.sql(JOIN_AS_0_4)
-    node.stop()
-    database.sql(JOIN_AS_0_4)
 
 
 @pytest.mark.skipif(not RELEASED, reason="RELEASED_PROGRAM is not set")

@@ -1,4 +1,4 @@
-"""What was written for a released version, and what it has stored, works with this one.
+"""What a released version has stored opens with this one.
 
 RELEASED_PROGRAM names a program of a release, to which somebody may have to go back: it has to
 open what this one stores, too, and its nodes and commands have to work with those of this version.
@@ -42,10 +42,6 @@ def run(script, *arguments, seconds=300):
     assert done.returncode == 0, done.stdout + done.stderr
 
 
-def test_what_was_written_for_a_released_version_works(dunlin_bin):
-    run("suite.py", dunlin_bin)
-
-
 @pytest.mark.parametrize("ended", ["stop", "kill"])
 @pytest.mark.parametrize("version", ["0.1", "0.2", "0.3"])
 def test_data_of_a_released_version_are_opened(dunlin_bin, tmp_path, version, ended):
@@ -61,10 +57,6 @@ def test_data_and_sessions_of_a_release_are_opened(dunlin_bin, tmp_path, version
         archive.extractall(tmp_path)
     script = "open_sessions.py" if folder.startswith("sessions") else "open.py"
     run(script, dunlin_bin, tmp_path / folder)
-
-
-def test_every_interface_of_0_3_is_still_there(dunlin_bin):
-    run("compare.py", dunlin_bin)
 
 
 @needs_released

@@ -7,6 +7,7 @@ import yaml
 
 from devices import Devices
 from kit.helm import CHART, RELEASED_CHART
+from kit.releases import RELEASED_VERSION
 from kit.history import Fleet
 from kit.node import wait_until
 from kit.wire import Wire
@@ -20,7 +21,7 @@ CURRENT = yaml.safe_load((CHART / "Chart.yaml").read_text())["appVersion"]
 def install(release, pods, **values):
     release.helm("install", RELEASED_CHART, resources=SMALL, **values)
     release.await_rollout(pods)
-    assert release.versions() == {"0.7.0"}
+    assert release.versions() == {RELEASED_VERSION}
 
 
 def change(release, pods, version, *command, **values):
@@ -65,7 +66,7 @@ def test_a_postgresql_cluster_is_upgraded_and_rolled_back(release, postgresql):
         fleet.start()
         change(release, 3, CURRENT, "upgrade", CHART, "--reuse-values", **added)
         fleet.await_progress()
-        change(release, 3, "0.7.0", "rollback")
+        change(release, 3, RELEASED_VERSION, "rollback")
         assert fleet.finish() == []
     finally:
         fleet.ended.set()
@@ -85,6 +86,6 @@ def test_nodes_with_volumes_are_upgraded_and_rolled_back(release, values, pods, 
     with Devices(release.address()) as devices:
         change(release, pods, CURRENT, "upgrade", CHART, "--reuse-values")
         await_progress()
-        change(release, pods, "0.7.0", "rollback")
+        change(release, pods, RELEASED_VERSION, "rollback")
         await_progress()
     devices.check(disconnects_max=2 * pods, offline_max=offline_max)

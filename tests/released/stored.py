@@ -1,4 +1,4 @@
-"""The configuration and the MQTT 5 client of fill_sessions.py, open_sessions.py and offers.py."""
+"""The configuration and the MQTT 5 client of fill_sessions.py and open_sessions.py."""
 
 import base64
 import hashlib

@@ -12,7 +12,7 @@ import yaml
 
 ROOT = Path(__file__).resolve().parents[3]
 CHART = ROOT / "k8s/chart"
-RELEASED_CHART = ROOT / "tests/k8s/chart-0.7.0.tgz"
+RELEASED_CHART = ROOT / "tests/released/chart.tgz"
 WITHOUT_MICROMAMBA = 3
 # The values in the README.
 PRODUCTION = yaml.safe_load(
