@@ -161,20 +161,22 @@ sanitized_end_to_end() { # part, options of pytest...
 }
 sanitized() { # part
   if [ "$1" = unit ]; then
-    local targets=(//tests/... -//tests/{load,bench}/...)
+    local targets=(//tests/... -//tests/{unit/load,bench}/...)
     # The other tests have one thread. The RocketMQ client runs on gRPC, which is not instrumented.
     [ "$sanitizer" != tsan ] ||
-      targets=(//tests/{broker/{core,guard,node,modes/disk/store},e2e,net,rules,runtime,storage}/... -//tests/rules/rocketmq/...)
+      targets=(//tests/e2e/... //tests/unit/{broker/{core,guard,node,modes/disk/store},net,rules,runtime,storage}/...
+        -//tests/unit/rules/rocketmq/...)
     bazel_test "unit-$sanitizer" "${sanitizer_options[@]}" -- "${targets[@]}" //tests/bench:smoke_test
     return
   fi
   build "programs-$sanitizer" "${sanitizer_options[@]}" "${PROGRAMS[@]}"
   case $1 in
     node) # without the client libraries, and the tests that measure time on the machine
-      sanitized_end_to_end node tests/e2e --ignore-glob='*/test_postgresql*' \
-        --ignore=tests/e2e/test_{real_clients,guides,monitoring,slowloris,hostile,cluster_faults}.py
+      sanitized_end_to_end node tests/e2e --ignore=tests/e2e/postgresql \
+        --ignore=tests/e2e/{mqtt/test_real_clients,manual/test_guides,operate/test_monitoring}.py \
+        --ignore=tests/e2e/{limits/test_{slowloris,hostile},cluster/test_cluster_faults}.py
       ;;
-    postgresql) sanitized_end_to_end postgresql tests/e2e/test_postgresql*.py ;;
+    postgresql) sanitized_end_to_end postgresql tests/e2e/postgresql ;;
   esac
 }
 

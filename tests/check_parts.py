@@ -41,7 +41,7 @@ def unassigned_files() -> set[str]:
 
 
 def known_tests() -> set[str]:
-    """Bazel's labels, and pytest's tests as its reports name them: e2e.test_basic.test_ping[4]"""
+    """Bazel's labels, and pytest's tests as in its reports: e2e.mqtt.test_basic.test_ping[4]"""
     (python,) = lines_of("tests/e2e/venv.sh")
     options = "-c tests/e2e/pytest.ini --rootdir=tests -p no:cacheprovider --collect-only -q"
     found = set(query("tests(//...) except attr(tags, no-database, //tests/sim/...)"))

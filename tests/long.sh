@@ -59,7 +59,7 @@ seeds() { # count, command...: each time with other random numbers; the test pri
 }
 new_seed() {
   local files
-  mapfile -t files < <(git grep -l kit.seed -- 'tests/crash/test_*' 'tests/e2e/test_*')
+  mapfile -t files < <(git grep -l kit.seed -- 'tests/crash/test_*' 'tests/e2e/*/test_*')
   run_bazel test --test_env=DUNLIN_SEED="$E2E_SEED" //tests/... &&
     DUNLIN_BIN=$bin/../broker/dunlin E2E_STRICT=1 "$(tests/e2e/venv.sh)" -m pytest -c tests/e2e/pytest.ini --rootdir=tests -q "${files[@]}"
 }
@@ -67,7 +67,8 @@ beside_release() { # version
   local kept
   kept=$(tests/released.sh "$1") || return
   RELEASED_PROGRAM=$kept/dunlin DUNLIN_BIN=$bin/../broker/dunlin "$(tests/e2e/venv.sh)" -m pytest -q \
-    tests/e2e/test_{released{,_load},postgresql_{upgrade,heartbeat,protections,wrong_database},{receipts,rocketmq}_upgrade,helm_chart,when_blocked}.py
+    tests/e2e/install/test_{released{,_load},helm_chart}.py tests/e2e/postgresql/test_postgresql_{upgrade,heartbeat,protections,wrong_database}.py \
+    tests/e2e/commands/test_receipts_upgrade.py tests/e2e/rules/test_{rocketmq_upgrade,when_blocked}.py
 }
 compare_with_release() { # version
   local kept
@@ -131,23 +132,23 @@ long_round() { # name
     history) DUNLIN_SEED=$E2E_SEED SIM_SEEDS=5000 "$bin/sim/random_history_sim_test" --gtest_filter='*.Postgresql' ;;
     unsettled) DUNLIN_SEED=$E2E_SEED SIM_SEEDS=1000 "$bin/sim/unsettled_sim_test" ;;
     admission) "$bin/sim/admission/matrix_test" ;;
-    contract) DUNLIN_BIN=$bin/../broker/dunlin CONTRACT_CALLS=50000 "$(tests/e2e/venv.sh)" -m pytest tests/e2e/test_postgresql_contract.py -q ;;
-    commands) DUNLIN_BIN=$bin/../broker/dunlin COMMANDS=100000 "$(tests/e2e/venv.sh)" -m pytest tests/e2e/test_receipts_faults.py -v -s ;;
+    contract) DUNLIN_BIN=$bin/../broker/dunlin CONTRACT_CALLS=50000 "$(tests/e2e/venv.sh)" -m pytest tests/e2e/postgresql/test_postgresql_contract.py -q ;;
+    commands) DUNLIN_BIN=$bin/../broker/dunlin COMMANDS=100000 "$(tests/e2e/venv.sh)" -m pytest tests/e2e/commands/test_receipts_faults.py -v -s ;;
     fleet) fleet ;;
-    membership) DUNLIN_SEED=$E2E_SEED MEMBERSHIP_RUNS=1000 "$bin/cluster/membership_sim_test" --gtest_filter='*200*' ;;
+    membership) DUNLIN_SEED=$E2E_SEED MEMBERSHIP_RUNS=1000 "$bin/unit/cluster/membership_sim_test" --gtest_filter='*200*' ;;
     faults) tests/e2e/cluster_night.sh 30 ;;
     crash) DUNLIN_BIN=$bin/../broker/dunlin CRASH_ROUNDS=200 "$(tests/e2e/venv.sh)" -m pytest tests/crash -q -k acknowledged ;;
     damage) DUNLIN_BIN=$bin/../broker/dunlin DAMAGE_EVERY_FILE=1 "$(tests/e2e/venv.sh)" -m pytest tests/crash/test_damage.py -q ;;
     rocketmq) tests/e2e/faults_30s.sh ;;
     rocketmq-5.4) RMQ_VERSION=5.4.0 ./test.sh main-job backends ;;
     queue) tests/e2e/rocketmq_queue.sh ;;
-    connectors) DUNLIN_BIN=$bin/../broker/dunlin E2E_STRICT=1 E2E_OUTAGE_SECONDS=30 "$(tests/e2e/venv.sh)" -m pytest tests/e2e/test_connectors_contract.py -q ;;
+    connectors) DUNLIN_BIN=$bin/../broker/dunlin E2E_STRICT=1 E2E_OUTAGE_SECONDS=30 "$(tests/e2e/venv.sh)" -m pytest tests/e2e/rules/test_connectors_contract.py -q ;;
     kubernetes) tests/k8s/run.sh ;;
     patroni) tools/setup.sh patroni && availability test_patroni.py ;;
     isolation) availability test_isolation.py ;;
     overload) availability test_overload.py && availability test_publish_admission.py ;;
     soak) availability test_soak.py ;;
-    churn) DUNLIN_BIN=$bin/../broker/dunlin E2E_STRICT=1 CHURN_SECONDS=${CHURN_SECONDS:-1800} "$(tests/e2e/venv.sh)" -m pytest tests/e2e/test_{churn,cleanup}.py -v -s ;;
+    churn) DUNLIN_BIN=$bin/../broker/dunlin E2E_STRICT=1 CHURN_SECONDS=${CHURN_SECONDS:-1800} "$(tests/e2e/venv.sh)" -m pytest tests/e2e/limits/test_{churn,cleanup}.py -v -s ;;
     debian12 | debian13) tests/fresh_system.sh "${1#debian}" ;;
     debian-testing) tests/fresh_system.sh testing ;;
     released) released 0.7 ;;
@@ -163,7 +164,7 @@ trap 'end_stage; exit 130' HUP INT TERM
 export E2E_SEED=${E2E_SEED:-$((RANDOM * 32768 + RANDOM))}
 say "E2E_SEED=$E2E_SEED"
 tools/setup.sh build test </dev/null || fail "set-up"
-stage build 3600 run_bazel build //broker:dunlin //load:dunlin-load //tests/{model:model_test,sim:random_sim_test,sim:random_history_sim_test,sim:unsettled_sim_test,sim/admission:matrix_test,history:check,unsettled:drive,broker/modes/postgresql/inbox:contract,broker/commands:random_transitions,cluster:membership_sim_test} ||
+stage build 3600 run_bazel build //broker:dunlin //load:dunlin-load //tests/{model:model_test,sim:random_sim_test,sim:random_history_sim_test,sim:unsettled_sim_test,sim/admission:matrix_test,history:check,unsettled:drive,unit/broker/modes/postgresql/inbox:contract,unit/broker/commands:random_transitions,unit/cluster:membership_sim_test} ||
   fail "the build"
 bin=$(bazel_info bazel-bin)/tests
 passed=0 failed=0

@@ -9,6 +9,6 @@ prefix=/var/tmp/dunlin-newest-postgresql-$(id -u)
   micromamba create --yes --quiet --prefix "$prefix" --override-channels --channel conda-forge postgresql
 "$prefix/bin/postgres" --version
 python=$(tests/e2e/venv.sh)
-POSTGRESQL_NEXT_BIN=$prefix/bin "$python" -m pytest -q "$@" tests/e2e/test_postgresql_restore.py \
+POSTGRESQL_NEXT_BIN=$prefix/bin "$python" -m pytest -q "$@" tests/e2e/postgresql/test_postgresql_restore.py \
   -k 'migration or major_upgrade'
-POSTGRESQL_BIN=$prefix/bin "$python" -m pytest -q "$@" tests/e2e/test_postgresql*.py
+POSTGRESQL_BIN=$prefix/bin "$python" -m pytest -q "$@" tests/e2e/postgresql

@@ -23,10 +23,10 @@ declare -A PACKAGES=( # groups of tools/setup.sh, besides build and e2e
 )
 # What the end-to-end tests of the second tier run.
 PROGRAMS=(//broker:dunlin //load:dunlin-load
-  //tests/{history:check,unsettled:drive,broker/modes/postgresql/inbox:contract,broker/commands:random_transitions})
-UNIT_TESTS=(//tests/... -//tests/{bench,fuzz,load}/...)
+  //tests/{history:check,unsettled:drive,unit/broker/modes/postgresql/inbox:contract,unit/broker/commands:random_transitions})
+UNIT_TESTS=(//tests/... -//tests/{bench,fuzz,unit/load}/...)
 NO_DATABASE_SIMULATIONS='RandomHistory.Memory*:RandomHistory.DiskNoFaults:RandomHistory.DiskOneFault:RandomHistory.DiskOverlapping'
-MQTT_FILES=(tests/e2e/test_{conformance_*,basic,mqtt5,session,routing,topics}.py)
+MQTT_FILES=(tests/e2e/mqtt/test_{conformance_*,basic,mqtt5,session,routing,topics}.py)
 
 fetch_rocketmq() {
   ((quick)) && return
@@ -76,13 +76,13 @@ run_java_tests() {
   local later=()
   build_programs
   if selected unit; then later+=("${UNIT_TESTS[@]}"); fi
-  if selected load; then later+=(//tests/{bench,load}/...); fi
+  if selected load; then later+=(//tests/{bench,unit/load}/...); fi
   if selected fuzz; then later+=(//tests/fuzz/...); fi
   ((${#later[@]} == 0)) || compile_ahead "${later[@]}"
   if selected backends; then
     end_to_end backends "$(selection_of main-job backends)" tests/e2e
   else
-    end_to_end main-job "part(name='main-job')" tests/e2e/test_main_job.py
+    end_to_end main-job "part(name='main-job')" tests/e2e/rules/test_main_job.py
   fi
   stop_compiling
 }
@@ -129,7 +129,7 @@ run_part() { # part
       bazel_test simulations --test_arg="--gtest_filter=-$NO_DATABASE_SIMULATIONS" \
         //tests/model/... //tests/sim:{random_history,unsettled}_sim_test //tests/sim/admission:matrix_test
       ;;
-    load) bazel_test load //tests/{bench,load}/... ;;
+    load) bazel_test load //tests/{bench,unit/load}/... ;;
     features | packaging) run_pool ;;
     clients)
       run_pool
@@ -149,7 +149,7 @@ run_part() { # part
       end_to_end "$1" "part(name='$1')" tests/crash tests/e2e
       ;;
     fuzz-asan) # bazel-bin keeps pointing to the optimized build
-      bazel_test fuzz-asan "${sanitizer_options[@]}" --nobuild_tests_only --symlink_prefix=/ //tests/broker/mqtt/... //tests/fuzz/...
+      bazel_test fuzz-asan "${sanitizer_options[@]}" --nobuild_tests_only --symlink_prefix=/ //tests/unit/broker/mqtt/... //tests/fuzz/...
       ;;
   esac
 }

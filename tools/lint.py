@@ -31,7 +31,7 @@ ROOT = Path(__file__).resolve().parent.parent
 BASELINE = ROOT / "tools/lint_baseline.txt"
 
 TIDY = "clang-tidy-22"  # earlier versions also analyze the system headers, which is slow
-TIDY_SINCE = "a08bbf5c"  # version 0.7
+TIDY_SINCE = (ROOT / "tests/released/last_release.txt").read_text().split()[1]
 TIDY_CLEAN = Path(os.environ.get("DUNLIN_CACHE", Path.home() / ".cache/dunlin")) / "clang-tidy"
 
 Changes = dict[str, list[list[int]]]  # the first and last lines of each change, by file

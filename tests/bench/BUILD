@@ -23,7 +23,7 @@ dunlin_binary(
     srcs = ["codec_bench.cpp"],
     deps = [
         "//broker/mqtt",
-        "//tests/broker/mqtt:allocations",
+        "//tests/unit/broker/mqtt:allocations",
         "//third_party:benchmark",
     ],
 )

@@ -7,7 +7,7 @@
 #include "broker/mqtt/decode.hpp"
 #include "broker/mqtt/encode.hpp"
 #include "broker/mqtt/properties.hpp"
-#include "tests/broker/mqtt/allocations.hpp"
+#include "tests/unit/broker/mqtt/allocations.hpp"
 
 namespace dunlin::mqtt {
 namespace {

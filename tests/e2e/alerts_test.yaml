@@ -1,4 +1,4 @@
-# Makes every alert of k8s/monitoring/alerts.yaml fire once, and none while all is well. tests/e2e/test_monitoring.py writes rules.yaml beside a
+# Makes every alert of k8s/monitoring/alerts.yaml fire once, and none while all is well. tests/e2e/operate/test_monitoring.py writes rules.yaml beside a
 # copy of this file and runs `promtool test rules`.
 rule_files: [rules.yaml]
 evaluation_interval: 30s

@@ -9,7 +9,7 @@ python=$(./venv.sh | tail -1) rounds=0 end=$((SECONDS + ${1:-60} * 60))
 logs=$(mktemp -d)
 while ((SECONDS < end)); do
   export E2E_SEED=$((RANDOM * 32768 + RANDOM))
-  E2E_STRICT=1 E2E_LATENCY=1 E2E_FAULT_SECONDS=${E2E_FAULT_SECONDS:-60} "$python" -m pytest test_cluster_faults.py -q -s -p no:cacheprovider \
+  E2E_STRICT=1 E2E_LATENCY=1 E2E_FAULT_SECONDS=${E2E_FAULT_SECONDS:-60} "$python" -m pytest cluster/test_cluster_faults.py -q -s -p no:cacheprovider \
     -o timeout=600 --basetemp="$logs/nodes" >"$logs/round" 2>&1 ||
     { tail -n 100 "$logs/round"; echo "round $((rounds + 1)) failed; logs: $logs"; exit 1; }
   grep -hE 'seed|without|passed' "$logs/round"

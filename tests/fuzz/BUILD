@@ -106,7 +106,7 @@ dunlin_fuzz(
     deps = [
         ":require",
         "//storage",
-        "//tests/rules:temp_dir",
+        "//tests/unit/rules:temp_dir",
     ],
 )
 
@@ -116,7 +116,7 @@ dunlin_fuzz(
     deps = [
         ":require",
         "//broker/access/catalog",
-        "//tests/rules:temp_dir",
+        "//tests/unit/rules:temp_dir",
     ],
 )
 
@@ -274,6 +274,6 @@ dunlin_binary(
         "//broker/core",
         "//cluster",
         "//proto:cluster",
-        "//tests/broker/mqtt:samples",
+        "//tests/unit/broker/mqtt:samples",
     ],
 )

@@ -8,7 +8,7 @@
 #include "broker/access/catalog/accounts.hpp"
 #include "broker/access/catalog/sharing.hpp"
 #include "tests/fuzz/require.hpp"
-#include "tests/rules/temp_dir.hpp"
+#include "tests/unit/rules/temp_dir.hpp"
 
 namespace dunlin::catalog {
 namespace {

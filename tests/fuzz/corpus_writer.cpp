@@ -9,13 +9,13 @@
 #include <string>
 #include <vector>
 
-#include "tests/broker/mqtt/samples.hpp"
 #include "tests/fuzz/amqp_seeds.hpp"
 #include "tests/fuzz/cluster_seeds.hpp"
 #include "tests/fuzz/config_seeds.hpp"
 #include "tests/fuzz/connection_program.hpp"
 #include "tests/fuzz/record_seeds.hpp"
 #include "tests/fuzz/text_seeds.hpp"
+#include "tests/unit/broker/mqtt/samples.hpp"
 
 namespace dunlin::fuzz {
 namespace {

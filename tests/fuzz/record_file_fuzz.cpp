@@ -7,7 +7,7 @@
 
 #include "storage/record_file.hpp"
 #include "tests/fuzz/require.hpp"
-#include "tests/rules/temp_dir.hpp"
+#include "tests/unit/rules/temp_dir.hpp"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   using dunlin::fuzz::require;

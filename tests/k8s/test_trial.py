@@ -1,6 +1,6 @@
 """The commands of docs/operate/kubernetes.md, with lower CPU requests and a shorter load test.
 
-tests/e2e/test_tutorial.py adds up the real requests.
+tests/e2e/manual/test_tutorial.py adds up the real requests.
 """
 
 import json

@@ -22,7 +22,7 @@ dunlin_library(
     ],
 )
 
-# It needs running nodes, so tests/e2e/test_order.py runs it.
+# It needs running nodes, so tests/e2e/delivery/test_order.py runs it.
 dunlin_binary(
     name = "drive",
     testonly = True,

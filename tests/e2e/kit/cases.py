@@ -1,10 +1,10 @@
-"""The tables of forbidden packets (tests/broker/mqtt/malformed_cases.txt, tests/broker/mqtt/forbidden_cases.txt) and the answers they require."""
+"""The tables of forbidden packets (tests/unit/broker/mqtt/malformed_cases.txt, tests/unit/broker/mqtt/forbidden_cases.txt) and the answers they require."""
 from dataclasses import dataclass, field
 from pathlib import Path
 
 from kit import wire
 
-TABLES = Path(__file__).resolve().parents[2] / "broker/mqtt"
+TABLES = Path(__file__).resolve().parents[2] / "unit/broker/mqtt"
 LEVELS = {"31": 3, "311": 4, "5": 5}
 V3_CONNACK = {0x84: 1, 0x85: 2}  # the refusals for which 3.x has a return code [3.1.1 table 3.1]
 

@@ -1,6 +1,6 @@
 // The tables and functions of broker/modes/postgresql/sql/, made of maps. Each member function is
-// one transaction of node `n`. tests/broker/modes/postgresql/inbox/contract.cpp compares them with
-// PostgreSQL.
+// one transaction of node `n`. tests/unit/broker/modes/postgresql/inbox/contract.cpp compares them
+// with PostgreSQL.
 //
 //   tables t;  const int32_t n = t.join("n1");  t.pass(1000);  t.claim(n, requests);
 #pragma once

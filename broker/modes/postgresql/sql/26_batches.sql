@@ -2,7 +2,7 @@
 --
 -- A statement costs more to start than to write a row. So these functions handle the plain elements of
 -- a batch, and leave the others to their caller, which handles any element one by one. Both ways must
--- leave the same rows: tests/e2e/test_postgresql_batches.py compares them.
+-- leave the same rows: tests/e2e/postgresql/test_postgresql_batches.py compares them.
 
 -- A batch that has to end in time runs in slices, each at most as long as all before it.
 CREATE FUNCTION end_of_slice(reached int, total int) RETURNS int LANGUAGE sql IMMUTABLE

@@ -1,0 +1,199 @@
+// What the embedded queue does as time goes by, on a clock that the test moves.
+#include "rules/queue/embedded_store.hpp"
+
+#include <gtest/gtest.h>
+
+#include "tests/unit/rules/temp_dir.hpp"
+
+namespace dunlin::rules {
+namespace {
+
+using namespace std::chrono_literals;
+
+class EmbeddedStoreTest : public ::testing::Test {
+ protected:
+  EmbeddedStoreTest() {
+    limits_.set_retention_s(3 * 86'400);
+    limits_.set_group_expiry_s(2 * 86'400);
+    open();
+  }
+  void open() {
+    store_.reset();
+    store_ = std::make_unique<embedded_store>(dir_ / "q", limits_, proto::Store{}, now_);
+    ASSERT_TRUE(store_->open().ok());
+  }
+  void send(const std::string& body) {
+    queue_message m;
+    m.body = body;
+    ASSERT_TRUE(store_->append("t", {m}, now_).ok());
+    commit();
+  }
+  std::vector<queue_message> take(const std::string& group) {
+    auto all = store_->take({.topic = "t", .group = group, .invisible = 1min}, now_);
+    commit();
+    return all;
+  }
+  void ack(const std::string& group, const std::vector<queue_message>& all) {
+    for (const auto& m : all) EXPECT_TRUE(store_->ack("t", group, m.receipt, now_));
+    commit();
+  }
+  void advance(std::chrono::hours by) {
+    now_ += by;
+    store_->clean_up(now_);
+    commit();
+  }
+  void commit() { ASSERT_TRUE(store_->commit(false).ok()); }
+  static std::string bodies(const std::vector<queue_message>& all) {
+    std::string joined;
+    for (const auto& m : all) joined += m.body;
+    return joined;
+  }
+  topic_status topic() { return store_->describe(now_).at(0); }
+
+  temp_dir dir_;
+  proto::EmbeddedQueue limits_;
+  embedded_store::time_point now_ = std::chrono::steady_clock::now();
+  std::unique_ptr<embedded_store> store_;
+};
+
+TEST_F(EmbeddedStoreTest, OldMessagesGoAndTheUnreadOnesAreCounted) {
+  for (const char* body : {"1", "2", "3"}) send(body);
+  const auto all = take("g");
+  ack("g", {all[0], all[2]});
+  advance(24h);
+  send("4");
+  EXPECT_EQ(topic().messages, 4u);
+  advance(49h);
+  EXPECT_EQ(topic().messages, 1u);
+  EXPECT_EQ(topic().expired, 1u);  // "2"
+  const auto left = take("g");
+  ASSERT_EQ(left.size(), 1u);
+  EXPECT_EQ(left[0].body, "4");
+}
+
+TEST_F(EmbeddedStoreTest, MessagesThatNobodyReadAreCountedToo) {
+  for (const char* body : {"1", "2", "3"}) send(body);
+  take("looks");  // without an acknowledgement
+  advance(73h);
+  EXPECT_EQ(topic().expired, 3u);
+}
+
+TEST_F(EmbeddedStoreTest, WhatIsGivenTooOftenGoesToTheQueueForDeadLetters) {
+  limits_.set_attempts_max(2);
+  open();
+  for (const char* body : {"1", "2"}) send(body);
+  ack("g", {take("g")[1]});
+  now_ += 2min;
+  EXPECT_EQ(bodies(take("g")), "1");
+  now_ += 2min;
+  EXPECT_EQ(bodies(take("g")), "");
+  const auto dead = store_->take({.topic = "%DLQ%g", .group = "x"}, now_);
+  ASSERT_EQ(dead.size(), 1u);
+  EXPECT_EQ(dead[0].body, "1");
+  open();
+  EXPECT_EQ(bodies(take("g")), "") << "it is acknowledged for good";
+}
+
+// A wall clock that was set does the same as a node that was down: it is later, but nobody could
+// read meanwhile.
+TEST_F(EmbeddedStoreTest, OnlyTheTimeThatTheNodeRunsMakesMessagesOlder) {
+  send("1");
+  now_ += 1000h;
+  open();
+  advance(71h);
+  EXPECT_EQ(topic().messages, 1u);
+  advance(2h);
+  EXPECT_EQ(topic().messages, 0u);
+}
+
+TEST_F(EmbeddedStoreTest, AGroupThatNobodyUsesIsRemovedAndGoesOnWhereItWas) {
+  for (const char* body : {"1", "2", "3"}) send(body);
+  const auto all = take("gone");
+  ack("gone", {all[0], all[2]});
+  ack("there", {take("there")[0]});
+  advance(47h);
+  take("there");
+  advance(2h);
+  ASSERT_EQ(topic().groups.size(), 1u);
+  EXPECT_EQ(topic().groups[0].name, "there");
+  for (int restarts = 0; restarts < 2; ++restarts) {
+    open();
+    EXPECT_EQ(topic().groups.size(), 1u);
+  }
+  EXPECT_EQ(bodies(take("gone")), "2");
+  EXPECT_EQ(topic().groups.size(), 2u);
+  open();
+  EXPECT_EQ(topic().groups.size(), 2u);
+}
+
+TEST_F(EmbeddedStoreTest, AGroupThatIsAwayHoldsBackNothingAndEndsWithItsMessages) {
+  limits_.set_messages_max(2);
+  open();
+  for (const char* body : {"1", "2"}) send(body);
+  ack("gone", {take("gone")[0]});
+  queue_message m;
+  m.body = "3";
+  ASSERT_TRUE(store_->append("t", {m}, now_).ok()) << "one may go";
+  commit();
+  EXPECT_FALSE(store_->append("t", {m}, now_).ok()) << "the group lacks the rest";
+  advance(49h);
+  ack("there", take("there"));
+  send("4");
+  EXPECT_EQ(topic().groups.size(), 1u);
+  EXPECT_FALSE(store_->remove_group("t", "gone")) << "a new group would get the same";
+  advance(73h);
+  EXPECT_EQ(topic().messages, 0u);
+  EXPECT_FALSE(store_->remove_group("t", "there")) << "it has nothing to remember";
+}
+
+TEST_F(EmbeddedStoreTest, RemovingAGroupThatIsAwayForgetsItsPosition) {
+  for (const char* body : {"1", "2"}) send(body);
+  ack("gone", take("gone"));
+  advance(49h);
+  EXPECT_TRUE(store_->remove_group("t", "gone"));
+  EXPECT_FALSE(store_->remove_group("t", "gone"));
+  commit();
+  EXPECT_EQ(bodies(take("gone")), "12");
+}
+
+TEST_F(EmbeddedStoreTest, ReceiptsFromBeforeARestartAreGoodUntilTheMessageIsDeliveredAgain) {
+  for (const char* body : {"1", "2", "3"}) send(body);
+  const auto before = take("g");
+  open();
+  EXPECT_TRUE(store_->ack("t", "g", before[0].receipt, now_));
+  EXPECT_TRUE(store_->ack("t", "g", "1.1", now_)) << "as version 0.1 wrote them";
+  EXPECT_FALSE(store_->ack("t", "g", "3.1", now_)) << "there is no such message";
+  EXPECT_TRUE(store_->nack("t", "g", before[2].receipt, now_)) << "it comes again anyway";
+  EXPECT_FALSE(store_->nack("t", "g", before[0].receipt, now_)) << "it is acknowledged";
+  EXPECT_EQ(bodies(take("g")), "3");
+  EXPECT_FALSE(store_->ack("t", "g", "2.1", now_));
+  send("4");
+  EXPECT_FALSE(store_->ack("t", "g", "3.1", now_)) << "version 0.1 did not have it";
+}
+
+TEST_F(EmbeddedStoreTest, NumbersOfRemovedMessagesAreNotUsedAgain) {
+  send("1");
+  ack("g", take("g"));
+  advance(73h);  // removes the message, and the group
+  open();
+  send("2");
+  const auto all = take("g");
+  ASSERT_EQ(all.size(), 1u);
+  EXPECT_EQ(all[0].body, "2");
+  EXPECT_TRUE(all[0].receipt.starts_with("1-")) << all[0].receipt;
+}
+
+TEST_F(EmbeddedStoreTest, PeekCountsFromTheOldestMessageAndChangesNothing) {
+  EXPECT_TRUE(absl::IsNotFound(store_->peek("t", 0, 10).status()));
+  send("purged");
+  ASSERT_TRUE(store_->purge("t", false).has_value());
+  for (const char* body : {"1", "2", "3"}) send(body);
+  EXPECT_EQ(bodies(store_->peek("t", 0, 2).value()), "12");
+  EXPECT_EQ(bodies(store_->peek("t", 2, 2).value()), "3");
+  EXPECT_EQ(bodies(store_->peek("t", UINT64_MAX, 2).value()), "");
+  EXPECT_TRUE(store_->describe(now_).at(0).groups.empty());
+  EXPECT_EQ(bodies(take("g")), "123");
+}
+
+}  // namespace
+}  // namespace dunlin::rules
