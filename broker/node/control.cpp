@@ -12,6 +12,7 @@
 #include "broker/routing/retained/list.hpp"
 #include "broker/session/observe/client_list.hpp"
 #include "broker/session/observe/queue_front.hpp"
+#include "runtime/first_answer.hpp"
 #include "runtime/run_after.hpp"
 #include "runtime/spawn_function.hpp"
 
@@ -59,18 +60,6 @@ void rank_in_turns(net::reactor& on, const std::shared_ptr<ranking>& r,
     else
       rank_in_turns(on, r, std::move(s));
   });
-}
-
-// Calls `done` with the first answer, or with `otherwise` when the time is over.
-template <class Answer>
-std::function<void(Answer)> first_answer(caf::actor_system& system, std::chrono::milliseconds most,
-                                         std::function<void(Answer)> done, Answer otherwise) {
-  const auto answered = std::make_shared<std::atomic<bool>>(false);
-  const auto answer = [answered, done = std::move(done)](Answer a) {
-    if (!answered->exchange(true)) done(std::move(a));
-  };
-  run_after(system, most, [answer, otherwise = std::move(otherwise)] { answer(otherwise); });
-  return answer;
 }
 
 void provide_user_sessions(api::provider& p, caf::actor_system& system, node_context& context) {
