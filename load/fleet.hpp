@@ -24,7 +24,6 @@ inline constexpr std::array fleet_counts = {
     &fleet_figures::reconnects,    &fleet_figures::reconnects_skipped,
     &fleet_figures::sessions_lost, &fleet_figures::outages,
     &fleet_figures::outage_us,     &fleet_figures::not_resumed};
-// Workers of version 0.5 do not send these.
 inline constexpr std::array coverage_counts = {&fleet_figures::commands_offline,
                                                &fleet_figures::returns};
 

@@ -90,9 +90,8 @@ bool add(const std::string& text, outcome& to) {
   for (histogram* h : {&to.latency.delivery, &to.latency.acknowledge, &to.latency.lateness,
                        &to.latency.command, &to.latency.reconnect})
     add(in, *h);
-  for (const auto count : coverage_counts)
-    if (in.peek() == ' ') to.fleet.*count += read(uint64_t{0});
-  if (in.peek() == ' ') add(in, to.latency.connect);  // a worker of 0.5 does not send it
+  for (const auto count : coverage_counts) to.fleet.*count += read(uint64_t{0});
+  add(in, to.latency.connect);
   std::string line;
   std::getline(in, line);
   for (std::string* error : {&to.error, &to.checked.first_error}) {

@@ -319,7 +319,7 @@ def fields_block(properties: Json) -> str:
             plain.setdefault(type_of(schema), []).append(code(field))
     described = table(["Field", "Type", "Description"], rows)
     if len(rows) == 1:
-        described = "- {} ({}): {}".format(*rows[0])
+        described = paragraph("- {} ({}): {}".format(*rows[0]))
     if not plain:
         return described
     listed = "; ".join(f"{', '.join(fields)} ({kind})" for kind, fields in plain.items())

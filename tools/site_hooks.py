@@ -23,7 +23,7 @@ def linked_from(name: str) -> list[str]:
 def navigation() -> list[Any]:
     """One section for each heading of the table of contents, with the pages that it links to."""
     sections: list[Any] = [{"Overview": "README.md"}, {"Contents": "docs/README.md"}]
-    listed = {"docs/concepts/clustering.md"}  # only a link, for the alerts of earlier releases
+    listed: set[str] = set()
     for part in (ROOT / "docs/README.md").read_text().split("\n## ")[1:]:
         pages = []
         for title, target in re.findall(r"^\| \[([^\]]+)\]\(([^)#]+\.md)\)", part, re.M):

@@ -5,15 +5,6 @@
 #include "broker/api/http/proto_json.hpp"
 
 namespace dunlin::api {
-namespace {
-
-// Those of version 0.1.
-void add_old_names(Client& c) {
-  c.set_client(c.client_id());
-  c.set_user(c.user_name());
-}
-
-}  // namespace
 
 void fill(const operate::client_facts& from, const std::string& node, Client& to) {
   to.set_node(clean(node));
@@ -23,7 +14,6 @@ void fill(const operate::client_facts& from, const std::string& node, Client& to
   to.set_address(clean(from.address));
   to.set_listener(clean(from.listener));
   to.set_user_name(clean(from.user));
-  add_old_names(to);
   to.set_version(from.version);
   to.set_keep_alive_s(static_cast<double>(from.keep_alive_s));
   to.set_session_expiry_s(static_cast<double>(from.session_expiry_s));
@@ -62,7 +52,6 @@ client_messages to_messages(const Clients& answer) {
   client_messages out;
   out.next = operate::client_place::parse(answer.next());
   out.items.assign(answer.clients().begin(), answer.clients().end());
-  for (Client& c : out.items) add_old_names(c);  // a node of version 0.2 has not sent them
   return out;
 }
 

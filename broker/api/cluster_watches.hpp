@@ -4,7 +4,6 @@
 #include <memory>
 
 #include "broker/api/handle_grants.hpp"
-#include "broker/api/new_rule_keys.hpp"
 #include "broker/api/role_watch.hpp"
 
 namespace dunlin::api {
@@ -12,7 +11,6 @@ namespace dunlin::api {
 inline void watch_other_nodes(const std::shared_ptr<node_provider>& p, const router& routes,
                               const catalog_ptr& c) {
   watch_roles(p, routes);
-  watch_rule_keys(p, c);
   watch_external_grants(p, c);
 }
 

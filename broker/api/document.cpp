@@ -99,7 +99,7 @@ std::string schema(const FieldDescriptor& f) {
   }
 }
 
-// The fields that every response has, also from an older node (proto/api.proto says why 100).
+// The fields that every response has, also from the last release (see proto/api.proto).
 std::string required_of(const Descriptor& m) {
   std::string out;
   for (int i = 0; i < m.field_count(); ++i)

@@ -31,12 +31,9 @@ void list_audit(const std::shared_ptr<const node_provider>& p, const request& r,
   const size_t most = of_cluster || r.query.contains("max") ? r.number("max") : SIZE_MAX;
   const audit_query what{r.text("kind"), r.text("contains"), r.text("from"), most};
   if (!of_cluster || r.from_node) return done(audit_page(what, p->changes->show()));
-  gather<Audit>(p, r, done, [p, what, done](gathered<Audit> others) {
+  gather<Audit>(p, r, done, [p, what, done](const gathered<Audit>& others) {
     Audit all = p->changes->show();
-    for (auto& [node, there] : others.responses) {
-      identify_entries(node, there);
-      all.MergeFrom(there);
-    }
+    for (const auto& [node, there] : others.responses) all.MergeFrom(there);
     for (const std::string& node : others.missing()) all.add_not_heard(node);
     if (!p->stored_audit) return done(audit_page(what, std::move(all)));
     audit_query one_more = what;
@@ -59,10 +56,10 @@ void add_audit(router& r, const std::shared_ptr<const node_provider>& p) {
       .describe<Audit>(
           "The audit log: changes, secret reads and issued tokens; with cluster=true those of all "
           "nodes.")
-      .lenient_query({param::whole_cluster(),
-                      param::text("kind").about("One of change, secret_read, token."),
-                      param::text("contains").about("Only entries that contain this text."),
-                      param::page_size(), param::cursor()});
+      .query({param::whole_cluster(),
+              param::text("kind").about("One of change, secret_read, token."),
+              param::text("contains").about("Only entries that contain this text."),
+              param::page_size(), param::cursor()});
 }
 
 }  // namespace dunlin::api

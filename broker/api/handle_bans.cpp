@@ -30,7 +30,6 @@ void fill(const guard::ban& from, int64_t now_ms, Ban& to) {
   to.set_until_ms(static_cast<double>(from.until_ms));
   const int64_t left_ms = from.until_ms == 0 ? 0 : std::max<int64_t>(from.until_ms - now_ms, 1);
   to.set_duration_s(static_cast<double>(left_ms) / 1000);
-  to.set_seconds(to.duration_s());
   to.set_source(to_string(from.source));
 }
 
@@ -53,7 +52,7 @@ response from_status(const absl::Status& s) {
 
 // Turns the request into a ban. Returns what is wrong with it, or nothing.
 std::optional<std::string> read(const Ban& in, int64_t now_ms, guard::ban& out) {
-  const double duration_s = in.duration_s() != 0 ? in.duration_s() : in.seconds();
+  const double duration_s = in.duration_s();
   if (in.has_client_id() + in.has_user_name() + in.has_address() != 1)
     return "a ban needs exactly one of clientId, userName and address";
   out.kind = in.has_client_id()   ? ban_kind::client_id
@@ -129,8 +128,6 @@ void add_ban(const ban_provider& p, const request& r, const respond& done) {
 void remove_ban(const ban_provider& p, const request& r, const respond& done) {
   constexpr std::pair<const char*, ban_kind> kinds[] = {{"clientId", ban_kind::client_id},
                                                         {"userName", ban_kind::user_name},
-                                                        {"client_id", ban_kind::client_id},  // 0.1
-                                                        {"user_name", ban_kind::user_name},
                                                         {"address", ban_kind::address}};
   const std::string& name = r.parameters.at("kind");
   if (const auto refusal = protect_ban(p, r, r.parameters.at("value"))) return done(*refusal);
@@ -149,8 +146,8 @@ void add_bans(router& r, const std::shared_ptr<const ban_provider>& p) {
   if (p->bans == nullptr) return;
   r.add("GET", "/api/v1/bans", right::read, with(p, list_bans))
       .describe<Bans>("The active bans; contains searches their values and reasons.")
-      .lenient_query({param::text("contains").about("A part of the value or reason."),
-                      param::page_size(SIZE_MAX), param::cursor()});
+      .query({param::text("contains").about("A part of the value or reason."),
+              param::page_size(SIZE_MAX), param::cursor()});
   r.add("POST", "/api/v1/bans", right::operate, with(p, add_ban))
       .describe<Ban>("Adds a ban.", {201})
       .body<Ban>("exactly one of clientId, userName and address");

@@ -16,7 +16,6 @@
 #include "broker/api/catalog_search.hpp"
 #include "broker/api/handle_grants.hpp"
 #include "broker/api/http/proto_json.hpp"
-#include "broker/api/new_rule_keys.hpp"
 #include "proto/api.pb.h"
 
 namespace dunlin::api {
@@ -380,9 +379,6 @@ void import_page(const std::shared_ptr<const cluster_provider>& p, const catalog
     change_catalog(c, done, [restore](const catalog::store&) { return restore; });
   };
   feature_list needed;
-  for (const Item& i : restore.items)
-    if (!i.rule().empty())
-      for (const node_feature& f : features_of_rule(i.rule())) needed.push_back(f);
   if (c->has_external_grants() && std::ranges::any_of(restore.items, &Item::has_external_grants))
     needed.push_back(external_grants_feature);
   when_all_nodes_have(std::move(needed), p, done, change);
@@ -429,7 +425,7 @@ void add_catalog(router& r, const std::shared_ptr<const cluster_provider>& p,
   r.add("POST", "/api/v1/users", right::administer, with(c, add_item<User>))
       .describe<User>("Adds or replaces a user.", {201})
       .body<User>("name")
-      .lenient_query({param::boolean("keepGrants").about("Keeps the grants of a replaced user.")});
+      .query({param::boolean("keepGrants").about("Keeps the grants of a replaced user.")});
   r.add("GET", "/api/v1/users/{name}", right::administer, with(c, show_item<User>))
       .describe<User>("One user, with its secret.");
   r.add("DELETE", "/api/v1/users/{name}", right::administer, with(c, remove_user))
@@ -478,7 +474,7 @@ void add_catalog(router& r, const std::shared_ptr<const cluster_provider>& p,
 
   r.add("GET", "/api/v1/catalog/sums", right::administer, with(c, show_sums))
       .describe<catalog::Sums>("Checksums of the catalog, for comparing nodes.")
-      .lenient_query({param::text("known").about(
+      .query({param::text("known").about(
           "Between nodes: the caller's total checksum. A match gets 304.")});
   r.add("GET", "/api/v1/catalog/items", right::administer, with(c, show_page))
       .describe<catalog::Page>("All users and devices as they are stored.")

@@ -15,7 +15,6 @@ namespace {
 
 void fill(const operate::slow_subscriber& from, SlowSubscriber& to) {
   to.set_client_id(clean(from.client_id));
-  to.set_client(to.client_id());
   to.set_address(clean(from.address));
   to.set_unsent_bytes(static_cast<double>(from.unsent_bytes));
   to.set_queued_messages(static_cast<double>(from.queued_messages));
@@ -55,14 +54,8 @@ double score_of(const SlowSubscriber& s, operate::rank by) {
 SlowSubscribers join_rankings(SlowSubscribers own, const gathered<SlowSubscribers>& others,
                               operate::rank by, size_t most) {
   std::vector<SlowSubscriber> all(own.subscribers().begin(), own.subscribers().end());
-  for (const auto& [node, there] : others.responses) {
-    for (SlowSubscriber s : there.subscribers()) {
-      s.set_client(s.client_id());
-      // Version 0.4 does not name the node.
-      if (s.node().empty() && !s.address().empty()) s.set_node(node);
-      all.push_back(std::move(s));
-    }
-  }
+  for (const auto& [node, there] : others.responses)
+    all.insert(all.end(), there.subscribers().begin(), there.subscribers().end());
   for (const std::string& node : others.missing()) own.add_not_heard(node);
   std::ranges::stable_sort(all, [by](const SlowSubscriber& a, const SlowSubscriber& b) {
     const double x = score_of(a, by), y = score_of(b, by);

@@ -32,7 +32,7 @@ void fill(const operate::member_facts& from, ClusterNode& to) {
   to.set_since_ms(static_cast<double>(from.since_ms));
   to.set_reachable(from.reachable);
   to.set_other_roles(from.other_roles);
-  to.set_lacks_rules(from.lacks_rules);
+  to.set_lacks_rules(from.is_too_old);
   to.set_lacks_grants(from.lacks_grants);
   if (from.link) fill(*from.link, *to.mutable_link());
 }

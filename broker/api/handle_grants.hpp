@@ -11,8 +11,7 @@ namespace dunlin::api {
 // A node lists it only while access.external_grants is on.
 inline constexpr node_feature external_grants_feature{
     "external_grants", "apply the grants and denials of external users",
-    "set access.external_grants on the nodes that lack it",
-    "is older than 0.8 or lacks access.external_grants"};
+    "set access.external_grants on the nodes that lack it", "lacks access.external_grants"};
 
 void add_grants(router& r, const std::shared_ptr<const cluster_provider>& p, const catalog_ptr& c);
 

@@ -193,10 +193,10 @@ void add_manage(router& r, const std::shared_ptr<const node_provider>& p) {
       .describe<Troubles>("Current problems of all nodes.");
   r.add("GET", "/api/v1/history", right::read, with(p, show_last_hour))
       .describe<History>("Statistics of the last hour; with cluster=true the sums of all nodes.")
-      .lenient_query({param::whole_cluster(), param::page_size(history::samples_max)});
+      .query({param::whole_cluster(), param::page_size(history::samples_max)});
   r.add("GET", "/api/v1/listeners", right::read, with(p, list_listeners))
       .describe<Listeners>("The listeners; with cluster=true those of all nodes.")
-      .lenient_query({param::whole_cluster()});
+      .query({param::whole_cluster()});
   r.add("GET", "/api/v1/config", right::operate, with(p, show_configuration))
       .describe<Configuration>("The active configuration.");
   r.add("GET", "/api/v1/roles", right::read, with(p, list_roles))

@@ -172,7 +172,7 @@ response online(const std::string& id, bool is) {
   return json_response(out);
 }
 
-// Another node has the session. Nodes of version 0.2 know only the route of the whole client.
+// Another node has the session.
 void ask_other(const client_provider& p, const std::string& node, const std::string& id,
                const respond& done) {
   request whole{.method = "GET", .path = "/api/v1/clients/" + percent_encode(id)};

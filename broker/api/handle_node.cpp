@@ -71,7 +71,6 @@ Node describe_node(const node_provider& p) {
   n.set_subscriptions(static_cast<double>(facts.subscriptions));
   n.set_retained_messages(static_cast<double>(facts.retained_messages));
   n.set_reactors(facts.reactors);
-  n.set_reactors_in_use(facts.reactors);
   n.set_roles(std::string(facts.roles));
   n.set_store_refuses(facts.store_refuses);
   n.set_configuration_refused(facts.configuration_refused);
@@ -171,7 +170,6 @@ void add_others_to_totals(const gathered<Response>& others, ClusterTotals& to) {
     if (std::ranges::find(to.not_heard(), node) == to.not_heard().end()) to.add_not_heard(node);
 }
 
-// The totals use only routes that nodes of version 0.3 have too.
 void show_node(const std::shared_ptr<const node_provider>& p, const request& r,
                const respond& done) {
   const auto out = std::make_shared<Node>(describe_node(*p));
@@ -248,11 +246,9 @@ void add_health(router& r, const std::shared_ptr<const node_provider>& p) {
 }
 
 void add_node(router& r, const std::shared_ptr<const node_provider>& p) {
-  query_parameter cluster = param::whole_cluster();
-  cluster.parse = nullptr;  // as released, any value but "true" means false
   r.add("GET", "/api/v1/node", right::read, with(p, show_node))
       .describe<Node>("The node's status; with cluster=true also the cluster's totals.")
-      .lenient_query({cluster});
+      .query({param::whole_cluster()});
   r.add("GET", "/api/v1/topics", right::read, with(p, show_topics))
       .describe<Topics>("The counters of topics.metrics.");
   r.add("POST", "/api/v1/reload", right::operate, with(p, reload_node))

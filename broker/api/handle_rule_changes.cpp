@@ -3,7 +3,6 @@
 #include <optional>
 
 #include "broker/api/handle_catalog.hpp"
-#include "broker/api/new_rule_keys.hpp"
 #include "broker/config/rule_json.hpp"
 #include "proto/api.pb.h"
 
@@ -101,9 +100,7 @@ handler with_rule(const std::shared_ptr<const rule_provider>& p, const catalog_p
       node->when_in_force(
           [answer, done](const absl::Status& s) { done(s.ok() ? answer : disk_fault(s)); });
     };
-    const auto change = [node, when_running, edit] { change_catalog(node, when_running, edit); };
-    if (r.method != "PUT" || c.configured) return change();
-    when_all_nodes_have(features_of_rule(c.body), p, done, change);
+    change_catalog(node, when_running, edit);
   };
 }
 

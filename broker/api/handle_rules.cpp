@@ -228,10 +228,10 @@ void list_dead_letters(const rule_provider& p, const request& r, const respond& 
 void add_rules(router& r, const std::shared_ptr<const rule_provider>& p) {
   r.add("GET", "/api/v1/rules", right::read, with(p, list_rules))
       .describe<Rules>("All rules.")
-      .lenient_query({param::whole_cluster()});
+      .query({param::whole_cluster()});
   r.add("GET", "/api/v1/rules/{id}", right::read, with(p, show_rule))
       .describe<Rule>("One rule.")
-      .lenient_query({param::whole_cluster()});
+      .query({param::whole_cluster()});
   r.add("POST", "/api/v1/connectors/{name}/test", right::operate, with(p, test_connector))
       .describe<ConnectorTest>("Connects to a connector's server and logs in.");
   r.add("POST", "/api/v1/rules/{id}/dead-letters/retry", right::operate,

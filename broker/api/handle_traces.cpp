@@ -15,9 +15,7 @@ void fill(const operate::trace& from, Trace& to, uint64_t now_ms) {
   to.set_id(static_cast<uint32_t>(from.id()));
   to.set_client_id(clean(from.request().client_id));
   const uint64_t left = from.over(now_ms) ? 0 : from.ends_ms() - now_ms;
-  to.set_client(to.client_id());
   to.set_remaining_s(static_cast<double>(left) / 1000);
-  to.set_seconds_left(to.remaining_s());
   to.set_events_max(from.request().events_max);
   to.set_payload_bytes(from.request().payload_bytes);
   to.set_over(from.over(now_ms));
@@ -48,10 +46,6 @@ void start_trace(const std::shared_ptr<const trace_provider>& p, const request& 
   constexpr const char* form = R"({"clientId": "c1", "durationS": 60, "payloadBytes": 0})";
   TraceRequest in;
   if (const auto wrong = from_json(r.body, in)) return done(error_response(400, *wrong, form));
-  if (in.client_id().empty()) in.set_client_id(in.client());
-  if (in.duration_s() == 0) in.set_duration_s(in.seconds_max());
-  in.clear_client();
-  in.clear_seconds_max();
   if (in.client_id().empty()) return done(error_response(400, "clientId is missing", form));
   if (!(in.duration_s() >= 0 && in.duration_s() <= 604'800))
     return done(error_response(400, "durationS must be from 1 to 604800", form));

@@ -156,7 +156,7 @@ class user_purge : public std::enable_shared_from_this<user_purge> {
           if (!others.not_heard.empty())
             return me->finish(error_response(
                 503, "node " + others.not_heard.front() + " has not ended the user's sessions",
-                "repeat the purge; if the node is older than 0.8, upgrade it first"));
+                "repeat the purge"));
           for (const auto& [node, there] : others.responses) {
             me->sessions_ += there.sessions();
             me->has_found_ |= !there.next().empty();

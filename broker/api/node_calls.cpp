@@ -1,11 +1,8 @@
 #include "broker/api/node_calls.hpp"
 
-#include "broker/api/http/proto_json.hpp"
-
 namespace dunlin::api {
 
-// A GET needs no body. In this place a node says that it ignores fields that it does not know:
-// version 0.2 refuses an answer that has any.
+// The body of every GET. Without it, a node of 0.8 omits the newer fields of its response.
 constexpr const char* takes_new_fields = "takes new fields";
 
 proto::ApiCall to_call(const request& r) {
@@ -13,7 +10,7 @@ proto::ApiCall to_call(const request& r) {
   c.set_method(r.method);
   c.set_path(r.path);
   for (const auto& [name, value] : r.query) (*c.mutable_query())[name] = value;
-  c.set_body(r.method == "GET" && r.takes_new_fields ? takes_new_fields : r.body);
+  c.set_body(r.method == "GET" ? takes_new_fields : r.body);
   return c;
 }
 
@@ -27,11 +24,11 @@ request to_request(const proto::ApiCall& c) {
   return r;
 }
 
-proto::ApiAnswer to_answer(const response& r, const proto::ApiCall& to) {
+proto::ApiAnswer to_answer(const response& r) {
   proto::ApiAnswer a;
   a.set_status(r.status);
   a.set_content_type(r.content_type);
-  a.set_body(to.body() == takes_new_fields ? r.body : without_new_fields(r.body, r.type));
+  a.set_body(r.body);
   return a;
 }
 

@@ -3,7 +3,7 @@
 //
 // Used by broker/node:
 //   call(to_call(request), [done](const proto::ApiAnswer& a) { done(to_response(a, "n2")); });
-//   routes.dispatch(to_request(call), [=](const response& r) { answer(to_answer(r, call)); });
+//   routes.dispatch(to_request(call), [=](const response& r) { answer(to_answer(r)); });
 #pragma once
 
 #include <string>
@@ -16,8 +16,7 @@ namespace dunlin::api {
 proto::ApiCall to_call(const request& r);
 request to_request(const proto::ApiCall& c);
 
-// `to`: the call that it answers.
-proto::ApiAnswer to_answer(const response& r, const proto::ApiCall& to);
+proto::ApiAnswer to_answer(const response& r);
 // An answer without a status says that the node cannot be asked.
 response to_response(const proto::ApiAnswer& a, const std::string& node);
 

@@ -61,7 +61,7 @@ std::optional<response> refusal_for_features(const feature_list& needed,
     if (const node_feature* missing = first_missing_feature(index, needed))
       return error_response(
           409, "node " + node + ' ' + missing->cause + ", and would not " + missing->ability,
-          std::string("upgrade all nodes first, or ") + missing->alternative);
+          missing->hint);
   if (others.not_heard.empty()) return std::nullopt;
   return try_again("node " + others.not_heard.front() + " did not respond, and might not " +
                    needed.front().ability);

@@ -1,7 +1,7 @@
-// Keeps an item out of the catalog while a live node is too old to act on it, and marks such a node
+// Keeps an item out of the catalog while a live node would not act on it, and marks such a node
 // if it joins later. Each node lists what it can do in `Index.features`.
 //
-//   constexpr node_feature colors{"colors", "show a user's color", "remove the color"};
+//   constexpr node_feature colors{"colors", "show a user's color", "upgrade it", "is too old"};
 //   when_all_nodes_have({colors}, p, done, [=] { store(user); });
 //   watch_features(p, [] { return feature_list{colors}; }, &operate::member_facts::lacks_colors);
 #pragma once
@@ -15,10 +15,10 @@
 namespace dunlin::api {
 
 struct node_feature {
-  const char* name;                         // in Index.features
-  const char* ability;                      // completes "the node would not ..."
-  const char* alternative;                  // completes "upgrade all nodes first, or ..."
-  const char* cause = "is older than 0.8";  // why a node may lack it
+  const char* name;     // in Index.features
+  const char* ability;  // completes "the node would not ..."
+  const char* hint;     // what to do
+  const char* cause;    // why a node may lack it
 };
 using feature_list = std::vector<node_feature>;
 

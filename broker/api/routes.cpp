@@ -7,7 +7,6 @@
 #include "broker/api/document.hpp"
 #include "broker/api/handle_catalog.hpp"
 #include "broker/api/handle_grants.hpp"
-#include "broker/api/new_rule_keys.hpp"
 #include "proto/api.pb.h"
 
 namespace dunlin::api {
@@ -31,7 +30,6 @@ Index make_index(const std::vector<route>& all, const provider& p, const catalog
     listed.set_path(declared.pattern);
     listed.set_role(first_role(declared.needs));
     listed.set_right(to_string(declared.needs));
-    if (std::ranges::count(index.paths(), declared.pattern) == 0) index.add_paths(declared.pattern);
   }
 
   if (calls.items()) index.add_features("catalog");
@@ -39,8 +37,9 @@ Index make_index(const std::vector<route>& all, const provider& p, const catalog
   if (p.cluster) index.add_features("cluster");
   if (p.commands) index.add_features("commands");
   if (p.queue) index.add_features("embedded_queue");
-  index.add_features(when_blocked_feature.name);
-  index.add_features(conditions_feature.name);
+  // Without these, a node of 0.8 refuses to store rules with such keys.
+  index.add_features("rule_when_blocked");
+  index.add_features("rule_conditions");
   if (calls.has_external_grants()) index.add_features(external_grants_feature.name);
 
   index.mutable_caller()->set_key(caller.key);

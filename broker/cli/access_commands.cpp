@@ -47,7 +47,6 @@ absl::StatusOr<api::AccessDecision> by_node(command_line& c, const question& q) 
           "&qos=" + std::to_string(q.qos) + "&retain=" + (q.retain ? "true" : "false"));
   if (!reply.ok()) return reply.status();
   if (api::AccessDecision d; reply->status == 200 && !api::from_answer(reply->body, d)) return d;
-  if (reply->status == 404) return absl::NotFoundError("the node is older than version 0.4");
   api::Error e;
   return absl::UnavailableError(api::from_answer(reply->body, e)
                                     ? "the node responded with " + std::to_string(reply->status)

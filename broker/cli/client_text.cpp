@@ -17,7 +17,7 @@ std::string expiry(double s) {
                 : "ends " + duration(s * 1000) + " after its connection";
 }
 
-// Of a Client or ClientEvents. Version 0.4 sends only the number.
+// Of a Client or ClientEvents.
 template <class Message>
 std::string drops_text(const Message& m) {
   std::string count = number(m.dropped()) + " messages";

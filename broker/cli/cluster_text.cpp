@@ -38,16 +38,6 @@ row row_of(const api::ClusterNode& n, double now_ms) {
 // A node that listens on all interfaces may know only its port, as ":7946".
 bool lacks_host(const api::ClusterNode& self) { return self.address().starts_with(':'); }
 
-std::string older_node_hint(const std::string& name, const api::ClusterNode& n) {
-  const std::string grants = " ignores the grants and denials of external users";
-  const std::string rules =
-      " does not run the stored rules that set when_blocked or condition, so they miss its "
-      "clients' messages";
-  if (!n.lacks_grants()) return name + rules + ": upgrade it to 0.8, or remove those keys";
-  return name + grants + (n.lacks_rules() ? ", and" + rules : "") +
-         ": upgrade it to 0.8, and set access.external_grants";
-}
-
 // What the operator should look at; empty: nothing is wrong with the node.
 std::string hint(const api::ClusterNode& n, const api::ClusterNode& self) {
   const std::string name = printable(n.name()), at = printable(n.address());
@@ -76,7 +66,10 @@ std::string hint(const api::ClusterNode& n, const api::ClusterNode& self) {
            " is the address of this node (cluster.advertise) and that no firewall blocks it";
   if (!n.link().in_step())
     return name + " and this node disagree about subscriptions; " + name + " is resending its own";
-  if (n.lacks_rules() || n.lacks_grants()) return older_node_hint(name, n);
+  if (n.lacks_rules())
+    return name + " runs version 0.7 or earlier, which is not supported here: upgrade it to 0.8";
+  if (n.lacks_grants())
+    return name + " ignores the grants and denials of external users: set access.external_grants";
   if (n.other_roles())
     return name +
            " has different roles, so a client's permissions depend on where it connects: give all "

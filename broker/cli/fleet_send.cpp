@@ -68,19 +68,11 @@ class fleet_run {
   }
 
   void submit(api::CommandRequest request, bool has_own_topics) {
-    const auto put_all = [&] {
-      if (!has_own_topics) return change_all("PUT", same_body(api::to_request_json(request)));
-      change_all("PUT", [&](const std::string& client) {
-        return api::to_request_json(request_for_client(request, client));
-      });
-    };
     request.set_keep_until_deadline(true);
-    put_all();
-    if (stopped_ || in_phase(phase::unsubmitted).empty()) return;
-    std::cerr << "warning: a node is older than 0.7, so a repetition is safe only for "
-                 "commands.retention_s\n";
-    request.clear_keep_until_deadline();
-    put_all();
+    if (!has_own_topics) return change_all("PUT", same_body(api::to_request_json(request)));
+    change_all("PUT", [&](const std::string& client) {
+      return api::to_request_json(request_for_client(request, client));
+    });
   }
 
   // Returns whether any client has the command.
@@ -217,7 +209,6 @@ class fleet_run {
       return;
     }
     if (is_submission) t.state = unchanged;
-    if (has_error(r, R"(there is no field "keepUntilDeadline")")) return;  // see submit()
     if (!std::exchange(stopped_, true)) refused(r);
   }
 

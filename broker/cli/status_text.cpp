@@ -116,7 +116,7 @@ std::string status_text(const node_status& s) {
   if (s.forgotten > 0)
     rows.push_back({"forgotten messages",
                     number(s.forgotten) + ", unacknowledged; see limits.forget_waiting_after_ms"});
-  if (n.roles() == "tried" || n.roles() == "none")  // version 0.2 does not say
+  if (n.roles() == "tried" || n.roles() == "none")
     rows.push_back({"access", n.roles() == "tried" ? "roles are not enforced (access.enforce)"
                                                    : "everybody may do everything"});
   const auto& rules = s.rules.rules();

@@ -111,7 +111,7 @@ absl::StatusOr<loaded_config> to_config(conf::node tree, const config_source& fr
   conf::apply_environment(from.environment, schema, tree, wrong, out.warnings);
   conf::apply_settings(from.settings, schema, tree, wrong);
   conf::keep_access_protections(access, tree, out.warnings);
-  conf::fill(tree, out.values, {where, wrong, out.warnings});
+  conf::fill(tree, out.values, {where, wrong});
   if (!wrong.empty()) return wrong.status();
   apply_preset(out.values, where);
   derive_awaited_replies_max(out.values, where);
@@ -180,7 +180,7 @@ absl::StatusOr<salvaged_config> salvage_config(const config_source& from) {
   conf::apply_environment(from.environment, schema, tree, wrong, warnings);
   conf::apply_settings(from.settings, schema, tree, wrong_settings);
   if (!wrong_settings.empty()) return wrong_settings.status();
-  conf::fill(tree, out.values, {where, wrong, warnings});
+  conf::fill(tree, out.values, {where, wrong});
   out.knows_address = where.contains("http.address") || !has_http_section(*text);
   return out;
 }

@@ -2,10 +2,10 @@
 
 #include <algorithm>
 #include <charconv>
+#include <filesystem>
 #include <limits>
 
 #include "base/utf8.hpp"
-#include "broker/config/path_from.hpp"
 #include "proto/config.pb.h"
 
 namespace dunlin::configuration {
@@ -41,13 +41,16 @@ bool has_secret(const Descriptor& d) {
   return false;
 }
 
-// Keys of former versions, and why they have no effect.
-constexpr std::pair<std::string_view, const char*> former[] = {
-    {"node.reactors_min", "has no effect any more: node.reactors sets the number of reactors"}};
+// A relative path counts from the folder of the configuration file that it stands in. One from
+// --set or the environment counts from the working directory.
+std::string path_from(const place& where, const std::string& given) {
+  if (given.empty() || where.line == 0) return given;
+  return std::filesystem::path(where.source).parent_path() / given;
+}
 
 class filler {
  public:
-  explicit filler(findings f) : from_(f.from), wrong_(f.wrong), warnings_(f.warnings) {}
+  explicit filler(findings f) : from_(f.from), wrong_(f.wrong) {}
 
   void section(const node& n, Message& into, const std::string& path) {
     if (n.what == node::kind::null) return;  // "http:" with every key commented out
@@ -60,9 +63,7 @@ class filler {
     for (const auto& [key, value] : n.members) {
       const auto* field = into.GetDescriptor()->FindFieldByName(key);
       const std::string below = path.empty() ? key : path + '.' + key;
-      if (const char* why = is_former(below))
-        warnings_.push_back(value.key_where.to_string() + ": " + below + ": " + why);
-      else if (const size_t colon = key.find(':'); colon != key.npos)  // the value may be secret
+      if (const size_t colon = key.find(':'); colon != key.npos)  // the value may be secret
         wrong_.add(value.key_where, below.substr(0, below.size() - key.size() + colon),
                    "has no space after its colon", "write KEY: VALUE");
       else if (!field && value.what == node::kind::null && has_secret(*into.GetDescriptor()))
@@ -163,8 +164,7 @@ class filler {
         break;
       case FieldDescriptor::CPPTYPE_STRING:
         good = text(n, f, path) && is_no_placeholder(n, f, path);
-        if (good)
-          r.SetString(&into, &f, is_path(f) ? path_from(n.where, path, n.text, warnings_) : n.text);
+        if (good) r.SetString(&into, &f, is_path(f) ? path_from(n.where, n.text) : n.text);
         break;
       case FieldDescriptor::CPPTYPE_DOUBLE:
         good = ratio(n, into, f, path);
@@ -269,19 +269,12 @@ class filler {
 
   origins& from_;
   faults& wrong_;
-  std::vector<std::string>& warnings_;
 };
 
 }  // namespace
 
 void fill(const node& tree, Message& into, findings found) {
   filler(found).section(tree, into, "");
-}
-
-const char* is_former(std::string_view key) {
-  for (const auto& [name, why] : former)
-    if (name == key) return why;
-  return nullptr;
 }
 
 unit unit_of(const FieldDescriptor& f) {

@@ -22,13 +22,9 @@ using origins = std::map<std::string, place>;  // "listeners.0.address" -> where
 struct findings {
   origins& from;  // gets the place of each key that is in the tree, and of each list written as []
   faults& wrong;
-  std::vector<std::string>& warnings;
 };
 // Keys that are not in the tree keep their defaults.
 void fill(const node& tree, google::protobuf::Message& into, findings found);
-
-// Why a key of a former version has no effect any more; null: it is none.
-const char* is_former(std::string_view key);
 
 unit unit_of(const google::protobuf::FieldDescriptor& f);
 // The enum's values as the file writes them, in order.

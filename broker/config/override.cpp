@@ -55,10 +55,6 @@ class setter {
            const std::string& value) {
     become(at, node::kind::map);
     const auto* field = schema.FindFieldByName(steps[i]);
-    if (is_former(shown(steps, i + 1))) {  // fill() warns of it
-      at.members.emplace_back(steps[i], leaf(value, where_));
-      return;
-    }
     if (field == nullptr) return unknown(schema, steps, i);
     const bool last = i + 1 == steps.size();
     if (!last && !field->is_repeated() && field->message_type() == nullptr)

@@ -64,8 +64,7 @@ absl::StatusOr<proto::Rule> read_rule(const std::string& json) {
   proto::Rule rule;
   origins from;
   faults wrong;
-  std::vector<std::string> warnings;
-  fill(tree, rule, {from, wrong, warnings});
+  fill(tree, rule, {from, wrong});
   if (!wrong.empty()) return wrong.status();
   return rule;
 }

@@ -36,7 +36,7 @@ void queue_gate::earn(account& a, unit u, const sample& s, uint64_t loan_ms) con
   const auto of = [u](const amount& i) { return static_cast<double>(i.*u); };
   const auto passed_ms = static_cast<double>(s.now_ms - last_.now_ms);
   const double length = of(s.length), capacity = of(s.capacity);
-  double income = s.share * of(s.drained), lent = 0;
+  double income = usual_share * of(s.drained), lent = 0;
   if (s.is_away) {
     const double rate = std::max(a.earned / std::max(measured_ms_, 1.0), of(minimum_rate));
     income = std::max(income, rate * passed_ms);

@@ -59,7 +59,7 @@ class held_rule {
 
 class queue_gate {
  public:
-  static constexpr double usual_share = 0.9;
+  static constexpr double usual_share = 0.9;                               // of what it drains
   static constexpr amount minimum_rate{1, client_pace::bytes_per_ms_min};  // in a millisecond
   static constexpr uint64_t lends_after_ms = 250;  // in which nothing has drained
 
@@ -72,8 +72,7 @@ class queue_gate {
     bool may_overflow = false;  // loans continue even if the queue is full
     bool is_closed = false;     // it can take nothing now, whatever its length
     bool gets_loans = true;
-    double share = usual_share;  // of what it drains
-    uint32_t nodes = 1;          // that have a gate for it
+    uint32_t nodes = 1;  // that have a gate for it
 
     bool is_full() const { return is_closed || length.reaches(capacity); }
   };

@@ -89,10 +89,9 @@ class service {
         config_(loaded.values),
         node_(to_node_config(config_,
                              [this](const proto::ApiCall& c, const api_answered& done) {
-                               routes_.dispatch(api::to_request(c),
-                                                [c, done](const api::response& r) {
-                                                  done(api::to_answer(r, c));
-                                                });
+                               routes_.dispatch(api::to_request(c), [done](const api::response& r) {
+                                 done(api::to_answer(r));
+                               });
                              })),
         catalog_(node_.context(), config_.node().data_dir(),
                  [this] { check_rights(node_.context()); }),

@@ -34,8 +34,8 @@ struct member_facts {
   std::optional<peer_facts> link = {};  // nothing: it was not told in time
   bool other_roles = false;             // its access.roles differ from those of this node
   bool expelled = false;                // dead or left, and no longer registered in the database
-  bool lacks_rules = false;             // it is too old for a key of a stored rule
-  bool lacks_grants = false;            // it is too old for the stored grants of external users
+  bool is_too_old = false;              // it is older than 0.8
+  bool lacks_grants = false;            // it ignores the stored grants of external users
 };
 
 // The node at this address and the one that tells it do not accept each other.

@@ -192,7 +192,7 @@ void node_link::attach(half& h, net::connection_ptr c, const proto::Hello& said,
       patience_timer_.cancel();
       set_silent(false);
     }
-    options_.events->reached(name());
+    options_.events->reached(name(), !said.has_stage());
   } else if (!ours.connection) {
     dial_after(0);
   }

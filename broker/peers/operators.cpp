@@ -84,6 +84,7 @@ void other_nodes::describe(std::function<void(operate::cluster_facts)> done) {
       f.leaving = m.standing == cluster::standing::alive && m.process.leaving();
       f.reachable = m.reachable;
       f.expelled = others_.at(f.name).expelled;
+      f.is_too_old = others_.at(f.name).is_too_old;
       q->peers.push_back(others_.at(f.name).actor);
     }
     ask_peers(system_, std::move(q));

@@ -20,6 +20,9 @@ constexpr uint64_t refused_for_ms = 30'000;
 constexpr uint64_t refused_for_database_ms = 5'000;  // while this node is not ready
 constexpr char no_greeting[] =
     "it closes the connection without a handshake (is cluster.tls the same on both nodes?)";
+constexpr char too_old_text[] =
+    "runs version 0.7 or earlier, which this version does not support; upgrade all nodes to 0.8 "
+    "first";
 
 proto::Member member_of(const other_nodes::options& o) {
   proto::Member m;
@@ -87,9 +90,13 @@ peer_events other_nodes::make_events() {
                 });
               },
           .reached =
-              [this](const std::string& name) {
-                first().post([this, name] {
+              [this](const std::string& name, bool is_too_old) {
+                first().post([this, name, is_too_old] {
                   entry& e = others_[name];
+                  if (is_too_old && !e.is_too_old)
+                    log::error("node_too_old",
+                               {{"node", name}, {"why", absl::StrCat("it ", too_old_text)}});
+                  e.is_too_old = is_too_old;
                   e.reached = true;
                   if (e.last_expulsion.process != 0) caf::anon_send(e.actor, e.last_expulsion);
                   update_ready();
@@ -160,12 +167,9 @@ void other_nodes::tick() {
   const bool is_cut = std::ranges::any_of(
       others_, [](const auto& o) { return o.second.alive && !o.second.reachable; });
   if (node_.hook) node_.hook->membership_checked(is_cut, now_ms());
-  if (node_.inboxes) {
-    node_.inboxes->has_unpaced_peer = std::ranges::any_of(
-        others_, [](const auto& o) { return o.second.alive && !o.second.paces_publishers; });
+  if (node_.inboxes)
     node_.inboxes->reachable_peers =
         std::ranges::count_if(others_, [](const auto& o) { return o.second.is_heard(); });
-  }
   ask_for_backlogs();
   update_ready();
   if (asking_ == 0 && now_ms() >= next_find_ms_) find();
@@ -264,7 +268,7 @@ void other_nodes::note_refusal(const std::string& address, const proto::Hello& t
   const std::string &name = options_.config.name(), &label = theirs.cluster();
   const bool for_database = theirs.has_cluster() && label != self_.cluster &&
                             (label == name || cluster::has_name_and_database(label, name));
-  const bool has_joined = !theirs.has_stage() || theirs.stage() == proto::Hello::JOINED;
+  const bool has_joined = theirs.stage() == proto::Hello::JOINED;
   refusals_[address] = {
       now_ms() + (for_database && !is_ready() ? refused_for_database_ms : refused_for_ms),
       theirs.refusal(), for_database && has_joined ? ground::database : ground::other};
@@ -317,7 +321,6 @@ void other_nodes::join(net::connection_ptr c, const proto::Hello& theirs, proto:
   meet(theirs);
   const auto it = others_.find(theirs.node().name());
   if (it == others_.end()) return c->close();
-  it->second.paces_publishers = theirs.paces_publishers();
   caf::anon_send(it->second.actor,
                  attach_peer{std::move(c), std::make_shared<const proto::Hello>(theirs),
                              std::make_shared<proto::Hello>(std::move(ours))});
@@ -363,7 +366,7 @@ void other_nodes::act_on(const cluster::membership_effects::change& c) {
   if (e.may_be_alive) e.expelled = false;
   if (e.process.incarnation() != c.process.incarnation()) e.last_expulsion = {};
   e.process = c.process;
-  if (c.gone) e.reached = e.told = e.caught_up = false;
+  if (c.gone) e.reached = e.told = e.caught_up = e.is_too_old = false;
   company_ = std::any_of(others_.begin(), others_.end(),
                          [](const auto& o) { return o.second.may_be_alive; });
   if (!e.actor) {
@@ -409,6 +412,9 @@ void other_nodes::tell_hindrance() const {
 // Nodes with the same wrong database accept each other, so company does not outweigh a seed that
 // serves clients. Only seeds count: another cluster may have got the address of a registered node.
 std::string other_nodes::refusal_hint() const {
+  for (const auto& [name, other] : others_)
+    if (other.may_be_alive && other.is_too_old)
+      return absl::StrCat("node ", name, " ", too_old_text);
   const std::string refused = "the other nodes refuse this one: ";
   for (const auto& [seed, addresses] : seed_addresses_)
     for (const std::string& address : addresses) {

@@ -120,6 +120,7 @@ class other_nodes {
     proto::Member process;
     bool alive = false, reachable = true;
     bool reached = false;             // this node has connected to it
+    bool is_too_old = false;          // it has then shown that it is older than 0.8
     bool told = false;                // what its clients want
     bool asked = false;               // for what has waited on its disk
     bool caught_up = false;           // that has come
@@ -127,7 +128,6 @@ class other_nodes {
     bool expelled = false;            // neither that, nor registered in the database
     report_expulsion last_expulsion;  // the database forgets it after an hour
 
-    bool paces_publishers = true;  // as in its Hello
     bool is_heard() const { return alive && reachable; }
   };
 

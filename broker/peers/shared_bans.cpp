@@ -7,7 +7,7 @@
 namespace dunlin {
 namespace {
 
-// Begins the last line, which version 0.2 skips. A line with a ban begins with a number.
+// Begins the last line. A line with a ban begins with a number.
 constexpr std::string_view clock_line = "\nclock\t";
 constexpr int64_t long_ago = 1;
 
@@ -22,8 +22,8 @@ std::string to_text(const std::vector<guard::ban>& bans, int64_t now_ms) {
 std::vector<guard::ban> from_text(std::string_view text, int64_t now_ms) {
   std::vector<guard::ban> out = guard::read_bans(text).bans;
   const size_t at = text.rfind(clock_line);
-  if (at == std::string_view::npos) return out;  // of version 0.2, which sends ends alone
-  int64_t written_ms = now_ms;                   // by the clock of the other node
+  if (at == std::string_view::npos) return out;
+  int64_t written_ms = now_ms;  // by the clock of the other node
   std::from_chars(text.data() + at + clock_line.size(), text.data() + text.size(), written_ms);
   for (guard::ban& b : out)
     if (b.until_ms != 0)

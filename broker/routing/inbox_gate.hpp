@@ -37,7 +37,6 @@ struct inbox_gate {
   std::function<void(std::vector<kept_message>, std::function<void(bool stored)> done)> keep;
   std::atomic<bool> has_routes{false}, has_retained{false};  // loaded since the node started
   std::atomic<int64_t> reachable_peers{0};
-  std::atomic<bool> has_unpaced_peer{false};  // see Hello.paces_publishers
   // Of the cluster, as last counted. The limits apply to these.
   std::atomic<uint64_t> offline_sessions{0}, delayed_messages{0}, delayed_bytes{0};
   std::atomic<uint64_t> unfinished{0};  // claims and writes that an orderly stop waits for

@@ -70,10 +70,8 @@ absl::Status embedded_store::load() {
   if (auto s = load_groups(); !s.ok()) return s;
   if (auto s = load_acks(); !s.ok()) return s;
   if (auto s = load_messages(); !s.ok()) return s;
-  for (auto& [name, t] : topics_) {
+  for (auto& [name, t] : topics_)
     if (t.bytes == 0) t.first = t.next;
-    t.next_at_start = t.next;
-  }
   if (opened_ms_ == 0) opened_ms_ = wall_clock_ms();
   return absl::OkStatus();
 }
@@ -426,15 +424,11 @@ void embedded_store::count_damaged(const receive_request& what, group_state& g, 
              {{"topic", what.topic}, {"group", what.group}, {"count", messages}});
 }
 
-bool embedded_store::may_be_out(const topic_state& t, const delivery_id& d) {
-  return d.sequence < (d.attempt > 0 ? t.next : t.next_at_start);
-}
-
 bool embedded_store::ack(const std::string& topic, const std::string& group,
                          const std::string& receipt, time_point now) {
   const auto d = receipts_.read(topic, group, receipt);
   const auto t = topics_.find(topic);
-  if (!d || t == topics_.end() || !may_be_out(t->second, *d)) return false;
+  if (!d || t == topics_.end() || d->sequence >= t->second.next) return false;
   auto& g = group_of(topic, t->second, group, now);
   if (d->sequence < g.low || g.acked.contains(d->sequence)) return true;  // a second time
   if (const auto out = g.out.find(d->sequence); out != g.out.end()) {
@@ -465,7 +459,7 @@ bool embedded_store::nack(const std::string& topic, const std::string& group,
                           const std::string& receipt, time_point visible, bool counts) {
   const auto d = receipts_.read(topic, group, receipt);
   const auto t = topics_.find(topic);
-  if (!d || t == topics_.end() || !may_be_out(t->second, *d)) return false;
+  if (!d || t == topics_.end() || d->sequence >= t->second.next) return false;
   const auto found = t->second.groups.find(group);
   if (found == t->second.groups.end()) return false;
   group_state& g = found->second;

@@ -89,7 +89,6 @@ class embedded_store {
   };
   struct topic_state {
     uint64_t first = 0, next = 0;
-    uint64_t next_at_start = 0;           // the messages before it were there when the node started
     uint64_t bytes = 0, bytes_total = 0;  // kept; ever appended
     uint64_t expired = 0;                 // as in topic_status
     std::map<std::string, group_state, std::less<>> groups;
@@ -128,8 +127,6 @@ class embedded_store {
   group_state& group_of(const std::string& topic, topic_state& t, const std::string& group,
                         time_point now);
   void save(const std::string& topic, const std::string& group, const group_state& g);
-  // False when nobody can have been given this message.
-  static bool may_be_out(const topic_state& t, const delivery_id& d);
   void take_again(const receive_request& what, group_state& g, time_point now, taken& to);
   // The message has been delivered too often: it goes to the queue "%DLQ%GROUP".
   bool bury(const receive_request& what, group_state& g, uint64_t sequence, const queue_message& m,

@@ -36,7 +36,6 @@ std::optional<delivery_id> receipts::read(std::string_view topic, std::string_vi
                                           std::string_view receipt) const {
   delivery_id d{};
   auto left = receipt;
-  if (read_number(left, d.sequence, '.')) return delivery_id{d.sequence, 0};
   if (!read_number(left, d.sequence, '-') || !read_number(left, d.attempt, '-')) return {};
   if (write(topic, group, d) != receipt) return {};
   return d;

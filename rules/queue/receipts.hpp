@@ -16,7 +16,7 @@ namespace dunlin::rules {
 
 struct delivery_id {
   uint64_t sequence;  // the message's number in its topic
-  uint32_t attempt;   // 1 the first time; 0: the receipt is of version 0.1, which did not sign it
+  uint32_t attempt;   // 1 the first time
 };
 
 class receipts {

@@ -67,7 +67,7 @@ response text_response(int status, std::string body) {
 }
 
 response json_response(const google::protobuf::Message& m, int status) {
-  return {status, "application/json", to_json(m), {}, {}, m.GetDescriptor()};
+  return {status, "application/json", to_json(m)};
 }
 
 std::string shortened(std::string_view text) {

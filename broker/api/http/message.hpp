@@ -49,8 +49,6 @@ struct request {
   std::string body = {};
   identity by = {};
   bool from_node = false;  // another node has passed it on, and it is answered here
-  // Nodes and commands of version 0.2 refuse a response with a field that they do not know.
-  bool takes_new_fields = true;
   // The handler may set the function before it returns. The server calls it once if the client
   // closes the connection before the response.
   std::shared_ptr<std::function<void()>> on_hang_up = std::make_shared<std::function<void()>>();
@@ -78,7 +76,6 @@ struct response {
   std::vector<std::pair<std::string, std::string>> headers = {};
   // The server calls it when the client has gone and cannot get the response.
   std::function<void()> undelivered = {};
-  const google::protobuf::Descriptor* type = nullptr;  // of the message in the body, if it has one
 };
 
 using respond = std::function<void(response)>;

@@ -93,31 +93,6 @@ bool count_fields(google::protobuf::io::CodedInputStream& in,
   return true;
 }
 
-constexpr int first_new_field = 100;  // proto/api.proto says why
-
-// Returns whether there were any.
-bool remove_new_fields(google::protobuf::Struct& from, const google::protobuf::Descriptor& type) {
-  bool any = false;
-  auto& fields = *from.mutable_fields();
-  for (int i = 0; i < type.field_count(); ++i) {
-    const auto& field = *type.field(i);
-    const auto found = fields.find(field.json_name());
-    if (found == fields.end()) continue;
-    if (field.number() >= first_new_field) {
-      fields.erase(found);
-      any = true;
-    } else if (field.message_type() && !field.is_map()) {
-      auto& value = found->second;
-      if (value.has_struct_value())
-        any |= remove_new_fields(*value.mutable_struct_value(), *field.message_type());
-      if (value.has_list_value())
-        for (auto& entry : *value.mutable_list_value()->mutable_values())
-          any |= remove_new_fields(*entry.mutable_struct_value(), *field.message_type());
-    }
-  }
-  return any;
-}
-
 }  // namespace
 
 std::string to_json(const google::protobuf::Message& m) { return print(m, true); }
@@ -153,13 +128,6 @@ bool from_binary(const std::string& bytes, google::protobuf::Message& into) {
                                             static_cast<int>(bytes.size()));
   size_t left = binary_fields_max;
   return count_fields(in, *into.GetDescriptor(), left) && into.ParseFromString(bytes);
-}
-
-std::string without_new_fields(const std::string& json, const google::protobuf::Descriptor* type) {
-  google::protobuf::Struct all;
-  if (!type || parse(json, all, false, json_node_limits) || !remove_new_fields(all, *type))
-    return json;
-  return to_json(all);
 }
 
 std::string clean(std::string_view s) {

@@ -31,9 +31,6 @@ std::string with_numeric_expiry(const std::string& json);
 // is invalid, or has more fields than this at all levels together.
 inline constexpr size_t binary_fields_max = 250'000;
 bool from_binary(const std::string& bytes, google::protobuf::Message& into);
-// A response for version 0.2: without the fields of the message `type` that are newer. A null
-// `type` stands for any text, which stays as it is.
-std::string without_new_fields(const std::string& json, const google::protobuf::Descriptor* type);
 // Replaces bytes that are not UTF-8 by U+FFFD, since JSON cannot hold them.
 std::string clean(std::string_view s);
 // Sets `body` when the bytes are UTF-8, else `body_base64`. M is a message with both fields.

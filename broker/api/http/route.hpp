@@ -41,14 +41,9 @@ struct route {
     failures.push_back({status, meaning, Response::descriptor()});
     return *this;
   }
-  // An invalid or unknown parameter gets 400 with the hint. By default, the query is ignored.
+  // An invalid or unknown parameter gets 400 with the hint.
   route& query(std::vector<query_parameter> all, const char* hint = "") {
-    rejects_unknown_parameters = true;
     query_hint = hint;
-    return lenient_query(std::move(all));
-  }
-  // For released routes that ignore unknown parameters.
-  route& lenient_query(std::vector<query_parameter> all) {
     parameters = std::move(all);
     return *this;
   }
@@ -61,7 +56,6 @@ struct route {
   right needs;
   std::string summary = {}, query_hint = {}, retained_parameter = {}, required_fields = {};
   std::vector<query_parameter> parameters = {};
-  bool rejects_unknown_parameters = false;
   const google::protobuf::Descriptor *request_type = nullptr, *response_type = nullptr;
   std::vector<int> statuses = {};
   std::vector<failure> failures = {};

@@ -48,7 +48,8 @@ std::optional<std::string> read_arguments(const route& declared, request& r) {
     if (is_given) r.query[p.name] = value.text;  // parse() may have normalized it
     r.arguments[p.name] = std::move(value);
   }
-  if (!declared.rejects_unknown_parameters) return {};
+  // Load balancers and browsers add parameters to probes and pages, and a signed call has its own.
+  if (!declared.pattern.starts_with("/api/")) return {};
   for (const auto& [name, value] : r.query)
     if (!r.arguments.contains(name)) return "there is no parameter " + name;
   return {};

@@ -43,23 +43,6 @@ asio::ip::address plain(const asio::ip::address& a) {
   return asio::ip::make_address_v4(asio::ip::v4_mapped, a.to_v6());
 }
 
-// The commands of version 0.2 send nothing else. Other programs say at least who they are, or what
-// they accept.
-bool is_command_of_0_2(const http::fields& head) {
-  return std::all_of(head.begin(), head.end(), [](const auto& field) {
-    switch (field.name()) {
-      case http::field::host:
-      case http::field::connection:
-      case http::field::authorization:
-      case http::field::content_type:
-      case http::field::content_length:
-        return true;
-      default:
-        return false;
-    }
-  });
-}
-
 // Probes are answered at once and at all times, whatever else is in progress.
 bool is_probe(const request& r) { return r.path == "/healthz" || r.path == "/readyz"; }
 
@@ -278,7 +261,6 @@ std::optional<response> http_session::prepare(request& into) {
     absl::AsciiStrToLower(&name);
     into.headers[name] = view(field.value());
   }
-  into.takes_new_fields = !is_command_of_0_2(from);
   if (!into.path.starts_with('/')) return error_response(400, "the target must be a path");
   if (has_too_many_fields(into.raw_query))
     return error_response(
@@ -367,13 +349,11 @@ void http_session::dispatch() {
   }
   stream_.tcp().expires_never();  // a long poll takes its time; its handler bounds it
   log::debug("http_request", {{"method", r.method}, {"path", r.path}});
-  const auto back = std::make_shared<answer>(
-      host_, [self = shared_from_this(), all = r.takes_new_fields](response answered) {
-        self->at_work_ = false;
-        self->leave_group();
-        if (!all) answered.body = without_new_fields(answered.body, answered.type);
-        self->write(std::move(answered));
-      });
+  const auto back = std::make_shared<answer>(host_, [self = shared_from_this()](response answered) {
+    self->at_work_ = false;
+    self->leave_group();
+    self->write(std::move(answered));
+  });
   on_hang_up_ = r.on_hang_up;
   if (group == request_limits::publishes) {
     r.early_response = std::make_shared<std::function<response()>>();

@@ -288,16 +288,6 @@ void write_waits(text_writer& w) {
     w.sample({{"stage", wait_cause_names[i]}}, static_cast<int64_t>(t.abandoned[i]));
 }
 
-// Names of version 0.1, when a reactor could be switched off.
-void write_former(text_writer& w, size_t reactors) {
-  w.family("dunlin_reactors_in_use", metric_type::gauge,
-           "Number of reactors; all of them serve clients.");
-  w.sample({}, static_cast<int64_t>(reactors));
-  w.family("dunlin_actors_moved_total", metric_type::counter,
-           "Always 0: sessions do not move between reactors.");
-  w.sample({}, int64_t{0});
-}
-
 void write_times(text_writer& w, const blocks& reactors) {
   const auto of_reactors = [&](const char* name, const char* help, histogram counters::*m) {
     std::vector<const histogram*> all;
@@ -417,7 +407,6 @@ std::string render(const blocks& reactors, const std::vector<rules::rule_status>
   if (more != nullptr) all.push_back(more);
   write_table(w, all);
   write_reactors(w, reactors);
-  write_former(w, reactors.size());
   write_waits(w);
   write_times(w, reactors);
   write_rules(w, rules);

@@ -3,7 +3,7 @@
 // By its stamp a node recognizes a message that comes twice, and the later one of two retained
 // messages. A stamp has the milliseconds since 1970, a counter for the messages of one millisecond,
 // a random number for the part of the node that gave it, and a bit that says whether it is
-// backdated. Version 0.2 sets that bit at random.
+// backdated.
 #pragma once
 
 #include <algorithm>

@@ -207,15 +207,14 @@ void retained_part::on(const peer_left& p) {
   adopt_uncommitted();
 }
 
-void retained_part::add_sums(proto::Interests& i, uint32_t first_slot, uint32_t last_slot) const {
-  i.mutable_retained_slots()->set_first(first_slot);
-  i.mutable_retained_slots()->set_last(last_slot);
-  const auto& sums = messages_.sums();
-  i.mutable_retained_sum()->Add(sums.begin() + first_slot, sums.begin() + last_slot + 1);
-}
-
 void retained_part::on_compare(proto::Interests& i) {
-  if (!node_.inboxes) add_sums(i, peers_->own_slots().first(), peers_->own_slots().last());
+  if (!node_.inboxes) {
+    const auto own = peers_->own_slots();
+    i.mutable_retained_slots()->set_first(own.first());
+    i.mutable_retained_slots()->set_last(own.last());
+    const auto& sums = messages_.sums();
+    i.mutable_retained_sum()->Add(sums.begin() + own.first(), sums.begin() + own.last() + 1);
+  }
   uncommitted_.forget_expired(messages_, home_.now_ms());
   forget_removals();
 }
@@ -248,11 +247,6 @@ bool retained_part::send_differences(const learn& l) {
     if (l.what->retained_sum(static_cast<int>(slot - theirs.first())) != messages_.sums()[slot])
       c.slots[slot] = differ = true;
   if (!differ) return true;
-  if (node_.inboxes) {
-    const auto ours = std::make_shared<proto::Interests>();
-    add_sums(*ours, first, last);
-    caf::anon_send(peers_->who(l.peer), dunlin::announce{home_.index(), 0, ours});
-  }
   for (copying& other : copying_) {
     if (other.peer != l.peer || !other.next.empty() || other.unanswered) continue;
     // Another shard of that node has told its sums before: one pass sends the slots of both.

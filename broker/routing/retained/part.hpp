@@ -8,8 +8,8 @@
 // the disk for 30 days. The sums omit removals, so a node that returns to a backlog gets all of
 // them: the backlog may have an older message of a topic that no node has any longer.
 //
-// In the postgresql mode the copies come from the database instead (uncommitted.hpp). Sums are then
-// sent only in response to a node of release 0.5 or earlier, which still sends its own.
+// In the postgresql mode the copies come from the database instead (uncommitted.hpp). No sums are
+// sent then.
 //
 // Subscribers do not get these copies, because the messages themselves come too. But a node that
 // was given up keeps no messages for this one. Then subscribers get each value that a copy has
@@ -86,7 +86,6 @@ class retained_part {
   void forget_removals();
   void write_down(const publish_item& item, bool awaited);
   void forget(const std::vector<std::string>& topics);  // on the disk
-  void add_sums(proto::Interests& i, uint32_t first_slot, uint32_t last_slot) const;
   void send_copies();
   std::vector<mqtt::message_ptr> removals() const;  // as empty messages
   void send_at_once(const peer_actor& to, const std::vector<mqtt::message_ptr>& copies);

@@ -157,7 +157,7 @@ catalog::verdict check_connection(const client& c, const catalog::LoginRecord& r
 }
 
 // A will is checked when it is due. Dropping it now keeps it from coming back with a permission
-// that is given again, and reaches its copies on nodes of version 0.4.
+// that is given again.
 void check_offline_will(session_base& s, bool in_catalog) {
   catalog::LoginRecord record;
   if (!s.state().has_will() || !parse_record(s.state().last_will().author, record)) return;

@@ -177,3 +177,11 @@ def test_every_route_has_an_example_that_works(make_node):
     assert not missing, f"{OTHER_REQUESTS.name} has no example for {missing}"
     lamp.close()
     door.close()
+
+
+def test_a_request_with_few_headers_gets_all_fields(make_node):
+    node = make_node()
+    with socket.create_connection(("127.0.0.1", node.http_port)) as s:
+        s.sendall(b"GET /api/v1/node HTTP/1.1\r\nHost: 127.0.0.1\r\nConnection: close\r\n\r\n")
+        body = s.makefile("rb").read().partition(b"\r\n\r\n")[2]
+    assert json.loads(body).keys() == json.loads(node.api.get("/api/v1/node")[1]).keys()

@@ -294,16 +294,12 @@ def debian():
 
 @pytest.fixture
 def machine(packages, debian, tmp_path):
-    """A Debian that runs systemd and has two packages. /old.deb, with the scripts of 0.2, is
-    installed, and /new.deb is not."""
+    """A Debian that runs systemd and has two packages. /old.deb, which differs only in its
+    version, is installed, and /new.deb is not."""
     new, old, root = next(packages.glob("*.deb")), tmp_path / "old", tmp_path / "root"
     run("dpkg-deb", "--raw-extract", new, old)
-    (old / "DEBIAN/preinst").unlink()
-    for file in (ROOT / "tests/released/debian-0.2").iterdir():
-        folder = "usr/lib/systemd/system" if file.suffix == ".service" else "DEBIAN"
-        shutil.copy(file, old / folder)
     control = old / "DEBIAN/control"
-    control.write_text(re.sub("Version: .*", "Version: 0.2.0", control.read_text()))
+    control.write_text(re.sub("Version: .*", "Version: 0.0.1", control.read_text()))
     root.mkdir()
     run("tar", "--extract", "--file", debian, "--directory", root)
     shutil.copy(new, root / "new.deb")
@@ -332,7 +328,7 @@ def install(machine, package="/new.deb"):
 
 def test_the_debian_package_leaves_the_service_as_the_operator_wants_it(machine):
     config = machine.root / "etc/dunlin/dunlin.yaml"
-    install(machine)  # an upgrade from 0.2
+    install(machine)  # an upgrade
     assert service(machine) == ("enabled", "active")
     assert machine.run("dpkg", "--remove", "dunlin")[0] == 0 and service(machine)[1] == "inactive"
     install(machine)
@@ -362,12 +358,6 @@ def test_the_debian_package_leaves_the_service_as_the_operator_wants_it(machine)
     link = "etc/systemd/system/multi-user.target.wants/dunlin.service"
     for path in ("var/lib/dunlin", "etc/dunlin", link):
         assert not os.path.lexists(machine.root / path), path
-
-
-def test_a_disabled_service_of_version_0_2_stays_disabled(machine):
-    assert machine.run("systemctl", "disable", "--now", "dunlin")[0] == 0
-    install(machine)
-    assert service(machine) == ("disabled", "inactive")
 
 
 def test_the_debian_package_brings_a_service_and_its_manual(machine):

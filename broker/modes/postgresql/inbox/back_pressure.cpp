@@ -140,24 +140,19 @@ void back_pressure::flush(const queue_limits& limits) {
 }
 
 core::queue_gate::sample back_pressure::measure(const lag& q, const lagging_queue& found) const {
-  // The publishers on a node of version 0.6 resume only below half, so the queue has to get there.
-  constexpr double share_beside_old_nodes = 0.25;
   // The row has no count of the bytes that have left.
   const uint64_t drained = found.removed - std::min(found.removed, q.last.removed);
   const core::amount& stored = q.last.stored;
-  core::queue_gate::sample s{
-      .now_ms = co_.home().now_ms(),
-      .length = {found.unfinished, found.stored.bytes},
-      .capacity = found.capacity,
-      .drained = {drained, drained * stored.bytes / std::max<uint64_t>(stored.messages, 1)},
-      .is_away = found.is_away,
-      // What waits for room in the writer is not in the length.
-      .is_closed =
-          !q.awaiting_room.empty() && found.stored.exceeds(found.capacity - found.capacity / 16),
-      .nodes = static_cast<uint32_t>(std::max<int64_t>(
-          std::ranges::count(co_.view().nodes, false, &postgresql::node_row::expelled), 1))};
-  if (co_.node().inboxes->has_unpaced_peer) s.share = share_beside_old_nodes;
-  return s;
+  return {.now_ms = co_.home().now_ms(),
+          .length = {found.unfinished, found.stored.bytes},
+          .capacity = found.capacity,
+          .drained = {drained, drained * stored.bytes / std::max<uint64_t>(stored.messages, 1)},
+          .is_away = found.is_away,
+          // What waits for room in the writer is not in the length.
+          .is_closed = !q.awaiting_room.empty() &&
+                       found.stored.exceeds(found.capacity - found.capacity / 16),
+          .nodes = static_cast<uint32_t>(std::max<int64_t>(
+              std::ranges::count(co_.view().nodes, false, &postgresql::node_row::expelled), 1))};
 }
 
 // False: the queue no longer sets the rate of its publishers.

@@ -128,8 +128,7 @@ END $$;
 -- member that has acknowledged nothing for 30 s counts as absent, and its keys move. The time before
 -- it had more than a window does not count: it may have been idle or offline.
 --
--- broker/routing/shared_groups.cpp selects the same member for QoS 0. A node before 0.6 deals with
--- another hash, so that one applies while such a node has a member.
+-- broker/routing/shared_groups.cpp selects the same member for QoS 0.
 CREATE FUNCTION deal(group_id uuid, locked uuid[], share bytea, messages_max bigint, bytes_max bigint,
                      slow_messages_max bigint, window_max bigint)
 RETURNS int LANGUAGE plpgsql AS $$
@@ -139,7 +138,6 @@ BEGIN
   FOR m IN
     WITH member AS MATERIALIZED (
       SELECT s.id, s.queue, s.next, s.node, s.claim, s.messages, s.bytes, s.client_hash,
-          bool_or(abs(s.pace) IS DISTINCT FROM s.claim) OVER () AS has_old_node,
           count(*) FILTER (WHERE s.messages < messages_max AND s.bytes < bytes_max) OVER ()
             > (s.messages < messages_max AND s.bytes < bytes_max)::int AS another_waits,
           (s.messages >= slow_messages_max OR s.bytes >= 2 * bytes_max)
@@ -159,8 +157,7 @@ BEGIN
               WHERE queue = g.queue AND last > g.acked ORDER BY last LIMIT 2000) k,
           LATERAL (SELECT x.*, x.another_waits AND k.is_hashed AS gets_more FROM member x
             ORDER BY x.is_hung AND k.is_hashed, CASE WHEN k.affinity = -1 THEN x.claim
-            WHEN x.has_old_node OR k.affinity IS NULL
-              THEN uuid_hash_extended(x.id, coalesce(k.affinity, k.last))
+            WHEN k.affinity IS NULL THEN uuid_hash_extended(x.id, k.last)
             ELSE ((k.affinity # x.client_hash) & 2147483647) * ((x.client_hash >> 32) & 2147483647)
               % 2147483647 END LIMIT 1) t
         WINDOW w AS (PARTITION BY t.id ORDER BY k.last))

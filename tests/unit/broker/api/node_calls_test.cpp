@@ -20,34 +20,9 @@ TEST(ProtoJson, AnAnswerMayHaveFieldsOfANewerVersion) {
   EXPECT_EQ(from_answer(newer, into), std::nullopt);
   EXPECT_NE(from_json(newer, into), std::nullopt) << "in a request it is a mistake";
 }
-TEST(NodeCalls, ANodeOfVersion02GetsOnlyTheFieldsThatItKnows) {
-  Clients all;
-  Client& c = *all.add_clients();
-  c.set_client_id("lamp");
-  c.set_client("lamp");
-  c.set_subscriptions(3);
-  const request r{.method = "GET", .path = "/api/v1/clients"};
-  proto::ApiCall call = to_call(r);
-  EXPECT_NE(to_answer(json_response(all), call).body().find("\"client\":"), std::string::npos);
-  call.clear_body();  // as version 0.2 sends it
-  const std::string known = to_answer(json_response(all), call).body();
-  EXPECT_EQ(known.find("\"client\":"), std::string::npos) << known;
-  EXPECT_NE(known.find("\"clientId\":\"lamp\""), std::string::npos) << known;
-  EXPECT_NE(known.find("\"subscriptions\":3"), std::string::npos) << known;
-  EXPECT_EQ(to_answer(text_response(200, "no JSON"), call).body(), "no JSON");
-
-  Ban b;
-  b.set_client_id("lamp");
-  b.set_seconds(1);
-  const std::string ban = to_answer(json_response(b), call).body();
-  EXPECT_EQ(ban.find("\"seconds\":"), std::string::npos) << ban;
-  EXPECT_NE(ban.find("\"clientId\":\"lamp\""), std::string::npos) << ban;
-}
-TEST(NodeCalls, ACommandOfVersion02IsNamedToTheOtherNode) {
-  const request r{.method = "GET", .path = "/api/v1/traces", .takes_new_fields = false};
-  Trace t;
-  t.set_client("lamp");
-  EXPECT_EQ(to_answer(json_response(t), to_call(r)).body().find("\"client\":"), std::string::npos);
+TEST(NodeCalls, AGetAsksANodeOfTheLastReleaseForAllFields) {
+  EXPECT_EQ(to_call({.method = "GET", .path = "/api/v1/clients"}).body(), "takes new fields");
+  EXPECT_EQ(to_call({.method = "POST", .path = "/api/v1/bans", .body = "{}"}).body(), "{}");
 }
 TEST(ProtoJson, ErrorsNameTheFieldInTheWordsOfTheRequest) {
   const std::pair<const char*, const char*> expected[] = {

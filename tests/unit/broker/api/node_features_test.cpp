@@ -8,8 +8,8 @@
 namespace dunlin::api {
 namespace {
 
-constexpr node_feature colors{"colors", "show a color", "remove the color"};
-constexpr node_feature sounds{"sounds", "play a sound", "remove the sound"};
+constexpr node_feature colors{"colors", "show a color", "upgrade it", "is too old"};
+constexpr node_feature sounds{"sounds", "play a sound", "upgrade it", "is too old"};
 
 class NodeFeatures : public testing::Test {
  protected:
@@ -40,8 +40,7 @@ class NodeFeatures : public testing::Test {
 TEST_F(NodeFeatures, ALiveNodeWithoutTheFeatureIsNamed) {
   EXPECT_EQ(store({colors}), 200);
   EXPECT_EQ(store({colors, sounds}), 409);
-  EXPECT_NE(last.body.find("node b is older than 0.8, and would not play a sound"),
-            std::string::npos);
+  EXPECT_NE(last.body.find("node b is too old, and would not play a sound"), std::string::npos);
 }
 
 TEST_F(NodeFeatures, ASilentNodeDelaysTheChangeUntilItIsDead) {

@@ -111,10 +111,9 @@ TEST(Route, ChecksItsPreconditionAndThenItsQueryBeforeTheHandlerRuns) {
     done(text_response(200, r.text("group") + std::to_string(r.number("max"))));
   };
   router group, all;
-  group.add("GET", "/strict", right::read, show)
+  group.add("GET", "/api/strict", right::read, show)
       .query({param::required_name("group"), param::page_size(7)});
-  group.add("GET", "/lenient", right::read, show)
-      .lenient_query({param::text("group"), param::page_size(7)});
+  group.add("GET", "/probe", right::read, show).query({param::text("group"), param::page_size(7)});
   bool enabled = true;
   all.add_all(std::move(group), [&](const request&) {
     return enabled ? std::nullopt : std::optional(text_response(404, "disabled"));
@@ -127,14 +126,14 @@ TEST(Route, ChecksItsPreconditionAndThenItsQueryBeforeTheHandlerRuns) {
   };
   const auto error = [](const char* text) { return error_response(400, text).body; };
 
-  EXPECT_EQ(get("/strict", "group=g"), "g7");
-  EXPECT_EQ(get("/strict", "group=g&max=9"), "g9");
-  EXPECT_EQ(get("/strict", ""), error("group is missing"));
-  EXPECT_EQ(get("/strict", "group=g&x=1"), error("there is no parameter x"));
-  EXPECT_EQ(get("/lenient", "x=1"), "7");
-  EXPECT_EQ(get("/lenient", "max=0"), error("max must be from 1 to 1000"));
+  EXPECT_EQ(get("/api/strict", "group=g"), "g7");
+  EXPECT_EQ(get("/api/strict", "group=g&max=9"), "g9");
+  EXPECT_EQ(get("/api/strict", ""), error("group is missing"));
+  EXPECT_EQ(get("/api/strict", "group=g&x=1"), error("there is no parameter x"));
+  EXPECT_EQ(get("/probe", "x=1"), "7");
+  EXPECT_EQ(get("/api/strict", "group=g&max=0"), error("max must be from 1 to 1000"));
   enabled = false;
-  EXPECT_EQ(get("/strict", ""), "disabled");
+  EXPECT_EQ(get("/api/strict", ""), "disabled");
 }
 
 }  // namespace

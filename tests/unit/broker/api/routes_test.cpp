@@ -219,9 +219,21 @@ TEST_F(RoutesTest, TheNodeTellsItsFacts) {
             "{\"name\":\"n1\",\"version\":\"" + std::string(version) +
                 "\",\"uptimeS\":1.5,\"connections\":3,\"sessions\":4,\"subscriptions\":5,"
                 "\"retainedMessages\":6,"
-                "\"reactors\":2,\"state\":\"ready\",\"reasons\":[],\"reactorsInUse\":2,"
+                "\"reactors\":2,\"state\":\"ready\",\"reasons\":[],"
                 "\"roles\":\"none\",\"storeRefuses\":false,\"configurationRefused\":false,"
                 "\"loginServiceFails\":false,\"jwtKeys\":\"\"}\n");
+}
+TEST_F(RoutesTest, EveryRouteOfTheApiRefusesAnUnknownParameter) {
+  size_t refused = 0;
+  for (const route& r : routes_.routes()) {
+    if (!r.pattern.starts_with("/api/")) continue;
+    const response answer = ask(r.method, r.pattern + "?clustr=true");
+    EXPECT_GE(answer.status, 400) << r.method << ' ' << r.pattern;
+    refused += answer.body.find("there is no parameter clustr") != std::string::npos;
+  }
+  EXPECT_GT(refused, 40u) << "the others lack a required parameter, or a feature of the node";
+  EXPECT_EQ(ask("GET", "/api/v1/node?cluster=yes").status, 400);
+  EXPECT_EQ(ask("GET", "/readyz?from=balancer").status, 200);
 }
 TEST_F(RoutesTest, MeasuredTopicsTellTheirCounts) {
   EXPECT_EQ(ask("GET", "/api/v1/topics").body,

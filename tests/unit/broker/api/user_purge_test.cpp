@@ -76,7 +76,7 @@ TEST_F(UserPurgeTest, FailsUnlessTheDiskHasTheDeletion) {
 }
 
 TEST_F(UserPurgeTest, FailsWhileAnotherNodeMayHaveSessions) {
-  for (const int status : {404, 504}) {  // a node of version 0.7, and a silent one
+  for (const int status : {404, 504}) {  // a node that fails, and a silent one
     add_node({.name = "n2", .standing = "alive"}, error_response(status, "no"));
     const response r = purge();
     EXPECT_EQ(r.status, 503);

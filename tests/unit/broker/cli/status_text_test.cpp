@@ -59,7 +59,7 @@ TEST(StatusText, ANodeIsShownWithWhatIsWrong) {
 
 TEST(StatusText, ANodeWhereEverybodyMayDoEverythingSaysSo) {
   node_status s;
-  EXPECT_EQ(status_text(s).find("\naccess "), std::string::npos) << "version 0.2 does not say";
+  EXPECT_EQ(status_text(s).find("\naccess "), std::string::npos);
   s.node.set_roles("none");
   EXPECT_NE(status_text(s).find("\naccess             everybody may do everything\n"),
             std::string::npos);

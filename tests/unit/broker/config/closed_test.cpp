@@ -38,7 +38,7 @@ std::optional<loaded_config> read(const std::string& text) {
   faults wrong;
   origins where;
   const node tree = parse_yaml(text, "f.yaml", wrong);
-  fill(tree, c.values, {where, wrong, c.warnings});
+  fill(tree, c.values, {where, wrong});
   if (!wrong.empty()) return {};
   for (const auto& [key, place] : where) c.origins[key] = place.to_string();
   return c;

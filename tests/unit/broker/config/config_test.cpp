@@ -156,14 +156,6 @@ TEST(ConfigFile, ValuesAreReadAsPeopleWriteThem) {
     EXPECT_EQ(parse_number(wrong, unit::seconds), std::nullopt) << wrong;
   EXPECT_EQ(parse_number("1GiB5MiB", unit::bytes), std::nullopt);
 }
-TEST(ConfigFile, AKeyOfVersion01IsIgnoredWithAWarning) {
-  for (const auto& c :
-       {good("node: {reactors_min: 2}"), good("", {.settings = {"node.reactors_min=2"}})}) {
-    ASSERT_EQ(c.warnings.size(), 1u);
-    EXPECT_NE(c.warnings[0].find("node.reactors_min: has no effect any more"), std::string::npos);
-  }
-  EXPECT_EQ(good("", {.environment = {{"DUNLIN_NODE_REACTORS_MIN", "2"}}}).warnings.size(), 1u);
-}
 TEST(ConfigFault, ControlCharactersInText) {
   EXPECT_EQ(
       fault("rocketmq: {access_key: \"a\\nb\", secret_key: x}"),

@@ -69,13 +69,8 @@ TEST_F(ConfigFolder, PathsOfFilesCountFromTheConfiguration) {
   EXPECT_NE(told(key + "missing}]}").find("cannot be read"), std::string::npos);
   // The value may be a secret that was written there by mistake.
   EXPECT_EQ(told(key + "hunter2}]}").find("hunter2"), std::string::npos);
-  // Version 0.2 looked in the working directory.
   std::ofstream("beside_the_program") << "0123456789abcdef";
-  const auto old = load_config({.file = write("f.yaml", key + "beside_the_program}]}")});
-  ASSERT_TRUE(old.ok()) << std::string(old.status().message());
-  ASSERT_EQ(old->warnings.size(), 1u);
-  EXPECT_NE(old->warnings[0].find("is only in the working directory"), std::string::npos);
-  EXPECT_EQ(old->values.http().keys(0).secret_file(), "beside_the_program");
+  EXPECT_NE(told(key + "beside_the_program}]}").find("cannot be read"), std::string::npos);
 }
 
 TEST_F(ConfigFolder, ADamagedFileStillNamesTheNode) {

@@ -139,8 +139,6 @@ TEST(SharedBans, LastAsLongAtANodeWithAnotherClock) {
     EXPECT_EQ(read[0].until_ms, reader + 6'000);
     EXPECT_EQ(read[1].until_ms, 0);
     EXPECT_TRUE(read[2].over(reader));
-    EXPECT_EQ(read_bans(to_text(all, writer)).bans.size(), 3u) << "as version 0.2 reads it";
-    EXPECT_EQ(from_text(write_bans(all), reader)[0].until_ms, writer + 6'000) << "of version 0.2";
     const ban named = of(ban_kind::client_id, "clock", writer + 6'000);
     EXPECT_EQ(from_text(write_bans({named}), reader)[0].until_ms, writer + 6'000);
   }

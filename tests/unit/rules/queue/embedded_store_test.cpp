@@ -161,14 +161,21 @@ TEST_F(EmbeddedStoreTest, ReceiptsFromBeforeARestartAreGoodUntilTheMessageIsDeli
   const auto before = take("g");
   open();
   EXPECT_TRUE(store_->ack("t", "g", before[0].receipt, now_));
-  EXPECT_TRUE(store_->ack("t", "g", "1.1", now_)) << "as version 0.1 wrote them";
-  EXPECT_FALSE(store_->ack("t", "g", "3.1", now_)) << "there is no such message";
+  EXPECT_TRUE(store_->ack("t", "g", before[1].receipt, now_));
   EXPECT_TRUE(store_->nack("t", "g", before[2].receipt, now_)) << "it comes again anyway";
   EXPECT_FALSE(store_->nack("t", "g", before[0].receipt, now_)) << "it is acknowledged";
   EXPECT_EQ(bodies(take("g")), "3");
-  EXPECT_FALSE(store_->ack("t", "g", "2.1", now_));
-  send("4");
-  EXPECT_FALSE(store_->ack("t", "g", "3.1", now_)) << "version 0.1 did not have it";
+}
+
+TEST_F(EmbeddedStoreTest, AnUnsignedReceiptIsRefusedAlsoAfterARestart) {
+  send("1");
+  take("g");
+  open();
+  for (const char* receipt : {"0.1", "0-1-", "0-1-0000000000000000"}) {
+    EXPECT_FALSE(store_->ack("t", "g", receipt, now_)) << receipt;
+    EXPECT_FALSE(store_->nack("t", "g", receipt, now_)) << receipt;
+  }
+  EXPECT_EQ(bodies(take("g")), "1");
 }
 
 TEST_F(EmbeddedStoreTest, NumbersOfRemovedMessagesAreNotUsedAgain) {
