@@ -32,7 +32,7 @@ struct store {
   uint32_t count = 0;
   bool must_be_written = false;  // no client would repeat it after a crash
   bool may_wait = false;         // for store.batch_interval_ms; a shared spool paces every request
-  bool may_overfill = false;     // as in core::publisher
+  bool may_overfill = false;     // other receivers have it, so a full spool must not refuse it
   bool may_drop = false;         // for when_blocked: drop; false: the sender keeps the messages
 };
 struct stored {

@@ -1,4 +1,4 @@
-// How full an outbound rule is. The broker slows its publishers by that (`when_blocked: wait`).
+// How full an outbound rule is. The broker admits messages by that (`when_blocked`).
 #pragma once
 
 #include <cstdint>
@@ -13,7 +13,8 @@ struct rule_load {
   uint64_t unsent = 0;               // of the messages: those that are in no request
   uint64_t finished = 0;             // messages so far
   uint64_t changes = 0;              // of the rule's configuration, so far
-  bool is_short_of_space = false;    // the shared spool has no more room for this rule
+  uint64_t room = 0;                 // bytes until it is blocked
+  bool is_bridge = false;            // it sends to another MQTT broker
   bool has_ended = false;            // it takes no more messages
 };
 
@@ -23,6 +24,8 @@ class load_observer {
   virtual ~load_observer() = default;
   // After each event of the rule. True: call it again soon, even without an event.
   virtual bool observe(const proto::Rule& rule, const rule_load& load) = 0;
+  // How many messages were refused before routing since the last call, because it had no room.
+  virtual uint64_t take_refused() = 0;
 };
 
 }  // namespace dunlin::rules

@@ -1,9 +1,12 @@
 #include "broker/routing/ingress.hpp"
 
 #include <algorithm>
+#include <map>
 
 #include "broker/mqtt/properties.hpp"
 #include "broker/operate/history/observer.hpp"
+#include "broker/routing/admission/admission.hpp"
+#include "broker/routing/admission/gate_table.hpp"
 #include "broker/routing/router.hpp"
 
 namespace dunlin {
@@ -40,6 +43,57 @@ mqtt::message_ptr ingress::make(const rules::inbound_message& m) {
 
 caf::typed_response_promise<rules::injected> ingress::inject(rules::inject& in) {
   auto promise = make_response_promise<rules::injected>();
+  if (in.pause && (waiting_.contains(in.source) || waits_for_admission(in))) {
+    std::deque<waiting_batch>& batches = waiting_[in.source];
+    batches.push_back({std::move(in), promise});
+  } else {
+    route(in, promise);
+  }
+  return promise;
+}
+
+std::vector<gate_ptr> ingress::blocked_gates(const rules::inject& in,
+                                             const rules::inbound_message& m) const {
+  std::vector<gate_ptr> gates;
+  const auto table =
+      m.qos > 0 && node_.admission.has_gates() ? node_.admission.table.load() : nullptr;
+  if (!table || !mqtt::valid_topic_name(m.topic)) return gates;
+  table->match(m.topic, in.bridge, gates);
+  // As in shard::takes(), a rule gets the message if exactly one of the two is a bridge.
+  std::erase_if(gates, [&](const gate_ptr& g) {
+    return !g->is_blocked || (g->is_rule && g->is_bridge != in.bridge.empty());
+  });
+  table->remove_filtering(m.payload, gates);
+  return gates;
+}
+
+// True: it has asked the blocked gates, and gets an `accepted` when all have granted the batch.
+bool ingress::waits_for_admission(const rules::inject& in) {
+  std::map<uint64_t, core::amount> costs;  // by gate
+  for (const rules::inbound_message& m : in.messages)
+    for (const gate_ptr& g : blocked_gates(in, m))
+      costs[g->id] += {1, m.topic.size() + m.payload.size()};
+  if (costs.empty()) return false;
+  asking_.emplace(++last_job_, in.source);
+  node_.admission.post([costs = std::move(costs), source = in.source,
+                        granted = remote_rule_pause(address(), last_job_).hold](admission& a) {
+    for (const auto& [gate, cost] : costs) a.charge(gate, source, cost, [granted](bool) {});
+  });
+  return true;
+}
+
+void ingress::route_admitted(uint64_t source) {
+  std::deque<waiting_batch>& batches = waiting_.at(source);
+  do {
+    route(batches.front().what, batches.front().promise);
+    batches.pop_front();
+  } while (!batches.empty() && !waits_for_admission(batches.front().what));
+  if (batches.empty()) waiting_.erase(source);
+}
+
+void ingress::route(rules::inject& in,
+                    const caf::typed_response_promise<rules::injected>& promise) {
+  const bool is_admitted = bool{in.pause};
   const uint32_t id = ++last_job_;
   router& r = router::of_this_thread();
   job j{promise, std::vector<rules::injection>(in.messages.size(), rules::injection::met), 0};
@@ -55,6 +109,12 @@ caf::typed_response_promise<rules::injected> ingress::inject(rules::inject& in) 
       j.results[slot++] = rules::injection::invalid;
       continue;
     }
+    if (!is_admitted && refuse_if_blocked(blocked_gates(in, m))) {
+      home().count().published.add();
+      home().count().refused.add();
+      j.results[slot++] = rules::injection::refused;
+      continue;
+    }
     core::shared_text route;
     if (!m.shown_topic.empty()) {
       route = core::shared_text(m.topic);
@@ -68,10 +128,10 @@ caf::typed_response_promise<rules::injected> ingress::inject(rules::inject& in) 
     finish(j);
   else
     jobs_.emplace(id, std::move(j));
-  return promise;
 }
 
 void ingress::answered(const accepted& a) {
+  if (const auto asked = asking_.extract(a.read)) return route_admitted(asked.mapped());
   auto it = jobs_.find(a.read);
   if (it == jobs_.end()) return;
   job& j = it->second;

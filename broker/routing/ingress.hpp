@@ -3,13 +3,18 @@
 //
 // One actor for each node, pinned. A message for {parent}/p2p/{clientId} goes to that client, all
 // others to the shard of their topic, as a session's would.
+//
+// A QoS 1 or 2 message for a blocked receiver is not routed (admission/admission.hpp). The batch of
+// an inbound rule waits here, with the later ones of that rule. Other senders are refused.
 #pragma once
 
 #include <absl/container/flat_hash_map.h>
 
+#include <deque>
 #include <vector>
 
 #include "broker/routing/actors.hpp"
+#include "broker/routing/admission/gate_status.hpp"
 #include "broker/routing/node_context.hpp"
 #include "rules/interfaces.hpp"
 #include "runtime/pinned.hpp"
@@ -34,13 +39,26 @@ class ingress : public pinned<ingress_interface::base> {
     std::vector<uint32_t> dropped = {};   // slots that a receiver has refused
   };
 
+  struct waiting_batch {
+    rules::inject what;
+    caf::typed_response_promise<rules::injected> promise;
+  };
+
   caf::typed_response_promise<rules::injected> inject(rules::inject& in);
+  std::vector<gate_ptr> blocked_gates(const rules::inject& in,
+                                      const rules::inbound_message& m) const;
+  bool waits_for_admission(const rules::inject& in);
+  void route_admitted(uint64_t source);
+  void route(rules::inject& in, const caf::typed_response_promise<rules::injected>& promise);
   void answered(const accepted& a);
   void finish(job& j);
   mqtt::message_ptr make(const rules::inbound_message& m);
 
   routing_context& node_;
   absl::flat_hash_map<uint32_t, job> jobs_;
+  absl::flat_hash_map<uint64_t, std::deque<waiting_batch>> waiting_;  // by source
+  absl::flat_hash_map<uint32_t, uint64_t>
+      asking_;  // those sources, by the job of their first batch
   uint32_t last_job_ = 0;
 };
 

@@ -18,14 +18,12 @@ rule_target::rule_target(rules::outbound_actor who, std::string id, net::reactor
       request_(std::move(r)),
       refusals_(std::move(id)) {}
 
-void rule_target::add(const rules::device_message& m, uint32_t slot, bool must_be_written,
-                      bool may_overfill) {
+void rule_target::add(const rules::device_message& m, uint32_t slot, bool must_be_written) {
   rules::append_record(m, records_);
   ++count_;
   must_be_written_ |= must_be_written;
-  if (slot == core::incoming::no_slot) return;
-  slots_.push_back(slot);
-  may_overfill_ |= may_overfill;
+  may_overfill_ |= must_be_written || m.qos > 0;
+  if (slot != core::incoming::no_slot) slots_.push_back(slot);
 }
 
 void rule_target::end_batch(batch_end& b) {

@@ -31,7 +31,7 @@ class rule_target final : public relay {
               outbox& o, request r);
 
   // A message of the present batch; `slot` names it in a refusal.
-  void add(const rules::device_message& m, uint32_t slot, bool must_be_written, bool may_overfill);
+  void add(const rules::device_message& m, uint32_t slot, bool must_be_written);
   void end_batch(batch_end& b) override;
   void send() override;
   // No more messages come. Drops the reference to the rule, so that a removed rule can end.

@@ -47,7 +47,7 @@ void shard::route_to_rule(rule_target& r, const publish_item& item, const core::
         d.user_properties.emplace_back(p.key, p.value);
       });
   }
-  r.add(d, item.slot, item.is_will || item.was_delayed, from.may_overfill);
+  r.add(d, item.slot, item.is_will || item.was_delayed);
 }
 
 void shard::bind(const bind_rule& b) {

@@ -294,7 +294,7 @@ inline bool client::on_publish(const mqtt::frame& f) {
   if (p.qos && !session_.state().subscriptions().empty())
     session_.deliveries().note_published(p.topic);
   if (may_hold_ || sessions_have_it) [[unlikely]]
-    if (diverts(msg, {p.packet_id, fingerprint, delay_s, sessions_have_it})) return true;
+    if (diverts(msg, {p, fingerprint, delay_s, sessions_have_it})) return true;
   if (core::packet_order* o = order();
       o && delay_s == 0 && (p.qos > 0 || o->has_uncommitted()) && waits_for_commit(*o, msg))
     return true;
@@ -364,7 +364,6 @@ void client::send_batches(uint64_t read_ns, bool was_idle) {
   core::publisher from = session_.publisher();
   from.was_idle = was_idle;
   from.is_admitted = true;
-  from.may_overfill = !is_v5(session_) && !is_past_gates_;
   from.queue = session_.status().queue.load(std::memory_order_relaxed);
   if (user_is_checked_ && session_.node().rules_want_user_names.load(std::memory_order_relaxed))
     from.user_name = session_.state().shared_user_name();

@@ -129,7 +129,7 @@ class client final : public net::consumer {
 
   // -- client_admission.cpp --
   struct arrival {
-    uint16_t packet_id = 0;
+    const mqtt::publish& packet;
     uint64_t fingerprint = 0;
     uint32_t delay_s = 0;
     bool only_rules = false;  // the sessions have it already
@@ -174,7 +174,6 @@ class client final : public net::consumer {
   bool waits_for_answers_ : 1 = false;  // the socket is not read until batches are answered
   bool wait_is_long_ : 1 = false;       // such a wait has lasted; ends like read_ahead_
   bool may_hold_ : 1 = false;           // in the present read, messages may have to wait
-  bool is_past_gates_ : 1 = false;      // it routes held messages that have no credit
   uint16_t keep_alive_s_ = 0;
   uint16_t batches_sent_ = 0;  // of the present read
   uint64_t last_packet_ms_ : 48 = 0;

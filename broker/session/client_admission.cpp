@@ -12,17 +12,23 @@ namespace dunlin {
 
 using fate = held_publishes::fate;
 
-// True: it has taken the message, to hold it or to route it only to rules.
+// True: it has taken the message, to refuse it, to hold it or to route it only to rules.
 bool client::diverts(mqtt::message_ptr& msg, const arrival& a) {
   const uint8_t qos = msg->qos();
+  const uint16_t packet_id = a.packet.packet_id;
   std::span<const gate_ptr> gates;
   if (qos > 0 && a.delay_s == 0 && !a.only_rules) gates = held_publishes::gates_for(session_, *msg);
   const bool waits =
       !gates.empty() || (held_ && !held_->empty() && (qos > 0 || held_->has_topic(msg->topic())));
   if (!waits && !a.only_rules) return false;
 
+  const bool has_begun =
+      a.only_rules || (qos == 2 && session_.hook() && session_.hook()->has_receipt(packet_id));
+  if (!has_begun && held_publishes::speaks_mqtt5(session_) && refuse_if_blocked(gates))
+    return refuse(a.packet, mqtt::reason::quota_exceeded);
+
   core::incoming& in = session_.state().from_client;
-  const uint32_t slot = qos > 0 ? in.add(a.packet_id, qos, a.fingerprint) : in.open_slots();
+  const uint32_t slot = qos > 0 ? in.add(packet_id, qos, a.fingerprint) : in.open_slots();
   if (!waits) {
     route_to_rules({std::move(msg), qos > 0 ? slot : core::incoming::no_slot});
     return true;
@@ -33,10 +39,9 @@ bool client::diverts(mqtt::message_ptr& msg, const arrival& a) {
   }
   held_publishes::message& m = held_->add(std::move(msg), slot, gates);
   m.only_rules = a.only_rules;
-  m.has_begun =
-      a.only_rules || (qos == 2 && session_.hook() && session_.hook()->has_receipt(a.packet_id));
+  m.has_begun = has_begun;
   if (!a.only_rules) m.delay_s = a.delay_s;
-  if (!a.only_rules && qos == 2 && session_.status().is_stored()) m.qos2_id = a.packet_id;
+  if (!a.only_rules && qos == 2 && session_.status().is_stored()) m.qos2_id = packet_id;
   return true;
 }
 
@@ -99,9 +104,7 @@ void client::end_holding(bool may_forget, bool is_taken_over) {
     session_.trace()->note("forgotten", "",
                            std::to_string(forgotten) + " messages had waited for admission");
   held_.reset();
-  is_past_gates_ = true;
   send_batches();
-  is_past_gates_ = false;
   session_.state().from_client.end_read(std::exchange(batches_sent_, 0));
 }
 

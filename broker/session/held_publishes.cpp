@@ -21,8 +21,6 @@ struct gate_search {
 };
 thread_local gate_search last_gate_search;
 
-bool speaks_mqtt5(session_base& s) { return s.state().to_client.client().ver == mqtt::version::v5; }
-
 bool is_own_gate(session_base& s, const gate_status& g) {
   return !g.is_rule && g.name == s.client_id();
 }
@@ -30,6 +28,10 @@ bool is_own_gate(session_base& s, const gate_status& g) {
 size_t hash_of_topic(std::string_view topic) { return std::hash<std::string_view>{}(topic); }
 
 }  // namespace
+
+bool held_publishes::speaks_mqtt5(session_base& s) {
+  return s.state().to_client.client().ver == mqtt::version::v5;
+}
 
 std::span<const gate_ptr> held_publishes::gates_for(session_base& s, const mqtt::message& m) {
   gate_search& last = last_gate_search;
@@ -39,7 +41,8 @@ std::span<const gate_ptr> held_publishes::gates_for(session_base& s, const mqtt:
     last.found.clear();
     if (last.table) last.table->match(m.topic(), s.client_id(), last.found);
     if (speaks_mqtt5(s))
-      std::erase_if(last.found, [](const gate_ptr& g) { return !g->holds_mqtt5; });
+      std::erase_if(last.found,
+                    [](const gate_ptr& g) { return !g->holds_mqtt5 && !g->is_blocked; });
   }
   if (last.found.empty() || !last.table->has_conditions()) return last.found;
   last.for_payload = last.found;
@@ -218,16 +221,17 @@ bool held_publishes::may_discard_first() const {
 
 bool held_publishes::may_forget_first(bool is_taken_over) {
   const batch& b = first_batch();
-  bool lacks_room = false;
+  bool lacks_room = false, is_blocked = false;
   for (account* a : b.accounts) {
     if (a->credit > 0) continue;
     if (!a->has_spare) a->has_spare = a->gate->take_spare(a->held);
     lacks_room = lacks_room || !*a->has_spare;
+    is_blocked = is_blocked || a->gate->is_blocked;
   }
   const uint32_t forget_ms = session_.node().limits().forget_waiting_after_ms();
   const bool has_stayed = is_taken_over && !session_.connection()->has_hung_up();
   const uint64_t waited = has_stayed ? session_.home().now_ms() - b.since_ms : first_waited_ms();
-  return lacks_room && forget_ms > 0 && waited > forget_ms;
+  return forget_ms > 0 && (is_blocked || (lacks_room && waited > forget_ms));
 }
 
 held_publishes::message held_publishes::pop(fate f) {

@@ -40,6 +40,7 @@ class held_publishes {
   held_publishes(const held_publishes&) = delete;
   held_publishes& operator=(const held_publishes&) = delete;
 
+  static bool speaks_mqtt5(session_base& s);
   // The gates that a QoS 1 or 2 message of this session has to pass. Valid until the next call.
   static std::span<const gate_ptr> gates_for(session_base& s, const mqtt::message& m);
   // The read has ended, in which gates_for() may have been called.
@@ -67,7 +68,8 @@ class held_publishes {
   bool is_first_admitted() const;
   // It has waited for a rule for longer than limits.rule_timeout_ms, and can be refused.
   bool is_first_overdue() const;
-  // The connection ends. True: it has waited so long, for a receiver so full, that it is forgotten.
+  // The connection ends. True: it is forgotten, because a receiver is blocked, or because it has
+  // waited long for one that is nearly full.
   bool may_forget_first(bool is_taken_over);
   bool may_discard_first() const;
   enum class fate : uint8_t {

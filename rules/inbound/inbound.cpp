@@ -240,7 +240,8 @@ void on(self_ptr self, check_broker) {
   if (!s.checks_broker) return;
   if (self->clock().now() >= s.response_due)
     set_state(self, "retrying",
-              "the broker did not respond yet: it waits for its store or writes a large broadcast");
+              "the broker did not respond yet: it waits for its store or a blocked receiver, or "
+              "writes a large broadcast");
   post_later(self, blocked_poll, check_broker{});
 }
 

@@ -70,6 +70,27 @@ bool outbound_core::drops_when_full() const {
   return (next_options_ ? *next_options_ : options_).rule.when_blocked() == proto::Rule::DROP;
 }
 
+uint64_t outbound_core::room(instant now) const {
+  if (drops_when_full()) return UINT64_MAX;
+  if (lacks_shared_space(now)) return 0;
+  const uint64_t most = options_.rule.spool_bytes_max();
+  return most - std::min(most, backlog_.bytes() + writer_.unwritten_bytes());
+}
+
+void outbound_core::note_full_spool(bool is_shared_limit, instant now) {
+  const std::string why =
+      is_shared_limit ? "all spools together hold three quarters of store.postgresql.bytes_max"
+                      : std::to_string(options_.rule.spool_bytes_max()) +
+                            " bytes (spool_bytes_max) wait for the backend";
+  note_error("the spool is full: " + why, now);
+}
+
+void outbound_core::note_refused(uint64_t count, instant now) {
+  if (count == 0) return;
+  counters_.refused += count;
+  note_full_spool(lacks_shared_space(now), now);
+}
+
 void outbound_core::drop(uint64_t ticket, uint32_t count, instant now) {
   counters_.dropped += count;
   counters_.last_error += "; the rule drops new messages";
@@ -79,17 +100,13 @@ void outbound_core::drop(uint64_t ticket, uint32_t count, instant now) {
 
 void outbound_core::store(uint64_t ticket, std::string records, uint32_t count, instant now,
                           bool must_be_written, bool may_wait, bool may_overfill, bool may_drop) {
-  const bool overfills = may_overfill && options_.rule.when_blocked() == proto::Rule::WAIT;
+  const bool overfills = may_overfill && !drops_when_full();
   auto fault = check_store(records, count, overfills);
   if (fault == ec::spool_full) {
-    note_error("the spool is full: " + std::to_string(options_.rule.spool_bytes_max()) +
-                   " bytes (spool_bytes_max) wait for the backend",
-               now);
-  } else if (fault == ec::none && short_of_space_ && !overfills && has_backlog(now)) {
+    note_full_spool(false, now);
+  } else if (fault == ec::none && !overfills && lacks_shared_space(now)) {
     fault = ec::spool_full;
-    note_error(
-        "the spool is full: all spools together hold three quarters of store.postgresql.bytes_max",
-        now);
+    note_full_spool(true, now);
   }
   if (fault == ec::spool_full && may_drop && drops_when_full()) return drop(ticket, count, now);
   if (fault != ec::none || count == 0) {
@@ -302,7 +319,7 @@ rule_load outbound_core::load(instant now) const {
           .unsent = messages - std::min(messages, sent + aside_.size()),
           .finished = messages_so_far_ - messages,
           .changes = changes_,
-          .is_short_of_space = short_of_space_ && has_backlog(now),
+          .room = room(now),
           .has_ended = stopping_ || options_.removed};
 }
 

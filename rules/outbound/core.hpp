@@ -96,6 +96,9 @@ class outbound_core {
              bool must_be_written = false, bool may_wait = false, bool may_overfill = false,
              bool may_drop = false);
   void set_short_of_space(bool is_short) { short_of_space_ = is_short; }  // as the spool says
+  // Bytes until the spool is full. A rule that drops messages always has room.
+  uint64_t room(instant now) const;
+  void note_refused(uint64_t count, instant now);  // messages that the broker has not routed
   // Whether stores wait for a round of writes that has not begun.
   bool has_next_round() const { return next_round_.stores > 0; }
   void hurry_next_round(instant now);  // it is not paced
@@ -185,6 +188,8 @@ class outbound_core {
   // core.cpp: from the publisher to the lanes.
   ec check_store(std::string_view records, uint32_t count, bool overfills) const;
   bool has_backlog(instant now) const;
+  bool lacks_shared_space(instant now) const { return short_of_space_ && has_backlog(now); }
+  void note_full_spool(bool is_shared_limit, instant now);
   bool drops_when_full() const;
   void drop(uint64_t ticket, uint32_t count, instant now);
   void note_clients(std::string_view records, instant now);

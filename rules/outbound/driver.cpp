@@ -105,9 +105,13 @@ void driver::run() {
 void driver::report_load() {
   const proto::Rule& rule = core_.options().rule;
   if (!config_.observer || config_.adoption != 0) return;
-  if (!is_observed_ && rule.when_blocked() != proto::Rule::WAIT) return;
+  const instant t = now();
   core_.set_short_of_space(config_.store->is_short_of_space());
-  is_observed_ = config_.observer->observe(rule, core_.load(now()));
+  if (!is_observed_ && rule.when_blocked() != proto::Rule::WAIT && core_.room(t) > 0) return;
+  rule_load load = core_.load(t);
+  load.is_bridge = !config_.queue->bridge().empty();
+  is_observed_ = config_.observer->observe(rule, load);
+  core_.note_refused(config_.observer->take_refused(), t);
 }
 
 void driver::carry_out(effect::write_entry& e) {

@@ -179,7 +179,8 @@ void connection::on_injected(const std::vector<event::publish>& all,
                        answer.results[i] != rules::injection::invalid;
     if (!taken)
       tell_refusal(all[i].topic,
-                   "the topic is not valid, a limit is exceeded, or the disk is full");
+                   "the topic is not valid, a limit is exceeded, a receiver is blocked, or the "
+                   "disk is full");
     protocol_.confirm(conn_->out(), all[i], taken);
   }
   const bool paused = unanswered_ > unanswered_max;

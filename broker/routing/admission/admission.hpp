@@ -12,6 +12,9 @@
 //
 // Other publishers have no session in which to wait: the API, inbound rules, and nodes that do not
 // admit. They pay afterwards, at the same gates, and so do QoS 0 messages. Their response waits.
+//
+// A receiver that is full and drops nothing is blocked (`when_blocked`). Its gate decides before
+// routing for every publisher: MQTT 5, the API and AMQP are refused; 3.x and inbound rules wait.
 #pragma once
 
 #include <absl/container/flat_hash_map.h>

@@ -4,6 +4,7 @@
 #include <atomic>
 #include <cstdint>
 #include <memory>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -30,12 +31,27 @@ struct gate_status {
   const uint64_t id = 0;
   const std::string name = {};  // a client ID, the filter of a group, or the ID of a rule
   const bool is_rule = false;
-  std::atomic<bool> holds_mqtt5{true};  // false: their messages are routed, and the rule refuses
+  std::atomic<bool> is_bridge{false};  // the rule sends to another MQTT broker
+  // The receiver is full, and drops nothing. Publishers that can be refused do not wait for it.
+  std::atomic<bool> is_blocked{false};
+  std::atomic<uint64_t> refused{0};     // messages, until the receiver has counted them
+  std::atomic<bool> holds_mqtt5{true};  // false: their messages pass unless it is blocked
   std::atomic<bool> has_waiters{false};
   std::atomic<bool> is_slowing{false};  // somebody has waited within the last second
   std::atomic<int64_t> spare_messages{0}, spare_bytes{0};
 };
 using gate_ptr = std::shared_ptr<gate_status>;
+
+// For the gates of one message. True: the caller must refuse it, and the blocked gates count it.
+inline bool refuse_if_blocked(std::span<const gate_ptr> gates) {
+  bool is_refused = false;
+  for (const gate_ptr& g : gates) {
+    if (!g->is_blocked) continue;
+    ++g->refused;
+    is_refused = true;
+  }
+  return is_refused;
+}
 
 // Which messages a receiver gets.
 struct gate_interests {

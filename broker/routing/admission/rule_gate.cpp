@@ -5,15 +5,13 @@
 #include <utility>
 
 #include "rules/definition.hpp"
+#include "rules/errors.hpp"
 
 namespace dunlin {
 namespace {
 
-// A spool counts as full a little early, so that 3.x publishers wait before any is refused.
-uint64_t room_of_spool(const proto::Rule& rule, const rules::rule_load& load) {
-  constexpr uint64_t margin_max = 1 << 20;
-  const uint64_t most = rule.spool_bytes_max() - std::min(rule.spool_bytes_max() / 16, margin_max);
-  return load.is_short_of_space ? 0 : most - std::min(most, load.bytes);
+bool waits_for_confirmations(const proto::Rule& rule) {
+  return rule.acknowledge() == proto::Rule::DELIVERED && rule.when_blocked() == proto::Rule::WAIT;
 }
 
 gate_interests interests_of_rule(const proto::Rule& rule) {
@@ -41,7 +39,7 @@ uint64_t rule_gate::confirmation_ms() const {
 
 bool rule_gate::is_overdue(const proto::Rule& rule, const rules::rule_load& load) {
   constexpr uint64_t sending_ms = 1000;
-  if (rule.acknowledge() != proto::Rule::DELIVERED) return false;
+  if (!waits_for_confirmations(rule)) return false;
   const uint64_t sent = load.finished + load.messages - load.unsent;
   const bool is_unsent =
       sending_.update(load.now_ms, load.unsent, sent, sending_ms + rule.linger_ms());
@@ -66,7 +64,7 @@ core::queue_gate::sample rule_gate::measure(const proto::Rule& rule, const rules
       .drained = {finished, finished * reported_.bytes / std::max<uint64_t>(reported_.messages, 1)},
       .gets_loans = false};
   reported_ = load;
-  if (rule.acknowledge() == proto::Rule::DELIVERED) {
+  if (waits_for_confirmations(rule)) {
     // Neither mark is below what its next round of requests can take.
     const double round = rule.in_flight_max(), low = std::max(recent_, round);
     // 1 at the low mark. The queue is full at twice as many messages.
@@ -77,32 +75,42 @@ core::queue_gate::sample rule_gate::measure(const proto::Rule& rule, const rules
   }
   // Never full, or QoS 0 messages could take all room.
   constexpr uint64_t low_bytes = 1 << 20;
-  const uint64_t room = room_of_spool(rule, load);
   s.capacity.bytes = 4 * low_bytes;
-  s.length.bytes = room == 0 ? 2 * low_bytes : low_bytes - std::min(room, low_bytes);
+  s.length.bytes = load.room == 0 ? 2 * low_bytes : low_bytes - std::min(load.room, low_bytes);
   return s;
+}
+
+void rule_gate::show_blocked(const proto::Rule& rule, bool is_blocked) {
+  if (gate_) {
+    gate_->status().is_blocked = is_blocked;
+    refused_ += gate_->status().refused.exchange(0);
+  }
+  if (is_blocked && !refusals_) refusals_.emplace(rule.id());
+  if (refusals_) refusals_->note(is_blocked ? rules::name(rules::ec::spool_full) : "");
+  if (!is_blocked) refusals_.reset();
 }
 
 bool rule_gate::observe(const proto::Rule& rule, const rules::rule_load& load) {
   constexpr uint64_t interval_ms = 32;
-  if (rule.when_blocked() != proto::Rule::WAIT || load.has_ended) {
+  const bool is_full = load.room == 0 && !load.has_ended;
+  const bool is_needed = is_overdue(rule, load) || is_full;
+  if (!is_full) show_blocked(rule, false);
+  const bool may_hold = rule.when_blocked() != proto::Rule::DROP && !load.has_ended;
+  if (gate_ && !is_full && (!may_hold || (!is_needed && !gate_->status().is_slowing)))
     gate_.reset();
-    return false;
-  }
-  const bool is_full = room_of_spool(rule, load) == 0;
-  const bool is_delivered = rule.acknowledge() == proto::Rule::DELIVERED;
-  const bool is_blocked = is_overdue(rule, load) || is_full;
-  if (gate_ && !is_blocked && !gate_->status().is_slowing) gate_.reset();
-  if (!gate_ && !is_blocked) {
+  if (load.has_ended) return false;
+  if (!gate_ && !is_needed) {
     measure(rule, load);
-    return is_delivered && load.messages > 0;
+    return waits_for_confirmations(rule) && load.messages > 0;
   }
   const bool is_new = !gate_, is_due = load.now_ms >= reported_.now_ms + interval_ms;
   if (is_new)
     gate_.emplace(node_.admission, gate_listing::receiver{rule.id(), true}, measure(rule, load));
   else if (is_due || load.finished != reported_.finished)
     gate_->report(measure(rule, load));
-  gate_->status().holds_mqtt5 = is_delivered && !is_full;
+  gate_->status().holds_mqtt5 = waits_for_confirmations(rule);
+  gate_->status().is_bridge = load.is_bridge;
+  if (is_full) show_blocked(rule, true);
   if (!is_new && load.changes == changes_) return true;
   changes_ = load.changes;
   gate_->set_interests(interests_of_rule(rule));

@@ -27,6 +27,15 @@ def publish_all(client: Wire, topic: str, payloads: Sequence[str | bytes]) -> No
         assert all(client.expect("puback", 60).reason < 0x80 for _ in pids)
 
 
+def fill_spool(node: Dunlin, topic: str, payload: str = "old " + "x" * 300_000) -> int:
+    """Publishes until a receiver is blocked. Returns the number of accepted messages."""
+    filler = Wire.open(node.port, "filler", 5)
+    for count in range(100):
+        if filler.publish_acked(topic, payload) != 0:
+            return count
+    raise AssertionError(f"no receiver of {topic} is blocked")
+
+
 def change_rule(node: Dunlin, rule_id: str, **keys: object) -> None:
     """In the node's configuration file, with a reload."""
     config = json.loads(node.config_path.read_text())

@@ -98,12 +98,13 @@ def test_a_hanging_endpoint_with_a_full_spool_stalls_nobody_else(make_node, hook
     rules = [rule(spool_bytes_max=1 << 20), rule(id="other", topics=["b"])]
     node = make_node({"connectors": [hook.connector], "rules": rules})
     device = Wire.open(node.port, "d", 5)
-    codes = [device.publish_acked("a/x", "x" * 100_000) for _ in range(12)]
-    assert codes == [0] * 10 + [0x97] * 2
+    assert [device.publish_acked("a/x", "x" * 100_000) for _ in range(11)] == [0] * 11
+    wait_until(lambda: node.api.troubles(), what="a full spool")
+    assert device.publish_acked("a/x", "x") == 0x97
     assert device.publish_acked("b", "x") == 0
     accepted(hook, "other", 1)
     release.set()
-    await_rule(node, "up", sent=10, lag=0)
+    await_rule(node, "up", sent=11, lag=0)
 
 
 def test_a_refused_message_is_a_dead_letter_and_refusing_all_is_a_misconfiguration(make_node, hook):

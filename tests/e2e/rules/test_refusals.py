@@ -1,6 +1,7 @@
 """Rules that refuse messages, and a disk that stalls: what publishers and operators see."""
 
 import contextlib
+import json
 import os
 import subprocess
 from pathlib import Path
@@ -11,14 +12,13 @@ from kit import wire
 from kit.deployment import DISK, POSTGRESQL, deployments
 from kit.mock_backends import MockWebhook
 from kit.node import wait_until
-from kit.rules import FAST, await_rule, change_rule, command
+from kit.rules import FAST, await_rule, change_rule, command, fill_spool
 from kit.wire import Wire
 
 pytestmark = pytest.mark.dunlin
 QUOTA_EXCEEDED = 0x97
 REFUSING = ("dunlin_rule_refusing", (("rule", "up"),))
 OLDEST_WRITE = ("dunlin_disk_oldest_write_seconds", ())
-LARGE = "x" * 60_000  # a full spool has no room for it
 
 
 @pytest.fixture
@@ -34,18 +34,27 @@ def config(hook, **keys):
 
 def with_full_spool(deploy, hook):
     node = deploy.single(config(hook, paused=True, spool_bytes_max="1MiB", order="device"))
-    filler = Wire.open(node.port, "filler", 5)
-    assert any(filler.publish_acked("up/old", "old " + LARGE) == QUOTA_EXCEEDED for _ in range(99))
+    fill_spool(node, "up/old")
     return node
 
 
-def empty_spool(node):
+def with_refusing_rule(deploy, hook):
+    """The rule times out, so it refuses messages after they have been routed."""
+    keys = config(hook, paused=True, acknowledge="delivered", order="device")
+    return deploy.single(keys | {"limits": {"rule_timeout_ms": 200}})
+
+
+def end_refusals(node):
+    config = json.loads(node.config_path.read_text())
+    del config["limits"]["rule_timeout_ms"]
+    node.config_path.write_text(json.dumps(config))
     change_rule(node, "up", paused=False)
     await_rule(node, "up", lag=0)
 
 
 def new_payloads(hook):
-    return [p.split()[0] for p in hook.payloads() if not p.startswith("old")]
+    """Without repeats, since the rule also delivers what has timed out."""
+    return list(dict.fromkeys(p.split()[0] for p in hook.payloads()))
 
 
 def persistent(node, client_id):
@@ -53,9 +62,7 @@ def persistent(node, client_id):
 
 
 def test_retransmissions_do_not_inherit_a_refusal(deploy, hook):
-    node = with_full_spool(deploy, hook)
-    filler = Wire.open(node.port, "filler", 5)
-    assert any(filler.publish_acked("up/old", "old " + "x" * 2000) for _ in range(99))
+    node = with_refusing_rule(deploy, hook)
     pids = range(1, 6)
 
     def send_window(dup):
@@ -65,7 +72,7 @@ def test_retransmissions_do_not_inherit_a_refusal(deploy, hook):
         return device
 
     assert send_window(dup=False).expect_closed() == []
-    empty_spool(node)
+    end_refusals(node)
     device = send_window(dup=True)
     assert [device.expect("puback").pid for _ in pids] == list(pids)
     wait_until(lambda: len(new_payloads(hook)) >= len(pids), what="the rule delivers")
@@ -74,7 +81,7 @@ def test_retransmissions_do_not_inherit_a_refusal(deploy, hook):
 
 def send_refused_qos2(node, dup):
     meter = persistent(node, "meter")
-    meter.publish("up/meter", f"once {LARGE}", 2, dup=dup, pid=7)
+    meter.publish("up/meter", "once", 2, dup=dup, pid=7)
     assert meter.expect_closed() == []
 
 
@@ -82,7 +89,7 @@ def send_refused_qos2(node, dup):
     ("deploy", "crashes"), [(DISK, False), (DISK, True), (POSTGRESQL, False)], indirect=["deploy"]
 )
 def test_a_subscriber_gets_a_refused_qos2_message_once(deploy, hook, crashes):
-    node = with_full_spool(deploy, hook)
+    node = with_refusing_rule(deploy, hook)
     subscriber = persistent(node, "subscriber")
     subscriber.subscribe("up/meter", 2)
     subscriber.go_offline()
@@ -92,9 +99,9 @@ def test_a_subscriber_gets_a_refused_qos2_message_once(deploy, hook, crashes):
         node.kill9()
         send_refused_qos2(node.start(), dup=True)
 
-    empty_spool(node)
+    end_refusals(node)
     meter = persistent(node, "meter")
-    for payload, dup in (f"once {LARGE}", True), ("next", False):
+    for payload, dup in ("once", True), ("next", False):
         assert meter.publish_acked("up/meter", payload, 2, dup=dup, pid=7) == 0
     subscriber = persistent(node, "subscriber")
     assert [subscriber.take().payload[:4] for _ in range(2)] == [b"once", b"next"]
@@ -104,7 +111,7 @@ def test_a_subscriber_gets_a_refused_qos2_message_once(deploy, hook, crashes):
 
 @deployments(DISK)
 def test_a_refused_identifier_does_not_suppress_another_message(deploy, hook):
-    node = with_full_spool(deploy, hook)
+    node = with_refusing_rule(deploy, hook)
     lamp = persistent(node, "lamp")
     lamp.subscribe("down/lamp", 2)
     send_refused_qos2(node, dup=False)
@@ -114,7 +121,7 @@ def test_a_refused_identifier_does_not_suppress_another_message(deploy, hook):
 
 @deployments(DISK)
 def test_a_refused_identifier_does_not_suppress_an_equal_message_without_dup(deploy, hook):
-    node = with_full_spool(deploy, hook)
+    node = with_refusing_rule(deploy, hook)
     subscriber = persistent(node, "subscriber")
     subscriber.subscribe("up/meter", 1)
     for _ in range(2):

@@ -18,7 +18,7 @@ from kit.certificates import Authority
 from kit.deployment import both_clusters
 from kit.mock_backends import MockBroker, MockWebhook
 from kit.node import wait_until
-from kit.rules import FAST, await_rule, change_rule, command, publish_all
+from kit.rules import FAST, await_rule, change_rule, command, fill_spool, publish_all
 from kit.wire import Wire
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(240)]
@@ -139,17 +139,21 @@ def test_a_qos_0_receiver_with_a_backlog_has_taken_the_message(bridged):
     await_rule(owner, "down", sent=1, refused=1, deadLetters=0)
 
 
-def test_a_full_spool_of_another_rule_repeats_nothing_for_devices(bridged, hook):
+def test_an_inbound_rule_pauses_at_the_full_spool_of_another_rule(bridged, hook):
     hook.answer = lambda payloads: 503
     alarms = rule("up", connector="hook", topics=["down/alarm/#"], spool_bytes_max=1 << 20)
     owner, other, backend = bridged({}, [alarms], [hook.connector() | {"name": "hook"}])
-    assert Wire.open(owner.port, "filler", 5).publish_acked("down/alarm", "x" * 1_040_000) == 0
+    filled = fill_spool(owner, "down/alarm")
     device = subscriber(other, "d", "down/+")
-    publish_all(backend, "down/alarm", ["a" * 10_000])
-    publish_all(backend, "down/alarm/unheard", ["b" * 10_000])
-    await_rule(owner, "down", sent=1, refused=2, deadLetters=1, lag=0)
+    publish_all(backend, "down/alarm", numbers(3))
     publish_all(backend, "down/marker", ["end"])
-    assert [device.take().topic for _ in range(2)] == ["down/alarm", "down/marker"]
+    wait_until(lambda: owner.api.rule("down")["lag"] > 0, what="the rule has a message")
+    device.expect_nothing()
+
+    hook.answer = lambda payloads: 200
+    assert [device.take().payload.decode() for _ in range(4)] == [*numbers(3), "end"]
+    await_rule(owner, "down", sent=4, refused=0, deadLetters=0, lag=0)
+    await_rule(owner, "up", sent=filled + 3)
 
 
 def test_a_500_becomes_a_dead_letter_with_its_reason_and_a_503_waits_for_skip(deploy, hook):

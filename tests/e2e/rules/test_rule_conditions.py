@@ -122,9 +122,6 @@ def test_a_full_spool_does_not_affect_filtered_messages(deploy, hook, when_block
     fill_spool(node)
     assert node.client("modern", 5).publish_acked("up", report(20)) == 0
     device = node.client("device")
-    if when_blocked == "refuse":
-        device.publish_acked("up", report(20))
-        return
 
     def gates():
         return [n for (name, _), n in node.api.metrics().items() if "gate_waiting_pub" in name]

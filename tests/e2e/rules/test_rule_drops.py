@@ -9,10 +9,9 @@ from kit.commands import Commands
 from kit.deployment import DISK, POSTGRESQL, deployments
 from kit.mock_backends import MockBroker, MockWebhook
 from kit.node import await_equal, wait_until
-from kit.rules import FAST, await_rule, change_rule, check, command
+from kit.rules import FAST, await_rule, change_rule, check, command, fill_spool
 
 pytestmark = pytest.mark.dunlin
-QUOTA_EXCEEDED = 0x97
 LARGE = "x" * 300_000  # a spool of 1 MiB has room for three
 UP = {"id": "up", "type": "outbound", "topic": "up", "queue": "up"}
 FULL = UP | {"paused": True, "spool_bytes_max": "1MiB", "when_blocked": "drop"}
@@ -66,15 +65,15 @@ def test_a_change_of_the_key_does_not_wait_for_a_backend_that_hangs(deploy):
         rule |= {"spool_bytes_max": "1MiB"}
         node = deploy.single({"connectors": [hook.connector()], "rules": [rule]})
         try:
-            assert publish(node, 4) == [0, 0, 0, QUOTA_EXCEEDED]
+            filled = fill_spool(node, "up")
             wait_until(lambda: hook.requests, what="a request")
             change_rule(node, "up", when_blocked="drop")
             assert publish(node, 1) == [0]
             change_rule(node, "up", when_blocked="refuse")
-            assert publish(node, 1) == [QUOTA_EXCEEDED]
+            filled += fill_spool(node, "up")
         finally:
             released.set()
-        await_rule(node, "up", sent=3, dropped=1, refused=2)
+        await_rule(node, "up", sent=filled, dropped=1, refused=2)
 
 
 @deployments(POSTGRESQL)

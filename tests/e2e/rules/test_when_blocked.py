@@ -8,10 +8,10 @@ from collections import Counter
 import pytest
 
 from kit import wire
-from kit.deployment import POSTGRESQL, deployments
-from kit.mock_backends import MockWebhook
+from kit.deployment import DISK, POSTGRESQL, deployments
+from kit.mock_backends import MockBroker, MockWebhook
 from kit.node import free_ports, wait_until
-from kit.rules import FAST, await_rule, check, command
+from kit.rules import FAST, await_rule, change_rule, check, command, fill_spool
 from kit.wire import Nothing
 
 pytestmark = pytest.mark.dunlin
@@ -75,8 +75,8 @@ def received(hook, last):
     return [m["payload"] for m in hook.accepted if m["topic"] == "up"]
 
 
-def test_the_status_and_the_metrics_count_forgotten_messages(make_site):
-    site = make_site({"forget_waiting_after_ms": 1}, when_blocked="wait")
+def test_a_full_spool_forgets_the_messages_of_a_device_that_leaves(make_site):
+    site = make_site({"forget_waiting_after_ms": "1h"})
     site.fill_spool()
     assert "forgotten" not in command(site.node, "status")
     device = site.node.client("device")
@@ -87,14 +87,16 @@ def test_the_status_and_the_metrics_count_forgotten_messages(make_site):
     device.close()
     wait_until(lambda: site.node.api.metrics()["dunlin_messages_forgotten_total", ()] == 10)
     assert re.search(r"^forgotten messages +10,", command(site.node, "status"), re.MULTILINE)
+    assert site.node.api.rule("healthy")["taken"] == 0
 
 
-def test_with_wait_a_device_stays_connected_at_a_full_spool(make_site):
-    site = make_site(when_blocked="wait")
+@pytest.mark.parametrize(("keys", "qos"), [({}, 1), ({}, 2), ({"when_blocked": "wait"}, 1)])
+def test_an_mqtt3_device_waits_at_a_full_spool(make_site, keys, qos):
+    site = make_site(**keys)
     site.fill_spool()
     device = site.node.client("device")
     device.subscribe("down", 1)
-    pids = [device.publish("up", report, 1) for report in REPORTS]
+    pids = [device.publish("up", report, qos) for report in REPORTS]
     device.expect_nothing()
     device.ping()
     site.node.client("operator").publish_acked("down", "command")
@@ -102,7 +104,7 @@ def test_with_wait_a_device_stays_connected_at_a_full_spool(make_site):
     assert site.healthy.payloads() == []
 
     site.end_outage()
-    assert [device.expect("puback").pid for _ in pids] == pids
+    assert [device.expect("puback" if qos == 1 else "pubrec").pid for _ in pids] == pids
     assert received(site.blocked, REPORTS[-1]) == REPORTS
     assert received(site.healthy, REPORTS[-1]) == REPORTS
 
@@ -138,8 +140,8 @@ def test_waiting_messages_keep_their_order_when_the_connection_ends(make_site, e
     assert [backend.take().payload for _ in range(2)] == [b"first", b"second"]
 
 
-def test_with_wait_the_device_that_fills_the_spool_stays_connected(make_site):
-    site = make_site(when_blocked="wait")
+def test_the_device_that_fills_the_spool_stays_connected(make_site):
+    site = make_site()
     device = site.node.client("device")
     reports = [str(n).ljust(100_000) for n in range(15)]  # ten of them fit
     for report in reports[:9]:
@@ -155,18 +157,74 @@ def test_with_wait_the_device_that_fills_the_spool_stays_connected(make_site):
     assert received(site.healthy, reports[count - 1]) == reports[:count]
 
 
-def test_with_wait_mqtt5_is_refused_at_a_full_spool(make_site):
-    site = make_site(when_blocked="wait")
+@pytest.mark.parametrize("keys", [{}, {"when_blocked": "wait"}, {"acknowledge": "delivered"}])
+def test_what_a_full_spool_refuses_reaches_nobody(make_site, keys):
+    site = make_site(when_blocked=keys.get("when_blocked", "refuse"))
     site.fill_spool()
+    change_rule(site.node, "blocked", **keys)
+    watcher = site.node.client("watcher", clean=False)
+    watcher.subscribe("up", 2)
     device = site.node.client("device", 5)
-    # The wait for this response is shorter than limits.rule_timeout_ms.
-    assert device.publish_acked("up", "refused") == QUOTA_EXCEEDED
-    assert received(site.healthy, "refused") == ["refused"]
+    before = site.rule()["refused"]
+    for qos in (1, 2):
+        assert device.publish_acked("up", "refused", qos, retain=True) == QUOTA_EXCEEDED
+    device.publish("up", "at most once", 0)
+    assert watcher.take().payload == b"at most once"
+    wait_until(lambda: site.rule()["refused"] >= before + 3, what="the count")
+    watcher.subscribe("up", 2)
+    watcher.expect_nothing()
 
     site.end_outage()
     await_rule(site.node, "blocked", lag=0, state="running")
     assert device.publish_acked("up", "accepted") == 0
     assert received(site.blocked, "accepted") == ["accepted"]
+    assert received(site.healthy, "accepted") == ["at most once", "accepted"]
+
+
+def test_a_full_spool_stores_wills_and_due_delayed_messages(make_site):
+    site = make_site()
+    site.fill_spool()
+    site.node.client("device", will={"topic": "up", "payload": "will", "qos": 1}).close()
+    received(site.healthy, "will")
+    assert site.node.client("timer", 5).publish_acked("$delayed/1/up", "delayed") == 0
+    received(site.healthy, "delayed")
+    site.end_outage()
+    wait_until(lambda: {"will", "delayed"} <= set(site.blocked.payloads()), what="both")
+
+
+@deployments(DISK)
+def test_a_spool_is_still_blocked_after_a_restart(make_site):
+    site = make_site()
+    site.fill_spool()
+    site.node.stop()
+    site.node.start()
+    wait_until(lambda: "its spool is full" in command(site.node, "status"), what="the status")
+
+
+def test_a_full_bridge_refuses_the_api_and_another_full_rule_does_not(deploy):
+    def post(topic, payload, qos=1):
+        message = {"topic": topic, "payload": payload, "qos": qos}
+        return node.api.call("POST", "/api/v1/messages", message)[0]
+
+    full = {"type": "outbound", "paused": True, "spool_bytes_max": "1MiB"}
+    with MockBroker() as remote:
+        bridge = full | {"id": "bridge", "connector": "remote", "topics": ["far"]}
+        rules = [bridge, EMBEDDED | full]
+        node = deploy.single({"connectors": [remote.connector()], "rules": rules})
+        for topic in ("far", "up"):
+            fill_spool(node, topic)
+        watcher = node.client("watcher")
+        watcher.subscribe("+", 1)
+        assert post("far", "refused") == post("far", "refused", 2) == 422
+        assert post("up", "not for that rule") == 200
+        assert watcher.take().payload == b"not for that rule"
+
+        change_rule(node, "bridge", paused=False)
+        await_rule(node, "bridge", lag=0)
+        assert post("far", "accepted") == 200
+        assert watcher.take().payload == b"accepted"
+        wait_until(lambda: remote.payloads()[-1] == "accepted", what="the bridge delivers")
+        assert "refused" not in remote.payloads()
 
 
 def test_with_wait_retries_do_not_grow_the_spool_of_a_delivered_rule(make_site):

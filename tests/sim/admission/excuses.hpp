@@ -57,15 +57,9 @@ inline const std::vector<excuse> documented_limits = {
     // A clean session ends with its connection, and so does its queue.
     {{check::loss, check::partial_effect},
      [](const cell& c) { return c.has_clean_receiver() && c.incident == event::restart; }},
-    // A full spool still refuses after routing: for MQTT 5, and at the end of a connection.
-    {{check::partial_effect},
-     [](const cell& c) { return c.to == receiver::spool && (c.v5 || c.abandons); }},
-    // Neither of these learns of that refusal. An inbound rule keeps a dead letter.
+    // A device that closes without awaiting its PUBACK does not learn that a spool is full.
     {{check::loss},
-     [](const cell& c) {
-       return c.to == receiver::spool &&
-              (c.from == publisher::closing || c.from == publisher::inbound);
-     }},
+     [](const cell& c) { return c.to == receiver::spool && c.from == publisher::closing; }},
     // Beyond the read-ahead limit of 1 MiB, pings wait.
     {{check::ping},
      [](const cell& c) { return scale(c).window * scale(c).message_bytes() > 1 << 20; }},
