@@ -27,6 +27,9 @@ struct amount {
   }
 };
 
+// Leaves room for sums.
+inline constexpr amount unlimited{uint64_t{1} << 60, uint64_t{1} << 60};
+
 // Back-pressure begins above half of a queue's capacity, and ends at this length.
 inline amount low_mark(const amount& capacity) {
   constexpr amount gap_max{4096, uint64_t{1} << 20};

@@ -118,6 +118,7 @@ database_port::database_port(node& n, catalog_service& catalog, const loaded_con
   sessions_->batch_interval_ms = c.store().postgresql().batch_interval_ms();
   sessions_->ack_interval_ms = c.store().postgresql().ack_interval_ms();
   sessions_->bytes_max = c.store().postgresql().bytes_max();
+  sessions_->is_bytes_max_set = c.store().postgresql().has_bytes_max() && sessions_->bytes_max > 0;
   n.context().inboxes->on_expulsion = [this](int32_t id) { database_.learn_of_expulsion(id); };
   write_through();
   const std::string local_spool = c.node().data_dir() + "/spool";

@@ -18,6 +18,7 @@
 #include "base/stable_hash.hpp"
 #include "broker/access/login_changes.hpp"
 #include "broker/config/settings/present_settings.hpp"
+#include "broker/core/queue_room.hpp"
 #include "broker/guard/node_guard.hpp"
 #include "broker/guard/reactor_watch.hpp"
 #include "broker/mqtt/topic.hpp"
@@ -105,6 +106,8 @@ struct routing_context : present_settings, node_topology {
   uint32_t arriving_max() const {
     return std::min(limits().mailbox_messages_max(), limits().queue_messages_max() / 2);
   }
+  // For the queues of a single `disk` node. Elsewhere, or with a cap in `limits`, it has no room.
+  core::store_space disk_space() const;
 };
 
 // For connections, sessions and registries.

@@ -50,6 +50,7 @@ void deliveries::connect(const connect_request& r) {
       {r.ver, lower(limits.inflight_max(), std::min(r.receive_max, r.listener->inflight_max)),
        r.packet_bytes_max, lower(limits.topic_alias_client_max(), r.topic_alias_max)});
   if (s.status().is_stored()) s.storage().refill(s);
+  begin_base();
   // The first part of what waits: many clients that come back together must not hold up others. The
   // rest follows as the client takes it.
   s.state().to_client.pump(s.home().now_ms(), out, limits.output_low_bytes(), t);

@@ -7,7 +7,8 @@
 // While a client's output is full, its publishers wait for their acknowledgements. While its queue
 // is half full, it has a gate (routing/admission/admission.hpp). What does not fit waits in front
 // of the queue. So a client that keeps up loses nothing, however many publishers it has.
-// core/flow_state.hpp has the states, and publisher_flow.cpp the logic.
+// core/flow_state.hpp has the states, and publisher_flow.cpp the logic. All this applies to what a
+// stored queue has above its base (core/queue_room.hpp).
 //
 // A client keeps up if it takes limits.output_low_bytes in every limits.slow_grace_ms. With a long
 // queue, core::client_pace is enough, and it alone decides for a client that limits.back_pressure
@@ -57,6 +58,8 @@ class deliveries {
   void note_held_packets(size_t count);
   // Fills in what does not depend on where the queue is.
   core::client_pace::sample complete(core::client_pace::sample s) const;
+  // The part of the queue that its capacity does not count.
+  core::amount base() const;
   // Null: the queue has none.
   gate_listing* gate() const;
   // At startup, for a session with receiver_status::sets_rate: it has its gate again.
@@ -114,7 +117,10 @@ class deliveries {
   // -- publisher_flow.cpp --
   bool has_local_queue() const;
   amount queued() const;
+  amount growth() const { return queued() - base(); }
   amount capacity() const;
+  void begin_base();
+  void update_base();
   queue_watch& watch();
   bool has_waiting() const;
   bool keeps_up() const;

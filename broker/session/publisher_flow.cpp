@@ -47,6 +47,20 @@ deliveries::amount deliveries::capacity() const {
   return {n.limits().queue_messages_max(), bytes};
 }
 
+deliveries::amount deliveries::base() const { return watch_ ? watch_->base.value() : amount{}; }
+
+// A queue without a watch has grown while nobody measured it.
+void deliveries::begin_base() {
+  if (watch_ || !session_.status().is_stored() || !queued().exceeds(capacity() / 4)) return;
+  watch().base.begin(queued(), capacity(), session_.storage().space(session_));
+}
+
+void deliveries::update_base() {
+  if (!watch_ || !session_.status().is_stored()) return;
+  watch_->base.follow(queued(), session_.storage().space(session_),
+                      session_.connection() && keeps_up());
+}
+
 deliveries::queue_watch& deliveries::watch() {
   if (!watch_) watch_ = std::make_unique<queue_watch>(*this);
   return *watch_;
@@ -110,7 +124,7 @@ bool deliveries::must_wait(const deliver& d) const {
   if (session_.past().include(d) || !has_local_queue()) return false;
   if (has_waiting()) return true;
   if (d.page) return false;  // retained messages are requested only when there is room
-  amount sum = queued();
+  amount sum = growth();
   const bool queues_qos0 = session_.node().limits().queue_qos0();
   for (const core::delivery& item : d.items)
     if (item.qos > 0 || queues_qos0) {
@@ -140,8 +154,9 @@ void deliveries::admit_waiting() {
   const node_context& n = session_.node();
   const bool may_wait = session_.connection() ? keeps_up() : keeps_waiting_offline();
   while (!w.waiting.empty()) {
+    update_base();
     const amount most = capacity();
-    amount sum = queued();
+    amount sum = growth();
     const auto reports = w.waiting.front().reports;
     deliver d{};
     for (; !w.waiting.empty() && w.waiting.front().reports == reports; w.waiting.pop_front()) {
@@ -188,6 +203,7 @@ void deliveries::update_flow() {
 }
 
 void deliveries::update_status() {
+  update_base();
   if (net::connection* c = session_.connection()) {
     const size_t unsent = c->unsent(), low_bytes = session_.node().limits().output_low_bytes();
     const amount now = queued();
@@ -207,6 +223,8 @@ void deliveries::update_congestion(size_t unsent, amount now) {
   measure_pace(now);
 
   const flow_state was = session_.status().last_flow();
+  // Or a client that stays too slow would get a gate each time that its queue has grown again.
+  if (was != flow_state::slow || !w.pace.is_slow()) now = now - base();
   amount low = core::low_mark(most);
   if (was == flow_state::slow) low.messages = half.messages / 2;
   const bool output_is_low = unsent <= session_.node().limits().output_low_bytes();

@@ -23,8 +23,9 @@ deliveries::amount deliveries::length() const {
 
 void deliveries::begin_gate() {
   net::reactor& home = session_.home();
-  pacing& p = watch_->paced.emplace(*this, session_.node().admission, session_.status(),
-                                    core::queue_gate::sample{home.now_ms(), length(), capacity()});
+  pacing& p =
+      watch_->paced.emplace(*this, session_.node().admission, session_.status(),
+                            core::queue_gate::sample{home.now_ms(), length() - base(), capacity()});
   p.acknowledged = acknowledged_so_far();
   report_interests();
   home.timers().set(p.timer, home.now_ms() + 1);
@@ -50,19 +51,19 @@ void deliveries::report_to_gate() {
   pacing& p = *watch_->paced;
   const bool stands = std::exchange(p.sent, sent) == sent;
   if (!stands) p.sent_ms = now_ms;
-  amount now = length(), most = capacity();
+  amount whole = length(), now = whole - base(), most = capacity();
   const bool is_of_output =
       watch_->output_needs_gate && session_.connection() && !now.exceeds(core::low_mark(most));
   if (is_of_output) {  // as a queue whose low mark is the limit of the output
-    now.bytes = session_.connection()->unsent();
+    whole.bytes = now.bytes = session_.connection()->unsent();
     most.bytes = 4 * output_max();
   }
-  if (std::exchange(p.is_of_output, is_of_output) != is_of_output) p.undrained = now;
+  if (std::exchange(p.is_of_output, is_of_output) != is_of_output) p.undrained = whole;
   const core::queue_gate::sample s{
       .now_ms = now_ms,
       .length = now,
       .capacity = most,
-      .drained = std::exchange(p.undrained, now) - now,
+      .drained = std::exchange(p.undrained, whole) - whole,
       .is_away = !session_.connection(),
       .stands = stands && !is_of_output,
       .may_overflow = watch_->pace.is_excused() && now_ms >= p.sent_ms + cycle_after_ms,
@@ -73,6 +74,7 @@ void deliveries::report_to_gate() {
   session_.status().lacks_room.store(s.is_closed || now.exceeds(most) || has_waiting());
 }
 
+// While the base rises, the gate slows nobody. It stays in case the store runs out of room.
 bool deliveries::may_pace_offline() const {
   const node_context& n = session_.node();
   const core::receiver_absence& absence = watch_->paced->absence;
@@ -83,6 +85,7 @@ bool deliveries::may_pace_offline() const {
 }
 
 void deliveries::resume_pacing() {
+  begin_base();
   watch();
   enter(core::flow_state::paced_offline);
   watch_->paced->absence.resume();

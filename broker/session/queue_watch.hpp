@@ -9,6 +9,7 @@
 #include <string>
 
 #include "broker/core/client_pace.hpp"
+#include "broker/core/queue_room.hpp"
 #include "broker/core/receiver_absence.hpp"
 #include "broker/routing/admission/gate_listing.hpp"
 #include "broker/session/deliveries.hpp"
@@ -22,7 +23,7 @@ struct deliveries::pacing {
       : gate(port, {.name = std::string(s.client_id.view()), .session = &s}, first),
         absence(first),
         timer(d),
-        undrained(first.length) {}
+        undrained(d.length()) {}
 
   gate_listing gate;
   core::receiver_absence absence;
@@ -41,6 +42,7 @@ struct deliveries::queue_watch {
   net::member_timer<&deliveries::end_grace_period> grace_period;
   uint64_t taken = 0;  // bytes that the connection had taken when it began
   core::client_pace pace;
+  core::queue_base base;
   bool feeds_itself = false;  // the client has published to one of its own subscriptions
   size_t held_packets = 0;    // see note_held_packets()
   // While it blocks, messages that were published at QoS 1 or 2 have come to be sent at QoS 0.

@@ -93,7 +93,7 @@ void deliveries::take_reported(deliver& d, bool ended) {
 
 // For an inbox, the node that writes to it pauses them.
 bool deliveries::pauses_rules() const {
-  return gate() || (has_local_queue() && queued().exceeds(capacity() / 2));
+  return gate() || (has_local_queue() && growth().exceeds(capacity() / 2));
 }
 
 void deliveries::resume_rules_if_drained() {

@@ -336,6 +336,11 @@ dunlin_library(
 dunlin_test(
     name = "overload_sim_test",
     size = "medium",
+    srcs = [
+        "backlog_sim_test.cpp",
+        "overload_sim_test.cpp",
+        "site.hpp",
+    ],
     deps = [
         ":impatient_client",
         ":nodes",

@@ -70,6 +70,7 @@ class impatient_client {
     if (habits_.clean) unreleased_.clear(), uncompleted_.clear();
     if (habits_.abandons) given_up += std::exchange(open_, {}).size();
   }
+  void set_rate(size_t takes_per_s) { habits_.takes_per_s = takes_per_s; }
   void move_to(size_t node) { node_ = node; }  // with its next connection
   // After each step of the clock.
   void step() {
@@ -246,7 +247,7 @@ class impatient_client {
   nodes& nodes_;
   size_t node_;
   client& client_;
-  const habits habits_;
+  habits habits_;
   state state_ = state::away;
   uint64_t due_ms_ = 0;  // of the next attempt, the CONNACK or the PINGRESP
   uint64_t worked_ms_ = 0, connections_ = 0;

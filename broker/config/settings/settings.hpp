@@ -49,6 +49,11 @@ struct settings {
     const auto it = anonymous_at.find(listener);
     return it == anonymous_at.end() ? anonymous : it->second;
   }
+  // Without a cap, only the store bounds a stored queue (core/queue_room.hpp).
+  bool has_queue_cap() const {
+    return limits.has_queue_messages_max() || limits.has_queue_bytes_max() ||
+           limits.queue_full() == proto::Limits::DROP_OLDEST;
+  }
   core::outgoing::limits queue() const {
     return {limits.queue_messages_max(), limits.queue_bytes_max(), limits.queue_qos0()};
   }

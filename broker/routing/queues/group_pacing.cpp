@@ -18,9 +18,10 @@ bool group_pacing::holds_publishers(bool is_connected) const {
 bool group_pacing::needs_gate(const facts& f) const {
   if (!f.gets_messages || !holds_publishers(f.is_connected)) return false;
   if (f.lacks_room) return true;
-  if (!gate_) return f.length.exceeds(f.capacity / 2);
+  if (!gate_) return f.growth().exceeds(f.capacity / 2);
   const gate_status& s = gate_->listing.status();
-  return f.length.exceeds(core::low_mark(f.capacity)) || gate_->absence.is_resumed() ||
+  const core::amount length = f.is_connected ? f.growth() : f.length;  // as in may_pace_offline()
+  return length.exceeds(core::low_mark(f.capacity)) || gate_->absence.is_resumed() ||
          (f.is_connected ? s.has_waiters : s.is_slowing).load();
 }
 
@@ -44,7 +45,7 @@ void group_pacing::update(const facts& f) {
     status_.flow.store(core::flow_state::free);
     gate_.reset();
   }
-  status_.lacks_room.store(gate_ && (f.lacks_room || f.length.exceeds(f.capacity)));
+  status_.lacks_room.store(gate_ && (f.lacks_room || f.growth().exceeds(f.capacity)));
   if (f.is_connected || !gate_)
     sets_rate_ =
         gate_ && gate_->listing.status().is_slowing && gate_->absence.may_stop_publishers();
@@ -55,7 +56,7 @@ void group_pacing::update(const facts& f) {
 void group_pacing::begin_gate(const facts& f) {
   // The gate is listed before shards can see that.
   gate_.emplace(node_.admission, gate_listing::receiver{.name = group_.text(), .session = &status_},
-                core::queue_gate::sample{home_.now_ms(), f.length, f.capacity});
+                core::queue_gate::sample{home_.now_ms(), f.growth(), f.capacity});
   gate_->listing.set_interests({.filters = {{std::string(group_.filter.view())}}});
   status_.flow.store(core::flow_state::paced);
   home_.count().publishers_held.add();
@@ -63,7 +64,7 @@ void group_pacing::begin_gate(const facts& f) {
 
 void group_pacing::report(const facts& f) {
   const core::queue_gate::sample s{.now_ms = home_.now_ms(),
-                                   .length = f.length,
+                                   .length = f.growth(),
                                    .capacity = f.capacity,
                                    .drained = (last_.length += f.arrived) - f.length,
                                    .is_away = !f.is_connected,

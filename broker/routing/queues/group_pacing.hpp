@@ -19,13 +19,15 @@ namespace dunlin {
 class group_pacing {
  public:
   struct facts {
-    core::amount length = {}, capacity = {};
-    core::amount arrived = {};            // since the last call
-    uint64_t sent = 0, acknowledged = 0;  // messages so far
-    bool is_connected = false;            // a member is
+    core::amount length = {}, base = {}, capacity = {};  // see core/queue_room.hpp
+    core::amount arrived = {};                           // since the last call
+    uint64_t sent = 0, acknowledged = 0;                 // messages so far
+    bool is_connected = false;                           // a member is
     bool waits_for_members = false;
     bool lacks_room = false;     // messages wait in front of the queue
     bool gets_messages = false;  // false: new ones go directly to the members
+
+    core::amount growth() const { return length - base; }
   };
 
   group_pacing(net::reactor& home, routing_context& n, const group_name& g, receiver_status& s)

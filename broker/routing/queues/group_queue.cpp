@@ -42,6 +42,19 @@ core::amount group_queue::capacity() const {
   return most;
 }
 
+core::store_space group_queue::space() const {
+  const auto* keys = node_.in_force().topics.queue_of(name_.name.view());
+  if (keys && (keys->queue_messages_max || keys->queue_bytes_max)) return {};
+  core::store_space s = node_.disk_space();
+  s.is_for_declared_group = was_declared_;
+  return s;
+}
+
+void group_queue::update_base() {
+  base_.follow(backlog_.waiting(), space(),
+               members_.is_connected() && pacing_.holds_publishers(true));
+}
+
 bool group_queue::wants_new_messages(bool gets_them) const {
   const topic_settings& topics = node_.in_force().topics;
   if (is_declared()) return true;
@@ -73,12 +86,15 @@ void group_queue::take(deliver& d) {
 void group_queue::add(std::shared_ptr<backlog_part> part) {
   was_declared_ |= part->is_declared;
   backlog_.add(std::move(part));
+  base_.begin(backlog_.waiting(), capacity(), space());
 }
 
 // Passes on the messages that fit. If the others may not wait, the limits of the queue apply.
 void group_queue::admit(bool may_wait) {
   if (arrivals_.empty()) return;
+  update_base();
   const core::amount most = capacity();
+  const core::store_space store = space();
   // A message that the store refuses must not cost one that was acknowledged.
   const bool is_refused = node_.disk->count().refuses;
   const bool displaces = node_.limits().queue_full() == proto::Limits::DROP_OLDEST && !is_refused;
@@ -86,7 +102,9 @@ void group_queue::admit(bool may_wait) {
     auto& [d, reports] = arrivals_.front();
     const core::amount one{1, d.msg->footprint()};
     const auto fits = [&](const core::amount& limit) {
-      return d.exempt || !(backlog_.waiting() += one).exceeds(limit);
+      const core::amount length = backlog_.waiting() += one;
+      return d.exempt || !(length - base_.value()).exceeds(limit) ||
+             (!may_wait && store.takes(length));
     };
     if (!fits(most)) backlog_.drop_expired();
     bool is_taken = fits(most);
@@ -154,7 +172,9 @@ void group_queue::run() {
   status_->unfinished.store(length().messages > 0 ? 1 : 0);
   count();
 
+  update_base();
   pacing_.update({.length = length(),
+                  .base = base_.value(),
                   .capacity = capacity(),
                   .arrived = std::exchange(arrived_, {}),
                   .sent = members_.sent(),

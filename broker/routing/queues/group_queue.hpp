@@ -13,6 +13,7 @@
 #include <memory>
 #include <vector>
 
+#include "broker/core/queue_room.hpp"
 #include "broker/routing/queues/borrowers.hpp"
 #include "broker/routing/queues/group_backlog.hpp"
 #include "broker/routing/queues/group_pacing.hpp"
@@ -55,6 +56,8 @@ class group_queue {
   };
 
   core::amount capacity() const;
+  core::store_space space() const;
+  void update_base();
   void admit(bool may_wait);
   void discard_some();
   void count();
@@ -68,6 +71,7 @@ class group_queue {
   group_backlog backlog_{home_, node_, name_, changed_};
   borrowers members_{home_, node_, name_, backlog_};
   group_pacing pacing_{home_, node_, name_, *status_};
+  core::queue_base base_;
   std::deque<arrival> arrivals_;
   uint64_t arrival_bytes_ = 0;
   core::amount arrived_;                                         // since the last run()

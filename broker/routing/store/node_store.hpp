@@ -6,6 +6,7 @@
 
 #include <absl/container/flat_hash_map.h>
 
+#include <algorithm>
 #include <array>
 #include <atomic>
 #include <cstdint>
@@ -70,16 +71,21 @@ class node_store : public session_store {
   // not there any more, or damaged. While the disk fails, the answer waits.
   using found = std::function<void(std::vector<mqtt::message_ptr>)>;
   virtual void read(std::vector<uint64_t> numbers, found f) = 0;
-  // So much may wait for one session: a quarter of what store.bytes_max leaves. So the longest
-  // queues stop growing first, and there is always room for short ones. Any thread.
-  uint64_t queue_bytes_max() const { return queue_bytes_max_.load(std::memory_order_relaxed); }
+  // By so much a queue may exceed its base (core/queue_room.hpp): a quarter of what store.bytes_max
+  // leaves. So there is always room for short queues. Any thread.
+  uint64_t queue_bytes_max() const {
+    const uint64_t most = bytes_max_.load(std::memory_order_relaxed);
+    return (most - std::min(most, count_.waiting_bytes.load(std::memory_order_relaxed))) / 4;
+  }
+  // What long queues share: store.bytes_max, or less if the volume lacks that space. Any thread.
+  uint64_t space_max() const { return space_max_.load(std::memory_order_relaxed); }
 
   // Those of the sessions on one reactor, whose thread alone uses them; by queue.
   using queues = absl::flat_hash_map<uint64_t, std::unique_ptr<long_queue>>;
   queues& long_queues(size_t reactor) { return long_queues_[reactor]; }
 
  protected:
-  std::atomic<uint64_t> queue_bytes_max_{~0ull};
+  std::atomic<uint64_t> bytes_max_{core::unlimited.bytes}, space_max_{core::unlimited.bytes};
 
  private:
   std::array<queues, reactors_max> long_queues_;

@@ -119,10 +119,11 @@ class session_store {
     std::atomic<uint64_t> taken{0};    // messages, each for one session
     std::atomic<uint64_t> written{0};  // of them; the others were finished before
     std::atomic<uint64_t> waiting{0};  // not finished
-    std::atomic<uint64_t> disk_bytes{0};
-    std::atomic<uint64_t> refused{0};   // messages, each for one session
-    std::atomic<uint64_t> requests{0};  // that wait for the store's thread
-    std::atomic<bool> refuses{false};   // the disk is full or fails
+    std::atomic<uint64_t> waiting_bytes{0};
+    std::atomic<uint64_t> disk_bytes{0};  // also of finished messages, until they are removed
+    std::atomic<uint64_t> refused{0};     // messages, each for one session
+    std::atomic<uint64_t> requests{0};    // that wait for the store's thread
+    std::atomic<bool> refuses{false};     // the disk is full or fails
   };
 
   virtual ~session_store() = default;

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "broker/core/long_queue.hpp"
+#include "broker/core/queue_room.hpp"
 #include "broker/core/session_copy.hpp"
 #include "broker/routing/actors.hpp"
 
@@ -106,8 +107,9 @@ class session_storage {
   // The client has lost a subscription, and was disconnected: deletes the backlog's messages that
   // do not pass the filter. True: the storage also sees to those in core::outgoing.
   virtual bool purge(client_host&, const topic_filter&) { return false; }
-  // The most that the storage can keep for one queue now.
+  // The most that the storage can keep for one queue now, above the queue's base.
   virtual uint64_t queue_bytes_max() const { return UINT64_MAX; }
+  virtual core::store_space space(session_base&) const { return {}; }
   // True: the storage itself makes the publishers of a long queue wait.
   virtual bool has_back_pressure() const { return false; }
   // The session has lost messages. `reason` lives as long as the process.

@@ -64,9 +64,10 @@ bool tables::append_if_it_fits(session& s, const inbox::queue_change& c,
   s.bytes -= c.done.freed_bytes;
   if (chunks& own = chunks_[s.queue]; c.done.freed_messages > 0)
     own.erase(own.upper_bound(c.done.acked_from), own.upper_bound(c.done.acked));
+  lower_base(s, l);
   const uint64_t bytes_max = std::min(l.bytes_max, s.node ? room_.connected : room_.offline);
-  const bool fits = c.count == c.exempt || (s.bytes + c.pack.size() <= bytes_max &&
-                                            s.messages + c.count - c.exempt <=
+  const bool fits = c.count == c.exempt || (s.growth().bytes + c.pack.size() <= bytes_max &&
+                                            s.growth().messages + c.count - c.exempt <=
                                                 l.messages_max + (s.node ? l.window_max : 0));
   if (fits && c.count > 0) push(s, {c.count, c.expires_ms, c.pack});
   return fits;
@@ -75,10 +76,11 @@ bool tables::append_if_it_fits(session& s, const inbox::queue_change& c,
 // Returns how many of the messages it has appended.
 uint32_t tables::append_to_full(session& s, const inbox::queue_change& c,
                                 const inbox::queue_limits& l, inbox::append_result& result) {
-  const uint64_t messages_max = l.messages_max + c.exempt + (s.node ? l.window_max : 0);
-  uint64_t room = is_read(s) ? room_.connected : room_.offline;
+  const uint64_t messages_max =
+      s.base.messages + l.messages_max + c.exempt + (s.node ? l.window_max : 0);
+  uint64_t room = s.base.bytes + (is_read(s) ? room_.connected : room_.offline);
   if (l.drops_oldest && s.node == 0) room = std::max(room, s.bytes);
-  const uint64_t bytes_max = std::min(l.bytes_max, room);
+  const uint64_t bytes_max = std::min(s.base.bytes + l.bytes_max, room);
   const uint64_t expired_before = result.expired, dropped_before = result.dropped;
   for (const auto& [last, k] : s.node ? chunks() : chunks_of(s.queue)) {
     if (last - k.count < s.at.sent) continue;
@@ -97,7 +99,7 @@ uint32_t tables::append_to_full(session& s, const inbox::queue_change& c,
   }
   const uint64_t most = messages_max * (l.drops_oldest ? 2 : 1);
   uint32_t taken = c.count;
-  if (s.bytes >= l.bytes_max || (s.bytes > 0 && s.bytes >= room) ||
+  if (s.growth().bytes >= l.bytes_max || (s.bytes > 0 && s.bytes >= room) ||
       (room_.is_tight && !is_read(s) && s.bytes + c.pack.size() > room))
     taken = 0;
   else if (!l.drops_oldest || s.node != 0)
@@ -122,6 +124,7 @@ inbox::queue_limits tables::limits_of(const session& s, inbox::queue_limits l) c
   if (const inbox::group_capacity* own = capacity_of(s, l)) {
     l.messages_max = own->most.messages;
     l.bytes_max = own->most.bytes;
+    l.space_max = 0;
   }
   return l;
 }
@@ -131,15 +134,17 @@ void tables::append_to_groups(const inbox::append_request& r, inbox::append_resu
   for (const inbox::queue_change& c : r.groups)
     if (session* group = find(c.id, c.queue)) by_group[group].push_back(&c);
   for (const auto& [group, all] : by_group) {
-    uint64_t bytes = group->bytes;
-    for (const inbox::queue_change* c : all) bytes += c->pack.size();
     inbox::queue_limits l = limits_of(*group, r.limits);
-    const bool fits = group->messages + all.size() <= l.messages_max &&
+    lower_base(*group, l);
+    uint64_t bytes = group->growth().bytes;
+    for (const inbox::queue_change* c : all) bytes += c->pack.size();
+    const bool fits = group->growth().messages + all.size() <= l.messages_max &&
                       bytes <= std::min(l.bytes_max, room_.offline);
     if (l.drops_oldest && capacity_of(*group, l)) {
       l.messages_max = std::max(l.messages_max, group->messages);
       l.bytes_max = std::max(l.bytes_max, group->bytes);
     }
+    if (!fits) raise_base(*group, false, l);
     const uint64_t before = group->at.next;
     for (const inbox::queue_change* c : all) {
       if (fits)
@@ -148,6 +153,7 @@ void tables::append_to_groups(const inbox::append_request& r, inbox::append_resu
         append_to_full(*group, {.pack = c->pack, .count = 1, .expires_ms = c->expires_ms}, l,
                        result);
     }
+    if (fits) raise_base(*group, true, l);
     if (!fits) result.short_of_room.emplace_back(group->queue, group->at.next - before);
   }
 }
@@ -166,12 +172,14 @@ inbox::append_result tables::append(int32_t n, const inbox::append_request& r) {
       continue;
     }
     const bool fits = append_if_it_fits(*s, c, r.limits);
+    if (!fits) raise_base(*s, false, r.limits);
     const uint32_t taken = fits ? c.count : append_to_full(*s, c, r.limits, result);
     if (!fits) result.short_of_room.emplace_back(s->queue, taken);
-    const bool is_long = s->messages > r.limits.messages_max / 2 ||
-                         s->bytes > std::min(r.limits.bytes_max, room_.connected) / 2;
+    const bool is_long = s->growth().messages > r.limits.messages_max / 2 ||
+                         s->growth().bytes > std::min(r.limits.bytes_max, room_.connected) / 2;
     if (fits && taken > 0 && is_long && s->acked_at > now_ms_ - r.limits.grace_ms)
       result.crowded.push_back(s->queue);
+    if (fits && taken > 0) raise_base(*s, true, r.limits);
     if (taken == 0 || s->node == 0) continue;
     result.owned.push_back({i, taken, s->at.next, s->node, s->claim});
     if (s->node == n) continue;
@@ -321,8 +329,7 @@ std::vector<inbox::long_queue> tables::find_long_queues(const std::vector<key>& 
     if (at == sessions_.end()) continue;
     const session& s = at->second;
     const inbox::queue_limits l = limits_of(s, all);
-    if ((s.node != 0 || s.is_group) &&
-        (s.messages > l.messages_max / 2 || s.bytes > l.bytes_max / 2) &&
+    if ((s.node != 0 || s.is_group) && s.growth().exceeds({l.messages_max / 2, l.bytes_max / 2}) &&
         !(l.drops_oldest && s.messages >= l.messages_max))
       found.push_back({i, s.at.next - s.messages});
   }
@@ -334,7 +341,7 @@ std::optional<inbox::lagging_queue> tables::lag_of(const session& s, const inbox
                                                    const queue_room& room) const {
   const inbox::queue_limits l = limits_of(s, all);
   const uint64_t bytes_max = std::min(l.bytes_max, std::max<uint64_t>(room.connected, 1 << 20));
-  if (s.bytes <= bytes_max / 8 && s.messages <= l.messages_max / 8) return std::nullopt;
+  if (!s.growth().exceeds({l.messages_max / 8, bytes_max / 8})) return std::nullopt;
   bool is_away = true, keeps_up = false;
   const auto add_receiver = [&](const session& i) {
     if (i.node == 0 || is_expelled(i.node)) return;
@@ -349,8 +356,8 @@ std::optional<inbox::lagging_queue> tables::lag_of(const session& s, const inbox
   const uint64_t removed = std::max(s.at.acked, s.at.next - s.messages);
   return inbox::lagging_queue{
       .removed = removed,
-      .unfinished = s.at.next - removed,
-      .stored = {s.messages, s.bytes},
+      .unfinished = (core::amount{s.at.next - removed} - (s.length() - s.growth())).messages,
+      .stored = s.growth(),
       .capacity = {l.messages_max + (s.node == 0 || l.drops_oldest ? 0 : l.window_max), bytes_max},
       .is_away = is_away,
       .name = s.client_id};

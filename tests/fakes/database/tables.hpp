@@ -81,6 +81,7 @@ class tables {
     int64_t queue = 0, claim = 0;
     inbox::positions at = {};
     uint64_t messages = 0, bytes = 0;
+    core::amount base = {};
     uint32_t expiry_s = 0, will_delay_s = 0;
     std::optional<int64_t> expires = {};  // none while it has a client
     int64_t will_due = 0;
@@ -93,6 +94,9 @@ class tables {
     std::optional<uint32_t> former_expiry_s = {};
     std::pair<int64_t, std::set<key>> left_groups = {};  // under this claim; the mail of kind 'l'
     inbox::ended_session::drops overflowed = {}, expired = {};
+
+    core::amount length() const { return {messages, bytes}; }
+    core::amount growth() const { return length() - base; }
   };
   struct subscription {
     int64_t queue = 0;
@@ -127,12 +131,16 @@ class tables {
   };
 
   struct queue_room {
-    uint64_t connected = ~0ull, offline = ~0ull;
+    uint64_t connected = core::unlimited.bytes, offline = core::unlimited.bytes;
     bool is_tight = false;
   };
 
   queue_room room_of_queues(const inbox::queue_limits& l) const;
   bool is_read(const session& s) const;
+  bool has_receiver_that_keeps_up(const session& s) const;
+  void lower_base(session& s, const inbox::queue_limits& l) const;
+  // `fits`: what the append has for this queue did.
+  void raise_base(session& s, bool fits, const inbox::queue_limits& l) const;
   // Null unless `s` is a group with a capacity of its own.
   const inbox::group_capacity* capacity_of(const session& s, const inbox::queue_limits& l) const;
   // With the capacity of the group, if `s` is one.

@@ -115,22 +115,32 @@ size_t disk_queue::in_memory_max() const {
   return session_.node().guard.kept.is_short() ? 0 : page_messages;
 }
 
+// core::outgoing would drop what exceeds its limits, though a long queue has room for it.
+bool disk_queue::leaves_in_front(size_t size, const core::outgoing::limits& l) {
+  const core::outgoing& first = session_.state().to_client;
+  const uint64_t bytes = first.queued_bytes() + size;
+  if (first.queued_messages() >= in_memory_max() || bytes > l.memory_max) return false;
+  const bool fits = bytes + left_bytes_ <= std::min(l.bytes_max, l.memory_max);
+  left_bytes_ += size;
+  return fits || !session_.node().disk_space().has_long_queues();
+}
+
 bool disk_queue::take(core::delivery& d, const core::outgoing::limits& l, uint64_t now_ms,
                       core::tally& t) {
   const core::outgoing& first = session_.state().to_client;
   // A cluster has no queues to which the session could hand its shared messages over.
   if (!d.stored || (d.share && (core::is_loan(d.share) || !session_.node().queues))) return false;
   const size_t size = d.msg->footprint();
-  if (!rest_ && first.queued_messages() < in_memory_max() &&
-      first.queued_bytes() + size <= l.memory_max)
-    return false;
+  if (!rest_ && leaves_in_front(size, l)) return false;
   ++t.queued;
   const auto is_full = [&](const room& gone) {
     // The session's own backlog takes no room from its groups.
-    const core::amount rest =
+    core::amount length =
         rest_ && d.share ? rest_->waiting.of_share(d.share) : core::amount{messages(), bytes()};
-    return first.queued_messages() + rest.messages - gone.messages >= l.messages_max ||
-           first.queued_bytes() + rest.bytes + size - gone.bytes > l.bytes_max;
+    length +=
+        {first.queued_messages() + 1 - gone.messages, first.queued_bytes() + size - gone.bytes};
+    return (length - deliveries_.base()).exceeds({l.messages_max, l.bytes_max}) &&
+           !session_.node().disk_space().takes(length);
   };
   if (rest_ && is_full({})) drop_expired(t);
   const bool full = is_full({}) && is_full(taken_by_expired(first, now_ms));

@@ -61,6 +61,7 @@ class disk_queue {
   void continue_purge(const std::shared_ptr<purge_scan>& scan);
   void note_erased(const std::vector<size_t>& positions);
   size_t in_memory_max() const;
+  bool leaves_in_front(size_t size, const core::outgoing::limits& l);
   void begin();
   void end();
   void end_if_empty();
@@ -80,6 +81,7 @@ class disk_queue {
   session_base& session_;
   deliveries& deliveries_;
   store::long_queue* rest_ = nullptr;  // null: there is none
+  uint64_t left_bytes_ = 0;  // that take() has left to core::outgoing, which gets them afterwards
 };
 
 }  // namespace dunlin

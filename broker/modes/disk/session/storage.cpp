@@ -106,6 +106,8 @@ void disk_storage::session_evicted(registry& r, std::string_view client_id) {
 
 uint64_t disk_storage::queue_bytes_max() const { return node_.disk->queue_bytes_max(); }
 
+core::store_space disk_storage::space(session_base&) const { return node_.disk_space(); }
+
 session_storage::amount disk_storage::backlog(session_base& s) {
   const core::long_queue* rest = long_queue_of(s);
   return rest ? amount{rest->size(), rest->bytes()} : amount{};
@@ -167,7 +169,7 @@ void disk_storage::drop_oldest(client_host& s, core::tally& t) { backlog_of(s).d
 
 // A queue may take a quarter of the store's free space.
 bool disk_storage::is_over_half_full() const {
-  return node_.disk->count().refuses || node_.disk->count().disk_bytes / 4 > queue_bytes_max();
+  return node_.disk->count().refuses || node_.disk->count().waiting_bytes / 4 > queue_bytes_max();
 }
 
 bool disk_storage::has_open_writes() const { return node_.disk->count().requests > 0; }

@@ -46,6 +46,7 @@ class disk_storage final : public session_storage {
   void session_evicted(registry& r, std::string_view client_id) override;
 
   uint64_t queue_bytes_max() const override;
+  core::store_space space(session_base& s) const override;
   bool is_over_half_full() const override;
   bool has_open_writes() const override;
   amount backlog(session_base& s) override;

@@ -251,7 +251,9 @@ void disk_store::look_at_room() {
   const uint64_t reserve = std::min<uint64_t>(limits_.reserve_bytes(), disk.capacity / 10);
   const uint64_t most = limits_.bytes_max() ? limits_.bytes_max() : disk.capacity / 2;
   ledger_->set_disk_bytes_max(most);
-  queue_bytes_max_ = (most - std::min<uint64_t>(most, count_.disk_bytes)) / 4;
+  bytes_max_ = most;
+  const uint64_t usable = count_.waiting_bytes + disk.available;
+  space_max_ = std::clamp<uint64_t>(usable - std::min(usable, reserve), 1, most);
   if (has_room_ && !has_room)
     log::error("store_full", {{"free_bytes", disk.available},
                               {"reserve_bytes", reserve},
@@ -313,6 +315,7 @@ void disk_store::note_numbers() {
   count_.taken = g.taken();
   count_.written = g.written();
   count_.waiting = g.waiting();
+  count_.waiting_bytes = g.waiting_bytes();
   count_.disk_bytes = g.disk_bytes();
 }
 

@@ -76,6 +76,7 @@ class groups {
   uint64_t taken() const { return taken_; }
   uint64_t written() const { return written_; }
   uint64_t waiting() const { return waiting_; }
+  uint64_t waiting_bytes() const { return waiting_bytes_; }
   uint64_t disk_bytes() const { return disk_bytes_; }
 
  private:

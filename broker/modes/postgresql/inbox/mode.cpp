@@ -107,6 +107,11 @@ class inbox_storage final : public session_storage {
   bool has_own_sweep() const override { return true; }
   bool has_back_pressure() const override { return true; }
   amount backlog(session_base& s) override { return {.messages = session_link::of(s)->backlog()}; }
+  // The database decides what a queue takes, so only a cap matters here.
+  core::store_space space(session_base& s) const override {
+    return s.node().in_force().has_queue_cap() ? core::store_space{}
+                                               : core::store_space{.limit = core::unlimited};
+  }
   void refill(client_host& s) override { session_link::of(s)->refill(); }
   void keep_only(client_host& s, topic_filter f) override {
     session_link::of(s)->keep_only(std::move(f));

@@ -338,7 +338,9 @@ void postgresql_store::append(std::shared_ptr<const append_request> r, reply<app
                named("grace_ms", int64_t{r->limits.grace_ms}),
                named("total_bytes_max", as_limit(total_bytes_max)),
                named("incoming_bytes", as_limit(r->limits.incoming_bytes)),
-               named("paces", of_progress(&progress::pace)));
+               named("paces", of_progress(&progress::pace)),
+               named("space_max", as_limit(r->limits.space_max)),
+               named("counts_spools", r->limits.counts_spools));
   p.add(capacity_parameters(r->limits));
   db_.messages().write("append", std::move(p), decoded_write(std::move(done), to_append_result));
 }

@@ -218,7 +218,10 @@ struct queue_limits {
   // A queue also counts as full when it holds a quarter of what is left of this, after the
   // `incoming_bytes` of the call. 0: no limit.
   uint64_t total_bytes_max = 0, incoming_bytes = 0;
-  std::vector<group_capacity> groups = {};  // in place of messages_max and bytes_max
+  std::vector<group_capacity> groups = {};  // in place of messages_max and bytes_max; caps
+  // What long queues share (core/queue_room.hpp). 0: all queues have a cap.
+  uint64_t space_max = 0;
+  bool counts_spools = false;  // toward space_max
 
   // `text` is "$share/name/filter".
   core::amount of_group(std::string_view text) const {
@@ -242,9 +245,10 @@ struct long_queue {
   uint64_t removed = 0;  // rises as its messages are acknowledged
 };
 struct lagging_queue {
-  size_t index = 0;         // in the request
-  uint64_t removed = 0;     // rises as its messages are acknowledged
-  uint64_t unfinished = 0;  // messages; `stored` includes the finished part of a chunk
+  size_t index = 0;      // in the request
+  uint64_t removed = 0;  // rises as its messages are acknowledged
+  // These two are without the queue's base. `stored` includes the finished part of a chunk.
+  uint64_t unfinished = 0;  // messages
   core::amount stored = {}, capacity = {};
   bool is_away = false;   // its client, or all its members
   std::string name = {};  // the client ID, or the filter of a group

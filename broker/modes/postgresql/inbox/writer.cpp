@@ -27,7 +27,9 @@ queue_limits writer::limits() const {
           .drops_oldest = l.queue_full() == proto::Limits::DROP_OLDEST,
           .grace_ms = l.slow_grace_ms(),
           .total_bytes_max = co_.shared().bytes_max,
-          .groups = std::move(own)};
+          .groups = std::move(own),
+          .space_max = co_.node().in_force().has_queue_cap() ? 0 : co_.shared().space_max(),
+          .counts_spools = co_.shared().is_bytes_max_set};
 }
 
 // The same, with the share of store.postgresql.bytes_max that find_lagging_queues() gives a queue.

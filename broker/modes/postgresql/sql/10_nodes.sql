@@ -134,7 +134,8 @@ CREATE FUNCTION join_cluster(p uuid, node_name text, lanes int, first_serial big
 RETURNS TABLE(node_id int, cluster_id uuid) LANGUAGE plpgsql SET lock_timeout = '1s' AS $$
 BEGIN
   PERFORM check_settings();
-  INSERT INTO node(process, name, checks_secret, lease_ms) VALUES (p, node_name, true, lease)
+  INSERT INTO node(process, name, checks_secret, lease_ms, keeps_backlogs)
+    VALUES (p, node_name, true, lease, true)
     ON CONFLICT (process) DO UPDATE SET name = node_name WHERE NOT node.expelled
     RETURNING id INTO node_id;
   IF NOT FOUND THEN RAISE 'this node was expelled' USING ERRCODE = 'DN001'; END IF;

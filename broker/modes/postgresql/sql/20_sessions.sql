@@ -124,18 +124,19 @@ ALTER TABLE mail ALTER numbers SET STORAGE EXTERNAL, ALTER lasts SET STORAGE EXT
 -- and with `ends` also unacknowledged ones below QoS 2 (MQTT 5.0 section 4.8.2).
 CREATE FUNCTION give_back(s session, ends bool, only_group uuid DEFAULT NULL) RETURNS session
 LANGUAGE plpgsql AS $$
-DECLARE k record;
+DECLARE k record; taken_end bigint;
 BEGIN
   IF s.flags & flag_has_left_group() = 0
       AND NOT EXISTS (SELECT FROM subscription WHERE queue = s.queue AND options & option_member() <> 0) THEN
     RETURN s;
   END IF;
   IF EXISTS (SELECT FROM failed_session WHERE id = s.id) THEN RETURN s; END IF;
+  taken_end := end_of_taken(s);
   -- One update for each group: many updates of one row in a transaction take quadratic time.
   FOR k IN SELECT origin, array_agg(last ORDER BY last) AS lasts, count(*) AS count, sum(size) AS size,
         bool_or(affinity IS NOT NULL) AS is_ordered
       FROM chunk
-      WHERE queue = s.queue AND last > CASE WHEN ends THEN s.acked ELSE s.sent END
+      WHERE queue = s.queue AND last > CASE WHEN ends THEN s.acked ELSE s.sent END AND last <= taken_end
         AND origin IS NOT NULL AND (only_group IS NULL OR origin = only_group)
         AND (last > s.sent OR least(get_byte(member, 0), get_byte(substr(messages, 1, 1), 0) & 3) < 2)
       GROUP BY origin ORDER BY origin LOOP

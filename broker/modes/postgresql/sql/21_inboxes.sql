@@ -48,7 +48,9 @@ CREATE FUNCTION append_to_full(INOUT s session, is_read bool, wanted int, pack b
 LANGUAGE plpgsql AS $$
 DECLARE k record; freed bigint := 0; room bigint; now_ms bigint := extract(epoch FROM now()) * 1000;
 BEGIN
-  room := CASE WHEN is_read THEN rooms.connected ELSE rooms.offline END;
+  room := CASE WHEN is_read THEN rooms.connected ELSE rooms.offline END + s.base_bytes;
+  messages_max := messages_max + s.base_messages;
+  bytes_max := bytes_max + s.base_bytes;
   -- A queue that is longer than its room keeps its size.
   IF drops_oldest AND s.node IS NULL THEN room := greatest(room, s.bytes); END IF;
   expired := 0; dropped := 0;
@@ -117,7 +119,8 @@ CREATE FUNCTION append(n int, ids uuid[], queues bigint[], counts int[], exempts
                        receipt_throughs uuid[], read_mail bigint[], skips_locked bool, messages_max bigint,
                        window_max bigint, bytes_max bigint, drops_oldest bool, grace_ms bigint,
                        total_bytes_max bigint, incoming_bytes bigint, paces bigint[],
-                       share_prefixes bytea[], share_messages bigint[], share_bytes bigint[])
+                       share_prefixes bytea[], share_messages bigint[], share_bytes bigint[],
+                       space_max bigint, counts_spools bool)
 RETURNS bytea
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET enable_hashjoin = off
 SET enable_mergejoin = off SET plan_cache_mode = force_generic_plan AS $$
@@ -130,6 +133,7 @@ DECLARE
   rooms queue_room := room_of_queues(total_bytes_max, incoming_bytes);
   connected_max bigint := least(bytes_max, rooms.connected);
   offline_max bigint := least(bytes_max, rooms.offline);
+  base_max bigint := CASE WHEN space_max > 0 THEN 1::bigint << 60 ELSE 0 END; unpaced_ids uuid[];
   losers int := 0; loser bytea := int4send(0) || int4send(0);
   recently timestamptz := now() - grace_ms * interval '1 ms';
 BEGIN
@@ -150,13 +154,17 @@ BEGIN
     UPDATE session t SET acked = greatest(t.acked, acks[at]), released = greatest(t.released, releases[at]),
       acked_at = CASE WHEN acks[at] > t.acked THEN now() ELSE t.acked_at END,
       pace = CASE WHEN abs(paces[at]) = t.claim THEN paces[at] ELSE t.pace END,
+      base_messages = least(t.base_messages, base_max, t.messages - freed_messages[at]),
+      base_bytes = least(t.base_bytes, base_max, t.bytes - freed_bytes[at]),
       (fits, next, messages, bytes) = (
         SELECT f.fits, t.next + CASE WHEN f.fits THEN counts[at] ELSE 0 END,
           t.messages - freed_messages[at] + CASE WHEN f.fits THEN counts[at] ELSE 0 END,
           t.bytes - freed_bytes[at] + CASE WHEN f.fits THEN sizes[at] ELSE 0 END
-        FROM (SELECT counts[at] = exempts[at] OR t.bytes - freed_bytes[at] + sizes[at]
+        FROM (SELECT counts[at] = exempts[at]
+                OR greatest(t.bytes - freed_bytes[at] - least(t.base_bytes, base_max), 0) + sizes[at]
                   <= CASE WHEN t.node IS NULL THEN offline_max ELSE connected_max END
-                AND t.messages - freed_messages[at] + counts[at] - exempts[at]
+                AND greatest(t.messages - freed_messages[at] - least(t.base_messages, base_max), 0)
+                    + counts[at] - exempts[at]
                   <= messages_max + CASE WHEN t.node IS NULL THEN 0 ELSE window_max END AS fits
               OFFSET 0) f)  -- or the planner would copy this condition to each use
     FROM (SELECT generate_series(1, cardinality(ids))) u(at)
@@ -165,7 +173,10 @@ BEGIN
            OR age(t.xmax) > next_xid_age AND t.xmax <> ALL(running))
     RETURNING at, t.queue, t.next, t.node, t.claim, t.fits, t.fits AND counts[at] > 0 AS has_grown,
       t.acked_at > recently AS is_moving,
-      t.messages > messages_max / 2 OR t.bytes > connected_max / 2 AS is_long),
+      t.messages - t.base_messages > messages_max / 2 OR t.bytes - t.base_bytes > connected_max / 2 AS is_long,
+      -- A base rises in steps, so that short queues need no second update.
+      (t.messages - t.base_messages > messages_max / 16 OR t.bytes - t.base_bytes > offline_max / 16)
+        AND (t.node IS NULL OR t.pace <> t.claim) AS is_unpaced),
   inserted AS (
     INSERT INTO chunk SELECT c.queue, c.next, expiries[at], counts[at], sizes[at], NULL, NULL, packs[at],
       body_ids[body_numbers[at]] FROM changed c WHERE c.has_grown),
@@ -178,11 +189,12 @@ BEGIN
                  || int8send(c.claim), '') FILTER (WHERE c.has_grown),
       string_agg(int8send(c.queue), '') FILTER (WHERE c.has_grown AND c.is_long AND c.is_moving),
       array_agg(ids[at]) FILTER (WHERE counts[at] > 0 AND c.node IS NOT NULL AND (c.is_long OR NOT c.fits)),
+      array_agg(ids[at]) FILTER (WHERE counts[at] > 0 AND (c.is_unpaced OR NOT c.fits)),
       array_agg(at) FILTER (WHERE NOT c.fits),
       array_agg(at) FILTER (WHERE freed_messages[at] > 0),
       array_agg(at) FILTER (WHERE running IS NOT NULL),
       (SELECT string_agg(int4send(m.node) || int8send(m.id), '') FROM mailed m)
-    INTO counted, owned, crowded, long_ids, overflows, finished, written, mails FROM changed c;
+    INTO counted, owned, crowded, long_ids, unpaced_ids, overflows, finished, written, mails FROM changed c;
   IF running IS NOT NULL AND cardinality(written) IS DISTINCT FROM cardinality(ids) THEN
     SELECT coalesce(string_agg(int8send(queues[at]), ''), '') INTO skipped
       FROM (SELECT generate_series(1, cardinality(ids)) EXCEPT SELECT unnest(written)) u(at)
@@ -194,6 +206,9 @@ BEGIN
       WHERE k.queue = ANY(ARRAY[queues[f.at]]) AND k.last > acked_from[f.at] AND k.last <= acks[f.at];
   END IF;
 
+  IF unpaced_ids IS NOT NULL AND space_max > 0 THEN
+    PERFORM raise_bases(unpaced_ids, space_max, counts_spools);
+  END IF;
   IF cardinality(overflows) >= batch_sessions_min() AND NOT drops_oldest THEN
     r := refuse_plain(overflows, ids, counts, exempts, sizes, messages_max, bytes_max, rooms);
     overflows := r.overflows; dropped := r.dropped; losers := r.losers; short := r.short;
@@ -226,7 +241,7 @@ BEGIN
   IF cardinality(group_ids) > 0 THEN
     r := append_to_groups(group_ids, group_queues, group_packs, group_expiries, affinities,
                           messages_max, bytes_max, share_prefixes, share_messages, share_bytes,
-                          rooms, drops_oldest);
+                          rooms, drops_oldest, space_max, counts_spools);
     expired := expired + r.expired;
     dropped := dropped + r.dropped;
     short := short || r.short;

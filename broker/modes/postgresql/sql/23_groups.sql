@@ -5,11 +5,11 @@
 CREATE FUNCTION append_to_groups(ids uuid[], queues bigint[], packs bytea[], expiries bigint[],
                                  affinities bigint[], usual_messages_max bigint, usual_bytes_max bigint,
                                  share_prefixes bytea[], share_messages bigint[], share_bytes bigint[],
-                                 rooms queue_room, drops_oldest bool, OUT expired bigint,
-                                 OUT dropped bigint, OUT short bytea, OUT long_ids uuid[])
+                                 rooms queue_room, drops_oldest bool, space_max bigint, counts_spools bool,
+                                 OUT expired bigint, OUT dropped bigint, OUT short bytea, OUT long_ids uuid[])
 LANGUAGE plpgsql AS $$
 DECLARE g record; r record; base bigint; took int; s session; is_read bool; m record; is_long bool;
-  own int; messages_max bigint; bytes_max bigint;
+  own int; messages_max bigint; bytes_max bigint; base_max bigint; has_grown bool;
 BEGIN
   expired := 0; dropped := 0; short := '';
   FOR g IN SELECT u.id, u.queue, array_agg(u.pack ORDER BY u.at) AS packs,
@@ -20,19 +20,31 @@ BEGIN
     IF cardinality(share_prefixes) > 0 THEN own := find_capacity(g.queue, share_prefixes); END IF;
     messages_max := coalesce(share_messages[own], usual_messages_max);
     bytes_max := coalesce(share_bytes[own], usual_bytes_max);
-    UPDATE session SET next = next + g.count, messages = messages + g.count, bytes = bytes + g.size
-      WHERE id = g.id AND queue = g.queue AND messages + g.count <= messages_max
-        AND bytes + g.size <= least(bytes_max, rooms.offline)
-      RETURNING next - g.count, messages > messages_max / 2 OR bytes > least(bytes_max, rooms.connected) / 2
-      INTO base, is_long;
+    base_max := CASE WHEN own IS NULL AND space_max > 0 THEN 1::bigint << 60 ELSE 0 END;
+    UPDATE session SET next = next + g.count, messages = messages + g.count, bytes = bytes + g.size,
+        base_messages = least(base_messages, base_max, messages), base_bytes = least(base_bytes, base_max, bytes)
+      WHERE id = g.id AND queue = g.queue
+        AND greatest(messages - least(base_messages, base_max), 0) + g.count <= messages_max
+        AND greatest(bytes - least(base_bytes, base_max), 0) + g.size <= least(bytes_max, rooms.offline)
+      RETURNING next - g.count,
+        messages - base_messages > messages_max / 2 OR bytes - base_bytes > least(bytes_max, rooms.connected) / 2,
+        messages - base_messages > messages_max / 16 OR bytes - base_bytes > least(bytes_max, rooms.offline) / 16
+      INTO base, is_long, has_grown;
     IF is_long IS NOT FALSE THEN long_ids := long_ids || g.id; END IF;
     IF FOUND THEN
       INSERT INTO chunk(queue, last, expires_ms, count, size, messages, affinity)
         SELECT g.queue, base + u.at, u.expires_ms, 1, length(u.pack), u.pack, u.affinity
         FROM unnest(g.packs, g.expiries, g.affinities) WITH ORDINALITY u(pack, expires_ms, affinity, at);
       PERFORM count_bytes(g.size);
+      IF has_grown AND base_max > 0 AND NOT has_member_that_keeps_up(g.id) THEN
+        PERFORM raise_bases(ARRAY[g.id], space_max, counts_spools);
+      END IF;
     ELSIF EXISTS (SELECT FROM session WHERE id = g.id AND queue = g.queue) THEN
       took := 0;
+      UPDATE session SET base_messages = least(base_messages, base_max, messages),
+          base_bytes = least(base_bytes, base_max, bytes)
+        WHERE id = g.id AND base_bytes > least(base_max, bytes);
+      IF base_max > 0 THEN PERFORM raise_bases(ARRAY[g.id], space_max, counts_spools); END IF;
       SELECT * INTO s FROM session WHERE id = g.id;
       IF drops_oldest AND own IS NOT NULL THEN  -- over its own capacity, a queue keeps its size
         messages_max := greatest(messages_max, s.messages);

@@ -132,9 +132,9 @@ BEGIN
         expired = CASE WHEN t.drops_queue = t.queue THEN t.expired ELSE 0 END
       FROM unnest(overflows) at
       WHERE t.id = ANY(ARRAY[ids[at]]) AND t.node + 0 IS NULL
-        AND (t.messages >= messages_max + exempts[at]
-             OR t.bytes > 0 AND t.bytes >= least(bytes_max, rooms.offline)
-             OR rooms.is_tight AND t.bytes + sizes[at] > rooms.offline)
+        AND (t.messages - t.base_messages >= messages_max + exempts[at]
+             OR t.bytes > 0 AND t.bytes - t.base_bytes >= least(bytes_max, rooms.offline)
+             OR rooms.is_tight AND t.bytes - t.base_bytes + sizes[at] > rooms.offline)
         AND (SELECT c.expires_ms <= now_ms FROM chunk c
              WHERE c.queue = t.queue AND c.last > t.acked AND c.last - c.count >= t.sent
              ORDER BY c.last LIMIT 1) IS NOT true

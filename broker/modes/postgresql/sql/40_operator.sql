@@ -69,7 +69,8 @@ BEGIN
       coalesce(sum(k.part - greatest(s.acked - (k.last - k.count), 0)), 0) AS unacknowledged
     INTO passed
     FROM (SELECT c.*, least(c.count, sent - (c.last - c.count)) AS part FROM (
-            SELECT last, count, size FROM chunk WHERE queue = s.queue AND last > s.acked AND last <= sent
+            (SELECT last, count, size FROM chunk WHERE queue = s.queue AND last > s.acked AND last <= sent
+             ORDER BY last LIMIT 65535)  -- no more can be in flight
             UNION ALL (SELECT last, count, size FROM chunk WHERE queue = s.queue AND last > sent
                        ORDER BY last LIMIT 1)) c) k
     WHERE k.part > 0;

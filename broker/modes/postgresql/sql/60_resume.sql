@@ -29,13 +29,15 @@ END $$;
 -- QoS 2 message that an earlier connection may have received stays.
 CREATE FUNCTION return_unsent(member_id uuid, member_queue bigint, group_id uuid, unsent_from bigint)
 RETURNS void LANGUAGE plpgsql AS $$
-DECLARE moved record; was_sent bigint := (SELECT s.sent FROM session s WHERE s.id = member_id);
+DECLARE moved record; was_sent bigint; taken_end bigint;
 BEGIN
+  SELECT s.sent, end_of_taken(s) INTO was_sent, taken_end FROM session s WHERE s.id = member_id;
   -- For give_back(). The release sets the flag too, but the node may fail before it.
   UPDATE session SET flags = flags | flag_has_left_group()
-    WHERE id = member_id AND EXISTS (SELECT FROM chunk WHERE queue = member_queue AND origin = group_id);
+    WHERE id = member_id
+      AND EXISTS (SELECT FROM chunk WHERE queue = member_queue AND last <= taken_end AND origin = group_id);
   SELECT count(*) AS count, sum(size) AS size, array_agg(last ORDER BY last) AS lasts INTO moved
-    FROM chunk WHERE queue = member_queue AND last > unsent_from AND origin = group_id
+    FROM chunk WHERE queue = member_queue AND last > unsent_from AND last <= taken_end AND origin = group_id
       AND (last > was_sent OR least(get_byte(member, 0), get_byte(messages, 0) & 3) < 2);
   IF moved.count = 0 THEN RETURN; END IF;
   IF NOT return_to_group(member_queue, moved.lasts, moved.size, group_id, true) THEN RETURN; END IF;

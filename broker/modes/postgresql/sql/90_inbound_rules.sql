@@ -24,8 +24,8 @@ BEGIN
   RETURN QUERY SELECT m.part, m.time_ms, m.last FROM commit_mark m WHERE m.consumer = of_consumer;
 END $$;
 
--- The connected sessions and the groups among `ids` that are over half of a limit, each with the number
--- of messages that have left its queue. A full queue that drops its oldest would only seem to move.
+-- The connected sessions and the groups among `ids` that have grown by over half of a limit, each with the
+-- number of messages that have left its queue. A full queue that drops its oldest would only seem to move.
 CREATE FUNCTION find_long_queues(ids uuid[], messages_max bigint, bytes_max bigint, drops_oldest bool,
                                  share_prefixes bytea[], share_messages bigint[], share_bytes bigint[])
 RETURNS TABLE(at int, removed bigint)
@@ -37,7 +37,7 @@ BEGIN
       LATERAL (SELECT CASE WHEN s.client_id IS NULL AND cardinality(share_prefixes) > 0
                            THEN find_capacity(s.queue, share_prefixes) END AS own OFFSET 0) c
     WHERE (s.node IS NOT NULL OR s.client_id IS NULL)
-      AND (s.messages > coalesce(share_messages[c.own], messages_max) / 2
-           OR s.bytes > coalesce(share_bytes[c.own], bytes_max) / 2)
+      AND (s.messages - s.base_messages > coalesce(share_messages[c.own], messages_max) / 2
+           OR s.bytes - s.base_bytes > coalesce(share_bytes[c.own], bytes_max) / 2)
       AND NOT (drops_oldest AND s.messages >= coalesce(share_messages[c.own], messages_max));
 END $$;

@@ -24,6 +24,7 @@ DECLARE
   room bigint := greatest((room_of_queues(total_bytes_max, 0)).connected, 1 << 20);
 BEGIN
   FOR q IN SELECT u.at, s.id, s.queue, s.acked, s.next, s.messages, s.bytes, s.node, s.client_id,
+        least(s.base_messages, s.messages) AS base_messages, least(s.base_bytes, s.bytes) AS base_bytes,
         s.pace = s.claim AS keeps_up,
         CASE WHEN s.client_id IS NULL AND cardinality(share_prefixes) > 0
              THEN find_capacity(s.queue, share_prefixes) END AS own
@@ -31,10 +32,11 @@ BEGIN
   LOOP
     capacity_messages := coalesce(share_messages[q.own], messages_max);
     capacity_bytes := least(coalesce(share_bytes[q.own], bytes_max), room);
-    CONTINUE WHEN q.bytes <= capacity_bytes / 8 AND q.messages <= capacity_messages / 8;
+    stored_messages := q.messages - q.base_messages; stored_bytes := q.bytes - q.base_bytes;
+    CONTINUE WHEN stored_bytes <= capacity_bytes / 8 AND stored_messages <= capacity_messages / 8;
     IF gone IS NULL THEN gone := ARRAY(SELECT id FROM node WHERE expelled); END IF;
-    at := q.at; removed := greatest(q.acked, q.next - q.messages); unfinished := q.next - removed;
-    stored_messages := q.messages; stored_bytes := q.bytes;
+    at := q.at; removed := greatest(q.acked, q.next - q.messages);
+    unfinished := greatest(q.next - removed - q.base_messages, 0);
     capacity_messages := capacity_messages + CASE WHEN q.node IS NULL OR drops_oldest THEN 0 ELSE window_max END;
     IF q.client_id IS NOT NULL THEN
       is_away := q.node IS NULL OR q.node = ANY(gone);

@@ -292,6 +292,8 @@ class random_caller {
     const std::string matched = match(*r);
     r->limits = {between(2, 12), one_of<uint64_t>({40, 1000}), 2, random_.one_in(2)};
     r->limits.total_bytes_max = one_of<uint64_t>({0, 0, 100, 400});
+    // The census has not counted these messages, so the space must not run out.
+    if (!r->limits.drops_oldest && random_.one_in(3)) r->limits.space_max = 1 << 30;
     for (const char* prefix : {"$share/gg/", "$share/h/"})
       if (random_.one_in(2))
         r->limits.groups.push_back({prefix, {between(2, 24), one_of<uint64_t>({20, 1000})}});

@@ -1,0 +1,108 @@
+"""Without a cap, only the store bounds the queue of a persistent session or a group."""
+
+import os
+
+import pytest
+from kit import wire
+from kit.bursts import burst
+from kit.node import wait_until
+from kit.receipts import reload
+from kit.sessions import clean, offline, owners, stored
+
+pytestmark = pytest.mark.dunlin
+
+CAPACITY = 100_000
+MESSAGES = int(os.environ.get("BACKLOG_MESSAGES", CAPACITY + 20_000))
+DECLARED = {"topics": {"shared_groups": [{"group": "pool", "filters": ["up/#"]}]}}
+FILTERS = {"session": "up/#", "group": "$share/pool/up/#"}
+receivers = pytest.mark.parametrize("receiver", FILTERS)
+
+
+def send(node, numbers, size=100, topic="up/x"):
+    burst(clean(node, "fleet"), ((topic, str(n).ljust(size)) for n in numbers))
+
+
+def leave(deploy, node, client_id, topic_filter):
+    offline(node, client_id, topic_filter)
+    wait_until(lambda: not deploy.database or owners(deploy.database) == "0", what="released")
+
+
+def take(client, count):
+    """The numbers of the next messages, which it acknowledges. It may return a few more."""
+    numbers = []
+    while len(numbers) < count:
+        packets = [client.recv()]
+        while client.early or client.buffer:
+            packets.append(client.recv())
+        client.send(b"".join(wire.ack("puback", p.pid, 5) for p in packets))
+        numbers += [int(p.payload) for p in packets]
+    return numbers
+
+
+def total(nodes, name, **labels):
+    return sum(n.api.metrics().get((name, tuple(labels.items())), 0) for n in set(nodes))
+
+
+def dropped(*nodes):
+    return total(nodes, "dunlin_messages_dropped_total", reason="queue_full")
+
+
+def with_store_of(deploy, size):
+    limit = {"bytes_max": size}
+    return deploy.single({"store": {"postgresql": limit} if deploy.database else limit})
+
+
+@receivers
+def test_a_backend_gets_all_that_came_while_it_was_away(deploy, receiver):
+    near, far = deploy.pair(DECLARED if receiver == "group" else {})
+    if receiver == "session":
+        leave(deploy, far, "backend", FILTERS[receiver])
+    before_crash = MESSAGES - 10_000
+    send(near, range(before_crash))
+    near.kill9()
+    near.start()
+    send(near, range(before_crash, MESSAGES))
+
+    backend = stored(far, "backend")
+    if receiver == "group":
+        backend.subscribe(FILTERS[receiver], 1)
+    got = take(backend, 1)
+    # The fleet goes on, and does not wait for the backlog.
+    send(near, range(MESSAGES, MESSAGES + 1000))
+    assert total((near, far), "dunlin_publishers_held_total") == 0
+    got += take(backend, MESSAGES + 1000 - len(got))
+    assert got == list(range(MESSAGES + 1000))
+
+
+def test_the_longest_queues_stop_first(deploy):
+    store_bytes, size = 16 << 20, 10_000
+    node = with_store_of(deploy, store_bytes)
+    for n in range(4):
+        leave(deploy, node, f"abandoned{n}", f"up/{n}")
+    leave(deploy, node, "lamp", "lamp")
+
+    kept = []
+    for n in range(4):
+        before = dropped(node)
+        for first in range(0, 1500, 20):
+            send(node, range(first, first + 20), size, f"up/{n}")
+        kept.append(1500 - (dropped(node) - before))
+    assert 0.4 * store_bytes < kept[0] * size < 0.65 * store_bytes
+    assert kept == sorted(kept, reverse=True)
+
+    node.stop()
+    node.start()
+    send(node, range(100), topic="lamp")
+    assert take(stored(node, "lamp"), 100) == list(range(100))
+    assert take(stored(node, "abandoned0"), 500)[:500] == list(range(500))
+
+
+def test_a_cap_also_stops_a_queue_that_is_long_already(deploy):
+    node = with_store_of(deploy, 16 << 20)
+    leave(deploy, node, "backend", "up/#")
+    for first in range(0, 600, 20):
+        send(node, range(first, first + 20), 10_000)
+    assert dropped(node) == 0
+    reload(node, {"limits": {"queue_messages_max": 100}})
+    send(node, range(10))
+    wait_until(lambda: dropped(node) == 10, what="ten drops")
