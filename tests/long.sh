@@ -33,9 +33,8 @@
 #   debian12     ./run.sh and ./test.sh --all without root, in a fresh root file system of Debian 12
 #   debian13     the same for Debian 13
 #   debian-testing  ./run.sh and the first tier on Debian testing, whose packages may be broken at times
-#   released     version 0.7, built from its commit, opens what this one stores and runs beside it; its chart values and load tests work;
+#   released     the last release, built from its commit, opens what this one stores and runs beside it; its chart values and load tests work;
 #                no client is worse off than with it
-#   migrations   the same, without that comparison, with version 0.5, whose schema, command indexes and rule positions differ
 #   keycloak     logins with the tokens of a real Keycloak
 #   bazel7       the build, the unit tests and tools/compile_commands.py with Bazel 7; needs micromamba
 #   bazel8       the same with Bazel 8
@@ -44,7 +43,7 @@
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit 1
 . tools/lib.sh
-all=(no-database combinations fuzz-asan seeds latency separate newest model node cluster history unsettled admission contract commands fleet membership faults crash damage rocketmq rocketmq-5.4 queue connectors kubernetes patroni isolation overload soak churn debian12 debian13 debian-testing released migrations keycloak bazel7 bazel8 fuzz)
+all=(no-database combinations fuzz-asan seeds latency separate newest model node cluster history unsettled admission contract commands fleet membership faults crash damage rocketmq rocketmq-5.4 queue connectors kubernetes patroni isolation overload soak churn debian12 debian13 debian-testing released keycloak bazel7 bazel8 fuzz)
 [ $# -gt 0 ] || set -- "${all[@]}"
 for name in "$@"; do
   [[ $name != *" "* && " ${all[*]} " = *" $name "* ]] || { sed -n '2,/^set /s/^# //p' "$0"; exit 2; }
@@ -63,22 +62,22 @@ new_seed() {
   run_bazel test --test_env=DUNLIN_SEED="$E2E_SEED" //tests/... &&
     DUNLIN_BIN=$bin/../broker/dunlin E2E_STRICT=1 "$(tests/e2e/venv.sh)" -m pytest -c tests/e2e/pytest.ini --rootdir=tests -q "${files[@]}"
 }
-beside_release() { # version
+beside_release() {
   local kept
-  kept=$(tests/released.sh "$1") || return
+  kept=$(tests/released.sh) || return
   RELEASED_PROGRAM=$kept/dunlin DUNLIN_BIN=$bin/../broker/dunlin "$(tests/e2e/venv.sh)" -m pytest -q \
-    tests/e2e/install/test_{released{,_load},helm_chart}.py tests/e2e/postgresql/test_postgresql_{upgrade,heartbeat,protections,wrong_database}.py \
-    tests/e2e/commands/test_receipts_upgrade.py tests/e2e/rules/test_{rocketmq_upgrade,when_blocked}.py
+    tests/e2e/install/test_{released{,_load},helm_chart}.py tests/e2e/postgresql/test_postgresql_{upgrade,heartbeat,locked_rows,protections,wrong_database}.py \
+    tests/e2e/commands/test_receipts_upgrade.py tests/e2e/rules/test_rocketmq_upgrade.py
 }
-compare_with_release() { # version
+compare_with_release() {
   local kept
-  kept=$(tests/released.sh "$1") || return
+  kept=$(tests/released.sh) || return
   "$(tests/e2e/venv.sh)" tests/released/comparison/run.py "$kept/dunlin" "$bin/../broker/dunlin"
 }
-released() { # version; the comparison runs even if a test has failed
+released() { # the comparison runs even if a test has failed
   local status=0
-  beside_release "$1" || status=1
-  compare_with_release "$1" && return "$status"
+  beside_release || status=1
+  compare_with_release && return "$status"
 }
 bazel7() {
   local home=$DUNLIN_CACHE/bazel-7.7.1
@@ -151,8 +150,7 @@ long_round() { # name
     churn) DUNLIN_BIN=$bin/../broker/dunlin E2E_STRICT=1 CHURN_SECONDS=${CHURN_SECONDS:-1800} "$(tests/e2e/venv.sh)" -m pytest tests/e2e/limits/test_{churn,cleanup}.py -v -s ;;
     debian12 | debian13) tests/fresh_system.sh "${1#debian}" ;;
     debian-testing) tests/fresh_system.sh testing ;;
-    released) released 0.7 ;;
-    migrations) beside_release 0.5 ;;
+    released) released ;;
     no-database | combinations | fuzz-asan) ./test.sh "$1" ;;
     keycloak) tests/keycloak/run.sh "$bin/../broker/dunlin" ;;
     bazel7 | bazel8) $1 ;;

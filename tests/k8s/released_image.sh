@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Writes the image of release 0.7, with that release's program and scripts: tests/k8s/released_image.sh FILE
+# Writes the image of the last release, with its program and scripts: tests/k8s/released_image.sh FILE
 set -euo pipefail
 released=$("$(dirname "${BASH_SOURCE[0]}")/../released.sh")
 work=$(mktemp -d)

@@ -41,7 +41,8 @@ tools/setup.sh kubernetes package </dev/null
 . tests/k8s/local/env.sh
 tests/k8s/local/build.sh
 if [ -n "${DUNLIN_BIN-}" ]; then export E2E_BINARY=$DUNLIN_BIN; else run_bazel build //tests/history:check; fi
-[ -e "$K8S_CACHE/images/dunlin-0.7.0.tar" ] || tests/k8s/released_image.sh "$K8S_CACHE/images/dunlin-0.7.0.tar"
+released=$K8S_CACHE/images/dunlin-$(cut -d' ' -f1 tests/released/last_release.txt).tar
+[ -e "$released" ] || tests/k8s/released_image.sh "$released"
 tools/image.sh --to "$K8S_CACHE/images/dunlin.tar"
 tests/k8s/trial_images.sh "$K8S_CACHE/trial"
 ((keep)) || trap tests/k8s/local/down.sh EXIT

@@ -58,7 +58,7 @@ def test_postgresql_is_dropped_only_with_a_confirmation(release, chart, named):
 
 
 @pytest.mark.parametrize("mode", [[], ["postgresql"]])
-def test_a_release_of_0_7_is_upgraded_and_rolled_back_in_place(release, mode):
+def test_the_released_chart_is_upgraded_and_rolled_back_in_place(release, mode):
     def identities():
         kinds = "statefulsets,deployments,services,secrets"
         items = release.get(kinds)["items"]

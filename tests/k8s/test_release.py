@@ -1,4 +1,4 @@
-"""Helm upgrades the chart and the program of release 0.7 and rolls them back, under load."""
+"""Helm upgrades the chart and the program of the last release and rolls them back, under load."""
 
 import secrets
 

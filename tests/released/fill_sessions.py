@@ -208,11 +208,9 @@ def fill_catalog(e):
         },
     )
     make("resources", {"id": "GID_lamps", "tags": {"site": "Zürich"}})
-    make(
-        "rules/billing",
-        {"type": "outbound", "topic": "meters", "queue": "readings", "paused": True},
-        "PUT",
-    )
+    # A cluster has no embedded queue.
+    to = {"connector": "hook"} if e.get("database") else {"queue": "readings"}
+    make("rules/billing", {"type": "outbound", "topic": "meters", "paused": True, **to}, "PUT")
     e["logins"] = [
         ["lamp", "lamp", "of lamp", "a/lamp/b", "a/Zoë/b"],
         ["any", "Zoë", "of Zoë", "a/lamp/b", None],
@@ -274,6 +272,7 @@ def main():
         "program": kit.run(program, "version")[1].strip(),
         "ended": how,
         "made_s": time.time(),
+        "keeps_exchanges": True,
         "sessions": {},
     }
     end = Node.kill if how == "kill" else Node.stop
@@ -314,4 +313,5 @@ def main():
     )
 
 
-main()
+if __name__ == "__main__":
+    main()

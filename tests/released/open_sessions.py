@@ -48,7 +48,7 @@ def same(e, what, got, wanted, ordered=True):
                 YEARS  # it has gone on counting; that of a will begins when it is published
             )
     if not ordered:
-        got, wanted = (sorted(x, key=lambda m: m["topic"]) for x in (got, wanted))
+        got, wanted = (sorted(x, key=lambda m: (m["topic"], m["body"])) for x in (got, wanted))
     first = next(((g, w) for g, w in zip([*got, None], [*wanted, None]) if g != w), None)
     check(
         not first,
@@ -86,14 +86,14 @@ def check_sessions(e):
             check(not c.session_present and not c.all(), "another user gets the session of-ops")
         else:
             c = Five(name, YEARS, s["user"], s["password"])
-            check(
-                c.session_present or name == "qos2",
-                f"session {name}: CONNACK says that there is none",
-            )  # 0.3 stored no QoS 2 state
+            # Before 0.7, a disk node did not always store its QoS 2 exchanges.
+            may_forget = name == "qos2" and not (e.get("database") or e.get("keeps_exchanges"))
+            check(c.session_present or may_forget, f"session {name}: CONNACK says there is none")
             wanted = s["queue"] + [
                 seen(f"long/{n % 7}", f"{n}") for n in range(*s.get("numbers", [0]))
             ]
-            same(e, f"queue of {name}", c.all(len(wanted), 5), wanted)
+            ordered = not (name == "member" and e.get("database"))  # a group has no order there
+            same(e, f"queue of {name}", c.all(len(wanted), 5), wanted, ordered)
         if name == "options":  # they work, too
             p = Five("publisher")
             c.publish("o/local", "its own")
@@ -135,7 +135,7 @@ def check_later(e):
         [seen("later/far", "after 49 days")] if time.time() > e["far_due_s"] else []
     )
     c = Five("watcher", YEARS)
-    same(e, "wills and delayed messages", c.all(len(wanted), 10, 1), wanted, False)
+    same(e, "wills and delayed messages", c.all(len(wanted), 20, 1), wanted, False)
     c.close()
     topics = [m["topic"] for m in api("GET", "retained?filter=later/%23")[1]["messages"]]
     check(
@@ -193,6 +193,9 @@ def check_catalog(e):
             ),
             f"a token that was {state}: {new}",
         )
+
+
+def check_paused_rule(e):
     api("POST", "rules/billing/resume")
     got, end = [], time.time() + 10
     while len(got) < len(e["readings"]) and time.time() < end:
@@ -215,7 +218,8 @@ def main():
         node = Node(program, work, config())
         try:
             node.start()
-            for part in (check_sessions, check_retained, check_catalog, check_later):
+            parts = check_sessions, check_retained, check_catalog, check_paused_rule, check_later
+            for part in parts:
                 try:
                     part(e)
                 except Exception as wrong:  # the other parts are looked at all the same
@@ -243,4 +247,5 @@ def main():
     return bool(faults)
 
 
-sys.exit(main())
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,4 +1,4 @@
-"""The configuration and the MQTT 5 client of fill_sessions.py and open_sessions.py."""
+"""The configuration and the MQTT 5 client of the scripts that fill and open stored data."""
 
 import base64
 import hashlib
@@ -113,9 +113,11 @@ class Five(kit.Client):
     """`expiry`: of the session, which it resumes. `will`: topic, payload, QoS, retain,
     properties."""
 
-    def __init__(self, client_id, expiry=0, user="ops", password=None, will=None, properties=b""):
+    def __init__(
+        self, client_id, expiry=0, user="ops", password=None, will=None, properties=b"", port=None
+    ):
         self.version, self.next_id, self.box, self.acknowledges = 5, 0, [], float("inf")
-        self.s = socket.create_connection(("127.0.0.1", kit.MQTT), timeout=20)
+        self.s = socket.create_connection(("127.0.0.1", port or kit.MQTT), timeout=20)
         flags, rest = 0xC0 | (0 if expiry else 2), _str(client_id)
         if will:
             flags |= 4 | will[2] << 3 | will[3] << 5

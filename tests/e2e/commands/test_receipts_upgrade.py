@@ -1,7 +1,6 @@
-"""Commands beside a node of an earlier release, and in a data directory that both releases open."""
+"""Commands beside a node of the last release, and in a data directory that both releases open."""
 
 import os
-import subprocess
 
 import pytest
 
@@ -40,15 +39,11 @@ def test_each_release_repeats_and_delivers_the_commands_of_the_other(released, d
     at[1].put("once", attemptsMax=1, **FIELDS)
     device = Wire.open(new.port, "lamp", 5)
     assert [device.take().payload, device.expect("publish").payload] == [b"ask", b"once"]
-    device, attempts = Wire.open(old.port, "lamp", 5), 1
-    if " 0.5." in subprocess.check_output([released, "--version"], text=True):
-        # That release ignores the limit, but keeps it in the record.
-        assert device.expect("publish").payload == b"once"
-        attempts = 2
+    device = Wire.open(old.port, "lamp", 5)
     device = Wire.open(new.port, "lamp", 5)
     device.publish("r", "done")
     assert at[0].outcome("ask") == REPLIED
-    assert at[0].outcome("once") == ("unconfirmed", "attempts_max", attempts)
+    assert at[0].outcome("once") == ("unconfirmed", "attempts_max", 1)
     assert at[0].records() == at[1].records()
     assert not any("database_call_failed" in node.log() for node in (old, new))
 

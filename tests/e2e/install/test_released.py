@@ -1,39 +1,39 @@
-"""What a released version has stored opens with this one.
+"""What any release has stored opens with this version, and the last one's interfaces remain.
 
-RELEASED_PROGRAM names a program of a release, to which somebody may have to go back: it has to
-open what this one stores, too, and its nodes and commands have to work with those of this version.
+RELEASED_PROGRAM names the program of the last release, to which somebody may have to go back. It
+must open what this one stores, and its nodes and commands must work with those of this version.
 """
 
 import os
 import subprocess
 import sys
 import tarfile
-from pathlib import Path
 
 import pytest
 
 from kit.mock_backends import MockWebhook
 from kit.node import wait_until
 from kit.operator import dunlin, rewrite
-from kit.releases import RELEASED, needs_released
+from kit.releases import RELEASED, RELEASED_VERSION, RELEASES, needs_released
 from kit.roamer import Roamer
 from kit.slow import SLOW
 from kit.wire import Wire
 from kit.workers import send, work, worker
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(360)]
-HERE = Path(__file__).resolve().parents[2] / "released"
+# By the beginning of a folder's name in an archive of pack.sh.
+CHECKERS = {"sessions": "open_sessions.py", "additions": "open_additions.py"}
 
 
 def run(script, *arguments, seconds=300):
     """With ports that no other test uses."""
     env = {
-        **os.environ,
         "PORT_BASE": str(24100 + os.getpid() % 50 * 70),
         "PYTHONDONTWRITEBYTECODE": "1",
+        **os.environ,
     }
     done = subprocess.run(
-        [sys.executable, HERE / script, *map(str, arguments)],
+        [sys.executable, RELEASES / script, *map(str, arguments)],
         env=env,
         capture_output=True,
         text=True,
@@ -42,21 +42,42 @@ def run(script, *arguments, seconds=300):
     assert done.returncode == 0, done.stdout + done.stderr
 
 
-@pytest.mark.parametrize("ended", ["stop", "kill"])
-@pytest.mark.parametrize("version", ["0.1", "0.2", "0.3"])
-def test_data_of_a_released_version_are_opened(dunlin_bin, tmp_path, version, ended):
-    with tarfile.open(HERE / f"data-{version}.tar.gz") as archive:
-        archive.extractall(tmp_path)
-    run("open.py", dunlin_bin, tmp_path / ended)
+def archives(pattern):
+    return sorted(path.name for path in RELEASES.glob(pattern))
 
 
-@pytest.mark.parametrize("folder", ["stop", "kill", "sessions-stop", "sessions-kill"])
-@pytest.mark.parametrize("version", ["0.3-release", "0.5", "0.6", "0.7"])
-def test_data_and_sessions_of_a_release_are_opened(dunlin_bin, tmp_path, version, folder):
-    with tarfile.open(HERE / f"data-{version}.tar.gz") as archive:
+def data_directories():
+    for name in archives("data-*.tar.gz"):
+        with tarfile.open(RELEASES / name) as archive:
+            for folder in sorted({member.split("/")[0] for member in archive.getnames()}):
+                yield name, folder
+
+
+@pytest.mark.parametrize("name, folder", list(data_directories()))
+def test_a_data_directory_of_a_release_is_opened(dunlin_bin, tmp_path, name, folder):
+    with tarfile.open(RELEASES / name) as archive:
         archive.extractall(tmp_path)
-    script = "open_sessions.py" if folder.startswith("sessions") else "open.py"
-    run(script, dunlin_bin, tmp_path / folder)
+    run(CHECKERS.get(folder.split("-")[0], "open.py"), dunlin_bin, tmp_path / folder)
+
+
+@pytest.mark.parametrize("name", archives("data-*.sql.gz"))
+def test_a_database_of_a_release_is_opened(dunlin_bin, name):
+    run("open_additions.py", dunlin_bin, RELEASES / name)
+
+
+@pytest.mark.parametrize("name", archives("queues-*.tar.gz"))
+def test_the_queues_of_a_release_are_delivered(dunlin_bin, name):
+    run("queues.py", "open", dunlin_bin, RELEASES / name)
+
+
+def test_the_data_of_the_last_release_is_among_them():
+    version = RELEASED_VERSION.rpartition(".")[0]
+    for name in f"data-{version}.tar.gz", f"data-{version}.sql.gz", f"queues-{version}.tar.gz":
+        assert archives(name), f"{name} is missing: run tests/released/pack.sh"
+
+
+def test_every_documented_interface_of_the_last_release_remains():
+    run("interfaces.py")
 
 
 @needs_released
@@ -91,9 +112,7 @@ def test_a_checkpoint_is_resumed_by_the_last_release_and_back(make_node):
 
 
 @needs_released
-def test_qos2_exchanges_are_void_only_after_a_release_that_ignores_them(make_node):
-    version = subprocess.check_output([RELEASED, "--version"], text=True)
-    is_kept = not any(old in version for old in (" 0.5.", " 0.6."))
+def test_qos2_exchanges_continue_through_crashes_of_both_releases(make_node):
     node = make_node({})
     s = Wire.open(node.port, "s", clean=False)
     s.subscribe("a", 2)
@@ -104,9 +123,8 @@ def test_qos2_exchanges_are_void_only_after_a_release_that_ignores_them(make_nod
         node.binary = program
         s = Wire.open(node.start().port, "s", clean=False)
         again = s.expect("publish")
-        assert (s.connack.session_present, again.payload) == (is_kept, b"open")
-        assert not is_kept or (again.pid, again.dup) == (first.pid, True)
-        s.subscribe("a", 2)
+        assert s.connack.session_present
+        assert (again.payload, again.pid, again.dup) == (b"open", first.pid, True)
 
 
 @needs_released

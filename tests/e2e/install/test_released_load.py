@@ -157,7 +157,7 @@ def test_a_node_of_the_last_release_still_sends_copies_of_retained_messages(data
         await_equal(lambda: retained_topics(new, "state"), ["state/a"])
 
 
-# From the manual and the manifests of 0.5 to 0.7, with local targets, smaller and shorter.
+# From the manual and the manifests of the last release, with local targets, smaller and shorter.
 BRIEF = "--seconds 2 --late-max 60"
 JOB = (
     f"fleet --devices=25 --rate=25 --command-rate=2.5 --reconnect-rate=2.5 {BRIEF}"

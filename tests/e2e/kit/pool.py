@@ -32,9 +32,9 @@ CPU_BOUND = {
 }
 # Of the others, the longest start first, so that all workers end at about the same time.
 LONGEST = (
+    "test_released",
     "test_postgresql_containment",
     "test_postgresql_errors",
-    "test_released",
     "test_rule_backlogs",
     "test_postgresql_faults",
     "test_order",

@@ -1,6 +1,5 @@
 """rules[].when_blocked: what publishers see at a full spool, and while a `delivered` rule lags."""
 
-import os
 import re
 import time
 from collections import Counter
@@ -8,14 +7,13 @@ from collections import Counter
 import pytest
 
 from kit import wire
-from kit.deployment import DISK, POSTGRESQL, deployments
+from kit.deployment import DISK, deployments
 from kit.mock_backends import MockBroker, MockWebhook
-from kit.node import free_ports, wait_until
+from kit.node import wait_until
 from kit.rules import FAST, await_rule, change_rule, check, command, fill_spool
 from kit.wire import Nothing
 
 pytestmark = pytest.mark.dunlin
-RELEASED = os.environ.get("RELEASED_PROGRAM")
 QUOTA_EXCEEDED = 0x97
 EMBEDDED = {"id": "up", "type": "outbound", "topic": "up", "queue": "up"}
 REPORTS = [f"report {n}" for n in range(10)]
@@ -311,26 +309,3 @@ def test_check_warns_about_a_delivered_rule_without_the_key(dunlin_bin, tmp_path
     assert not warns(acknowledge="delivered", when_blocked="wait")
     assert not warns(acknowledge="delivered", when_blocked="refuse")
     assert warns(acknowledge="delivered")
-
-
-@pytest.mark.skipif(not RELEASED, reason="RELEASED_PROGRAM is not set")
-@deployments(POSTGRESQL)
-def test_the_key_cannot_be_stored_while_a_node_would_not_run_its_rule(deploy):
-    key = "the-key-of-an-administrator"
-    http = {"keys": [{"name": "admin", "role": "admin", "secret": key}]}
-    connector = {"name": "remote", "webhook": {"url": f"http://127.0.0.1:{free_ports(1)[0]}/"}}
-    rule = {"type": "outbound", "connector": "remote", "topics": ["up"]}
-    old, new = deploy({"http": http, "connectors": [connector]}, start=False)
-    old.binary, new.api.key = RELEASED, key
-    deploy.start()
-
-    def put(**keys):
-        return new.api.call("PUT", "/api/v1/rules/up", rule | keys)
-
-    assert put()[0] == 200
-    for value in ("wait", "drop", "refuse"):
-        status, text = put(when_blocked=value)
-        assert status == 409 and old.config["node"]["name"] in text, text
-    assert "whenBlocked" not in new.api.get("/api/v1/rules/up/definition")[1]
-    old.stop()
-    wait_until(lambda: put(when_blocked="wait")[0] == 200, what=lambda: put(when_blocked="wait"))
