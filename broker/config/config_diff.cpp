@@ -43,6 +43,12 @@ bool same(const Message& a, const Message& b, const FieldDescriptor& f) {
   return d.CompareWithFields(a, b, only, only);
 }
 
+// These keys do more when they are set, even to their defaults.
+bool is_presence_significant(const std::string& key) {
+  return key == "limits.queue_messages_max" || key == "limits.queue_bytes_max" ||
+         key == "store.postgresql.bytes_max";
+}
+
 class comparison {
  public:
   changes out;
@@ -50,16 +56,17 @@ class comparison {
   void messages(const Message& a, const Message& b, const std::string& path, proto::Reload around) {
     for (int i = 0; i < a.GetDescriptor()->field_count(); ++i) {
       const auto& f = *a.GetDescriptor()->field(i);
-      if (same(a, b, f)) continue;
       const std::string key = path.empty() ? f.name() : path + '.' + f.name();
       const auto own = class_of(f, around);
-      if (f.is_repeated() && f.message_type() != nullptr)
+      if (!f.is_repeated() && f.message_type() != nullptr)
+        messages(a.GetReflection()->GetMessage(a, &f), b.GetReflection()->GetMessage(b, &f), key,
+                 own);
+      else if (same(a, b, f))
+        presence(a, b, f, key, own);
+      else if (f.is_repeated() && f.message_type() != nullptr)
         entries(a, b, f, key, own);
       else if (f.is_repeated())
         add(key, conf::render_list(a, f), conf::render_list(b, f), own);
-      else if (f.message_type() != nullptr)
-        messages(a.GetReflection()->GetMessage(a, &f), b.GetReflection()->GetMessage(b, &f), key,
-                 own);
       else
         add(key, conf::render(a, f), conf::render(b, f), own);
     }
@@ -68,6 +75,15 @@ class comparison {
  private:
   void add(std::string key, std::string from, std::string to, proto::Reload r) {
     out.push_back({std::move(key), std::move(from), std::move(to), when_of(r)});
+  }
+
+  void presence(const Message& a, const Message& b, const FieldDescriptor& f,
+                const std::string& key, proto::Reload r) {
+    if (!is_presence_significant(key)) return;
+    const auto shown = [&f](const Message& m) {
+      return m.GetReflection()->HasField(m, &f) ? conf::render(m, f) : "(not set)";
+    };
+    if (shown(a) != shown(b)) add(key, shown(a), shown(b), r);
   }
 
   static std::vector<std::string> names(const Message& m, const FieldDescriptor& list) {

@@ -45,7 +45,12 @@ TEST(ConfigDiff, AKeyIsToldWithOldAndNewValue) {
 }
 
 TEST(ConfigDiff, ADefaultThatIsSpelledOutIsNoChange) {
-  EXPECT_EQ(difference("", "limits: {queue_messages_max: 100000}\nlog: {level: info}"), "");
+  EXPECT_EQ(difference("", "limits: {inflight_max: 4096}\nlog: {level: info}"), "");
+}
+
+TEST(ConfigDiff, RemovingACapIsAChangeEvenIfItHadTheDefaultValue) {
+  EXPECT_EQ(difference("limits: {queue_messages_max: 100000}", ""),
+            "limits.queue_messages_max: 100000 -> (not set) (at once)\n");
 }
 
 TEST(ConfigDiff, ASecretIsToldWithoutItsValue) {
