@@ -26,6 +26,7 @@ dunlin_library(
         "//broker/modes/disk/store",
         "//proto:api",
         "//storage",
+        "//third_party:absl_time",
         "//third_party:absl_status",
         "//third_party:cli11",
         "//third_party:openssl",

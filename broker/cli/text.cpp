@@ -1,8 +1,9 @@
 #include "broker/cli/text.hpp"
 
+#include <absl/time/time.h>
+
 #include <algorithm>
 #include <cstdio>
-#include <ctime>
 
 #include "base/control_characters.hpp"
 #include "base/utf8.hpp"
@@ -56,12 +57,8 @@ std::string bytes(double n) {
 std::string number(double n) { return std::to_string(static_cast<int64_t>(n)); }
 
 std::string utc(double at_ms) {
-  const auto seconds = static_cast<time_t>(at_ms / 1000);
-  tm t{};
-  ::gmtime_r(&seconds, &t);
-  char text[32];
-  std::strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%SZ", &t);
-  return text;
+  return absl::FormatTime("%Y-%m-%dT%H:%M:%SZ", absl::FromUnixMillis(static_cast<int64_t>(at_ms)),
+                          absl::UTCTimeZone());
 }
 
 std::string table(const std::vector<row>& rows) {

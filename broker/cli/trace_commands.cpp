@@ -1,8 +1,8 @@
 // dunlin trace and slow.
 #include <absl/strings/escaping.h>
+#include <absl/time/time.h>
 #include <signal.h>
 
-#include <ctime>
 #include <iostream>
 #include <memory>
 #include <thread>
@@ -19,14 +19,8 @@ struct trace_command {
 };
 
 std::string time_of(double at_ms) {
-  const auto ms = static_cast<int64_t>(at_ms);
-  const time_t seconds = ms / 1000;
-  tm t{};
-  ::gmtime_r(&seconds, &t);
-  char text[32];
-  const size_t n = std::strftime(text, sizeof text, "%H:%M:%S", &t);
-  std::snprintf(text + n, sizeof text - n, ".%03d", static_cast<int>(ms % 1000));
-  return text;
+  return absl::FormatTime("%H:%M:%E3S", absl::FromUnixMillis(static_cast<int64_t>(at_ms)),
+                          absl::UTCTimeZone());
 }
 
 // 12:00:00.123 <- PUBLISH sensors/1 qos=1 id=7 bytes=29  payload of 9 bytes

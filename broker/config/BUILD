@@ -23,6 +23,7 @@ dunlin_library(
         "//rules/webhook",
         "//rules:common",
         "//storage",
+        "//third_party:absl_time",
         "//third_party:absl_status",
         "//third_party:libpq",
         "//third_party:openssl",

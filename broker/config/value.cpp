@@ -1,10 +1,11 @@
 #include "broker/config/value.hpp"
 
+#include <absl/strings/ascii.h>
+#include <absl/time/time.h>
 #include <arpa/inet.h>
 
 #include <algorithm>
 #include <charconv>
-#include <ctime>
 #include <limits>
 #include <span>
 
@@ -72,52 +73,6 @@ std::optional<uint64_t> take_number(std::string_view& text, unit u, bool& bare) 
   return {};
 }
 
-// `text` has the shape: a digit where there is a 0, else the very character.
-bool has_shape(std::string_view text, std::string_view shape) {
-  if (text.size() != shape.size()) return false;
-  for (size_t i = 0; i < text.size(); ++i)
-    if (shape[i] == '0' ? text[i] < '0' || text[i] > '9' : text[i] != shape[i]) return false;
-  return true;
-}
-
-int number(std::string_view s) {
-  int n = 0;
-  std::from_chars(s.data(), s.data() + s.size(), n);
-  return n;
-}
-
-// Removes what matches the format of strptime() from the front of `text`.
-bool take_time_fields(std::string& text, const char* format, std::tm& fields) {
-  const char* rest = ::strptime(text.c_str(), format, &fields);
-  if (rest != nullptr) text.erase(0, rest - text.c_str());
-  return rest != nullptr;
-}
-
-// Removes a fraction of a second, such as ".25", from the front of `text`.
-int take_fraction_ms(std::string& text) {
-  if (!has_shape(text.substr(0, 2), ".0")) return 0;
-  const std::string digits = text.substr(1, text.find_first_not_of("0123456789", 1) - 1);
-  text.erase(0, 1 + digits.size());
-  return number((digits + "00").substr(0, 3));
-}
-
-// In minutes east of UTC.
-std::optional<int64_t> parse_utc_offset(std::string_view text) {
-  if (text.empty() || text == "Z" || text == "z" || text == " UTC") return 0;
-  // A space can precede the sign. It can also be a + that was not encoded in a URL's query.
-  const std::string_view sign = text.substr(0, text.find_first_of("0123456789"));
-  constexpr std::string_view signs[] = {"+", "-", " +", " -", " ", "  "};
-  if (std::ranges::count(signs, sign) == 0) return {};
-  text.remove_prefix(sign.size());
-
-  const bool has_minutes = has_shape(text, "00:00") || has_shape(text, "0000");
-  if (!has_minutes && !has_shape(text, "00")) return {};
-  const int64_t hours = number(text.substr(0, 2));
-  const int64_t minutes = has_minutes ? number(text.substr(text.size() - 2)) : 0;
-  if (hours > 23 || minutes > 59) return {};
-  return (sign.ends_with('-') ? -1 : 1) * (hours * 60 + minutes);
-}
-
 }  // namespace
 
 std::optional<uint64_t> parse_number(std::string_view text, unit u) {
@@ -168,23 +123,20 @@ bool only_this_machine(const std::string& host) {
 }
 
 std::optional<int64_t> parse_utc(std::string_view text) {
-  std::string rest(text);
-  std::tm t{};
-  // strptime() also takes a year of two digits, which could be meant as a day.
-  if (!has_shape(text.substr(0, 5), "0000-") || !take_time_fields(rest, "%Y-%m-%d", t)) return {};
-  int fraction_ms = 0;
-  if (!rest.empty()) {
-    if (rest[0] == ' ' || rest[0] == 't') rest[0] = 'T';
-    if (!take_time_fields(rest, "T%H:%M", t)) return {};
-    if (take_time_fields(rest, ":%S", t)) fraction_ms = take_fraction_ms(rest);
-  }
-  const auto offset_minutes = parse_utc_offset(rest);
-  if (!offset_minutes) return {};
+  // ParseTime() also takes a year of two digits, which could be meant as a day.
+  if (text.find_first_not_of("0123456789") != 4) return {};
+  if (text.ends_with(" UTC")) text.remove_suffix(4);
+  std::string s(text);
+  const size_t after_day = s.find_first_not_of("0123456789-");
+  if (after_day != s.npos && s[after_day] == ' ') s[after_day] = 'T';
+  // A space before an offset without a sign is a + that was not encoded in a URL's query.
+  if (const size_t space = s.rfind(' '); space != s.npos && absl::ascii_isdigit(s[space + 1]))
+    s[space] = '+';
 
-  const int day = t.tm_mday;
-  const int64_t seconds = ::timegm(&t);
-  if (t.tm_mday != day) return {};  // timegm() turns February 30 into a day of March
-  return (seconds - *offset_minutes * 60) * 1000 + fraction_ms;
+  for (const char* format : {"%Y-%m-%d", "%Y-%m-%d%ET%H:%M", "%Y-%m-%d%ET%H:%M %Ez",
+                             "%Y-%m-%d%ET%H:%M:%E*S", "%Y-%m-%d%ET%H:%M:%E*S %Ez"})
+    if (absl::Time t; absl::ParseTime(format, s, &t, nullptr)) return absl::ToUnixMillis(t);
+  return {};
 }
 
 }  // namespace dunlin::configuration

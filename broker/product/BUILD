@@ -16,6 +16,7 @@ dunlin_library(
         "//proto:catalog",
         "//proto:config",
         "//proto:product",
+        "//third_party:absl_time",
         "//third_party:absl_hash",
         "//third_party:absl_status",
         "//third_party:protobuf",

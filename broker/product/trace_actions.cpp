@@ -1,10 +1,10 @@
 // What happened to a client or a message: from the history or from a running trace.
 #include <absl/strings/numbers.h>
+#include <absl/time/time.h>
 
 #include <algorithm>
 #include <cmath>
 #include <cstdio>
-#include <ctime>
 #include <deque>
 
 #include "broker/api/http/proto_json.hpp"
@@ -17,13 +17,8 @@ namespace {
 
 // "2021-05-21 15:51:54.867", in UTC.
 std::string to_time(double ms) {
-  const auto s = static_cast<std::time_t>(ms / 1000);
-  std::tm parts{};
-  ::gmtime_r(&s, &parts);
-  char text[64];
-  const size_t n = std::strftime(text, sizeof text, "%Y-%m-%d %H:%M:%S", &parts);
-  std::snprintf(text + n, sizeof text - n, ".%03d", static_cast<int>(std::fmod(ms, 1000)));
-  return text;
+  return absl::FormatTime("%Y-%m-%d %H:%M:%E3S", absl::FromUnixMillis(static_cast<int64_t>(ms)),
+                          absl::UTCTimeZone());
 }
 
 // The product's fixed text for why a connection was refused or has ended, if it has one.

@@ -10,6 +10,7 @@ dunlin_library(
         "//proto:config",
         "//proto:rocketmq",
         "//rules/queue:message_queue",
+        "//third_party:absl_time",
         "//third_party:absl_status",
         "//third_party:grpc",
         "//third_party:lz4",

@@ -2,21 +2,17 @@
 
 #include <absl/strings/ascii.h>
 #include <absl/strings/escaping.h>
+#include <absl/time/time.h>
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
 
 #include <array>
-#include <ctime>
 
 namespace dunlin::rules {
 
 rocketmq_signature sign(const rocketmq_credential& who, std::chrono::system_clock::time_point now) {
-  const std::time_t seconds = std::chrono::system_clock::to_time_t(now);
-  std::tm utc{};
-  gmtime_r(&seconds, &utc);
-  std::array<char, 24> date;
-  const size_t n = std::strftime(date.data(), date.size(), "%Y%m%dT%H%M%SZ", &utc);
-  rocketmq_signature out{std::string(date.data(), n), {}};
+  rocketmq_signature out{
+      absl::FormatTime("%Y%m%dT%H%M%SZ", absl::FromChrono(now), absl::UTCTimeZone()), {}};
 
   std::array<unsigned char, EVP_MAX_MD_SIZE> mac;
   unsigned int mac_bytes = 0;
