@@ -93,22 +93,6 @@ fault mismatch(const std::string& text) {
 
 }  // namespace
 
-std::optional<parameters> parse_form(std::string_view text) {
-  if (api::has_too_many_fields(text)) return {};
-  parameters out;
-  while (!text.empty()) {
-    const std::string_view field = text.substr(0, text.find('&'));
-    text.remove_prefix(std::min(text.size(), field.size() + 1));
-    if (field.empty()) continue;
-    const size_t equals = std::min(field.find('='), field.size());
-    auto name = api::percent_decode(field.substr(0, equals), true);
-    auto value = api::percent_decode(field.substr(std::min(equals + 1, field.size())), true);
-    if (!name || !value) return {};
-    out.emplace_back(std::move(*name), std::move(*value));
-  }
-  return out;
-}
-
 std::string_view call::operator[](std::string_view name) const {
   const auto in_query = find(query, name);
   return in_query.empty() ? find(form, name) : in_query;
@@ -118,11 +102,11 @@ bool call::has(std::string_view name) const { return !(*this)[name].empty(); }
 
 std::optional<call> read_call(const api::request& r) {
   call c;
-  auto query = parse_form(r.raw_query);
+  auto query = api::parse_form(r.raw_query);
   if (!query) return {};
   c.query = std::move(*query);
   if (header(r, "content-type").starts_with("application/x-www-form-urlencoded")) {
-    auto form = parse_form(r.body);
+    auto form = api::parse_form(r.body);
     if (!form) return {};
     c.form = std::move(*form);
   }

@@ -19,10 +19,7 @@
 namespace dunlin::product {
 
 // In the order of the request, since a signature counts equal names, too.
-using parameters = std::vector<std::pair<std::string, std::string>>;
-
-// "a=1&b=x+y". Nothing when a value cannot be decoded.
-std::optional<parameters> parse_form(std::string_view text);
+using parameters = api::form_fields;
 
 struct call {
   std::string action, version;  // "SendMessage", "2020-04-20"

@@ -3,22 +3,12 @@
 #include <absl/strings/ascii.h>
 
 #include <algorithm>
+#include <charconv>
 
 #include "broker/api/http/proto_json.hpp"
 #include "proto/api.pb.h"
 
 namespace dunlin::api {
-
-namespace {
-
-int hex(char c) {
-  if (c >= '0' && c <= '9') return c - '0';
-  if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-  if (c >= 'A' && c <= 'F') return c - 'A' + 10;
-  return -1;
-}
-
-}  // namespace
 
 std::string percent_encode(std::string_view text) {
   static constexpr char digits[] = "0123456789ABCDEF";
@@ -37,8 +27,11 @@ std::optional<std::string> percent_decode(std::string_view s, bool plus_is_space
   std::string out;
   for (size_t i = 0; i < s.size(); ++i) {
     if (s[i] == '%') {
-      if (i + 2 >= s.size() || hex(s[i + 1]) < 0 || hex(s[i + 2]) < 0) return {};
-      out += static_cast<char>(hex(s[i + 1]) * 16 + hex(s[i + 2]));
+      uint8_t byte = 0;
+      const char* const digits = s.data() + i + 1;
+      if (i + 2 >= s.size() || std::from_chars(digits, digits + 2, byte, 16).ptr != digits + 2)
+        return {};
+      out += static_cast<char>(byte);
       i += 2;
     } else {
       out += plus_is_space && s[i] == '+' ? ' ' : s[i];
@@ -47,8 +40,9 @@ std::optional<std::string> percent_decode(std::string_view s, bool plus_is_space
   return out;
 }
 
-std::optional<std::map<std::string, std::string>> parse_query(std::string_view s) {
-  std::map<std::string, std::string> out;
+std::optional<form_fields> parse_form(std::string_view s) {
+  if (has_too_many_fields(s)) return {};
+  form_fields out;
   while (!s.empty()) {
     const std::string_view field = s.substr(0, s.find('&'));
     s.remove_prefix(std::min(s.size(), field.size() + 1));
@@ -57,9 +51,15 @@ std::optional<std::map<std::string, std::string>> parse_query(std::string_view s
     const auto name = percent_decode(field.substr(0, equals), true);
     const auto value = percent_decode(equals == field.npos ? "" : field.substr(equals + 1), true);
     if (!name || !value) return {};
-    out[*name] = *value;
+    out.emplace_back(*name, *value);
   }
   return out;
+}
+
+std::optional<std::map<std::string, std::string>> parse_query(std::string_view s) {
+  const auto fields = parse_form(s);
+  if (!fields) return {};
+  return std::map<std::string, std::string>(fields->rbegin(), fields->rend());
 }
 
 response text_response(int status, std::string body) {

@@ -86,7 +86,11 @@ std::string percent_encode(std::string_view text);
 // Turns %41 into A and, in a query, + into a space. Nothing when a % is not followed by two hex
 // digits.
 std::optional<std::string> percent_decode(std::string_view s, bool plus_is_space);
-// The fields of a query such as "group=g&max=5". Nothing when a value cannot be decoded.
+// The fields of a query or form such as "group=g&max=5", in their order. Nothing when a value
+// cannot be decoded, or there are too many.
+using form_fields = std::vector<std::pair<std::string, std::string>>;
+std::optional<form_fields> parse_form(std::string_view s);
+// The same by name; the last of equal names counts.
 std::optional<std::map<std::string, std::string>> parse_query(std::string_view s);
 
 response text_response(int status, std::string body);

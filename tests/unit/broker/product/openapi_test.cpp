@@ -36,7 +36,7 @@ class OpenApi : public ::testing::Test {
                         (nonce.empty() ? std::to_string(++ids_) : nonce) +
                         "&Timestamp=2026-01-02T03%3A04%3A05Z&" + parameters;
     std::multimap<std::string, std::string> sorted;
-    const auto form = parse_form(query);
+    const auto form = api::parse_form(query);
     for (const auto& [name, value] : *form) sorted.emplace(name, value);
     std::string text;
     for (const auto& [name, value] : sorted)
