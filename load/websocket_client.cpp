@@ -6,18 +6,14 @@
 #include <algorithm>
 #include <cstring>
 
+#include "base/crypto.hpp"
+
 namespace dunlin::load {
 namespace {
 
 constexpr uint8_t final_bit = 0x80, reserved_bits = 0x70, mask_bit = 0x80;
 constexpr size_t control_max = 125;  // RFC 6455 section 5.5
 constexpr std::string_view accept_guid = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
-
-std::string base64(const unsigned char* bytes, size_t size) {
-  unsigned char text[64];
-  const int n = EVP_EncodeBlock(text, bytes, int(size));
-  return std::string(reinterpret_cast<char*>(text), size_t(n));
-}
 
 // The value of a header field, without the spaces around it; empty when it is not there.
 std::string_view field(std::string_view head, std::string_view name) {
@@ -65,12 +61,12 @@ void mask_copy(const char* from, size_t size, uint32_t mask, char* to) {
 
 std::string websocket_client::request(std::string_view authority, std::string_view path) {
   const uint64_t nonce[2] = {random_(), random_()};
-  const std::string key = base64(reinterpret_cast<const unsigned char*>(nonce), sizeof nonce);
+  const std::string key = crypto::to_base64({reinterpret_cast<const char*>(nonce), sizeof nonce});
   const std::string text = key + std::string(accept_guid);
   unsigned char digest[EVP_MAX_MD_SIZE];
   unsigned size = 0;
   EVP_Digest(text.data(), text.size(), digest, &size, EVP_sha1(), nullptr);
-  accept_ = base64(digest, size);
+  accept_ = crypto::to_base64({reinterpret_cast<const char*>(digest), size});
   return "GET " + std::string(path) + " HTTP/1.1\r\nHost: " + std::string(authority) +
          "\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Key: " + key +
          "\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Protocol: mqtt\r\n\r\n";

@@ -9,6 +9,8 @@
 #include <boost/beast/http/parser.hpp>
 #include <boost/beast/http/rfc7230.hpp>
 
+#include "base/crypto.hpp"
+
 namespace dunlin::net {
 namespace {
 
@@ -37,9 +39,7 @@ std::string accept_of(std::string_view key) {
   const std::string text = std::string(key) + "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
   unsigned char digest[SHA_DIGEST_LENGTH];
   EVP_Digest(text.data(), text.size(), digest, nullptr, EVP_sha1(), nullptr);
-  unsigned char encoded[4 * ((SHA_DIGEST_LENGTH + 2) / 3) + 1];
-  const int n = EVP_EncodeBlock(encoded, digest, SHA_DIGEST_LENGTH);
-  return {reinterpret_cast<const char*>(encoded), static_cast<size_t>(n)};
+  return crypto::to_base64({reinterpret_cast<const char*>(digest), sizeof digest});
 }
 
 bool good_key(std::string_view key) {  // 16 bytes in base64

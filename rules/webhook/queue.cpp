@@ -1,4 +1,6 @@
 // One rule's view of a webhook: turns its batches into JSON.
+#include <absl/strings/escaping.h>
+
 #include <algorithm>
 
 #include "base/crypto.hpp"
@@ -44,11 +46,9 @@ void append_message(std::string& out, const device_message& m, int64_t now_ms) {
 }
 
 std::string request_id(const std::vector<queue_message>& batch) {
-  std::string ids, id = "msg_";
+  std::string ids;
   for (const auto& m : batch) ids.append(m.message_id) += ' ';
-  for (const unsigned char byte : crypto::sha256(ids).substr(0, 16))
-    id += {"0123456789abcdef"[byte >> 4], "0123456789abcdef"[byte & 15]};
-  return id;
+  return "msg_" + absl::BytesToHexString(crypto::sha256(ids).substr(0, 16));
 }
 
 queue_result only_sends() { return {outcome::misconfigured, 0, "a webhook cannot be read from"}; }

@@ -1,5 +1,7 @@
 #include "broker/modes/postgresql/client/schema.hpp"
 
+#include <absl/strings/escaping.h>
+
 #include <algorithm>
 #include <cctype>
 
@@ -39,10 +41,7 @@ std::string digest_of(std::string_view sql) {
     else if (std::isspace(static_cast<unsigned char>(sql[i])) == 0)
       code += sql[i];
   const key hash = key_of(code);
-  std::string hex;
-  for (const uint8_t byte : std::span(hash).first(6))
-    hex += {"0123456789abcdef"[byte >> 4], "0123456789abcdef"[byte & 15]};
-  return hex;
+  return absl::BytesToHexString({reinterpret_cast<const char*>(hash.data()), 6});
 }
 
 std::string execute_statement(std::string_view sql) {
