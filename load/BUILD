@@ -12,6 +12,7 @@ dunlin_library(
         "//broker/api/http",
         "//broker/config",
         "//broker/mqtt",
+        "//broker/operate/metrics",
         "//net/http_client",
         "//proto:api",
         "//proto:envelope",

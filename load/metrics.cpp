@@ -1,40 +1,30 @@
 #include "load/metrics.hpp"
 
-#include <sstream>
-
+#include "broker/operate/metrics/prometheus_text.hpp"
 #include "load/engine.hpp"
 
 namespace dunlin::load {
 namespace {
 
-void render_latency(const engine& e, std::ostream& out) {
-  constexpr const char* name = "dunlin_load_delivery_seconds";
-  out << "# HELP " << name << " Time from publisher to MQTT subscriber.\n# TYPE " << name
-      << " histogram\n";
-  uint64_t count = 0;
-  for (size_t i = 0; i <= latency_bounds_ms.size(); ++i) {
-    for (const auto& w : e.workers()) count += w->counters.latency_buckets[i].load();
-    out << name << "_bucket{le=\"";
-    if (i < latency_bounds_ms.size()) {
-      out << latency_bounds_ms[i] / 1e3;
-    } else {
-      out << "+Inf";
-    }
-    out << "\"} " << count << '\n';
-  }
-  out << name << "_sum " << std::fixed << double(e.total(&worker_counters::latency_sum_ns)) / 1e9
-      << '\n'
-      << name << "_count " << count << '\n';
+void render_latency(const engine& e, metrics::text_writer& out) {
+  std::vector<uint64_t> bounds_us, counts(latency_bounds_ms.size() + 1);
+  for (const double ms : latency_bounds_ms) bounds_us.push_back(uint64_t(ms * 1000));
+  for (const auto& w : e.workers())
+    for (size_t i = 0; i < counts.size(); ++i) counts[i] += w->counters.latency_buckets[i].load();
+  out.family("dunlin_load_delivery_seconds", metrics::metric_type::histogram,
+             "Time from publisher to MQTT subscriber.");
+  out.buckets({}, bounds_us, counts, e.total(&worker_counters::latency_sum_ns));
 }
 
 }  // namespace
 
 std::string render_metrics(const engine& e) {
-  std::ostringstream out;
-  const auto metric = [&](std::string_view name, const char* help, uint64_t value) {
-    out << "# HELP dunlin_load_" << name << ' ' << help << "\n# TYPE dunlin_load_" << name
-        << (name.ends_with("_total") ? " counter" : " gauge") << "\ndunlin_load_" << name << ' '
-        << value << '\n';
+  using metrics::metric_type;
+  metrics::text_writer out;
+  const auto metric = [&](const std::string& name, const char* help, uint64_t value) {
+    out.family("dunlin_load_" + name,
+               name.ends_with("_total") ? metric_type::counter : metric_type::gauge, help);
+    out.sample({}, int64_t(value));
   };
   using c = worker_counters;
   const run_state& s = e.state();
@@ -49,7 +39,7 @@ std::string render_metrics(const engine& e) {
   metric("commands_received_total", "Commands received.", e.total(&c::commands_received));
   metric("reconnects_total", "Planned reconnects that are complete.", e.total(&c::reconnects));
   render_latency(e, out);
-  return out.str();
+  return out.take();
 }
 
 }  // namespace dunlin::load

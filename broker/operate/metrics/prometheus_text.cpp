@@ -66,12 +66,21 @@ void text_writer::sample(const labels& l, int64_t value) {
 }
 
 void text_writer::sample(const labels& l, const std::vector<const histogram*>& all) {
-  uint64_t count = 0, sum_ns = 0;
-  for (const histogram* h : all) sum_ns += h->sum_ns();
-  for (size_t i = 0; i <= histogram::bounds_us.size(); ++i) {
-    for (const histogram* h : all) count += h->count(i);
-    const std::string bound =
-        i < histogram::bounds_us.size() ? seconds(histogram::bounds_us[i]) : "+Inf";
+  std::vector<uint64_t> counts(histogram::bounds_us.size() + 1);
+  uint64_t sum_ns = 0;
+  for (const histogram* h : all) {
+    sum_ns += h->sum_ns();
+    for (size_t i = 0; i < counts.size(); ++i) counts[i] += h->count(i);
+  }
+  buckets(l, {histogram::bounds_us.begin(), histogram::bounds_us.end()}, counts, sum_ns);
+}
+
+void text_writer::buckets(const labels& l, const std::vector<uint64_t>& bounds_us,
+                          const std::vector<uint64_t>& counts, uint64_t sum_ns) {
+  uint64_t count = 0;
+  for (size_t i = 0; i < counts.size(); ++i) {
+    count += counts[i];
+    const std::string bound = i < bounds_us.size() ? seconds(bounds_us[i]) : "+Inf";
     labels with_bound = l;
     with_bound.emplace_back("le", bound);
     start(with_bound, "_bucket");

@@ -27,6 +27,9 @@ class text_writer {
   void sample(const labels& l, int64_t value);
   // The sum of all these, in seconds.
   void sample(const labels& l, const std::vector<const histogram*>& all);
+  // A histogram with other bounds. The last of `counts` is that of the values above all bounds.
+  void buckets(const labels& l, const std::vector<uint64_t>& bounds_us,
+               const std::vector<uint64_t>& counts, uint64_t sum_ns);
   std::string take() { return std::move(out_); }
 
  private:
