@@ -9,7 +9,8 @@
 #include <iostream>
 #include <memory>
 
-#include "base/json_string.hpp"
+#include "broker/cli/json_object.hpp"
+#include "broker/cli/text.hpp"
 #include "broker/config/key_reference.hpp"
 #include "broker/config/tree.hpp"
 
@@ -62,45 +63,38 @@ void print_key_help(const std::vector<key_reference>& keys) {
   for (size_t i = 1; i < keys.size(); ++i) std::cout << "    " << keys[i].path << '\n';
 }
 
-std::string help_json_text(const std::string& text) {
-  std::string out;
-  append_json_string(out, text);
-  return out;
-}
-
-std::string help_json_list(const std::vector<std::string>& items) {
-  return '[' + absl::StrJoin(items, ",") + ']';
-}
-
-std::string key_as_json(const key_reference& key) {
-  std::vector<std::string> values;
-  values.reserve(key.choices.size());
+json_object key_as_json(const key_reference& key) {
+  std::vector<json_object> values;
   for (const auto& choice : key.choices)
-    values.push_back(R"({"name":)" + help_json_text(choice.name) + R"(,"description":)" +
-                     help_json_text(choice.description) + '}');
-  return R"({"key":)" + help_json_text(key.path) + R"(,"type":)" + help_json_text(key.type) +
-         R"(,"default":)" + help_json_text(key.default_value) + R"(,"minimum":)" +
-         help_json_text(key.minimum) + R"(,"maximum":)" + help_json_text(key.maximum) +
-         R"(,"reload":)" + help_json_text(key.reload) + R"(,"secret":)" +
-         (key.secret ? "true" : "false") + R"(,"description":)" + help_json_text(key.description) +
-         R"(,"values":)" + help_json_list(values) + '}';
+    values.emplace_back().text("name", choice.name).text("description", choice.description);
+  return json_object()
+      .text("key", key.path)
+      .text("type", key.type)
+      .text("default", key.default_value)
+      .text("minimum", key.minimum)
+      .text("maximum", key.maximum)
+      .text("reload", key.reload)
+      .flag("secret", key.secret)
+      .text("description", key.description)
+      .objects("values", values);
 }
 
-void append_options_json(const CLI::App& command, std::vector<std::string>& options) {
+void append_options_json(const CLI::App& command, std::vector<json_object>& options) {
   for (const CLI::Option* option : command.get_options()) {
     if (option == command.get_help_ptr() || option->get_group().empty()) continue;  // or hidden
     const bool is_flag = option->get_items_expected_max() == 0;
-    options.push_back(R"({"name":)" + help_json_text(option->get_name(false, true)) +
-                      R"(,"type":)" + help_json_text(is_flag ? "" : option->get_type_name()) +
-                      R"(,"required":)" + (option->get_required() ? "true" : "false") +
-                      R"(,"description":)" + help_json_text(option->get_description()) + '}');
+    options.emplace_back()
+        .text("name", option->get_name(false, true))
+        .text("type", is_flag ? "" : option->get_type_name())
+        .flag("required", option->get_required())
+        .text("description", option->get_description());
   }
 }
 
 // Appends the command and all of its subcommands.
 void append_commands_json(const CLI::App& command, const std::string& path,
-                          std::vector<std::string>& commands) {
-  std::vector<std::string> options, nested;
+                          std::vector<json_object>& commands) {
+  std::vector<json_object> options, nested;
   append_options_json(command, options);
   for (const CLI::App* below : command.get_subcommands([](const CLI::App*) { return true; })) {
     if (below->get_name().empty())  // an option group
@@ -108,19 +102,19 @@ void append_commands_json(const CLI::App& command, const std::string& path,
     else
       append_commands_json(*below, path + ' ' + below->get_name(), nested);
   }
-  commands.push_back(R"({"command":)" + help_json_text(path) + R"(,"description":)" +
-                     help_json_text(command.get_description()) + R"(,"options":)" +
-                     help_json_list(options) + '}');
+  commands.emplace_back()
+      .text("command", path)
+      .text("description", command.get_description())
+      .objects("options", options);
   commands.insert(commands.end(), nested.begin(), nested.end());
 }
 
-void print_help_json(const std::vector<std::string>& commands,
+void print_help_json(const std::vector<json_object>& commands,
                      const std::vector<key_reference>& keys) {
-  std::vector<std::string> described;
+  std::vector<json_object> described;
   described.reserve(keys.size());
   for (const key_reference& key : keys) described.push_back(key_as_json(key));
-  std::cout << R"({"commands":)" << help_json_list(commands) << R"(,"keys":)"
-            << help_json_list(described) << "}\n";
+  std::cout << json_object().objects("commands", commands).objects("keys", described).line();
 }
 
 // The key and the keys nested in it; empty if there is no such key.
@@ -144,7 +138,7 @@ std::string unknown_key_error(const std::string& path) {
   }
   const std::string meant =
       same_name.empty() ? configuration::nearest(wanted, all) : absl::StrJoin(same_name, ", ");
-  return "unknown configuration key " + help_json_text(path) + ". Hint: " +
+  return "unknown configuration key \"" + printable(path) + "\". Hint: " +
          (meant.empty() ? "`dunlin show-config` lists the keys" : "did you mean " + meant + '?');
 }
 
@@ -168,7 +162,7 @@ int explain_command(const CLI::App& top, const std::vector<std::string>& words, 
     path += " " + word;
   }
   if (json) {
-    std::vector<std::string> commands;
+    std::vector<json_object> commands;
     append_commands_json(*at, path, commands);
     print_help_json(commands,
                     words.empty() ? configuration::all_keys() : std::vector<key_reference>());
