@@ -10,6 +10,7 @@ dunlin_library(
         "//base",
         "//broker/api",
         "//broker/api/http",
+        "//broker/cli:csv",
         "//broker/config",
         "//broker/mqtt",
         "//broker/operate/metrics",

@@ -1,32 +1,64 @@
 #include "load/identity.hpp"
 
+#include <absl/strings/match.h>
+
 #include <algorithm>
-#include <cctype>
 #include <cerrno>
 #include <cstring>
 #include <fstream>
 #include <map>
+#include <sstream>
 #include <unordered_set>
 
+#include "broker/cli/csv.hpp"
 #include "broker/mqtt/topic.hpp"
 
 namespace dunlin::load {
 namespace {
 
+using commands::csv_record;
 using csv_row = std::map<std::string, std::string>;  // by column, without empty cells
 
-csv_row to_row(const std::vector<std::string>& header, const std::vector<std::string>& cells) {
+// With the headings that `dunlin users import` takes.
+std::string column_name(const std::string& heading) {
+  if (heading == "user" || heading == "username" || heading == "userid") return "name";
+  return heading == "secret" ? "password" : heading;
+}
+
+bool names_device(const std::string& heading) {
+  return column_name(heading) == "name" || heading == "clientid";
+}
+
+csv_row to_row(const csv_record& header, const csv_record& r) {
+  const bool is_spaced = header.has_spaced_delimiters() && r.has_spaced_delimiters();
   csv_row row;
-  for (size_t i = 0; i < cells.size(); ++i)
-    if (!cells[i].empty()) row[header[i]] = cells[i];
+  for (size_t i = 0; i < std::min(r.cells.size(), header.cells.size()); ++i) {
+    const commands::csv_cell& cell = r.cells[i];
+    const std::string heading = commands::folded_heading(header.cells[i].text),
+                      column = column_name(heading);
+    if (cell.value().empty() || (column != heading && row.contains(column))) continue;
+    // Other spaces may be a part of a password.
+    const bool is_exact = column == "password" && !cell.quoted;
+    row[column] =
+        is_exact ? cell.text.substr(is_spaced && cell.spaced ? 1 : 0) : std::string(cell.value());
+  }
+  if (const auto escaped = row.find("escaped");
+      escaped != row.end() && absl::EqualsIgnoreCase(escaped->second, "true"))
+    for (auto& [column, text] : row) text = commands::unescape_formulas(text);
   return row;
 }
 
-std::string column_name(std::string_view cell) {
-  std::string name;
-  for (const unsigned char c : cell)
-    if (std::isspace(c) == 0) name += char(std::tolower(c));
-  return name;
+// False for an empty row, a repeated header and a total.
+bool is_device(const commands::csv_header& header, const csv_record& r) {
+  if (r.first_text().empty()) return false;
+  const auto value = &commands::csv_cell::value;
+  if (std::ranges::equal(r.cells, header.record.cells, {}, value, value)) return false;
+  if (header.key >= r.cells.size() || r.cells[header.key].quoted) return true;
+  const auto is_sum = [](std::string_view s) {
+    return !s.empty() && s.find_first_not_of("0123456789.,") == s.npos;
+  };
+  return !commands::is_total_label(std::string(r.cells[header.key].value())) ||
+         std::ranges::none_of(r.cells, is_sum, value);
 }
 
 uint64_t first_device_of(const options& o, uint32_t worker) {
@@ -37,26 +69,25 @@ std::string read_rows(const options& o, std::vector<csv_row>& rows) {
   const std::string where = "--credentials " + o.fleet.credentials + ":";
   std::ifstream file(o.fleet.credentials);
   if (!file) return where + " " + strerror(errno);
-  std::vector<std::string> header;
-  uint64_t line_number = 0, found = 0;
-  for (std::string line; std::getline(file, line);) {
-    if (++line_number == 1 && line.starts_with("\xEF\xBB\xBF")) line.erase(0, 3);
-    if (line.ends_with('\r')) line.pop_back();
-    if (line.empty()) continue;
-    const auto at_line = [&](const char* what) {
-      return where + std::to_string(line_number) + ": " + what;
+  std::ostringstream bytes;
+  bytes << file.rdbuf();
+  const std::string text = commands::to_utf8(std::move(bytes).str());
+  const auto header = commands::find_csv_header(text, names_device);
+  if (!header) return where + "1: the header needs the column name or client_id";
+
+  uint64_t found = 0;
+  commands::csv_reader reader(text, header->delimiter);
+  while (const auto r = reader.next()) {
+    if (r->line <= header->record.line) continue;
+    const auto at_line = [&](const std::string& what) {
+      return where + std::to_string(r->line) + ": " + what;
     };
-    const auto cells = split_csv(line);
-    if (!cells) return at_line("a quotation mark is not closed");
-    if (header.empty()) {
-      for (const std::string& cell : *cells) header.push_back(column_name(cell));
-      if (std::ranges::count(header, "name") + std::ranges::count(header, "client_id") == 0)
-        return at_line("the header needs the column name or client_id");
-    } else if (cells->size() != header.size()) {
-      return at_line("the number of cells differs from the header's");
-    } else if (found++ >= first_device_of(o, o.worker) && rows.size() < o.fleet.devices) {
-      rows.push_back(to_row(header, *cells));
-    }
+    if (!r->error.empty()) return at_line(r->error);
+    if (!is_device(*header, *r)) continue;
+    if (r->has_text_from(header->record.cells.size()))
+      return at_line("the number of cells exceeds the header's");
+    if (found++ >= first_device_of(o, o.worker) && rows.size() < o.fleet.devices)
+      rows.push_back(to_row(header->record, *r));
   }
   const uint64_t needed = first_device_of(o, o.workers);
   if (found >= needed) return {};
@@ -71,7 +102,7 @@ std::string make_device(const options& o, const std::string& prefix, uint64_t nu
     return expand(pattern, {number, d.login.user, d.client_id}).value_or("");
   };
   d.login.user = value(o.user, "name");
-  d.client_id = value(o.fleet.client_id, "client_id");
+  d.client_id = value(o.fleet.client_id, "clientid");
   if (d.client_id.empty()) {
     const bool named = is_pattern(o.user) || row.contains("name");
     d.client_id = named ? d.login.user : prefix + std::to_string(number);
@@ -137,24 +168,6 @@ std::optional<std::string> expand(std::string_view pattern, const placeholders& 
     pattern.remove_prefix(1);
   }
   return out.append(pattern);
-}
-
-std::optional<std::vector<std::string>> split_csv(std::string_view line) {
-  std::vector<std::string> cells(1);
-  bool quoted = false;
-  for (size_t i = 0; i < line.size(); ++i) {
-    if (quoted && line.substr(i, 2) == "\"\"") {
-      cells.back() += line[++i];
-    } else if (line[i] == '"' && (quoted || cells.back().empty())) {
-      quoted = !quoted;
-    } else if (line[i] == ',' && !quoted) {
-      cells.emplace_back();
-    } else {
-      cells.back() += line[i];
-    }
-  }
-  if (quoted) return std::nullopt;
-  return cells;
 }
 
 std::string make_devices(const options& o, const std::string& prefix, std::vector<device>& out) {

@@ -36,9 +36,6 @@ inline bool is_pattern(std::string_view text) { return text.find('%') != std::st
 // Replaces %n, %01n to %09n, %u, %c and %%. Nothing if the pattern has any other %.
 std::optional<std::string> expand(std::string_view pattern, const placeholders& with);
 
-// The cells of one line of CSV. Nothing if a quotation mark is not closed.
-std::optional<std::vector<std::string>> split_csv(std::string_view line);
-
 // This worker's devices. Those without a name get `prefix` and their number as their client ID.
 // Returns what is wrong, which never quotes a password.
 std::string make_devices(const options& o, const std::string& prefix, std::vector<device>& out);

@@ -1,11 +1,21 @@
-load("//tools/bazel:cc.bzl", "dunlin_library")
+load("//tools/bazel:cc.bzl", "COLD", "dunlin_library")
+
+dunlin_library(
+    name = "csv",
+    srcs = ["csv.cpp"],
+    hdrs = ["csv.hpp"],
+    copts = COLD,
+    visibility = ["//visibility:public"],
+    deps = ["//third_party:absl_status"],
+)
 
 dunlin_library(
     name = "cli",
-    srcs = glob(["*.cpp"]),
-    hdrs = glob(["*.hpp"]),
+    srcs = glob(["*.cpp"], exclude = ["csv.cpp"]),
+    hdrs = glob(["*.hpp"], exclude = ["csv.hpp"]),
     visibility = ["//visibility:public"],
     deps = [
+        ":csv",
         "//base",
         "//broker/commands",
         "//broker/access",

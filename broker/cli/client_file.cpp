@@ -20,62 +20,27 @@ struct id_column {
   bool is_listing = false;  // that a spreadsheet has divided into columns
 };
 
-// Copying and concatenating also leave no-break spaces, zero-width spaces and byte order marks.
-std::string_view unpadded(const csv_cell& cell) {
-  std::string_view s = cell.text;
-  for (size_t before = 0; !cell.quoted && before != s.size();) {
-    before = s.size();
-    for (const std::string_view space : {" ", "\t", "\u00A0", "\u200B", "\u3000", "\uFEFF"}) {
-      if (s.starts_with(space)) s.remove_prefix(space.size());
-      if (s.ends_with(space)) s.remove_suffix(space.size());
-    }
-  }
-  return s;
-}
-
-bool has_cell_text(const csv_cell& cell) { return !unpadded(cell).empty(); }
-
-bool is_comment_row(const csv_record& r) {
-  return !r.cells[0].quoted && unpadded(r.cells[0]).starts_with('#');
-}
-
 bool is_id_heading(std::string_view text) {
   return std::ranges::count(id_headings, folded_heading(text)) > 0;
 }
 
-bool is_listing_header_row(const csv_record& r) {
-  std::string headings;
-  for (const csv_cell& cell : r.cells) headings.append(unpadded(cell)).push_back(' ');
-  return is_listing_header(headings);
-}
-
-// Titles may precede a header. A row with one cell counts only if no delimiter divides it.
 std::optional<id_column> find_id_column(std::string_view text, std::string_view heading,
-                                        size_t rows_max) {
-  for (const char delimiter : {'\t', ';', '|', ','}) {
-    csv_reader reader(text, delimiter);
-    for (size_t rows = 0; rows < rows_max;) {
-      const auto r = reader.next();
-      if (!r) break;
-      const auto at = std::ranges::find_if(
-          r->cells, [&](const csv_cell& c) { return folded_heading(unpadded(c)) == heading; });
-      if (at != r->cells.end() && r->error.empty() && (r->cells.size() > 1 || delimiter == ','))
-        return id_column{delimiter, static_cast<size_t>(at - r->cells.begin()),
-                         r->line,   r->cells.size(),
-                         *at,       is_listing_header_row(*r)};
-      if (!is_comment_row(*r) && std::ranges::any_of(r->cells, has_cell_text)) ++rows;
-    }
-  }
-  return {};
+                                        size_t row_max = csv_header::row_max) {
+  const auto h = find_csv_header(
+      text, [heading](const std::string& s) { return s == heading; }, row_max);
+  if (!h) return {};
+  const std::vector<csv_cell>& cells = h->record.cells;
+  std::string headings;
+  for (const csv_cell& cell : cells) headings.append(cell.value()).push_back(' ');
+  return id_column{h->delimiter, h->key,        h->record.line,
+                   cells.size(), cells[h->key], is_listing_header(headings)};
 }
 
 std::optional<id_column> choose_id_column(std::string_view text, const std::string& column) {
-  constexpr size_t header_row_max = client_file::header_row_max;
-  if (!column.empty()) return find_id_column(text, folded_heading(column), header_row_max);
+  if (!column.empty()) return find_id_column(text, folded_heading(column));
   for (const std::string_view heading : id_headings)
-    if (const auto found = find_id_column(text, heading, header_row_max)) return found;
-  if (const auto found = find_id_column(text, "client", header_row_max); found && found->is_listing)
-    return found;
+    if (const auto found = find_id_column(text, heading)) return found;
+  if (const auto found = find_id_column(text, "client"); found && found->is_listing) return found;
   // Below the first row, these are client IDs. In a table, they may well mean something else.
   for (const char* heading : {"client", "clients", "device", "devices", "id"})
     if (const auto found = find_id_column(text, heading, 1); found && found->header_cells == 1)
@@ -84,38 +49,15 @@ std::optional<id_column> choose_id_column(std::string_view text, const std::stri
 }
 
 std::string_view id_in_row(const csv_record& r, const id_column& column) {
-  return column.index < r.cells.size() ? unpadded(r.cells[column.index]) : "";
+  return column.index < r.cells.size() ? r.cells[column.index].value() : "";
 }
 
-// Empty: the row is empty.
-std::string_view first_text_in_row(const csv_record& r) {
-  const auto first = std::ranges::find_if(r.cells, has_cell_text);
-  return first == r.cells.end() ? "" : unpadded(*first);
+bool has_one_value(const csv_record& r) {
+  return std::ranges::count_if(r.cells, [](const csv_cell& c) { return !c.value().empty(); }) == 1;
 }
 
-bool exceeds_header(const csv_record& r, const id_column& column) {
-  for (size_t i = column.header_cells; i < r.cells.size(); ++i)
-    if (has_cell_text(r.cells[i])) return true;
-  return false;
-}
-
-// What distinguishes titles and notes from the rows of a table.
-enum class row_form : uint8_t { data, phrase, word, lone_cell, lone_phrase, short_row, other };
-
-row_form form_of_row(const csv_record& r, const id_column& column) {
-  const std::string_view id = id_in_row(r, column);
-  if (id.empty() || id.starts_with("sep=") || is_table_border(id) || exceeds_header(r, column))
-    return row_form::other;
-  const bool is_phrase = id.find(' ') != id.npos || first_text_in_row(r).ends_with(':') ||
-                         (r.cells[column.index].spaced && !column.heading.spaced);
-  if (column.header_cells > 1 && std::ranges::count_if(r.cells, has_cell_text) == 1)
-    return is_phrase ? row_form::lone_phrase : row_form::lone_cell;
-  if (r.cells.size() < column.header_cells) return row_form::short_row;
-  if (is_phrase) return row_form::phrase;
-  const bool is_word =
-      !absl::ascii_islower(id[0]) && id.find_first_of("0123456789-_@/.:") == id.npos;
-  return is_word ? row_form::word : row_form::data;
-}
+bool id_has_space(std::string_view id) { return id.find(' ') != id.npos; }
+bool id_has_digit(std::string_view id) { return std::ranges::any_of(id, absl::ascii_isdigit); }
 
 // "(2 rows)" of psql and sqlcmd, or "2 rows in set" of mysql.
 bool is_row_count(std::string_view s) {
@@ -133,21 +75,10 @@ bool is_total_text(std::string_view s) {
 
 // "Subtotal,2" or "Oslo Count,2". The number cannot exceed the lines above it.
 bool may_be_subtotal(const csv_record& r, std::string_view id) {
-  const std::string_view label = first_text_in_row(r);
+  const std::string_view label = r.first_text();
   size_t number = 0;
   return absl::SimpleAtoi(std::string(id), &number) && number < r.line &&
          is_total_label(std::string(label.substr(label.rfind(' ') + 1)));
-}
-
-// "8.61234E+14". Scripts write a small e.
-bool is_rounded_number(std::string_view s) {
-  const bool has_exponent =
-      s.find("E+") != s.npos || (s.find("e+") != s.npos && s.find('.') != s.npos);
-  return has_exponent && s.find_first_not_of("0123456789.,Ee+") == s.npos;
-}
-
-bool is_formula_error(std::string_view s) {
-  return s == "#N/A" || s == "#REF!" || s == "#VALUE!" || s == "#NAME?";
 }
 
 // As after a stray quotation mark.
@@ -164,26 +95,22 @@ bool resembles_heading(std::string_view text) {
   return is_id_heading(text) || std::ranges::count(usual, folded_heading(text)) > 0;
 }
 
-bool has_column_gap(std::string_view s) {
-  return s.find("  ") != s.npos || s.find(" | ") != s.npos;
-}
-
-// Null: the row is not ambiguous. `is_aligned`: most rows have a gap, as those of a listing do.
-const char* client_row_error(const csv_record& r, const id_column& column, bool is_aligned) {
+// Null: the row is not ambiguous.
+const char* client_row_error(const csv_record& r, const id_column& column) {
   constexpr const char* ambiguous =
       "expected one client ID. Hint: give a table a header, and name its column with --column; put "
       "an ID with a comma, a semicolon or consecutive spaces in double quotes";
-  if (exceeds_header(r, column)) return ambiguous;
+  if (r.has_text_from(column.header_cells)) return ambiguous;
   const std::string_view id = id_in_row(r, column);
   if (id.empty() || id.find('\0') != id.npos) return nullptr;  // client_ids::add() rejects these
   if (is_listing_header(id))
     return "each row of this listing is in one cell. Hint: use the listing as dunlin printed it";
-  const auto is_heading = [](const csv_cell& c) { return is_id_heading(unpadded(c)); };
+  const auto is_heading = [](const csv_cell& c) { return is_id_heading(c.value()); };
   if (column.header_cells > 1 && std::ranges::any_of(r.cells, is_heading) && !is_id_heading(id))
     return "this header has other columns than the first. Hint: put each table in its own file";
   if (!r.cells[column.index].quoted) {
-    if (column.header_cells == 1 &&
-        (id.find_first_of(";\t\"") != id.npos || id == "[" || (is_aligned && has_column_gap(id))))
+    if (column.header_cells == 1 && (id.find_first_of(";\t\"") != id.npos || id == "[" ||
+                                     id.find("  ") != id.npos || id.find(" | ") != id.npos))
       return ambiguous;
     if (is_table_border(id))
       return "this is the border of a table with an unknown header. Hint: name the column with "
@@ -217,59 +144,44 @@ class client_rows {
   void sample() {
     constexpr size_t sample_rows = 100;
     csv_reader reader(text_, column_.delimiter);
-    for (auto r = reader.next(); r && forms_.size() < sample_rows; r = reader.next()) {
-      if (first_text_in_row(*r).empty()) {
+    for (auto r = reader.next(); r && sampled_ < sample_rows; r = reader.next()) {
+      if (r->first_text().empty()) {
         has_gap_ |= r->line + 1 == column_.header_line;
-      } else if (!is_comment(*r) && r->line != column_.header_line) {
-        const row_form form = form_of_row(*r, column_);
-        if (r->line > column_.header_line) {
-          forms_.push_back(form);
-          if (has_column_gap(id_in_row(*r, column_))) ++aligned_rows_;
-        } else if (form == row_form::data) {
-          ++data_rows_above_;
-        } else if (form == row_form::word) {
-          ++words_above_;
-        } else if (is_incomplete_row(*r)) {
-          ++incomplete_rows_above_;
-        }
+      } else if (!is_comment(*r) && r->line > column_.header_line) {
+        ++sampled_;
+        with_space_ += id_has_space(id_in_row(*r, column_));
+        with_digit_ += id_has_digit(id_in_row(*r, column_));
       }
     }
   }
 
-  // It has what looks like an ID, but lacks other cells.
-  bool is_incomplete_row(const csv_record& r) const {
-    const row_form form = form_of_row(r, column_);
-    const std::string_view id = id_in_row(r, column_);
-    return (form == row_form::lone_cell || form == row_form::short_row) &&
-           id.find(' ') == id.npos && std::ranges::any_of(id, absl::ascii_isdigit);
-  }
-
-  bool is_usual(row_form form) const {
-    return form != row_form::other && 2 * std::ranges::count(forms_, form) > std::ssize(forms_);
-  }
+  bool is_usual(size_t rows) const { return 2 * rows > sampled_; }
 
   // In a table, another column's value may begin with #.
   bool is_comment(const csv_record& r) const {
-    return is_comment_row(r) && (column_.index == 0 || r.cells.size() < column_.header_cells ||
-                                 r.line < column_.header_line);
+    return r.is_comment() && (column_.index == 0 || r.cells.size() < column_.header_cells ||
+                              r.line < column_.header_line);
   }
 
-  // Sorting leaves no empty line above the header.
+  // For a row above the header. False: it may be a client that sorting has put there.
   bool is_title(const csv_record& r) const {
-    const row_form form = form_of_row(r, column_);
-    if (has_gap_) return form != row_form::data || data_rows_above_ == 1;
-    if (incomplete_rows_above_ > 1 && is_incomplete_row(r)) return false;
-    const bool is_prose =
-        first_text_in_row(r).ends_with(':') || std::ranges::any_of(r.cells, &csv_cell::spaced);
-    const bool fills_columns =
-        column_.header_cells > 1 && (form == row_form::word || form == row_form::phrase);
-    if ((fills_columns && !is_prose) || (form == row_form::word && words_above_ > 1)) return false;
-    return form != row_form::data && !is_usual(form);
+    const std::string_view id = id_in_row(r, column_);
+    if (id.empty() || id.starts_with("sep=") || is_table_border(id) ||
+        r.has_text_from(column_.header_cells) || r.first_text().ends_with(':') ||
+        (r.cells[column_.index].spaced && !column_.heading.spaced))
+      return true;
+
+    const bool is_first = to_.file.other_skipped == 0;
+    const bool resembles_id = id_has_digit(id) && !id_has_space(id);
+    if (has_gap_) return is_first || !resembles_id;  // sorting leaves no empty line
+    if (resembles_id) return false;
+    if (column_.header_cells > 1) return has_one_value(r) || r.cells.size() < column_.header_cells;
+    return id_has_space(id) ? !is_usual(with_space_) : is_first && is_usual(with_digit_);
   }
 
   // What an export has added to its data. Null: the row is data.
   const char* why_skipped(const csv_record& r) const {
-    const std::string_view id = id_in_row(r, column_), first = first_text_in_row(r);
+    const std::string_view id = id_in_row(r, column_), first = r.first_text();
     const bool is_quoted = !id.empty() && r.cells[column_.index].quoted;
     const bool is_note = !is_quoted && (id.empty() || id == first);
     if (is_note && is_row_count(first)) return "a row count";
@@ -277,11 +189,11 @@ class client_rows {
     if (column_.header_line == 0 || (is_quoted && !column_.heading.quoted)) return nullptr;
 
     if (column_.is_listing && id.starts_with("rule ") &&
-        (r.cells.size() < column_.header_cells || !has_cell_text(r.cells.back())))
+        (r.cells.size() < column_.header_cells || r.cells.back().value().empty()))
       return "a row without a client";
-    if (id == unpadded(column_.heading) || is_id_heading(id)) return "a repeated header";
+    if (id == column_.heading.value() || is_id_heading(id)) return "a repeated header";
     if (is_quoted) return nullptr;
-    if (is_placeholder(std::string(id)) || is_formula_error(id)) return "a missing value";
+    if (is_placeholder(std::string(id)) || is_spreadsheet_error(id)) return "a missing value";
     if (is_table_border(id.empty() ? first : id)) return "a border";
     const size_t rows = to_.file.ids.size() + to_.file.duplicates;
     if (is_total_text(first) && (id.empty() || id == first || id == std::to_string(rows)))
@@ -293,14 +205,13 @@ class client_rows {
   bool is_doubtful(const csv_record& r) const {
     const std::string id(id_in_row(r, column_));
     if (id.empty() || (r.cells[column_.index].quoted && !column_.heading.quoted)) return false;
-    const row_form form = form_of_row(r, column_);
     return is_placeholder(id) || is_total_text(id) || resembles_heading(id) ||
-           (id.find(' ') != id.npos && !is_usual(form));
+           (id_has_space(id) && !is_usual(with_space_));
   }
 
   absl::Status take(const csv_record& r) {
     if (r.line > column_.header_line && !r.error.empty()) return client_file_error(r.line, r.error);
-    const std::string_view id = id_in_row(r, column_), first = first_text_in_row(r);
+    const std::string_view id = id_in_row(r, column_), first = r.first_text();
     if (first.empty() || r.line == column_.header_line) return absl::OkStatus();
     if (is_comment(r)) {
       to_.skip_comment(r.line, first);
@@ -317,13 +228,13 @@ class client_rows {
 
   absl::Status add(const csv_record& r) {
     const std::string id(id_in_row(r, column_));
-    if (const char* error = client_row_error(r, column_, 2 * aligned_rows_ > forms_.size()))
-      return client_file_error(r.line, error);
+    if (const char* error = client_row_error(r, column_)) return client_file_error(r.line, error);
     if (first_id_line_ == 0) first_id_line_ = r.line;
     if (column_.header_line == 0 && is_id_heading(id))
       return row_above_header(first_id_line_, r.line);
     if (is_doubtful(r)) {
-      if (form_of_row(r, column_) == row_form::lone_phrase && !r.cells[column_.index].quoted)
+      if (column_.header_cells > 1 && has_one_value(r) && id_has_space(id) &&
+          !r.cells[column_.index].quoted)
         return client_file_error(r.line,
                                  "this may be a note or a client ID. Hint: delete a note, or put "
                                  "an ID in double quotes");
@@ -340,9 +251,8 @@ class client_rows {
   const std::string_view text_;
   const id_column column_;
   client_ids& to_;
-  std::vector<row_form> forms_;  // of the first rows below the header
-  size_t data_rows_above_ = 0, words_above_ = 0, incomplete_rows_above_ = 0;
-  size_t aligned_rows_ = 0, first_id_line_ = 0;
+  size_t sampled_ = 0, with_space_ = 0, with_digit_ = 0;  // of the first IDs below the header
+  size_t first_id_line_ = 0;
   bool has_gap_ = false;  // the line above the header is empty
 };
 
@@ -367,8 +277,8 @@ absl::StatusOr<client_file> read_client_file(std::string bytes, const std::strin
 
 std::string client_file_line(const std::string& id) {
   const csv_record row{.cells = {csv_cell{id}}};
-  if (id.find(',') == id.npos && unpadded(row.cells[0]) == id && !is_comment_row(row) &&
-      !client_row_error(row, {}, true))
+  if (id.find(',') == id.npos && row.cells[0].value() == id && !row.is_comment() &&
+      !client_row_error(row, {}))
     return id;
   const std::string quoted = csv_quoted(id);
   return quoted == id ? '"' + id + '"' : quoted;

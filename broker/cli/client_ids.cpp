@@ -1,7 +1,5 @@
 #include "broker/cli/client_ids.hpp"
 
-#include <absl/strings/ascii.h>
-
 #include "base/utf8.hpp"
 
 namespace dunlin::commands {
@@ -52,13 +50,6 @@ absl::Status row_above_header(size_t line, size_t header_line) {
       line, "this may be a client, but it is above the header in line " +
                 std::to_string(header_line) +
                 ", as in a sorted file. Hint: move the header to the top, or begin a title with #");
-}
-
-std::string folded_heading(std::string_view text) {
-  std::string s(text);
-  std::erase_if(s, [](char c) { return c == ' ' || c == '_' || c == '-'; });
-  absl::AsciiStrToLower(&s);
-  return s;
 }
 
 bool is_table_border(std::string_view text) {

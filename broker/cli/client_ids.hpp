@@ -13,7 +13,6 @@ namespace dunlin::commands {
 
 struct client_file {
   static constexpr size_t bytes_max = 256 << 20;
-  static constexpr size_t header_row_max = 20;
 
   std::vector<std::string> ids = {};  // each once, in the order of the file
   size_t header_line = 0;             // 0: there is no header
@@ -36,8 +35,6 @@ struct client_ids {
 absl::Status client_file_error(size_t line, const std::string& what);
 absl::Status row_above_header(size_t line, size_t header_line);
 
-// "Client ID" and "client_id" become "clientid".
-std::string folded_heading(std::string_view text);
 // The folded headings that can only mean client IDs, the preferred one first.
 inline constexpr std::string_view id_headings[] = {"clientid", "clientids", "deviceid"};
 

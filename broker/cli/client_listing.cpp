@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "broker/api/http/proto_json.hpp"
+#include "broker/cli/csv.hpp"
 #include "proto/api.pb.h"
 #include "proto/catalog.pb.h"
 
@@ -190,7 +191,7 @@ std::optional<absl::Status> read_client_listing(const std::string& text, const s
     return column.empty() ? read_json_listing(text, to)
                           : client_file_error(1, "JSON has no columns. Hint: omit --column");
   listing_lines line{text};
-  for (size_t rows = 0; rows < client_file::header_row_max && line.next(); ++rows)
+  for (size_t rows = 0; rows < csv_header::row_max && line.next(); ++rows)
     if (const auto where = parse_aligned_header(line.text, column))
       return read_aligned_rows(text, line, *where, column, to);
   return column.empty() ? read_device_lines(text, to) : std::nullopt;

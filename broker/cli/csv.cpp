@@ -1,6 +1,7 @@
 #include "broker/cli/csv.hpp"
 
 #include <absl/strings/ascii.h>
+#include <absl/strings/str_replace.h>
 #include <iconv.h>
 
 #include <algorithm>
@@ -31,6 +32,43 @@ bool is_one_of(const std::string& text, std::initializer_list<std::string_view> 
 }
 
 }  // namespace
+
+std::string_view unpadded(std::string_view text) {
+  for (size_t before = 0; before != text.size();) {
+    before = text.size();
+    for (const std::string_view space :
+         {" ", "\t", "\r", "\n", "\u00A0", "\u200B", "\u3000", "\uFEFF"}) {
+      if (text.starts_with(space)) text.remove_prefix(space.size());
+      if (text.ends_with(space)) text.remove_suffix(space.size());
+    }
+  }
+  return text;
+}
+
+std::string_view csv_cell::value() const {
+  return quoted ? std::string_view(text) : unpadded(text);
+}
+
+std::string_view csv_record::first_text() const {
+  for (const csv_cell& c : cells)
+    if (!c.value().empty()) return c.value();
+  return {};
+}
+
+bool csv_record::is_comment() const {
+  return !cells[0].quoted && cells[0].value().starts_with('#');
+}
+
+bool csv_record::has_text_from(size_t cell) const {
+  for (; cell < cells.size(); ++cell)
+    if (!cells[cell].value().empty()) return true;
+  return false;
+}
+
+bool csv_record::has_spaced_delimiters() const {
+  return std::all_of(cells.begin() + 1, cells.end(),
+                     [](const csv_cell& c) { return c.spaced || c.text.empty(); });
+}
 
 void csv_reader::read_quoted(csv_cell& cell, csv_record& record) {
   cell.quoted = true;
@@ -79,6 +117,31 @@ std::optional<csv_record> csv_reader::next() {
   return record;
 }
 
+std::optional<csv_header> find_csv_header(std::string_view text,
+                                          const std::function<bool(const std::string&)>& is_key,
+                                          size_t row_max) {
+  std::optional<csv_header> first;
+  for (const char delimiter : {'\t', ';', '|', ','}) {
+    csv_reader reader(text, delimiter);
+    for (size_t rows = 0; rows < row_max;) {
+      const auto r = reader.next();
+      if (!r || (first && r->line >= first->record.line)) break;
+      const auto at = std::ranges::find_if(
+          r->cells, [&](const csv_cell& c) { return is_key(folded_heading(c.text)); });
+      // A row with one cell counts only if no delimiter divides it.
+      if (at != r->cells.end() && r->error.empty() && (r->cells.size() > 1 || delimiter == ','))
+        first = csv_header{delimiter, *r, static_cast<size_t>(at - r->cells.begin())};
+      if (!r->is_comment() && !r->first_text().empty()) ++rows;
+    }
+  }
+  return first;
+}
+
+std::string folded_heading(std::string_view text) {
+  return absl::StrReplaceAll(absl::AsciiStrToLower(std::string(unpadded(text))),
+                             {{" ", ""}, {"_", ""}, {"-", ""}, {"\u00A0", ""}});
+}
+
 std::string to_utf8(std::string bytes) {
   if (bytes.starts_with("\xEF\xBB\xBF")) bytes.erase(0, 3);
   if (!bytes.starts_with("\xFF\xFE") && !bytes.starts_with("\xFE\xFF")) return bytes;
@@ -99,12 +162,28 @@ bool is_placeholder(const std::string& text) {
       text, {"null", "\\n", "(null)", "<null>", "none", "nil", "nan", "n/a", "undefined", "false"});
 }
 
+bool is_rounded_number(std::string_view text) {
+  // Scripts write a small e.
+  const size_t e =
+      text.find('.') == text.npos ? text.find("E+") : std::min(text.find("E+"), text.find("e+"));
+  return e != text.npos && e > 0 && e + 2 < text.size() &&
+         text.find_first_not_of("0123456789.,") == e &&
+         text.find_first_not_of("0123456789", e + 2) == text.npos;
+}
+
+bool is_spreadsheet_error(std::string_view text) {
+  constexpr std::string_view errors[] = {"#N/A",   "#REF!", "#VALUE!", "#DIV/0!",
+                                         "#NAME?", "#NUM!", "#NULL!"};
+  return std::ranges::count(errors, text) > 0;
+}
+
 bool is_total_label(const std::string& text) {
   return is_one_of(text, {"total", "total:", "totals", "subtotal", "grand total", "sum", "count"});
 }
 
 std::string csv_quoted(std::string_view text) {
-  if (text.find_first_of("\",;\t\r\n ") == text.npos) return std::string(text);
+  if (text.find_first_of("\",;\t\r\n ") == text.npos && unpadded(text) == text)
+    return std::string(text);
   std::string out = "\"";
   for (const char c : text) out.append(c == '"' ? 2 : 1, c);
   return out + '"';

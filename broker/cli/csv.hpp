@@ -1,9 +1,12 @@
-// CSV as spreadsheets write it (RFC 4180, with any delimiter and any line ending). Pure.
+// CSV as spreadsheets write it (RFC 4180, with any delimiter and any line ending). The one reader
+// of tables, for users, client lists and the credentials of dunlin-load. Pure.
 //
-//   csv_reader r("name;role\r\nann;reader\r\n", ';');
-//   while (const auto record = r.next()) use(record->cells);
+//   const auto header = find_csv_header(text, [](const std::string& h) { return h == "name"; });
+//   csv_reader r(text, header->delimiter);
+//   while (const auto row = r.next()) if (row->line > header->record.line) use(row->cells);
 #pragma once
 
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -15,12 +18,20 @@ struct csv_cell {
   std::string text = {};
   bool quoted = false;
   bool spaced = false;  // a space follows the delimiter before it; in `text` unless quoted
+
+  std::string_view value() const;  // without padding, unless it is quoted
 };
 struct csv_record {
   static constexpr size_t cells_max = 16'384;  // as in spreadsheets; over: an error
   size_t line = 0;                             // on which it begins
   std::vector<csv_cell> cells = {};
   std::string error = {};
+
+  std::string_view first_text() const;  // empty: the row is empty
+  bool is_comment() const;
+  bool has_text_from(size_t cell) const;
+  // "name, password, role": a space follows each delimiter, except before an empty cell.
+  bool has_spaced_delimiters() const;
 };
 
 class csv_reader {
@@ -36,11 +47,29 @@ class csv_reader {
   size_t line_ = 1;
 };
 
+struct csv_header {
+  static constexpr size_t row_max = 20;  // without empty rows and comments
+  char delimiter = ',';
+  csv_record record = {};
+  size_t key = 0;  // the cell by which it was found
+};
+// The first row with a cell whose folded heading `is_key` accepts. It also decides the delimiter.
+std::optional<csv_header> find_csv_header(std::string_view text,
+                                          const std::function<bool(const std::string&)>& is_key,
+                                          size_t row_max = csv_header::row_max);
+// "Client ID" and "client_id" become "clientid".
+std::string folded_heading(std::string_view text);
+// Copying and concatenating also leave no-break spaces, zero-width spaces and byte order marks.
+std::string_view unpadded(std::string_view text);
+
 // Without a byte order mark, and converted from UTF-16 if the mark says so.
 std::string to_utf8(std::string bytes);
 
 // What databases and scripts write for a missing value.
 bool is_placeholder(const std::string& text);
+// "1.23E+11": a spreadsheet has taken the text for a number, and its digits are lost.
+bool is_rounded_number(std::string_view text);
+bool is_spreadsheet_error(std::string_view text);  // "#N/A"
 // The label of a spreadsheet's row of sums.
 bool is_total_label(const std::string& text);
 

@@ -1,7 +1,6 @@
 #include "broker/cli/user_file.hpp"
 
 #include <absl/strings/ascii.h>
-#include <absl/strings/str_replace.h>
 #include <google/protobuf/struct.pb.h>
 
 #include <algorithm>
@@ -39,35 +38,7 @@ struct user_column {
 };
 using user_cells = std::array<std::string, user_column::ignored>;
 
-// Also removes the no-break spaces that come with pasted text.
-std::string without_blanks(std::string text) {
-  for (size_t before = 0; before != text.size();) {
-    before = text.size();
-    absl::StripAsciiWhitespace(&text);
-    if (text.starts_with("\xC2\xA0")) text.erase(0, 2);
-    if (text.ends_with("\xC2\xA0")) text.resize(text.size() - 2);
-  }
-  return text;
-}
-
-std::string column_key(const std::string& title) {
-  return absl::StrReplaceAll(absl::AsciiStrToLower(title),
-                             {{" ", ""}, {"_", ""}, {"-", ""}, {"\xC2\xA0", ""}});
-}
-
-// "1.23E+11": a spreadsheet has taken the text for a number, and its digits are lost.
-bool is_rounded_number(const std::string& text) {
-  const size_t e = text.find("E+");
-  return e != text.npos && e > 0 && e + 2 < text.size() &&
-         text.find_first_not_of("0123456789.,") == e &&
-         text.find_first_not_of("0123456789", e + 2) == text.npos;
-}
-
-bool is_spreadsheet_error(std::string_view text) {
-  constexpr std::array<std::string_view, 7> errors{"#N/A",   "#REF!", "#VALUE!", "#DIV/0!",
-                                                   "#NAME?", "#NUM!", "#NULL!"};
-  return std::ranges::find(errors, text) != errors.end();
-}
+std::string without_blanks(const std::string& text) { return std::string(unpadded(text)); }
 
 // A serial number with a fraction or thousands separators: "860123456789012.0", "860,123,456,789".
 bool is_formatted_number(const std::string& text) {
@@ -88,49 +59,35 @@ std::optional<bool> truth_in_cell(const std::string& text) {
   return {};
 }
 
-// "name, password, role": a space follows each delimiter, except before an empty cell.
-bool has_spaced_delimiters(const csv_record& r) {
-  return std::all_of(r.cells.begin() + 1, r.cells.end(),
-                     [](const csv_cell& c) { return c.spaced || c.text.empty(); });
-}
-
 class user_file_reader {
  public:
   explicit user_file_reader(const user_file_options& o) : o_(o) {}
 
   void read_csv(std::string_view text) {
-    constexpr int title_lines_max = 20;
-    for (const char delimiter : {',', ';', '\t', '|'}) {
-      csv_reader reader(text, delimiter);
-      std::vector<size_t> above;  // lines with text
-      for (int i = 0; i <= title_lines_max; ++i) {
-        const auto header = reader.next();
-        if (!header) break;
-        std::vector<user_column::id> columns;
-        for (const csv_cell& c : header->cells) columns.push_back(column_of(c.text));
-        if (std::ranges::count(columns, user_column::name) == 0) {
-          const auto has_text = [](const csv_cell& c) { return !without_blanks(c.text).empty(); };
-          if (std::ranges::any_of(header->cells, has_text) &&
-              !header->cells[0].text.starts_with("sep="))
-            above.push_back(header->line);
-          continue;
-        }
-        for (const size_t line : above)
-          warn(line, "skipped: it is above the header on line " + std::to_string(header->line) +
-                         ". Hint: if it is a user, move the header to the top");
-        line_has_grants_ = std::ranges::count(columns, user_column::grants) > 0;
-        line_has_superuser_ = std::ranges::count(columns, user_column::superuser) > 0;
-        header_is_spaced_ = has_spaced_delimiters(*header);
-        if (!check_header(*header, columns)) return;
-        file.has_any_client_id = std::ranges::count(columns, user_column::any_id) > 0;
-        for (auto record = reader.next(); record && !is_full_; record = reader.next())
-          report(record->line, take_record(*record, columns));
-        return;
-      }
-    }
-    if (text.find("\n{\"") != text.npos)
+    const auto header = find_csv_header(
+        text, [this](const std::string& h) { return column_of(h) == user_column::name; });
+    if (!header && text.find("\n{\"") != text.npos)
       return report(1, "not a JSON object. Hint: remove the lines before the first user");
-    report(1, "no header with a column \"name\". Hint: begin with the line name,password,role");
+    if (!header)
+      return report(
+          1, "no header with a column \"name\". Hint: begin with the line name,password,role");
+
+    const size_t header_line = header->record.line;
+    csv_reader reader(text, header->delimiter);
+    for (auto r = reader.next(); r && r->line < header_line; r = reader.next())
+      if (!r->first_text().empty() && !r->first_text().starts_with("sep="))
+        warn(r->line, "skipped: it is above the header on line " + std::to_string(header_line) +
+                          ". Hint: if it is a user, move the header to the top");
+
+    std::vector<user_column::id> columns;
+    for (const csv_cell& c : header->record.cells) columns.push_back(column_of(c.text));
+    line_has_grants_ = std::ranges::count(columns, user_column::grants) > 0;
+    line_has_superuser_ = std::ranges::count(columns, user_column::superuser) > 0;
+    header_is_spaced_ = header->record.has_spaced_delimiters();
+    if (!check_header(header->record, columns)) return;
+    file.has_any_client_id = std::ranges::count(columns, user_column::any_id) > 0;
+    for (auto record = reader.next(); record && !is_full_; record = reader.next())
+      report(record->line, take_record(*record, columns));
   }
 
   void read_json_lines(std::string_view text) {
@@ -167,9 +124,9 @@ class user_file_reader {
         {"topics", c::topics},      {"grants", c::grants},
         {"anyclientid", c::any_id}, {"issuperuser", c::superuser},
         {"escaped", c::escaped},    {"", c::unnamed}};
-    const std::string key = column_key(title);
+    const std::string key = folded_heading(title);
     for (const std::string& skipped : o_.ignored_columns)
-      if (column_key(skipped) == key) return c::ignored;
+      if (folded_heading(skipped) == key) return c::ignored;
     const auto it = known.find(key);
     return it == known.end() ? c::unknown : it->second;
   }
@@ -196,7 +153,7 @@ class user_file_reader {
     user_cells cells;
     bool is_empty = true, has_blanks = false, is_total = false;
     // One space belongs to the delimiter only if the header and this whole row agree on that.
-    const bool is_spaced = header_is_spaced_ && has_spaced_delimiters(record);
+    const bool is_spaced = header_is_spaced_ && record.has_spaced_delimiters();
     for (size_t i = 0; i < record.cells.size(); ++i) {
       const csv_cell& cell = record.cells[i];
       const auto column = i < columns.size() ? columns[i] : user_column::unnamed;

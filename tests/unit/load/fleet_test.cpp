@@ -117,6 +117,18 @@ TEST(Credentials, IgnoreCaseAndSpacesInTheHeader) {
   EXPECT_EQ(d[0].login.password, "X");
 }
 
+TEST(Credentials, AreReadAsTheImportOfUsersReadsThem) {
+  for (const char* file :
+       {"Fleet\r\n\r\nUser Name;Password\r\na;1\r\n;\r\nb;2\r\nUser Name;Password\r\nc;-X\r\nd\r\n",
+        "name, password\ra, 1\rTotal, 1\rb, 2\r c , -X\rd, 4\r",
+        "name,password,escaped\na,1,\nb,2,\nc,'-X,true\nd,4,\n"}) {
+    std::vector<device> d;
+    ASSERT_EQ(from_file(file, d), "") << file;
+    EXPECT_EQ(d[0].login.user, "c") << file;
+    EXPECT_EQ(d[0].login.password, "-X") << file;
+  }
+}
+
 TEST(Credentials, SayWhatIsWrong) {
   std::vector<device> d;
   EXPECT_THAT(from_file("a,1\n", d), HasSubstr(":1: the header"));

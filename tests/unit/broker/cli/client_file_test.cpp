@@ -83,7 +83,7 @@ TEST(ClientFile, AnUnclearFileIsRefusedWithItsLine) {
       {"Attic\nclient_id\nHall\n", "1: this may be a client"},
       {"a 1,Oslo\nclient_id,site\nd 1,Rome\n", "1: this may be a client"},
       {"Attic,north\nclient_id,site\nlamp-1,north\n", "1: this may be a client"},
-      {"Attic\nBoiler\nclient_id\nlamp-1\n", "1: this may be a client"},
+      {"Attic\nBoiler\nclient_id\nlamp-1\n", "2: this may be a client"},
       {repeated("a\n", 30) + "client_id\n", "above the header in line 31"},
       {"a       n1    yes\nclient  node  connected\n", "1: this may be a client"},
       {"client  node  connected\nlong-name  n1  yes\n", "2: this row is not aligned"},
@@ -94,6 +94,9 @@ TEST(ClientFile, AnUnclearFileIsRefusedWithItsLine) {
       {" serial\n--------\n a\n", "2: this is the border"},
       {"client_id,site\na,Oslo\nExported by Ann\n", "3: this may be a note"},
       {"{\"clients\":[{\"clientId\":\"a\"},", "no client IDs in this JSON"},
+      {"a\nHall  2\nb\n", "2: expected one client ID"},
+      {"Lamps\nclient_id\nhall\nattic\n", "1: this may be a client"},
+      {"Fleet,\n2027-01-02,\nclient_id,site\na,Oslo\n", "2: this may be a client"},
       {"PK\3\4", "1: this is a workbook"},
   };
   for (const auto& [file, error] : cases)
@@ -102,7 +105,7 @@ TEST(ClientFile, AnUnclearFileIsRefusedWithItsLine) {
 
 TEST(ClientFile, EachSkippedLineIsReported) {
   const std::vector<std::pair<std::string, line_list>> cases = {
-      {"Lamps\nclient_id\na\nNULL\nclient_id\nb\na\n# c\nTotal\n", {1, 4, 5, 7, 8, 9}},
+      {"All lamps\nclient_id\na\nNULL\nclient_id\nb\na\n# c\nTotal\n", {1, 4, 5, 7, 8, 9}},
       {"Fleet, north\nsite,client_id\nOslo,a\nRome,b\nTotal,2\n", {1, 5}},
       {"```\nby,ann\nn,client_id,site\n1,a,x\n2,b,y\n```\n", {1, 2, 6}},
       {"export-7\n\nclient_id\na\nb\n", {1}},
@@ -111,7 +114,7 @@ TEST(ClientFile, EachSkippedLineIsReported) {
       {"client  filter  QoS\na       t       1\nb       t       1\nrule r  t/#\n", {4}},
       {"client,filter,QoS\na,t,1\nb,t,1\nrule r,t/#,\n", {4}},
       {"place,client_id\n3 row (north),a\nhall,b\n", {}},
-      {"Fleet,\n2027-01-02,\nclient_id,site\na,Oslo\nb,Rome\n", {1, 2}},
+      {"Fleet,\nas of 2027-01-02,\nclient_id,site\na,Oslo\nb,Rome\n", {1, 2}},
       {"site,client_id\nOslo,a\nRome,#N/A\nTotal,b\n", {3}},
       {"a  key K1\nb  key K2\n", {}},
   };
@@ -126,11 +129,6 @@ TEST(ClientFile, AQuotedCellThatHidesRowsIsAWarning) {
   const reading r = read_text("client_id,note\na,\"5 inch\nb,ok\nc,7\"\nd,\"two\nlines\"\n");
   EXPECT_EQ(r.ids, (id_list{"a", "d"}));
   EXPECT_EQ(r.warned, line_list{2});
-}
-
-TEST(ClientFile, AnIdInAPlainListMayResembleColumns) {
-  EXPECT_EQ(read_text("a\nHall  2\nb\nsite | lamp\nc").ids,
-            (id_list{"a", "Hall  2", "b", "site | lamp", "c"}));
 }
 
 TEST(ClientFile, AWrittenListIsReadBack) {
