@@ -73,6 +73,7 @@ struct inject {
   completion_guard pause = {};
   // A hash of the sender. Its messages keep their order, and those of others may pass them.
   uint64_t source = 0;
+  bool reports_drops = false;  // the sender gets `partial` and `rejected` without a `pause`
 };
 enum class injection : uint8_t {
   met,          // every receiver has it, or its session keeps it

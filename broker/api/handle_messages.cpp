@@ -92,6 +92,7 @@ void publish_message(const client_provider& p, const request& r, const respond& 
     Published out;
     out.set_message_id(id);
     out.set_received(what == operate::published::received);
+    if (what == operate::published::dropped) out.set_dropped(true);
     done(json_response(out));
   });
 }
@@ -115,6 +116,7 @@ class batch_results {
     const std::lock_guard lock(mutex_);
     if (what != published::no_answer)
       all_.mutable_results(i)->set_status(what == published::received      ? "received"
+                                          : what == published::dropped     ? "dropped"
                                           : what == published::no_receiver ? "no_receiver"
                                                                            : "refused");
     return --due_ == 0;

@@ -63,9 +63,17 @@ rules::inbound_message to_message(operate::publication m) {
 operate::published to_result(const rules::injected& i) {
   using operate::published;
   if (i.results.size() != 1) return published::refused;
-  return i.results[0] == rules::injection::met           ? published::received
-         : i.results[0] == rules::injection::no_receiver ? published::no_receiver
-                                                         : published::refused;
+  switch (i.results[0]) {
+    case rules::injection::met:
+    case rules::injection::partial:
+      return published::received;
+    case rules::injection::no_receiver:
+      return published::no_receiver;
+    case rules::injection::rejected:
+      return published::dropped;
+    default:
+      return published::refused;
+  }
 }
 
 }  // namespace
@@ -107,6 +115,7 @@ void provide_facts(api::provider& p, node& n) {
                             m = to_message(std::move(m))](function_actor* self) mutable {
       rules::inject one;
       one.source = stable_hash(m.topic);
+      one.reports_drops = true;
       one.messages.push_back(std::move(m));
       self->request(ingress, publish_timeout, std::move(one))
           .then([done](const rules::injected& i) { done(to_result(i)); },

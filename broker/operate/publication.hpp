@@ -23,9 +23,10 @@ struct publication {
 };
 
 enum class published : uint8_t {
-  received,     // every receiver has it, or its session keeps it
+  received,     // a receiver has it, or its session keeps it
+  dropped,      // every receiver has dropped it, and repeating would not help
   no_receiver,  // nobody subscribes to its topic
-  refused,      // a receiver's queue is full, or the message is not valid
+  refused,      // the node cannot store it now, or the message is not valid
   no_answer     // not in time
 };
 

@@ -45,6 +45,9 @@ bool message_exchange::publish_batch_of(const proto::Messages& m, int batch, std
     const caf::actor_addr self = parts_.self.address();
     report = std::make_shared<delivery_report>(self, read, remote_rule_pause(self, read));
     j.answers_due = 2;  // the report, and the end of the pause
+  } else if (std::ranges::binary_search(m.of_api(), j.id)) {
+    report = std::make_shared<delivery_report>(parts_.self.address(), read, rule_pause{});
+    j.answers_due = 1;
   }
   // A batch whose publisher is unknown is its own source, or a whole node would get one share.
   const uint32_t source = batch < m.source_size() ? m.source(batch) : read;
@@ -214,6 +217,7 @@ void message_exchange::on(forward& f) {
   m.mutable_count()->Add(f.counts.begin(), f.counts.end());
   if (parts_.node.inboxes) {
     m.mutable_reported()->Add(f.reported.begin(), f.reported.end());
+    m.mutable_of_api()->Add(f.of_api.begin(), f.of_api.end());
     m.mutable_unadmitted()->Add(f.unadmitted.begin(), f.unadmitted.end());
     m.mutable_source()->Add(f.sources.begin(), f.sources.end());
   }

@@ -1,4 +1,4 @@
-// What the receivers have done with one batch of an inbound rule. Thread-safe.
+// What the receivers have done with one batch of an inbound rule or of the API. Thread-safe.
 //
 // It goes with the batch (core::publisher::report) to sessions, outbound rules and the inbox
 // writer. When the last of them lets go of it, the publisher gets one more `accepted`: with
@@ -33,6 +33,7 @@ struct rule_pause {
 
 class delivery_report {
  public:
+  // The API has an empty `pause`.
   delivery_report(caf::actor_addr publisher, uint32_t read, rule_pause pause)
       : publisher_(std::move(publisher)), read_(read), pause_(std::move(pause)) {}
   delivery_report(const delivery_report&) = delete;
@@ -46,6 +47,9 @@ class delivery_report {
   void note_all_taken();
 
   const rule_pause& pause() const { return pause_; }
+  // Otherwise the report only tells what has happened: the publisher is paced and refused as a
+  // client is.
+  bool is_of_rule() const { return static_cast<bool>(pause_.hold); }
 
  private:
   struct entry {
@@ -60,6 +64,8 @@ class delivery_report {
   std::mutex mutex_;
   std::vector<entry> messages_;
 };
+
+inline bool is_of_rule(const std::shared_ptr<delivery_report>& r) { return r && r->is_of_rule(); }
 
 using delivery_reports = std::vector<std::shared_ptr<delivery_report>>;
 

@@ -100,7 +100,7 @@ void ingress::route(rules::inject& in,
   core::publisher from{.what = core::publisher::kind::rule,
                        .source = static_cast<uint32_t>(in.source)};
   if (!in.bridge.empty()) from.client_id = core::shared_text(in.bridge);
-  if (in.pause)
+  if (in.pause || in.reports_drops)
     from.report = std::make_shared<delivery_report>(address(), id, rule_pause{std::move(in.pause)});
   uint32_t slot = 0;
   for (const auto& m : in.messages) {

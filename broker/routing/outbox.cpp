@@ -40,7 +40,7 @@ uint64_t batch_end::add_obligation() {
     outbox::waiting& w = outbox_.waiting_[id_];
     w.publisher = publisher_;
     w.source = outbox_.source_;
-    w.is_of_rule = report_ != nullptr;
+    w.is_of_rule = is_of_rule(report_);
     w.is_admitted = outbox_.is_admitted_;
   }
   ++outbox_.waiting_[id_].obligations;

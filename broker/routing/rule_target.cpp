@@ -69,8 +69,8 @@ void rule_target::end(sent_request& s, const std::string& error) {
   if (failed) log::debug("rule_refused", {{"records", s.count}, {"error", error}});
   for (const source& from : s.sources) {
     std::vector<core::refusal> refused;
-    // A drop is not reported: its dead letters would block the inbound rule that published it.
-    if (from.report && !dropped)
+    // An inbound rule does not hear of a drop, because its dead letters would block it.
+    if (from.report && (from.report->is_of_rule() ? !dropped : !failed))
       for (uint32_t slot : from.slots) from.report->note(slot, taken);
     else if (failed)
       for (uint32_t slot : from.slots)

@@ -16,7 +16,7 @@ class paused_rules {
       : session_(s), finished_(finished()), progress_ms_(s.home().now_ms()) {}
 
   void add(const rule_pause& p, const core::amount& cost) {
-    if (has_stalled()) return;
+    if (!p.hold || has_stalled()) return;
     pauses_.push_back(
         {std::make_shared<core::held_rule>(p.hold, cost), p.is_remote, session_.home().now_ms()});
     if (const gate_listing* gate = session_.deliveries().gate()) gate->hold(pauses_.back().rule);
@@ -66,6 +66,7 @@ void deliveries::take_reported(deliver& d, bool ended) {
     return counts[drop_reason::queue_full].value() + counts[drop_reason::memory_full].value() +
            counts[drop_reason::slow_subscriber].value() + counts[drop_reason::too_large].value();
   };
+  const auto& missed = session_.home().count().dropped[metrics::drop_reason::not_connected];
   const proto::Limits& limits = session_.node().limits();
   const bool displaces = limits.queue_full() == proto::Limits::DROP_OLDEST;
   std::vector<core::delivery> all = std::exchange(d.items, {});
@@ -74,14 +75,16 @@ void deliveries::take_reported(deliver& d, bool ended) {
   std::vector<amount> costs(d.reports.size());
   for (core::delivery& item : all) {
     const mqtt::message_ptr msg = item.msg;
-    const uint64_t before = dropped();
+    const uint64_t before = dropped(), missed_before = missed.value();
     one.items.clear();
     one.items.push_back(std::move(item));
     take(one, false);
     const bool taken =
         dropped() == before || (displaces && msg->footprint() <= limits.queue_bytes_max());
+    // QoS 0 for an offline session. An inbound rule owes it nothing.
+    const bool is_missed = missed.value() != missed_before;
     for (size_t i = 0; i < d.reports.size(); ++i)
-      if (d.reports[i]->note(*msg, taken)) {
+      if (d.reports[i]->note(*msg, taken && (!is_missed || d.reports[i]->is_of_rule()))) {
         costs[i] += {1, msg->footprint()};
         break;
       }

@@ -44,9 +44,10 @@ def publish(event: dict[str, Any]) -> None:
     message["payload"] = json.dumps(event, ensure_ascii=False)
     results = dunlin("/messages/batch", message)["results"]
 
-    # With no_receiver, the user has no session. The next phone loads the event with the history.
+    # With no_receiver the user has no session, and with dropped its queues are full. In both cases
+    # the next phone loads the event with the history.
     statuses = zip(users, (result["status"] for result in results), strict=True)
-    done = [user for user, status in statuses if status in ("received", "no_receiver")]
+    done = [user for user, status in statuses if status in ("received", "no_receiver", "dropped")]
     with transaction() as db:
         update = "UPDATE inbox SET published = 1 WHERE user = ? AND number = ?"
         db.executemany(update, [(user, number) for user in done])

@@ -35,6 +35,7 @@ struct forward {
   std::vector<uint64_t> reported = {};    // the batches of inbound rules
   std::vector<uint32_t> sources = {};     // batch_end::source() of each batch
   std::vector<uint64_t> unadmitted = {};  // the batches that pay at the gates there
+  std::vector<uint64_t> of_api = {};      // the batches whose report needs no pause
 };
 // The other node has the messages of these batches, but for those that are refused.
 struct forwarded {

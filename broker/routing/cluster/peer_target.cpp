@@ -41,7 +41,7 @@ void peer_target::end_batch(batch_end& b) {
   next_.sources.push_back(b.source());
   if (std::exchange(is_unlisted_member, false) || !b.is_admitted())
     next_.unadmitted.push_back(number);
-  if (b.report()) next_.reported.push_back(number);
+  if (b.report()) (b.report()->is_of_rule() ? next_.reported : next_.of_api).push_back(number);
   next_.counts.push_back(std::exchange(count_, 0));
   if (next_.records.size() >= records_bytes_max) send();
 }

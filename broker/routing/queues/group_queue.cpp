@@ -77,7 +77,8 @@ void group_queue::take(deliver& d) {
   }
   arrival_bytes_ += sum.bytes;
   arrived_ += sum;
-  for (const auto& r : d.reports) rule_costs_.emplace_back(r->pause(), sum / d.reports.size());
+  for (const auto& r : d.reports)
+    if (r->is_of_rule()) rule_costs_.emplace_back(r->pause(), sum / d.reports.size());
   home_.count().queued.add(sum.messages);
   status_->unfinished.store(1);
   status_->arriving.fetch_sub(static_cast<uint32_t>(sum.messages));

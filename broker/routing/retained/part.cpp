@@ -97,8 +97,8 @@ bool retained_part::keep(const publish_item& item, const core::publisher& from,
     home_.count().retained_refused.add();
     log_refusal(m, from);
     if (item.slot != core::incoming::no_slot)
-      refusals.push_back(
-          {item.slot, from.report ? refused_by_receiver : mqtt::reason::quota_exceeded});
+      refusals.push_back({item.slot, is_of_rule(from.report) ? refused_by_receiver
+                                                             : mqtt::reason::quota_exceeded});
   }
   const bool changed = !m.payload().empty() || peers_ || messages_.messages() != before;
   if (kept && changed && disk_.is_there()) write_down(item, here);

@@ -5,6 +5,7 @@ import json
 import pytest
 
 from kit.node import await_equal
+from kit.sessions import owners
 from kit.slow import HANG_S
 from kit.wire import Wire
 
@@ -134,3 +135,35 @@ def test_presence_has_limits(deploy):
     assert sessions_of(near, "fleet") == phones
     for names in ([], ["ann", ""], ["ann"] * 1001):
         assert "userNames" in post(near, "presence", {"userNames": names}, 400)["error"]
+
+
+def test_a_message_that_nobody_kept_is_not_reported_as_received(deploy):
+    near, far = deploy.pair({"limits": {"queue_messages_max": 3}})
+    for name, topics in (("full", ["in/bob", "in/both"]), ("tablet", ["in/both"])):
+        phone = far.client(name, 5, **KEPT)
+        for topic in topics:
+            phone.subscribe(topic, 1)
+        phone.go_offline()
+    if deploy.database:
+        await_equal(lambda: owners(deploy.database), "0")
+
+    single = {"topic": "in/bob", "payload": "hi"}
+    assert [post(near, "messages", single)["received"] for _ in range(3)] == [True] * 3
+    response = post(near, "messages", single)
+    assert (response["received"], response.get("dropped")) == (False, True)
+    sent = batch(near, ["in/bob", "in/both", "in/nobody"])
+    assert statuses(sent) == ["dropped", "received", "no_receiver"]
+    assert not post(near, "messages", single | {"topic": "in/both", "qos": 0})["received"]
+
+
+@pytest.mark.parametrize("session", [{}, KEPT], ids=["clean", "persistent"])
+def test_a_connected_client_gets_exactly_what_is_reported_as_received(deploy, session):
+    limits = {"queue_messages_max": 4, "inflight_max": 2, "back_pressure": "none"}
+    near, far = deploy.pair({"limits": limits | {"slow_grace_ms": 200}})
+    phone = far.client("phone", 5, **session)
+    phone.subscribe("in/bob", 1)
+    results = [statuses(batch(near, ["in/bob"], payload=str(n)))[0] for n in range(12)]
+    kept = results.count("received")
+    assert 4 <= kept < 12 and results[kept:] == ["dropped"] * (12 - kept)
+    assert [int(phone.take().payload) for _ in range(kept)] == list(range(kept))
+    phone.expect_nothing()

@@ -25,6 +25,7 @@ void rule_reports::appended(const std::vector<placement>& all, const append_resu
   for (const placement& p : all) {
     const auto full = taken.find(p.queue);
     p.report->note(p.slot, full == taken.end() || p.index < full->second);
+    if (!p.report->is_of_rule()) continue;
     waiting& w = by_report[p.report.get()];
     w.pause = p.report->pause();
     w.added[p.id] += {1, p.bytes};

@@ -163,7 +163,7 @@ bool writer::admit(job& j, const publish_item& item, size_t receiver_count) {
   if (receiver_count == 0 && item.for_inboxes) drops_.count_unmatched(item, j.batch.from);
   if (receiver_count == 0 || !item.is_awaited()) return true;
   const bool refused = co_.store().is_full();
-  if (!j.batch.from.report)
+  if (refused ? !is_of_rule(j.batch.from.report) : !j.batch.from.report)
     j.response.refusals.push_back(
         {item.slot, refused ? mqtt::reason::quota_exceeded : mqtt::reason::success});
   else if (refused)
@@ -214,7 +214,7 @@ void writer::add_item(job& j, size_t index, turn& t) {
     if (lags) pressure_.note_receiver(s.id, p.to);
     const passage verdict = may_add(j, item, s, t);
     if (lags && verdict == passage::passes && j.from && !j.batch.from.is_admitted &&
-        !j.batch.from.report && item.is_awaited())
+        !is_of_rule(j.batch.from.report) && item.is_awaited())
       j.unpaid[s.id] += {1, packed_size(*item.msg)};
     p.is_done = verdict != passage::waits;
     if (!p.is_done) break;
@@ -243,7 +243,7 @@ writer::passage writer::may_add(const job& j, const publish_item& item, const su
   if (!lacks_row && !ends_slice && t.call.bytes() < t.bytes_end &&
       !t.call.is_complete(s.queue, most)) {
     // Inbound rules pause instead (rule_reports.hpp).
-    if (j.batch.from.report || !pressure_.holds(s.id)) return passage::passes;
+    if (is_of_rule(j.batch.from.report) || !pressure_.holds(s.id)) return passage::passes;
     if (const passage p = ask_for_room(j, item, s); p != passage::waits) return p;
     t.held_by = s.id;
   }
