@@ -165,8 +165,11 @@ void end_session(const std::shared_ptr<const client_provider>& p, const request&
                  const respond& done) {
   with_client(p, r, done, [p, done](const operate::session_facts& f) {
     if (p->database) return end_stored_session(p, f.client_id, done);
-    p->end_session(f.client_id);
-    done(count_response(1));
+    p->end_session(f.client_id, [done](bool is_stored) {
+      done(is_stored ? count_response(1)
+                     : error_response(504, "the disk has not confirmed the end of the session",
+                                      "it can return after a crash; see `dunlin status`"));
+    });
   });
 }
 

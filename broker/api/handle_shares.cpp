@@ -63,8 +63,17 @@ struct share_removal : std::enable_shared_from_this<share_removal> {
             return me->done(error_response(503, "node " + all->not_heard(0) + " did not respond",
                                            "try again when all nodes are up and run 0.8 or later"));
           if (!all->shares().empty()) return me->remove(all->shares(0));
-          me->done(me->has_begun ? json_response(me->result) : no_such_share(me->what));
+          me->has_begun ? me->finish() : me->done(no_such_share(me->what));
         });
+  }
+
+  void finish() const {
+    if (!p->shares->when_stored) return done(json_response(result));
+    p->shares->when_stored([done = done, removed = json_response(result)](bool is_stored) {
+      done(is_stored ? removed
+                     : error_response(504, "the disk has not confirmed the removal",
+                                      "the group can return after a crash; see `dunlin status`"));
+    });
   }
 
   void remove(const Share& s) {
@@ -89,7 +98,7 @@ struct share_removal : std::enable_shared_from_this<share_removal> {
 
   void end_session(const ShareMember& m) const {
     if (m.node().empty() || m.node() == p->node().name || !p->ask_node)
-      return p->shares->end_session(m.client_id());
+      return p->shares->end_session(m.client_id(), [](bool) {});
     const std::string path = "/api/v1/clients/" + percent_encode(m.client_id()) + "/session";
     p->ask_node(m.node(), {.method = "DELETE", .path = path}, [](const response&) {});
   }

@@ -90,7 +90,7 @@ void end_stored_session(const std::shared_ptr<const client_provider>& p,
                         const std::string& client_id, const respond& done) {
   p->stored_client(client_id, [p, client_id, done](const stored_answer& before) {
     if (!before.ok()) return done(database_error(before.status()));
-    p->end_session(client_id);
+    p->end_session(client_id, [](bool) {});
     if (!*before) return done(count_response(1));  // it ends with its connection
     await_end(p, client_id, (*before)->queue, p->monotonic_ms() + end_wait_ms, done);
   });

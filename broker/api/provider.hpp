@@ -159,8 +159,9 @@ struct client_provider : virtual cluster_provider {
                      std::function<void(std::vector<operate::slow_subscriber>)>)>
       slow_subscribers;
   std::function<void(std::string id, std::string why, bool delays_will)> disconnect_client;
-  // Also ends the client's connection.
-  std::function<void(std::string id)> end_session;
+  // Also ends the client's connection. Gives whether the node's disk, if it has one, has stored the
+  // deletion in time.
+  std::function<void(std::string id, std::function<void(bool)>)> end_session;
   // Ends a session on this node if it belongs to the user. Gives whether it did, once the node's
   // disk has the deletion, or nothing when the node does not answer in time.
   std::function<void(std::string id, std::string user, std::function<void(std::optional<bool>)>)>

@@ -32,7 +32,9 @@ class share_directory {
 
   // Lets a queue end with its last member, or now if it has none. Null: every queue does that.
   std::function<void(const Share&)> release_queue;
-  std::function<void(std::string client_id)> end_session;
+  std::function<void(std::string client_id, std::function<void(bool)>)> end_session;
+  // Gives whether the node's disk has stored all changes so far. Null: it has no disk.
+  std::function<void(std::function<void(bool)>)> when_stored;
 };
 
 enum class share_scope : uint8_t {

@@ -62,6 +62,10 @@ void rank_in_turns(net::reactor& on, const std::shared_ptr<ranking>& r,
   });
 }
 
+void when_disk_has_all(const node_context& context, const std::function<void(bool)>& done) {
+  context.disk ? context.disk->write({}, done) : done(true);
+}
+
 void provide_user_sessions(api::provider& p, caf::actor_system& system, node_context& context) {
   using ids = std::optional<api::client_provider::ids_by_user>;
   p.connected_clients = [&system, &context](std::vector<std::string> users, size_t most,
@@ -69,13 +73,17 @@ void provide_user_sessions(api::provider& p, caf::actor_system& system, node_con
     list_connected_clients(context, std::move(users), most,
                            first_answer<ids>(system, control_timeout, std::move(done), {}));
   };
+  p.end_session = [&system, &context](const std::string& id, std::function<void(bool)> done) {
+    const auto answer = first_answer<bool>(system, end_session_timeout, std::move(done), false);
+    end_client_session(context, id, [&context, answer] { when_disk_has_all(context, answer); });
+  };
   using ended = std::optional<bool>;
   p.end_user_session = [&system, &context](const std::string& id, const std::string& user,
                                            std::function<void(ended)> done) {
     const auto answer = first_answer<ended>(system, end_session_timeout, std::move(done), {});
     end_user_session(context, id, user, [&context, answer](bool has_ended) {
-      if (!has_ended || !context.disk) return answer(has_ended);
-      context.disk->write({}, [answer](bool stored) { answer(stored ? ended(true) : ended()); });
+      if (!has_ended) return answer(false);
+      when_disk_has_all(context, [answer](bool stored) { answer(stored ? ended(true) : ended()); });
     });
   };
 }
@@ -97,14 +105,18 @@ void provide_cluster(api::provider& p, caf::actor_system& system, other_nodes& o
   };
 }
 
-void provide_shares(api::provider& p, node_context& context) {
+void provide_shares(api::provider& p, caf::actor_system& system, node_context& context) {
   p.shares = std::make_shared<api::share_directory>();
   p.shares->local = [&context](const auto& q, const auto& done) {
     list_local_shares(context, q, done);
   };
   p.shares->end_session = p.end_session;
-  if (context.disk)
-    p.shares->release_queue = [&context](const auto& s) { discard_local_queue(context, s); };
+  if (!context.disk) return;
+  p.shares->release_queue = [&context](const auto& s) { discard_local_queue(context, s); };
+  p.shares->when_stored = [&system, &context](std::function<void(bool)> done) {
+    when_disk_has_all(context,
+                      first_answer<bool>(system, end_session_timeout, std::move(done), false));
+  };
 }
 
 }  // namespace
@@ -157,8 +169,7 @@ void provide_control(api::provider& p, node& n) {
                          system, control_timeout, done,
                          absl::UnavailableError("the node did not respond in time")));
   };
-  p.end_session = [&context](const std::string& id) { end_client_session(context, id); };
-  provide_shares(p, context);
+  provide_shares(p, system, context);
   using retained_page = std::optional<operate::retained_page>;
   p.retained = [&system, &context](operate::retained_query what,
                                    std::function<void(retained_page)> done) {

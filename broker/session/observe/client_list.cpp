@@ -255,9 +255,16 @@ void list_subscriptions(node_context& n, const std::string& client_id,
   });
 }
 
-void end_client_session(node_context& n, const std::string& client_id) {
+void end_client_session(node_context& n, const std::string& client_id, std::function<void()> done) {
   const size_t at = n.registry_of(client_id);
-  n.reactors[at]->post([&n, at, client_id] { registry_on(n, at).end_for_operator(client_id); });
+  n.reactors[at]->post([&n, at, client_id, done = std::move(done)] {
+    registry& r = registry_on(n, at);
+    const registry_entry* e = r.find(client_id);
+    if (e) e->who->attach_functor([done] { done(); });
+    const bool was_there = e != nullptr;
+    r.end_for_operator(client_id);
+    if (!was_there) done();
+  });
 }
 
 void end_user_session(node_context& n, const std::string& client_id, const std::string& user,

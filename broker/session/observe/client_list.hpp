@@ -32,7 +32,9 @@ void list_connected_clients(node_context& n, std::vector<std::string> users, siz
 void list_subscriptions(node_context& n, const std::string& client_id,
                         std::function<void(std::vector<operate::subscription_facts>)> done);
 // Ends the client's session and its connection. The node publishes its will.
-void end_client_session(node_context& n, const std::string& client_id);
+// `done` is called once the session has ended, or if there is none.
+void end_client_session(
+    node_context& n, const std::string& client_id, std::function<void()> done = [] {});
 // The same if the session belongs to the user. `done` gets whether it did, once the session has
 // ended.
 void end_user_session(node_context& n, const std::string& client_id, const std::string& user,

@@ -4,6 +4,7 @@ import contextlib
 import json
 import os
 import subprocess
+from concurrent.futures import ThreadPoolExecutor, wait
 from pathlib import Path
 
 import pytest
@@ -219,3 +220,20 @@ def test_a_stalled_disk_is_reported_and_pings_pass(deploy, hook, stalled_disk):
     for device in devices:
         assert_acknowledged(device)
     wait_until(lambda: not node.api.troubles(), what="the end of the stall")
+
+
+@deployments(DISK)
+@pytest.mark.parametrize("path", ["clients/gone/session", "shares/g?filter=queued"])
+def test_a_deletion_is_confirmed_only_when_it_is_on_the_disk(deploy, stalled_disk, path):
+    node = deploy.single()
+    client = persistent(node, "gone")
+    client.subscribe("$share/g/queued", 1)
+    client.go_offline()
+    with ThreadPoolExecutor(1) as pool:
+        with stalled_disk():
+            call = pool.submit(node.api.call, "DELETE", f"/api/v1/{path}")
+            assert not wait([call], 0.5).done, call.result()
+        assert call.result()[0] == 200
+    node.kill9()
+    node.start()
+    assert node.api.get("/api/v1/clients/gone")[0] == 404
