@@ -131,3 +131,43 @@ def test_a_hung_worker_does_not_stop_a_hash_group(deploy: Deployment) -> None:
     taken = 1000 - 900 - len(stuck)
     assert work(healthy, len(late) - taken) == late[taken:]
     assert work(hung, 1000) == stuck + of(stuck[0], 1, 900) + late[:taken]
+
+
+@deployments(POSTGRESQL)
+@pytest.mark.parametrize("unsubscribes", [False, True])
+def test_the_sweep_locks_a_worker_and_its_group_in_the_order_of_an_append(
+    deploy: Deployment, unsubscribes: bool
+) -> None:
+    node, database = deploy.single(), deploy.database
+    assert database
+    workers = [worker(node, f"old{n}") for n in range(8)]
+    group = database.sql("SELECT id FROM dunlin.session WHERE client_id IS NULL")
+    name = database.sql(f"""SELECT encode(client_id, 'escape') FROM dunlin.session
+        WHERE id > '{group}' LIMIT 1""")
+    old = workers.pop(int(name.removeprefix("old")))
+    for other in workers:
+        other.unsubscribe(JOBS)
+    send(node, [0])
+    hold(old, 1)
+    workers[0].subscribe(JOBS, 1)
+    if unsubscribes:
+        old.unsubscribe(JOBS)
+    old.go_offline()
+    row = f"FROM dunlin.session WHERE client_id = '{name}'"
+    await_equal(lambda: database.sql(f"SELECT node IS NULL {row}"), "t")
+
+    waiting = """SELECT count(*) FROM pg_stat_activity WHERE datname = current_database()
+        AND wait_event_type = 'Lock' AND query LIKE '%sweep%'"""
+    with database.server.psql(database.name) as append:
+
+        def ask(statement: str) -> str:
+            print(statement, file=append.stdin, flush=True)
+            return append.stdout.readline().strip()
+
+        assert ask(f"BEGIN; SELECT 1 FROM dunlin.session WHERE id = '{group}' FOR UPDATE;") == "1"
+        database.sql(f"""UPDATE dunlin.session SET expires = now(), due = now()
+            WHERE client_id = '{name}'""")
+        await_equal(lambda: database.sql(waiting), "1")
+        assert ask(f"SELECT count(*) FROM (SELECT {row} FOR UPDATE SKIP LOCKED) s;") == "1"
+    assert work(workers[0], 1) == [0]
+    await_equal(lambda: database.sql(f"SELECT count(*) {row}"), "0")

@@ -1,5 +1,6 @@
 // 10_nodes.sql, 20_sessions.sql and 24_subscriptions.sql
 #include <algorithm>
+#include <functional>
 
 #include "broker/mqtt/topic.hpp"
 #include "tests/fakes/database/tables.hpp"
@@ -293,6 +294,22 @@ std::vector<int32_t> tables::release(int32_t n, const std::vector<inbox::release
   return {waiting.begin(), waiting.end()};
 }
 
+// As groups_of() in the SQL.
+bool tables::has_groups(const session& s) const {
+  using kind = subscription::kind;
+  const auto is_group = [](const auto& i) { return i.second.is == kind::group; };
+  const auto is_membership = [&s](const auto& i) {
+    return i.second.queue == s.queue && i.second.is == kind::member;
+  };
+  const auto is_taken = [&s](const auto& i) {
+    return i.second.origin && i.first > s.at.acked && (s.node != 0 || i.first <= s.at.sent);
+  };
+  return std::ranges::any_of(subscriptions_, is_group) &&
+         (std::ranges::any_of(subscriptions_, is_membership) ||
+          ((s.flags & inbox::has_left_group) != 0 &&
+           std::ranges::any_of(chunks_of(s.queue), is_taken)));
+}
+
 inbox::sweep_result tables::sweep(int32_t n) {
   const auto is_gone = [&](int32_t node) {
     return is_expelled(node) && expelled_at_.at(node) + will_grace_ms <= now_ms_;
@@ -303,6 +320,9 @@ inbox::sweep_result tables::sweep(int32_t n) {
                             (s.will.empty() ? s.expires.value_or(0) : s.will_due) <= now_ms_))
       due.push_back(id);
   inbox::sweep_result result;
+  const auto is_member = [this](const key& id) { return has_groups(sessions_.at(id)); };
+  result.more = std::ranges::any_of(due, is_member);  // they get a call of their own
+  if (result.more) std::erase_if(due, std::not_fn(is_member));
   for (const key& id : due) {
     session& s = sessions_.at(id);
     orphaned(s);
@@ -314,7 +334,7 @@ inbox::sweep_result tables::sweep(int32_t n) {
     s.claim = ++claims_;
     result.claimed.push_back({id, s.queue, s.claim});
   }
-  std::erase_if(mail_, [&](const auto& i) { return is_gone(i.second.node); });
+  if (!result.more) std::erase_if(mail_, [&](const auto& i) { return is_gone(i.second.node); });
   return result;
 }
 

@@ -153,6 +153,7 @@ class tables {
   void give_back(session& s, bool ends, const std::optional<key>& only_group = {});
   void return_unsent(const inbox::subscription_change& c, const key& group);
   void free_finished(session& s, const std::vector<inbox::position_range>& ranges);
+  bool has_groups(const session& s) const;
   void drop_group_if_unused(const key& id);
   void drop_queue(session& s);
   void disconnected(session& s) const;

@@ -157,14 +157,35 @@ BEGIN
   DELETE FROM session WHERE id = g;
 END $$;
 
--- A claim or release may change the groups of its sessions, which append() and take() lock by id
--- among the sessions. Locking a group after its member would deadlock with them.
+-- The groups that a session has left while it had their messages. An offline session has returned
+-- those that it never sent.
+CREATE FUNCTION left_groups(s session) RETURNS uuid[] LANGUAGE plpgsql AS $$
+BEGIN
+  IF EXISTS (SELECT FROM failed_session WHERE id = s.id) THEN RETURN '{}'; END IF;
+  RETURN ARRAY(SELECT DISTINCT origin FROM chunk WHERE queue = s.queue AND last > s.acked
+                 AND last <= CASE WHEN s.node IS NULL THEN s.sent ELSE s.next END AND origin IS NOT NULL);
+EXCEPTION WHEN OTHERS THEN  -- give_back() meets the same error, and its caller handles it
+  IF NOT is_data_error(SQLSTATE) THEN RAISE; END IF;
+  RETURN '{}';
+END $$;
+
+-- The groups that the end of a session or of its connection may change.
+CREATE FUNCTION groups_of(s session) RETURNS uuid[] LANGUAGE plpgsql AS $$
+BEGIN
+  RETURN ARRAY(SELECT key FROM subscription WHERE queue = s.queue AND options & option_member() <> 0)
+    || CASE WHEN s.flags & flag_has_left_group() <> 0 THEN left_groups(s) END;
+END $$;
+
+-- A claim, release or sweep may change the groups of its sessions, which append() and take() lock
+-- by id among the sessions. Locking a group after its member would deadlock with them. This repeats
+-- groups_of(), because a call for each session would slow a reconnect storm.
 CREATE FUNCTION lock_with_groups(ids uuid[]) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE groups uuid[];
 BEGIN
   IF NOT EXISTS (SELECT FROM subscription WHERE options & option_group() <> 0) THEN RETURN; END IF;
   groups := ARRAY(SELECT unnest(ARRAY(SELECT b.key FROM subscription b
-                                      WHERE b.queue = s.queue AND b.options & option_member() <> 0))
+                                      WHERE b.queue = s.queue AND b.options & option_member() <> 0)
+                                || CASE WHEN s.flags & flag_has_left_group() <> 0 THEN left_groups(s) END)
                   FROM session s WHERE s.id = ANY(ids));
   IF cardinality(groups) > 0 THEN
     PERFORM FROM session WHERE id = ANY(ids || groups) ORDER BY id FOR UPDATE;
@@ -459,6 +480,9 @@ END $$;
 
 -- Ends expired sessions, and takes those of nodes that were expelled `grace_s` ago offline. Claims
 -- the ones with a due will. Returns how many it has looked at, then id, queue and number of each claim.
+--
+-- Members of groups get a call of their own, which waits for its locks in the lock order, and ends
+-- early because publishers wait for the groups. Any other call waits for no session.
 CREATE FUNCTION sweep(n int, grace_s int, most int) RETURNS bytea
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off
 SET plan_cache_mode = force_generic_plan AS $$
@@ -466,17 +490,30 @@ DECLARE
   gone int[] := ARRAY(SELECT id FROM node WHERE expelled_at <= now() - grace_s * interval '1 s');
   s session; number bigint; looked int := 0; result bytea := '';
   failed uuid[] := ARRAY(SELECT id FROM failed_session WHERE sweep_after > now());
+  has_groups bool := EXISTS (SELECT FROM subscription WHERE options & option_group() <> 0);
+  members uuid[] := '{}';
 BEGIN
+  IF has_groups THEN
+    members := ARRAY(SELECT (c.t).id FROM (
+        (SELECT t FROM session t WHERE node = ANY(gone) AND id <> ALL(failed) LIMIT most)
+        UNION ALL (SELECT t FROM session t WHERE due <= now() AND id <> ALL(failed) LIMIT most)) c
+      WHERE groups_of(c.t) <> '{}');
+  END IF;
+  IF members <> '{}' THEN PERFORM lock_with_groups(members); END IF;
   FOR s IN
-    SELECT * FROM (SELECT * FROM session WHERE node = ANY(gone) AND id <> ALL(failed)
+    SELECT * FROM (SELECT * FROM session WHERE id = ANY(members)
+                     AND coalesce(node = ANY(gone) OR due <= now(), false) FOR UPDATE SKIP LOCKED) m
+    UNION ALL
+    SELECT * FROM (SELECT * FROM session WHERE members = '{}' AND node = ANY(gone) AND id <> ALL(failed)
                    LIMIT most FOR UPDATE SKIP LOCKED) a
     UNION ALL
-    SELECT * FROM (SELECT * FROM session WHERE due <= now() AND id <> ALL(failed)
+    SELECT * FROM (SELECT * FROM session WHERE members = '{}' AND due <= now() AND id <> ALL(failed)
                    LIMIT most FOR UPDATE SKIP LOCKED) b
   LOOP
     IF looked > 0 AND is_out_of_time() THEN looked := most; EXIT; END IF;
     looked := looked + 1;
     BEGIN
+      CONTINUE WHEN has_groups AND members = '{}' AND groups_of(s) <> '{}';
       IF s.node IS NOT NULL THEN s := orphaned(s); END IF;
       IF s.will IS NULL OR s.will_due > now() THEN PERFORM park(s); CONTINUE; END IF;
       number := nextval('claim_number');
@@ -490,6 +527,7 @@ BEGIN
       UPDATE failed_session SET sweep_after = now() + interval '10 s' WHERE id = s.id;
     END;
   END LOOP;
+  IF members <> '{}' THEN RETURN int4send(most) || result; END IF;
   IF sweep_dropped_queues() THEN looked := most; END IF;
   PERFORM sweep_failed_sessions();
   PERFORM sweep_bodies(most);
@@ -505,6 +543,8 @@ BEGIN
 END $$;
 
 COMMENT ON FUNCTION give_back IS 'inherits';
+COMMENT ON FUNCTION left_groups IS 'inherits';
+COMMENT ON FUNCTION groups_of IS 'inherits';
 COMMENT ON FUNCTION lock_with_groups IS 'inherits';
 COMMENT ON FUNCTION drop_queue IS 'inherits';
 COMMENT ON FUNCTION disconnected IS 'inherits';

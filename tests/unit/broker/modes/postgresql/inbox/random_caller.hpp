@@ -211,7 +211,7 @@ class random_caller {
     if (grace_runs_) pass();  // the one interval that is short
     sweep_result r = ask<sweep_result>(&shared_store::sweep);
     std::ranges::sort(r.claimed, {}, &grant::id);
-    std::string line = "sweep";
+    std::string line = r.more ? "sweep of members" : "sweep";
     for (const grant& g : r.claimed) line += " will " + give_up(g);
     return line;
   }
