@@ -5,10 +5,14 @@ import pytest
 from kit.deployment import DISK, POSTGRESQL, Deployment, deployments
 from kit.node import await_equal, merge
 from kit.wire import ack
-from kit.workers import JOBS, SOON, connect, hold, send, work, worker
+from kit.workers import JOBS, SOON, connect, hold, holdings, send, work, worker
 
 pytestmark = pytest.mark.dunlin
 IN_GROUPS = "SELECT sum(messages) FROM dunlin.session WHERE client_id IS NULL"
+
+
+def by_key(numbers: list[int], keys: int) -> list[int]:
+    return sorted(numbers, key=lambda n: n % keys)
 
 
 @pytest.mark.parametrize("persistent, unsubscribes", [(False, True), (True, False), (True, True)])
@@ -122,8 +126,9 @@ def test_a_hung_worker_does_not_stop_a_hash_group(deploy: Deployment) -> None:
     assert work(healthy, 50) == of(served[0], 1, 50)
 
     # At the bound, its keys wait until it has made no progress for 30 s.
-    late = of(stuck[0], 901, 200) + of(served[0], 51, 50)
-    send(node, late, keys)
+    late = of(stuck[0], 901, 200)
+    send(node, late + of(served[0], 51, 50), keys)
+    assert work(healthy, 50) == of(served[0], 51, 50)
     await_equal(held, 1000)
     database.sql(
         "UPDATE dunlin.session SET acked_at = now() - interval '31 s' WHERE client_id = 'hung'"
@@ -131,6 +136,32 @@ def test_a_hung_worker_does_not_stop_a_hash_group(deploy: Deployment) -> None:
     taken = 1000 - 900 - len(stuck)
     assert work(healthy, len(late) - taken) == late[taken:]
     assert work(hung, 1000) == stuck + of(stuck[0], 1, 900) + late[:taken]
+
+
+@pytest.mark.parametrize("leaves", [False, True])
+def test_a_slow_worker_does_not_starve_a_hash_group(deploy: Deployment, leaves: bool) -> None:
+    # With PostgreSQL, a member gets at most 1,000 messages, and the others stay in the group.
+    limits = {"queue_messages_max": 2000, "inflight_max": 10, "back_pressure": "none"}
+    group = {"group": "g", "strategy": "hash_topic", "queue_messages_max": 100_000}
+    config = {"limits": limits, "topics": {"shared_groups": [group]}}
+    if deploy.kind == DISK:  # there, each member has its own queue
+        config = {"topics": {"shared_strategy": "hash_topic"}}
+    near, far = deploy.pair(config)
+    keys, total = 20, 12_000
+    slow, fast = worker(far, "slow", persistent=not leaves), worker(near, "fast")
+    send(near, range(keys), keys)
+    await_equal(lambda: sum(held for held, _ in holdings(near).values()), keys)
+    served = work(fast, int(holdings(near)["fast"][0]))
+    assert 0 < len(served) < keys
+
+    send(near, range(keys, total), keys)
+    of_fast = [n for n in range(keys, total) if n % keys in served]
+    of_slow = [n for n in range(total) if n % keys not in served]
+    assert by_key(work(fast, len(of_fast)), keys) == by_key(of_fast, keys)
+    if leaves:
+        slow.disconnect()
+    rest = work(fast if leaves else slow, len(of_slow))
+    assert by_key(rest, keys) == by_key(of_slow, keys)
 
 
 @deployments(POSTGRESQL)

@@ -101,6 +101,7 @@ BEGIN
   END IF;
   g.messages := g.messages + moved; g.bytes := g.bytes + size;
   PERFORM write_queue(g);
+  IF g.scanned IS NOT NULL THEN UPDATE session SET scanned = NULL WHERE id = group_id; END IF;
   PERFORM move_chunks(from_queue, lasts, g.queue, base, NULL, NULL);
   RETURN true;
 END $$;
@@ -131,70 +132,8 @@ BEGIN
     IS NOT NULL;
 END $$;
 
--- Moves the first messages of a locked group to the connected members that their affinities select,
--- by rendezvous hashing. To keep the order it stops at one whose member has dealt_max() queued.
--- `share` is the end of pack_member(). Returns how many it has moved.
---
--- With a hash strategy, one member must not stop the others. While another one has less than
--- dealt_max(), a member is filled to `slow_messages_max`, and to twice the bytes. At that bound, a
--- member that has acknowledged nothing for 30 s counts as absent, and its keys move. The time before
--- it had more than a window does not count: it may have been idle or offline.
---
--- broker/routing/shared_groups.cpp selects the same member for QoS 0.
-CREATE FUNCTION deal(group_id uuid, locked uuid[], share bytea, messages_max bigint, bytes_max bigint,
-                     slow_messages_max bigint, window_max bigint)
-RETURNS int LANGUAGE plpgsql AS $$
-DECLARE g session; m record; dealt int := 0; dealt_bytes bigint := 0; through bigint := 0;
-BEGIN
-  SELECT * INTO g FROM session WHERE id = group_id;
-  FOR m IN
-    WITH member AS MATERIALIZED (
-      SELECT s.id, s.queue, s.next, s.node, s.claim, s.messages, s.bytes, s.client_hash,
-          count(*) FILTER (WHERE s.messages < messages_max AND s.bytes < bytes_max) OVER ()
-            > (s.messages < messages_max AND s.bytes < bytes_max)::int AS another_waits,
-          (s.messages >= slow_messages_max OR s.bytes >= 2 * bytes_max)
-            AND coalesce(s.acked_at < now() - interval '30 s', true) AS is_hung,
-          substr(int4send(((b.options & option_qos()) << 8) | ((b.options >> 3) & 1)), 3)
-            || int4send(b.identifier) || share AS options
-        FROM subscription b JOIN session s ON s.id = ANY(ARRAY[b.session])
-          JOIN node o ON o.id = s.node
-        WHERE b.key = group_id AND NOT o.expelled AND s.expires IS NULL
-          AND array_position(locked, b.session) IS NOT NULL),
-    chosen AS (
-      SELECT k.last, k.size, t.*,
-          t.messages + row_number() OVER w > CASE WHEN t.gets_more THEN slow_messages_max ELSE messages_max END
-          OR t.bytes + sum(k.size) OVER w - k.size >= CASE WHEN t.gets_more THEN 2 ELSE 1 END * bytes_max
-          AS is_full
-        FROM (SELECT last, size, affinity, affinity IS DISTINCT FROM -1 AS is_hashed FROM chunk
-              WHERE queue = g.queue AND last > g.acked ORDER BY last LIMIT 2000) k,
-          LATERAL (SELECT x.*, x.another_waits AND k.is_hashed AS gets_more FROM member x
-            ORDER BY x.is_hung AND k.is_hashed, CASE WHEN k.affinity = -1 THEN x.claim
-            WHEN k.affinity IS NULL THEN uuid_hash_extended(x.id, k.last)
-            ELSE ((k.affinity # x.client_hash) & 2147483647) * ((x.client_hash >> 32) & 2147483647)
-              % 2147483647 END LIMIT 1) t
-        WINDOW w AS (PARTITION BY t.id ORDER BY k.last))
-    SELECT id, queue, next, node, options, array_agg(last ORDER BY last) AS lasts,
-        count(*) AS count, sum(size) AS size
-      FROM chosen
-      WHERE last < (SELECT coalesce(min(last), g.next + 1) FROM chosen WHERE is_full)
-      GROUP BY id, queue, next, node, options
-  LOOP
-    PERFORM move_chunks(g.queue, m.lasts, m.queue, m.next, group_id, m.options);
-    UPDATE session SET next = next + m.count, messages = messages + m.count, bytes = bytes + m.size,
-        acked_at = CASE WHEN messages <= window_max THEN now() ELSE acked_at END
-      WHERE id = m.id;
-    INSERT INTO mail(node, kind, numbers, lasts)
-      VALUES (m.node, ascii('w'), ARRAY[m.queue], ARRAY[m.next + m.count]);
-    dealt := dealt + m.count; dealt_bytes := dealt_bytes + m.size;
-    through := greatest(through, m.lasts[m.count]);
-  END LOOP;
-  UPDATE session SET acked = through, sent = through, messages = messages - dealt,
-    bytes = bytes - dealt_bytes WHERE id = group_id AND dealt > 0;
-  RETURN dealt;
-END $$;
-
 -- Moves messages from groups into the queues of members. Returns for each: how many, `next`, and
--- whether deal() has moved any instead.
+-- whether deal() has made progress instead (99_e_hash_groups.sql).
 CREATE FUNCTION take(n int, groups uuid[], members uuid[], claims bigint[], counts int[],
                      member_options bytea[], messages_max bigint, window_max bigint, bytes_max bigint,
                      drops_oldest bool, total_bytes_max bigint) RETURNS bytea
@@ -223,7 +162,7 @@ BEGIN
       dealt := 0;
       IF c.group_id = ANY(dealing) THEN
         dealt := deal(c.group_id, locked, substr(c.options, 7), most.messages, most.bytes,
-                      greatest(most.messages, slow_member_max(messages_max)), window_max);
+                      greatest(most.messages, slow_member_max(messages_max)), window_max)::int;
       END IF;
       result := result || int4send(0) || (SELECT int8send(next) FROM session WHERE id = c.member)
         || int4send(dealt);
