@@ -4,7 +4,7 @@ import {get, has} from './api.js';
 import {charts} from './chart.js';
 import {el, facts, fill, no_response, table, text} from './dom.js';
 import {bytes, count, duration, number, rate} from './format.js';
-import {client_link} from './links.js';
+import {receiver_link} from './links.js';
 import {node_table} from './nodes.js';
 import {accumulates, queue_link} from './queues.js';
 import {rule_link} from './rules.js';
@@ -79,7 +79,7 @@ function draw_slow(place, {subscribers = [], notHeard}) {
   const all = subscribers.filter((s) => s.slow || s.dropped);
   fill(place, all.length > 0 && [el('h2', 'Slow subscribers and dropped messages'), no_response('Clients', notHeard),
     table('', ['Client', 'Dropped', 'Queued', 'Lagging for'], all.map((s) => [
-      client_link(s.clientId), number(s.dropped), count(s.queuedMessages ?? 0, 'message'),
+      receiver_link(s.clientId, s.isGroup), number(s.dropped), count(s.queuedMessages ?? 0, 'message'),
       s.behindMs ? duration(s.behindMs / 1000) : '–']))]);
 }
 

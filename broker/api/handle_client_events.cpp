@@ -62,8 +62,8 @@ void add_stored_drops(const operate::stored_client& c, ClientEvents& to) {
 void with_drops(const std::shared_ptr<const client_provider>& p, const request& r, ClientEvents all,
                 const std::function<void(ClientEvents)>& then) {
   const std::string& id = r.parameters.at("id");
-  if (p->stored_client && !r.from_node)
-    return p->stored_client(id, [all, then](const auto& row) mutable {
+  if (p->stored_receiver && !r.from_node)
+    return p->stored_receiver(id, [all, then](const auto& row) mutable {
       if (!row.ok()) all.add_not_heard("(database)");
       if (row.ok() && *row) add_stored_drops(**row, all);
       then(std::move(all));

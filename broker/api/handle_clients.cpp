@@ -25,6 +25,7 @@ void fill(const operate::slow_subscriber& from, SlowSubscriber& to) {
   to.set_held(static_cast<double>(from.held));
   to.set_dropped(static_cast<double>(from.dropped));
   to.set_slow(from.slow);
+  to.set_is_group(from.is_group);
 }
 
 constexpr std::pair<const char*, operate::rank> ranks[] = {

@@ -168,10 +168,11 @@ struct client_provider : virtual cluster_provider {
       end_user_session;
   // Publishes a message as an inbound rule does.
   std::function<void(operate::publication, std::function<void(operate::published)>)> publish;
-  // These three are null unless store.sessions is postgresql.
-  std::function<void(const std::string& id,
+  // These are null unless store.sessions is postgresql. `stored_receiver` also finds a shared
+  // subscription, by "$share/name/filter".
+  std::function<void(const std::string&id,
                      std::function<void(absl::StatusOr<std::optional<operate::stored_client>>)>)>
-      stored_client;
+      stored_client, stored_receiver;
   std::function<void(const operate::client_query&, const std::string& place,
                      std::function<void(absl::StatusOr<operate::offline_page>)>)>
       offline_clients;

@@ -154,8 +154,11 @@ absl::Status read_json_listing(const std::string& text, client_ids& to) {
     return add_all(all.commands(), all.next().empty());
   if (api::Clients all; !api::from_answer(text, all) && !all.clients().empty())
     return add_all(all.clients(), all.next().empty() && all.not_heard().empty());
-  if (api::SlowSubscribers all; !api::from_answer(text, all) && !all.subscribers().empty())
-    return add_all(all.subscribers(), all.not_heard().empty());
+  if (api::SlowSubscribers all; !api::from_answer(text, all) && !all.subscribers().empty()) {
+    std::vector<api::SlowSubscriber> clients(all.subscribers().begin(), all.subscribers().end());
+    std::erase_if(clients, [](const api::SlowSubscriber& s) { return s.is_group(); });
+    return add_all(clients, all.not_heard().empty());
+  }
   if (catalog::Devices all; !api::from_answer(text, all) && !all.devices().empty())
     return add_all(all.devices(), all.next().empty());
   return client_file_error(1,

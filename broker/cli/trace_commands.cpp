@@ -115,7 +115,10 @@ int show_slow(const node_command& c, const std::string& by, uint32_t most) {
   std::vector<row> rows{{"client", "address", "unsent", "queued", "in flight", "latency",
                          "behind for", "held", "dropped", "slow", "node"}};
   for (const auto& s : all.subscribers())
-    rows.push_back({printable(s.client_id()), s.address().empty() ? "offline" : s.address(),
+    rows.push_back({printable(s.client_id()),
+                    s.is_group()          ? "-"
+                    : s.address().empty() ? "offline"
+                                          : s.address(),
                     bytes(s.unsent_bytes()),
                     number(s.queued_messages()) + " (" + bytes(s.queued_bytes()) + ")",
                     number(s.in_flight()), number(s.latency_ms()) + " ms",

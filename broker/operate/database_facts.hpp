@@ -46,6 +46,7 @@ struct stored_drops {
 struct stored_client : client_facts {
   int64_t queue = 0;  // another one after the session has ended
   stored_drops overflowed = {}, expired = {};
+  bool is_group = false;  // then `client_id` is "$share/name/filter"
 };
 
 // Its places are opaque bytes; the empty one is the beginning.

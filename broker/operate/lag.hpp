@@ -36,6 +36,7 @@ struct slow_subscriber {
   bool slow = false;
   backlog_facts backlog = {};
   bool has_owner = true;  // else it is only in the database
+  bool is_group = false;  // then `client_id` is "$share/name/filter"
 };
 
 enum class rank { bytes, messages, latency, behind, held, dropped };

@@ -1,9 +1,13 @@
 """Workers behind a shared subscription that leave, restart or hang."""
 
+from urllib.parse import quote
+
 import pytest
 
 from kit.deployment import DISK, POSTGRESQL, Deployment, deployments
 from kit.node import await_equal, merge
+from kit.operator import dunlin
+from kit.postgresql_nodes import get
 from kit.wire import ack
 from kit.workers import JOBS, SOON, connect, hold, holdings, send, work, worker
 
@@ -202,3 +206,27 @@ def test_the_sweep_locks_a_worker_and_its_group_in_the_order_of_an_append(
         assert ask(f"SELECT count(*) FROM (SELECT {row} FOR UPDATE SKIP LOCKED) s;") == "1"
     assert work(workers[0], 1) == [0]
     await_equal(lambda: database.sql(f"SELECT count(*) {row}"), "0")
+
+
+@deployments(POSTGRESQL)
+def test_the_drops_of_a_group_are_named(deploy: Deployment) -> None:
+    group = {"group": "g", "queue_messages_max": 5}
+    near, far = deploy.pair({"topics": {"shared_groups": [group]}})
+    worker(far, "away").go_offline()
+    send(near, range(8))
+
+    def worst() -> list[tuple]:
+        found = get(far, "slow-subscribers", by="dropped")["subscribers"]
+        return [(s["clientId"], s["isGroup"], s["dropped"]) for s in found]
+
+    def events() -> list[tuple]:
+        found = get(far, f"clients/{quote(JOBS, safe='')}/events")["events"]
+        return [(e["what"], e["reason"], e["count"]) for e in found]
+
+    await_equal(worst, [(JOBS, True, 3)])
+    assert JOBS in dunlin(far, "slow", "--by", "dropped")[1]
+    assert events() == [("messages_dropped", "queue_full", 3)]
+    assert any("messages_dropped" in line and JOBS in line for line in near.log().splitlines())
+
+    assert far.api.call("DELETE", "/api/v1/clients/away/session")[0] == 200
+    await_equal(lambda: "share_queue_ended" in near.log() + far.log(), True)

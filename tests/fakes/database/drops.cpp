@@ -32,11 +32,16 @@ void tables::note_session_end(const session& s) {
   for (const auto& [last, c] : chunks_of(s.queue))
     lost += std::min<uint64_t>(c.count, last - s.at.acked);
   if (lost == 0 && (!s.stored || s.is_group)) return;
-  const char* reason = s.expires.value_or(inbox::never_ms) <= now_ms_ ? "expired"
-                       : s.deleted_queue == s.queue                   ? "deleted"
-                                                                      : "clean_start";
-  ended_.try_emplace(
-      s.queue, inbox::ended_session{s.client_id, reason, lost, now_ms_, s.overflowed, s.expired});
+  std::string name = s.client_id;
+  if (s.is_group)
+    for (const auto& [place, b] : subscriptions_)
+      if (b.queue == s.queue) name = b.filter;
+  const char* reason = s.is_group                                       ? "no_members"
+                       : s.expires.value_or(inbox::never_ms) <= now_ms_ ? "expired"
+                       : s.deleted_queue == s.queue                     ? "deleted"
+                                                                        : "clean_start";
+  ended_.try_emplace(s.queue,
+                     inbox::ended_session{name, reason, lost, now_ms_, s.overflowed, s.expired});
 }
 
 void tables::note_deletion(const key& id) {

@@ -44,6 +44,7 @@ operate::stored_client to_stored_client(const postgresql::row& r) {
   c.drops = {count_in(r[13]), std::string(r[14].bytes()), r[15].int64()};
   c.overflowed = {count_in(r[16]), r[17].int64()};
   c.expired = {count_in(r[18]), r[19].int64()};
+  c.is_group = r[20].boolean();
   return c;
 }
 
@@ -78,6 +79,16 @@ void database_queries::find(const std::string& client_id,
     return absl::OkStatus();
   };
   submit({run, std::move(done)});
+}
+
+void database_queries::find_receiver(const std::string& name,
+                                     reply<std::optional<operate::stored_client>> done) {
+  find_all("find_group_or_session",
+           postgresql::parameters(inbox::group_key(name), postgresql::key_of(name)),
+           [done = std::move(done)](const absl::StatusOr<stored_clients>& all) {
+             if (!all.ok()) return done(all.status());
+             done(all->empty() ? std::nullopt : std::optional(all->front()));
+           });
 }
 
 void database_queries::list(operate::client_query what, std::vector<std::string> filters,

@@ -32,6 +32,8 @@ class database_queries {
   ~database_queries() { stop(); }
 
   void find(const std::string& client_id, reply<std::optional<operate::stored_client>> done);
+  // The same for a client ID or "$share/name/filter".
+  void find_receiver(const std::string& name, reply<std::optional<operate::stored_client>> done);
   // Uses prefix, contains, user and most of the query. With `filters`, lists only their
   // subscribers; without, a topic of the query is a filter that a subscription must overlap with.
   // If the search takes long, the page has what was found by then.
@@ -45,7 +47,7 @@ class database_queries {
   // The queues and drops of these sessions of this node. One that has ended is left out.
   void summarize(const std::vector<std::pair<std::string, operate::backlog_facts>>& connected,
                  reply<stored_clients> done);
-  // Of the offline sessions and those of this node.
+  // Of the groups, the offline sessions and those of this node.
   void most_dropped(size_t most, reply<stored_clients> done);
 
   // Adds the messages of the client's inbox from `front.sequence` on, up to `most` in all.

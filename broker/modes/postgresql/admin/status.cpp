@@ -56,6 +56,9 @@ void database_status::provide(const std::shared_ptr<api::provider>& p) {
   p->stored_client = [this](const std::string& id, auto done) {
     queries_.find(id, std::move(done));
   };
+  p->stored_receiver = [this](const std::string& name, auto done) {
+    queries_.find_receiver(name, std::move(done));
+  };
   p->offline_clients = [this](const auto& what, const auto& from, const auto& done) {
     list_offline(what, from, done);
   };

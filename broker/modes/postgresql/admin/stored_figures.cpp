@@ -125,7 +125,7 @@ class stored_figures : public std::enable_shared_from_this<stored_figures> {
       for (const operate::stored_client& row : rows) {
         if (lists_client(all, row.client_id)) continue;
         if (row.node.empty())
-          all.push_back(to_slow_subscriber(row));
+          all.emplace_back(to_slow_subscriber(row)).is_group = row.is_group;
         else
           connected.push_back(row.client_id);
       }

@@ -17,7 +17,7 @@ constexpr std::string_view purge_prefix = "purged ";  // sql/25_purge.sql
 
 // An event does not own its reason.
 std::string_view lasting_reason(const std::string& reason) {
-  for (const std::string_view known : {"expired", "clean_start", "deleted"})
+  for (const std::string_view known : {"expired", "clean_start", "deleted", "no_members"})
     if (reason == known) return known;
   return {};
 }
@@ -93,6 +93,11 @@ void drops::settled(const settled_drops& result) {
     counters.published.add(s.messages);
     counters.dropped[metrics::drop_reason::session_ended].add(s.messages);
     if (!s.client_id.empty()) record(s);
+    if (s.reason == "no_members")
+      log::warn("share_queue_ended",
+                {{"share", s.client_id},
+                 {"messages", s.messages},
+                 {"hint", "to keep them without members, set filters in topics.shared_groups"}});
     if (s.reason.starts_with(purge_prefix))
       log_purge(from_hex(s.reason.substr(purge_prefix.size())), s.messages);
   }

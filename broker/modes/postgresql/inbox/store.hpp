@@ -346,9 +346,10 @@ struct ended_session {
     uint64_t count = 0;
     int64_t last_at_ms = 0;
   };
-  std::string client_id = {};  // empty: a group, or a purge
-  std::string reason = {};     // expired, clean_start, deleted, or "purged" and the hexadecimal ID
-  uint64_t messages = 0;       // that were in its queue
+  std::string client_id = {};  // or "$share/name/filter"; empty: a purge
+  // expired, clean_start, deleted, no_members, or "purged" and the hexadecimal ID
+  std::string reason = {};
+  uint64_t messages = 0;  // that were in its queue
   int64_t at_ms = 0;
   drops overflowed = {}, expired = {};  // by the database, while it existed
 };

@@ -103,8 +103,8 @@ END $$;
 -- LOCKED would write a WAL record for every row, so it looks at `xmax`, the last transaction that has
 -- locked the row. If that guess is wrong, the call waits for a row, or the node sends one again.
 --
--- Returns the expired and the dropped messages; how many clients have lost some, and of the last one
--- whether it is connected and its ID; the number of crowded queues, and these; the same for the ids of
+-- Returns the expired and the dropped messages; how many clients and groups have lost some, and of the
+-- last one whether it is connected and its name; the number of crowded queues, and these; the same for the ids of
 -- lagging queues (97_back_pressure.sql); the number of
 -- mails, and the node and id of each; the number of queues that lacked room, and each with the number
 -- of messages that it took; the number of skipped queues, and these;
@@ -246,6 +246,7 @@ BEGIN
     dropped := dropped + r.dropped;
     short := short || r.short;
     long_ids := long_ids || r.long_ids;
+    losers := losers + r.losers; loser := coalesce(r.loser, loser);
   END IF;
   IF cardinality(long_ids) > 0 THEN
     SELECT coalesce(string_agg(uuid_send(long_ids[q.at]), ''), '') INTO lagging

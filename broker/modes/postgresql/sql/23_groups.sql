@@ -1,17 +1,19 @@
 -- Shared subscriptions with an inbox of their own (broker/modes/postgresql/inbox/groups.hpp).
 
 -- A part of append(), which has locked the groups. Each message becomes a chunk. `long_ids` are the
--- groups that may be over half full.
+-- groups that may be over half full. `losers` and `loser` are as in the result of append().
 CREATE FUNCTION append_to_groups(ids uuid[], queues bigint[], packs bytea[], expiries bigint[],
                                  affinities bigint[], usual_messages_max bigint, usual_bytes_max bigint,
                                  share_prefixes bytea[], share_messages bigint[], share_bytes bigint[],
                                  rooms queue_room, drops_oldest bool, space_max bigint, counts_spools bool,
-                                 OUT expired bigint, OUT dropped bigint, OUT short bytea, OUT long_ids uuid[])
+                                 OUT expired bigint, OUT dropped bigint, OUT short bytea, OUT long_ids uuid[],
+                                 OUT losers int, OUT loser bytea)
 LANGUAGE plpgsql AS $$
 DECLARE g record; r record; base bigint; took int; s session; is_read bool; m record; is_long bool;
   own int; messages_max bigint; bytes_max bigint; base_max bigint; has_grown bool;
+  dropped_before bigint; name bytea;
 BEGIN
-  expired := 0; dropped := 0; short := '';
+  expired := 0; dropped := 0; short := ''; losers := 0;
   FOR g IN SELECT u.id, u.queue, array_agg(u.pack ORDER BY u.at) AS packs,
       array_agg(u.expires_ms ORDER BY u.at) AS expiries,
       array_agg(u.affinity ORDER BY u.at) AS affinities, count(*) AS count, sum(length(u.pack)) AS size
@@ -40,7 +42,7 @@ BEGIN
         PERFORM raise_bases(ARRAY[g.id], space_max, counts_spools);
       END IF;
     ELSIF EXISTS (SELECT FROM session WHERE id = g.id AND queue = g.queue) THEN
-      took := 0;
+      took := 0; dropped_before := dropped;
       UPDATE session SET base_messages = least(base_messages, base_max, messages),
           base_bytes = least(base_bytes, base_max, bytes)
         WHERE id = g.id AND base_bytes > least(base_max, bytes);
@@ -50,9 +52,7 @@ BEGIN
         messages_max := greatest(messages_max, s.messages);
         bytes_max := greatest(bytes_max, s.bytes);
       END IF;
-      is_read := rooms.offline < bytes_max AND EXISTS (
-        SELECT FROM subscription b JOIN session t ON t.id = ANY(ARRAY[b.session])
-          WHERE b.key = g.id AND t.node + 0 IS NOT NULL);
+      is_read := rooms.offline < bytes_max AND has_connected_member(g.id);
       FOR m IN SELECT * FROM unnest(g.packs, g.expiries, g.affinities) u(pack, expires_ms, affinity) LOOP
         r := append_to_full(s, is_read, 1, m.pack, length(m.pack), NULL, m.expires_ms, messages_max,
                             bytes_max, rooms, drops_oldest, m.affinity);
@@ -63,8 +63,25 @@ BEGIN
       END LOOP;
       PERFORM write_queue(s);  -- once: many updates of a row in a transaction take quadratic time
       short := short || int8send(g.queue) || int4send(took);
+      IF dropped > dropped_before THEN
+        losers := losers + 1;
+        name := substr(name_of(s), 1, 256);
+        loser := int4send(has_connected_member(g.id)::int) || int4send(length(name)) || name;
+      END IF;
     END IF;
   END LOOP;
+END $$;
+
+CREATE FUNCTION has_connected_member(group_id uuid) RETURNS bool LANGUAGE plpgsql AS $$
+BEGIN
+  RETURN EXISTS (SELECT FROM subscription b JOIN session t ON t.id = ANY(ARRAY[b.session])
+                 WHERE b.key = group_id AND t.node + 0 IS NOT NULL);
+END $$;
+
+-- The client ID, or "$share/name/filter".
+CREATE FUNCTION name_of(s session) RETURNS bytea LANGUAGE plpgsql AS $$
+BEGIN
+  RETURN coalesce(s.client_id, (SELECT filter FROM subscription WHERE queue = s.queue LIMIT 1), '');
 END $$;
 
 -- The index of a group in queue_limits::groups. NULL: it has the capacity of a session.
@@ -258,6 +275,8 @@ BEGIN
   RETURN int8send(held - s.messages);
 END $$;
 
+COMMENT ON FUNCTION has_connected_member IS 'inherits';
+COMMENT ON FUNCTION name_of IS 'inherits';
 COMMENT ON FUNCTION find_capacity IS 'inherits';
 COMMENT ON FUNCTION is_declared IS 'inherits';
 COMMENT ON FUNCTION note_left_groups IS 'inherits';

@@ -40,7 +40,7 @@ CREATE TYPE session_summary AS (
   place bytea, client_id bytea, user_name bytea, expiry_s bigint, subscriptions bigint,
   messages bigint, bytes bigint, in_flight bigint, filters bytea[], options int[], identifiers int[],
   queue bigint, owner text, dropped bigint, drop_reason text, dropped_ms bigint, overflowed bigint,
-  overflowed_ms bigint, expired bigint, expired_ms bigint);
+  overflowed_ms bigint, expired bigint, expired_ms bigint, is_group bool);
 
 -- With the subscriptions that have one of the keys, or with NULL all. Expired messages are left out
 -- of the counts as far as they are in the first `chunks_max` chunks. Only the owner of a connected
@@ -51,7 +51,8 @@ DECLARE
   r session_summary; expired record; passed record; now_ms bigint := unix_ms(now());
   sent bigint := greatest(s.acked, coalesce(owner_sent, CASE WHEN s.flags & flag_sent_is_estimate() = 0 THEN s.sent END));
 BEGIN
-  r.client_id := s.client_id; r.user_name := s.user_name; r.expiry_s := s.expiry_s;
+  r.client_id := name_of(s); r.is_group := s.client_id IS NULL;
+  r.user_name := s.user_name; r.expiry_s := s.expiry_s;
   r.queue := s.queue;
   IF s.drops_queue = s.queue THEN
     r.dropped := s.dropped; r.drop_reason := s.drop_reason; r.dropped_ms := unix_ms(s.dropped_at);
@@ -101,6 +102,14 @@ BEGIN
   RETURN NEXT r;
 END $$;
 
+-- The same for a name that may be that of a group.
+CREATE FUNCTION find_group_or_session(group_id uuid, session_id uuid) RETURNS SETOF session_summary
+LANGUAGE plpgsql SET enable_seqscan = off AS $$
+BEGIN
+  RETURN QUERY SELECT r.* FROM session s, summarize(s, '{}', 32) r WHERE s.id = group_id;
+  IF NOT FOUND THEN RETURN QUERY SELECT * FROM find_session(session_id); END IF;
+END $$;
+
 -- Of connected sessions, which their owner has sent up to these positions.
 CREATE FUNCTION summarize_connected(ids uuid[], queues bigint[], sents bigint[])
 RETURNS SETOF session_summary LANGUAGE plpgsql SET enable_seqscan = off AS $$
@@ -113,15 +122,15 @@ BEGIN
   END LOOP;
 END $$;
 
--- The sessions with the most drops, among the offline ones and those of node `n`. It looks at the
--- 10,000 rows with the most.
+-- Those with the most drops among the groups, the offline sessions and those of node `n`. It looks at
+-- the 10,000 rows with the most.
 CREATE FUNCTION most_dropped(n int, most int) RETURNS SETOF session_summary
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off AS $$
 DECLARE s session; r session_summary;
 BEGIN
   FOR s IN SELECT * FROM (SELECT * FROM session WHERE dropped > 0 ORDER BY dropped DESC LIMIT 10000) t
-      WHERE t.drops_queue = t.queue AND t.stored AND t.client_id IS NOT NULL
-        AND (t.node = n OR t.node IS NULL AND t.expires > now()) LIMIT most LOOP
+      WHERE t.drops_queue = t.queue AND t.stored
+        AND (t.client_id IS NULL OR t.node = n OR t.node IS NULL AND t.expires > now()) LIMIT most LOOP
     r := summarize(s, '{}', 32);
     r.owner := (SELECT name FROM node WHERE id = s.node);
     RETURN NEXT r;

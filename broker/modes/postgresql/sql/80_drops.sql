@@ -82,9 +82,9 @@ BEGIN
   END IF;
   IF lost <= 0 AND NOT (s.stored AND s.client_id IS NOT NULL) THEN RETURN; END IF;
   IF s.drops_queue IS DISTINCT FROM s.queue THEN s.overflowed := 0; s.expired := 0; END IF;
-  INSERT INTO ended_session VALUES (s.queue, s.client_id,
-      CASE WHEN s.expires <= now() THEN 'expired' WHEN s.deleted_queue = s.queue THEN 'deleted'
-           ELSE 'clean_start' END,
+  INSERT INTO ended_session VALUES (s.queue, name_of(s),
+      CASE WHEN s.client_id IS NULL THEN 'no_members' WHEN s.expires <= now() THEN 'expired'
+           WHEN s.deleted_queue = s.queue THEN 'deleted' ELSE 'clean_start' END,
       now(), greatest(lost, 0), s.overflowed, s.overflowed_at, s.expired, s.expired_at)
     ON CONFLICT DO NOTHING;
 END $$;
