@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "broker/api/gather.hpp"
+#include "broker/config/settings/group_defaults.hpp"
 
 namespace dunlin::api {
 namespace {
@@ -95,8 +96,8 @@ Shares with_settings(const node_provider& p, Shares all) {
     const auto& listed = topics.shared_groups();
     const auto own = std::ranges::find(listed, s.name(), &proto::Topics::SharedGroup::group);
     const bool is_listed = own != listed.end();
-    s.set_strategy(absl::AsciiStrToLower(
-        proto::Topics::Strategy_Name(is_listed ? own->strategy() : topics.shared_strategy())));
+    s.set_strategy(absl::AsciiStrToLower(proto::Topics::Strategy_Name(
+        is_listed ? strategy_of(*own, topics) : topics.shared_strategy())));
     s.set_declared(is_listed && std::ranges::count(own->filters(), s.filter()) > 0);
     rank_members(s);
   }

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "broker/config/check.hpp"
+#include "broker/config/settings/group_defaults.hpp"
 #include "broker/core/topic_pattern.hpp"
 #include "broker/core/topic_rewrite.hpp"
 #include "broker/mqtt/topic.hpp"
@@ -43,9 +44,10 @@ void check_group_queue(const checker& k, const std::string& path, const Topics::
     if (is_set && !has_group_queues(k.config))
       k.fault(path + key, "a shared subscription has no queue of its own in this storage mode",
               "remove the key, or use store.sessions: postgresql, or disk without a cluster");
-  const bool keeps_order = g.strategy() == Topics::STICKY || g.strategy() == Topics::HASH_CLIENT ||
-                           g.strategy() == Topics::HASH_TOPIC;
-  if (keeps_order && g.has_member_messages_max())
+  if (g.has_when_blocked() && g.filters().empty())
+    k.fault(path + ".when_blocked", "has no meaning for a group that is not declared",
+            "remove the key, or declare the group with `filters`");
+  if (keeps_order(g.strategy()) && g.has_member_messages_max())
     k.fault(path + ".member_messages_max",
             "cannot work with sticky or a hash strategy, where no other member may take a message",
             "remove the key, or use strategy: round_robin");
@@ -66,10 +68,10 @@ void check_groups(const checker& k) {
                 "the group \"" + name + "\" already has a strategy in topics.shared_groups." +
                     std::to_string(j),
                 "give each group one entry");
-    if (!groups[i].has_strategy() && usual != Topics::ROUND_ROBIN)
-      k.warn(path, "without `strategy`, the group uses round_robin instead of " +
+    if (!groups[i].has_strategy() && strategy_of(groups[i], k.config.topics()) != usual)
+      k.warn(path, "with member_messages_max, the group uses round_robin instead of " +
                        absl::AsciiStrToLower(Topics::Strategy_Name(usual)) +
-                       " of topics.shared_strategy; set `strategy` to the one that you mean");
+                       " of topics.shared_strategy; set `strategy` to confirm that");
     check_group_filters(k, path, groups[i]);
     check_group_queue(k, path, groups[i]);
   }

@@ -2,6 +2,7 @@
 
 #include "base/crypto.hpp"
 #include "broker/config/http_keys.hpp"
+#include "broker/config/settings/group_defaults.hpp"
 #include "broker/config/value.hpp"
 #include "broker/guard/ban_list.hpp"
 
@@ -113,11 +114,12 @@ topic_settings to_topics(const config& c) {
   t.shared = strategy(from.shared_strategy());
   t.shared_return_after_ms = from.shared_return_after_ms();
   for (const auto& g : from.shared_groups()) {
-    t.shared_groups[g.group()] = strategy(g.strategy());
+    t.shared_groups[g.group()] = strategy(strategy_of(g, from));
     shared_queue_settings queue{{g.filters().begin(), g.filters().end()},
                                 g.member_messages_max(),
                                 g.queue_messages_max(),
-                                g.queue_bytes_max()};
+                                g.queue_bytes_max(),
+                                blocks_publishers(g, c.limits())};
     if (queue != shared_queue_settings{}) t.shared_queues[g.group()] = std::move(queue);
   }
   if (from.rewrite_size() > 0) {

@@ -21,8 +21,11 @@ struct gate_search {
 };
 thread_local gate_search last_gate_search;
 
+// That of its own queue, or of a blocked group of which it is a member.
 bool is_own_gate(session_base& s, const gate_status& g) {
-  return !g.is_rule && g.name == s.client_id();
+  if (g.is_rule) return false;
+  return g.name == s.client_id() ||
+         (g.is_blocked && s.state().subscriptions().contains(std::string_view(g.name)));
 }
 
 size_t hash_of_topic(std::string_view topic) { return std::hash<std::string_view>{}(topic); }

@@ -29,6 +29,7 @@ struct shared_queue_settings {
   uint32_t member_messages_max = 0;
   uint32_t queue_messages_max = 0;
   uint64_t queue_bytes_max = 0;
+  bool blocks = false;  // a full queue of `filters` refuses or holds publishers, and drops nothing
 
   bool declares(std::string_view filter) const {
     return std::ranges::find(filters, filter) != filters.end();

@@ -55,6 +55,22 @@ void group_queue::update_base() {
                members_.is_connected() && pacing_.holds_publishers(true));
 }
 
+bool group_queue::blocks() const {
+  return is_declared() && node_.in_force().topics.queue_of(name_.name.view())->blocks;
+}
+
+void group_queue::update_gate(bool is_paced) {
+  if (!blocks()) return gate_.end();
+  const core::amount own = capacity() - (length() - base_.value());
+  const core::amount shared = space().room(length());
+  gate_.update(
+      {.now_ms = home_.now_ms(),
+       .length = length(),
+       .room = {std::max(own.messages, shared.messages), std::max(own.bytes, shared.bytes)},
+       .removed = members_.sent(),
+       .is_paced = is_paced});
+}
+
 bool group_queue::wants_new_messages(bool gets_them) const {
   const topic_settings& topics = node_.in_force().topics;
   if (is_declared()) return true;
@@ -109,8 +125,9 @@ void group_queue::admit(bool may_wait) {
     };
     if (!fits(most)) backlog_.drop_expired();
     bool is_taken = fits(most);
+    if (!is_taken && may_wait && !one.exceeds(most)) return;
+    is_taken = is_taken || blocks();  // other receivers have the message
     if (!is_taken && !one.exceeds(most)) {
-      if (may_wait) return;
       // A queue that is over its limits already keeps its size.
       const core::amount now = backlog_.waiting();
       const core::amount limit{std::max(now.messages, most.messages),
@@ -184,10 +201,11 @@ void group_queue::run() {
                   .waits_for_members = waits_for_members,
                   .lacks_room = !arrivals_.empty(),
                   .gets_messages = wants_new_messages(false)});
+  update_gate(pacing_.holds_publishers(is_connected));
   backlog_.store_sets_rate(pacing_.sets_rate());
   for (const auto& [pause, cost] : std::exchange(rule_costs_, {})) pacing_.pause(pause, cost);
-  const bool is_busy = pacing_.has_gate() || !arrivals_.empty() || members_.is_busy() ||
-                       (is_connected && length().messages > 0);
+  const bool is_busy = pacing_.has_gate() || gate_.is_listed() || !arrivals_.empty() ||
+                       members_.is_busy() || (is_connected && length().messages > 0);
   if (is_busy && !timer_.armed()) home_.timers().set(timer_, home_.now_ms() + 1);
 }
 

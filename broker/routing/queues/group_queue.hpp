@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "broker/core/queue_room.hpp"
+#include "broker/routing/admission/group_gate.hpp"
 #include "broker/routing/queues/borrowers.hpp"
 #include "broker/routing/queues/group_backlog.hpp"
 #include "broker/routing/queues/group_pacing.hpp"
@@ -58,6 +59,8 @@ class group_queue {
   core::amount capacity() const;
   core::store_space space() const;
   void update_base();
+  bool blocks() const;  // its publishers when it is full, and so drops nothing
+  void update_gate(bool is_paced);
   void admit(bool may_wait);
   void discard_some();
   void count();
@@ -71,6 +74,7 @@ class group_queue {
   group_backlog backlog_{home_, node_, name_, changed_};
   borrowers members_{home_, node_, name_, backlog_};
   group_pacing pacing_{home_, node_, name_, *status_};
+  group_gate gate_{node_.admission, name_.text()};
   core::queue_base base_;
   std::deque<arrival> arrivals_;
   uint64_t arrival_bytes_ = 0;

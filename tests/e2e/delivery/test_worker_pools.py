@@ -23,6 +23,10 @@ def group(**keys):
     return {"topics": {"shared_groups": [{"group": "g"} | keys]}}
 
 
+def dropping(**keys):
+    return group(filters=["t/#"], when_blocked="drop", **keys)
+
+
 def reconfigure(deploy, config):
     for node in deploy.nodes:
         rewrite(node, **config)
@@ -156,19 +160,19 @@ def test_added_workers_help_at_once(deploy, persistent):
 @pytest.mark.parametrize("queue_full", ["drop_new", "drop_oldest"])
 def test_a_group_has_its_own_capacity(deploy, queue_full):
     limits = {"limits": {"queue_messages_max": 100, "queue_full": queue_full}}
-    node = deploy.single(merge(limits, group(filters=["t/#"], queue_messages_max=1000)))
+    node = deploy.single(merge(limits, dropping(queue_messages_max=1000)))
     send(node, range(1005))
     (share,) = shares(node, "list")
     assert (share["queuedMessages"], share["dropped"]) == (1000, 5)
 
-    reconfigure(deploy, group(filters=["t/#"], queue_messages_max=10))
+    reconfigure(deploy, dropping(queue_messages_max=10))
     send(node, [2000])
     kept = list(range(1000)) if queue_full == "drop_new" else [*range(6, 1005), 2000]
     assert work(worker(node, "worker", False), 1000) == kept
 
 
 def test_the_capacity_in_bytes(deploy):
-    config = group(filters=["t/#"], queue_bytes_max="1MiB")
+    config = dropping(queue_bytes_max="1MiB")
     node = deploy.single(merge({"limits": {"queue_bytes_max": "128KiB"}}, config))
     publisher = connect(node, "publisher", False)
     for _ in range(30):
@@ -214,7 +218,14 @@ def test_check_rejects_the_keys_in_a_mode_without_queues(dunlin_bin, tmp_path, m
         assert f"shared_groups.0.{key}: a shared subscription has no queue" in done.stderr
 
 
-@pytest.mark.parametrize("entry, warns", [({}, True), ({"strategy": "round_robin"}, False)])
+@pytest.mark.parametrize(
+    "entry, warns",
+    [
+        ({}, False),
+        ({"member_messages_max": 8}, True),
+        ({"member_messages_max": 8, "strategy": "round_robin"}, False),
+    ],
+)
 def test_check_warns_of_an_entry_that_overrides_the_strategy(dunlin_bin, tmp_path, entry, warns):
     done = check(
         dunlin_bin, tmp_path, merge(group(**entry), {"topics": {"shared_strategy": "sticky"}})

@@ -1,4 +1,5 @@
-// 99_d_backlogs.sql. The count of messages is exact here, and there are no spools and no old nodes.
+// 99_d_backlogs.sql and 99_f_blocked_groups.sql. The count of messages is exact here, and there are
+// no spools and no old nodes.
 #include <algorithm>
 
 #include "broker/core/queue_room.hpp"
@@ -28,11 +29,34 @@ void tables::raise_base(session& s, bool fits, const inbox::queue_limits& l) con
   const core::amount step{l.messages_max / 16, std::min(l.bytes_max, room_.offline) / 16};
   if (l.space_max == 0 || (fits && (!s.growth().exceeds(step) || has_receiver_that_keeps_up(s))))
     return;
+  if (space_for(s, l).takes({0, space_of(s.length())})) s.base = s.length();
+}
+
+core::store_space tables::space_for(const session& s, const inbox::queue_limits& l) const {
   core::store_space space{
       .limit = {core::unlimited.messages, l.space_max},
       .is_for_declared_group = subscriptions_.contains({s.id, inbox::declaring_member.id})};
   for (const auto& [id, other] : sessions_) space.used.bytes += space_of(other.length());
-  if (space.takes({0, space_of(s.length())})) s.base = s.length();
+  return space;
+}
+
+std::vector<inbox::group_room> tables::find_room_of_groups(const std::vector<key>& ids,
+                                                           const inbox::queue_limits& all) const {
+  const queue_room rooms = room_of_queues(all);
+  std::vector<inbox::group_room> found;
+  for (size_t i = 0; i < ids.size(); ++i) {
+    const auto at = sessions_.find(ids[i]);
+    if (at == sessions_.end()) continue;
+    const session& s = at->second;
+    const inbox::queue_limits l = limits_of(s, all);
+    const uint64_t share = has_receiver_that_keeps_up(s) ? rooms.connected : rooms.offline;
+    core::amount room = core::amount{l.messages_max, std::min(l.bytes_max, share)} -
+                        (l.space_max == 0 ? s.length() : s.growth());
+    if (const uint64_t spare = space_for(s, l).room({}).bytes; spare > 0)
+      room = {std::max(room.messages, spare / space_of({1, 0}) + 1), std::max(room.bytes, spare)};
+    found.push_back({i, s.at.next - s.messages, s.length(), room});
+  }
+  return found;
 }
 
 }  // namespace dunlin::fakes

@@ -134,6 +134,11 @@ class database_connection::store final : public inbox::shared_store {
     read(matches, std::move(done),
          [ids, l](tables& t, int32_t) { return t.find_lagging_queues(ids, l); });
   }
+  void find_room_of_groups(std::vector<inbox::key> ids, inbox::queue_limits l,
+                           reply<std::vector<inbox::group_room>> done) override {
+    read(matches, std::move(done),
+         [ids, l](tables& t, int32_t) { return t.find_room_of_groups(ids, l); });
+  }
   void load_delayed(std::vector<int64_t> ids, reply<std::vector<std::string>> done) override {
     read(kept, std::move(done), [ids](tables& t, int32_t) { return t.load_delayed(ids); });
   }

@@ -145,16 +145,17 @@ void tables::append_to_groups(const inbox::append_request& r, inbox::append_resu
       l.bytes_max = std::max(l.bytes_max, group->bytes);
     }
     if (!fits) raise_base(*group, false, l);
+    const bool takes_all = fits || std::ranges::count(l.blocking_groups, group->id) > 0;
     const uint64_t before = group->at.next;
     for (const inbox::queue_change* c : all) {
-      if (fits)
+      if (takes_all)
         push(*group, {1, c->expires_ms, c->pack});
       else
         append_to_full(*group, {.pack = c->pack, .count = 1, .expires_ms = c->expires_ms}, l,
                        result);
     }
     if (fits) raise_base(*group, true, l);
-    if (!fits) result.short_of_room.emplace_back(group->queue, group->at.next - before);
+    if (!takes_all) result.short_of_room.emplace_back(group->queue, group->at.next - before);
   }
 }
 

@@ -14,6 +14,7 @@
 #include <utility>
 #include <vector>
 
+#include "broker/core/queue_room.hpp"
 #include "broker/modes/postgresql/inbox/store.hpp"
 
 namespace dunlin::fakes {
@@ -64,6 +65,8 @@ class tables {
                                                   const inbox::queue_limits& all) const;
   std::vector<inbox::lagging_queue> find_lagging_queues(const std::vector<key>& ids,
                                                         const inbox::queue_limits& l) const;
+  std::vector<inbox::group_room> find_room_of_groups(const std::vector<key>& ids,
+                                                     const inbox::queue_limits& all) const;
   std::vector<std::string> load_delayed(const std::vector<int64_t>& ids) const;
 
   // For tests. An append that may skip rows skips these, as if another transaction held them.
@@ -138,6 +141,7 @@ class tables {
   queue_room room_of_queues(const inbox::queue_limits& l) const;
   bool is_read(const session& s) const;
   bool has_receiver_that_keeps_up(const session& s) const;
+  core::store_space space_for(const session& s, const inbox::queue_limits& l) const;
   void lower_base(session& s, const inbox::queue_limits& l) const;
   // `fits`: what the append has for this queue did.
   void raise_base(session& s, bool fits, const inbox::queue_limits& l) const;

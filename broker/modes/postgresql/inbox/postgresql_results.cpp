@@ -83,6 +83,16 @@ std::vector<lagging_queue> to_lagging_queues(const postgresql::rows& all) {
   return found;
 }
 
+std::vector<group_room> to_group_rooms(const postgresql::rows& all) {
+  std::vector<group_room> found;
+  for (const postgresql::row r : all)
+    found.push_back({.index = static_cast<size_t>(r[0].int32() - 1),
+                     .removed = unsigned_of(r[1]),
+                     .length = {unsigned_of(r[2]), unsigned_of(r[3])},
+                     .room = {unsigned_of(r[4]), unsigned_of(r[5])}});
+  return found;
+}
+
 std::vector<long_queue> to_long_queues(const postgresql::rows& all) {
   std::vector<long_queue> found;
   for (const postgresql::row r : all)

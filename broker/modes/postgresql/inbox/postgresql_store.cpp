@@ -119,6 +119,8 @@ class postgresql_store : public shared_store {
                         reply<std::vector<long_queue>> done) override;
   void find_lagging_queues(std::vector<key> ids, queue_limits l,
                            reply<std::vector<lagging_queue>> done) override;
+  void find_room_of_groups(std::vector<key> ids, queue_limits l,
+                           reply<std::vector<group_room>> done) override;
 
  private:
   postgresql::lane& match_reader() { return db_.reader(0); }
@@ -340,7 +342,8 @@ void postgresql_store::append(std::shared_ptr<const append_request> r, reply<app
                named("incoming_bytes", as_limit(r->limits.incoming_bytes)),
                named("paces", of_progress(&progress::pace)),
                named("space_max", as_limit(r->limits.space_max)),
-               named("counts_spools", r->limits.counts_spools));
+               named("counts_spools", r->limits.counts_spools),
+               named("blocking_groups", column(r->limits.blocking_groups)));
   p.add(capacity_parameters(r->limits));
   db_.messages().write("append", std::move(p), decoded_write(std::move(done), to_append_result));
 }
@@ -468,6 +471,17 @@ void postgresql_store::find_lagging_queues(std::vector<key> ids, queue_limits l,
   p.add(limit_parameters(l)).add(capacity_parameters(l));
   match_reader().read_unconfirmed("find_lagging_queues", std::move(p),
                                   decoded_read(std::move(done), &to_lagging_queues));
+}
+
+void postgresql_store::find_room_of_groups(std::vector<key> ids, queue_limits l,
+                                           reply<std::vector<group_room>> done) {
+  parameters p(named("ids", column(ids)), named("messages_max", as_limit(l.messages_max)),
+               named("bytes_max", as_limit(l.bytes_max)),
+               named("total_bytes_max", as_limit(l.total_bytes_max)),
+               named("space_max", as_limit(l.space_max)), named("counts_spools", l.counts_spools));
+  p.add(capacity_parameters(l));
+  match_reader().read_unconfirmed("find_room_of_groups", std::move(p),
+                                  decoded_read(std::move(done), &to_group_rooms));
 }
 
 }  // namespace

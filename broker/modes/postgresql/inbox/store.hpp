@@ -222,6 +222,8 @@ struct queue_limits {
   // What long queues share (core/queue_room.hpp). 0: all queues have a cap.
   uint64_t space_max = 0;
   bool counts_spools = false;  // toward space_max
+  // An append stores all messages of these groups, whatever their room (group_gates.hpp).
+  std::vector<key> blocking_groups = {};
 
   // `text` is "$share/name/filter".
   core::amount of_group(std::string_view text) const {
@@ -252,6 +254,11 @@ struct lagging_queue {
   core::amount stored = {}, capacity = {};
   bool is_away = false;   // its client, or all its members
   std::string name = {};  // the client ID, or the filter of a group
+};
+struct group_room {
+  size_t index = 0;      // in the request
+  uint64_t removed = 0;  // rises as members take its messages
+  core::amount length = {}, room = {};
 };
 struct append_result {
   struct appended {
@@ -449,6 +456,9 @@ class shared_store {
   // member does, and no slow member blocks it.
   virtual void find_lagging_queues(std::vector<key> ids, queue_limits limits,
                                    reply<std::vector<lagging_queue>> done) = 0;
+  // How much these declared groups can take before they are full.
+  virtual void find_room_of_groups(std::vector<key> ids, queue_limits limits,
+                                   reply<std::vector<group_room>> done) = 0;
 };
 
 }  // namespace dunlin::inbox

@@ -173,6 +173,7 @@ void writer::send_append() {
   request->read_mail = std::exchange(read_mail_, {});
   request->limits = limits();
   request->limits.incoming_bytes = incoming_bytes;
+  if (!request->groups.empty()) request->limits.blocking_groups = group_gates_.ids();
   request->skips_locked =
       request->queues.size() >= skipping_rows_min && may_commit_in_any_order(*request);
   appending_ = true;
@@ -186,6 +187,7 @@ void writer::send_part(std::shared_ptr<const append_request> request, append_res
   auto committed = [this, request, all = std::move(earlier),
                     jobs = std::move(jobs)](append_result result) mutable {
     announce(*request, result);
+    group_gates_.committed(*request);
     const std::vector<int64_t> skipped = std::exchange(result.skipped, {});
     join_outcomes(all, std::move(result));
     if (skipped.empty()) return appended(all, std::move(jobs));
@@ -288,7 +290,9 @@ void writer::flush() {
       break;
     }
   }
-  pressure_.flush(limits());
+  const queue_limits present = limits();
+  pressure_.flush(present);
+  group_gates_.flush(present);
 }
 
 }  // namespace dunlin::inbox

@@ -23,6 +23,7 @@
 #include "broker/modes/postgresql/inbox/back_pressure.hpp"
 #include "broker/modes/postgresql/inbox/coordinator.hpp"
 #include "broker/modes/postgresql/inbox/drops.hpp"
+#include "broker/modes/postgresql/inbox/group_gates.hpp"
 #include "broker/modes/postgresql/inbox/matcher.hpp"
 #include "broker/modes/postgresql/inbox/paced_call.hpp"
 #include "broker/modes/postgresql/inbox/progress_buffer.hpp"
@@ -156,6 +157,7 @@ class writer {
   std::vector<source*> served_;  // by the last append, so those that come meanwhile go first
   std::vector<source*> paging_;  // their lists of receivers are incomplete
   back_pressure pressure_{co_};
+  group_gates group_gates_{co_, pressure_};
   absl::flat_hash_map<const void*, leaving_session> leaving_;
   left_out next_leaves_out_ = left_out::nobody;
   bool is_matching_ = false, pages_are_next_ = false;

@@ -120,7 +120,7 @@ CREATE FUNCTION append(n int, ids uuid[], queues bigint[], counts int[], exempts
                        window_max bigint, bytes_max bigint, drops_oldest bool, grace_ms bigint,
                        total_bytes_max bigint, incoming_bytes bigint, paces bigint[],
                        share_prefixes bytea[], share_messages bigint[], share_bytes bigint[],
-                       space_max bigint, counts_spools bool)
+                       space_max bigint, counts_spools bool, blocking_groups uuid[])
 RETURNS bytea
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET enable_hashjoin = off
 SET enable_mergejoin = off SET plan_cache_mode = force_generic_plan AS $$
@@ -241,7 +241,7 @@ BEGIN
   IF cardinality(group_ids) > 0 THEN
     r := append_to_groups(group_ids, group_queues, group_packs, group_expiries, affinities,
                           messages_max, bytes_max, share_prefixes, share_messages, share_bytes,
-                          rooms, drops_oldest, space_max, counts_spools);
+                          rooms, drops_oldest, space_max, counts_spools, blocking_groups);
     expired := expired + r.expired;
     dropped := dropped + r.dropped;
     short := short || r.short;

@@ -1,16 +1,18 @@
 -- Shared subscriptions with an inbox of their own (broker/modes/postgresql/inbox/groups.hpp).
 
 -- A part of append(), which has locked the groups. Each message becomes a chunk. `long_ids` are the
--- groups that may be over half full. `losers` and `loser` are as in the result of append().
+-- groups that may be over half full. `losers` and `loser` are as in the result of append(). The
+-- `blocking_groups` take every message (99_f_blocked_groups.sql).
 CREATE FUNCTION append_to_groups(ids uuid[], queues bigint[], packs bytea[], expiries bigint[],
                                  affinities bigint[], usual_messages_max bigint, usual_bytes_max bigint,
                                  share_prefixes bytea[], share_messages bigint[], share_bytes bigint[],
                                  rooms queue_room, drops_oldest bool, space_max bigint, counts_spools bool,
+                                 blocking_groups uuid[],
                                  OUT expired bigint, OUT dropped bigint, OUT short bytea, OUT long_ids uuid[],
                                  OUT losers int, OUT loser bytea)
 LANGUAGE plpgsql AS $$
 DECLARE g record; r record; base bigint; took int; s session; is_read bool; m record; is_long bool;
-  own int; messages_max bigint; bytes_max bigint; base_max bigint; has_grown bool;
+  own int; messages_max bigint; bytes_max bigint; base_max bigint; has_grown bool; is_over bool;
   dropped_before bigint; name bytea;
 BEGIN
   expired := 0; dropped := 0; short := ''; losers := 0;
@@ -26,19 +28,21 @@ BEGIN
     UPDATE session SET next = next + g.count, messages = messages + g.count, bytes = bytes + g.size,
         base_messages = least(base_messages, base_max, messages), base_bytes = least(base_bytes, base_max, bytes)
       WHERE id = g.id AND queue = g.queue
-        AND greatest(messages - least(base_messages, base_max), 0) + g.count <= messages_max
-        AND greatest(bytes - least(base_bytes, base_max), 0) + g.size <= least(bytes_max, rooms.offline)
+        AND (g.id = ANY(blocking_groups)
+          OR greatest(messages - least(base_messages, base_max), 0) + g.count <= messages_max
+          AND greatest(bytes - least(base_bytes, base_max), 0) + g.size <= least(bytes_max, rooms.offline))
       RETURNING next - g.count,
         messages - base_messages > messages_max / 2 OR bytes - base_bytes > least(bytes_max, rooms.connected) / 2,
-        messages - base_messages > messages_max / 16 OR bytes - base_bytes > least(bytes_max, rooms.offline) / 16
-      INTO base, is_long, has_grown;
+        messages - base_messages > messages_max / 16 OR bytes - base_bytes > least(bytes_max, rooms.offline) / 16,
+        messages - base_messages > messages_max OR bytes - base_bytes > least(bytes_max, rooms.offline)
+      INTO base, is_long, has_grown, is_over;
     IF is_long IS NOT FALSE THEN long_ids := long_ids || g.id; END IF;
     IF FOUND THEN
       INSERT INTO chunk(queue, last, expires_ms, count, size, messages, affinity)
         SELECT g.queue, base + u.at, u.expires_ms, 1, length(u.pack), u.pack, u.affinity
         FROM unnest(g.packs, g.expiries, g.affinities) WITH ORDINALITY u(pack, expires_ms, affinity, at);
       PERFORM count_bytes(g.size);
-      IF has_grown AND base_max > 0 AND NOT has_member_that_keeps_up(g.id) THEN
+      IF has_grown AND base_max > 0 AND (is_over OR NOT has_member_that_keeps_up(g.id)) THEN
         PERFORM raise_bases(ARRAY[g.id], space_max, counts_spools);
       END IF;
     ELSIF EXISTS (SELECT FROM session WHERE id = g.id AND queue = g.queue) THEN

@@ -18,15 +18,21 @@ BEGIN
     - CASE WHEN counts_spools THEN 0 ELSE (SELECT coalesce(sum(bytes), 0) FROM spool_source) END;
 END $$;
 
+-- What is left of the space for declared groups, whose part is the largest. A node of release 0.8
+-- would drop every message for a long queue.
+CREATE FUNCTION space_left(space_max bigint, used bigint) RETURNS bigint LANGUAGE plpgsql AS $$
+BEGIN
+  IF EXISTS (SELECT FROM node WHERE NOT expelled AND NOT keeps_backlogs) THEN RETURN 0; END IF;
+  RETURN greatest(space_max / 8 * 7 - used, 0);
+END $$;
+
 -- Part of append(), for locked queues that grow while nothing slows their publishers. `space_max` is
--- what all long queues share. A node of release 0.8 would drop every message for a long queue.
+-- what all long queues share.
 CREATE FUNCTION raise_bases(ids uuid[], space_max bigint, counts_spools bool) RETURNS void
 LANGUAGE plpgsql AS $$
 DECLARE used bigint := used_space(counts_spools);
 BEGIN
-  IF used >= space_max / 8 * 7 OR EXISTS (SELECT FROM node WHERE NOT expelled AND NOT keeps_backlogs) THEN
-    RETURN;
-  END IF;
+  IF space_left(space_max, used) = 0 THEN RETURN; END IF;
   UPDATE session SET base_messages = messages, base_bytes = bytes
     WHERE id = ANY(ids) AND (space_of(messages, bytes) < 2 * (space_max / 4 * 3 - used)
                              OR client_id IS NULL AND is_declared(id));
@@ -49,6 +55,7 @@ BEGIN
 END $$;
 
 COMMENT ON FUNCTION space_of IS 'inherits';
+COMMENT ON FUNCTION space_left IS 'inherits';
 COMMENT ON FUNCTION raise_bases IS 'inherits';
 COMMENT ON FUNCTION has_member_that_keeps_up IS 'inherits';
 COMMENT ON FUNCTION end_of_taken IS 'inherits';
