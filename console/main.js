@@ -117,7 +117,7 @@ function ask_for_key(wrong) {
   fill(main, el('form.login', {onsubmit: log_in}, el('h1', 'Log in'),
     el('label', {for: 'key'}, 'Key'), key,
     wrong && el('p.bad', {role: 'alert'}, text(wrong)),
-    el('p.hint', 'The secret of a key in http.keys. It stays in this tab.'),
+    el('p.hint', 'The secret of a key in http.keys, or else what ', el('code', 'dunlin api-key'), ' prints. It stays in this tab.'),
     el('button.first', 'Log in')));
   key.focus();
 }

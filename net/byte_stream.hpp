@@ -17,6 +17,7 @@ class tls_details {
  public:
   virtual ~tls_details() = default;
 
+  virtual bool has_verified_certificate() const { return false; }  // of the client
   // The user name in the client's certificate, where the listener asks for that; else empty.
   virtual std::string certificate_user() const { return {}; }
   // Nothing unless the listener uses the certificate registry and the client has a certificate.

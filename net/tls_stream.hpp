@@ -64,6 +64,10 @@ class tls_stream final : public byte_stream {
   bool emptied() const override { return emptied_; }
   int end() override;
 
+  // After the handshake, which a certificate that fails its check ends.
+  bool has_verified_certificate() const {
+    return session_ && SSL_get0_peer_certificate(ssl()) != nullptr;
+  }
   // The user name in the client's certificate, after the handshake; empty when it has none.
   std::string user_name(tls_options::user_name_from from) const;
   std::optional<peer_certificate> registered_certificate() const {

@@ -52,6 +52,9 @@ class layered_stream final : public byte_stream {
   bool flush() override { return proxy_awaited_ || stream_->flush(); }
   int end() override { return stream_->end(); }
 
+  bool has_verified_certificate() const override {
+    return tls_ && tls_->has_verified_certificate();
+  }
   std::string certificate_user() const override {
     const auto& o = transport_.options();
     return tls_ ? tls_->user_name(o.tls->user_name) : std::string();

@@ -243,7 +243,7 @@ def fetch_openapi(program: Path) -> Json:
         settings = {
             "node": {"reactors": 1},
             "listeners": [{"name": "mqtt", "transport": "unix", "address": f"{folder}/mqtt"}],
-            "http": {"address": address},
+            "http": {"address": address, "keys": []},
         }
         Path(folder, "dunlin.yaml").write_text(json.dumps(settings))
         log = Path(folder, "log")

@@ -53,7 +53,8 @@ verdict authenticate(const mqtt::connect& c, const policy& p, std::string_view c
   }
   if (p.catalog && (c.user_name || c.password)) return {.late = true};
   if (!p.anonymous)
-    return {reason::not_authorized, "access.anonymous is off and no credentials were given"};
+    return {reason::not_authorized,
+            "the client has no login, and access.anonymous does not admit it"};
   return {.user = c.user_name.value_or("")};
 }
 

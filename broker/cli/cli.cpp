@@ -16,6 +16,8 @@
 #include "broker/cli/json_object.hpp"
 #include "broker/cli/rule_text.hpp"
 #include "broker/cli/store_commands.hpp"
+#include "broker/config/generated_key.hpp"
+#include "broker/config/http_keys.hpp"
 #include "broker/config/last_run.hpp"
 #include "rules/remoting/name_server.hpp"
 
@@ -153,6 +155,25 @@ int check_configuration(command_line& c) {
   return ok;
 }
 
+int print_api_key(const loaded_config& c, bool json) {
+  if (!configuration::has_generated_key(c)) {
+    std::cerr << "the node generates no API key: "
+              << (c.values.http().keys().empty() ? "its API needs none"
+                                                 : "use the secret of one of http.keys")
+              << '\n';
+    return failed;
+  }
+  const auto secret = configuration::secret_of(c.values.http().keys(0));
+  if (!secret.ok()) {
+    std::cerr << configuration::generated_key_file(c.values) << ": "
+              << std::string(secret.status().message())
+              << ". Hint: start the node, and run this command as its user, in its directory\n";
+    return failed;
+  }
+  std::cout << (json ? json_object().text("secret", *secret).line() : *secret + '\n');
+  return ok;
+}
+
 // The commands that run a node or look at its configuration.
 void add_configuration_commands(command_line& c,
                                 const std::function<int(const loaded_config&)>& serve) {
@@ -169,6 +190,9 @@ void add_configuration_commands(command_line& c,
                  return ok;
                })
       .add_flag("--json", *json, "print the result as JSON");
+  c.with_json(c.configured(c.top(), "api-key",
+                           "print the admin key that a node without http.keys has generated",
+                           [&c](const loaded_config& l) { return print_api_key(l, c.json()); }));
   const auto user = std::make_shared<std::string>();
   c.with_json(c.add(c.top(), "scram-user",
                     "read a password from standard input and print an entry for access.users",

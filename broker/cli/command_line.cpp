@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "base/version.hpp"
+#include "broker/config/generated_key.hpp"
 #include "broker/config/http_keys.hpp"
 #include "broker/config/tree.hpp"
 #include "broker/config/value.hpp"
@@ -129,7 +130,10 @@ absl::StatusOr<loaded_config> command_line::load() {
 }
 
 absl::StatusOr<salvaged_config> command_line::load_what_is_good(bool warn) {
-  const auto loaded = load();
+  auto loaded = load();
+  // find_node() tries that key with any configuration, and the node may not have written it yet.
+  if (loaded.ok() && configuration::has_generated_key(*loaded))
+    loaded->values.mutable_http()->clear_keys();
   if (loaded.ok()) return salvaged_config{loaded->values, true};
   const std::string faults(loaded.status().message());
   if (from_.file.empty() || faults.starts_with("--set")) return loaded.status();
@@ -161,6 +165,11 @@ absl::StatusOr<node_command> command_line::find_node(bool warn) {
     key = configuration::secret_for_commands(http);
     if (key_file_.empty()) to.other_keys = configuration::readable_secrets(http);
     if (!to.other_keys.empty()) key = to.other_keys.front();
+    // The node may still run with an earlier configuration.
+    const auto generated =
+        configuration::read_secret(configuration::generated_key_file(read->values));
+    if (generated.ok() && key_file_.empty()) to.other_keys.push_back(*generated);
+    if (generated.ok() && http.keys().empty()) key = *generated;
   }
   if (!key_file_.empty()) key = configuration::read_secret(key_file_);
   if (!key.ok()) return key.status();

@@ -6,7 +6,7 @@
 #include "broker/config/check_https.hpp"
 #include "broker/config/check_logins.hpp"
 #include "broker/config/http_keys.hpp"
-#include "broker/config/listener_options.hpp"
+#include "broker/config/openness.hpp"
 #include "broker/config/value.hpp"
 #include "broker/guard/address.hpp"
 #include "broker/mqtt/topic.hpp"
@@ -117,14 +117,14 @@ void check_ban(const checker& k, const proto::Ban& b, const std::string& path) {
             "write \"2027-01-31\" or \"2027-01-31T12:00:00Z\"");
 }
 
-// Whether a stranger on another machine can connect without a certificate.
-bool lets_anybody_in(const proto::Listener& l, const proto::Access& a) {
-  if (!(l.has_anonymous() ? l.anonymous() : a.anonymous())) return false;
-  if (l.transport() == proto::Listener::UNIX || configuration::has_amqp(l.transport()))
-    return false;
-  const auto at = parse_address(l.address());
-  return at && !only_this_machine(at->host) &&
-         l.tls().client_certificate() != proto::ClientCertificate::REQUIRED;
+// objections() refuses to start a node that has only such listeners. A reload may remove the last
+// user.
+void warn_of_useless_listeners(const checker& k) {
+  const auto& all = k.config.listeners();
+  for (int i = 0; i < all.size(); ++i)
+    if (!admits_somebody(k.config, all[i]) && !all[i].has_anonymous())
+      k.warn("listeners." + std::to_string(i),
+             "no client can log in on " + all[i].address() + ": " + how_to_admit_clients);
 }
 
 }  // namespace
@@ -137,24 +137,7 @@ void check_access(const checker& k) {
   check_product(k);
   check_openapi(k);
   check_logins(k);
-  const bool knows_others = a.roles_size() > 0 || a.has_jwt() || a.http().has_url() ||
-                            k.config.product().keys_size() + k.config.product().topics_size() > 0;
-  if (!a.anonymous() && a.users_size() == 0 && !knows_others)
-    k.warnings.push_back(k.where("access.anonymous").to_string() +
-                         ": access.anonymous: false refuses every client without a certificate: "
-                         "access.users is empty");
-  if (a.users_size() > 0 && !a.has_anonymous())
-    k.warn("access.users",
-           "clients without a user name may connect as well: set access.anonymous "
-           "to false, or to true if you want that");
-  else
-    for (const auto& l : k.config.listeners())
-      if (lets_anybody_in(l, a)) {
-        k.warn("access.anonymous", "other machines can reach " + l.address() +
-                                       " and may connect without a user name; to change that, add "
-                                       "access.users and set access.anonymous: false");
-        break;
-      }
+  warn_of_useless_listeners(k);
   const auto& g = k.config.guard();
   for (int i = 0; i < g.bans_size(); ++i)
     check_ban(k, g.bans(i), "guard.bans." + std::to_string(i));

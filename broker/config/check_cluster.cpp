@@ -1,6 +1,7 @@
 #include "broker/config/check.hpp"
 #include "broker/config/connectors.hpp"
 #include "broker/config/listener_options.hpp"
+#include "broker/config/openness.hpp"
 #include "broker/config/value.hpp"
 #include "net/tls_purpose.hpp"
 
@@ -50,6 +51,8 @@ void check_trust(const checker& k) {
            "other machines can reach " + c.listen() +
                ", and whoever connects there can join the cluster: set cluster.secret or "
                "cluster.tls");
+  else if (lacks_cluster_secret(k.config))
+    k.warn("cluster.secret", "is missing: the node needs it, or cluster.tls, for its next start");
   const bool makes_secrets = k.config.product().has_address() ||
                              std::ranges::any_of(k.config.http().keys(), [](const auto& key) {
                                return key.role() == proto::HttpKey::ADMIN;

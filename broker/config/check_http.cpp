@@ -5,6 +5,7 @@
 #include "broker/config/check_https.hpp"
 #include "broker/config/http_keys.hpp"
 #include "broker/config/listener_options.hpp"
+#include "broker/config/openness.hpp"
 #include "broker/config/value.hpp"
 #include "broker/mqtt/topic.hpp"
 
@@ -112,7 +113,8 @@ void check_http(const checker& k) {
   check_origins(k);
   if (h.enabled() && h.has_tls()) check_https(k, "http.tls", h.tls());
   const auto at = parse_address(h.address());
-  if (h.enabled() && h.keys_size() == 0 && at && !only_this_machine(at->host))
+  const bool has_no_key = h.keys_size() == 0 && (k.given("http.keys") || is_open(k.config));
+  if (h.enabled() && has_no_key && at && !only_this_machine(at->host))
     k.warn("http.address", "other machines can reach " + h.address() +
                                ", but without http.keys the API accepts only local callers");
 }

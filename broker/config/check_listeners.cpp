@@ -116,6 +116,9 @@ class listeners_check {
     if (t.user_name_from() != proto::UserName::NONE && !checked)
       k_.fault(path + ".tls.user_name_from", "needs client certificates",
                "set client_certificate: required (or optional) and ca");
+    if (!t.ca().empty() && !t.has_client_certificate())
+      k_.fault(path + ".tls.ca", "verifies nobody without client_certificate",
+               "write client_certificate: required to verify clients, or remove ca");
     if (t.has_crl() && !checked)
       k_.fault(path + ".tls.crl", "has no meaning without client certificates",
                "set client_certificate: required (or optional) and ca");

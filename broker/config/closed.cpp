@@ -2,8 +2,14 @@
 
 #include <algorithm>
 
+#include "broker/config/generated_key.hpp"
+
 namespace dunlin::configuration {
 namespace {
+
+bool refuses_anonymous(const config& c) {
+  return c.access().has_anonymous() && !c.access().anonymous();
+}
 
 struct protection {
   const char* key;  // has an origin when the opening line is written
@@ -17,8 +23,7 @@ constexpr protection protections[] = {
      [](const config& c) { return c.access().users_size() > 0; }},
     {"access.roles", "access: {roles: []}",
      [](const config& c) { return c.access().roles_size() > 0; }},
-    {"access.anonymous", "access: {anonymous: true}",
-     [](const config& c) { return !c.access().anonymous(); }},
+    {"access.anonymous", "access: {anonymous: true}", refuses_anonymous},
     // Without it, the denials of external users do not apply.
     {"access.external_grants", "access: {external_grants: false}",
      [](const config& c) { return c.access().external_grants(); }},
@@ -47,7 +52,7 @@ constexpr listener_protection listener_protections[] = {
     {".anonymous", "anonymous: true at a listener",
      [](const proto::Listener& l) { return l.has_anonymous() && !l.anonymous(); },
      [](const proto::Listener& l, const config& c) {
-       return l.has_anonymous() || !c.access().anonymous();
+       return l.has_anonymous() || refuses_anonymous(c);
      }},
 };
 
@@ -61,12 +66,16 @@ bool is_settled(const listener_protection& p, const std::string& key, const conf
   return same != all.end() ? says(*same) : std::any_of(all.begin(), all.end(), says);
 }
 
+bool states(const loaded_config& c, const protection& p) {
+  return p.closes(c.values) && !(p.key == std::string_view("http.keys") && has_generated_key(c));
+}
+
 }  // namespace
 
 closures closed_by(const loaded_config& c) {
   closures out;
   for (const auto& p : protections)
-    if (p.closes(c.values)) out.insert(p.key);
+    if (states(c, p)) out.insert(p.key);
   for (const auto& l : c.values.listeners())
     for (const auto& p : listener_protections)
       if (p.closes(l)) out.insert(p.key_at(l));
@@ -84,7 +93,7 @@ std::vector<std::string> opened_silently(const closures& before, const loaded_co
                   opening_line);
   };
   for (const auto& p : protections)
-    if (before.contains(p.key) && p.is_needed(wanted.values) && !p.closes(wanted.values) &&
+    if (before.contains(p.key) && p.is_needed(wanted.values) && !states(wanted, p) &&
         !wanted.origins.contains(p.key))
       missing(p.key, p.opening_line);
   for (const std::string& key : before)

@@ -18,6 +18,7 @@ namespace dunlin::configuration {
 
 using closures = std::set<std::string>;  // the keys of the protections
 
+// Only what the configuration states, and never a default, which another release may not share.
 closures closed_by(const loaded_config& c);
 
 // The protections of `before` that `wanted` has neither as a whole nor a line to remove. One line

@@ -10,6 +10,7 @@
 #include "base/log.hpp"
 #include "broker/config/check.hpp"
 #include "broker/config/fill.hpp"
+#include "broker/config/generated_key.hpp"
 #include "broker/config/override.hpp"
 #include "broker/config/why_not_yaml.hpp"
 #include "broker/config/yaml.hpp"
@@ -120,6 +121,7 @@ absl::StatusOr<loaded_config> to_config(conf::node tree, const config_source& fr
   if (!wrong.empty()) return wrong.status();
   for (const auto& [key, place] : where)
     if (place.source != "default") out.origins[key] = place.to_string();
+  conf::add_generated_key(out);
   out.file = from.file;
   out.source = from;
   return out;

@@ -37,8 +37,12 @@ const FieldDescriptor* name_field(const Descriptor& d) {
 
 // A message with only this field: to compare values that are shown alike (secrets).
 bool same(const Message& a, const Message& b, const FieldDescriptor& f) {
+  // A boolean without a default has three values, and a section may contain one.
+  if (f.cpp_type() == FieldDescriptor::CPPTYPE_BOOL && !f.is_repeated())
+    return conf::render(a, f) == conf::render(b, f);
   google::protobuf::util::MessageDifferencer d;
-  d.set_message_field_comparison(google::protobuf::util::MessageDifferencer::EQUIVALENT);
+  if (f.message_type() == nullptr)
+    d.set_message_field_comparison(google::protobuf::util::MessageDifferencer::EQUIVALENT);
   const std::vector<const FieldDescriptor*> only{&f};
   return d.CompareWithFields(a, b, only, only);
 }

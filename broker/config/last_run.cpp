@@ -1,11 +1,13 @@
 #include "broker/config/last_run.hpp"
 
+#include <algorithm>
 #include <filesystem>
 #include <fstream>
 #include <iterator>
 #include <sstream>
 
 #include "base/log.hpp"
+#include "broker/config/openness.hpp"
 #include "broker/guard/ban_writer.hpp"
 #include "storage/data_format.hpp"
 
@@ -78,7 +80,20 @@ std::vector<std::string> objections(const loaded_config& c) {
   add_closures(fs::path(data_dir) / "closed", "", before);
   const std::string file = config_of(c);
   for (const auto& link : links_beside(file)) add_closures(link, file, before);
-  return opened_silently(before, c);
+  std::vector<std::string> out = opened_silently(before, c);
+  const auto is_usable = [&c](const proto::Listener& l) { return admits_somebody(c.values, l); };
+  if (std::ranges::none_of(c.values.listeners(), is_usable))
+    out.push_back(
+        place_of(c, "access.anonymous") +
+        ": access: no client could log in on any listener. Hint: " + how_to_admit_clients);
+  if (lacks_cluster_secret(c.values))
+    out.push_back(place_of(c, "cluster.listen") +
+                  ": cluster.secret: is missing, so whoever reaches " +
+                  c.values.cluster().listen() +
+                  " could join and read every message. Hint: give all nodes the same secret "
+                  "(openssl rand -hex 32), or cluster.tls. To run without either, write cluster: "
+                  "{secret: \"\"}");
+  return out;
 }
 
 void note_run(const std::string& data_dir, const loaded_config& c) {

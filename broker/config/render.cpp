@@ -52,6 +52,7 @@ std::string render(const Message& m, const FieldDescriptor& f) {
   }
   switch (f.cpp_type()) {
     case FieldDescriptor::CPPTYPE_BOOL:
+      if (!f.has_default_value() && !r.HasField(m, &f)) return "null";
       return r.GetBool(m, &f) ? "true" : "false";
     case FieldDescriptor::CPPTYPE_UINT32:
       return std::to_string(r.GetUInt32(m, &f));

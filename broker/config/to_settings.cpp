@@ -2,6 +2,7 @@
 
 #include "base/crypto.hpp"
 #include "broker/config/http_keys.hpp"
+#include "broker/config/openness.hpp"
 #include "broker/config/settings/group_defaults.hpp"
 #include "broker/config/value.hpp"
 #include "broker/guard/ban_list.hpp"
@@ -160,9 +161,15 @@ settings to_settings(const config& c) {
   s.commands = c.commands();
   s.trace = c.trace();
   s.selects = c.history().topics_size() > 0 || c.opentelemetry().sample_ratio() > 0;
-  s.anonymous = c.access().anonymous();
+  // For the clients and wills of a listener that was removed, or that only another node has.
+  s.anonymous = c.access().has_anonymous() ? c.access().anonymous()
+                                           : configuration::admits_anonymous_clients(c);
   for (const auto& l : c.listeners()) {
-    if (l.has_anonymous()) s.anonymous_at[l.name()] = l.anonymous();
+    using configuration::anonymous_clients;
+    const anonymous_clients admitted = configuration::anonymous_clients_of(c, l);
+    s.anonymous_at[l.name()] = admitted == anonymous_clients::all;
+    if (admitted == anonymous_clients::with_certificate)
+      s.anonymous_with_certificate.insert(l.name());
     if (l.tls().user_name_from() == proto::UserName::NONE)
       s.without_certificate_users.insert(l.name());
   }

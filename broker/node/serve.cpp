@@ -25,6 +25,7 @@
 #include "broker/api/http/server.hpp"
 #include "broker/api/node_calls.hpp"
 #include "broker/api/routes.hpp"
+#include "broker/config/generated_key.hpp"
 #include "broker/config/last_run.hpp"
 #include "broker/config/listener_options.hpp"
 #include "broker/config/reloader.hpp"
@@ -147,6 +148,7 @@ class service {
 absl::Status service::start() {
   const std::string& data_dir = config_.node().data_dir();
   if (auto s = prepare_data_dir(data_dir); !s.ok()) return s;
+  if (auto s = configuration::write_generated_key(started_); !s.ok()) return s;
   storage::remove_abandoned_copies(data_dir);
   if (config_.store().sessions() != proto::Store::POSTGRESQL) {
     configuration::note_run(data_dir, started_);
@@ -392,6 +394,8 @@ void service::reload() {
     // Keys of web tokens, too, may have changed where no key of the configuration has.
     if (auto s = catalog_.open(reloader_.now().values); !s.ok())
       outcome.warnings.push_back(std::string(s.message()));
+    if (auto s = configuration::write_generated_key(reloader_.now()); !s.ok())
+      outcome.warnings.push_back(std::string(s.message()));
     // The files of its keys may have changed, too.
     for (const auto& server : {http_.get(), health_.get()})
       if (server) server->change(reloader_.now().values.http());
@@ -426,7 +430,8 @@ std::vector<std::string> service::put_in_force(const config& wanted,
   configure_log(wanted);
   log_crashes(static_cast<log::format>(wanted.log().format()));
   if (std::any_of(changed.begin(), changed.end(), [](const operate::change& c) {
-        return c.key.starts_with("access") || c.key.starts_with("product");
+        return c.key.starts_with("access") || c.key.starts_with("product") ||
+               c.key.starts_with("listeners");
       })) {
     log_openness(wanted);
     check_rights(node_.context());

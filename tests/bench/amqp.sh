@@ -31,6 +31,7 @@ listeners:
   - {name: mqtt, address: "127.0.0.1:$PORT"}
   - {name: backends, transport: amqp, address: "127.0.0.1:$((PORT + 1))"}
 http: {address: "127.0.0.1:$((PORT + 2))"}
+access: {anonymous: true}
 product: {keys: [{id: KEY, secret: SECRET}], topics: [home]}
 rules: [{id: home, type: outbound, topic: home, queue: home}]
 C

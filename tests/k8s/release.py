@@ -19,8 +19,12 @@ class Release:
     def __init__(self, namespace: str) -> None:
         self.namespace = namespace
 
-    def helm(self, verb: str, *arguments: str | Path, **values: Any) -> str:
+    def helm(self, verb: str, *arguments: str | Path, closed: bool = False, **values: Any) -> str:
+        """A release without the component access admits anonymous clients, unless `closed`."""
         command = ["helm", verb, "dunlin", *map(str, arguments), "--namespace", self.namespace]
+        is_open = not closed and "access" not in values.get("components", [])
+        if is_open and values and "--reuse-values" not in arguments:
+            command += ["--set", "configuration.access.anonymous=true"]
         command += ["--values", "-"] if values else []
         done = subprocess.run(
             command, input=json.dumps(values), capture_output=True, text=True, timeout=120

@@ -141,7 +141,8 @@ def await_refused_rollout(release, former, error):
 def test_an_upgrade_without_access_halts(release, installed):
     former = ready(release)
     with checked_traffic(release):
-        release.helm("upgrade", CHART, **VALUES | {"components": ["cluster", "postgresql"]})
+        values = VALUES | {"components": ["cluster", "postgresql"]}
+        release.helm("upgrade", CHART, closed=True, **values)
         await_refused_rollout(release, former, "write access: {anonymous: true}")
         release.helm("rollback")
         release.await_rollout()

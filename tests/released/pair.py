@@ -43,6 +43,7 @@ def nodes(program, folder):
         config["cluster"] = {
             "listen": f"127.0.0.1:{kit.BASE + 10 + above}",
             "seeds": [f"127.0.0.1:{kit.BASE + 10}"],
+            "secret": "",
         }
         yield Node(program, os.path.join(folder, FOLDER, name), config)
 

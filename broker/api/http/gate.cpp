@@ -20,7 +20,8 @@ constexpr std::string_view scheme = "Bearer ";
 response unauthorized(std::string_view error) {
   auto r = error_response(401, error,
                           "send the header \"Authorization: Bearer SECRET\" with the secret of one "
-                          "of http.keys; dunlin commands read it from --config or --key-file");
+                          "of http.keys, or else the one that `dunlin api-key` prints; dunlin "
+                          "commands read it from --config or --key-file");
   r.headers.emplace_back("WWW-Authenticate", "Bearer");
   return r;
 }

@@ -32,11 +32,12 @@ struct settings {
   bool external_grants = false;  // then there are roles
   bool accepts_jwts = false;
   proto::Trace trace = {};
-  bool anonymous = true;                          // clients without credentials are let in
-  std::map<std::string, bool> anonymous_at = {};  // the same for one listener, where it differs
-  std::set<std::string> without_certificate_users = {};      // listeners without tls.user_name_from
-  std::shared_ptr<const access::user_table> users = {};      // null: none
-  std::shared_ptr<const access::role_table> roles = {};      // null: everybody may do everything
+  bool anonymous = true;                                  // clients without credentials are let in
+  std::map<std::string, bool> anonymous_at = {};          // the same for one listener
+  std::set<std::string> anonymous_with_certificate = {};  // listeners where that lets them in
+  std::set<std::string> without_certificate_users = {};   // listeners without tls.user_name_from
+  std::shared_ptr<const access::user_table> users = {};   // null: none
+  std::shared_ptr<const access::role_table> roles = {};   // null: everybody may do everything
   std::shared_ptr<const access::product_keys> product = {};  // null: none
   guard::policy guard = {};                                  // bans, rates, overload
   topic_settings topics = {};
@@ -45,7 +46,8 @@ struct settings {
   bool observes = false;          // history or OpenTelemetry is on
   bool inspects_publish = false;  // `observes` or topics.rewrite
 
-  bool lets_anonymous_in(const std::string& listener) const {
+  bool lets_anonymous_in(const std::string& listener, bool has_certificate = false) const {
+    if (has_certificate && anonymous_with_certificate.contains(listener)) return true;
     const auto it = anonymous_at.find(listener);
     return it == anonymous_at.end() ? anonymous : it->second;
   }

@@ -22,7 +22,8 @@ struct identity {
   std::shared_ptr<const access::tokens> with = {};  // null: it used none
   bool in_catalog = false;
   catalog::evidence found = {};
-  bool by_product_ca = false;  // admit() has confined it, because of the CA of its certificate
+  bool by_product_ca = false;      // admit() has confined it, because of the CA of its certificate
+  bool needs_certificate = false;  // it has no login, and its optional certificate admits it
 };
 
 // Sets the role, the user name and, where the node makes it, the client ID. Returns why the client

@@ -163,9 +163,9 @@ class handshake final : public net::consumer {
       if ((s.roles || certificate_) && catalog::has_sources()) return begin_check(c, f, certified);
       return accept(c, {certified, true, nullptr, {}, {}, false, {.by_certificate = true}});
     }
-    const auto who = access::authenticate(
-        c, {s.lets_anonymous_in(listener_->name), s.users.get(), s.product.get(),
-            static_cast<uint64_t>(wall_clock_ms()), catalog::has_sources()});
+    const auto who =
+        access::authenticate(c, {admits_without_login(s), s.users.get(), s.product.get(),
+                                 static_cast<uint64_t>(wall_clock_ms()), catalog::has_sources()});
     if (who.code == reason::bad_user_name_or_password) {
       if (s.users && !access::parse_product_login(user_name_))
         cause_ =
@@ -176,6 +176,10 @@ class handshake final : public net::consumer {
     if (who.exchange) return begin_exchange(c, f);
     if (who.late) return begin_check(c, f);
     accept(c, {std::string(who.user), who.is_checked, nullptr, who.role, who.with});
+  }
+
+  bool admits_without_login(const settings& s) const {
+    return s.lets_anonymous_in(listener_->name, conn_->tls().has_verified_certificate());
   }
 
   // What the node cannot take, whoever the client is.
@@ -236,7 +240,7 @@ class handshake final : public net::consumer {
                      std::string(c.password.value_or("")),
                      conn_->peer(),
                      listener_->name,
-                     s->lets_anonymous_in(listener_->name),
+                     admits_without_login(*s),
                      s->users,
                      s->roles,
                      s->product,
@@ -365,7 +369,9 @@ class handshake final : public net::consumer {
     return n;
   }
 
-  void accept(const mqtt::connect& c, const identity& who) {
+  void accept(const mqtt::connect& c, identity who) {
+    who.needs_certificate = !who.is_checked && conn_->tls().has_verified_certificate() &&
+                            node_.in_force().anonymous_with_certificate.contains(listener_->name);
     auto r = to_request(c, node_.limits(), conn_->reactor().now_ms());
     r->listener = listener_;
     r->changes_seen = changes_seen_;
@@ -373,7 +379,8 @@ class handshake final : public net::consumer {
       r->enhanced = true;
       r->authentication_data = *who.proof;
     }
-    const std::string why = admit(node_, who, certificate_, *r, conn_->reactor().count());
+    const std::string why =
+        admit(node_, std::move(who), certificate_, *r, conn_->reactor().count());
     if (!why.empty()) return refuse(c.ver, reason::not_authorized, why, true);
     if (r->role && r->role->is_confined())
       if (const catalog::store* items = catalog::sources_of_this_node().items)

@@ -87,7 +87,7 @@ class login_checker {
   bool is_configured() const { return s_.users && s_.users->has(r_.user()); }
 
   const char* why_method_is_off() const {
-    if (r_.user().empty() && !s_.lets_anonymous_in(r_.listener()))
+    if (r_.user().empty() && !s_.lets_anonymous_in(r_.listener(), r_.needs_certificate()))
       return "anonymous clients are no longer allowed";
     if (r_.by_certificate() && s_.without_certificate_users.contains(r_.listener()))
       return "its listener no longer takes user names from certificates";
@@ -244,13 +244,15 @@ LoginRecord record_login(const node_context& n, const identity& who,
   a.set_changes_seen(r.changes_seen);
   a.set_credential_version(who.found.version);
   a.set_by_certificate(who.found.by_certificate);
+  a.set_needs_certificate(who.needs_certificate);
   a.set_by_jwt(who.found.by_jwt);
   a.set_issuer(who.found.issuer);
   return a;
 }
 
 bool needs_record(const identity& who, bool has_certificate) {
-  return has_certificate || who.role || who.with || who.in_catalog || who.found.by_certificate;
+  return has_certificate || who.needs_certificate || who.role || who.with || who.in_catalog ||
+         who.found.by_certificate;
 }
 
 LoginRecord plain_record(std::string_view user, std::string_view listener) {

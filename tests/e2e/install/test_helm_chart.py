@@ -483,7 +483,9 @@ def test_the_notes_say_how_to_connect_and_what_is_unsafe(tmp_path):
         'kind: Notes\nmetadata: {name: n}\ntext: {{ tpl (.Files.Get "NOTES.txt") . | toJson }}'
     )
     notes = render(chart)["Notes n"]["text"]
-    assert "port-forward statefulset/dunlin 8080:8080" in notes and "WARNING: every client" in notes
+    assert "port-forward statefulset/dunlin 8080:8080" in notes and "do not start" in notes
+    notes = render(chart, configuration={"access": {"anonymous": True}})["Notes n"]["text"]
+    assert "WARNING" not in notes
     notes = render(chart, **PRODUCTION)["Notes n"]["text"]
     assert "wss://ws.example.org/mqtt" in notes and "http://dunlin-api.dunlin.svc:8080" in notes
     assert "WARNING" not in notes

@@ -106,6 +106,7 @@ def test_the_check_has_the_files_of_a_node_and_is_none():
 @pytest.mark.parametrize("key, code", [("level", 0), ("levle", 2)])
 def test_the_check_finds_a_misspelled_key(dunlin_bin, tmp_path, key, code):
     configuration = {"log": {key: "debug"}, "node": {"data_dir": str(tmp_path)}}
+    configuration["access"] = {"anonymous": True}
     made = render(checkBeforeUpgrade=True, configuration=configuration)
     pod = made["Job dunlin-check"]["spec"]["template"]["spec"]
     (container,) = pod["containers"]

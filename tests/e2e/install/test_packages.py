@@ -268,9 +268,10 @@ def test_the_image_runs_without_rights(dunlin_bin, packages, tmp_path):
         assert "ann" in m.run("/usr/bin/dunlin", "show-config")[1]
         assert "fan-in" in m.run("/usr/bin/dunlin-load", "--help")[1]
 
-        (folder / "dunlin.yaml").write_text(shown.replace("...", scram).replace(
-            "http: {", f"http: {{keys: [{{name: ops, role: admin, secret: {'s' * 32}}}], "
-        ) + "  roles: [{name: default, topics: [{filter: '+/%u/#'}]}]\n")
+        assert len(m.run("/usr/bin/dunlin", "api-key")[1].strip()) == 64
+
+        roles = "  roles: [{name: default, topics: [{filter: '+/%u/#'}]}]\n"
+        (folder / "dunlin.yaml").write_text(shown.replace("...", scram) + roles)
         assert m.run("/usr/bin/dunlin", "reload")[0] == 0
         for encoding in ("utf-8", "utf-16-le", "utf-16-be"):
             users = f"\ufeffname,password\nzoë-{encoding},one\n"
@@ -360,6 +361,43 @@ def test_the_debian_package_leaves_the_service_as_the_operator_wants_it(machine)
         assert not os.path.lexists(machine.root / path), path
 
 
+def install_with_configuration(machine, tmp_path, addition):
+    """Installs a package whose own dunlin.yaml differs from that of /new.deb."""
+    other = tmp_path / "other"
+    run("dpkg-deb", "--raw-extract", machine.root / "new.deb", other)
+    config = other / "etc/dunlin/dunlin.yaml"
+    config.write_text(config.read_text().replace("\naccess:\n", f"\naccess:\n{addition}\n"))
+    run("dpkg-deb", "--root-owner-group", "-Znone", "--build", other, machine.root / "other.deb")
+    install(machine, "/other.deb")
+
+
+def main_pid(machine):
+    return int(machine.run("systemctl", "show", "dunlin", "--property", "MainPID", "--value")[1])
+
+
+def test_an_unedited_configuration_with_roles_is_upgraded(machine, tmp_path):
+    roles = "  roles: [{name: anonymous, client_id: any, topics: [{filter: '#'}]}]"
+    install_with_configuration(machine, tmp_path, roles)
+    assert "access.roles" in (machine.root / "var/lib/dunlin/closed").read_text()
+    former = main_pid(machine)
+    assert "does not start" not in install(machine)
+    assert main_pid(machine) not in (0, former) and serves(machine, "/usr/bin/dunlin-load")
+
+
+def test_the_former_process_keeps_running_if_the_check_fails(machine):
+    config = machine.root / "etc/dunlin/dunlin.yaml"
+    config.write_text(config.read_text().replace("127.0.0.1:1883", "0.0.0.0:1883"))
+    former = main_pid(machine)
+    assert "access: {anonymous: true}" in install(machine)
+    assert main_pid(machine) == former
+
+    drop_in = machine.root / "etc/systemd/system/dunlin.service.d"
+    drop_in.mkdir()
+    (drop_in / "open.conf").write_text('[Service]\nEnvironment="DUNLIN_ACCESS={anonymous: true}"\n')
+    assert "does not start" not in install(machine)
+    assert main_pid(machine) not in (0, former)
+
+
 def test_the_debian_package_brings_a_service_and_its_manual(machine):
     config = machine.root / "etc/dunlin/dunlin.yaml"
     sample = "# - {name: local, transport: unix"
@@ -429,7 +467,6 @@ def test_the_checklist_for_production(machine, tmp_path):
     (folder / "tls").mkdir()
     shutil.copy(pair.certificate, folder / "tls/fullchain.pem")
     shutil.copy(pair.key, folder / "tls/privkey.pem")
-    (folder / "ops.key").write_text(run("openssl", "rand", "-hex", "32"))
     shown = re.search(r"```yaml\n(.*?)```", page, re.S)[1].replace("...", "PASSWORD")
     (folder / "dunlin.yaml").write_text(shown)
 
@@ -445,7 +482,7 @@ def test_the_checklist_for_production(machine, tmp_path):
         """A program that the bare Debian lacks, in its network."""
         return subprocess.getoutput(f"nsenter --net --target {machine.first()[0]} {command}")
 
-    do(re.search(r"```\nopenssl rand.*?\n(.*?)```", page, re.S)[1])
+    do(re.search(r"```\n(chown .*?)```", page, re.S)[1])
     checked = says("dunlin check")
     assert checked.startswith("ok") and "warning" not in checked, checked
     assert "listener: tcp" not in checked

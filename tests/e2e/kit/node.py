@@ -142,6 +142,7 @@ class Dunlin(Process):
     is_dunlin = True
 
     def __init__(self, binary, folder, config=None):
+        """Unless `config` says otherwise, MQTT, the API and the cluster port need no credential."""
         super().__init__(folder, "dunlin")
         self.binary = str(binary)
         self.port, self.http_port = free_ports(2)
@@ -150,9 +151,11 @@ class Dunlin(Process):
         self.config = merge({
             "node": {"name": "e2e", "data_dir": str(self.data_dir), "reactors": 2},
             "listeners": [{"name": "tcp", "transport": "tcp", "address": f"127.0.0.1:{self.port}"}],
-            "http": {"address": f"127.0.0.1:{self.http_port}"},
+            "http": {"address": f"127.0.0.1:{self.http_port}", "keys": []},
             "access": {"anonymous": True},
         }, config or {})
+        if "cluster" in self.config and "tls" not in self.config["cluster"]:
+            self.config["cluster"] = {"secret": ""} | self.config["cluster"]
         self.api = Api(self.http_port)
         if SESSIONS == "postgresql" and "sessions" not in self.config.get("store", {}):
             from kit.postgresql import database_of  # which imports this module

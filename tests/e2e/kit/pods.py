@@ -26,6 +26,8 @@ class Pods:
         node.config["access"] = config.get("access")
         if node.config["access"] is None:
             del node.config["access"]
+        if node.config["cluster"].get("secret", "") is None:
+            del node.config["cluster"]["secret"]
         node.binary = binary or node.binary
         node.launch_only()
         return node

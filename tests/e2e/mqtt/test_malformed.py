@@ -15,7 +15,7 @@ NODES = {
     "less": {"limits": {"qos_max": 1, "retain_available": False, "wildcard_available": False, "shared_available": False,
                         "subscriptions_per_client_max": 2, "payload_bytes_max": 16, "topic_levels_max": 4,
                         "topic_bytes_max": 40, "client_id_bytes_max": 23}},
-    "shut": {"access": {"anonymous": False}},
+    "shut": {"access": {"anonymous": False, "roles": [{"name": "default"}]}},
 }
 TRANSPORTS = {"tcp": Wire, "websocket": WebSocketWire}
 ALL = cases.malformed() + cases.forbidden()

@@ -47,7 +47,7 @@ def test_a_new_node_that_omits_a_protection_does_not_start(database, make_node):
     pods = pods_of(make_node, database)
     (old,) = pods.start(0, access=CLOSED, cluster={"secret": "of-the-cluster"})
     keys = [{"name": "ops", "role": "admin", "secret": "an-operator-of-this-test-0123456789"}]
-    new = pods.launch(1, http={"keys": keys})
+    new = pods.launch(1, http={"keys": keys}, cluster={"secret": None})
     said = refusal(new)
     for line in ("access: {users: []}", "access: {anonymous: true}", 'cluster: {secret: ""}'):
         assert f"To disable this protection, write {line}" in said
@@ -100,7 +100,9 @@ def test_the_protection_of_a_listener_binds_only_nodes_that_have_it(database, ma
         {"name": "in", "transport": "tcp", "address": f"127.0.0.1:{port}"} for port in free_ports(2)
     )
     pods = pods_of(make_node, database)
-    pods.start(0, listeners=[first | {"anonymous": False}])
+    (usable,) = free_ports(1)
+    other = {"name": "other", "address": f"127.0.0.1:{usable}"}
+    pods.start(0, listeners=[first | {"anonymous": False}, other])
     assert "listeners.in.anonymous: has protected" in refusal(pods.launch(1, listeners=[second]))
     assert lets_in(pods.start(2)[0])
 

@@ -9,3 +9,6 @@ patches:
     - op: replace
       path: /spec/template/spec/containers/0/resources
       value: {requests: {cpu: 100m, memory: 64Mi}, limits: {memory: 512Mi}}
+    - op: add
+      path: /spec/template/spec/containers/0/env/-
+      value: {name: DUNLIN_ACCESS_ANONYMOUS, value: "true"}

@@ -74,7 +74,8 @@ TEST(Cli, CheckSaysOkAndWhatTheConfigurationMeans) {
   EXPECT_EQ(r.out,
             "ok\n  file: tools/dunlin.sample.yaml\n  node: n1, data in ./data\n  listener: tcp on "
             "127.0.0.1:1883\n"
-            "  http: on 127.0.0.1:8080\n  access: 2 roles\n  queue: embedded\n  rule: report, "
+            "  http: on 127.0.0.1:8080\n  access: everybody may publish and subscribe to "
+            "everything (no access.roles)\n  queue: embedded\n  rule: report, "
             "topic sensors to queue "
             "sensors_up\n"
             "  rule: command, queue sensors_down to topic sensors\n"

@@ -49,8 +49,8 @@ TEST(Closed, AFileThatIsCutAnywhereOpensNothing) {
   std::string text = code_of(sample_with_every_example(ca));
   put_in(text, "anonymous: true", "anonymous: false");
   const closures before = closed_by(good(text));
-  EXPECT_EQ(before, (closures{"access.anonymous", "access.roles", "access.users", "http.keys",
-                              "listeners.tls.tls.client_certificate"}));
+  EXPECT_EQ(before, (closures{"access.anonymous", "access.roles", "access.users", "cluster.secret",
+                              "http.keys", "listeners.tls.tls.client_certificate"}));
   size_t accepted = 0;
   for (size_t size = 0; size < text.size(); ++size) {
     const auto cut = read(text.substr(0, size));

@@ -34,7 +34,7 @@ TEST(ConfigDefault, OneListenerOnLoopbackAndNoRules) {
   EXPECT_EQ(c->values.listeners(0).name(), "tcp");
   EXPECT_EQ(c->values.listeners(0).address(), "127.0.0.1:1883");
   EXPECT_EQ(c->values.rules_size(), 0);
-  EXPECT_TRUE(c->values.access().anonymous());
+  EXPECT_FALSE(c->values.access().has_anonymous());
   EXPECT_TRUE(c->origins.empty());
 }
 TEST(ConfigDefault, SectionsWithEveryKeyCommentedOutAreDefaults) {
@@ -346,8 +346,9 @@ TEST(ConfigCheck, DataDirectory) {
 TEST(ConfigCheck, AccessThatRefusesEveryoneIsWarnedOf) {
   const auto c = good("access: {anonymous: false}");
   ASSERT_EQ(c.warnings.size(), 1u);
-  EXPECT_TRUE(c.warnings[0].starts_with(
-      "f.yaml:1:21: access.anonymous: false refuses every client without"));
+  EXPECT_TRUE(c.warnings[0].find("listeners.0: no client can log in on 127.0.0.1:1883") !=
+              std::string::npos)
+      << c.warnings[0];
 }
 
 TEST(ConfigFile, MissingOrADirectoryIsOneLine) {
@@ -475,19 +476,6 @@ TEST(ShowConfig, TellsEachValueAndItsOriginAndHidesSecrets) {
             std::string::npos);
   EXPECT_EQ((text + json).find("topsecret"), std::string::npos);
   EXPECT_NE(text.find("rocketmq.secret_key: \"(hidden)\""), std::string::npos);
-}
-TEST(Config, ANodeThatLetsStrangersInIsWarnedAbout) {
-  const auto warned = [](const std::string& yaml) {
-    const auto c = parse_config(yaml, {.file = "f.yaml"});
-    return c.ok() && !c->warnings.empty() ? c->warnings[0] : "";
-  };
-  const std::string open = "listeners: [{name: a, address: \"0.0.0.0:1883\"}]\n";
-  EXPECT_NE(warned(open).find("access.anonymous: other machines can reach 0.0.0.0:1883"),
-            std::string::npos);
-  EXPECT_EQ(warned(open + "access: {anonymous: false, users: [{name: a, password: b}]}"), "");
-  EXPECT_NE(warned("access: {users: [{name: a, password: b}]}").find("access.users: clients with"),
-            std::string::npos);
-  EXPECT_EQ(warned("listeners: [{name: a, address: \"127.0.0.1:1883\"}]"), "");
 }
 
 }  // namespace

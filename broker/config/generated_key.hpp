@@ -1,0 +1,25 @@
+// The admin key of a node that needs an API key and has no http.keys.
+//
+// load_config() adds it to http.keys, with a secret_file in node.data_dir, and the node writes
+// that file.
+//   if (auto s = write_generated_key(loaded); !s.ok()) ...   // before the API starts
+#pragma once
+
+#include <absl/status/status.h>
+
+#include <string>
+
+#include "broker/config/config.hpp"
+
+namespace dunlin::configuration {
+
+std::string generated_key_file(const config& c);
+
+// Adds the key if the configuration says nothing of http.keys, and is not open (openness.hpp).
+void add_generated_key(loaded_config& c);
+bool has_generated_key(const loaded_config& c);
+
+// Writes a new secret, which only this user can read, unless the key has one or is not in use.
+absl::Status write_generated_key(const loaded_config& c);
+
+}  // namespace dunlin::configuration

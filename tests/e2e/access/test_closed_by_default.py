@@ -1,0 +1,147 @@
+"""A node is closed unless its configuration opens it: MQTT, the API and the cluster port."""
+
+import json
+import socket
+
+import pytest
+
+from kit import wire
+from kit.api import Api
+from kit.certificates import Authority
+from kit.deployment import both_clusters
+from kit.node import wait_until
+from kit.operator import dunlin, rewrite
+from kit.releases import RELEASED, needs_released
+from kit.wire import Wire
+
+pytestmark = pytest.mark.dunlin
+
+USERS = {"users": [{"name": "ann", "password": "right"}]}
+
+
+def by_default(node, **access):
+    """Removes the lines with which the kit opens a node."""
+    node.config["access"] = access
+    del node.config["http"]["keys"]
+    return node
+
+
+def reason(node, **login):
+    client = Wire(node.port)
+    client.send(wire.connect("someone", **login))
+    code = client.expect("connack").reason
+    client.close()
+    return code
+
+
+def status(node, key=None):
+    api = Api(node.http_port)
+    api.key = key
+    return api.get("/api/v1/node")[0]
+
+
+def test_users_close_the_listeners_and_the_api(deploy):
+    node = by_default(deploy.single(start=False), **USERS).start()
+    assert reason(node) == 5 and reason(node, user="ann", password="right") == 0
+    node.await_log("access.anonymous")
+    assert status(node) == 401 and node.api.get("/metrics")[0] == 200
+    assert json.loads(node.api.get("/console/login")[1]) == {"keyRequired": True}
+    assert (node.data_dir / "admin.key").stat().st_mode & 0o777 == 0o600
+    assert (node.data_dir / "closed").read_text().splitlines()[1:] == ["access.users"]
+
+    key = dunlin(node, "api-key")[1].strip()
+    assert status(node, key) == 200 and dunlin(node, "clients", "list")[0] == 0
+    assert key not in node.log() + dunlin(node, "show-config")[1]
+    node.stop()
+    assert status(node.start(), key) == 200
+
+
+def test_a_reload_closes_and_opens_a_node(deploy):
+    node = by_default(deploy.single(start=False)).start()
+    stranger = node.client("stranger")
+    assert status(node) == 200 and dunlin(node, "api-key")[0] == 1
+
+    rewrite(node, access=USERS | {"roles": [{"name": "default"}]})
+    assert dunlin(node, "reload")[0] == 0
+    stranger.expect_closed()
+    assert reason(node) == 5 and status(node) == 401
+    wait_until(lambda: dunlin(node, "users", "add", "bob")[0] == 0, what="the catalog is loaded")
+
+    rewrite(node, access={"users": [], "roles": []})
+    assert dunlin(node, "reload")[0] == 0
+    assert status(node) == 200 and reason(node, user="made", password="up") == 0
+
+
+def test_an_optional_certificate_admits_only_the_client_that_has_it(deploy, tmp_path):
+    ca = Authority(tmp_path)
+    node = by_default(deploy.single(start=False), **USERS)
+    node.add_tls(ca.server(), ca=str(ca.certificate), client_certificate="optional").start()
+
+    def connect(pair):
+        plain = socket.create_connection(("127.0.0.1", node.tls_port))
+        secure = ca.client_context(pair).wrap_socket(plain, server_hostname="localhost")
+        client = Wire(node.tls_port, sock=secure)
+        node.clients.append(client)
+        client.send(wire.connect("lamp" if pair else "stranger"))
+        return client, client.expect("connack").reason
+
+    lamp, code = connect(ca.issue("lamp", "lamp"))
+    assert code == 0 and connect(None)[1] == 5 and reason(node) == 5
+
+    rewrite(node, access={"users": [{"name": "bob", "password": "other"}]})
+    assert dunlin(node, "reload")[0] == 0
+    lamp.publish_acked("still/here", "x")
+    rewrite(node, access=USERS | {"anonymous": False})
+    assert dunlin(node, "reload")[0] == 0
+    lamp.expect_closed()
+
+
+def test_a_node_that_nobody_could_use_does_not_start(make_node):
+    node = by_default(make_node(start=False))
+    node.config["listeners"][0]["proxy_protocol"] = "on"
+    rewrite(node)
+    for command in ("check", "serve"):
+        code, _, err = dunlin(node, command)
+        assert code == 2 and "access.users" in err and "access: {anonymous: true}" in err, err
+
+
+@both_clusters
+def test_a_cluster_with_users_needs_a_secret(deploy):
+    (node,) = deploy(count=1, start=False)
+    del by_default(node, **USERS).config["cluster"]["secret"]
+    rewrite(node)
+    for command in ("check", "serve"):
+        code, _, err = dunlin(node, command)
+        assert code == 2 and "cluster.tls" in err and 'cluster: {secret: ""}' in err, err
+
+
+@needs_released
+@both_clusters
+def test_a_cluster_without_a_secret_upgrades_and_rolls_back(deploy, dunlin_bin):
+    nodes = deploy(start=False)
+    for node in nodes:
+        del by_default(node, **USERS).config["cluster"]["secret"]
+        node.binary = RELEASED
+    deploy.start()
+    nodes[0].binary = dunlin_bin
+    assert dunlin(nodes[0], "check")[0] == 2
+    nodes[0].binary = RELEASED
+
+    for node in nodes:
+        node.config["cluster"]["secret"] = ""
+        rewrite(node, access=USERS | {"anonymous": True})
+        assert dunlin(node, "reload")[0] == 0
+    for binary in (dunlin_bin, RELEASED):
+        for node in nodes:
+            node.stop()
+            node.binary = binary
+            node.start()  # which waits for messages between all nodes
+            assert dunlin(node, "cluster", "status")[0] == 0
+
+
+@needs_released
+def test_the_last_release_starts_after_a_run_with_the_generated_key(deploy):
+    node = by_default(deploy.single(start=False), **USERS).start()
+    node.stop()
+    node.binary = RELEASED
+    assert reason(node.start(), user="ann", password="right") == 0
