@@ -12,6 +12,8 @@
 
 namespace dunlin::net {
 
+class client_trust;
+
 // What the TLS handshake has established. The base class describes a connection without TLS.
 class tls_details {
  public:
@@ -22,6 +24,10 @@ class tls_details {
   virtual std::string certificate_user() const { return {}; }
   // Nothing unless the listener uses the certificate registry and the client has a certificate.
   virtual std::optional<peer_certificate> registered_certificate() const { return {}; }
+  // When the client's certificate expires, since 1970; 0: it has none.
+  virtual int64_t certificate_end_ms() const { return 0; }
+  // Why the client's certificate is not valid under these CAs and CRLs; null: it is.
+  virtual const char* certificate_withdrawal(const client_trust&) const { return nullptr; }
   virtual std::string_view tls_version() const { return {}; }  // "TLSv1.3"; empty: no TLS
 };
 

@@ -55,7 +55,7 @@ void certificate_watcher::run() {
     lock.unlock();
     for (const auto& t : watched_) {
       std::vector<tls_fault> wrong;
-      if (t->tls()->files_changed()) reload_certificates(*t, wrong);
+      if (t->tls()->files_changed() && reload_certificates(*t, wrong)) reloaded_();
     }
     lock.lock();
   }

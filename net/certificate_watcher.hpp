@@ -8,6 +8,7 @@
 #pragma once
 
 #include <condition_variable>
+#include <functional>
 #include <mutex>
 #include <thread>
 #include <vector>
@@ -22,6 +23,9 @@ bool reload_certificates(transport& t, std::vector<tls_fault>& wrong);
 
 class certificate_watcher {
  public:
+  // The thread calls `reloaded` after it has loaded new files.
+  explicit certificate_watcher(std::function<void()> reloaded = [] {})
+      : reloaded_(std::move(reloaded)) {}
   ~certificate_watcher() { stop(); }
   void start(const std::vector<transport_ptr>& all);
   void stop();
@@ -29,6 +33,7 @@ class certificate_watcher {
  private:
   void run();
 
+  const std::function<void()> reloaded_;
   std::vector<transport_ptr> watched_;
   std::mutex mutex_;
   std::condition_variable wake_;

@@ -91,6 +91,8 @@ class loader {
     }
     if (wrong_.size() != before) return nullptr;
     describe(*m);
+    if (o_.client != tls_options::client_certificate::none && !o_.registry)
+      m->clients = client_trust(o_.ca, o_.crl);
     SSL_CTX_set_tlsext_servername_callback(m->standard.get(), host_name);
     SSL_CTX_set_tlsext_servername_arg(m->standard.get(), m.get());
     return m;

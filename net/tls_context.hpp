@@ -16,6 +16,7 @@
 #include <utility>
 #include <vector>
 
+#include "net/client_trust.hpp"
 #include "net/transport_options.hpp"
 
 namespace dunlin::net {
@@ -39,6 +40,7 @@ struct tls_material {
   std::vector<std::pair<std::string, ssl_ctx_ptr>> by_host;  // in the order of the configuration
   std::string subject, not_after;                            // of the standard certificate
   int64_t expires_s = 0;                                     // since the epoch
+  client_trust clients;                                      // empty unless `ca` verifies them
 
   SSL_CTX* for_host(std::string_view host) const;  // the standard one when none matches
 };

@@ -73,6 +73,13 @@ class tls_stream final : public byte_stream {
   std::optional<peer_certificate> registered_certificate() const {
     return session_ ? registered_peer(ssl()) : std::nullopt;
   }
+  int64_t certificate_end_ms() const {
+    const X509* x = session_ ? SSL_get0_peer_certificate(ssl()) : nullptr;
+    return x ? not_after_ms(x) : 0;
+  }
+  const char* certificate_withdrawal(const client_trust& now) const {
+    return session_ ? now.withdrawal(ssl(), session_->material->clients) : nullptr;
+  }
   const char* version() const { return SSL_get_version(ssl()); }
 
  private:

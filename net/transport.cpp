@@ -63,6 +63,10 @@ class layered_stream final : public byte_stream {
     return tls_ && transport_.options().tls->registry ? tls_->registered_certificate()
                                                       : std::nullopt;
   }
+  int64_t certificate_end_ms() const override { return tls_ ? tls_->certificate_end_ms() : 0; }
+  const char* certificate_withdrawal(const client_trust& now) const override {
+    return tls_ ? tls_->certificate_withdrawal(now) : nullptr;
+  }
   std::string_view tls_version() const override {
     return tls_ ? std::string_view(tls_->version()) : std::string_view();
   }

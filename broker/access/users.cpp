@@ -1,13 +1,15 @@
 #include "broker/access/users.hpp"
 
 #include "base/crypto.hpp"
+#include "base/stable_hash.hpp"
 #include "broker/access/password_hash.hpp"
 #include "broker/access/product_keys.hpp"
 
 namespace dunlin::access {
 
 void user_table::add_password(std::string_view name, std::string_view password) {
-  users_[std::string(name)] = {crypto::hmac_sha256(secret_, password), std::string(password)};
+  users_[std::string(name)] = {crypto::hmac_sha256(secret_, password), std::string(password), 0,
+                               version_from(password)};
   plain_ = true;
 }
 
@@ -20,8 +22,18 @@ void user_table::add_hash(std::string_view name, std::string hash) {
 }
 
 void user_table::add(std::string_view name, hidden h) {
-  users_[std::string(name)] = {{}, {}, hidden_.size()};
+  users_[std::string(name)] = {
+      {}, {}, hidden_.size(), version_from(h.hash + h.verifier.stored_key)};
   hidden_.push_back(std::move(h));
+}
+
+uint64_t user_table::version_from(std::string_view credential) const {
+  return stable_hash(crypto::hmac_sha256(secret_, credential)) | 1;
+}
+
+uint64_t user_table::version_of(std::string_view name) const {
+  const user* u = find(name);
+  return u ? u->version : 0;
 }
 
 bool user_table::hidden::is(std::string_view password) const {

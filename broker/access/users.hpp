@@ -31,6 +31,9 @@ class user_table {
   bool empty() const { return users_.empty(); }
   bool has(std::string_view name) const { return find(name) != nullptr; }
 
+  // Changes with the user's password, hash or verifier. 0: there is no such user.
+  uint64_t version_of(std::string_view name) const;
+
   enum class answer : uint8_t { right, wrong, unsure };
   // Answers at once; `unsure`: check_password() has to compute.
   answer compare(std::string_view name, std::string_view password) const;
@@ -56,10 +59,12 @@ class user_table {
     mutable std::string digest;
     std::string password;
     size_t hidden = 0;  // its place in hidden_, if the password is not known
+    uint64_t version = 0;
 
     bool has_password() const { return !password.empty(); }
   };
   void add(std::string_view name, hidden h);
+  uint64_t version_from(std::string_view credential) const;
   const user* find(std::string_view name) const;
   std::string salt_of(std::string_view name) const;
   scram_verifier nobody(std::string_view name) const;

@@ -104,6 +104,7 @@ absl::Status listeners::open(const std::vector<listener_config>& configured) {
 }
 
 absl::Status listeners::start() {
+  node_.trust_of = [this](std::string_view listener) { return trust_of(listener); };
   for (auto& e : all_) {
     make_socket(*e);
     if (auto s = e->socket->start(); !s.ok()) return s;
@@ -224,6 +225,24 @@ void listeners::tell_transports() {
   transports_.swap(now);
 }
 
+std::shared_ptr<const net::client_trust> listeners::trust_of(std::string_view listener) const {
+  const std::lock_guard lock(mutex_);
+  for (const auto& t : transports_)
+    if (t != cluster_ && t->tls() && t->name() == listener) {
+      const net::tls_material_ptr material = t->tls()->now();
+      return {material, &material->clients};
+    }
+  return nullptr;
+}
+
+void listeners::check_client_certificates() const {
+  const auto has_ca = [this](const net::transport_ptr& t) {
+    return t != cluster_ && t->tls() && !t->tls()->options().ca.empty();
+  };
+  if (std::ranges::any_of(transports(), has_ca))
+    for (const auto& r : node_.registries) caf::anon_send(r, check_bans{});
+}
+
 std::string listeners::tls_key(const net::transport_ptr& t) const {
   return t == cluster_ ? "cluster.tls" : absl::StrCat("listeners.", t->name(), ".tls");
 }
@@ -240,6 +259,7 @@ listeners::certificates_report listeners::reload_certificates() {
       report.wrong.push_back(of_cluster ? absl::StrCat("cluster.tls.", net::to_line(f))
                                         : absl::StrCat("listeners.", i, ".tls.", net::to_line(f)));
   }
+  check_client_certificates();
   return report;
 }
 

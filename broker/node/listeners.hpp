@@ -83,6 +83,8 @@ class listeners {
   void replace(entries& next);
   void on_first_reactor(const std::function<void()>& f);
   void tell_transports();
+  std::shared_ptr<const net::client_trust> trust_of(std::string_view listener) const;
+  void check_client_certificates() const;
 
   node_context& node_;
   descriptor_gate descriptors_{node_};
@@ -94,7 +96,7 @@ class listeners {
   std::vector<net::transport_ptr> transports_;
   // Sockets that accept no more: connections of theirs may still be on their way to a reactor.
   std::vector<std::unique_ptr<net::tcp_listener>> stopped_;
-  net::certificate_watcher watcher_;
+  net::certificate_watcher watcher_{[this] { check_client_certificates(); }};
 };
 
 }  // namespace dunlin

@@ -168,7 +168,8 @@ struct connect_request {
   core::shared_text record;
   std::shared_ptr<const catalog::User> entry;                   // as in catalog::evidence
   std::shared_ptr<const catalog::certificate_use> certificate;  // null: none of the registry
-  uint64_t disconnect_ms = 0;  // when its web token expires, since 1970; 0: it may stay
+  uint64_t disconnect_ms = 0;     // when its token or certificate expires, since 1970; 0: never
+  uint64_t password_version = 0;  // user_table::version_of(); 0: it used no such password
   listener_ptr listener;
   bool clean_start = true;
   bool assigned_id = false;         // the node made the client ID

@@ -10,6 +10,7 @@
 
 #include <algorithm>
 #include <atomic>
+#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -128,6 +129,8 @@ struct node_context : routing_context {
   uint32_t drain_clients_per_s = 1000, drain_spread_ms = 10'000;  // see registry::begin_goodbyes()
   uint64_t drain_began_ms = 0;  // on the monotonic clock; belongs to the main thread
   access::login_changes login_changes;
+  // The present CAs and CRLs of a listener. Returns null if it has none.
+  std::function<std::shared_ptr<const net::client_trust>(std::string_view listener)> trust_of;
   reactor_watch::all watches;  // by the reactor's index
   operate::client_events events;
   connect_order connects;

@@ -13,8 +13,12 @@ using mqtt::reason;
 // One and a half keep-alive times after its last packet [MQTT-3.1.2-22].
 void client::check_keep_alive() {
   const uint64_t now = session_.home().now_ms();
-  if (login_ && !login_->tokens_hold()) {
-    fail(reason::not_authorized, "its token has expired");
+  if (login_ && (login_->has_expired() || !login_->tokens_hold())) {
+    end_holding(false, false);
+    session_.ownership().delay_will(session_);  // the client may return with a new credential
+    const bool is_token = session_.connection()->tls().certificate_end_ms() == 0;
+    fail(reason::not_authorized,
+         is_token ? "its token has expired" : "its certificate or token has expired");
     return;
   }
   uint64_t due_ms = login_ ? login_->due_ms() : dunlin::login::never;

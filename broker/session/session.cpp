@@ -28,9 +28,17 @@ using mqtt::reason;
 
 namespace {
 
-void leave_if_banned(client_host& s, const login* l) {
+const char* why_certificate_is_revoked(const client& c) {
+  if (c.login() && c.login()->certificate()) return c.login()->certificate()->revoked.load();
+  const net::tls_details& tls = c.owner().connection()->tls();
+  if (!c.listener() || tls.certificate_end_ms() == 0) return nullptr;
+  const auto trust = c.owner().node().trust_of(c.listener()->name());
+  return trust ? tls.certificate_withdrawal(*trust) : nullptr;
+}
+
+void leave_if_banned(client_host& s, const client& c) {
   if (!s.connection()) return;
-  if (const char* why = l && l->certificate() ? l->certificate()->revoked.load() : nullptr) {
+  if (const char* why = why_certificate_is_revoked(c)) {
     drop_will(s);
     return s.disconnect(departure::by_server, reason::not_authorized, why);
   }
@@ -115,7 +123,7 @@ session::behavior_type session::handlers() {
             // Of a session that moves, the other node looks at them when the client connects.
             if (c.rights && !running_->is_transferring())
               apply_changed_rights(*running_, running_->client_, c.catalog);
-            leave_if_banned(*running_, running_->client_.login());
+            leave_if_banned(*running_, running_->client_);
             if (command_link* l = command_link::of(*running_)) l->on_changed_rights();
           },
           [](begin_trace& b) { running_->on(b); },

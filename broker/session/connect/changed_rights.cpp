@@ -202,6 +202,9 @@ void apply_changed_rights(client_host& s, client& c, bool in_catalog) {
   const catalog::verdict now = check_connection(c, record, in_catalog);
   if (now.code != reason::success)
     return end_login(s, c, now.role, now.why, scope_of_withdrawn_login(s, in_catalog));
+  if (c.login() && c.login()->has_former_password())
+    return end_login(s, c, now.role, "its password was replaced",
+                     scope_of_withdrawn_login(s, false));
   const core::topic_user who = c.checked_user();
   const access::role_ptr before = c.login() ? c.login()->role() : nullptr;
   c.set_role(now.role);
@@ -236,7 +239,8 @@ void catch_up_with_changes(session_base& s, const connect_request& r) {
   const bool all = changes.has_all_since(r.changes_seen);
   const bool in_catalog = !r.record.empty() && (changes.has_since(r.user_name, r.changes_seen) ||
                                                 changes.has_since(r.client_id, r.changes_seen));
-  if (all || in_catalog || r.certificate || s.node().guard.ban_list.any())
+  const bool has_certificate = s.connection()->tls().certificate_end_ms() != 0;
+  if (all || in_catalog || has_certificate || s.node().guard.ban_list.any())
     s.send(&s, check_ban{all || in_catalog, in_catalog});
 }
 

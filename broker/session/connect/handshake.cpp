@@ -158,6 +158,7 @@ class handshake final : public net::consumer {
               catalog::certificates::of_this_node().refusal(*certificate_, wall_clock_ms()))
         return refuse(c.ver, reason::not_authorized, why, true);
     const settings& s = node_.in_force();
+    users_ = s.users;
     if (!certified.empty()) {
       // The catalog may have a user of this name.
       if ((s.roles || certificate_) && catalog::has_sources()) return begin_check(c, f, certified);
@@ -375,6 +376,8 @@ class handshake final : public net::consumer {
     auto r = to_request(c, node_.limits(), conn_->reactor().now_ms());
     r->listener = listener_;
     r->changes_seen = changes_seen_;
+    if (users_ && who.is_checked && !who.role && !who.found.by_certificate)
+      r->password_version = users_->version_of(who.user_name);
     if (who.proof) {
       r->enhanced = true;
       r->authentication_data = *who.proof;
@@ -416,6 +419,9 @@ class handshake final : public net::consumer {
                                               conn_->reactor().now_ms()))
       return refuse(r->ver, no->code, no->why, true);
     r->disconnect_ms = disconnect_ms_;
+    if (const auto end_ms = static_cast<uint64_t>(conn_->tls().certificate_end_ms());
+        end_ms != 0 && (disconnect_ms_ == 0 || end_ms < disconnect_ms_))
+      r->disconnect_ms = end_ms;
     if (certificate_) {
       r->certificate =
           catalog::certificates::of_this_node().admit(*certificate_, r->client_id, wall_clock_ms());
@@ -459,6 +465,7 @@ class handshake final : public net::consumer {
   std::string_view cause_;             // as in catalog::verdict
   uint64_t disconnect_ms_ = 0;         // the same
   std::optional<net::peer_certificate> certificate_;
+  std::shared_ptr<const access::user_table> users_;  // that the login is checked with
   uint64_t due_ms_ = 0;
   uint64_t changes_seen_ = 0;  // as in connect_request
   net::member_timer<&handshake::look_at_time> timer_{*this};

@@ -47,10 +47,12 @@ login::login(session_base& s, client& c)
 uint64_t login::wall_now_ms() const { return session_.home().now_ms() + wall_ahead_ms_; }
 
 std::unique_ptr<login> login::of(session_base& s, client& c, const connect_request& r) {
-  if (!r.role && !r.enhanced && r.record.empty()) return nullptr;
+  if (!r.role && !r.enhanced && r.record.empty() && r.disconnect_ms == 0 && r.password_version == 0)
+    return nullptr;
   auto l = std::make_unique<login>(s, c);
   l->certificate_ = r.certificate;
   l->disconnect_ms_ = r.disconnect_ms;
+  l->password_version_ = r.password_version;
   l->set_role(r.role);
   l->record_ = r.record;
   l->entry_ = r.entry;
@@ -63,6 +65,12 @@ std::unique_ptr<login> login::of(session_base& s, client& c, const connect_reque
 
 void login::follow_user() {
   if (!in_index_) in_index_.emplace(session_.user().user_name, session_.client_id());
+}
+
+bool login::has_former_password() const {
+  const auto& users = session_.node().in_force().users;
+  return password_version_ != 0 && users &&
+         users->version_of(session_.user().user_name) != password_version_;
 }
 
 void login::set_role(access::role_ptr r) {
@@ -189,7 +197,6 @@ bool login::take(const mqtt::publish& p) {
 }
 
 bool login::tokens_hold() {
-  if (disconnect_ms_ != 0 && wall_now_ms() >= disconnect_ms_) return false;
   if (!tokens_) return true;
   if (wrong_token_) return false;
   const uint64_t now = wall_now_ms();
@@ -211,10 +218,10 @@ bool login::tokens_hold() {
 }
 
 uint64_t login::due_ms() const {
-  if (!tokens_) return never;
   uint64_t due = disconnect_ms_ == 0 ? never : disconnect_ms_;
-  for (const auto& t : tokens_->all())
-    due = std::min(due, t.told ? t.end_ms() : t.end_ms() - notice_ms);
+  if (tokens_)
+    for (const auto& t : tokens_->all())
+      due = std::min(due, t.told ? t.end_ms() : t.end_ms() - notice_ms);
   return due == never ? never : due - wall_ahead_ms_;
 }
 

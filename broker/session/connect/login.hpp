@@ -2,7 +2,7 @@
 // that gave them, and how it authenticates again.
 //
 // A part of the client, which has none where everybody may do everything and the client is
-// anonymous or has sent a password of access.users.
+// anonymous.
 #pragma once
 
 #include <cstdint>
@@ -62,6 +62,9 @@ class login final : public core::delivery_gate {
   const core::shared_text& record() const { return record_; }
   const std::shared_ptr<const catalog::User>& entry() const { return entry_; }
   void set_entry(std::shared_ptr<const catalog::User> e) { entry_ = std::move(e); }
+  // Whether access.users has another password than the one that the client has used.
+  bool has_former_password() const;
+  bool has_expired() const { return disconnect_ms_ != 0 && wall_now_ms() >= disconnect_ms_; }
   // From now on, changes of its user's items in the catalog reach this connection.
   void follow_user();
 
@@ -88,7 +91,7 @@ class login final : public core::delivery_gate {
   client& client_;
   const uint64_t wall_ahead_ms_;  // of the reactor's clock, when the connection began
   std::shared_ptr<const catalog::certificate_use> certificate_;
-  uint64_t disconnect_ms_ = 0;  // as in connect_request
+  uint64_t disconnect_ms_ = 0, password_version_ = 0;  // as in connect_request
   uint64_t denials_since_ms_ = 0;
   uint32_t denials_ = 0;  // client events since then
   std::optional<access::rights> rights_;
