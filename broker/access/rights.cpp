@@ -18,6 +18,10 @@ bool is_p2p(std::string_view filter) {
          (filter.size() == slash + 4 || filter[slash + 4] == '/');
 }
 
+bool is_for_one_client(std::string_view topic) {
+  return is_p2p(topic) && topic.size() > topic.find('/') + std::string_view("/p2p/").size();
+}
+
 }  // namespace
 
 std::string_view owner_of(std::string_view client_id) {
@@ -25,9 +29,19 @@ std::string_view owner_of(std::string_view client_id) {
   return at == std::string_view::npos ? client_id : client_id.substr(at + between.size());
 }
 
+std::string missing_p2p_rule(const decision& d) {
+  const std::string& filter = d.by->filter;
+  const size_t first = filter.find('/'), second = filter.find('/', first + 1);
+  return "{filter: \"" + filter.substr(0, first) + "/p2p" +
+         (second == std::string::npos ? "/#" : filter.substr(second)) + "\", allow: publish}";
+}
+
 std::string explain(const decision& d) {
   if (d.out_of_scope) return "the topic is outside product.topics";
   if (!d.by) return "no matching ACL rule";
+  if (d.lacks_p2p_rule)
+    return "the ACL rule \"" + d.by->filter + "\" allows no point-to-point messages. Hint: add " +
+           missing_p2p_rule(d);
   return "the ACL rule \"" + d.by->filter + (d.allowed ? "\" allows it" : "\" denies it");
 }
 
@@ -39,6 +53,7 @@ role::role(role_lines lines, std::vector<std::string> closed_groups)
       enforced_(lines.enforced),
       ends_connection_(lines.ends_connection),
       publishes_anywhere_(lines.publishes_anywhere),
+      p2p_by_wildcard_(lines.p2p_by_wildcard),
       closed_groups_(std::move(closed_groups)) {
   add(std::move(lines.rights));
   own_denials_ = static_cast<uint32_t>(denials_.size());
@@ -84,6 +99,7 @@ role role::without_extension() const {
 role role::confined_to(std::vector<std::string> scope) const {
   role copy = *this;
   copy.scope_ = std::move(scope);
+  copy.p2p_by_wildcard_ = true;
   return copy;
 }
 
@@ -135,11 +151,17 @@ decision rights::may_publish(std::string_view topic, uint8_t qos, bool retain) c
   if (!role_->scope_has_topic(topic)) return {.out_of_scope = true};
   for (const role::line& d : role_->denials_)
     if (d.written.publish && mqtt::matches(d.filter, topic)) return {false, &d.written};
-  for (const role::line& p : role_->permissions_)
-    if (p.written.publish && p.group.empty() && qos <= p.written.qos_max &&
-        (p.written.retain || !retain) && mqtt::matches(filter_of(p), topic))
+  const right* wildcard = nullptr;
+  for (const role::line& p : role_->permissions_) {
+    if (!p.written.publish || !p.group.empty() || qos > p.written.qos_max ||
+        (retain && !p.written.retain) || !mqtt::matches(filter_of(p), topic))
+      continue;
+    if (p.is_p2p || role_->p2p_by_wildcard_ || !is_for_one_client(topic) || p.filter == "#")
       return {true, &p.written};
-  return {.allowed = role_->publishes_anywhere_};
+    wildcard = &p.written;
+  }
+  if (role_->publishes_anywhere_) return {.allowed = true};
+  return {.by = wildcard, .lacks_p2p_rule = wildcard != nullptr};
 }
 
 decision rights::may_subscribe(std::string_view filter) const {

@@ -45,14 +45,18 @@ struct role_lines {
   bool enforced = true;             // else the node only tells what it would refuse
   bool ends_connection = false;     // what it refuses ends the connection
   bool publishes_anywhere = false;  // publishing needs no permission, but denials apply
+  bool p2p_by_wildcard = false;     // as in Alibaba Cloud, "parent/#" includes parent/p2p/...
 };
 
 struct decision {
   bool allowed = false;
   const right* by = nullptr;  // null: no right allows it
   bool out_of_scope = false;
+  bool lacks_p2p_rule = false;  // `by` matches a point-to-point topic, but only with a wildcard
 };
 std::string explain(const decision& d);
+// For a decision with lacks_p2p_rule: the ACL rule to add.
+std::string missing_p2p_rule(const decision& d);
 
 // The name of the user that a client ID belongs to: USER or GROUP@@@USER.
 std::string_view owner_of(std::string_view client_id);
@@ -98,7 +102,7 @@ class role {
 
   std::string name_;
   bool any_client_id_, enforced_, ends_connection_;
-  bool publishes_anywhere_;
+  bool publishes_anywhere_, p2p_by_wildcard_;
   bool looks_at_packets_ = false;
   uint32_t own_denials_ = 0, own_permissions_ = 0;  // the rest came with extended_by()
   std::vector<line> denials_, permissions_;
@@ -113,6 +117,7 @@ class rights {
   // A user name that nobody has checked must be empty.
   rights(role_ptr r, const core::topic_user& who);
 
+  // Only "#", or a rule that names p2p, allows {parent}/p2p/{clientId}.
   decision may_publish(std::string_view topic, uint8_t qos, bool retain) const;
   // One permission must cover all of the filter, and no denial may overlap it.
   decision may_subscribe(std::string_view filter) const;

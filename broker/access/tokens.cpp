@@ -75,7 +75,8 @@ tokens::fault tokens::add(std::string_view type, std::string_view text, std::str
 }
 
 role_ptr tokens::role() const {
-  role_lines lines{.name = "token", .any_client_id = true, .ends_connection = true};
+  role_lines lines{
+      .name = "token", .any_client_id = true, .ends_connection = true, .p2p_by_wildcard = true};
   for (const one& o : all_)
     for (const auto& filter : o.what.filters)
       lines.rights.push_back(

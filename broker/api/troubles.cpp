@@ -6,6 +6,8 @@
 #include <string>
 #include <utility>
 
+#include "broker/access/p2p_denials.hpp"
+#include "broker/api/http/proto_json.hpp"
 #include "runtime/rule_refusals.hpp"
 #include "storage/open_writes.hpp"
 
@@ -195,6 +197,13 @@ void add_refusal_troubles(const std::string& rule, const std::string& cause, Tro
     tell(cause, "check the disk or the database, and with `acknowledge: delivered` the backend");
   else
     tell(cause, "see rule_refusing in the log");
+}
+
+void add_p2p_troubles(Troubles& to) {
+  for (const access::p2p_denial& d : access::recent_p2p_denials())
+    add(to, "access",
+        "point-to-point messages of role " + clean(d.role) + " were denied in the last 10 minutes",
+        "a wildcard does not allow them; if they are intended, add " + clean(d.missing_rule));
 }
 
 void add_amqp_dead_letters(Troubles& to) {

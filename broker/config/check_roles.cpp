@@ -109,21 +109,6 @@ void warn_of_automatic_subscription(const checker& k, int i) {
                         "Put %u or %c into the filter, or allow it in that role");
 }
 
-// A permission like "%u/#" is meant to isolate its clients, but includes {parent}/p2p/{clientId}.
-void warn_of_p2p(const checker& k, const proto::Role& role, const TopicRight& r,
-                 const std::string& path) {
-  const std::string parent = r.filter().substr(0, r.filter().find('/'));
-  const bool names_p2p = r.filter().starts_with(parent + "/p2p/");
-  if (r.allow() == TopicRight::SUBSCRIBE || names_p2p ||
-      !core::topic_pattern(r.filter(), 0).has_placeholder() ||
-      !mqtt::overlaps(r.filter(), "+/p2p/another-client") ||
-      is_denied(role, parent + "/p2p/+", TopicRight::PUBLISH))
-    return;
-  k.warn(path + ".filter", '"' + r.filter() + "\" lets a client send messages to every other " +
-                               "client through " + parent + "/p2p/CLIENT-ID. To prevent that, " +
-                               "add to the role: {filter: \"+/p2p/#\", deny: publish}");
-}
-
 void check_role(const checker& k, int i) {
   const auto& all = k.config.access().roles();
   const proto::Role& r = all[i];
@@ -139,7 +124,6 @@ void check_role(const checker& k, int i) {
     check_right(k, r.topics(t), at);
     if (r.topics(t).deny() != TopicRight::NONE || r.topics(t).allow() == TopicRight::NONE) continue;
     warn_of_cancelled_permission(k, r, r.topics(t), at);
-    warn_of_p2p(k, r, r.topics(t), at);
   }
 }
 

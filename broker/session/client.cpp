@@ -347,6 +347,9 @@ bool client::refuse(const mqtt::publish& p, reason r) {
   if (session_.trace()) session_.trace()->note("refused", mqtt::to_string(r), std::string(p.topic));
   if (r == reason::not_authorized && login_ && login_->ends_connection())
     return fail(r, "it may not publish to this topic");
+  // MQTT 3 cannot refuse a message, and the role's author probably meant to allow this one.
+  if (r == reason::not_authorized && login_ && login_->lacks_p2p_rule() && !is_v5(session_))
+    return fail(r, "no ACL rule allows its point-to-point message");
   if (r == reason::not_authorized && login_ && p.qos && is_v5(session_)) login_->name_topic_of(p);
   // An exchange that has begun must end with PUBREL, or its receipt would swallow the next message.
   const bool has_begun = p.qos == 2 && session_.hook() && session_.hook()->has_receipt(p.packet_id);

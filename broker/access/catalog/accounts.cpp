@@ -58,10 +58,12 @@ std::vector<access::right> to_rights(const Rights& all) {
 }
 
 access::role_ptr role_of(const User& u, bool enforced) {
-  return std::make_shared<const access::role>(access::role_lines{.name = own_role(u.name()),
-                                                                 .any_client_id = u.any_client_id(),
-                                                                 .rights = to_rights(u.topics()),
-                                                                 .enforced = enforced});
+  return std::make_shared<const access::role>(
+      access::role_lines{.name = own_role(u.name()),
+                         .any_client_id = u.any_client_id(),
+                         .rights = to_rights(u.topics()),
+                         .enforced = enforced,
+                         .p2p_by_wildcard = !u.sign_mode().empty()});
 }
 
 std::string fault_of_acl(const Rights& all) {

@@ -2,6 +2,7 @@
 
 #include "base/crypto.hpp"
 #include "broker/access/catalog/accounts.hpp"
+#include "broker/access/p2p_denials.hpp"
 
 namespace dunlin::amqp {
 namespace {
@@ -63,8 +64,10 @@ std::optional<backend> log_in(const event::log_in& l, const settings& s,
 }
 
 bool backend::may_publish(std::string_view topic) const {
-  return !role || !role->enforced() ||
-         access::rights(role, {{}, name}).may_publish(topic, 1, false).allowed;
+  if (!role || !role->enforced()) return true;
+  const access::decision d = access::rights(role, {{}, name}).may_publish(topic, 1, false);
+  note_p2p_denial(*role, d);
+  return d.allowed;
 }
 
 bool backend::may_read(std::string_view filter) const {

@@ -4,6 +4,7 @@
 #include "broker/access/catalog/accounts.hpp"
 #include "broker/access/catalog/certificates.hpp"
 #include "broker/access/catalog/revocations.hpp"
+#include "broker/access/p2p_denials.hpp"
 #include "broker/session/connect/login_check.hpp"
 #include "broker/session/connect/will_author.hpp"
 #include "broker/session/topic_rules.hpp"
@@ -26,6 +27,7 @@ std::string refused_by(const access::role_ptr& role, const settings& s, const co
   uint32_t delay_s = 0;
   if (has_topic_rules(topic, s) && is_error(change_topic(s, who, topic, delay_s))) return {};
   const auto answer = access::rights(role, who).may_publish(topic, will.qos(), will.retain());
+  note_p2p_denial(*role, answer);
   return answer.allowed ? "" : "its will to " + std::string(topic) + ": " + explain(answer);
 }
 

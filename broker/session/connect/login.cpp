@@ -11,6 +11,7 @@
 #include "base/log.hpp"
 #include "base/wall_clock.hpp"
 #include "broker/access/catalog/revocations.hpp"
+#include "broker/access/p2p_denials.hpp"
 #include "broker/mqtt/topic.hpp"
 #include "broker/session/client.hpp"
 #include "broker/session/connect/login_check.hpp"
@@ -144,6 +145,7 @@ bool login::passes(access::act what, std::string_view topic, const access::decis
   const bool enforced = rights_->role().enforced();
   const char* event = enforced ? "forbidden" : "would_be_forbidden";
   const std::string why = explain(answer);
+  note_p2p_denial(rights_->role(), answer);
   session_.home().count().forbidden[what].add();
   if (session_.trace())
     session_.trace()->note(event, to_string(what), std::string(topic) + ": " + why);

@@ -42,8 +42,11 @@ class login final : public core::delivery_gate {
     if (!rights_ || (repeats && !last_forbidden_ && !rights_->look_at_packets())) return true;
     const auto answer = rights_->may_publish(p.topic, p.qos, p.retain);
     last_forbidden_ = !answer.allowed;
+    lacks_p2p_rule_ = answer.lacks_p2p_rule;
     return answer.allowed || passes(access::act::publish, p.topic, answer);
   }
+  // Of the last may_publish(): see access::decision.
+  bool lacks_p2p_rule() const { return lacks_p2p_rule_; }
   bool may_subscribe(std::string_view filter);
   // From now on each message to the client is checked against its permissions when it is sent.
   // That is needed where a message has not come through a subscription that was checked with them.
@@ -104,7 +107,8 @@ class login final : public core::delivery_gate {
   uint64_t told_ms_ = 0;         // when the log had the last line about this client
   uint32_t untold_ = 0;          // what was forbidden since
   bool last_forbidden_ = false;  // the last PUBLISH, which passed because roles are only tried
-  bool wrong_token_ = false;     // came, and the client knows
+  bool lacks_p2p_rule_ = false;
+  bool wrong_token_ = false;  // came, and the client knows
 };
 
 }  // namespace dunlin
