@@ -197,8 +197,10 @@ catalog_change replace_item(const catalog_calls& c, const catalog::store& items,
   Item item;
   item.set_key(kind<T>::prefix + kind<T>::id(what));
   kind<T>::put(what, item);
-  if (std::is_same_v<T, User> && c.hashes_passwords && c.hashes_passwords())
-    if (User& u = *item.mutable_user(); !u.secret().empty() && u.sign_mode().empty()) {
+  if (std::is_same_v<T, User> && c.hashes_password)
+    if (User& u = *item.mutable_user();
+        !u.secret().empty() && u.sign_mode().empty() &&
+        c.hashes_password(*before && (*before)->user().secret() == u.secret())) {
       u.set_hash(access::hash_password(u.secret()));
       u.clear_secret();  // the response shows it for the last time
     }

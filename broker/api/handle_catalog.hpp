@@ -35,7 +35,7 @@ struct catalog_calls {
   std::function<std::shared_ptr<const access::role_table>()> roles = [] { return nullptr; };
   std::function<std::shared_ptr<const access::product_keys>()> product = [] { return nullptr; };
   std::function<bool(std::string_view name)> is_configured_user = {};  // in access.users
-  std::function<bool()> hashes_passwords = {};                         // access.hash_passwords
+  std::function<bool(bool is_unchanged)> hashes_password = {};         // access.hash_passwords
   std::function<bool()> has_external_grants = [] { return false; };    // access.external_grants
   // Reads the catalog: call it on a worker.
   std::function<absl::StatusOr<AccessDecision>(const AccessQuestion&)> decide_access = {};

@@ -47,7 +47,6 @@ void keep_permissions(const catalog::UserBatch& batch, const catalog::User& old,
 // An unchanged user is not written, so repeating an import disconnects nobody.
 catalog_change import_batch(const catalog_calls& c, const catalog::UserBatch& batch,
                             const catalog::store& items, bool has_default_role) {
-  const bool hashes = c.hashes_passwords && c.hashes_passwords();
   const auto now_ms = static_cast<double>(wall_clock_ms());
   catalog::ImportResult result;
   std::vector<catalog::Item> changed;
@@ -63,10 +62,12 @@ catalog_change import_batch(const catalog_calls& c, const catalog::UserBatch& ba
           400, "user \"" + clean(u.name()) + "\" is new, and there is no role \"default\"",
           "give it a role or topics");
     keep_permissions(batch, old, u);
-    if (hashes && !u.secret().empty()) {
+    if (!u.secret().empty() && c.hashes_password && c.hashes_password(old.secret() == u.secret())) {
       const bool same =
           old.hash().starts_with("$7$") && access::verify_hash(old.hash(), u.secret());
-      u.set_hash(same ? old.hash() : access::hash_password(u.secret()));
+      u.set_hash(same              ? old.hash()
+                 : batch.dry_run() ? "changed"
+                                   : access::hash_password(u.secret()));
       u.clear_secret();
     }
     u.set_created_ms(*before ? old.created_ms() : now_ms);

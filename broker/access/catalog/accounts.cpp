@@ -38,6 +38,11 @@ bool is_right(const User& u, const login& l) {
   return access::verify_hash(u.hash().empty() ? nobodys_hash() : u.hash(), l.password);
 }
 
+bool looks_like_signature(std::string_view password) {
+  constexpr size_t sha1_bytes = 20;
+  return password.ends_with('=') && crypto::from_base64(password).value_or("").size() == sha1_bytes;
+}
+
 // "all", "publish" or "subscribe"; empty: all.
 bool is_act(std::string_view text) {
   return text.empty() || text == "all" || text == "publish" || text == "subscribe";
@@ -308,7 +313,10 @@ verdict check(const login& l, const sources& s) {
   if (s.service && (is_unknown || is_identity) && !is_nameless) return {.ask_service = true};
   const bool may_be_anybody = is_nameless || !l.users || l.users->empty();
   if (is_unknown && may_be_anybody && l.anonymous) return {.user = l.user_name};
-  return refuse(l, is_configured, !is_unknown);
+  verdict refusal = refuse(l, is_configured, !is_unknown);
+  if (!is_configured && !user.hash().empty() && looks_like_signature(l.password))
+    refusal.cause = cause_hashed_secret;
+  return refusal;
 }
 
 // -- what may stand in the catalog ------------------------------------------------

@@ -97,6 +97,9 @@ verdict find_present_role(const login& l, const store& items, bool is_device);
 // Refuses a client of the product if the name is that of a user in the catalog. Reads the disk.
 verdict check_id_is_free(std::string_view owner_of_id, const store& items);
 inline constexpr std::string_view id_of_a_user = "the client ID belongs to a user";
+inline constexpr std::string_view cause_hashed_secret =
+    "a signature cannot be checked, because only a hash of the user's password is stored; set "
+    "access.hash_passwords: false, and set the password again";
 // For product.reserve_credential_ids. Reads the disk.
 verdict check_id_has_no_credential(std::string_view client_id, const store& items);
 

@@ -71,6 +71,7 @@ catalog_service::catalog_service(node_context& n, std::string data_dir,
 absl::Status catalog_service::open(const proto::Config& c) {
   catalog::certificates::of_this_node().configure(c.access().certificates());
   hash_passwords_ = c.access().hash_passwords();
+  converts_passwords_ = c.access().has_hash_passwords() && hash_passwords_;
   if (auto s = set_others(c.access()); !s.ok()) return s;
   if (auto s = open_items(c); !s.ok() || !items_) return s;
   const catalog::Sums sums = items_->sums();
@@ -167,7 +168,10 @@ std::shared_ptr<api::catalog_calls> catalog_service::calls() {
     const auto users = node_.shared_settings()->users;
     return users && users->has(name);
   };
-  c->hashes_passwords = [this] { return hash_passwords_.load(); };
+  // The devices of an existing user may log in with signatures, which need its secret.
+  c->hashes_password = [this](bool is_unchanged) {
+    return is_unchanged ? converts_passwords_.load() : hash_passwords_.load();
+  };
   c->has_external_grants = [this] { return node_.shared_settings()->external_grants; };
   c->decide_access = [this](const api::AccessQuestion& q) {
     return decide_access(q, *node_.shared_settings(), opened_.load());

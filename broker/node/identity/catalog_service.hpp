@@ -65,7 +65,7 @@ class catalog_service {
   std::string service_options_;                // that it was made of
   std::shared_ptr<catalog::key_source> keys_;  // null: no access.jwt
   std::string keys_options_;
-  std::atomic<bool> hash_passwords_{false}, started_{false};
+  std::atomic<bool> hash_passwords_{false}, converts_passwords_{false}, started_{false};
   std::unique_ptr<catalog::store> items_;
   std::atomic<catalog::store*> opened_{nullptr};           // items_, for other threads
   std::shared_ptr<const api::cluster_provider> provider_;  // null: not shared yet

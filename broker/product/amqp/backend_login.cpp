@@ -1,6 +1,7 @@
 #include "broker/product/amqp/backend_login.hpp"
 
 #include "base/crypto.hpp"
+#include "base/log.hpp"
 #include "broker/access/catalog/accounts.hpp"
 #include "broker/access/p2p_denials.hpp"
 
@@ -31,6 +32,8 @@ std::optional<backend> from_catalog(const std::string& name, const event::log_in
   const auto found = items.find("user/" + name);
   if (!found.ok()) return {};
   const catalog::User user = found->value_or(catalog::Item()).user();
+  if (!user.hash().empty())
+    log::warn("amqp_signature_unusable", {{"user", name}, {"why", catalog::cause_hashed_secret}});
   if (!crypto::equal(access::sign(user.secret(), l.sign_key), l.password) || user.secret().empty())
     return {};
   catalog::login here;
