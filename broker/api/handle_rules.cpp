@@ -176,7 +176,8 @@ void fill(const rules::dead_letter& from, DeadLetter& to) {
   set_body(m.payload, to);
 }
 
-response show_letters(const absl::StatusOr<std::vector<rules::dead_letter>>& letters) {
+response show_letters(const absl::StatusOr<std::vector<rules::dead_letter>>& letters,
+                      bool with_payloads = false) {
   if (!letters.ok()) {
     const std::string why(letters.status().message());
     return absl::IsNotFound(letters.status())
@@ -184,7 +185,13 @@ response show_letters(const absl::StatusOr<std::vector<rules::dead_letter>>& let
                : error_response(503, why, "try again");
   }
   DeadLetters out;
-  for (const auto& l : *letters) fill(l, *out.add_dead_letters());
+  for (const auto& l : *letters) {
+    DeadLetter& shown = *out.add_dead_letters();
+    fill(l, shown);
+    if (with_payloads) continue;
+    shown.clear_body();
+    shown.clear_body_base64();
+  }
   return json_response(out);
 }
 
@@ -220,7 +227,9 @@ void delete_dead_letters(const rule_provider& p, const request& r, const respond
 
 void list_dead_letters(const rule_provider& p, const request& r, const respond& done) {
   p.dead_letters(r.parameters.at("id"), r.number("max"),
-                 [done](const auto& letters) { done(show_letters(letters)); });
+                 [done, with_payloads = r.by.is != role::viewer](const auto& letters) {
+                   done(show_letters(letters, with_payloads));
+                 });
 }
 
 }  // namespace
@@ -243,7 +252,7 @@ void add_rules(router& r, const std::shared_ptr<const rule_provider>& p) {
   r.add("DELETE", "/api/v1/rules/{id}/dead-letters", right::operate, with(p, delete_dead_letters))
       .describe<Done>("Deletes dead letters.");
   r.add("GET", "/api/v1/rules/{id}/dead-letters", right::read, with(p, list_dead_letters))
-      .describe<DeadLetters>("Messages that a rule could not deliver.")
+      .describe<DeadLetters>("Messages that a rule could not deliver. A viewer gets no payloads.")
       .query({param::page_size()});
 }
 

@@ -82,10 +82,11 @@ response not_there() {
   return error_response(404, "there is no such trace", "GET /api/v1/traces lists them");
 }
 
-response page_of(const operate::trace& t, uint64_t after, size_t max, uint64_t now_ms) {
+response page_of(const operate::trace& t, uint64_t after, size_t max, uint64_t now_ms,
+                 bool with_payloads) {
   const auto page = t.read(after, max, now_ms);
   TraceEvents out;
-  for (const auto& e : page.events) fill(e, t.request().payload_bytes > 0, *out.add_events());
+  for (const auto& e : page.events) fill(e, with_payloads, *out.add_events());
   out.set_next(static_cast<double>(page.next));
   out.set_lost(static_cast<double>(page.lost));
   out.set_over(page.over);
@@ -99,8 +100,9 @@ void list_trace_events(const std::shared_ptr<const trace_provider>& p, const req
   const uint64_t wait_ms = r.number("wait");
   const auto t = find_trace(*p, r);
   if (!t) return done(not_there());
-  const auto answer = [p, t, after, max, done] {
-    done(page_of(*t, after, max, p->monotonic_ms()));
+  const bool with_payloads = t->request().payload_bytes > 0 && r.by.is != role::viewer;
+  const auto answer = [p, t, after, max, with_payloads, done] {
+    done(page_of(*t, after, max, p->monotonic_ms(), with_payloads));
   };
   const uint64_t now = p->monotonic_ms();
   if (wait_ms == 0 || t->over(now)) return answer();
@@ -131,7 +133,7 @@ void add_traces(router& r, const std::shared_ptr<const trace_provider>& p) {
       .body<TraceRequest>("clientId");
   r.add("GET", "/api/v1/traces", right::read, with(p, list_traces)).describe<Traces>("The traces.");
   r.add("GET", "/api/v1/traces/{id}/events", right::read, with(p, list_trace_events))
-      .describe<TraceEvents>("The events of a trace.")
+      .describe<TraceEvents>("The events of a trace. A viewer gets no payloads.")
       .query({param::position("after", 0, 1ull << 53)
                   .about("Only events with a higher sequence number."),
               param::page_size(), param::wait_ms(30'000)});

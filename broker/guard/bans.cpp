@@ -208,6 +208,10 @@ void bans::add(ban b, ban_writer::done done) {
     if (there && there->source == ban_source::config) {
       refusal = absl::FailedPreconditionError(absl::StrCat(
           to_string(b.kind), " ", b.value, " is banned in the configuration (guard.bans)"));
+    } else if (there && b.until_ms != 0 && (there->until_ms == 0 || there->until_ms > b.until_ms)) {
+      refusal = absl::FailedPreconditionError(
+          absl::StrCat(to_string(b.kind), " ", b.value,
+                       " is already banned for longer: to shorten that ban, remove it first"));
     } else if (!there && list_.size() >= bans_max_) {
       refusal = absl::ResourceExhaustedError(
           absl::StrCat("there are guard.bans_max (", bans_max_, ") bans"));
