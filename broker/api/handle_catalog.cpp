@@ -11,6 +11,7 @@
 #include "broker/access/catalog/accounts.hpp"
 #include "broker/access/catalog/external_grants.hpp"
 #include "broker/access/catalog/item_stamps.hpp"
+#include "broker/access/catalog/restricted_names.hpp"
 #include "broker/access/catalog/sharing.hpp"
 #include "broker/access/password_hash.hpp"
 #include "broker/api/catalog_search.hpp"
@@ -292,7 +293,8 @@ void remove_user(const catalog_ptr& c, const request& r, const respond& done) {
     const auto found = items.find(key);
     if (!found.ok()) return disk_fault(found.status());
     std::vector<Item> changes;
-    if (*found) changes.emplace_back().set_key(key);
+    if (*found)
+      if (const auto s = add_removal(*c, items, **found, changes); !s.ok()) return disk_fault(s);
     if (*found ? (*found)->user().sign_mode().empty() : removes_external)
       if (const auto s = catalog::remove_external_permissions(items, name, changes); !s.ok())
         return disk_fault(s);
@@ -390,6 +392,14 @@ void import_page(const std::shared_ptr<const cluster_provider>& p, const catalog
 
 response disk_fault(const absl::Status& s) {
   return error_response(503, std::string(s.message()), "see the node's log for details");
+}
+
+absl::Status add_removal(const catalog_calls& c, const catalog::store& items, const Item& user,
+                         std::vector<Item>& changes) {
+  changes.emplace_back().set_key(user.key());
+  const User& u = user.user();
+  if (!c.has_certificate_users() || !u.sign_mode().empty()) return absl::OkStatus();
+  return catalog::set_restricted_name(items, u.name(), catalog::is_restricted(u), changes);
 }
 
 response try_again(std::string_view why) {

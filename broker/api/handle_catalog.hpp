@@ -37,6 +37,8 @@ struct catalog_calls {
   std::function<bool(std::string_view name)> is_configured_user = {};  // in access.users
   std::function<bool(bool is_unchanged)> hashes_password = {};         // access.hash_passwords
   std::function<bool()> has_external_grants = [] { return false; };    // access.external_grants
+  // Whether a listener takes user names from certificates.
+  std::function<bool()> has_certificate_users = [] { return false; };
   // Reads the catalog: call it on a worker.
   std::function<absl::StatusOr<AccessDecision>(const AccessQuestion&)> decide_access = {};
   // Runs it on a thread that may wait for the disk.
@@ -76,6 +78,9 @@ void with_catalog(const catalog_ptr& c, const respond& done,
 void change_catalog(const catalog_ptr& c, const respond& done, catalog_editor edit);
 // The same for a change of the one item `key`, which can commit together with those of other items.
 void change_item(const catalog_ptr& c, std::string key, const respond& done, catalog_editor edit);
+// Adds to `changes` what removes this user of the catalog.
+absl::Status add_removal(const catalog_calls& c, const catalog::store& items,
+                         const catalog::Item& user, std::vector<catalog::Item>& changes);
 // 503 with Retry-After.
 response try_again(std::string_view why);
 response disk_fault(const absl::Status& s);

@@ -27,13 +27,13 @@ class user_purge : public std::enable_shared_from_this<user_purge> {
   void remove_from_catalog(const catalog_ptr& c) {
     if (!c->items()) return begin_pass();
     const std::string key = "user/" + user_;
-    const auto edit = [me = shared_from_this(), key](const catalog::store& items) {
+    const auto edit = [me = shared_from_this(), c, key](const catalog::store& items) {
       const auto found = items.find(key);
       if (!found.ok()) return catalog_change(disk_fault(found.status()));
       catalog_change change;
       me->is_removed_ = found->has_value();
-      if (*found) change.items.emplace_back().set_key(key);
-      const absl::Status s = catalog::remove_external_permissions(items, me->user_, change.items);
+      absl::Status s = catalog::remove_external_permissions(items, me->user_, change.items);
+      if (*found) s.Update(add_removal(*c, items, **found, change.items));
       return s.ok() ? change : catalog_change(disk_fault(s));
     };
     change_item(

@@ -190,6 +190,7 @@ absl::Status service::start() {
   if (catalog_.catch_up() || database_)
     if (auto s = rules_->refresh(); !s.ok()) return s;
   node_.context().starting = false;
+  catalog_.record_restricted_users(config_);
   commands_.start();
   if (database_) database_->take_over_spools([this] { return backend_->rules(); });
   begin_last_wills(node_);
@@ -399,6 +400,7 @@ void service::reload() {
     // The files of its keys may have changed, too.
     for (const auto& server : {http_.get(), health_.get()})
       if (server) server->change(reloader_.now().values.http());
+    catalog_.record_restricted_users(reloader_.now().values);
     if (product_) product_->change(product::to_http(reloader_.now().values));
   }
   refused_ = !outcome.faults.empty();

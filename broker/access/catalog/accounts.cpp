@@ -9,6 +9,7 @@
 #include "base/log.hpp"
 #include "base/wall_clock.hpp"
 #include "broker/access/authenticate.hpp"
+#include "broker/access/catalog/restricted_names.hpp"
 #include "broker/access/password_hash.hpp"
 #include "broker/mqtt/topic.hpp"
 
@@ -173,8 +174,16 @@ verdict check_certified(const login& l, const store* items) {
   if (items) {
     const auto found = items->find("user/" + l.user_name);
     if (!found.ok()) return refuse_for_fault(found.status());
-    if (*found && !(*found)->user().name().empty() && (*found)->user().sign_mode().empty())
+    if (*found && !(*found)->user().name().empty() && (*found)->user().sign_mode().empty()) {
       v = let_stored_user_in({(*found)->user(), credential_version(**found)}, l);
+    } else if (l.roles && l.roles->enforced()) {
+      const auto restricted = is_restricted_name(*items, l.user_name);
+      if (!restricted.ok()) return refuse_for_fault(restricted.status());
+      if (*restricted)
+        return {.code = reason::not_authorized,
+                .why = "the user of its certificate was removed",
+                .cause = "to admit the certificate, add its user again"};
+    }
   }
   v.found.by_certificate = true;
   return v;

@@ -14,6 +14,7 @@
 #include "broker/access/catalog/connected_users.hpp"
 #include "broker/access/catalog/external_grants.hpp"
 #include "broker/access/catalog/outdated.hpp"
+#include "broker/access/catalog/restricted_names.hpp"
 #include "broker/access/catalog/revocations.hpp"
 #include "broker/config/check_logins.hpp"
 #include "broker/config/connectors.hpp"
@@ -39,7 +40,8 @@ bool needs_catalog(const proto::Config& c) {
 
 bool is_for_logins(const std::string& key) {
   return key.starts_with("user/") || key.starts_with("device/") || key.starts_with("client/") ||
-         key.starts_with(catalog::external_grants_kind);
+         key.starts_with(catalog::external_grants_kind) ||
+         key.starts_with(catalog::restricted_kind);
 }
 
 std::string name_of(const std::string& key) { return key.substr(key.find('/') + 1); }
@@ -72,6 +74,9 @@ absl::Status catalog_service::open(const proto::Config& c) {
   catalog::certificates::of_this_node().configure(c.access().certificates());
   hash_passwords_ = c.access().hash_passwords();
   converts_passwords_ = c.access().has_hash_passwords() && hash_passwords_;
+  has_certificate_users_ = std::ranges::any_of(c.listeners(), [](const proto::Listener& l) {
+    return l.tls().user_name_from() != proto::UserName::NONE;
+  });
   if (auto s = set_others(c.access()); !s.ok()) return s;
   if (auto s = open_items(c); !s.ok() || !items_) return s;
   const catalog::Sums sums = items_->sums();
@@ -82,6 +87,23 @@ absl::Status catalog_service::open(const proto::Config& c) {
   // The reload has already checked the connected clients, but without their grants.
   if (!was_offered && c.access().external_grants()) recheck_if_started();
   return absl::OkStatus();
+}
+
+// A user can leave the file while the node is down, so its name is recorded while it is there.
+void catalog_service::record_restricted_users(const proto::Config& c) {
+  if (!has_certificate_users_ || !items_ || c.access().users().empty()) return;
+  const auto edit = [users = c.access().users()](const catalog::store& items) {
+    api::catalog_change change;
+    for (const proto::User& u : users) {
+      const bool restricted = u.has_role() && u.role() != access::default_role;
+      if (auto s = catalog::set_restricted_name(items, u.name(), restricted, change.items); !s.ok())
+        return api::catalog_change(api::disk_fault(s));
+    }
+    return change;
+  };
+  writer_.change({}, edit, [](const api::response& r) {
+    if (r.status != 200) log::warn("restricted_users_not_recorded", {{"error", r.body}});
+  });
 }
 
 absl::Status catalog_service::set_others(const proto::Access& a) {
@@ -172,6 +194,7 @@ std::shared_ptr<api::catalog_calls> catalog_service::calls() {
   c->hashes_password = [this](bool is_unchanged) {
     return is_unchanged ? converts_passwords_.load() : hash_passwords_.load();
   };
+  c->has_certificate_users = [this] { return has_certificate_users_.load(); };
   c->has_external_grants = [this] { return node_.shared_settings()->external_grants; };
   c->decide_access = [this](const api::AccessQuestion& q) {
     return decide_access(q, *node_.shared_settings(), opened_.load());

@@ -46,6 +46,8 @@ class catalog_service {
   }
   std::shared_ptr<api::catalog_calls> calls();
   void share(std::shared_ptr<const api::cluster_provider> p);
+  // When the catalog is complete, and after each reload: see restricted_names.hpp.
+  void record_restricted_users(const proto::Config& c);
   bool catch_up() { return replication_.catch_up(); }
 
  private:
@@ -65,7 +67,8 @@ class catalog_service {
   std::string service_options_;                // that it was made of
   std::shared_ptr<catalog::key_source> keys_;  // null: no access.jwt
   std::string keys_options_;
-  std::atomic<bool> hash_passwords_{false}, converts_passwords_{false}, started_{false};
+  std::atomic<bool> hash_passwords_{false}, converts_passwords_{false},
+      has_certificate_users_{false}, started_{false};
   std::unique_ptr<catalog::store> items_;
   std::atomic<catalog::store*> opened_{nullptr};           // items_, for other threads
   std::shared_ptr<const api::cluster_provider> provider_;  // null: not shared yet
