@@ -36,6 +36,7 @@ struct publisher {
   std::shared_ptr<delivery_report> report = {};  // null unless an inbound rule waits for it
   shared_text user_name = {};  // for rules; empty unless the client is authenticated
   uint64_t queue = 0;          // of its session in the store; 0: none
+  shared_text author = {};     // of a delayed message that waits: as in publish_item
 
   bool is_client(std::string_view id) const { return !client_id.empty() && client_id.view() == id; }
 };

@@ -1,8 +1,13 @@
 #include "broker/node/guard_hooks.hpp"
 
+#include "broker/session/connect/delayed_author.hpp"
+
 namespace dunlin {
 
 void start_guard(node_context& d) {
+  d.allows_delayed = [&d](const core::publisher& from, const mqtt::message& m) {
+    return author_may_publish(d, from, m);
+  };
   for (auto* r : d.reactors)
     d.watches.push_back(std::make_unique<reactor_watch>(*r, d.guard, d.watches));
   for (size_t i = 0; i < d.reactors.size(); ++i)

@@ -82,6 +82,8 @@ struct publish_item {
   // because the publisher's next QoS 0 message does not wait for it.
   bool only_receipt = false;
   bool skips_rules = false;  // they get it from another batch; see publish_batch::only_rules
+  // With delay_s: a serialized catalog::LoginRecord. Empty: nothing is checked when it is due.
+  core::shared_text author = {};
 
   bool may_be_passed_on() const { return slot != core::incoming::no_slot && slot & sole_receiver; }
   bool is_awaited() const { return (slot & ~sole_receiver) < unawaited; }

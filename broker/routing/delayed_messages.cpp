@@ -29,7 +29,9 @@ bool delayed_messages::has_room(size_t bytes) const {
   return messages < limits.delayed_messages_max() && kept + bytes <= limits.delayed_bytes_max();
 }
 
-bool delayed_messages::keep(const publish_item& item, const core::publisher& from) {
+bool delayed_messages::keep(const publish_item& item, const core::publisher& sender) {
+  core::publisher from = sender;
+  from.author = item.author;
   if (node_.inboxes) {
     disk_.add(kept_message{item.msg, item.delay_s, from}, item.slot);
     home_.count().received_delayed.add();
@@ -98,6 +100,9 @@ std::vector<core::delayed::entry> delayed_messages::take_due() {
     if (e.msg->expired(home_.now_ms())) {
       count.published.add();
       count.expired.add();
+    } else if (!node_.allows_delayed(e.publisher, *e.msg)) {
+      count.published.add();
+      count.refused.add();
     } else {
       due.push_back(std::move(e));
     }

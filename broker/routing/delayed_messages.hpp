@@ -30,7 +30,7 @@ class delayed_messages {
   // What the disk had when the node started, of this shard.
   void restore(std::vector<store::delayed_message> all);
   // Returns whether the node has room for the message.
-  bool keep(const publish_item& item, const core::publisher& from);
+  bool keep(const publish_item& item, const core::publisher& sender);
   // A bounded number of messages that are due. When there are more, on_due comes again in the next
   // turn.
   std::vector<core::delayed::entry> take_due();

@@ -96,6 +96,9 @@ struct routing_context : present_settings, node_topology {
   operate::traces traces;
   operate::share_drops share_drops;
   operate::observer* observer = nullptr;  // null unless history or OpenTelemetry is on
+  // Whether the author of a delayed message may still publish it. Logs a denial.
+  std::function<bool(const core::publisher&, const mqtt::message&)> allows_delayed =
+      [](const core::publisher&, const mqtt::message&) { return true; };
   // Of all shards. They change often, so they share no cache line with other members.
   struct alignas(64) retained_totals {
     std::atomic<uint64_t> messages{0}, bytes{0}, removals{0};

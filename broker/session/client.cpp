@@ -8,6 +8,7 @@
 #include "broker/mqtt/topic.hpp"
 #include "broker/routing/router.hpp"
 #include "broker/session/command_link.hpp"
+#include "broker/session/connect/delayed_author.hpp"
 #include "broker/session/held_publishes.hpp"
 #include "broker/session/observe/events.hpp"
 #include "broker/session/replies.hpp"
@@ -301,15 +302,19 @@ inline bool client::on_publish(const mqtt::frame& f) {
   const uint32_t slot =
       p.qos ? incoming.add(p.packet_id, p.qos, fingerprint) : uint32_t{core::incoming::no_slot};
   if (delay_s || (p.qos == 2 && session_.status().is_stored())) [[unlikely]]
-    to.add(session_.node(),
-           {std::move(msg),
-            slot,
-            {},
-            delay_s,
-            p.qos == 2 && session_.status().is_stored() ? p.packet_id : uint16_t{0}});
+    route_special({std::move(msg),
+                   slot,
+                   {},
+                   delay_s,
+                   p.qos == 2 && session_.status().is_stored() ? p.packet_id : uint16_t{0}});
   else
     to.add(session_.node(), std::move(msg), slot, repeats);
   return true;
+}
+
+void client::route_special(publish_item item) {
+  if (item.delay_s > 0) item.author = author_of_delayed(*this, *item.msg);
+  router::of_this_thread().add(session_.node(), std::move(item));
 }
 
 // False: the packet is a fault of the client, and its connection has ended.

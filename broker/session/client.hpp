@@ -158,6 +158,7 @@ class client final : public net::consumer {
   bool on_disconnect(const mqtt::frame& f);
   bool on_auth(const mqtt::frame& f);
   void end_read(read_acks& acks, size_t bytes, uint64_t began_ns, bool was_idle = false);
+  void route_special(publish_item item);  // it has delay_s or qos2_id
   void route_to_rules(publish_item item);
   bool answer_later(reply_to token, pending_answers::answer a);
   void answer(const pending_answers::answer& a);

@@ -79,7 +79,7 @@ void client::route_first_held(bool qos0_may_wait) {
   }
   router& to = router::of_this_thread();
   if (m.delay_s > 0 || m.qos2_id != 0)
-    return to.add(session_.node(), {std::move(m.msg), m.slot, {}, m.delay_s, m.qos2_id});
+    return route_special({std::move(m.msg), m.slot, {}, m.delay_s, m.qos2_id});
   const bool repeats = to.repeats(m.msg->topic());
   to.add(session_.node(), std::move(m.msg), m.slot, repeats);
 }

@@ -201,6 +201,7 @@ void session_exchange::on(const keep_delayed& d) {
   f.mutable_delayed()->set_client_id(std::string(d.what.publisher.client_id.view()));
   std::string message;
   core::append_forwarded(*d.what.msg, {}, now_ms(), message);
+  f.mutable_delayed()->set_author(std::string(d.what.publisher.author.view()));
   link_.ours.send(f, std::move(message));
 }
 
@@ -208,7 +209,8 @@ bool session_exchange::receive(const proto::Delayed& d, std::string_view message
   core::forwarded f;
   if (!core::take_forwarded(message, now_ms(), f)) return false;
   router& r = router::of_this_thread();
-  r.add(parts_.node, {std::move(f.msg), core::incoming::no_slot, {}, d.wait_s()});
+  r.add(parts_.node,
+        {.msg = std::move(f.msg), .delay_s = d.wait_s(), .author = core::shared_text(d.author())});
   r.send_unanswered(parts_.node, {.what = core::publisher::kind::client,
                                   .is_answered = true,
                                   .client_id = core::shared_text(d.client_id())});

@@ -59,7 +59,8 @@ change put_delayed(uint64_t number, uint64_t due_ms, const core::publisher& from
   put_number(value, static_cast<uint8_t>(from.what));
   put_string(value, from.client_id.view());
   append_message(m, clock_ms, value);
-  if (!from.user_name.empty()) put_string(value, from.user_name.view());
+  put_string(value, from.user_name.view());
+  put_string(value, from.author.view());  // the records of version 0.8 end before it
   return put(key_of(delayed, number), std::move(value));
 }
 change remove_delayed(uint64_t number) { return remove(key_of(delayed, number)); }
@@ -97,6 +98,7 @@ bool read_kept(std::string_view key, std::string_view value, int64_t clock_ms,
     d.from.client_id = core::shared_text(in.string());
     d.msg = msg = take_message(in, clock_ms);
     if (!in.rest().empty()) d.from.user_name = core::shared_text(in.string());
+    if (!in.rest().empty()) d.from.author = core::shared_text(in.string());
     into.delayed.push_back(std::move(d));
   } else if (key[0] == will || key[0] == orphan) {
     kept_will w;

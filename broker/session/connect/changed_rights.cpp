@@ -139,15 +139,6 @@ void update_will_tokens(session_base& s, const login& l) {
   s.ownership().will_changed(s);
 }
 
-// The client is connected.
-catalog::LoginRecord record_of_connection(const client& c) {
-  const login* l = c.login();
-  catalog::LoginRecord record;
-  if (!l || l->record().empty() || !parse_record(l->record(), record))
-    record = plain_record(c.checked_user().user_name, c.listener() ? c.listener()->name() : "");
-  return record;
-}
-
 catalog::verdict check_connection(const client& c, const catalog::LoginRecord& record,
                                   bool in_catalog) {
   const login* l = c.login();

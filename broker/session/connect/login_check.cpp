@@ -8,6 +8,7 @@
 #include "broker/access/catalog/certificates.hpp"
 #include "broker/access/catalog/external_grants.hpp"
 #include "broker/access/catalog/revocations.hpp"
+#include "broker/session/client.hpp"
 
 namespace dunlin {
 namespace {
@@ -53,10 +54,7 @@ class login_checker {
       : changes_(n.login_changes), s_(n.in_force()), client_id_(client_id), r_(r), held_(held) {}
 
   catalog::verdict run() const {
-    if (!r_.ca_id().empty())
-      if (const char* why =
-              catalog::certificates::of_this_node().revocation(r_.ca_id(), r_.serial()))
-        return withdrawn(why);
+    if (const char* why = why_certificate_is_locked()) return withdrawn(why);
     if (r_.is_complete())
       if (const char* why = why_method_is_off()) return withdrawn(why);
     // No default: a new method does not compile without its check.
@@ -83,7 +81,47 @@ class login_checker {
     return withdrawn("this version does not know its login method");
   }
 
+  catalog::verdict run_for_author() const {
+    if (const char* why = why_certificate_is_locked()) return withdrawn(why);
+    switch (r_.login()) {
+      case LoginRecord::ANONYMOUS:
+        return configured_role();
+      case LoginRecord::EXTERNAL:
+        return external_user();
+      case LoginRecord::PRODUCT_KEY:
+      case LoginRecord::PRODUCT_CERTIFICATE:
+        return {.role = s_.product ? s_.product->role() : nullptr};
+      default:
+        return named_author();
+    }
+  }
+
  private:
+  const char* why_certificate_is_locked() const {
+    if (r_.ca_id().empty()) return nullptr;
+    return catalog::certificates::of_this_node().revocation(r_.ca_id(), r_.serial());
+  }
+
+  // The user may have moved between the file and the catalog.
+  catalog::verdict named_author() const {
+    if (is_configured()) return configured_role();
+    const bool is_device = r_.login() == LoginRecord::DEVICE_CREDENTIAL;
+    if (is_device && !s_.product) return {};
+    const catalog::store* items = catalog::sources_of_this_node().items;
+    catalog::verdict v =
+        items ? catalog::find_present_role(as_login(), *items, is_device) : removed_user();
+    if (v.code == mqtt::reason::server_unavailable || is_device) return v;
+    if (v.in_catalog) {
+      const bool is_namesake =
+          r_.user_created_ms() != 0 && r_.user_created_ms() != v.found.entry->created_ms();
+      return is_namesake ? removed_user() : v;
+    }
+    if (r_.login() == LoginRecord::CATALOG_USER) return v;
+    if (r_.login() == LoginRecord::CERTIFICATE) return configured_role();
+    // A reload may have omitted the user by mistake.
+    return {.role = s_.roles ? s_.roles->find(r_.role()) : nullptr};
+  }
+
   bool is_configured() const { return s_.users && s_.users->has(r_.user()); }
 
   const char* why_method_is_off() const {
@@ -264,6 +302,14 @@ LoginRecord plain_record(std::string_view user, std::string_view listener) {
   return a;
 }
 
+catalog::LoginRecord record_of_connection(const client& c) {
+  const login* l = c.login();
+  catalog::LoginRecord record;
+  if (!l || l->record().empty() || !parse_record(l->record(), record))
+    record = plain_record(c.checked_user().user_name, c.listener() ? c.listener()->name() : "");
+  return record;
+}
+
 bool parse_record(const core::shared_text& text, LoginRecord& into) {
   return into.ParseFromArray(text.view().data(), static_cast<int>(text.view().size()));
 }
@@ -271,6 +317,11 @@ bool parse_record(const core::shared_text& text, LoginRecord& into) {
 catalog::verdict check_login(const node_context& n, std::string_view client_id,
                              const LoginRecord& r, const held_login* held) {
   return login_checker(n, client_id, r, held).run();
+}
+
+catalog::verdict check_author(const node_context& n, std::string_view client_id,
+                              const LoginRecord& r) {
+  return login_checker(n, client_id, r, nullptr).run_for_author();
 }
 
 bool depends_on_catalog(const settings& s, const LoginRecord& r) {

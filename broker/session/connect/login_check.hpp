@@ -16,6 +16,8 @@
 
 namespace dunlin {
 
+class client;
+
 catalog::LoginRecord record_login(const node_context& n, const identity& who,
                                   const std::optional<net::peer_certificate>& certificate,
                                   const connect_request& r);
@@ -23,6 +25,8 @@ catalog::LoginRecord record_login(const node_context& n, const identity& who,
 bool needs_record(const identity& who, bool has_certificate);
 // Of an anonymous client, whose `user` is empty, or of one with a password of access.users.
 catalog::LoginRecord plain_record(std::string_view user, std::string_view listener);
+// The client is connected.
+catalog::LoginRecord record_of_connection(const client& c);
 bool parse_record(const core::shared_text& text, catalog::LoginRecord& into);
 
 // What a connection has in memory, and a will does not.
@@ -38,6 +42,9 @@ struct held_login {
 // For an external user, `found.entry` replaces that of `held`, even if it is null.
 catalog::verdict check_login(const node_context& n, std::string_view client_id,
                              const catalog::LoginRecord& r, const held_login* held);
+// The same for the author of a delayed message, whose credential and login method do not matter.
+catalog::verdict check_author(const node_context& n, std::string_view client_id,
+                              const catalog::LoginRecord& r);
 // Whether check_login() of a will may read the catalog.
 bool depends_on_catalog(const settings& s, const catalog::LoginRecord& r);
 

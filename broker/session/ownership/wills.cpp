@@ -75,7 +75,10 @@ void route_will(const node_context& node, mqtt::message_ptr msg, uint32_t delay_
   }
   router& r = router::of_this_thread();
   const bool in_read = r.batches() > 0;
-  r.add(node, {.msg = std::move(msg), .delay_s = delay_s, .is_will = true});
+  r.add(node, {.msg = std::move(msg),
+               .delay_s = delay_s,
+               .is_will = true,
+               .author = delay_s > 0 ? author : core::shared_text()});
   core::publisher from = sender ? sender->publisher()
                                 : core::publisher{.what = core::publisher::kind::client,
                                                   .client_id = core::shared_text(client_id)};

@@ -151,6 +151,11 @@ void kept_messages::publish(const std::vector<std::string>& messages) {
       counters.expired.add();
       continue;
     }
+    if (!co_.node().allows_delayed(from, *msg)) {
+      counters.published.add();
+      counters.refused.add();
+      continue;
+    }
     r.add(co_.node(), {.msg = std::move(msg), .was_delayed = true});
     responses_due_ += r.send_all(co_, co_.node(), 0, from);
   }

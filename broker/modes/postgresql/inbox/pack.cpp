@@ -115,7 +115,8 @@ std::string pack_published(const mqtt::message_ptr& msg, const core::publisher& 
   put_number(out, static_cast<uint8_t>(from.what));
   put_string(out, from.client_id.view());
   pack_message(*msg, offset_ms, out);
-  if (!from.user_name.empty()) put_string(out, from.user_name.view());
+  if (!from.user_name.empty() || !from.author.empty()) put_string(out, from.user_name.view());
+  if (!from.author.empty()) put_string(out, from.author.view());
   return out;
 }
 
@@ -126,6 +127,7 @@ mqtt::message_ptr unpack_published(std::string_view bytes, int64_t offset_ms,
   from.client_id = core::shared_text(in.string());
   mqtt::message_ptr msg = unpack_message(in, offset_ms);
   if (!in.rest().empty()) from.user_name = core::shared_text(in.string());
+  if (!in.rest().empty()) from.author = core::shared_text(in.string());
   return msg;
 }
 

@@ -1,0 +1,16 @@
+// A delayed message is stored with the login of its author, which is checked when the message is due.
+// Unlike a will, the message does not depend on the credential that the author has used.
+#pragma once
+
+#include "broker/routing/node_context.hpp"
+
+namespace dunlin {
+
+class client;
+
+// For publish_item::author. The client is connected.
+core::shared_text author_of_delayed(const client& c, const mqtt::message& m);
+// For routing_context::allows_delayed. May read the catalog.
+bool author_may_publish(const node_context& n, const core::publisher& from, const mqtt::message& m);
+
+}  // namespace dunlin
