@@ -131,7 +131,7 @@ void check_logins(const checker& k) {
   const auto& a = k.config.access();
   if (a.has_jwt()) check_jwt(k, a.jwt());
   if (a.has_http()) check_login_service(k, a.http());
-  if (a.external_grants() && a.roles().empty())
+  if (a.has_external_grants() && a.external_grants() && a.roles().empty())
     k.fault("access.external_grants", "requires access.roles",
             "add roles: without them, everybody may do everything");
   check_registry_use(k);

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "broker/config/generated_key.hpp"
+#include "broker/config/to_settings.hpp"
 
 namespace dunlin::configuration {
 namespace {
@@ -26,7 +27,10 @@ constexpr protection protections[] = {
     {"access.anonymous", "access: {anonymous: true}", refuses_anonymous},
     // Without it, the denials of external users do not apply.
     {"access.external_grants", "access: {external_grants: false}",
-     [](const config& c) { return c.access().external_grants(); }},
+     [](const config& c) {
+       return c.access().has_external_grants() && c.access().external_grants();
+     },
+     [](const config& c) { return !uses_external_grants(c); }},
     {"http.keys", "http: {keys: []}", [](const config& c) { return c.http().keys_size() > 0; }},
     {"cluster.secret", "cluster: {secret: \"\"}",
      [](const config& c) { return !c.cluster().secret().empty(); },

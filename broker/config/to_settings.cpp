@@ -154,6 +154,12 @@ std::shared_ptr<const access::product_keys> to_product_keys(const config& c) {
   return keys;
 }
 
+bool uses_external_grants(const config& c) {
+  const proto::Access& a = c.access();
+  return a.external_grants() && a.roles_size() > 0 &&
+         (a.has_external_grants() || a.has_jwt() || a.has_http());
+}
+
 settings to_settings(const config& c) {
   settings s;
   s.limits = c.limits();
@@ -176,7 +182,7 @@ settings to_settings(const config& c) {
   s.users = to_users(c);
   s.roles = to_roles(c);
   s.purges_on_reload = c.access().purge_on_reload();
-  s.external_grants = c.access().external_grants() && c.access().roles_size() > 0;
+  s.external_grants = uses_external_grants(c);
   s.accepts_jwts = c.access().has_jwt();
   s.product = to_product_keys(c);
   s.reserves_credential_ids = c.product().reserve_credential_ids();

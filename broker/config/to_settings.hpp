@@ -14,4 +14,7 @@ settings to_settings(const config& c);
 // A part of them, with what the files of the secrets have now. Null: there are no keys and topics.
 std::shared_ptr<const access::product_keys> to_product_keys(const config& c);
 
+// Whether access.external_grants is in force, by default or because it is written.
+bool uses_external_grants(const config& c);
+
 }  // namespace dunlin

@@ -172,6 +172,9 @@ struct connect_request {
   std::shared_ptr<const catalog::certificate_use> certificate;  // null: none of the registry
   uint64_t disconnect_ms = 0;     // when its token or certificate expires, since 1970; 0: never
   uint64_t password_version = 0;  // user_table::version_of(); 0: it used no such password
+  // Its role lets it use the client IDs of others (session/connect/foreign_session.hpp).
+  bool may_be_foreign = false;
+  std::string replaceable_user;  // another user, whose session it may take nevertheless
   listener_ptr listener;
   bool clean_start = true;
   bool assigned_id = false;         // the node made the client ID

@@ -85,7 +85,7 @@ absl::Status catalog_service::open(const proto::Config& c) {
   const bool was_offered = catalog::sources_of_this_node().items != nullptr;
   offer_to_logins();
   // The reload has already checked the connected clients, but without their grants.
-  if (!was_offered && c.access().external_grants()) recheck_if_started();
+  if (!was_offered && node_.shared_settings()->external_grants) recheck_if_started();
   return absl::OkStatus();
 }
 

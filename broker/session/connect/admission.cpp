@@ -5,6 +5,7 @@
 #include "broker/access/catalog/certificates.hpp"
 #include "broker/access/catalog/revocations.hpp"
 #include "broker/access/p2p_denials.hpp"
+#include "broker/session/connect/foreign_session.hpp"
 #include "broker/session/connect/login_check.hpp"
 #include "broker/session/connect/will_author.hpp"
 #include "broker/session/topic_rules.hpp"
@@ -91,6 +92,7 @@ std::string admit(const node_context& n, identity who,
   if (r.role ? r.role->enforced() : s.roles->enforced()) {
     if (!who.is_checked) r.user_name.clear();  // anybody could give the name of another user
     if (r.assigned_id && r.role) r.client_id = r.role->make_id(std::move(r.client_id), user);
+    r.may_be_foreign = may_be_foreign(s, r, who.in_catalog && !who.found.entry);
     return why;
   }
   if (!why.empty())

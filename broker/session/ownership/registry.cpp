@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "broker/routing/cluster/stamps.hpp"
+#include "broker/session/connect/foreign_session.hpp"
 #include "broker/session/connect/handshake.hpp"
 #include "broker/session/ownership/epoch.hpp"
 #include "runtime/carried.hpp"
@@ -86,6 +87,10 @@ caf::invoke_message_result registry::consume(caf::mailbox_element& m) {
   return pinned::consume(m);
 }
 
+static size_t hash_of_user(const connect_request& r) {
+  return absl::Hash<std::string>()(r.user_name);
+}
+
 void registry::open(open_session& o) {
   // It may have waited in the kernel, and its client may have connected again since.
   if (o.connection->is_abandoned() && find(o.request->client_id)) {
@@ -95,6 +100,11 @@ void registry::open(open_session& o) {
   if (!find(o.request->client_id))
     if (auto no = node_.guard.admit_new_session())
       return refuse_connect(std::move(o.connection), node_, std::move(o.request), std::move(*no));
+  if (const registry_entry* e = o.request->may_be_foreign ? find(o.request->client_id) : nullptr;
+      e && e->user_hash != hash_of_user(*o.request))
+    return send(e->who, session_task{[o = std::move(o)](session& s) mutable {
+                  screen_connect(s, std::move(o));
+                }});
   ownership_->acquire(o);
 }
 
@@ -112,6 +122,7 @@ registry::prepared_attach registry::prepare(open_session& o) {
   const bool existed = find(client_id) != nullptr;
   const registry_entry& e = make(client_id, o.connection->reactor());
   e.epoch = std::max(e.epoch + 1, epoch_now());
+  e.user_hash = hash_of_user(*o.request);
   if (e.will_keeper == registry_entry::no_client) e.will_keeper = registry_entry::no_will;
   return {e, {std::move(o.connection), std::move(o.request), existed, e.epoch}};
 }

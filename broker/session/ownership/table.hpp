@@ -28,6 +28,7 @@ struct registry_entry {
   static constexpr uint32_t no_will = ~0u, nobody = ~0u - 1;
   static constexpr uint32_t no_client = ~0u - 2;  // it has not connected to this node yet
   mutable uint32_t will_keeper = no_will;
+  mutable size_t user_hash = 0;  // of the last CONNECT; 0: unknown
 
   bool has_will() const { return will_keeper != no_will && will_keeper != no_client; }
   bool has_connected() const { return will_keeper != no_client; }

@@ -9,6 +9,7 @@
 #include "broker/modes/postgresql/inbox/reader.hpp"
 #include "broker/modes/postgresql/inbox/session_link.hpp"
 #include "broker/modes/postgresql/inbox/writer.hpp"
+#include "broker/session/connect/foreign_session.hpp"
 #include "broker/session/connect/handshake.hpp"
 #include "broker/session/observe/presence.hpp"
 #include "broker/session/ownership/registry.hpp"
@@ -32,7 +33,9 @@ claim_request to_request(const key& id, const pending_connect& c, int64_t known_
           .will = r.last_will ? pack_will(*r.last_will) : "",
           .presence = c.presence,
           .will_delay_s = r.last_will ? r.last_will->delay_s : 0,
-          .known_claim = known_claim};
+          .known_claim = known_claim,
+          .reports_foreign = r.may_be_foreign && !c.ends_session,
+          .replaceable_user = r.replaceable_user};
 }
 
 void drop_abandoned(pending_connect& c) {
@@ -195,6 +198,15 @@ void claims::claimed(const claim_result& r) {
   e.state.end_claim(r, co_.view().self);
   if (r.outcome == claim_outcome::failed) {
     refuse_failed(*std::exchange(e.admitted, nullptr), co_.node());
+    return advance(id);
+  }
+  if (r.outcome == claim_outcome::foreign) {
+    const auto c = std::exchange(e.admitted, nullptr);
+    c->what.request->replaceable_user = r.user_name;
+    if (has_another_role(co_.node(), *c->what.request, r.user_name))
+      refuse_foreign(co_.node(), std::move(c->what));
+    else
+      requeue(e, c);
     return advance(id);
   }
   if (r.outcome == claim_outcome::busy || r.outcome == claim_outcome::outdated ||

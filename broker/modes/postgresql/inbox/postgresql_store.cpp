@@ -37,6 +37,7 @@ static_assert(sql_constant("outcome_will_first") ==
 static_assert(sql_constant("outcome_busy") == static_cast<int32_t>(claim_outcome::busy));
 static_assert(sql_constant("outcome_failed") == static_cast<int32_t>(claim_outcome::failed));
 static_assert(sql_constant("outcome_deferred") == static_cast<int32_t>(claim_outcome::deferred));
+static_assert(sql_constant("outcome_foreign") == static_cast<int32_t>(claim_outcome::foreign));
 static_assert(sql_constant("flag_out_of_step") == out_of_step);
 static_assert(sql_constant("flag_awaits_purge") == awaits_purge);
 static_assert(sql_constant("flag_sent_is_estimate") == sent_is_estimate);
@@ -165,19 +166,23 @@ void postgresql_store::claim(std::vector<claim_request> all,
                named("will_delays", column<int64_t>(all, &request::will_delay_s)),
                named("presences", column<bytea, true>(all, &request::presence)),
                named("known_claims", column<int64_t>(all, &request::known_claim)),
-               named("client_hashes", column<int64_t>(all, hash_of)));
+               named("client_hashes", column<int64_t>(all, hash_of)),
+               named("reports_foreign", column<bool>(all, &request::reports_foreign)),
+               named("replaceable_users", column<bytea>(all, &request::replaceable_user)));
   std::vector<key> ids;
   ids.reserve(all.size());
   for (const request& r : all) ids.push_back(r.id);
   const auto decode = [ids = std::move(ids)](result_reader& in) {
     std::vector<claim_result> results;
     results.reserve(ids.size());
-    for (const key& id : ids)
+    for (const key& id : ids) {
       if (in.at_end())
         results.push_back({.outcome = claim_outcome::deferred, .granted = {.id = id}});
       else
         results.push_back(
             {static_cast<claim_outcome>(in.int32()), in.int32(), {id, in.int64(), in.int64()}});
+      if (results.back().outcome == claim_outcome::foreign) results.back().user_name = in.text();
+    }
     return results;
   };
   db_.sessions().write("claim", std::move(p), decoded_write(std::move(done), decode));

@@ -61,6 +61,9 @@ struct claim_request {
   // The highest claim that the node knew of when it last saw the client waiting. A call can be
   // delayed for any time, and must not undo a connection that the client has made since.
   int64_t known_claim = std::numeric_limits<int64_t>::max();
+  // Unless it is empty, the session of another user than this one is reported as `foreign`.
+  bool reports_foreign = false;
+  std::string replaceable_user = {};
 };
 enum class claim_outcome : uint8_t {
   created,
@@ -70,11 +73,13 @@ enum class claim_outcome : uint8_t {
   busy,        // `owner` is asked to release it, and this node gets mail when it has
   failed,      // its rows cause an error; nothing is granted
   deferred,    // the batch ran out of time before it
+  foreign,     // see claim_request::reports_foreign; nothing is granted
 };
 struct claim_result {
   claim_outcome outcome = claim_outcome::created;
   int32_t owner = 0;
   grant granted = {};
+  std::string user_name = {};  // of a foreign session
 };
 
 enum session_flags : int32_t {

@@ -266,11 +266,23 @@ BEGIN
   RETURN reached >= batch_sessions_min() AND clock_timestamp() > began + interval '1 s';
 END $$;
 
+-- Whether the session has subscriptions or messages. Only its node knows that of a session without an
+-- inbox, which therefore counts while its client is connected.
+CREATE FUNCTION is_in_use(s session, gone int[]) RETURNS bool LANGUAGE plpgsql AS $$
+BEGIN
+  IF NOT s.stored THEN RETURN s.expires IS NULL AND s.node <> ALL(gone); END IF;
+  RETURN coalesce(s.expires > now(), true)
+    AND (s.messages > 0 OR EXISTS (SELECT FROM subscription WHERE queue = s.queue));
+END $$;
+
 -- For each session: outcome (claim_outcome in broker/modes/postgresql/inbox/store.hpp), owner, queue and claim.
+-- After `foreign` follows the user name, with its length.
 -- The sessions that it has not reached in time have no result, or the outcome `deferred`.
 CREATE FUNCTION claim(n int, ids uuid[], client_ids bytea[], users bytea[], clean bool[],
                       same_user_only bool[], expiries bigint[], wills bytea[], will_delays bigint[],
-                      presences bytea[], known_claims bigint[], client_hashes bigint[]) RETURNS bytea
+                      presences bytea[], known_claims bigint[], client_hashes bigint[],
+                      reports_foreign bool[] DEFAULT '{}', replaceable_users bytea[] DEFAULT '{}')
+RETURNS bytea
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off
 SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
@@ -310,6 +322,10 @@ BEGIN
     END IF;
     IF outcome IS NULL AND s.claim > c.known_claim THEN
       outcome := outcome_outdated();
+    ELSIF outcome IS NULL AND reports_foreign[c.at]
+        AND s.user_name <> ALL(ARRAY['', c.user_name, replaceable_users[c.at]])
+        AND is_in_use(s, gone) THEN
+      outcome := outcome_foreign();
     ELSIF outcome IS NULL AND s.node IS NOT NULL AND s.node <> ALL(gone) THEN
       outcome := outcome_busy();
       IF s.node <> n THEN
@@ -355,7 +371,8 @@ BEGIN
       END IF;
     END IF;
     results[c.at] := int4send(outcome) || int4send(coalesce(s.node, 0)) || int8send(s.queue)
-      || int8send(number);
+      || int8send(number)
+      || CASE WHEN outcome = outcome_foreign() THEN int4send(length(s.user_name)) || s.user_name ELSE '' END;
   END LOOP;
   RETURN (SELECT string_agg(coalesce(r, int4send(outcome_deferred()) || int4send(0) || int8send(0)
                                         || int8send(0)), '') FROM unnest(results) r);
@@ -550,4 +567,5 @@ COMMENT ON FUNCTION drop_queue IS 'inherits';
 COMMENT ON FUNCTION disconnected IS 'inherits';
 COMMENT ON FUNCTION orphaned IS 'inherits';
 COMMENT ON FUNCTION batch_must_end IS 'inherits';
+COMMENT ON FUNCTION is_in_use IS 'inherits';
 COMMENT ON FUNCTION park IS 'inherits';

@@ -1,0 +1,25 @@
+// A login that may use any client ID must not take or delete the session of a user with another
+// role, unless that session is empty.
+//
+// The registry asks a session on this node. With PostgreSQL, the claim finds any other.
+#pragma once
+
+#include <string_view>
+
+#include "broker/routing/node_context.hpp"
+
+namespace dunlin {
+
+class registry;
+class session;
+
+// For connect_request::may_be_foreign. The request has its role and its user name.
+bool may_be_foreign(const settings& s, const connect_request& r, bool is_device);
+// Whether the role that `user` has now differs from that of the login. False if it is unknown.
+// May read the catalog.
+bool has_another_role(const node_context& n, const connect_request& r, std::string_view user);
+void refuse_foreign(node_context& n, open_session o);
+// On the session's reactor: refuses the CONNECT, or returns it to the registry.
+void screen_connect(session& s, open_session o);
+
+}  // namespace dunlin
