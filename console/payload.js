@@ -55,7 +55,9 @@ export function payload_view(message) {
   return place;
 }
 
-export const preview = (m) => (m.body === undefined ? el('span.hint', 'binary') : text(m.body.slice(0, preview_length_max)));
+const is_hidden = (m) => m.body === undefined && m.bodyBase64 === undefined;
+export const preview = (m) => (m.body === undefined ? el('span.hint', is_hidden(m) ? 'hidden' : 'binary')
+  : text(m.body.slice(0, preview_length_max)));
 
 export function dialog(label, ...content) {
   const box = el('dialog.wide', {onclose: () => box.remove(), 'aria-label': label},
@@ -66,4 +68,5 @@ export function dialog(label, ...content) {
 
 // A queued message or a dead letter. `fields` are pairs of name and text; its properties follow them.
 export const message_dialog = (m, fields) => dialog('Message', facts([...fields, ...Object.entries(m.properties ?? {})]
-  .map(([name, value]) => [text(name), value && text(value)])), payload_view(m));
+  .map(([name, value]) => [text(name), value && text(value)])),
+  is_hidden(m) ? el('p.hint', 'A key with the role viewer cannot read payloads.') : payload_view(m));

@@ -13,4 +13,3 @@ access:
       topics:
         - {filter: "chat/+/%u", allow: publish, retain: false, qos_max: 1}
         - {filter: "chat/%u/+", allow: subscribe}
-        - {filter: "chat/p2p/#", deny: publish}   # the wildcard above would also allow point-to-point messages

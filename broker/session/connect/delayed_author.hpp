@@ -1,4 +1,4 @@
-// A delayed message is stored with the login of its author, which is checked when the message is due.
+// A delayed message is stored with its author's login, which is checked when the message is due.
 // Unlike a will, the message does not depend on the credential that the author has used.
 #pragma once
 

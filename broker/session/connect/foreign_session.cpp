@@ -48,7 +48,7 @@ bool is_protected_from(session& s, const connect_request& r) {
 bool may_be_foreign(const settings& s, const connect_request& r, bool is_device) {
   if (!s.roles || !s.roles->enforced() || !r.role || r.assigned_id) return false;
   const bool is_bound = is_device || (r.entry && !r.entry->client_id().empty());
-  return !is_bound && access::owner_of(r.client_id) != r.user_name;
+  return !is_bound && (r.user_name.empty() || access::owner_of(r.client_id) != r.user_name);
 }
 
 bool has_another_role(const node_context& n, const connect_request& r, std::string_view user) {
@@ -63,7 +63,7 @@ void refuse_foreign(node_context& n, open_session o) {
 
 void screen_connect(session& s, open_session o) {
   if (is_protected_from(s, *o.request)) return refuse_foreign(s.node(), std::move(o));
-  o.request->replaceable_user = s.user().user_name;
+  if (s.connection()) o.request->replaceable_user = s.user().user_name;
   s.send(s.node().registry_for(s.client_id()),
          registry_task{[o = std::move(o)](registry& r) mutable { r.ownership().acquire(o); }});
 }

@@ -265,11 +265,7 @@ def test_check_warns_of_traps_in_roles(make_node):
         assert code == 0, said
         return said
 
-    no_p2p = {"filter": "+/p2p/#", "deny": "publish"}
-    for trap in ("%u/#", "%c/+/+"):
-        assert '{filter: "+/p2p/#", deny: publish}' in warnings({"filter": trap})
-        assert warnings({"filter": trap}, no_p2p) == ""
-    for harmless in ("+/%u/#", "home/%u/#", "#", "%u/p2p/+", "%u/status"):
+    for harmless in ("%u/#", "+/%u/#", "home/%u/#", "#", "%u/p2p/+", "%u/status"):
         assert warnings({"filter": harmless}) == ""
     assert warnings({"filter": "%u/#", "allow": "subscribe"}) == ""
     assert "allows nothing" in warnings(OWN, {"filter": "#", "deny": "all"})

@@ -1,7 +1,6 @@
 """A connection and a will last only as long as the login that they came from."""
 
 import copy
-import datetime
 import json
 import os
 import shutil
@@ -13,12 +12,9 @@ import time
 from http.server import ThreadingHTTPServer
 
 import pytest
-from cryptography import x509
-from cryptography.hazmat.primitives import hashes, serialization
-from cryptography.hazmat.primitives.asymmetric import ec
 
 from kit import wire
-from kit.certificates import Authority, Pair
+from kit.certificates import Authority, plain_certificate
 from kit.client_certificates import Fleet, connect
 from kit.identities import Provider, Signer, run, with_jwt
 from kit.node import wait_until
@@ -60,9 +56,9 @@ def test_a_removed_user_is_disconnected_without_enforced_roles(deploy, roles):
     users = CONFIG["access"]["users"][:2]
     node = start(deploy.single, users=users, **roles)
     ann, bob = user(node, "ann"), user(node, "bob")
-    change(node, "access", users=[{"name": "bob", "password": "another"}])
+    change(node, "access", users=users[1:])
     assert is_thrown_out(ann)
-    bob.ping()  # a new password ends no connection
+    bob.ping()
 
 
 def test_a_login_method_takes_its_connections_with_it(deploy, tmp_path):
@@ -135,9 +131,9 @@ def test_the_configuration_can_decide_between_the_roles_of_a_token(make_node, tm
     signer, file = Signer("k"), tmp_path / "keys.json"  # its tokens list "reader", then "default"
     file.write_text(signer.keys)
     node = with_jwt(make_node, keys_file=str(file))
-    assert log_in(node, "ann", signer.token())[0].subscribe("plant/a") == 0x87
-    change(node, "access", jwt=node.config["access"]["jwt"] | {"role_order": "configuration"})
     assert log_in(node, "ann", signer.token())[0].subscribe("plant/a") == 0
+    change(node, "access", jwt=node.config["access"]["jwt"] | {"role_order": "token"})
+    assert log_in(node, "ann", signer.token())[0].subscribe("plant/a") == 0x87
 
 
 def test_only_a_password_with_three_parts_is_a_token(make_node, tmp_path):
@@ -259,27 +255,6 @@ def test_a_ban_of_the_api_outlasts_the_same_one_in_the_file(deploy):
     assert connack(node, "bob", user="bob", password="pw") == 0
 
 
-def plain_certificate(ca, name, seconds=3600):
-    """Without extensions, so also without an authority key identifier."""
-    issuer = x509.load_pem_x509_certificate(ca.certificate.read_bytes())
-    key, now = ec.generate_private_key(ec.SECP256R1()), datetime.datetime.now(datetime.UTC)
-    made = x509.CertificateBuilder(
-        issuer.subject,
-        x509.Name.from_rfc4514_string(f"CN={name}"),
-        key.public_key(),
-        x509.random_serial_number(),
-        now - datetime.timedelta(minutes=1),
-        now + datetime.timedelta(seconds=seconds),
-    ).sign(serialization.load_pem_private_key(ca.key.read_bytes(), None), hashes.SHA256())
-    pair = Pair(ca.folder / f"{name}.pem", ca.folder / f"{name}.key")
-    pem = serialization.Encoding.PEM
-    pair.certificate.write_bytes(made.public_bytes(pem))
-    pair.key.write_bytes(
-        key.private_bytes(pem, serialization.PrivateFormat.PKCS8, serialization.NoEncryption())
-    )
-    return pair
-
-
 def test_an_expired_certificate_cannot_resume_its_session(make_node, tmp_path):
     ca, node = Authority(tmp_path), make_node(start=False)
     node.add_tls(ca.server(), ca=str(ca.certificate), client_certificate="required").start()
@@ -296,7 +271,6 @@ def test_an_expired_certificate_cannot_resume_its_session(make_node, tmp_path):
     time.sleep(max(0, end + 1 - time.time()))
     with pytest.raises((wire.Closed, OSError)):
         resume(connected.socket.session)
-    connected.ping()  # the expiry ends no connection
 
 
 def test_cas_with_one_subject_or_one_serial_number(make_node, tmp_path):

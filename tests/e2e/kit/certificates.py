@@ -3,11 +3,16 @@
     ca = Authority(folder, "ca");  server = ca.issue("server", cn="localhost", san="DNS:localhost,IP:127.0.0.1")
     ca.revoke(client); ca.write_crl();  ca.client_context(client)
 """
+import datetime
 import shutil
 import ssl
 import subprocess
 from dataclasses import dataclass
 from pathlib import Path
+
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes, serialization
+from cryptography.hazmat.primitives.asymmetric import ec
 
 
 def openssl(*arguments, cwd=None):
@@ -82,3 +87,24 @@ class Authority:
                 c.set_ciphers("ALL:@SECLEVEL=0")
             c.minimum_version = c.maximum_version = version
         return c
+
+
+def plain_certificate(ca, name, seconds=3600):
+    """Without extensions, so also without an authority key identifier."""
+    issuer = x509.load_pem_x509_certificate(ca.certificate.read_bytes())
+    key, now = ec.generate_private_key(ec.SECP256R1()), datetime.datetime.now(datetime.UTC)
+    made = x509.CertificateBuilder(
+        issuer.subject,
+        x509.Name.from_rfc4514_string(f"CN={name}"),
+        key.public_key(),
+        x509.random_serial_number(),
+        now - datetime.timedelta(minutes=1),
+        now + datetime.timedelta(seconds=seconds),
+    ).sign(serialization.load_pem_private_key(ca.key.read_bytes(), None), hashes.SHA256())
+    pair = Pair(ca.folder / f"{name}.pem", ca.folder / f"{name}.key")
+    pem = serialization.Encoding.PEM
+    pair.certificate.write_bytes(made.public_bytes(pem))
+    pair.key.write_bytes(
+        key.private_bytes(pem, serialization.PrivateFormat.PKCS8, serialization.NoEncryption())
+    )
+    return pair
