@@ -59,8 +59,8 @@ change put_delayed(uint64_t number, uint64_t due_ms, const core::publisher& from
   put_number(value, static_cast<uint8_t>(from.what));
   put_string(value, from.client_id.view());
   append_message(m, clock_ms, value);
-  put_string(value, from.user_name.view());
-  put_string(value, from.author.view());  // the records of version 0.8 end before it
+  if (!from.user_name.empty() || !from.author.empty()) put_string(value, from.user_name.view());
+  if (!from.author.empty()) put_string(value, from.author.view());
   return put(key_of(delayed, number), std::move(value));
 }
 change remove_delayed(uint64_t number) { return remove(key_of(delayed, number)); }

@@ -97,7 +97,7 @@ def test_new_passwords_are_hashed_and_existing_secrets_keep_signing(deploy):
         del node.config["access"]["hash_passwords"]
         change(node, "access")
     add_user(nodes, "new")
-    assert "secret" not in call(far, "GET", "/users/new")
+    assert not call(far, "GET", "/users/new")["secret"]
     user(far, "new").ping()
 
     call(near, "PUT", "/users/old/role", {"role": "meter"})

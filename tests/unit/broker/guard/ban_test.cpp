@@ -250,7 +250,8 @@ TEST_F(BansTest, AreBoundedAndChecked) {
   EXPECT_TRUE(add(*b, of(ban_kind::client_id, "c1")).ok());
   EXPECT_TRUE(add(*b, of(ban_kind::client_id, "c2")).ok());
   EXPECT_EQ(add(*b, of(ban_kind::client_id, "c3")).code(), absl::StatusCode::kResourceExhausted);
-  EXPECT_TRUE(add(*b, of(ban_kind::client_id, "c2", now_ + 1)).ok()) << "replaced";
+  EXPECT_TRUE(add(*b, of(ban_kind::client_id, "c2")).ok()) << "replaced";
+  EXPECT_TRUE(absl::IsFailedPrecondition(add(*b, of(ban_kind::client_id, "c2", now_ + 1))));
   EXPECT_EQ(remove(*b, ban_kind::client_id, "c3").code(), absl::StatusCode::kNotFound);
 }
 
