@@ -25,6 +25,7 @@ CONFIG = {
     "http": {"keys": [{"name": "admin", "role": "admin", "secret": KEY}]},
     "access": {
         "anonymous": False,
+        "hash_passwords": False,  # the test reads them back
         "roles": [{"name": "default", "client_id": "any", "topics": [{"filter": "#"}]}],
         "users": [{"name": "test", "password": "pw"}],
     },

@@ -16,7 +16,7 @@ from kit.client_certificates import connect, serial_of
 from kit.identities import run
 from kit.node import free_ports, port_open, wait_until
 from kit.operator import dunlin
-from kit.permissions import ADMIN, CONFIG, KEY, call, token
+from kit.permissions import ADMIN, CONFIG, KEY, call, connack, token
 
 pytestmark = pytest.mark.dunlin
 # The routes other than GET that change neither the catalog nor the bans. A new route belongs either
@@ -51,6 +51,7 @@ OTHER_ROUTES = {
     "POST /tokens",
     "POST /tokens/check",
 }
+HASH = "$7$101$" + "A" * 16 + "$" + "A" * 86 + "=="
 RULE = {"type": "outbound", "topic": "sensors", "queue": "up"}
 
 
@@ -94,7 +95,8 @@ def changes(node, other, folder):
         found[f"POST /{route}"] = Change(f"/{route}", body("new"), f"/{route}/new", "status 200")
         old = f"/{route}/old"
         found[f"DELETE /{route}/{{{parameter}}}"] = Change(old, None, old, gone)
-    for name in ("purged", "gains", "loses", "forgets", "moves"):
+    call(node, "POST", "/users", {"name": "forgets", "hash": HASH})
+    for name in ("purged", "gains", "loses", "moves"):
         call(node, "POST", "/users", {"name": name, "grants": [{"filter": "old"}]})
     for name in ("removed", "paused", "resumed"):
         call(node, "PUT", f"/rules/{name}", {**RULE, "topic": name, "paused": name == "resumed"})
@@ -115,7 +117,7 @@ def changes(node, other, folder):
             "/users/loses/grants?filter=old", None, "/users/loses", '"grants":[]'
         ),
         "PUT /users/{name}/password": Change(
-            "/users/forgets/password", {"secret": "new"}, "/users/forgets", '"secret":"new"'
+            "/users/forgets/password", {"secret": "new"}, "/users/forgets", f"no {HASH}"
         ),
         "PUT /users/{name}/role": Change(
             "/users/moves/role", {"role": "default"}, "/users/moves", '"role":"default"'
@@ -247,18 +249,17 @@ def test_an_abandoned_request_does_not_undo_a_later_one(database, make_node):
         link.heal()
         confirmed = call(node, "POST", "/users", {"name": "carl"})
         wait_until(lambda: len(call(node, "GET", "/audit")["changes"]) == 21, what="all responses")
-        assert call(node, "GET", "/users/carl") == confirmed
+        assert connack(node, "carl", user="carl", password=confirmed["secret"]) == 0
         node.stop()
 
 
 def test_users_of_a_mosquitto_file_reach_the_database(database, make_node):
     node = make_node(copy.deepcopy(CONFIG) | database.config())
     node.api.key = ADMIN
-    hashed = "$7$101$" + "A" * 16 + "$" + "A" * 86 + "=="
     file = node.folder / "passwords"
-    file.write_text(f"carl:{hashed}\nann:{hashed}\ncarl:{hashed}\n")
+    file.write_text(f"carl:{HASH}\nann:{HASH}\ncarl:{HASH}\n")
     code, _, warnings = dunlin(node, "catalog", "import", "mosquitto", str(file))
     assert code == 0 and "passwords:1: skipped" in warnings and 'passwords:2: "ann"' in warnings
     node.kill9()
     shutil.rmtree(node.data_dir)
-    assert call(node.start(), "GET", "/users/carl")["hash"] == hashed
+    assert call(node.start(), "GET", "/users/carl")["hash"] == HASH

@@ -175,7 +175,7 @@ def test_a_name_belongs_to_the_catalog_or_to_external_logins(start):
     assert filters_of(api, "bob") == {"lobby/#"}
 
 
-def test_the_key_applies_at_once_and_must_be_disabled_explicitly(start, service):
+def test_the_key_applies_at_once_and_is_on_by_default(start, service):
     api, broker = start(external_grants=False)
     service.answer = {"allow": True, "topics": [{"filter": "lobby/#"}]}
     clients = [phone(broker, "bob"), phone(broker, "bob", "pw", client_id="web@@@bob")]
@@ -192,8 +192,7 @@ def test_the_key_applies_at_once_and_must_be_disabled_explicitly(start, service)
     grant(api, "bob", ROOM, MUTE)
     expect(room=True, lobby=False)
     rewrite(broker, access=without_the_key(broker))
-    status, answer = reload(broker)
-    assert status != 200 and "external_grants: false" in json.dumps(answer)
+    assert reload(broker)[0] == 200
     expect(room=True, lobby=False)
     change(broker, "access", external_grants=False)
     expect(room=False, lobby=True)
@@ -243,7 +242,7 @@ def test_commands_keys_and_limits(start, deploy, tmp_path):
 
 
 def test_the_guide_moves_grants_without_a_lockout(start, tmp_path, monkeypatch):
-    api, broker = start()
+    api, broker = start(external_grants=False)
     call(api, "POST", "/users", {"name": "-bob", "grants": [ROOM, MUTE]})
     call(api, "POST", "/users", {"name": "carl"})
     for words in (["users", "grant", "carl", "rooms/8"], ["access", "test", "carl", "", "connect"]):

@@ -155,7 +155,7 @@ def test_a_chosen_password_and_an_import_keep_the_grants(node):
     assert add("second", "--role", "backend")[0] == 0
     assert run(node, "users", "show", "carl").splitlines() == [
         "name       carl",
-        "password   stored as plain text",
+        "password   stored as a hash",
         "role       backend",
         "grant      allow subscribe  rooms/7",
     ]

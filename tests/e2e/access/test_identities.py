@@ -148,7 +148,7 @@ def test_keys_url_follows_a_rotation_and_outlasts_an_outage(make_node):
     server.keys, server.fetches = old.keys, 0
     threading.Thread(target=server.serve_forever, daemon=True).start()
     url = f"http://127.0.0.1:{server.server_port}/keys"
-    node = with_jwt(make_node, keys_url=url, keys_retry_s=600, disconnect_on_expiry=True)
+    node = with_jwt(make_node, keys_url=url, keys_retry_s=600, role_order="token")
     c, reason = log_in(node, "ann", old.token())
     assert (reason, c.subscribe("news", 1), c.subscribe("plant/a", 1)) == (0, 1, 0x87)
     server.keys = new.keys

@@ -48,6 +48,8 @@ def test_a_device_credential_can_reserve_its_client_id(deploy):
     node.api.key = ADMIN_KEY["secret"]
     credential = call(node, "POST", "/devices", {"clientId": DOOR})
     lamp = token_login(token("home/lamp/#"))
+    assert connack(node, DOOR, **lamp) == 0x87
+    reload(node, {"product": {"reserve_credential_ids": False}})
     assert connack(node, DOOR, **lamp) == 0
     reload(node, {"product": {"reserve_credential_ids": True}})
     user, password = f"DeviceCredential|{credential['key']}|i", sign(DOOR, credential["secret"])
