@@ -75,6 +75,16 @@ function draw_database(place, d) {
   ])]);
 }
 
+const time_or_dash = (seconds) => (seconds === undefined ? '–' : duration(seconds));
+
+function draw_backlogs(place, {backlogs = []}) {
+  fill(place, backlogs.length > 0 && [el('h2', 'Longest backlogs'),
+    table('', ['Receiver', 'Messages', 'Size', 'Oldest', 'Room for', 'Full in', 'Expires in', 'Dropped'], backlogs.map((b) => [
+      b.kind === 'queue' ? queue_link(b.name) : receiver_link(b.name, b.kind === 'group'), number(b.messages), bytes(b.bytes),
+      time_or_dash(b.oldestS), b.roomMessages === undefined ? '–' : count(b.roomMessages, 'message'), time_or_dash(b.fullInS),
+      time_or_dash(b.expiresInS), number(b.dropped)]))]);
+}
+
 function draw_slow(place, {subscribers = [], notHeard}) {
   const all = subscribers.filter((s) => s.slow || s.dropped);
   fill(place, all.length > 0 && [el('h2', 'Slow subscribers and dropped messages'), no_response('Clients', notHeard),
@@ -85,7 +95,7 @@ function draw_slow(place, {subscribers = [], notHeard}) {
 
 export async function overview(page) {
   const alerts = el('section', {'aria-live': 'polite'}), title = el('div');
-  const [totals, database, slow] = [el('section'), el('section'), el('section')];
+  const [totals, backlogs, database, slow] = [el('section'), el('section'), el('section'), el('section')];
   const nodes = node_table(page);
   const hour = charts([
     ['Connections', 'connections', number],
@@ -98,18 +108,19 @@ export async function overview(page) {
     ['Memory', 'memoryBytes', bytes],
   ]);
   await page.keep_fresh(async () => {
-    const [wrong, self, cluster, history, late, stored] = await Promise.all([get('/api/v1/troubles'),
+    const [wrong, self, cluster, history, late, longest, stored] = await Promise.all([get('/api/v1/troubles'),
       get('/api/v1/node', {cluster: true}), has('cluster') && get('/api/v1/cluster'),
       get('/api/v1/history', {cluster: true}), get('/api/v1/slow-subscribers', {by: 'dropped', max: 10}),
-      has('embedded_queue') && get('/api/v1/queues')]);
+      get('/api/v1/backlogs'), has('embedded_queue') && get('/api/v1/queues')]);
     draw_alerts(alerts, wrong, stored.queues ?? []);
     draw_totals(totals, self, history.samples?.at(-1));
     nodes.draw(self, cluster, history.samples?.at(-1));
     draw_database(database, self.database);
     fill(title, el('h2', 'Last hour', cluster && ' of the cluster'), no_response('Samples', history.notHeard));
     hour.draw(history);
+    draw_backlogs(backlogs, longest);
     draw_slow(slow, late);
     if (!page.place.firstChild)
-      fill(page.place, alerts, totals, nodes.place, el('section', title, hour.place), database, slow);
+      fill(page.place, alerts, totals, backlogs, nodes.place, el('section', title, hour.place), database, slow);
   });
 }

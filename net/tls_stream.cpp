@@ -193,8 +193,8 @@ void tls_stream::advance_handshake() {
       [s = session_] {
         if (tls_stream* t = s->stream) t->step_done();
       },
-      work_pool::admission{metrics::wait_cause::tls, session_->has_begun,
-                           [s = session_.get()] { return s->stream == nullptr; }});
+      work_pool::connect_job{metrics::wait_cause::tls, session_->has_begun,
+                             [s = session_.get()] { return s->stream == nullptr; }});
 }
 
 void tls_stream::session::compute() {

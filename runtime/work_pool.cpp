@@ -22,7 +22,7 @@ void work_pool::stop() {
 }
 
 void work_pool::run(reactor& r, std::function<void()> work, std::function<void()> done,
-                    std::optional<admission> of) {
+                    std::optional<connect_job> of) {
   if (threads_.empty()) {
     work();
     return r.post(std::move(done));
@@ -41,7 +41,7 @@ void work_pool::run(reactor& r, std::function<void()> work, std::function<void()
   wake_.notify_one();
 }
 
-void work_pool::count(const admission& a, int change, uint64_t now_ms) {
+void work_pool::count(const connect_job& a, int change, uint64_t now_ms) {
   (a.stage == metrics::wait_cause::tls ? waiting_tls_ : waiting_passwords_) += change;
   const bool stands = begun_jobs_.stands(now_ms) || first_jobs_.stands(now_ms);
   tls_gauge_.set(waiting_tls_, stands && waiting_tls_ > 0, now_ms);

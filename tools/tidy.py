@@ -20,8 +20,6 @@ CODE = (".cpp", ".hpp")
 CLASS_FILES_MAX = 2  # .cpp files that define the methods of one class
 # These classes are older than that limit, and may not spread further.
 SPREAD_CLASSES = {
-    "dunlin::client": 8,
-    "dunlin::deliveries": 4,
     "dunlin::inbox::session_link": 3,
     "dunlin::inbox::writer": 3,
     "dunlin::load::worker": 7,

@@ -209,7 +209,10 @@ void show_metrics(const std::shared_ptr<const node_provider>& p, const request&,
     if (--all->missing == 0)
       done({200, "text/plain; version=0.0.4; charset=utf-8", all->node + all->shares});
   };
-  share_metrics(p, [add](std::string text) { add(&parts::shares, std::move(text)); });
+  share_metrics(p, [p, add](std::string text) {
+    if (p->find_backlogs || p->queue) text += backlog_metrics(p->backlogs->show());
+    add(&parts::shares, std::move(text));
+  });
   p->rule_statuses([p, add](const std::vector<rules::rule_status>& rules) {
     const auto answer = [p, add, rules](const std::optional<operate::cluster_facts>& cluster) {
       queue_metrics(*p, [add, text = p->metrics(rules, cluster)](const std::string& queues) {

@@ -18,6 +18,7 @@
 
 #include "base/locked_ptr.hpp"
 #include "broker/api/audit_log.hpp"
+#include "broker/api/backlog_board.hpp"
 #include "broker/api/history.hpp"
 #include "broker/api/http/message.hpp"
 #include "broker/config/change.hpp"
@@ -205,6 +206,10 @@ struct node_provider : rule_provider, queue_provider, command_provider {
   std::function<std::vector<metrics::listener_numbers>()> listeners;
   std::function<node_totals()> totals;  // without rules_lag
   const std::shared_ptr<history> last_hour = std::make_shared<history>();
+  // The candidates for `backlogs`; `done` may take any time. Null in the memory mode.
+  using backlogs_done = std::function<void(absl::StatusOr<std::vector<operate::receiver_backlog>>)>;
+  std::function<void(const backlogs_done& done)> find_backlogs;
+  const std::shared_ptr<backlog_board> backlogs = std::make_shared<backlog_board>();
   const std::shared_ptr<audit_log> changes = std::make_shared<audit_log>();
   // The newest matching entries of all nodes. Null unless store.sessions is postgresql.
   std::function<void(const audit_query&, const std::function<void(const absl::StatusOr<Audit>&)>&)>

@@ -84,6 +84,7 @@ router make_routes(const std::shared_ptr<const provider>& p, const catalog_ptr& 
   add_client_events(r, p);
   add_retained(r, p);
   add_shares(r, p);
+  add_backlogs(r, p);
   add_stored_state(r, p, calls);
   add_messages(r, p);
   add_presence(r, p);

@@ -28,6 +28,7 @@ void add_client_list(router& r, const std::shared_ptr<const client_provider>& p)
 void add_client_events(router& r, const std::shared_ptr<const client_provider>& p);
 void add_retained(router& r, const std::shared_ptr<const retained_provider>& p);
 void add_shares(router& r, const std::shared_ptr<const node_provider>& p);
+void add_backlogs(router& r, const std::shared_ptr<const node_provider>& p);
 void add_messages(router& r, const std::shared_ptr<const client_provider>& p);
 void add_presence(router& r, const std::shared_ptr<const client_provider>& p);
 void add_user_purge(router& r, const std::shared_ptr<const provider>& p, const catalog_ptr& c);
@@ -37,5 +38,7 @@ void add_manage(router& r, const std::shared_ptr<const node_provider>& p);
 
 // Adds a sample to p->last_hour now and then, as long as the node runs.
 void keep_history(const std::shared_ptr<const node_provider>& p);
+// Measures the backlogs for as long as the server runs.
+void watch_backlogs(const std::shared_ptr<const node_provider>& p);
 
 }  // namespace dunlin::api

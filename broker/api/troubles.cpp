@@ -199,6 +199,27 @@ void add_refusal_troubles(const std::string& rule, const std::string& cause, Tro
     tell(cause, "see rule_refusing in the log");
 }
 
+void add_backlog_troubles(const Backlogs& all, Troubles& to) {
+  for (const Backlog& b : all.backlogs()) {
+    const std::string queue = "the queue of " + b.name();
+    const std::string remedy =
+        b.connected() ? "make the receiver faster" : "start the receiver, or remove it";
+    const std::string loss =
+        b.blocks() ? "its publishers are refused or wait" : "it drops acknowledged messages";
+    if (b.warning() == "full")
+      add(to, "backlogs", queue + " is full: " + loss, remedy + ", or give it more room");
+    else if (b.warning() == "filling")
+      add(to, "backlogs", queue + " is filling up, and then " + loss,
+          remedy + ", or give it more room");
+    else if (b.warning() == "expiring" && b.kind() == "queue")
+      add(to, "backlogs", "the embedded queue will delete unread messages of " + b.name(),
+          "start their consumer, or raise embedded_queue.retention_s and restart the node");
+    else if (b.warning() == "expiring")
+      add(to, "backlogs", "the session of " + b.name() + " will expire with a long queue",
+          "connect the client before its deadline");
+  }
+}
+
 void add_p2p_troubles(Troubles& to) {
   for (const access::p2p_denial& d : access::recent_p2p_denials())
     add(to, "access",

@@ -29,6 +29,9 @@ void add_disk_troubles(std::chrono::nanoseconds waited, Troubles& to);
 // `cause`: as in runtime/rule_refusals.hpp.
 void add_refusal_troubles(const std::string& rule, const std::string& cause, Troubles& to);
 
+// The texts have no figures, so that the nodes of a cluster report the same problem.
+void add_backlog_troubles(const Backlogs& all, Troubles& to);
+
 void add_p2p_troubles(Troubles& to);
 void add_amqp_dead_letters(Troubles& to);
 void add_amqp_repeated_returns(Troubles& to);

@@ -5,7 +5,7 @@
 
 #include "broker/cli/ask.hpp"
 #include "broker/cli/json_object.hpp"
-#include "broker/modes/postgresql/client/admission.hpp"
+#include "broker/modes/postgresql/client/join_checks.hpp"
 #include "broker/modes/postgresql/client/schema.hpp"
 
 namespace dunlin::commands {

@@ -171,6 +171,8 @@ int show_status(const node_command& c) {
   const auto troubles = ask(c, "GET", "/api/v1/troubles");
   if (!troubles || (troubles->status != 404 && !understood(troubles, s.of_all_nodes)))
     return failed;
+  const auto backlogs = ask(c, "GET", "/api/v1/backlogs");
+  if (!backlogs || (backlogs->status != 404 && !understood(backlogs, s.backlogs))) return failed;
   const auto before = ask(c, "GET", "/metrics");
   std::this_thread::sleep_for(std::chrono::seconds(1));
   const auto after = ask(c, "GET", "/metrics");

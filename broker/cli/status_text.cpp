@@ -67,6 +67,20 @@ void add_database(const api::Database& d, std::vector<row>& to) {
          bytes(d.queued_bytes()) + (d.bytes_max() > 0 ? " of " + bytes(d.bytes_max()) : "")});
 }
 
+std::string backlog_table(const api::Backlogs& all) {
+  if (all.backlogs().empty()) return "";
+  const auto time = [](bool is_known, double s) { return is_known ? duration(s * 1000) : "-"; };
+  std::vector<row> rows{
+      {"backlog of", "messages", "size", "oldest", "room for", "full in", "expires in", "dropped"}};
+  for (const api::Backlog& b : all.backlogs())
+    rows.push_back({(b.kind() == "queue" ? "queue " : "") + printable(b.name()),
+                    number(b.messages()), bytes(b.bytes()), time(b.has_oldest_s(), b.oldest_s()),
+                    b.has_room_messages() ? number(b.room_messages()) : "-",
+                    time(b.has_full_in_s(), b.full_in_s()),
+                    time(b.has_expires_in_s(), b.expires_in_s()), number(b.dropped())});
+  return '\n' + table(rows);
+}
+
 std::string hints(const node_status& s) {
   std::string out;
   const auto all = api::find_troubles(s.node, s.rules, s.cluster ? &*s.cluster : nullptr);
@@ -131,7 +145,7 @@ std::string status_text(const node_status& s) {
                                          })});
   if (n.has_database()) add_database(n.database(), rows);
   if (n.has_cluster()) add_cluster_totals(n.cluster(), rows);
-  return table(rows) + hints(s);
+  return table(rows) + backlog_table(s.backlogs) + hints(s);
 }
 
 std::string rules_text(const api::Rules& rules) {

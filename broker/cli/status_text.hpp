@@ -15,6 +15,7 @@ struct node_status {
   api::Rules rules;
   std::optional<api::Cluster> cluster = {};  // none: the node is alone
   api::Troubles of_all_nodes = {};
+  api::Backlogs backlogs = {};
   double forgotten = 0;  // messages, since the node's start
 };
 

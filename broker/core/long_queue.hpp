@@ -29,6 +29,12 @@ struct sweep_step;
 // As in long_queue::stored.
 uint32_t expiry_s(const mqtt::message& m, int64_t clock_ms);
 
+// A message of the node's store: in memory, or else by its number. Neither: there is none.
+struct stored_message {
+  mqtt::message_ptr msg = {};
+  uint64_t number = 0;
+};
+
 class long_queue {
  public:
   // Identifies an entry of this queue in the node's store.
@@ -59,6 +65,10 @@ class long_queue {
   size_t size() const { return stored_.size() + recent_.size(); }
   uint64_t bytes() const { return stored_bytes_ + recent_bytes_; }
   uint64_t bytes_in_memory() const { return recent_bytes_; }
+  stored_message oldest() const {
+    if (!stored_.empty()) return {.number = stored_[0].number};
+    return recent_.empty() ? stored_message{} : stored_message{recent_[0].msg};
+  }
 
   amount of_share(uint32_t share) const;  // the messages of one shared subscription
   std::vector<uint32_t> shares() const;   // those that have any

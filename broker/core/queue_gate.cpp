@@ -14,42 +14,42 @@ constexpr double settling_ms = 256;
 
 // -- credit -------------------------------------------------------------------
 
-// For how long the gate lends the minimum rate now.
-uint64_t queue_gate::loan_ms(const sample& s) {
+// For how long the gate overdraws at the minimum rate now.
+uint64_t queue_gate::overdraft_ms(const sample& s) {
   constexpr uint64_t step_max_ms = 1000;
   const bool has_drained = s.drained.messages > 0 && !s.stands;
-  if (has_drained || s.is_away || s.is_closed || !s.gets_loans ||
+  if (has_drained || s.is_away || s.is_closed || !s.allows_overdraft ||
       (sources_.empty() && awaiting_room_.empty()))
     drained_ms_ = s.now_ms;
-  if (s.now_ms < drained_ms_ + lends_after_ms) return 0;
-  // In a cycle, the queue has drained only what the last loan has admitted. A slow cycle
-  // differs from a receiver that pauses now and then in that it has not repaid that loan.
-  const uint64_t cycle_max_ms = messages_.loan > 0 ? 4000 : 2000;
-  const uint64_t since_ms = s.now_ms < lent_ms_ + cycle_max_ms ? lent_ms_ : drained_ms_;
-  drained_ms_ = lent_ms_ = s.now_ms;
+  if (s.now_ms < drained_ms_ + overdraft_after_ms) return 0;
+  // In a cycle, the queue has drained only what the last overdraft has admitted. A slow cycle
+  // differs from a receiver that pauses now and then in that it has not repaid that overdraft.
+  const uint64_t cycle_max_ms = messages_.overdraft > 0 ? 4000 : 2000;
+  const uint64_t since_ms = s.now_ms < overdrawn_ms_ + cycle_max_ms ? overdrawn_ms_ : drained_ms_;
+  drained_ms_ = overdrawn_ms_ = s.now_ms;
   return std::min(s.now_ms - since_ms, step_max_ms);
 }
 
-void queue_gate::earn(account& a, unit u, const sample& s, uint64_t loan_ms) const {
-  constexpr double loan_ms_max = 4000, debt_share = 0.75;
+void queue_gate::earn(account& a, unit u, const sample& s, uint64_t overdraft_ms) const {
+  constexpr double overdraft_ms_max = 4000, debt_share = 0.75;
   constexpr uint64_t burst_within_ms = 500;
   const auto of = [u](const amount& i) { return static_cast<double>(i.*u); };
   const auto passed_ms = static_cast<double>(s.now_ms - last_.now_ms);
   const double length = of(s.length), capacity = of(s.capacity);
-  double income = usual_share * of(s.drained), lent = 0;
+  double income = usual_share * of(s.drained), overdrawn = 0;
   if (s.is_away) {
     const double rate = std::max(a.earned / std::max(measured_ms_, 1.0), of(minimum_rate));
     income = std::max(income, rate * passed_ms);
   } else {
     a.earned += income;
     // A burst repays the pause before it. A queue that drains steadily again repays gently.
-    const double repaid_share = s.now_ms < lent_ms_ + burst_within_ms ? 0.9 : 0.25;
-    const double repaid = std::min(a.loan, repaid_share * income);
-    lent = of(minimum_rate) * static_cast<double>(loan_ms);
-    if (a.loan == 0) a.ceiling = std::min(length + capacity / 4, capacity);
-    if (!s.may_overflow) lent = std::clamp((a.ceiling - length) / 2, 0.0, lent);
-    a.loan = std::min(a.loan + lent - repaid, of(minimum_rate) * loan_ms_max);
-    income += lent - repaid;
+    const double repaid_share = s.now_ms < overdrawn_ms_ + burst_within_ms ? 0.9 : 0.25;
+    const double repaid = std::min(a.overdraft, repaid_share * income);
+    overdrawn = of(minimum_rate) * static_cast<double>(overdraft_ms);
+    if (a.overdraft == 0) a.ceiling = std::min(length + capacity / 4, capacity);
+    if (!s.may_overflow) overdrawn = std::clamp((a.ceiling - length) / 2, 0.0, overdrawn);
+    a.overdraft = std::min(a.overdraft + overdrawn - repaid, of(minimum_rate) * overdraft_ms_max);
+    income += overdrawn - repaid;
   }
 
   const double settled = std::min(a.debt, debt_share * income);
@@ -58,11 +58,11 @@ void queue_gate::earn(account& a, unit u, const sample& s, uint64_t loan_ms) con
 
   if (const double room = of(low_mark(s.capacity)) + 1 - length; room > 0) {
     income = std::max(income, 2 * of(s.drained) + room * std::min(passed_ms / settling_ms, 1.0));
-    a.loan = a.debt = 0;
+    a.overdraft = a.debt = 0;
     if (length == 0) a.credit = std::max(a.credit, 0.0);
   }
   const bool is_full = s.is_closed || length >= capacity;
-  if (is_full) income = lent;
+  if (is_full) income = overdrawn;
   const double saved_max = is_full ? 0 : std::max(capacity / 8, 1.0);
   a.credit = std::min(a.credit, saved_max / s.nodes) + income / s.nodes;
   if (s.nodes > 1) share_among_nodes(a, u, s, income);
@@ -87,9 +87,9 @@ void queue_gate::share_among_nodes(account& a, unit u, const sample& s, double i
 void queue_gate::update(const sample& s) {
   constexpr uint64_t slowing_ms = 1000;
   constexpr double rate_window_ms = 3000;
-  const uint64_t lent_ms = loan_ms(s);
-  earn(messages_, &amount::messages, s, lent_ms);
-  earn(bytes_, &amount::bytes, s, lent_ms);
+  const uint64_t overdrawn_ms = overdraft_ms(s);
+  earn(messages_, &amount::messages, s, overdrawn_ms);
+  earn(bytes_, &amount::bytes, s, overdrawn_ms);
   if (!s.is_away) measured_ms_ += static_cast<double>(s.now_ms - last_.now_ms);
   if (measured_ms_ > rate_window_ms) {
     const double kept = rate_window_ms / std::exchange(measured_ms_, rate_window_ms);
@@ -98,7 +98,7 @@ void queue_gate::update(const sample& s) {
   }
   last_ = s;
   if (waiting() > 0) slows_until_ms_ = s.now_ms + slowing_ms;
-  if ((!s.is_closed && !s.length.exceeds(s.capacity)) || (lent_ms > 0 && s.may_overflow))
+  if ((!s.is_closed && !s.length.exceeds(s.capacity)) || (overdrawn_ms > 0 && s.may_overflow))
     for (const grant& g : std::exchange(awaiting_room_, {})) g(0, true);
   serve();
   release_rules();

@@ -7,8 +7,8 @@
 //   below it            2 × drained + (low mark − length) × time ÷ 256 ms
 //
 // A receiver that is away earns at its last rate. One that stands, perhaps because it awaits its
-// own PUBACKs, gets a loan at the minimum rate. Each node that writes to the queue has a gate, with
-// an equal part of the credit, and with what the others leave unused.
+// own PUBACKs, gets an overdraft at the minimum rate. Each node that writes to the queue has a
+// gate, with an equal part of the credit, and with what the others leave unused.
 //
 // While there is credit, the waiting sources get whole messages in rotation. Credit can go
 // negative, so a message of any size passes. A new source enters at an arbitrary place: at the end
@@ -61,7 +61,7 @@ class queue_gate {
  public:
   static constexpr double usual_share = 0.9;                               // of what it drains
   static constexpr amount minimum_rate{1, client_pace::bytes_per_ms_min};  // in a millisecond
-  static constexpr uint64_t lends_after_ms = 250;  // in which nothing has drained
+  static constexpr uint64_t overdraft_after_ms = 250;  // in which nothing has drained
 
   struct sample {
     uint64_t now_ms = 0;
@@ -69,9 +69,9 @@ class queue_gate {
     amount drained = {};        // since the last sample
     bool is_away = false;       // the receiver has left, so the last rate continues
     bool stands = false;        // what has drained has only passed the queue
-    bool may_overflow = false;  // loans continue even if the queue is full
+    bool may_overflow = false;  // overdrafts continue even if the queue is full
     bool is_closed = false;     // it can take nothing now, whatever its length
-    bool gets_loans = true;
+    bool allows_overdraft = true;
     uint32_t nodes = 1;  // that have a gate for it
 
     bool is_full() const { return is_closed || length.reaches(capacity); }
@@ -114,8 +114,8 @@ class queue_gate {
     double in_transit = 0;  // granted, and not seen in the queue yet
     double unpaid = 0;      // what all nodes may be adding without credit
     double debt = 0;        // of sources that have left
-    double loan = 0;        // given while nothing drained, and repaid from what drains later
-    double ceiling = 0;     // the length at which loans end
+    double overdraft = 0;   // given while nothing drained, and repaid from what drains later
+    double ceiling = 0;     // the length at which overdrafts end
     double earned = 0;      // within measured_ms_
 
     void spend(double cost) {
@@ -135,8 +135,8 @@ class queue_gate {
   };
   using unit = uint64_t amount::*;
 
-  uint64_t loan_ms(const sample& s);
-  void earn(account& a, unit u, const sample& s, uint64_t loan_ms) const;
+  uint64_t overdraft_ms(const sample& s);
+  void earn(account& a, unit u, const sample& s, uint64_t overdraft_ms) const;
   void share_among_nodes(account& a, unit u, const sample& s, double income) const;
   double turn_size(const account& a, unit u, double most) const;
   void serve();
@@ -146,8 +146,8 @@ class queue_gate {
   sample last_;
   account messages_, bytes_;
   double measured_ms_ = 0;
-  uint64_t drained_ms_;  // when it last drained or lent
-  uint64_t lent_ms_ = 0, slows_until_ms_ = 0, granted_ = 0;
+  uint64_t drained_ms_;  // when it last drained or overdrew
+  uint64_t overdrawn_ms_ = 0, slows_until_ms_ = 0, granted_ = 0;
   absl::node_hash_map<uint64_t, source> sources_;
   rotation turns_;
   double place_ = 0, entry_ = 0;  // of the last turn; how far behind it the last source entered

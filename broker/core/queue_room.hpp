@@ -41,6 +41,18 @@ struct store_space {
   bool takes(const amount& length) const { return room(length).bytes > 0; }
 };
 
+// How many more messages of its average size a queue takes. In the store, each has
+// `overhead_bytes`.
+inline uint64_t room_in_messages(const amount& length, const amount& base, const amount& capacity,
+                                 const store_space& s, uint64_t overhead_bytes = 0) {
+  const uint64_t size =
+      std::max<uint64_t>(length.bytes / std::max<uint64_t>(length.messages, 1), 1);
+  const amount own = capacity - (length - base);
+  const amount shared = s.room({length.messages, length.bytes + overhead_bytes * length.messages});
+  return std::max(std::min(own.messages, own.bytes / size),
+                  std::min(shared.messages, shared.bytes / (size + overhead_bytes)));
+}
+
 class queue_base {
  public:
   const amount& value() const { return value_; }

@@ -21,20 +21,21 @@ std::optional<ip> limited_address(std::string_view peer) {
 
 }  // namespace
 
-admission address_limits::connects(std::string_view peer, const address_rates& r, uint64_t now_ms) {
-  if (r.connects_per_s == 0 && r.failures_per_s == 0) return admission::granted;
+address_verdict address_limits::connects(std::string_view peer, const address_rates& r,
+                                         uint64_t now_ms) {
+  if (r.connects_per_s == 0 && r.failures_per_s == 0) return address_verdict::granted;
   const auto a = limited_address(peer);
-  if (!a) return admission::granted;
+  if (!a) return address_verdict::granted;
   const std::lock_guard lock(mutex_);
   entry& e = find(*a, now_ms);
-  admission result = admission::granted;
+  address_verdict result = address_verdict::granted;
   if (e.failures.wait(r.failures(), now_ms) > 0)
-    result = admission::too_many_failures;
+    result = address_verdict::too_many_failures;
   else if (e.connects.wait(r.connects(), now_ms) > 0)
-    result = admission::too_many_connects;
+    result = address_verdict::too_many_connects;
   else
     e.connects.take(1, r.connects(), now_ms);
-  if (result != admission::granted) tell(e, peer, result, now_ms);
+  if (result != address_verdict::granted) tell(e, peer, result, now_ms);
   return result;
 }
 
@@ -67,11 +68,11 @@ address_limits::entry& address_limits::find(const ip& a, uint64_t now_ms) {
   return *oldest;
 }
 
-void address_limits::tell(entry& e, std::string_view peer, admission why, uint64_t now_ms) {
+void address_limits::tell(entry& e, std::string_view peer, address_verdict why, uint64_t now_ms) {
   refused_[static_cast<size_t>(why)].fetch_add(1, std::memory_order_relaxed);
   if (e.told_ms != 0 && now_ms - e.told_ms < told_every_ms) return;
   e.told_ms = now_ms;
-  const bool failures = why == admission::too_many_failures;
+  const bool failures = why == address_verdict::too_many_failures;
   log::warn(
       "address_refused",
       {{"address", peer},

@@ -5,7 +5,7 @@
 // Networks of IPv6 (/64) count as one address, since a customer gets a whole one. Loopback has no
 // limits: what comes from there are programs of this machine, and proxies.
 //
-//   if (limits.connects("192.0.2.1:4711", rates, now_ms) != admission::granted) close(fd);
+//   if (limits.connects("192.0.2.1:4711", rates, now_ms) != address_verdict::granted) close(fd);
 //   limits.failed("192.0.2.1:4711", rates, now_ms);   // a failed TLS handshake
 #pragma once
 
@@ -22,14 +22,14 @@
 
 namespace dunlin::guard {
 
-enum class admission : uint8_t { granted, too_many_connects, too_many_failures };
+enum class address_verdict : uint8_t { granted, too_many_connects, too_many_failures };
 
 class address_limits {
  public:
-  admission connects(std::string_view peer, const address_rates& r, uint64_t now_ms);
+  address_verdict connects(std::string_view peer, const address_rates& r, uint64_t now_ms);
   void failed(std::string_view peer, const address_rates& r, uint64_t now_ms);
 
-  uint64_t refused(admission why) const {
+  uint64_t refused(address_verdict why) const {
     return refused_[static_cast<size_t>(why)].load(std::memory_order_relaxed);
   }
 
@@ -43,7 +43,7 @@ class address_limits {
   static constexpr size_t sets = 4096, ways = 8;
 
   entry& find(const ip& a, uint64_t now_ms);
-  void tell(entry& e, std::string_view peer, admission why, uint64_t now_ms);
+  void tell(entry& e, std::string_view peer, address_verdict why, uint64_t now_ms);
 
   std::mutex mutex_;          // of table_
   std::vector<entry> table_;  // empty until the first address that has limits

@@ -49,7 +49,8 @@ class node_guard {
   bool peer_banned(std::string_view peer) const;
   // Asked as soon as the address of a new connection is known: its own, or that of a PROXY header.
   bool may_connect(std::string_view peer, uint64_t now_ms) {
-    return addresses.connects(peer, policy_in_force().addresses, now_ms) == admission::granted;
+    return addresses.connects(peer, policy_in_force().addresses, now_ms) ==
+           address_verdict::granted;
   }
   // A TLS handshake of that address has failed. Wrong passwords do not count here.
   void failed(std::string_view peer, uint64_t now_ms) {

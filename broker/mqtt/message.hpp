@@ -86,8 +86,8 @@ class message {
   // registry that has a message stamps it, before anybody else sees it. 0: it has none.
   uint64_t stamp() const { return stamp_; }
   void set_stamp(uint64_t s) const { stamp_ = s; }
-  // Its place in the store (broker/modes/disk/store/groups.hpp), whose thread alone reads and sets
-  // it. 0: none.
+  // Its place in the store (broker/modes/disk/store/segments.hpp), whose thread alone reads and
+  // sets it. 0: none.
   uint64_t number() const { return number_; }
   void set_number(uint64_t n) const { number_ = n; }
   // The postgresql mode looks for subscribers in memory and in the database at the same time. Each

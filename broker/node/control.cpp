@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "broker/api/node_calls.hpp"
+#include "broker/node/local_backlogs.hpp"
 #include "broker/node/local_shares.hpp"
 #include "broker/routing/retained/list.hpp"
 #include "broker/session/observe/client_list.hpp"
@@ -112,6 +113,7 @@ void provide_shares(api::provider& p, caf::actor_system& system, node_context& c
   };
   p.shares->end_session = p.end_session;
   if (!context.disk) return;
+  p.find_backlogs = [&context](const auto& done) { find_local_backlogs(context, done); };
   p.shares->release_queue = [&context](const auto& s) { discard_local_queue(context, s); };
   p.shares->when_stored = [&system, &context](std::function<void(bool)> done) {
     when_disk_has_all(context,

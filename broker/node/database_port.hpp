@@ -52,6 +52,7 @@ class database_port {
   // What the database adds to the metrics of the cluster. Any thread.
   std::string cluster_metrics(const operate::cluster_facts& c);
   database_status& status() { return status_; }
+  void provide(const std::shared_ptr<api::provider>& p) { status_.provide(p, *sessions_); }
   postgresql::database& database() { return database_; }
   // Expels this node, so that the others take over at once.
   void stop();

@@ -223,7 +223,7 @@ absl::Status service::start_http() {
   certificates_.configure(config_);
   const auto known = provide();
   known->changes->open(config_.node().data_dir() + "/audit", config_.node().name());
-  if (database_) database_->status().provide(known);
+  if (database_) database_->provide(known);
   const auto calls = catalog_.calls();
   known->recorder = observation_.history();
   rules_->provide(*known, *calls);
@@ -231,6 +231,7 @@ absl::Status service::start_http() {
   api::watch_other_nodes(known, routes_, calls);
   catalog_.share(known);
   api::keep_history(known);
+  api::watch_backlogs(known);
   if (config_.product().has_address())
     if (auto s = start_product(known); !s.ok()) return s;
   const auto& h = config_.http();

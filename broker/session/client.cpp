@@ -7,12 +7,12 @@
 #include "broker/mqtt/encode.hpp"
 #include "broker/mqtt/topic.hpp"
 #include "broker/routing/router.hpp"
+#include "broker/session/acknowledgements.hpp"
+#include "broker/session/admission_wait.hpp"
 #include "broker/session/command_link.hpp"
 #include "broker/session/connect/delayed_author.hpp"
-#include "broker/session/held_publishes.hpp"
 #include "broker/session/observe/events.hpp"
 #include "broker/session/replies.hpp"
-#include "broker/session/subscriptions.hpp"
 #include "broker/session/topic_rules.hpp"
 
 namespace dunlin {
@@ -74,6 +74,17 @@ void client::connect(const connect_request& r) {
   login_ = dunlin::login::of(session_, *this, r);
 }
 
+core::topic_user client::checked_user() const {
+  core::topic_user who = session_.user();
+  if (!user_is_checked_) who.user_name = {};
+  return who;
+}
+
+void client::set_role(access::role_ptr r) {
+  if (!login_ && r) login_ = std::make_unique<dunlin::login>(session_, *this);
+  if (login_) login_->set_role(std::move(r));
+}
+
 void client::disconnect(departure how, reason code) {
   rate_.reset();
   if (extras_) extras_->output.reset();
@@ -87,7 +98,7 @@ void client::disconnect(departure how, reason code) {
   extras_.reset();
   session_.state().to_client.set_gate(nullptr);
   login_.reset();
-  answers_.clear();
+  subscriptions_.clear();
 }
 
 void client::start_reading() {
@@ -102,9 +113,9 @@ void client::start_reading() {
 void client::on_blocked() { watch_output().on_blocked(); }
 
 void client::on_closed() {
-  if (held_ && order() && held_->has_qos0()) [[unlikely]] {
+  if (held_ && order() && held_->messages().has_qos0()) [[unlikely]] {
     read_acks acks = begin_read();
-    routes_held_before_end();
+    held_->routes_before_end();
     end_read(acks, 0, 0);
     if (!session_.connection()) return;
   }
@@ -132,9 +143,78 @@ void client::resume_reading() {
     if (session_.trace()) session_.trace()->note("read_again", "");
   }
   if (!session_.connection() || is_held()) return;
-  if (held_) held_->note_reading();
+  if (held_) held_->messages().note_reading();
   last_packet_ms_ = session_.home().now_ms();  // it was silent because the node did not read it
   session_.connection()->start_reading();
+}
+
+bool client::may_read_on() const {
+  const bool holds_too_much = held_ && !held_->messages().empty() && held_->messages().is_full();
+  return !subscriptions_.is_full() && !holds_too_much && read_ahead_.allows_read(session_);
+}
+
+void client::wait_for_answers() {
+  waits_for_answers_ = true;
+  session_.connection()->pause_reading();
+  if (session_.trace())
+    session_.trace()->note("held", "", "paused until its batches are acknowledged");
+  check_keep_alive();
+}
+
+void client::shard_answered(uint32_t token) {
+  if (subscriptions_.shard_answered(*this, token)) {
+    resume_held();
+    if (has_commands_) command_link::of(session_)->proceed();
+  }
+  if (waits_for_answers_) resume_reading();
+}
+
+// One and a half keep-alive times after its last packet [MQTT-3.1.2-22].
+void client::check_keep_alive() {
+  const uint64_t now = session_.home().now_ms();
+  if (login_ && (login_->has_expired() || !login_->tokens_hold())) {
+    end_holding(false, false);
+    session_.ownership().delay_will(session_);  // the client may return with a new credential
+    const bool is_token = session_.connection()->tls().certificate_end_ms() == 0;
+    fail(reason::not_authorized,
+         is_token ? "its token has expired" : "its certificate or token has expired");
+    return;
+  }
+  uint64_t due_ms = login_ ? login_->due_ms() : dunlin::login::never;
+  if (waits_for_answers_) {  // nothing reports that may_read_on() has changed
+    constexpr uint64_t check_interval_ms = 500;
+    due_ms = std::min(due_ms, now + check_interval_ms);
+    if (now >= last_packet_ms_ + check_interval_ms) read_ahead_.note_long_wait();
+    resume_reading();
+  }
+  if (keep_alive_s_ == 0) {
+    if (due_ms != dunlin::login::never) session_.wake_at(due_ms);
+    return;
+  }
+  const auto over_ms = [this]() -> uint64_t { return last_packet_ms_ + keep_alive_s_ * 1500ull; };
+  const bool measures_wait = waits_for_answers_ && !read_ahead_.wait_is_long();
+  if (is_held() && !measures_wait) last_packet_ms_ = now;  // the node does not read it
+  if (now >= over_ms()) {
+    // After a pause of the process, or when there is much to do, packets may wait in the socket.
+    const bool more = session_.connection()->read_waiting();
+    if (!session_.connection()) return;
+    if (more) return session_.wake_at(now);
+  }
+  if (now < over_ms()) return session_.wake_at(std::min(over_ms(), due_ms));
+  fail(reason::keep_alive_timeout, "no packet within 1.5 times the keep-alive interval");
+}
+
+// After a silence of ten intervals, a wait of one costs a client at most a tenth of its throughput.
+// A client with a message in flight may be responding to it.
+bool client::is_idle() const {
+  constexpr uint64_t idle_intervals = 10;
+  const uint64_t idle_ms = idle_intervals * session_.node().batch_interval_ms;
+  return idle_ms > 0 && session_.home().now_ms() >= last_packet_ms_ + idle_ms &&
+         session_.state().to_client.in_flight() == 0;
+}
+
+void client::tell(std::string_view topic, std::string_view payload) {
+  if (send_notice(session_, topic, payload)) session_.connection()->changed();
 }
 
 // -- one read -----------------------------------------------------------------
@@ -191,13 +271,13 @@ void client::end_read(read_acks& acks, size_t bytes, uint64_t began_ns, bool was
   send_batches(began_ns, was_idle);
   const uint32_t batches = std::exchange(batches_sent_, 0);
   auto& incoming = session_.state().from_client;
-  end_read_ahead_if_answered();
+  read_ahead_.end_if_answered(session_);
   if (may_hold_) [[unlikely]]
     end_read_with_held(batches);
   else
     incoming.end_read(batches);
   if (incoming.next_read() != acks.first_read)
-    count_read_ahead(bytes);  // acknowledgements take no memory
+    read_ahead_.count(bytes);  // acknowledgements take no memory
   if (!session_.connection()) return incoming.disconnect();
   if (batches == 0) send_acks();
   if (session_.connection() && !may_read_on()) wait_for_answers();
@@ -229,9 +309,9 @@ void client::end_read(read_acks& acks, size_t bytes, uint64_t began_ns, bool was
     case packet_type::pubcomp:
       return on_ack(f, acks);
     case packet_type::subscribe:
-      return on_subscribe(f);
+      return subscriptions_.on_subscribe(*this, f);
     case packet_type::unsubscribe:
-      return on_unsubscribe(f);
+      return subscriptions_.on_unsubscribe(*this, f);
     case packet_type::pingreq:
       mqtt::encode(mqtt::pingresp{}, version_of(session_), session_.connection()->out());
       session_.home().count().packets_sent[packet_type::pingresp].add();
@@ -310,6 +390,15 @@ inline bool client::on_publish(const mqtt::frame& f) {
   else
     to.add(session_.node(), std::move(msg), slot, repeats);
   return true;
+}
+
+// The client has sent a message to the node itself.
+bool client::took_command(const mqtt::publish& p) {
+  if (!login_->tokens_hold()) return fail(reason::not_authorized, "its token is not valid");
+  if (p.qos) session_.state().from_client.add_answer(p.packet_id, p.qos, reason::success);
+  session_.send(&session_, check_ban{.rights = true});  // a new token may allow less
+  check_keep_alive();
+  return session_.connection() != nullptr;
 }
 
 void client::route_special(publish_item item) {
@@ -398,6 +487,14 @@ void client::send_acks() {
   if (waits_for_answers_) resume_reading();
 }
 
+bool client::on_ack(const mqtt::frame& f, read_acks& acks) {
+  auto result = mqtt::decode_ack(f, version_of(session_));
+  if (const auto* m = std::get_if<mqtt::malformed>(&result)) return fail(m->code, m->why);
+  acks.any = true;
+  take_acknowledgement(session_, *std::get_if<mqtt::ack>(&result), has_commands_, acks.tally);
+  return true;
+}
+
 // -- AUTH and DISCONNECT ------------------------------------------------------
 
 bool client::on_auth(const mqtt::frame& f) {
@@ -424,7 +521,7 @@ void client::answer_auth(const reauthentication::step& s) {
 bool client::on_disconnect(const mqtt::frame& f) {
   auto result = mqtt::decode_disconnect(f, version_of(session_));
   if (const auto* m = std::get_if<mqtt::malformed>(&result)) return fail(m->code, m->why);
-  if (routes_held_before_end()) [[unlikely]] {
+  if (held_ && held_->routes_before_end()) [[unlikely]] {
     order()->hold(std::string(f.body.data() + f.body.size() - f.size, f.size));
     return true;
   }

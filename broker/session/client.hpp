@@ -15,13 +15,14 @@
 #include "broker/session/client_host.hpp"
 #include "broker/session/connect/login.hpp"
 #include "broker/session/output_watch.hpp"
-#include "broker/session/pending_answers.hpp"
+#include "broker/session/read_ahead.hpp"
 #include "broker/session/read_rate.hpp"
+#include "broker/session/subscription_packets.hpp"
 #include "net/connection.hpp"
 
 namespace dunlin {
 
-class held_publishes;
+class admission_wait;
 
 class client final : public net::consumer {
  public:
@@ -33,7 +34,7 @@ class client final : public net::consumer {
   // Closes the connection and forgets all that belonged to it but the connection itself.
   void disconnect(departure how, mqtt::reason code);
   // What it has in common with the other parts of its session.
-  session_base& owner() const { return session_; }
+  client_host& owner() const { return session_; }
   // Null: nothing is known of its user, who may do everything.
   dunlin::login* login() const { return login_.get(); }
   void set_role(access::role_ptr r);
@@ -81,6 +82,15 @@ class client final : public net::consumer {
   // Ends the connection with DISCONNECT. Returns false, so that a packet's handler can return it.
   bool fail(mqtt::reason code, std::string_view why);
 
+  // -- for its parts --
+  bool has_commands() const { return has_commands_; }
+  bool is_bridge() const { return is_bridge_; }
+  core::packet_order* order() const { return session_.hook() ? session_.hook()->order() : nullptr; }
+  bool waits_for_commit(core::packet_order& o, mqtt::message_ptr& msg);
+  void route_special(publish_item item);  // it has delay_s or qos2_id
+  static void route_to_rules(publish_item item);
+  void route_held_if_matching(std::string_view filter, bool only_retained);
+
   // -- reading --
   // Whether the node has a reason not to read the socket.
   bool is_held() const {
@@ -103,8 +113,6 @@ class client final : public net::consumer {
     uint32_t first_read = 0;  // core::incoming::next_read() when it began
   };
 
-  core::packet_order* order() const { return session_.hook() ? session_.hook()->order() : nullptr; }
-
   // What few connections need. One pointer, because a session just fits into a block.
   struct extras {
     core::client_aliases aliases;
@@ -120,14 +128,9 @@ class client final : public net::consumer {
     return *output();
   }
 
-  // -- read_ahead.cpp --
-  // Whether the batches that wait for their responses allow another read.
   bool may_read_on() const;
-  void end_read_ahead_if_answered();
-  void count_read_ahead(size_t bytes);
   void wait_for_answers();
 
-  // -- client_admission.cpp --
   struct arrival {
     const mqtt::publish& packet;
     uint64_t fingerprint = 0;
@@ -135,17 +138,12 @@ class client final : public net::consumer {
     bool only_rules = false;  // the sessions have it already
   };
   bool diverts(mqtt::message_ptr& msg, const arrival& a);
-  void route_admitted();
-  void route_first_held(bool qos0_may_wait);
-  bool routes_held_before_end();
-  void route_held_if_matching(std::string_view filter, bool only_retained);
   void end_read_with_held(uint32_t batches);
 
   bool is_idle() const;
   read_acks begin_read();
   bool handle(const mqtt::frame& f, read_acks& acks);
   void handle_held(const mqtt::frame& f, read_acks& acks);
-  bool waits_for_commit(core::packet_order& o, mqtt::message_ptr& msg);
   // `bytes` begin with the packet.
   void on_malformed(const mqtt::malformed& m, std::string_view bytes);
   bool on_publish(const mqtt::frame& f);
@@ -153,36 +151,29 @@ class client final : public net::consumer {
   bool refuse(const mqtt::publish& p, mqtt::reason r);
   bool took_command(const mqtt::publish& p);
   bool on_ack(const mqtt::frame& f, read_acks& acks);
-  bool on_subscribe(const mqtt::frame& f);
-  bool on_unsubscribe(const mqtt::frame& f);
   bool on_disconnect(const mqtt::frame& f);
   bool on_auth(const mqtt::frame& f);
   void end_read(read_acks& acks, size_t bytes, uint64_t began_ns, bool was_idle = false);
-  void route_special(publish_item item);  // it has delay_s or qos2_id
-  void route_to_rules(publish_item item);
-  bool answer_later(reply_to token, pending_answers::answer a);
-  void answer(const pending_answers::answer& a);
 
   client_host& session_;
   std::shared_ptr<const proto::Limits> promised_;
   guard::listener_guard* listener_ = nullptr;
   // Packed, because a session just fits into a block of the allocator.
-  [[no_unique_address]] pending_answers answers_;
+  [[no_unique_address]] subscription_packets subscriptions_;
   bool problem_information_ : 1 = true;
   bool user_is_checked_ : 1 = false;
   bool has_commands_ : 1 = false;
   bool is_bridge_ : 1 = false;          // of Mosquitto
   bool waits_for_answers_ : 1 = false;  // the socket is not read until batches are answered
-  bool wait_is_long_ : 1 = false;       // such a wait has lasted; ends like read_ahead_
   bool may_hold_ : 1 = false;           // in the present read, messages may have to wait
   uint16_t keep_alive_s_ = 0;
   uint16_t batches_sent_ = 0;  // of the present read
   uint64_t last_packet_ms_ : 48 = 0;
-  uint64_t read_ahead_ : 16 = 0;  // in read_ahead_unit, since limits.batches_outstanding_max
+  read_ahead read_ahead_;
   std::unique_ptr<extras> extras_;
   std::unique_ptr<dunlin::login> login_;
   std::unique_ptr<read_rate> rate_;       // null: nothing limits the client now
-  std::unique_ptr<held_publishes> held_;  // null: no message waits for admission
+  std::unique_ptr<admission_wait> held_;  // null: no message waits for admission
 };
 
 }  // namespace dunlin

@@ -10,6 +10,8 @@
 
 namespace dunlin {
 
+class client;
+
 // How a connection ends.
 enum class departure : uint8_t {
   by_client,  // DISCONNECT came
@@ -24,6 +26,7 @@ class client_host : public session_base {
   using session_base::session_base;
 
   virtual dunlin::deliveries& deliveries() = 0;
+  virtual client& client_side() = 0;
   // Ends the connection, if there is one.
   virtual void disconnect(departure how, mqtt::reason code, std::string_view why) = 0;
   virtual void wake_at(uint64_t ms) = 0;  // sets the session's one timer

@@ -9,6 +9,7 @@
 #include <set>
 #include <string>
 
+#include "base/checked_cast.hpp"
 #include "broker/commands/reply_matcher.hpp"
 #include "broker/session/session.hpp"
 
@@ -21,7 +22,7 @@ class command_link final : public core::command_slot {
 
   // Null: the connection has had no command.
   static command_link* of(session_base& s) {
-    return static_cast<command_link*>(s.state().to_client.slot());
+    return checked_cast<command_link>(s.state().to_client.slot());
   }
   static void connect(session& s, bool session_present);  // after CONNACK
   // A busy connection ignores the offer, and asks for another one when it is free.

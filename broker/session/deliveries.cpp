@@ -1,19 +1,20 @@
 #include "broker/session/deliveries.hpp"
 
 #include <algorithm>
-#include <iterator>
+#include <string>
 #include <utility>
 
 #include "base/log.hpp"
 #include "base/wall_clock.hpp"
 #include "broker/mqtt/topic.hpp"
 #include "broker/operate/history/observer.hpp"
-#include "broker/routing/queues/group_backlog.hpp"
-#include "broker/session/client_host.hpp"
+#include "broker/session/client.hpp"
 #include "broker/session/expiry_sweep.hpp"
 #include "broker/session/group_loans.hpp"
 #include "broker/session/observe/events.hpp"
+#include "broker/session/paused_rules.hpp"
 #include "broker/session/queue_watch.hpp"
+#include "broker/session/session_queue.hpp"
 #include "broker/session/shared_return.hpp"
 
 namespace dunlin {
@@ -32,6 +33,47 @@ bool has_retained(const core::outgoing& o) {
     return !found;
   });
   return found;
+}
+
+// Not inline, because its caller runs for each message, and seldom needs it.
+[[gnu::noinline]] bool receives_own(const core::session_state& state, std::string_view topic) {
+  const auto receives = [topic](const auto& entry) {
+    const std::string_view filter = entry.first.view();
+    const auto shared = mqtt::parse_shared(filter);
+    return !entry.second.options.no_local && mqtt::matches(shared ? shared->filter : filter, topic);
+  };
+  return std::ranges::any_of(state.subscriptions(), receives);
+}
+
+// Each message is queued whatever the limits say, and then the oldest ones go. A queue that is over
+// its limits already keeps its size. A message that alone is over them costs no other one.
+void take_dropping_oldest(client_host& s, std::vector<core::delivery>& items,
+                          const core::outgoing::limits& l, core::tally& t) {
+  core::outgoing& first = s.state().to_client;
+  session_storage& storage = s.storage();
+  const bool stored = s.status().is_stored();
+  net::connection* c = s.connection();
+  const uint64_t now = s.home().now_ms();
+  const bool slow = s.status().is_slow();
+  const size_t most = output_max(s);
+  const core::outgoing::limits lifted{.queue_qos0 = l.queue_qos0, .memory_max = l.memory_max};
+  const auto messages = [&] { return queue_length(s).messages; };
+  const auto bytes = [&] { return queue_length(s).bytes; };
+  // A message that the store refuses must not cost one that was acknowledged.
+  const bool refused = stored && storage.refuses_messages();
+  for (core::delivery& d : items) {
+    const size_t messages_max = std::max<size_t>(l.messages_max, messages());
+    const uint64_t bytes_max = std::max(l.bytes_max, bytes());
+    const bool displaces = !refused && !d.exempt && d.msg->footprint() <= bytes_max;
+    const core::outgoing::limits& own = displaces ? lifted : l;
+    const bool room = c && (c->unsent() <= most || (!slow && d.qos == 0));
+    if (!stored || !storage.enqueue_one(s, d, own, t))
+      first.offer(std::move(d), own, now, c ? &c->out() : nullptr, room, t);
+    while (displaces && (messages() > messages_max || bytes() > bytes_max))
+      if (!first.drop_oldest(now, t)) storage.drop_oldest(s, t);
+  }
+  items.clear();
+  if (stored) storage.end_enqueue(s);
 }
 
 }  // namespace
@@ -62,16 +104,7 @@ void deliveries::connect(const connect_request& r) {
 
 void deliveries::disconnect() {
   session_.state().to_client.disconnect();
-  if (watch_) {
-    if (gate()) report_to_gate();
-    const bool stays = gate() && gate()->status().is_slowing && may_pace_offline();
-    enter(stays ? core::flow_state::paced_offline : core::flow_state::free);
-    admit_waiting();
-    watch_->pace = {};
-    watch_->feeds_itself = false;
-    watch_->held_packets = 0;
-    if (!stays) watch_.reset();
-  }
+  if (watch_ && !watch_->disconnect()) watch_.reset();
   lag_ && lag_->dropped() > 0 ? lag_->end_connection() : lag_.reset();
   release_publishers();
 }
@@ -79,7 +112,20 @@ void deliveries::disconnect() {
 void deliveries::end() {
   expiry_sweep::forget(session_);
   lag_.reset();
-  if (watch_) enter(core::flow_state::free);
+  if (watch_) watch_->enter(core::flow_state::free);
+}
+
+void deliveries::receive(deliver& d, bool ended) {
+  if (watch_) [[unlikely]]
+    watch_->note_arrival(d);
+  const bool waits = !ended && must_wait(d);
+  if (waits) [[unlikely]]
+    use_watch().set_aside(d);
+  enqueue(d, ended);
+  if (waits) [[unlikely]]
+    update_flow();
+  else if (watch_) [[unlikely]]
+    watch_->note_taken();
 }
 
 void deliveries::take(deliver& d, bool ended) {
@@ -89,7 +135,7 @@ void deliveries::take(deliver& d, bool ended) {
   core::tally t;
   const auto arrived = static_cast<uint32_t>(d.items.size());
   if (ended || s.past().include(d)) [[unlikely]] {
-    return_past(d.items);
+    return_past(s, d.items);
   } else if (d.page) {
     note_page(d);
   }
@@ -103,16 +149,16 @@ void deliveries::take(deliver& d, bool ended) {
     if (c) t.sent_from = c->output_end();
     s.storage().arrived(s, d, queue);
   }
-  if (!c) return_late(d.items);
+  if (!c) return_late(s, d.items);
   if (in_force.limits.queue_full() == proto::Limits::DROP_OLDEST) [[unlikely]] {
-    take_dropping_oldest(d.items, queue, t);
+    take_dropping_oldest(s, d.items, queue, t);
   } else if (s.status().is_stored()) [[unlikely]] {
     s.storage().enqueue(s, d.items, queue, t);
   }
   if (c) {
     std::string& out = c->out();
     const bool slow = s.status().is_slow();
-    const size_t most = output_max();
+    const size_t most = output_max(s);
     for (auto& item : d.items) {
       // Publishers wait while the output is full; only a slow client loses QoS 0 messages.
       const bool room = c->unsent() <= most || (!slow && item.qos == 0);
@@ -134,47 +180,40 @@ void deliveries::take(deliver& d, bool ended) {
   update_status();
 }
 
-// Each message is queued whatever the limits say, and then the oldest ones go. A queue that is over
-// its limits already keeps its size. A message that alone is over them costs no other one.
-void deliveries::take_dropping_oldest(std::vector<core::delivery>& items,
-                                      const core::outgoing::limits& l, core::tally& t) {
-  core::outgoing& first = session_.state().to_client;
-  session_storage& storage = session_.storage();
-  const bool stored = session_.status().is_stored();
-  net::connection* c = session_.connection();
-  const uint64_t now = session_.home().now_ms();
-  const bool slow = session_.status().is_slow();
-  const size_t most = output_max();
-  const core::outgoing::limits lifted{.queue_qos0 = l.queue_qos0, .memory_max = l.memory_max};
-  const auto messages = [&] { return first.queued_messages() + backlog().messages; };
-  const auto bytes = [&] { return first.queued_bytes() + backlog().bytes; };
-  // A message that the store refuses must not cost one that was acknowledged.
-  const bool refused = stored && storage.refuses_messages();
-  for (core::delivery& d : items) {
-    const size_t messages_max = std::max<size_t>(l.messages_max, messages());
-    const uint64_t bytes_max = std::max(l.bytes_max, bytes());
-    const bool displaces = !refused && !d.exempt && d.msg->footprint() <= bytes_max;
-    const core::outgoing::limits& own = displaces ? lifted : l;
-    const bool room = c && (c->unsent() <= most || (!slow && d.qos == 0));
-    if (!stored || !storage.enqueue_one(session_, d, own, t))
-      first.offer(std::move(d), own, now, c ? &c->out() : nullptr, room, t);
-    while (displaces && (messages() > messages_max || bytes() > bytes_max))
-      if (!first.drop_oldest(now, t)) storage.drop_oldest(session_, t);
-  }
-  items.clear();
-  if (stored) storage.end_enqueue(session_);
-}
-
-session_storage::amount deliveries::backlog() const {
-  return session_.status().is_stored() ? session_.storage().backlog(session_)
-                                       : session_storage::amount{};
-}
-
-size_t deliveries::output_max() const {
+// One message at a time, since take() only counts what it drops.
+void deliveries::take_reported(deliver& d, bool ended) {
+  if (ended || session_.past().include(d)) return take(d, ended);
+  const auto dropped = [&counts = session_.home().count().dropped] {
+    using metrics::drop_reason;
+    return counts[drop_reason::queue_full].value() + counts[drop_reason::memory_full].value() +
+           counts[drop_reason::slow_subscriber].value() + counts[drop_reason::too_large].value();
+  };
+  const auto& missed = session_.home().count().dropped[metrics::drop_reason::not_connected];
   const proto::Limits& limits = session_.node().limits();
-  const uint64_t left = session_.node().guard.kept.queue_max(true);
-  return std::min<uint64_t>(limits.output_high_bytes(),
-                            std::max<uint64_t>(limits.output_low_bytes(), left));
+  const bool displaces = limits.queue_full() == proto::Limits::DROP_OLDEST;
+  std::vector<core::delivery> all = std::exchange(d.items, {});
+  if (all.empty() || d.page != 0) take(d, false);
+  deliver one{.items = {}, .generation = d.generation};
+  std::vector<core::amount> costs(d.reports.size());
+  for (core::delivery& item : all) {
+    const mqtt::message_ptr msg = item.msg;
+    const uint64_t before = dropped(), missed_before = missed.value();
+    one.items.clear();
+    one.items.push_back(std::move(item));
+    take(one, false);
+    const bool taken =
+        dropped() == before || (displaces && msg->footprint() <= limits.queue_bytes_max());
+    // QoS 0 for an offline session. An inbound rule owes it nothing.
+    const bool is_missed = missed.value() != missed_before;
+    for (size_t i = 0; i < d.reports.size(); ++i)
+      if (d.reports[i]->note(*msg, taken && (!is_missed || d.reports[i]->is_of_rule()))) {
+        costs[i] += {1, msg->footprint()};
+        break;
+      }
+  }
+  if (!session_.connection() || !lag_ || !pauses_rules()) return;
+  if (!lag_->paused) lag_->paused = std::make_shared<paused_rules>(session_);
+  for (size_t i = 0; i < d.reports.size(); ++i) lag_->paused->add(d.reports[i]->pause(), costs[i]);
 }
 
 void deliveries::pump() {
@@ -191,7 +230,7 @@ void deliveries::pump() {
     core::tally t{.sent_from = c->output_end()};
     std::string& out = c->out();
     const size_t sent = out.size() - c->unsent();  // these bytes are still in front
-    to_client.pump(s.home().now_ms(), out, sent + output_max(), t);
+    to_client.pump(s.home().now_ms(), out, sent + output_max(s), t);
     count(t);
     c->changed();
     if (!s.status().is_stored()) return;
@@ -239,7 +278,7 @@ void deliveries::count(core::tally& t) {
     }
   if (session_.state().shares()) {  // shards choose a member by these
     const core::outgoing& o = session_.state().to_client;
-    const size_t paged = session_.node().queues ? backlog().messages : 0;
+    const size_t paged = session_.node().queues ? backlog_length(session_).messages : 0;
     session_.status().window_full.store(o.window_full() || paged > 0, std::memory_order_relaxed);
     session_.status().unfinished.store(
         static_cast<uint32_t>(o.in_flight() + o.queued_messages() + paged),
@@ -256,6 +295,128 @@ void deliveries::count(core::tally& t) {
   c.dropped[drop_reason::too_large].add(t.too_large);
   c.dropped[drop_reason::session_ended].add(t.session_ended);
   c.dropped[drop_reason::not_connected].add(t.not_connected);
+}
+
+// -- back-pressure ------------------------------------------------------------
+
+queue_watch& deliveries::use_watch() {
+  if (!watch_) watch_ = std::make_unique<queue_watch>(session_);
+  return *watch_;
+}
+
+gate_listing* deliveries::gate() const { return watch_ ? watch_->gate() : nullptr; }
+core::amount deliveries::base() const { return watch_ ? watch_->base() : core::amount{}; }
+
+void deliveries::begin_base() {
+  if (!watch_ && session_.status().is_stored() &&
+      queue_length(session_).exceeds(queue_capacity(session_) / 4))
+    use_watch().begin_base();
+}
+
+bool deliveries::must_wait(const deliver& d) const {
+  const core::amount most = queue_capacity(session_);
+  // Without a watch, three quarters of the queue are free.
+  if (!watch_ && d.items.size() <= most.messages / 2 &&
+      d.items.size() * session_.node().limits().packet_bytes_max() <= most.bytes / 2) [[likely]]
+    return false;
+  if (!session_.connection() && !keeps_waiting_offline(session_)) return false;
+  if (session_.past().include(d) || !has_local_queue(session_)) return false;
+  if (watch_ && watch_->has_waiting()) return true;
+  if (d.page) return false;  // retained messages are requested only when there is room
+  core::amount sum = queue_length(session_) - base();
+  const bool queues_qos0 = session_.node().limits().queue_qos0();
+  for (const core::delivery& item : d.items)
+    if (item.qos > 0 || queues_qos0) sum += {1, item.msg->footprint()};
+  return sum.exceeds(most) && (!watch_ || watch_->keeps_up());
+}
+
+void deliveries::update_flow() {
+  if (watch_ && watch_->has_waiting()) [[unlikely]]
+    watch_->admit_waiting();
+  update_status();
+  if (watch_) [[unlikely]]
+    watch_->report_to_gate();
+}
+
+void deliveries::update_status() {
+  if (watch_) watch_->update_base();
+  if (net::connection* c = session_.connection()) {
+    const size_t unsent = c->unsent(), low_bytes = session_.node().limits().output_low_bytes();
+    const core::amount length = queue_length(session_);
+    update_lag(unsent, length.messages);
+    if (watch_ || unsent > output_max(session_) ||
+        (length.messages > 0 && length.exceeds(queue_capacity(session_) / 4)))
+      use_watch().update(length);
+    if (unsent > low_bytes) c->notify_when_drained(low_bytes);
+  }
+  if (pages_due_) ask_retained();
+  if (session_.status().publishers_wait.load()) release_publishers();
+}
+
+void deliveries::release_publishers() {
+  const node_context& n = session_.node();
+  receiver_status& status = session_.status();
+  if (status.is_full(n.arriving_max() / 2) || !status.publishers_wait.exchange(false)) return;
+  for (const auto& s : n.shards) caf::anon_send(s, drained{&status});
+  for (const auto& r : n.registries) caf::anon_send(r, drained{&status});
+}
+
+// For an inbox, the node that writes to it pauses them.
+bool deliveries::pauses_rules() const {
+  return gate() || (has_local_queue(session_) &&
+                    (queue_length(session_) - base()).exceeds(queue_capacity(session_) / 2));
+}
+
+void deliveries::note_holding() {
+  session_.home().count().publishers_held.add();
+  if (lag_) ++lag_->held;
+  if (session_.trace())
+    session_.trace()->note("holds_publishers", "",
+                           std::to_string(session_.connection()->unsent()) + " bytes unsent");
+}
+
+void deliveries::note_response(bool was_paced) {
+  if (session_.hook()) session_.hook()->note_response(was_paced);
+  if (watch_ && session_.connection() && watch_->pace().note_response(was_paced))
+    watch_->measure_pace(queue_length(session_));
+}
+
+// It searches the subscriptions only while a queue may be long. That of a group can be elsewhere.
+void deliveries::note_published(std::string_view topic) {
+  const core::session_state& state = session_.state();
+  const bool may_be_long = session_.status().last_flow() != core::flow_state::free ||
+                           (state.shares() && state.to_client.in_flight() > 0);
+  if (!may_be_long || (watch_ && watch_->feeds_itself())) return;
+  if (receives_own(state, topic)) use_watch().note_own_message();
+}
+
+core::client_pace::sample deliveries::complete(core::client_pace::sample s) const {
+  const core::incoming& in = session_.state().from_client;
+  const client& from = session_.client_side();
+  s.now_ms = session_.home().now_ms();
+  s.turns = session_.home().count().turns.value();
+  s.busy_ns = session_.home().count().busy_ns.value();
+  s.may_set_pace = may_set_pace(session_);
+  s.awaits_own = (in.unanswered() > 0 || from.awaits_admission()) && in.unacknowledged() > 0;
+  s.own_progress = in.next_read() - in.waiting();
+  // While the node does not read the socket, the client's acknowledgements may be waiting there.
+  s.feeds_itself = watch_ && watch_->feeds_itself() && !from.is_held();
+  s.stall_ms = session_.node().limits().receiver_stall_ms();
+  return s;
+}
+
+void deliveries::resume_pacing() {
+  begin_base();
+  use_watch().resume();
+}
+
+void deliveries::end_offline_pacing() {
+  if (session_.connection() || !watch_) return;
+  const bool had_waiting = watch_->has_waiting();
+  watch_->enter(core::flow_state::free);
+  watch_->admit_waiting();
+  if (had_waiting) announce_absence(session_);  // they may belong to a group that it has left
+  watch_.reset();
 }
 
 // -- retained messages for new subscriptions ----------------------------------
@@ -291,125 +452,6 @@ void deliveries::ask_retained() {
   if (session_.status().is_stored() && has_retained(session_.state().to_client)) return;
   pages_due_.reset();
   session_.storage().awaits_retained(session_, false);
-}
-
-// -- shared subscriptions -----------------------------------------------------
-
-void deliveries::dispatch_again(std::vector<core::delivery> messages,
-                                const std::vector<core::filter_parts>& shared) {
-  dunlin::return_loans(session_, messages);
-  if (messages.empty()) return;
-  const node_context& n = session_.node();
-  uint64_t gone = messages.size();
-  for (const auto& s : shared) {
-    const uint32_t share = core::share_of(s.group.view(), s.filter.view());
-    const bool everywhere = node_context::in_every_shard(s.filter.view());
-    std::vector<std::vector<mqtt::message_ptr>> by_shard(n.shards.size());
-    for (auto& d : messages)
-      if (d.share == share) {
-        by_shard[n.shard_of(everywhere ? d.msg->topic() : s.filter.view())].push_back(
-            std::move(d.msg));
-        d.share = 0;
-        --gone;
-      }
-    for (size_t i = 0; i < by_shard.size(); ++i)
-      if (!by_shard[i].empty())
-        caf::anon_send(n.shards[i],
-                       dunlin::dispatch_again{s.filter, s.group, std::move(by_shard[i]), true,
-                                              session_.status().queue});
-  }
-  // The subscription of the others has ended since.
-  if (gone && n.observer) observe_session_end(session_, messages);
-  if (gone) session_.home().count().dropped[metrics::drop_reason::session_ended].add(gone);
-  core::tally rest;
-  for (auto& d : messages)
-    if (d.msg && d.stored) rest.finished.push_back({std::move(d.msg), d.share});
-  if (session_.status().is_stored()) session_.storage().progress(session_, rest);
-}
-
-void deliveries::return_all(const std::vector<core::filter_parts>& shared) {
-  pages_due_.reset();
-  const auto all = session_.past().shared(shared);
-  std::vector<std::shared_ptr<backlog_part>> backlogs;
-  backlogs.reserve(all.size());
-  for (const core::filter_parts& group : all) backlogs.push_back(take_backlog(group));
-  core::tally t;
-  dispatch_again(session_.state().to_client.take_shared(t), all);
-  count(t);
-  for (auto& b : backlogs) hand_over(session_, std::move(b));  // behind those in flight
-}
-
-std::vector<core::delivery> deliveries::take_unsent(uint32_t share) {
-  core::tally t;
-  auto messages = session_.state().to_client.take_unsent_shared(share, t);
-  if (watch_) take_waiting_shared(share, messages);
-  count(t);
-  return messages;
-}
-
-void deliveries::return_unsent(uint32_t share) {
-  dispatch_again(take_unsent(share), session_.state().shared_subscriptions());
-}
-
-void deliveries::return_unsent(const dunlin::return_unsent& request) {
-  const std::string_view group = request.group.view(), filter = request.filter.view();
-  const core::filter_ptr text(mqtt::shared_filter{group, filter}.text());
-  const core::filter_parts parts(text);
-  hand_over(session_, take_backlog(parts));
-  dispatch_again(take_unsent(core::share_of(group, filter)), {parts});
-}
-
-void deliveries::return_loans(uint32_t share) {
-  if (!session_.node().queues || core::loan_of(share) == 0) return;
-  auto unsent = take_unsent(core::loan_of(share));
-  dunlin::return_loans(session_, unsent);
-}
-
-std::shared_ptr<backlog_part> deliveries::take_backlog(const core::filter_parts& of,
-                                                       size_t paged_min) {
-  queue_directory* queues = session_.node().queues.get();
-  const group_name g{of.filter, of.group};
-  if (!queues || session_.storage().shared_backlog(session_, g.share()).messages < paged_min ||
-      !queues->open(g))
-    return nullptr;
-  std::shared_ptr<backlog_part> part(new backlog_part{g, session_.status().queue});
-  queues->hold(part->queue, g);
-  core::tally t;
-  std::vector<core::delivery> unstored, late;
-  for (core::delivery& d : session_.state().to_client.take_unsent_shared(g.share(), t))
-    d.stored ? part->first.push_back(std::move(d)) : unstored.push_back(std::move(d));
-  session_.storage().take_shared(session_, g.share(), part->rest);
-  t.given_back += part->rest.size();
-  if (watch_) take_waiting_shared(g.share(), late);
-  for (core::delivery& d : late)
-    d.stored ? part->rest.add(std::move(d)) : unstored.push_back(std::move(d));
-  count(t);
-  dispatch_again(std::move(unstored), {of});
-  return part;
-}
-
-// Messages that were on their way when the session ended or began anew. Only those of shared
-// subscriptions are still wanted.
-void deliveries::return_past(std::vector<core::delivery>& items) {
-  dispatch_again(std::exchange(items, {}), session_.past().shared());
-}
-
-// Messages that were on their way when the client went. Those that it can keep join its queue, in
-// order. The shards ask for them if another member is connected.
-void deliveries::return_late(std::vector<core::delivery>& items) {
-  if (!session_.state().shares() && session_.past().groups() == 0) return;
-  for (core::delivery& d : items)
-    if (d.share && !d.kept_offline && d.qos > 0) d.kept_offline = d.exempt = true;
-  const auto stays = [](const core::delivery& d) { return !d.share || d.kept_offline; };
-  const auto from = std::stable_partition(items.begin(), items.end(), stays);
-  std::vector<core::delivery> back(std::make_move_iterator(from),
-                                   std::make_move_iterator(items.end()));
-  items.erase(from, items.end());
-  dispatch_again(std::move(back), session_.past().shared(session_.state().shared_subscriptions()));
-}
-
-void deliveries::forget_finished_groups() {
-  if (!has_waiting()) forget_groups_without_messages(session_);
 }
 
 // -- for operators ------------------------------------------------------------
@@ -460,7 +502,7 @@ void deliveries::update_lag(size_t unsent, size_t queued) {
   const bool behind = much || queued > 0 || o.in_flight() >= operate::lag::in_flight_min;
   if (!lag_ && !behind) return;
   if (!lag_) lag_ = std::make_unique<operate::lag>(this, &deliveries::describe_lag);
-  if (lag_->paused) resume_rules_if_drained();
+  if (lag_->paused && !pauses_rules()) lag_->paused.reset();
   lag_->set_unsent(much ? unsent : 0);  // little is gone before the next call
   lag_->observe(behind, o.first_sequence(), o.end_sequence(), session_.home().now_ms());
 }
@@ -508,9 +550,10 @@ void deliveries::describe(operate::session_facts& f) const {
   });
   if (session_.status().is_stored()) {
     const session_storage::amount expired = session_.storage().expired_backlog(session_);
-    f.queued_messages += backlog().messages - expired.messages;
-    f.queued_bytes += backlog().bytes - expired.bytes;
-    f.backlog = {session_.status().queue, o.end_sequence(), backlog().messages - expired.messages};
+    f.queued_messages += backlog_length(session_).messages - expired.messages;
+    f.queued_bytes += backlog_length(session_).bytes - expired.bytes;
+    f.backlog = {session_.status().queue, o.end_sequence(),
+                 backlog_length(session_).messages - expired.messages};
   }
   f.in_flight = o.in_flight();
   if (lag_) f.drops = lag_->drops();

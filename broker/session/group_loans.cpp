@@ -5,6 +5,7 @@
 
 #include "broker/routing/queues/group_queues.hpp"
 #include "broker/session/client_host.hpp"
+#include "broker/session/shared_return.hpp"
 
 namespace dunlin {
 namespace {
@@ -62,7 +63,7 @@ void answer_queue(client_host& s, const return_unsent& request) {
       return_loans(s, all);
       s.deliveries().count(t);
     }
-    s.deliveries().return_loans(share);
+    return_unsent_loans(s, share);
   }
   member_report::holding h{.all = s.storage().shared_backlog(s, share),
                            .window = to_client.client().window};

@@ -19,7 +19,7 @@ void report_finished(session_base& s, core::tally& t);
 void return_loans(session_base& s, std::vector<core::delivery>& messages);
 // Responds to a queue's request: says what the session holds, and returns loans if it is offline.
 void answer_queue(client_host& s, const return_unsent& request);
-// Gives the result of deliveries::take_backlog(), which may be null, to the queue of its group.
+// Gives the result of take_backlog(), which may be null, to the queue of its group.
 void hand_over(session_base& s, std::shared_ptr<backlog_part> part);
 
 }  // namespace dunlin

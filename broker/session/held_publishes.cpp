@@ -102,7 +102,7 @@ void held_publishes::ask(account& a) {
 
 uint32_t held_publishes::end_read(uint32_t open_slots) {
   // A message that passes its own gate delays that gate's next loan, so a loan must fit in between.
-  constexpr uint64_t timer_ms = 2 * core::queue_gate::lends_after_ms;
+  constexpr uint64_t timer_ms = 2 * core::queue_gate::overdraft_after_ms;
   for (const uint64_t id : unasked_)
     if (const auto a = accounts_.find(id); a != accounts_.end()) ask(a->second);
   unasked_.clear();

@@ -1,5 +1,5 @@
 // The messages of one connection that wait for admission (routing/admission/admission.hpp), and the
-// credit that gates have granted them. A part of `client`, which has one only while messages wait.
+// credit that gates have granted them. A part of admission_wait.
 //
 // Later messages wait behind a held one. Each has its slot in core::incoming from the start, which
 // keeps the order of PUBACKs, Receive Maximum and the detection of repeats. The slots stay open

@@ -139,7 +139,7 @@ session::behavior_type session::handlers() {
           [](const return_unsent& r) {
             if (r.is_of_queue) return answer_queue(*running_, r);
             if (running_->connection()) return;
-            r.is_overdue ? return_overdue(*running_, r) : running_->deliveries_.return_unsent(r);
+            r.is_overdue ? return_overdue(*running_, r) : return_unsent_shared(*running_, r);
           },
           [](const session_task& t) { t.run(*running_); }};
 }
@@ -190,7 +190,7 @@ void session::on(subscribed& s) {
       past_.shard_answered();
       if (past_.are_awaited()) return;
       if (phase_ == phase::forgotten) return quit();
-      deliveries_.forget_finished_groups();
+      forget_groups_without_messages(*this);
       return announce_absence(*this);  // with the messages that have come late
     case reply_to::part::nobody:
       return;
@@ -474,7 +474,7 @@ void session::discard_state(bool is_kept) {
   const auto shared = state_.shared_subscriptions();
   past_.add(shared, leave_shards(*this, {reply_to::part::past_subscriptions}, answers::of_shared));
   // After that, so that the shards do not choose this session again.
-  deliveries_.return_all(shared);
+  return_all_shared(*this, shared);
   core::tally t;
   storage().erase(*this, t);
   state_.clear(t);
@@ -483,7 +483,7 @@ void session::discard_state(bool is_kept) {
   else if (node_.observer && !has_end_event)
     node_.observer->count_drops(client_id(), "session_ended", t.session_ended);
   deliveries_.count(t);
-  deliveries_.forget_finished_groups();
+  forget_groups_without_messages(*this);
   deliveries_.end();
 }
 

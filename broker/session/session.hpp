@@ -38,7 +38,7 @@ class session final : public client_host {
   // The response to a batch of the client's messages.
   void take(accepted& a);
   dunlin::deliveries& deliveries() override { return deliveries_; }
-  client& client_side() { return client_; }
+  client& client_side() override { return client_; }
   void set_hook(std::unique_ptr<session_hook> h) { hook_ = std::move(h); }
   bool is_transferring() const { return hook_ && hook_->is_transferring(); }
 

@@ -1,12 +1,17 @@
 #include "broker/session/shared_return.hpp"
 
+#include <algorithm>
+#include <iterator>
 #include <map>
 #include <set>
 #include <utility>
 #include <vector>
 
 #include "broker/mqtt/topic.hpp"
+#include "broker/routing/queues/group_backlog.hpp"
 #include "broker/session/group_loans.hpp"
+#include "broker/session/observe/events.hpp"
+#include "broker/session/queue_watch.hpp"
 #include "broker/session/session.hpp"
 
 namespace dunlin {
@@ -46,10 +51,118 @@ std::function<void()> take_back_later(session& s, std::vector<core::delivery> me
   };
 }
 
+void return_to_groups(client_host& s, std::vector<core::delivery> messages,
+                      const std::vector<core::filter_parts>& shared) {
+  return_loans(s, messages);
+  if (messages.empty()) return;
+  const node_context& n = s.node();
+  uint64_t gone = messages.size();
+  for (const auto& g : shared) {
+    const uint32_t share = core::share_of(g.group.view(), g.filter.view());
+    const bool everywhere = node_context::in_every_shard(g.filter.view());
+    std::vector<std::vector<mqtt::message_ptr>> by_shard(n.shards.size());
+    for (auto& d : messages)
+      if (d.share == share) {
+        by_shard[n.shard_of(everywhere ? d.msg->topic() : g.filter.view())].push_back(
+            std::move(d.msg));
+        d.share = 0;
+        --gone;
+      }
+    for (size_t i = 0; i < by_shard.size(); ++i)
+      if (!by_shard[i].empty())
+        caf::anon_send(n.shards[i], dispatch_again{g.filter, g.group, std::move(by_shard[i]), true,
+                                                   s.status().queue});
+  }
+  // The subscription of the others has ended since.
+  if (gone && n.observer) observe_session_end(s, messages);
+  if (gone) s.home().count().dropped[metrics::drop_reason::session_ended].add(gone);
+  core::tally rest;
+  for (auto& d : messages)
+    if (d.msg && d.stored) rest.finished.push_back({std::move(d.msg), d.share});
+  if (s.status().is_stored()) s.storage().progress(s, rest);
+}
+
+std::vector<core::delivery> take_unsent(client_host& s, uint32_t share) {
+  core::tally t;
+  auto messages = s.state().to_client.take_unsent_shared(share, t);
+  if (queue_watch* w = s.deliveries().watch()) w->take_waiting_shared(share, messages);
+  s.deliveries().count(t);
+  return messages;
+}
+
 }  // namespace
 
-void forget_groups_without_messages(session_base& s) {
-  if (s.past().are_awaited()) return;
+void return_all_shared(client_host& s, const std::vector<core::filter_parts>& shared) {
+  s.deliveries().forget_retained();
+  const auto all = s.past().shared(shared);
+  std::vector<std::shared_ptr<backlog_part>> backlogs;
+  backlogs.reserve(all.size());
+  for (const core::filter_parts& group : all) backlogs.push_back(take_backlog(s, group));
+  core::tally t;
+  return_to_groups(s, s.state().to_client.take_shared(t), all);
+  s.deliveries().count(t);
+  for (auto& b : backlogs) hand_over(s, std::move(b));  // behind those in flight
+}
+
+void return_unsent_shared(client_host& s, uint32_t share) {
+  return_to_groups(s, take_unsent(s, share), s.state().shared_subscriptions());
+}
+
+void return_unsent_shared(client_host& s, const return_unsent& request) {
+  const std::string_view group = request.group.view(), filter = request.filter.view();
+  const core::filter_ptr text(mqtt::shared_filter{group, filter}.text());
+  const core::filter_parts parts(text);
+  hand_over(s, take_backlog(s, parts));
+  return_to_groups(s, take_unsent(s, core::share_of(group, filter)), {parts});
+}
+
+void return_unsent_loans(client_host& s, uint32_t share) {
+  if (!s.node().queues || core::loan_of(share) == 0) return;
+  auto unsent = take_unsent(s, core::loan_of(share));
+  return_loans(s, unsent);
+}
+
+std::shared_ptr<backlog_part> take_backlog(client_host& s, const core::filter_parts& of,
+                                           size_t paged_min) {
+  queue_directory* queues = s.node().queues.get();
+  const group_name g{of.filter, of.group};
+  if (!queues || s.storage().shared_backlog(s, g.share()).messages < paged_min || !queues->open(g))
+    return nullptr;
+  std::shared_ptr<backlog_part> part(new backlog_part{g, s.status().queue});
+  queues->hold(part->queue, g);
+  core::tally t;
+  std::vector<core::delivery> unstored, late;
+  for (core::delivery& d : s.state().to_client.take_unsent_shared(g.share(), t))
+    d.stored ? part->first.push_back(std::move(d)) : unstored.push_back(std::move(d));
+  s.storage().take_shared(s, g.share(), part->rest);
+  t.given_back += part->rest.size();
+  if (queue_watch* w = s.deliveries().watch()) w->take_waiting_shared(g.share(), late);
+  for (core::delivery& d : late)
+    d.stored ? part->rest.add(std::move(d)) : unstored.push_back(std::move(d));
+  s.deliveries().count(t);
+  return_to_groups(s, std::move(unstored), {of});
+  return part;
+}
+
+void return_past(client_host& s, std::vector<core::delivery>& items) {
+  return_to_groups(s, std::exchange(items, {}), s.past().shared());
+}
+
+void return_late(client_host& s, std::vector<core::delivery>& items) {
+  if (!s.state().shares() && s.past().groups() == 0) return;
+  for (core::delivery& d : items)
+    if (d.share && !d.kept_offline && d.qos > 0) d.kept_offline = d.exempt = true;
+  const auto stays = [](const core::delivery& d) { return !d.share || d.kept_offline; };
+  const auto from = std::stable_partition(items.begin(), items.end(), stays);
+  std::vector<core::delivery> back(std::make_move_iterator(from),
+                                   std::make_move_iterator(items.end()));
+  items.erase(from, items.end());
+  return_to_groups(s, std::move(back), s.past().shared(s.state().shared_subscriptions()));
+}
+
+void forget_groups_without_messages(client_host& s) {
+  const queue_watch* w = s.deliveries().watch();
+  if (s.past().are_awaited() || (w && w->has_waiting())) return;
   s.past().keep_only(s.past().groups() > 0 ? returnable_shares(s) : std::set<uint32_t>());
 }
 
@@ -67,7 +180,7 @@ void recall_left_groups(session& s,
   });
   for (const uint32_t share : left) {
     s.past().add_groups({known.at(share)}, 0);
-    hand_over(s, s.deliveries().take_backlog(known.at(share), 0));
+    hand_over(s, take_backlog(s, known.at(share), 0));
   }
   forget_groups_without_messages(s);
 }
@@ -94,7 +207,7 @@ void return_overdue(session& s, const return_unsent& request) {
   const std::string_view filter = request.filter.view();
   const bool everywhere = node_context::in_every_shard(filter);
   const core::filter_ptr text(mqtt::shared_filter{request.group.view(), filter}.text());
-  auto backlog = s.deliveries().take_backlog(core::filter_parts(text));
+  auto backlog = take_backlog(s, core::filter_parts(text));
   core::tally t;
   std::map<size_t, std::vector<core::delivery>> by_shard;
   for (core::delivery& d :

@@ -3,9 +3,9 @@
 #include <algorithm>
 
 #include "base/log.hpp"
-#include "broker/session/base.hpp"
-#include "broker/session/deliveries.hpp"
+#include "broker/session/client_host.hpp"
 #include "broker/session/observe/events.hpp"
+#include "broker/session/shared_return.hpp"
 #include "broker/session/topic_rules.hpp"
 
 namespace dunlin {
@@ -80,8 +80,7 @@ reason subscribe(session_base& s, const mqtt::subscribe_entry& e, uint32_t id, r
   return static_cast<reason>(granted.options.qos);
 }
 
-bool unsubscribe(session_base& s, deliveries& d, std::string_view filter, reply_to reply,
-                 uint32_t& due) {
+bool unsubscribe(client_host& s, std::string_view filter, reply_to reply, uint32_t& due) {
   const auto it = s.state().subscriptions().find(filter);
   if (it == s.state().subscriptions().end()) return false;
   const core::filter_parts parts(it->first);
@@ -89,8 +88,8 @@ bool unsubscribe(session_base& s, deliveries& d, std::string_view filter, reply_
                         parts.filter.view());
   if (!parts.group.empty()) {
     remember_group(s, parts);
-    d.return_loans(core::share_of(parts.group.view(), parts.filter.view()));
-    d.return_unsent(return_unsent{parts.filter, parts.group});
+    return_unsent_loans(s, core::share_of(parts.group.view(), parts.filter.view()));
+    return_unsent_shared(s, return_unsent{parts.filter, parts.group});
   }
   s.connects().note_subscribing();
   s.storage().subscription_changed(s, filter, nullptr, false);

@@ -9,7 +9,7 @@
 
 namespace dunlin {
 
-class deliveries;
+class client_host;
 class session_base;
 
 // Subscribes in the shards, which answer with `reply`; `due` counts them. `promised` are the limits
@@ -17,8 +17,7 @@ class session_base;
 mqtt::reason subscribe(session_base& s, const mqtt::subscribe_entry& e, uint32_t id, reply_to reply,
                        const proto::Limits& promised, uint32_t& due);
 // False: there is no such subscription.
-bool unsubscribe(session_base& s, deliveries& d, std::string_view filter, reply_to reply,
-                 uint32_t& due);
+bool unsubscribe(client_host& s, std::string_view filter, reply_to reply, uint32_t& due);
 // Subscribes to the filters of topics.auto_subscribe, unless the session has them.
 void auto_subscribe(session_base& s);
 // Subscribes in the shards to what the session has brought from another node. Returns how many

@@ -148,6 +148,26 @@ groups:
     annotations:
       summary: "{{ or $labels.pod $labels.instance }} drops {{ $value | humanize }} messages per second ({{ $labels.reason }})."
       runbook: "`dunlin slow --by dropped` names the subscribers that do not keep up, and `dunlin status` the rules that drop."
+  - alert: DunlinQueueFilling
+    expr: max by (namespace, job, receiver) (dunlin_backlog_warning{warning="filling"}) == 1
+    for: 1m
+    labels: {severity: warning}
+    annotations:
+      summary: "The queue of {{ $labels.receiver }} has used half of its room, or will be full within an hour."
+      runbook: "`dunlin status` shows how long it lasts. Start the receiver or make it faster, remove it, or give it more room."
+  - alert: DunlinQueueFull
+    expr: max by (namespace, job, receiver) (dunlin_backlog_warning{warning="full"}) == 1
+    for: 30s
+    labels: {severity: critical}
+    annotations:
+      summary: "The queue of {{ $labels.receiver }} is full, and drops or refuses messages."
+      runbook: "Start the receiver or make it faster, remove it, or give it more room."
+  - alert: DunlinBacklogExpires
+    expr: max by (namespace, job, kind, receiver) (dunlin_backlog_warning{warning="expiring"}) == 1
+    labels: {severity: warning}
+    annotations:
+      summary: "The messages of the {{ $labels.kind }} {{ $labels.receiver }} have waited for half of the time after which they are deleted."
+      runbook: "`dunlin status` shows the deadline. Start the receiver before it."
   - alert: DunlinShareWithoutMembers
     expr: >-
       max by (namespace, job, share) (dunlin_share_queued_messages + dunlin_share_held_messages) > 0

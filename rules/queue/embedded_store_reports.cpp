@@ -53,6 +53,16 @@ std::vector<topic_status> embedded_store::describe(time_point now) const {
     to.messages = t.next - t.first;
     to.bytes = t.bytes;
     to.expired = t.expired;
+    to.retention_s = limits_.retention_s();
+    const auto is_behind = [](const auto& a, const auto& b) {
+      return std::pair(!holds_back(a.second), a.second.low) <
+             std::pair(!holds_back(b.second), b.second.low);
+    };
+    const auto last = std::ranges::min_element(t.groups, is_behind);
+    const bool has_reader = last != t.groups.end() && holds_back(last->second);
+    const auto [unread, age_ms] = backlog_of(topic, has_reader ? last->first : "", now);
+    to.unread = unread;
+    to.unread_age_s = static_cast<uint64_t>(std::max<int64_t>(age_ms, 0)) / 1000;
     for (const auto& [name, g] : t.groups)
       if (!g.away)
         to.groups.push_back({.name = name,

@@ -22,6 +22,9 @@ struct topic_status {
   // Messages that were older than retention_s before every group had acknowledged them, since the
   // start.
   uint64_t expired = 0;
+  // Of the group that has acknowledged the fewest, or of all messages if no group reads the topic.
+  uint64_t unread = 0, unread_age_s = 0;
+  uint64_t retention_s = 0;
   std::vector<group_status> groups;
 };
 

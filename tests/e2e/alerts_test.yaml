@@ -18,6 +18,9 @@ tests:
   - {series: 'dunlin_peer_backlog_bytes{pod="dunlin-0", node="dunlin-1"}', values: 0+1000000x60}
   - {series: 'dunlin_forwards_lost_total{pod="dunlin-0"}', values: 0+1x60}
   - {series: 'dunlin_messages_dropped_total{pod="dunlin-0", reason="queue_full"}', values: 0+100x60}
+  - {series: 'dunlin_backlog_warning{pod="dunlin-0", kind="session", receiver="a", warning="filling"}', values: 1x60}
+  - {series: 'dunlin_backlog_warning{pod="dunlin-0", kind="session", receiver="b", warning="full"}', values: 1x60}
+  - {series: 'dunlin_backlog_warning{pod="dunlin-0", kind="queue", receiver="c", warning="expiring"}', values: 1x60}
   - {series: 'dunlin_share_queued_messages{pod="dunlin-0", share="workers"}', values: 5x60}
   - {series: 'dunlin_share_held_messages{pod="dunlin-0", share="workers"}', values: 0x60}
   - {series: 'dunlin_share_connected_members{pod="dunlin-0", share="workers"}', values: 0x60}
@@ -55,6 +58,9 @@ tests:
     - {labels: '{alertname="DunlinBacklogGrows"}', value: 1}
     - {labels: '{alertname="DunlinMessagesLost"}', value: 1}
     - {labels: '{alertname="DunlinMessagesDropped"}', value: 1}
+    - {labels: '{alertname="DunlinQueueFilling"}', value: 1}
+    - {labels: '{alertname="DunlinQueueFull"}', value: 1}
+    - {labels: '{alertname="DunlinBacklogExpires"}', value: 1}
     - {labels: '{alertname="DunlinShareWithoutMembers"}', value: 1}
     - {labels: '{alertname="DunlinOverloaded"}', value: 1}
     - {labels: '{alertname="DunlinConnectionsHigh"}', value: 1}

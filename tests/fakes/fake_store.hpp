@@ -39,6 +39,7 @@ class fake_store final : public store::node_store {
   store::kept_messages& kept() override { return ledger_.kept(); }
   uint64_t new_queue() override { return ledger_.new_queue(); }
   int64_t clock_ms() const override { return clock_ms_; }
+  int64_t arrival_ms(uint64_t) const override { return 0; }
   void write(store::request r, answer done) override {
     waiting_.emplace_back(std::move(r), std::move(done));
     if (!held_) release();
@@ -82,7 +83,7 @@ class fake_store final : public store::node_store {
   // The disk takes nothing more.
   void fill_disk(bool full = true) { full_ = full; }
 
-  uint64_t waiting_entries() const { return ledger_.groups().waiting(); }
+  uint64_t waiting_entries() const { return ledger_.segments().waiting(); }
 
   static void put(std::vector<store::change>&& changes, disk& d) {
     for (store::change& c : changes) {

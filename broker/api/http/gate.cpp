@@ -112,7 +112,7 @@ std::optional<response> gate::refuse_without_keys(const caller& c, right needed)
   return {};
 }
 
-admission gate::admit(const caller& c, const demand& wanted) const {
+access_decision gate::admit(const caller& c, const demand& wanted) const {
   if (wanted.needs == right::none) return {};
   if (!needs_key_) return {refuse_without_keys(c, wanted.needs)};
   if (c.authorization.empty()) return {unauthorized("this request requires an API key")};

@@ -23,7 +23,7 @@ struct caller {
   std::string_view authorization = {};  // the header Authorization
 };
 
-struct admission {
+struct access_decision {
   std::optional<response> refusal = {};
   identity who = {};
 };
@@ -31,7 +31,7 @@ struct admission {
 class gate {
  public:
   gate(const proto::Http& options, std::string own_name);
-  admission admit(const caller& c, const demand& wanted) const;
+  access_decision admit(const caller& c, const demand& wanted) const;
 
  private:
   struct key {

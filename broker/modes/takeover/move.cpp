@@ -4,6 +4,7 @@
 
 #include <utility>
 
+#include "base/checked_cast.hpp"
 #include "base/log.hpp"
 #include "broker/modes/disk/session/copy.hpp"
 #include "broker/modes/disk/session/queue.hpp"
@@ -12,6 +13,7 @@
 #include "broker/session/connect/changed_rights.hpp"
 #include "broker/session/ownership/wills.hpp"
 #include "broker/session/session.hpp"
+#include "broker/session/shared_return.hpp"
 #include "broker/session/subscriptions.hpp"
 
 namespace dunlin {
@@ -42,7 +44,7 @@ void send_subscriptions_ahead(session& s, const peer_actor& to) {
 
 session_move::session_move(session& s) : session_(s), side_(*this, s.client_id()) {}
 
-session_move* session_move::of(session& s) { return static_cast<session_move*>(s.hook()); }
+session_move* session_move::of(session& s) { return checked_cast<session_move>(s.hook()); }
 
 session_move& session_move::attach_to(session& s) {
   if (!s.hook()) s.set_hook(std::make_unique<session_move>(s));
@@ -112,7 +114,7 @@ void session_move::on(const transfer& t) {
   release_held();
   if (came || s.present_phase() == session::phase::offline) s.wait_for_client();
   // No shard here knows that it keeps messages for a member that comes back.
-  if (came && s.state().shares()) s.deliveries().return_unsent(0);
+  if (came && s.state().shares()) return_unsent_shared(s, 0);
   if (came && t.what->step() == Transfer::END)
     s.send(s.node().registry_for(s.client_id()),
            peer_registry::task(
@@ -214,7 +216,7 @@ uint32_t session_move::leave_shards() {
 }
 
 void session_move::return_shared() {
-  session_.deliveries().return_all(session_.state().shared_subscriptions());
+  return_all_shared(session_, session_.state().shared_subscriptions());
 }
 
 // -- the session comes --------------------------------------------------------
@@ -316,7 +318,7 @@ void session_move::merge(session& s, const transfer& t) {
   s.home().count().published.add(d.items.size());
   s.status().arriving.fetch_add(static_cast<uint32_t>(d.items.size()));
   s.take(d);
-  if (!s.connection() && s.state().shares()) s.deliveries().return_unsent(0);
+  if (!s.connection() && s.state().shares()) return_unsent_shared(s, 0);
   if (s.connects().note_other_session(epoch, s.connection() != nullptr, has_qos2_in_flight))
     s.disconnect(departure::by_server, reason::unspecified_error,
                  "the client had two sessions, and must reconnect");

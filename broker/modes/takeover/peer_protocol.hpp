@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <memory>
 
+#include "base/checked_cast.hpp"
 #include "broker/routing/cluster/hook.hpp"
 #include "broker/routing/node_context.hpp"
 
@@ -13,7 +14,7 @@ namespace dunlin {
 
 struct peer_protocol final : cluster_hook {
   static peer_protocol& of(const routing_context& n) {
-    return static_cast<peer_protocol&>(*n.hook);
+    return checked_cast<peer_protocol>(*n.hook);
   }
 
   std::unique_ptr<peer_routes> for_shard(net::reactor& home, outbox& o,

@@ -13,7 +13,7 @@
 #include "base/stable_hash.hpp"
 #include "base/wall_clock.hpp"
 #include "broker/access/catalog/emqx_reply.hpp"
-#include "broker/access/catalog/simple_admission.hpp"
+#include "broker/access/catalog/simple_login_answer.hpp"
 #include "broker/api/http/proto_json.hpp"
 
 namespace dunlin {
@@ -76,7 +76,7 @@ service_reply read_admission(google::protobuf::Struct given) {
 // the status is. Only a response that says nothing about the client is an outage.
 service_reply read_reply(int status, const std::string& body) {
   if (status == 200)
-    if (auto simple = catalog::read_simple_admission(body))
+    if (auto simple = catalog::read_simple_login_answer(body))
       return {.decision = {std::move(*simple)}};
   google::protobuf::Struct given;
   std::optional<bool> allow;

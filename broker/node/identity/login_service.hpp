@@ -15,8 +15,8 @@
 #include "broker/access/catalog/remembered.hpp"
 #include "net/http_client/client.hpp"
 #include "proto/config.pb.h"
-#include "runtime/admission_queue.hpp"
 #include "runtime/concurrency_limit.hpp"
+#include "runtime/connect_queue.hpp"
 #include "runtime/waits.hpp"
 
 namespace dunlin {
@@ -52,7 +52,7 @@ class login_service final : public catalog::service {
   std::vector<http_client::header> headers_;
   std::mutex mutex_;  // of all but client_
   catalog::remembered remembered_;
-  net::admission_queue<question> waiting_;
+  net::connect_queue<question> waiting_;
   net::concurrency_limit limit_;
   size_t running_ = 0;
   window window_;

@@ -40,9 +40,9 @@ std::string render_guard(const guard::node_guard& g) {
   w.family("dunlin_address_refused_total", metric_type::counter,
            "Connections closed at once because their IP address was over a limit.");
   w.sample({{"reason", "connects"}},
-           static_cast<int64_t>(g.addresses.refused(guard::admission::too_many_connects)));
+           static_cast<int64_t>(g.addresses.refused(guard::address_verdict::too_many_connects)));
   w.sample({{"reason", "failures"}},
-           static_cast<int64_t>(g.addresses.refused(guard::admission::too_many_failures)));
+           static_cast<int64_t>(g.addresses.refused(guard::address_verdict::too_many_failures)));
   w.family("dunlin_flapping_banned_total", metric_type::counter,
            "Client IDs banned because they connected too often.");
   w.sample({}, static_cast<int64_t>(g.ban_list.flapping_banned()));

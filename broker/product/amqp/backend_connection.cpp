@@ -79,7 +79,7 @@ void connection::check_login() {
   if (!login_.sent.custom) return on_checked(amqp::log_in(login_.sent, n.in_force()));
   if (std::exchange(login_.is_at_worker, true)) return;
   const auto who = std::make_shared<std::optional<backend>>();
-  std::optional<net::work_pool::admission> of;
+  std::optional<net::work_pool::connect_job> of;
   if (!who_) of = {.has_left = [weak = weak_from_this()] { return weak.expired(); }};
   n.workers.run(
       conn_->reactor(),

@@ -10,7 +10,7 @@
 #include <memory>
 #include <string>
 
-#include "broker/core/queue_gate.hpp"
+#include "broker/core/gate_life.hpp"
 #include "broker/routing/admission/admission_port.hpp"
 #include "broker/routing/admission/gate_status.hpp"
 #include "broker/routing/receiver_status.hpp"
@@ -37,6 +37,9 @@ class gate_listing {
   void charge(uint64_t source, const core::amount& cost, completion_guard paid) const;
 
   gate_status& status() const { return *status_; }
+  core::gate_life::publishers publishers() const {
+    return {.wait = status_->has_waiters, .are_slowed = status_->is_slowing};
+  }
 
  private:
   admission_port& port_;

@@ -16,7 +16,7 @@ core::queue_gate::sample group_gate::measure(const queue& q) const {
           .capacity = capacity,
           .drained = {drained, drained * message_bytes},
           .is_closed = q.room.messages == 0 || q.room.bytes == 0,
-          .gets_loans = false,
+          .allows_overdraft = false,
           .nodes = q.nodes};
 }
 

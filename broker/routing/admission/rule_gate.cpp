@@ -62,7 +62,7 @@ core::queue_gate::sample rule_gate::measure(const proto::Rule& rule, const rules
   core::queue_gate::sample s{
       .capacity = {unlimited, unlimited},
       .drained = {finished, finished * reported_.bytes / std::max<uint64_t>(reported_.messages, 1)},
-      .gets_loans = false};
+      .allows_overdraft = false};
   reported_ = load;
   if (waits_for_confirmations(rule)) {
     // Neither mark is below what its next round of requests can take.

@@ -28,6 +28,16 @@ core::amount group_backlog::waiting() const {
   return sum += in_first_;
 }
 
+core::stored_message group_backlog::oldest() const {
+  for (const std::deque<item>* staged : {&returned_, &ready_})
+    if (!staged->empty()) return {staged->front().what.msg};
+  for (const part_ptr& p : parts_) {
+    if (!p->first.empty()) return {p->first.front().msg};
+    if (!p->rest.empty()) return p->rest.oldest();
+  }
+  return {};
+}
+
 // -- messages come ------------------------------------------------------------
 
 uint64_t group_backlog::own_queue(bool is_declared) {

@@ -47,6 +47,7 @@ class group_backlog {
       : home_(home), node_(n), group_(std::move(g)), changed_(std::move(changed)) {}
 
   core::amount waiting() const;
+  core::stored_message oldest() const;  // of those that wait
   size_t lent() const { return loans_.size(); }
   // What has come and gone since the owner last took it.
   core::tally take_tally() { return std::exchange(tally_, {}); }

@@ -1,8 +1,7 @@
 // The back-pressure of a group's queue. A part of group_queue.
 //
-// The rules are those of a session (session/deliveries.hpp), with all members in the place of its
-// client: a queue that is over half full has a gate while they keep up, and for a while after the
-// last one has left.
+// The rules are those of a session (core/gate_life.hpp), with all members in the place of its
+// client.
 #pragma once
 
 #include <memory>
@@ -10,7 +9,7 @@
 #include <vector>
 
 #include "broker/core/client_pace.hpp"
-#include "broker/core/receiver_absence.hpp"
+#include "broker/core/gate_life.hpp"
 #include "broker/routing/admission/gate_listing.hpp"
 #include "broker/routing/queues/directory.hpp"
 
@@ -19,15 +18,10 @@ namespace dunlin {
 class group_pacing {
  public:
   struct facts {
-    core::amount length = {}, base = {}, capacity = {};  // see core/queue_room.hpp
-    core::amount arrived = {};                           // since the last call
-    uint64_t sent = 0, acknowledged = 0;                 // messages so far
-    bool is_connected = false;                           // a member is
+    core::gate_life::facts queue = {};  // it is away while no member is connected
+    core::amount arrived = {};          // since the last call
     bool waits_for_members = false;
-    bool lacks_room = false;     // messages wait in front of the queue
     bool gets_messages = false;  // false: new ones go directly to the members
-
-    core::amount growth() const { return length - base; }
   };
 
   group_pacing(net::reactor& home, routing_context& n, const group_name& g, receiver_status& s)
@@ -46,17 +40,17 @@ class group_pacing {
 
  private:
   struct gate {
-    gate(admission_port& port, gate_listing::receiver r, const core::queue_gate::sample& first)
-        : listing(port, std::move(r), first), absence(first) {}
+    gate(admission_port& port, gate_listing::receiver r, const core::gate_life::facts& first)
+        : life(first, core::gate_life::outlasts::always),
+          listing(port, std::move(r), life.last_sample()) {}
 
+    core::gate_life life;
     gate_listing listing;
-    core::receiver_absence absence;
     std::vector<std::shared_ptr<core::held_rule>> rules;
   };
 
   bool needs_gate(const facts& f) const;
   void begin_gate(const facts& f);
-  void report(const facts& f);
   void release_publishers();
 
   net::reactor& home_;
@@ -65,7 +59,6 @@ class group_pacing {
   receiver_status& status_;
   core::client_pace pace_;
   std::optional<gate> gate_;
-  facts last_;
   bool sets_rate_ = false;
 };
 

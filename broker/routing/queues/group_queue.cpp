@@ -191,15 +191,16 @@ void group_queue::run() {
   count();
 
   update_base();
-  pacing_.update({.length = length(),
-                  .base = base_.value(),
-                  .capacity = capacity(),
+  pacing_.update({.queue = {.now_ms = home_.now_ms(),
+                            .length = length(),
+                            .base = base_.value(),
+                            .capacity = capacity(),
+                            .sent = members_.sent(),
+                            .acknowledged = members_.acknowledged(),
+                            .is_away = !is_connected,
+                            .lacks_room = !arrivals_.empty()},
                   .arrived = std::exchange(arrived_, {}),
-                  .sent = members_.sent(),
-                  .acknowledged = members_.acknowledged(),
-                  .is_connected = is_connected,
                   .waits_for_members = waits_for_members,
-                  .lacks_room = !arrivals_.empty(),
                   .gets_messages = wants_new_messages(false)});
   update_gate(pacing_.holds_publishers(is_connected));
   backlog_.store_sets_rate(pacing_.sets_rate());

@@ -30,6 +30,12 @@ class group_queue {
   borrowers& members() { return members_; }
   core::amount length() const;  // without what members hold
   bool is_declared() const;
+  bool blocks() const;  // its publishers when it is full, and so drops nothing
+  bool is_connected() const { return members_.is_connected(); }
+  uint64_t room_in_messages() const {
+    return core::room_in_messages(length(), base_.value(), capacity(), space());
+  }
+  core::stored_message oldest() const { return backlog_.oldest(); }
   // What the shards see of the queue. The first call stores it.
   const std::shared_ptr<receiver_status>& status();
   // Whether members have got all that the calling shard has sent to the queue with this status.
@@ -59,7 +65,6 @@ class group_queue {
   core::amount capacity() const;
   core::store_space space() const;
   void update_base();
-  bool blocks() const;  // its publishers when it is full, and so drops nothing
   void update_gate(bool is_paced);
   void admit(bool may_wait);
   void discard_some();

@@ -50,7 +50,7 @@ struct kept_messages {
 };
 
 // The rest of a session's queue, and what the session knows of it (session/disk_queue.hpp).
-struct long_queue {
+struct session_backlog {
   core::long_queue waiting = {};
   size_t sent = 0;  // the client may have got so many of the first ones
   // Of the first ones the client gets only these topics, because others are forbidden now.
@@ -81,14 +81,24 @@ class node_store : public session_store {
   uint64_t space_max() const { return space_max_.load(std::memory_order_relaxed); }
 
   // Those of the sessions on one reactor, whose thread alone uses them; by queue.
-  using queues = absl::flat_hash_map<uint64_t, std::unique_ptr<long_queue>>;
+  using queues = absl::flat_hash_map<uint64_t, std::unique_ptr<session_backlog>>;
   queues& long_queues(size_t reactor) { return long_queues_[reactor]; }
+  // Likewise, the sessions whose whole queue is long enough to interest an operator.
+  struct listed_backlog {
+    core::shared_text client_id;
+    uint64_t bytes = 0;
+  };
+  using listed = absl::flat_hash_map<uint64_t, listed_backlog>;
+  listed& listed_backlogs(size_t reactor) { return listed_backlogs_[reactor]; }
+  // The wall clock when a message came. Only in the answer to a write().
+  virtual int64_t arrival_ms(uint64_t number) const = 0;
 
  protected:
   std::atomic<uint64_t> bytes_max_{core::unlimited.bytes}, space_max_{core::unlimited.bytes};
 
  private:
   std::array<queues, reactors_max> long_queues_;
+  std::array<listed, reactors_max> listed_backlogs_;
 };
 
 }  // namespace dunlin::store

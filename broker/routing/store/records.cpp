@@ -105,7 +105,7 @@ head head_for_groups(std::string_view node, uint64_t queue, bool is_declared) {
 }
 
 change remove_unread(uint64_t queue, uint64_t number, uint32_t share) {
-  change c{.in = family::groups, .key = {}, .removes = true};
+  change c{.in = family::segments, .key = {}, .removes = true};
   put_key_number(c.key, queue);
   put_key_number(c.key, number);
   put_number(c.value, share);

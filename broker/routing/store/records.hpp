@@ -5,7 +5,7 @@
 //   sessions  queue, 'h'                      a session's head
 //             queue, 's', topic filter        one of its subscriptions
 //             queue, 'r'                      retained messages are on their way to its client
-//   groups    the group's number              who waits for which message, and what is finished
+//   groups    a segment's number              who waits for which message, and what is finished
 //   messages  the first message's number      some messages (pieces.hpp)
 //   kept      'r', 'd', 'w' or 'o', and more  retained messages and the like (kept_records.hpp)
 //

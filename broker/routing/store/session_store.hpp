@@ -34,7 +34,7 @@ struct entry {
 };
 
 // A key of the database and its new value.
-enum class family : uint8_t { meta, sessions, groups };
+enum class family : uint8_t { meta, sessions, segments };
 struct change {
   family in = family::meta;
   std::string key;

@@ -15,6 +15,7 @@
 #include "broker/session/connect/will_author.hpp"
 #include "broker/session/group_loans.hpp"
 #include "broker/session/ownership/wills.hpp"
+#include "broker/session/shared_return.hpp"
 #include "broker/session/subscriptions.hpp"
 #include "broker/session/topic_rules.hpp"
 
@@ -52,9 +53,9 @@ std::string end_forbidden(client_host& s, const access::rights& r,
   uint32_t due = 0;
   const auto shared = s.state().shared_subscriptions();
   s.connects().set_out_of_step();  // first, so that the storage writes it with each removal
-  for (const auto& filter : forbidden) unsubscribe(s, s.deliveries(), filter, {}, due);
+  for (const auto& filter : forbidden) unsubscribe(s, filter, {}, due);
   // The client will begin anew, so it never acknowledges what is in flight.
-  if (s.state().shared_subscriptions().size() < shared.size()) s.deliveries().return_all(shared);
+  if (s.state().shared_subscriptions().size() < shared.size()) return_all_shared(s, shared);
   return forbidden.front();
 }
 

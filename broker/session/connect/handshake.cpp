@@ -13,7 +13,7 @@
 #include "broker/guard/failed_logins.hpp"
 #include "broker/mqtt/decode.hpp"
 #include "broker/mqtt/encode.hpp"
-#include "broker/session/connect/admission.hpp"
+#include "broker/session/connect/client_role.hpp"
 #include "broker/session/connect/partial_connect.hpp"
 #include "broker/session/connect/refusal.hpp"
 #include "broker/session/connect/rules.hpp"
@@ -221,7 +221,7 @@ class handshake final : public net::consumer {
   // -- a login that takes long to check --
 
   // Pauses the connection for a job of the pool, which keeps `owner` alive.
-  net::work_pool::admission await_pool(const std::atomic<handshake*>& owner) {
+  net::work_pool::connect_job await_pool(const std::atomic<handshake*>& owner) {
     const bool has_number = number_ != connect_order::unchecked;
     if (!has_number) number_ = node_.connects.begin(client_id_, *conn_);
     conn_->pause_reading();

@@ -31,17 +31,6 @@ bool awaits_catalog_item(const settings& s, const core::shared_text& text) {
 
 }  // namespace
 
-core::topic_user client::checked_user() const {
-  core::topic_user who = session_.user();
-  if (!user_is_checked_) who.user_name = {};
-  return who;
-}
-
-void client::set_role(access::role_ptr r) {
-  if (!login_ && r) login_ = std::make_unique<dunlin::login>(session_, *this);
-  if (login_) login_->set_role(std::move(r));
-}
-
 login::login(session_base& s, client& c)
     : session_(s), client_(c), wall_ahead_ms_(wall_clock_ms() - s.home().now_ms()) {}
 

@@ -11,7 +11,7 @@
 #include <string_view>
 
 #include "broker/core/shared_text.hpp"
-#include "broker/session/connect/admission.hpp"
+#include "broker/session/connect/client_role.hpp"
 
 namespace dunlin {
 

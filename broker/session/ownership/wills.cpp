@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/checked_cast.hpp"
 #include "base/invariant.hpp"
 #include "base/log.hpp"
 #include "broker/operate/history/observer.hpp"
@@ -125,7 +126,7 @@ void publish_will(session_base& s) {
 void publish_taken_will(session_base& s, const core::will& w, uint32_t delay_s,
                         const std::function<void()>& routed) {
   // During a read, the will follows what the client has published before it.
-  static_cast<session&>(s).client_side().send_batches();
+  checked_cast<session>(s).client_side().send_batches();
   route_will(s.node(), w.msg, delay_s, s.client_id(), w.author, {s.system(), s.home(), &s, routed});
 }
 

@@ -1,11 +1,14 @@
 """Without a cap, only the store bounds the queue of a persistent session or a group."""
 
+import json
 import os
+import re
 
 import pytest
 from kit import wire
 from kit.bursts import burst
 from kit.node import wait_until
+from kit.operator import dunlin
 from kit.receipts import reload
 from kit.sessions import clean, offline, owners, stored
 
@@ -47,9 +50,11 @@ def dropped(*nodes):
     return total(nodes, "dunlin_messages_dropped_total", reason="queue_full")
 
 
-def with_store_of(deploy, size):
+def with_store_of(deploy, size, more=None):
     limit = {"bytes_max": size}
-    return deploy.single({"store": {"postgresql": limit} if deploy.database else limit})
+    return deploy.single(
+        {"store": {"postgresql": limit} if deploy.database else limit} | (more or {})
+    )
 
 
 @receivers
@@ -106,3 +111,66 @@ def test_a_cap_also_stops_a_queue_that_is_long_already(deploy):
     reload(node, {"limits": {"queue_messages_max": 100}})
     send(node, range(10))
     wait_until(lambda: dropped(node) == 10, what="ten drops")
+
+
+def backlog_of(node, name, is_expected):
+    def find():
+        listed = json.loads(node.api.get("/api/v1/backlogs")[1])["backlogs"]
+        return next((b for b in listed if b["name"] == name and is_expected(b)), None)
+
+    return wait_until(find, what=f"the backlog of {name}")
+
+
+def warnings(node):
+    series = (dict(labels) for name, labels in node.api.metrics() if name.endswith("log_warning"))
+    return {(s["receiver"], s["warning"]) for s in series}
+
+
+@receivers
+def test_a_warning_precedes_the_loss(deploy, receiver):
+    size, name = 10_000, FILTERS[receiver] if receiver == "group" else "backend"
+    node = with_store_of(deploy, 16 << 20, DECLARED if receiver == "group" else {})
+    if receiver == "session":
+        leave(deploy, node, name, FILTERS[receiver])
+
+    def fill(numbers):
+        for first in numbers[::20]:
+            send(node, range(first, min(first + 20, numbers.stop)), size)
+
+    fill(range(200))
+    early = backlog_of(node, name, lambda b: b["messages"] == 200 and b["oldestS"] >= 1)
+    assert early["kind"] == receiver
+    assert ("expiresInS" in early) == (receiver == "session")
+    assert 200 * size < early["bytes"] < 220 * size
+
+    # What it has promised fits.
+    promised = 200 + int(early["roomMessages"] * 0.9)
+    fill(range(200, promised))
+    late = backlog_of(node, name, lambda b: b["messages"] == promised and "fullInS" in b)
+    assert late["warning"] == "filling"
+    assert dropped(node) == 0
+    assert warnings(node) == {(name, "filling")}
+    status = dunlin(node, "status")[1]
+    assert f"the queue of {name} is filling up" in status
+    assert re.search(rf"\n{re.escape(name)} +{promised} ", status)
+
+
+def test_a_full_queue_is_a_problem_until_it_is_drained(deploy):
+    node = deploy.single({"limits": {"queue_messages_max": 600}})
+    leave(deploy, node, "backend", "up/#")
+    send(node, range(610))
+    full = backlog_of(node, "backend", lambda b: b.get("dropped") == 10)
+    assert (full["warning"], full["roomMessages"]) == ("full", 0)
+    assert "the queue of backend is full" in dunlin(node, "status")[1]
+    take(stored(node, "backend"), 600)
+    wait_until(lambda: not warnings(node), what="no warning")
+
+
+def test_the_age_of_a_backlog_survives_a_restart(deploy):
+    node = deploy.single({})
+    leave(deploy, node, "backend", "up/#")
+    send(node, range(600))
+    age = backlog_of(node, "backend", lambda b: b["oldestS"] >= 4)["oldestS"]
+    node.kill9()
+    node.start()
+    assert backlog_of(node, "backend", lambda b: b["messages"] == 600)["oldestS"] >= age

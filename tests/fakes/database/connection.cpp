@@ -125,7 +125,7 @@ class database_connection::store final : public inbox::shared_store {
           [published, more](tables& t, int32_t n) { return t.claim_delayed(n, published, more); });
   }
   void find_long_queues(std::vector<inbox::key> ids, inbox::queue_limits l,
-                        reply<std::vector<inbox::long_queue>> done) override {
+                        reply<std::vector<inbox::queue_progress>> done) override {
     read(kept, std::move(done),
          [ids, l](tables& t, int32_t) { return t.find_long_queues(ids, l); });
   }

@@ -322,9 +322,9 @@ std::vector<int64_t> tables::claim_delayed(int32_t n, const std::vector<int64_t>
   return ids;
 }
 
-std::vector<inbox::long_queue> tables::find_long_queues(const std::vector<key>& ids,
-                                                        const inbox::queue_limits& all) const {
-  std::vector<inbox::long_queue> found;
+std::vector<inbox::queue_progress> tables::find_long_queues(const std::vector<key>& ids,
+                                                            const inbox::queue_limits& all) const {
+  std::vector<inbox::queue_progress> found;
   for (size_t i = 0; i < ids.size(); ++i) {
     const auto at = sessions_.find(ids[i]);
     if (at == sessions_.end()) continue;

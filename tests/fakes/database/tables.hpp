@@ -61,8 +61,8 @@ class tables {
             const std::vector<inbox::delayed_row>& delayed);
   inbox::retained_page load_retained(int32_t n, int64_t after_version) const;
   std::vector<int64_t> claim_delayed(int32_t n, const std::vector<int64_t>& published, bool more);
-  std::vector<inbox::long_queue> find_long_queues(const std::vector<key>& ids,
-                                                  const inbox::queue_limits& all) const;
+  std::vector<inbox::queue_progress> find_long_queues(const std::vector<key>& ids,
+                                                      const inbox::queue_limits& all) const;
   std::vector<inbox::lagging_queue> find_lagging_queues(const std::vector<key>& ids,
                                                         const inbox::queue_limits& l) const;
   std::vector<inbox::group_room> find_room_of_groups(const std::vector<key>& ids,

@@ -32,8 +32,8 @@ std::string order_of_jobs(std::chrono::milliseconds wait, bool first_have_left) 
   busy.wait();
 
   for (const char name : {'a', 'b', 'x', 'c', 'y'}) {
-    const work_pool::admission stage{.has_begun = name >= 'x',
-                                     .has_left = [=] { return first_have_left && name < 'x'; }};
+    const work_pool::connect_job stage{.has_begun = name >= 'x',
+                                       .has_left = [=] { return first_have_left && name < 'x'; }};
     pool.run(
         *home,
         [&, name] {

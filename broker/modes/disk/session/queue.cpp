@@ -11,6 +11,7 @@
 #include "broker/session/base.hpp"
 #include "broker/session/deliveries.hpp"
 #include "broker/session/expiry_sweep.hpp"
+#include "broker/session/queue_watch.hpp"
 
 namespace dunlin {
 namespace {
@@ -75,7 +76,7 @@ std::function<void(Answer)> disk_queue::later(F f) {
 
 void disk_queue::begin() {
   auto& made = queues_of(session_)[session_.status().queue];
-  made = std::make_unique<store::long_queue>();
+  made = std::make_unique<store::session_backlog>();
   rest_ = made.get();
 }
 
@@ -260,9 +261,10 @@ void disk_queue::numbered(const std::vector<uint64_t>& numbers) {
 
 void disk_queue::refill() {
   if (!rest_) return;
-  const size_t page = session_.node().guard.kept.is_short()
+  queue_watch* watch = deliveries_.watch();
+  const size_t page = !watch || session_.node().guard.kept.is_short()
                           ? page_messages
-                          : std::max(page_messages, deliveries_.read_ahead());
+                          : std::max<size_t>(page_messages, watch->pace().ahead());
   if (rest_->when_empty.empty() && has_queued(session_, page / 2)) return;
   if (auto numbers = rest_->waiting.to_read(page); !numbers.empty())
     session_.node().disk->read(

@@ -80,7 +80,7 @@ class disk_queue {
 
   session_base& session_;
   deliveries& deliveries_;
-  store::long_queue* rest_ = nullptr;  // null: there is none
+  store::session_backlog* rest_ = nullptr;  // null: there is none
   uint64_t left_bytes_ = 0;  // that take() has left to core::outgoing, which gets them afterwards
 };
 

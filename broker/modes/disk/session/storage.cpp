@@ -8,6 +8,7 @@
 #include "broker/modes/disk/session/queue.hpp"
 #include "broker/modes/disk/session/stored_exchanges.hpp"
 #include "broker/modes/disk/session/stored_wills.hpp"
+#include "broker/operate/receiver_backlog.hpp"
 #include "broker/routing/store/kept_records.hpp"
 #include "broker/session/client_host.hpp"
 
@@ -79,6 +80,7 @@ void disk_storage::when_stored(session_base& s, attach_connection&& response) {
 
 void disk_storage::erase(client_host& s, core::tally& t) {
   backlog_of(s).clear(t);
+  node_.disk->listed_backlogs(s.home().index()).erase(s.status().queue);
   end_storing(s);
   stored_exchanges::remove(s);
 }
@@ -189,8 +191,25 @@ bool disk_storage::purge(client_host& s, const topic_filter& f) {
   return false;
 }
 
+void disk_storage::note_length(session_base& s) {
+  store::node_store::listed& listed = node_.disk->listed_backlogs(s.home().index());
+  const core::outgoing& front = s.state().to_client;
+  if (front.queued_messages() == 0 && listed.empty() &&
+      node_.disk->long_queues(s.home().index()).empty()) [[likely]]
+    return;
+  const amount length = backlog(s) += {front.queued_messages(), front.queued_bytes()};
+  if (!length.exceeds(operate::receiver_backlog::length_min)) {
+    listed.erase(s.status().queue);
+    return;
+  }
+  auto& own = listed[s.status().queue];
+  if (own.bytes == 0) own.client_id = s.status().client_id;
+  own.bytes = length.bytes;
+}
+
 void disk_storage::progress(session_base& s, core::tally& t) {
   store_progress(s, t);
+  note_length(s);
   if ((s.hook() || t.sent[2] > 0) && node_.disk->keeps_exchanges()) [[unlikely]]
     stored_exchanges::of(s).progress(t);
 }

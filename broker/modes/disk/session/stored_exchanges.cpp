@@ -4,8 +4,10 @@
 #include <iterator>
 #include <utility>
 
+#include "base/checked_cast.hpp"
 #include "broker/modes/disk/store/exchange_table.hpp"
 #include "broker/mqtt/encode.hpp"
+#include "broker/session/queue_watch.hpp"
 #include "broker/session/session.hpp"
 #include "broker/session/topic_rules.hpp"
 
@@ -17,8 +19,8 @@ stored_exchanges::stored_exchanges(session_base& s)
       connection_id_(s.connection() ? s.connection()->id() : 0) {}
 
 stored_exchanges& stored_exchanges::of(session_base& s) {
-  if (!s.hook()) static_cast<session&>(s).set_hook(std::make_unique<stored_exchanges>(s));
-  return static_cast<stored_exchanges&>(*s.hook());
+  if (!s.hook()) checked_cast<session>(s).set_hook(std::make_unique<stored_exchanges>(s));
+  return checked_cast<stored_exchanges>(*s.hook());
 }
 
 void stored_exchanges::resume(session_base& s, const store::checkpoint& c) {
@@ -31,7 +33,7 @@ void stored_exchanges::resume(session_base& s, const store::checkpoint& c) {
 }
 
 void stored_exchanges::remove(session_base& s) {
-  if (s.node().disk->keeps_exchanges()) static_cast<session&>(s).set_hook(nullptr);
+  if (s.node().disk->keeps_exchanges()) checked_cast<session>(s).set_hook(nullptr);
 }
 
 // -- messages to the client ---------------------------------------------------
@@ -200,7 +202,8 @@ void stored_exchanges::count_held(size_t more_packets) {
   if (end != holds_.begin()) std::prev(end)->packets += more_packets;
   size_t packets = 0;
   for (const hold& h : holds_) packets += h.packets;
-  static_cast<session&>(session_).deliveries().note_held_packets(packets);
+  if (queue_watch* w = checked_cast<session>(session_).deliveries().watch())
+    w->note_held_packets(packets);
 }
 
 void stored_exchanges::apply_holds() {

@@ -10,6 +10,7 @@
 #include "broker/guard/large_pages.hpp"
 #include "broker/modes/disk/session/orderly_stop.hpp"
 #include "broker/modes/disk/session/queue.hpp"
+#include "broker/modes/disk/session/storage.hpp"
 #include "broker/modes/disk/session/stored_exchanges.hpp"
 #include "broker/modes/disk/session/stored_groups.hpp"
 #include "broker/modes/disk/store/exchange_table.hpp"
@@ -94,6 +95,7 @@ session& restore(registry& r, store::stored_session s) {
   r.home().count().published.add(messages.size());
   r.home().count().queued.add(messages.size());
   disk_queue(made, made.deliveries()).restore(messages, known.maybe_sent);
+  disk_storage::of(made.node()).note_length(made);
   return made;
 }
 

@@ -74,6 +74,7 @@ class disk_store final : public node_store {
   kept_messages& kept() override { return ledger_->kept(); }
   uint64_t new_queue() override { return ledger_->new_queue(); }
   int64_t clock_ms() const override { return ledger_->clock_ms(); }
+  int64_t arrival_ms(uint64_t number) const override { return ledger_->arrival_ms(number); }
   void write(request r, answer done) override {
     const bool is_lazy = r.add.empty() && r.changes.empty() && !done;
     count_.requests.fetch_add(1, std::memory_order_relaxed);
@@ -179,9 +180,9 @@ absl::Status disk_store::open(bool was_repaired) {
         last_read_ = all.status;
         return std::move(all.messages);
       },
-      storage::share_of_volume(path_, 32, groups::waste_bytes_max));
+      storage::share_of_volume(path_, 32, segments::waste_bytes_max));
   if (auto s = load(family::meta); !s.ok()) return s;
-  auto queues = std::async(std::launch::async, [this] { return load(family::groups); });
+  auto queues = std::async(std::launch::async, [this] { return load(family::segments); });
   for (const family f : {family::sessions, kept_family})
     if (auto s = load(f); !s.ok()) return s;
   if (auto s = queues.get(); !s.ok()) return s;
@@ -289,7 +290,8 @@ clock::time_point disk_store::handle(std::vector<item>& items) {
     ledger_->note_time(alive_ms_, broker_ms());
     if (items.empty()) items.emplace_back();
   }
-  if (items.empty() && ledger_->groups().is_rewriting()) items.emplace_back();
+  if (items.empty() && ledger_->segments().is_rewriting()) items.emplace_back();
+  if (!items.empty()) ledger_->note_arrival(wall_ms_());
   size_t bytes = 0;
   for (size_t i = 0; i < items.size(); ++i) {
     if (!has_room_ && remove_new(items[i].what) && items[i].done)
@@ -307,11 +309,12 @@ clock::time_point disk_store::handle(std::vector<item>& items) {
   }
   look_at_room();  // last, so that the node knows of a full disk before anything is refused
   const clock::time_point wake = std::min(db_.sync_when_due(), room_at_);
-  return ledger_->groups().is_rewriting() ? std::min(wake, clock::now() + rewrite_interval) : wake;
+  return ledger_->segments().is_rewriting() ? std::min(wake, clock::now() + rewrite_interval)
+                                            : wake;
 }
 
 void disk_store::note_numbers() {
-  const groups& g = ledger_->groups();
+  const segments& g = ledger_->segments();
   count_.taken = g.taken();
   count_.written = g.written();
   count_.waiting = g.waiting();

@@ -53,7 +53,7 @@ absl::Status copied_store::read(bool was_restored) {
   faults_.insert(faults_.end(), db_->losses().begin(), db_->losses().end());
   read(family::meta, "numbers");
   read(family::sessions, "sessions");
-  read(family::groups, "queues");
+  read(family::segments, "queues");
   read(kept_family, "retained and delayed messages and wills");
   sessions_ = ledger_.start({.was_restored = was_restored});
   kept_ = &ledger_.kept();

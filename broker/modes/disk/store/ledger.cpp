@@ -96,24 +96,32 @@ void ledger::note_time(int64_t wall_ms, int64_t broker_ms) {
   alive_.clear();
   put_number(alive_, wall_ms);
   put_number(alive_, clock_ms_ + broker_ms);
+  note_arrival(wall_ms);  // for the messages of a minute that ends in a crash
+  arrivals_.write(alive_);
 }
 
 bool ledger::load(const change& c) {
   if (c.in == family::sessions)
     return c.key.size() > 8 && read_session_part(c.key, c.value, session_of(queue_of(c.key)));
-  if (c.in == family::groups) return c.key.size() == 8 && groups_.load(key_number(c.key), c.value);
+  if (c.in == family::segments)
+    return c.key.size() == 8 && segments_.load(key_number(c.key), c.value);
   if (c.in == kept_family) return read_kept(c.key, c.value, clock_ms_, kept_);
   if (is_checkpoint(c)) checkpoint_.push_back(c);
   exchanges_.load(c);
   byte_reader in{c.value};
   if (c.key == format_key) return in.number<uint32_t>() == format;
   if (c.key == numbers_key) bound_ = in.number<uint64_t>();
-  if (c.key == alive_key) kept_.alive_ms = in.number<int64_t>();
+  if (c.key == alive_key) {
+    kept_.alive_ms = in.number<int64_t>();
+    byte_reader rest = in;
+    rest.number<int64_t>();  // the store's clock
+    arrivals_.read(rest);
+  }
   return in.whole();
 }
 
 std::vector<stored_session> ledger::start(const start_options& o) {
-  groups_.number_from(bound_);
+  segments_.number_from(bound_);
   next_queue_ = bound_;
   // The head of a session that had just begun may be missing.
   std::erase_if(loaded_, [](const stored_session& s) { return s.head.client_id.empty(); });
@@ -124,9 +132,9 @@ std::vector<stored_session> ledger::start(const start_options& o) {
   std::vector<size_t> next(loaded_.size() + 1);
   std::vector<uint32_t> entry_places;
   std::vector<bool> is_read;
-  entry_places.reserve(groups_.waiting());
+  entry_places.reserve(segments_.waiting());
   shared_to_read wants(loaded_, o.reads_shared);
-  groups_.for_each([&](uint64_t queue, uint32_t share, core::long_queue::stored&&) {
+  segments_.for_each([&](uint64_t queue, uint32_t share, core::long_queue::stored&&) {
     const uint32_t place = entry_places.emplace_back(place_of(queue));
     is_read.push_back(wants(place, share));
     if (!is_read.back()) ++next[place];
@@ -141,7 +149,7 @@ std::vector<stored_session> ledger::start(const start_options& o) {
   };
   std::vector<of_group> shared, of_nobody;
   size_t index = 0;
-  groups_.for_each([&](uint64_t queue, uint32_t share, core::long_queue::stored&& s) {
+  segments_.for_each([&](uint64_t queue, uint32_t share, core::long_queue::stored&& s) {
     const uint32_t place = entry_places[index];
     s.set_share(share);
     if (place == loaded_.size())
@@ -152,7 +160,7 @@ std::vector<stored_session> ledger::start(const start_options& o) {
       kept_.waiting[next[place]++] = std::move(s);
     ++index;
   });
-  for (const of_group& i : of_nobody) groups_.finish(i.queue, i.what.number, i.share);
+  for (const of_group& i : of_nobody) segments_.finish(i.queue, i.what.number, i.share);
   std::vector<uint64_t> numbers;
   numbers.reserve(shared.size());
   for (const of_group& i : shared) numbers.push_back(i.what.number);
@@ -162,7 +170,7 @@ std::vector<stored_session> ledger::start(const start_options& o) {
     if (found[i])
       session_of(queue).messages.push_back(s.to_delivery(std::move(found[i])));
     else
-      groups_.finish(queue, s.number, share);
+      segments_.finish(queue, s.number, share);
   }
   apply_checkpoint();
   take({.changes = exchanges_.start(loaded_, bound_, o)});
@@ -236,14 +244,14 @@ void ledger::note_repair() {
 }
 
 void ledger::take(request&& r) {
-  if (!r.add.empty()) groups_.add(std::move(r.add));
-  for (const core::finished& f : r.finished) groups_.finish(r.queue, f.msg->number(), f.share);
+  if (!r.add.empty()) segments_.add(std::move(r.add));
+  for (const core::finished& f : r.finished) segments_.finish(r.queue, f.msg->number(), f.share);
   for (const exchange_step& s : r.steps)
     if (live_.contains(s.queue)) exchanges_.take(s);
   needs_sync_ |= r.sync == sync_need::always;
   for (change& c : r.changes) {
-    if (c.in == family::groups) {  // remove_unread()
-      groups_.finish(queue_of(c.key), key_number(c.key), byte_reader{c.value}.number<uint32_t>());
+    if (c.in == family::segments) {  // remove_unread()
+      segments_.finish(queue_of(c.key), key_number(c.key), byte_reader{c.value}.number<uint32_t>());
       continue;
     }
     if (c.in == family::sessions && is_head(c.key)) {
@@ -269,13 +277,13 @@ ledger::batch ledger::next() {
   exchanges_.write(b.changes);
   for (auto& [key, c] : std::exchange(changes_, {})) b.changes.push_back(std::move(c));
   const auto lives = [this](uint64_t queue) { return live_.contains(queue); };
-  if (groups_.write(lives, b.changes)) b.durable = true;
+  if (segments_.write(lives, b.changes)) b.durable = true;
   const auto may_live = [this](uint64_t queue) {
     return live_.contains(queue) || !(ended_.contains(queue) || ended_earlier_.contains(queue));
   };
-  if (groups_.finish_orphans(may_live)) groups_.write(lives, b.changes);
+  if (segments_.finish_orphans(may_live)) segments_.write(lives, b.changes);
   if (!alive_.empty()) b.changes.push_back({family::meta, alive_key, std::exchange(alive_, {})});
-  const uint64_t used = std::max(groups_.next_number(), next_queue_.load());
+  const uint64_t used = std::max(segments_.next_number(), next_queue_.load());
   if (std::exchange(needs_new_bound_, false) || (!b.changes.empty() && used > bound_)) {
     bound_ = std::max(used, bound_) + numbers_at_once;
     exchanges_.write_marker(bound_, b.changes);

@@ -20,8 +20,9 @@
 #include <utility>
 #include <vector>
 
+#include "broker/modes/disk/store/arrival_times.hpp"
 #include "broker/modes/disk/store/exchange_table.hpp"
-#include "broker/modes/disk/store/groups.hpp"
+#include "broker/modes/disk/store/segments.hpp"
 #include "broker/routing/store/node_store.hpp"
 
 namespace dunlin::store {
@@ -35,8 +36,9 @@ class ledger {
   };
 
   // `clock_ms`: as in records.hpp. `read`: finds messages on the disk.
-  ledger(int64_t clock_ms, const groups::reader& read, uint64_t waste_max = groups::waste_bytes_max)
-      : clock_ms_(clock_ms), read_(read), groups_(clock_ms, read, waste_max) {}
+  ledger(int64_t clock_ms, const segments::reader& read,
+         uint64_t waste_max = segments::waste_bytes_max)
+      : clock_ms_(clock_ms), read_(read), segments_(clock_ms, read, waste_max) {}
 
   int64_t clock_ms() const { return clock_ms_; }
 
@@ -45,10 +47,10 @@ class ledger {
   // `alive`: the value of alive_key, or nothing.
   static int64_t time_at_start(std::string_view alive, int64_t wall_ms);
   static constexpr const char* alive_key = "alive";
-  // The keys of each family come in order, without those of messages_family; those of groups may
+  // The keys of each family come in order, without those of messages_family; those of segments may
   // come on a thread of their own. False: the value is damaged or of another version.
   bool load(const change& c);
-  void verify_expiries(int64_t broker_ms) { groups_.verify_expiries(broker_ms); }
+  void verify_expiries(int64_t broker_ms) { segments_.verify_expiries(broker_ms); }
   // Everything has been loaded.
   std::vector<stored_session> start(const start_options& o = {});
   kept_messages& kept() { return kept_; }
@@ -58,12 +60,15 @@ class ledger {
   void take(request&& r);
   // The next batch says that the node is alive at this time.
   void note_time(int64_t wall_ms, int64_t broker_ms);
+  // Before take().
+  void note_arrival(int64_t wall_ms) { arrivals_.note(segments_.next_number(), wall_ms); }
+  int64_t arrival_ms(uint64_t number) const { return arrivals_.of(number); }
   // The files were repaired while the node ran.
   void note_repair();
   batch next();
 
-  const store::groups& groups() const { return groups_; }
-  void set_disk_bytes_max(uint64_t bytes) { groups_.set_disk_bytes_max(bytes); }
+  const store::segments& segments() const { return segments_; }
+  void set_disk_bytes_max(uint64_t bytes) { segments_.set_disk_bytes_max(bytes); }
 
  private:
   stored_session& session_of(uint64_t queue);  // of loaded_
@@ -72,9 +77,10 @@ class ledger {
   void set_will_deadlines();
 
   const int64_t clock_ms_;
-  const groups::reader read_;
-  store::groups groups_;
+  const segments::reader read_;
+  store::segments segments_;
   exchange_table exchanges_;
+  arrival_times arrivals_;
   bool needs_sync_ = false, needs_new_bound_ = false;  // the next batch
   // Of sessions and kept messages; the last one of a key counts.
   std::map<std::pair<family, std::string>, change> changes_;

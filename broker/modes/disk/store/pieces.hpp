@@ -6,7 +6,7 @@
 //   w.end();
 //   auto found = read_messages({7, 9}, clock_ms, find);
 //
-// Pure, a part of the groups. The key of a piece is the number of its first message.
+// Pure, a part of the segments. The key of a piece is the number of its first message.
 #pragma once
 
 #include <cstdint>

@@ -5,6 +5,7 @@
 
 #include "base/log.hpp"
 #include "broker/api/http/proto_json.hpp"
+#include "broker/modes/postgresql/admin/stored_backlogs.hpp"
 #include "broker/modes/postgresql/admin/stored_figures.hpp"
 #include "broker/modes/postgresql/admin/stored_shares.hpp"
 #include "broker/operate/metrics/prometheus_text.hpp"
@@ -49,7 +50,8 @@ database_status::database_status(node_context& n, metrics::counters& gauges,
       bytes_max_(c.bytes_max()),
       queries_(db, {c.url(), c.password_file()}) {}
 
-void database_status::provide(const std::shared_ptr<api::provider>& p) {
+void database_status::provide(const std::shared_ptr<api::provider>& p,
+                              const inbox::service& sessions) {
   p->changes->copy_to([this](const api::AuditEntry& e) { audit_.add(e); });
   p->stored_audit = [this](const auto& what, const auto& done) { audit_.read(what, done); };
   p->database = [this] { return facts(); };
@@ -70,6 +72,11 @@ void database_status::provide(const std::shared_ptr<api::provider>& p) {
     in_memory(id, most, [this, id, most, done](const absl::StatusOr<operate::queue_front>& front) {
       front.ok() ? queries_.read_queue(id, most, *front, done) : done(front);
     });
+  };
+  p->find_backlogs = [this, &sessions](const api::node_provider::backlogs_done& done) {
+    if (facts().totals.queued_messages == 0) return done(std::vector<operate::receiver_backlog>{});
+    const auto in_force = node_.shared_settings();
+    find_stored_backlogs(queries_, *in_force, sessions.limits(*in_force), done);
   };
   add_stored_figures(*p, queries_);
   add_stored_shares(*p->shares, queries_, db_, *node_.inboxes);

@@ -10,6 +10,7 @@
 #include "broker/api/provider.hpp"
 #include "broker/modes/postgresql/admin/database_audit.hpp"
 #include "broker/modes/postgresql/admin/queries.hpp"
+#include "broker/modes/postgresql/inbox/coordinator.hpp"
 #include "broker/routing/node_context.hpp"
 
 namespace dunlin {
@@ -22,7 +23,7 @@ class database_status {
   ~database_status() { queries_.stop(); }  // its callbacks use audit_
 
   // Adds its functions to the provider, which has all others, and starts its timer.
-  void provide(const std::shared_ptr<api::provider>& p);
+  void provide(const std::shared_ptr<api::provider>& p, const inbox::service& sessions);
   // This node has no lease, but another one has: clients are better off there.
   bool is_cut_off() const;
   // It has had neither the database nor a majority of the nodes for a minute.

@@ -25,8 +25,8 @@
 #include <thread>
 #include <vector>
 
-#include "broker/modes/postgresql/client/admission.hpp"
 #include "broker/modes/postgresql/client/due_work.hpp"
+#include "broker/modes/postgresql/client/join_checks.hpp"
 #include "broker/modes/postgresql/client/lane.hpp"
 #include "broker/modes/postgresql/client/lease.hpp"
 #include "broker/modes/postgresql/client/schema.hpp"

@@ -139,36 +139,41 @@ void back_pressure::flush(const queue_limits& limits) {
   co_.store().find_lagging_queues(std::move(ids), limits, std::move(done));
 }
 
-core::queue_gate::sample back_pressure::measure(const lag& q, const lagging_queue& found) const {
+core::gate_life::facts back_pressure::facts_of(const lag& q, const lagging_queue& found) const {
   // The row has no count of the bytes that have left.
   const uint64_t drained = found.removed - std::min(found.removed, q.last.removed);
   const core::amount& stored = q.last.stored;
   return {.now_ms = co_.home().now_ms(),
-          .length = {found.unfinished, found.stored.bytes},
+          .length = found.stored,
           .capacity = found.capacity,
-          .drained = {drained, drained * stored.bytes / std::max<uint64_t>(stored.messages, 1)},
+          .finished = found.stored.messages - std::min(found.stored.messages, found.unfinished),
+          .sent = found.removed,
+          .acknowledged = found.removed,
+          .drained = {{drained, drained * stored.bytes / std::max<uint64_t>(stored.messages, 1)}},
           .is_away = found.is_away,
           // What waits for room in the writer is not in the length.
           .is_closed = !q.awaiting_room.empty() &&
-                       found.stored.exceeds(found.capacity - found.capacity / 16),
-          .nodes = static_cast<uint32_t>(std::max<int64_t>(
-              std::ranges::count(co_.view().nodes, false, &postgresql::node_row::expelled), 1))};
+                       found.stored.exceeds(found.capacity - found.capacity / 16)};
 }
 
 // False: the queue no longer sets the rate of its publishers.
 bool back_pressure::update(lag& q, const lagging_queue& found, uint64_t step_ms) {
   const proto::Limits& limits = co_.node().limits();
-  if (!q.absence) q.last = found;
-  const core::queue_gate::sample s = measure(q, found);
-  if (!q.absence) q.absence.emplace(s);
-  if (!found.stored.exceeds(core::low_mark(found.capacity)) && !q.is_awaited()) return false;
-  if (found.is_away && !q.last.is_away && !q.is_awaited()) return false;
+  if (!q.life) {
+    q.last = found;
+    q.life.emplace(facts_of(q, found), core::gate_life::outlasts::if_it_slows);
+  }
+  core::queue_gate::sample s = q.life->measure(facts_of(q, found));
+  s.nodes = static_cast<uint32_t>(std::max<int64_t>(
+      std::ranges::count(co_.view().nodes, false, &postgresql::node_row::expelled), 1));
+  if (!q.life->continues({q.is_awaited(), q.is_awaited()}, limits.receiver_stall_ms()) ||
+      (found.is_away && limits.back_pressure() == proto::Limits::NONE))
+    return false;
 
   q.stood_ms = s.drained.messages > 0 || found.is_away ? 0 : q.stood_ms + step_ms;
   q.last = found;
   // Every node may write once more before a probe shows what the others have written.
   q.room = (found.capacity - found.stored) / (uint64_t{2} * s.nodes) - q.writing;
-  q.absence->update(s, s.drained.messages);
   if (q.stood_ms >= limits.receiver_stall_ms()) {
     q.gate.reset();
   } else if (q.gate) {
@@ -178,8 +183,7 @@ bool back_pressure::update(lag& q, const lagging_queue& found, uint64_t step_ms)
     q.has_new_interests = true;
     report_interests(q);
   }
-  return !found.is_away || (q.absence->keeps_gate(limits.receiver_stall_ms()) &&
-                            limits.back_pressure() != proto::Limits::NONE);
+  return true;
 }
 
 void back_pressure::probed(const std::vector<key>& ids, const std::vector<lagging_queue>& found) {

@@ -12,7 +12,7 @@
 #include <set>
 #include <vector>
 
-#include "broker/core/receiver_absence.hpp"
+#include "broker/core/gate_life.hpp"
 #include "broker/modes/postgresql/inbox/coordinator.hpp"
 #include "broker/modes/postgresql/inbox/receivers.hpp"
 #include "broker/routing/admission/gate_listing.hpp"
@@ -57,9 +57,9 @@ class back_pressure {
   };
   struct lag {
     lagging_queue last = {};
-    std::optional<core::receiver_absence> absence = {};  // from the first probe on
-    std::optional<gate_listing> gate = {};               // likewise, while the queue moves
-    std::map<key, known_filter> filters = {};            // by lookup::id
+    std::optional<core::gate_life> life = {};  // from the first probe on
+    std::optional<gate_listing> gate = {};     // likewise, while the queue moves
+    std::map<key, known_filter> filters = {};  // by lookup::id
     bool gets_p2p = false, has_new_interests = false;
     uint64_t stood_ms = 0;      // since it last drained
     core::amount room = {};     // for this node, until the next probe
@@ -76,7 +76,7 @@ class back_pressure {
   void forget_filter(const key& id, const key& filter);
   void forget_unused_filters(const key& id);
   static void report_interests(lag& q);
-  core::queue_gate::sample measure(const lag& q, const lagging_queue& found) const;
+  core::gate_life::facts facts_of(const lag& q, const lagging_queue& found) const;
   bool update(lag& q, const lagging_queue& found, uint64_t step_ms);
   void probed(const std::vector<key>& ids, const std::vector<lagging_queue>& found);
 

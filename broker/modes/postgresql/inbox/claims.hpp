@@ -20,8 +20,8 @@
 #include "broker/modes/postgresql/inbox/claim_state.hpp"
 #include "broker/modes/postgresql/inbox/coordinator.hpp"
 #include "broker/modes/postgresql/inbox/paced_call.hpp"
-#include "runtime/admission_queue.hpp"
 #include "runtime/concurrency_limit.hpp"
+#include "runtime/connect_queue.hpp"
 #include "runtime/waits.hpp"
 
 namespace dunlin::inbox {
@@ -70,7 +70,7 @@ class claims {
     session_actor who;
     net::connection_ptr closing;
     claim_state state;
-    net::admission_queue<key>::place queued_at;  // in to_claim_, if it is there
+    net::connect_queue<key>::place queued_at;  // in to_claim_, if it is there
     bool release_is_awaited() const { return state.release_is_awaited(waiting != nullptr); }
   };
 
@@ -92,7 +92,7 @@ class claims {
 
   coordinator& co_;
   absl::node_hash_map<key, entry> entries_;
-  net::admission_queue<key> to_claim_;
+  net::connect_queue<key> to_claim_;
   // Deferred CONNECTs whose clients have sent packets and closed. They cannot retry, so they stay
   // admitted, and go first.
   std::vector<key> to_claim_again_;

@@ -10,6 +10,27 @@
 
 namespace dunlin::inbox {
 
+queue_limits service::limits(const settings& in_force) const {
+  // What long queues share. The default fits a volume of 10 GB, and spools do not count toward it.
+  const uint64_t space_max = is_bytes_max_set ? bytes_max : uint64_t{4} << 30;
+  const proto::Limits& l = in_force.limits;
+  std::vector<group_capacity> own;
+  for (const auto& [name, q] : in_force.topics.shared_queues)
+    if (q.queue_messages_max || q.queue_bytes_max)
+      own.push_back({"$share/" + name + '/',
+                     {q.queue_messages_max ? q.queue_messages_max : l.queue_messages_max(),
+                      q.queue_bytes_max ? q.queue_bytes_max : l.queue_bytes_max()}});
+  return {.messages_max = l.queue_messages_max(),
+          .bytes_max = l.queue_bytes_max(),
+          .window_max = l.inflight_max(),
+          .drops_oldest = l.queue_full() == proto::Limits::DROP_OLDEST,
+          .grace_ms = l.slow_grace_ms(),
+          .total_bytes_max = bytes_max,
+          .groups = std::move(own),
+          .space_max = in_force.has_queue_cap() ? 0 : space_max,
+          .counts_spools = is_bytes_max_set};
+}
+
 coordinator::coordinator(caf::actor_config& c, node_context& n, service& s)
     : pinned(c),
       node_(n),

@@ -62,8 +62,7 @@ struct service {
   uint64_t bytes_max = 0;
   bool is_bytes_max_set = false;  // explicitly, and above 0
 
-  // What long queues share. The default fits a volume of 10 GB, and spools do not count toward it.
-  uint64_t space_max() const { return is_bytes_max_set ? bytes_max : uint64_t{4} << 30; }
+  queue_limits limits(const settings& in_force) const;
 
   void post(std::function<void(coordinator&)> f) const {
     caf::anon_send(actor, coordinator_task{std::move(f)});

@@ -93,8 +93,8 @@ std::vector<group_room> to_group_rooms(const postgresql::rows& all) {
   return found;
 }
 
-std::vector<long_queue> to_long_queues(const postgresql::rows& all) {
-  std::vector<long_queue> found;
+std::vector<queue_progress> to_long_queues(const postgresql::rows& all) {
+  std::vector<queue_progress> found;
   for (const postgresql::row r : all)
     found.push_back({static_cast<size_t>(r[0].int32() - 1), unsigned_of(r[1])});
   return found;

@@ -36,7 +36,7 @@ poll_result to_poll_result(const postgresql::rows& all);
 append_result to_append_result(result_reader& in);
 std::vector<lagging_queue> to_lagging_queues(const postgresql::rows& all);
 std::vector<group_room> to_group_rooms(const postgresql::rows& all);
-std::vector<long_queue> to_long_queues(const postgresql::rows& all);
+std::vector<queue_progress> to_long_queues(const postgresql::rows& all);
 settled_drops to_settled_drops(result_reader& in);
 
 }  // namespace dunlin::inbox

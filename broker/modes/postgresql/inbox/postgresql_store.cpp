@@ -117,7 +117,7 @@ class postgresql_store : public shared_store {
                      reply<std::vector<int64_t>> done) override;
   void load_delayed(std::vector<int64_t> ids, reply<std::vector<std::string>> done) override;
   void find_long_queues(std::vector<key> ids, queue_limits l,
-                        reply<std::vector<long_queue>> done) override;
+                        reply<std::vector<queue_progress>> done) override;
   void find_lagging_queues(std::vector<key> ids, queue_limits l,
                            reply<std::vector<lagging_queue>> done) override;
   void find_room_of_groups(std::vector<key> ids, queue_limits l,
@@ -462,7 +462,7 @@ void postgresql_store::load_delayed(std::vector<int64_t> ids,
 }
 
 void postgresql_store::find_long_queues(std::vector<key> ids, queue_limits l,
-                                        reply<std::vector<long_queue>> done) {
+                                        reply<std::vector<queue_progress>> done) {
   parameters p(named("ids", column(ids)), named("messages_max", as_limit(l.messages_max)),
                named("bytes_max", as_limit(l.bytes_max)), named("drops_oldest", l.drops_oldest));
   p.add(capacity_parameters(l));

@@ -57,15 +57,15 @@ void rule_reports::probe() {
   messages_ = bytes_ = 0;
   co_.store().find_long_queues(
       ids, limits_,
-      co_.reply<std::vector<long_queue>>(
-          [this, ids](const std::vector<long_queue>& found) { probed(ids, found); }));
+      co_.reply<std::vector<queue_progress>>(
+          [this, ids](const std::vector<queue_progress>& found) { probed(ids, found); }));
 }
 
-void rule_reports::probed(const std::vector<key>& ids, const std::vector<long_queue>& found) {
+void rule_reports::probed(const std::vector<key>& ids, const std::vector<queue_progress>& found) {
   const uint64_t now_ms = co_.home().now_ms();
   absl::flat_hash_map<key, backlog> still;
   absl::flat_hash_set<key> moving;
-  for (const long_queue& q : found) {
+  for (const queue_progress& q : found) {
     const key& id = ids[q.index];
     const auto known = backlogs_.find(id);
     const bool stands = known != backlogs_.end() && known->second.removed == q.removed;

@@ -33,11 +33,11 @@ class rule_reports {
 
  private:
   struct backlog {
-    uint64_t removed = 0;   // as in long_queue
+    uint64_t removed = 0;   // as in queue_progress
     uint64_t since_ms = 0;  // when that last changed
   };
   void probe();
-  void probed(const std::vector<key>& ids, const std::vector<long_queue>& found);
+  void probed(const std::vector<key>& ids, const std::vector<queue_progress>& found);
 
   coordinator& co_;
   back_pressure& pressure_;

@@ -12,6 +12,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/checked_cast.hpp"
 #include "broker/core/client_pace.hpp"
 #include "broker/modes/postgresql/inbox/coordinator.hpp"
 #include "broker/modes/postgresql/inbox/cursor.hpp"
@@ -32,7 +33,7 @@ class session_link final : public session_hook, private subscription_rounds::eff
     bool has_client = false;  // else it only publishes its will
   };
   static void install(session& s, const service& shared, const setup& how);
-  static session_link* of(const session_base& s) { return static_cast<session_link*>(s.hook()); }
+  static session_link* of(const session_base& s) { return checked_cast<session_link>(s.hook()); }
   session_link(session& s, const service& shared, const setup& how);
 
   // -- messages.hpp --

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "broker/modes/postgresql/inbox/session_link.hpp"
+#include "broker/session/session_queue.hpp"
 
 namespace dunlin::inbox {
 namespace {
@@ -97,7 +98,7 @@ void session_link::refill() {
   const proto::Limits& limits = session_.node().limits();
   std::string& out = c->out();
   cursor::policy p{.now_ms = session_.home().now_ms(),
-                   .out_bytes_max = out.size() - c->unsent() + session_.deliveries().output_max(),
+                   .out_bytes_max = out.size() - c->unsent() + output_max(session_),
                    .sends_inbox = may_send_from_inbox(),
                    .qos0_waits = !cursor_.has_waiting() || shared_.store->has_lease(),
                    .is_slow = session_.status().is_slow(),

@@ -247,7 +247,7 @@ struct append_request {
   bool skips_locked = false;  // see append_result::skipped
 };
 // A connected session or a group that is over half of a limit.
-struct long_queue {
+struct queue_progress {
   size_t index = 0;      // in the request
   uint64_t removed = 0;  // rises as its messages are acknowledged
 };
@@ -456,7 +456,7 @@ class shared_store {
   virtual void load_delayed(std::vector<int64_t> ids, reply<std::vector<std::string>> done) = 0;
 
   virtual void find_long_queues(std::vector<key> ids, queue_limits limits,
-                                reply<std::vector<long_queue>> done) = 0;
+                                reply<std::vector<queue_progress>> done) = 0;
   // The queues over a quarter full whose receivers keep up or are away. A group keeps up if a
   // member does, and no slow member blocks it.
   virtual void find_lagging_queues(std::vector<key> ids, queue_limits limits,

@@ -13,24 +13,7 @@
 
 namespace dunlin::inbox {
 
-queue_limits writer::limits() const {
-  const proto::Limits& l = co_.node().limits();
-  std::vector<group_capacity> own;
-  for (const auto& [name, q] : co_.node().in_force().topics.shared_queues)
-    if (q.queue_messages_max || q.queue_bytes_max)
-      own.push_back({"$share/" + name + '/',
-                     {q.queue_messages_max ? q.queue_messages_max : l.queue_messages_max(),
-                      q.queue_bytes_max ? q.queue_bytes_max : l.queue_bytes_max()}});
-  return {.messages_max = l.queue_messages_max(),
-          .bytes_max = l.queue_bytes_max(),
-          .window_max = l.inflight_max(),
-          .drops_oldest = l.queue_full() == proto::Limits::DROP_OLDEST,
-          .grace_ms = l.slow_grace_ms(),
-          .total_bytes_max = co_.shared().bytes_max,
-          .groups = std::move(own),
-          .space_max = co_.node().in_force().has_queue_cap() ? 0 : co_.shared().space_max(),
-          .counts_spools = co_.shared().is_bytes_max_set};
-}
+queue_limits writer::limits() const { return co_.shared().limits(co_.node().in_force()); }
 
 // The same, with the share of store.postgresql.bytes_max that find_lagging_queues() gives a queue.
 queue_limits writer::limits_within_room() const {
@@ -112,7 +95,7 @@ bool writer::may_read_later_pages() const {
     return s->is_broadcasting && j.first_open < j.items.size() && j.items[j.first_open].is_admitted;
   };
   return kept_bytes::total() < co_.node().guard.kept.max_bytes() / 2 ||
-         (std::ranges::none_of(served_, holds_lists) && std::ranges::none_of(ready_, holds_lists));
+         !turns_.has_turn_for(holds_lists);
 }
 
 void writer::begin_match() {
@@ -148,13 +131,13 @@ void writer::matched(match_result r) {
   is_matching_ = false;
   append_is_due_ = true;  // even without a job, because the progress has waited for this batch
   matcher_.take(std::move(r));
-  for (source* s : std::exchange(paging_, {})) ready_.push_back(s);
+  turns_.note_pages();
   while (!matching_.empty()) {
     source& s = sources_[matching_.front().sender()];
     s.jobs.splice(s.jobs.end(), matching_, matching_.begin());
     if (s.jobs.size() > 1) continue;
     note_next_message(s);
-    ready_.push_back(&s);
+    turns_.add(s);
   }
 }
 
@@ -271,7 +254,7 @@ void writer::flush() {
   drops_.flush();
   if (!co_.node().inboxes->has_routes) return;
   const auto wants_append = [this] {
-    if (append_is_due_ || !ready_.empty() || !served_.empty()) return true;
+    if (append_is_due_ || turns_.has_turns()) return true;
     if (is_matching_ || !unmatched_.empty()) return false;  // that batch takes the progress along
     return !await_progress_.empty() || (lazy_is_due_ && pace_.could_start());
   };

@@ -29,6 +29,7 @@
 #include "broker/modes/postgresql/inbox/progress_buffer.hpp"
 #include "broker/modes/postgresql/inbox/returning_publishers.hpp"
 #include "broker/modes/postgresql/inbox/rule_reports.hpp"
+#include "broker/modes/postgresql/inbox/turn_order.hpp"
 
 namespace dunlin::inbox {
 
@@ -91,7 +92,7 @@ class writer {
     int64_t queue = 0;
     absl::flat_hash_map<uint16_t, key> inherited = {};  // receipt::through, from a former owner
   };
-  // The matched jobs of one publisher. It is in ready_, served_ or paging_, or waits in pressure_.
+  // The matched jobs of one publisher. It is in turns_, or waits in pressure_.
   struct source {
     std::list<job> jobs = {};
     // While it waits or broadcasts, its later jobs collect here. They are then matched together,
@@ -109,7 +110,6 @@ class writer {
     bool retransmits = false;  // its client will, so its QoS 1 messages are not written
   };
   enum class passage : uint8_t { passes, waits, omitted };
-  enum class left_out : uint8_t { nobody, broadcasts, fan_outs };  // of a call
   struct turn;
 
   queue_limits limits_within_room() const;
@@ -125,6 +125,7 @@ class writer {
   static void note_next_message(source& s);
   std::vector<job> take_turns(append_builder& b);  // returns the jobs that the append completes
   void take_turn(source& s, turn& t, std::vector<job>& complete);
+  turn_result end_turn(source& s, const source_key& sender, const turn& t);
   bool add_items(job& j, turn& t);
   bool admit(job& j, const publish_item& item, size_t receiver_count);
   void add_item(job& j, size_t index, turn& t);
@@ -153,13 +154,10 @@ class writer {
   std::list<job> unmatched_, matching_;
   matcher matcher_;
   absl::node_hash_map<source_key, source> sources_;
-  std::vector<source*> ready_;   // in the order of their turns
-  std::vector<source*> served_;  // by the last append, so those that come meanwhile go first
-  std::vector<source*> paging_;  // their lists of receivers are incomplete
+  turn_order<source> turns_;
   back_pressure pressure_{co_};
   group_gates group_gates_{co_, pressure_};
   absl::flat_hash_map<const void*, leaving_session> leaving_;
-  left_out next_leaves_out_ = left_out::nobody;
   bool is_matching_ = false, pages_are_next_ = false;
   bool appending_ = false, append_is_due_ = false, lazy_is_due_ = false;
   size_t unmatched_messages_ = 0, unmatched_writes_ = 0;

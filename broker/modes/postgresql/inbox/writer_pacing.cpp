@@ -44,7 +44,7 @@ writer::passage writer::ask_for_room(const job& j, const publish_item& item, con
 void writer::wait_for_room(source& s, const key& id) {
   s.jobs.front().response.was_paced = true;
   s.waits_for = id;
-  pressure_.await_room(id, reinterpret_cast<uintptr_t>(&s), [this, &s] { ready_.push_back(&s); });
+  pressure_.await_room(id, reinterpret_cast<uintptr_t>(&s), [this, &s] { turns_.add(s); });
 }
 
 // Takes out the jobs that have to pay afterwards, and responds to each when it has.

@@ -1,9 +1,7 @@
-// Fills an append: the publishers take turns, and each adds one slice of its messages.
+// Fills an append: the publishers take turns (turn_order.hpp), and each adds one slice.
 //
 // A slice of a broadcast covers a range of receivers. The publisher's later messages follow for the
 // same range, so that a burst costs each receiver one row, and arrives in its order.
-//
-// A call that has all its rows still takes the messages of other publishers for the same receivers.
 #include <algorithm>
 #include <utility>
 
@@ -86,55 +84,41 @@ std::vector<writer::job> writer::take_turns(append_builder& b) {
       l.drops_oldest ? group_share
                      : share_of_call(l.messages_max + l.window_max, l.bytes_max, co_.view());
   std::vector<job> complete;
-  for (source* s : std::exchange(served_, {})) ready_.push_back(s);
-  // After a call with a broadcast, the other publishers get one of their own. After a full call
-  // with messages that fan out, so do those with few receivers.
-  left_out out = std::exchange(next_leaves_out_, left_out::nobody);
-  const auto is_left_out = [&out](const source* s) {
-    return out == left_out::broadcasts ? s->is_broadcasting
-                                       : out == left_out::fan_outs && s->fans_out;
-  };
-  if (std::ranges::all_of(ready_, is_left_out)) out = left_out::nobody;
-  bool has_broadcast = false, has_fan_out = false;
-  for (source* s : std::exchange(ready_, {})) {
-    const bool has_rows = b.rows() < rows_max;
-    if (b.bytes() >= bytes_max || is_left_out(s) ||
-        !(has_rows || s->is_broadcasting || b.count_of(s->first_queue) > 0)) {
-      ready_.push_back(s);
-      continue;
-    }
-    const source_key sender = s->jobs.front().sender();
+  const auto take = [&](source& s, bool has_rows) {
     turn t{b,
            l,
            session_share,
            group_share,
            has_rows ? b.rows() + rows_max / 2 : 0,
            b.bytes() + bytes_max / 2};
-    take_turn(*s, t, complete);
-    s->is_broadcasting = t.bound || t.needs_pages || t.receiver_count >= matcher::first_page;
-    has_broadcast = has_broadcast || (s->is_broadcasting && t.has_added);
-    has_fan_out = has_fan_out || (s->fans_out && t.has_added);
-    if (s->jobs.empty()) {
-      for (const job& j : s->deferred) count_unmatched(j);
-      unmatched_.splice(unmatched_.begin(), s->deferred);
-      sources_.erase(sender);
-      continue;
-    }
-    s->defers = s->defers || s->is_broadcasting || t.held_by;
-    note_next_message(*s);
-    if (t.has_added)  // one that could only share rows keeps its place
-      (has_rows || s->is_broadcasting ? served_ : ready_).push_back(s);
-    else if (t.held_by)
-      wait_for_room(*s, *t.held_by);
-    else
-      (t.needs_pages ? paging_ : ready_).push_back(s);
-  }
-  const bool is_full = b.rows() >= rows_max || b.bytes() >= bytes_max;
-  if (out == left_out::nobody && has_broadcast)
-    next_leaves_out_ = left_out::broadcasts;
-  else if (out != left_out::fan_outs && has_fan_out && is_full)
-    next_leaves_out_ = left_out::fan_outs;
+    const source_key sender = s.jobs.front().sender();
+    take_turn(s, t, complete);
+    return end_turn(s, sender, t);
+  };
+  turns_.fill(
+      [&] {
+        return call_room{b.rows() < rows_max, b.bytes() < bytes_max};
+      },
+      [&](const source& s) { return b.count_of(s.first_queue) > 0; }, take);
   return complete;
+}
+
+turn_result writer::end_turn(source& s, const source_key& sender, const turn& t) {
+  s.is_broadcasting = t.bound || t.needs_pages || t.receiver_count >= matcher::first_page;
+  turn_result r{t.has_added, s.is_broadcasting, turn_result::next::none};
+  if (s.jobs.empty()) {
+    for (const job& j : s.deferred) count_unmatched(j);
+    unmatched_.splice(unmatched_.begin(), s.deferred);
+    sources_.erase(sender);
+    return r;
+  }
+  s.defers = s.defers || s.is_broadcasting || t.held_by;
+  note_next_message(s);
+  if (t.held_by && !t.has_added)
+    wait_for_room(s, *t.held_by);
+  else
+    r.needs = t.needs_pages ? turn_result::next::pages : turn_result::next::turn;
+  return r;
 }
 
 void writer::take_turn(source& s, turn& t, std::vector<job>& complete) {

@@ -324,12 +324,17 @@ BEGIN
       c.reporter := CASE WHEN volunteers THEN n END;
       c.partial := ARRAY(SELECT coalesce(a, 0) + b FROM
         unnest(c.partial, count_slice(c.page, c.page + slice_pages, window_max)) u(a, b));
+      IF c.partial[3] > 0 THEN
+        c.partial_longest := longest_of_slice(c.partial_longest, c.page, c.page + slice_pages);
+      END IF;
       c.page := c.page + slice_pages;
       IF c.page * current_setting('block_size')::bigint >= greatest(pg_relation_size('session'),
           pg_relation_size('subscription'), pg_relation_size('delayed')) THEN
         c.totals := c.partial; c.finished := now(); c.partial := NULL; c.page := 0;
+        c.longest := c.partial_longest; c.partial_longest := '{}';
       END IF;
       UPDATE census SET reporter = c.reporter, page = c.page, partial = c.partial, totals = c.totals,
+        partial_longest = c.partial_longest, longest = c.longest,
         finished = c.finished, due = now() + least((clock_timestamp() - now()) * 100, interval '10 s');
     END IF;
   END IF;

@@ -61,6 +61,7 @@ const std::map<std::string, std::string> expected = {
     {"GET /api/v1/retained", "voa"},
     {"GET /api/v1/retained/message", "oa"},
     {"DELETE /api/v1/retained", "oa"},
+    {"GET /api/v1/backlogs", "voa"},
     {"GET /api/v1/shares", "voa"},
     {"GET /api/v1/shares/{name}", "voa"},
     {"DELETE /api/v1/shares/{name}", "oa"},

@@ -4,8 +4,6 @@
 
 #include <map>
 
-#include "broker/core/receiver_absence.hpp"
-
 namespace dunlin::core {
 namespace {
 
@@ -23,13 +21,11 @@ class QueueGateTest : public testing::Test {
       now_.now_ms += 10;
       now_.length = now_.length - now_.drained;
       gate_.update(now_);
-      absence_.update(now_, now_.drained.messages);
     }
   }
 
   queue_gate::sample now_{.length = {90'000, 0}, .capacity = {100'000, 1 << 28}};
   queue_gate gate_{now_};
-  receiver_absence absence_{now_};
   std::map<uint64_t, double> admitted_;
 };
 
@@ -95,32 +91,6 @@ TEST_F(QueueGateTest, AFullQueueAdmitsNothingWhileItsReceiverIsAway) {
   EXPECT_EQ(admitted_[1], admitted);
 }
 
-TEST_F(QueueGateTest, OnlyTheFirstAbsenceKeepsTheGateOfAFullQueue) {
-  pass(1000, {20, 0});
-  now_.length.messages = 100'000;
-  now_.is_away = true;
-  pass(9000, {});
-  EXPECT_TRUE(absence_.keeps_gate(10'000));
-  EXPECT_FALSE(absence_.keeps_gate(9000));
-  now_.is_away = false;
-  pass(10, {});
-  now_.is_away = true;
-  pass(10, {});
-  EXPECT_FALSE(absence_.keeps_gate(10'000));
-}
-
-TEST_F(QueueGateTest, ADeviceThatLeavesBeforeItIsFoundSlowDoesNotStopItsPublishers) {
-  for (const uint64_t per_step : {1, 20}) {
-    now_ = {.now_ms = now_.now_ms, .length = {50'001, 0}, .capacity = now_.capacity};
-    absence_ = receiver_absence(now_);
-    pass(1000, {per_step, 0});
-    now_.length.messages = 100'000;
-    now_.is_away = true;
-    pass(10, {});
-    EXPECT_EQ(absence_.keeps_gate(10'000), per_step == 20);
-  }
-}
-
 TEST_F(QueueGateTest, BytesSetTheRateOfAQueueThatIsLongInBytes) {
   now_.length = {10'000, 200 << 20};
   ask(1, 1000, {1, 100'000});
@@ -137,22 +107,6 @@ TEST_F(QueueGateTest, AReceiverThatAcknowledgesInBurstsStillCatchesUp) {
     pass(1990, {});
   }
   EXPECT_LT(now_.length.messages, 87'000u);
-}
-
-TEST_F(QueueGateTest, ASlowReceiverOfALongQueueHasNotKeptTheMinimumRate) {
-  pass(1500, {1, 0});
-  EXPECT_FALSE(absence_.has_kept_minimum());
-}
-
-TEST_F(QueueGateTest, AReceiverThatHasReachedTheMinimumRateMayRestartTwice) {
-  pass(1000, {12, 0});
-  pass(1000, {});
-  EXPECT_TRUE(absence_.has_kept_minimum()) << "it has only paused for its shutdown";
-  now_.is_away = true;
-  pass(1000, {});
-  now_.is_away = false;
-  pass(700, {});
-  EXPECT_TRUE(absence_.has_kept_minimum()) << "it is only warming up";
 }
 
 TEST_F(QueueGateTest, ARuleAlsoWaitsForRoom) {

@@ -17,7 +17,7 @@ class AddressLimits : public testing::Test {
   int let_in(const std::string& peer, int n, uint64_t now_ms = 1000) {
     int in = 0;
     for (int i = 0; i < n; ++i)
-      if (limits_.connects(peer, rates_, now_ms) == admission::granted) ++in;
+      if (limits_.connects(peer, rates_, now_ms) == address_verdict::granted) ++in;
     return in;
   }
 
@@ -30,7 +30,7 @@ TEST_F(AddressLimits, TenSecondsWorthOfConnectionsMayComeAtOnce) {
   EXPECT_EQ(let_in("192.0.2.1:2", 10), 0) << "the port does not matter";
   EXPECT_EQ(let_in("192.0.2.2:1", 10), 10) << "another address does";
   EXPECT_NEAR(let_in("192.0.2.1:1", 5000, 2000), 100, 1) << "a second later";
-  EXPECT_GT(limits_.refused(admission::too_many_connects), 8000u);
+  EXPECT_GT(limits_.refused(address_verdict::too_many_connects), 8000u);
 }
 
 TEST_F(AddressLimits, FailuresKeepAnAddressOutForAWhile) {
@@ -39,7 +39,7 @@ TEST_F(AddressLimits, FailuresKeepAnAddressOutForAWhile) {
   EXPECT_EQ(let_in("[2001:db8::2]:1", 10), 0) << "of the same customer";
   EXPECT_EQ(let_in("[2001:db8:0:1::1]:1", 10), 10);
   EXPECT_EQ(let_in("[2001:db8::1]:1", 10, 1300), 10) << "a failure is forgotten in 200 ms";
-  EXPECT_EQ(limits_.refused(admission::too_many_failures), 20u);
+  EXPECT_EQ(limits_.refused(address_verdict::too_many_failures), 20u);
 }
 
 TEST_F(AddressLimits, FailedLoginsAreAnsweredLaterAndLater) {

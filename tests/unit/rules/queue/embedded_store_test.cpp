@@ -63,6 +63,8 @@ TEST_F(EmbeddedStoreTest, OldMessagesGoAndTheUnreadOnesAreCounted) {
   advance(24h);
   send("4");
   EXPECT_EQ(topic().messages, 4u);
+  EXPECT_EQ(topic().unread, 2u);
+  EXPECT_EQ(topic().unread_age_s, 24u * 3600);
   advance(49h);
   EXPECT_EQ(topic().messages, 1u);
   EXPECT_EQ(topic().expired, 1u);  // "2"
@@ -74,6 +76,7 @@ TEST_F(EmbeddedStoreTest, OldMessagesGoAndTheUnreadOnesAreCounted) {
 TEST_F(EmbeddedStoreTest, MessagesThatNobodyReadAreCountedToo) {
   for (const char* body : {"1", "2", "3"}) send(body);
   take("looks");  // without an acknowledgement
+  EXPECT_EQ(topic().unread, 3u);
   advance(73h);
   EXPECT_EQ(topic().expired, 3u);
 }

@@ -343,8 +343,8 @@ class random_caller {
          ask<std::vector<lagging_queue>>(&shared_store::find_lagging_queues, ids, r->limits))
       owned.insert(absl::StrCat("probed ", name(ids[q.index]), "@", q.removed, "+", q.unfinished,
                                 " of ", q.capacity.messages, q.is_away ? " away" : ""));
-    for (const long_queue& q :
-         ask<std::vector<long_queue>>(&shared_store::find_long_queues, ids, r->limits))
+    for (const queue_progress& q :
+         ask<std::vector<queue_progress>>(&shared_store::find_long_queues, ids, r->limits))
       owned.insert(absl::StrCat("long ", name(ids[q.index]), "@", q.removed));
     return absl::StrCat("append", matched, " owned ", list(owned), " expired ", expired,
                         " dropped ", dropped);

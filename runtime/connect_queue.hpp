@@ -16,7 +16,7 @@
 namespace dunlin::net {
 
 template <class T>
-class admission_queue {
+class connect_queue {
  public:
   static constexpr uint64_t stands_after_ms = 1000;
   using place = std::pair<uint64_t, uint64_t>;  // when it came, and a serial number

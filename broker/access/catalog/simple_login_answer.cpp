@@ -1,4 +1,4 @@
-#include "broker/access/catalog/simple_admission.hpp"
+#include "broker/access/catalog/simple_login_answer.hpp"
 
 #include <jansson.h>
 
@@ -9,7 +9,7 @@
 
 namespace dunlin::catalog {
 
-std::optional<LoginAnswer> read_simple_admission(std::string_view body) {
+std::optional<LoginAnswer> read_simple_login_answer(std::string_view body) {
   if (exceeded_json_limit(body, json_token_limits)) return std::nullopt;
   const std::unique_ptr<json_t, void (*)(json_t*)> object(
       json_loadb(body.data(), body.size(), JSON_REJECT_DUPLICATES, nullptr), json_decref);

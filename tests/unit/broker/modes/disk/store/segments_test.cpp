@@ -1,4 +1,4 @@
-#include "broker/modes/disk/store/groups.hpp"
+#include "broker/modes/disk/store/segments.hpp"
 
 #include <gtest/gtest.h>
 
@@ -19,7 +19,7 @@ namespace {
 using fakes::fake_store;
 using disk = fake_store::disk;
 
-groups::reader reader_of(const disk& d) {
+segments::reader reader_of(const disk& d) {
   return [&d](const std::vector<uint64_t>& numbers) { return fake_store::read(d, numbers, 0); };
 }
 
@@ -29,7 +29,7 @@ mqtt::message_ptr message(const std::string& payload) {
 
 bool lives(uint64_t) { return true; }
 
-void write(groups& g, disk& d, const groups::lives& l = lives) {
+void write(segments& g, disk& d, const segments::lives& l = lives) {
   std::vector<change> changes;
   g.write(l, changes);
   fake_store::put(std::move(changes), d);
@@ -45,9 +45,9 @@ bool has(const disk& d, const std::string& text) {
       d, [&](const auto& i) { return i.second.find(text) != std::string::npos; });
 }
 
-TEST(Groups, WhatHasFinishedBeforeItsWriteIsNeverWritten) {
+TEST(Segments, WhatHasFinishedBeforeItsWriteIsNeverWritten) {
   disk d;
-  groups g(0, reader_of(d));
+  segments g(0, reader_of(d));
   g.number_from(1);
   const auto a = message("a"), b = message("b");
   g.add({{7, {a, {}, 1}}, {8, {a, {}, 1}}, {7, {b, {}, 1}}});
@@ -61,9 +61,9 @@ TEST(Groups, WhatHasFinishedBeforeItsWriteIsNeverWritten) {
   EXPECT_TRUE(d.empty());
 }
 
-TEST(Groups, AMessageForManyIsWrittenOnce) {
+TEST(Segments, AMessageForManyIsWrittenOnce) {
   disk d;
-  groups g(0, reader_of(d));
+  segments g(0, reader_of(d));
   g.number_from(1);
   const auto m = message(std::string(10'000, 'x'));
   std::vector<entry> all;
@@ -73,9 +73,9 @@ TEST(Groups, AMessageForManyIsWrittenOnce) {
   EXPECT_LT(bytes_of(d), 11'000u + 10'000 * 10);
 }
 
-TEST(Groups, MessagesThatNobodyNeedsLeaveTheDiskBehindOneThatWaits) {
+TEST(Segments, MessagesThatNobodyNeedsLeaveTheDiskBehindOneThatWaits) {
   disk d;
-  groups g(0, reader_of(d));
+  segments g(0, reader_of(d));
   g.number_from(1);
   const auto waits = message("waits"), large = message(std::string(100'000, 'x'));
   g.add({{7, {waits, {}, 1}}});
@@ -89,9 +89,9 @@ TEST(Groups, MessagesThatNobodyNeedsLeaveTheDiskBehindOneThatWaits) {
   EXPECT_TRUE(has(d, "waits"));
 }
 
-TEST(Groups, SessionsThatHaveEndedGoWhenGroupsAreWrittenAnew) {
+TEST(Segments, SessionsThatHaveEndedGoWhenSegmentsAreWrittenAnew) {
   disk d;
-  groups g(0, reader_of(d), 0);
+  segments g(0, reader_of(d), 0);
   g.number_from(1);
   g.add({{7, {message("late"), {}, 1}}});
   const auto dead = [](uint64_t queue) { return queue != 7; };
@@ -108,7 +108,7 @@ TEST(Groups, SessionsThatHaveEndedGoWhenGroupsAreWrittenAnew) {
 
 // Random requests, writes and restarts. What waits on the disk is always what the model has, in
 // order, and the disk does not grow.
-TEST(Groups, TheDiskHasWhatWaitsInOrder) {
+TEST(Segments, TheDiskHasWhatWaitsInOrder) {
   fakes::seeded_random random;
   SCOPED_TRACE(random.name());
   struct item {
@@ -119,7 +119,7 @@ TEST(Groups, TheDiskHasWhatWaitsInOrder) {
   };
   constexpr uint64_t waste_max = 4000;
   disk d;
-  auto g = std::make_unique<groups>(0, reader_of(d), waste_max);
+  auto g = std::make_unique<segments>(0, reader_of(d), waste_max);
   g->number_from(1);
   std::vector<item> model;
   for (int step = 0; step < 5000; ++step) {
@@ -148,9 +148,9 @@ TEST(Groups, TheDiskHasWhatWaitsInOrder) {
     ASSERT_EQ(g->waiting(), model.size());
     if (!random.one_in(20)) continue;
     const uint64_t next = g->next_number();
-    g = std::make_unique<groups>(0, reader_of(d), waste_max);
+    g = std::make_unique<segments>(0, reader_of(d), waste_max);
     for (const auto& [key, value] : d)
-      ASSERT_TRUE(key.first != family::groups || g->load(key_number(key.second), value));
+      ASSERT_TRUE(key.first != family::segments || g->load(key_number(key.second), value));
     g->number_from(next);
     std::vector<item> loaded;
     g->for_each([&](uint64_t queue, uint32_t share, core::long_queue::stored&& w) {

@@ -1,10 +1,11 @@
 // Which messages wait for which stored sessions, and how this lies on the disk: what came together
-// is a group. Its messages are in pieces (pieces.hpp), and one value says who waits for them.
+// is a segment. Its messages are in pieces (pieces.hpp), and one value says who waits for them.
 //
-// Pure, a part of the ledger. Whatever has finished before its group is written is left out. After
-// that, a later group names it, until the group of the message has been removed. The oldest group
-// goes when nothing in it waits any more. A message that waits for long keeps the groups behind it
-// on the disk; when these are mostly waste, they are written anew with what is left.
+// Pure, a part of the ledger. Whatever has finished before its segment is written is left out.
+// After that, a later segment names it, until the segment of the message has been removed. The
+// oldest segment goes when nothing in it waits any more. A message that waits for long keeps the
+// segments behind it on the disk; when these are mostly waste, they are written anew with what is
+// left.
 //
 // Memory has some 30 bytes for each message that waits on the disk, and not the message.
 //
@@ -25,9 +26,9 @@
 
 namespace dunlin::store {
 
-class groups {
+class segments {
  public:
-  // Groups are written anew when they have so many bytes of waste, and more waste than messages.
+  // Segments are written anew when they have so many bytes of waste, and more waste than messages.
   static constexpr uint64_t waste_bytes_max = 64 << 20;
   // So much at a time, because all that is published meanwhile waits for it.
   static constexpr uint64_t rewritten_at_once = 4 << 20;
@@ -38,13 +39,14 @@ class groups {
   using lives = std::function<bool(uint64_t queue)>;  // false: the session has ended
 
   // `clock_ms`: as in records.hpp.
-  groups(int64_t clock_ms, reader read, uint64_t waste_max = waste_bytes_max)
+  segments(int64_t clock_ms, reader read, uint64_t waste_max = waste_bytes_max)
       : clock_ms_(clock_ms), read_(std::move(read)), waste_max_(waste_max) {}
 
   // -- when the node starts --
-  // A group as the disk has it, in their order. False: its value is damaged or of a newer version.
+  // A segment as the disk has it, in their order. False: its value is damaged or of a newer
+  // version.
   bool load(uint64_t number, std::string_view value);
-  // Up to version 0.6, an expiry after the year 2106 wrapped around in a group, though not in the
+  // Up to version 0.6, an expiry after the year 2106 wrapped around in a segment, though not in the
   // message. So this reads the messages that appear to have expired. Comes after load().
   void verify_expiries(int64_t broker_ms);
   // Everything that is new gets higher numbers. Comes after load().
@@ -62,11 +64,11 @@ class groups {
   // The session needs the message with this number no longer. Comes after its add().
   void finish(uint64_t queue, uint64_t number, uint32_t share);
   // A message that was on its way when its session ended is never finished, and would keep all
-  // later groups. This finishes such messages while they are the oldest. True: there were any.
+  // later segments. This finishes such messages while they are the oldest. True: there were any.
   bool finish_orphans(const lives& l);
   // Adds what the disk has to do. Returns whether there are new messages.
   bool write(const lives& l, std::vector<change>& out);
-  // Near this limit, groups are rewritten with less waste.
+  // Near this limit, segments are rewritten with less waste.
   void set_disk_bytes_max(uint64_t bytes) { disk_bytes_max_ = bytes; }
   // Whether the next write() frees space, even without new requests.
   bool is_rewriting() const { return rewrite_from_ < rewrite_to_; }
@@ -84,7 +86,7 @@ class groups {
   enum : uint8_t { with_retain = 4, with_share = 8, with_ids = 16, waits = 128 };
 
   struct message {
-    uint32_t offset = 0;     // its number is so much above the group's
+    uint32_t offset = 0;     // its number is so much above the segment's
     uint32_t first = 0;      // of its receivers
     uint32_t waiting = 0;    // receivers
     uint32_t bytes = 0;      // that it takes
@@ -95,7 +97,7 @@ class groups {
     uint32_t share = 0;
     uint8_t flags = 0;  // as on the disk, and whether it waits
   };
-  struct group {
+  struct segment {
     uint64_t number = 0;
     std::vector<message> messages = {};  // by number
     // Those of the first message, then those of the next one. Each message's are sorted by queue
@@ -104,10 +106,10 @@ class groups {
     // Subscription identifiers of a few receivers, by their place.
     std::vector<std::pair<uint32_t, core::shared_text>> ids = {};
     std::vector<mqtt::message_ptr> contents = {};  // of `messages`, until they are on the disk
-    std::vector<uint32_t> pieces = {};             // what their first numbers are above the group's
-    uint32_t waiting = 0;                          // messages
-    uint32_t first_waiting = 0;                    // no receiver before this one waits
-    uint64_t index_bytes = 0, pieces_bytes = 0;    // on the disk
+    std::vector<uint32_t> pieces = {};           // what their first numbers are above the segment's
+    uint32_t waiting = 0;                        // messages
+    uint32_t first_waiting = 0;                  // no receiver before this one waits
+    uint64_t index_bytes = 0, pieces_bytes = 0;  // on the disk
 
     uint64_t last() const { return messages.empty() ? number : number + messages.back().offset; }
     uint32_t receivers_end(size_t message) const {
@@ -115,42 +117,42 @@ class groups {
                                            : static_cast<uint32_t>(receivers.size());
     }
   };
-  // Names an entry of a group on the disk.
+  // Names an entry of a segment on the disk.
   struct finished_entry {
     uint64_t number = 0, queue = 0;
     uint32_t share = 0;
   };
 
-  group* group_of(uint64_t number);
-  bool finish(group& g, const finished_entry& e);
-  void add_message(group& g, uint64_t number, uint32_t bytes, uint32_t expires_s,
+  segment* segment_of(uint64_t number);
+  bool finish(segment& g, const finished_entry& e);
+  void add_message(segment& g, uint64_t number, uint32_t bytes, uint32_t expires_s,
                    mqtt::message_ptr content);
-  void add_receiver(group& g, const receiver& r, core::shared_text ids);
-  void append_waiting(group& to, group& from, const lives& l);
-  bool read_contents(group& g);
-  void write_group(group& g, std::vector<change>& out);
-  void remove(group& g, std::vector<change>& out);
-  void remove_pieces(group& g);
+  void add_receiver(segment& g, const receiver& r, core::shared_text ids);
+  void append_waiting(segment& to, segment& from, const lives& l);
+  bool read_contents(segment& g);
+  void write_segment(segment& g, std::vector<change>& out);
+  void remove(segment& g, std::vector<change>& out);
+  void remove_pieces(segment& g);
   bool has_much_waste() const;
   void rewrite(const lives& l, std::vector<change>& out);
 
   const int64_t clock_ms_;
   const reader read_;
   const uint64_t waste_max_;
-  std::deque<group> on_disk_;          // by number
-  group next_{.number = ~0ull};        // what came since the last write()
-  std::vector<finished_entry> named_;  // finished since the last write(), of groups on the disk
+  std::deque<segment> on_disk_;        // by number
+  segment next_{.number = ~0ull};      // what came since the last write()
+  std::vector<finished_entry> named_;  // finished since the last write(), of segments on the disk
   std::vector<uint64_t> unused_;       // pieces that nobody needs any more
   uint64_t next_number_ = 0;
   uint64_t disk_bytes_ = 0, waiting_bytes_ = 0, disk_bytes_max_ = ~0ull;
   uint64_t taken_ = 0, written_ = 0, waiting_ = 0;
-  // The groups that are being written anew: from and up to but without these numbers.
+  // The segments that are being written anew: from and up to but without these numbers.
   uint64_t rewrite_from_ = 0, rewrite_to_ = 0;
 };
 
 template <class F>
-void groups::for_each(const F& f) const {
-  for (const group& g : on_disk_) {
+void segments::for_each(const F& f) const {
+  for (const segment& g : on_disk_) {
     auto ids = g.ids.begin();
     for (size_t i = 0; i < g.messages.size(); ++i)
       for (uint32_t at = g.messages[i].first; at < g.receivers_end(i); ++at) {

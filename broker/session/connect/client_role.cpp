@@ -1,4 +1,4 @@
-#include "broker/session/connect/admission.hpp"
+#include "broker/session/connect/client_role.hpp"
 
 #include "base/log.hpp"
 #include "broker/access/catalog/accounts.hpp"

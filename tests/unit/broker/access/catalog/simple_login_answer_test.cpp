@@ -1,4 +1,4 @@
-#include "broker/access/catalog/simple_admission.hpp"
+#include "broker/access/catalog/simple_login_answer.hpp"
 
 #include <gtest/gtest.h>
 
@@ -7,11 +7,11 @@ namespace {
 
 TEST(SimpleAdmission, HasItsRoleAndCacheTime) {
   const LoginAnswer a =
-      read_simple_admission(R"({"cacheS":60,"allow":true,"role":"r"})").value_or(LoginAnswer());
+      read_simple_login_answer(R"({"cacheS":60,"allow":true,"role":"r"})").value_or(LoginAnswer());
   EXPECT_TRUE(a.allow());
   EXPECT_EQ(a.role(), "r");
   EXPECT_EQ(a.cache_s(), 60u);
-  EXPECT_TRUE(read_simple_admission(R"({"allow": true})"));
+  EXPECT_TRUE(read_simple_login_answer(R"({"allow": true})"));
 }
 
 TEST(SimpleAdmission, LeavesEverythingElseToTheCaller) {
@@ -20,7 +20,7 @@ TEST(SimpleAdmission, LeavesEverythingElseToTheCaller) {
         R"({"allow":true,"topics":[]})", R"({"allow":true,"topics":[],"other":1})",
         R"({"allow":true,"role":7})", R"({"allow":true,"role":"a\u0000b"})",
         R"({"allow":true,"cacheS":-1})", R"({"allow":true,"cache_s":1})"})
-    EXPECT_FALSE(read_simple_admission(body)) << body;
+    EXPECT_FALSE(read_simple_login_answer(body)) << body;
 }
 
 }  // namespace

@@ -1,4 +1,4 @@
-#include "broker/modes/postgresql/client/admission.hpp"
+#include "broker/modes/postgresql/client/join_checks.hpp"
 
 #include <absl/strings/escaping.h>
 #include <sys/stat.h>

@@ -2,29 +2,29 @@
 
 #include <vector>
 
-#include "runtime/admission_queue.hpp"
 #include "runtime/concurrency_limit.hpp"
+#include "runtime/connect_queue.hpp"
 
 namespace dunlin::net {
 namespace {
 
 // Negative entries have left.
-std::vector<int> pop_some(admission_queue<int>& q, uint64_t now_ms, size_t count) {
+std::vector<int> pop_some(connect_queue<int>& q, uint64_t now_ms, size_t count) {
   std::vector<int> all;
   while (all.size() < count) all.push_back(q.pop(now_ms, [](int i) { return i < 0; }).value_or(0));
   return all;
 }
 
-TEST(admission_queue, serves_the_newest_and_the_oldest_live_client_while_it_stands) {
-  admission_queue<int> q;
+TEST(connect_queue, serves_the_newest_and_the_oldest_live_client_while_it_stands) {
+  connect_queue<int> q;
   for (int i = 1; i <= 20; ++i) q.push(i == 3 || i == 19 ? -i : i, 0);
   EXPECT_EQ(pop_some(q, 999, 2), (std::vector{1, 2}));
   EXPECT_EQ(pop_some(q, 1000, 13),
             (std::vector{-3, 20, -19, 18, 17, 16, 15, 14, 13, 12, 11, 4, 10}));
 }
 
-TEST(admission_queue, keeps_the_order_of_one_client) {
-  admission_queue<int> q;
+TEST(connect_queue, keeps_the_order_of_one_client) {
+  connect_queue<int> q;
   for (int i = 1; i <= 4; ++i) q.push(i, 0, i % 2 == 0 ? 7 : 0);
   EXPECT_EQ(pop_some(q, 1000, 4), (std::vector{2, 4, 3, 1}));
 }

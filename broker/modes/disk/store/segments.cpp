@@ -1,4 +1,4 @@
-#include "broker/modes/disk/store/groups.hpp"
+#include "broker/modes/disk/store/segments.hpp"
 
 #include <algorithm>
 #include <tuple>
@@ -10,11 +10,11 @@
 namespace dunlin::store {
 namespace {
 
-constexpr uint8_t group_version = 2;
-// What a group and a receiver cost apart from their messages.
-constexpr uint64_t group_bytes = 256, receiver_bytes = 24;
+constexpr uint8_t segment_version = 2;
+// What a segment and a receiver cost apart from their messages.
+constexpr uint64_t segment_bytes = 256, receiver_bytes = 24;
 
-std::string group_key(uint64_t number) {
+std::string segment_key(uint64_t number) {
   std::string key;
   put_key_number(key, number);
   return key;
@@ -24,8 +24,8 @@ std::string group_key(uint64_t number) {
 
 // -- what waits ---------------------------------------------------------------
 
-void groups::add_message(group& g, uint64_t number, uint32_t bytes, uint32_t expires_s,
-                         mqtt::message_ptr content) {
+void segments::add_message(segment& g, uint64_t number, uint32_t bytes, uint32_t expires_s,
+                           mqtt::message_ptr content) {
   waiting_bytes_ += bytes;
   g.messages.push_back({static_cast<uint32_t>(number - g.number),
                         static_cast<uint32_t>(g.receivers.size()), 0, bytes, expires_s});
@@ -33,7 +33,7 @@ void groups::add_message(group& g, uint64_t number, uint32_t bytes, uint32_t exp
   ++g.waiting;
 }
 
-void groups::add_receiver(group& g, const receiver& r, core::shared_text ids) {
+void segments::add_receiver(segment& g, const receiver& r, core::shared_text ids) {
   if (!ids.empty()) g.ids.emplace_back(static_cast<uint32_t>(g.receivers.size()), std::move(ids));
   g.receivers.push_back(r);
   ++g.messages.back().waiting;
@@ -41,7 +41,7 @@ void groups::add_receiver(group& g, const receiver& r, core::shared_text ids) {
   ++waiting_;
 }
 
-void groups::add(std::vector<entry>&& all) {
+void segments::add(std::vector<entry>&& all) {
   taken_ += all.size();
   const uint64_t first = next_number_;
   for (const entry& e : all)
@@ -66,14 +66,14 @@ void groups::add(std::vector<entry>&& all) {
   }
 }
 
-groups::group* groups::group_of(uint64_t number) {
+segments::segment* segments::segment_of(uint64_t number) {
   if (number > next_.number) return &next_;
   const auto after = std::partition_point(on_disk_.begin(), on_disk_.end(),
-                                          [&](const group& g) { return g.number < number; });
+                                          [&](const segment& g) { return g.number < number; });
   return after == on_disk_.begin() ? nullptr : &*std::prev(after);
 }
 
-bool groups::finish(group& g, const finished_entry& e) {
+bool segments::finish(segment& g, const finished_entry& e) {
   const auto m = std::partition_point(g.messages.begin(), g.messages.end(), [&](const message& i) {
     return g.number + i.offset < e.number;
   });
@@ -95,15 +95,15 @@ bool groups::finish(group& g, const finished_entry& e) {
   return true;
 }
 
-void groups::finish(uint64_t queue, uint64_t number, uint32_t share) {
+void segments::finish(uint64_t queue, uint64_t number, uint32_t share) {
   const finished_entry e{number, queue, share};
-  group* g = group_of(number);
+  segment* g = segment_of(number);
   if (g && finish(*g, e) && g != &next_) named_.push_back(e);
 }
 
-bool groups::finish_orphans(const lives& l) {
+bool segments::finish_orphans(const lives& l) {
   const uint64_t before = waiting_;
-  for (group& g : on_disk_)
+  for (segment& g : on_disk_)
     while (g.waiting > 0) {
       while (!(g.receivers[g.first_waiting].flags & waits)) ++g.first_waiting;
       const receiver r = g.receivers[g.first_waiting];
@@ -118,11 +118,11 @@ bool groups::finish_orphans(const lives& l) {
 
 // -- on the disk --------------------------------------------------------------
 
-void groups::write_group(group& g, std::vector<change>& out) {
+void segments::write_segment(segment& g, std::vector<change>& out) {
   piece_writer pieces(clock_ms_, out);
   std::string value;
   value.reserve(16 * g.messages.size() + 9 * g.receivers.size() + 20 * named_.size() + 256);
-  put_number(value, group_version);
+  put_number(value, segment_version);
   put_number(value, static_cast<uint32_t>(g.messages.size()));
   auto ids = g.ids.begin();
   for (size_t i = 0; i < g.messages.size(); ++i) {
@@ -150,16 +150,16 @@ void groups::write_group(group& g, std::vector<change>& out) {
   }
   named_.clear();
   g.contents = std::vector<mqtt::message_ptr>();
-  g.index_bytes = value.size() + group_bytes;
+  g.index_bytes = value.size() + segment_bytes;
   g.pieces_bytes = pieces.bytes();
   disk_bytes_ += g.index_bytes + g.pieces_bytes;
-  out.push_back({family::groups, group_key(g.number), std::move(value)});
+  out.push_back({family::segments, segment_key(g.number), std::move(value)});
 }
 
-bool groups::load(uint64_t number, std::string_view value) {
+bool segments::load(uint64_t number, std::string_view value) {
   byte_reader in{value};
-  if (in.number<uint8_t>() != group_version) return false;
-  group g{.number = number, .index_bytes = value.size() + group_bytes};
+  if (in.number<uint8_t>() != segment_version) return false;
+  segment g{.number = number, .index_bytes = value.size() + segment_bytes};
   auto messages = in.number<uint32_t>();
   g.messages.reserve(std::min<size_t>(messages, value.size()));
   g.receivers.reserve(g.messages.capacity());
@@ -182,7 +182,7 @@ bool groups::load(uint64_t number, std::string_view value) {
     g.pieces.push_back(in.number<uint32_t>());
   while (!in.rest().empty() && in.whole()) {
     const finished_entry e{in.number<uint64_t>(), in.number<uint64_t>(), in.number<uint32_t>()};
-    if (group* of = group_of(e.number)) finish(*of, e);
+    if (segment* of = segment_of(e.number)) finish(*of, e);
   }
   g.contents = std::vector<mqtt::message_ptr>();
   disk_bytes_ += g.index_bytes + g.pieces_bytes;
@@ -190,9 +190,9 @@ bool groups::load(uint64_t number, std::string_view value) {
   return in.whole();
 }
 
-void groups::verify_expiries(int64_t broker_ms) {
+void segments::verify_expiries(int64_t broker_ms) {
   const int64_t now_s = (clock_ms_ + broker_ms) / 1000 + 1;
-  for (group& g : on_disk_) {
+  for (segment& g : on_disk_) {
     std::vector<message*> expired;
     std::vector<uint64_t> numbers;
     for (message& m : g.messages) {
@@ -208,22 +208,22 @@ void groups::verify_expiries(int64_t broker_ms) {
   }
 }
 
-// Nobody reads its messages any more. The group stays, because it may name what has finished in
-// groups in front of it.
-void groups::remove_pieces(group& g) {
+// Nobody reads its messages any more. The segment stays, because it may name what has finished in
+// segments in front of it.
+void segments::remove_pieces(segment& g) {
   for (const uint32_t first : g.pieces) unused_.push_back(g.number + first);
   disk_bytes_ -= g.pieces_bytes;
   g = {.number = g.number, .index_bytes = g.index_bytes};
 }
 
-void groups::remove(group& g, std::vector<change>& out) {
+void segments::remove(segment& g, std::vector<change>& out) {
   for (const uint32_t first : g.pieces) out.push_back(remove_piece(g.number + first));
   disk_bytes_ -= g.index_bytes + g.pieces_bytes;
-  out.push_back({.in = family::groups, .key = group_key(g.number), .removes = true});
+  out.push_back({.in = family::segments, .key = segment_key(g.number), .removes = true});
 }
 
 // Appends what waits in `from`, as long as its queue lives.
-void groups::append_waiting(group& to, group& from, const lives& l) {
+void segments::append_waiting(segment& to, segment& from, const lives& l) {
   auto ids = from.ids.begin();
   for (size_t i = 0; i < from.messages.size(); ++i) {
     const message& m = from.messages[i];
@@ -245,7 +245,7 @@ void groups::append_waiting(group& to, group& from, const lives& l) {
 }
 
 // False: not all of them can be read.
-bool groups::read_contents(group& g) {
+bool segments::read_contents(segment& g) {
   std::vector<uint64_t> numbers;
   for (const message& m : g.messages)
     if (m.waiting > 0) numbers.push_back(g.number + m.offset);
@@ -258,27 +258,27 @@ bool groups::read_contents(group& g) {
   return all;
 }
 
-bool groups::has_much_waste() const {
+bool segments::has_much_waste() const {
   const uint64_t waste = disk_bytes_ - std::min(disk_bytes_, waiting_bytes_);
   const uint64_t room = disk_bytes_max_ - std::min(disk_bytes_max_, disk_bytes_);
   return waste > std::min(waiting_bytes_ + waste_max_, std::max(room, disk_bytes_ / 4));
 }
 
-// All that a group names as finished lies in groups in front of it. These have been written anew
-// before, so the new group names nothing.
-void groups::rewrite(const lives& l, std::vector<change>& out) {
+// All that a segment names as finished lies in segments in front of it. These have been written
+// anew before, so the new segment names nothing.
+void segments::rewrite(const lives& l, std::vector<change>& out) {
   if (rewrite_from_ >= rewrite_to_) {
     if (on_disk_.empty() || !has_much_waste()) return;
     rewrite_from_ = on_disk_.front().number;
     rewrite_to_ = on_disk_.back().number + 1;
   }
-  const auto begin = std::partition_point(on_disk_.begin(), on_disk_.end(),
-                                          [&](const group& g) { return g.number < rewrite_from_; });
+  const auto begin = std::partition_point(
+      on_disk_.begin(), on_disk_.end(), [&](const segment& g) { return g.number < rewrite_from_; });
   if (begin == on_disk_.end()) {
     rewrite_from_ = rewrite_to_;
     return;
   }
-  group merged{.number = begin->number};
+  segment merged{.number = begin->number};
   auto end = begin;
   for (uint64_t bytes = 0; end != on_disk_.end() && end->number < rewrite_to_ &&
                            bytes < rewritten_at_once && end->last() - merged.number <= ~0u;
@@ -291,27 +291,27 @@ void groups::rewrite(const lives& l, std::vector<change>& out) {
     append_waiting(merged, *end, l);
     remove(*end, out);
   }
-  // A group that the disk does not give back stays as it is.
+  // A segment that the disk does not give back stays as it is.
   rewrite_from_ = end == on_disk_.end() ? rewrite_to_ : end->number + (end == begin);
   const auto at = on_disk_.erase(begin, end);
   if (merged.waiting == 0) return;
   const auto named = std::exchange(named_, {});
-  write_group(merged, out);
+  write_segment(merged, out);
   named_ = named;
   on_disk_.insert(at, std::move(merged));
 }
 
-bool groups::write(const lives& l, std::vector<change>& out) {
+bool segments::write(const lives& l, std::vector<change>& out) {
   while (!on_disk_.empty() && on_disk_.front().waiting == 0) {
     remove(on_disk_.front(), out);
     on_disk_.pop_front();
   }
   for (const uint64_t first : std::exchange(unused_, {})) out.push_back(remove_piece(first));
   rewrite(l, out);
-  // What a removed group had needs no name.
+  // What a removed segment had needs no name.
   const uint64_t first = on_disk_.empty() ? next_.number : on_disk_.front().number;
   std::erase_if(named_, [&](const finished_entry& e) { return e.number < first; });
-  group g{.number = next_.number};
+  segment g{.number = next_.number};
   g.messages.reserve(next_.waiting);
   g.receivers.reserve(next_.waiting);
   g.contents.reserve(next_.waiting);
@@ -319,10 +319,10 @@ bool groups::write(const lives& l, std::vector<change>& out) {
   const bool has_messages = g.waiting > 0;
   written_ += g.receivers.size();
   if (has_messages || !named_.empty()) {
-    write_group(g, out);
+    write_segment(g, out);
     on_disk_.push_back(std::move(g));
   }
-  // The lists keep their memory for the next group.
+  // The lists keep their memory for the next segment.
   next_.number = next_number_++;
   next_.waiting = 0;
   next_.messages.clear();

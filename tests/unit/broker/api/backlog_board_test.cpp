@@ -1,0 +1,70 @@
+#include "broker/api/backlog_board.hpp"
+
+#include <gtest/gtest.h>
+
+namespace dunlin::api {
+namespace {
+
+using operate::receiver_backlog;
+
+Backlog shown(const receiver_backlog& b) {
+  backlog_board board;
+  board.update({b}, 0);
+  return board.show().backlogs(0);
+}
+
+TEST(BacklogBoard, WarnsAnHourBeforeAQueueIsFull) {
+  for (const uint64_t per_s : {1000, 3000}) {
+    backlog_board board;
+    for (uint64_t s = 0; s <= 100; s += 2)
+      board.update({{.length = {per_s * s, 0}, .room_messages = 9'000'000 - per_s * s}}, s * 1000);
+    const Backlog b = board.show().backlogs(0);
+    EXPECT_EQ(b.full_in_s(), 9'000'000 / per_s - 100);
+    EXPECT_EQ(b.warning(), per_s == 3000 ? "filling" : "");
+  }
+}
+
+TEST(BacklogBoard, WarnsOfAHalfFullQueueUnlessItsReceiverSetsTheRate) {
+  EXPECT_EQ(shown({.length = {49, 0}, .room_messages = 51}).warning(), "");
+  EXPECT_EQ(shown({.length = {50, 0}, .room_messages = 50}).warning(), "filling");
+  EXPECT_EQ(shown({.is_connected = true, .length = {60, 0}, .room_messages = 40}).warning(), "");
+  EXPECT_EQ(shown({.is_connected = true, .length = {75, 0}, .room_messages = 25}).warning(),
+            "filling");
+  EXPECT_EQ(shown({.length = {100, 0}, .room_messages = 0}).warning(), "full");
+  EXPECT_EQ(shown({.drops_oldest = true, .length = {100, 0}, .room_messages = 0}).warning(), "");
+}
+
+TEST(BacklogBoard, WarnsBeforeALongQueueExpires) {
+  EXPECT_EQ(shown({.length = {100'001, 0}, .expires_in_s = 51, .lifetime_s = 100}).warning(), "");
+  EXPECT_EQ(shown({.length = {600, 0}, .expires_in_s = 50, .lifetime_s = 100}).warning(), "");
+  EXPECT_EQ(shown({.length = {100'001, 0}, .expires_in_s = 50, .lifetime_s = 100}).warning(),
+            "expiring");
+}
+
+TEST(BacklogBoard, ListsATopicOnlyWhenItsMessagesWillSoonBeDeleted) {
+  constexpr auto queue = receiver_backlog::kind::queue;
+  backlog_board board;
+  board.update_queues(
+      {{.of = queue, .name = "new", .length = {9, 0}, .expires_in_s = 90, .lifetime_s = 100},
+       {.of = queue, .name = "old", .length = {1, 0}, .expires_in_s = 10, .lifetime_s = 100}});
+  ASSERT_EQ(board.show().backlogs_size(), 1);
+  EXPECT_NE(
+      backlog_metrics(board.show())
+          .find(R"(dunlin_backlog_warning{kind="queue",receiver="old",warning="expiring"} 1)"),
+      std::string::npos);
+}
+
+TEST(BacklogBoard, LongerQueuesDoNotHideAFullOne) {
+  std::vector<receiver_backlog> all;
+  for (uint64_t n = 1; n <= 20; ++n) all.push_back({.name = std::to_string(n), .length = {n, n}});
+  all[0].room_messages = 0;
+  backlog_board board;
+  board.update(all, 0);
+  const Backlogs ten = board.show();
+  ASSERT_EQ(ten.backlogs_size(), 10);
+  EXPECT_EQ(ten.backlogs(0).name(), "1");
+  EXPECT_EQ(ten.backlogs(1).name(), "20");
+}
+
+}  // namespace
+}  // namespace dunlin::api
