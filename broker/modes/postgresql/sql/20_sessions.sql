@@ -160,10 +160,12 @@ END $$;
 -- The groups that a session has left while it had their messages. An offline session has returned
 -- those that it never sent.
 CREATE FUNCTION left_groups(s session) RETURNS uuid[] LANGUAGE plpgsql AS $$
+DECLARE upto bigint;
 BEGIN
   IF EXISTS (SELECT FROM failed_session WHERE id = s.id) THEN RETURN '{}'; END IF;
+  upto := CASE WHEN s.node IS NULL THEN s.sent ELSE end_of_taken(s) END;
   RETURN ARRAY(SELECT DISTINCT origin FROM chunk WHERE queue = s.queue AND last > s.acked
-                 AND last <= CASE WHEN s.node IS NULL THEN s.sent ELSE s.next END AND origin IS NOT NULL);
+                 AND last <= upto AND origin IS NOT NULL);
 EXCEPTION WHEN OTHERS THEN  -- give_back() meets the same error, and its caller handles it
   IF NOT is_data_error(SQLSTATE) THEN RAISE; END IF;
   RETURN '{}';
