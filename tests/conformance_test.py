@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Checks docs/internals/conformance.md: it has one row for every statement of tests/conformance_numbers.txt, and every test that it names exists."""
+"""Checks tests/conformance.md: it has one row for every statement of tests/conformance_numbers.txt, and every test that it names exists."""
 import functools
 import re
 import sys
@@ -67,7 +67,7 @@ def check(version, rows, expected):
 
 def main():
     expected = numbers_expected()
-    text = (ROOT / "docs/internals/conformance.md").read_text()
+    text = (ROOT / "tests/conformance.md").read_text()
     tables = {v: rows_of(text.split(f"## MQTT {v}\n", 1)[1].split("\n## ", 1)[0]) for v in expected}
     for row in tables["5.0"]:
         if both := re.fullmatch(r"(\S+) \((\S+)\)", row[0]):  # also a statement of 3.1.1

@@ -1,4 +1,4 @@
-"""Plays a fleet's bad day, and judges it by counts. See docs/internals/rehearsal.md."""
+"""Plays a fleet's bad day, and judges it by counts. See tests/fleet/README.md."""
 
 import argparse
 import dataclasses

@@ -1,4 +1,4 @@
-"""Conformance statements about CONNECT, CONNACK, wills and sessions (3.1, 3.2, 4.1 of both versions); docs/internals/conformance.md lists them.
+"""Conformance statements about CONNECT, CONNACK, wills and sessions (3.1, 3.2, 4.1 of both versions); tests/conformance.md lists them.
 
 The numbers in the names are MQTT 5.0's; where 3.1.1 says the same, the test runs for both.
 """

@@ -1,5 +1,5 @@
 """Conformance statements about PUBLISH and its acknowledgements, retained messages and order (3.3 - 3.7, 4.3 - 4.6, 4.9 of both
-versions); docs/internals/conformance.md lists them. The numbers in the names are MQTT 5.0's."""
+versions); tests/conformance.md lists them. The numbers in the names are MQTT 5.0's."""
 import time
 
 import pytest

@@ -1,5 +1,5 @@
 """Conformance statements about SUBSCRIBE, UNSUBSCRIBE, filters and shared subscriptions (3.8 - 3.11, 4.7, 4.8 of both versions);
-docs/internals/conformance.md lists them. The numbers in the names are MQTT 5.0's."""
+tests/conformance.md lists them. The numbers in the names are MQTT 5.0's."""
 import pytest
 
 from kit import wire

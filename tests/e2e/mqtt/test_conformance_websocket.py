@@ -1,4 +1,4 @@
-"""Conformance statements about WebSocket (6.0.0 of both versions); docs/internals/conformance.md lists them."""
+"""Conformance statements about WebSocket (6.0.0 of both versions); tests/conformance.md lists them."""
 import pytest
 
 from kit import wire

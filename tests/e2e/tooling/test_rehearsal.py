@@ -1,4 +1,4 @@
-"""A hundredth of the fleet's bad day (docs/internals/rehearsal.md), in both deployments."""
+"""A hundredth of the fleet's bad day (tests/fleet/README.md), in both deployments."""
 
 import json
 import subprocess
