@@ -1,6 +1,6 @@
 # The load test of ../load over TLS, with a user for each device. It trusts ca.crt of the Secret "dunlin-tls", and needs:
 #   kubectl -n dunlin create secret generic dunlin-load --from-literal=device-password='SECRET-%n' --from-literal=backend-password=SECRET2
-# The nodes must know the users device0, device1 ... and backend (docs/reference/operations.md).
+# The nodes must know the users device0, device1 ... and backend (docs/reference/load-generator.md).
 # The certificate must have the name "dunlin". If devices have one from a public CA (the chart's tls.issuerRef or
 # tls.devicesSecretName), put its host name in --target, and remove --ca.
 # For a file instead of the patterns, add devices.csv to that Secret (1 MiB at most), and pass --credentials=/etc/dunlin-load/devices.csv.
