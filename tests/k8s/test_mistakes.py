@@ -211,7 +211,7 @@ def back_up_and_lose(database, folder):
 def restore_as_the_manual_says(release, database, folder):
     page = (ROOT / "docs/reference/kubernetes.md").read_text()
     release.paste(page, r"```\n(kubectl -n dunlin scale deployment/dunlin --replicas=0[^`]*)")
-    load = re.search(r"dropdb [^`]*", (ROOT / "docs/operate/database-restore.md").read_text())[0]
+    load = re.search(r"dropdb [^`]*", (ROOT / "docs/operate/database.md").read_text())[0]
     superuser = {
         "PATH": f"{programs()}:{os.environ['PATH']}",
         "PGHOST": "127.0.0.1",

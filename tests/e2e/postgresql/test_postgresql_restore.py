@@ -1,4 +1,4 @@
-"""The procedures of docs/operate/database-restore.md, and the mistakes that a node catches.
+"""The procedures of docs/operate/database.md, and the mistakes that a node catches.
 
 POSTGRESQL_NEXT_BIN names the programs of a newer PostgreSQL to migrate and upgrade to.
 """
