@@ -1,5 +1,5 @@
 // The scenario `driven`: devices that another program instructs, and whose backends it plays.
-// docs/internals/rehearsal.md describes the instructions, the counts and the payloads.
+// tests/fleet/README.md describes the instructions, the counts and the payloads.
 //
 // Its stamps (message.hpp) have no time. In a report, `run` is --first-device and `time_ns` numbers
 // the connection. In a message for devices, `run` is the addressee and `publisher` the stream.

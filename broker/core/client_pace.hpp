@@ -7,6 +7,9 @@
 // is excused. If the client publishes to its own queue, that excuse would sustain itself. It then
 // holds only for a pause that ends after such a PUBACK.
 //
+// A slow client can escape this measure by reconnecting every 2 s, or by publishing to another
+// client's long queue. It then holds its publishers below the minimum rate.
+//
 //   pace.update({.now_ms = now, .acked = 20, .sent = 40, .message_bytes = 100, .waits = true});
 //   if (pace.is_slow()) ...
 #pragma once

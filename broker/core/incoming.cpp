@@ -36,6 +36,8 @@ void incoming::add_answer(uint16_t id, uint8_t qos, reason code) {
   if (!resent) ++unacknowledged_;
 }
 
+// If a PUBACK is lost, its message is routed again, but the retransmissions behind it may not be.
+// A subscriber can then see the duplicate last.
 // Acknowledgements leave in order, so a retransmission's cannot precede that of its original.
 bool incoming::check_repeated(bool dup, bool retain, uint64_t fingerprint) {
   constexpr size_t slots_max = size_t{1} << 18;  // beyond it, routing makes the client wait

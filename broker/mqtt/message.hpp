@@ -77,6 +77,7 @@ class message {
   uint64_t expires_ms() const { return expires_ms_; }
   bool expired(uint64_t now_ms) const { return now_ms >= expires_ms_; }
   // Rounded up. The longest interval does not wrap if the publisher's clock was ahead of this one.
+  // On a busy node, the result can be one second longer than the published interval.
   uint32_t remaining_expiry_s(uint64_t now_ms) const {
     if (expired(now_ms)) return 0;
     return static_cast<uint32_t>(

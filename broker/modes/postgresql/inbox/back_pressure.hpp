@@ -23,7 +23,8 @@ class back_pressure {
  public:
   explicit back_pressure(coordinator& c) : co_(c) {}
 
-  // After each append.
+  // After each append. Only then does a node learn that a queue lags, so that append can be dropped
+  // if the receiver has returned to a full queue.
   void committed(const std::vector<key>& lagging);
   bool holds(const key& id) const { return !queues_.empty() && is_held(id); }
   void flush(const queue_limits& limits);

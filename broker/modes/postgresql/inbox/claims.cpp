@@ -101,6 +101,8 @@ void claims::requeue(entry& e, std::shared_ptr<pending_connect> c) {
   ++waiting_connects_;
 }
 
+// After a pause, a CONNECT with packets behind it looks like a client that publishes and closes.
+// It then takes over the client's newer connection, and its will replaces a delayed one.
 bool claims::is_abandoned(const pending_connect& c) const {
   const auto& connection = c.what.connection;
   if (!connection || c.ends_session) return false;

@@ -4,6 +4,10 @@
 //
 // With a hash strategy or `sticky`, whoever asks moves the next messages to the connected members
 // that they belong to, on any node.
+//
+// A message that a group accepted before its first stored member subscribed is not in the inbox.
+// If a member's node fails, the QoS 2 messages that it has read ahead stay with that member.
+// After a reload to or from `sticky`, QoS 0 and 1 can select different members until they return.
 #pragma once
 
 #include <absl/container/flat_hash_map.h>
