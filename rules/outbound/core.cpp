@@ -78,10 +78,10 @@ uint64_t outbound_core::room(instant now) const {
 }
 
 void outbound_core::note_full_spool(bool is_shared_limit, instant now) {
-  const std::string why =
-      is_shared_limit ? "the spools have used their share of store.postgresql.bytes_max"
-                      : std::to_string(options_.rule.spool_bytes_max()) +
-                            " bytes (spool_bytes_max) wait for the backend";
+  const std::string why = is_shared_limit
+                              ? "the spools have used their share of store.postgresql.bytes_max"
+                              : std::to_string(options_.rule.spool_bytes_max()) +
+                                    " bytes (spool_bytes_max) wait for the backend";
   note_error("the spool is full: " + why, now);
 }
 

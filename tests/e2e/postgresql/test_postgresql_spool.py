@@ -187,6 +187,22 @@ def spooled(database):
     return int(database.sql("SELECT coalesce(sum(bytes), 0) FROM dunlin.spool_source"))
 
 
+def test_a_spool_leaves_the_last_eighth_beside_a_long_queue(database, make_node, backend):
+    bytes_max = 8 << 20
+    backend.status_for = lambda items: 503
+    node = make_node(database.config(bytes_max=bytes_max) | backend.config | {"rules": [OUTBOUND]})
+    offline(node, "abandoned")
+    offline(node, "lamp")
+    device, large = Wire.open(node.port, "d", 5), "x" * (bytes_max // 64)
+    for _ in range(24):
+        assert device.publish_acked("abandoned", large) == 0
+    for _ in range(28):
+        assert device.publish_acked("a/x", large) == 0
+    wait_until(lambda: device.publish_acked("a/x", large) == 0x97, what="refusals", every=0.5)
+    assert device.publish_acked("lamp", "on") == 0
+    assert resume(node, "lamp").take().payload == b"on"
+
+
 def test_full_spools_leave_room_for_offline_queues_and_for_a_rule_that_keeps_up(
     database, make_cluster, backend
 ):
