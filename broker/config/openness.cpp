@@ -70,6 +70,14 @@ bool admits_anonymous_clients(const proto::Config& c) {
   });
 }
 
+bool admits_strangers(const proto::Config& c) {
+  if (c.access().has_anonymous()) return c.access().anonymous();
+  return std::ranges::any_of(c.listeners(), [&c](const proto::Listener& l) {
+    return l.transport() != proto::Listener::UNIX && !asks_for_certificate(l) &&
+           anonymous_clients_of(c, l) == anonymous_clients::all;
+  });
+}
+
 bool is_open(const proto::Config& c) {
   const auto admits_anybody = [&c](const proto::Listener& l) {
     return l.transport() != proto::Listener::UNIX &&

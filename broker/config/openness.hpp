@@ -15,6 +15,7 @@ enum class anonymous_clients : uint8_t { none, with_certificate, all };
 
 anonymous_clients anonymous_clients_of(const proto::Config& c, const proto::Listener& l);
 bool admits_anonymous_clients(const proto::Config& c);  // on any listener
+bool admits_strangers(const proto::Config& c);          // the same without a certificate
 
 // Whether a client of this listener could connect at all, with a login or without.
 bool admits_somebody(const proto::Config& c, const proto::Listener& l);

@@ -168,8 +168,8 @@ settings to_settings(const config& c) {
   s.trace = c.trace();
   s.selects = c.history().topics_size() > 0 || c.opentelemetry().sample_ratio() > 0;
   // For the clients and wills of a listener that was removed, or that only another node has.
-  s.anonymous = c.access().has_anonymous() ? c.access().anonymous()
-                                           : configuration::admits_anonymous_clients(c);
+  s.anonymous = configuration::admits_strangers(c);
+  s.admits_certificates = configuration::admits_anonymous_clients(c);
   for (const auto& l : c.listeners()) {
     using configuration::anonymous_clients;
     const anonymous_clients admitted = configuration::anonymous_clients_of(c, l);

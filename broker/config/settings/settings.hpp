@@ -33,6 +33,7 @@ struct settings {
   bool accepts_jwts = false;
   proto::Trace trace = {};
   bool anonymous = true;                                  // clients without credentials are let in
+  bool admits_certificates = false;                       // likewise, if they have a certificate
   std::map<std::string, bool> anonymous_at = {};          // the same for one listener
   std::set<std::string> anonymous_with_certificate = {};  // listeners where that lets them in
   std::set<std::string> without_certificate_users = {};   // listeners without tls.user_name_from
@@ -49,7 +50,8 @@ struct settings {
   bool lets_anonymous_in(const std::string& listener, bool has_certificate = false) const {
     if (has_certificate && anonymous_with_certificate.contains(listener)) return true;
     const auto it = anonymous_at.find(listener);
-    return it == anonymous_at.end() ? anonymous : it->second;
+    return it == anonymous_at.end() ? anonymous || (has_certificate && admits_certificates)
+                                    : it->second;
   }
   // Without a cap, only the store bounds a stored queue (core/queue_room.hpp).
   bool has_queue_cap() const {

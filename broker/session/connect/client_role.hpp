@@ -23,7 +23,7 @@ struct identity {
   bool in_catalog = false;
   catalog::evidence found = {};
   bool by_product_ca = false;      // admit() has confined it, because of the CA of its certificate
-  bool needs_certificate = false;  // it has no login, and its optional certificate admits it
+  bool needs_certificate = false;  // it has no login, but a verified certificate
 };
 
 // Sets the role, the user name and, where the node makes it, the client ID. Returns why the client

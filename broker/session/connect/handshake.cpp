@@ -371,8 +371,7 @@ class handshake final : public net::consumer {
   }
 
   void accept(const mqtt::connect& c, identity who) {
-    who.needs_certificate = !who.is_checked && conn_->tls().has_verified_certificate() &&
-                            node_.in_force().anonymous_with_certificate.contains(listener_->name);
+    who.needs_certificate = !who.is_checked && conn_->tls().has_verified_certificate();
     auto r = to_request(c, node_.limits(), conn_->reactor().now_ms());
     r->listener = listener_;
     r->changes_seen = changes_seen_;

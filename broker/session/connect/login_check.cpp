@@ -87,7 +87,7 @@ class login_checker {
       case LoginRecord::ANONYMOUS:
         return configured_role();
       case LoginRecord::EXTERNAL:
-        return external_user();
+        return r_.role().empty() ? configured_role() : external_user();
       case LoginRecord::PRODUCT_KEY:
       case LoginRecord::PRODUCT_CERTIFICATE:
         return {.role = s_.product ? s_.product->role() : nullptr};
@@ -105,6 +105,7 @@ class login_checker {
   // The user may have moved between the file and the catalog.
   catalog::verdict named_author() const {
     if (is_configured()) return configured_role();
+    if (is_unchanged()) return {};  // the message was checked when it came
     const bool is_device = r_.login() == LoginRecord::DEVICE_CREDENTIAL;
     if (is_device && !s_.product) return {};
     const catalog::store* items = catalog::sources_of_this_node().items;
@@ -289,8 +290,7 @@ LoginRecord record_login(const node_context& n, const identity& who,
 }
 
 bool needs_record(const identity& who, bool has_certificate) {
-  return has_certificate || who.needs_certificate || who.role || who.with || who.in_catalog ||
-         who.found.by_certificate;
+  return has_certificate || who.role || who.with || who.in_catalog || who.found.by_certificate;
 }
 
 LoginRecord plain_record(std::string_view user, std::string_view listener) {
@@ -305,8 +305,10 @@ LoginRecord plain_record(std::string_view user, std::string_view listener) {
 catalog::LoginRecord record_of_connection(const client& c) {
   const login* l = c.login();
   catalog::LoginRecord record;
-  if (!l || l->record().empty() || !parse_record(l->record(), record))
-    record = plain_record(c.checked_user().user_name, c.listener() ? c.listener()->name() : "");
+  if (l && !l->record().empty() && parse_record(l->record(), record)) return record;
+  record = plain_record(c.checked_user().user_name, c.listener() ? c.listener()->name() : "");
+  record.set_needs_certificate(record.user().empty() &&
+                               c.owner().connection()->tls().has_verified_certificate());
   return record;
 }
 

@@ -1,5 +1,6 @@
 """A node is closed unless its configuration opens it: MQTT, the API and the cluster port."""
 
+import copy
 import json
 import socket
 
@@ -9,7 +10,7 @@ from kit import wire
 from kit.api import Api
 from kit.certificates import Authority
 from kit.deployment import both_clusters
-from kit.node import wait_until
+from kit.node import free_ports, wait_until
 from kit.operator import dunlin, rewrite
 from kit.releases import RELEASED, needs_released
 from kit.wire import Wire
@@ -32,6 +33,15 @@ def reason(node, **login):
     code = client.expect("connack").reason
     client.close()
     return code
+
+
+def connect(node, ca, pair):
+    plain = socket.create_connection(("127.0.0.1", node.tls_port))
+    secure = ca.client_context(pair).wrap_socket(plain, server_hostname="localhost")
+    client = Wire(node.tls_port, sock=secure)
+    node.clients.append(client)
+    client.send(wire.connect("lamp" if pair else "stranger"))
+    return client, client.expect("connack").reason
 
 
 def status(node, key=None):
@@ -77,16 +87,8 @@ def test_an_optional_certificate_admits_only_the_client_that_has_it(deploy, tmp_
     node = by_default(deploy.single(start=False), **USERS)
     node.add_tls(ca.server(), ca=str(ca.certificate), client_certificate="optional").start()
 
-    def connect(pair):
-        plain = socket.create_connection(("127.0.0.1", node.tls_port))
-        secure = ca.client_context(pair).wrap_socket(plain, server_hostname="localhost")
-        client = Wire(node.tls_port, sock=secure)
-        node.clients.append(client)
-        client.send(wire.connect("lamp" if pair else "stranger"))
-        return client, client.expect("connack").reason
-
-    lamp, code = connect(ca.issue("lamp", "lamp"))
-    assert code == 0 and connect(None)[1] == 5 and reason(node) == 5
+    lamp, code = connect(node, ca, ca.issue("lamp", "lamp"))
+    assert code == 0 and connect(node, ca, None)[1] == 5 and reason(node) == 5
 
     rewrite(node, access={"users": [{"name": "bob", "password": "other"}]})
     assert dunlin(node, "reload")[0] == 0
@@ -94,6 +96,26 @@ def test_an_optional_certificate_admits_only_the_client_that_has_it(deploy, tmp_
     rewrite(node, access=USERS | {"anonymous": False})
     assert dunlin(node, "reload")[0] == 0
     lamp.expect_closed()
+
+
+def test_a_reload_ends_only_the_clients_that_no_listener_would_admit(deploy, tmp_path):
+    ca = Authority(tmp_path)
+    node = by_default(deploy.single(start=False), **USERS)
+    node.add_tls(ca.server(), ca=str(ca.certificate), client_certificate="required")
+    port = free_ports(1)[0]
+    others = copy.deepcopy(node.config["listeners"])
+    node.config["listeners"].append(
+        {"name": "open", "address": f"127.0.0.1:{port}", "anonymous": True}
+    )
+    node.start()
+    stranger = Wire.open(port, "stranger")
+    lamp = connect(node, ca, ca.issue("lamp", "lamp"))[0]
+
+    others[-1]["tls"]["client_certificate"] = "optional"
+    rewrite(node, listeners=others)
+    assert dunlin(node, "reload")[0] == 0
+    stranger.expect_closed()
+    lamp.publish_acked("still/here", "x")
 
 
 def test_a_node_that_nobody_could_use_does_not_start(make_node):
