@@ -17,6 +17,7 @@
 #include "broker/api/catalog_search.hpp"
 #include "broker/api/handle_grants.hpp"
 #include "broker/api/http/proto_json.hpp"
+#include "broker/api/later_users.hpp"
 #include "proto/api.pb.h"
 
 namespace dunlin::api {
@@ -173,6 +174,10 @@ std::optional<response> check_identity_name(const catalog_calls& c, const catalo
                         "give the custom identity another name");
 }
 
+bool is_configured(const catalog_calls& c, const std::string& name) {
+  return c.is_configured_user && c.is_configured_user(name);
+}
+
 std::optional<response> check_role_exists(const catalog_calls& c, const User& u) {
   const auto roles = c.roles();
   if (!roles || u.role().empty() || roles->find(u.role())) return {};
@@ -216,13 +221,32 @@ void add_item(const catalog_ptr& c, const request& r, const respond& done) {
   message what;
   if (const auto wrong = from_json(r.body, what))
     return done(error_response(400, *wrong, kind<T>::form));
-  if constexpr (std::is_same_v<T, User>)
-    if (const auto refusal = check_role_exists(*c, what)) return done(*refusal);
-  const bool keeps_grants = std::is_same_v<T, User> && r.is_true("keepGrants");
   const std::string key = kind<T>::prefix + kind<T>::id(what);
-  change_item(c, key, done, [c, what, keeps_grants](const catalog::store& items) {
-    return replace_item<T>(*c, items, what, keeps_grants);
+  change_item(c, key, done, [c, what](const catalog::store& items) {
+    return replace_item<T>(*c, items, what, false);
   });
+}
+
+void add_user(const std::shared_ptr<const provider>& p, const catalog_ptr& c, const request& r,
+              const respond& done) {
+  if (!kind<User>::is_usable(*c)) return done(no_catalog());
+  User u;
+  if (const auto wrong = from_json(r.body, u))
+    return done(error_response(400, *wrong, kind<User>::form));
+  if (const auto refusal = check_role_exists(*c, u)) return done(*refusal);
+  const auto edit = [c, u, keeps_grants = r.is_true("keepGrants")](later_users& later,
+                                                                   const catalog::store& items) {
+    catalog_change change = replace_item<User>(*c, items, u, keeps_grants);
+    if (change.items.empty()) return change;
+    if (const auto s = later.admit(*c, items, u, change.items); !s.ok())
+      return catalog_change(disk_fault(s));
+    return later.needs_purges() ? catalog_change(count_response(0)) : change;
+  };
+  later_users::change(
+      p, done,
+      [c, key = kind<User>::prefix + u.name(), edit](const auto& later, const respond& then) {
+        change_item(c, key, then, [later, edit](const auto& items) { return edit(*later, items); });
+      });
 }
 
 // Replaces a user with an edited copy. The response has the secret only if `shows_secret`.
@@ -293,8 +317,11 @@ void remove_user(const catalog_ptr& c, const request& r, const respond& done) {
     const auto found = items.find(key);
     if (!found.ok()) return disk_fault(found.status());
     std::vector<Item> changes;
-    if (*found)
-      if (const auto s = add_removal(*c, items, **found, changes); !s.ok()) return disk_fault(s);
+    if (*found) {
+      if (const auto s = add_removal(items, **found, changes); !s.ok()) return disk_fault(s);
+      if ((*found)->user().sign_mode().empty() && !is_configured(*c, name))
+        note_former_user((*found)->user(), changes);
+    }
     if (*found ? (*found)->user().sign_mode().empty() : removes_external)
       if (const auto s = catalog::remove_external_permissions(items, name, changes); !s.ok())
         return disk_fault(s);
@@ -394,11 +421,11 @@ response disk_fault(const absl::Status& s) {
   return error_response(503, std::string(s.message()), "see the node's log for details");
 }
 
-absl::Status add_removal(const catalog_calls& c, const catalog::store& items, const Item& user,
+absl::Status add_removal(const catalog::store& items, const Item& user,
                          std::vector<Item>& changes) {
   changes.emplace_back().set_key(user.key());
   const User& u = user.user();
-  if (!c.has_certificate_users() || !u.sign_mode().empty()) return absl::OkStatus();
+  if (!u.sign_mode().empty()) return absl::OkStatus();
   return catalog::set_restricted_name(items, u.name(), catalog::is_restricted(u), changes);
 }
 
@@ -424,8 +451,7 @@ void change_item(const catalog_ptr& c, std::string key, const respond& done, cat
   c->change(std::move(key), std::move(edit), done);
 }
 
-void add_catalog(router& r, const std::shared_ptr<const cluster_provider>& p,
-                 const catalog_ptr& c) {
+void add_catalog(router& r, const std::shared_ptr<const provider>& p, const catalog_ptr& c) {
   const std::vector search{param::text("prefix").about("The beginning of the name or ID."),
                            param::text("contains").about("A part of the name or ID."),
                            param::page_size(), param::cursor()};
@@ -434,8 +460,8 @@ void add_catalog(router& r, const std::shared_ptr<const cluster_provider>& p,
           "Users in the catalog, without those of access.users. With prefix, contains or max they "
           "are sorted by name, and a short page need not be the last.")
       .query(search);
-  r.add("POST", "/api/v1/users", right::administer, with(c, add_item<User>))
-      .describe<User>("Adds or replaces a user.", {201})
+  r.add("POST", "/api/v1/users", right::administer, std::bind_front(add_user, p, c))
+      .describe<User>("Adds or replaces a user, and purges a former one of its name.", {201})
       .body<User>("name")
       .query({param::boolean("keepGrants").about("Keeps the grants of a replaced user.")});
   r.add("GET", "/api/v1/users/{name}", right::administer, with(c, show_item<User>))

@@ -37,8 +37,6 @@ struct catalog_calls {
   std::function<bool(std::string_view name)> is_configured_user = {};  // in access.users
   std::function<bool(bool is_unchanged)> hashes_password = {};         // access.hash_passwords
   std::function<bool()> has_external_grants = [] { return false; };    // access.external_grants
-  // Whether a listener takes user names from certificates.
-  std::function<bool()> has_certificate_users = [] { return false; };
   // Reads the catalog: call it on a worker.
   std::function<absl::StatusOr<AccessDecision>(const AccessQuestion&)> decide_access = {};
   // Runs it on a thread that may wait for the disk.
@@ -59,7 +57,7 @@ struct catalog_calls {
 using catalog_ptr = std::shared_ptr<const catalog_calls>;
 
 // Each in its handle_*.cpp.
-void add_catalog(router& r, const std::shared_ptr<const cluster_provider>& p, const catalog_ptr& c);
+void add_catalog(router& r, const std::shared_ptr<const provider>& p, const catalog_ptr& c);
 void add_certificates(router& r, const catalog_ptr& c);
 void add_user_batches(router& r, const std::shared_ptr<const provider>& p, const catalog_ptr& c);
 void add_access(router& r, const catalog_ptr& c);
@@ -79,8 +77,12 @@ void change_catalog(const catalog_ptr& c, const respond& done, catalog_editor ed
 // The same for a change of the one item `key`, which can commit together with those of other items.
 void change_item(const catalog_ptr& c, std::string key, const respond& done, catalog_editor edit);
 // Adds to `changes` what removes this user of the catalog.
-absl::Status add_removal(const catalog_calls& c, const catalog::store& items,
-                         const catalog::Item& user, std::vector<catalog::Item>& changes);
+absl::Status add_removal(const catalog::store& items, const catalog::Item& user,
+                         std::vector<catalog::Item>& changes);
+// Ends the user's sessions on all nodes, and cancels its open commands. Responds with 200 if it
+// has.
+void purge_sessions_and_commands(const std::shared_ptr<const provider>& p, const std::string& user,
+                                 const respond& done);
 // 503 with Retry-After.
 response try_again(std::string_view why);
 response disk_fault(const absl::Status& s);

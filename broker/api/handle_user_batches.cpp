@@ -8,6 +8,7 @@
 #include "broker/access/password_hash.hpp"
 #include "broker/api/handle_catalog.hpp"
 #include "broker/api/http/proto_json.hpp"
+#include "broker/api/later_users.hpp"
 
 namespace dunlin::api {
 namespace {
@@ -46,7 +47,8 @@ void keep_permissions(const catalog::UserBatch& batch, const catalog::User& old,
 
 // An unchanged user is not written, so repeating an import disconnects nobody.
 catalog_change import_batch(const catalog_calls& c, const catalog::UserBatch& batch,
-                            const catalog::store& items, bool has_default_role) {
+                            const catalog::store& items, bool has_default_role,
+                            later_users* later = nullptr) {
   const auto now_ms = static_cast<double>(wall_clock_ms());
   catalog::ImportResult result;
   std::vector<catalog::Item> changed;
@@ -61,6 +63,8 @@ catalog_change import_batch(const catalog_calls& c, const catalog::UserBatch& ba
       return error_response(
           400, "user \"" + clean(u.name()) + "\" is new, and there is no role \"default\"",
           "give it a role or topics");
+    if (is_new && later)
+      if (const auto s = later->admit(c, items, u, changed); !s.ok()) return disk_fault(s);
     keep_permissions(batch, old, u);
     if (!u.secret().empty() && c.hashes_password && c.hashes_password(old.secret() == u.secret())) {
       const bool same =
@@ -82,6 +86,7 @@ catalog_change import_batch(const catalog_calls& c, const catalog::UserBatch& ba
     item.set_key("user/" + u.name());
     item.mutable_user()->Swap(&u);
   }
+  if (later && later->needs_purges()) changed.clear();
   return {json_response(result), std::move(changed)};
 }
 
@@ -123,8 +128,11 @@ void import_users(const std::shared_ptr<const provider>& p, const catalog_ptr& c
     };
     const bool has_default = roles->find(access::default_role) != nullptr;
     if (batch.dry_run()) return audit(import_batch(*c, batch, items, has_default).answer);
-    change_catalog(c, audit, [c, batch = std::move(batch), has_default](const catalog::store& now) {
-      return import_batch(*c, batch, now, has_default);
+    const auto all = std::make_shared<const catalog::UserBatch>(std::move(batch));
+    later_users::change(p, audit, [c, all, has_default](const auto& later, const respond& then) {
+      change_catalog(c, then, [c, all, has_default, later](const catalog::store& now) {
+        return import_batch(*c, *all, now, has_default, later.get());
+      });
     });
   });
 }

@@ -6,6 +6,7 @@
 
 #include "broker/access/catalog/external_grants.hpp"
 #include "broker/api/gather.hpp"
+#include "broker/api/later_users.hpp"
 #include "broker/api/offline_clients.hpp"
 #include "broker/api/routes.hpp"
 #include "broker/commands/search.hpp"
@@ -18,22 +19,26 @@ namespace {
 // has responded with an error. The functions that wait keep the object alive.
 class user_purge : public std::enable_shared_from_this<user_purge> {
  public:
-  user_purge(std::shared_ptr<const provider> p, const request& r, respond done)
+  user_purge(std::shared_ptr<const provider> p, std::string user, respond done)
       : node_(std::move(p)),
-        user_(r.parameters.at("name")),
-        path_(r.path),
+        user_(std::move(user)),
+        path_("/api/v1/users/" + percent_encode(user_) + "/purge"),
         done_(std::move(done)) {}
 
   void remove_from_catalog(const catalog_ptr& c) {
     if (!c->items()) return begin_pass();
     const std::string key = "user/" + user_;
-    const auto edit = [me = shared_from_this(), c, key](const catalog::store& items) {
+    const auto edit = [me = shared_from_this(), key](const catalog::store& items) {
       const auto found = items.find(key);
       if (!found.ok()) return catalog_change(disk_fault(found.status()));
       catalog_change change;
       me->is_removed_ = found->has_value();
       absl::Status s = catalog::remove_external_permissions(items, me->user_, change.items);
-      if (*found) s.Update(add_removal(*c, items, **found, change.items));
+      if (*found) s.Update(add_removal(items, **found, change.items));
+      const std::string former_key = std::string(former_kind) + me->user_;
+      const auto former = items.find(former_key);
+      s.Update(former.status());
+      if (former.ok() && *former) change.items.emplace_back().set_key(former_key);
       return s.ok() ? change : catalog_change(disk_fault(s));
     };
     change_item(
@@ -42,6 +47,12 @@ class user_purge : public std::enable_shared_from_this<user_purge> {
           r.status == 200 ? me->begin_pass() : me->finish(r);
         },
         edit);
+  }
+
+  // Without a response after each page of commands.
+  void run_to_end() {
+    runs_to_end_ = true;
+    begin_pass();
   }
 
   // One pass on this node, for the node that has the request. A `next` says that it found sessions.
@@ -63,7 +74,8 @@ class user_purge : public std::enable_shared_from_this<user_purge> {
           if (absl::IsInvalidArgument(page.status())) return me->finish(invalid_cursor());
           if (!page.ok()) return me->fail(std::string(page.status().message()));
           const step then = join(page->records.size(), [me, next = page->next] {
-            me->report(absl::WebSafeBase64Escape(next));
+            me->runs_to_end_ && !next.empty() ? me->cancel_commands(next)
+                                              : me->report(absl::WebSafeBase64Escape(next));
           });
           for (const command::Record& r : page->records) me->cancel(r, then);
         });
@@ -249,13 +261,13 @@ class user_purge : public std::enable_shared_from_this<user_purge> {
   std::atomic<uint32_t> sessions_{0}, commands_{0};
   int passes_ = 0;
   bool has_found_ = false;  // sessions, in the present pass
-  bool is_removed_ = false;
+  bool is_removed_ = false, runs_to_end_ = false;
 };
 
 // The name is not empty, which would match every session: the router sees to that.
 void purge_user(const std::shared_ptr<const provider>& p, const catalog_ptr& c, const request& r,
                 const respond& done) {
-  const auto purge = std::make_shared<user_purge>(p, r, done);
+  const auto purge = std::make_shared<user_purge>(p, r.parameters.at("name"), done);
   if (r.from_node) return purge->serve_other_node();
   const std::string& name = r.parameters.at("name");
   if (const auto keys = c->product();
@@ -270,6 +282,11 @@ void purge_user(const std::shared_ptr<const provider>& p, const catalog_ptr& c, 
 }
 
 }  // namespace
+
+void purge_sessions_and_commands(const std::shared_ptr<const provider>& p, const std::string& user,
+                                 const respond& done) {
+  std::make_shared<user_purge>(p, user, done)->run_to_end();
+}
 
 void add_user_purge(router& r, const std::shared_ptr<const provider>& p, const catalog_ptr& c) {
   r.add("POST", "/api/v1/users/{name}/purge", right::administer,

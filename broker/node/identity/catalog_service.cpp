@@ -194,7 +194,6 @@ std::shared_ptr<api::catalog_calls> catalog_service::calls() {
   c->hashes_password = [this](bool is_unchanged) {
     return is_unchanged ? converts_passwords_.load() : hash_passwords_.load();
   };
-  c->has_certificate_users = [this] { return has_certificate_users_.load(); };
   c->has_external_grants = [this] { return node_.shared_settings()->external_grants; };
   c->decide_access = [this](const api::AccessQuestion& q) {
     return decide_access(q, *node_.shared_settings(), opened_.load());

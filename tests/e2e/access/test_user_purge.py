@@ -167,3 +167,31 @@ def test_a_purge_keeps_the_denials_of_a_token(deploy, tmp_path):
     again = phone(near, "tablet", "ann", token(seconds=3600))
     assert not again.connack.session_present
     assert again.publish_acked("rooms/8") == 0x87
+
+
+@pytest.mark.parametrize("added_by", ["request", "import"])
+def test_only_the_same_password_finds_the_sessions_of_a_removed_user(deploy, added_by):
+    near, far = nodes = start(deploy)
+    passwords = {"ann": "pw", "bob": "of another person"}
+    for name in passwords:
+        add_user(nodes, name)
+        phone(far, f"{name}-tablet", name).go_offline()
+        Commands(near.api, f"{name}-tablet").put("1")
+        assert call(near, "POST", "/messages", {"topic": f"in/{name}", "payload": "x"})["received"]
+        call(near, "DELETE", f"/users/{name}")
+
+    users = [{"name": name, "secret": password} for name, password in passwords.items()]
+    if added_by == "import":
+        assert call(far, "POST", "/import/users", {"users": users})["added"] == 2
+    else:
+        for user in users:
+            call(far, "POST", "/users", user)
+
+    assert not has_session(far, "bob-tablet")
+    assert Commands(far.api, "bob-tablet").get("1")["state"] == "cancelled"
+    assert Commands(far.api, "ann-tablet").get("1")["state"] == "queued"
+    assert call(far, "GET", "/clients/ann-tablet")["queuedMessages"] == 1
+
+    phone(far, "bob-tablet", "bob", passwords["bob"]).go_offline()
+    add_user(nodes, "bob", "a new password")
+    assert has_session(far, "bob-tablet")

@@ -1,0 +1,47 @@
+// Keeps the sessions and open commands of a removed user from a later user of its name.
+//
+// A removal leaves the item "former/NAME" with a hash of the password. Before the name gets another
+// password, they are purged. A user that returns with the same one finds them again.
+//
+//   later_users::change(p, done, [](const auto& later, const respond& r) { change_catalog(...); });
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "broker/api/handle_catalog.hpp"
+
+namespace dunlin::api {
+
+inline constexpr std::string_view former_kind = "former/";
+
+// Adds to `changes` what records the removal of this user.
+void note_former_user(const catalog::User& u, std::vector<catalog::Item>& changes);
+
+class later_users : public std::enable_shared_from_this<later_users> {
+ public:
+  using attempt = std::function<void(const std::shared_ptr<later_users>&, const respond&)>;
+
+  // Runs `a`, and again after the purges that its editor has asked for.
+  static void change(std::shared_ptr<const provider> p, respond done, attempt a);
+
+  // For a user that is being written. Adds to `changes` what forgets the former user.
+  absl::Status admit(const catalog_calls& c, const catalog::store& items, const catalog::User& u,
+                     std::vector<catalog::Item>& changes);
+  // The editor must then change nothing, and respond with 200.
+  bool needs_purges() const { return !unpurged_.empty(); }
+
+ private:
+  void run();
+  void purge_next();
+
+  std::shared_ptr<const provider> node_;
+  respond done_;
+  attempt attempt_;
+  std::set<std::string> unpurged_, purged_;
+};
+
+}  // namespace dunlin::api
