@@ -84,9 +84,9 @@ def test_an_excluded_subscriber_does_not_set_the_pace(deploy, who, clean):
         wait_until(lambda: any(n.api.metrics()[dropped] for n in (near, far)), every=0.3)
 
 
-def start_with_receiver(deploy, topics, messages_max):
+def start_with_receiver(deploy, topics, messages_max, **group):
     """Returns the node, and the name of the gate: that of a session, or of a declared group."""
-    groups = [{"group": "pool", "filters": ["up/#"]}] if topics.startswith("$share/") else []
+    groups = [{"group": "pool", "filters": ["up/#"], **group}] if topics.startswith("$share/") else []
     limits = {"queue_messages_max": messages_max, "inflight_max": messages_max // 20}
     node = deploy.single({"limits": limits, "topics": {"shared_groups": groups}})
     return node, topics if groups else "backend"
@@ -124,7 +124,7 @@ def test_gateways_that_return_before_their_backend_lose_nothing(deploy, topics, 
 @pytest.mark.parametrize("is_connected", [True, False])
 @pytest.mark.parametrize("topics", ["up/#", "$share/pool/up/#"])
 def test_a_stuck_subscriber_slows_nobody_after_a_restart(deploy, topics, is_connected):
-    node, _ = start_with_receiver(deploy, topics, 400)
+    node, _ = start_with_receiver(deploy, topics, 400, when_blocked="drop")
     device = Wire.open(node.port, "device", clean=False)
     device.subscribe(topics, 1)
     if not is_connected:
