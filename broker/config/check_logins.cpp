@@ -53,10 +53,10 @@ void check_jwt(const checker& k, const proto::Jwt& j) {
     return k.fault("access.jwt.keys_file", std::string(keys.status().message()),
                    "use your identity provider's JSON Web Key Set: {\"keys\": [...]}");
   for (const auto& why : (*keys)->ignored_keys()) k.warn("access.jwt.keys_file", why);
-  if (!is_bound)
-    k.warn("access.jwt",
-           "without issuer and audience, a token for any other application that is signed with "
-           "these keys is accepted: set both");
+  if (!j.has_issuer() || !j.has_audience())
+    k.fault("access.jwt.keys_file", "requires issuer and audience",
+            "set both, or write issuer: \"\" and audience: \"\" if these keys sign tokens for no "
+            "other application");
 }
 
 void check_superuser_role(const checker& k, const proto::LoginService& s) {

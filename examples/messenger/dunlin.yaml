@@ -8,7 +8,7 @@ http:
     - {name: messenger, role: admin, secret: messenger-demo-key-for-the-example}
 access:
   anonymous: false
-  jwt: {keys_file: keys.json, audience: messenger}
+  jwt: {keys_file: keys.json, issuer: messenger, audience: messenger}
   roles:
     - name: default
       topics:

@@ -25,7 +25,8 @@ def sign(text: str) -> str:
 
 def issue_token(user: str) -> str:
     header = {"alg": "HS256", "typ": "JWT"}
-    claims = {"sub": user, "aud": "messenger", "exp": int(time.time()) + TOKEN_LIFETIME_S}
+    expiry = int(time.time()) + TOKEN_LIFETIME_S
+    claims = {"sub": user, "iss": "messenger", "aud": "messenger", "exp": expiry}
     return sign(".".join(base64url(json.dumps(part).encode()) for part in (header, claims)))
 
 

@@ -20,7 +20,8 @@ pytestmark = pytest.mark.dunlin
 def start(deploy, tmp_path, **jwt):
     keys = tmp_path / "keys.json"
     keys.write_text(json.dumps({"keys": [{"kty": "oct", "k": base64url(SECRET)}]}))
-    access = CONFIG["access"] | {"jwt": {"keys_file": str(keys), **jwt}}
+    jwt = {"keys_file": str(keys), "issuer": "", "audience": ""} | jwt
+    access = CONFIG["access"] | {"jwt": jwt}
     return deploy.single(CONFIG | {"access": access, "limits": {"will_grace_s": 2 * int(SLOW)}})
 
 

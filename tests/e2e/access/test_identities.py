@@ -180,8 +180,8 @@ def test_keys_url_is_refreshed_without_a_login(make_node):
     server.shutdown()
 
 
-def test_a_missing_issuer_or_audience_is_an_error_or_a_warning(make_node, dunlin_bin, tmp_path):
-    file, warning = tmp_path / "keys.json", "without issuer and audience"
+def test_a_missing_issuer_or_audience_is_an_error(dunlin_bin, tmp_path):
+    file = tmp_path / "keys.json"
     file.write_text(Signer("key").keys)
     url = f"http://127.0.0.1:{free_ports(1)[0]}/keys"
 
@@ -193,11 +193,12 @@ def test_a_missing_issuer_or_audience_is_an_error_or_a_warning(make_node, dunlin
         code, said = checked(keys_url=url, **given)
         assert code == 2 and re.search("access.jwt.keys_url.*requires issuer and audience", said)
         code, said = checked(keys_file=str(file), **given)
-        assert code == 0 and warning in said
+        assert code == 2 and re.search("access.jwt.keys_file.*requires issuer and audience", said)
     for keys in ({"keys_url": url}, {"keys_file": str(file)}):
         code, said = checked(**keys, issuer="id", audience="mqtt")
         assert code == 0 and "issuer" not in said
-    make_node({"access": {**BASE["access"], "jwt": {"keys_file": str(file)}}}).await_log(warning)
+    assert checked(keys_file=str(file), issuer="", audience="")[0] == 0
+    assert checked(keys_url=url, issuer="", audience="")[0] == 2
 
 
 def test_a_changed_keys_file_is_read_again(make_node, tmp_path):

@@ -20,16 +20,15 @@ def test_the_keys_of_web_tokens_are_found_beside_the_configuration(make_node):
     keys = {"keys": [{"kty": "oct", "k": base64url(SECRET)}]}
     (node.folder / "keys.json").write_text(json.dumps(keys))
     file = node.folder / "tokens.yaml"
-    file.write_text("access: {jwt: {keys_file: keys.json}}\n")
+    file.write_text("access: {jwt: {keys_file: keys.json, issuer: id, audience: mqtt}}\n")
     subprocess.run([node.binary, "check", "--config", file], cwd=node.folder.parent, check=True)
 
 
 def test_web_tokens(make_node, tmp_path):
     keys = tmp_path / "keys.json"
     keys.write_text(json.dumps({"keys": [{"kty": "oct", "k": base64url(SECRET)}]}))
-    node = make_node(
-        {"access": {"anonymous": False, "roles": ROLES, "jwt": {"keys_file": str(keys)}}}
-    )
+    jwt = {"keys_file": str(keys), "issuer": "", "audience": ""}
+    node = make_node({"access": {"anonymous": False, "roles": ROLES, "jwt": jwt}})
     c, code = log_in(node, "ann", token())
     assert (code, c.subscribe("home/ann/#", 1), c.subscribe("home/#", 1)) == (0, 1, 0x87)
     c, code = log_in(node, "ann", token(role="backend"))
@@ -181,7 +180,8 @@ def test_a_token_cannot_name_a_user_of_the_configuration(make_node, tmp_path):
     keys = tmp_path / "keys.json"
     keys.write_text(json.dumps({"keys": [{"kty": "oct", "k": base64url(SECRET)}]}))
     users = [{"name": "ann", "password": "pw"}]
-    node = make_node({"access": {"roles": ROLES, "users": users, "jwt": {"keys_file": str(keys)}}})
+    jwt = {"keys_file": str(keys), "issuer": "", "audience": ""}
+    node = make_node({"access": {"roles": ROLES, "users": users, "jwt": jwt}})
     assert [log_in(node, name, token())[1] for name in ("ann", "", None)] == [0x86] * 3
     assert [log_in(node, name, token(sub="bob"))[1] for name in ("bob", "", None)] == [0] * 3
 

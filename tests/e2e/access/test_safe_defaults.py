@@ -57,7 +57,7 @@ def start(deploy, config=None, **access):
 def jwt_section(tmp_path):
     keys = tmp_path / "keys.json"
     keys.write_text(json.dumps({"keys": [{"kty": "oct", "k": base64url(SECRET)}]}))
-    return {"keys_file": str(keys)}
+    return {"keys_file": str(keys), "issuer": "", "audience": ""}
 
 
 def add_user(nodes, name, **more):

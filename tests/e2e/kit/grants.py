@@ -55,7 +55,7 @@ def start(deploy, service, tmp_path):
         access = {
             "roles": ROLES,
             "users": [{"name": "configured", "password": "pw"}],
-            "jwt": {"keys_file": str(keys)},
+            "jwt": {"keys_file": str(keys), "issuer": "", "audience": ""},
             "http": {"url": f"http://127.0.0.1:{service.server_port}/", "timeout_ms": 60000},
         }
         both = deploy.pair({"http": {"keys": KEYS}, "access": access | more})

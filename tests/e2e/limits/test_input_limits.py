@@ -59,7 +59,7 @@ def capped(make_node, tmp_path):
             "http": {"keys": [{"name": "admin", "role": "admin", "secret": KEY}]},
             "access": {
                 "anonymous": False,
-                "jwt": {"keys_file": str(keys)},
+                "jwt": {"keys_file": str(keys), "issuer": "", "audience": ""},
                 "roles": [{"name": "default", "topics": [{"filter": "#"}]}],
             },
             "limits": {"address_failures_per_s": 0},
