@@ -10,6 +10,7 @@
 #include "base/wall_clock.hpp"
 #include "broker/access/catalog/accounts.hpp"
 #include "broker/access/catalog/external_grants.hpp"
+#include "broker/access/catalog/former_users.hpp"
 #include "broker/access/catalog/item_stamps.hpp"
 #include "broker/access/catalog/restricted_names.hpp"
 #include "broker/access/catalog/sharing.hpp"
@@ -320,7 +321,7 @@ void remove_user(const catalog_ptr& c, const request& r, const respond& done) {
     if (*found) {
       if (const auto s = add_removal(items, **found, changes); !s.ok()) return disk_fault(s);
       if ((*found)->user().sign_mode().empty() && !is_configured(*c, name))
-        note_former_user((*found)->user(), changes);
+        changes.front().set_credential_hash(catalog::credential_hash((*found)->user()));
     }
     if (*found ? (*found)->user().sign_mode().empty() : removes_external)
       if (const auto s = catalog::remove_external_permissions(items, name, changes); !s.ok())

@@ -5,8 +5,8 @@
 #include <atomic>
 
 #include "broker/access/catalog/external_grants.hpp"
+#include "broker/access/catalog/former_users.hpp"
 #include "broker/api/gather.hpp"
-#include "broker/api/later_users.hpp"
 #include "broker/api/offline_clients.hpp"
 #include "broker/api/routes.hpp"
 #include "broker/commands/search.hpp"
@@ -35,10 +35,8 @@ class user_purge : public std::enable_shared_from_this<user_purge> {
       me->is_removed_ = found->has_value();
       absl::Status s = catalog::remove_external_permissions(items, me->user_, change.items);
       if (*found) s.Update(add_removal(items, **found, change.items));
-      const std::string former_key = std::string(former_kind) + me->user_;
-      const auto former = items.find(former_key);
-      s.Update(former.status());
-      if (former.ok() && *former) change.items.emplace_back().set_key(former_key);
+      for (const std::string_view kind : {catalog::user_kind, catalog::configured_kind})
+        s.Update(catalog::forget_former_user(items, kind, me->user_, change.items));
       return s.ok() ? change : catalog_change(disk_fault(s));
     };
     change_item(

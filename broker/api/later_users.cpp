@@ -2,24 +2,9 @@
 
 #include <utility>
 
-#include "broker/access/password_hash.hpp"
+#include "broker/access/catalog/former_users.hpp"
 
 namespace dunlin::api {
-namespace {
-
-bool has_same_password(const std::string& former_hash, const catalog::User& u) {
-  if (u.secret().empty()) return u.hash() == former_hash;
-  return access::is_catalog_hash(former_hash) && access::verify_hash(former_hash, u.secret());
-}
-
-}  // namespace
-
-void note_former_user(const catalog::User& u, std::vector<catalog::Item>& changes) {
-  catalog::Item& item = changes.emplace_back();
-  item.set_key(std::string(former_kind) + u.name());
-  item.set_revoked(false);  // see Item in proto/catalog.proto
-  item.set_former_hash(u.secret().empty() ? u.hash() : access::hash_password(u.secret()));
-}
 
 void later_users::change(std::shared_ptr<const provider> p, respond done, attempt a) {
   const auto later = std::make_shared<later_users>();
@@ -31,14 +16,12 @@ void later_users::change(std::shared_ptr<const provider> p, respond done, attemp
 
 absl::Status later_users::admit(const catalog_calls& c, const catalog::store& items,
                                 const catalog::User& u, std::vector<catalog::Item>& changes) {
-  const std::string key = std::string(former_kind) + u.name();
-  const auto former = items.find(key);
-  if (!former.ok() || !*former) return former.status();
+  const auto former = catalog::find_former_user(items, u.name());
+  if (!former.ok() || former->empty()) return former.status();
   const bool has_moved = c.is_configured_user && c.is_configured_user(u.name());
-  if (!has_moved && !purged_.contains(u.name()) && !has_same_password((*former)->former_hash(), u))
+  if (!has_moved && !purged_.contains(u.name()) && !catalog::has_credential(*former, u))
     unpurged_.insert(u.name());
-  changes.emplace_back().set_key(key);
-  return absl::OkStatus();
+  return catalog::forget_former_user(items, catalog::configured_kind, u.name(), changes);
 }
 
 void later_users::run() {

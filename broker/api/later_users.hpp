@@ -1,7 +1,5 @@
-// Keeps the sessions and open commands of a removed user from a later user of its name.
-//
-// A removal leaves the item "former/NAME" with a hash of the password. Before the name gets another
-// password, they are purged. A user that returns with the same one finds them again.
+// Purges a former user (broker/access/catalog/former_users.hpp) before the API gives its name to
+// a user with another password.
 //
 //   later_users::change(p, done, [](const auto& later, const respond& r) { change_catalog(...); });
 #pragma once
@@ -15,11 +13,6 @@
 #include "broker/api/handle_catalog.hpp"
 
 namespace dunlin::api {
-
-inline constexpr std::string_view former_kind = "former/";
-
-// Adds to `changes` what records the removal of this user.
-void note_former_user(const catalog::User& u, std::vector<catalog::Item>& changes);
 
 class later_users : public std::enable_shared_from_this<later_users> {
  public:

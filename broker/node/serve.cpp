@@ -190,7 +190,8 @@ absl::Status service::start() {
   if (catalog_.catch_up() || database_)
     if (auto s = rules_->refresh(); !s.ok()) return s;
   node_.context().starting = false;
-  catalog_.record_restricted_users(config_);
+  catalog_.hold_later_users(config_);
+  catalog_.record_users(config_);
   commands_.start();
   if (database_) database_->take_over_spools([this] { return backend_->rules(); });
   begin_last_wills(node_);
@@ -401,7 +402,7 @@ void service::reload() {
     // The files of its keys may have changed, too.
     for (const auto& server : {http_.get(), health_.get()})
       if (server) server->change(reloader_.now().values.http());
-    catalog_.record_restricted_users(reloader_.now().values);
+    catalog_.record_users(reloader_.now().values);
     if (product_) product_->change(product::to_http(reloader_.now().values));
   }
   refused_ = !outcome.faults.empty();
@@ -428,6 +429,7 @@ std::vector<std::string> service::put_in_force(const config& wanted,
   if (changed.empty()) return {};  // what a snapshot counts (measured topics) goes on
   if (auto s = rules_->prepare(wanted); !s.ok()) return {std::string(s.message())};
   if (auto faults = node_.listeners().change(to_listeners(wanted)); !faults.empty()) return faults;
+  catalog_.hold_later_users(wanted);
   node_.put(to_settings(wanted));
   observation_.configure(wanted);
   configure_log(wanted);

@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "base/stable_hash.hpp"
+#include "broker/access/held_names.hpp"
 #include "broker/access/login_changes.hpp"
 #include "broker/config/settings/present_settings.hpp"
 #include "broker/core/queue_room.hpp"
@@ -132,6 +133,7 @@ struct node_context : routing_context {
   uint32_t drain_clients_per_s = 1000, drain_spread_ms = 10'000;  // see registry::begin_goodbyes()
   uint64_t drain_began_ms = 0;  // on the monotonic clock; belongs to the main thread
   access::login_changes login_changes;
+  access::held_names held_users;
   // The present CAs and CRLs of a listener. Returns null if it has none.
   std::function<std::shared_ptr<const net::client_trust>(std::string_view listener)> trust_of;
   reactor_watch::all watches;  // by the reactor's index

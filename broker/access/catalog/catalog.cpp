@@ -58,7 +58,7 @@ class disk_catalog final : public store {
 
   absl::Status open();
 
-  absl::StatusOr<std::optional<Item>> find(std::string_view key) const override;
+  absl::StatusOr<std::optional<Item>> find_with_removed(std::string_view key) const override;
   absl::StatusOr<Page> read(std::string_view within, std::string_view from, size_t bytes_max,
                             bool removed) const override;
   void put(std::vector<Item> changed, done stored) override {
@@ -175,7 +175,7 @@ absl::Status disk_catalog::sum_again() {
 
 // -- reading --------------------------------------------------------------------
 
-absl::StatusOr<std::optional<Item>> disk_catalog::find(std::string_view key) const {
+absl::StatusOr<std::optional<Item>> disk_catalog::find_with_removed(std::string_view key) const {
   const auto open = db_.lock_for_reading();
   if (!open.ok()) return open.status();
   rocksdb::PinnableSlice found;
@@ -184,7 +184,6 @@ absl::StatusOr<std::optional<Item>> disk_catalog::find(std::string_view key) con
   Item item;
   if (!s.ok() || !item.ParseFromArray(found.data(), static_cast<int>(found.size())))
     return db_.error("cannot be read", s);
-  if (item.what_case() == Item::WHAT_NOT_SET) return std::nullopt;
   return item;
 }
 

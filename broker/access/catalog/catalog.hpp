@@ -52,7 +52,12 @@ class store {
   virtual ~store() = default;
 
   // Nothing: there is no such item, or it was removed. An error when the disk fails.
-  virtual absl::StatusOr<std::optional<Item>> find(std::string_view key) const = 0;
+  absl::StatusOr<std::optional<Item>> find(std::string_view key) const {
+    auto found = find_with_removed(key);
+    if (found.ok() && *found && (*found)->what_case() == Item::WHAT_NOT_SET) found->reset();
+    return found;
+  }
+  virtual absl::StatusOr<std::optional<Item>> find_with_removed(std::string_view key) const = 0;
   // Items in the order of their groups, up to so many bytes and at least one. Those whose place
   // begins with `within`, from the place `from` on: "" is all, "user/" are the users. With
   // `removed`, also what was removed.

@@ -13,6 +13,7 @@
 #include "broker/access/catalog/certificates.hpp"
 #include "broker/access/catalog/connected_users.hpp"
 #include "broker/access/catalog/external_grants.hpp"
+#include "broker/access/catalog/former_users.hpp"
 #include "broker/access/catalog/outdated.hpp"
 #include "broker/access/catalog/restricted_names.hpp"
 #include "broker/access/catalog/revocations.hpp"
@@ -74,9 +75,6 @@ absl::Status catalog_service::open(const proto::Config& c) {
   catalog::certificates::of_this_node().configure(c.access().certificates());
   hash_passwords_ = c.access().hash_passwords();
   converts_passwords_ = c.access().has_hash_passwords() && hash_passwords_;
-  has_certificate_users_ = std::ranges::any_of(c.listeners(), [](const proto::Listener& l) {
-    return l.tls().user_name_from() != proto::UserName::NONE;
-  });
   if (auto s = set_others(c.access()); !s.ok()) return s;
   if (auto s = open_items(c); !s.ok() || !items_) return s;
   const catalog::Sums sums = items_->sums();
@@ -87,23 +85,6 @@ absl::Status catalog_service::open(const proto::Config& c) {
   // The reload has already checked the connected clients, but without their grants.
   if (!was_offered && node_.shared_settings()->external_grants) recheck_if_started();
   return absl::OkStatus();
-}
-
-// A user can leave the file while the node is down, so its name is recorded while it is there.
-void catalog_service::record_restricted_users(const proto::Config& c) {
-  if (!has_certificate_users_ || !items_ || c.access().users().empty()) return;
-  const auto edit = [users = c.access().users()](const catalog::store& items) {
-    api::catalog_change change;
-    for (const proto::User& u : users) {
-      const bool restricted = u.has_role() && u.role() != access::default_role;
-      if (auto s = catalog::set_restricted_name(items, u.name(), restricted, change.items); !s.ok())
-        return api::catalog_change(api::disk_fault(s));
-    }
-    return change;
-  };
-  writer_.change({}, edit, [](const api::response& r) {
-    if (r.status != 200) log::warn("restricted_users_not_recorded", {{"error", r.body}});
-  });
 }
 
 absl::Status catalog_service::set_others(const proto::Access& a) {
@@ -155,7 +136,11 @@ absl::Status catalog_service::open_items(const proto::Config& c) {
   if (!needs_catalog(c) && !std::filesystem::exists(path, error)) return absl::OkStatus();
   auto opened = catalog::open({.path = path, .sync = c.store()});
   if (!opened.ok()) return opened.status();
-  if (c.has_cluster() && (*opened)->sums().groups_size() > 0)
+  const auto could_return = [](const catalog::Sum& s) {
+    return !s.group().starts_with(catalog::configured_kind);
+  };
+  if (const catalog::Sums sums = (*opened)->sums();
+      c.has_cluster() && std::ranges::any_of(sums.groups(), could_return))
     if (auto s = catalog::check_last_run(path); !s.ok()) return s;
   const auto remember = [](const catalog::Item& i) {
     revocations::of_this_node().set(i.key(), true);
@@ -284,8 +269,9 @@ void catalog_service::check_offline_clients(std::vector<std::string> users,
       });
 }
 
-void catalog_service::share(std::shared_ptr<const api::cluster_provider> p) {
-  provider_ = std::move(p);
+void catalog_service::share(const std::shared_ptr<const api::provider>& p) {
+  provider_ = p;
+  users_.start(p);
   replication_.start(provider_, /*compares=*/!database_);
   started_ = true;
 }

@@ -22,6 +22,7 @@
 #include "broker/config/settings/settings.hpp"
 #include "broker/node/identity/catalog_replication.hpp"
 #include "broker/node/identity/catalog_writer.hpp"
+#include "broker/node/identity/configured_users.hpp"
 #include "broker/routing/node_context.hpp"
 #include "proto/config.pb.h"
 
@@ -45,9 +46,14 @@ class catalog_service {
     opened_.load()->learn(page, std::move(stored));
   }
   std::shared_ptr<api::catalog_calls> calls();
-  void share(std::shared_ptr<const api::cluster_provider> p);
-  // When the catalog is complete, and after each reload: see restricted_names.hpp.
-  void record_restricted_users(const proto::Config& c);
+  void share(const std::shared_ptr<const api::provider>& p);
+  // As in configured_users.hpp: when the catalog is complete, and for each reload.
+  void hold_later_users(const proto::Config& c) {
+    if (items_) users_.hold_later_users(c, *items_);
+  }
+  void record_users(const proto::Config& c) {
+    if (items_) users_.record(c, *items_);
+  }
   bool catch_up() { return replication_.catch_up(); }
 
  private:
@@ -67,8 +73,7 @@ class catalog_service {
   std::string service_options_;                // that it was made of
   std::shared_ptr<catalog::key_source> keys_;  // null: no access.jwt
   std::string keys_options_;
-  std::atomic<bool> hash_passwords_{false}, converts_passwords_{false},
-      has_certificate_users_{false}, started_{false};
+  std::atomic<bool> hash_passwords_{false}, converts_passwords_{false}, started_{false};
   std::unique_ptr<catalog::store> items_;
   std::atomic<catalog::store*> opened_{nullptr};           // items_, for other threads
   std::shared_ptr<const api::cluster_provider> provider_;  // null: not shared yet
@@ -76,6 +81,7 @@ class catalog_service {
   std::function<void()> rules_changed_;
   std::optional<catalog_database> database_;
   catalog_writer writer_;
+  configured_users users_{node_.held_users, writer_};
   completion_sequence checks_;           // each ends when the sessions have checked one change
   std::atomic<bool> tokens_due_{false};  // the sessions will check their tokens soon
 };

@@ -371,6 +371,10 @@ class handshake final : public net::consumer {
   }
 
   void accept(const mqtt::connect& c, identity who) {
+    if (who.is_checked && node_.held_users.has(who.user_name) && users_ &&
+        users_->has(who.user_name))
+      return refuse(c.ver, reason::server_unavailable,
+                    "the sessions of a former user of this name are being removed", true);
     who.needs_certificate = !who.is_checked && conn_->tls().has_verified_certificate();
     auto r = to_request(c, node_.limits(), conn_->reactor().now_ms());
     r->listener = listener_;

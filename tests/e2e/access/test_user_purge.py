@@ -7,7 +7,7 @@ import pytest
 from kit.commands import Commands, search
 from kit.deployment import DISK, NO_DATABASE, POSTGRESQL, deployments
 from kit.node import wait_until
-from kit.operator import dunlin
+from kit.operator import dunlin, reload, rewrite
 from kit.outside_logins import SECRET, base64url, token
 from kit.permissions import ADMIN, KEPT, call, connack
 from kit.slow import HANG_S
@@ -155,7 +155,8 @@ def test_a_purge_finds_the_sessions_of_a_dead_node(deploy):
 def test_a_purge_keeps_the_denials_of_a_token(deploy, tmp_path):
     keys = tmp_path / "keys.json"
     keys.write_text(json.dumps({"keys": [{"kty": "oct", "k": base64url(SECRET)}]}))
-    access = {"roles": ROLES, "jwt": {"keys_file": str(keys)}, "external_grants": True}
+    jwt = {"keys_file": str(keys), "issuer": "", "audience": ""}
+    access = {"roles": ROLES, "jwt": jwt, "external_grants": True}
     near, far = start(deploy, CONFIG | {"access": access})
     denial = {"filter": "rooms/8", "deny": "publish"}
     for grant in ({"filter": "rooms/7", "allow": "subscribe"}, denial):
@@ -195,3 +196,61 @@ def test_only_the_same_password_finds_the_sessions_of_a_removed_user(deploy, add
     phone(far, "bob-tablet", "bob", passwords["bob"]).go_offline()
     add_user(nodes, "bob", "a new password")
     assert has_session(far, "bob-tablet")
+
+
+@pytest.mark.parametrize("change", ["reload", "restart"])
+@pytest.mark.parametrize("former", ["file", "catalog"])
+def test_a_later_user_of_the_file_inherits_nothing(deploy, former, change):
+    node = deploy.single(CONFIG)
+    node.api.key = ADMIN
+
+    def configure(**passwords):
+        users = [{"name": name, "password": text} for name, text in passwords.items()]
+        access = CONFIG["access"] | {"users": [*CONFIG["access"]["users"], *users]}
+        if change == "restart":
+            node.stop()
+            node.config["access"] = access
+            node.start().api.key = ADMIN
+        else:
+            rewrite(node, access=access)
+            assert reload(node)[0] == 200
+        add_user([node], "last")  # the catalog makes its changes in order
+
+    names = ["ann", "bob"]
+    if former == "file":
+        configure(ann="pw", bob="pw")
+    for name in names:
+        if former == "catalog":
+            add_user([node], name)
+        phone(node, f"{name}-tablet", name).go_offline()
+        Commands(node.api, f"{name}-tablet").put("1")
+        assert call(node, "POST", "/messages", {"topic": f"in/{name}", "payload": "x"})["received"]
+        if former == "catalog":
+            call(node, "DELETE", f"/users/{name}")
+    configure()
+
+    configure(ann="pw", bob="of another person")
+    node.await_log("former_user_purged user=bob")
+    assert not has_session(node, "bob-tablet")
+    assert Commands(node.api, "bob-tablet").get("1")["state"] == "cancelled"
+    assert Commands(node.api, "ann-tablet").get("1")["state"] == "queued"
+    assert call(node, "GET", "/clients/ann-tablet")["queuedMessages"] == 1
+
+    phone(node, "bob-tablet", "bob", "of another person").go_offline()
+    add_user([node], "last")
+    configure(ann="a new password", bob="a new password")
+    assert has_session(node, "ann-tablet") and has_session(node, "bob-tablet")
+
+
+def test_a_user_moves_from_the_file_to_the_catalog_and_back(deploy):
+    with_bob = CONFIG["access"] | {"users": [{"name": "bob", "password": "pw"}]}
+    node = deploy.single(CONFIG | {"access": with_bob})
+    node.api.key = ADMIN
+    phone(node, "tablet", "bob").go_offline()
+    add_user([node], "bob", "in the catalog")
+    for access in (CONFIG["access"], with_bob):
+        rewrite(node, access=access)
+        assert reload(node)[0] == 200
+        add_user([node], "last")
+    call(node, "DELETE", "/users/bob")
+    assert phone(node, "tablet", "bob").connack.session_present

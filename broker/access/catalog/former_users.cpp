@@ -1,0 +1,39 @@
+#include "broker/access/catalog/former_users.hpp"
+
+#include "broker/access/password_hash.hpp"
+
+namespace dunlin::catalog {
+namespace {
+
+absl::StatusOr<std::string> hash_in_removal(const store& items, const std::string& key) {
+  const auto found = items.find_with_removed(key);
+  if (!found.ok()) return found.status();
+  return *found && (*found)->what_case() == Item::WHAT_NOT_SET ? (*found)->credential_hash() : "";
+}
+
+}  // namespace
+
+std::string credential_hash(const User& u) {
+  return u.secret().empty() ? u.hash() : access::hash_password(u.secret());
+}
+
+bool has_credential(const std::string& hash, const User& u) {
+  if (u.secret().empty()) return u.hash() == hash;
+  return access::is_catalog_hash(hash) && access::verify_hash(hash, u.secret());
+}
+
+absl::StatusOr<std::string> find_former_user(const store& items, const std::string& name) {
+  auto hash = hash_in_removal(items, std::string(user_kind) + name);
+  if (!hash.ok() || !hash->empty()) return hash;
+  return hash_in_removal(items, std::string(configured_kind) + name);
+}
+
+absl::Status forget_former_user(const store& items, std::string_view kind, const std::string& name,
+                                std::vector<Item>& changes) {
+  const std::string key = std::string(kind) + name;
+  const auto hash = hash_in_removal(items, key);
+  if (hash.ok() && !hash->empty()) changes.emplace_back().set_key(key);
+  return hash.status();
+}
+
+}  // namespace dunlin::catalog

@@ -1,0 +1,29 @@
+// What the catalog remembers of a removed user: a hash of its password. A user that returns with
+// that password finds its sessions and open commands. Before the name gets another one, they are
+// purged (broker/api/later_users.hpp, broker/node/identity/configured_users.hpp).
+//
+// The hash is part of the removal of "user/NAME" or "configured/NAME", so it stays for 30 days.
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "broker/access/catalog/catalog.hpp"
+
+namespace dunlin::catalog {
+
+inline constexpr std::string_view user_kind = "user/";
+inline constexpr std::string_view configured_kind = "configured/";  // a user of access.users
+
+// For Item.credential_hash.
+std::string credential_hash(const User& u);
+bool has_credential(const std::string& hash, const User& u);
+
+// The hash of the former user of this name. Empty: there is none.
+absl::StatusOr<std::string> find_former_user(const store& items, const std::string& name);
+// Adds to `changes` what forgets a former user of one kind, if there is one.
+absl::Status forget_former_user(const store& items, std::string_view kind, const std::string& name,
+                                std::vector<Item>& changes);
+
+}  // namespace dunlin::catalog
