@@ -237,8 +237,9 @@ class loader {
                    "PEM: the certificates that sign clients' certificates");
     }
     SSL_CTX_set_client_CA_list(&c, names);
-    if (o_.crl.empty() || !readable("crl", o_.crl, "a CRL")) return;
     X509_STORE* store = SSL_CTX_get_cert_store(&c);
+    X509_STORE_set_flags(store, X509_V_FLAG_PARTIAL_CHAIN);  // a CA may be an intermediate
+    if (o_.crl.empty() || !readable("crl", o_.crl, "a CRL")) return;
     X509_LOOKUP* lookup = X509_STORE_add_lookup(store, X509_LOOKUP_file());
     if (lookup == nullptr || X509_load_crl_file(lookup, o_.crl.c_str(), X509_FILETYPE_PEM) < 1)
       return fault("crl", o_.crl + " holds no usable list: " + last_error(),

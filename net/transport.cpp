@@ -115,10 +115,14 @@ class layered_stream final : public byte_stream {
     s->transport_.count().tls_failed[static_cast<size_t>(why)].fetch_add(1,
                                                                          std::memory_order_relaxed);
     if (s->tls_->was_silent()) return;
+    std::string explained = text;
+    if (why == tls_failure::cipher)
+      explained += R"(. Hint: for devices with only CBC ciphers, set tls.ciphers: )"
+                   R"("ECDHE+AESGCM:ECDHE+CHACHA20:ECDHE+AES:AES128-SHA")";
     log::warn("tls_handshake_failed", {{"listener", s->transport_.name()},
                                        {"address", s->connection_->peer()},
                                        {"reason", to_string(why)},
-                                       {"why", text}});
+                                       {"why", explained}});
   }
   static void on_upgrade_refused(void* self, websocket_refusal why) {
     auto* s = static_cast<layered_stream*>(self);

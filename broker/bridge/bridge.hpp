@@ -27,6 +27,9 @@ struct settings {
   std::chrono::milliseconds timeout{0};
   std::string alpn = {};
   uint32_t packet_bytes_max = 0;  // 0: only what the remote broker announces
+  proto::MqttConnector::Version version = proto::MqttConnector::AUTO;
+  uint8_t qos_max = 1;
+  std::string server_name = {};  // empty: the host of `server`
 };
 
 // Asks whether this node is the one that runs the inbound rule. Both functions on any thread.

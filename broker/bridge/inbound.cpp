@@ -142,8 +142,8 @@ class subscriber final : public rules::windowed_source {
                                    .filters = {filter}});
     }
     const bool v5 = link_.version() == mqtt::version::v5;
-    mqtt::subscription_options options{.qos = 1};
-    if (v5) options = {.qos = 1, .retain_as_published = true, .retain_handling = 1};
+    mqtt::subscription_options options{.qos = link_.configured().qos_max};
+    if (v5) options = {.qos = options.qos, .retain_as_published = true, .retain_handling = 1};
     for (size_t i = 0; i < filters_.size(); ++i) {
       // 3.1.1 has no Retain Handling, and would send all retained messages again.
       if (!v5 && subscribed_.contains(filters_[i])) continue;
@@ -222,7 +222,7 @@ class subscriber final : public rules::windowed_source {
                      ". Hint: check the rule's topics and the permissions of mqtt.username");
       return;
     }
-    if (code == mqtt::reason::success)
+    if (code == mqtt::reason::success && link_.configured().qos_max > 0)
       warn_once("the remote broker grants only QoS 0 for \"" + filter +
                 "\", so messages can be lost");
     if (subscribed_.insert(filter).second) write_filters();

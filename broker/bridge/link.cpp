@@ -56,6 +56,8 @@ bool link::fail(outcome what, const std::string& text, int code) {
 // A broker that is just stopping or starting closes the connection too, and must not be taken for
 // one that lacks MQTT 5: so that version gets a second attempt if 3.1.1 works.
 bool link::connect(const std::atomic<bool>& cancel) {
+  if (settings_.version == proto::MqttConnector::V3_1_1)
+    return connect_with(mqtt::version::v311, cancel) == login::accepted;
   login result = connect_with(mqtt::version::v5, cancel);
   if (result != login::other_version) return result == login::accepted;
   if (connect_with(mqtt::version::v311, cancel) != login::accepted) return false;
@@ -67,9 +69,9 @@ bool link::connect(const std::atomic<bool>& cancel) {
 
 link::login link::connect_with(mqtt::version v, const std::atomic<bool>& cancel) {
   const settings& s = settings_;
-  if (const auto e =
-          open({s.server, s.timeout, s.tls, s.ca_file, s.certificate_file, s.key_file, s.alpn},
-               cancel)) {
+  if (const auto e = open({s.server, s.timeout, s.tls, s.ca_file, s.certificate_file, s.key_file,
+                           s.alpn, s.server_name},
+                          cancel)) {
     const bool transient = (e->what == open_error::connect || e->what == open_error::handshake) &&
                            !rules::is_certificate_alert(e->text);
     fail(transient ? outcome::retry : outcome::misconfigured,
@@ -105,7 +107,10 @@ link::login link::fail_login() {
          "the server closed the connection before its CONNACK. Hint: if this "
          "persists, check mqtt.server and mqtt.tls");
   else if (f.what == failure::timeout)
-    fail(outcome::retry, "no CONNACK within request_timeout_ms");
+    fail(outcome::retry, std::string("no CONNACK within request_timeout_ms") +
+                             (version() == mqtt::version::v5
+                                  ? ". Hint: if the broker lacks MQTT 5, set mqtt.version: v3_1_1"
+                                  : ""));
   else if (f.what == failure::malformed)
     fail(outcome::misconfigured, "the response is not MQTT. Hint: check mqtt.server and mqtt.tls");
   else
@@ -126,6 +131,7 @@ link::login link::judge(const mqtt::connack& a) {
              a.props.maximum_packet_size.value_or(packet_bytes_max),
              a.props.maximum_qos.value_or(1), a.props.retain_available.value_or(true),
              a.props.session_expiry_interval};
+  limits_.qos = std::min(limits_.qos, settings_.qos_max);
   if (settings_.packet_bytes_max != 0)
     limits_.packet_bytes = std::min(limits_.packet_bytes, settings_.packet_bytes_max);
   if (!a.session_present) session_ = session::absent;

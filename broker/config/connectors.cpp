@@ -64,7 +64,8 @@ absl::Status read_headers(const proto::WebhookConnector& w, std::vector<http_cli
   return key_error("headers_file", "the file cannot be read");
 }
 
-void check_section(const checker& k, const std::string& path, const proto::ConnectorTls& tls,
+template <class Tls>
+void check_section(const checker& k, const std::string& path, const Tls& tls,
                    const absl::Status& settings) {
   check_client_tls(k, path + ".tls", tls.ca(), tls.certificate(), tls.key());
   if (settings.ok()) return;
@@ -185,7 +186,12 @@ absl::StatusOr<bridge::settings> bridge_settings_of(const proto::Connector& c) {
                        .session_expiry_s = m.session_expiry_s(),
                        .timeout = std::chrono::milliseconds(m.request_timeout_ms()),
                        .alpn = m.alpn(),
-                       .packet_bytes_max = m.packet_bytes_max()};
+                       .packet_bytes_max = m.packet_bytes_max(),
+                       .version = m.version(),
+                       .qos_max = static_cast<uint8_t>(m.qos_max()),
+                       .server_name = m.tls().server_name()};
+  if (!is_mqtt_text(out.server_name, UINT8_MAX) || out.server_name.starts_with('.'))
+    return key_error("tls.server_name", "must be a name of up to 255 bytes");
   if (m.has_alpn() && (m.alpn().empty() || !is_mqtt_text(m.alpn(), UINT8_MAX)))
     return key_error("alpn", "must be 1 to 255 bytes of text");
   if (m.has_alpn() && !m.has_tls())

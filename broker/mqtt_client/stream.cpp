@@ -26,6 +26,13 @@ struct tls_attempt {
   bool begun = false;
 };
 
+// Replaces the name that libcurl has taken from the address.
+void request_expected_name(const SSL* connection, int where, int) {
+  if (where != SSL_CB_HANDSHAKE_START) return;
+  auto* ssl = const_cast<SSL*>(connection);  // NOLINT(cppcoreguidelines-pro-type-const-cast)
+  SSL_set_tlsext_host_name(ssl, X509_VERIFY_PARAM_get0_host(SSL_get0_param(ssl), 0));
+}
+
 CURLcode begin_tls(CURL*, void* context, void* attempt) {
   auto& [to, begun] = *static_cast<tls_attempt*>(attempt);
   begun = true;
@@ -36,8 +43,12 @@ CURLcode begin_tls(CURL*, void* context, void* attempt) {
     SSL_CTX_set_default_verify_paths(tls);
     ERR_clear_error();
   }
-  if (to.openssl_rules) {
-    const std::string host(split_host_port(to.address).value_or(host_port{to.address, {}}).host);
+  if (!to.server_name.empty()) SSL_CTX_set_info_callback(tls, request_expected_name);
+  if (to.openssl_rules || !to.server_name.empty()) {
+    const std::string host(
+        to.server_name.empty()
+            ? split_host_port(to.address).value_or(host_port{to.address, {}}).host
+            : to.server_name);
     X509_VERIFY_PARAM* expected = SSL_CTX_get0_param(tls);
     if (X509_VERIFY_PARAM_set1_ip_asc(expected, host.c_str()) != 1 &&
         X509_VERIFY_PARAM_set1_host(expected, host.c_str(), host.size()) != 1)
@@ -55,10 +66,10 @@ void set_tls_options(CURL* c, tls_attempt& attempt) {
   curl_easy_setopt(c, CURLOPT_SSL_ENABLE_ALPN, 0L);  // it would offer HTTP
   curl_easy_setopt(c, CURLOPT_SSLVERSION, long{CURL_SSLVERSION_TLSv1_2});
   curl_easy_setopt(c, CURLOPT_SSL_CTX_DATA, &attempt);
-  if (curl_easy_setopt(c, CURLOPT_SSL_CTX_FUNCTION, begin_tls) == CURLE_OK && to.openssl_rules) {
+  if (curl_easy_setopt(c, CURLOPT_SSL_CTX_FUNCTION, begin_tls) == CURLE_OK &&
+      (to.openssl_rules || !to.server_name.empty()))
     curl_easy_setopt(c, CURLOPT_SSL_VERIFYHOST, 0L);  // begin_tls() has OpenSSL verify the name
-    curl_easy_setopt(c, CURLOPT_SSL_OPTIONS, long{CURLSSLOPT_NO_PARTIALCHAIN});
-  }
+  if (to.openssl_rules) curl_easy_setopt(c, CURLOPT_SSL_OPTIONS, long{CURLSSLOPT_NO_PARTIALCHAIN});
   const auto cas = to.ca.empty() && !to.openssl_rules ? http_client::system_cas()
                                                       : http_client::ca_locations{to.ca};
   curl_easy_setopt(c, CURLOPT_CAINFO, cas.file.empty() ? nullptr : cas.file.c_str());

@@ -16,6 +16,7 @@ struct endpoint {
   bool tls = false;
   std::string ca = {};  // a PEM file; empty: the system's CAs
   std::string certificate = {}, key = {}, alpn = {};
+  std::string server_name = {};  // for SNI and the certificate; empty: the host of `address`
   // OpenSSL's rules instead of libcurl's: the common name counts unless there is a DNS name, the
   // chain must end in a root, and an encrypted key prompts for its passphrase.
   bool openssl_rules = false;
