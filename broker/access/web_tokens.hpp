@@ -16,7 +16,12 @@
 #include <string_view>
 #include <vector>
 
+struct json_t;
+
 namespace dunlin::access {
+
+// Without spaces.
+std::string json_text(const json_t* value);
 
 class web_tokens {
  public:
@@ -29,6 +34,7 @@ class web_tokens {
     bool public_keys_only = false;       // the key set is published, so a secret in it is none
     bool may_be_empty = false;           // a set without usable keys is valid, and admits nobody
     bool configured_role_order = false;  // access.jwt.role_order
+    std::string acl_claim = {};          // empty: none
   };
   struct holder {
     std::string fault = {};  // empty: the token is good
@@ -39,6 +45,7 @@ class web_tokens {
     uint64_t disconnect_ms = 0;   // since 1970; 0: the connection outlives the token
     std::string issuer = {};
     uint64_t key_fingerprint = 0;  // of the key that has signed it
+    std::string acl = {};          // as JSON; empty: it has none
   };
 
   // `key_set` is a JSON Web Key Set.

@@ -1,6 +1,7 @@
 #include "broker/config/check_logins.hpp"
 
 #include <absl/strings/ascii.h>
+#include <absl/strings/str_replace.h>
 
 #include <algorithm>
 #include <fstream>
@@ -32,6 +33,8 @@ void check_login_file(const checker& k, const std::string& key, const std::strin
 }
 
 void check_jwt(const checker& k, const proto::Jwt& j) {
+  if (!j.acl_claim().empty() && k.config.access().roles().empty())
+    k.fault("access.jwt.acl_claim", "requires access.roles", "add a role named default");
   const bool is_bound = !j.issuer().empty() && !j.audience().empty();
   if (j.has_keys_url()) {
     check_login_url(k, "access.jwt.keys_url", j.keys_url(),
@@ -68,6 +71,18 @@ void check_superuser_role(const checker& k, const proto::LoginService& s) {
     k.fault(key, "there is no role \"" + s.superuser_role() + '"', "add it to access.roles");
 }
 
+void check_login_field(const checker& k, const std::string& key, const proto::LoginField& f) {
+  if (f.name().empty()) k.fault(key + ".name", "is missing", "name the field");
+  const std::string rest = absl::StrReplaceAll(f.value(), {{"${clientid}", ""},
+                                                           {"${username}", ""},
+                                                           {"${password}", ""},
+                                                           {"${peerhost}", ""},
+                                                           {"${listener}", ""}});
+  if (rest.find("${") != std::string::npos)
+    k.fault(key + ".value", "has an unknown placeholder",
+            "use ${clientid}, ${username}, ${password}, ${peerhost} or ${listener}");
+}
+
 void check_login_service(const checker& k, const proto::LoginService& s) {
   check_login_url(k, "access.http.url", s.url(),
                   "passwords cross the network as plain text: use https");
@@ -76,6 +91,8 @@ void check_login_service(const checker& k, const proto::LoginService& s) {
   if (s.certificate().empty() != s.key().empty())
     k.fault("access.http.certificate", "certificate and key must be set together", "set both");
   if (s.has_superuser_role()) check_superuser_role(k, s);
+  for (int i = 0; i < s.fields_size(); ++i)
+    check_login_field(k, "access.http.fields." + std::to_string(i), s.fields(i));
   if (const auto headers = login_headers(s); !headers.ok())
     k.fault(s.has_headers_file() ? "access.http.headers_file" : "access.http.headers",
             std::string(headers.status().message()), "write \"Authorization: Bearer SECRET\"");

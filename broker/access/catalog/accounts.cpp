@@ -9,6 +9,7 @@
 #include "base/log.hpp"
 #include "base/wall_clock.hpp"
 #include "broker/access/authenticate.hpp"
+#include "broker/access/catalog/emqx_acl.hpp"
 #include "broker/access/catalog/restricted_names.hpp"
 #include "broker/access/password_hash.hpp"
 #include "broker/mqtt/topic.hpp"
@@ -208,6 +209,17 @@ verdict let_in(const User& u, const login& l) {
   return v;
 }
 
+verdict let_in_with_acl(User u, const login& l) {
+  if (!l.roles)
+    return {.code = reason::not_authorized,
+            .why = "its acl cannot be enforced",
+            .cause = "an acl requires access.roles; add a role named default"};
+  const access::role_ptr usual = l.roles->find(access::default_role);
+  u.set_any_client_id(usual && usual->may_use_id({}));
+  u.clear_role();
+  return let_in(u, l);
+}
+
 access::role_ptr with_grants(access::role_ptr role, const User& u) {
   if (!role || u.grants().empty()) return role;
   return std::make_shared<const access::role>(role->extended_by(to_rights(u.grants())));
@@ -293,7 +305,14 @@ verdict check_token(const login& l, const access::web_tokens* keys) {
   for (const std::string& name : holder.roles)
     if (u.role().empty() && (!holder.roles_are_list || (l.roles && l.roles->find(name))))
       u.set_role(name);
-  verdict v = let_in(u, l);
+  if (!holder.acl.empty()) {
+    auto topics = read_emqx_acl(holder.acl, {l.client_id, l.user_name});
+    if (!topics.ok())
+      return {reason::not_authorized,
+              "the token is refused: " + std::string(topics.status().message())};
+    *u.mutable_topics() = *std::move(topics);
+  }
+  verdict v = holder.acl.empty() ? let_in(u, l) : let_in_with_acl(u, l);
   v.disconnect_ms = holder.disconnect_ms;
   v.found = {.by_jwt = true, .issuer = holder.issuer, .key_fingerprint = holder.key_fingerprint};
   return v;
@@ -363,8 +382,8 @@ std::string fault_of(const User& u) {
   if (u.secret().empty() == u.hash().empty()) return "a user needs exactly one of secret and hash";
   if (!u.hash().empty() && !access::is_catalog_hash(u.hash()))
     return "the hash is neither a mosquitto_passwd hash nor bcrypt with a cost of at most 14. "
-           "Hint: mosquitto_passwd -U hashes plain passwords, and access.users also accepts "
-           "yescrypt";
+           "Hint: import EMQX's hashes with --hash-scheme, and plain passwords in the column "
+           "password; access.users also accepts yescrypt";
   return fault_of_rights(u);
 }
 

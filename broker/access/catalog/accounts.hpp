@@ -90,6 +90,9 @@ verdict check(const login& l, const sources& s);
 verdict check_token(const login& l, const access::web_tokens* keys);
 // What a user of this form may do here.
 verdict let_in(const User& u, const login& l);
+// The same for a user whose `topics` come from an acl of EMQX. The role "default" decides about
+// the client ID.
+verdict let_in_with_acl(User u, const login& l);
 // `role` with the grants of `u`. Null, which allows everything, stays null.
 access::role_ptr with_grants(access::role_ptr role, const User& u);
 // What a user or device that has logged in earlier may do now. Needs no password. Reads the disk.

@@ -11,6 +11,7 @@ namespace dunlin::catalog {
 struct login_decision {
   LoginAnswer answer = {};
   uint64_t expires_ms = 0;  // when an admission ends, since 1970; 0: never
+  bool has_acl = false;     // the `topics` of the answer come from an acl of EMQX
 };
 
 struct service_reply {
@@ -21,7 +22,7 @@ struct service_reply {
   };
   kind_t kind = decided;
   login_decision decision = {};
-  std::string error = {};  // never quotes the body, which may contain secrets
+  std::string error = {};  // quotes at most an acl rule: the body may contain secrets
 };
 
 }  // namespace dunlin::catalog

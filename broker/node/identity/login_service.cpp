@@ -8,13 +8,14 @@
 #include <utility>
 
 #include "base/crypto.hpp"
-#include "base/json_string.hpp"
 #include "base/log.hpp"
 #include "base/stable_hash.hpp"
 #include "base/wall_clock.hpp"
+#include "broker/access/catalog/emqx_acl.hpp"
 #include "broker/access/catalog/emqx_reply.hpp"
 #include "broker/access/catalog/simple_login_answer.hpp"
 #include "broker/api/http/proto_json.hpp"
+#include "broker/node/identity/login_request.hpp"
 
 namespace dunlin {
 
@@ -41,7 +42,8 @@ catalog::verdict to_verdict(const catalog::login_decision& d, const catalog::log
   if (!d.answer.allow())
     return {reason::bad_user_name_or_password,
             "the authentication service (access.http) denied the login"};
-  catalog::verdict v = let_in(to_user(d.answer, l.user_name), l);
+  const catalog::User u = to_user(d.answer, l.user_name);
+  catalog::verdict v = d.has_acl ? let_in_with_acl(u, l) : let_in(u, l);
   v.disconnect_ms = d.expires_ms;
   return v;
 }
@@ -61,11 +63,7 @@ service_reply read_admission(google::protobuf::Struct given) {
   if (api::from_json(api::to_json(given), answer))
     return {service_reply::invalid, {}, "role, topics or cacheS in the response is not valid"};
   if (fields.contains("topics") && answer.topics().empty() && answer.role().empty()) {
-    // An empty list is not the role "default". No client may publish there anyway, so this rule
-    // overrides no grant.
-    catalog::Right& nothing = *answer.add_topics();
-    nothing.set_filter("$SYS/#");
-    nothing.set_deny("publish");
+    *answer.add_topics() = catalog::rule_without_effect();
   }
   r.error = fault_of_rights(to_user(answer, {}));
   if (!r.error.empty()) r.kind = service_reply::invalid;
@@ -92,46 +90,26 @@ service_reply read_reply(int status, const std::string& body) {
   return read_admission(std::move(given));
 }
 
-service_reply read_service_response(const proto::LoginService& options,
+// EMQX also reads a form.
+std::string json_of_response(const http_client::response& r) {
+  if (!r.header_value("content-type").starts_with(form_type)) return r.body;
+  return to_json_object(api::parse_form(r.body).value_or(api::form_fields()));
+}
+
+service_reply read_service_response(const proto::LoginService& options, const catalog::login& l,
                                     const http_client::response& r) {
   using http_client::failure;
   const bool is_complete = r.failed == failure::none;
   if (options.format() == proto::LoginService::DUNLIN) {
     if (is_complete || r.status == 401 || r.status == 403) return read_reply(r.status, r.body);
   } else if (is_complete || catalog::is_emqx_refusal(r.status)) {
-    return catalog::read_emqx_reply(r.status, r.body, options.superuser_role(),
+    return catalog::read_emqx_reply(r.status, json_of_response(r),
+                                    {{l.client_id, l.user_name}, options.superuser_role()},
                                     static_cast<uint64_t>(wall_clock_ms()));
   } else if (r.failed == failure::too_large && r.status == 200) {  // it may have a long acl
     return {service_reply::invalid, {}, r.error};
   }
   return {service_reply::outage, {}, r.error};
-}
-
-// "10.0.0.1:50000" and "[::1]:50000" give "10.0.0.1" and "::1".
-std::string_view host_of_client(std::string_view address) {
-  const std::string_view host = address.substr(0, address.rfind(':'));
-  return host.starts_with('[') && host.ends_with(']') ? host.substr(1, host.size() - 2) : host;
-}
-
-// A catalog::LoginQuestion or the request of EMQX, without the cost of protobuf's JSON printer.
-std::string to_json(const catalog::login& l, proto::LoginService::Format format) {
-  std::string out;
-  const auto add = [&out](std::string_view name, std::string_view text) {
-    out.append(out.empty() ? "{\"" : ",\"").append(name).append("\":");
-    append_json_string(out, text);
-  };
-  const bool is_emqx = format == proto::LoginService::EMQX;
-  add(is_emqx ? "clientid" : "clientId", l.client_id);
-  add(is_emqx ? "username" : "userName", l.user_name);
-  add("password", api::clean(l.password));
-  if (is_emqx) {
-    add("peerhost", host_of_client(l.address));
-  } else {
-    add("address", l.address);
-    add("listener", l.listener);
-    add("passwordBase64", crypto::to_base64(l.password));
-  }
-  return out + "}\n";
 }
 
 // Everything that the service is asked about, except the port. Only the password can contain NUL.
@@ -153,9 +131,7 @@ login_service::login_service(proto::LoginService options, std::vector<http_clien
                .certificate_file = options_.certificate(),
                .key_file = options_.key(),
                .connections_max = options_.connections_max(),
-               .waiting_max = waiting_max}) {
-  headers_.emplace_back("Content-Type", "application/json");
-}
+               .waiting_max = waiting_max}) {}
 
 login_service::~login_service() {
   {
@@ -205,11 +181,8 @@ void login_service::start_waiting() {
 }
 
 void login_service::send(question q, size_t concurrency) {
-  http_client::request r{.method = "POST",
-                         .url = options_.url(),
-                         .headers = headers_,
-                         .body = to_json(q.who, options_.format()),
-                         .timeout = std::chrono::milliseconds(options_.timeout_ms())};
+  http_client::request r = login_request(options_, q.who);
+  r.headers.insert(r.headers.end(), headers_.begin(), headers_.end());
   client_.send(std::move(r), [this, q = std::move(q), concurrency,
                               sent_ms = now_ms()](const http_client::response& reply) {
     q.done(answer(q, reply));
@@ -258,7 +231,7 @@ catalog::verdict login_service::answer(const question& q, const http_client::res
     const std::lock_guard lock(mutex_);
     return without_service(q);
   }
-  const service_reply r = read_service_response(options_, reply);
+  const service_reply r = read_service_response(options_, q.who, reply);
   if (r.kind != service_reply::decided) {
     const std::string scheme = options_.url().substr(0, options_.url().find(':'));
     log::warn("login_service_failed",

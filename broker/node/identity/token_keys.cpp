@@ -63,7 +63,8 @@ access::web_tokens::options token_keys::token_options() const {
           .ends_connection = options_.disconnect_on_expiry(),
           .public_keys_only = options_.has_keys_url(),
           .may_be_empty = true,
-          .configured_role_order = options_.role_order() == proto::Jwt::CONFIGURATION};
+          .configured_role_order = options_.role_order() == proto::Jwt::CONFIGURATION,
+          .acl_claim = options_.acl_claim()};
 }
 
 // A provider rotates its keys as a matter of routine, and an empty set may be a mistake. Neither

@@ -43,9 +43,9 @@ def test_a_client_gets_no_more_than_the_response_gave(node, service):
     assert outcome("fred", 200, {"result": "ignore"}) == 0x86
     assert outcome("gina", 404, ALLOW) == 0x86
 
-    rule = {"permission": "deny", "action": "all", "topic": "home/#"}
+    rule = {"permission": "deny", "action": "all", "topic": "home/#", "qos": [0]}
     assert outcome("ann", 200, ALLOW | {"acl": [rule]}) == 0x88
-    node.await_log("the response has an acl")
+    node.await_log("depends on qos")
     assert outcome("root", 200, ALLOW | {"acl": [rule] * 20_000}) == 0x88  # over 1 MiB
     # In an outage, only the admission that no acl has replaced is left.
     assert [outcome(user, 429, b"") for user in ("ann", "root", "bob")] == [0x88, 0x88, own]

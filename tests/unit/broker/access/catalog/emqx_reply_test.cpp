@@ -9,12 +9,14 @@ namespace {
 
 // The time is 1,000 s after 1970.
 std::string outcome_of(int status, const std::string& body) {
-  const service_reply r = read_emqx_reply(status, body, "root", 1'000'000);
+  const service_reply r = read_emqx_reply(status, body, {{"c1", "ann"}, "root"}, 1'000'000);
   if (r.kind != service_reply::decided)
     return r.kind == service_reply::invalid ? "invalid" : "outage";
   const LoginAnswer& a = r.decision.answer;
   if (!a.allow()) return "refused";
-  EXPECT_TRUE(a.topics().empty() && a.cache_s() == 0);
+  EXPECT_EQ(a.cache_s(), 0);
+  EXPECT_EQ(r.decision.has_acl, !a.topics().empty());
+  if (r.decision.has_acl) return "acl";
   return (a.role().empty() ? "default" : a.role()) +
          (r.decision.expires_ms ? " until " + std::to_string(r.decision.expires_ms) : "");
 }
@@ -42,18 +44,25 @@ TEST(EmqxReply, OnlyTheResultAllowAdmits) {
 }
 
 TEST(EmqxReply, OnlyIsSuperuserChoosesARole) {
-  EXPECT_EQ(admission_with(R"("is_superuser": true)"), "root");
+  for (const std::string value : {"true", R"("true")", R"("1")", "1"})
+    EXPECT_EQ(admission_with(R"("is_superuser": )" + value), "root") << value;
   for (const char* fields :
        {R"("is_superuser": false)", R"("is_superuser": "false")", R"("is_superuser": null)",
+        R"("is_superuser": 0)", R"("is_superuser": "0")",
         R"("allow": false, "role": "root", "topics": [{"filter": "#"}], "cacheS": 60)"})
     EXPECT_EQ(admission_with(fields), "default") << fields;
 }
 
 TEST(EmqxReply, AnAclIsNeverIgnored) {
-  for (const std::string acl : {"[]", "{}", "null"})
+  for (const std::string acl : {"[]", "null"})
     EXPECT_EQ(admission_with(R"("acl": )" + acl), "default") << acl;
-  for (const std::string acl : {R"([{"permission": "deny"}])", R"({"pub": []})", R"("x")", "false"})
-    EXPECT_EQ(admission_with(R"("is_superuser": true, "acl": )" + acl), "invalid") << acl;
+  for (const std::string acl :
+       {"{}", R"({"pub": []})",
+        R"([{"permission": "allow", "action": "all", "topic": "a", "qos": [0, 1, 2]}])"})
+    EXPECT_EQ(admission_with(R"("acl": )" + acl), "acl") << acl;
+  for (const std::string acl : {R"([{"permission": "deny"}])", R"("x")", "false"})
+    EXPECT_EQ(admission_with(R"("acl": )" + acl), "invalid") << acl;
+  EXPECT_EQ(admission_with(R"("is_superuser": true, "acl": {})"), "root");
 }
 
 TEST(EmqxReply, AnExpiryIsNeverIgnored) {
