@@ -1,5 +1,6 @@
 #include "rules/json_payload.hpp"
 
+#include <algorithm>
 #include <array>
 #include <boost/json/monotonic_resource.hpp>
 #include <boost/json/parse.hpp>
@@ -15,6 +16,26 @@ std::string_view without_device_padding(std::string_view text) {
   if (text.starts_with(byte_order_mark)) text.remove_prefix(byte_order_mark.size());
   while (text.ends_with('\0')) text.remove_suffix(1);
   return text;
+}
+
+// Python writes NaN and Infinity by default, which JSON lacks. Empty: the text has neither.
+std::string with_null_for_non_numbers(std::string_view text) {
+  constexpr std::array<std::string_view, 3> words{"NaN", "Infinity", "-Infinity"};
+  std::string out;
+  bool in_string = false, has_replaced = false;
+  while (!text.empty()) {
+    const auto* const word =
+        std::ranges::find_if(words, [text](std::string_view w) { return text.starts_with(w); });
+    const bool is_word = !in_string && word != words.end();
+    const std::string_view taken = text.substr(0, is_word                ? word->size()
+                                                  : text.front() == '\\' ? 2
+                                                                         : 1);
+    in_string ^= taken == "\"";
+    has_replaced |= is_word;
+    out += is_word ? "null" : taken;
+    text.remove_prefix(taken.size());
+  }
+  return has_replaced ? out : "";
 }
 
 size_t count_json_values(const boost::json::value& v) {
@@ -68,6 +89,9 @@ void json_payload::read(std::string_view text) {
   boost::json::parse_options options;
   options.max_depth = limits.depth_max;
   p.root.emplace(boost::json::parse({text.data(), text.size()}, p.error, &memory, options));
+  if (p.error && text.starts_with('{'))
+    if (const std::string valid = with_null_for_non_numbers(text); !valid.empty())
+      p.root.emplace(boost::json::parse(valid, p.error, &memory, options));
   if (p.error && p.error == boost::json::error::too_deep) return;
   // Each value but the first takes at least two bytes.
   if (text.size() >= 2 * limits.values_max && count_json_values(*p.root) > limits.values_max)

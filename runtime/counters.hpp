@@ -110,6 +110,7 @@ struct alignas(128) counters {
 
   // What no right allows, by access::act. While access.enforce is off, it happens all the same.
   counters_by<4> forbidden;
+  counters_by<2> control_characters;  // messages with one in the topic, and in a property
 
   // The guard.
   relaxed_counter banned_peers;  // connections closed at once: their address is banned

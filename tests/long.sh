@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Long rounds of what ./test.sh --all tests in a short form: ./test.sh --long [NAME...]
 #   no-database  the faults and random simulations of the cluster without a database
-#   combinations the combinations of backend and deployment, and the procedures of the manual, that --all leaves out
+#   combinations the combinations of backend and deployment, and the procedures of the manual, that --all leaves out; real Node-RED
 #   fuzz-asan    every fuzzer for a fixed number of inputs, and the codec's tests, with sanitizers
 #   seeds        the unit tests and the random end-to-end tests, with a new seed
 #   latency      the latency percentiles of other clients during attacks and node failures; needs an idle machine

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/recent_troubles.hpp"
 #include "broker/mqtt/compare_filters.hpp"
 #include "broker/mqtt/topic.hpp"
 
@@ -22,18 +23,18 @@ bool is_for_one_client(std::string_view topic) {
   return is_p2p(topic) && topic.size() > topic.find('/') + std::string_view("/p2p/").size();
 }
 
-}  // namespace
-
-std::string_view owner_of(std::string_view client_id) {
-  const size_t at = client_id.rfind(between);
-  return at == std::string_view::npos ? client_id : client_id.substr(at + between.size());
-}
-
 std::string missing_p2p_rule(const decision& d) {
   const std::string& filter = d.by->filter;
   const size_t first = filter.find('/'), second = filter.find('/', first + 1);
   return "{filter: \"" + filter.substr(0, first) + "/p2p" +
          (second == std::string::npos ? "/#" : filter.substr(second)) + "\", allow: publish}";
+}
+
+}  // namespace
+
+std::string_view owner_of(std::string_view client_id) {
+  const size_t at = client_id.rfind(between);
+  return at == std::string_view::npos ? client_id : client_id.substr(at + between.size());
 }
 
 std::string explain(const decision& d) {
@@ -43,6 +44,13 @@ std::string explain(const decision& d) {
     return "the ACL rule \"" + d.by->filter + "\" allows no point-to-point messages. Hint: add " +
            missing_p2p_rule(d);
   return "the ACL rule \"" + d.by->filter + (d.allowed ? "\" allows it" : "\" denies it");
+}
+
+void note_p2p_denial(const role& r, const decision& d) {
+  if (!d.lacks_p2p_rule || !r.enforced()) return;
+  note_trouble(
+      {"access", "point-to-point messages of role " + r.name() + " were denied",
+       "a wildcard does not allow them; if they are intended, add " + missing_p2p_rule(d)});
 }
 
 // -- a role ---------------------------------------------------------------------

@@ -55,8 +55,6 @@ struct decision {
   bool lacks_p2p_rule = false;  // `by` matches a point-to-point topic, but only with a wildcard
 };
 std::string explain(const decision& d);
-// For a decision with lacks_p2p_rule: the ACL rule to add.
-std::string missing_p2p_rule(const decision& d);
 
 // The name of the user that a client ID belongs to: USER or GROUP@@@USER.
 std::string_view owner_of(std::string_view client_id);
@@ -110,6 +108,9 @@ class role {
   std::optional<std::vector<std::string>> scope_;  // none: all topics
 };
 using role_ptr = std::shared_ptr<const role>;
+
+// For `dunlin status`. Does nothing unless the role is enforced and `d` has lacks_p2p_rule.
+void note_p2p_denial(const role& r, const decision& d);
 
 // The rights of one client.
 class rights {

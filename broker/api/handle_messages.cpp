@@ -7,6 +7,7 @@
 #include "broker/api/gather.hpp"
 #include "broker/api/http/proto_json.hpp"
 #include "broker/api/routes.hpp"
+#include "broker/mqtt/control_characters.hpp"
 #include "broker/mqtt/topic.hpp"
 #include "proto/api.pb.h"
 #include "rules/trace_context.hpp"
@@ -48,6 +49,7 @@ constexpr const char* reserved_topics = "topics that begin with $ are reserved f
 std::optional<std::string> read(const Publish& in, operate::publication& out) {
   if (auto wrong = read_content(in, out)) return wrong;
   if (!mqtt::valid_topic_name(in.topic())) return "\"topic\" is not a valid topic name";
+  if (mqtt::find_control_character(in.topic())) return "\"topic\" has a control character";
   if (in.topic().starts_with('$')) return reserved_topics;
   out.topic = in.topic();
   return {};
@@ -61,6 +63,7 @@ std::optional<std::string> read(const PublishBatch& in, operate::publication& ou
   for (const std::string& topic : in.topics()) {
     const auto place = [at = seen.size()] { return "topics[" + std::to_string(at) + ']'; };
     if (!mqtt::valid_topic_name(topic)) return place() + " is not a valid topic name";
+    if (mqtt::find_control_character(topic)) return place() + " has a control character";
     if (topic.starts_with('$')) return place() + ": " + reserved_topics;
     if (!seen.insert(topic).second) return place() + " repeats an earlier topic";
   }

@@ -6,7 +6,7 @@
 #include <string>
 #include <utility>
 
-#include "broker/access/p2p_denials.hpp"
+#include "base/recent_troubles.hpp"
 #include "broker/api/http/proto_json.hpp"
 #include "runtime/rule_refusals.hpp"
 #include "storage/open_writes.hpp"
@@ -220,11 +220,9 @@ void add_backlog_troubles(const Backlogs& all, Troubles& to) {
   }
 }
 
-void add_p2p_troubles(Troubles& to) {
-  for (const access::p2p_denial& d : access::recent_p2p_denials())
-    add(to, "access",
-        "point-to-point messages of role " + clean(d.role) + " were denied in the last 10 minutes",
-        "a wildcard does not allow them; if they are intended, add " + clean(d.missing_rule));
+void add_recent_troubles(Troubles& to) {
+  for (const recent_trouble& t : recent_troubles())
+    add(to, clean(t.subject), clean(t.what) + " in the last 10 minutes", clean(t.hint));
 }
 
 void add_amqp_dead_letters(Troubles& to) {

@@ -32,7 +32,7 @@ void add_refusal_troubles(const std::string& rule, const std::string& cause, Tro
 // The texts have no figures, so that the nodes of a cluster report the same problem.
 void add_backlog_troubles(const Backlogs& all, Troubles& to);
 
-void add_p2p_troubles(Troubles& to);
+void add_recent_troubles(Troubles& to);
 void add_amqp_dead_letters(Troubles& to);
 void add_amqp_repeated_returns(Troubles& to);
 

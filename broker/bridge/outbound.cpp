@@ -100,7 +100,8 @@ class publisher final : public rules::io_thread {
 
   void check_grants() {
     std::string lacks;
-    if (link_.limits().qos == 0) lacks = "allows only QoS 0, so messages can be lost";
+    if (link_.limits().qos < link_.configured().qos_max)
+      lacks = "allows only QoS 0, so messages can be lost";
     if (!link_.limits().retain)
       lacks += (lacks.empty() ? "" : ", and ") + std::string("retains no messages");
     if (std::exchange(lacks_, lacks) != lacks && !lacks.empty())
@@ -123,8 +124,8 @@ class publisher final : public rules::io_thread {
       rules::queue_result why = link_.error();
       if (in_flight_ > 0 && why.code == 0)
         why.error +=
-            ". Hint: if a message is the cause, set mqtt.packet_bytes_max, or use `dunlin rules "
-            "skip`";
+            ". Hint: if a message is the cause, set mqtt.packet_bytes_max or mqtt.qos_max, or use "
+            "`dunlin rules skip`";
       return answer(std::move(why));
     }
     if (published_ == 1)
@@ -188,6 +189,8 @@ class publisher final : public rules::io_thread {
     if (m.correlation_data) mqtt::append_correlation_data(*m.correlation_data, properties_);
     for (const auto& [key, value] : m.user_properties)
       mqtt::append_user_property({key, value}, properties_);
+    if (mqtt::find_control_property(properties_))
+      properties_ = mqtt::omit_control_properties(properties_);
     mqtt::publish p{.topic = *topic, .payload = m.payload};
     p.qos = std::min<uint8_t>({m.qos, 1, link_.limits().qos});
     p.packet_id = p.qos == 0 ? 0 : static_cast<uint16_t>(index + 1);

@@ -3,6 +3,7 @@
 #include <absl/strings/str_cat.h>
 
 #include "base/crypto.hpp"
+#include "broker/mqtt/control_characters.hpp"
 #include "broker/mqtt/properties.hpp"
 #include "broker/mqtt/topic.hpp"
 
@@ -29,6 +30,7 @@ const char* error_in(const request& r) {
     return "commandId must be 1 to 320 bytes of UTF-8 text";
   if (!is_text(r.key, id_bytes_max)) return "key must be 1 to 320 bytes of UTF-8 text";
   if (!is_topic(r.topic)) return "topic is not a valid topic name, or begins with $";
+  if (mqtt::find_control_character(r.topic)) return "topic has a control character";
   if (!r.response_topic.empty() && !is_topic(r.response_topic))
     return "responseTopic is not a valid topic name, or begins with $";
   if (r.attempts_max == 0u) return "attemptsMax must be a whole number of at least 1";

@@ -16,6 +16,9 @@ uint32_t digest_of_fingerprint(uint64_t fingerprint) {
   return static_cast<uint32_t>(fingerprint >> 32);
 }
 
+// MQTT 3.x gets an acknowledgement for any other code, because it would retransmit for ever.
+bool may_succeed_later(reason code) { return is_error(code) && code != reason::topic_name_invalid; }
+
 }  // namespace
 
 uint32_t incoming::add(uint16_t id, uint8_t qos, uint64_t fingerprint) {
@@ -219,7 +222,8 @@ mqtt::reason incoming::drain(mqtt::version v, std::string& out, uint64_t* puback
       slots_.pop_front();
       if (s.id == 0) continue;
       if (s.counted) --unacknowledged_;
-      if (s.code != reason::success && (v == mqtt::version::v5 || is_error(s.code))) [[unlikely]] {
+      if (s.code != reason::success && (v == mqtt::version::v5 || may_succeed_later(s.code)))
+          [[unlikely]] {
         out.resize(at);
         if (v != mqtt::version::v5) {
           --r.slots;

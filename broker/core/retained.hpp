@@ -94,7 +94,9 @@ class retained {
   // Topics whose message has expired and was dropped since the last call.
   std::vector<std::string> take_expired() { return std::exchange(expired_, {}); }
   // The node's own messages ($SYS) are no other node's and no client's.
-  static bool is_own(const mqtt::message& m) { return m.topic().starts_with("$SYS/"); }
+  static bool is_own(const mqtt::message& m) {
+    return m.topic().starts_with("$SYS/") && !m.topic().starts_with(mqtt::gateway_prefix);
+  }
 
   // Without those that the node publishes about itself ($SYS).
   size_t messages() const { return by_topic_.size() - own_; }

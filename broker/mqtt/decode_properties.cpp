@@ -128,8 +128,11 @@ void assign(uint8_t id, const value& v, properties& out) {
   }
 }
 
-bool text(reader& r, std::string_view& out) {
-  return r.binary(out) && (ascii_text(out) || valid_utf8(out));
+bool text(reader& r, std::string_view& out, publish_properties& of) {
+  if (!r.binary(out)) return false;
+  if (ascii_text(out)) return true;
+  of.has_other_characters.is_set = true;
+  return valid_utf8(out);
 }
 
 fault parse_value(reader& r, uint8_t id, publish_properties& out, uint32_t* delay_interval_s) {
@@ -145,11 +148,11 @@ fault parse_value(reader& r, uint8_t id, publish_properties& out, uint32_t* dela
       if (!r.u32(out.message_expiry_interval.emplace())) return bad_value;
       return {};
     case property::content_type:
-      if (!text(r, out.content_type.emplace())) return bad_value;
+      if (!text(r, out.content_type.emplace(), out)) return bad_value;
       return {};
     case property::response_topic: {
       auto& topic = out.response_topic.emplace();
-      if (!text(r, topic)) return bad_value;
+      if (!text(r, topic, out)) return bad_value;
       if (!valid_topic_name(topic)) return bad_response_topic;  // [MQTT-3.3.2-14]
       return {};
     }
@@ -187,7 +190,7 @@ fault parse_block(std::string_view block, publish_properties& out, uint32_t* del
     if (id > property::last || (Allowed & bit(id)) == 0) return not_allowed;
     if (id == property::user_property) {
       std::string_view key, value;
-      if (!text(r, key) || !text(r, value)) return bad_value;
+      if (!text(r, key, out) || !text(r, value, out)) return bad_value;
       out.has_user_properties = true;
     } else {
       if ((seen & ~repeatable & bit(id)) != 0) return twice;

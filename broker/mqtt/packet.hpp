@@ -90,6 +90,11 @@ struct publish_properties {
   std::optional<std::string_view> correlation_data{};  // 0x09, in forwarded
   bool payload_is_utf8 = false;                        // 0x01, in forwarded
   bool has_user_properties = false;                    // 0x26, in forwarded
+  // The decoder has seen a text that is not printable ASCII. It is no part of the value.
+  struct hint {
+    bool is_set = false;
+    bool operator==(const hint&) const { return true; }
+  } has_other_characters{};
   // 0x0B: encoded identifiers (0x0B and a varint for each), empty when there is none. Only a server
   // may send them: the decoder accepts them, and the session refuses them from a client
   // [MQTT-3.3.4-6]. Other properties may lie in between; for_each_subscription_identifier and the

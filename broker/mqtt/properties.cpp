@@ -1,5 +1,6 @@
 #include "broker/mqtt/properties.hpp"
 
+#include "broker/mqtt/control_characters.hpp"
 #include "broker/mqtt/property_table.hpp"
 #include "broker/mqtt/wire.hpp"
 
@@ -48,6 +49,15 @@ bool forwardable(uint8_t id) { return (forwarded_set & bit(id)) != 0; }
 std::string_view value_of(std::string_view encoded) {
   constexpr size_t id_and_length = 3;
   return encoded.substr(id_and_length);
+}
+
+std::optional<char32_t> control_character_of(uint8_t id, std::string_view encoded) {
+  const property_type type = property_rules[id].type;
+  if (type != property_type::utf8 && type != property_type::pair) return std::nullopt;
+  reader r(encoded.substr(1));
+  for (std::string_view text; r.binary(text);)
+    if (const auto c = find_control_character(text)) return c;
+  return std::nullopt;
 }
 
 void append_text(uint8_t id, std::string_view value, std::string& out) {
@@ -112,6 +122,22 @@ void append_forwarded_without(std::string_view key, std::string_view block, std:
       return;
     if (forwardable(id)) out += encoded;
   });
+}
+
+std::optional<char32_t> find_control_property(std::string_view block) {
+  std::optional<char32_t> first;
+  walk(block, [&first](uint8_t id, std::string_view encoded) {
+    if (!first) first = control_character_of(id, encoded);
+  });
+  return first;
+}
+
+std::string omit_control_properties(std::string_view block) {
+  std::string kept;
+  walk(block, [&kept](uint8_t id, std::string_view encoded) {
+    if (!control_character_of(id, encoded)) kept += encoded;
+  });
+  return kept;
 }
 
 size_t subscription_identifiers_size(const publish_properties& p) {

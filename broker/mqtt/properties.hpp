@@ -10,6 +10,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -29,6 +30,10 @@ size_t forwarded_size(const publish_properties& p);
 char* copy_forwarded(const publish_properties& p, char* out);
 // Appends those of `block`, except for the user properties with this key.
 void append_forwarded_without(std::string_view key, std::string_view block, std::string& out);
+
+// As in control_characters.hpp.
+std::optional<char32_t> find_control_property(std::string_view block);
+std::string omit_control_properties(std::string_view block);
 
 // The same for the subscription identifiers of `p`.
 size_t subscription_identifiers_size(const publish_properties& p);

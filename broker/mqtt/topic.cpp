@@ -85,6 +85,11 @@ std::optional<shared_filter> parse_shared(std::string_view filter) {
   return parts;
 }
 
+bool is_reserved_for_server(std::string_view topic, std::string_view client_id) {
+  return topic.starts_with("$SYS/") &&
+         (client_id.empty() || topic != std::string(gateway_prefix).append(client_id) + "/state");
+}
+
 bool matches(std::string_view filter, std::string_view topic) {
   if (filter.empty() || topic.empty()) return false;
   if (topic[0] == '$' && (filter[0] == '+' || filter[0] == '#')) return false;

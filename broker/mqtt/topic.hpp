@@ -35,6 +35,11 @@ std::optional<shared_filter> parse_shared(std::string_view filter);
 // [MQTT-4.7.2-1].
 bool matches(std::string_view filter, std::string_view topic);
 
+// Mosquitto as a bridge reports whether it is connected on PREFIX + CLIENT_ID + "/state".
+inline constexpr std::string_view gateway_prefix = "$SYS/broker/connection/";
+// All of $SYS is, except for the state of this client.
+bool is_reserved_for_server(std::string_view topic, std::string_view client_id);
+
 // "a/b" of "a/b/c". All topics and filters with the same first two levels belong to the same shard.
 inline std::string_view first_two_levels(std::string_view topic) {
   const size_t slash = topic.find('/');

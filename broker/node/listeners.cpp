@@ -119,7 +119,8 @@ std::unique_ptr<listeners::entry> listeners::take_same(const listener_config& wa
   for (auto& e : all_)
     if (e && e->config.profile->name == wanted.profile->name && same_socket(e->config, wanted) &&
         e->config.transport == wanted.transport &&
-        e->config.profile->inflight_max == wanted.profile->inflight_max)
+        e->config.profile->inflight_max == wanted.profile->inflight_max &&
+        e->config.profile->has_subscription_ids == wanted.profile->has_subscription_ids)
       return std::move(e);
   return nullptr;
 }

@@ -13,6 +13,7 @@ std::vector<listener_config> to_listeners(const proto::Config& c) {
   for (const auto& l : c.listeners()) {
     auto profile = std::make_shared<listener_profile>(listener_profile{l.name()});
     if (l.has_inflight_max()) profile->inflight_max = static_cast<uint16_t>(l.inflight_max());
+    profile->has_subscription_ids = l.subscription_identifiers();
     all.push_back({l.address(), std::move(profile), configuration::to_transport_options(l)});
   }
   return all;

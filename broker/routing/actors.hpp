@@ -82,6 +82,7 @@ struct publish_item {
   // because the publisher's next QoS 0 message does not wait for it.
   bool only_receipt = false;
   bool skips_rules = false;  // they get it from another batch; see publish_batch::only_rules
+  bool has_control_property = false;  // in that batch: MQTT receivers get a copy without it
   // With delay_s: a serialized catalog::LoginRecord. Empty: nothing is checked when it is due.
   core::shared_text author = {};
 

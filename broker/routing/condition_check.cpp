@@ -1,6 +1,7 @@
 #include "broker/routing/condition_check.hpp"
 
 #include "base/log.hpp"
+#include "base/recent_troubles.hpp"
 #include "rules/condition.hpp"
 #include "rules/filtered_counts.hpp"
 
@@ -19,13 +20,17 @@ namespace dunlin {
 
   rules::filtered_counts& counts = *r.filtered;
   counts.add(home_.index(), *reason);
-  if (*reason != filter_reason::no_match && counts.may_log(home_.now_ms()))
+  if (*reason != filter_reason::no_match && counts.may_log(home_.now_ms())) {
+    note_trouble({"rule " + counts.rule,
+                  "the condition of rule " + counts.rule + " skipped unreadable payloads",
+                  "see rule_payload_unreadable in the log"});
     log::warn("rule_payload_unreadable", {{"rule", counts.rule},
                                           {"client_id", from.client_id.view()},
                                           {"topic", msg->topic()},
                                           {"why", payload_.fault_text()},
                                           {"total", counts.total(filter_reason::not_json) +
                                                         counts.total(filter_reason::too_large)}});
+  }
   return false;
 }
 

@@ -20,6 +20,7 @@ mqtt::message_ptr ingress::make(const rules::inbound_message& m) {
   const std::string& shown = m.shown_topic.empty() ? m.topic : m.shown_topic;
   const bool bad = !mqtt::valid_topic_name(m.topic) || !mqtt::valid_topic_name(shown) ||
                    !mqtt::valid_utf8(m.topic) || !mqtt::valid_utf8(shown) ||
+                   (!m.shown_topic.empty() && mqtt::find_control_character(shown)) ||
                    m.topic.size() > node_.limits().topic_bytes_max() ||
                    shown.size() > node_.limits().topic_bytes_max() ||
                    m.payload.size() > node_.limits().packet_bytes_max();
@@ -120,8 +121,10 @@ void ingress::route(rules::inject& in,
       route = core::shared_text(m.topic);
       msg->set_relabeled();
     }
-    if (from.report) from.report->add(msg, slot);
-    r.add(node_, {std::move(msg), slot++, std::move(route)});
+    publish_item item{std::move(msg), slot++, std::move(route)};
+    r.omit_control_properties(item);
+    if (from.report) from.report->add(item.msg, item.slot);
+    r.add(node_, std::move(item));
   }
   j.answers_due = r.send_all(*this, node_, id, from) + (from.report ? 1 : 0);
   if (j.answers_due == 0)
@@ -142,9 +145,11 @@ void ingress::answered(const accepted& a) {
       j.received.push_back(f.slot);
     else if (f.code == refused_by_receiver)
       j.dropped.push_back(f.slot);
+    else if (f.code == mqtt::reason::topic_name_invalid)
+      result = rules::injection::invalid;
     else if (f.code != mqtt::reason::no_matching_subscribers)
       result = rules::injection::refused;
-    else if (result != rules::injection::refused)
+    else if (result != rules::injection::refused && result != rules::injection::invalid)
       result = rules::injection::no_receiver;
   }
   if (--j.answers_due > 0) return;

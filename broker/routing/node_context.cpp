@@ -1,6 +1,7 @@
 #include "broker/routing/node_context.hpp"
 
 #include "base/wall_clock.hpp"
+#include "broker/mqtt/control_characters.hpp"
 #include "broker/operate/history/observer.hpp"
 
 namespace dunlin {
@@ -15,6 +16,7 @@ core::store_space routing_context::disk_space() const {
 }
 
 void node_context::put(settings s) {
+  mqtt::forwards_control_characters = s.mqtt.forward_control_characters();
   s.observes = observer != nullptr;
   s.inspects_publish = s.observes || s.topics.rewrite;
   const auto next = std::make_shared<const settings>(std::move(s));

@@ -6,14 +6,24 @@
 namespace dunlin {
 
 bool router::reaches_inboxes(const node_topology& n, std::string_view topic) {
-  return n.inboxes->has_lease() &&
+  return n.inboxes->has_lease() && !mqtt::find_control_character(topic) &&
          (!node_topology::p2p_target(topic).empty() || n.inboxes->routes.load()->matches(topic));
+}
+
+std::optional<publish_item> router::split_control_properties(publish_item& item) {
+  mqtt::message_ptr copy = mqtt::without_control_properties(*item.msg);
+  if (!copy) return std::nullopt;
+  publish_item original = item;
+  original.has_control_property = true;
+  item.msg = std::move(copy);
+  item.skips_rules = true;
+  return original;
 }
 
 void router::copy_if_ordered(const node_topology& n, publish_item& item) {
   const std::string_view topic = item.routed_to();
   const auto matches = [topic](const std::string& filter) { return mqtt::matches(filter, topic); };
-  if (item.delay_s != 0 || !node_topology::p2p_target(topic).empty() ||
+  if (item.delay_s != 0 || item.skips_rules || !node_topology::p2p_target(topic).empty() ||
       std::ranges::none_of(n.ordered_filters, matches))
     return;
   ordered_.push_back(item);
@@ -35,7 +45,8 @@ bool router::select_for_inboxes(const node_topology& n) {
       if (to >= n.shards.size()) {  // point-to-point
         item.for_inboxes = true;
       } else if (item.delay_s == 0 && routes_->may_match(topic)) {
-        if (std::exchange(last_topic, topic) != topic) wanted = routes_->matches(topic);
+        if (std::exchange(last_topic, topic) != topic)
+          wanted = routes_->matches(topic) && !mqtt::find_control_character(topic);
         item.for_inboxes = wanted;
       }
       if (item.for_inboxes || !leased)

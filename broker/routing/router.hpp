@@ -9,9 +9,11 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <utility>
 #include <vector>
 
+#include "broker/mqtt/control_characters.hpp"
 #include "broker/routing/actors.hpp"
 #include "broker/routing/inbox_gate.hpp"
 #include "broker/routing/node_context.hpp"
@@ -20,7 +22,16 @@ namespace dunlin {
 
 class router {
  public:
+  // If the message has a property with a control character, the item gets a copy without it. Then
+  // the result is the original, for the rules.
+  static std::optional<publish_item> split_control_properties(publish_item& item);
+  // Does that, and adds the original. It is part of add().
+  void omit_control_properties(publish_item& item) {
+    if (item.msg->properties().empty() || item.delay_s != 0) return;
+    if (auto original = split_control_properties(item)) ordered_.push_back(std::move(*original));
+  }
   void add(const node_topology& n, publish_item&& item) {
+    omit_control_properties(item);
     if (!n.ordered_filters.empty()) copy_if_ordered(n, item);
     batch(n, item.routed_to(), item.delay_s != 0).push_back(std::move(item));
   }
@@ -29,7 +40,8 @@ class router {
   // Whether the last message of this read had the same topic, as most have. Then its name is looked
   // at once.
   bool repeats(std::string_view topic) const { return topic == last_topic_; }
-  // A message that is not delayed and is routed by the topic that subscribers see.
+  // A message that is not delayed and is routed by the topic that subscribers see. Its properties
+  // are known to have no control character.
   [[gnu::always_inline]] void add(const node_topology& n, mqtt::message_ptr&& msg, uint32_t slot,
                                   bool repeats) {
     const std::string_view topic = msg->topic();
@@ -124,7 +136,9 @@ class router {
     const size_t shards = n.shards.size();
     // A delayed message waits in the shard of its topic, also when it is for one client.
     const auto client = delayed ? std::string_view() : node_topology::p2p_target(topic);
-    const size_t to = client.empty() ? n.shard_of(topic) : shards + n.registry_of(client);
+    const size_t to = client.empty() || mqtt::find_control_character(topic)  // the shard refuses it
+                          ? n.shard_of(topic)
+                          : shards + n.registry_of(client);
     if (to >= batches_.size()) [[unlikely]] {  // once, unless simulated nodes share the thread
       batches_.resize(shards + n.registries.size());
       last_topic_ = {};  // its batch has moved

@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "broker/mqtt/properties.hpp"
 #include "broker/routing/cluster/hook.hpp"
+#include "broker/routing/control_character_report.hpp"
 #include "broker/routing/router.hpp"
 #include "runtime/carried.hpp"
 
@@ -165,6 +167,48 @@ void shard::match(std::string_view topic) {
   last_.valid = true;
   const auto& meters = settings_->topics.meters;
   last_.meters = meters ? meters->match(topic) : 0;
+  last_.control_character = 0;
+  if (const auto c = mqtt::find_control_character(topic)) [[unlikely]]
+    match_only_rules(*c);
+}
+
+// A point-to-point message comes here only for such a character, and no rule gets one.
+[[gnu::noinline]] void shard::match_only_rules(char32_t control_character) {
+  const bool is_p2p = !node_topology::p2p_target(last_.topic).empty();
+  std::erase_if(last_.entries, [is_p2p](const entry& e) {
+    return is_p2p || e.to->what != destination::kind::rule ||
+           static_cast<rule_target&>(*e.to).to_bridge;
+  });
+  last_.peers.clear();
+  last_.direct_peers.clear();
+  last_.control_character = control_character;
+}
+
+// For a topic that is measured, or has a control character. `taken` receivers have the message.
+[[gnu::noinline]] void shard::note_topic(const publish_item& item, const core::publisher& from,
+                                         size_t taken, std::vector<core::refusal>& refusals) {
+  if (last_.meters) {
+    auto& meters = *settings_->topics.meters;
+    meters.published(home().index(), last_.meters, item.msg->payload().size(), taken);
+    if (!taken && last_.peers.empty()) meters.dropped(home().index(), last_.meters);
+  }
+  const bool is_removal = item.msg->retain() && item.msg->payload().empty();
+  if (last_.control_character == 0 || is_removal) return;
+  report_control_character(home(), from, last_.control_character, character_place::topic);
+  // A node of 0.8 would disconnect its MQTT 3.x publisher.
+  if (!taken && item.slot != core::incoming::no_slot && from.what != core::publisher::kind::peer)
+    refusals.push_back({item.slot, reason::topic_name_invalid});
+}
+
+// True: it has a control character in its topic, and no rule would take it.
+bool shard::refuses_delayed(const publish_item& item, const core::publisher& from,
+                            std::vector<core::refusal>& refusals) {
+  if (!mqtt::find_control_character(item.routed_to())) return false;
+  match(item.routed_to());
+  if (!last_.entries.empty()) return false;
+  note_topic(item, from, 0, refusals);
+  nobody_subscribes(item, from);
+  return true;
 }
 
 void shard::publish(publish_batch& b, const caf::strong_actor_ptr& from) {
@@ -182,7 +226,7 @@ void shard::publish(publish_batch& b, const caf::strong_actor_ptr& from) {
       publish_to_rules(item, b.from);
     } else if (item.delay_s == 0) {
       publish_one(item, b.from, expected, refusals);
-    } else if (!delayed_.keep(item, b.from)) {
+    } else if (!refuses_delayed(item, b.from, refusals) && !delayed_.keep(item, b.from)) {
       home().count().published.add();
       home().count().refused.add();
       if (item.slot != core::incoming::no_slot)
@@ -219,11 +263,8 @@ void shard::publish(publish_batch& b, const caf::strong_actor_ptr& from) {
     ++taken;
     route(e, item, from, expected);
   }
-  if (last_.meters) [[unlikely]] {
-    auto& meters = *settings_->topics.meters;
-    meters.published(home().index(), last_.meters, item.msg->payload().size(), taken);
-    if (!taken && last_.peers.empty()) meters.dropped(home().index(), last_.meters);
-  }
+  if (last_.meters | last_.control_character) [[unlikely]]
+    note_topic(item, from, taken, refusals);
   const bool for_all = item.msg->retain() && kept;
   if (leaves && for_all && retained_.fence().withhold(item)) [[unlikely]] {
     if (!taken && !peers_->none()) return;
@@ -251,6 +292,11 @@ void shard::publish(publish_batch& b, const caf::strong_actor_ptr& from) {
 
 // Every shard has the filters of all rules.
 void shard::publish_to_rules(const publish_item& item, const core::publisher& from) {
+  if (item.has_control_property) {
+    if (const auto c = mqtt::find_control_property(item.msg->properties()))
+      report_control_character(home(), from, *c, character_place::property);
+    if (!node_topology::p2p_target(item.routed_to()).empty()) return;
+  }
   if (!last_.valid || item.routed_to() != last_.topic) match(item.routed_to());
   for (const entry& e : last_.entries)
     if (e.to->what == destination::kind::rule && takes(e, from))
@@ -317,6 +363,8 @@ void shard::publish_delayed() {
   bool all_here = true;  // this shard knows every receiver
   for (auto& e : delayed_.take_due()) {
     publish_item item{std::move(e.msg), core::incoming::no_slot, {}};
+    if (const auto original = router::split_control_properties(item))
+      publish_to_rules(*original, e.publisher);
     if (node_topology::p2p_target(item.msg->topic()).empty()) {
       publish_one(item, e.publisher, 1, nobody_waits);
     } else {

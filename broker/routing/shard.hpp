@@ -76,6 +76,8 @@ class shard : public pinned<shard_actor::base> {
     std::vector<peer_target*> peers;         // other nodes, each once
     std::vector<peer_target*> direct_peers;  // those of them with interest::all
     uint64_t meters = 0;                     // which filters of topics.metrics match, one bit each
+    // Not 0: the topic has this control character, so `entries` has no MQTT receiver.
+    char32_t control_character = 0;
     bool valid = false;
   };
   // Without filters, `who` is null, and it stays only for the responses that may still come.
@@ -108,6 +110,11 @@ class shard : public pinned<shard_actor::base> {
   void on(const hand_over_delayed& h);
   void use_present_settings();
   void match(std::string_view topic);
+  void match_only_rules(char32_t control_character);
+  void note_topic(const publish_item& item, const core::publisher& from, size_t taken,
+                  std::vector<core::refusal>& refusals);
+  bool refuses_delayed(const publish_item& item, const core::publisher& from,
+                       std::vector<core::refusal>& refusals);
   void match_peers(std::string_view topic);
   void add_peer(peer_target& p, uint32_t interests);
   static bool takes(const entry& e, const core::publisher& from);

@@ -5,6 +5,7 @@
 // memory, and other clients' messages pass in between.
 #include <algorithm>
 
+#include "broker/mqtt/control_characters.hpp"
 #include "broker/routing/shard.hpp"
 
 namespace dunlin {
@@ -79,6 +80,7 @@ void shard::on(const got_late& g) {
 void shard::repeat_retained(const std::vector<std::string>& topics, const destination* only) {
   for (const std::string& topic : topics) {
     if (retained_.messages().stamp_of(topic) == 0) continue;  // it has expired
+    if (mqtt::find_control_character(topic)) continue;
     const mqtt::message_ptr kept = retained_.messages().find(topic);
     const mqtt::message_ptr again =
         kept ? kept->under(topic)

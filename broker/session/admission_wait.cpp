@@ -38,7 +38,7 @@ void admission_wait::route_first(bool qos0_may_wait) {
     if (is_ordered && client_.waits_for_commit(*o, m.msg)) return;
   }
   router& to = router::of_this_thread();
-  if (m.delay_s > 0 || m.qos2_id != 0)
+  if (m.delay_s > 0 || m.qos2_id != 0 || !m.msg->properties().empty())
     return client_.route_special({std::move(m.msg), m.slot, {}, m.delay_s, m.qos2_id});
   const bool repeats = to.repeats(m.msg->topic());
   to.add(session_.node(), std::move(m.msg), m.slot, repeats);

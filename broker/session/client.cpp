@@ -46,9 +46,11 @@ uint64_t qos2_fingerprint_of(const mqtt::publish& p, session_base& s) {
   return core::fingerprint_of(p.packet_id, p.topic, p.payload);
 }
 
-reason refused_by_policy(const mqtt::publish& p, const node_context& n) {
+reason refused_by_policy(const mqtt::publish& p, const session_base& s) {
+  const node_context& n = s.node();
   const proto::Limits& limits = n.limits();
-  if (p.topic.front() == '$' && p.topic.substr(0, 5) == "$SYS/") return reason::not_authorized;
+  if (p.topic.front() == '$' && mqtt::is_reserved_for_server(p.topic, s.client_id()))
+    return reason::not_authorized;
   if (limits.payload_bytes_max() && p.payload.size() > limits.payload_bytes_max())
     return reason::quota_exceeded;
   if (p.props.payload_is_utf8 && n.in_force().mqtt.validate_payload_format() &&
@@ -69,6 +71,7 @@ void client::connect(const connect_request& r) {
   listener_ = r.listener->guard;
   problem_information_ = r.problem_information;
   is_bridge_ = r.bridge;
+  has_subscription_ids_ = r.listener->has_subscription_ids;
   keep_alive_s_ = r.keep_alive_s;
   user_is_checked_ = r.user_is_checked;
   login_ = dunlin::login::of(session_, *this, r);
@@ -363,7 +366,7 @@ inline bool client::on_publish(const mqtt::frame& f) {
     }
     if (now.selects || p.props.has_user_properties) observe_publish(session_, p);
   }
-  if (!is_error(r)) r = refused_by_policy(p, session_.node());
+  if (!is_error(r)) r = refused_by_policy(p, session_);
   router& to = router::of_this_thread();
   const bool repeats = to.repeats(p.topic);
   if (login_ && !is_error(r) && !login_->may_publish(p, repeats)) r = reason::not_authorized;
@@ -381,7 +384,8 @@ inline bool client::on_publish(const mqtt::frame& f) {
     return true;
   const uint32_t slot =
       p.qos ? incoming.add(p.packet_id, p.qos, fingerprint) : uint32_t{core::incoming::no_slot};
-  if (delay_s || (p.qos == 2 && session_.status().is_stored())) [[unlikely]]
+  if (delay_s || p.props.has_other_characters.is_set ||
+      (p.qos == 2 && session_.status().is_stored())) [[unlikely]]
     route_special({std::move(msg),
                    slot,
                    {},

@@ -85,9 +85,10 @@ class client final : public net::consumer {
   // -- for its parts --
   bool has_commands() const { return has_commands_; }
   bool is_bridge() const { return is_bridge_; }
+  bool has_subscription_ids() const { return has_subscription_ids_; }
   core::packet_order* order() const { return session_.hook() ? session_.hook()->order() : nullptr; }
   bool waits_for_commit(core::packet_order& o, mqtt::message_ptr& msg);
-  void route_special(publish_item item);  // it has delay_s or qos2_id
+  void route_special(publish_item item);  // it has delay_s, qos2_id or unchecked properties
   static void route_to_rules(publish_item item);
   void route_held_if_matching(std::string_view filter, bool only_retained);
 
@@ -163,7 +164,8 @@ class client final : public net::consumer {
   bool problem_information_ : 1 = true;
   bool user_is_checked_ : 1 = false;
   bool has_commands_ : 1 = false;
-  bool is_bridge_ : 1 = false;          // of Mosquitto
+  bool is_bridge_ : 1 = false;  // of Mosquitto
+  bool has_subscription_ids_ : 1 = true;
   bool waits_for_answers_ : 1 = false;  // the socket is not read until batches are answered
   bool may_hold_ : 1 = false;           // in the present read, messages may have to wait
   uint16_t keep_alive_s_ = 0;

@@ -6,6 +6,7 @@
 #include "base/wall_clock.hpp"
 #include "broker/commands/service.hpp"
 #include "broker/mqtt/added_properties.hpp"
+#include "broker/mqtt/control_characters.hpp"
 #include "broker/mqtt/properties.hpp"
 #include "broker/mqtt/topic.hpp"
 #include "broker/operate/history/observer.hpp"
@@ -132,6 +133,7 @@ void command_link::begin(const command::offer& o) {
         {id_, o.record.topic(), o.record.traceparent(), {}, created_ms_}, props.forwarded);
   props.message_expiry_interval = UINT32_MAX;  // for the size; transmit() sets it
   message_ = mqtt::message::make({o.record.topic(), o.content.payload(), 1, false, props, 0});
+  if (auto safe = mqtt::without_control_properties(*message_)) message_ = std::move(safe);
   while (!command_fits(*message_, session_.state().to_client.client())) {
     mqtt::message_ptr smaller = mqtt::without_added_property(*message_);
     if (!smaller) break;

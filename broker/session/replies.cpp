@@ -50,6 +50,7 @@ bool send_connack(session_base& s, const connect_request& r, const proto::Limits
     if (!promised.retain_available()) p.retain_available = false;
     if (!promised.wildcard_available()) p.wildcard_subscription_available = false;
     if (!promised.shared_available()) p.shared_subscription_available = false;
+    if (!r.listener->has_subscription_ids) p.subscription_identifiers_available = false;
     if (promised.topic_alias_max())
       p.topic_alias_maximum = static_cast<uint16_t>(promised.topic_alias_max());
     p.maximum_packet_size = promised.packet_bytes_max();

@@ -36,6 +36,9 @@ bool subscription_packets::on_subscribe(client& c, const mqtt::frame& f) {
   auto result = mqtt::decode_subscribe(f, session.state().to_client.client().ver);
   if (const auto* m = std::get_if<mqtt::malformed>(&result)) return c.fail(m->code, m->why);
   const mqtt::subscribe& s = *std::get_if<mqtt::subscribe>(&result);
+  if (s.props.subscription_identifier && !c.has_subscription_ids())
+    return c.fail(reason::subscription_identifiers_not_supported,
+                  "the listener has subscription_identifiers: false");
   c.send_batches();  // the shards see what the client sent before first
   const reply_to token{reply_to::part::client, answers_.next_token()};
   pending_answers::answer a{packet_type::suback, s.packet_id};

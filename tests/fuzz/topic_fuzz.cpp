@@ -65,7 +65,7 @@ void check_ascii(std::string_view text) {
   bool plain = true;
   bool wildcard = false;
   for (char c : text) {
-    if (c == '\0' || (c & 0x80) != 0) plain = false;
+    if (c < ' ' || c == '\x7F' || (c & 0x80) != 0) plain = false;
     if (c == '+' || c == '#') wildcard = true;
   }
   require(ascii_text(text) == plain);

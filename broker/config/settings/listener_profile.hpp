@@ -17,6 +17,7 @@ struct listener_profile {
   // Its limits and what its connections share; set by the node before it accepts. Null: no limits.
   mutable guard::listener_guard* guard = nullptr;
   uint16_t inflight_max = 65'535;
+  bool has_subscription_ids = true;
 };
 using listener_ptr = std::shared_ptr<const listener_profile>;
 

@@ -92,6 +92,15 @@ std::vector<series> drops() {
   return out;
 }
 
+std::vector<series> control_characters() {
+  const auto of = [](size_t place) {
+    return [place](const counters& c) -> const relaxed_counter& {
+      return c.control_characters[place];
+    };
+  };
+  return {{"topic", of(0)}, {"property", of(1)}};
+}
+
 std::vector<series> forbidden() {
   std::vector<series> out;
   for (const auto a : {access::act::connect, access::act::publish, access::act::subscribe})
@@ -188,6 +197,10 @@ std::vector<family> message_families() {
       {"dunlin_forbidden_total", counter,
        "CONNECTs, messages and subscriptions denied by the ACL of the client's role.", "act",
        forbidden()},
+      {"dunlin_control_characters_total", counter,
+       "Messages with a control character, which MQTT receivers get without that property, or not "
+       "at all.",
+       "in", control_characters()},
       {"dunlin_banned_connections_total", counter,
        "Connections closed unread because their address is banned.", "",
        plain(&counters::banned_peers)},

@@ -3,7 +3,6 @@
 #include "base/crypto.hpp"
 #include "base/log.hpp"
 #include "broker/access/catalog/accounts.hpp"
-#include "broker/access/p2p_denials.hpp"
 
 namespace dunlin::amqp {
 namespace {

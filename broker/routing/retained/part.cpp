@@ -5,6 +5,7 @@
 
 #include "base/log.hpp"
 #include "broker/core/forwarded.hpp"
+#include "broker/mqtt/control_characters.hpp"
 #include "broker/routing/store/kept_records.hpp"
 
 namespace dunlin {
@@ -73,6 +74,10 @@ void retained_part::log_refusal(const mqtt::message& m, const core::publisher& f
 bool retained_part::keep(const publish_item& item, const core::publisher& from,
                          std::vector<core::refusal>& refusals) {
   const mqtt::message& m = *item.msg;
+  // What another node has taken must not be missing here: the first node decides for all.
+  const bool here =
+      from.what != core::publisher::kind::peer && from.what != core::publisher::kind::copy;
+  if (here && !m.payload().empty() && mqtt::find_control_character(m.topic())) return false;
   if (peers_) peers_->note_retained();
   const bool is_over =
       peers_ && m.stamp() && (has_come(messages_, m) || expired_.stamp_of(m.topic()) >= m.stamp());
@@ -85,9 +90,6 @@ bool retained_part::keep(const publish_item& item, const core::publisher& from,
     if (!is_over && changes_value(messages_, m)) outdated_.add(m.topic());
   }
   if (is_over) return true;
-  // What another node has taken must not be missing here: the first node decides for all.
-  const bool here =
-      from.what != core::publisher::kind::peer && from.what != core::publisher::kind::copy;
   core::retained::limits limits = here ? this->limits() : core::retained::limits{~0ull, ~0ull};
   if (here && node_.guard.kept.is_short()) limits.bytes_max = 0;  // it may still replace and remove
   messages_.set_limits(limits);

@@ -4,7 +4,7 @@
 #include "broker/access/catalog/accounts.hpp"
 #include "broker/access/catalog/certificates.hpp"
 #include "broker/access/catalog/revocations.hpp"
-#include "broker/access/p2p_denials.hpp"
+#include "broker/mqtt/topic.hpp"
 #include "broker/session/connect/foreign_session.hpp"
 #include "broker/session/connect/login_check.hpp"
 #include "broker/session/connect/will_author.hpp"
@@ -30,6 +30,20 @@ std::string refused_by(const access::role_ptr& role, const settings& s, const co
   const auto answer = access::rights(role, who).may_publish(topic, will.qos(), will.retain());
   note_p2p_denial(*role, answer);
   return answer.allowed ? "" : "its will to " + std::string(topic) + ": " + explain(answer);
+}
+
+// A gateway whose role does not allow the topic of its state connects without that will.
+void drop_forbidden_state(const settings& s, const identity& who, connect_request& r) {
+  if (!r.last_will || !r.last_will->msg->topic().starts_with(mqtt::gateway_prefix)) return;
+  const std::string_view user = who.is_checked ? std::string_view(who.user_name) : "";
+  const access::role_ptr role =
+      who.role || !s.roles ? who.role : s.roles->find(s.roles->role_of(user));
+  const mqtt::message& will = *r.last_will->msg;
+  if (role && role->enforced() &&
+      !access::rights(role, {r.client_id, user})
+           .may_publish(will.topic(), will.qos(), will.retain())
+           .allowed)
+    r.last_will.reset();
 }
 
 // As LoginRecord.will_needs_grant.
@@ -68,6 +82,7 @@ std::string admit(const node_context& n, identity who,
       count.forbidden[access::act::connect].add();
       return why;
     }
+  drop_forbidden_state(s, who, r);
   r.user_name = who.user_name;
   r.user_is_checked = who.is_checked;
   r.role = who.role;

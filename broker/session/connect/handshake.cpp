@@ -376,7 +376,7 @@ class handshake final : public net::consumer {
       return refuse(c.ver, reason::server_unavailable,
                     "the sessions of a former user of this name are being removed", true);
     who.needs_certificate = !who.is_checked && conn_->tls().has_verified_certificate();
-    auto r = to_request(c, node_.limits(), conn_->reactor().now_ms());
+    auto r = to_request(c, node_.in_force(), conn_->reactor().now_ms());
     r->listener = listener_;
     r->changes_seen = changes_seen_;
     if (users_ && who.is_checked && !who.role && !who.found.by_certificate)

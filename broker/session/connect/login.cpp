@@ -11,7 +11,6 @@
 #include "base/log.hpp"
 #include "base/wall_clock.hpp"
 #include "broker/access/catalog/revocations.hpp"
-#include "broker/access/p2p_denials.hpp"
 #include "broker/mqtt/topic.hpp"
 #include "broker/session/client.hpp"
 #include "broker/session/connect/login_check.hpp"

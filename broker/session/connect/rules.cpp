@@ -7,6 +7,7 @@
 #include "base/utf8.hpp"
 #include "broker/guard/kept_memory.hpp"
 #include "broker/mqtt/message.hpp"
+#include "broker/mqtt/topic.hpp"
 #include "broker/session/topic_rules.hpp"
 
 namespace dunlin {
@@ -27,12 +28,8 @@ size_t characters(std::string_view utf8) {
       std::count_if(utf8.begin(), utf8.end(), [](char c) { return (c & 0xC0) != 0x80; }));
 }
 
-// Mosquitto as a bridge comes with a will about its own state. The node lets it in without that.
-bool has_will(const mqtt::connect& c) {
-  return c.will && !c.will->topic.starts_with("$SYS/broker/connection/");
-}
-
-mqtt::malformed check_will(const mqtt::will_message& w, const settings& s, bool short_of_memory) {
+mqtt::malformed check_will(const mqtt::connect& c, const settings& s, bool short_of_memory) {
+  const mqtt::will_message& w = *c.will;
   const proto::Limits& limits = s.limits;
   if (short_of_memory && w.topic.size() + w.payload.size() + w.props.forwarded.size() >
                              guard::kept_memory::small_bytes)
@@ -44,7 +41,7 @@ mqtt::malformed check_will(const mqtt::will_message& w, const settings& s, bool 
   if (!within_limits(w.topic, limits))
     return {reason::topic_name_invalid,
             "will topic over limits.topic_bytes_max or topic_levels_max"};
-  if (w.topic.substr(0, 5) == "$SYS/")
+  if (mqtt::is_reserved_for_server(w.topic, c.client_id))
     return {reason::not_authorized, "a will topic in $SYS, which is reserved for the server"};
   if (limits.payload_bytes_max() && w.payload.size() > limits.payload_bytes_max())
     return {reason::quota_exceeded, "will payload above payload_bytes_max"};
@@ -52,6 +49,12 @@ mqtt::malformed check_will(const mqtt::will_message& w, const settings& s, bool 
     return {reason::payload_format_invalid,
             "the will payload is not UTF-8, although its format indicator says so"};
   return {reason::success, {}};
+}
+
+// A gateway whose will about its state is not allowed connects without it.
+bool has_will(const mqtt::connect& c, const settings& s) {
+  return c.will && (!c.will->topic.starts_with(mqtt::gateway_prefix) ||
+                    check_will(c, s, /*short_of_memory=*/true).code == reason::success);
 }
 
 void set_session_expiry(const mqtt::connect& c, const proto::Limits& limits, connect_request& r) {
@@ -72,12 +75,14 @@ mqtt::malformed check_connect(const mqtt::connect& c, const settings& s, bool sh
   if (c.client_id.size() > limits.client_id_bytes_max() ||
       (c.ver == mqtt::version::v31 && characters(c.client_id) > limits.client_id_v31_max()))
     return {reason::client_identifier_not_valid, "client ID too long"};
-  if (has_will(c)) return check_will(*c.will, s, short_of_memory);
+  if (c.will && !c.will->topic.starts_with(mqtt::gateway_prefix))
+    return check_will(c, s, short_of_memory);
   return {reason::success, {}};
 }
 
-std::shared_ptr<connect_request> to_request(const mqtt::connect& c, const proto::Limits& limits,
+std::shared_ptr<connect_request> to_request(const mqtt::connect& c, const settings& s,
                                             uint64_t now_ms) {
+  const proto::Limits& limits = s.limits;
   auto r = std::make_shared<connect_request>();
   r->ver = c.ver;
   r->client_id = c.client_id;
@@ -102,7 +107,7 @@ std::shared_ptr<connect_request> to_request(const mqtt::connect& c, const proto:
     r->problem_information = c.props.request_problem_information.value_or(true);
     r->response_information = c.props.request_response_information.value_or(false);
   }
-  if (has_will(c)) {
+  if (has_will(c, s)) {
     const auto& w = *c.will;
     r->last_will =
         core::will{mqtt::message::make({w.topic, w.payload, w.qos, w.retain, w.props, now_ms}),

@@ -2,7 +2,7 @@
 //
 //   if (const auto no = check_connect(c, settings, short_of_memory); no.code != reason::success)
 //     return refuse(no);
-//   auto r = to_request(c, settings.limits, now_ms);   // without user, role and listener
+//   auto r = to_request(c, settings, now_ms);   // without user, role and listener
 //
 // Used by the handshake.
 #pragma once
@@ -19,7 +19,7 @@ namespace dunlin {
 // reason::success: nothing is wrong with it.
 mqtt::malformed check_connect(const mqtt::connect& c, const settings& s, bool short_of_memory);
 
-std::shared_ptr<connect_request> to_request(const mqtt::connect& c, const proto::Limits& limits,
+std::shared_ptr<connect_request> to_request(const mqtt::connect& c, const settings& s,
                                             uint64_t now_ms);
 
 }  // namespace dunlin

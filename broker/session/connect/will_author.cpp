@@ -53,7 +53,8 @@ core::shared_text user_name_of_author(const core::shared_text& author) {
 
 std::string why_will_is_denied(const node_context& n, std::string_view client_id,
                                const core::shared_text& author, const mqtt::message& will) {
-  if (will.topic().starts_with("$SYS/")) return "only the node publishes to $SYS";
+  if (mqtt::is_reserved_for_server(will.topic(), client_id))
+    return "only the node publishes to $SYS";
   const uint32_t payload_bytes_max = n.limits().payload_bytes_max();
   if (payload_bytes_max != 0 && will.payload().size() > payload_bytes_max)
     return "its payload exceeds limits.payload_bytes_max";

@@ -22,7 +22,8 @@ outcome about_topic(const settings& s, const access::rights& r, const api::Acces
   std::string buffer;
   uint32_t delay_s = 0;
   const bool publish = q.action() == "publish";
-  if (topic.empty() || (publish ? !mqtt::valid_topic_name(topic) || topic.starts_with("$SYS/")
+  if (topic.empty() || (publish ? !mqtt::valid_topic_name(topic) ||
+                                      mqtt::is_reserved_for_server(topic, q.client_id())
                                 : !mqtt::valid_topic_filter(topic)))
     return {false, "no client can " + q.action() + " to this topic"};
   if (publish ? is_error(change_topic(s, who, topic, delay_s))

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Fetches and builds the real clients of the end-to-end tests, once for each state of their folders:
-#   fetch.sh [CLIENT...]       all of them, or these (mqttjs autopaho hivemq rumqttc devices)
+#   fetch.sh [CLIENT...]       all of them, or these (mqttjs autopaho hivemq rumqttc devices); nodered only by name
 #   fetch.sh --path CLIENT     prints where it is (and builds it when it is not there)
 # They live in ~/.cache/dunlin/clients/CLIENT-KEY; made whole or not at all.
 set -euo pipefail
@@ -16,11 +16,13 @@ need() { # command package
   command -v "$1" >/dev/null || fail "$1 is missing: tools/setup.sh test (Debian's package $2)"
 }
 
-build_mqttjs() { # folder to build in
+install_with_npm() { # client, folder to build in
   need npm npm
-  cp mqttjs/package.json mqttjs/package-lock.json "$1"
-  (cd "$1" && npm ci --ignore-scripts --omit=dev --no-audit --no-fund --fetch-retries=5)
+  cp "$1/package.json" "$1/package-lock.json" "$2"
+  (cd "$2" && npm ci --ignore-scripts --omit=dev --no-audit --no-fund --fetch-retries=5)
 }
+build_mqttjs() { install_with_npm mqttjs "$1"; }
+build_nodered() { install_with_npm nodered "$1"; }
 build_autopaho() {
   need go golang-go
   (cd autopaho && GOTOOLCHAIN=local GOFLAGS=-buildvcs=false go build -trimpath -o "$1/driver" .)

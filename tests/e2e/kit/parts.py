@@ -62,6 +62,7 @@ LONG = {
         r"test_rules_rocketmq::test_rocketmq_killed_under_load_loses_nothing\[broker]",
         r"test_rules_rocketmq::test_device_order_survives_a_killed_proxy",
         r"test_examples::test_reports_starts_its_own_rocketmq",
+        r"test_node_red::",
         r"test_procedures::(?!test_restore|test_reload_and_drain\[disk)",
         r"test_rehearsal::(.*\[disk]|test_a_node_that_drops)",
         r"test_run_script::(test_rocketmq|test_kafka)",

@@ -56,6 +56,7 @@ def test_a_rule_forwards_what_matches_and_counts_the_rest(deploy, hook):
     head, row = command(node, "rules").splitlines()
     assert row[head.index("filtered") :].split()[:2] == ["6", "4"]
     node.await_log("rule_payload_unreadable rule=up client_id=device topic=up/7")
+    assert "skipped unreadable payloads" in node.api.get("/api/v1/troubles")[1]
     assert node.log().count("rule_payload_unreadable") == 1 and "secret" not in node.log()
 
 

@@ -113,6 +113,12 @@ TEST(Condition, AcceptsAByteOrderMarkAndTrailingNuls) {
     EXPECT_EQ(outcome(R"({"a": [1]})", wrong), "not_json");
 }
 
+TEST(Condition, ReadsPythonsNonNumbersAsNull) {
+  const std::string text = R"({"a": 1, "b": NaN, "c": [-Infinity, Infinity], "d": "\\\"NaN"})";
+  EXPECT_EQ(outcome(R"({"a": [1], "b": [null], "d": ["\\\"NaN"]})", text), "match");
+  EXPECT_EQ(outcome(R"({"a": [1]})", R"({"a": 1, "b": NaNa})"), "not_json");
+}
+
 constexpr auto any_object = R"({"z": [{"exists": false}]})";
 
 TEST(Condition, OnlyAnObjectCanMatch) {

@@ -1,0 +1,20 @@
+// Mistakes of clients in the last ten minutes, for `dunlin status`. Any thread.
+//
+//   note_trouble({"access", "messages of role lamp were denied", "add a rule"});
+#pragma once
+
+#include <string>
+#include <vector>
+
+namespace dunlin {
+
+struct recent_trouble {
+  std::string subject, what, hint;  // may contain any bytes of a client
+  auto operator<=>(const recent_trouble&) const = default;
+};
+
+// Keeps at most 20 for each subject.
+void note_trouble(recent_trouble t);
+std::vector<recent_trouble> recent_troubles();
+
+}  // namespace dunlin
