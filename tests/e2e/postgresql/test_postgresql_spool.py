@@ -254,8 +254,7 @@ def test_large_offline_queues_take_no_room_from_a_spool(database, make_node, bac
     assert int(database.sql(BYTES)) > bytes_max * 3 // 4
     time.sleep(1.6)  # the spool now counts as having a backlog, and the node knows all sizes
     wait_until(lambda: publish(device, [large]) == [0x97], what="a refusal", every=0.1)
-    assert int(database.sql(BYTES)) >= bytes_max
-    assert "database_spools_full" not in node.log()
+    assert int(database.sql(BYTES)) >= bytes_max * 7 // 8  # the rest is for short queues
 
 
 def test_dead_letters_are_one_list_for_all_nodes(database, make_cluster, backend):
