@@ -107,7 +107,7 @@ int scram_user(const std::string& name, bool json) {
 
 // Whether what the last run has left in the data directory allows a start.
 bool may_start(const loaded_config& c) {
-  const auto faults = configuration::objections(c);
+  const auto faults = configuration::objections_to_start(c);
   for (const auto& f : faults) std::cerr << f << '\n';
   return faults.empty();
 }
@@ -125,7 +125,7 @@ void print_warnings(const loaded_config& c) {
 
 int check_as_json(const absl::StatusOr<loaded_config>& loaded) {
   std::vector<std::string> errors;
-  if (loaded.ok()) errors = configuration::objections(*loaded);
+  if (loaded.ok()) errors = configuration::objections_to_start(*loaded);
   std::istringstream lines{std::string(loaded.status().message())};
   for (std::string line; std::getline(lines, line);) errors.push_back(line);
   json_object out;

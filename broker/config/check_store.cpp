@@ -62,7 +62,10 @@ void check_store(const checker& k) {
   check_commands(k);
   const proto::Postgresql& database = k.config.store().postgresql();
   if (k.config.store().sessions() != proto::Store::POSTGRESQL) {
-    if (database.has_url())
+    if (!database.url().empty() && !k.config.store().has_sessions())
+      k.fault("store.postgresql.url", "requires store.sessions",
+              "add `sessions: postgresql`, or `sessions: disk` to leave the database unused");
+    else if (database.has_url())
       k.warn("store.postgresql.url", "has no effect without `store.sessions: postgresql`");
     return;
   }

@@ -70,7 +70,37 @@ void link_to(const fs::path& note, const std::vector<fs::path>& places) {
   }
 }
 
+bool depends_on_working_directory(const loaded_config& c) {
+  return c.values.store().sessions() == proto::Store::DISK &&
+         fs::path(c.values.node().data_dir()).is_relative();
+}
+
+// Where the last run of this file has left sessions under the same relative node.data_dir, if
+// there are none here. Otherwise empty.
+fs::path data_left_elsewhere(const loaded_config& c) {
+  if (c.file.empty() || !depends_on_working_directory(c)) return {};
+  const fs::path given = c.values.node().data_dir();
+  std::error_code ec;
+  const fs::path note = fs::read_symlink(links_beside(config_of(c)).front(), ec);
+  const std::string ending = ("/" / given / "closed").lexically_normal();
+  const bool is_left = note.string().ends_with(ending) &&
+                       read(note).starts_with(config_of(c) + '\n') &&
+                       fs::exists(note.parent_path() / "sessions", ec);
+  return is_left && !fs::exists(given / "sessions", ec) ? note.parent_path() : fs::path();
+}
+
 }  // namespace
+
+std::vector<std::string> objections_to_start(const loaded_config& c) {
+  std::vector<std::string> out = objections(c);
+  if (const fs::path left = data_left_elsewhere(c); !left.empty())
+    out.push_back(place_of(c, "node.data_dir") +
+                  ": node.data_dir: " + whole(c.values.node().data_dir()).string() +
+                  " has no data, but the last run of this file has left some in " + left.string() +
+                  ". Hint: set node.data_dir to one of these absolute paths, or use the former "
+                  "working directory");
+  return out;
+}
 
 std::vector<std::string> objections(const loaded_config& c) {
   const std::string& data_dir = c.values.node().data_dir();
@@ -100,7 +130,7 @@ void note_run(const std::string& data_dir, const loaded_config& c) {
   const fs::path note = whole(fs::path(data_dir) / "closed");
   const closures closed = closed_by(c);
   write(whole(fs::path(data_dir) / "format"), storage::format_line);
-  if (closed.empty() && read(note).empty()) return;
+  if (closed.empty() && read(note).empty() && !depends_on_working_directory(c)) return;
   write(note, to_text(c, closed));
   link_to(note, links_beside(config_of(c)));
 }

@@ -13,12 +13,15 @@
 
 namespace dunlin::configuration {
 
-// Why a node must not start with this configuration, one line each. Changes nothing.
+// Why a node must not run with this configuration, one line each. Changes nothing.
 std::vector<std::string> objections(const loaded_config& c);
+
+// The same, and whether the data was left in another working directory.
+std::vector<std::string> objections_to_start(const loaded_config& c);
 
 // Writes the files `format` and `closed`. A link beside the configuration (or in the working
 // directory, if that place is not writable) leads to `closed`, so that the next start finds it even
-// if the configuration has lost node.data_dir.
+// if the configuration has lost node.data_dir, or the working directory is another.
 void note_run(const std::string& data_dir, const loaded_config& c);
 
 }  // namespace dunlin::configuration

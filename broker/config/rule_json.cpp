@@ -77,6 +77,10 @@ std::string to_json(const proto::Rule& r) {
   return '{' + join(parts, ",") + '}';
 }
 
+bool lacks_connector(const proto::Rule& r, const proto::Config& c) {
+  return r.has_connector() && find_connector(c, r.connector()) == nullptr;
+}
+
 absl::Status check_beside(const proto::Rule& r, const proto::Config& others) {
   if (others.has_cluster() && r.connector().empty() && !has_servers(others.rocketmq()))
     return absl::InvalidArgumentError(
@@ -89,7 +93,7 @@ absl::Status check_beside(const proto::Rule& r, const proto::Config& others) {
   *all.mutable_commands() = others.commands();
   *all.add_rules() = r;
   for (const auto& other : others.rules())
-    if (other.id() != r.id()) *all.add_rules() = other;
+    if (other.id() != r.id() && !lacks_connector(other, others)) *all.add_rules() = other;
   origins from;
   std::vector<std::pair<std::string, std::string>> names;  // the caller knows no rule by its number
   for (int i = 0; i < all.rules_size(); ++i) {

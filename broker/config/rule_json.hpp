@@ -21,4 +21,7 @@ std::string to_json(const proto::Rule& r);
 // Whether the rule may join those of a good configuration. It replaces the one with its ID.
 absl::Status check_beside(const proto::Rule& r, const proto::Config& others);
 
+// Whether the rule names a connector that `c` does not have.
+bool lacks_connector(const proto::Rule& r, const proto::Config& c);
+
 }  // namespace dunlin::configuration

@@ -16,8 +16,10 @@
 
 #include "base/log.hpp"
 #include "broker/config/connectors.hpp"
+#include "broker/config/rule_json.hpp"
 #include "broker/node/backends/bridge_owner.hpp"
 #include "broker/node/backends/inbound_commands.hpp"
+#include "broker/node/backends/missing_connector.hpp"
 #include "broker/routing/admission/rule_gate.hpp"
 #include "broker/routing/inbox_gate.hpp"
 #include "rules/definition.hpp"
@@ -167,6 +169,8 @@ void backend::put_in_force(const config& wanted) {
   const connector_set::host host = connector_host();
   rules_.put_in_force(wanted.rules(), [&](const proto::Rule& r) {
     const bool shared = r.connector().empty() && wanted.rocketmq().name_servers_size() == 0;
+    if (configuration::lacks_connector(r, wanted))
+      return std::shared_ptr<rules::message_queue>(std::make_shared<missing_connector>(r));
     return shared ? queue_ : connectors_.queue_for(r, host);
   });
   release_unused_queues();

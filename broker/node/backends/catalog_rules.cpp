@@ -45,7 +45,9 @@ void catalog_rules::add(const catalog::Item& item, plan& to) const {
   auto rule = configuration::read_rule(item.rule());
   if (rule.ok()) rule->set_id(id);
   const absl::Status fits = rule.ok() ? check(*rule, to) : rule.status();
-  if (fits.ok()) {
+  const bool only_spools = rule.ok() && rule->type() != proto::Rule::INBOUND &&
+                           configuration::lacks_connector(*rule, to.all);
+  if (fits.ok() || only_spools) {
     *to.all.add_rules() = std::move(*rule);
     return;
   }
@@ -57,7 +59,20 @@ void catalog_rules::add(const catalog::Item& item, plan& to) const {
   log::error("rule_left_out", {{"rule", id}, {"why", shown.last_error}});
 }
 
+absl::Status catalog_rules::check_connectors_stay(const config& file) const {
+  const auto now = in_force_.load();
+  for (int i = now ? now->of_file : 0; now && i < now->all.rules_size(); ++i)
+    if (const proto::Rule& r = now->all.rules(i); !has_rule(file, r.id()) &&
+                                                  configuration::lacks_connector(r, file) &&
+                                                  !configuration::lacks_connector(r, now->all))
+      return absl::FailedPreconditionError(
+          "connectors: the rule \"" + r.id() + "\" of the API uses the connector \"" +
+          r.connector() + "\". Hint: first give the rule another connector, or remove it");
+  return absl::OkStatus();
+}
+
 absl::Status catalog_rules::prepare(const config& file) {
+  if (auto s = check_connectors_stay(file); !s.ok()) return s;
   auto next = std::make_shared<plan>(plan{file, file.rules_size()});
   if (const catalog::store* items = catalog_.items()) {
     auto s = catalog::for_each(*items, kind, [&](const catalog::Item& i) { add(i, *next); });

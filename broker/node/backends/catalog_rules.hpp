@@ -1,7 +1,8 @@
 // Adds the rules created through the API to those of the configuration file, and activates both.
 //
 // The file wins: a rule of the catalog that conflicts with it does not run, and the API shows that
-// rule as misconfigured. Such a rule therefore never prevents a start or a reload.
+// rule as misconfigured. A reload must not remove the connector of a rule. If a node starts without
+// it, the rule keeps its messages in its spool.
 //
 //   catalog_rules all(backend, catalog, bind);
 //   if (all.prepare(config).ok()) all.put_in_force();  // at startup, and at each reload
@@ -40,6 +41,7 @@ class catalog_rules {
   };
   absl::Status check(const proto::Rule& r, const plan& beside) const;
   void add(const catalog::Item& item, plan& to) const;
+  absl::Status check_connectors_stay(const config& file) const;
   void watch_removed();
 
   const std::function<void()> bind_;
