@@ -1,4 +1,4 @@
-// Checks eight bytes at a time whether a text is printable ASCII. Almost every topic and user property
+// Checks eight bytes at a time whether a text is plain ASCII. Almost every topic and user property
 // is, and then it needs no further UTF-8 check.
 //
 //   if (!ascii_topic(topic)) return check_each_character(topic);
@@ -15,13 +15,14 @@ namespace ascii_detail {
 constexpr uint64_t ones = 0x0101010101010101u;
 constexpr uint64_t highs = 0x8080808080808080u;
 
-// Not zero if a byte of `word` is below 0x20 or above 0x7E; with `Topic` also if one is '#' (0x23) or '+'
-// (0x2B), which differ in one bit. Only a byte that is itself a hit borrows or carries,
-// so the answer is exact.
+// Not zero if a byte of `word` is below 0x20 or above 0x7E. With `Topic`, if one is zero, above
+// 0x7F, or '#' (0x23) or '+' (0x2B), which differ in one bit. Only a byte that is itself a hit
+// borrows or carries, so the answer is exact.
 template <bool Topic>
 inline uint64_t hits(uint64_t word) {
-  uint64_t bad = (word - ones * 0x20) | (word + ones);
-  if constexpr (Topic) bad |= ((word & ~(ones * 0x08)) ^ (ones * 0x23)) - ones;
+  const uint64_t bad =
+      Topic ? word | (word - ones) | (((word & ~(ones * 0x08)) ^ (ones * 0x23)) - ones)
+            : (word - ones * 0x20) | (word + ones);
   return bad & highs;
 }
 
@@ -59,7 +60,7 @@ inline bool plain(std::string_view s) {
 // Whether all characters are in U+0020 to U+007E. True for the empty text.
 inline bool ascii_text(std::string_view s) { return ascii_detail::plain<false>(s); }
 
-// The same, and none of them is '+' or '#'.
+// Whether all characters are in U+0001 to U+007F, and none is '+' or '#'.
 inline bool ascii_topic(std::string_view s) { return ascii_detail::plain<true>(s); }
 
 }  // namespace dunlin::mqtt

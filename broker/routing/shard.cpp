@@ -167,6 +167,7 @@ void shard::match(std::string_view topic) {
   last_.valid = true;
   const auto& meters = settings_->topics.meters;
   last_.meters = meters ? meters->match(topic) : 0;
+  last_.is_noted = last_.meters != 0;
   last_.control_character = 0;
   if (const auto c = mqtt::find_control_character(topic)) [[unlikely]]
     match_only_rules(*c);
@@ -182,6 +183,7 @@ void shard::match(std::string_view topic) {
   last_.peers.clear();
   last_.direct_peers.clear();
   last_.control_character = control_character;
+  last_.is_noted = true;
 }
 
 // For a topic that is measured, or has a control character. `taken` receivers have the message.
@@ -263,7 +265,7 @@ void shard::publish(publish_batch& b, const caf::strong_actor_ptr& from) {
     ++taken;
     route(e, item, from, expected);
   }
-  if (last_.meters | last_.control_character) [[unlikely]]
+  if (last_.is_noted) [[unlikely]]
     note_topic(item, from, taken, refusals);
   const bool for_all = item.msg->retain() && kept;
   if (leaves && for_all && retained_.fence().withhold(item)) [[unlikely]] {

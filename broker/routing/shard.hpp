@@ -78,6 +78,7 @@ class shard : public pinned<shard_actor::base> {
     uint64_t meters = 0;                     // which filters of topics.metrics match, one bit each
     // Not 0: the topic has this control character, so `entries` has no MQTT receiver.
     char32_t control_character = 0;
+    bool is_noted = false;  // for one of these two, by note_topic()
     bool valid = false;
   };
   // Without filters, `who` is null, and it stays only for the responses that may still come.

@@ -63,12 +63,13 @@ bool well_formed(std::string_view text) {
 
 void check_ascii(std::string_view text) {
   bool plain = true;
-  bool wildcard = false;
+  bool wildcard = false, has_control = false;
   for (char c : text) {
-    if (c < ' ' || c == '\x7F' || (c & 0x80) != 0) plain = false;
+    if (c == '\0' || (c & 0x80) != 0) plain = false;
+    if (c < ' ' || c == '\x7F') has_control = true;
     if (c == '+' || c == '#') wildcard = true;
   }
-  require(ascii_text(text) == plain);
+  require(ascii_text(text) == (plain && !has_control));
   require(ascii_topic(text) == (plain && !wildcard));
   require(valid_utf8(text) == well_formed(text), "UTF-8");
   require(has_wildcard(text) == wildcard);

@@ -220,8 +220,9 @@ TEST(Ascii, FindsEveryByteAtEveryPlaceOfEveryLength) {
     for (size_t at = 0; at < length; ++at) {
       for (int byte = 0; byte < 256; ++byte) {
         text[at] = static_cast<char>(byte);
-        bool plain = byte >= 0x20 && byte < 0x7F;
-        ASSERT_EQ(ascii_text(text), plain) << length << " " << at << " " << byte;
+        bool plain = byte != 0 && byte < 0x80;
+        ASSERT_EQ(ascii_text(text), byte >= 0x20 && byte < 0x7F)
+            << length << " " << at << " " << byte;
         ASSERT_EQ(ascii_topic(text), plain && byte != '+' && byte != '#')
             << length << " " << at << " " << byte;
       }
