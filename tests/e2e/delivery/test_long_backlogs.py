@@ -7,7 +7,8 @@ import re
 import pytest
 from kit import wire
 from kit.bursts import burst
-from kit.node import wait_until
+from kit.deployment import POSTGRESQL, deployments
+from kit.node import await_equal, wait_until
 from kit.operator import dunlin
 from kit.receipts import reload
 from kit.sessions import clean, offline, owners, stored
@@ -77,6 +78,21 @@ def test_a_backend_gets_all_that_came_while_it_was_away(deploy, receiver):
     assert total((near, far), "dunlin_publishers_held_total") == 0
     got += take(backend, MESSAGES + 1000 - len(got))
     assert got == list(range(MESSAGES + 1000))
+
+
+@deployments(POSTGRESQL)
+def test_a_crash_leaves_most_of_a_long_queue_unsent(deploy):
+    """Expiry and appends to a full queue would have to pass all that may have been sent."""
+    near, far = deploy.pair()
+    leave(deploy, far, "backend", "up/#")
+    send(near, range(70_000))
+    backend = stored(far, "backend")
+    backend.recv()
+    far.kill9()
+    far.start()
+    unsent = "SELECT next - sent FROM dunlin.session WHERE stored AND node IS NULL"
+    await_equal(lambda: deploy.database.sql(unsent), str(70_000 - 65_535))
+    assert take(stored(near, "backend"), 70_000) == list(range(70_000))
 
 
 def test_the_longest_queues_stop_first(deploy):

@@ -157,7 +157,7 @@ void tables::disconnected(session& s) const {
 
 void tables::orphaned(session& s) const {
   if (s.expires) return;
-  s.at.sent = s.at.next;
+  s.at.sent = s.stored ? std::min(s.at.next, std::max(s.at.sent, s.at.acked + 65'535)) : s.at.next;
   s.flags |= inbox::sent_is_estimate;
   disconnected(s);
 }

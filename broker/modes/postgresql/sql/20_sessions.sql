@@ -217,11 +217,17 @@ BEGIN
   RETURN s;
 END $$;
 
+-- The owner of an inbox sends at most one round of packet identifiers beyond the committed position
+-- (cursor::send). So most of a long queue is known to be unsent, also after a crash.
+CREATE FUNCTION end_of_maybe_sent(s session) RETURNS bigint LANGUAGE sql IMMUTABLE AS $$
+  SELECT CASE WHEN s.stored THEN least(s.next, greatest(s.sent, s.acked + 65535)) ELSE s.next END $$;
+COMMENT ON FUNCTION end_of_maybe_sent IS 'inherits';
+
 -- The session's owner was expelled, so nobody knows what it has sent.
 CREATE FUNCTION orphaned(s session) RETURNS session LANGUAGE plpgsql AS $$
 BEGIN
   IF s.expires IS NOT NULL THEN RETURN s; END IF;  -- that owner had no client for it
-  s.sent := s.next;
+  s.sent := end_of_maybe_sent(s);
   s.flags := s.flags | flag_sent_is_estimate();
   IF s.presence IS NOT NULL THEN PERFORM note_lost_connection(s); END IF;
   RETURN disconnected(s);

@@ -56,7 +56,7 @@ BEGIN
   expired := 0; dropped := 0;
   WHILE s.node IS NULL LOOP
     SELECT c.last, c.count, c.size, c.expires_ms INTO k FROM chunk c
-      WHERE c.queue = s.queue AND c.last > s.acked AND c.last - c.count >= s.sent
+      WHERE c.queue = s.queue AND c.last > greatest(s.acked, s.sent) AND c.last - c.count >= s.sent
       ORDER BY c.last LIMIT 1;
     EXIT WHEN NOT FOUND;
     IF k.expires_ms <= now_ms THEN

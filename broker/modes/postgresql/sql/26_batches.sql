@@ -39,7 +39,7 @@ BEGIN
                                CASE WHEN plain IS NULL THEN batch_sessions_min() END)];
   IF plain IS NULL THEN RETURN results; END IF;
   FOR r IN UPDATE session t SET node = n, claim = u.number, pace = u.number, expires = NULL, due = NULL,
-        waiting = NULL, sent = CASE WHEN t.node IS NULL THEN t.sent ELSE t.next END,
+        waiting = NULL, sent = CASE WHEN t.node IS NULL THEN t.sent ELSE end_of_maybe_sent(t) END,
         flags = t.flags & ~flag_will_is_soft()
           | CASE WHEN t.node IS NULL THEN 0 ELSE flag_sent_is_estimate() END,
         will_due = CASE WHEN t.node IS NULL THEN t.will_due
@@ -136,7 +136,8 @@ BEGIN
              OR t.bytes > 0 AND t.bytes - t.base_bytes >= least(bytes_max, rooms.offline)
              OR rooms.is_tight AND t.bytes - t.base_bytes + sizes[at] > rooms.offline)
         AND (SELECT c.expires_ms <= now_ms FROM chunk c
-             WHERE c.queue = t.queue AND c.last > t.acked AND c.last - c.count >= t.sent
+             WHERE c.queue = t.queue AND c.last > greatest(t.acked, t.sent)
+               AND c.last - c.count >= t.sent
              ORDER BY c.last LIMIT 1) IS NOT true
       RETURNING at, t.queue, substr(t.client_id, 1, 256) AS name)
   SELECT ARRAY(SELECT unnest(overflows) EXCEPT SELECT at FROM refused ORDER BY 1),
