@@ -19,7 +19,7 @@ std::string credential_hash(const User& u) {
 
 bool has_credential(const std::string& hash, const User& u) {
   if (u.secret().empty()) return u.hash() == hash;
-  return access::is_catalog_hash(hash) && access::verify_hash(hash, u.secret());
+  return access::is_password_hash(hash) && access::verify_hash(hash, u.secret());
 }
 
 absl::StatusOr<std::string> find_former_user(const store& items, const std::string& name) {

@@ -35,7 +35,8 @@ bool needs_catalog(const proto::Config& c) {
   const auto is_admin = [](const proto::HttpKey& k) { return k.role() == proto::HttpKey::ADMIN; };
   const auto has_registry = [](const proto::Listener& l) { return l.tls().registry(); };
   return std::ranges::any_of(c.listeners(), has_registry) || c.access().roles_size() > 0 ||
-         c.product().topics_size() > 0 || std::ranges::any_of(c.http().keys(), is_admin) ||
+         c.access().users_size() > 0 || c.product().topics_size() > 0 ||
+         std::ranges::any_of(c.http().keys(), is_admin) ||
          (c.has_cluster() && (configuration::has_servers(c.rocketmq()) || c.connectors_size() > 0));
 }
 

@@ -63,7 +63,6 @@ bool configured_users::is_later_user(const catalog::User& u, const catalog::stor
 }
 
 void configured_users::hold_later_users(const proto::Config& c, const catalog::store& items) {
-  if (c.access().roles().empty()) return;  // any user could take any session
   const std::lock_guard lock(mutex_);
   for (const proto::User& u : c.access().users())
     if (!in_force_->users.contains(u.name()) && is_later_user(credential_of(u), items))
@@ -72,7 +71,6 @@ void configured_users::hold_later_users(const proto::Config& c, const catalog::s
 }
 
 void configured_users::record(const proto::Config& c, const catalog::store& items) {
-  if (c.access().roles().empty()) return;
   const bool has_certificate_users = std::ranges::any_of(c.listeners(), [](const auto& l) {
     return l.tls().user_name_from() != proto::UserName::NONE;
   });
@@ -131,7 +129,7 @@ void configured_users::purge_next() {
     is_running_ = has_failed_ = false;
     return;
   }
-  const std::string name = *next;
+  const std::string name = *next;  // NOLINT(performance-unnecessary-copy-initialization): unlocks
   const bool is_due = is_later_user(in_force_->users.at(name), *items_);
   lock.unlock();
   const auto release = [this, name] {

@@ -242,6 +242,20 @@ def test_a_later_user_of_the_file_inherits_nothing(deploy, former, change):
     assert has_session(node, "ann-tablet") and has_session(node, "bob-tablet")
 
 
+def test_a_later_user_inherits_nothing_without_roles(deploy):
+    def with_users(**passwords):
+        users = [{"name": name, "password": text} for name, text in passwords.items()]
+        return {"users": users}
+
+    node = deploy.single({"access": with_users(ann="pw", bob="pw")})
+    phone(node, "tablet", "bob").go_offline()
+    for access in (with_users(ann="pw"), with_users(ann="pw", bob="of another person")):
+        rewrite(node, access=access)
+        assert reload(node)[0] == 200
+    node.await_log("former_user_purged user=bob")
+    assert not phone(node, "tablet", "bob", "of another person").connack.session_present
+
+
 def test_a_user_moves_from_the_file_to_the_catalog_and_back(deploy):
     with_bob = CONFIG["access"] | {"users": [{"name": "bob", "password": "pw"}]}
     node = deploy.single(CONFIG | {"access": with_bob})
