@@ -80,7 +80,7 @@ std::string read_rows(const options& o, std::vector<csv_row>& rows) {
   while (const auto r = reader.next()) {
     if (r->line <= header->record.line) continue;
     const auto at_line = [&](const std::string& what) {
-      return where + std::to_string(r->line) + ": " + what;
+      return (where + std::to_string(r->line)).append(": ").append(what);
     };
     if (!r->error.empty()) return at_line(r->error);
     if (!is_device(*header, *r)) continue;

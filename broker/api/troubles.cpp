@@ -1,5 +1,6 @@
 #include "broker/api/troubles.hpp"
 
+#include <absl/strings/str_cat.h>
 #include <absl/strings/str_replace.h>
 
 #include <algorithm>
@@ -207,9 +208,10 @@ void add_backlog_troubles(const Backlogs& all, Troubles& to) {
     const std::string loss =
         b.blocks() ? "its publishers are refused or wait" : "it drops acknowledged messages";
     if (b.warning() == "full")
-      add(to, "backlogs", queue + " is full: " + loss, remedy + ", or give it more room");
+      add(to, "backlogs", absl::StrCat(queue, " is full: ", loss),
+          remedy + ", or give it more room");
     else if (b.warning() == "filling")
-      add(to, "backlogs", queue + " is filling up, and then " + loss,
+      add(to, "backlogs", absl::StrCat(queue, " is filling up, and then ", loss),
           remedy + ", or give it more room");
     else if (b.warning() == "expiring" && b.kind() == "queue")
       add(to, "backlogs", "the embedded queue will delete unread messages of " + b.name(),

@@ -83,7 +83,7 @@ class subscriber final : public rules::windowed_source {
         filters_(rules::remote_filters_of(rule_)),
         file_(std::move(file)),
         ask_owner_(std::move(ask)),
-        session_(s.server + ' ' + client_id),
+        session_(s.server + ' ' + client_id + (s.qos_max == 0 ? " QoS 0" : "")),
         link_(std::move(s), std::move(client_id), true) {}
 
  private:
@@ -292,7 +292,7 @@ class subscriber final : public rules::windowed_source {
   const std::string file_;
   const ask_owner ask_owner_;
   const std::shared_ptr<std::atomic<bool>> owner_ = std::make_shared<std::atomic<bool>>(false);
-  const std::string session_;  // the server and the client ID
+  const std::string session_;  // the server, the client ID, and a QoS other than 1
   link link_;
   std::set<std::string> subscribed_, warned_;
   std::optional<std::set<std::string>> former_;

@@ -7,6 +7,7 @@
 
 #include "base/wall_clock.hpp"
 #include "broker/bridge/link.hpp"
+#include "broker/mqtt/control_characters.hpp"
 #include "broker/mqtt/properties.hpp"
 #include "rules/connector/source.hpp"
 #include "rules/definition.hpp"
@@ -183,6 +184,8 @@ class publisher final : public rules::io_thread {
     if (!topic)
       return reject(index, reason::topic_name_invalid,
                     "applying local_prefix and remote_prefix to this topic gives an invalid topic");
+    if (mqtt::find_control_character(*topic))
+      return reject(index, reason::topic_name_invalid, "the topic has a control character");
     properties_.clear();
     if (!m.content_type.empty()) mqtt::append_content_type(m.content_type, properties_);
     if (!m.response_topic.empty()) mqtt::append_response_topic(m.response_topic, properties_);

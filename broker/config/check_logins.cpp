@@ -86,6 +86,8 @@ void check_login_field(const checker& k, const std::string& key, const proto::Lo
 void check_login_service(const checker& k, const proto::LoginService& s) {
   check_login_url(k, "access.http.url", s.url(),
                   "passwords cross the network as plain text: use https");
+  if (s.url().find("${") != std::string::npos)
+    k.fault("access.http.url", "cannot have placeholders", "use fields, with encoding: query");
   check_login_file(k, "access.http.certificate", s.certificate());
   check_login_file(k, "access.http.key", s.key());
   if (s.certificate().empty() != s.key().empty())

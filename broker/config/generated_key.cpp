@@ -32,7 +32,7 @@ absl::Status write_generated_key(const loaded_config& c) {
   if (const auto secret = read_secret(file); secret.ok() && secret->size() == 2 * random_bytes)
     return absl::OkStatus();
   const std::string secret = absl::BytesToHexString(crypto::random_bytes(random_bytes));
-  const absl::Status s = guard::replace_file(file, secret + '\n');
+  absl::Status s = guard::replace_file(file, secret + '\n');
   if (s.ok()) return s;
   return absl::Status(s.code(),
                       "node.data_dir: the API key cannot be stored: " + std::string(s.message()));

@@ -82,14 +82,18 @@ struct publish_item {
   // because the publisher's next QoS 0 message does not wait for it.
   bool only_receipt = false;
   bool skips_rules = false;  // they get it from another batch; see publish_batch::only_rules
-  bool has_control_property = false;  // in that batch: MQTT receivers get a copy without it
-  // With delay_s: a serialized catalog::LoginRecord. Empty: nothing is checked when it is due.
-  core::shared_text author = {};
+  // With delay_s: its author, as a serialized catalog::LoginRecord; empty: nothing is checked.
+  // Without: the properties for rules, if `msg` lacks some of them. One field, because each further
+  // one would cost every message its destructor.
+  core::shared_text attachment = {};
 
   bool may_be_passed_on() const { return slot != core::incoming::no_slot && slot & sole_receiver; }
   bool is_awaited() const { return (slot & ~sole_receiver) < unawaited; }
   publish_item passed_on() const { return {msg, slot & ~sole_receiver, route}; }
 
+  std::string_view properties_for_rules() const {
+    return attachment.empty() ? msg->properties() : attachment.view();
+  }
   std::string_view routed_to() const { return route.empty() ? msg->topic() : route.view(); }
 };
 // The messages of one read of a publisher's socket that go to one shard or registry.

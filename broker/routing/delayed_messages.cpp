@@ -31,7 +31,7 @@ bool delayed_messages::has_room(size_t bytes) const {
 
 bool delayed_messages::keep(const publish_item& item, const core::publisher& sender) {
   core::publisher from = sender;
-  from.author = item.author;
+  from.author = item.attachment;
   if (node_.inboxes) {
     disk_.add(kept_message{item.msg, item.delay_s, from}, item.slot);
     home_.count().received_delayed.add();

@@ -3,6 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "broker/mqtt/properties.hpp"
+#include "broker/routing/control_character_report.hpp"
+
 namespace dunlin {
 
 bool router::reaches_inboxes(const node_topology& n, std::string_view topic) {
@@ -10,20 +13,25 @@ bool router::reaches_inboxes(const node_topology& n, std::string_view topic) {
          (!node_topology::p2p_target(topic).empty() || n.inboxes->routes.load()->matches(topic));
 }
 
-std::optional<publish_item> router::split_control_properties(publish_item& item) {
-  mqtt::message_ptr copy = mqtt::without_control_properties(*item.msg);
-  if (!copy) return std::nullopt;
-  publish_item original = item;
-  original.has_control_property = true;
-  item.msg = std::move(copy);
-  item.skips_rules = true;
-  return original;
+std::optional<char32_t> router::split_control_properties(publish_item& item) {
+  const auto found = mqtt::find_control_property(item.msg->properties());
+  if (auto copy = found ? mqtt::without_control_properties(*item.msg) : mqtt::message_ptr()) {
+    item.attachment = core::shared_text(item.msg->properties());
+    item.msg = std::move(copy);
+  }
+  return found;
+}
+
+void router::report_omitted(const core::publisher& from) {
+  for (const char32_t c : std::exchange(omitted_, {}))
+    if (net::reactor* home = net::reactor::current())
+      report_control_character(*home, from, c, character_place::property);
 }
 
 void router::copy_if_ordered(const node_topology& n, publish_item& item) {
   const std::string_view topic = item.routed_to();
   const auto matches = [topic](const std::string& filter) { return mqtt::matches(filter, topic); };
-  if (item.delay_s != 0 || item.skips_rules || !node_topology::p2p_target(topic).empty() ||
+  if (item.delay_s != 0 || !node_topology::p2p_target(topic).empty() ||
       std::ranges::none_of(n.ordered_filters, matches))
     return;
   ordered_.push_back(item);

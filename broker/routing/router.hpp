@@ -22,13 +22,13 @@ namespace dunlin {
 
 class router {
  public:
-  // If the message has a property with a control character, the item gets a copy without it. Then
-  // the result is the original, for the rules.
-  static std::optional<publish_item> split_control_properties(publish_item& item);
-  // Does that, and adds the original. It is part of add().
+  // Gives the item a copy of its message without the properties that have a control character, if
+  // there are any, and returns the first of those characters. Rules still get all properties.
+  static std::optional<char32_t> split_control_properties(publish_item& item);
+  // Does that, and reports it with the next send_all(). It is part of add().
   void omit_control_properties(publish_item& item) {
     if (item.msg->properties().empty() || item.delay_s != 0) return;
-    if (auto original = split_control_properties(item)) ordered_.push_back(std::move(*original));
+    if (const auto c = split_control_properties(item)) omitted_.push_back(*c);
   }
   void add(const node_topology& n, publish_item&& item) {
     omit_control_properties(item);
@@ -103,6 +103,8 @@ class router {
                   publish_batch{read, std::exchange(for_inboxes_, {}), from, 0, routes});
       ++sent;
     }
+    if (!omitted_.empty()) [[unlikely]]
+      report_omitted(from);
     touched_.clear();
     last_topic_ = {};
     may_have_left_ = false;
@@ -131,6 +133,7 @@ class router {
   // to for_inboxes_. False: there are none.
   bool select_for_inboxes(const node_topology& n);
   void copy_if_ordered(const node_topology& n, publish_item& item);
+  void report_omitted(const core::publisher& from);
 
   std::vector<publish_item>& batch(const node_topology& n, std::string_view topic, bool delayed) {
     const size_t shards = n.shards.size();
@@ -154,6 +157,7 @@ class router {
   std::vector<publish_item>* last_ = nullptr;       // its batch
   bool may_have_left_ = false;
   std::vector<publish_item> for_inboxes_, ordered_;
+  std::vector<char32_t> omitted_;
   std::shared_ptr<const core::route_table> routes_;  // a copy of inbox_gate::routes
 };
 

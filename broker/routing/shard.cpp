@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "broker/mqtt/properties.hpp"
 #include "broker/routing/cluster/hook.hpp"
 #include "broker/routing/control_character_report.hpp"
 #include "broker/routing/router.hpp"
@@ -294,11 +293,6 @@ void shard::publish(publish_batch& b, const caf::strong_actor_ptr& from) {
 
 // Every shard has the filters of all rules.
 void shard::publish_to_rules(const publish_item& item, const core::publisher& from) {
-  if (item.has_control_property) {
-    if (const auto c = mqtt::find_control_property(item.msg->properties()))
-      report_control_character(home(), from, *c, character_place::property);
-    if (!node_topology::p2p_target(item.routed_to()).empty()) return;
-  }
   if (!last_.valid || item.routed_to() != last_.topic) match(item.routed_to());
   for (const entry& e : last_.entries)
     if (e.to->what == destination::kind::rule && takes(e, from))
@@ -365,8 +359,8 @@ void shard::publish_delayed() {
   bool all_here = true;  // this shard knows every receiver
   for (auto& e : delayed_.take_due()) {
     publish_item item{std::move(e.msg), core::incoming::no_slot, {}};
-    if (const auto original = router::split_control_properties(item))
-      publish_to_rules(*original, e.publisher);
+    if (const auto c = router::split_control_properties(item))
+      report_control_character(home(), e.publisher, *c, character_place::property);
     if (node_topology::p2p_target(item.msg->topic()).empty()) {
       publish_one(item, e.publisher, 1, nobody_waits);
     } else {

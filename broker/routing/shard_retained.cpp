@@ -17,6 +17,13 @@ constexpr size_t retained_page_bytes = retained_part_page::bytes_max;
 constexpr size_t turn_messages = 1024;
 constexpr size_t turn_topics = 4096;  // looked at, whether or not they match
 
+// Release 0.8 has stored properties with control characters.
+mqtt::message_ptr as_sent(const mqtt::message_ptr& kept) {
+  const mqtt::message_ptr copy =
+      kept->properties().empty() ? mqtt::message_ptr() : mqtt::without_control_properties(*kept);
+  return copy ? copy : kept;
+}
+
 }  // namespace
 
 // Some sessions still wait for retained messages and get this one as it is published. A session
@@ -44,7 +51,8 @@ void shard::feed() {
         [&](receiver_status* s, const feed_options& o, const mqtt::message_ptr& m) {
           if (!t) t = outbox_.find(s);
           if (!t) return;
-          outbox_.add_apart(*t, m, std::min(o.qos, m->qos()), true, o.id, asked).exempt = true;
+          outbox_.add_apart(*t, as_sent(m), std::min(o.qos, m->qos()), true, o.id, asked).exempt =
+              true;
         });
     messages -= asked - b.messages;
     topics = b.topics > 0 ? b.topics - 1 : 0;
@@ -60,7 +68,7 @@ void shard::on(const read_retained& r) {
   for (const retained_query& q : *r.queries) {
     auto at = retained_.to_search().collect(q.filter, q.from, b, home().now_ms(),
                                             [&](const mqtt::message_ptr& m) {
-                                              page.found.push_back({page.next_query, m});
+                                              page.found.push_back({page.next_query, as_sent(m)});
                                             });
     page.next_topic = std::move(at.next);
     if (!at.done) break;

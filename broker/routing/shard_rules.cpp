@@ -37,13 +37,13 @@ void shard::route_to_rule(rule_target& r, const publish_item& item, const core::
   d.retain = m.retain();
   d.born_ms = batch_ms_;
   if (m.expires_ms() != mqtt::message::never) d.expiry_s = m.remaining_expiry_s(home().now_ms());
-  if (!m.properties().empty()) {
-    const auto props = mqtt::parse_forwarded(m.properties());
+  if (const std::string_view all = item.properties_for_rules(); !all.empty()) {
+    const auto props = mqtt::parse_forwarded(all);
     if (props.content_type) d.content_type = *props.content_type;
     if (props.response_topic) d.response_topic = *props.response_topic;
     d.correlation_data = props.correlation_data;
     if (props.has_user_properties)
-      mqtt::for_each_user_property(m.properties(), [&](const mqtt::user_property& p) {
+      mqtt::for_each_user_property(all, [&](const mqtt::user_property& p) {
         d.user_properties.emplace_back(p.key, p.value);
       });
   }

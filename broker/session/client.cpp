@@ -406,7 +406,7 @@ bool client::took_command(const mqtt::publish& p) {
 }
 
 void client::route_special(publish_item item) {
-  if (item.delay_s > 0) item.author = author_of_delayed(*this, *item.msg);
+  if (item.delay_s > 0) item.attachment = author_of_delayed(*this, *item.msg);
   router::of_this_thread().add(session_.node(), std::move(item));
 }
 

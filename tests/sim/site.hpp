@@ -43,7 +43,7 @@ class site {
        queues size = queues::small)
       : random(seed),
         cluster(random, has_database ? std::vector<size_t>{2, 1, 1} : std::vector<size_t>{3},
-                size == queues::small ? with_small_queues(std::move(limits)) : limits,
+                size == queues::small ? with_small_queues(limits) : limits,
                 store_of(has_database)) {
     backend = add("backend", 1, of_backend)[0];
     backend->on_message = [this](const received& r) { note(r); };

@@ -1,7 +1,7 @@
 // Translates an `acl` of EMQX 5 into the `topics` of a login. Pure.
 //
 // In EMQX the first matching rule decides. Here a denial always wins, and what no rule allows is
-// denied. The result never allows what EMQX would deny, so a rule without an equivalent is an error.
+// denied. The result never allows what EMQX would deny, so a rule with no equivalent is an error.
 //
 //   read_emqx_acl(R"({"pub": ["up/${clientid}"]})", who);  // {filter: "up/%c", allow: publish}
 #pragma once

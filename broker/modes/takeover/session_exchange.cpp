@@ -209,8 +209,9 @@ bool session_exchange::receive(const proto::Delayed& d, std::string_view message
   core::forwarded f;
   if (!core::take_forwarded(message, now_ms(), f)) return false;
   router& r = router::of_this_thread();
-  r.add(parts_.node,
-        {.msg = std::move(f.msg), .delay_s = d.wait_s(), .author = core::shared_text(d.author())});
+  r.add(parts_.node, {.msg = std::move(f.msg),
+                      .delay_s = d.wait_s(),
+                      .attachment = core::shared_text(d.author())});
   r.send_unanswered(parts_.node, {.what = core::publisher::kind::client,
                                   .is_answered = true,
                                   .client_id = core::shared_text(d.client_id())});

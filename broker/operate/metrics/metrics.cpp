@@ -194,6 +194,12 @@ std::vector<family> message_families() {
       {"dunlin_publishers_held_total", counter,
        "Times a slow receiver or a long queue caused back-pressure.", "",
        plain(&counters::publishers_held)},
+  };
+}
+
+std::vector<family> guard_families() {
+  constexpr auto counter = metric_type::counter;
+  return {
       {"dunlin_forbidden_total", counter,
        "CONNECTs, messages and subscriptions denied by the ACL of the client's role.", "act",
        forbidden()},
@@ -214,9 +220,10 @@ std::vector<family> message_families() {
 
 const std::vector<family>& table() {
   static const std::vector<family> all = [] {
-    std::vector<family> both = network_families();
-    for (family& f : message_families()) both.push_back(std::move(f));
-    return both;
+    std::vector<family> families = network_families();
+    for (family& f : message_families()) families.push_back(std::move(f));
+    for (family& f : guard_families()) families.push_back(std::move(f));
+    return families;
   }();
   return all;
 }

@@ -79,7 +79,7 @@ void route_will(const node_context& node, mqtt::message_ptr msg, uint32_t delay_
   r.add(node, {.msg = std::move(msg),
                .delay_s = delay_s,
                .is_will = true,
-               .author = delay_s > 0 ? author : core::shared_text()});
+               .attachment = delay_s > 0 ? author : core::shared_text()});
   core::publisher from = sender ? sender->publisher()
                                 : core::publisher{.what = core::publisher::kind::client,
                                                   .client_id = core::shared_text(client_id)};

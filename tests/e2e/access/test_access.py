@@ -50,7 +50,8 @@ def log_in(port, client_id, scram):
 
 @pytest.mark.parametrize("version, refused", [(3, 5), (4, 5), (5, 0x87)])
 def test_nobody_is_let_in_without_anonymous(make_node, version, refused):
-    node = make_node({"access": {"anonymous": False, "users": [{"name": "ann", "password": "right"}]}})
+    users = [{"name": "ann", "password": "right"}]
+    node = make_node({"access": {"anonymous": False, "users": users}})
     client = Wire(node.port, version)
     client.send(wire.connect("c1", version))
     assert client.expect("connack").reason == refused

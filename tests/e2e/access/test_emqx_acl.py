@@ -26,7 +26,9 @@ def login_with(request, deploy, tmp_path):
     keys, service = tmp_path / "keys.json", Service()
     keys.write_text(json.dumps({"keys": [{"kty": "oct", "k": base64url(SECRET)}]}))
     methods = {
-        "token": {"jwt": {"keys_file": str(keys), "issuer": "", "audience": "", "acl_claim": "acl"}},
+        "token": {
+            "jwt": {"keys_file": str(keys), "issuer": "", "audience": "", "acl_claim": "acl"}
+        },
         "service": {"http": {"url": f"http://127.0.0.1:{service.server_port}/", "format": "emqx"}},
     }
 

@@ -32,7 +32,11 @@ def with_jwt(node, name, seconds):
 
 def start_with_tls(deploy, ca, /, **tls):
     node = deploy.single(json.loads(json.dumps(CONFIG)), start=False)
-    tls = {"ca": str(ca.certificate), "client_certificate": "required", "user_name_from": "cn"} | tls
+    tls = {
+        "ca": str(ca.certificate),
+        "client_certificate": "required",
+        "user_name_from": "cn",
+    } | tls
     node.add_tls(ca.server(), **tls).start().api.key = ADMIN
     return node
 
@@ -126,14 +130,21 @@ def test_removing_the_user_of_a_certificate_does_not_widen_its_permissions(deplo
     ca = Authority(tmp_path)
     node, pair = start_with_tls(deploy, ca), ca.issue("lamp", "lamp")
     access, entry = CONFIG["access"], {"name": "lamp", "role": "reader"}
-    change(node, "access", roles=[*access["roles"], {"name": "reader", "topics": [{"filter": "x"}]}])
+    change(
+        node, "access", roles=[*access["roles"], {"name": "reader", "topics": [{"filter": "x"}]}]
+    )
     if place == "file":
         change(node, "access", users=[*access["users"], entry | {"password": "pw"}])
-        wait_until(lambda: "restricted/" in str(call(node, "GET", "/catalog/sums")), what="the name")
+        wait_until(
+            lambda: "restricted/" in str(call(node, "GET", "/catalog/sums")), what="the name"
+        )
         change(node, "access", users=access["users"])
     else:
         call(node, "POST", "/users", entry)
-        call(node, *(("POST", "/users/lamp/purge") if place == "purge" else ("DELETE", "/users/lamp")))
+        call(
+            node,
+            *(("POST", "/users/lamp/purge") if place == "purge" else ("DELETE", "/users/lamp")),
+        )
     node.stop()
     node.start()
     assert connect(node, ca, pair, "lamp")[1] == 0x87

@@ -86,7 +86,8 @@ def test_an_excluded_subscriber_does_not_set_the_pace(deploy, who, clean):
 
 def start_with_receiver(deploy, topics, messages_max, **group):
     """Returns the node, and the name of the gate: that of a session, or of a declared group."""
-    groups = [{"group": "pool", "filters": ["up/#"], **group}] if topics.startswith("$share/") else []
+    group |= {"group": "pool", "filters": ["up/#"]}
+    groups = [group] if topics.startswith("$share/") else []
     limits = {"queue_messages_max": messages_max, "inflight_max": messages_max // 20}
     node = deploy.single({"limits": limits, "topics": {"shared_groups": groups}})
     return node, topics if groups else "backend"

@@ -1,4 +1,4 @@
-"""topics.shared_groups[].when_blocked: what publishers see at the full queue of a declared group."""
+"""topics.shared_groups[].when_blocked: what publishers see when a declared group is full."""
 
 import pytest
 

@@ -4,6 +4,7 @@ import json
 
 import pytest
 
+from kit import wire
 from kit.commands import Commands
 from kit.mock_backends import MockBroker, MockWebhook
 from kit.node import wait_until
@@ -42,7 +43,7 @@ def test_such_a_topic_reaches_no_client_and_ends_no_connection(deploy):
     meter, old = near.client("meter", 5), near.client("old", 4)
     for c in CHARACTERS:
         assert meter.publish_acked(f"meters/7{c}", "x") == TOPIC_NAME_INVALID, repr(c)
-    for topic in ("meters/7\r", "meters/p2p/receiver0\r", "m\r/p2p/backend", "$delayed/1/meters/\r"):
+    for topic in ("meters/7\r", "m/p2p/receiver0\r", "m\r/p2p/backend", "$delayed/1/meters/\r"):
         meter.publish(topic, "x")
         for qos in (1, 2):
             assert meter.publish_acked(topic, "x", qos, retain=True) == TOPIC_NAME_INVALID
@@ -60,6 +61,15 @@ def test_such_a_topic_reaches_no_client_and_ends_no_connection(deploy):
     late.subscribe("meters/#", 1)
     late.expect_nothing()
     assert "client meter published U+0001 in a topic" in command(near, "status")
+
+
+def test_such_a_topic_leaves_no_qos_2_identifier_in_use(deploy):
+    node = deploy.single()
+    offline(node, "backend", "meters/#")
+    node.client("old", 4, clean=False).publish_acked("meters/7\r", "x", 2, pid=7)
+    node.kill9()
+    node.start().client("old", 4, clean=False).publish_acked("meters/7", "good", 2, pid=7)
+    assert stored(node, "backend").take().payload == b"good"
 
 
 def test_such_a_property_is_omitted_at_every_entrance(deploy):
@@ -105,6 +115,11 @@ def test_a_rule_gets_both_but_a_bridge_does_not(deploy):
         for m in hook.accepted:
             assert ("7\\r" if m["payload"] == "topic" else "v\\n") in json.dumps(m)
         assert [(p.topic, p.props) for p in remote.accepted] == [("meters/7", KEPT)] * 2
+
+        first = wire.publish("meters/7", "1", 5, 1, 1, props=MIXED)
+        meter.send(first + wire.publish("meters/7", "2", 5, 1, 2))
+        wait_until(lambda: len(remote.accepted) == 4)
+        assert remote.payloads()[2:] == ["1", "2"]
 
 
 def test_a_key_forwards_them_and_what_was_retained_can_be_deleted(deploy):

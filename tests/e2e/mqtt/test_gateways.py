@@ -8,6 +8,7 @@ from kit import wire
 from kit.certificates import Authority
 from kit.mock_backends import MockBroker
 from kit.node import wait_until
+from kit.operator import reload, rewrite
 from kit.rules import FAST, await_rule
 from kit.wire import Wire
 
@@ -111,6 +112,17 @@ def test_the_bridge_suits_an_old_broker_or_names_the_key(deploy, keys, hint):
             wait_until(lambda: hint in await_rule(node, "up").get("lastError", ""))
         else:
             wait_until(lambda: remote.payloads() == ["x"])
+
+
+def test_a_changed_qos_max_reaches_the_subscription(deploy):
+    with MockBroker(version=4) as remote:
+        down = UP | {"type": "inbound"}
+        node = deploy.single({"connectors": [remote.connector(qos_max=0)], "rules": [down]})
+        await_rule(node, "up", state="running")
+        wait_until(lambda: remote.subscribes)
+        rewrite(node, connectors=[remote.connector()])
+        assert reload(node)[0] == 200
+        wait_until(lambda: len(remote.subscribes) == 2)
 
 
 @pytest.mark.parametrize("name", ["12345", "appliance.example"])

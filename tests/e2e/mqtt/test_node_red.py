@@ -20,7 +20,9 @@ def flows(port):
     for name, topic_filter in FILTERS.items():
         common = {"z": "tab", "broker": "server", "qos": 1}
         wires = [[f"{name}-out"]]
-        nodes.append({"id": name, "type": "mqtt in", "topic": topic_filter, "wires": wires} | common)
+        nodes.append(
+            {"id": name, "type": "mqtt in", "topic": topic_filter, "wires": wires} | common
+        )
         nodes.append({"id": f"{name}-out", "type": "mqtt out", "topic": f"seen/{name}"} | common)
     return nodes
 

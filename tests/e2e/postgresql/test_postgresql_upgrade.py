@@ -1,5 +1,6 @@
 """Nodes of two releases on one database (broker/modes/postgresql/client/schema.hpp)."""
 
+import itertools
 from pathlib import Path
 
 import pytest
@@ -123,7 +124,7 @@ def test_the_release_runs_beside_this_one_and_starts_on_its_schema(database, dun
         node.await_ready()
     fleet = Fleet(lambda: [node.port for node in nodes], pairs=4, wills=True).start()
     try:
-        for node, binary in (nodes[1], dunlin_bin), (nodes[0], RELEASED):
+        for binary, node in itertools.product((dunlin_bin, RELEASED), nodes):
             with fleet.fault("stop", node.port):
                 node.stop()
                 node.binary = str(binary)

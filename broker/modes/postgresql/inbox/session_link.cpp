@@ -194,11 +194,13 @@ void session_link::note_response(bool was_paced) {
 
 // An MQTT 5 client reuses the identifier of a refused message, so its receipt has to be gone first.
 // An older client is disconnected and repeats the message, which the receipt keeps out of inboxes.
+// But it gets an acknowledgement for an invalid topic.
 bool session_link::intercept(accepted& a) {
-  if (!stored_ || a.refusals.empty() || passes_response_ || !phase_.is_connected() ||
-      session_.state().to_client.client().ver != mqtt::version::v5)
-    return false;
-  auto ids = session_.state().from_client.rejected_qos2(a.read, a.refusals);
+  if (!stored_ || a.refusals.empty() || passes_response_ || !phase_.is_connected()) return false;
+  std::vector<core::refusal> told = a.refusals;
+  if (session_.state().to_client.client().ver != mqtt::version::v5)
+    std::erase_if(told, [](const auto& r) { return r.code != mqtt::reason::topic_name_invalid; });
+  auto ids = session_.state().from_client.rejected_qos2(a.read, told);
   if (ids.empty()) return false;
   for (const uint16_t id : ids) std::erase(unrouted_, id);
   write({.forget = std::move(ids)}, events::refusals_stored{std::move(a)});

@@ -10,6 +10,7 @@
 #include "broker/modes/postgresql/inbox/batch_halves.hpp"
 #include "broker/modes/postgresql/inbox/pack.hpp"
 #include "broker/modes/postgresql/inbox/reader.hpp"
+#include "broker/mqtt/control_characters.hpp"
 
 namespace dunlin::inbox {
 
@@ -112,7 +113,8 @@ void writer::begin_match() {
     if (defers) continue;
     j.items.reserve(j.batch.items.size());
     for (const publish_item& item : j.batch.items)
-      j.items.push_back({item.delay_s == 0 && !item.only_receipt
+      j.items.push_back({item.delay_s == 0 && !item.only_receipt &&
+                                 !mqtt::find_control_character(item.routed_to())
                              ? matcher_.add(item.routed_to(), *routes)
                              : nullptr});
   }

@@ -6,7 +6,7 @@ namespace dunlin::store {
 namespace {
 
 TEST(ArrivalTimes, AWeekOfMessagesTakesLittleSpaceAndKeepsItsAges) {
-  constexpr int64_t week_s = 7 * 86'400, step_s = 30;
+  constexpr int64_t week_s = int64_t{7} * 86'400, step_s = 30;
   arrival_times times;
   for (int64_t s = 0; s <= week_s; s += step_s) times.note(s + 1, s * 1000);
   std::string stored;
