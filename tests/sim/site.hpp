@@ -37,7 +37,7 @@ class site {
  public:
   enum class queues : uint8_t { small, without_cap };
 
-  site(bool has_database, uint64_t seed, proto::Limits limits = {},
+  site(bool has_database, uint64_t seed, const proto::Limits& limits = {},
        const impatient_client::habits& of_backend = {.filter = "up/#",
                                                      .takes_per_s = backend_per_s},
        queues size = queues::small)

@@ -17,7 +17,7 @@ namespace {
 using mqtt::reason;
 
 struct fake_store : store {
-  absl::StatusOr<std::optional<Item>> find(std::string_view key) const override {
+  absl::StatusOr<std::optional<Item>> find_with_removed(std::string_view key) const override {
     if (broken || key == unreadable) return absl::UnavailableError("the disk fails");
     const auto it = all.find(std::string(key));
     if (it == all.end()) return std::nullopt;
