@@ -234,8 +234,9 @@ def test_commands_keys_and_limits(start, deploy, tmp_path):
     other, _ = (start(external_grants=True) if deploy.kind != POSTGRESQL else (node, None))
     run(other, "catalog", "load", saved)
     assert not may_publish(phone(other, "bob"), "lobby/a")
-    (item,) = json.loads(saved.read_text())["items"]
-    damaged = base64.b64decode(item).replace(b"lobby/#", b"#/lobby")
+    items = map(base64.b64decode, json.loads(saved.read_text())["items"])
+    (item,) = (item for item in items if b"lobby/#" in item)
+    damaged = item.replace(b"lobby/#", b"#/lobby")
     page = {"items": [base64.b64encode(damaged).decode()]}
     status, answer = with_key(other, ADMIN, "POST", "/catalog/items", page)
     assert status == 400 and "not a topic filter" in answer["error"]
