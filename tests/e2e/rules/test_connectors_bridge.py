@@ -200,7 +200,8 @@ def test_a_message_that_ends_the_connection_is_a_dead_letter(kind, make_node, ma
     else:
         remote = make_node({"limits": {"topic_levels_max": 4}})
         bad = {n: ("up/1/2/3/4", f"deep {n}") for n in (0, 20, 49)}
-    node = make_node({"connectors": [connector(remote.port)], "rules": [up(linger_ms=200)]})
+    config = {"connectors": [connector(remote.port)], "rules": [up(linger_ms=200)]}
+    node = make_node(config | {"mqtt": {"forward_control_characters": True}})
     with Paho(remote.port, "far", 5) as far, Paho(node.port, "near", 5) as near:
         far.subscribe("up/#", 1)
         for n in range(50):
