@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Installs what is missing, builds Dunlin and runs a node here: ./run.sh [OPTION...] [-- dunlin's options]
-#   --nodes N   runs a cluster of N nodes, each with its own ports, and with its data and its log below .run
+#   --nodes N   runs a cluster of N nodes, each with its own ports, and with its data and its log below .run;
+#               implies --postgresql, unless the configuration sets store.sessions
 #   --postgresql  also starts a local PostgreSQL, and keeps the sessions there (store.sessions: postgresql)
 #   --rocketmq  also starts a real local RocketMQ, creates the topics of the configured rules, and connects the rules to it
 #   --rocketmq4 the same with RocketMQ 4, which has no proxy
@@ -30,7 +31,7 @@ while [ $# -gt 0 ]; do
     --kafka) kafka=1 ;;
     --webhook) webhook=1 ;;
     --no-build) build=0 ;;
-    -h | --help) sed -n '2,12s/^# //p' run.sh; exit 0 ;;
+    -h | --help) sed -n '2,13s/^# //p' run.sh; exit 0 ;;
     --) shift; options=("$@"); break ;;
     *) fail "unknown argument '$1' (--nodes N, --postgresql, --rocketmq, --rocketmq4, --kafka, --webhook, --no-build, --container, -- dunlin's options)" ;;
   esac
@@ -97,7 +98,6 @@ one_at_a_time() {
 install_and_build() {
   local groups=(build run)
   ((rocketmq || rocketmq4 || kafka)) && groups+=(rocketmq)
-  ((postgresql)) && groups+=(postgresql)
   ((webhook)) && ! command -v python3 >/dev/null && groups+=(python)
   ((build || ${#groups[@]} > 2)) && { tools/setup.sh "${groups[@]}" </dev/null 9>&- || exit 1; }
   if ((build)); then
@@ -110,7 +110,11 @@ install_and_build() {
 }
 
 adapt_to_cluster() {
-  local rules database=$postgresql
+  local rules database
+  if $NODE show-config --config $CONFIG "${options[@]}" 2>/dev/null | grep '^store\.sessions:.*# default$' >/dev/null; then
+    postgresql=1
+  fi
+  database=$postgresql
   [ "$(setting 'store\.sessions' '')" != postgresql ] || database=1
   rules=$($NODE show-config --config $CONFIG "${options[@]}" 2>/dev/null |
     awk -v rocketmq=$((rocketmq || rocketmq4)) -v postgresql="$database" -f tools/cluster_rules.awk)

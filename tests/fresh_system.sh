@@ -76,5 +76,5 @@ inside builder "DUNLIN_BAZEL_STARTUP=--batch tools/image.sh --root ~/image" --ne
 inside root "mkdir ~builder/image/proc && mount -t proc proc ~builder/image/proc &&
   chroot --userspec=10001:10001 ~builder/image /usr/bin/dunlin version"
 inside root "tools/setup.sh build test package"
-try_run --nodes 3 --postgresql
+try_run --nodes 3
 inside builder "./test.sh --all"

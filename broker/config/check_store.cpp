@@ -65,6 +65,12 @@ void check_store(const checker& k) {
     if (!database.url().empty() && !k.config.store().has_sessions())
       k.fault("store.postgresql.url", "requires store.sessions",
               "add `sessions: postgresql`, or `sessions: disk` to leave the database unused");
+    else if (k.config.has_cluster() && !k.config.store().has_sessions())
+      k.fault(
+          "cluster", "requires store.sessions",
+          "add `store: {sessions: postgresql}` with store.postgresql.url, or `store: {sessions: "
+          "disk}` for a cluster without a database, in which failures can lose acknowledged "
+          "messages. A cluster that has run without this key has its sessions on disk");
     else if (database.has_url())
       k.warn("store.postgresql.url", "has no effect without `store.sessions: postgresql`");
     return;

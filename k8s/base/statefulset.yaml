@@ -45,7 +45,7 @@ spec:
           periodSeconds: 10
           timeoutSeconds: 5
           failureThreshold: 6
-        readinessProbe:                 # fails while the node joins, drains or refuses new clients
+        readinessProbe:                 # fails while the node joins or drains
           httpGet: {path: /readyz, port: health}
           periodSeconds: 1
           timeoutSeconds: 3

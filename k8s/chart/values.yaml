@@ -1,6 +1,8 @@
 # README.md has examples. Empty values default to the manifests in k8s/, from which this chart is generated.
 
 # The parts to install: the folders of k8s/components, whose first lines explain them. A single node has none.
+# The chart renders only when the values state where a cluster stores its sessions (the component postgresql, or
+# configuration.store.sessions) and who may connect (the component access, or configuration.access).
 components: [cluster]
 replicas: 3             # with the component cluster; the autoscaler changes it by itself
 
@@ -58,7 +60,8 @@ serviceMetadata: {}         # annotations and labels of the same Service
 # AMQP listeners and product.address in `configuration` get theirs automatically.
 ports: []
 
-# An Ingress for MQTT over WebSocket at /mqtt. Requires the component websocket.
+# An Ingress for MQTT over WebSocket at /mqtt. Requires the component websocket. The chart raises the idle timeouts of
+# ingress-nginx; give another controller a timeout above your clients' keep-alive.
 ingress:
   enabled: false
   host: ""

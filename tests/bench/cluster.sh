@@ -43,7 +43,7 @@ start_nodes() { # COUNT; 0: one node without a cluster
     port=$(free_ports) || return 1
     rm -rf "$TMP/n$i"; mkdir -p "$TMP/n$i"
     mapfile -t command < <(dunlin_command "$port" "$TMP/n$i" 1)
-    [ "$1" -eq 0 ] || command+=(--set "node.name=n$i" --set "cluster.listen=127.0.0.$i:$first" --set "cluster.seeds.0=127.0.0.1:$first")
+    [ "$1" -eq 0 ] || command+=(--set store.sessions=disk --set "node.name=n$i" --set "cluster.listen=127.0.0.$i:$first" --set "cluster.seeds.0=127.0.0.1:$first")
     "${command[@]}" >"$TMP/n$i/log" 2>&1 &
     PIDS+=($!)
     PORTS+=("$port")

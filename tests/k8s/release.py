@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+from kit.helm import decided
 from kit.node import wait_until
 from kubernetes import is_ready, kubectl
 
@@ -19,12 +20,11 @@ class Release:
     def __init__(self, namespace: str) -> None:
         self.namespace = namespace
 
-    def helm(self, verb: str, *arguments: str | Path, closed: bool = False, **values: Any) -> str:
-        """A release without the component access admits anonymous clients, unless `closed`."""
+    def helm(self, verb: str, *arguments: str | Path, exact: bool = False, **values: Any) -> str:
+        """Unless `exact`, new values get what the chart requires, such as anonymous clients."""
         command = ["helm", verb, "dunlin", *map(str, arguments), "--namespace", self.namespace]
-        is_open = not closed and "access" not in values.get("components", [])
-        if is_open and values and "--reuse-values" not in arguments:
-            command += ["--set", "configuration.access.anonymous=true"]
+        if values and not exact and "--reuse-values" not in arguments:
+            values = decided(values)
         command += ["--values", "-"] if values else []
         done = subprocess.run(
             command, input=json.dumps(values), capture_output=True, text=True, timeout=120

@@ -7,10 +7,9 @@ import pytest
 from devices import Devices
 from kit.node import wait_until
 from kit.wire import Wire
-from kubernetes import Forward, address, as_the_manual_says, await_ready, get, kubectl, manifests, pods, seconds_between, standings
+from kubernetes import ROOT, Forward, address, as_the_manual_says, await_ready, get, kubectl, manifests, pods, seconds_between, standings
 
-FOLDERS = ["overlays/single", "overlays/cluster", "overlays/tls", "overlays/rocketmq", "overlays/autoscaler", "load", "monitoring"]
-FOLDERS += ["overlays/postgresql", "overlays/postgresql-tls", "overlays/cloudnative-pg", "load-tls"]
+FOLDERS = [*sorted(f"overlays/{o.name}" for o in (ROOT / "k8s/overlays").iterdir()), "load", "load-tls", "monitoring"]
 
 
 @pytest.mark.parametrize("folder", FOLDERS)

@@ -43,6 +43,7 @@ def test_the_commands_of_the_manual_start_a_cluster_and_load_it(place, tmp_path)
 @pytest.mark.parametrize("place", ["dunlin-chart"], indirect=True)
 def test_helm_installs_a_cluster_and_changes_it(place, tmp_path):
     configuration = {"access": {"anonymous": True}, "limits": {"topic_levels_max": 7}}
+    configuration["store"] = {"sessions": "disk"}
     (tmp_path / "values.yaml").write_text(
         yaml.safe_dump({"resources": SMALL, "configuration": configuration})
     )

@@ -4,7 +4,7 @@ import pytest
 from devices import Devices
 from kit.node import wait_until
 from kit.wire import Wire
-from kubernetes import address, await_ready, get, is_ready, kubectl, machine, manifests, pods, sessions_at, standings
+from kubernetes import ROOT, address, await_ready, get, is_ready, kubectl, machine, manifests, pods, sessions_at, standings
 
 pytestmark = pytest.mark.local
 
@@ -70,7 +70,7 @@ def test_machines_are_emptied_one_after_the_other(cluster):
 
 def test_the_cluster_grows_with_its_connections(cluster):
     """The autoscaler reads both metrics, and adds a node when there are many connections."""
-    text = next(o for o in manifests("k8s/overlays/autoscaler").split("\n---\n") if "kind: HorizontalPodAutoscaler" in o)
+    text = (ROOT / "k8s/components/autoscaler/autoscaler.yaml").read_text()
     whole = manifests("tests/k8s/small")
     assert "\n  replicas: 3\n" in whole
     # As the first lines of the component say: the cluster keeps its pods.

@@ -142,7 +142,9 @@ def test_an_upgrade_without_access_halts(release, installed):
     former = ready(release)
     with checked_traffic(release):
         values = VALUES | {"components": ["cluster", "postgresql"]}
-        release.helm("upgrade", CHART, closed=True, **values)
+        with pytest.raises(AssertionError, match="do not state who may connect"):
+            release.helm("upgrade", CHART, exact=True, **values)
+        release.helm("upgrade", CHART, **values, configuration={"access": {"anonymous": False}})
         await_refused_rollout(release, former, "write access: {anonymous: true}")
         release.helm("rollback")
         release.await_rollout()

@@ -254,6 +254,8 @@ def main():
         if cluster
         else {}
     )
+    if cluster and stores_sessions(program):
+        more["store"] = {"sessions": "disk"}
     more.update(forever)
     node = Node(
         program,

@@ -10,7 +10,7 @@ import time
 
 import kit
 from kit import Client, Node, Refused, base_config
-from sessions import FOREVER, NEVER_EXPIRES
+from sessions import FOREVER, NEVER_EXPIRES, stores_sessions
 
 FOLDER = "pair"
 KEY = "the-key-of-an-administrator"
@@ -45,6 +45,8 @@ def nodes(program, folder):
             "seeds": [f"127.0.0.1:{kit.BASE + 10}"],
             "secret": "",
         }
+        if stores_sessions(program):
+            config["store"] = {"sessions": "disk"}
         yield Node(program, os.path.join(folder, FOLDER, name), config)
 
 

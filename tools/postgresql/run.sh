@@ -7,6 +7,7 @@ POSTGRESQL_PORT=${POSTGRESQL_PORT:-15432}
 
 start_postgresql() {
   local url
+  tools/setup.sh postgresql </dev/null 9>&- || exit 1
   stage "PostgreSQL (data in $POSTGRESQL_DATA)" 180 \
     tools/postgresql/cluster.sh start "$POSTGRESQL_DATA" "$POSTGRESQL_PORT" 9>&- ||
     fail "PostgreSQL did not start; if port $POSTGRESQL_PORT is taken, set POSTGRESQL_PORT"

@@ -94,6 +94,7 @@
 {{- define "dunlin.objects" }}
 {{- include "dunlin.validate" . }}
 {{- include "dunlin.keepPostgresql" . }}
+{{- include "dunlin.requireDecisions" . }}
 {{- $name := include "dunlin.name" . }}
 {{- range rest (splitList "\n---\n" (include "dunlin.manifests" .)) }}
 {{- $object := fromYaml . }}

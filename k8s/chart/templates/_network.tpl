@@ -136,9 +136,13 @@ kind: Ingress
 metadata:
   name: {{ .name }}
   labels: {{ include "dunlin.labels" .root }}
-  {{- with .settings.annotations }}
-  annotations: {{ toJson . }}
+  {{- /* nginx ends a WebSocket or a long poll after 60 idle seconds. A day is above every MQTT keep-alive. */}}
+  {{- $annotations := dict }}
+  {{- range list "read" "send" }}
+  {{- $_ := set $annotations (printf "nginx.ingress.kubernetes.io/proxy-%s-timeout" .) "86400" }}
   {{- end }}
+  {{- include "dunlin.merge" (list $annotations (.settings.annotations | default dict)) }}
+  annotations: {{ toJson $annotations }}
 spec:
   {{- with .settings.className }}
   ingressClassName: {{ quote . }}

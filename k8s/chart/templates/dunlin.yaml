@@ -1,4 +1,4 @@
-# Made by k8s/chart.py from the manifests in k8s, whose sum is 00fc95248831945e.
+# Made by k8s/chart.py from the manifests in k8s, whose sum is d64cf355f12b356e.
 {{- include "dunlin.require" (list .Values "autoscaler" "cluster") }}
 {{- include "dunlin.require" (list .Values "client-address" "cluster") }}
 {{- include "dunlin.require" (list .Values "postgresql" "cluster") }}

@@ -9,10 +9,11 @@ import pytest
 from kit import wire
 from kit.api import Api
 from kit.certificates import Authority
-from kit.deployment import both_clusters
+from kit.deployment import NO_DATABASE, both_clusters, deployments
 from kit.node import free_ports, wait_until
 from kit.operator import dunlin, rewrite
 from kit.releases import RELEASED, needs_released
+from kit.slow import WAIT_S
 from kit.wire import Wire
 
 pytestmark = pytest.mark.dunlin
@@ -135,6 +136,16 @@ def test_a_cluster_with_users_needs_a_secret(deploy):
     for command in ("check", "serve"):
         code, _, err = dunlin(node, command)
         assert code == 2 and "cluster.tls" in err and 'cluster: {secret: ""}' in err, err
+
+
+@deployments(NO_DATABASE)
+def test_a_cluster_must_name_its_store(deploy):
+    (node,) = deploy(count=1, start=False)
+    rewrite(node, store={})
+    for command in ("check", "serve"):
+        code, _, err = dunlin(node, command, timeout=WAIT_S)
+        assert code == 2 and "{sessions: postgresql}" in err and "{sessions: disk}" in err, err
+    assert dunlin(node, "check", "--set", "store.sessions=memory")[0] == 0
 
 
 @needs_released

@@ -37,7 +37,8 @@ def test_the_check_warns_of_a_missing_usage(dunlin_bin, tmp_path, own, of_issuer
     pair.certificate.write_text(pair.certificate.read_text() + issuer.certificate.read_text())
 
     cluster = {"listen": f"127.0.0.1:{free_ports(1)[0]}", "tls": section(root, pair)}
-    done = check(dunlin_bin, tmp_path, {"access": {"anonymous": True}, "cluster": cluster})
+    config = {"access": {"anonymous": True}, "cluster": cluster, "store": {"sessions": "disk"}}
+    done = check(dunlin_bin, tmp_path, config)
     said = done.stdout + done.stderr
     assert done.returncode == 0, said
     assert f"does not allow {lacks} authentication" in said if lacks else "cluster.tls" not in said

@@ -17,6 +17,8 @@ from kit.helm import (
     PRODUCTION,
     RELEASED_CHART,
     ROOT,
+    by_name,
+    decided,
     kustomize,
     pod_of,
     program,
@@ -33,6 +35,7 @@ OVERLAYS.remove("cloudnative-pg")  # the chart installs no database
 KEYS = {"http": {"keys": [{"name": "ops", "role": "admin", "secret_file": "/keys/ops"}]}}
 AUTOSCALER = ["cluster", "autoscaler"]
 DATABASE = ["cluster", "postgresql"]
+TIMEOUTS = {f"nginx.ingress.kubernetes.io/proxy-{way}-timeout": "86400" for way in ("read", "send")}
 
 
 def ports_of(service):
@@ -94,6 +97,8 @@ def test_the_chart_has_what_the_manifests_have(overlay, tmp_path):
         wanted[workload]["spec"].pop("replicas", None)
         assert pop_connection_target(wanted) == "14k"  # the manifests assume TLS
         assert pop_connection_target(made) == ("14k" if "tls" in names else "89k")
+    config = wanted["ConfigMap dunlin"]["data"]
+    config["dunlin.yaml"] += yaml.safe_dump(decided(values)["configuration"]).removeprefix("{}")
     assert normalized(made) == normalized(wanted)
 
 
@@ -138,12 +143,14 @@ def production_values_of(released):
 
 @pytest.mark.parametrize("values", [*RELEASED_VALUES, production_values_of(RELEASED_CHART)])
 def test_released_values_give_the_objects_of_the_last_release(values, tmp_path):
-    """Only the version may differ."""
+    """Only the version and the timeouts of an Ingress may differ."""
     version = yaml.safe_load((CHART / "Chart.yaml").read_text())["appVersion"]
 
     def comparable(chart):
         made = render(chart, **values)
         made.get("Secret dunlin-cluster", {}).pop("data", None)  # random
+        for ingress in (o for o in made.values() if o["kind"] == "Ingress"):
+            ingress["metadata"]["annotations"] |= TIMEOUTS
         return json.loads(json.dumps(made).replace(version, RELEASED_VERSION))
 
     released = comparable(RELEASED_CHART)
@@ -186,8 +193,79 @@ def test_released_values_give_the_objects_of_the_last_release(values, tmp_path):
     ],
 )
 def test_wrong_values_are_errors(values, said):
-    done = template(values)
+    done = template(decided(values))
     assert done.returncode != 0 and said in done.stderr, done
+
+
+SESSIONS, LOGINS = "where sessions are stored", "who may connect"
+
+
+def variable(name):
+    return {"environment": [{"name": name, "value": "any"}]}
+
+
+@pytest.mark.parametrize(
+    "values, missing",
+    [
+        ({}, f"{SESSIONS} and {LOGINS}"),
+        ({"components": ["cluster", "access"]}, SESSIONS),
+        ({"configuration": {"access": {"anonymous": True}, "store": {"sync": "never"}}}, SESSIONS),
+        ({"components": []}, LOGINS),
+        ({"components": DATABASE}, LOGINS),
+        ({"components": DATABASE, "configuration": {"access": {"hash_passwords": True}}}, LOGINS),
+        ({"components": DATABASE, "configuration": {"access": {"users": []}}}, LOGINS),
+        (variable("DUNLIN_STORE_SESSIONS"), LOGINS),
+        (variable("DUNLIN_STORE_BYTES_MAX"), f"{SESSIONS} and {LOGINS}"),
+        (variable("DUNLIN_ACCESS_USERS_ANN_PASSWORD"), SESSIONS),
+        (variable("DUNLIN_LISTENERS_TLS_TLS_CLIENT_CERTIFICATE"), SESSIONS),
+        ({"configuration": {"access": {"anonymous": False}}}, SESSIONS),
+        ({"configuration": {"access": {"jwt": {"keys_file": "k"}}}}, SESSIONS),
+        ({"configuration": {"product": {"topics": ["home"]}}}, SESSIONS),
+        ({"configuration": {"listeners": [{"tls": {"client_certificate": "required"}}]}}, SESSIONS),
+    ],
+)
+def test_the_values_must_state_the_store_and_the_logins(values, missing):
+    done = template(values)
+    assert done.returncode != 0 and f"do not state {missing}." in done.stderr, done
+
+
+def test_the_recipes_of_the_error_render(tmp_path):
+    """Also with --reuse-values. None becomes a variable, which would override the user's file."""
+    *stores, _, anybody = re.findall(r"^ +(--set.*)", template({}).stderr, re.M)
+    for chart in (CHART, with_defaults_of(RELEASED_CHART, tmp_path)):
+        workloads = []
+        for store in stores:
+            command = f"{program('helm')} template a {chart} --kube-version 1.34 {store} {anybody}"
+            made = by_name(subprocess.check_output(command, shell=True))
+            (workload,) = (o for o in made.values() if o["apiVersion"] == "apps/v1")
+            sessions = variables_of(made).get("DUNLIN_STORE_SESSIONS")
+            workloads.append((workload["kind"], workload["spec"]["replicas"], sessions))
+        assert workloads == [
+            ("Deployment", 3, "postgresql"),
+            ("StatefulSet", 1, None),
+            ("StatefulSet", 3, None),
+        ]
+
+
+def test_the_name_of_an_overlay_tells_its_workload():
+    """`kubectl apply` would start a Deployment beside an overlay's former StatefulSet."""
+    with_volumes = {"single", "cluster-without-database"}
+    assert not {"cluster", "autoscaler", "rocketmq", "tls"} & {*OVERLAYS}
+    for overlay in OVERLAYS:
+        made = kustomize(ROOT / "k8s/overlays" / overlay)
+        assert ("StatefulSet dunlin" in made) == (overlay in with_volumes), overlay
+
+
+def test_an_ingress_outwaits_the_keep_alive_unless_told_otherwise():
+    def annotations(**given):
+        ingress = {"enabled": True, "host": "a", "annotations": given}
+        api = {"enabled": True, "ingress": ingress}
+        made = render(components=["websocket"], ingress=ingress, api=api, configuration=KEYS)
+        return [made[f"Ingress {n}"]["metadata"]["annotations"] for n in ("dunlin", "dunlin-api")]
+
+    assert annotations() == [TIMEOUTS] * 2
+    own = {min(TIMEOUTS): "90", "a": "b"}
+    assert annotations(**own) == [TIMEOUTS | own] * 2
 
 
 def test_pod_settings_are_merged_with_those_of_the_chart():
@@ -483,9 +561,8 @@ def test_the_notes_say_how_to_connect_and_what_is_unsafe(tmp_path):
         'kind: Notes\nmetadata: {name: n}\ntext: {{ tpl (.Files.Get "NOTES.txt") . | toJson }}'
     )
     notes = render(chart)["Notes n"]["text"]
-    assert "port-forward statefulset/dunlin 8080:8080" in notes and "do not start" in notes
-    notes = render(chart, configuration={"access": {"anonymous": True}})["Notes n"]["text"]
-    assert "WARNING" not in notes
+    assert "port-forward statefulset/dunlin 8080:8080" in notes and "WARNING" not in notes
+    assert "WARNING: a database password" in render(chart, components=DATABASE)["Notes n"]["text"]
     notes = render(chart, **PRODUCTION)["Notes n"]["text"]
     assert "wss://ws.example.org/mqtt" in notes and "http://dunlin-api.dunlin.svc:8080" in notes
     assert "WARNING" not in notes

@@ -7,7 +7,7 @@ import threading
 
 import pytest
 
-from kit.helm import CHART, program, render, template
+from kit.helm import CHART, decided, program, render, template
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(240)]  # the first test installs Helm
 DATABASE = ["cluster", "postgresql"]
@@ -16,7 +16,7 @@ MEMORY = {"limits": {"memory": "2Gi"}}
 
 def test_an_autoscaler_needs_a_cpu_request():
     values = {"components": [*DATABASE, "autoscaler"], "resources": MEMORY}
-    assert "confirm.autoscalerWithoutCpuRequest" in template(values).stderr
+    assert "confirm.autoscalerWithoutCpuRequest" in template(decided(values)).stderr
     for remedy in (
         {"components": DATABASE},
         {"resources": {"limits": {"cpu": 2}}},
@@ -90,7 +90,7 @@ def test_an_upgrade_without_the_values_does_not_drop_the_database(upgrade, name)
     done = upgrade(live, image={"tag": "next"})
     assert done.returncode != 0 and f"the Deployment {name} " in done.stderr, done.stderr
     for permitted in (values, {"confirm": {"removePostgresql": True}}):
-        done = upgrade(live, **permitted)
+        done = upgrade(live, **decided(permitted))
         assert done.returncode == 0, done.stderr
 
 
@@ -100,5 +100,5 @@ def test_other_deployments_do_not_hinder_an_upgrade(upgrade):
         installed(components=["cluster", "rocketmq"], fullnameOverride="former"),
         installed() + installed(components=DATABASE, fullnameOverride="second-subchart"),
     ):
-        done = upgrade(live)
+        done = upgrade(live, **decided({}))
         assert done.returncode == 0, done.stderr

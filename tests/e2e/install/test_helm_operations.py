@@ -5,14 +5,14 @@ import subprocess
 
 import pytest
 
-from kit.helm import PRODUCTION, pod_of, render, template, variables_of
+from kit.helm import PRODUCTION, decided, pod_of, render, template, variables_of
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(240)]  # the first test installs Helm
 DATABASE = ["cluster", "postgresql"]
 
 
 def refusal(values):
-    done = template(values)
+    done = template(decided(values))
     assert done.returncode != 0
     return done.stderr
 

@@ -10,6 +10,8 @@ from pathlib import Path
 import pytest
 import yaml
 
+from kit.node import merge
+
 ROOT = Path(__file__).resolve().parents[3]
 CHART = ROOT / "k8s/chart"
 RELEASED_CHART = ROOT / "tests/released/chart.tgz"
@@ -44,6 +46,16 @@ def by_name(text):
     return found
 
 
+def decided(values):
+    """With what the chart requires, where the values lack it: anonymous clients, and the disk."""
+    components, added = values.get("components", ["cluster"]), {}
+    if "access" not in components:
+        added["access"] = {"anonymous": True}
+    if "cluster" in components and "postgresql" not in components:
+        added["store"] = {"sessions": "disk"}
+    return merge({"configuration": added}, values)
+
+
 def template(values, chart=CHART):
     options = ["--namespace", "dunlin", "--kube-version", "1.34", "--values", "-"]
     command = [program("helm"), "template", "fleet", chart, *options]
@@ -52,7 +64,7 @@ def template(values, chart=CHART):
 
 def render(chart=CHART, **values):
     """The chart's objects, by kind and name."""
-    done = template(values, chart)
+    done = template(decided(values), chart)
     assert done.returncode == 0 and "warning" not in done.stderr, done.stderr
     return by_name(done.stdout)
 

@@ -163,6 +163,8 @@ class Dunlin(Process):
             owner = self.folder.parent if "cluster" in self.config else self.folder
             self.database = database_of(owner)
             self.config = merge(self.database.config(), self.config)
+        if "cluster" in self.config:
+            self.config = merge({"store": {"sessions": "disk"}}, self.config)
 
     def add_websocket(self):
         """Before start(): a listener more, whose port is web_port and whose path is /mqtt."""

@@ -56,7 +56,7 @@ def test_one_node(script):
 
 def test_a_postgresql_cluster_keeps_the_rules_with_a_connector(script):
     script.add_to_sample([OWN_CONNECTOR], [OWN_RULE])
-    script.start("./run.sh --nodes 3 --postgresql --webhook")
+    script.start("./run.sh --nodes 3 --webhook")
     script.await_cluster(3)
     listed = script.follow("what the rules do")
     assert json.dumps(OWN_RULE["topics"][0], ensure_ascii=False) in listed
@@ -73,7 +73,7 @@ def test_a_cluster_without_a_database_names_the_rules_that_it_omits(script):
     kafka = {"name": "own", "kafka": {"bootstrap_servers": "127.0.0.1:9092"}}
     orders = {"id": "orders", "type": "inbound", "queue": "orders", "topic": "orders"}
     script.add_to_sample([kafka], [orders | {"connector": "own", "commands": True}])
-    script.start("./run.sh --nodes 3")
+    script.start("./run.sh --nodes 3 -- --set store.sessions=disk")
     script.await_cluster(3)
     assert script.omitted() == ["report", "command", "presence", "orders"]
     script.delivers("subscribe at one node", "chat/room1 hello")

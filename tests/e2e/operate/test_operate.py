@@ -56,6 +56,7 @@ def test_an_invalid_file_changes_nothing_and_the_faults_are_told(make_node, uid)
 def test_what_needs_a_restart_is_told_every_time(make_node):
     node = make_node()
     rewrite(node, node={**node.config["node"], "reactors": 1},
+            store={"sessions": "disk"} | node.config.get("store", {}),
             cluster={"listen": "127.0.0.1:1", "secret": "not to be seen"})
     for _ in range(2):
         status, answer = reload(node)

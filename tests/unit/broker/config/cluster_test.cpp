@@ -7,14 +7,16 @@
 namespace dunlin {
 namespace {
 
+constexpr const char* on_disk = "\nstore: {sessions: disk}";
+
 loaded_config good(const std::string& cluster) {
-  auto loaded = parse_config("cluster: {" + cluster + "}", {.file = "f.yaml"});
+  auto loaded = parse_config("cluster: {" + cluster + "}" + on_disk, {.file = "f.yaml"});
   EXPECT_TRUE(loaded.ok()) << std::string(loaded.status().message());
   return loaded.ok() ? *loaded : loaded_config{};
 }
 // The error of a configuration, or "ok".
 std::string fault(const std::string& text) {
-  const auto loaded = parse_config(text, {.file = "f.yaml"});
+  const auto loaded = parse_config(text + on_disk, {.file = "f.yaml"});
   return loaded.ok() ? "ok" : std::string(loaded.status().message());
 }
 std::string cluster_fault(const std::string& keys) { return fault("cluster: {" + keys + "}"); }

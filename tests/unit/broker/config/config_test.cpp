@@ -54,7 +54,7 @@ rules:
   - {id: report, type: outbound, topic: sensors, queue: sensors_up}
   - {id: command, type: inbound, queue: sensors_down, topic: sensors}
   - {id: presence, type: status, group: GID_demo, queue: presence}
-store: {sync: interval, interval_ms: 2s}
+store: {sessions: disk, sync: interval, interval_ms: 2s}
 log: {level: debug, format: json}
 )");
   EXPECT_EQ(c.values.node().name(), "n7");

@@ -97,7 +97,9 @@ TEST_F(Openness, AKeyIsGeneratedUnlessAnybodyMayUseEveryTopic) {
 
 TEST_F(Openness, AClusterNeedsASecretUnlessItIsOpenAndOnLoopback) {
   const auto starts = [this](const std::string& cluster, const std::string& access) {
-    return objections(node(loopback_, "cluster: {" + cluster + "}\n" + access)).empty();
+    return objections(
+               node(loopback_, "cluster: {" + cluster + "}\nstore: {sessions: disk}\n" + access))
+        .empty();
   };
   EXPECT_TRUE(starts("listen: '127.0.0.1:7946'", ""));
   EXPECT_FALSE(starts("listen: '127.0.0.1:7946'", users_));

@@ -1,8 +1,9 @@
-# A cluster that grows with its load, from three nodes to ten.
+# Three nodes on your PostgreSQL, with RocketMQ 5 beside them, for rules.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: dunlin
 resources: [../../base]
 components:
 - ../../components/cluster
-- ../../components/autoscaler
+- ../../components/postgresql
+- ../../components/rocketmq
