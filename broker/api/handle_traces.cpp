@@ -66,8 +66,12 @@ void start_trace(const std::shared_ptr<const trace_provider>& p, const request& 
   }
   Trace out;
   fill(**t, out, p->monotonic_ms());
-  if (!r.from_node) trace_elsewhere(p, to_request_json(in), *t);
-  done(json_response(out, 201));
+  // The caller may let its client act as soon as it has the response.
+  const auto started = [done, out] { done(json_response(out, 201)); };
+  if (r.from_node) return p->attach_trace(*t, started);
+  p->attach_trace(*t, [p, body = to_request_json(in), trace = *t, started] {
+    trace_elsewhere(p, body, trace, started);
+  });
 }
 
 operate::trace_ptr find_trace(const trace_provider& p, const request& r) {

@@ -109,9 +109,10 @@ struct retained_provider {
 };
 
 struct trace_provider : virtual cluster_provider {
-  // The node's traces. start_trace also tells the client's session, which `traces->start` does not.
   operate::traces* traces = nullptr;
   std::function<absl::StatusOr<operate::trace_ptr>(operate::trace_request)> start_trace;
+  // Calls `done` when the client's session records its events, or this node has no such session.
+  std::function<void(operate::trace_ptr, std::function<void()> done)> attach_trace;
 };
 
 struct rule_provider : virtual cluster_provider, config_provider {

@@ -1,5 +1,6 @@
 #include "broker/api/trace_elsewhere.hpp"
 
+#include <atomic>
 #include <utility>
 
 #include "broker/api/http/proto_json.hpp"
@@ -9,6 +10,7 @@ namespace dunlin::api {
 namespace {
 
 constexpr std::chrono::milliseconds retry_every{1000};
+constexpr std::chrono::milliseconds start_wait_max{2000};
 // The other node waits so long for events. It also notices so late that this trace has ended.
 constexpr const char* wait = "2s";
 
@@ -40,9 +42,11 @@ class distant_trace : public std::enable_shared_from_this<distant_trace> {
         body_(std::move(body)),
         to_(std::move(to)) {}
 
-  void start() {
-    if (over()) return;
-    ask({.method = "POST", .path = "/api/v1/traces", .body = body_}, [this](const response& r) {
+  void start(const std::function<void()>& responded = [] {}) {
+    if (over()) return responded();
+    const request post{.method = "POST", .path = "/api/v1/traces", .body = body_};
+    ask(post, [this, responded](const response& r) {
+      responded();
       Trace started;
       if (r.status != 201 || from_answer(r.body, started)) return start_later();
       path_ = "/api/v1/traces/" + std::to_string(started.id());
@@ -84,12 +88,25 @@ class distant_trace : public std::enable_shared_from_this<distant_trace> {
 }  // namespace
 
 void trace_elsewhere(const std::shared_ptr<const cluster_provider>& p, const std::string& body,
-                     const operate::trace_ptr& t) {
-  if (!p->cluster) return;
-  p->cluster([p, body, t](const std::optional<operate::cluster_facts>& c) {
-    if (!c) return;
-    for (const auto& m : c->others)
-      if (m.standing != "left") std::make_shared<distant_trace>(p, m.name, body, t)->start();
+                     const operate::trace_ptr& t, std::function<void()> started) {
+  if (!p->cluster) return started();
+  const auto end_wait = [is_over = std::make_shared<std::atomic<bool>>(), f = std::move(started)] {
+    if (!is_over->exchange(true)) f();
+  };
+  p->after(start_wait_max, end_wait);
+  p->cluster([p, body, t, end_wait](const std::optional<operate::cluster_facts>& c) {
+    if (!c) return end_wait();
+    const auto due = std::make_shared<std::atomic<size_t>>(1);
+    const std::function<void()> responded = [due, end_wait] {
+      if (--*due == 0) end_wait();
+    };
+    for (const auto& m : c->others) {
+      if (m.standing == "left") continue;
+      const auto distant = std::make_shared<distant_trace>(p, m.name, body, t);
+      if (m.standing == "alive") ++*due;
+      m.standing == "alive" ? distant->start(responded) : distant->start();
+    }
+    responded();
   });
 }
 

@@ -135,9 +135,7 @@ void provide_control(api::provider& p, node& n) {
     run_after(system, t, std::move(f));
   };
   p.start_trace = [&context](operate::trace_request r) {
-    auto t = context.traces.start(std::move(r), context.shared_settings()->trace, monotonic_ms());
-    if (t.ok()) caf::anon_send(context.registry_for((*t)->request().client_id), begin_trace{*t});
-    return t;
+    return context.traces.start(std::move(r), context.shared_settings()->trace, monotonic_ms());
   };
   p.slow_subscribers = [&system, &context](operate::rank by, size_t most, auto done) {
     auto r = std::make_shared<ranking>(by, most, context.reactors.size());
@@ -152,6 +150,11 @@ void provide_control(api::provider& p, node& n) {
                          .then([done](const operate::session_facts& f) { done(f); },
                                [done](const caf::error&) { done(std::nullopt); });
                    });
+  };
+  // The session handles its messages in order, so it has the trace when it describes itself.
+  p.attach_trace = [&context, describe = p.client](const operate::trace_ptr& t, const auto& done) {
+    caf::anon_send(context.registry_for(t->request().client_id), begin_trace{t});
+    describe(t->request().client_id, [done](const auto&) { done(); });
   };
   using client_page = std::optional<operate::client_page>;
   p.clients = [&system, &context](operate::client_query what,

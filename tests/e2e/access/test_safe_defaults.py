@@ -130,7 +130,6 @@ def test_a_viewer_reads_no_payloads(deploy, hook):  # noqa: F811
     near, _ = start(deploy, config)
     ann = user(near, "ann")
     trace = call(near, "POST", "/traces", {"clientId": "ann", "payloadBytes": 100})["id"]
-    ann.ping()
     ann.publish_acked("door", "pin-1234")
     for path in ("/rules/out/dead-letters", f"/traces/{trace}/events"):
         near.api.key = ADMIN

@@ -163,6 +163,19 @@ def test_a_trace_follows_the_client_to_other_nodes(make_cluster):
         wait_until(lambda: not json.loads(node.api.get("/api/v1/traces")[1])["traces"], what="it ends everywhere")
 
 
+def test_a_trace_has_the_first_packet_after_the_response_that_starts_it(deploy):
+    near, far = deploy.pair()
+
+    def events(trace):
+        return near.api.get(f"/api/v1/traces/{trace}/events")[1]
+
+    for n, node in enumerate([near, far] * 4):
+        client = node.client(f"c{n}")
+        trace = json.loads(near.api.call("POST", "/api/v1/traces", {"clientId": f"c{n}"})[1])["id"]
+        client.publish("the/first")
+        wait_until(lambda trace=trace: "the/first" in events(trace), what="the packet")
+
+
 def test_a_ban_holds_at_every_node_and_at_one_that_joins(make_cluster):
     n1, n2, n3 = make_cluster(3, no_database=True).nodes
     c = n2.client("c")
