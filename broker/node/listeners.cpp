@@ -158,6 +158,7 @@ std::vector<std::string> listeners::change(const std::vector<listener_config>& w
       }
     return faults;
   }
+  note_successors(next);
   if (kept.size() < next.size() || kept.size() < all_.size())
     on_first_reactor([&] { replace(next); });
   all_ = std::move(next);
@@ -165,6 +166,26 @@ std::vector<std::string> listeners::change(const std::vector<listener_config>& w
   watcher_.stop();
   watcher_.start(transports());
   return {};
+}
+
+void listeners::note_successors(const entries& next) {
+  const std::lock_guard lock(mutex_);
+  for (const auto& former : all_) {
+    if (!former || !former->transport->tls()) continue;
+    auto found =
+        std::ranges::find_if(next, [&](const auto& e) { return e->heir_of == former.get(); });
+    if (found == next.end())
+      found = std::ranges::find_if(next, [&](const auto& e) {
+        return e->transport->tls() &&
+               e->transport->tls()->options().ca == former->transport->tls()->options().ca;
+      });
+    if (found == next.end()) continue;
+    const std::string &from = former->config.profile->name, &to = (*found)->config.profile->name;
+    for (auto& [earlier, successor] : successors_)
+      if (successor == from) successor = to;
+    successors_[from] = to;
+  }
+  for (const auto& e : next) successors_.erase(e->config.profile->name);
 }
 
 void listeners::replace(entries& next) {
@@ -228,6 +249,7 @@ void listeners::tell_transports() {
 
 std::shared_ptr<const net::client_trust> listeners::trust_of(std::string_view listener) const {
   const std::lock_guard lock(mutex_);
+  if (const auto it = successors_.find(listener); it != successors_.end()) listener = it->second;
   for (const auto& t : transports_)
     if (t != cluster_ && t->tls() && t->name() == listener) {
       const net::tls_material_ptr material = t->tls()->now();

@@ -12,6 +12,7 @@
 #include <absl/status/statusor.h>
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <mutex>
 #include <string>
@@ -82,6 +83,7 @@ class listeners {
   entry* heritage(const listener_config& wanted) const;
   void replace(entries& next);
   void on_first_reactor(const std::function<void()>& f);
+  void note_successors(const entries& next);
   void tell_transports();
   std::shared_ptr<const net::client_trust> trust_of(std::string_view listener) const;
   void check_client_certificates() const;
@@ -94,6 +96,9 @@ class listeners {
   net::transport_ptr cluster_;  // null: the node is alone
   // Of all_ and cluster_, for other threads; guarded by mutex_.
   std::vector<net::transport_ptr> transports_;
+  // For the name of each former listener, whose connections stay: the listener that has its socket
+  // or its CAs now. Guarded by mutex_.
+  std::map<std::string, std::string, std::less<>> successors_;
   // Sockets that accept no more: connections of theirs may still be on their way to a reactor.
   std::vector<std::unique_ptr<net::tcp_listener>> stopped_;
   net::certificate_watcher watcher_{[this] { check_client_certificates(); }};

@@ -7,7 +7,7 @@ import pytest
 
 from kit.certificates import Authority, openssl, plain_certificate
 from kit.client_certificates import connect
-from kit.node import wait_until
+from kit.node import free_ports, wait_until
 from kit.operator import reload, rewrite
 from kit.outside_logins import SECRET, base64url, token
 from kit.permissions import ADMIN, CONFIG, KEPT, call, change, is_thrown_out, user, will_to
@@ -100,6 +100,25 @@ def test_a_revoked_certificate_ends_the_connection(deploy, tmp_path):
     openssl("ca", *signer, "-gencrl", *past, "-out", ca.crl)
     assert reload(node)[0] == 200
     good.expect_nothing()
+    good.ping()
+
+
+@pytest.mark.parametrize("moves", [False, True], ids=["same_port", "other_port"])
+def test_a_crl_reaches_the_connections_of_a_renamed_listener(deploy, tmp_path, moves):
+    ca = Authority(tmp_path)
+    pairs = {name: ca.issue(name, name) for name in ("stolen", "good")}
+    node = start_with_tls(deploy, ca, crl=str(ca.write_crl()))
+    stolen, good = (connect(node, ca, pair, name)[0] for name, pair in pairs.items())
+    for name in ("renamed", "again"):
+        listeners = json.loads(json.dumps(node.config["listeners"]))
+        listeners[-1]["name"] = name
+        if moves:
+            listeners[-1]["address"] = f"127.0.0.1:{free_ports(1)[0]}"
+        rewrite(node, listeners=listeners)
+        assert reload(node)[0] == 200
+    ca.revoke(pairs["stolen"])
+    ca.write_crl()
+    assert is_thrown_out(stolen)
     good.ping()
 
 
