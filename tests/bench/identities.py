@@ -3,7 +3,8 @@
 
     login       the node's CPU time for a login through an HTTPS login service
     handshake   its CPU time for a mutual TLS connection, without and with a registry of N devices
-    import      `dunlin users import` of N / 10 and N users with hashes, while a client is served
+    import      `dunlin users import` of N / 10 and N users with passwords, while a client is served
+    expiry      the return of N / 100 clients whose JWTs expire at once, against a restart of the node
 
 Each part has its own nodes on 127.0.0.1. The exit code is 1 if a goal is missed. The goals are for
 the default size of 1,000,000; --size 100000 takes less than a minute.
@@ -34,6 +35,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "e2e"))
 from kit import wire  # noqa: E402
 from kit.certificates import Authority  # noqa: E402
 from kit.node import Dunlin, merge  # noqa: E402
+from kit.outside_logins import SECRET, base64url, token  # noqa: E402
 from kit.wire import Wire  # noqa: E402
 
 KEY = os.urandom(16).hex()
@@ -47,6 +49,7 @@ CONFIG = {
     "log": {"level": "warn"},
 }
 PAGE_ITEMS = 500
+WILL_GRACE_S = 5  # the default of limits.will_grace_s
 
 
 @contextlib.contextmanager
@@ -173,15 +176,12 @@ def handshake(program: str, folder: Path, size: int) -> bool:
 
 
 def import_once(program: str, folder: Path, users: int) -> float:
-    def random_text(size: int) -> str:
-        return base64.b64encode(os.urandom(size)).decode()
-
     with running(Dunlin(program, folder, CONFIG)) as node:
         file = folder / "users.csv"
         with file.open("w") as out:
-            out.write("name,hash\n")
+            out.write("name,password\n")
             for n in range(users):
-                out.write(f"u{n},$7$101${random_text(12)}${random_text(64)}\n")
+                out.write(f"u{n},{os.urandom(12).hex()}\n")
         probe, slowest = Wire.open(node.port, "probe", user="probe", password=KEY), 0.0
         began = time.monotonic()
         words = [program, "users", "import", str(file), "-c", str(node.config_path)]
@@ -203,8 +203,66 @@ def imports(program: str, folder: Path, size: int) -> bool:
     return report(figure, "at most 60 s, and about 10 times", large <= min(60, 12 * small))
 
 
+class TokenFleet:
+    """Persistent sessions with wills. Each has an unacknowledged message when its connection ends."""
+
+    def __init__(self, node: Dunlin, size: int) -> None:
+        self.node, self.names = node, [f"d{n}" for n in range(size)]
+        self.clients: dict[str, Wire] = {}
+
+    def connect(self, tokens: dict[str, str]) -> None:
+        for first in range(0, len(self.names), 400):
+            some = {name: Wire(self.node.port) for name in self.names[first : first + 400]}
+            for name, client in some.items():
+                will = {"topic": f"will/{name}", "retain": True, "payload": b"gone"}
+                client.send(wire.connect(name, 4, False, 0, None, will, name, tokens[name]))
+            assert all(client.expect("connack").reason == 0 for client in some.values())
+            self.clients |= some
+
+    def tokens(self, end: int) -> dict[str, str]:
+        return {name: token(sub=name, exp=end) for name in self.names}
+
+    def fill_queues(self) -> None:
+        for name, client in self.clients.items():
+            client.send(wire.subscribe(1, [(f"in/{name}", 1)]))
+            client.publish(f"in/{name}", "kept", 1, pid=2)
+        for client in self.clients.values():
+            assert {client.recv().kind for _ in range(3)} == {"suback", "puback", "publish"}
+
+    def come_back(self, tokens: dict[str, str]) -> None:
+        for client in self.clients.values():
+            client.expect_closed()
+            client.close()
+        self.connect(tokens)
+        assert all(client.expect("publish").payload == b"kept" for client in self.clients.values())
+
+
+def expiry(program: str, folder: Path, size: int) -> bool:
+    keys = folder / "keys.json"
+    keys.write_text(json.dumps({"keys": [{"kty": "oct", "k": base64url(SECRET)}]}))
+    jwt = {"keys_file": str(keys), "issuer": "", "audience": ""}
+    config = merge(CONFIG, {"access": {"jwt": jwt}, "limits": {"address_connects_per_s": 0}})
+    with running(Dunlin(program, folder, config)) as node:
+        fleet, end = TokenFleet(node, size // 100), int(time.time()) + 15
+        fleet.connect(fleet.tokens(end))
+        fleet.fill_queues()
+        lasting = fleet.tokens(end + 3600)
+        time.sleep(end - time.time())
+        fleet.come_back(lasting)
+        expired = time.time() - end
+        time.sleep(WILL_GRACE_S + 1)
+        wills = len(json.loads(node.api.get("/api/v1/retained?filter=will/%23")[1])["messages"])
+        began = time.time()
+        node.stop()
+        node.start()
+        fleet.come_back(lasting)
+        restarted = time.time() - began
+    figure = f"expiry: all back in {expired:.2f} s, {wills} wills; restart: {restarted:.2f} s"
+    return report(figure, "no slower, and no will", expired <= restarted and wills == 0)
+
+
 def main() -> int:
-    parts = {"login": login, "handshake": handshake, "import": imports}
+    parts = {"login": login, "handshake": handshake, "import": imports, "expiry": expiry}
     options = argparse.ArgumentParser(usage=__doc__.replace("%", "%%"))
     options.add_argument("program", type=os.path.abspath)
     options.add_argument("--size", type=int, default=1_000_000)
