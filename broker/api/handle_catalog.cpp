@@ -320,8 +320,10 @@ void remove_user(const catalog_ptr& c, const request& r, const respond& done) {
     std::vector<Item> changes;
     if (*found) {
       if (const auto s = add_removal(items, **found, changes); !s.ok()) return disk_fault(s);
-      if ((*found)->user().sign_mode().empty() && !is_configured(*c, name))
+      if ((*found)->user().sign_mode().empty() && !is_configured(*c, name)) {
         changes.front().set_credential_hash(catalog::credential_hash((*found)->user()));
+        changes.front().set_shared_its_name(!c->has_external_grants());
+      }
     }
     if (*found ? (*found)->user().sign_mode().empty() : removes_external)
       if (const auto s = catalog::remove_external_permissions(items, name, changes); !s.ok())

@@ -35,8 +35,7 @@ class user_purge : public std::enable_shared_from_this<user_purge> {
       me->is_removed_ = found->has_value();
       absl::Status s = catalog::remove_external_permissions(items, me->user_, change.items);
       if (*found) s.Update(add_removal(items, **found, change.items));
-      for (const std::string_view kind : {catalog::user_kind, catalog::configured_kind})
-        s.Update(catalog::forget_former_user(items, kind, me->user_, change.items));
+      s.Update(catalog::forget_former_user(items, me->user_, change.items));
       return s.ok() ? change : catalog_change(disk_fault(s));
     };
     change_item(

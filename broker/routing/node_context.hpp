@@ -134,6 +134,7 @@ struct node_context : routing_context {
   uint64_t drain_began_ms = 0;  // on the monotonic clock; belongs to the main thread
   access::login_changes login_changes;
   access::held_names held_users;
+  std::function<void(const std::string& name)> purge_former_user;  // any thread
   // The present CAs and CRLs of a listener. Returns null if it has none.
   std::function<std::shared_ptr<const net::client_trust>(std::string_view listener)> trust_of;
   reactor_watch::all watches;  // by the reactor's index

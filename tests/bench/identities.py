@@ -4,7 +4,7 @@
     login       the node's CPU time for a login through an HTTPS login service
     handshake   its CPU time for a mutual TLS connection, without and with a registry of N devices
     import      `dunlin users import` of N / 10 and N users with passwords, while a client is served
-    expiry      the return of N / 100 clients whose JWTs expire at once, against a restart of the node
+    expiry      the return of N / 100 clients whose JWTs expire at once, against a restart
 
 Each part has its own nodes on 127.0.0.1. The exit code is 1 if a goal is missed. The goals are for
 the default size of 1,000,000; --size 100000 takes less than a minute.
@@ -204,7 +204,7 @@ def imports(program: str, folder: Path, size: int) -> bool:
 
 
 class TokenFleet:
-    """Persistent sessions with wills. Each has an unacknowledged message when its connection ends."""
+    """Persistent sessions with wills. Each has an unacknowledged message."""
 
     def __init__(self, node: Dunlin, size: int) -> None:
         self.node, self.names = node, [f"d{n}" for n in range(size)]

@@ -6,6 +6,7 @@
 #include "base/log.hpp"
 #include "base/utf8.hpp"
 #include "broker/access/authenticate.hpp"
+#include "broker/access/catalog/former_users.hpp"
 
 namespace dunlin::catalog {
 namespace {
@@ -21,6 +22,11 @@ std::shared_ptr<const User> entry_with_grants(Grants all) {
   const auto entry = std::make_shared<User>();
   entry->mutable_grants()->Swap(all.mutable_grants());
   return entry;
+}
+
+verdict unreadable_catalog(const absl::Status& s) {
+  log::error("catalog_not_read", {{"error", std::string(s.message())}});
+  return {mqtt::reason::server_unavailable, "the node cannot read its catalog"};
 }
 
 }  // namespace
@@ -39,13 +45,21 @@ verdict add_external_grants(verdict v, const store& items) {
                 "access.external_grants is on; if that entry exists only for grants, move them "
                 "(docs/security/external-grants.md)"};
   auto grants = find_external_grants(items, v.user);
-  if (!grants.ok()) {
-    log::error("catalog_not_read", {{"error", std::string(grants.status().message())}});
-    return {mqtt::reason::server_unavailable, "the node cannot read its catalog"};
-  }
+  if (!grants.ok()) return unreadable_catalog(grants.status());
   v.found.entry = entry_with_grants(std::move(*grants));
   v.role = with_grants(std::move(v.role), *v.found.entry);
   return v;
+}
+
+verdict admit_external_user(verdict v, const store& items,
+                            const std::function<void(const std::string&)>& purge_former_user) {
+  v = add_external_grants(std::move(v), items);
+  if (v.code != mqtt::reason::success) return v;
+  const auto has_former_user = precedes_external_user(items, v.user);
+  if (!has_former_user.ok()) return unreadable_catalog(has_former_user.status());
+  if (!*has_former_user) return v;
+  purge_former_user(v.user);
+  return {mqtt::reason::server_unavailable, std::string(former_user_is_being_purged)};
 }
 
 std::string_view cause_with_external_grants(const login& l, const verdict& v) {

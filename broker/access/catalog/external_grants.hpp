@@ -9,6 +9,7 @@
 
 #include <absl/status/statusor.h>
 
+#include <functional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -24,6 +25,11 @@ bool lacks_external_grants(const verdict& v);
 // Extends the role of `v`, and keeps the grants in `found.entry`. Refuses `v.user` if the catalog
 // has a user of that name, whose grants and denials would otherwise seem to apply to this login.
 verdict add_external_grants(verdict v, const store& items);
+// The same for a CONNECT, which also has to wait for the purge of a former user of its name.
+verdict admit_external_user(verdict v, const store& items,
+                            const std::function<void(const std::string&)>& purge_former_user);
+inline constexpr std::string_view former_user_is_being_purged =
+    "the sessions of a former user of this name are being removed";
 // `v.cause`, or that a catalog user has kept the login from the authentication service.
 std::string_view cause_with_external_grants(const login& l, const verdict& v);
 

@@ -28,6 +28,24 @@ absl::StatusOr<std::string> find_former_user(const store& items, const std::stri
   return hash_in_removal(items, std::string(configured_kind) + name);
 }
 
+absl::StatusOr<bool> precedes_external_user(const store& items, const std::string& name) {
+  for (const std::string_view kind : {user_kind, configured_kind}) {
+    const auto found = items.find_with_removed(std::string(kind) + name);
+    if (!found.ok()) return found.status();
+    if (*found && (*found)->what_case() == Item::WHAT_NOT_SET &&
+        !(*found)->credential_hash().empty() && !(*found)->shared_its_name())
+      return true;
+  }
+  return false;
+}
+
+absl::Status forget_former_user(const store& items, const std::string& name,
+                                std::vector<Item>& changes) {
+  absl::Status s = forget_former_user(items, user_kind, name, changes);
+  s.Update(forget_former_user(items, configured_kind, name, changes));
+  return s;
+}
+
 absl::Status forget_former_user(const store& items, std::string_view kind, const std::string& name,
                                 std::vector<Item>& changes) {
   const std::string key = std::string(kind) + name;

@@ -1,6 +1,7 @@
 // What the catalog remembers of a removed user: a hash of its password. A user that returns with
 // that password finds its sessions and open commands. Before the name gets another one, they are
-// purged (broker/api/later_users.hpp, broker/node/identity/configured_users.hpp).
+// purged (broker/api/later_users.hpp; configured_users.hpp and external_successors.hpp in
+// broker/node/identity/).
 //
 // The hash is part of the removal of "user/NAME" or "configured/NAME", so it stays for 30 days.
 #pragma once
@@ -22,7 +23,11 @@ bool has_credential(const std::string& hash, const User& u);
 
 // The hash of the former user of this name. Empty: there is none.
 absl::StatusOr<std::string> find_former_user(const store& items, const std::string& name);
-// Adds to `changes` what forgets a former user of one kind, if there is one.
+// Whether a former user may have left sessions that an external user of this name must not get.
+absl::StatusOr<bool> precedes_external_user(const store& items, const std::string& name);
+// Adds to `changes` what forgets a former user, of either kind or of one, if there is one.
+absl::Status forget_former_user(const store& items, const std::string& name,
+                                std::vector<Item>& changes);
 absl::Status forget_former_user(const store& items, std::string_view kind, const std::string& name,
                                 std::vector<Item>& changes);
 

@@ -70,7 +70,9 @@ catalog_service::catalog_service(node_context& n, std::string data_dir,
                    [this](std::function<void()> done) {
                      checks_.when_done(
                          [this, done = std::move(done)] { replication_.when_replicated(done); });
-                   }}) {}
+                   }}) {
+  n.purge_former_user = [this](const std::string& name) { successors_.purge(name); };
+}
 
 absl::Status catalog_service::open(const proto::Config& c) {
   catalog::certificates::of_this_node().configure(c.access().certificates());
@@ -78,9 +80,12 @@ absl::Status catalog_service::open(const proto::Config& c) {
   converts_passwords_ = c.access().has_hash_passwords() && hash_passwords_;
   if (auto s = set_others(c.access()); !s.ok()) return s;
   if (auto s = open_items(c); !s.ok() || !items_) return s;
+  // External logins also look for a former user of access.users.
+  const auto is_read = [external = node_.shared_settings()->external_grants](const std::string& g) {
+    return is_for_logins(g) || (external && g.starts_with(catalog::configured_kind));
+  };
   const catalog::Sums sums = items_->sums();
-  if (std::ranges::none_of(sums.groups(), is_for_logins, &catalog::Sum::group))
-    return absl::OkStatus();
+  if (std::ranges::none_of(sums.groups(), is_read, &catalog::Sum::group)) return absl::OkStatus();
   const bool was_offered = catalog::sources_of_this_node().items != nullptr;
   offer_to_logins();
   // The reload has already checked the connected clients, but without their grants.
@@ -273,6 +278,7 @@ void catalog_service::check_offline_clients(std::vector<std::string> users,
 void catalog_service::share(const std::shared_ptr<const api::provider>& p) {
   provider_ = p;
   users_.start(p);
+  successors_.start(p);
   replication_.start(provider_, /*compares=*/!database_);
   started_ = true;
 }

@@ -249,7 +249,7 @@ class handshake final : public net::consumer {
     check_on_worker(
         [](late_check& x) { return catalog::check(x.login, catalog::sources_of_this_node()); });
   }
-  void check_on_worker(catalog::verdict (*decide)(late_check&)) {
+  void check_on_worker(const std::function<catalog::verdict(late_check&)>& decide) {
     stage_ = metrics::wait_cause::password;
     node_.workers.run(
         conn_->reactor(),
@@ -267,8 +267,9 @@ class handshake final : public net::consumer {
     const bool has_grants = node_.in_force().external_grants;
     if (has_grants && catalog::lacks_external_grants(check_->verdict) &&
         catalog::sources_of_this_node().items)
-      return check_on_worker([](late_check& x) {
-        return catalog::add_external_grants(x.verdict, *catalog::sources_of_this_node().items);
+      return check_on_worker([&n = node_](late_check& x) {
+        return catalog::admit_external_user(x.verdict, *catalog::sources_of_this_node().items,
+                                            n.purge_former_user);
       });
     const auto x = std::exchange(check_, nullptr);
     const catalog::verdict& v = x->verdict;
@@ -373,8 +374,7 @@ class handshake final : public net::consumer {
   void accept(const mqtt::connect& c, identity who) {
     if (who.is_checked && node_.held_users.has(who.user_name) && users_ &&
         users_->has(who.user_name))
-      return refuse(c.ver, reason::server_unavailable,
-                    "the sessions of a former user of this name are being removed", true);
+      return refuse(c.ver, reason::server_unavailable, catalog::former_user_is_being_purged, true);
     who.needs_certificate = !who.is_checked && conn_->tls().has_verified_certificate();
     auto r = to_request(c, node_.in_force(), conn_->reactor().now_ms());
     r->listener = listener_;

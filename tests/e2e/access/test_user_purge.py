@@ -153,11 +153,7 @@ def test_a_purge_finds_the_sessions_of_a_dead_node(deploy):
 
 
 def test_a_purge_keeps_the_denials_of_a_token(deploy, tmp_path):
-    keys = tmp_path / "keys.json"
-    keys.write_text(json.dumps({"keys": [{"kty": "oct", "k": base64url(SECRET)}]}))
-    jwt = {"keys_file": str(keys), "issuer": "", "audience": ""}
-    access = {"roles": ROLES, "jwt": jwt, "external_grants": True}
-    near, far = start(deploy, CONFIG | {"access": access})
+    near, far = start(deploy, CONFIG | {"access": with_jwt(tmp_path)})
     denial = {"filter": "rooms/8", "deny": "publish"}
     for grant in ({"filter": "rooms/7", "allow": "subscribe"}, denial):
         call(near, "POST", "/users/ann/grants", grant)
@@ -240,6 +236,51 @@ def test_a_later_user_of_the_file_inherits_nothing(deploy, former, change):
     add_user([node], "last")
     configure(ann="a new password", bob="a new password")
     assert has_session(node, "ann-tablet") and has_session(node, "bob-tablet")
+
+
+def with_jwt(tmp_path, **more):
+    keys = tmp_path / "keys.json"
+    keys.write_text(json.dumps({"keys": [{"kty": "oct", "k": base64url(SECRET)}]}))
+    jwt = {"keys_file": str(keys), "issuer": "", "audience": ""}
+    return CONFIG["access"] | {"jwt": jwt} | more
+
+
+@pytest.mark.parametrize("former", ["file", "catalog"])
+def test_a_later_user_with_a_token_inherits_nothing(deploy, tmp_path, former):
+    access = with_jwt(tmp_path)
+    users = [*access["users"], {"name": "ann", "password": "pw"}]
+    at_first = access | {"users": users} if former == "file" else access
+    node = deploy.single(CONFIG | {"access": at_first})
+    node.api.key = ADMIN
+    if former == "catalog":
+        add_user([node], "ann")
+    phone(node, "tablet", "ann").go_offline()
+    Commands(node.api, "tablet").put("1")
+    if former == "catalog":
+        call(node, "DELETE", "/users/ann")
+    else:
+        rewrite(node, access=access)
+        assert reload(node)[0] == 200
+
+    login = {"user": "ann", "password": token(seconds=3600)}
+    wait_until(lambda: connack(node, "other", **login) == 0x88, what="the refusal")
+    node.await_log("former_user_purged user=ann")
+    assert Commands(node.api, "tablet").get("1")["state"] == "cancelled"
+    successor = phone(node, "tablet", "ann", login["password"])
+    assert not successor.connack.session_present
+    successor.go_offline()
+    assert phone(node, "tablet", "ann", login["password"]).connack.session_present
+
+
+def test_a_token_keeps_its_sessions_when_the_entry_for_its_grants_is_removed(deploy, tmp_path):
+    node = deploy.single(CONFIG | {"access": with_jwt(tmp_path, external_grants=False)})
+    node.api.key = ADMIN
+    add_user([node], "ann")
+    phone(node, "tablet", "ann", token(seconds=3600)).go_offline()
+    call(node, "DELETE", "/users/ann")
+    rewrite(node, access=with_jwt(tmp_path))
+    assert reload(node)[0] == 200
+    assert phone(node, "tablet", "ann", token(seconds=3600)).connack.session_present
 
 
 def test_a_later_user_inherits_nothing_without_roles(deploy):
