@@ -28,9 +28,7 @@ void add(Troubles& to, const std::string& subject, const std::string& what,
 }
 
 void look_at(const Node& n, Troubles& to) {
-  for (const std::string& r : n.reasons())
-    if (!r.starts_with("overloaded"))  // reported below
-      add(to, "node", "the node is not ready: " + r, "");
+  for (const std::string& r : n.reasons()) add(to, "node", "the node is not ready: " + r, "");
   if (n.store_refuses())
     add(to, "node",
         "the disk is full or failing: the node rejects messages that it would have to store",

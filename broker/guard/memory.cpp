@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <charconv>
 #include <fstream>
 #include <sstream>
@@ -38,17 +39,32 @@ uint64_t number_after(const std::string& name, const std::string& lines) {
   return at == std::string::npos ? 0 : leading_number(lines.substr(at + name.size()));
 }
 
-// The innermost of the control groups with the lowest limit; empty: none has a limit.
-std::filesystem::path limiting_group() {
-  const auto groups = control_groups("memory");
-  const uint64_t limit = memory_limit_of(groups);
-  for (const auto& group : groups)
-    if (limit != 0 && memory_limit_of({group}) == limit) return group;
-  return {};
+struct group_limit {
+  uint64_t bytes = 0;           // 0: none
+  std::filesystem::path group;  // the innermost one with that limit
+  bool is_known = true;         // false: there was no file descriptor to read a limit
+};
+
+group_limit lowest_limit(const std::vector<std::filesystem::path>& groups) {
+  group_limit lowest;
+  for (const auto& group : groups) {
+    // Above memory.high, the kernel throttles the process. The last name is that of version 1.
+    for (const char* name : {"memory.max", "memory.high", "memory.limit_in_bytes"}) {
+      errno = 0;
+      const uint64_t bytes = parse_limit(read(group / name));
+      if (errno == EMFILE || errno == ENFILE) lowest.is_known = false;
+      if (bytes == 0 || (lowest.bytes != 0 && bytes >= lowest.bytes)) continue;
+      lowest.bytes = bytes;
+      lowest.group = group;
+    }
+  }
+  return lowest;
 }
 
-void lower(uint64_t& limit, uint64_t other) {
-  if (other != 0 && (limit == 0 || other < limit)) limit = other;
+// Read anew each time, because Kubernetes and systemd change the limit of a running process.
+group_limit own_limit() {
+  static const auto groups = control_groups("memory");
+  return lowest_limit(groups);
 }
 
 }  // namespace
@@ -65,7 +81,7 @@ uint64_t resident_bytes() {
 }
 
 uint64_t socket_bytes() {
-  static const std::filesystem::path group = limiting_group();
+  const std::filesystem::path group = own_limit().group;
   if (group.empty()) return 0;
   return socket_bytes_of(group, number_after("sockets: used", read("/proc/self/net/sockstat")));
 }
@@ -85,18 +101,15 @@ uint64_t socket_bytes_of(const std::filesystem::path& group, uint64_t sockets) {
 }
 
 uint64_t memory_limit_bytes() {
-  uint64_t limit = parse_mem_total(read("/proc/meminfo"));
-  lower(limit, memory_limit_of(control_groups("memory")));
-  return limit;
+  const uint64_t machine = parse_mem_total(read("/proc/meminfo"));
+  const group_limit limit = own_limit();
+  if (!limit.is_known) return 0;
+  if (limit.bytes == 0) return machine;
+  return machine == 0 ? limit.bytes : std::min(machine, limit.bytes);
 }
 
 uint64_t memory_limit_of(const std::vector<std::filesystem::path>& groups) {
-  uint64_t limit = 0;
-  for (const auto& group : groups) {
-    lower(limit, parse_limit(read(group / "memory.max")));             // version 2
-    lower(limit, parse_limit(read(group / "memory.limit_in_bytes")));  // version 1
-  }
-  return limit;
+  return lowest_limit(groups).bytes;
 }
 
 void give_memory_back() {

@@ -17,8 +17,8 @@ uint64_t memory_limit_bytes();
 // Asks the allocator to return this thread's unused memory to the operating system.
 void give_memory_back();
 
-// The lowest limit of these control groups (memory.max, memory.limit_in_bytes); 0: none. The
-// functions from here on are public for tests.
+// The lowest limit of these control groups (memory.max, memory.high, memory.limit_in_bytes);
+// 0: none. The functions from here on are public for tests.
 uint64_t memory_limit_of(const std::vector<std::filesystem::path>& groups);
 // What this control group is charged for sockets, of which the network namespace has so many.
 uint64_t socket_bytes_of(const std::filesystem::path& group, uint64_t sockets);

@@ -17,7 +17,7 @@ uint64_t measure_memory(const overload_limits& l) {
 pressure monitor::check(const overload_limits& l, uint64_t lag_ms, uint64_t now_ms) {
   overload_reading r;
   r.lag_ms = lag_ms;
-  if (!memory_ && memory_limit_ == 0) memory_limit_ = guard::memory_limit_bytes();
+  if (const uint64_t limit = memory_ ? 0 : guard::memory_limit_bytes()) memory_limit_ = limit;
   if (l.enabled) {
     r.memory_bytes = memory_ ? memory_() : measure_memory(l);
     r.memory_limit_bytes = memory_limit_;

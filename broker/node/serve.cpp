@@ -102,6 +102,7 @@ class service {
   // Reads the configuration again and answers who asked for it; on the main thread.
   void reload();
   void empty_if_asked();
+  void follow_memory_limit() { fit_write_buffers(node_.guard()); }
   void stop();
   int exit_code() const { return node_.must_start_again() ? 1 : 0; }
 
@@ -293,7 +294,8 @@ std::vector<std::string> service::not_ready() {
     if (auto reasons = database_->not_ready(); !reasons.empty()) return reasons;
   if (!node_.has_joined()) return {node_.others()->why_not_ready()};
   if (phase_ == phase::starting) return {"starting"};
-  return overload_reasons(node_.guard().load.facts());
+  // Overload is no reason: a balancer would lock out the clients that free memory, or reset all.
+  return {};
 }
 
 std::shared_ptr<api::provider> service::provide() {
@@ -390,7 +392,6 @@ void service::reload() {
     configuration::note_run(config_.node().data_dir(), reloader_.now());
     if (database_) database_->reloaded(reloader_.now());
     in_force_.store(std::make_shared<const loaded_config>(reloader_.now()));
-    fit_write_buffers(node_.guard());
     reload_certificates(outcome);
     certificates_.configure(reloader_.now().values);
     reload_product_keys(node_, reloader_.now().values, outcome);
@@ -496,8 +497,8 @@ int serve(const loaded_config& loaded) {
     std::quick_exit(2);
   }
   tell_service_manager("READY=1");
-  int got = next_signal(file);
-  for (; got == SIGHUP; got = next_signal(file)) s->reload();
+  int got = 0;
+  while ((got = next_signal(file, [s] { s->follow_memory_limit(); })) == SIGHUP) s->reload();
   log::info("stopping", {{"signal", ::strsignal(got)}});
   tell_service_manager("STOPPING=1");
   s->stop();

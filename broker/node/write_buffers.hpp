@@ -8,7 +8,7 @@
 
 namespace dunlin {
 
-// At startup, and after each reload.
+// At startup, and every second: the configuration and the memory limit can change.
 inline void fit_write_buffers(const guard::node_guard& g) {
   storage::fit_write_buffers_into(
       guard::memory_high(g.policy_in_force().overload, guard::memory_limit_bytes()));

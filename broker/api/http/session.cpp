@@ -21,6 +21,7 @@
 #include "broker/api/http/cross_site.hpp"
 #include "broker/api/http/proto_json.hpp"
 #include "broker/guard/memory.hpp"
+#include "net/proxy_protocol.hpp"
 
 namespace dunlin::api {
 
@@ -108,10 +109,30 @@ http_session::http_session(asio::ip::tcp::socket socket, std::shared_ptr<session
 http_session::~http_session() { host_->ended(this); }
 
 void http_session::start() {
-  if (!tls_) return read_header();
   expire_soon();
+  if (!tls_) return skip_proxy_header();
   stream_.handshake(http_stream::side::server,
                     [self = shared_from_this()](error_code ec) { self->on_handshake(ec); });
+}
+
+// Some balancers send the header of the PROXY protocol before their health checks too. Anybody can
+// write one, so its address is ignored, and the caller no longer counts as local.
+void http_session::skip_proxy_header() {
+  if (host_->stopping()) return close();
+  const auto found =
+      net::parse_proxy_header({static_cast<const char*>(buffer_.data().data()), buffer_.size()});
+  if (const auto* header = std::get_if<net::proxy_header>(&found)) {
+    buffer_.consume(header->size);
+    client_.on_this_machine = false;
+  }
+  if (!std::holds_alternative<net::proxy_need_more>(found)) return read_header();
+  idle_ = true;
+  stream_.async_read_some(buffer_.prepare(net::proxy_header_bytes_max),
+                          [self = shared_from_this()](error_code ec, size_t bytes) {
+                            if (ec) return self->close();
+                            self->buffer_.commit(bytes);
+                            self->skip_proxy_header();
+                          });
 }
 
 void http_session::on_handshake(error_code ec) {

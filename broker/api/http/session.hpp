@@ -70,6 +70,7 @@ class http_session : public std::enable_shared_from_this<http_session> {
  private:
   using error_code = boost::beast::error_code;
   void on_handshake(error_code ec);
+  void skip_proxy_header();
   void read_header();
   void on_header(error_code ec);
   void read_body();

@@ -36,13 +36,12 @@ void block_signals() {
   std::signal(SIGPIPE, SIG_IGN);
 }
 
-int next_signal(std::optional<config_watch>& file) {
+int next_signal(std::optional<config_watch>& file, const std::function<void()>& each_second) {
   constexpr timespec between_looks{.tv_sec = 1, .tv_nsec = 0};
   const sigset_t signals = awaited_signals();
   // Frequent work must not keep it from looking at the file.
   for (auto looked = std::chrono::steady_clock::now();;) {
-    const int got =
-        file ? ::sigtimedwait(&signals, nullptr, &between_looks) : ::sigwaitinfo(&signals, nullptr);
+    const int got = ::sigtimedwait(&signals, nullptr, &between_looks);
     if (got == work_waits) {
       for (const auto& work : take_work()) work();
       if (std::chrono::steady_clock::now() - looked < std::chrono::seconds(between_looks.tv_sec))
@@ -51,6 +50,7 @@ int next_signal(std::optional<config_watch>& file) {
       return got;
     }
     looked = std::chrono::steady_clock::now();
+    each_second();
     if (file && file->changed()) return SIGHUP;
   }
 }

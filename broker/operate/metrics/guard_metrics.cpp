@@ -49,15 +49,6 @@ std::string render_guard(const guard::node_guard& g) {
   return w.take();
 }
 
-std::vector<std::string> overload_reasons(const guard::load_facts& f) {
-  if (f.state.level == guard::pressure::normal) return {};
-  if (f.state.cause == guard::pressure_cause::memory)
-    return {"overloaded: " + std::to_string(f.memory_bytes) + " bytes of memory in use, over " +
-            std::to_string(f.memory_high_bytes) + "; new connections are refused"};
-  return {"overloaded: a reactor is " + std::to_string(f.lag_ms) +
-          " ms late; new connections are refused"};
-}
-
 std::vector<std::string> stalled_reactors(const reactor_watch::all& watches, uint64_t now_ms) {
   constexpr uint64_t stalled_ms = 5000;
   std::vector<std::string> out;

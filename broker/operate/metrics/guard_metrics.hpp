@@ -1,4 +1,4 @@
-// The guard's part of /metrics, /healthz and /readyz.
+// The guard's part of /metrics and /healthz.
 #pragma once
 
 #include <string>
@@ -10,8 +10,6 @@
 namespace dunlin {
 
 std::string render_guard(const guard::node_guard& g);  // Prometheus text
-// Why no new connections are taken; empty: they are.
-std::vector<std::string> overload_reasons(const guard::load_facts& f);
 // The reactors that have stalled for seconds, so that their clients get no responses.
 std::vector<std::string> stalled_reactors(const reactor_watch::all& watches, uint64_t now_ms);
 

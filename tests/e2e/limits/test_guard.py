@@ -294,8 +294,7 @@ def test_short_of_memory_it_refuses_holds_and_recovers(make_node):
     state = lambda: json.loads(node.api.get("/api/v1/node")[1])["overload"]["state"]
     wait_until(lambda: state() != "normal", what=lambda: f"overloaded: {node.api.get('/api/v1/node')}")
     assert answer(node, "new", 5) == QUOTA and answer(node, "new", 4) == 3
-    status, text = node.api.get("/readyz")
-    assert status == 503 and "memory" in text, (status, text)
+    assert node.api.ready(), "a balancer must keep sending clients, and keep its connections"
     there.ping()
     assert there.publish_acked("t", "x") in (0, 0x10)
     wait_until(lambda: state() == "holding", what="holding")

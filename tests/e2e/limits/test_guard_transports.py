@@ -119,8 +119,7 @@ def test_a_late_reactor_refuses_and_recovers(make_node):
         time.sleep(1)
     wait_until(lambda: answer(node, "new", 5) == UNAVAILABLE, what=lambda: f"refused: {node.api.get('/api/v1/node')}")
     assert answer(node, "old", 4) == 3
-    status, text = node.api.get("/readyz")
-    assert status == 503 and "reactor" in text, (status, text)
+    assert node.api.ready(), "a balancer must keep sending clients, and keep its connections"
     there.ping()
     assert there.publish_acked("t", "x") in (0, 0x10)
     crowd.stop()
